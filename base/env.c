@@ -177,3 +177,27 @@ int env_spawn(struct env *env, const char *name, task_fn fn, void *arg)
 {
     return env->dead ? -ECANCELED : task_spawn(env->sched, &env->group, name, fn, arg);
 }
+
+struct parallel {
+    task_fn           fn;
+    void             *arg;
+    struct wait_group others;
+};
+
+WAITS static void parallel_task(void *arg)
+{
+    struct parallel *p = arg;
+
+    p->fn(p->arg);
+    wait_group_done(&p->others);
+}
+
+WAITS void env_parallel(struct env *env, const char *name, uint32_t width, task_fn fn, void *arg)
+{
+    struct parallel p = { .fn = fn, .arg = arg };
+
+    for (uint32_t i = 1; i < width && env_spawn(env, name, parallel_task, &p) == 0; i++)
+        wait_group_add(&p.others, 1);
+    fn(arg);
+    wait_group_wait_shielded(&p.others);
+}

@@ -141,5 +141,8 @@ struct file {
 };
 
 int env_spawn(struct env *env, const char *name, task_fn fn, void *arg);   /* Into env->group. */
+/* Fork and join: runs fn(arg) in the calling task and in up to width - 1 others, as far as tasks are to be had, so each takes work from
+ * 'arg' until there is none. Returns when all have, even if cancelled: 'arg' may be on the stack, and their waits need deadlines. */
+WAITS void env_parallel(struct env *env, const char *name, uint32_t width, task_fn fn, void *arg);
 
 #endif

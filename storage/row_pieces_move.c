@@ -88,7 +88,6 @@ struct copying {
     uint32_t           next;
     int64_t            deadline;
     int                rc;
-    struct wait_group  group;
 };
 
 static int put_decide(void *ctx, const struct row_state *now, struct arena *arena, Rs__RowValue **ret_value, struct error *err)
@@ -127,22 +126,12 @@ WAITS static void copy_task(void *arg)
         int rc = copy_row(c, c->page.entries[c->next++].name);
         c->rc = c->rc ? c->rc : rc;
     }
-    wait_group_done(&c->group);
 }
 
 WAITS static void copy_page(struct copying *c)
 {
-    uint32_t others = c->page.count < ROW_PIECES_COPIERS ? c->page.count : ROW_PIECES_COPIERS;
-
     c->next = 0;
-    wait_group_add(&c->group, 1);
-    for (uint32_t i = 1; i < others; i++) {
-        wait_group_add(&c->group, 1);
-        if (env_spawn(c->client->env, "rows.copy", copy_task, c))
-            wait_group_done(&c->group);
-    }
-    copy_task(c);
-    wait_group_wait_shielded(&c->group);   /* They use what is here. */
+    env_parallel(c->client->env, "rows.copy", c->page.count < ROW_PIECES_COPIERS ? c->page.count : ROW_PIECES_COPIERS, copy_task, c);
     counter_add(row_pieces_moved_rows, c->rc ? 0 : c->page.count);
 }
 

@@ -237,12 +237,11 @@ WAITS static int batch_step(struct s3_call *c, struct container *container, stru
 
 /* --- Many keys. --- */
 
-/* One task of a round, in the frame of the task that waits for all of them. */
+/* What the tasks of a round share. */
 struct batch_worker {
-    struct batch      *batch;
-    struct s3_call    *c;
-    struct container  *container;
-    struct wait_group *finished;
+    struct batch     *batch;
+    struct s3_call   *c;
+    struct container *container;
 };
 
 static struct batch_item *batch_take(struct batch *b)
@@ -274,27 +273,16 @@ WAITS static void batch_work(void *arg)
         arena_reset(&step);
     }
     arena_done(&step);
-    if (w->finished)
-        wait_group_done(w->finished);
 }
 
-/* Goes on with the keys whose fate is open. Where no task is to be had, those that run do all the work. */
+/* Goes on with the keys whose fate is open. */
 WAITS static int batch_in_bucket(struct s3_call *c, struct container *container, struct batch *b)
 {
-    struct wait_group   finished = { 0 };
-    struct batch_worker other = { b, c, container, &finished }, self = { b, c, container, NULL };
+    struct batch_worker worker = { b, c, container };
 
     b->next = 0;
     b->rc = 0;
-    for (uint32_t i = 1; i < DELETES_AT_ONCE && i < b->count; i++) {
-        wait_group_add(&finished, 1);
-        if (env_spawn(c->rq->env, "s3.delete", batch_work, &other) != 0) {
-            wait_group_done(&finished);
-            break;
-        }
-    }
-    batch_work(&self);
-    wait_group_wait_shielded(&finished);   /* They use our memory; each of their steps has a deadline. */
+    env_parallel(c->rq->env, "s3.delete", b->count < DELETES_AT_ONCE ? b->count : DELETES_AT_ONCE, batch_work, &worker);
     return b->rc;
 }
 

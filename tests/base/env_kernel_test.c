@@ -579,6 +579,45 @@ static void kernel__random_differs(void **state)
     run(state, random_task, NULL);
 }
 
+/* --- Fork and join --- */
+
+struct crowd {
+    struct task *caller;
+    uint32_t     begun, ended;
+};
+
+static void crowd_task(void *arg)
+{
+    struct crowd *c = arg;
+
+    c->begun++;
+    if (task_self() != c->caller) {
+        task_cancel(c->caller);
+        task_yield();
+        task_yield();
+    }
+    c->ended++;
+}
+
+static void parallel_task(struct env *env, void *arg)
+{
+    struct crowd c = { .caller = task_self() };
+
+    (void)arg;
+    env_parallel(env, "crowd", 0, crowd_task, &c);
+    assert_int_equal(c.ended, 1);
+    env_parallel(env, "crowd", 4, crowd_task, &c);
+    assert_true(task_cancelled());
+    assert_int_equal(c.begun, 5);
+    assert_int_equal(c.ended, 5);
+    kernel_stop(env);
+}
+
+static void parallel__joins_all_though_cancelled(void **state)
+{
+    run(state, parallel_task, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -598,6 +637,7 @@ int main(void)
         cmocka_unit_test(loop__yielding_tasks_do_not_starve_timers),
         cmocka_unit_test(kernel__missing_root_is_an_error),
         cmocka_unit_test_setup_teardown(kernel__random_differs, setup, teardown),
+        cmocka_unit_test_setup_teardown(parallel__joins_all_though_cancelled, setup, teardown),
     };
     return cmocka_run_group_tests_name("env_kernel", tests, NULL, NULL);
 }
