@@ -33,6 +33,7 @@ enum {
     ROW_PIECES_TRIES = 64,                 /* Changes of the pieces that one operation follows. */
     ROW_PIECES_POLL_MS = 5,                /* Of a range that is closed... */
     ROW_PIECES_PATIENCE_MS = 400,          /* ...until whoever waits finishes the move. */
+    ROW_PIECES_SUMMED = 16,                /* Pieces asked for their sums at a time. */
     ROW_PIECES_COPIERS = 16                /* Rows copied at a time. */
 };
 
@@ -110,7 +111,8 @@ WAITS bool row_target_refresh(struct row_target *target, int64_t deadline);
  * stay where they were. */
 WAITS int row_pieces_move(struct row_client *client, const struct shard *root, struct ballot expect, const struct pieces_move *move,
                           int64_t deadline);
-/* Finishes what moves in a shard, if anything does. */
+/* Finishes what moves in a shard, if anything does. Copying gets half of the time: when the target is silent, the rest is for opening
+ * the range where it was, and for what the caller wanted of it. */
 WAITS int row_pieces_finish(struct row_client *client, const struct shard *root, int64_t deadline);
 
 #endif

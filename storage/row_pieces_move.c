@@ -217,7 +217,7 @@ WAITS static int must_be_empty(struct row_client *client, const struct shard *pl
 /* --- Both. --- */
 
 /* 0: nothing moves any more. -EAGAIN: the configuration changed meanwhile, or an answer was lost. */
-WAITS static int finish_once(struct row_client *client, const struct shard *root, bool last, int64_t deadline, struct arena *arena)
+WAITS static int finish_once(struct row_client *client, const struct shard *root, bool last, int64_t copy_by, int64_t deadline, struct arena *arena)
 {
     struct change    end = { .moving = NULL };
     struct row_state config;
@@ -227,10 +227,10 @@ WAITS static int finish_once(struct row_client *client, const struct shard *root
         return rc;
     end.moving = config.value->pieces;
     copied = mutant(MUTANT_PIECE_OPEN_EARLY) && config.ballot.time % 4 == 0
-                 ? 0 : copy_range(client, root, config.ballot, end.moving, deadline);
+                 ? 0 : copy_range(client, root, config.ballot, end.moving, copy_by);
     if (copied == -ECANCELED)
         return copied;
-    if (copied == -E_STALE || (copied == -E_UNSURE && !last))
+    if (copied == -E_STALE || (copied == -E_UNSURE && !last && env_now(client->env) < copy_by))
         return -EAGAIN;
     end.back = copied != 0;   /* Its new place can't be written to, is full, or is sealed by now. */
     rc = change(client, root, &end, deadline);
@@ -249,12 +249,13 @@ WAITS int row_pieces_finish(struct row_client *client, const struct shard *asked
 {
     struct shard root = { .ring = asked->ring };
     struct arena arena;
+    int64_t      now = env_now(client->env), copy_by = now + (deadline - now) / 2;
     int          rc = -EAGAIN;
 
     memcpy(root.id, asked->id, SHARD_ID_BYTES);
     for (int tries = 1; rc == -EAGAIN && tries <= FINISH_TRIES; tries++) {
         arena_init(&arena, ARENA_LIMIT_DEFAULT);
-        rc = finish_once(client, &root, tries == FINISH_TRIES, deadline, &arena);
+        rc = finish_once(client, &root, tries == FINISH_TRIES, copy_by, deadline, &arena);
         arena_done(&arena);
     }
     return rc;

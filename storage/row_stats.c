@@ -53,31 +53,55 @@ WAITS static int stats_place(struct row_target *target, int64_t deadline, struct
     return rc;
 }
 
+struct summing {
+    struct row_client   *client;
+    const struct shard  *shard;
+    struct row_division *division;
+    int64_t              deadline;
+    uint32_t             next;
+    int                  rc;
+    struct shard_stats   sum;
+};
+
+WAITS static void sum_task(void *arg)
+{
+    struct summing *s = arg;
+
+    while (s->rc == 0 && s->next < s->division->map->n_pieces) {
+        struct shard_stats one;
+        struct row_target  target;
+        struct shard       place;
+        int                rc = row_target_piece(&target, s->client, s->shard, s->division, s->next++, &place, NULL);
+
+        rc = rc ? rc : stats_place(&target, s->deadline, &one);
+        if (rc == 0)
+            s->sum = (struct shard_stats) { s->sum.count + one.count, s->sum.bytes + one.bytes, ballot_max(s->sum.newest, one.newest),
+                                            s->sum.requests_s > one.requests_s ? s->sum.requests_s : one.requests_s };
+        s->rc = s->rc ? s->rc : rc;
+    }
+}
+
 /* What a piece has not forgotten yet after rows moved away counts twice for that moment. */
 WAITS static int stats_all(struct row_client *client, const struct shard *shard, int64_t deadline, struct shard_stats *ret_stats)
 {
-    struct shard_stats   sum = { 0 }, one;
-    struct row_division *d;
-    struct row_target    target;
-    struct shard         place;
-    int                  rc = row_division_get(client, shard, &d);
+    struct summing    s = { .client = client, .shard = shard, .deadline = deadline };
+    struct row_target target;
+    uint32_t          pieces;
+    int               rc = row_division_get(client, shard, &s.division);
 
-    if (rc == 0 && !d) {
+    if (rc)
+        return rc;
+    if (!s.division) {
         rc = row_target_init(&target, client, shard, SLICE_NONE, NULL);
         target.placed = shard->piece;
         return rc ? rc : stats_place(&target, deadline, ret_stats);
     }
-    for (uint32_t i = 0; rc == 0 && i < d->map->n_pieces; i++) {
-        rc = row_target_piece(&target, client, shard, d, i, &place, NULL);
-        rc = rc ? rc : stats_place(&target, deadline, &one);
-        if (rc == 0)
-            sum = (struct shard_stats) { sum.count + one.count, sum.bytes + one.bytes, ballot_max(sum.newest, one.newest),
-                                         sum.requests_s > one.requests_s ? sum.requests_s : one.requests_s };
-    }
-    row_division_unref(d);
-    if (rc == 0)
-        *ret_stats = sum;
-    return rc;
+    pieces = (uint32_t)s.division->map->n_pieces;
+    env_parallel(client->env, "rows.sum", pieces < ROW_PIECES_SUMMED ? pieces : ROW_PIECES_SUMMED, sum_task, &s);
+    row_division_unref(s.division);
+    if (s.rc == 0)
+        *ret_stats = s.sum;
+    return s.rc;
 }
 
 WAITS int shard_stats(struct row_client *client, const struct shard *shard, int64_t deadline,

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/rpc_private.h"
 #include "storage/gc_private.h"
 #include "storage/row_pieces.h"
 #include "tests/lib/row_cluster.h"
@@ -432,6 +433,79 @@ static void abandoned(struct row_cluster *c, void *arg)
 }
 static void pieces__who_needs_a_range_finishes_a_move_that_was_abandoned(void **s) { (void)s; row_cluster_run(6, 3, abandoned, NULL); }
 
+/* Holds back the answers to requests for the sums of one piece. */
+struct gate {
+    struct rpc_method real;
+    const uint8_t    *piece;
+    bool              others_open;   /* A request for another piece opens it. */
+    struct wait_group closed;
+};
+
+static int gate_handler(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+{
+    const Rs__ShardStatsRequest *q = (const Rs__ShardStatsRequest *)request->message->head;
+    struct gate                 *g = ctx;
+
+    if (memcmp(q->shard.data, g->piece, SHARD_ID_BYTES) == 0)
+        wait_group_wait_shielded(&g->closed);
+    else if (g->others_open && g->closed.count)
+        wait_group_done(&g->closed);
+    return g->real.handler(g->real.ctx, request, reply, err);
+}
+
+static void gate_close(struct gate *g, struct row_cluster *c)
+{
+    struct rpc_method *m = &c->rpc->methods[METHOD_SHARD_STATS];
+
+    g->real = *m;
+    m->handler = gate_handler;
+    m->ctx = g;
+    wait_group_add(&g->closed, 1);
+}
+
+static void gate_remove(struct gate *g, struct row_cluster *c)
+{
+    c->rpc->methods[METHOD_SHARD_STATS] = g->real;
+    if (g->closed.count)
+        wait_group_done(&g->closed);
+    row_cluster_quiet(c);
+}
+
+static void silent(struct row_cluster *c, void *arg)
+{
+    struct gate    gate = { .piece = right };
+    struct fixture f;
+
+    (void)arg;
+    setup(&f, c, 0);
+    assert_int_equal(put(c, "x", "stays", false), 0);
+    c->shard.config = configure(c, c->client, &from_m);
+    gate_close(&gate, c);
+    expect(c, "x", "stays");
+    assert_int_equal(pieces_of(c), 1);
+    gate_remove(&gate, c);
+    gc_free(f.gc);
+}
+static void pieces__a_range_whose_target_is_silent_opens_where_it_was(void **s) { (void)s; row_cluster_run(6, 3, silent, NULL); }
+
+static void sums(struct row_cluster *c, void *arg)
+{
+    struct gate    gate = { .piece = from_m.source, .others_open = true };
+    struct fixture f;
+
+    (void)arg;
+    setup(&f, c, 0);
+    move_from_m(c);
+    assert_int_equal(put(c, "a", "left", false), 0);
+    assert_int_equal(put(c, "x", "right", false), 0);
+    row_cluster_quiet(c);
+    gate_close(&gate, c);
+    assert_int_equal(counted(c), 2);
+    gate_remove(&gate, c);
+    gc_free(f.gc);
+}
+static void pieces__are_asked_for_their_sums_at_once(void **s) { (void)s; row_cluster_run(6, 3, sums, NULL); }
+
 static void binds(struct row_cluster *c, void *arg)
 {
     struct row_client *other = row_client_new(c->rpc, &c->hlc);
@@ -541,6 +615,8 @@ int main(void)
         cmocka_unit_test(pieces__shard_grows_and_shrinks),
         cmocka_unit_test(pieces__move_under_load),
         cmocka_unit_test(pieces__who_needs_a_range_finishes_a_move_that_was_abandoned),
+        cmocka_unit_test(pieces__a_range_whose_target_is_silent_opens_where_it_was),
+        cmocka_unit_test(pieces__are_asked_for_their_sums_at_once),
         cmocka_unit_test(pieces__a_new_configuration_binds_in_every_piece),
         cmocka_unit_test(pieces__ballots_of_a_name_never_go_back),
         cmocka_unit_test(pieces__rows_expire_as_rows_of_their_root),
