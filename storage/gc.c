@@ -86,6 +86,39 @@ WAITS int gc_entries(struct device *device, struct slice from, struct slice to, 
     return 0;
 }
 
+WAITS void gc_walk_shards(struct gc *gc, struct gc_device *d, struct gc_walk *walk, int64_t rest_ns, gc_visit_fn *visit)
+{
+    struct row_key   from, to;
+    struct gc_entry *entries;
+    struct arena     arena;
+    uint32_t         count;
+    uint8_t          kind = ROW_KEY_SHARD;
+    bool             again;
+
+    if (env_now(gc->env) < walk->at)
+        return;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    row_key_make(&from, ROW_KEY_SHARD, walk->next, SLICE_NONE);
+    row_key_after(&to, slice_of(&kind, 1));
+    again = gc_entries(d->device, slice_of(from.bytes, from.size), slice_of(to.bytes, to.size), GC_SHARDS_A_TICK, &arena, &entries, &count) != 0;
+    for (uint32_t i = 0; !again && i < count && !gc->stopping; i++) {
+        struct shard_record record;
+
+        if (entries[i].key.size != 1 + SHARD_ID_BYTES)
+            continue;
+        memcpy(walk->next, entries[i].key.data + 1, SHARD_ID_BYTES);
+        again = shard_record_decode(entries[i].key, entries[i].value, &record) == 0 && visit(gc, d, entries[i].key.data + 1, record.replicas);
+    }
+    arena_done(&arena);
+    if (again)
+        return;
+    if (count < GC_SHARDS_A_TICK)
+        *walk = (struct gc_walk) { .at = env_now(gc->env) + rest_ns };
+    else
+        for (int i = SHARD_ID_BYTES - 1; i >= 0 && ++walk->next[i] == 0; i--)
+            ;
+}
+
 WAITS int gc_due(struct gc *gc, struct device *device, struct gc_cursor *cursor, uint8_t kind, uint64_t until,
                  struct arena *arena, struct gc_entry **ret_entries, uint32_t *ret_count)
 {

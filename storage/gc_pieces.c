@@ -13,7 +13,7 @@ COUNTER(gc_pieces_split, "New pieces of shards that were too large or too busy."
 COUNTER(gc_pieces_refused, "Times a piece was not divided since its shard has as many as it can have.");
 COUNTER(gc_pieces_joined, "Ranges of small pieces given to their neighbours.");
 
-enum { SHARDS_A_TICK = 256, MOVE_MS = 30000, STALE_MS = 2000 };
+enum { MOVE_MS = 30000, STALE_MS = 2000 };
 
 /* A piece on this device, and all that is known of its shard. */
 struct piece {
@@ -294,12 +294,12 @@ WAITS static int tend_piece(struct gc *gc, struct piece *p)
 }
 
 /* Is there more to do at once? */
-WAITS static bool look(struct gc *gc, struct gc_device *d, const uint8_t *id)
+WAITS static bool look(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas)
 {
     struct piece p = { .d = d, .id = id, .limits = gc->o.piece_limits(gc->o.ctx) };
     bool         more;
 
-    if (measure(gc, &p) || !gc_shard(gc, id, p.here.record.replicas, &p.root))
+    if (measure(gc, &p) || !gc_shard(gc, id, replicas, &p.root))
         return false;
     p.slot = gc_slot(&p.root, d->device->id);
     p.config = p.here.config;   /* If that is not the newest, nothing moves. */
@@ -314,33 +314,8 @@ WAITS static bool look(struct gc *gc, struct gc_device *d, const uint8_t *id)
 
 WAITS void gc_pieces(struct gc *gc, struct gc_device *d)
 {
-    struct row_key   from, to;
-    struct gc_entry *entries;
-    struct arena     arena;
-    uint32_t         count;
-    uint8_t          kind = ROW_KEY_SHARD;
-    bool             more = false;
-
-    if (!gc->o.piece_limits || env_now(gc->env) < d->pieces_at || !d->device->rows || !row_store_enter(d->device->rows))
+    if (!gc->o.piece_limits || !d->device->rows || !row_store_enter(d->device->rows))
         return;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    row_key_make(&from, ROW_KEY_SHARD, d->pieces_next, SLICE_NONE);
-    row_key_after(&to, slice_of(&kind, 1));
-    if (gc_entries(d->device, slice_of(from.bytes, from.size), slice_of(to.bytes, to.size), SHARDS_A_TICK, &arena, &entries, &count) == 0) {
-        for (uint32_t i = 0; i < count && !more && !gc->stopping; i++) {
-            if (entries[i].key.size != 1 + SHARD_ID_BYTES)
-                continue;
-            memcpy(d->pieces_next, entries[i].key.data + 1, SHARD_ID_BYTES);
-            more = look(gc, d, entries[i].key.data + 1);   /* Then it is the first of the next tick. */
-        }
-        if (!more && count < SHARDS_A_TICK) {
-            memset(d->pieces_next, 0, SHARD_ID_BYTES);
-            d->pieces_at = env_now(gc->env) + gc->o.repair_ms * NS_PER_MS / 4;
-        } else if (!more) {
-            for (int i = SHARD_ID_BYTES - 1; i >= 0 && ++d->pieces_next[i] == 0; i--)
-                ;
-        }
-    }
-    arena_done(&arena);
+    gc_walk_shards(gc, d, &d->pieces, gc->o.repair_ms * NS_PER_MS / 4, look);
     row_store_leave(d->device->rows);
 }

@@ -6,7 +6,7 @@
 #include "storage/gc.h"
 #include "storage/row_client_private.h"
 
-enum { GC_CALL_MS = 10000 /* Deadline of one row's work. */ };
+enum { GC_CALL_MS = 10000 /* Deadline of one row's work. */, GC_SHARDS_A_TICK = 256 };
 
 /* Where the work on a time index goes on. */
 struct gc_cursor {
@@ -15,18 +15,23 @@ struct gc_cursor {
     bool           failed;    /* since some entries could not be done. */
 };
 
+/* Where a walk over a device's shards goes on. */
+struct gc_walk {
+    uint8_t next[SHARD_ID_BYTES];
+    int64_t at;               /* Not before. */
+};
+
 struct gc_device {
     struct device *device;
     struct gc_cursor expiry, tombs;
-    uint8_t        garbage_next[80], shard_next[SHARD_ID_BYTES];   /* Where the next batch begins. */
+    struct gc_walk repair, pieces;
+    uint8_t        garbage_next[80];            /* Where the next batch begins. */
     size_t         garbage_next_size;
     bool           garbage_failed;
-    int64_t        garbage_at, repair_at, orphan_at;       /* Not before. */
+    int64_t        garbage_at, orphan_at;       /* Not before. */
     uint8_t        orphan_next[BLOB_ID_BYTES];
     uint32_t       orphans;                     /* Deleted in this walk. */
     bool           orphan_again;                /* The next walk is due as soon as answers have settled. */
-    int64_t        pieces_at;
-    uint8_t        pieces_next[SHARD_ID_BYTES];
     int64_t        stray_at;
     struct row_key stray_next;                  /* Size 0: from the start. */
     uint32_t       stray_turn;                  /* Walks so far: which replica asks. */
@@ -80,6 +85,11 @@ WAITS int gc_entries(struct device *device, struct slice from, struct slice to, 
  * again, a little later if the caller set cursor->failed. */
 WAITS int gc_due(struct gc *gc, struct device *device, struct gc_cursor *cursor, uint8_t kind, uint64_t until,
                  struct arena *arena, struct gc_entry **ret_entries, uint32_t *ret_count);
+
+/* Visits the next batch of a device's shards; after the last one the walk rests. A visit that returns true has more to do: it ends the
+ * batch, and is the first of the next. */
+typedef bool gc_visit_fn(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas);
+WAITS void gc_walk_shards(struct gc *gc, struct gc_device *d, struct gc_walk *walk, int64_t rest_ns, gc_visit_fn *visit);
 
 WAITS int gc_shard_record(struct device *device, const uint8_t *id, struct shard_record *ret_record);
 /* Erases the rows of a group that no row names. 0: there are none any more. */

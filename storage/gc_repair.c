@@ -16,8 +16,6 @@ COUNTER(repair_shards_differ, "Comparisons in which they differed, so that the s
 COUNTER(repair_rows, "Rows that a walk found different and repaired.");
 COUNTER(repair_rows_failed, "Rows that a walk found different and could not repair now.");
 
-enum { SHARDS_A_TICK = 256 };
-
 /* --- One row. --- */
 
 WAITS int row_repair(struct row_target *target, uint64_t lift_before_ms, int64_t deadline)
@@ -193,44 +191,22 @@ WAITS static void repair_shard(struct gc *gc, struct gc_device *d, const struct 
     walk_shard(gc, &target, division, arena);
 }
 
+WAITS static bool visit(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas)
+{
+    struct row_division *division;
+    struct shard         shard;
+    struct arena         arena;
+
+    if (gc_place(gc, d, id, replicas, true, &shard, &division))
+        return false;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    repair_shard(gc, d, &shard, division, &arena);
+    arena_done(&arena);
+    row_division_unref(division);
+    return false;
+}
+
 WAITS void gc_repair(struct gc *gc, struct gc_device *d)
 {
-    struct row_key   from, to;
-    struct gc_entry *entries;
-    struct arena     arena;
-    uint32_t         count;
-    uint8_t          kind = ROW_KEY_SHARD;
-
-    if (env_now(gc->env) < d->repair_at)
-        return;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    row_key_make(&from, ROW_KEY_SHARD, d->shard_next, SLICE_NONE);
-    row_key_after(&to, slice_of(&kind, 1));
-    if (gc_entries(d->device, slice_of(from.bytes, from.size), slice_of(to.bytes, to.size), SHARDS_A_TICK, &arena,
-                   &entries, &count) == 0) {
-        for (uint32_t i = 0; i < count && !gc->stopping; i++) {
-            struct shard_record record;
-            struct shard        shard;
-            struct row_division *division;
-            struct arena        own;
-
-            if (entries[i].key.size != 1 + SHARD_ID_BYTES ||
-                shard_record_decode(entries[i].key, entries[i].value, &record) ||
-                gc_place(gc, d, entries[i].key.data + 1, record.replicas, true, &shard, &division))
-                continue;
-            arena_init(&own, ARENA_LIMIT_DEFAULT);
-            repair_shard(gc, d, &shard, division, &own);
-            arena_done(&own);
-            row_division_unref(division);
-        }
-        memset(d->shard_next, 0, sizeof d->shard_next);
-        if (count == SHARDS_A_TICK) {
-            memcpy(d->shard_next, entries[count - 1].key.data + 1, SHARD_ID_BYTES);
-            for (int i = SHARD_ID_BYTES - 1; i >= 0 && ++d->shard_next[i] == 0; i--)
-                ;
-        } else {
-            d->repair_at = env_now(gc->env) + gc->o.repair_ms * NS_PER_MS;
-        }
-    }
-    arena_done(&arena);
+    gc_walk_shards(gc, d, &d->repair, gc->o.repair_ms * NS_PER_MS, visit);
 }
