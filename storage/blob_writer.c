@@ -1,7 +1,6 @@
 /* storage/blob_writer.c - cutting, encoding and sending a blob; see storage/blob.h.
  *
- * Bytes gather in a stage of k units: a whole unit that arrives contiguous and
- * aligned is referenced, anything else is copied. A full stage is a segment: a
+ * Bytes gather in a stage (blob_segment.h). A full stage is a segment: a
  * worker computes its checksums and parity, then each fragment's chunk goes out as
  * a call; a task of its own does that for a segment, so that the next one can
  * gather meanwhile. Segments in flight are a queue, settled in order. A blob's life:
@@ -20,16 +19,14 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "base/log.h"
-#include "storage/blob_private.h"
+#include "storage/blob_segment.h"
 #include "storage/device.h"
-#include "storage/hash.h"
 
 COUNTER(blob_writes, "Blobs written and acknowledged.");
 COUNTER(blob_write_copies_lost, "Copies or fragments dropped from a blob while it was written.");
 COUNTER(blob_write_moves, "Fragments that went to another device since theirs did not take them.");
 COUNTER(blob_write_deferred, "Fragments written in this region that belong in another one, and get there later.");
 COUNTER(blob_writes_failed, "Blob writers that failed.");
-COUNTER(blob_bytes_copied, "Bytes that a blob writer had to copy because they came unaligned.");
 
 enum {
     SEGMENTS_IN_FLIGHT = 32,
@@ -59,27 +56,15 @@ struct run {
     int64_t        synced_at;       /* When that began. */
 };
 
-struct segment {
-    struct buf_part   part[POLICY_FRAGMENTS_MAX];   /* By fragment; for copies only the first. */
-    uint32_t          number;                       /* In its blob. */
-    uint32_t          length, chunk;                /* Bytes of the segment, of each fragment. */
-    uint32_t          parts;
-    bool              erasure, sync;
-    uint32_t          k, m;
-    const struct ec  *ec;
-    uint64_t          checksum;
-    uint64_t          checksums[POLICY_FRAGMENTS_MAX][CHUNK_BLOCKS_MAX];
-};
-
 struct flight {
-    struct blob_writer *writer;
-    struct run         *run;
-    struct segment     *segment;    /* Until it is sent. */
-    struct segment     *kept;       /* Until it is stored, when it is all of its blob. */
-    struct rpc_fan      fan;
-    int64_t             sent_at;
-    uint32_t            asked;      /* Bit per fragment, not yet answered. */
-    size_t              bytes;
+    struct blob_writer  *writer;
+    struct run          *run;
+    struct blob_segment *segment;   /* Until it is sent. */
+    struct blob_segment *kept;      /* Until it is stored, when it is all of its blob. */
+    struct rpc_fan       fan;
+    int64_t              sent_at;
+    uint32_t             asked;     /* Bit per fragment, not yet answered. */
+    size_t               bytes;
 };
 
 struct blob_writer {
@@ -108,18 +93,8 @@ struct blob_writer {
     uint32_t            encoding;       /* Tasks of this writer. */
     struct waitq        encoded_q;
     struct task        *closer;         /* Waits for them. */
-    struct buf_part     stage[POLICY_FRAGMENTS_MAX];  /* By unit. */
-    uint32_t            staged;         /* Bytes. */
+    struct blob_stage   stage;
 };
-
-static struct segment *segment_free(struct segment *s)
-{
-    if (s)
-        for (uint32_t i = 0; i < POLICY_FRAGMENTS_MAX; i++)
-            buf_unref(s->part[i].buf);
-    free(s);
-    return NULL;
-}
 
 static int give_up(struct blob_writer *w, int code, const char *text)
 {
@@ -235,10 +210,10 @@ static int lose(struct blob_writer *w, struct run *run, uint32_t fragment, int c
     return give_up(w, code == -ENOSPC ? -ENOSPC : -E_UNAVAILABLE, why);
 }
 
-static struct rpc_message *chunk_message(struct blob_writer *w, struct run *run, const struct segment *s, uint32_t i);
+static struct rpc_message *chunk_message(struct blob_writer *w, struct run *run, const struct blob_segment *s, uint32_t i);
 
 /* Sends a fragment to the next handoff device. False: the blob is longer than this segment, or there is no other device. */
-static bool move(struct blob_writer *w, struct run *run, struct rpc_fan *fan, const struct segment *s, uint32_t fragment)
+static bool move(struct blob_writer *w, struct run *run, struct rpc_fan *fan, const struct blob_segment *s, uint32_t fragment)
 {
     if (!s || run->moves == MOVES_MAX || w->failed || !blob_place_anew(w->client, &run->at, fragment))
         return false;
@@ -254,7 +229,7 @@ static bool move(struct blob_writer *w, struct run *run, struct rpc_fan *fan, co
 
 /* Takes all answers of a fan. 'asked': who has not answered yet; 's': all of the blob, or NULL; 'durable_since': when they were asked
  * to make it durable, which tells how quick they are; 0: they were not. */
-WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan *fan, const struct segment *s, uint32_t *asked,
+WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan *fan, const struct blob_segment *s, uint32_t *asked,
                          int64_t durable_since)
 {
     const struct blob_directory *d = &w->client->directory;
@@ -373,7 +348,7 @@ WAITS static int settle_one(struct blob_writer *w)
             return give_up(w, -ECANCELED, "cancelled");
     rc = collect(w, run, &f->fan, f->kept, &f->asked, f->kept ? f->sent_at : 0);
     rpc_fan_close(&f->fan);
-    f->kept = segment_free(f->kept);
+    f->kept = blob_segment_free(f->kept);
     w->flying -= f->bytes;
     w->flight_first = (w->flight_first + 1) % SEGMENTS_IN_FLIGHT;
     w->flights--;
@@ -389,105 +364,7 @@ WAITS static int settle_one(struct blob_writer *w)
 
 /* --- Sending a segment. --- */
 
-/* Checksums of the data fragments' blocks and of the segment in one pass over memory. */
-static void segment_hash(struct segment *s, uint8_t *const *data)
-{
-    XXH3_state_t state;
-    uint32_t     left = s->length;
-
-    XXH3_64bits_reset(&state);
-    for (uint32_t i = 0; i < s->k; i++)
-        for (uint32_t at = 0, block = 0; at < s->chunk; at += CHUNK_BLOCK_BYTES, block++) {
-            uint32_t n = s->chunk - at < CHUNK_BLOCK_BYTES ? s->chunk - at : CHUNK_BLOCK_BYTES;
-
-            s->checksums[i][block] = XXH3_64bits(data[i] + at, n);
-            n = n < left ? n : left;   /* What pads the last fragments is not the client's. */
-            XXH3_64bits_update(&state, data[i] + at, n);
-            left -= n;
-        }
-    s->checksum = XXH3_64bits_digest(&state);
-}
-
-static void segment_work(void *arg)
-{
-    struct segment *s = arg;
-    uint8_t        *data[POLICY_FRAGMENTS_MAX];
-
-    for (uint32_t i = 0; i < s->parts; i++)
-        data[i] = s->part[i].buf->data + s->part[i].offset;
-    if (s->erasure)
-        ec_encode(s->ec, data, data + s->k, s->chunk);
-    for (uint32_t i = s->k; i < s->parts; i++)
-        chunk_checksums(data[i], s->chunk, s->checksums[i]);
-    segment_hash(s, data);
-}
-
-/* The last segment of an erasure-coded blob is cut anew: its fragments are shorter than a unit. */
-static int recut(struct blob_writer *w, struct segment *s)
-{
-    uint32_t from_unit = 0, from = 0, left = s->length;
-
-    for (uint32_t i = 0; i < s->k; i++) {
-        struct buf *buf = buf_new(s->chunk);
-        uint32_t    filled = 0;
-
-        if (!buf)
-            return -ENOMEM;
-        s->part[i] = (struct buf_part) { buf, 0, s->chunk };
-        while (filled < s->chunk && left > 0) {
-            const struct buf_part *p = &w->stage[from_unit];
-            uint32_t               have = w->shape.unit - from, n = s->chunk - filled;
-
-            n = n < have ? n : have;
-            n = n < left ? n : left;
-            memcpy(buf->data + filled, p->buf->data + p->offset + from, n);
-            filled += n;
-            left -= n;
-            from += n;
-            if (from == w->shape.unit) {
-                from = 0;
-                from_unit++;
-            }
-        }
-        memset(buf->data + filled, 0, s->chunk - filled);
-    }
-    return 0;
-}
-
-static int segment_build(struct blob_writer *w, struct segment *s)
-{
-    int rc = 0;
-
-    s->length = w->staged;
-    s->chunk = shape_chunk(&w->shape, s->length);
-    s->erasure = w->shape.erasure;
-    s->k = w->shape.k;
-    s->m = w->shape.m;
-    s->ec = w->ec;
-    s->parts = s->erasure ? s->k + s->m : 1;
-    if (!s->erasure || s->length == shape_segment(&w->shape)) {
-        for (uint32_t i = 0; i < s->k; i++) {
-            s->part[i] = w->stage[i];   /* The reference moves. */
-            s->part[i].size = s->chunk;
-            w->stage[i] = (struct buf_part) { 0 };
-        }
-    } else {
-        rc = recut(w, s);
-        for (uint32_t i = 0; i < s->k; i++) {
-            buf_unref(w->stage[i].buf);
-            w->stage[i] = (struct buf_part) { 0 };
-        }
-    }
-    w->staged = 0;
-    for (uint32_t i = s->k; i < s->parts && rc == 0; i++) {
-        s->part[i] = (struct buf_part) { buf_new(s->chunk), 0, s->chunk };
-        if (!s->part[i].buf)
-            rc = -ENOMEM;
-    }
-    return rc;
-}
-
-static struct rpc_message *chunk_message(struct blob_writer *w, struct run *run, const struct segment *s, uint32_t i)
+static struct rpc_message *chunk_message(struct blob_writer *w, struct run *run, const struct blob_segment *s, uint32_t i)
 {
     struct rpc_message *message = rpc_message_new();
     uint32_t            from = s->erasure ? i : 0, blocks = chunk_blocks(s->chunk);
@@ -530,12 +407,12 @@ static struct rpc_message *chunk_message(struct blob_writer *w, struct run *run,
 /* Encodes and sends the segment of a flight. */
 WAITS static void flight_launch(struct flight *f)
 {
-    struct blob_writer *w = f->writer;
-    struct segment     *s = f->segment;
-    struct run         *run = f->run;
+    struct blob_writer  *w = f->writer;
+    struct blob_segment *s = f->segment;
+    struct run          *run = f->run;
 
-    if (s->length <= INLINE_BYTES || env_work(w->client->env, WORK_CPU, segment_work, s))
-        segment_work(s);
+    if (s->length <= INLINE_BYTES || env_work(w->client->env, WORK_CPU, blob_segment_encode, s))
+        blob_segment_encode(s);
     rpc_fan_open(&f->fan, w->client->rpc, call_deadline(w));
     f->sent_at = env_now(w->client->env);
     for (uint32_t i = 0; i < shape_fragments(&w->shape) && !w->failed; i++) {
@@ -556,7 +433,7 @@ WAITS static void flight_launch(struct flight *f)
     if (s->sync)
         f->kept = s;
     else
-        segment_free(s);
+        blob_segment_free(s);
 }
 
 WAITS static void encode_task(void *arg)
@@ -572,7 +449,7 @@ WAITS static void encode_task(void *arg)
 }
 
 /* Puts a segment in flight. The last one of a blob is not worth a task. */
-WAITS static void segment_fly(struct blob_writer *w, struct run *run, struct segment *s, bool end)
+WAITS static void segment_fly(struct blob_writer *w, struct run *run, struct blob_segment *s, bool end)
 {
     struct flight *f = &w->flight[(w->flight_first + w->flights++) % SEGMENTS_IN_FLIGHT];
 
@@ -599,11 +476,11 @@ WAITS static void segment_fly(struct blob_writer *w, struct run *run, struct seg
 /* Sends what is staged. 'end': nothing follows it. */
 WAITS static int segment_send(struct blob_writer *w, bool end)
 {
-    uint32_t        whole = shape_segment(&w->shape);
-    size_t          expected = (size_t)shape_chunk(&w->shape, w->staged) * shape_fragments(&w->shape);
-    struct segment *s;
-    struct run     *run;
-    int             rc = 0;
+    uint32_t             whole = shape_segment(&w->shape);
+    size_t               expected = (size_t)shape_chunk(&w->shape, w->stage.bytes) * shape_fragments(&w->shape);
+    struct blob_segment *s;
+    struct run          *run;
+    int                  rc = 0;
 
     if (!w->last || w->last->state != RUN_FILLING)
         rc = start_run(w);
@@ -613,12 +490,9 @@ WAITS static int segment_send(struct blob_writer *w, bool end)
     if (rc)
         return rc;
     run = w->last;
-    s = calloc(1, sizeof *s);
-    rc = s ? segment_build(w, s) : -ENOMEM;
-    if (rc) {
-        segment_free(s);
-        return give_up(w, rc, "no memory for a segment");
-    }
+    s = blob_segment_new(&w->stage, &w->shape, w->ec);
+    if (!s)
+        return give_up(w, -ENOMEM, "no memory for a segment");
     end = end || (run->segments + 2) * (uint64_t)whole > BLOB_SIZE_MAX;   /* No room for another one. */
     segment_fly(w, run, s, end);
     return w->failed;
@@ -678,29 +552,6 @@ void blob_writer_mend(struct blob_writer *w, const uint8_t id[BLOB_ID_BYTES], ui
         w->place[i] = want >> i & 1 ? device[i] : RING_NONE;
 }
 
-/* Puts up to 'size' bytes into the unit that is filling; returns how many, or a negative code. */
-static int stage(struct blob_writer *w, struct buf *buf, uint32_t offset, uint32_t size)
-{
-    uint32_t         unit = w->shape.unit, used = w->staged % unit;
-    struct buf_part *p = &w->stage[w->staged / unit];
-
-    if (used == 0 && size >= unit && (uintptr_t)(buf->data + offset) % BUF_ALIGN == 0) {
-        *p = (struct buf_part) { buf_ref(buf), offset, unit };
-        return (int)unit;
-    }
-    if (size > unit - used)
-        size = unit - used;
-    if (used == 0 && !p->buf) {
-        p->buf = buf_new(unit);
-        p->offset = 0;
-        if (!p->buf)
-            return -ENOMEM;
-    }
-    memcpy(p->buf->data + p->offset + used, buf->data + offset, size);
-    counter_add(blob_bytes_copied, size);
-    return (int)size;
-}
-
 WAITS int blob_write(struct blob_writer *w, struct buf *buf, uint32_t offset, uint32_t size, struct error *err)
 {
     assert(!w->finished && offset <= buf->capacity && size <= buf->capacity - offset);
@@ -709,14 +560,13 @@ WAITS int blob_write(struct blob_writer *w, struct buf *buf, uint32_t offset, ui
         int n;
 
         /* A full stage is sent only when more comes: the last segment carries the end with it. */
-        if (w->staged == shape_segment(&w->shape) && segment_send(w, false))
+        if (w->stage.bytes == shape_segment(&w->shape) && segment_send(w, false))
             break;
-        n = stage(w, buf, offset, size);
+        n = blob_stage_add(&w->stage, w->shape.unit, buf, offset, size);
         if (n < 0) {
             give_up(w, n, "no memory for a segment");
             break;
         }
-        w->staged += (uint32_t)n;
         offset += (uint32_t)n;
         size -= (uint32_t)n;
     }
@@ -767,7 +617,7 @@ WAITS int blob_writer_finish(struct blob_writer *w, struct arena *arena, Rs__Ext
 {
     int rc = w->failed;
 
-    if (rc == 0 && w->staged > 0)
+    if (rc == 0 && w->stage.bytes > 0)
         rc = segment_send(w, true);
     while (rc == 0 && w->flights > 0)
         rc = settle_one(w);
@@ -792,7 +642,7 @@ WAITS struct blob_writer *blob_writer_free(struct blob_writer *w)
         task_park_shielded();
     for (; w->flights > 0; w->flights--) {
         rpc_fan_close(&w->flight[w->flight_first].fan);
-        segment_free(w->flight[w->flight_first].kept);
+        blob_segment_free(w->flight[w->flight_first].kept);
         w->flight_first = (w->flight_first + 1) % SEGMENTS_IN_FLIGHT;
     }
     for (struct run *run = w->first, *next; run; run = next) {
@@ -805,8 +655,7 @@ WAITS struct blob_writer *blob_writer_free(struct blob_writer *w)
             blob_places_tell(w->client, &run->at, run->deferred, run->id, run->epoch, METHOD_BLOB_FORWARD);
         free(run);
     }
-    for (uint32_t i = 0; i < POLICY_FRAGMENTS_MAX; i++)
-        buf_unref(w->stage[i].buf);
+    blob_stage_clear(&w->stage);
     blob_alive_leave(w->client, &w->alive);
     ring_unref(w->ring);
     free(w->owner_name);
