@@ -11,7 +11,7 @@
 
 COUNTER(sim_rows_damaged, "Simulator: rows read whose bytes were not those of their id.");
 
-enum { ID_BYTES = 8, STEP_MS = 3000 };
+enum { ID_BYTES = 8, STEP_MS = 3000, SET_ADDS_A_LISTING = 50 };
 
 static void shard_of(struct run *run, struct shard *ret_shard)
 {
@@ -274,6 +274,18 @@ WAITS void rows_step(struct run *run, struct life *life, uint32_t client)
     default:
         do_read(run, life, client, key, deadline_of(life));
     }
+}
+
+WAITS void rows_set_step(struct run *run, struct life *life, uint32_t client)
+{
+    uint64_t id = rng_chance(run_rng(run), 1, SET_ADDS_A_LISTING) ? 0 : history_value(&run->history);
+
+    if (id == 0 || id > run->scenario->keys)
+        do_list(run, life, client);
+    else if (rng_chance(run_rng(run), 1, 4))
+        do_swap(run, life, client, (uint32_t)id - 1, 0, id);
+    else
+        do_write(run, life, client, (uint32_t)id - 1, id);
 }
 
 WAITS int rows_verify(struct run *run, struct life *life, uint32_t key)

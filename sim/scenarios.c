@@ -74,6 +74,16 @@ const struct scenario scenarios[] = {
         .verify = rows_verify,
     },
     {
+        .name = "rows-p", .summary = "registers in a network that is cut",
+        .options = ROWS, .faults = FAULT_PARTITION | FAULT_BREAK,
+        .keys = 3, .clients = 2, .steps = 250, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-cp", .summary = "registers; clocks jump and drift, the network is cut",
+        .options = ROWS, .faults = FAULT_CLOCK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 3, .clients = 2, .steps = 250, .step = rows_step, .verify = rows_verify,
+    },
+    {
         .name = "rows-r", .summary = "registers whose replicas move all the time; only the network misbehaves",
         .options = ROWS_MOVE(5, 3), .faults = FAULT_BREAK,
         .keys = 3, .clients = 2, .steps = 400, .think_ms = 150, .step = rows_step, .verify = rows_verify,
@@ -99,6 +109,17 @@ const struct scenario scenarios[] = {
         .options = ROWS_MOVE(7, 5),
         .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
         .keys = 3, .clients = 1, .steps = 300, .think_ms = 150, .deletes = true, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "set-cpr", .summary = "a set that only grows, whose replicas move; clocks jump and drift, the network is cut",
+        .options = ROWS_MOVE(5, 3), .faults = FAULT_CLOCK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 200, .clients = 2, .steps = 200, .think_ms = 300, .step = rows_set_step, .verify = rows_verify,
+    },
+    {
+        .name = "set-dpr", .summary = "the same set; kills, power cuts, blackouts, slow disks, partitions",
+        .options = ROWS_MOVE(5, 3),
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 200, .clients = 2, .steps = 200, .think_ms = 300, .step = rows_set_step, .verify = rows_verify,
     },
     {
         .name = "rows-grow", .summary = "registers whose ring gets more partitions while their replicas move; kills, power cuts, partitions",
