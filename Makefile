@@ -212,10 +212,9 @@ $(TESTLIB): $(TESTLIB_O)
 	$(Q)rm -f $@ && ar rcs $@ $(TESTLIB_O)
 
 # Doubles of what the rest needs for real are only in the tests that name them.
-$(B)/tests/compute/server/life_test: DOUBLE = $(B)/obj/tests/lib/fake_host.o
-$(B)/tests/compute/server/life_test: $(B)/obj/tests/lib/fake_host.o
+$(B)/tests/compute/server/life_test $(B)/tests/compute/server/life_kill_test: $(B)/obj/tests/lib/fake_host.o $(B)/obj/tests/lib/fake_world.o
 $(B)/tests/%: $(B)/obj/tests/%.o $(TESTLIB) $(LIB)
-	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) -o $@ $< $(DOUBLE) $(TESTLIB) $(LIB) $(LDLIBS) -lcmocka
+	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(TESTLIB) $(LIB) $(LDLIBS) -lcmocka
 
 $(FAULTS): tests/cluster/faults.c
 	$(Q)mkdir -p $(@D) && $(CC) -std=gnu17 -O2 $(WARN) -D_GNU_SOURCE -shared -fPIC -o $@ $< -ldl

@@ -1,11 +1,14 @@
 #!/usr/bin/python3
 """Servers that move between two hosts: alive, cold, and away from a host that is gone. Needs what server_life_test.py needs; both hosts are processes here."""
 import base64
+import contextlib
+import glob
 import os
 import re
 import socket
 import subprocess
 import sys
+import time
 import urllib.parse
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
@@ -16,6 +19,8 @@ from guest_work import CHECK, LOAD   # noqa: E402
 
 report = Report()
 STOP_PORT = 7000
+ANYWHERE = {'host': None, 'block_migration': 'auto'}
+PHASES = ['prepare', 'perform3', 'perform3_done', 'finish3', 'confirm3']   # Of libvirt's migration protocol, version 3.
 SILENT_S_MAX = 20   # No answer to a ping; a guest that moves stands still for less than a second, but this machine may have much else to do.
 
 # The guest's user data. Who connects to STOP_PORT ends the writers, and then all that they wrote is read again.
@@ -25,12 +30,17 @@ cd /dev/disk/by-id && ln -s virtio-%.20s virtio-data && mkdir /run/tools && moun
 (/tools/load; /tools/check; echo "checked: $?") &
 '''
 
+# Says again and again which boot this is, as long as its disk takes writes.
+TELL_BOOT = b'''#!/bin/sh
+(while date >/now && sync; do echo "boot $(cat /proc/sys/kernel/random/boot_id)."; sleep 1; done) &
+'''
+
 
 def host_of(lab, server):
     return lab.show(server)['OS-EXT-SRV-ATTR:host']
 
 
-def first_words(lab, server, protocol, kind):
+def first_words(lab, server, protocol, kind, wanted=rb'RFB 003|login: '):
     """What a console's WebSocket says when somebody presses enter, which a screen takes for a wrong greeting."""
     body = {'remote_console': {'protocol': protocol, 'type': kind}}
     url = urllib.parse.urlsplit(lab.api.ok(200, 'POST', '/servers/%s/remote-consoles' % server, body, version='2.60')['remote_console']['url'])
@@ -39,7 +49,7 @@ def first_words(lab, server, protocol, kind):
                    'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n' % (url.query[-48:], url.netloc)).encode())
         s.sendall(b'\x82\x81\0\0\0\0\r')   # One masked byte.
         said = b''
-        while not re.search(rb'RFB 003|login: ', re.sub(rb'\x82[\0-\x7d]', b'', said)):   # A guest may say it letter by letter, each in a frame.
+        while not re.search(wanted, re.sub(rb'\x82[\0-\x7d]', b'', said)):   # A guest may say it letter by letter, each in a frame.
             more = s.recv(4096)
             check(more, said)
             said += more
@@ -56,7 +66,7 @@ def test_moves(hosts, lab):
         lab.says(server, 'login:')
         check(b' 101 ' in first_words(lab, server, 'vnc', 'novnc') and b'login: ' in first_words(lab, server, 'serial', 'serial'))
     with report.test('servers: one moves to another host while it runs'):
-        lab.act(server, 'os-migrateLive', 'ACTIVE', {'host': None, 'block_migration': 'auto'}, version='2.30')
+        lab.act(server, 'os-migrateLive', 'ACTIVE', ANYWHERE, version='2.30')
         check(host_of(lab, server) == 'host1' and len(lab.guests()) == 1)
         check(b'login: ' in first_words(lab, server, 'serial', 'serial'))   # It waits for a name, as it did on the other one.
     with report.test('servers: a cold migration, and back'):
@@ -89,6 +99,58 @@ def test_moves(hosts, lab):
         until(lambda: lab.guests() == [], 30, 'the guest is still where it was')
         lab.delete(server)
         until(lambda: lab.guests() == [], 30, 'a guest is left')
+
+
+def boot_of(lab, server):
+    said = rb'boot [-0-9a-f]{36}\.'
+    return re.search(said, first_words(lab, server, 'serial', 'serial', said))[0]
+
+
+def libvirt_states(server):
+    """What the daemons have noted of the guest, by file."""
+    found = {}
+    for path in glob.glob('/run/rs-*/qemu/*.xml'):
+        with contextlib.suppress(OSError), open(path) as f:
+            found[path] = f.read()
+    return {path: text for path, text in found.items() if server in text}
+
+
+def migrate_until(lab, server, phase):
+    """Returns as soon as a daemon is in that phase. Some last for milliseconds: then it may be a later one, or the end."""
+    (source,), end = libvirt_states(server), time.monotonic() + SLOW_S
+    lab.api.ok(202, 'POST', '/servers/%s/action' % server, {'os-migrateLive': ANYWHERE}, version='2.30')
+    while source in (states := libvirt_states(server)):
+        if any("phase='%s'" % p in text for p in PHASES[PHASES.index(phase):] for text in states.values()):
+            return
+        check(time.monotonic() < end, 'it does not move')
+        time.sleep(0.001)
+
+
+def test_kills(hosts, lab):
+    """Of the source and of the target, around the switch (PHASES=all: in each phase). The guest may go or stay, but it never runs twice, and runs on."""
+    server = lab.create(host='host1', version='2.74', user_data=base64.b64encode(TELL_BOOT).decode())
+    lab.reach(server, 'ACTIVE')
+    lab.says(server, 'login:')
+    boot = boot_of(lab, server)
+    for role, source in ('target', 'host1'), ('source', 'host2'):
+        for phase in PHASES if os.environ.get('PHASES') == 'all' else ['finish3']:
+            with report.test('servers: the %s is killed in phase %s of a live migration' % (role, phase)):
+                if host_of(lab, server) != source:
+                    lab.act(server, 'os-migrateLive', 'ACTIVE', ANYWHERE, version='2.30')
+                check(host_of(lab, server) == source and boot_of(lab, server) == boot, 'it does not move any more')
+                migrate_until(lab, server, phase)
+                hosts.nodes[2].kill()
+                until(lambda: not any("phase='finish3'" in text for text in libvirt_states(server).values()), SLOW_S)
+                states = [re.search(r"state='(\w+)' reason='([^']+)'", text).groups() for text in libvirt_states(server).values()]
+                hosts.nodes[2].start()
+                print('# %s' % states)
+                check(sum(state == 'running' or reason == 'ioerror' for state, reason in states) <= 1, 'two guests have one disk')
+                lab.reach(server, 'ACTIVE')
+                until(lambda: len(lab.guests()) == len(libvirt_states(server)) == 1, SLOW_S, lab.guests)
+                check(boot_of(lab, server) == boot, 'the guest was started anew')
+    with report.test('servers: nothing is left of migrations that were cut short'):
+        lab.delete(server)
+        lab.check_clean()
 
 
 def reachable(hosts, lab, server):
@@ -151,7 +213,7 @@ if __name__ == '__main__':
     if why:
         report.skip('servers: moves between hosts', why)
         report.exit()
-    only = os.environ.get('ONLY', 'moves load').split()
+    only = os.environ.get('ONLY', 'moves load kills').split()
     with Machines() as hosts:
         path = os.environ.get('GUEST_IMAGE')
         if not path:
@@ -160,6 +222,8 @@ if __name__ == '__main__':
         lab = Lab(hosts, path)
         if 'load' in only:
             test_under_load(hosts, lab)
+        if 'kills' in only:
+            test_kills(hosts, lab)
         if 'moves' in only:
             test_moves(hosts, lab)
     report.exit()

@@ -143,7 +143,10 @@ int guest_start(struct hypervisor *h, const struct guest *guest, struct error *e
         abort();   /* It would run twice. */
     g = fake_add(FAKE_GUEST, guest->id);
     snprintf(g->host, sizeof g->host, "%s", h->host);
+    if (g->state == GUEST_PAUSED)
+        g->state = GUEST_RUNNING;
     if (g->state != GUEST_RUNNING) {
+        g->boots++;
         g->exports = 0;
         g->nics = guest->nic_count;
         for (uint32_t i = 0; i < guest->disk_count; i++) {
@@ -299,8 +302,10 @@ int guest_migrate(struct hypervisor *h, const char *id, const char *target_uri, 
     if (fake.move == FAKE_STAYS)
         return error_set(err, -EIO, "the server stays");
     struct fake_thing *g = guest_of(h, id);
-    if (g)
+    if (g) {
         snprintf(g->host, sizeof g->host, "%s", target_uri);
+        g->state = GUEST_PAUSED;
+    }
     DONE();
 }
 

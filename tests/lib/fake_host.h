@@ -19,7 +19,7 @@ struct fake_thing {                      /* A disk, a volume, a port, a guest, a
     char             status[16];         /* Of a volume. */
     char             attachment[64];
     char             export_name[GUEST_DISKS_MAX][64];   /* What a guest has. */
-    uint32_t         exports, nics;
+    uint32_t         exports, nics, boots;
     enum guest_state state;
     uint64_t         size;
 };

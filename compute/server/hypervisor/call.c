@@ -13,6 +13,14 @@ struct job {
     int                rc;
 };
 
+/* libvirt leaves a guest paused, without a job, when whoever moved it went away before telling how that ended. */
+static bool still_moves(virDomainPtr domain)
+{
+    virDomainJobInfo job;
+
+    return virDomainGetJobInfo(domain, &job) != 0 || job.type != VIR_DOMAIN_JOB_NONE;
+}
+
 enum guest_state guest_state_of(virDomainPtr domain, int *ret_reason)
 {
     int state = 0, reason = 0;
@@ -26,7 +34,7 @@ enum guest_state guest_state_of(virDomainPtr domain, int *ret_reason)
     switch (state) {
     case VIR_DOMAIN_PAUSED:
         /* It waits for its disk, or arrives from another host; nobody paused it. */
-        return reason == VIR_DOMAIN_PAUSED_IOERROR || reason == VIR_DOMAIN_PAUSED_MIGRATION ? GUEST_RUNNING : GUEST_PAUSED;
+        return reason == VIR_DOMAIN_PAUSED_IOERROR || (reason == VIR_DOMAIN_PAUSED_MIGRATION && still_moves(domain)) ? GUEST_RUNNING : GUEST_PAUSED;
     case VIR_DOMAIN_SHUTOFF:
         if (virDomainHasManagedSaveImage(domain, 0) == 1)
             return GUEST_SAVED;

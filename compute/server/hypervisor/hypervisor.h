@@ -113,7 +113,10 @@ struct guest_stats {
 WAITS int guest_get_stats(struct hypervisor *h, const char *id, struct guest_stats *ret, struct error *err);
 
 /* Live migration. The target has the guest's taps, by the same names, and what guest_expect() makes; its NBD server takes a disk over with the
- * first request after the switch. The guest stays defined here, and off, until guest_forget(). */
+ * first request after the switch. The guest stays defined here, and off, until guest_forget().
+ *
+ * It arrives paused. When the target's last answer is lost, libvirt lets it go on here although it is there, too: so the caller decides for
+ * one place, durably, before it may run at the target. */
 const char *hypervisor_migrate_uri(const struct hypervisor *h);   /* For the source; a secret of the cluster. NULL: no guest can come. */
 WAITS int guest_expect(struct hypervisor *h, const struct guest *guest, struct error *err);   /* On the target. */
 /* On the source. -ETIMEDOUT: it changes its memory faster than that goes over; after any failure it runs on here. */

@@ -14,7 +14,7 @@ struct move {
 
 static int move(struct hypervisor *h, virConnectPtr c, virDomainPtr domain, void *arg, struct error *err)
 {
-    const unsigned     flags = VIR_MIGRATE_LIVE | VIR_MIGRATE_PERSIST_DEST | VIR_MIGRATE_AUTO_CONVERGE | VIR_MIGRATE_ABORT_ON_ERROR;
+    const unsigned     flags = VIR_MIGRATE_LIVE | VIR_MIGRATE_PAUSED | VIR_MIGRATE_PERSIST_DEST | VIR_MIGRATE_AUTO_CONVERGE | VIR_MIGRATE_ABORT_ON_ERROR;
     struct move       *m = arg;
     char               peer[sizeof "qemu:///system?socket=" + HYPERVISOR_RUN_MAX + 64], uri[128];
     virTypedParameterPtr params = NULL;

@@ -123,9 +123,14 @@ int life_guest_of(struct work *w, struct guest *ret)
 
 int life_guest_on(struct work *w)
 {
-    struct guest guest;
-    int          rc = life_guest_of(w, &guest);
+    struct guest     guest;
+    enum guest_state state;
+    int              rc = guest_get_state(w->nova->hypervisor, w->s->id, &state, w->err);
 
+    if (rc == 0 && state == GUEST_PAUSED)   /* Left by a live migration that failed: its memory is older than its disks. */
+        rc = guest_stop(w->nova->hypervisor, w->s->id, 0, w->err);
+    if (rc == 0)
+        rc = life_guest_of(w, &guest);
     return rc ? rc : guest_start(w->nova->hypervisor, &guest, w->err);
 }
 

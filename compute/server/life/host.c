@@ -101,7 +101,7 @@ int life_look(struct work *w)
     bool             runs = strcmp(w->s->vm_state, "active") == 0 || strcmp(w->s->vm_state, "rescued") == 0;
     int              rc = 0;
 
-    if (!life_is_noted(w->nova->life, w->s->id))
+    if (!life_is_noted(w->nova->life, w->s->id) || strcmp(w->s->host, w->nova->host.name) != 0)
         return 0;
     if (runs)
         rc = guest_get_state(w->nova->hypervisor, w->s->id, &state, w->err);

@@ -4,10 +4,12 @@
  *     0 scheduler: where to       0 scheduler: where to                0 scheduler: it is there now
  *     1 source: off, handed over  1 target: ports are announced        2 target: on
  *     2 target: on; "resized"     2 source: the guest goes
- *                                 3 target: ports are its own
+ *                                 3 target: it goes on; ports are its own
  *
  * 'step' in the record says how far it is. 'host' is whose turn it is, but for step 1 of a live migration. The source's resources are kept in
- * the name of the migration until it is over. */
+ * the name of the migration until it is over.
+ *
+ * A guest runs only where 'host' says. What a live migration that was cut short leaves on the target is paused, and is thrown away. */
 #include "base/log.h"
 #include "compute/server/life/life.h"
 
@@ -148,6 +150,8 @@ WAITS static int receive(struct work *w)
     int          rc = life_is_unwanted(w) ? error_set(w->err, -EINVAL, "The migration was aborted.") : bind_all(w, w->nova->host.name, true);
 
     if (rc == 0)
+        rc = life_guest_gone(w);   /* Of an earlier migration. */
+    if (rc == 0)
         rc = life_guest_of(w, &guest);
     if (rc == 0)
         rc = guest_expect(w->nova->hypervisor, &guest, w->err);
@@ -175,6 +179,7 @@ int life_migrate_failed(struct work *w, int rc)
     struct error why = *w->err;
 
     bind_all(w, w->s->host, false);
+    life_note(w->nova, w->s->id);   /* It may stand still for a switch that never came. */
     *w->err = why;
     return life_end(w, rc, stayed, NULL);
 }
@@ -190,7 +195,7 @@ WAITS static int send(struct work *w)
     if (rc == 0 && (state == GUEST_RUNNING || state == GUEST_PAUSED)) {   /* Else it went before this process ended. */
         rc = uri ? life_send_guest(w, uri, deadline)
                  : error_set(w->err, -ENOSYS, "The host %s takes no guests that run.", w->s->target_host);
-        if (rc) {
+        if (rc && rc != -ECANCELED) {   /* Else the next process looks where it is. */
             rc = life_migrate_failed(w, rc);   /* Not again and again: whoever wants it can ask again. */
             return rc ? rc : -E_STALE;
         }
@@ -200,12 +205,23 @@ WAITS static int send(struct work *w)
     return rc ? rc : life_change(w, gone_over, NULL);
 }
 
+/* Before anything else, since it stands still. */
+WAITS static int arrive(struct work *w)
+{
+    enum guest_state state;
+    int              rc = guest_get_state(w->nova->hypervisor, w->s->id, &state, w->err);
+
+    if (rc || state != GUEST_PAUSED || strcmp(w->s->vm_state, "paused") == 0)
+        return rc;
+    return guest_pause(w->nova->hypervisor, w->s->id, false, w->err);
+}
+
 int life_migrate(struct work *w)
 {
     int rc;
 
     if (w->s->step == 3)
-        return 0;   /* What is left is to be told that it is here. */
+        return arrive(w);
     rc = w->s->step == 1 ? receive(w) : send(w);
     return rc ? rc : -E_STALE;
 }

@@ -360,6 +360,8 @@ static void check_move(struct fixture *f, const struct hypervisor_options *here,
     f->h = hypervisor_stop(f->h);
     f->h = target;
     f->network = network;
+    wait_state(f, GUEST_PAUSED, 60);
+    OK(guest_pause(f->h, f->id, false, &err));
     wait_state(f, GUEST_RUNNING, 60);
 
     sit_down(f);
