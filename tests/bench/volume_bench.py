@@ -1,0 +1,105 @@
+#!/usr/bin/python3
+"""Volumes over NBD under the fio jobs of the peers, and what a snapshot and a clone of 1 TiB cost.
+
+    PEERS=../shared/peers RUNTIME=5 ROUNDS=3 tests/bench/volume_bench.py [snapshot] [POLICY...]
+
+Where Ceph runs (PEERS/ceph/up, then rbd-nbd up) each round of a case is followed by one on RBD. CASES names sections of the job file.
+Prints one JSON line a case, with the medians of its rounds. Figures of docs/performance.md."""
+import glob
+import json
+import os
+import statistics
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), 'api'))
+from cinder_test import Api   # noqa: E402
+from cloud import TOP, Cloud, check, payload   # noqa: E402
+from nbd_client import Disk   # noqa: E402
+
+JOBS = os.path.join(os.environ.get('PEERS', TOP + '/../shared/peers'), 'ceph/fio/block.fio')
+CEPH = os.environ.get('CEPH_DATA', '/tmp/peer-ceph') + '/run'
+RBD = {'replicated-3': CEPH + '/nbd-3.sock', 'ec-4-2': CEPH + '/nbd-ec.sock'}
+CASES = os.environ.get('CASES', 'seqwrite-1m-qd8 seqread-1m-qd8 randread-qd32 randwrite-qd1-fsync randwrite-qd32 randwrite-qd32-fsync').split()
+ROUNDS, GIB = int(os.environ.get('ROUNDS', '3')), 1 << 30
+
+
+def read(path):
+    with open(path) as f:
+        return f.read()
+
+
+def cpu_s(pids):
+    return sum(int(ticks) for pid in pids for ticks in read('/proc/%d/stat' % pid).rpartition(')')[2].split()[11:13]) / os.sysconf('SC_CLK_TCK')
+
+
+def bytes_written(pid):
+    return int(dict(line.split(': ') for line in read('/proc/%d/io' % pid).splitlines())['write_bytes'])
+
+
+def fio(case, uri, pids):
+    before, written = cpu_s(pids), sum(map(bytes_written, pids))
+    out = subprocess.run(['fio', '--section=' + case, '--output-format=json', JOBS], env={'RUNTIME': '5', **os.environ, 'URI': uri, 'SIZE': '4g'},
+                         stdout=subprocess.PIPE, text=True, check=True).stdout
+    done = json.loads(out[out.index('{'):])['jobs'][0]['read' if 'read' in case else 'write']
+    return {'iops': done['iops'], 'mb_s': done['bw_bytes'] / 1e6, 'cpu_us': (cpu_s(pids) - before) * 1e6 / done['total_ios'],
+            'write_amplification': (sum(map(bytes_written, pids)) - written) / done['io_bytes']}
+
+
+def medians(rounds):
+    return {name: round(statistics.median(r[name] for r in rounds), 1) for name in rounds[0]}
+
+
+def compare(cloud, api, policy):
+    api.ok(200, 'POST', '/types', {'volume_type': {'name': policy, 'extra_specs': {'ringstack:storage_policy': policy}}})
+    volume = api.volume(size=4, volume_type=policy)['id']
+    targets = {'ringstack': ('nbd+unix:///%s?socket=%s/nbd.sock' % (volume, cloud.data), [cloud.process.process.pid])}
+    if os.path.exists(RBD[policy]):
+        targets['rbd'] = ('nbd+unix:///?socket=' + RBD[policy], [int(read(f)) for f in glob.glob(CEPH + '/*.pid')])
+    for target in targets.values():
+        fio('fill', *target)
+    for case in CASES:
+        rounds = [{name: fio(case, *target) for name, target in targets.items()} for _ in range(ROUNDS)]
+        line = {'policy': policy, 'case': case, **{name: medians([r[name] for r in rounds]) for name in targets}}
+        if 'rbd' in targets:
+            line['times'] = [round(r['ringstack']['iops'] / r['rbd']['iops'], 1) for r in rounds]
+        print(json.dumps(line), flush=True)
+
+
+def make(cloud, api, kind, **fields):
+    """Its id, and what it took from the request until it is available."""
+    pid = cloud.process.process.pid
+    written, began = bytes_written(pid), time.monotonic()
+    made = api.ok(202, 'POST', '/%ss' % kind, {kind: fields})[kind]
+    while made['status'] == 'creating':
+        made = api.ok(200, 'GET', '/%ss/%s' % (kind, made['id']))[kind]
+    check(made['status'] == 'available', made)
+    return made['id'], {'ms': (time.monotonic() - began) * 1000, 'written_kib': (bytes_written(pid) - written) / 1024}
+
+
+def snapshots(cloud, api):
+    """Of a volume that is open, and was just written to, with 1 MiB in each of its GiB."""
+    api.ok(200, 'PUT', '/os-quota-sets/' + api.project, {'quota_set': {'gigabytes': -1}})
+    volume, data, costs = api.volume(size=1024)['id'], payload(0, 1 << 20), {'snapshot': [], 'clone': []}
+    with Disk(cloud.base + 9, volume) as disk:
+        for at in range(1024):
+            disk.write(at * GIB, data)
+        for i in range(9):
+            disk.write(0, payload(i, 4096))
+            snapshot, cost = make(cloud, api, 'snapshot', volume_id=volume, force=True)
+            costs['snapshot'].append(cost)
+            clone, cost = make(cloud, api, 'volume', snapshot_id=snapshot)
+            costs['clone'].append(cost)
+            with Disk(cloud.base + 9, clone) as copy:
+                check(copy.read(0, 4096) == payload(i, 4096) and copy.read(1023 * GIB, len(data)) == data)
+    for case, rounds in costs.items():
+        print(json.dumps({'case': case, **medians(rounds), 'max_ms': round(max(r['ms'] for r in rounds), 1)}), flush=True)
+
+
+for what in sys.argv[1:] or ['snapshot', *RBD]:
+    with Cloud('--no-compute', '--no-access-log') as running:
+        if what == 'snapshot':
+            snapshots(running, Api(running))
+        else:
+            compare(running, Api(running), what)
