@@ -53,6 +53,8 @@ WEB     := $(sort $(wildcard tests/web/*_test.py))
 T       ?=
 N       ?= 200
 J       ?= 2
+# Tests at a time: they wait for a third of theirs, for disks and time-outs.
+TEST_J  ?= $(shell expr $(J) \* 3 / 2)
 PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
 
 .SECONDARY:
@@ -70,21 +72,21 @@ run: deps-build
 ## test: install what is missing, build, run every test (T=pattern picks; SAN=address or undefined)
 test: deps-build deps-test
 	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 all programs
-	$(Q)B=$(B) tools/run-tests --jobs $(J) --log $(B)/logs $(call PICK,$(TESTS) $(PAGES) $(REPLAY) $(API) $(CLUSTER))
+	$(Q)B=$(B) tools/run-tests --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(TESTS) $(PAGES) $(REPLAY) $(API) $(CLUSTER))
 
 ## test-unit: as test, without the API tests and without installing
 test-unit:
 	$(Q)$(MAKE) --no-print-directory -j$(J) programs
-	$(Q)B=$(B) tools/run-tests --jobs $(J) --log $(B)/logs $(call PICK,$(TESTS) $(PAGES) $(REPLAY))
+	$(Q)B=$(B) tools/run-tests --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(TESTS) $(PAGES) $(REPLAY))
 
 test-api: all
-	$(Q)B=$(B) tools/run-tests --log $(B)/logs $(call PICK,$(API))
+	$(Q)B=$(B) tools/run-tests --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(API))
 
 ## test-api-san: the API tests that stress the program most, on one built with AddressSanitizer and UndefinedBehaviorSanitizer
 API_SAN  = $(foreach t,swift_rest swift_rest_nodes nodes nodes_tls drives crash s3_boto s3_config s3_multipart s3_encryption iam sts cinder cinder_use cinder_backup glance glance_volume glance_import neutron network_agent cluster_form ring_move large_container,tests/api/$(t)_test.py)
 test-api-san:
 	$(Q)$(MAKE) --no-print-directory -j$(J) SAN=address,undefined sanitized
-	$(Q)RINGSTACK=$(CURDIR)/$(B)/san-address-undefined/ringstack B=$(B) tools/run-tests --log $(B)/logs/san $(call PICK,$(API_SAN))
+	$(Q)RINGSTACK=$(CURDIR)/$(B)/san-address-undefined/ringstack B=$(B) tools/run-tests --jobs $(TEST_J) --log $(B)/logs/san $(call PICK,$(API_SAN))
 sanitized: $(B)/ringstack
 
 ## test-clients: stock S3, Swift and NBD clients, and a Linux guest, do real work (CLIENTS='aws restic ...' picks; GUEST=folder of its image)
@@ -131,7 +133,7 @@ sim: all
 
 ## sim-mutants: the simulator must find each deliberately broken variant
 sim-mutants:
-	$(Q)$(MAKE) --no-print-directory B=$(B)/mutants CPPFLAGS=-DRINGSTACK_MUTANTS $(B)/mutants/ringstack
+	$(Q)$(MAKE) --no-print-directory -j$(J) $(B)/mutants/ringstack
 	$(Q)tests/sim/mutants $(B)/mutants/ringstack
 
 ## model: check the row protocol's Promela models with SPIN
@@ -161,7 +163,7 @@ bench: all
 lint:
 	$(Q)tools/tidy
 	$(Q)dashboard/check
-	$(Q)$(MAKE) --no-print-directory B=$(B)/clang CC=clang-14 -j$(J) lint-compile
+	$(Q)$(MAKE) --no-print-directory B=$(B)/clang CC=clang-14 OPT=-O0 -j$(J) lint-compile
 lint-compile: $(LIB)
 fmt:
 	$(Q)clang-format-14 -i $$(git diff --name-only HEAD -- '*.c' '*.h')
@@ -180,6 +182,14 @@ bin/ringstack: $(B)/ringstack
 
 $(B)/ringstack: $(CMD_O) $(LIB)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(CMD_O) $(LIB) $(LDLIBS)
+
+# Only files that know of mutants are compiled again. They come before the library, so the linker has no need of its sound ones.
+MUTANT_C := $(shell grep -l 'storage/mutant\.h' $(ROOM_C) $(CMD_C))
+$(B)/mutants/ringstack: $(MUTANT_C:%.c=$(B)/obj/mutants/%.o) $(filter-out $(MUTANT_C:%.c=$(B)/obj/%.o),$(CMD_O)) $(LIB)
+	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS)
+
+$(B)/obj/mutants/%.o: %.c | $(GEN_H)
+	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) -DRINGSTACK_MUTANTS $(CFLAGS) -MMD -MP -c -o $@ $<
 
 # The dashboard is built once, whatever the C is built for. Without npm there is an empty one, and the program says so; that is tried
 # again as soon as there is npm. With INSTALL=1 npm is installed, while the C is being compiled.
