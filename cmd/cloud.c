@@ -422,8 +422,8 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         return rc;
     if ((rc = start_rpc(cloud, err)) != 0)
         return rc;
-    /* A proxy has one without devices: it makes the answers of the storage role known to its RPC. */
-    if ((cloud->plan->storage || cloud->plan->proxy) && (rc = storage_service_new(cloud->rpc, &cloud->hlc, &cloud->service)) != 0)
+    /* Other roles have one without devices: it makes the answers of the storage role known to their RPC. */
+    if ((rc = storage_service_new(cloud->rpc, &cloud->hlc, &cloud->service)) != 0)
         return error_set(err, rc, "no memory");
     if ((rc = start_network(cloud, err)) != 0)
         return rc;

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Goal: invariants 1, 2 and 6 on many hosts, whatever happens to them.
 Method: real processes, one a host, under a load that knows what it may be told; one fault after the other. For each, the share of
-requests that succeeded and the longest time without a success are printed. Without arguments a short form runs: a few faults, and half as long.
+requests that succeeded and the longest time without a success are printed, and redundancy has to be full again. Without arguments a short
+form runs: a few faults, half as long, and nobody waits for repair.
   cluster_test.py [--all | NAME...]"""
 import os
 import random
@@ -10,7 +11,7 @@ import subprocess
 import sys
 import time
 
-from hosts import MEMBERS, Cluster, Report, check, enclose, missing, together
+from hosts import MEMBERS, Cluster, Report, address, check, counter, enclose, missing, together
 from load import Load, in_the_end
 
 FAULTS = []                          # (name, function, whether it is in the short form, whether it wants etcd, what the load asks for)
@@ -194,6 +195,7 @@ def rot_in_service(cluster, wait):
     host.stop()
     host.start()
     wait(3)
+    cluster.scrub()     # What nobody happened to read.
 
 
 @fault()
@@ -266,8 +268,19 @@ def lose_zones_in_turn(cluster, wait):
     wait(15)
     together([h.start for h in cluster.storage(2)])
     with cluster.load.rest():
-        cluster.mend()
+        cluster.whole_blobs()
+        cluster.whole_rows()
         away(cluster, wait, *[h.node for h in cluster.storage(3)])
+
+
+@fault()
+def add_host(cluster, wait):
+    """One that the cluster has never seen gets its share; then one of another zone may fail."""
+    cluster.load.scatter(100)
+    cluster.add(18)
+    cluster.move('add', '--node', '18')
+    check(counter(cluster, 'row_fill_rows', address(18)) > 0, 'it got nothing')
+    away(cluster, wait, 16)
 
 
 @fault()
@@ -348,6 +361,12 @@ def main():
                     run(cluster, wait)
                     load.figures.tell(name, start)
                 load.check()
+                cluster.in_service()
+                if names:
+                    cluster.whole_blobs()
+        if names:
+            with report.test('cluster__all_replicas_of_rows_are_alike_again'):     # Those of each fault: it had containers of its own.
+                cluster.whole_rows()
         if report.failed:
             cluster.keep_logs()
     report.exit()

@@ -17,17 +17,17 @@ import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), 'api'))
-from cloud import PASSWORD, PROGRAM, TOP, Process, Report, check, counter, make_ca, make_cert
+from cloud import PASSWORD, PROGRAM, TOP, Process, Report, check, counter, make_ca, make_cert, until
 
 ROOM = '/run/ringstack-cluster'      # Of this mount namespace only.
 FAULTS = os.path.join(TOP, os.environ.get('B', 'build'), 'tests/cluster/faults.so')
 BASE = 15000
-ZONES = {1: 3, 2: 1, 3: 2, 4: 1, 5: 2, 6: 3, 11: 1, 12: 1, 13: 1, 14: 2, 15: 2, 16: 3, 17: 3}    # Node -> zone.
+ZONES = {1: 3, 2: 1, 3: 2, 4: 1, 5: 2, 6: 3, 11: 1, 12: 1, 13: 1, 14: 2, 15: 2, 16: 3, 17: 3, 18: 2}    # Node -> zone.
 CONTROL, PROXIES, STORAGE = (1,), (2, 3), (11, 12, 13, 14, 15, 16, 17)
 MEMBERS = (4, 5, 6)                  # Of etcd, for a cluster whose control store is there.
 DRIVE_MIB = 400
 MOVE_S = 600                         # Longer than that no change of rings takes here, and no repair.
-QUIET_S = 70                         # A drive leaves it to another one to mend a blob for 30 s, or twice that.
+COMPARE_S = 40                       # In that time the replicas of every shard are compared: GC_REPAIR_MS, and the walk.
 
 
 def run(*args, **options):
@@ -106,6 +106,7 @@ class Host:
             self.faults = mmap.mmap(f.fileno(), 4096)
         self.process = Process(['node', '--config', self.dir + '/conf'], self.dir + '/log',
                                before=['nsenter', '--net=/run/netns/' + self.link])
+        self.process.program = ROOM + '/ringstack'
 
     def drive(self, device):
         return '%s/drive%d' % (self.dir, device)
@@ -230,30 +231,42 @@ class Cluster:
         for i, n in enumerate(STORAGE):
             self.hosts[n] = Host(n, (2 * i, 2 * i + 1))
         self.install(program or PROGRAM)
-        for host in self.hosts.values():
-            host.process.program = ROOM + '/ringstack'
         with open(ROOM + '/password', 'w') as f:
             f.write(PASSWORD + '\n')
         make_ca(ROOM, 'ca')
-        common = '[cluster]\nid = 7e57c1a57e14\ncontrol-node = 1\npolicies = %s\n' % policies
+        self.common = '[cluster]\nid = 7e57c1a57e14\ncontrol-node = 1\npolicies = %s\n' % policies
         if etcd:
-            common += '[etcd]\nmembers = %s\n' % ' '.join('http://%s:2379' % address(n) for n in MEMBERS)
+            self.common += '[etcd]\nmembers = %s\n' % ' '.join('http://%s:2379' % address(n) for n in MEMBERS)
+        self.small = '' if program else 'shard-rows = 100\n'     # An older program may not know it.
+        self.configure()
+        if etcd:
+            self.hosts.update({n: Member(n) for n in MEMBERS})
+
+    def configure(self):
+        common = self.common
         for n in self.hosts:
             common += '[node %d]\naddress = %s:6200\n' % (n, address(n))
         for host in self.hosts.values():
             for d in host.devices:
                 common += '[device %d]\nnode = %d\nzone = %d\nhost = h%d\npath = %s\n' % (d, host.node, host.zone, host.node, host.drive(d) + '/data')
-        small = '' if program else 'shard-rows = 100\n'     # An older program may not know it.
         for n, host in self.hosts.items():
             make_cert(ROOM, 'ca', 'node%d' % n)
             role = 'control' if n in CONTROL else 'proxy' if n in PROXIES else 'storage'
             with open(host.dir + '/conf', 'w') as f:
                 f.write(common + '[self]\nnode = %d\nroles = %s\ndata = %s/state\nlisten = %s\nport-base = %d\naccess-log = false\n%s'
                         '[tls]\nca = %s/ca.pem\ncert = %s/node%d.pem\nkey = %s/node%d-key.pem\n' % (
-                            n, role, host.dir, address(n), BASE, 'admin-password-file = %s/password\n' % ROOM if role == 'proxy' else small,
+                            n, role, host.dir, address(n), BASE, 'admin-password-file = %s/password\n' % ROOM if role == 'proxy' else self.small,
                             ROOM, ROOM, n, ROOM, n))
-        if etcd:
-            self.hosts.update({n: Member(n) for n in MEMBERS})
+
+    def add(self, node):
+        """One more storage host, with empty drives. The others learn of it by a restart each."""
+        others, first = list(self.hosts.values()), 2 * len(self.storage())
+        self.hosts[node] = Host(node, (first, first + 1))
+        self.configure()
+        for host in others:
+            host.renew()
+        self.hosts[node].start()
+        self.in_service(self.hosts[node].devices)
 
     def install(self, program):
         """What starts from now on."""
@@ -299,22 +312,57 @@ class Cluster:
 
     def settle(self, what, gone=None):
         begun = time.monotonic()
-        while any(r['moving'] or r['moves_later'] or gone in [d['id'] for d in r['devices']] for r in json.loads(self.command('ring', 'status', '--json'))['rings']):
+        while any(r['moving'] or r['moves_later'] or gone in [d['id'] for d in r['devices']] for r in self.status('ring')['rings']):
             check(time.monotonic() - begun < MOVE_S, 'after %d s: %s' % (MOVE_S, self.command('ring', 'status')))
             time.sleep(0.5)
         print('# %s: done after %.1f s' % (what, time.monotonic() - begun))
 
-    def mend(self):
-        """Waits until copies and fragments that were missing are written anew: nobody wrote any for a while."""
-        begun = last = time.monotonic()
-        before = None
-        while time.monotonic() - last < QUIET_S:
-            written = sum(n.get('bytes_written', 0) for n in json.loads(self.command('repair', 'status', '--json'))['nodes'])
-            if written != before:
-                before, last = written, time.monotonic()
-            check(last - begun < MOVE_S, 'after %d s: %s' % (MOVE_S, self.command('repair', 'status')))
+    def status(self, what):
+        return json.loads(self.command(what, 'status', '--json'))
+
+    def scrub(self):
+        """Every drive reads all that it has."""
+        def drives():
+            return [d for n in self.status('repair')['nodes'] for d in n['scrub']]
+        begun = int(time.time())
+        self.command('scrub', 'start')
+        until('scrub', lambda: all(d['round_began'] >= begun and not d['reading'] for d in drives()), MOVE_S)
+
+    def walk(self):
+        """Every drive looks for the other fragments of its blobs, from the start. True: none was missing."""
+        def idle():
+            nodes[:] = self.status('repair')['nodes']
+            return all('walks' in n and not n['walking'] and not n['blobs_queued'] for n in nodes)
+        nodes = []
+        until('the walks at hand end', idle, MOVE_S)
+        before, short = {n['node']: n for n in nodes}, self.count('mend_blobs_short')
+        self.command('repair', 'start')
+        until('another walk', lambda: idle() and all(n['walks'] > before[n['node']]['walks'] for n in nodes), MOVE_S)
+        return self.count('mend_blobs_short') == short and all(n['bytes_written'] == before[n['node']]['bytes_written'] and not n['blobs_failed'] for n in nodes)
+
+    def in_service(self, wanted=None):
+        """Waits until the control host says so of these drives, or of all in the rings."""
+        wanted = set(wanted or (d['id'] for r in self.status('ring')['rings'] for d in r['devices']))
+        until('all drives are in service', lambda: wanted <= {d['id'] for d in self.status('cluster')['devices'] if d['state'] == 'in service'})
+
+    def whole_blobs(self):
+        """Waits until every drive has each copy and fragment that belongs there."""
+        begun = time.monotonic()
+        self.in_service()
+        until('no fragment is missing', self.walk, MOVE_S)
+        print('# blobs are whole after %.0f s' % (time.monotonic() - begun))
+
+    def whole_rows(self):
+        """Waits for a round of comparisons in which no shard's replicas differ."""
+        begun, differed = time.monotonic(), None
+        while differed is None or time.monotonic() - since < COMPARE_S:
+            if (now := self.count('repair_shards_differ')) != differed:
+                differed, compared, since = now, self.count('repair_shards_compared'), time.monotonic()
+            check(since - begun < MOVE_S, 'replicas still differ after %d s' % MOVE_S)
             time.sleep(1)
-        print('# mended within %.0f s: %.1f MiB' % (last - begun, before / 2**20))
+        compared = self.count('repair_shards_compared') - compared
+        check(compared > 0, 'no shard is compared')
+        print('# rows are whole after %.0f s: %d comparisons' % (since - begun, compared))
 
     def __enter__(self):
         together([h.start for h in self.hosts.values()])
