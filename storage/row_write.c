@@ -50,7 +50,7 @@ static int vote_result(const struct row_vote *vote, int refusal)
     switch (vote->fsm.now) {
     case ROW_VOTE_COMMITTED: return 0;
     case ROW_VOTE_OUTBID: return refusal == -E_STALE || refusal == -E_EPOCH ? refusal : -E_OUTBID;
-    case ROW_VOTE_REFUSED: return refusal ? refusal : -E_UNAVAILABLE;
+    case ROW_VOTE_REFUSED: return refusal ? refusal : vote->not_now ? -E_UNSURE : -E_UNAVAILABLE;   /* A duplicate may find the device back. */
     default: return -E_UNSURE;
     }
 }

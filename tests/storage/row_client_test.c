@@ -186,7 +186,7 @@ static void two_down(struct row_cluster *c, void *arg)
     assert_string_equal(get(c, "a"), "!E_UNAVAILABLE");
     assert_int_equal(put(c, "a", "two", 1), -E_UNSURE);   /* One has it. */
     row_cluster_down(row_cluster_holder(c, 2));
-    assert_int_equal(put(c, "a", "three", 1), -E_UNAVAILABLE);   /* Nobody has it. */
+    assert_int_equal(put(c, "a", "three", 1), -E_UNSURE);   /* Nobody has it, but they would take a duplicate later. */
     for (int i = 0; i < 3; i++)
         row_cluster_up(row_cluster_holder(c, i));
     const char *now = get(c, "a");
