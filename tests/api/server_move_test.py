@@ -69,6 +69,13 @@ def test_moves(hosts, lab):
         lab.act(server, 'os-migrateLive', 'ACTIVE', ANYWHERE, version='2.30')
         check(host_of(lab, server) == 'host1' and len(lab.guests()) == 1)
         check(b'login: ' in first_words(lab, server, 'serial', 'serial'))   # It waits for a name, as it did on the other one.
+    with report.test('servers: one that is paused moves there and back, and stays so'):
+        lab.act(server, 'pause', 'PAUSED')
+        for target in 'host2', 'host1':
+            lab.act(server, 'os-migrateLive', 'PAUSED', ANYWHERE, version='2.30')
+            check(host_of(lab, server) == target and ["state='paused'" in text for text in libvirt_states(server).values()] == [True])
+        lab.act(server, 'unpause', 'ACTIVE')
+        check(b'login: ' in first_words(lab, server, 'serial', 'serial'))
     with report.test('servers: a cold migration, and back'):
         lab.act(server, 'migrate', 'VERIFY_RESIZE')
         check(host_of(lab, server) == 'host2')

@@ -205,15 +205,17 @@ WAITS static int send(struct work *w)
     return rc ? rc : life_change(w, gone_over, NULL);
 }
 
-/* Before anything else, since it stands still. */
+/* Before anything else, since it stands still. One that its owner has paused runs for a moment, too: only that makes QEMU 7.2 take its disks
+ * over, and without them it aborts in the next migration. */
 WAITS static int arrive(struct work *w)
 {
     enum guest_state state;
     int              rc = guest_get_state(w->nova->hypervisor, w->s->id, &state, w->err);
 
-    if (rc || state != GUEST_PAUSED || strcmp(w->s->vm_state, "paused") == 0)
+    if (rc || (state != GUEST_PAUSED && state != GUEST_RUNNING))
         return rc;
-    return guest_pause(w->nova->hypervisor, w->s->id, false, w->err);
+    rc = guest_pause(w->nova->hypervisor, w->s->id, false, w->err);
+    return rc || strcmp(w->s->vm_state, "paused") != 0 ? rc : guest_pause(w->nova->hypervisor, w->s->id, true, w->err);
 }
 
 int life_migrate(struct work *w)
