@@ -234,7 +234,7 @@ WAITS static void work(struct mend *m, const struct mend_item *item)
         m->working--;
         return;
     }
-    if (claim(m, item, &place)) {
+    if ((item->forward || mend_pace(m, MEND_BLOB_COST_BYTES) == 0) && claim(m, item, &place)) {   /* Forwarding has to keep up with writers. */
         failed = d->device->state == DEVICE_IN_SERVICE && mend_blob(m, d, item->blob, item->level >= LATER, &joins, &policy) == MEND_FAILED;
         m->at_work[place] = NULL;
     }

@@ -28,6 +28,7 @@ enum {
     MEND_WORKERS = 8,                        /* Blobs worked on at once, in one process, ... */
     MEND_ROOM_BYTES = 96 * 1024 * 1024,      /* ... and what they may have in memory together: six large ones. */
     MEND_BYTES_PER_S = 64 * 1024 * 1024,     /* The default limit of what is read and written anew, for one process. */
+    MEND_BLOB_COST_BYTES = 96 * 1024,        /* What each blob counts against it besides: its look-ups, syncs and proofs. */
     MEND_BLOBS_PER_S = 5000,                 /* Fragments that one device's walk looks at. */
     MEND_PASS_MS = 30 * 60 * 1000,           /* Between two walks when nothing changes. */
     MEND_AGAIN_MS = 30 * 1000,               /* After one that left something undone, or while a ring is moving. */
