@@ -38,6 +38,8 @@ WAITS static int draft_finish(struct disk *disk, struct draft *draft)
     while (marks < disk->marks && disk->mark[marks].draft <= border)
         marks++;
     index_begin(&text, disk->index, disk->indexes);
+    /* The batch that names the segment's own group may come later than those of this index, or never. */
+    record_put_group(&text, &table_group(&disk->table, draft->number / GROUP_SEGMENTS)->about);
     if (marks)
         text_add(&text, slice_of(disk->history.data, disk->mark[marks - 1].end));
     rc = text.failed ? -ENOMEM : segment_close(disk, draft->number, chunks_of(draft), bytes, text_slice(&text), &draft->index);
