@@ -55,6 +55,7 @@ N       ?= 200
 J       ?= 2
 # Tests at a time: they wait for a third of theirs, for disks and time-outs.
 TEST_J  ?= $(shell expr $(J) \* 3 / 2)
+GUEST_DEPS = $(if $(wildcard $(or $(GUEST),../shared/guest)/build-guest),guest)
 PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
 
 .SECONDARY:
@@ -91,7 +92,7 @@ sanitized: $(B)/ringstack
 
 ## test-clients: stock S3, Swift and NBD clients, and a Linux guest, do real work (CLIENTS='aws restic ...' picks; GUEST=folder of its image)
 test-clients: deps-build
-	$(Q)tools/install-deps clients $(if $(wildcard $(or $(GUEST),../shared/guest)/build-guest),guest)
+	$(Q)tools/install-deps clients $(GUEST_DEPS)
 	$(Q)$(MAKE) --no-print-directory -j$(J) all
 	$(Q)tests/clients/clients_test.py $(CLIENTS)
 
@@ -103,7 +104,7 @@ test-cluster: deps-build deps-test
 
 ## test-web: the dashboard by real clicks in headless Chromium (WEB_PICTURES=folder for screenshots, GUEST=folder of a guest's image)
 test-web: deps-build
-	$(Q)tools/install-deps test web dashboard $(if $(wildcard $(or $(GUEST),../shared/guest)/build-guest),guest)
+	$(Q)tools/install-deps test web dashboard $(GUEST_DEPS)
 	$(Q)$(MAKE) --no-print-directory -j$(J) all
 	$(Q)tools/run-tests --log $(B)/logs $(WEB)
 
@@ -125,7 +126,7 @@ programs: $(call PICK,$(TESTS) $(REPLAY)) $(FAULTS)
 deps-build:
 	$(Q)tools/install-deps build run
 deps-test:
-	$(Q)tools/install-deps test
+	$(Q)tools/install-deps test $(GUEST_DEPS)
 
 ## sim: explore N seeds of every scenario (N=1000), or replay one (SEED=..., T=scenario)
 sim: all

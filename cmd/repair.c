@@ -181,7 +181,7 @@ int cmd_repair(int argc, char **argv)
                          "  status          of every node; also without a command\n"
                          "  start           look at everything now\n"
                          "  pause, resume   in the whole cluster\n"
-                         "  limit RATE      bytes a second that each process writes: 200M, default (64M), none\n"
+                         "  limit RATE      bytes a second that each process writes, a blob counting 96K more: 200M, default (64M), none\n"
                          "  replace DEVICE  an empty drive has been put in the place of this lost one of this node", argc, argv, print_repair);
 }
 

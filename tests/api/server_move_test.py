@@ -21,7 +21,7 @@ report = Report()
 STOP_PORT = 7000
 ANYWHERE = {'host': None, 'block_migration': 'auto'}
 PHASES = ['prepare', 'perform3', 'perform3_done', 'finish3', 'confirm3']   # Of libvirt's migration protocol, version 3.
-SILENT_S_MAX = 20   # No answer to a ping; a guest that moves stands still for less than a second, but this machine may have much else to do.
+SILENT_S_MAX = 20   # No answer to a ping; a guest that moves stands still for a second or two, but this machine may have much else to do.
 
 # The guest's user data. Who connects to STOP_PORT ends the writers, and then all that they wrote is read again.
 WORK = r'''#!/bin/sh

@@ -263,13 +263,13 @@ def away(cluster, wait, *nodes):
 
 @fault(sizes=[16385, 60000, 262145])
 def lose_zones_in_turn(cluster, wait):
-    """What is written while one is away gets its copies there, so that the next one may go."""
+    """What is written while one is away gets its copies there, without anybody asking for it, so that the next one may go."""
     kill(cluster.storage(2))
     wait(15)
     together([h.start for h in cluster.storage(2)])
     with cluster.load.rest():
-        cluster.whole_blobs()
         cluster.whole_rows()
+        cluster.mended()
         away(cluster, wait, *[h.node for h in cluster.storage(3)])
 
 

@@ -328,16 +328,20 @@ class Cluster:
         self.command('scrub', 'start')
         until('scrub', lambda: all(d['round_began'] >= begun and not d['reading'] for d in drives()), MOVE_S)
 
+    def mended(self, since=None):
+        """Waits until the walks that drives have begun are done, and later ones than those of 'since'. What the nodes say then."""
+        def done():
+            nodes[:] = self.status('repair')['nodes']
+            return all('walks' in n and not n['walking'] and not n['blobs_queued'] and (not since or n['walks'] > since[n['node']]['walks']) for n in nodes)
+        nodes = []
+        until('the walks end', done, MOVE_S)
+        return {n['node']: n for n in nodes}
+
     def walk(self):
         """Every drive looks for the other fragments of its blobs, from the start. True: none was missing."""
-        def idle():
-            nodes[:] = self.status('repair')['nodes']
-            return all('walks' in n and not n['walking'] and not n['blobs_queued'] for n in nodes)
-        nodes = []
-        until('the walks at hand end', idle, MOVE_S)
-        before, short = {n['node']: n for n in nodes}, self.count('mend_blobs_short')
+        before, short = self.mended(), self.count('mend_blobs_short')
         self.command('repair', 'start')
-        until('another walk', lambda: idle() and all(n['walks'] > before[n['node']]['walks'] for n in nodes), MOVE_S)
+        nodes = self.mended(before).values()
         return self.count('mend_blobs_short') == short and all(n['bytes_written'] == before[n['node']]['bytes_written'] and not n['blobs_failed'] for n in nodes)
 
     def in_service(self, wanted=None):
