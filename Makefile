@@ -9,24 +9,36 @@ endif
 SAN     ?=
 ROOMS    = base proto ring storage control identity proxy compute sim cmd
 
-DEPS     = libuv libprotobuf-c rocksdb libxxhash jansson openssl expat libargon2 libzstd liblz4 libarchive libvirt libvirt-qemu libmnl libnftables
+DEPS     = libuv libprotobuf-c rocksdb libxxhash jansson openssl expat libargon2 libzstd liblz4 libarchive libvirt libvirt-qemu libmnl libnftables \
+           libcurl liburing libpcre2-8 libseccomp
+# Debian 13 ships llhttp as a library, Debian 12 only as sources.
 LLHTTP  ?= /usr/share/llhttp
 LLHTTP_INC ?= /usr/share/include/llhttp
+ifeq ($(shell pkg-config --exists libllhttp 2>/dev/null && echo yes),yes)
+DEPS    += libllhttp
+else
+LLHTTP_O = $(addprefix $(B)/obj/llhttp/,llhttp.o api.o http.o)
+LLHTTP_CFLAGS = -I$(LLHTTP_INC)
+endif
 
 OPT     ?= -O2
-WARN     = -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wvla -Werror
+# A newer compiler's new warning must not stop a user's build, so only CI sets WERROR.
+WARN     = -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wvla $(if $(WERROR),-Werror)
+# Debian's hardening flags (dpkg-buildflags, hardening=+all). FORTIFY needs optimisation, and hides calls from the sanitizers.
+HARDEN   = -fPIE -fstack-protector-strong -fstack-clash-protection -Wformat -Werror=format-security \
+           $(if $(or $(SANFLAGS),$(filter -O0,$(OPT))),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 CPPFLAGS ?=
 PKG_CFLAGS := $(shell pkg-config --cflags $(DEPS) libisal 2>/dev/null)
 PKG_LIBS := $(shell pkg-config --libs $(DEPS) 2>/dev/null)
-CPPFLAGS_ALL = $(CPPFLAGS) -D_GNU_SOURCE -I. -I$(B)/gen -I$(LLHTTP_INC) $(PKG_CFLAGS)
-CFLAGS   = -std=gnu17 $(OPT) -g -fno-omit-frame-pointer -fno-strict-aliasing -pthread $(WARN) $(SANFLAGS)
+CPPFLAGS_ALL = $(CPPFLAGS) -D_GNU_SOURCE -I. -I$(B)/gen $(LLHTTP_CFLAGS) $(PKG_CFLAGS)
+CFLAGS   = -std=gnu17 $(OPT) -g -fno-omit-frame-pointer -fno-strict-aliasing -pthread $(WARN) $(HARDEN) $(SANFLAGS)
 LDLIBS   = $(PKG_LIBS) -lisal -lboost_context -lcrypt -lm -pthread -lstdc++
 comma   := ,
 ifneq ($(SAN),)
 SANFLAGS = -fsanitize=$(SAN) -fno-sanitize-recover=all
 B       := $(B)/san-$(subst $(comma),-,$(SAN))
 endif
-LDFLAGS  = $(SANFLAGS)
+LDFLAGS  = -pie -Wl,-z,relro,-z,now,-z,noexecstack $(SANFLAGS) $(EXTRA_LDFLAGS)
 
 PROTOS   = $(wildcard proto/*.proto)
 GEN_C    = $(PROTOS:proto/%.proto=$(B)/gen/proto/%.pb-c.c)
@@ -35,7 +47,7 @@ PAGES_C  = build/dashboard/files.c
 ROOM_C  := $(foreach r,$(filter-out cmd,$(ROOMS)),$(shell find $(r) -name '*.c' 2>/dev/null))
 CMD_C   := $(wildcard cmd/*.c)
 CMD_O    = $(CMD_C:%.c=$(B)/obj/%.o) $(PAGES_C:%.c=$(B)/obj/%.o)
-LIB_O    = $(ROOM_C:%.c=$(B)/obj/%.o) $(GEN_C:$(B)/gen/%.c=$(B)/obj/gen/%.o) $(B)/obj/llhttp/llhttp.o $(B)/obj/llhttp/api.o $(B)/obj/llhttp/http.o
+LIB_O    = $(ROOM_C:%.c=$(B)/obj/%.o) $(GEN_C:$(B)/gen/%.c=$(B)/obj/gen/%.o) $(LLHTTP_O)
 LIB      = $(B)/libringstack.a
 TESTLIB_O = $(patsubst %.c,$(B)/obj/%.o,$(filter-out tests/lib/replay_main.c tests/lib/fake_%.c,$(wildcard tests/lib/*.c)))
 TESTLIB  = $(B)/libtests.a
@@ -55,12 +67,12 @@ N       ?= 200
 J       ?= 2
 # Tests at a time: they wait for a third of theirs, for disks and time-outs.
 TEST_J  ?= $(shell expr $(J) \* 3 / 2)
-GUEST_DEPS = $(if $(wildcard $(or $(GUEST),../shared/guest)/build-guest),guest)
+SUDO     = $(if $(filter 0,$(shell id -u)),,sudo --preserve-env=MIRROR,http_proxy,https_proxy)
 PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: all run test test-unit test-api test-api-san sanitized test-clients test-cluster test-web conformance-s3 conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: image test-images all run test test-unit test-api test-api-san sanitized test-clients test-cluster test-web conformance-s3 conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
 all: bin/ringstack
@@ -92,7 +104,7 @@ sanitized: $(B)/ringstack
 
 ## test-clients: stock S3, Swift and NBD clients, and a Linux guest, do real work (CLIENTS='aws restic ...' picks; GUEST=folder of its image)
 test-clients: deps-build
-	$(Q)tools/install-deps clients $(GUEST_DEPS)
+	$(Q)tools/install-deps clients guest
 	$(Q)$(MAKE) --no-print-directory -j$(J) all
 	$(Q)tests/clients/clients_test.py $(CLIENTS)
 
@@ -104,7 +116,7 @@ test-cluster: deps-build deps-test
 
 ## test-web: the dashboard by real clicks in headless Chromium (WEB_PICTURES=folder for screenshots, GUEST=folder of a guest's image)
 test-web: deps-build
-	$(Q)tools/install-deps test web dashboard $(GUEST_DEPS)
+	$(Q)tools/install-deps test web dashboard guest
 	$(Q)$(MAKE) --no-print-directory -j$(J) all
 	$(Q)tools/run-tests --log $(B)/logs $(WEB)
 
@@ -121,12 +133,23 @@ conformance-tempest: deps-build
 	$(Q)$(MAKE) --no-print-directory -j$(J) all T=
 	$(Q)tests/conformance/tempest/run $(if $(GUEST),--guest $(GUEST)) $(if $(HOSTS),--hosts $(HOSTS)) -- $(T)
 
+## image: a Debian 12 cloud image, build/guest/debian.qcow2, made from Debian's packages
+image: build/guest/debian.qcow2
+build/guest/debian.qcow2: tests/guest/build-debian
+	$(Q)tools/install-deps guest
+	$(Q)mkdir -p $(@D) && $(SUDO) tests/guest/build-debian $@
+
+test-images: image build/guest/guest.qcow2
+build/guest/guest.qcow2: tests/guest/build-guest $(wildcard tests/guest/files/*)
+	$(Q)tools/install-deps guest
+	$(Q)mkdir -p $(@D) && $(SUDO) tests/guest/build-guest --both $(@D)
+
 programs: $(call PICK,$(TESTS) $(REPLAY)) $(FAULTS)
 
 deps-build:
 	$(Q)tools/install-deps build run
 deps-test:
-	$(Q)tools/install-deps test $(GUEST_DEPS)
+	$(Q)tools/install-deps test guest
 
 ## sim: explore N seeds of every scenario (N=1000), or replay one (SEED=..., T=scenario)
 sim: all

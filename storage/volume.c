@@ -416,7 +416,7 @@ WAITS int volume_read(struct volume *v, uint64_t position, uint32_t bytes, const
                       uint32_t size, struct buf_part *ret_part, struct volume_record *ret_record)
 {
     struct volume_record record;
-    struct buf          *buf;
+    struct buf          *buf = NULL;
     uint32_t             start = 0, skip = 0;
     int                  rc;
 
