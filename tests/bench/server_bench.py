@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Servers: from the request to the login prompt, beside the same guest started by hand from a local file; and many at once.
 
-Prints one JSON line a figure. ROUNDS (5) pairs, MANY (20) servers. Needs root, libvirt, QEMU and the image of ../shared/guest."""
+Prints one JSON line a figure. ROUNDS (5) pairs, MANY (20) servers. Needs root, libvirt, QEMU and `make test-images`."""
 import json
 import os
 import statistics

@@ -1,36 +1,34 @@
 """A small Linux guest under QEMU, talked to over its serial console.
 
-The image is that of ../shared/guest (GUEST names another folder): Debian's kernel and busybox, a login prompt on the serial line. What the
+The image is that of tests/guest/build-guest: Debian's kernel and busybox, a login prompt on the serial line. What the
 work in it needs besides (fio, e2fsck, scripts) comes on a read-only disk, with the libraries of this machine."""
 import os
 import re
 import select
 import shutil
 import subprocess
+import sys
 import tempfile
 import time
 
 from cloud import TOP, check
 
-FOLDER = os.environ.get('GUEST', os.path.join(TOP, '../shared/guest'))
-PROGRAMS = {'qemu-system-x86_64': 'qemu-system-x86', 'qemu-img': 'qemu-utils', 'fio': 'fio', '/sbin/mke2fs': 'e2fsprogs', 'busybox': 'busybox-static',
-            'syslinux': 'syslinux', 'mcopy': 'mtools', '/sbin/mkfs.vfat': 'dosfstools', '/sbin/sfdisk': 'fdisk', 'cpio': 'cpio', 'xz': 'xz-utils', 'gcc': 'gcc'}
+sys.path.insert(0, os.path.join(TOP, 'tests/guest'))
+import images   # noqa: E402
+
+FOLDER = images.FOLDER
+PROGRAMS = {'qemu-system-x86_64': 'qemu-system-x86', 'qemu-img': 'qemu-utils', 'fio': 'fio', '/sbin/mke2fs': 'e2fsprogs'}
 
 
 def missing():
     """What is not here, or None."""
-    if not os.path.exists(os.path.join(FOLDER, 'build-guest')):
-        return 'there is no guest image: %s/build-guest' % os.path.normpath(FOLDER)
-    if os.geteuid() != 0:
-        return 'its image is built as root'
     absent = [package for program, package in PROGRAMS.items() if not shutil.which(program)]
     return ', '.join(absent) + ' not installed' if absent else None
 
 
 def build_image(path):
-    p = subprocess.run([os.path.join(FOLDER, 'build-guest'), '--no-qga', path], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                       env=dict(os.environ, TMPDIR=os.path.dirname(path)), timeout=900)
-    check(p.returncode == 0, p.stdout[-2000:].decode(errors='replace'))
+    """A copy that the caller may write to."""
+    shutil.copyfile(images.path('guest.qcow2' if path.endswith('.qcow2') else 'guest.raw'), path)
 
 
 def small_image():
