@@ -87,6 +87,7 @@ struct cloud_plan {
     uint16_t             migrate_port;    /* For guests that come from other hosts; 0: any. */
     const char          *netns;           /* "": that of the process. NULL: an own one. */
     const char          *virt_type;       /* "qemu", "kvm" */
+    bool                 private_network; /* A new cloud starts with one, and a router. */
     bool                 keep_guests;     /* When the process ends in order. */
     uint32_t             drain_ms;        /* Requests in progress get so long at the end; 0: CLOUD_DRAIN_MS. */
     uint32_t             drain_notice_ms; /* Before it ends, it is not ready for so long and still serves. */

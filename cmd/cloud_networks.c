@@ -45,7 +45,7 @@ int cloud_networks_start(struct cloud *cloud, struct error *err)
 {
     struct http_server_options server = { .name = "network", .tls = cloud->tls, .access_log = true };
     struct neutron_options     options = { .env = cloud->env, .control = cloud->control, .identity = cloud->identity,
-                                           .external = cloud->plan->node_count <= 1, .subnet = external_subnet(cloud->plan) };
+                                           .starter = cloud->plan->private_network, .external = cloud->plan->node_count <= 1, .subnet = external_subnet(cloud->plan) };
     int rc = neutron_start(&options, &cloud->neutron, err);
 
     return rc ? rc : cloud_listen(cloud, &cloud->networks, &server, neutron_handle, cloud->neutron, RANK_NETWORK, err);

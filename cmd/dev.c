@@ -125,6 +125,7 @@ int cmd_dev(int argc, char **argv)
         { "s3-class", CLI_LIST, "CLASS=POLICY", "storage class whose objects are stored by that policy; may be repeated", &s3_classes, 0, 0 },
         { "image-source", CLI_STRING, "HOST:PORT ...", "where images may be downloaded from besides the Internet", &plan.image_sources, 0, 0 },
         { "compute", CLI_BOOL, NULL, "this machine is a host for servers, if it can be (default: yes; --no-compute)", &compute, 0, 0 },
+        { "private-network", CLI_BOOL, NULL, "give a new cloud the network 'private' and a router (default: yes; --no-private-network)", &plan.private_network, 0, 0 },
         { "virt-type", CLI_STRING, "qemu|kvm", "how servers run: emulated everywhere, or by the processor (default: qemu)", &virt_type, 0, 0 },
         { "new-object-key", CLI_BOOL, NULL, "make a master key for objects that are encrypted from now on", &new_object_key, 0, 0 },
         { "debug", CLI_STRING, "MODULES", "debug lines of these modules, comma-separated, or 'all'", &debug, 0, 0 },
@@ -134,6 +135,7 @@ int cmd_dev(int argc, char **argv)
     struct cli_command command = head;
 
     command.options = options;
+    plan.private_network = true;
     int status = cli_parse(&command, argc, argv, NULL);
     if (status >= 0)
         return status;

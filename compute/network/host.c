@@ -2,7 +2,7 @@
 #include "compute/network/host.h"
 
 #include "base/log.h"
-#include "compute/network/agent/agent.h"
+#include "compute/network/starter.h"
 
 bool host_alive(const Rs__NeutronHost *host, int64_t now_us)
 {
@@ -74,7 +74,9 @@ static bool wants(void *ctx, const struct mirror_record *record)
     const struct mirror_record *host = router->host[0] ? mirror_get(mirror, NETWORK_HOST, router->host) : NULL;
 
     if (router->parked || host == NULL)
-        return !router->parked;
+        return !router->parked && !starter_router_idle(mirror, router->id);
+    if (!host_reaches(mirror, NETWORK_HOST_OF(host), router->gateway_network_id) && host_for_router(mirror, router)[0])
+        return true;
     return env_now(mirror->env) - neutron->since >= NETWORK_DEAD_S * NS_PER_S && !host_alive(NETWORK_HOST_OF(host), env_wall(mirror->env) / NS_PER_US);
 }
 
@@ -110,6 +112,9 @@ static void changed(void *ctx, const char *key)
 
     if (key == NULL || strncmp(key, prefix, strlen(prefix)) == 0)
         agent_look(neutron->routers);
+    const struct mirror_record *starter = mirror_get(&neutron->rest.mirror, ROUTER, starter_router(&neutron->rest.mirror));
+    if (starter && ROUTER_OF(starter)->host[0] == '\0')   /* This change may be its first guest. */
+        agent_look_at(neutron->routers, starter->key);
 }
 
 int host_work_start(struct neutron *neutron, struct error *err)

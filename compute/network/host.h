@@ -4,6 +4,8 @@
 
 #include "compute/network/private.h"
 
+enum { NETWORK_DEAD_S = 75 };   /* Without a heartbeat for so long, a host loses its routers. */
+
 #define HOST_L3 "L3 agent"
 #define HOST_DHCP "DHCP agent"
 #define HOST_L2 "Linux bridge agent"

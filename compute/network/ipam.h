@@ -58,6 +58,7 @@ void port_drop(struct rest_call *call, const struct mirror_record *record);
 /* Floating IPs that lead to an address which the port no more has ('now' NULL: it goes) lead nowhere. */
 void port_unlink(struct rest_call *call, const Rs__NeutronPort *port, const Rs__NeutronPort *now);
 
+bool port_any_bound(const struct mirror *mirror, const char *network_id);   /* Is a port of the network bound to a host? */
 /* A network that a guest is on has a port for its DHCP server (the same on each host): it comes with this call, unless it is there. */
 int port_need_dhcp(struct rest_call *call, const char *network_id);
 /* Ports that are there already get what a new subnet gives them: an address that they make up, or one for the DHCP server. And what a subnet that goes

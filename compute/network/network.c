@@ -1,5 +1,6 @@
 /* compute/network/network.c - networks. Most are tunnels (VXLAN); admins make those that lead to physical ones. */
-#include "compute/network/ipam.h"
+#include "compute/network/starter.h"
+#include "compute/network/subnet.h"
 
 enum { VNI_MAX = (1 << 24) - 1, VLAN_MAX = 4094, TRIES = 32, MTU_MIN = 68 };
 
@@ -26,7 +27,7 @@ static const struct rest_field fields[] = {
 #define CHANGEABLE                                                                                 \
     NEUTRON_NAMED,                                                                                 \
     { .name = "admin_state_up", REST_BOOL, 0 },                                                    \
-    { .name = "mtu", REST_NUMBER, 0, 0, NEUTRON_MTU },                                             \
+    { .name = "mtu", REST_NUMBER, 0, 0, NEUTRON_PHYSICAL_MTU_MAX },                                \
     { .name = "shared", REST_BOOL, REST_ADMIN },                                                   \
     { .name = "router:external", REST_BOOL, REST_ADMIN, .at = "external" },                        \
     { .name = "is_default", REST_BOOL, REST_ADMIN },                                               \
@@ -152,9 +153,18 @@ static void give_segment(struct rest_call *call, const Rs__NeutronNetwork *netwo
         neutron_give(call, "vxlan/%lld", (long long)network->segmentation_id);
 }
 
+int64_t neutron_mtu_max(const struct neutron *n, const char *network_type)
+{
+    int64_t physical = n->options.physical_mtu ? n->options.physical_mtu : NEUTRON_MTU;
+
+    if (strcmp(network_type, "vxlan") != 0)
+        return physical;
+    return physical - (n->options.ipv6_tunnels ? NEUTRON_VXLAN6_BYTES : NEUTRON_VXLAN_BYTES);
+}
+
 static int check_mtu(struct rest_call *call, Rs__NeutronNetwork *network)
 {
-    int64_t max = NEUTRON_MTU - (strcmp(network->type, "vxlan") == 0 ? NEUTRON_VXLAN_BYTES : 0);
+    int64_t max = neutron_mtu_max(neutron_of(call), network->type);
 
     if (network->mtu == 0)
         network->mtu = max;
@@ -189,6 +199,7 @@ static int create(struct rest_call *call)
         return call->status;
     if (json_object_get(call->body, "qos_policy_id") == NULL)
         network.qos_policy_id = rest_str(call, neutron_default_qos(call->mirror, network.project_id));
+    starter_yield_name(call, network.name);
     txn_put(call->txn, &network.base, "network/%s", network.id);
     neutron_grant_all(call->txn, "network", network.id, network.project_id, ACCESS_SHARED, network.shared);
     neutron_grant_all(call->txn, "network", network.id, network.project_id, ACCESS_EXTERNAL, network.external);
@@ -223,7 +234,8 @@ static int update(struct rest_call *call)
     if (network == NULL)
         return call->status;
     rest_fill(call, call->route->body, &network->base);
-    if (check_mtu(call, network) || neutron_use_qos(call, NETWORK_OF(record)->qos_policy_id, network->qos_policy_id))
+    if ((network->mtu != NETWORK_OF(record)->mtu && check_mtu(call, network)) ||
+        neutron_use_qos(call, NETWORK_OF(record)->qos_policy_id, network->qos_policy_id))
         return call->status;
     if (NETWORK_OF(record)->shared && !network->shared) {
         rest_gate(call, network->id);
@@ -325,9 +337,9 @@ int neutron_first_network(struct neutron *n, struct error *err)
     struct env        *env = n->options.env;
     Rs__NeutronNetwork network = RS__NEUTRON_NETWORK__INIT;
     Rs__NeutronSubnet  subnet = RS__NEUTRON_SUBNET__INIT;
-    Rs__NeutronRange   pool = RS__NEUTRON_RANGE__INIT, *pools[] = { &pool };
+    Rs__NeutronRange   pool[] = { RS__NEUTRON_RANGE__INIT, RS__NEUTRON_RANGE__INIT }, *pools[] = { &pool[0], &pool[1] };
     Rs__NeutronClaim   claim = RS__NEUTRON_CLAIM__INIT;
-    char               network_id[UUID_TEXT_MAX], subnet_id[UUID_TEXT_MAX], cidr[PREFIX_TEXT_MAX], text[3][IP_TEXT_MAX];
+    char               network_id[UUID_TEXT_MAX], subnet_id[UUID_TEXT_MAX], cidr[PREFIX_TEXT_MAX], text[5][IP_TEXT_MAX];
     struct prefix      prefix = n->options.subnet;
     struct arena       arena;
 
@@ -339,7 +351,7 @@ int neutron_first_network(struct neutron *n, struct error *err)
     network.name = "public";
     network.type = "flat";
     network.physical_network = "public";
-    network.mtu = NEUTRON_MTU;
+    network.mtu = n->options.external_mtu ? n->options.external_mtu : neutron_mtu_max(n, network.type);
     network.admin_state_up = network.external = network.is_default = network.port_security = true;
     subnet.id = subnet_id;
     subnet.network_id = network_id;
@@ -348,11 +360,15 @@ int neutron_first_network(struct neutron *n, struct error *err)
     if (prefix.first.version == 0)
         prefix_parse("172.24.4.0/24", &prefix, NULL);
     subnet.cidr = prefix_text(prefix, cidr);
-    subnet.gateway_ip = ip_text((struct ip) { 4, prefix.first.number + 1 }, text[0]);
-    pool.start = ip_text((struct ip) { 4, prefix.first.number + 2 }, text[1]);
-    pool.end = ip_text((struct ip) { 4, prefix_last(prefix).number - 1 }, text[2]);
+    struct ip       gateway = n->options.gateway.version ? n->options.gateway : (struct ip) { 4, prefix.first.number + 1 };
+    struct ip_range ranges[2] = { { n->options.pool_first, n->options.pool_last } };
+    subnet.gateway_ip = ip_text(gateway, text[0]);
     subnet.pools = pools;
-    subnet.n_pools = 1;
+    subnet.n_pools = ranges[0].first.version ? 1 : prefix_hosts(prefix, gateway, ranges);
+    for (size_t i = 0; i < subnet.n_pools; i++) {
+        pool[i].start = ip_text(ranges[i].first, text[1 + 2 * i]);
+        pool[i].end = ip_text(ranges[i].last, text[2 + 2 * i]);
+    }
     network.created_at = network.updated_at = subnet.created_at = subnet.updated_at = env_wall(env) / NS_PER_US;
     network.revision = subnet.revision = 1;
     claim.holder = network_id;
@@ -369,6 +385,8 @@ int neutron_first_network(struct neutron *n, struct error *err)
         neutron_grant_all(txn, "network", network_id, "", ACCESS_EXTERNAL, true);
         txn_put(txn, &subnet.base, "subnet/%s", subnet_id);
         put_first_pool(txn, network.created_at);
+        if (n->options.starter)
+            starter_put_network(n, txn, network.created_at);
         rc = txn_commit(txn);
     }
     arena_done(&arena);

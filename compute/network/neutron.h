@@ -8,13 +8,20 @@
 #include "identity/identity.h"
 #include "proxy/rest/rest.h"
 
+enum { NEUTRON_MTU = 1500, NEUTRON_PHYSICAL_MTU_MIN = 1280, NEUTRON_PHYSICAL_MTU_MAX = 65000 };   /* Default and limits of the physical MTU. */
+
 struct neutron;
 struct neutron_options {
     struct env      *env;
     struct control  *control;
     struct identity *identity;
     bool             external;         /* Makes the external network "public" with a subnet when there is no network yet (dev). */
-    struct prefix    subnet;           /* That subnet, of IPv4; none: 172.24.4.0/24. Its first address is this machine's. */
+    struct prefix    subnet;           /* That subnet, of IPv4; none: 172.24.4.0/24. Its first address is the default gateway. */
+    struct ip        gateway, pool_first, pool_last;   /* Of that subnet; version 0: the default. */
+    uint32_t         external_mtu;     /* Of "public"; 0: the physical MTU. */
+    uint32_t         physical_mtu;     /* 0: NEUTRON_MTU. */
+    bool             ipv6_tunnels;     /* Their headers are longer. */
+    bool             starter;          /* With "public" come the network "private" and a router: starter.h. */
 };
 WAITS int  neutron_start(const struct neutron_options *options, struct neutron **ret_neutron, struct error *err);
 WAITS struct neutron *neutron_stop(struct neutron *neutron);   /* After the last request. Accepts NULL; returns NULL. */

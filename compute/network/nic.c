@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "compute/network/port.h"
+#include "compute/network/starter.h"
 
 struct rest *neutron_rest(struct neutron *n) { return &n->rest; }
 
@@ -109,14 +110,21 @@ int neutron_nic_check(struct neutron *n, struct rest_call *call, const struct ne
 
 uint32_t neutron_networks_of(struct neutron *n, struct rest_call *call, const char *project, const char **ret_ids, uint32_t max)
 {
-    uint32_t count = 0;
+    const char *starter = NULL;
+    uint32_t    count = 0;
 
     for (const struct mirror_record *r = n->rest.mirror.first[NETWORK]; r && count < max; r = r->after) {
         const Rs__NeutronNetwork *network = NETWORK_OF(r);
         bool own = strcmp(network->project_id, project) == 0 || neutron_granted(&n->rest.mirror, network->id, ACCESS_SHARED, project);
-        if (own && !network->external)
+        if (!own || network->external)
+            continue;
+        if (starter_is_network(&n->rest.mirror, network->id))
+            starter = network->id;
+        else
             ret_ids[count++] = rest_str(call, network->id);
     }
+    if (starter && count == 0 && max > 0)   /* It never makes the choice of a user's only network ambiguous. */
+        ret_ids[count++] = rest_str(call, starter);
     return count;
 }
 

@@ -119,11 +119,11 @@ static int need_dhcp(struct rest_call *call, const char *network_id, const Rs__N
 
 int port_need_dhcp(struct rest_call *call, const char *network_id) { return need_dhcp(call, network_id, NULL); }
 
-static bool has_guests(struct rest_call *call, const char *network_id)
+bool port_any_bound(const struct mirror *mirror, const char *network_id)
 {
     const struct mirror_record *r = NULL;
 
-    while ((r = mirror_owned(call->mirror, PORT, network_id, r)) != NULL)
+    while ((r = mirror_owned(mirror, PORT, network_id, r)) != NULL)
         if (PORT_OF(r)->host[0])
             return true;
     return false;
@@ -147,7 +147,7 @@ int port_follow_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet, 
         return 0;
     rest_gate(call, subnet->network_id);   /* Who makes a port meanwhile does not know the subnet. */
     if (!own && dhcp_port_of(call, subnet->network_id) == NULL)
-        return has_guests(call, subnet->network_id) ? need_dhcp(call, subnet->network_id, subnet) : 0;
+        return port_any_bound(call->mirror, subnet->network_id) ? need_dhcp(call, subnet->network_id, subnet) : 0;
     while ((r = mirror_owned(call->mirror, PORT, subnet->network_id, r)) != NULL) {
         if (own ? port_is_router(PORT_OF(r)) || port_is_dhcp(PORT_OF(r)) : !port_is_dhcp(PORT_OF(r)))
             continue;

@@ -30,8 +30,8 @@ extern const struct mirror_kind neutron_kinds[NEUTRON_KINDS];
 #define SUBNET_POOL_OF(record) MIRROR_MESSAGE(record, Rs__NeutronSubnetPool)
 
 enum {
-    NEUTRON_MTU = 1500,             /* Of the physical networks; */
-    NEUTRON_VXLAN_BYTES = 50,       /* what tunnels take of it. */
+    NEUTRON_VXLAN_BYTES = 50,       /* What tunnels take of the physical MTU, */
+    NEUTRON_VXLAN6_BYTES = 70,      /* and over IPv6. */
     NEUTRON_METERS_MAX = 32,        /* Metering labels of one project; and shared ones. */
     NEUTRON_SUBNETS_MAX = 32,       /* Of one network: it is deleted with them in one transaction. */
     NEUTRON_POOL_SUBNETS_MAX = 16384,   /* Of one subnet pool. */
@@ -124,6 +124,7 @@ extern const struct rest_routes neutron_network_routes, neutron_subnet_routes, n
     neutron_router_routes, neutron_floating_routes, neutron_forwarding_routes, neutron_qos_routes, neutron_topology_routes, neutron_meter_routes;
 json_t *neutron_router_show(struct rest_call *call, const ProtobufCMessage *record);
 json_t *neutron_network_show(struct rest_call *call, const ProtobufCMessage *record);
+int64_t neutron_mtu_max(const struct neutron *neutron, const char *network_type);
 /* A new cloud's external network. */
 WAITS int neutron_first_network(struct neutron *neutron, struct error *err);
 

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "compute/network/host.h"
+#include "compute/network/starter.h"
 
 /* --- Quotas: limits of a new cloud, and what is counted. --- */
 
@@ -170,6 +171,8 @@ int neutron_start(const struct neutron_options *options, struct neutron **ret_ne
     int rc = rest_start(&n->rest, &neutron_rest_api, options->env, options->control, options->identity, n, err);
     if (rc == 0 && options->external)
         rc = neutron_first_network(n, err);
+    if (rc == 0)
+        rc = starter_finish(n, err);
     if (rc == 0)
         rc = host_work_start(n, err);
     if (rc)
