@@ -8,6 +8,7 @@
 #include <dirent.h>
 #include <ifaddrs.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <net/if.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -164,7 +165,7 @@ static int check_drives(struct forming *f, struct error *err)
 static int prepare(struct forming *f, const char *towards, struct error *err)
 {
     char path[ENV_PATH_MAX];
-    char data[ENV_PATH_MAX];
+    char data[PATH_MAX];
 
     if (access(f->config, F_OK) == 0)
         return error_set(err, -EEXIST, "%.150s exists: this machine is a member of a cluster", f->config);

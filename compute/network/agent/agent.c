@@ -5,6 +5,7 @@
  * What changes during a round is the next one's, all at once. A round that failed is repeated, and does not hold up what did not fail. */
 #include "compute/network/agent/agent.h"
 
+#include <limits.h>
 #include <net/if.h>
 #include <sched.h>
 #include <stdio.h>
@@ -146,7 +147,7 @@ int network_agent_namespace(struct network_agent *a, const char **ret_path, stru
 
 struct check {
     const char *directory;
-    char        path[ENV_PATH_MAX];    /* Absolute: dnsmasq is somewhere else. */
+    char        path[PATH_MAX];        /* Absolute: dnsmasq is somewhere else. */
     int         rc;
     struct error err;
 };
