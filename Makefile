@@ -72,7 +72,7 @@ PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: image test-images all run test test-unit test-api test-api-san sanitized test-clients test-cluster test-web conformance-s3 conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: lint-compile print-cflags image test-images all run test test-unit test-api test-api-san sanitized test-clients test-cluster test-web conformance-s3 conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
 all: bin/ringstack
@@ -172,7 +172,7 @@ fuzz: fuzzers
 	  $$f -max_total_time=$(or $(SECS),60) -timeout=10 -rss_limit_mb=2048 -print_final_stats=1 $(B)/corpus/$$n tests/fuzz/corpus/$$n || exit 1; done
 fuzzers:
 	$(Q)tools/install-deps fuzz
-	$(Q)$(MAKE) --no-print-directory -j$(J) B=$(FUZZER_B) CC=clang-14 SANFLAGS='-fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all' FUZZING=1 $(FUZZ_C:tests/%.c=$(FUZZER_B)/tests/%)
+	$(Q)$(MAKE) --no-print-directory -j$(J) B=$(FUZZER_B) CC=clang SANFLAGS='-fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all' FUZZING=1 $(FUZZ_C:tests/%.c=$(FUZZER_B)/tests/%)
 	$(Q)for f in $(FUZZ_C:tests/%.c=tests/%); do ln -sf "$$(pwd)/$(FUZZER_B)/$$f" $(FUZZER_B)/$$(basename $$f); done
 
 ## deb: a Debian package in build/deb, for the machines of a cluster (installs nothing)
@@ -183,14 +183,20 @@ deb: all
 bench: all
 	$(Q)tools/bench
 
-## lint: warnings as errors by gcc and clang, tools/tidy, the dashboard's types; fmt: clang-format
+## lint: folder order and house rules (tools/tidy), linters (tools/lint), the dashboard's types, clang's warnings
 lint:
+	$(Q)tools/install-deps build lint dashboard
 	$(Q)tools/tidy
+	$(Q)tools/lint
 	$(Q)dashboard/check
-	$(Q)$(MAKE) --no-print-directory B=$(B)/clang CC=clang-14 OPT=-O0 -j$(J) lint-compile
-lint-compile: $(LIB)
+	$(Q)$(MAKE) --no-print-directory B=$(B)/clang CC=clang OPT=-O0 WERROR=1 -j$(J) lint-compile
+lint-compile: $(LIB) $(CMD_C:%.c=$(B)/obj/%.o)
+print-cflags: $(GEN_H)
+	@echo -std=gnu17 $(CPPFLAGS_ALL)
+
+## fmt: clang-format on the files that tools/lint checks
 fmt:
-	$(Q)clang-format-14 -i $$(git diff --name-only HEAD -- '*.c' '*.h')
+	$(Q)tools/lint --format
 
 ## check: what every commit passes
 check: lint test
