@@ -616,10 +616,10 @@ static int inspect(int argc, char **argv)
     struct kernel_options kernel = { .node_id = 1, .io_threads = 2 };
     struct cli_option     options[] = {
         { "json", CLI_BOOL, NULL, "print one JSON object", &in.json, 0, 0 },
-        { "limit", CLI_U64, "N", "list at most N records (default 1000)", &in.limit, 0, 10000000 },
+        { "limit", CLI_U64, "N", "list at most N records (default: 1000)", &in.limit, 0, 10000000 },
         CLI_END
     };
-    struct cli_command command = { "ringstack inspect", "Shows what is on a device; works on files, offline.",
+    struct cli_command command = { "ringstack inspect", "Show a drive's contents without a running cluster, or recover the control store from drives (--adopt).",
                                    "device DIR | volume FILE | journal DIR | row DIR SHARD NAME | blob DIR ID | disks DIR | containers DIR | --adopt DRIVE...", 2, 4,
                                    options };
     int operands, rc = cli_parse(&command, argc, argv, &operands), kind = -1;

@@ -90,15 +90,15 @@ static int check(int argc, char **argv)
     static struct identity_context who;
     struct policy_set             *set;
     struct cli_option              options[] = {
-        { "file", CLI_STRING, "FILE", "the operator's rules (default: only the built-in ones)", &file, 0, 0 },
-        { "role", CLI_LIST, "NAME", "a role of the token; may be repeated; admin brings member, and member reader", &roles, 0, 0 },
-        { "user", CLI_STRING, "ID", "whose token it is", &user, 0, 0 },
-        { "project", CLI_STRING, "ID", "its project", &project, 0, 0 },
-        { "owner", CLI_STRING, "ID", "the user that the thing belongs to", &owner, 0, 0 },
-        { "owner-project", CLI_STRING, "ID", "the project that the thing belongs to", &thing_project, 0, 0 },
+        { "file", CLI_STRING, "FILE", "policy file, YAML or JSON (default: built-in rules only)", &file, 0, 0 },
+        { "role", CLI_LIST, "NAME", "role of the token; may be repeated; admin implies member, which implies reader", &roles, 0, 0 },
+        { "user", CLI_STRING, "ID", "user id of the token", &user, 0, 0 },
+        { "project", CLI_STRING, "ID", "project id of the token", &project, 0, 0 },
+        { "owner", CLI_STRING, "ID", "user that owns the resource", &owner, 0, 0 },
+        { "owner-project", CLI_STRING, "ID", "project that owns the resource", &thing_project, 0, 0 },
         CLI_END
     };
-    static const struct cli_command head = { "ringstack policy check", "Says whether a token may do something, and why.", "ACTION", 1, 1, NULL };
+    static const struct cli_command head = { "ringstack policy check", "Check whether the policy allows an action, and explain why.", "ACTION", 1, 1, NULL };
     struct cli_command command = head;
 
     command.options = options;
@@ -106,7 +106,7 @@ static int check(int argc, char **argv)
     if (status >= 0)
         return status;
     if (strlen(user) >= IDENTITY_ID_MAX || strlen(project) >= IDENTITY_ID_MAX)
-        return cli_usage(&command, "an id has up to %d bytes", IDENTITY_ID_MAX - 1);
+        return cli_usage(&command, "--user and --project must be at most %d bytes long", IDENTITY_ID_MAX - 1);
     memcpy(who.user_id, user, strlen(user) + 1);
     memcpy(who.project_id, project, strlen(project) + 1);
     for (uint32_t i = 0; i < roles.count; i++)
@@ -136,9 +136,9 @@ static int list(int argc, char **argv)
     struct policy_set       *set;
     const struct rest_route *route;
     struct cli_option        options[] = {
-        { "file", CLI_STRING, "FILE", "the operator's rules (default: only the built-in ones)", &file, 0, 0 }, CLI_END
+        { "file", CLI_STRING, "FILE", "policy file, YAML or JSON (default: built-in rules only)", &file, 0, 0 }, CLI_END
     };
-    static const struct cli_command head = { "ringstack policy list", "Prints all rules, as a policy file.", NULL, 0, 0, NULL };
+    static const struct cli_command head = { "ringstack policy list", "Print all authorization rules in policy file format.", NULL, 0, 0, NULL };
     struct cli_command command = head;
 
     command.options = options;
@@ -171,8 +171,8 @@ int cmd_policy(int argc, char **argv)
     if (argc > 1 && strcmp(argv[1], "list") == 0)
         return list(argc - 1, argv + 1);
     fprintf(help ? stdout : stderr, "usage: ringstack policy COMMAND [OPTION]...\n\n"
-                                    "  check ACTION  whether a token may do something, and why\n"
-                                    "  list          all rules, as a policy file\n\n"
-                                    "'ringstack policy COMMAND --help' tells the options of a command.\n");
+                                    "  check ACTION  check whether the policy allows an action, and explain why\n"
+                                    "  list          print all authorization rules in policy file format\n\n"
+                                    "Run 'ringstack policy COMMAND --help' for a command's options.\n");
     return help ? 0 : 2;
 }

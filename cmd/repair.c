@@ -120,7 +120,7 @@ static int run(const char *what, const char *summary, int argc, char **argv, voi
     const char        *data = "data";
     bool               json = false, repair = !strcmp(what, "repair");
     struct cli_option  options[] = {
-        { "data", CLI_STRING, "DIR", "data directory of a process of the cluster on this machine (default: data)", &data, 0, 0 },
+        { "data", CLI_STRING, "DIR", "data directory of the local node (default: data, or /var/lib/ringstack)", &data, 0, 0 },
         { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 },
         CLI_END
     };
@@ -141,9 +141,9 @@ static int run(const char *what, const char *summary, int argc, char **argv, voi
     else if (operands == 2 && repair && !strcmp(verb, "replace") && (device = parse_device(argv[2])) >= 0)
         json_object_set_new(body, "device", json_integer(device));
     else if (!strcmp(verb, "replace") && repair)
-        status = cli_usage(&command, "'replace' takes the id of a lost drive, as cluster status shows it");
+        status = cli_usage(&command, "'replace' takes the id of the failed drive, from 'ringstack cluster status'");
     else if (operands == 2 || !strcmp(verb, "limit"))
-        status = cli_usage(&command, "'limit' takes a rate in bytes a second: 50M, default%s", repair ? ", or none" : "");
+        status = cli_usage(&command, "'limit' takes a rate in bytes per second, such as 50M, default%s", repair ? ", or none" : "");
     else if (!strcmp(verb, "start"))
         json_object_set_new(body, "start", json_true());
     else if (!strcmp(verb, "pause") || !strcmp(verb, "resume"))
@@ -177,19 +177,19 @@ static int run(const char *what, const char *summary, int argc, char **argv, voi
 
 int cmd_repair(int argc, char **argv)
 {
-    return run("repair", "Missing copies and fragments of blobs are written anew: how that goes, and how fast it may be.\n\n"
-                         "  status          of every node; also without a command\n"
-                         "  start           look at everything now\n"
-                         "  pause, resume   in the whole cluster\n"
-                         "  limit RATE      bytes a second that each process writes, a blob counting 96K more: 200M, default (64M), none\n"
-                         "  replace DEVICE  an empty drive has been put in the place of this lost one of this node", argc, argv, print_repair);
+    return run("repair", "Show repair progress, pause or resume repair, set its rate limit, or replace a failed drive.\n\n"
+                         "  status          show progress on every node (the default)\n"
+                         "  start           scan for missing replicas and fragments now\n"
+                         "  pause, resume   pause or resume on all nodes\n"
+                         "  limit RATE      bytes per second per node, such as 200M, default (64M) or none; each blob counts an extra 96K\n"
+                         "  replace DEVICE  rebuild a failed drive of this node onto an empty drive mounted at the same path", argc, argv, print_repair);
 }
 
 int cmd_scrub(int argc, char **argv)
 {
-    return run("scrub", "Every drive reads all its blobs to find rot: how that goes, and how fast it may be.\n\n"
-                        "  status          of every drive; also without a command\n"
-                        "  start           read everything anew, now\n"
-                        "  pause, resume   in the whole cluster\n"
-                        "  limit RATE      bytes a second that are read from each drive at most: 20M; default: what 30 days need", argc, argv, print_scrub);
+    return run("scrub", "Show or control the scrub, which verifies blob checksums to find bit rot.\n\n"
+                        "  status          show progress on every drive (the default)\n"
+                        "  start           start a new pass now\n"
+                        "  pause, resume   pause or resume on all nodes\n"
+                        "  limit RATE      bytes per second per drive, such as 20M or default (one pass in 30 days)", argc, argv, print_scrub);
 }

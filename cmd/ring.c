@@ -115,16 +115,16 @@ static int ring_create(int argc, char **argv)
     const char *replicas = "3", *overload = "0";
     uint64_t    part_power = UINT64_MAX, hours = 1, hash_seed = 0;
     const struct cli_option options[] = {
-        { "part-power", CLI_U64, "N", "2^N partitions; aim at 100 and more for each device ever", &part_power, 0,
+        { "part-power", CLI_U64, "N", "create 2^N partitions; plan for at least 100 per device at full size", &part_power, 0,
           RING_PART_POWER_MAX },
-        { "replicas", CLI_STRING, "R", "replicas, or k+m; may have a fraction (default 3)", &replicas, 0, 0 },
-        { "min-part-hours", CLI_U64, "H", "rest of a partition after a move (default 1)", &hours, 0, BUILDER_HOURS_MAX },
-        { "overload", CLI_STRING, "F", "what a device may take over its share for dispersion, 0.1 is 10 %", &overload,
+        { "replicas", CLI_STRING, "R", "replica count, or k+m for erasure coding; may be fractional (default: 3)", &replicas, 0, 0 },
+        { "min-part-hours", CLI_U64, "H", "minimum hours between moves of a partition (default: 1)", &hours, 0, BUILDER_HOURS_MAX },
+        { "overload", CLI_STRING, "F", "extra share a device may take to improve dispersion; 0.1 is 10%", &overload,
           0, 0 },
-        { "hash-seed", CLI_U64, "N", "how keys are hashed (default: at random)", &hash_seed, 0, 0 },
+        { "hash-seed", CLI_U64, "N", "seed for hashing keys (default: random)", &hash_seed, 0, 0 },
         CLI_END
     };
-    const struct cli_command command = { "ringstack ring create", "Makes a builder file without devices.", "FILE", 1, 1,
+    const struct cli_command command = { "ringstack ring create", "Create an empty builder file.", "FILE", 1, 1,
                                          options };
     struct builder_options how = { 0 };
     struct builder        *builder = NULL;
@@ -136,7 +136,7 @@ static int ring_create(int argc, char **argv)
     if (status >= 0)
         return status;
     if (part_power == UINT64_MAX)
-        return cli_usage(&command, "--part-power is missing");
+        return cli_usage(&command, "--part-power is required");
     if (!ring_number(replicas, &how.replicas))
         return cli_usage(&command, "--replicas takes a number, not '%s'", replicas);
     if (!ring_number(overload, &how.overload))
@@ -253,20 +253,20 @@ static int ring_add(int argc, char **argv)
     uint64_t    region = 1, zone = 1, port = 0, node = 0;
     bool        json = false;
     const struct cli_option options[] = {
-        { "host", CLI_STRING, "HOST", "name or address; devices of one host fail together", &host, 0, 0 },
-        { "port", CLI_U64, "N", "where its process listens", &port, 0, UINT16_MAX },
-        { "device", CLI_STRING, "NAME", "the device's name on that host", &name, 0, 0 },
-        { "weight", CLI_STRING, "W", "its share, in any unit; 0 for none yet", &weight, 0, 0 },
-        { "region", CLI_U64, "N", "(default 1)", &region, 0, UINT32_MAX },
-        { "zone", CLI_U64, "N", "within the region (default 1)", &zone, 0, UINT32_MAX },
-        { "node", CLI_U64, "N", "the process that serves it", &node, 0, UINT32_MAX },
-        { "id", CLI_STRING, "N", "its id (default: the next that was never used)", &id, 0, 0 },
-        { "from", CLI_STRING, "JSONFILE", "many at once, - for stdin: objects with id, region, zone, host or ip, port, device, weight, node",
+        { "host", CLI_STRING, "HOST", "host name or address; each host is a failure domain", &host, 0, 0 },
+        { "port", CLI_U64, "N", "RPC port of the device's node", &port, 0, UINT16_MAX },
+        { "device", CLI_STRING, "NAME", "device name on that host", &name, 0, 0 },
+        { "weight", CLI_STRING, "W", "relative share of the data; 0 assigns none", &weight, 0, 0 },
+        { "region", CLI_U64, "N", "region number (default: 1)", &region, 0, UINT32_MAX },
+        { "zone", CLI_U64, "N", "zone number within the region (default: 1)", &zone, 0, UINT32_MAX },
+        { "node", CLI_U64, "N", "id of the node that serves the device", &node, 0, UINT32_MAX },
+        { "id", CLI_STRING, "N", "device id (default: the next unused id)", &id, 0, 0 },
+        { "from", CLI_STRING, "JSONFILE", "read devices from JSON (- for stdin) with the fields id, region, zone, host or ip, port, device, weight, node",
           &from, 0, 0 },
         { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 },
         CLI_END
     };
-    const struct cli_command command = { "ringstack ring add", "Adds devices to a builder; rebalance gives them partitions.",
+    const struct cli_command command = { "ringstack ring add", "Add devices to a builder file. With --data, add them to a live cluster.",
                                          "FILE", 1, 1, options };
     struct ring_device device = { .id = RING_NONE };
     struct ring_edit   edit;
@@ -277,9 +277,9 @@ static int ring_add(int argc, char **argv)
     if (status >= 0)
         return status;
     if (!from && (!host || !name || !weight))
-        return cli_usage(&command, "--host, --device and --weight are needed, or --from");
+        return cli_usage(&command, "give --host, --device and --weight, or --from; for a live cluster, give --data DIR");
     if (from && (host || name || weight || id))
-        return cli_usage(&command, "--from stands alone: its file says everything");
+        return cli_usage(&command, "--from cannot be combined with --host, --device, --weight or --id");
     if (weight && !ring_number(weight, &device.weight))
         return cli_usage(&command, "--weight takes a number, not '%s'", weight);
     if (id && !ring_id(id, &device.id))
@@ -310,7 +310,7 @@ static int ring_set_weight(int argc, char **argv)
 {
     const struct cli_option  options[] = { CLI_END };
     const struct cli_command command = { "ringstack ring set-weight",
-                                         "Changes a device's share; 0 drains it within min-part-hours.",
+                                         "Set a device's weight in a builder file; 0 drains it, subject to min-part-hours.",
                                          "FILE ID WEIGHT", 3, 3, options };
     struct ring_edit edit;
     struct error     err;
@@ -321,9 +321,9 @@ static int ring_set_weight(int argc, char **argv)
     if (status >= 0)
         return status;
     if (!ring_id(argv[2], &id))
-        return cli_usage(&command, "'%s' is no device id", argv[2]);
+        return cli_usage(&command, "'%s' is not a valid device id", argv[2]);
     if (!ring_number(argv[3], &weight))
-        return cli_usage(&command, "'%s' is no weight", argv[3]);
+        return cli_usage(&command, "'%s' is not a valid weight", argv[3]);
     rc = ring_edit_open(&edit, argv[1], &err);
     if (!rc)
         rc = builder_set_weight(edit.builder, id, weight, &err);
@@ -334,7 +334,7 @@ static int ring_remove(int argc, char **argv)
 {
     const struct cli_option  options[] = { CLI_END };
     const struct cli_command command = { "ringstack ring remove",
-                                         "Takes lost devices out; rebalance places all their replicas at once.",
+                                         "Remove lost devices from a builder file; the next rebalance reassigns all their replicas.",
                                          "FILE ID...", 2, RING_DEVICES_MAX, options };
     struct ring_edit edit;
     struct error     err;
@@ -347,7 +347,7 @@ static int ring_remove(int argc, char **argv)
         uint16_t id;
         if (!ring_id(argv[i], &id)) {
             ring_edit_close(&edit);
-            return cli_usage(&command, "'%s' is no device id", argv[i]);
+            return cli_usage(&command, "'%s' is not a valid device id", argv[i]);
         }
         rc = builder_remove(edit.builder, id, &err);
     }
@@ -359,13 +359,13 @@ static int ring_set(int argc, char **argv)
     const char *replicas = NULL, *overload = NULL, *hours = NULL;
     uint64_t    part_power = 0;
     const struct cli_option options[] = {
-        { "replicas", CLI_STRING, "R", "replicas, or k+m", &replicas, 0, 0 },
-        { "overload", CLI_STRING, "F", "0.1 is 10 %", &overload, 0, 0 },
-        { "min-part-hours", CLI_STRING, "H", "rest of a partition after a move", &hours, 0, 0 },
-        { "part-power", CLI_U64, "N", "2^N partitions; it can only grow", &part_power, 1, RING_PART_POWER_MAX },
+        { "replicas", CLI_STRING, "R", "replica count, or k+m for erasure coding", &replicas, 0, 0 },
+        { "overload", CLI_STRING, "F", "extra share a device may take to improve dispersion; 0.1 is 10%", &overload, 0, 0 },
+        { "min-part-hours", CLI_STRING, "H", "minimum hours between moves of a partition", &hours, 0, 0 },
+        { "part-power", CLI_U64, "N", "increase to 2^N partitions; cannot be undone", &part_power, 1, RING_PART_POWER_MAX },
         CLI_END
     };
-    const struct cli_command command = { "ringstack ring set", "Changes what may change after create.", "FILE", 1, 1,
+    const struct cli_command command = { "ringstack ring set", "Change the settings of a builder file.", "FILE", 1, 1,
                                          options };
     struct ring_edit edit;
     struct error     err;
@@ -375,10 +375,10 @@ static int ring_set(int argc, char **argv)
     if (status >= 0)
         return status;
     if (!replicas && !overload && !hours && !part_power)
-        return cli_usage(&command, "nothing to set");
+        return cli_usage(&command, "nothing to set; give --replicas, --overload, --min-part-hours or --part-power");
     if ((replicas && !ring_number(replicas, &r)) || (overload && !ring_number(overload, &f)) ||
         (hours && (!ring_number(hours, &h) || h < 0 || h > BUILDER_HOURS_MAX || h != floor(h))))
-        return cli_usage(&command, "not a number that fits");
+        return cli_usage(&command, "invalid or out-of-range number for --replicas, --overload or --min-part-hours");
     rc = ring_edit_open(&edit, argv[1], &err);
     if (!rc && replicas)
         rc = builder_set_replicas(edit.builder, r, &err);
@@ -446,17 +446,17 @@ static int ring_rebalance(int argc, char **argv)
     uint64_t                 epoch = 0;
     bool                     json = false;
     const struct cli_option  options[] = {
-        { "seed", CLI_U64, "N", "decides among equals: same seed, same result (default 1)", &how.seed, 0, 0 },
-        { "ignore-min-part-hours", CLI_BOOL, NULL, "move partitions that should rest", &how.ignore_min_part_hours, 0, 0 },
-        { "now", CLI_U64, "SECONDS", "since 1970 (default: the clock)", &how.now, 0, 0 },
+        { "seed", CLI_U64, "N", "seed for breaking ties; the same seed gives the same result (default: 1)", &how.seed, 0, 0 },
+        { "ignore-min-part-hours", CLI_BOOL, NULL, "also move partitions that moved recently", &how.ignore_min_part_hours, 0, 0 },
+        { "now", CLI_U64, "SECONDS", "current time as a Unix timestamp (default: the system clock)", &how.now, 0, 0 },
         { "ring", CLI_STRING, "FILE", "also write the ring file", &ring_path, 0, 0 },
-        { "previous", CLI_STRING, "FILE", "ring in use: what moves is listed as joining", &previous, 0, 0 },
-        { "epoch", CLI_U64, "N", "of that ring (default: one more than the previous, or 1)", &epoch, 0, 0 },
+        { "previous", CLI_STRING, "FILE", "ring file now in use; moved replicas are marked as joining", &previous, 0, 0 },
+        { "epoch", CLI_U64, "N", "epoch of the new ring (default: the previous epoch plus 1, or 1)", &epoch, 0, 0 },
         { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 },
         CLI_END
     };
     const struct cli_command command = { "ringstack ring rebalance",
-                                         "Moves as little as possible to follow the devices, one replica a partition.",
+                                         "Reassign partitions in a builder file to match the weights, with minimal movement.",
                                          "FILE", 1, 1, options };
     struct builder_moves  moves = { 0 };
     struct builder_report report = { 0 };
@@ -468,7 +468,7 @@ static int ring_rebalance(int argc, char **argv)
     if (status >= 0)
         return status;
     if (!ring_path && (previous || epoch))
-        return cli_usage(&command, "--previous and --epoch go with --ring");
+        return cli_usage(&command, "--previous and --epoch require --ring");
     rc = ring_edit_open(&edit, argv[1], &err);
     if (!rc) {
         wall = seconds_of(CLOCK_MONOTONIC);
@@ -495,16 +495,16 @@ static const struct {
     const char *name, *summary;
     int (*run)(int argc, char **argv);
 } commands[] = {
-    { "create", "make a builder file", ring_create },
+    { "create", "create a builder file", ring_create },
     { "add", "add devices", ring_add },
-    { "set-weight", "change a device's share", ring_set_weight },
-    { "remove", "take devices out", ring_remove },
-    { "set", "change replicas, overload, min-part-hours, part power", ring_set },
-    { "rebalance", "move what has to move, write the ring", ring_rebalance },
-    { "show", "options, devices, balance; assignments", ring_show },
+    { "set-weight", "set a device's weight", ring_set_weight },
+    { "remove", "remove devices", ring_remove },
+    { "set", "set replicas, overload, min-part-hours or partition power", ring_set },
+    { "rebalance", "reassign partitions and optionally write a ring file", ring_rebalance },
+    { "show", "show settings, devices and balance, or assignments", ring_show },
     { "validate", "check a builder or ring file", ring_validate },
-    { "dispersion", "how well replicas are spread over domains", ring_dispersion },
-    { "lookup", "the devices of a key or partition", ring_find },
+    { "dispersion", "show how replicas are spread over failure domains", ring_dispersion },
+    { "lookup", "show the devices for a key or partition", ring_find },
 };
 enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
 
@@ -524,21 +524,21 @@ int cmd_ring(int argc, char **argv)
         return 2;
     }
     fprintf(help ? stdout : stderr, "usage: ringstack ring COMMAND [OPTION]... FILE\n"
-                                    "Builds rings, offline, in a builder file.\n\n");
+                                    "Build rings offline in a builder file.\n\n");
     for (size_t i = 0; i < COMMANDS; i++)
         fprintf(help ? stdout : stderr, "  %-12s %s\n", commands[i].name, commands[i].summary);
     fputs("\nusage: ringstack ring COMMAND [--data DIR] [OPTION]...\n"
-          "Changes the rings of a live cluster; DIR is the data directory of one of its processes.\n\n"
-          "  status       what the rings are like, what moves, and how long it takes\n"
-          "  add          give devices a share (--data is needed)\n"
-          "  set-weight   change the share of devices (likewise)\n"
-          "  remove       take devices out, lost ones too (likewise)\n"
-          "  set          more partitions: --part-power N (likewise)\n"
-          "  apply        make it so: data begins to move\n"
-          "  discard      forget changes that were not applied\n"
-          "  pause        move no more data\n"
-          "  resume       go on\n"
-          "  step         by how much weights change in one round\n"
-          "  limit        how much is copied to a device in a second\n", help ? stdout : stderr);
+          "Change the rings of a live cluster. DIR is the data directory of the local node.\n\n"
+          "  status       show the rings, rebalance progress and time left\n"
+          "  add          add devices to the rings (requires --data)\n"
+          "  set-weight   set device weights (requires --data)\n"
+          "  remove       drain devices or remove lost ones (requires --data)\n"
+          "  set          increase the partition count (requires --data)\n"
+          "  apply        apply staged changes and start the rebalance\n"
+          "  discard      discard staged changes\n"
+          "  pause        pause the rebalance\n"
+          "  resume       resume the rebalance\n"
+          "  step         limit the weight change per round\n"
+          "  limit        set the rebalance rate limit per device\n", help ? stdout : stderr);
     return help ? 0 : 2;
 }

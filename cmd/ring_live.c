@@ -14,8 +14,8 @@ struct live {
     const char *data, *ring;
     bool        json;
 };
-#define DATA_OPTION(l) { "data", CLI_STRING, "DIR", "data directory of a process of the cluster on this machine (default: data)", &(l).data, 0, 0 }
-#define LIVE_OPTIONS(l) DATA_OPTION(l), { "ring", CLI_STRING, "NAME", "only this ring (default: all that can move)", &(l).ring, 0, 0 }
+#define DATA_OPTION(l) { "data", CLI_STRING, "DIR", "data directory of the local node (default: data, or /var/lib/ringstack)", &(l).data, 0, 0 }
+#define LIVE_OPTIONS(l) DATA_OPTION(l), { "ring", CLI_STRING, "NAME", "select one ring (default: all)", &(l).ring, 0, 0 }
 
 /* Takes 'body'. Returns the exit status; '*ret_answer' is the caller's when that is 0. */
 static int ask(const struct cli_command *command, const struct live *l, const char *method, const char *path, json_t *body, json_t **ret_answer)
@@ -98,7 +98,7 @@ static int live_status(int argc, char **argv)
 {
     struct live              l = { .data = "data" };
     const struct cli_option  options[] = { LIVE_OPTIONS(l), { "json", CLI_BOOL, NULL, "print JSON", &l.json, 0, 0 }, CLI_END };
-    const struct cli_command command = { "ringstack ring status", "The rings of a live cluster, what moves, and how long that will take.", NULL, 0, 0, options };
+    const struct cli_command command = { "ringstack ring status", "Show the rings of a live cluster, rebalance progress and time left.", NULL, 0, 0, options };
     json_t                  *answer, *ring;
     size_t                   i;
     int                      status = cli_parse(&command, argc, argv, NULL);
@@ -145,8 +145,8 @@ static int change(int argc, char **argv, const char *name, const char *summary, 
     bool                     sets = !strcmp(action, "set-weight"), adds = !strcmp(action, "add");
     struct cli_option        options[] = {
         LIVE_OPTIONS(l),
-        { "node", CLI_U64, "N", "all devices of this node", &node, 1, UINT32_MAX },
-        { "weight", CLI_STRING, "W", "their share, in the unit of the others (default: what the cluster's members say)", &weight, 0, 0 },
+        { "node", CLI_U64, "N", "select all devices of node N", &node, 1, UINT32_MAX },
+        { "weight", CLI_STRING, "W", "relative share of the data (default: each drive's configured weight)", &weight, 0, 0 },
         CLI_END
     };
     const struct cli_command command = { name, summary, operands, sets ? 1 : 0, RING_DEVICES_MAX, options };
@@ -162,16 +162,16 @@ static int change(int argc, char **argv, const char *name, const char *summary, 
     if (sets)
         weight = argv[count--];
     if (!count == !node)
-        return cli_usage(&command, "name devices, or a node");
+        return cli_usage(&command, "give either device ids or --node");
     if (weight && !ring_number(weight, &value))
-        return cli_usage(&command, "'%s' is no weight", weight);
+        return cli_usage(&command, "'%s' is not a valid weight", weight);
     body = json_pack("{s:s}", "action", action);
     ids = json_array();
     for (int i = 1; i <= count; i++) {
         if (!ring_id(argv[i], &id)) {
             json_decref(ids);
             json_decref(body);
-            return cli_usage(&command, "'%s' is no device id", argv[i]);
+            return cli_usage(&command, "'%s' is not a valid device id", argv[i]);
         }
         json_array_append_new(ids, json_integer(id));
     }
@@ -185,37 +185,37 @@ static int change(int argc, char **argv, const char *name, const char *summary, 
 
 static int live_add(int argc, char **argv)
 {
-    return change(argc, argv, "ringstack ring add --data DIR", "Gives devices of the cluster a share of the data.", "[DEVICE]...", "add");
+    return change(argc, argv, "ringstack ring add --data DIR", "Add devices to the rings. Takes effect at 'ring apply'.", "[DEVICE]...", "add");
 }
 
 static int live_remove(int argc, char **argv)
 {
-    return change(argc, argv, "ringstack ring remove --data DIR", "Takes devices out, lost ones too: others get what they hold.", "[DEVICE]...", "remove");
+    return change(argc, argv, "ringstack ring remove --data DIR", "Drain devices, or remove lost ones and rebuild their data. Takes effect at 'ring apply'.", "[DEVICE]...", "remove");
 }
 
 static int live_weight(int argc, char **argv)
 {
-    return change(argc, argv, "ringstack ring set-weight --data DIR", "Changes the share of devices; 0 empties them.", "[DEVICE]... WEIGHT", "set-weight");
+    return change(argc, argv, "ringstack ring set-weight --data DIR", "Set device weights; 0 drains a device. Takes effect at 'ring apply'.", "[DEVICE]... WEIGHT", "set-weight");
 }
 
 static int live_set(int argc, char **argv)
 {
     struct live              l = { .data = "data" };
     uint64_t                 part_power = 0;
-    const struct cli_option  options[] = { LIVE_OPTIONS(l), { "part-power", CLI_U64, "N", "2^N partitions; it can only grow", &part_power, 1, RING_PART_POWER_MAX }, CLI_END };
-    const struct cli_command command = { "ringstack ring set --data DIR", "Cuts the partitions of a live cluster into more, for more devices.", NULL, 0, 0, options };
+    const struct cli_option  options[] = { LIVE_OPTIONS(l), { "part-power", CLI_U64, "N", "increase to 2^N partitions; cannot be undone", &part_power, 1, RING_PART_POWER_MAX }, CLI_END };
+    const struct cli_command command = { "ringstack ring set --data DIR", "Increase the partition count. Takes effect at 'ring apply'.", NULL, 0, 0, options };
     int                      status = cli_parse(&command, argc, argv, NULL);
 
     if (status >= 0)
         return status;
-    return part_power ? draft(&command, &l, "/rings/grow", json_pack("{s:i}", "part_power", (int)part_power)) : cli_usage(&command, "nothing to set");
+    return part_power ? draft(&command, &l, "/rings/grow", json_pack("{s:i}", "part_power", (int)part_power)) : cli_usage(&command, "nothing to set; give --part-power");
 }
 
 static int live_apply(int argc, char **argv)
 {
     struct live              l = { .data = "data" };
     const struct cli_option  options[] = { LIVE_OPTIONS(l), CLI_END };
-    const struct cli_command command = { "ringstack ring apply", "Begins to move data until the rings are as the changes want them.", NULL, 0, 0, options };
+    const struct cli_command command = { "ringstack ring apply", "Apply staged ring changes and start the rebalance.", NULL, 0, 0, options };
     json_t                  *answer, *ring;
     size_t                   i;
     int                      status = cli_parse(&command, argc, argv, NULL);
@@ -235,7 +235,7 @@ static int live_discard(int argc, char **argv)
 {
     struct live              l = { .data = "data" };
     const struct cli_option  options[] = { LIVE_OPTIONS(l), CLI_END };
-    const struct cli_command command = { "ringstack ring discard", "Forgets changes that were not applied.", NULL, 0, 0, options };
+    const struct cli_command command = { "ringstack ring discard", "Discard staged ring changes.", NULL, 0, 0, options };
     json_t                  *answer = NULL;
     int                      status = cli_parse(&command, argc, argv, NULL);
 
@@ -259,8 +259,8 @@ static int pace(int argc, char **argv, const char *name, const char *summary, bo
     return status;
 }
 
-static int live_pause(int argc, char **argv) { return pace(argc, argv, "ringstack ring pause", "Moves no more data; reading and writing go on.", true); }
-static int live_resume(int argc, char **argv) { return pace(argc, argv, "ringstack ring resume", "Goes on moving data.", false); }
+static int live_pause(int argc, char **argv) { return pace(argc, argv, "ringstack ring pause", "Pause new rebalance rounds and metadata copying. For blobs, use 'repair pause'.", true); }
+static int live_resume(int argc, char **argv) { return pace(argc, argv, "ringstack ring resume", "Resume a paused rebalance.", false); }
 
 static int set_number(int argc, char **argv, const char *name, const char *summary, const char *operand, const char *wish)
 {
@@ -274,7 +274,7 @@ static int set_number(int argc, char **argv, const char *name, const char *summa
     if (status >= 0)
         return status;
     if (!config_parse_size(argv[1], &number) || number > INT64_MAX)
-        return cli_usage(&command, "'%s' is no number like 25 or 20M", argv[1]);
+        return cli_usage(&command, "'%s' is not a valid number; examples: 25, 20M", argv[1]);
     status = ask(&command, &l, "POST", "/rings/pace", json_pack("{s:I}", wish, (json_int_t)number), &answer);
     json_decref(answer);
     return status;
@@ -282,12 +282,12 @@ static int set_number(int argc, char **argv, const char *name, const char *summa
 
 static int live_limit(int argc, char **argv)
 {
-    return set_number(argc, argv, "ringstack ring limit", "Limits what is copied to each device a second; 0: the default.", "BYTES", "bytes_s");
+    return set_number(argc, argv, "ringstack ring limit", "Set the rate limit for copying metadata, in bytes per second per device; 0 restores 64M. For blobs, use 'repair limit'.", "BYTES", "bytes_s");
 }
 
 static int live_step(int argc, char **argv)
 {
-    return set_number(argc, argv, "ringstack ring step", "Lets weights change by at most so much in one round; 0: all at once.", "WEIGHT", "step");
+    return set_number(argc, argv, "ringstack ring step", "Limit the weight change per rebalance round; 0 removes the limit.", "WEIGHT", "step");
 }
 
 static const struct {
@@ -330,6 +330,6 @@ int cmd_rebalance(int argc, char **argv)
         return status;
     fputs("usage: ringstack rebalance [status | start | pause | resume | limit BYTES | step WEIGHT] [--data DIR] [--json]\n", help ? stdout : stderr);
     if (help)
-        puts("Moves data until the rings are as 'ringstack ring add', 'remove' and 'set-weight' want them, and tells how far that is.");
+        puts("Start, monitor, pause or throttle the rebalance after 'ringstack ring add', 'remove' or 'set-weight'.");
     return help ? 0 : 2;
 }

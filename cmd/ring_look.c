@@ -181,11 +181,11 @@ int ring_show(int argc, char **argv)
 {
     bool                    assignments = false, json = false;
     const struct cli_option options[] = {
-        { "assignments", CLI_BOOL, NULL, "one line a partition: device ids by blanks, -1 for none", &assignments, 0, 0 },
+        { "assignments", CLI_BOOL, NULL, "print each partition's device ids on one line; -1 means unassigned", &assignments, 0, 0 },
         { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 },
         CLI_END
     };
-    const struct cli_command command = { "ringstack ring show", "Prints what a builder or ring file says.", "FILE", 1, 1,
+    const struct cli_command command = { "ringstack ring show", "Show the contents of a builder or ring file.", "FILE", 1, 1,
                                          options };
     struct builder_report report = { 0 };
     struct look           look;
@@ -218,7 +218,7 @@ int ring_validate(int argc, char **argv)
     bool                    json = false;
     const struct cli_option options[] = { { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 }, CLI_END };
     const struct cli_command command = { "ringstack ring validate",
-                                         "Checks a builder or ring file; exits 1 if it is damaged or incomplete.", "FILE",
+                                         "Check a builder or ring file; exit with status 1 if it is damaged or incomplete.", "FILE",
                                          1, 1, options };
     struct builder_report report = { 0 };
     struct look           look;
@@ -246,7 +246,7 @@ int ring_dispersion(int argc, char **argv)
     bool                    json = false;
     const struct cli_option options[] = { { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 }, CLI_END };
     const struct cli_command command = { "ringstack ring dispersion",
-                                         "Says how many replicas share a domain although they need not.", "FILE", 1, 1,
+                                         "Show how many replicas share a failure domain unnecessarily.", "FILE", 1, 1,
                                          options };
     struct builder_report r;
     struct builder       *builder = NULL;
@@ -339,12 +339,12 @@ int ring_find(int argc, char **argv)
     uint64_t                partition = UINT64_MAX, max = 3;
     bool                    json = false;
     const struct cli_option options[] = {
-        { "partition", CLI_U64, "N", "this one, instead of a key's", &partition, 0, UINT32_MAX },
-        { "handoffs", CLI_U64, "N", "how many to list (default 3)", &max, 0, RING_HANDOFF_MAX },
+        { "partition", CLI_U64, "N", "look up this partition instead of a key", &partition, 0, UINT32_MAX },
+        { "handoffs", CLI_U64, "N", "number of handoff devices to list (default: 3)", &max, 0, RING_HANDOFF_MAX },
         { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 },
         CLI_END
     };
-    const struct cli_command command = { "ringstack ring lookup", "Prints the devices of a key or partition.",
+    const struct cli_command command = { "ringstack ring lookup", "Show the devices for a key or partition.",
                                          "FILE [KEY]", 1, 2, options };
     uint16_t     handoff[RING_HANDOFF_MAX];
     unsigned     handoffs = 0;
@@ -356,7 +356,7 @@ int ring_find(int argc, char **argv)
     if (status >= 0)
         return status;
     if ((partition == UINT64_MAX) == (operands < 2))
-        return cli_usage(&command, "give a KEY or --partition N, one of them");
+        return cli_usage(&command, "give either KEY or --partition N");
     rc = look_open(&look, argv[1], &err);
     if (!rc && partition != UINT64_MAX && partition >= look_partitions(&look))
         rc = error_set(&err, -EINVAL, "partitions are 0..%u", look_partitions(&look) - 1);

@@ -340,20 +340,20 @@ int cmd_sim(int argc, char **argv)
 {
     struct options          o = { .seed = UINT64_MAX, .count = 1 };
     const struct cli_option table[] = {
-        { "seed", CLI_U64, "N", "the first seed; without it one is drawn and printed", &o.seed, 0, 0 },
-        { "count", CLI_U64, "N", "so many runs, seeds one after the other (1)", &o.count, 1, 100000000 },
-        { "scenario", CLI_STRING, "NAME", "only this one; --list shows them", &o.scenario, 0, 0 },
-        { "steps", CLI_U64, "N", "operations a run (as the scenario says)", &o.steps, 1, 100000 },
-        { "jobs", CLI_U64, "N", "runs at once (one a core)", &o.jobs, 1, JOBS_MAX },
-        { "mutant", CLI_STRING, "NAME", "run a deliberately broken variant until it is found", &o.mutant, 0, 0 },
-        { "json", CLI_BOOL, NULL, "a JSON object for each run", &o.json, 0, 0 },
-        { "verbose", CLI_BOOL, NULL, "tell everything that happens, on stderr", &o.verbose, 0, 0 },
+        { "seed", CLI_U64, "N", "first seed (default: random, and printed)", &o.seed, 0, 0 },
+        { "count", CLI_U64, "N", "number of runs, with consecutive seeds (default: 1)", &o.count, 1, 100000000 },
+        { "scenario", CLI_STRING, "NAME", "run only this scenario; see --list", &o.scenario, 0, 0 },
+        { "steps", CLI_U64, "N", "operations per run (default: set by the scenario)", &o.steps, 1, 100000 },
+        { "jobs", CLI_U64, "N", "parallel runs (default: one per CPU core)", &o.jobs, 1, JOBS_MAX },
+        { "mutant", CLI_STRING, "NAME", "inject this bug and stop at the first run that detects it", &o.mutant, 0, 0 },
+        { "json", CLI_BOOL, NULL, "print one JSON object per run", &o.json, 0, 0 },
+        { "verbose", CLI_BOOL, NULL, "trace every event on stderr", &o.verbose, 0, 0 },
         { "list", CLI_BOOL, NULL, "list the scenarios", &o.list, 0, 0 },
         CLI_END
     };
     const struct cli_command command = {
         .name = "ringstack sim",
-        .summary = "Runs whole clusters in the deterministic simulator: same seed, same run.", .options = table,
+        .summary = "Run clusters in the deterministic simulator. The same seed gives the same run.", .options = table,
     };
     int rc = cli_parse(&command, argc, argv, NULL);
 
