@@ -4,6 +4,8 @@
 #ifndef COMPUTE_SERVER_NOVA_H
 #define COMPUTE_SERVER_NOVA_H
 
+#include <stdatomic.h>
+
 #include "compute/image/glance.h"
 #include "compute/network/neutron.h"
 #include "proxy/block/api/cinder.h"
@@ -43,10 +45,13 @@ WAITS int nova_disk_turn(struct nova *nova, struct nbd_export *export, struct er
 
 /* --- This host (life/host.c). --- */
 struct network_agent;
+enum { NOVA_RESERVED_MEMORY_AUTO = -1 };   /* A quarter of the host's memory, at most 2 GiB. */
 struct nova_host_options {
     const char           *name;          /* The host's. */
     const char           *directory;
-    const char           *virt_type;
+    const char           *virt_type;     /* "kvm", "qemu"; "auto" or NULL: KVM where it can run a guest kernel. */
+    const char           *cpu_model;     /* "host-model", "host-passthrough", or one of libvirt's; "" or NULL: the default. */
+    int64_t               reserved_memory_mib;   /* Not given to servers; or NOVA_RESERVED_MEMORY_AUTO. */
     const char           *nbd_socket;
     const char           *migrate_ip;    /* NULL: alone. */
     uint16_t              migrate_port;  /* 0: any. */
@@ -55,10 +60,17 @@ struct nova_host_options {
     const char           *netns;         /* Path of the namespace that it makes for taps and guests; NULL: the process's. */
     uint64_t              disk_gb;       /* Of the cloud's storage, that servers' disks may have. */
     bool                  keep;          /* Guests outlive this process when it ends in order. */
+    /* nova_host_stop() gives each guest its shutdown time-out. Once '*force_stop' is true, those left are powered off within a second.
+     * 'awaiting' gets a line for the operator about each of them, every ten seconds, and must not wait. Both may be NULL. */
+    const atomic_bool    *force_stop;
+    void                (*awaiting)(void *ctx, const char *line);
+    void                 *ctx;
 };
 /* Borrows what 'options' point to. From now on servers may come here. -E_FORBIDDEN, -ENOENT: this machine can have none, and 'err' says why. */
 WAITS int  nova_host_start(struct nova *nova, const struct nova_host_options *options, struct error *err);
 WAITS void nova_host_stop(struct nova *nova);
+/* How servers run here: "KVM", "emulated, which is slow: REASON". NULL: this is no compute host. */
+const char *nova_host_accelerator(const struct nova *nova);
 
 /* --- What guests are told (guest_data/): over HTTP, and on a config drive. --- */
 /* For network_agent_options.metadata. */

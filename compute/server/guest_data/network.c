@@ -26,24 +26,37 @@ static void type_of(const struct neutron_address *a, char *out, size_t capacity)
              mode ? a->v6_mode : a->version == 4 && a->dhcp ? "dhcp" : "");
 }
 
+static void add_dns_servers(json_t *services, const struct neutron_address *a)
+{
+    for (uint32_t i = 0; a->dns && a->dns[i]; i++) {
+        json_t *service = json_pack("{s:s,s:s}", "type", "dns", "address", a->dns[i]);
+        bool    listed = false;
+        for (size_t k = 0; k < json_array_size(services); k++)
+            listed |= json_equal(json_array_get(services, k), service);
+        if (!listed)
+            json_array_append(services, service);
+        json_decref(service);
+    }
+}
+
 static json_t *address_json(const struct neutron_nic *nic, const struct neutron_address *a, const char *link, size_t number)
 {
     char   id[32], type[48], mask[64];
     bool   six = a->version == 6;
-    json_t *routes = json_array();
 
     snprintf(id, sizeof id, "network%zu", number);
     type_of(a, type, sizeof type);
+    /* A route here would be added besides DHCP's, and the second one fails the interface. */
+    if (a->version == 4 && a->dhcp)
+        return json_pack("{s:s,s:s,s:s,s:s,s:[]}", "id", id, "type", type, "link", link, "network_id", nic->network_id, "routes");
+    json_t *routes = json_array(), *services = json_array();
     netmask(a, mask, sizeof mask);
+    add_dns_servers(services, a);
     if (a->gateway && a->gateway[0])
         json_array_append_new(routes, json_pack("{s:s,s:s,s:s}", "network", six ? "::" : "0.0.0.0", "netmask", six ? "::" : "0.0.0.0", "gateway",
                                                 a->gateway));
-    json_t *one = json_pack("{s:s,s:s,s:s,s:s,s:o}", "id", id, "type", type, "link", link, "network_id", nic->network_id, "routes", routes);
-    if (one && !(a->version == 4 && a->dhcp)) {   /* DHCP will say it. */
-        json_object_set_new(one, "ip_address", json_string(a->ip));
-        json_object_set_new(one, "netmask", json_string(mask));
-    }
-    return one;
+    return json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:o,s:o}", "id", id, "type", type, "link", link, "network_id", nic->network_id, "ip_address", a->ip,
+                     "netmask", mask, "routes", routes, "services", services);
 }
 
 json_t *guest_network_json(struct nova *nova, const Rs__NovaServer *server, struct arena *arena)
@@ -61,8 +74,7 @@ json_t *guest_network_json(struct nova *nova, const Rs__NovaServer *server, stru
         for (uint32_t k = 0; k < nic.addresses; k++) {
             const struct neutron_address *a = &nic.address[k];
             json_array_append_new(networks, address_json(&nic, a, link, json_array_size(networks)));
-            for (uint32_t d = 0; a->dns && a->dns[d]; d++)
-                json_array_append_new(services, json_pack("{s:s,s:s}", "type", "dns", "address", a->dns[d]));
+            add_dns_servers(services, a);
         }
     }
     return json_pack("{s:o,s:o,s:o}", "links", links, "networks", networks, "services", services);

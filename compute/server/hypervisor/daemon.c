@@ -118,7 +118,7 @@ static int give_birth(const struct hypervisor *h, struct error *err)
     b->nbd = h->nbd[0] ? h->nbd : NULL;
     /* libvirt tries KVM when it is there, whatever guests want, and does so again and again when their user may not use it. */
     snprintf(b->no_kvm, sizeof b->no_kvm, "%s/no_kvm", h->directory);
-    b->kvm = access("/dev/kvm", F_OK) == 0 && strcmp(h->options.virt_type ? h->options.virt_type : "", "kvm") != 0 ? b->no_kvm : NULL;
+    b->kvm = access("/dev/kvm", F_OK) == 0 && strcmp(h->virt_type, "kvm") != 0 ? b->no_kvm : NULL;
     if (pipe2(fd, O_CLOEXEC) != 0) {
         rc = -errno;
         free(b);

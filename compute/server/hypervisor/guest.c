@@ -130,7 +130,7 @@ int guest_stop(struct hypervisor *h, const char *id, uint32_t grace_ms, struct e
     do {
         uint64_t seen = h->event_count;
         int64_t  now = env_now(env);
-        bool     hard = now >= deadline;
+        bool     hard = now >= deadline || (h->options.force_stop && atomic_load(h->options.force_stop));
         if (hard || now >= again) {
             rc = guest_call(h, id, 0, press, &hard, err);
             again = now + BUTTON_MS * NS_PER_MS;

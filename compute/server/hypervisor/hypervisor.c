@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "compute/server/hypervisor/relay.h"
 
-enum { VERSION_MS = 20000, STOP_GRACE_MS = 15000 };
+enum { VERSION_MS = 20000 };
 
 /* --- What there is. --- */
 
@@ -88,6 +88,8 @@ int hypervisor_info(struct hypervisor *h, struct hypervisor_info *ret)
         return -errno;
     *ret = (struct hypervisor_info) { .vcpus = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN), .type = "QEMU", .version = h->version };
     ret->memory_mib = (uint64_t)system.totalram * system.mem_unit >> 20;
+    ret->kvm = strcmp(h->virt_type, "kvm") == 0;
+    snprintf(ret->accelerator, sizeof ret->accelerator, "%s", h->accelerator);
     write_cpu(&t, slice_of(info, size), ret->vcpus);
     if (t.failed)
         memcpy(ret->cpu, "{}", 3);
@@ -116,6 +118,7 @@ static struct hypervisor *hypervisor_free(struct hypervisor *h)
     free((char *)h->options.directory);
     free((char *)h->options.netns);
     free((char *)h->options.virt_type);
+    free((char *)h->options.cpu_model);
     free((char *)h->options.nbd_socket);
     free((char *)h->options.migrate_ip);
     free((char *)h->options.uri);
@@ -152,6 +155,8 @@ static void prepare(void *arg)
     struct prepare *p = arg;
 
     p->rc = daemon_prepare(p->h, p->err);
+    if (p->rc == 0)
+        p->rc = accelerator_choose(p->h, p->err);
     p->running = p->rc == 0 && daemon_has_running(p->h);
 }
 
@@ -169,6 +174,7 @@ int hypervisor_start(const struct hypervisor_options *o, struct hypervisor **ret
     h->options.directory = keep_text(o->directory, &failed);
     h->options.netns = keep_text(o->netns, &failed);
     h->options.virt_type = keep_text(o->virt_type, &failed);
+    h->options.cpu_model = keep_text(o->cpu_model, &failed);
     h->options.nbd_socket = keep_text(o->nbd_socket, &failed);
     h->options.migrate_ip = keep_text(o->migrate_ip, &failed);
     h->options.uri = keep_text(o->uri, &failed);
@@ -202,43 +208,6 @@ int hypervisor_start(const struct hypervisor_options *o, struct hypervisor **ret
 
 /* --- End. --- */
 
-struct stopping {
-    struct hypervisor *h;
-    const char        *id;
-    struct wait_group *all;
-};
-
-WAITS static void stop_one(void *arg)
-{
-    struct stopping *s = arg;
-    struct error     err = { 0 };
-
-    if (guest_stop(s->h, s->id, STOP_GRACE_MS, &err) != 0)
-        log_warn("hypervisor.stop", "server=%s why=\"%s\"", s->id, err.text);
-    wait_group_done(s->all);
-}
-
-WAITS static void stop_guests(struct hypervisor *h)
-{
-    struct arena      arena;
-    const char      **ids;
-    uint32_t          count;
-    struct wait_group all = { 0 };
-
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    if (guest_list(h, &arena, &ids, &count, NULL) == 0 && count) {
-        struct stopping *s = arena_array(&arena, struct stopping, count);
-        for (uint32_t i = 0; s && i < count; i++) {
-            s[i] = (struct stopping) { h, ids[i], &all };
-            wait_group_add(&all, 1);
-            if (task_spawn(task_sched(), NULL, "guest.stop", stop_one, &s[i]) != 0)
-                stop_one(&s[i]);
-        }
-        wait_group_wait_shielded(&all);
-    }
-    arena_done(&arena);
-}
-
 static void disconnect(void *arg)
 {
     struct hypervisor *h = arg;
@@ -255,7 +224,7 @@ struct hypervisor *hypervisor_stop(struct hypervisor *h)
     if (!h)
         return NULL;
     if (!h->options.keep)
-        stop_guests(h);
+        guests_shut_down(h);
     link_end(h);
     h->relay = listener_free(h->relay);
     if (env_work(h->options.env, WORK_IO, disconnect, h) != 0)

@@ -6,6 +6,8 @@
 #ifndef COMPUTE_SERVER_HYPERVISOR_HYPERVISOR_H
 #define COMPUTE_SERVER_HYPERVISOR_HYPERVISOR_H
 
+#include <stdatomic.h>
+
 #include "base/arena.h"
 #include "base/env.h"
 #include "base/error.h"
@@ -20,7 +22,8 @@ struct hypervisor_options {
     struct env *env;
     const char *directory;             /* State, logs, sockets; mode 0700. */
     const char *netns;                 /* Path of the namespace of taps; NULL: the process's own. */
-    const char *virt_type;             /* "qemu", "kvm": a setting, because probing misleads. */
+    const char *virt_type;             /* "kvm", "qemu"; "auto" or NULL: KVM if kvm_probe() passes. */
+    const char *cpu_model;             /* "host-model", "host-passthrough", or one of libvirt's; "" or NULL: the default. */
     const char *nbd_socket;            /* Of this host's NBD server. */
     const char *migrate_ip;            /* Where other hosts reach this one; NULL: no migration. */
     uint16_t    migrate_port;          /* 0: any. */
@@ -32,6 +35,10 @@ struct hypervisor_options {
     void      (*changed)(void *ctx, const char *id, enum guest_state state);
     /* The server of disks is to end its connections to an export: QEMU learns a disk's size only when it connects. Must not wait. May be NULL. */
     void      (*reconnect)(void *ctx, const char *export_name);
+    /* For hypervisor_stop(); each may be NULL. A guest's shutdown time-out; progress reports; and the flag that ends all waiting for guests. */
+    uint32_t  (*shutdown_ms)(void *ctx, const char *id);
+    void      (*awaiting)(void *ctx, const char *id, uint32_t seconds_left);
+    const atomic_bool *force_stop;
     void       *ctx;
 };
 /* -ENOENT: a program is missing; -E_FORBIDDEN: not root. Starts no daemon unless guests are left from before. */
@@ -43,6 +50,8 @@ struct hypervisor_info {
     uint64_t memory_mib;
     char     type[16], cpu[8192];      /* "QEMU"; JSON as in Nova's cpu_info. */
     uint32_t version;                  /* 7002022 */
+    bool     kvm;
+    char     accelerator[256];         /* For operators: "KVM", or why not. */
 };
 int hypervisor_info(struct hypervisor *h, struct hypervisor_info *ret);   /* Needs no daemon. */
 

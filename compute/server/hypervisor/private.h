@@ -65,6 +65,8 @@ struct hypervisor {
     char        uuid[UUID_TEXT_MAX];         /* Of the host, as libvirt knows it. */
     char        uri[128];
     uint32_t    version;                     /* Of QEMU. */
+    const char *virt_type;                   /* Of guests that start here: "kvm", "qemu". */
+    char        accelerator[256];            /* As in hypervisor_info. */
 
     /* On the loop thread. */
     struct credit       calls, long_calls;
@@ -90,6 +92,9 @@ struct hypervisor {
     bool            news_lost;               /* More came than fit: look at all guests. */
     int             timer;                   /* Of libvirt's event loop, to wake it. */
 };
+
+int        accelerator_choose(struct hypervisor *h, struct error *err);   /* accelerator.c, on workers. */
+WAITS void guests_shut_down(struct hypervisor *h);                        /* shutdown.c */
 
 /* --- setup.c, on workers. --- */
 enum { DAEMON_PLACES = 8, GUEST_USER = 64055 /* libvirt-qemu, on each Debian. */ };

@@ -144,7 +144,7 @@ static void who_runs_guests(const struct hypervisor *h, gid_t *ret_group, const 
 
     *ret_group = GUEST_USER;
     *ret_user = "libvirt-qemu";
-    if (h->options.virt_type && strcmp(h->options.virt_type, "kvm") == 0 && stat("/dev/kvm", &st) == 0 && (st.st_mode & 0006) != 0006) {
+    if (strcmp(h->virt_type, "kvm") == 0 && stat("/dev/kvm", &st) == 0 && (st.st_mode & 0006) != 0006) {
         *ret_group = st.st_gid;
         if ((st.st_mode & 0060) != 0060 || st.st_gid == 0)
             *ret_user = "root";

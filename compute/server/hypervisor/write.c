@@ -215,14 +215,14 @@ static const char emulated_cpu[] = "<cpu mode='custom' match='exact' check='none
 
 static void write_cpu(const struct hypervisor *h, const struct guest *guest, struct text *t)
 {
-    const char *cpu = or(guest->cpu, "");
+    const char *cpu = or(guest->cpu, or(h->options.cpu_model, ""));
 
     if (is(cpu, "host-model") || is(cpu, "host-passthrough") || is(cpu, "maximum"))
         put(t, "<cpu mode='%'/>", cpu);
     else if (*cpu)
         put(t, "<cpu mode='custom' match='exact' check='none'><model fallback='allow'>%</model></cpu>", cpu);
     else
-        put(t, is(h->options.virt_type, "kvm") ? "<cpu mode='host-model'/>" : emulated_cpu);
+        put(t, is(h->virt_type, "kvm") ? "<cpu mode='host-model'/>" : emulated_cpu);
 }
 
 static int write_firmware(const struct guest *guest, struct text *t, struct error *err)
@@ -259,7 +259,7 @@ static void write_devices(const struct guest *guest, bool pcie, struct text *t)
 
 int guest_write(const struct hypervisor *h, const struct guest *guest, struct text *t, struct error *err)
 {
-    const char *type = or(h->options.virt_type, "qemu"), *machine = or(guest->machine, "q35");
+    const char *type = or(h->virt_type, "qemu"), *machine = or(guest->machine, "q35");
 
     if (guest->disk_count > GUEST_DISKS_MAX || guest->nic_count > GUEST_NICS_MAX)
         return error_set(err, -E_LIMIT, "a server has at most %d disks and %d interfaces", GUEST_DISKS_MAX, GUEST_NICS_MAX);
@@ -267,7 +267,11 @@ int guest_write(const struct hypervisor *h, const struct guest *guest, struct te
     if (guest->name && *guest->name)
         put(t, "<title>%</title>", guest->name);
     put(t, "<memory unit='MiB'>#</memory><vcpu>#</vcpu>", guest->memory_mib, (uint64_t)guest->vcpus);
-    put(t, "<os><type arch='x86_64' machine='%'>hvm</type>", machine);
+    /* cloud-init looks for its data source only on a machine with this product name. */
+    put(t, "<sysinfo type='smbios'><system><entry name='manufacturer'>OpenStack Foundation</entry><entry name='product'>OpenStack Nova</entry>"
+           "<entry name='version'>Ringstack</entry><entry name='serial'>%</entry><entry name='uuid'>%</entry>"
+           "<entry name='family'>Virtual Machine</entry></system></sysinfo>", guest->id, guest->id);
+    put(t, "<os><type arch='x86_64' machine='%'>hvm</type><smbios mode='sysinfo'/>", machine);
     int rc = write_firmware(guest, t, err);
     if (rc)
         return rc;

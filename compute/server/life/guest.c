@@ -140,9 +140,9 @@ int life_guest_as_wanted(struct work *w)
     return w->s->wants_power && !paused ? life_guest_on(w) : 0;
 }
 
-static uint32_t grace_ms(const struct work *w)
+uint32_t life_shutdown_ms(const Rs__NovaServer *s)
 {
-    const char *own = property(w, "os_shutdown_timeout");
+    const char *own = rest_pair(s->image_properties, s->n_image_properties, "os_shutdown_timeout");
     uint64_t    seconds;
 
     return own && slice_u64(slice_str(own), &seconds) && seconds <= LIFE_GRACE_S_MAX ? (uint32_t)seconds * 1000 : LIFE_STOP_MS;
@@ -160,7 +160,7 @@ WAITS static void stop_guest(void *arg)
 {
     struct stopping *s = arg;
 
-    s->rc = guest_stop(s->work->nova->hypervisor, s->work->s->id, s->work->s->hard ? 0 : grace_ms(s->work), s->work->err);
+    s->rc = guest_stop(s->work->nova->hypervisor, s->work->s->id, s->work->s->hard ? 0 : life_shutdown_ms(s->work->s), s->work->err);
     event_set(&s->ended);
 }
 

@@ -9,7 +9,7 @@
 #include "compute/network/agent/agent.h"
 #include "compute/server/life/life.h"
 
-enum { VCPUS_PER_CORE = 16 };
+enum { VCPUS_PER_CORE = 16, RESERVED_MEMORY_AUTO_MIB = 2048 };
 
 struct life_note {
     struct life_note *next;
@@ -82,6 +82,27 @@ static void on_reconnect(void *ctx, const char *export_name)
 {
     struct nova *nova = ctx;
     cinder_reconnect(nova->options.cinder, export_name);
+}
+
+static uint32_t shutdown_ms(void *ctx, const char *id)
+{
+    struct nova                *nova = ctx;
+    const struct mirror_record *record = mirror_get(&nova->rest.mirror, SERVER, id);
+
+    return record && SERVER_OF(record)->job != RS__NOVA_JOB__NOVA_DELETE ? life_shutdown_ms(SERVER_OF(record)) : 0;
+}
+
+static void on_awaiting(void *ctx, const char *id, uint32_t seconds_left)
+{
+    struct nova                *nova = ctx;
+    const struct mirror_record *record = mirror_get(&nova->rest.mirror, SERVER, id);
+    char                        line[192];
+
+    log_info("server.awaited", "server=%s seconds_left=%u", id, seconds_left);
+    /* The host name, because a server's name may hold a terminal's control characters. */
+    snprintf(line, sizeof line, "waiting up to %u s for server %.63s (%s) to shut down", seconds_left, record ? SERVER_OF(record)->hostname : "", id);
+    if (nova->host.awaiting)
+        nova->host.awaiting(nova->host.ctx, line);
 }
 
 /* --- What becomes of them. --- */
@@ -205,7 +226,18 @@ static void refresh(Rs__PlacementProvider *provider, Rs__PlacementInventory *fre
     provider->inventories[provider->n_inventories++] = fresh;
 }
 
-static int put_provider(struct txn *txn, const Rs__NovaHost *host, int64_t now_us)
+/* The default yields to a reserve that an admin has set in Placement. */
+static void reserve_memory(Rs__PlacementInventory *memory, Rs__NovaHost *host, int64_t setting)
+{
+    int64_t automatic = host->memory_mb / 4 < RESERVED_MEMORY_AUTO_MIB ? host->memory_mb / 4 : RESERVED_MEMORY_AUTO_MIB;
+
+    if (setting != NOVA_RESERVED_MEMORY_AUTO)
+        memory->reserved = host->reserved_memory_mb = setting;
+    else if (memory->reserved == host->reserved_memory_mb)
+        memory->reserved = host->reserved_memory_mb = automatic;
+}
+
+static int put_provider(const struct nova *nova, struct txn *txn, Rs__NovaHost *host, int64_t now_us)
 {
     struct arena           *arena = txn->arena;
     Rs__PlacementProvider  *p = txn_edit(txn, PROVIDER, host->id);
@@ -225,6 +257,9 @@ static int put_provider(struct txn *txn, const Rs__NovaHost *host, int64_t now_u
     p->name = host->name;
     for (int i = 0; i < 3; i++)
         refresh(p, fresh[i]);
+    for (size_t i = 0; i < p->n_inventories; i++)
+        if (strcmp(p->inventories[i]->resource_class, "MEMORY_MB") == 0)
+            reserve_memory(p->inventories[i], host, nova->host.reserved_memory_mib);
     p->generation++;
     p->updated_at = now_us;
     txn_set(txn, PROVIDER, p->id, &p->base);
@@ -246,6 +281,10 @@ static int describe(struct nova *nova, Rs__NovaHost *host, int64_t now_us)
     host->hypervisor_type = info->type;
     host->hypervisor_version = info->version;
     host->cpu_info = info->cpu;
+    host->virt_type = info->kvm ? "kvm" : "qemu";
+    host->cpu_model = info->kvm ? "host-model" : "";
+    if (nova->host.cpu_model && nova->host.cpu_model[0])
+        host->cpu_model = (char *)(uintptr_t)nova->host.cpu_model;
     host->migrate_uri = (char *)(uintptr_t)(uri ? uri : "");
     host->node = nova->options.env->node_id;
     host->started_at = host->seen_at = now_us;
@@ -282,7 +321,7 @@ WAITS static int sign(struct nova *nova, bool whole)
         if (rc == 0 && whole)
             rc = describe(nova, host, now_us);
         if (rc == 0 && whole)
-            rc = put_provider(txn, host, now_us);
+            rc = put_provider(nova, txn, host, now_us);
         if (rc)
             break;
         host->seen_at = now_us;
@@ -325,10 +364,24 @@ WAITS static int start_hypervisor(struct nova *nova, struct error *err)
         .env = nova->options.env, .directory = host->directory, .netns = host->netns, .virt_type = host->virt_type, .nbd_socket = host->nbd_socket,
         .migrate_ip = host->migrate_ip, .migrate_port = host->migrate_port, .server_tls = host->server_tls, .client_tls = host->client_tls,
         .keep = host->keep, .changed = on_guest, .reconnect = on_reconnect, .ctx = nova,
+        .cpu_model = host->cpu_model, .shutdown_ms = shutdown_ms, .awaiting = on_awaiting, .force_stop = host->force_stop,
     };
     int rc = hypervisor_start(&options, &nova->hypervisor, err);
 
-    return rc ? rc : hypervisor_info(nova->hypervisor, &nova->life->info);
+    if (rc == 0)
+        rc = hypervisor_info(nova->hypervisor, &nova->life->info);
+    if (rc)
+        return rc;
+    if (host->reserved_memory_mib >= (int64_t)nova->life->info.memory_mib)
+        return error_set(err, -EINVAL, "the reserved memory, %lld MiB, leaves nothing of this host's %llu MiB for servers",
+                         (long long)host->reserved_memory_mib, (unsigned long long)nova->life->info.memory_mib);
+    log_info("host.accelerator", "servers=\"%s\"", nova->life->info.accelerator);
+    return 0;
+}
+
+const char *nova_host_accelerator(const struct nova *nova)
+{
+    return nova->hypervisor ? nova->life->info.accelerator : NULL;
 }
 
 int nova_host_start(struct nova *nova, const struct nova_host_options *options, struct error *err)

@@ -112,6 +112,7 @@ WAITS int life_guest_on(struct work *w);
 WAITS int life_guest_as_wanted(struct work *w);
 WAITS int life_guest_off(struct work *w);                       /* By its power button, then by the plug. */
 WAITS int life_guest_gone(struct work *w);
+uint32_t  life_shutdown_ms(const Rs__NovaServer *s);            /* How long its guest may take to shut down. */
 struct guest_disk life_guest_disk(const struct work *w, const Rs__NovaDisk *d);
 /* part.c: disks and interfaces come and go while there is no job. */
 WAITS int life_parts(struct work *w);

@@ -79,7 +79,7 @@ static struct text write_guest(const struct guest *guest, const char *virt_type,
     static struct hypervisor h;
     struct text              xml = { .limit = HYPERVISOR_XML_MAX };
 
-    h.options.virt_type = virt_type;
+    h.virt_type = virt_type;
     err.text[0] = '\0';
     assert_int_equal(guest_write(&h, guest, &xml, &err), want);
     return xml;
