@@ -10,15 +10,10 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "base/counter.h"
 #include "base/log.h"
 #include "storage/blob_store.h"
 #include "storage/disk_log.h"
 #include "storage/row_store.h"
-
-COUNTER(device_failures, "Devices taken out of service because of a fault.");
-GAUGE(devices_in_service, "Devices in service in this process.");
-GAUGE(devices_free_bytes, "Free bytes on the file systems of devices in service.");
 
 enum {
     IDENTITY_BYTES_MAX = 512,
@@ -29,8 +24,7 @@ enum {
 struct device_private {
     char           identity[IDENTITY_BYTES_MAX];   /* What device.id must say. */
     uint64_t       reserve_bytes;
-    uint64_t       counted_free;                   /* In the gauge. */
-    bool           counted, closing, watching;
+    bool           closing, watching;
     struct waitq   close_q;
     struct task   *closer;
 };
@@ -38,32 +32,6 @@ struct device_private {
 static struct device_private *private(const struct device *device)
 {
     return device->private_;
-}
-
-/* --- Faults. --- */
-
-static void gauges(struct device *device)
-{
-    struct device_private *p = private(device);
-    bool                   in = device->state == DEVICE_IN_SERVICE;
-    uint64_t               free_bytes = in ? device->free_bytes : 0;
-
-    counter_add(devices_in_service, (int64_t)in - p->counted);
-    counter_add(devices_free_bytes, (int64_t)(free_bytes - p->counted_free));
-    p->counted = in;
-    p->counted_free = free_bytes;
-}
-
-void device_fail(struct device *device, int code, const char *why)
-{
-    if (device->state == DEVICE_FAILED || device->env->dead || code == -ECANCELED)
-        return;
-    device->state = DEVICE_FAILED;
-    snprintf(device->failure, sizeof device->failure, "%s: %s", why, error_text(code));
-    counter_inc(device_failures);
-    gauges(device);
-    log_error("device.failed", "device=%u path=\"%s\" why=\"%s\" code=%s", device->id, device->path, device->failure,
-              error_name(code));
 }
 
 /* --- Identity. --- */
@@ -242,7 +210,7 @@ WAITS static int look_at_space(struct device *device)
         log_warn(full ? "device.full" : "device.not_full", "device=%u free_bytes=%llu reserve_bytes=%llu", device->id,
                  (unsigned long long)device->free_bytes, (unsigned long long)p->reserve_bytes);
     device->full = full;
-    gauges(device);
+    device_update_gauges(device);
     return 0;
 }
 
@@ -357,7 +325,7 @@ WAITS int device_open(struct env *env, struct hlc *hlc, const struct device_opti
         return rc;
     }
     device->state = DEVICE_IN_SERVICE;
-    gauges(device);
+    device_update_gauges(device);
     *ret_device = device;
     return 0;
 }
@@ -382,7 +350,7 @@ WAITS struct device *device_close(struct device *device)
     if (device->state == DEVICE_IN_SERVICE)
         device->state = DEVICE_STARTING;   /* Leaves the gauges. */
     device->free_bytes = 0;
-    gauges(device);
+    device_update_gauges(device);
     free(p);
     free(device);
     return NULL;

@@ -60,6 +60,8 @@ struct device {
     struct blob_store *blobs;
     struct disk_log   *disk_log;
     uint8_t            uuid[16];
+    bool               counted;                   /* What the gauges include of this device. */
+    uint64_t           counted_free;
     void              *private_;                  /* device.c's. */
 };
 
@@ -72,6 +74,7 @@ WAITS int device_identify(struct env *env, const char *directory, uint64_t *ret_
 WAITS struct device *device_close(struct device *device);   /* Flushes, so that the next start is quick. */
 /* Takes the device out of service, once; 'why' goes to the log. */
 void device_fail(struct device *device, int code, const char *why);
+void device_update_gauges(struct device *device);   /* After a change of 'state' or 'free_bytes'. */
 
 /* --- The storage role of a node: its devices, served over RPC (proto/storage.proto, storage/service.c). --- */
 struct storage_service;

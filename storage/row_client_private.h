@@ -118,7 +118,7 @@ WAITS int row_propose(struct row_target *target, row_decide decide, void *ctx, s
                       struct error *err);
 
 /* Gives the row's settled value to every replica of the target. If a promise or a raised floor keeps it out, and it is from
- * before 'lift_before_ms', under a new ballot. 0: all have it. In gc_repair.c. */
+ * before 'lift_before_ms', under a new ballot. 0: all have it. In row_write.c. */
 WAITS int row_repair(struct row_target *target, uint64_t lift_before_ms, int64_t deadline);
 
 /* Brings replicas that know only an older configuration row up to the one the request is made

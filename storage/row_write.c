@@ -407,3 +407,38 @@ WAITS int row_update(struct row_client *client, const struct shard *shard, struc
         *ret_ballot = after.ballot;
     return rc;
 }
+
+/* --- Repair of one row. --- */
+
+WAITS int row_repair(struct row_target *target, uint64_t lift_before_ms, int64_t deadline)
+{
+    struct row_proposal     value = { .buf = NULL };
+    const struct rpc_reply *reply;
+    struct row_state        state;
+    struct rpc_fan          fan;
+    struct arena            arena;
+    uint32_t                sent = 0;
+    bool                    outbid = false;
+    int                     rc, worst = 0;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    rc = row_get(target, ROW_FULL, deadline, &arena, &state, &value, NULL);
+    if (rc == 0 && value.buf && !ballot_is_zero(state.ballot)) {
+        rpc_fan_open(&fan, target->client->rpc, deadline);
+        for (uint8_t i = 0; i < target->members.count; i++)
+            sent += row_send_accept(&fan, target, i, &value);
+        while (sent-- && (rc = rpc_fan_next(&fan, deadline, &reply)) == 0) {
+            worst = reply->code ? reply->code : worst;
+            outbid = outbid || reply->code == -E_OUTBID;
+        }
+        rpc_fan_close(&fan);
+        rc = rc ? rc : worst;
+        if (outbid && !(value.flags & ROW_FLAG_COPY) && hlc_ms(state.ballot.time) < lift_before_ms) {
+            struct row_state before;
+            rc = row_propose(target, NULL, NULL, state.ballot, deadline, &arena, &before, &state, NULL);
+        }
+    }
+    row_proposal_done(&value);
+    arena_done(&arena);
+    return rc;
+}
