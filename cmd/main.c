@@ -8,17 +8,18 @@ static const struct {
     const char *name, *summary;
     int (*run)(int argc, char **argv);
 } commands[] = {
-    { "dev", "a whole cloud in one process, on this machine", cmd_dev },
-    { "node", "the roles of one machine of a cluster", cmd_node },
-    { "cluster", "form and see a cluster", cmd_cluster },
-    { "ring", "build and look into rings", cmd_ring },
-    { "rebalance", "data that follows changed rings: start, progress, pause, limit", cmd_rebalance },
-    { "repair", "blobs whose copies or fragments are missing: progress, pause, limit", cmd_repair },
-    { "scrub", "the search for rot: progress, pause, limit", cmd_scrub },
-    { "inspect", "what is on a device, volume file, journal, row or blob", cmd_inspect },
-    { "policy", "who may do what, and why", cmd_policy },
-    { "bench", "generate and verify object load", cmd_bench },
-    { "sim", "the deterministic simulator", cmd_sim },
+    { "dev", "run a complete cloud in one process on this machine", cmd_dev },
+    { "doctor", "check this machine and print the fix for each problem", cmd_doctor },
+    { "node", "run one node of a cluster", cmd_node },
+    { "cluster", "create, join, inspect and back up a cluster", cmd_cluster },
+    { "ring", "build ring files, or change the rings of a running cluster", cmd_ring },
+    { "rebalance", "show, start, pause or rate-limit data movement after a ring change", cmd_rebalance },
+    { "repair", "show, pause or rate-limit the rebuild of missing replicas and fragments", cmd_repair },
+    { "scrub", "show, pause or rate-limit background checksum verification", cmd_scrub },
+    { "inspect", "show the contents of a drive, data file or journal, offline", cmd_inspect },
+    { "policy", "list and test authorisation rules", cmd_policy },
+    { "bench", "generate object load and verify the responses", cmd_bench },
+    { "sim", "run clusters in the deterministic simulator", cmd_sim },
 };
 enum { COMMANDS = sizeof commands / sizeof commands[0] };
 
@@ -27,7 +28,7 @@ static void help(FILE *out)
     fprintf(out, "ringstack %s: a private cloud in one program\n\nusage: ringstack COMMAND [OPTION]...\n\n", RINGSTACK_VERSION);
     for (size_t i = 0; i < COMMANDS; i++)
         fprintf(out, "  %-10s %s\n", commands[i].name, commands[i].summary);
-    fprintf(out, "\n'ringstack COMMAND --help' tells the options of a command.\n");
+    fprintf(out, "\nRun 'ringstack COMMAND --help' for the options of a command.\n");
 }
 
 int main(int argc, char **argv)
