@@ -6,9 +6,13 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 
 from cloud import TOP, Report, check, free_base
+
+sys.path.insert(0, TOP + '/tests/docs')
+import pages   # noqa: E402
 
 
 def run(*args):
@@ -32,6 +36,24 @@ def main():
             check(run('dpkg-deb', '--field', package, 'Recommends').startswith('ca-certificates, '), 'what hosts of servers need')
             for name in ('postinst', 'prerm', 'postrm'):
                 run('sh', '-n', top + '/control/' + name)
+        with report.test('deb__program_is_hardened'):
+            elf = run('readelf', '--wide', '--dynamic', '--program-headers', '--dyn-syms', root + '/usr/bin/ringstack')
+            for mark in ('BIND_NOW', r'Flags:.* PIE', 'GNU_RELRO', r'GNU_STACK.* RW ', '__stack_chk_fail', '__snprintf_chk'):
+                check(re.search(mark, elf), mark)
+        with report.test('deb__has_every_page_that_its_docs_link_to'):
+            broken = pages.broken_links(pages.below(root + '/usr/share/doc/ringstack'))
+            check(not broken, broken)
+        with report.test('deb__has_man_pages'):
+            for command in re.findall(r'^  ([a-z]+) ', run(root + '/usr/bin/ringstack', '--help'), re.M):
+                shown = subprocess.run(['man', '--warnings', '-l', '%s/usr/share/man/man1/ringstack-%s.1.gz' % (root, command)], capture_output=True, text=True)
+                check(shown.returncode == 0 and not shown.stderr and 'ringstack ' + command in shown.stdout, shown)
+                check(command != 'cluster' or '--etcd-cert FILE' in shown.stdout, shown.stdout)
+        with report.test('deb__has_bash_completion'):
+            script = '. "$0"; COMP_WORDS=(ringstack "$@"); COMP_CWORD=$#; _ringstack; echo "${COMPREPLY[@]}"'
+            for typed, offered in (('clu', 'cluster'), ('cluster j', 'join'), ('cluster init --json --etcd-c', '--etcd-ca --etcd-cert'),
+                                   ('repair pa', 'pause'), ('dev --no-com', '--no-compute'), ('dev --data ', '')):
+                got = run('bash', '-c', script, root + '/usr/share/bash-completion/completions/ringstack', *typed.split(' '))
+                check(got == offered, (typed, got))
         with report.test('deb__its_program_forms_a_cluster'):
             check(os.stat(root + '/var/lib/ringstack').st_mode & 0o777 == 0o700, 'data is private')
             config = root + '/etc/ringstack/node.conf'
