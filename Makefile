@@ -58,6 +58,8 @@ FUZZ_C  := $(shell find tests/fuzz -name '*_fuzz.c' 2>/dev/null)
 REPLAY   = $(FUZZ_C:tests/%.c=$(B)/tests/%)
 FUZZER_B = $(B)/fuzz
 API     := $(sort $(wildcard tests/api/*_test.sh tests/api/*_test.py))
+PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py tests/tools/*_test.py))
+LONG    := $(sort $(wildcard tests/long/*_test.py))
 CLUSTER  = tests/cluster/load_test.py tests/cluster/cluster_test.py
 FAULTS   = $(B)/tests/cluster/faults.so
 PAGES   := $(sort $(wildcard tests/dashboard/*_test.*))
@@ -68,70 +70,79 @@ J       ?= 2
 # Tests at a time: they wait for a third of theirs, for disks and time-outs.
 TEST_J  ?= $(shell expr $(J) \* 3 / 2)
 SUDO     = $(if $(filter 0,$(shell id -u)),,sudo --preserve-env=MIRROR,http_proxy,https_proxy)
+# Tests run as root in a network namespace with no route out. With ISOLATE= they run as the caller, and those that need root fail or skip.
+ISOLATE ?= tools/isolate
+RUN_TESTS = mkdir -p $(B)/logs/san && B=$(B) $(ISOLATE) tools/run-tests
 PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: lint-compile print-cflags image test-images all run test test-unit test-api test-api-san sanitized test-clients test-cluster test-web conformance-s3 conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: test-long manual lint-compile print-cflags image test-images all run test test-unit test-api test-api-san sanitized test-clients test-cluster test-web conformance-s3 conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
 all: bin/ringstack
 
 ## run: install what is missing, build, start a whole cloud in the foreground (ARGS='--port-base 15000 ...')
-run: deps-build
+run:
+	$(Q)tools/install-deps build run cli
 	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 all
 	$(Q)exec bin/ringstack dev --data data $(ARGS)
 
-## test: install what is missing, build, run every test (T=pattern picks; SAN=address or undefined)
+## test: install what is missing, build, run all but the long tests (T=pattern picks; SAN=address or undefined)
 test: deps-build deps-test
-	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 all programs
-	$(Q)B=$(B) tools/run-tests --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(TESTS) $(PAGES) $(REPLAY) $(API) $(CLUSTER))
+	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 test-images all programs
+	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(PROJECT) $(API) $(TESTS) $(PAGES) $(REPLAY) $(CLUSTER))
 
-## test-unit: as test, without the API tests and without installing
+## test-long: drills that take minutes each: three hosts from the package, UEFI, the golden path (T=pattern picks)
+test-long: deps-build deps-test
+	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 test-images all $(FAULTS) T=
+	$(Q)$(RUN_TESTS) --timeout 3600 --log $(B)/logs $(call PICK,$(LONG))
+
+## test-unit: as test, only the unit tests
 test-unit:
-	$(Q)$(MAKE) --no-print-directory -j$(J) programs
-	$(Q)B=$(B) tools/run-tests --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(TESTS) $(PAGES) $(REPLAY))
+	$(Q)$(MAKE) --no-print-directory -j$(J) build/guest/guest.qcow2 programs
+	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(TESTS) $(PAGES) $(REPLAY))
 
-test-api: all
-	$(Q)B=$(B) tools/run-tests --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(API))
+test-api: all test-images
+	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(API))
 
 ## test-api-san: the API tests that stress the program most, on one built with AddressSanitizer and UndefinedBehaviorSanitizer
 API_SAN  = $(foreach t,swift_rest swift_rest_nodes nodes nodes_tls drives crash s3_boto s3_config s3_multipart s3_encryption iam sts cinder cinder_use cinder_backup glance glance_volume glance_import neutron network_agent cluster_form ring_move large_container,tests/api/$(t)_test.py)
 test-api-san:
 	$(Q)$(MAKE) --no-print-directory -j$(J) SAN=address,undefined sanitized
-	$(Q)RINGSTACK=$(CURDIR)/$(B)/san-address-undefined/ringstack B=$(B) tools/run-tests --jobs $(TEST_J) --log $(B)/logs/san $(call PICK,$(API_SAN))
+	$(Q)export RINGSTACK=$(CURDIR)/$(B)/san-address-undefined/ringstack; $(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs/san $(call PICK,$(API_SAN))
 sanitized: $(B)/ringstack
 
-## test-clients: stock S3, Swift and NBD clients, and a Linux guest, do real work (CLIENTS='aws restic ...' picks; GUEST=folder of its image)
+## test-clients: stock S3, Swift and NBD clients, and a Linux guest, do real work (CLIENTS='aws restic ...' picks)
 test-clients: deps-build
 	$(Q)tools/install-deps clients guest
-	$(Q)$(MAKE) --no-print-directory -j$(J) all
-	$(Q)tests/clients/clients_test.py $(CLIENTS)
+	$(Q)$(MAKE) --no-print-directory -j$(J) all build/guest/guest.qcow2
+	$(Q)$(ISOLATE) tests/clients/clients_test.py $(CLIENTS)
 
-## test-cluster: ten hosts in network namespaces under load, and all that can happen to them, an upgrade last; needs root (T='kill_proxy cut_zone' picks)
+## test-cluster: ten hosts in network namespaces under load, and all that can happen to them, an upgrade last (T='kill_proxy cut_zone' picks)
 test-cluster: deps-build deps-test
 	$(Q)$(MAKE) --no-print-directory -j$(J) all $(FAULTS) T=
-	$(Q)B=$(B) tests/cluster/cluster_test.py $(or $(T),--all)
-	$(Q)$(if $(T),,B=$(B) tests/cluster/upgrade_test.py)
+	$(Q)B=$(B) $(ISOLATE) tests/cluster/cluster_test.py $(or $(T),--all)
+	$(Q)$(if $(T),,B=$(B) $(ISOLATE) tests/cluster/upgrade_test.py)
 
-## test-web: the dashboard by real clicks in headless Chromium (WEB_PICTURES=folder for screenshots, GUEST=folder of a guest's image)
+## test-web: the dashboard by real clicks in headless Chromium (WEB_PICTURES=folder for screenshots)
 test-web: deps-build
 	$(Q)tools/install-deps test web dashboard guest
-	$(Q)$(MAKE) --no-print-directory -j$(J) all
-	$(Q)tools/run-tests --log $(B)/logs $(WEB)
+	$(Q)$(MAKE) --no-print-directory -j$(J) all build/guest/guest.qcow2
+	$(Q)$(RUN_TESTS) --log $(B)/logs $(WEB)
 
 ## conformance-s3: ceph/s3-tests against a fresh cloud (S3TESTS=checkout, BOTO_PATH=newer client, PYTEST='...')
 conformance-s3: deps-build
 	$(Q)test -n "$(S3TESTS)" || { echo "conformance-s3: name a checkout of ceph/s3-tests with S3TESTS=" >&2; exit 2; }
 	$(Q)tools/install-deps conformance
 	$(Q)$(MAKE) --no-print-directory -j$(J) all
-	$(Q)tests/conformance/s3/run $(S3TESTS) $(if $(BOTO_PATH),--boto $(BOTO_PATH)) -- $(PYTEST)
+	$(Q)$(ISOLATE) tests/conformance/s3/run $(S3TESTS) $(if $(BOTO_PATH),--boto $(BOTO_PATH)) -- $(PYTEST)
 
 ## conformance-tempest: OpenStack's test suite against a fresh cloud (T='^tempest.api.network' picks, else its smoke tests; GUEST=folder of guest.qcow2; HOSTS=2: servers can move)
 conformance-tempest: deps-build
 	$(Q)tools/install-deps tempest
 	$(Q)$(MAKE) --no-print-directory -j$(J) all T=
-	$(Q)tests/conformance/tempest/run $(if $(GUEST),--guest $(GUEST)) $(if $(HOSTS),--hosts $(HOSTS)) -- $(T)
+	$(Q)$(ISOLATE) tests/conformance/tempest/run $(if $(GUEST),--guest $(GUEST)) $(if $(HOSTS),--hosts $(HOSTS)) -- $(T)
 
 ## image: a Debian 12 cloud image, build/guest/debian.qcow2, made from Debian's packages
 image: build/guest/debian.qcow2
@@ -149,7 +160,7 @@ programs: $(call PICK,$(TESTS) $(REPLAY)) $(FAULTS)
 deps-build:
 	$(Q)tools/install-deps build run
 deps-test:
-	$(Q)tools/install-deps test guest
+	$(Q)tools/install-deps test guest dashboard
 
 ## sim: explore N seeds of every scenario (N=1000), or replay one (SEED=..., T=scenario)
 sim: all
@@ -179,9 +190,15 @@ fuzzers:
 deb: all
 	$(Q)tools/deb/build $(B)/deb
 
-## bench: the numbers of docs/performance.md
-bench: all
-	$(Q)tools/bench
+## bench: the numbers of docs/performance.md (ARGS='s3 volume' picks; see tools/bench)
+bench:
+	$(Q)tools/install-deps build run test
+	$(Q)$(MAKE) --no-print-directory -j$(J) all
+	$(Q)tools/bench $(ARGS)
+
+## manual: regenerate docs/reference/commands.md from --help
+manual: all
+	$(Q)tools/manual bin/ringstack markdown >docs/reference/commands.md
 
 ## lint: folder order and house rules (tools/tidy), linters (tools/lint), the dashboard's types, clang's warnings
 lint:
