@@ -74,6 +74,9 @@ WAITS int key_open(struct call *c, const struct container *container, struct obj
 /* Encrypts what is written as the container wants it. */
 WAITS int key_put(struct call *c, const struct container *container, struct slice name, struct object_put *put);
 
+/* 0, or a status with c->why if the request asks for a feature that is not implemented (unsupported.c). */
+int check_supported(struct call *c);
+
 /* --- Headers (meta.c). Positive status on refusal, with c->why. --- */
 int  check_headers(struct call *c);                             /* Lengths of all. */
 /* X-<type>-Meta-* and X-Remove-<type>-Meta-* as changes. */
@@ -81,6 +84,8 @@ int  meta_changes(struct call *c, const char *type, struct meta_change **ret_cha
 int  container_changes(struct call *c, struct config_changes *ret_changes);
 /* User metadata and kept headers of an object request into 'meta'; absent ones are left out. */
 int  object_headers(struct call *c, Rs__ObjectMeta *meta);
+/* Applies an archived file's extended attribute: user.mime_type or user.meta.NAME. Others are skipped. */
+int  object_xattr(struct call *c, Rs__ObjectMeta *meta, const char *xattr, struct slice value);
 int  object_expiry(struct call *c, bool *ret_given, uint64_t *ret_expires_s);   /* X-Delete-At, X-Delete-After. */
 bool header_true(struct slice value);                           /* "true", "1", "yes", "on", "t", "y" */
 struct slice strip_quotes(struct slice tag);

@@ -83,8 +83,22 @@ WAITS static int make_container(struct extract *x, struct slice name)
     return rc;
 }
 
-WAITS static int store(struct extract *x, struct archive *a, struct slice container, struct slice object, int64_t size)
+static int apply_xattrs(struct upload *u, struct archive_entry *entry)
 {
+    const char *name;
+    const void *value;
+    size_t      size;
+    int         rc = 0;
+
+    archive_entry_xattr_reset(entry);
+    while (rc == 0 && archive_entry_xattr_next(entry, &name, &value, &size) == ARCHIVE_OK)
+        rc = object_xattr(u->c, &u->meta, name, slice_of(value, size));
+    return rc;
+}
+
+WAITS static int store(struct extract *x, struct archive *a, struct slice container, struct slice object, struct archive_entry *entry)
+{
+    int64_t        size = archive_entry_size(entry);
     struct call   *c = x->c;
     struct upload *u = malloc(sizeof *u);
     struct slice   type = mime_guess(object);
@@ -100,7 +114,9 @@ WAITS static int store(struct extract *x, struct archive *a, struct slice contai
     if (rc == 0) {
         u->etag = SLICE_NONE;   /* The request's are the archive's. */
         u->meta.content_type = (ProtobufCBinaryData) { .len = type.size, .data = (uint8_t *)(uintptr_t)type.data };
-        rc = size > (int64_t)OBJECT_SIZE_MAX ? 413 : fill(u, a, size);
+        rc = size > (int64_t)OBJECT_SIZE_MAX ? 413 : apply_xattrs(u, entry);
+        if (rc == 0)
+            rc = fill(u, a, size);
         upload_close(u);
     }
     free(u);
@@ -121,7 +137,7 @@ WAITS static int take(struct extract *x, struct archive *a, struct archive_entry
     arena_init(&own, ARENA_LIMIT_DEFAULT);
     c->arena = &own;
     if (path && place(x, path, &container, &object))
-        rc = store(x, a, container, object, archive_entry_size(entry));
+        rc = store(x, a, container, object, entry);
     if (rc == 0)
         x->bulk.created++;
     else if (rc != -ECANCELED && rc != -ENOMEM && x->rc == 0) {

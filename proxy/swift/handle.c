@@ -106,6 +106,8 @@ WAITS static int dispatch(struct call *c)
 
     if (status == 0)
         status = admit(c);
+    if (status == 0)
+        status = check_supported(c);
     if (status)
         return status;
     if (slice_equal(c->rq->method, SLICE("PUT")) && http_query(c->rq, "extract-archive").data) {
@@ -208,6 +210,9 @@ int info_call(struct call *c)
     bool                 first = true;
 
     c->rq->action = "info";
+    int status = check_supported(c);
+    if (status)
+        return status;
     text_lit(&t, "{\"swift\":{\"account_autocreate\":true,\"allow_account_management\":false");
     info_limit(&t, "account_listing_limit", LIST_LIMIT_MAX);
     info_limit(&t, "container_listing_limit", LIST_LIMIT_MAX);
@@ -243,7 +248,7 @@ int info_call(struct call *c)
     text_lit(&t, "},\"staticweb\":{},\"tempurl\":{\"methods\":[\"GET\",\"HEAD\",\"PUT\",\"POST\",\"DELETE\"],\"allowed_digests\":[\"sha1\",\"sha256\",\"sha512\"]");
     text_lit(&t, "},\"account_quotas\":{},\"container_quotas\":{},\"dlo\":{\"max_segments\":");
     text_number(&t, DLO_SEGMENTS_MAX);
-    text_lit(&t, "},\"slo\":{\"min_segment_size\":1,\"max_manifest_segments\":");
+    text_lit(&t, "},\"slo\":{\"allow_async_delete\":false,\"min_segment_size\":1,\"max_manifest_segments\":");
     text_number(&t, MANIFEST_SEGMENTS_MAX);
     info_limit(&t, "max_manifest_size", MANIFEST_BYTES_MAX);
     text_lit(&t, "}}");

@@ -235,6 +235,48 @@ int object_headers(struct call *c, Rs__ObjectMeta *meta)
     return status;
 }
 
+int object_xattr(struct call *c, Rs__ObjectMeta *meta, const char *xattr, struct slice value)
+{
+    bool is_type = strcmp(xattr, "user.mime_type") == 0;
+
+    if (!is_type && !slice_starts(slice_str(xattr), SLICE("user.meta.")))
+        return 0;
+    /* Both are sent back in headers, and no HTTP parser has checked them. */
+    for (const char *p = xattr; *p; p++)
+        if (!isalnum((uint8_t)*p) && !strchr("!#$%&'*+-.^_`|~", *p))
+            return 400;
+    for (size_t i = 0; i < value.size; i++)
+        if (iscntrl(value.data[i]))
+            return 400;
+    struct slice name = slice_str(is_type ? xattr : xattr + strlen("user.meta."));
+    int          status = check_item(c, "user.meta.", name, value);
+    if (status)
+        return status;
+    Rs__MetaItem **items = arena_array(c->arena, Rs__MetaItem *, meta->n_meta + 1);
+    size_t         count = 0, bytes = name.size + value.size;
+    name = lower(c->arena, name);
+    value = arena_dup(c->arena, value);
+    if (!items || !name.data || !value.data)
+        return -ENOMEM;
+    if (is_type) {
+        meta->content_type = (ProtobufCBinaryData) { value.size, (uint8_t *)(uintptr_t)value.data };
+        return 0;
+    }
+    for (size_t i = 0; i < meta->n_meta; i++) {
+        Rs__MetaItem *item = meta->meta[i];
+        if (slice_equal(name, slice_of(item->name.data, item->name.len)))
+            continue;
+        items[count++] = item;
+        bytes += item->name.len + item->value.len;
+    }
+    meta->meta = items;
+    meta->n_meta = count;
+    status = check_total(c, (uint32_t)count + 1, bytes);
+    if (status)
+        return status;
+    return add_item(c, &meta->meta, &meta->n_meta, name, value);
+}
+
 static bool parse_signed(struct slice text, bool *ret_negative, uint64_t *ret)
 {
     *ret_negative = text.size && text.data[0] == '-';

@@ -111,6 +111,8 @@ static const char *item_parse(struct arena *arena, const json_t *value, bool las
 
     if (!json_is_object(value))
         return "not a JSON object";
+    if (json_object_get(value, "data"))
+        return "inline \"data\" segments are not supported";
     path = json_object_get(value, "path");
     if (!path)
         return "expected keys to include one of 'path'";

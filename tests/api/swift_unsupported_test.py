@@ -1,0 +1,89 @@
+#!/usr/bin/env python3
+"""Swift features that are not implemented are refused by name and change nothing."""
+import io
+import json
+import tarfile
+
+from cloud import Cloud, Report, check
+
+SETTINGS = {
+    'X-Versions-Enabled': 'True', 'X-Versions-Location': 'old', 'x-history-location': 'old',
+    'X-Container-Sync-To': '//realm/cluster/a/c', 'X-Container-Sync-Key': 'k', 'X-Container-Sharding': 'on',
+    'X-Container-Meta-Access-Control-Allow-Origin': '*', 'X-Container-Meta-Access-Control-Max-Age': '5',
+    'X-Container-Meta-Web-Directory-Type': 'text/directory', 'X-Container-Rfc-Compliant-Etags': 'yes',
+}
+
+
+def archive(attributes):
+    out = io.BytesIO()
+    with tarfile.open(fileobj=out, mode='w', format=tarfile.PAX_FORMAT) as tar:
+        entry = tarfile.TarInfo('o')
+        entry.pax_headers = {'SCHILY.xattr.' + name: value for name, value in attributes.items()}
+        tar.addfile(entry)
+    return out.getvalue()
+
+
+def run(report, c):
+    def send(method, target, headers=(), body=None):
+        return c.raw(method, c.path + target, body, {'X-Auth-Token': c.token, **dict(headers)})
+
+    def refused(name, *request, status=400):
+        answer = send(*request)
+        check(answer[0] == status and name.encode() in answer[2] and b'not supported' in answer[2], (request, answer))
+        _, headers, body = send('GET', '/c/o')
+        check(body == b'kept' and headers['x-object-meta-a'] == '1', request)
+        check(send('GET', '/c')[2] == b'o\n' and send('HEAD', '/new')[0] == 404, request)
+        check('x-container-meta-b' not in send('HEAD', '/c')[1], request)
+
+    send('PUT', '/c')
+    send('PUT', '/c/o', {'X-Object-Meta-A': '1'}, b'kept')
+    with report.test('container and account settings'):
+        for name, value in SETTINGS.items():
+            refused(name, 'PUT', '/new', {name: value})
+            refused(name, 'POST', '/c', {name: value, 'X-Container-Meta-B': '2'})
+            refused(name, 'PUT', '/new?extract-archive=tar', {name: value}, archive({}))
+        refused('X-Account-Access-Control', 'POST', '', {'X-Account-Access-Control': '{"admin":["a"]}'})
+    with report.test('versions'):
+        for method in ('GET', 'PUT', 'POST', 'DELETE', 'COPY'):
+            refused('version-id', method, '/c/o?version-id=123.4', {'Destination': 'c/copy'})
+        refused('version-id', 'DELETE', '/c/o?version-id=&version%2Did=1')
+        refused('version-id', 'PUT', '/c/copy?version-id=1', {'X-Copy-From': 'c/o'})
+        refused('version-id', 'POST', '?bulk-delete&version-id=1', {}, b'/c/o\n')
+        refused('versions', 'GET', '/c?versions')
+    with report.test('objects'):
+        refused('X-Symlink-Target', 'PUT', '/c/o', {'X-Symlink-Target': 'c/other'}, b'')
+        refused('X-Symlink-Target', 'COPY', '/c/o', {'X-Symlink-Target': 'c/other', 'Destination': 'c/copy'})
+        refused('X-If-Delete-At', 'DELETE', '/c/o', {'X-If-Delete-At': '1'})
+        refused('async', 'DELETE', '/c/o?multipart-manifest=delete&async=yes')
+        refused('heartbeat', 'PUT', '/c/m?multipart-manifest=put&heartbeat=on', {}, b'[{"path": "/c/o"}]')
+        refused('data', 'PUT', '/c/m?multipart-manifest=put', {}, b'[{"path": "/c/o"}, {"data": "QQ=="}]')
+        refused('bulk-delete', 'DELETE', '/c/o?bulk-delete', {}, b'/c/other\n')
+        refused('FormPost', 'POST', '/c/o', {'Content-Type': 'multipart/form-data; boundary=x'}, b'--x--')
+        refused('temp_url_ip_range', 'DELETE', '/c/o?temp_url_ip_range=127.0.0.1', status=401)
+        refused('CORS', 'OPTIONS', '/c/o', {'Origin': 'null', 'Access-Control-Request-Method': 'GET'}, status=401)
+    with report.test('turning a feature off is accepted'):
+        for name in SETTINGS:
+            check(send('POST', '/c', {name: '', 'X-Remove-' + name[2:]: 'x'})[0] == 204, name)
+        check(send('POST', '/c', {'X-Versions-Enabled': 'false'})[0] == 204)
+        check(send('POST', '', {'X-Account-Access-Control': '{}'})[0] == 204)
+        check(send('GET', '/c/o?symlink=get', {'X-Newest': 'true'})[2] == b'kept')
+    with report.test('/info advertises none of them'):
+        info = json.loads(c.raw('GET', '/info')[2])
+        check(not {'object_versioning', 'versioned_writes', 'symlink', 'container_sync', 'formpost'} & set(info), info)
+        check(info['slo']['allow_async_delete'] is False, info)
+    with report.test('extended attributes in an archive become metadata'):
+        send('PUT', '/tar?extract-archive=tar', {'X-Object-Meta-Lunch': 'none', 'X-Object-Meta-All': '1'},
+             archive({'user.mime_type': 'text/x-menu', 'user.meta.Lunch': 'soup', 'user.other': 'x'}))
+        headers = send('HEAD', '/tar/o')[1]
+        got = [headers[name] for name in ('content-type', 'x-object-meta-lunch', 'x-object-meta-all')]
+        check(got == ['text/x-menu', 'soup', '1'], headers)
+        for bad in ({'user.meta.a': 'x' * 257}, {'user.meta.a b': 'x'}, {'user.mime_type': 'a\rb'}):
+            check(b'400' in send('PUT', '/tar/bad?extract-archive=tar', {}, archive(bad))[2], bad)
+            check(send('HEAD', '/tar/bad/o')[0] == 404, bad)
+
+
+if __name__ == '__main__':
+    results = Report()
+    with Cloud() as cloud:
+        run(results, cloud.client())
+    results.exit()
