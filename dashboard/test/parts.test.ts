@@ -1,8 +1,9 @@
 // test/parts.test.ts - what can be tested without a browser: errors of all services, metrics, sizes, places in the drawing.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { errorOf } from '../src/base/api'
+import { errorOf, url } from '../src/base/api'
 import { bytes, instant } from '../src/base/format'
+import { swiftPath } from '../src/base/path'
 import { parseDevices, parseMetrics } from '../src/pages/cluster'
 import { place } from '../src/pages/topology'
 
@@ -26,6 +27,16 @@ test('metrics are summed over labels, comments are passed over', () => {
     assert.deepEqual(parseMetrics(text), { a: 5, b_total: 1500 })
     const devices = 'ringstack_device_up{device="1",node="2"} 1\nringstack_device_up{device="3",node="2"} 0\nringstack_device_free_bytes{device="1",node="2"} 9\n'
     assert.deepEqual(parseDevices(devices), [{ device: 1, node: 2, up: 1, free_bytes: 9 }, { device: 3, node: 2, up: 0 }])
+})
+
+test('every name reaches Swift unchanged after the browser has parsed its URL', () => {
+    const parts = ['', '.', '..', '...', '%2e', '%2E%2e', '%', '?', '#', '\\', '..\\', ' ', '.\t.', '\n', 'a', '한']
+    for (const container of parts.slice(1))
+        for (const name of parts.flatMap(a => [a, ...parts.flatMap(b => [`${a}/${b}`, `${a}/${b}/${a}`])])) {
+            const parsed = new URL(url('object-store', swiftPath('/v1/a', container, name)), 'http://localhost')
+            assert.equal(decodeURIComponent(parsed.pathname), `/api/object-store/v1/a/${container}/${name}`)
+        }
+    for (const name of ['.', '..', '%2e.', '../servers/1']) assert.throws(() => url('compute', '/os-keypairs/' + name), /cannot be used/)
 })
 
 test('sizes and times', () => {

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The dashboard by real clicks in headless Chromium, against a real cloud.
 
-  dashboard_test.py [NAME]...    (default: all of images volumes objects networks groups addresses keys server looks)
+  dashboard_test.py [NAME]...    (default: all of images volumes objects object_names networks groups addresses keys server looks)
 
 WEB_PICTURES=DIR leaves screenshots there. GUEST names a folder with guest.qcow2, or with the recipe build-guest: without one, or without root,
 no server starts, and its screen is not looked at."""
@@ -95,6 +95,48 @@ def objects(browser, cloud):
     picture(browser, 'objects')
     browser.act('a b%c.bin', 'Download')
     check(downloaded(browser, os.path.join(cloud.dir, 'downloads/a b%c.bin')) == data, 'other bytes came back')
+
+
+def object_names(browser, cloud):
+    """Names that look like paths or URLs address their own object, and nothing in another container."""
+    c = cloud.client()
+
+    def put(path):
+        check(c.call('PUT', path, path.encode() if path.count('/') > 1 else None)[0] == 201, path)
+
+    def put_segmented(path, segment):
+        put(segment)
+        check(c.raw('PUT', c.path + path + '?multipart-manifest=put', '[{"path": "%s"}]' % segment, {'X-Auth-Token': c.token})[0] == 201)
+
+    def delete(name, action='Delete'):
+        browser.act(name, action)
+        browser.submit('Delete')
+        browser.gone(name)
+
+    for path in ('/keep', '/keep/plain', '/scratch', '/..', '/../..//file', '/../../file'):
+        put(path)
+    put_segmented('/keep/report.txt', '/keep/part')
+    put_segmented('/scratch/big', '/keep/part-of-big')
+    put_segmented('/scratch/a-big', '/scratch/z-part')
+    for name in ('../keep/report.txt', '../keep/plain', '..\\keep\\plain', '%2e%2e/keep/plain', '..', '.', 'a/../b', '/', '//', 'dir/',
+                 '%', 'a?b', 'a#b', ' a ', 'plain'):
+        put('/scratch/' + name)
+    browser.click('Objects', '.side a')
+    browser.click('..')
+    browser.click('../')
+    browser.click('/')
+    browser.gone('/')
+    browser.act('file', 'Download')
+    check(downloaded(browser, os.path.join(cloud.dir, 'downloads/file')) == b'/../..//file', 'another object came back')
+    browser.find('label.button', 'Upload').find_element('css selector', 'input').send_keys(write(cloud.dir, 'up#?', b'up'))
+    browser.row('up#?')
+    delete('file')
+    check(c.call('GET', '/..')[2] == b'..//up#?\n../file\n', c.call('GET', '/..'))
+    browser.click('Objects', '.side a')
+    for container in ('scratch', '..'):
+        delete(container, 'Delete with contents')
+        check(c.call('HEAD', '/' + container)[0] == 404, container)
+    check(c.call('GET', '/keep')[2] == b'part\nplain\nreport.txt\n', c.call('GET', '/keep'))
 
 
 def networks(browser, cloud):
@@ -247,7 +289,7 @@ def log_out(browser, cloud):
     check(not complaints, complaints)
 
 
-CHOICE = [images, volumes, objects, networks, groups, addresses, keys, server, looks]
+CHOICE = [images, volumes, objects, object_names, networks, groups, addresses, keys, server, looks]
 
 
 def main():

@@ -1,4 +1,5 @@
 // base/api.ts - calls to the cloud's public APIs, by the way beneath /api/ that the dashboard's port has to them.
+import { hasDotSegment } from './path'
 import { session, signOut } from './session'
 import { t } from './words'
 
@@ -41,7 +42,10 @@ export function errorOf(status: number, text: string, request: string): ApiError
 
 export interface Options { json?: unknown, body?: BodyInit, headers?: Record<string, string>, signal?: AbortSignal }
 
-export const url = (service: Service, path: string): string => roots[service].path + path
+export function url(service: Service, path: string): string {
+    if (hasDotSegment(path)) throw new ApiError(0, t('badName'), '')
+    return roots[service].path + path
+}
 
 export function headersFor(service: Service): Record<string, string> {
     const headers: Record<string, string> = { Accept: 'application/json' }

@@ -1,7 +1,12 @@
 // base/route.ts - the page is named by what follows '#': "#/servers/ID".
 import { Store } from './store'
 
-const parts = () => location.hash.replace(/^#\/?/, '').split('/').filter(Boolean).map(decodeURIComponent)
+// A typed address may have a bare '%'.
+function decode(part: string): string {
+    try { return decodeURIComponent(part) } catch { return part }
+}
+
+const parts = () => location.hash.replace(/^#\/?/, '').split('/').filter(Boolean).map(decode)
 
 export const route = new Store<string[]>(parts())
 addEventListener('hashchange', () => route.set(parts()))

@@ -1,8 +1,9 @@
 // pages/objects.tsx - containers, and what is in them as if '/' in names made folders.
 import { useState } from 'preact/hooks'
-import { ask as request, download, get, type Json, send } from '../base/api'
+import { ApiError, ask as request, download, get, type Json, send } from '../base/api'
 import { ago, bytes, number } from '../base/format'
 import { changed, useLive } from '../base/live'
+import { swiftPath } from '../base/path'
 import { link } from '../base/route'
 import { mayChange, session } from '../base/session'
 import { t } from '../base/words'
@@ -13,9 +14,17 @@ import { type Action, Table } from '../ui/table'
 
 const MIB = 1024 * 1024
 // Longer files go up in segments, which one manifest joins: an object alone has at most 5 GiB, and a manifest 1000 segments.
-const SEGMENT_MIN = 1024 * MIB, SEGMENTS_MAX = 1000, PAGE = 10000, LIST_MAX = 100000
+const SEGMENT_MIN = 1024 * MIB, SEGMENTS_MAX = 1000, PAGE = 10000, LIST_MAX = 100000, DELETES_AT_ONCE = 6
 
-const at = (...names: string[]): string => [session.value!.services['object-store'], ...names.map(n => n.split('/').map(encodeURIComponent).join('/'))].join('/')
+function at(...names: string[]): string {
+    // Either would address something else: the parent, or an object in another container.
+    if (names.includes('') || names[0]?.includes('/')) throw new ApiError(0, t('badName'), '')
+    return swiftPath(session.value!.services['object-store'], ...names)
+}
+
+// Routes have no empty parts, so this stands for the folder between the slashes of "a//b".
+const UNNAMED = '/'
+const foldersOf = (prefix: string): string[] => prefix.split('/').slice(0, -1).map(name => name || UNNAMED)
 
 async function names(path: string, query: string, signal?: AbortSignal): Promise<Json[]> {
     const all: Json[] = []
@@ -51,7 +60,7 @@ export interface Policy { name: string, default?: boolean }
 export const listPolicies = async (signal?: AbortSignal): Promise<Policy[]> => (await get('object-store', '/info', signal)).swift.policies
 
 export function Objects({ path: [container, ...folder] }: { path: string[] }) {
-    return container ? <Container key={container} container={container} prefix={folder.map(f => f + '/').join('')} /> : <Containers />
+    return container ? <Container key={container} container={container} prefix={folder.map(f => f === UNNAMED ? f : f + '/').join('')} /> : <Containers />
 }
 
 const containerActions: Action<Json>[] = [
@@ -59,20 +68,38 @@ const containerActions: Action<Json>[] = [
     { word: 'deleteAll', when: c => c.count > 0, form: c => ({
         title: `${t('deleteAll')}: ${c.name}`, text: t('deleteAllText', { count: number(c.count) }), button: 'delete', danger: true,
         submit: async (_, progress, signal) => {
-            const all = await names(at(c.name), '', signal)
-            for (let i = 0; i < all.length; i += 500) {
-                await remove(c.name, all.slice(i, i + 500).map(o => o.name))
-                progress((i + 500) / all.length)
+            for (let done = 0, more = true; more;) {
+                const all = await names(at(c.name), '', signal)
+                for (let i = 0; i < all.length; i += DELETES_AT_ONCE) {
+                    await Promise.all(all.slice(i, i + DELETES_AT_ONCE).map(o => remove(c.name, o.name, signal)))
+                    progress((done + i) / c.count)
+                }
+                done += all.length
+                more = all.length >= LIST_MAX
             }
             await request('object-store', 'DELETE', at(c.name))
         },
     }) },
 ]
 
-// Manifests go with their segments.
-async function remove(container: string, names: string[]) {
-    for (let i = 0; i < names.length; i += 6)
-        await Promise.all(names.slice(i, i + 6).map(name => request('object-store', 'DELETE', at(container, name) + '?multipart-manifest=delete')))
+// A static large object goes with its segments.
+async function remove(container: string, name: string, signal?: AbortSignal) {
+    const path = at(container, name)
+    try {
+        const head = await request('object-store', 'HEAD', path + '?multipart-manifest=get', { signal }).catch((error: unknown) => {
+            // An object that cannot be read, as for want of its encryption key, can still be deleted.
+            if (error instanceof ApiError && [400, 403, 404].includes(error.status)) return null
+            throw error
+        })
+        const segmented = head?.headers.has('X-Static-Large-Object')
+        const answer = await request('object-store', 'DELETE', segmented ? path + '?multipart-manifest=delete' : path, { signal })
+        // Segments that could not be deleted are reported in the body of a 200.
+        const errors: string[][] = segmented ? (await answer.json()).Errors : []
+        if (errors.length) throw new ApiError(answer.status, errors[0].join(': '), answer.headers.get('X-Openstack-Request-Id') ?? '')
+    } catch (error) {
+        // Already gone: a segment may have been deleted with its manifest.
+        if (!(error instanceof ApiError && error.status === 404)) throw error
+    }
 }
 
 function Containers() {
@@ -84,7 +111,7 @@ function Containers() {
     })
     return <>
         <Head title={t('objects')}>{mayChange() && <button class="main" data-create onClick={create}><Icon name="launch" />{t('createContainer')}</button>}</Head>
-        <Table name="containers" live={useLive('containers', signal => names(at(), '', signal))} id={c => c.name} title={c => c.name}
+        <Table name="containers" live={useLive('containers', async signal => names(at(), '', signal))} id={c => c.name} title={c => c.name}
             href={c => link('objects', c.name)} actions={mayChange() ? containerActions : []} empty="noContainers" columns={[
                 { word: 'name', value: c => c.name, wide: true },
                 { word: 'objects', value: c => c.count, show: c => number(c.count), right: true },
@@ -100,7 +127,9 @@ function Container({ container, prefix }: { container: string, prefix: string })
     const [sending, setSending] = useState<Sending[]>([])
     const [over, setOver] = useState(false)
     const live = useLive(`objects ${container}/${prefix}`, async signal =>
-        (await names(at(container), `&delimiter=/&prefix=${encodeURIComponent(prefix)}`, signal)).filter(o => o.name !== prefix))
+        (await names(at(container), `&delimiter=/&prefix=${encodeURIComponent(prefix)}`, signal))
+            // An empty object named like its folder only marks the folder: it is listed once nothing else is left.
+            .filter((o, _, all) => o.name !== prefix || o.bytes > 0 || all.length === 1))
 
     const put = async (files: File[]) => {
         for (const file of files) {   // One after the other: each fills the line by itself.
@@ -119,13 +148,13 @@ function Container({ container, prefix }: { container: string, prefix: string })
             changed()
         }
     }
-    const shown = (o: Json): string => (o.subdir ?? o.name).slice(prefix.length)
+    const shown = (o: Json): string => (o.subdir ?? o.name).slice(prefix.length) || prefix
     const isFile = (o: Json) => !o.subdir
     const actions: Action<Json>[] = [
         { word: 'download', when: isFile, run: async o => download('object-store', at(container, o.name)) },
-        ...mayChange() ? [{ word: 'delete', when: isFile, sure: true, run: (o: Json) => remove(container, [o.name]) } satisfies Action<Json>] : [],
+        ...mayChange() ? [{ word: 'delete', when: isFile, sure: true, run: (o: Json) => remove(container, o.name) } satisfies Action<Json>] : [],
     ]
-    const folders = prefix.split('/').filter(Boolean)
+    const folders = foldersOf(prefix)
     const drop = (event: DragEvent) => {
         event.preventDefault()
         setOver(false)
@@ -143,7 +172,7 @@ function Container({ container, prefix }: { container: string, prefix: string })
             <button class="quiet" onClick={() => s.stop.abort()}>{t('cancel')}</button></div>)}
         <Table name="objects" live={live} id={o => o.subdir ?? o.name} title={shown} actions={actions} empty="noObjects" columns={[
             { word: 'name', value: shown, wide: true, show: o => o.subdir
-                ? <a href={link('objects', container, ...o.subdir.split('/').filter(Boolean))}><Icon name="folder" />{shown(o)}</a>
+                ? <a href={link('objects', container, ...foldersOf(o.subdir))}><Icon name="folder" />{shown(o)}</a>
                 : <span><Icon name="file" />{shown(o)}</span> },
             { word: 'size', value: o => o.bytes ?? -1, show: o => bytes(o.bytes), right: true },
             { word: 'type', value: o => o.content_type },

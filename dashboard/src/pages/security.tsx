@@ -65,7 +65,7 @@ const ports = (r: Json): string => r.port_range_min === null ? t('all') : r.port
 
 function Group({ id }: { id: string }) {
     const { data, error } = useLive('group ' + id, async signal => {
-        const { security_group } = await get('network', '/security-groups/' + id, signal)
+        const { security_group } = await get('network', '/security-groups/' + encodeURIComponent(id), signal)
         const groups = await listGroups(signal)
         return { group: security_group, name: new Map(groups.map(g => [g.id, g.name])) }
     })

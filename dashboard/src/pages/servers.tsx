@@ -122,4 +122,4 @@ export function Servers() {
     </>
 }
 
-export const getServer = async (id: string, signal?: AbortSignal): Promise<Json> => (await get('compute', '/servers/' + id, signal)).server
+export const getServer = async (id: string, signal?: AbortSignal): Promise<Json> => (await get('compute', '/servers/' + encodeURIComponent(id), signal)).server

@@ -99,7 +99,7 @@ function AllVolumes() {
 }
 
 function Volume({ id }: { id: string }) {
-    const { data: v, error } = useLive<Json>('volume ' + id, async signal => (await get('volume', '/volumes/' + id, signal)).volume, v => busy([v]))
+    const { data: v, error } = useLive<Json>('volume ' + id, async signal => (await get('volume', '/volumes/' + encodeURIComponent(id), signal)).volume, v => busy([v]))
     if (!v) return <><Head title={t('volume')} back={link('volumes')} /><Trouble error={error} /></>
     return <>
         <Head title={nameOf(v)} back={link('volumes')}>
