@@ -139,7 +139,7 @@ function Rows({ words, rows }: { words: Word[], rows: { id: string, cells: any[]
 function Network({ id }: { id: string }) {
     const { data, error } = useLive('network ' + id, async signal => {
         const [{ network }, subnets, ports] = await Promise.all([get('network', '/networks/' + encodeURIComponent(id), signal),
-            all(`subnets?network_id=${id}`, 'subnets')(signal), all(`ports?network_id=${id}`, 'ports')(signal)])
+            all(`subnets?network_id=${encodeURIComponent(id)}`, 'subnets')(signal), all(`ports?network_id=${encodeURIComponent(id)}`, 'ports')(signal)])
         return { network, subnets, ports }
     })
     if (!data) return <><Head title={t('network')} back={link('networks')} /><Trouble error={error} /></>
