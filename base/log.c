@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/hex.h"
 #include "base/task.h"
 
 enum { LOG_DEBUG_MODULES_MAX = 256 };
@@ -63,7 +64,6 @@ static void format_time(char out[40])
 
 const char *log_escape(char *out, size_t capacity, const void *data, size_t size)
 {
-    static const char    hex[] = "0123456789abcdef";
     const unsigned char *in = data;
     size_t               n = 0;
 
@@ -78,8 +78,7 @@ const char *log_escape(char *out, size_t capacity, const void *data, size_t size
         } else if (in[i] < 0x20 || in[i] >= 0x7f) {
             piece[length++] = '\\';
             piece[length++] = 'x';
-            piece[length++] = hex[in[i] >> 4];
-            piece[length++] = hex[in[i] & 15];
+            length += hex_put(piece + length, &in[i], 1);
         } else {
             piece[length++] = (char)in[i];
         }
@@ -119,14 +118,6 @@ static void json_char(struct line *line, unsigned char c)
     else
         snprintf(text, sizeof text, "%c", c);
     line_str(line, text);
-}
-
-static int hex_digit(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c = (char)tolower((unsigned char)c);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 /* Takes one character of a quoted value, undoing log_escape(). */

@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "base/hex.h"
+
 static bool text_grow(struct text *t, size_t more)
 {
     size_t want = t->capacity ? t->capacity : 4096;
@@ -46,8 +48,7 @@ void text_number(struct text *t, uint64_t n)
 
 void text_json(struct text *t, struct slice s)
 {
-    static const char hex[] = "0123456789abcdef";
-    size_t            start = 0;
+    size_t start = 0;
 
     text_lit(t, "\"");
     for (size_t i = 0; i < s.size; i++) {
@@ -63,7 +64,7 @@ void text_json(struct text *t, struct slice s)
         else if (b == '\n')
             text_lit(t, "\\n");
         else {
-            char escape[6] = { '\\', 'u', '0', '0', hex[b >> 4], hex[b & 15] };
+            char escape[6] = { '\\', 'u', '0', '0', HEX_LOWER[b >> 4], HEX_LOWER[b & 15] };
             text_add(t, slice_of(escape, 6));
         }
     }

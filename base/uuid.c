@@ -1,17 +1,16 @@
 /* base/uuid.c - see uuid.h. */
 #include "base/uuid.h"
 
+#include "base/hex.h"
+
 static bool dash_before(int byte) { return byte == 4 || byte == 6 || byte == 8 || byte == 10; }
 
 void uuid_text(const uint8_t bytes[UUID_BYTES], char ret[UUID_TEXT_MAX])
 {
-    static const char hex[] = "0123456789abcdef";
-
     for (int i = 0; i < UUID_BYTES; i++) {
         if (dash_before(i))
             *ret++ = '-';
-        *ret++ = hex[bytes[i] >> 4];
-        *ret++ = hex[bytes[i] & 15];
+        ret += hex_put(ret, &bytes[i], 1);
     }
     *ret = '\0';
 }
@@ -26,14 +25,6 @@ void uuid_new(struct env *env, char ret[UUID_TEXT_MAX])
     uuid_text(bytes, ret);
 }
 
-static int digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 bool uuid_parse(struct slice text, uint8_t ret[UUID_BYTES])
 {
     bool     dashes = text.size == UUID_TEXT_MAX - 1;
@@ -45,10 +36,8 @@ bool uuid_parse(struct slice text, uint8_t ret[UUID_BYTES])
     for (int i = 0; i < UUID_BYTES; i++) {
         if (dashes && dash_before(i) && text.data[at++] != '-')
             return false;
-        int high = digit(text.data[at]), low = digit(text.data[at + 1]);
-        if (high < 0 || low < 0)
+        if (!hex_decode(&bytes[i], 1, slice_of(text.data + at, 2)))
             return false;
-        bytes[i] = (uint8_t)(high << 4 | low);
         at += 2;
     }
     if (ret)

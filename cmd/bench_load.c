@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/rng.h"
 #include "cmd/bench_private.h"
 
@@ -77,8 +78,7 @@ static bool md5_matches(const struct bench *b, uint64_t at, const char *etag)
     }
     EVP_DigestFinal_ex(md5, digest, &size);
     EVP_MD_CTX_free(md5);
-    for (unsigned int i = 0; i < size; i++)
-        snprintf(hex + 2 * i, 3, "%02x", digest[i]);
+    hex_encode(hex, digest, size);
     return strcmp(hex, etag) == 0;
 }
 

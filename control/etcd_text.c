@@ -1,7 +1,7 @@
 /* control/etcd_text.c - a store's calls in etcd's JSON, and its answers. No I/O. */
-#include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "control/etcd.h"
 
 enum { PIECE = 3072 /* Bytes encoded at once; a multiple of 3. */, TXN_PARTS_MAX = 1024 };
@@ -10,13 +10,12 @@ enum { PIECE = 3072 /* Bytes encoded at once; a multiple of 3. */, TXN_PARTS_MAX
 
 void etcd_add_value(struct text *text, struct slice value)
 {
-    uint8_t code[PIECE / 3 * 4 + 1];
+    char code[BASE64_SIZE(PIECE)];
 
     text_lit(text, "\"");
     for (size_t at = 0; at < value.size; at += PIECE) {
         size_t size = value.size - at < PIECE ? value.size - at : PIECE;
-        int    n = EVP_EncodeBlock(code, value.data + at, (int)size);
-        text_add(text, slice_of(code, (size_t)n));
+        text_add(text, slice_of(code, base64_encode(code, value.data + at, size)));
     }
     text_lit(text, "\"");
 }
@@ -60,20 +59,15 @@ uint64_t etcd_number(const json_t *object, const char *name)
 static int read_bytes(const json_t *kv, const char *name, struct arena *arena, struct slice *ret)
 {
     const json_t *member = json_object_get(kv, name);
-    size_t        size = json_string_length(member), padding = 0;
+    size_t        size = json_string_length(member);
     const char   *text = json_string_value(member);
     uint8_t      *bytes = arena_alloc(arena, size / 4 * 3 + 1);
 
     if (!bytes)
         return -ENOMEM;
-    if (size % 4 || size > 4 * (size_t)CONTROL_VALUE_MAX)
+    if (size > 4 * (size_t)CONTROL_VALUE_MAX || base64_decode(bytes, size / 4 * 3, slice_of(text, size), &size))
         return -E_CORRUPT;
-    while (padding < 2 && size > padding && text[size - 1 - padding] == '=')
-        padding++;
-    int n = size ? EVP_DecodeBlock(bytes, (const uint8_t *)text, (int)size) : 0;
-    if (n < (int)padding)
-        return -E_CORRUPT;
-    *ret = slice_of(bytes, (size_t)n - padding);
+    *ret = slice_of(bytes, size);
     return 0;
 }
 

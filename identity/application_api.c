@@ -1,6 +1,7 @@
 /* identity/application_api.c - /v3/users/ID/application_credentials, and the access rules that limit them. */
 #include <stdio.h>
 
+#include "base/base64.h"
 #include "base/text.h"
 #include "identity/resource.h"
 
@@ -291,7 +292,7 @@ WAITS static int make_secret(struct making *m, struct slice given)
         return password_hash(m->identity->guard, given, hash);
     }
     env_random(m->identity->env, random, sizeof random);
-    token_base64(text, random, sizeof random);
+    base64url_encode(text, random, sizeof random);
     explicit_bzero(random, sizeof random);
     m->secret = slice_str(text);
     memcpy(hash, "sha256:", 7);

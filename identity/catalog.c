@@ -5,6 +5,7 @@
 #include <openssl/evp.h>
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "identity/private.h"
 
 static const struct service {
@@ -39,8 +40,7 @@ static void stable_id(const char *what, const char *name, char out[33])
     snprintf(text, sizeof text, "ringstack/%s/%s", what, name);
     if (EVP_Digest(text, strlen(text), digest, &size, EVP_sha256(), NULL) != 1)
         memset(digest, 0, 16);
-    for (int i = 0; i < 16; i++)
-        snprintf(out + 2 * i, 3, "%02x", digest[i]);
+    hex_encode(out, digest, 16);
 }
 
 void catalog_service_id(const char *name, char out[33])

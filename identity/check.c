@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/base64.h"
 #include "base/counter.h"
 #include "identity/private.h"
 
@@ -77,9 +78,9 @@ int check_resolve(struct identity *identity, const struct token *token, struct i
     memset(ret, 0, sizeof *ret);
     if (token->expires_us <= env_wall(identity->env) / NS_PER_US || check_user(identity, token->user_id, token->issued_us, ret))
         return -E_UNAUTHORIZED;
-    token_base64(ret->audit_id, token->audit, TOKEN_AUDIT_BYTES);
+    base64url_encode(ret->audit_id, token->audit, TOKEN_AUDIT_BYTES);
     if (token->has_parent)
-        token_base64(ret->parent_audit_id, token->parent, TOKEN_AUDIT_BYTES);
+        base64url_encode(ret->parent_audit_id, token->parent, TOKEN_AUDIT_BYTES);
     if (model_revoked(&identity->model, ret->audit_id))
         return -E_UNAUTHORIZED;
     ret->issued_us = token->issued_us;

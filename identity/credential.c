@@ -12,6 +12,7 @@
 #include <strings.h>
 
 #include "base/bytes.h"
+#include "base/hex.h"
 #include "identity/private.h"
 
 enum { NONCE_BYTES = 12, TAG_BYTES = 16, AAD_MAX = 4 * (2 + IDENTITY_NAME_MAX) };
@@ -29,25 +30,19 @@ int credential_derive(struct identity *identity, const char *what, const char *i
     if (keys == NULL || keys->n_keys == 0 || n < 0 || (size_t)n >= sizeof text ||
         HMAC(EVP_sha256(), keys->keys[0]->secret.data, (int)keys->keys[0]->secret.len, (const uint8_t *)text, (size_t)n, digest, &size) == NULL)
         return -E_UNAVAILABLE;
-    for (int i = 0; i < 16; i++)
-        snprintf(ret + 2 * i, 3, "%02x", digest[i]);
+    hex_encode(ret, digest, 16);
     explicit_bzero(digest, sizeof digest);
     return 0;
 }
 
 void sha256_text(struct slice text, char ret[SHA256_TEXT])
 {
-    static const char hex[] = "0123456789abcdef";
-    uint8_t           digest[EVP_MAX_MD_SIZE] = { 0 };
+    uint8_t digest[EVP_MAX_MD_SIZE] = { 0 };
 
     /* It fails only without memory; a hash of zeros then finds nothing, since no access key has it. */
     if (EVP_Digest(text.size ? text.data : (const void *)"", text.size, digest, NULL, EVP_sha256(), NULL) != 1)
         memset(digest, 0, sizeof digest);
-    for (int i = 0; i < 32; i++) {
-        ret[2 * i] = hex[digest[i] >> 4];
-        ret[2 * i + 1] = hex[digest[i] & 15];
-    }
-    ret[64] = '\0';
+    hex_encode(ret, digest, 32);
 }
 
 bool credential_is_ec2(const Rs__IdentityCredential *record)

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "base/base64.h"
+#include "base/hex.h"
 #include "identity/private.h"
 
 enum { PARAMS_MAX = 128, SIGNED_HEADERS_MAX = 128, SHA256_BYTES = 32 };
@@ -44,20 +46,9 @@ static struct slice trim(struct slice text)
     return text;
 }
 
-static void hex_text(const uint8_t digest[SHA256_BYTES], char ret[SIGNATURE_MAX])
-{
-    for (int i = 0; i < SHA256_BYTES; i++)
-        snprintf(ret + 2 * i, 3, "%02x", digest[i]);
-}
-
 static int sign(const EVP_MD *md, const uint8_t *key, size_t key_size, struct slice text, uint8_t *out, unsigned *ret_size)
 {
     return HMAC(md, key, (int)key_size, text.size ? text.data : (const void *)"", text.size, out, ret_size) ? 0 : -ENOMEM;
-}
-
-static void base64_text(const uint8_t *digest, unsigned size, char ret[SIGNATURE_MAX])
-{
-    EVP_EncodeBlock((unsigned char *)ret, digest, (int)size);   /* 44 characters of 32 bytes. */
 }
 
 /* --- Version 2. --- */
@@ -111,7 +102,7 @@ static int signature_2(struct arena *arena, const json_t *credentials, struct sl
                                     SLICE_ARG(query));
     rc = text ? sign(EVP_sha256(), secret.data, secret.size, slice_str(text), digest, &size) : -ENOMEM;
     if (rc == 0)
-        base64_text(digest, size, ret);
+        base64_encode(ret, digest, size);
     return rc;
 }
 
@@ -195,7 +186,7 @@ static int sign_4(struct slice string_to_sign, const struct scope *scope, struct
     if (rc == 0)
         rc = sign(EVP_sha256(), key, sizeof key, string_to_sign, digest, &size);
     if (rc == 0)
-        hex_text(digest, ret);
+        hex_encode(ret, digest, size);
     explicit_bzero(key, sizeof key);
     return rc;
 }
@@ -260,7 +251,7 @@ int s3_signature(struct slice text, struct slice secret, char ret[SIGNATURE_MAX]
     if (!slice_starts(text, SLICE("AWS4"))) {
         int rc = sign(EVP_sha1(), secret.data, secret.size, text, digest, &size);
         if (rc == 0)
-            base64_text(digest, size, ret);
+            base64_encode(ret, digest, size);
         return rc;
     }
     if (!next_piece(&rest, '\n', &algorithm) || !next_piece(&rest, '\n', &date) ||
@@ -331,17 +322,12 @@ bool ec2_time(struct slice text, int64_t *ret_s)
 
 int ec2_unbase64(struct arena *arena, struct slice text, struct slice *ret)
 {
-    while (text.size && text.data[text.size - 1] == '=')
-        text.size--;
-    char    *copy = arena_str(arena, text);
     uint8_t *out = arena_alloc(arena, text.size + 1);
     size_t   size;
 
-    if (copy == NULL || out == NULL)
+    if (out == NULL)
         return -ENOMEM;
-    for (size_t i = 0; i < text.size; i++)
-        copy[i] = (char)(copy[i] == '+' ? '-' : copy[i] == '/' ? '_' : copy[i]);
-    int rc = token_unbase64(out, text.size + 1, slice_of(copy, text.size), &size);
+    int rc = base64_decode_any(out, text.size + 1, text, &size);
     if (rc == 0)
         *ret = slice_of(out, size);
     return rc;

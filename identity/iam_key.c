@@ -3,6 +3,7 @@
  * A key is a credential of type ec2 (credential.c), whoever's it is, so that one path leads from a key to its user. */
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "identity/private.h"
 
 void iam_letters(struct identity *identity, char *out, size_t count)
@@ -99,7 +100,7 @@ int iam_key_create(struct identity *identity, struct arena *arena, const char *u
     memcpy(ret_key->access, "AKIA", 4);
     iam_letters(identity, ret_key->access + 4, IAM_ACCESS_BYTES - 5);
     env_random(identity->env, bytes, sizeof bytes);
-    token_base64(ret_secret, bytes, sizeof bytes);
+    base64url_encode(ret_secret, bytes, sizeof bytes);
     explicit_bzero(bytes, sizeof bytes);
     ret_key->created_s = env_wall(identity->env) / NS_PER_S;
     ret_key->active = true;

@@ -2,6 +2,7 @@
  *
  * Nothing of a session is stored. The token holds its secret, so whoever has a key of the ring can check a signature; who the
  * principal is, and whether it is still there, is looked up at each request. */
+#include "base/base64.h"
 #include "identity/resource.h"
 
 int iam_session_seal(struct identity *identity, struct arena *arena, Rs__IamSession *session, char **ret_token)
@@ -14,7 +15,7 @@ int iam_session_seal(struct identity *identity, struct arena *arena, Rs__IamSess
     memcpy(access, "ASIA", 4);
     iam_letters(identity, access + 4, IAM_ACCESS_BYTES - 5);
     env_random(identity->env, bytes, sizeof bytes);
-    token_base64(secret, bytes, sizeof bytes);
+    base64url_encode(secret, bytes, sizeof bytes);
     explicit_bzero(bytes, sizeof bytes);
     session->access = access;
     session->secret = secret;
@@ -32,7 +33,7 @@ int iam_session_seal(struct identity *identity, struct arena *arena, Rs__IamSess
     explicit_bzero(payload, size);
     if (rc)
         return rc;
-    token_base64(text, sealed, size + TOKEN_SEAL_BYTES);
+    base64url_encode(text, sealed, size + TOKEN_SEAL_BYTES);
     *ret_token = text;
     return 0;
 }
@@ -44,7 +45,7 @@ static int unseal(struct identity *identity, struct arena *arena, struct slice t
 
     if (sealed == NULL || payload == NULL)
         return -ENOMEM;
-    if (token_unbase64(sealed, token.size, token, &size) ||
+    if (base64url_decode(sealed, token.size, token, &size) ||
         token_open_bytes(identity->ring, TOKEN_FOR_SESSION, slice_of(sealed, size), payload))
         return -E_UNAUTHORIZED;
     *ret = (const Rs__IamSession *)record_unpack(arena, &rs__iam_session__descriptor,

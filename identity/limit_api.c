@@ -3,6 +3,7 @@
 #include <openssl/evp.h>
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "identity/resource.h"
 
 #define REGION "RegionOne"
@@ -26,8 +27,7 @@ static void id_of(const char *project, const char *service, const char *region, 
     if (good)
         EVP_DigestFinal_ex(sum, digest, NULL);
     EVP_MD_CTX_free(sum);
-    for (int i = 0; i < 16; i++)
-        snprintf(out + 2 * i, 3, "%02x", digest[i]);
+    hex_encode(out, digest, 16);
 }
 
 static const void *find(const struct identity *identity, enum model_kind kind, const char *project, const char *service, const char *region, const char *resource)

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "base/log.h"
 #include "identity/private.h"
 
@@ -17,8 +18,7 @@ void identity_new_id(struct identity *identity, char ret_id[IDENTITY_ID_MAX])
     uint8_t bytes[16];
 
     env_random(identity->env, bytes, sizeof bytes);
-    for (int i = 0; i < 16; i++)
-        snprintf(ret_id + 2 * i, 3, "%02x", bytes[i]);
+    hex_encode(ret_id, bytes, 16);
 }
 
 /* Letters and digits only, so that it can be pasted anywhere: 142 bits. */

@@ -4,7 +4,9 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "base/bytes.h"
+#include "base/hex.h"
 
 enum { NONCE_BYTES = 12, TAG_BYTES = 16, HEAD_BYTES = 5, PAYLOAD_MAX = 512 };
 enum { SEALED_MAX = TOKEN_SEAL_BYTES + PAYLOAD_MAX };
@@ -24,67 +26,6 @@ struct token_ring {
     struct token_key key[TOKEN_KEYS_MAX];
     uint32_t         count;
 };
-
-/* --- base64url. --- */
-
-static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
-size_t token_base64(char *out, const uint8_t *data, size_t size)
-{
-    size_t n = 0;
-
-    for (size_t i = 0; i < size; i += 3) {
-        size_t   left = size - i;
-        uint32_t v = (uint32_t)data[i] << 16 | (left > 1 ? (uint32_t)data[i + 1] << 8 : 0) | (left > 2 ? data[i + 2] : 0);
-        out[n++] = alphabet[v >> 18];
-        out[n++] = alphabet[v >> 12 & 63];
-        if (left > 1)
-            out[n++] = alphabet[v >> 6 & 63];
-        if (left > 2)
-            out[n++] = alphabet[v & 63];
-    }
-    out[n] = '\0';
-    return n;
-}
-
-static int digit(uint8_t c)
-{
-    if (c >= 'A' && c <= 'Z')
-        return c - 'A';
-    if (c >= 'a' && c <= 'z')
-        return c - 'a' + 26;
-    if (c >= '0' && c <= '9')
-        return c - '0' + 52;
-    return c == '-' ? 62 : c == '_' ? 63 : -1;
-}
-
-int token_unbase64(uint8_t *out, size_t capacity, struct slice text, size_t *ret_size)
-{
-    uint32_t v = 0, bits = 0;
-    size_t   n = 0;
-
-    if (text.size % 4 == 1)
-        return -E_SYNTAX;
-    for (size_t i = 0; i < text.size; i++) {
-        int d = digit(text.data[i]);
-        if (d < 0)
-            return -E_SYNTAX;
-        v = v << 6 | (uint32_t)d;
-        bits += 6;
-        if (bits >= 8) {
-            bits -= 8;
-            if (n == capacity)
-                return -E_SYNTAX;
-            out[n++] = (uint8_t)(v >> bits);
-            v &= (1u << bits) - 1;
-        }
-    }
-    /* One text for one value: bits left over are zero. */
-    if (v)
-        return -E_SYNTAX;
-    *ret_size = n;
-    return 0;
-}
 
 /* --- Keys. --- */
 
@@ -168,18 +109,6 @@ static struct token_key *sealing_key(struct token_ring *ring, int64_t now_s)
 
 /* --- The payload. --- */
 
-/* 32 lower-case hex digits, as ids that we make, become 16 bytes. */
-static bool hex_pack(const char *id, uint8_t out[16])
-{
-    for (int i = 0; i < 32; i++) {
-        int d = id[i] >= '0' && id[i] <= '9' ? id[i] - '0' : id[i] >= 'a' && id[i] <= 'f' ? id[i] - 'a' + 10 : -1;
-        if (d < 0)
-            return false;
-        out[i / 2] = (uint8_t)(i % 2 ? out[i / 2] | d : d << 4);
-    }
-    return id[32] == '\0';
-}
-
 static void put_id(struct bytes_writer *w, const char *id, bool hex, const uint8_t packed[16])
 {
     if (hex) {
@@ -203,20 +132,16 @@ static void get_id(struct bytes_reader *r, bool hex, char out[IDENTITY_ID_MAX])
         out[bytes.size] = '\0';
         return;
     }
-    for (int i = 0; i < 16; i++) {
-        out[2 * i] = "0123456789abcdef"[bytes.data[i] >> 4];
-        out[2 * i + 1] = "0123456789abcdef"[bytes.data[i] & 15];
-    }
-    out[32] = '\0';
+    hex_encode(out, bytes.data, 16);
 }
 
 static size_t pack(const struct token *token, uint8_t out[PAYLOAD_MAX])
 {
     struct bytes_writer w;
     uint8_t             user[16], scope[16], via[16];
-    bool                user_hex = hex_pack(token->user_id, user);
+    bool                user_hex = hex_decode_lower(user, 16, slice_str(token->user_id));
     bool                scoped = token->scope == TOKEN_PROJECT || token->scope == TOKEN_DOMAIN;
-    bool                scope_hex = scoped && hex_pack(token->scope_id, scope), via_hex = token->via && hex_pack(token->via_id, via);
+    bool                scope_hex = scoped && hex_decode_lower(scope, 16, slice_str(token->scope_id)), via_hex = token->via && hex_decode_lower(via, 16, slice_str(token->via_id));
 
     bytes_writer_init(&w, out, PAYLOAD_MAX);
     bytes_put_u8(&w, (uint8_t)((user_hex ? FLAG_USER_HEX : 0) | (scope_hex ? FLAG_SCOPE_HEX : 0) |
@@ -324,7 +249,7 @@ int token_seal(struct token_ring *ring, struct env *env, const struct token *tok
     int     rc = size ? token_seal_bytes(ring, env, TOKEN_FOR_LOGIN, slice_of(payload, size), sealed) : -E_LIMIT;
 
     if (rc == 0)
-        token_base64(ret_text, sealed, size + TOKEN_SEAL_BYTES);
+        base64url_encode(ret_text, sealed, size + TOKEN_SEAL_BYTES);
     return rc;
 }
 
@@ -334,7 +259,7 @@ int token_unseal(struct token_ring *ring, struct slice text, struct token *ret_t
     struct token token;
     size_t       size;
 
-    if (token_unbase64(sealed, sizeof sealed, text, &size) ||
+    if (base64url_decode(sealed, sizeof sealed, text, &size) ||
         token_open_bytes(ring, TOKEN_FOR_LOGIN, slice_of(sealed, size), payload))
         return -E_UNAUTHORIZED;
     int rc = unpack(slice_of(payload, size - TOKEN_SEAL_BYTES), &token);

@@ -8,6 +8,7 @@
 #ifndef IDENTITY_TOKEN_H
 #define IDENTITY_TOKEN_H
 
+#include "base/base64.h"
 #include "base/error.h"
 #include "base/slice.h"
 #include "identity/identity.h"
@@ -59,8 +60,7 @@ int token_seal(struct token_ring *ring, struct env *env, const struct token *tok
 /* -E_UNAUTHORIZED: not sealed by us, or damaged. Says nothing about expiry or revocation. */
 int token_unseal(struct token_ring *ring, struct slice text, struct token *ret_token);
 
-/* base64url without padding; what audit ids look like. 'out' holds 4/3 of the size and a NUL. */
-size_t token_base64(char *out, const uint8_t *data, size_t size);
-int    token_unbase64(uint8_t *out, size_t capacity, struct slice text, size_t *ret_size);   /* -E_SYNTAX */
+#define token_base64 base64url_encode
+#define token_unbase64 base64url_decode
 
 #endif

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/hex.h"
 
 COUNTER(image_bytes_written, "Bytes of images that were uploaded, also those that are zero and take no room.");
 COUNTER(image_bytes_read, "Bytes of images that were read.");
@@ -139,8 +140,7 @@ static int hex_of(EVP_MD_CTX *ctx, char *out)
 
     if (EVP_DigestFinal_ex(ctx, digest, &size) != 1)
         return -ENOMEM;
-    for (unsigned i = 0; i < size; i++)
-        snprintf(out + 2 * i, 3, "%02x", digest[i]);
+    hex_encode(out, digest, size);
     return 0;
 }
 

@@ -8,7 +8,10 @@
 #include <openssl/x509.h>
 #include <strings.h>
 
+#include "base/base64.h"
+#include "base/hex.h"
 #include "base/json.h"
+#include "base/text.h"
 #include "identity/token.h"
 
 static const struct algorithm {
@@ -42,7 +45,7 @@ static int part(struct arena *arena, struct slice *rest, struct slice *ret)
     *rest = slice_from(*rest, text.size + (dot != NULL));
     if (!bytes)
         return -ENOMEM;
-    if (!text.size || token_unbase64(bytes, text.size, text, &size))
+    if (!text.size || base64url_decode(bytes, text.size, text, &size))
         return -E_SYNTAX;
     *ret = slice_of(bytes, size);
     return 0;
@@ -94,7 +97,7 @@ const char *jwt_text(const struct jwt *jwt, const char *claim)
 
 static bool member_bytes(const json_t *key, const char *name, uint8_t *out, size_t capacity, size_t *ret_size)
 {
-    return token_unbase64(out, capacity, slice_str(text_of(key, name)), ret_size) == 0 && *ret_size > 0;
+    return base64url_decode(out, capacity, slice_str(text_of(key, name)), ret_size) == 0 && *ret_size > 0;
 }
 
 static EVP_PKEY *build(const char *type, OSSL_PARAM_BLD *builder)
@@ -151,15 +154,14 @@ static EVP_PKEY *certified_key(const json_t *jwk, char *const *thumbprints, size
     const char    *text = json_string_value(json_array_get(json_object_get(jwk, "x5c"), 0));
     size_t         size = text ? strlen(text) : 0;
     uint8_t       *der = size ? OPENSSL_malloc(size) : NULL, sha1[20];
-    int            n = der ? EVP_DecodeBlock(der, (const uint8_t *)text, (int)size) : -1;
+    bool           decoded = der && base64_decode(der, size, slice_trim(slice_of(text, size)), &size) == 0;
     const uint8_t *at = der;
-    X509          *certificate = n > 0 ? d2i_X509(NULL, &at, n) : NULL;
+    X509          *certificate = decoded ? d2i_X509(NULL, &at, (long)size) : NULL;
     EVP_PKEY      *key = NULL;
     char           hex[41];
 
     if (certificate && X509_digest(certificate, EVP_sha1(), sha1, NULL) == 1) {
-        for (int i = 0; i < 20; i++)
-            snprintf(hex + 2 * i, 3, "%02x", sha1[i]);
+        hex_encode(hex, sha1, 20);
         for (size_t i = 0; i < count && !key; i++)
             if (strcasecmp(thumbprints[i], hex) == 0)
                 key = X509_get_pubkey(certificate);

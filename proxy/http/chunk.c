@@ -7,21 +7,14 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "proxy/http/private.h"
 
 enum { TRAILERS_MAX = 64, SIZE_DIGITS_MAX = 16 };
 
-static int hex_value(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 static int size_digit(struct http_chunks *chunks, uint8_t c)
 {
-    int digit = hex_value(c);
+    int digit = hex_digit(c);
 
     if (digit < 0 || chunks->line_size > SIZE_DIGITS_MAX)
         return -E_SYNTAX;

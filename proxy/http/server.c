@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/log.h"
 #include "proxy/http/private.h"
 
@@ -35,10 +36,8 @@ static uint64_t id_next(uint64_t *state)
 
 static char *put_hex(char *out, uint64_t value, int digits)
 {
-    static const char hex[] = "0123456789abcdef";
-
     for (int i = digits - 1; i >= 0; i--, value >>= 4)
-        out[i] = hex[value & 15];
+        out[i] = HEX_LOWER[value & 15];
     return out + digits;
 }
 

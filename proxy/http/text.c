@@ -3,15 +3,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/hex.h"
 #include "proxy/http/http.h"
-
-static int hex_value(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 static bool unreserved(uint8_t c)
 {
@@ -21,7 +14,6 @@ static bool unreserved(uint8_t c)
 
 struct slice http_quote(struct arena *arena, struct slice text, const char *keep)
 {
-    static const char hex[] = "0123456789ABCDEF";
     bool     plain[256];
     size_t   size = 0, n = 0;
 
@@ -40,8 +32,8 @@ struct slice http_quote(struct arena *arena, struct slice text, const char *keep
             out[n++] = c;
         } else {
             out[n++] = '%';
-            out[n++] = (uint8_t)hex[c >> 4];
-            out[n++] = (uint8_t)hex[c & 15];
+            out[n++] = (uint8_t)HEX_UPPER[c >> 4];
+            out[n++] = (uint8_t)HEX_UPPER[c & 15];
         }
     }
     return slice_of(out, n);
@@ -70,8 +62,8 @@ int http_unquote(struct arena *arena, struct slice text, bool plus_is_blank, str
         } else if (c != '%') {
             out[n++] = c;
         } else {
-            int high = i + 2 < text.size ? hex_value(text.data[i + 1]) : -1;
-            int low = i + 2 < text.size ? hex_value(text.data[i + 2]) : -1;
+            int high = i + 2 < text.size ? hex_digit(text.data[i + 1]) : -1;
+            int low = i + 2 < text.size ? hex_digit(text.data[i + 2]) : -1;
             if (high < 0 || low < 0)
                 return -E_SYNTAX;
             out[n++] = (uint8_t)(high * 16 + low);

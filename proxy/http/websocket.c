@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "proxy/http/private.h"
 
 enum { OP_CONTINUE = 0, OP_TEXT = 1, OP_BINARY = 2, OP_CLOSE = 8, OP_PING = 9, OP_PONG = 10 };
@@ -122,7 +123,7 @@ static const char *handshake(struct http_request *rq)
     memcpy(text + 24, magic, sizeof magic);
     if (EVP_Digest(text, 24 + sizeof magic - 1, digest, NULL, EVP_sha1(), NULL) != 1)
         return NULL;
-    EVP_EncodeBlock((unsigned char *)accept, digest, 20);
+    base64_encode(accept, digest, 20);
     return arena_printf(&rq->arena, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
                         "Sec-WebSocket-Accept: %s\r\n%s\r\n", accept,
                         has_word(protocols, "binary") ? "Sec-WebSocket-Protocol: binary\r\n" : "");

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "proxy/object/checksum.h"
+#include "base/base64.h"
 
 /* In which states of the key of KeyId an operation works. AWS: "Key states of AWS KMS keys". */
 enum state { ANY, ENABLED, KEPT /* Not pending deletion. */, PENDING };

@@ -1,9 +1,9 @@
 /* proxy/kms/api_grant.c - grants: what others than the key's project may do with it. They are part of the key's record. */
+#include "base/base64.h"
+#include "base/hex.h"
 #include "proxy/kms/api.h"
 
 #include <stdlib.h>
-
-#include "proxy/object/checksum.h"
 
 enum { GRANT_ID_BYTES = 32, GRANT_ID_HEX = 64, TOKEN_TEXT = 512 };
 
@@ -11,10 +11,8 @@ static struct slice hex_id(struct kms_call *k, const Rs__KmsGrant *grant)
 {
     char *hex = arena_alloc(k->arena, GRANT_ID_HEX + 1);
 
-    for (size_t i = 0; hex && i < grant->id.len && i < GRANT_ID_BYTES; i++) {
-        hex[2 * i] = "0123456789abcdef"[grant->id.data[i] >> 4];
-        hex[2 * i + 1] = "0123456789abcdef"[grant->id.data[i] & 15];
-    }
+    if (hex)
+        hex_encode(hex, grant->id.data, grant->id.len < GRANT_ID_BYTES ? grant->id.len : GRANT_ID_BYTES);
     return slice_str(hex);
 }
 

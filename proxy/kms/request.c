@@ -3,8 +3,8 @@
 
 #include <jansson.h>
 
+#include "base/base64.h"
 #include "base/text.h"
-#include "proxy/object/checksum.h"
 
 enum { TAG_KEY_MAX = 128, TAG_VALUE_MAX = 256 };
 

@@ -7,6 +7,7 @@
 
 #include <isa-l/crc.h>
 
+#include "base/base64.h"
 #include "base/bytes.h"
 
 /* --- CRC-64/NVME: reflected polynomial, state inverted before and after. --- */
@@ -271,68 +272,6 @@ void checksum_combine(enum checksum_kind kind, uint8_t *value, const uint8_t *ne
         put_u64be(value, shift_by(&fields[kind], get_u64be(value), size) ^ get_u64be(next));
     else
         put_u32be(value, (uint32_t)shift_by(&fields[kind], get_u32be(value), size) ^ get_u32be(next));
-}
-
-/* --- Base64. --- */
-
-size_t base64_encode(char *out, const void *data, size_t size)
-{
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    const uint8_t    *in = data;
-    size_t            n = 0;
-
-    for (size_t i = 0; i < size; i += 3) {
-        uint32_t three = (uint32_t)in[i] << 16;
-        if (i + 1 < size)
-            three |= (uint32_t)in[i + 1] << 8;
-        if (i + 2 < size)
-            three |= in[i + 2];
-        out[n++] = digits[three >> 18];
-        out[n++] = digits[three >> 12 & 63];
-        out[n++] = i + 1 < size ? digits[three >> 6 & 63] : '=';
-        out[n++] = i + 2 < size ? digits[three & 63] : '=';
-    }
-    out[n] = 0;
-    return n;
-}
-
-static int base64_value(uint8_t c)
-{
-    if (c >= 'A' && c <= 'Z')
-        return c - 'A';
-    if (c >= 'a' && c <= 'z')
-        return c - 'a' + 26;
-    if (c >= '0' && c <= '9')
-        return c - '0' + 52;
-    return c == '+' ? 62 : c == '/' ? 63 : -1;
-}
-
-int base64_decode(uint8_t *out, size_t capacity, struct slice text, size_t *ret_size)
-{
-    size_t pad = 0, n = 0;
-
-    if (text.size % 4)
-        return -E_SYNTAX;
-    while (pad < 2 && pad < text.size && text.data[text.size - 1 - pad] == '=')
-        pad++;
-    if (text.size / 4 * 3 - pad > capacity)
-        return -E_LIMIT;
-    for (size_t i = 0; i < text.size; i += 4) {
-        size_t   digits = i + 4 == text.size ? 4 - pad : 4;
-        uint32_t four = 0;
-        for (size_t j = 0; j < 4; j++) {
-            int value = j < digits ? base64_value(text.data[i + j]) : 0;
-            if (value < 0)
-                return -E_SYNTAX;
-            four = four << 6 | (uint32_t)value;
-        }
-        if ((digits == 2 && four & 0xffff) || (digits == 3 && four & 0xff))
-            return -E_SYNTAX;
-        for (size_t j = 0; j + 1 < digits; j++)
-            out[n++] = (uint8_t)(four >> (16 - 8 * j));
-    }
-    *ret_size = n;
-    return 0;
 }
 
 /* --- As clients see them. --- */

@@ -10,6 +10,7 @@
 
 #include <openssl/sha.h>
 
+#include "base/base64.h"
 #include "base/error.h"
 #include "base/slice.h"
 
@@ -44,12 +45,6 @@ bool               checksum_is_crc(enum checksum_kind kind); /* Can be combined.
 
 /* CRCs only: 'value' of some bytes becomes that of these and 'size' more bytes, whose checksum is 'next'. */
 void checksum_combine(enum checksum_kind kind, uint8_t *value, const uint8_t *next, uint64_t size);
-
-/* Base64 with padding (RFC 4648, 4). 'out' has room for BASE64_SIZE(size) bytes, a NUL among them. */
-#define BASE64_SIZE(size) (((size) + 2) / 3 * 4 + 1)
-size_t base64_encode(char *out, const void *data, size_t size);
-/* Strict: no blanks, full padding, no stray bits. -E_SYNTAX; -E_LIMIT: it has more than 'capacity' bytes. */
-int base64_decode(uint8_t *out, size_t capacity, struct slice text, size_t *ret_size);
 
 /* Value as clients see it; 'parts' 0: of the whole object, else composite. Empty 'value': "". */
 void checksum_text(char out[CHECKSUM_TEXT_MAX], struct slice value, uint32_t parts);

@@ -1,4 +1,5 @@
 /* proxy/object/condition.c - what a change is judged by: the caller's condition, object lock. Pure but for the clock. */
+#include "base/hex.h"
 #include "proxy/object/manifest.h"
 #include "proxy/object/version.h"
 
@@ -44,19 +45,12 @@ int condition_judge(const struct object_condition *condition, bool present, cons
 
 void object_etag(const Rs__ObjectMeta *meta, char hex[33], struct slice *ret_tag)
 {
-    static const char digits[] = "0123456789abcdef";
-
     if (meta->manifest_etag.len) {
         *ret_tag = pb_slice(meta->manifest_etag);
         return;
     }
     size_t n = meta->etag.len <= 16 ? meta->etag.len : 16;
-    for (size_t i = 0; i < n; i++) {
-        hex[2 * i] = digits[meta->etag.data[i] >> 4];
-        hex[2 * i + 1] = digits[meta->etag.data[i] & 15];
-    }
-    hex[2 * n] = 0;
-    *ret_tag = slice_of(hex, 2 * n);
+    *ret_tag = slice_of(hex, hex_encode(hex, meta->etag.data, n));
 }
 
 /* --- Object lock. --- */

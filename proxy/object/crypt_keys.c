@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "base/log.h"
 
 enum { KEY_ARENA_MAX = 64 * 1024, OPEN_ATTEMPTS_MAX = 4 };
@@ -25,9 +26,7 @@ static struct slice path_of(const uint8_t id[CRYPT_KEY_ID_BYTES], char text[size
 {
     int n = snprintf(text, sizeof PREFIX, "%s", PREFIX);
 
-    for (int i = 0; i < CRYPT_KEY_ID_BYTES; i++, n += 2)
-        snprintf(text + n, 3, "%02x", id[i]);
-    return slice_of(text, (size_t)n);
+    return slice_of(text, (size_t)n + hex_encode(text + n, id, CRYPT_KEY_ID_BYTES));
 }
 
 /* Its place; -ENOENT, -E_LIMIT. */

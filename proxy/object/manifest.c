@@ -3,6 +3,7 @@
 
 #include <openssl/evp.h>
 
+#include "base/hex.h"
 #include "base/text.h"
 #include "proxy/object/service.h"
 
@@ -19,15 +20,10 @@ static int64_t step_deadline(struct object_service *s)
 
 void md5_hex(struct slice bytes, char hex[33])
 {
-    static const char digits[] = "0123456789abcdef";
-    uint8_t           md[EVP_MAX_MD_SIZE] = { 0 };
+    uint8_t md[EVP_MAX_MD_SIZE] = { 0 };
 
     EVP_Digest(bytes.data, bytes.size, md, NULL, EVP_md5(), NULL);
-    for (int i = 0; i < 16; i++) {
-        hex[2 * i] = digits[md[i] >> 4];
-        hex[2 * i + 1] = digits[md[i] & 15];
-    }
-    hex[32] = 0;
+    hex_encode(hex, md, 16);
 }
 
 struct slice manifest_where(const Rs__ObjectMeta *meta)

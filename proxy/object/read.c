@@ -1,5 +1,6 @@
 /* proxy/object/read.c - objects and their versions: reading their rows. body.c has the bytes. */
 #include "base/counter.h"
+#include "base/hex.h"
 #include "proxy/object/version.h"
 
 COUNTER(object_expired_seen, "Reads that met an expired object.");
@@ -70,36 +71,21 @@ int version_parse(struct slice text, struct version_ref *ret_version)
 {
     struct version_ref v = { .given = text.size > 0 };
 
-    if (slice_equal(text, SLICE("null"))) {
+    if (slice_equal(text, SLICE("null")))
         v.null_version = true;
-    } else if (text.size) {
-        if (text.size != 2 * VERSION_BYTES)
-            return -EINVAL;
-        for (size_t i = 0; i < text.size; i++) {
-            uint8_t c = text.data[i], nibble = c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : 16;
-            if (nibble > 15)
-                return -EINVAL;
-            v.id[i / 2] = (uint8_t)(v.id[i / 2] << 4 | nibble);
-        }
-    }
+    else if (text.size && !hex_decode_lower(v.id, VERSION_BYTES, text))
+        return -EINVAL;
     *ret_version = v;
     return 0;
 }
 
 struct slice version_text(const Rs__ObjectMeta *meta, char text[VERSION_TEXT_MAX + 1])
 {
-    static const char digits[] = "0123456789abcdef";
-
     if (meta_is_null(meta)) {
         memcpy(text, "null", 5);
         return slice_of(text, 4);
     }
-    for (int i = 0; i < VERSION_BYTES; i++) {
-        text[2 * i] = digits[meta->version.data[i] >> 4];
-        text[2 * i + 1] = digits[meta->version.data[i] & 15];
-    }
-    text[2 * VERSION_BYTES] = 0;
-    return slice_of(text, 2 * VERSION_BYTES);
+    return slice_of(text, hex_encode(text, meta->version.data, VERSION_BYTES));
 }
 
 bool version_is(const Rs__ObjectMeta *meta, const struct version_ref *version)

@@ -4,6 +4,8 @@
 #include <strings.h>
 #include <time.h>
 
+#include "base/hex.h"
+
 /* --- Times. --- */
 
 static bool digits(struct slice text, size_t at, size_t count, int *ret)
@@ -131,7 +133,7 @@ int s3_payload_parse(struct slice text, struct s3_auth *auth, struct error *err)
             auth->payload = names[i].payload;
             return 0;
         }
-    if (hex_parse(text, auth->payload_sha256, SHA256_BYTES)) {
+    if (hex_decode_lower(auth->payload_sha256, SHA256_BYTES, text)) {
         auth->payload = S3_PAYLOAD_SHA256;
         return 0;
     }
@@ -222,8 +224,6 @@ struct slice s3_session_token(const struct http_request *rq)
 
 uint8_t *s3_encode(uint8_t *out, struct slice text, bool path)
 {
-    static const char hex[] = "0123456789ABCDEF";
-
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
         if ((c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '-' || c == '.' ||
@@ -231,8 +231,8 @@ uint8_t *s3_encode(uint8_t *out, struct slice text, bool path)
             *out++ = c;
         } else {
             *out++ = '%';
-            *out++ = (uint8_t)hex[c >> 4];
-            *out++ = (uint8_t)hex[c & 15];
+            *out++ = (uint8_t)HEX_UPPER[c >> 4];
+            *out++ = (uint8_t)HEX_UPPER[c & 15];
         }
     }
     return out;

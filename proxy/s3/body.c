@@ -8,6 +8,8 @@
 
 #include <strings.h>
 
+#include "base/hex.h"
+
 static const char sha256_of_nothing[] = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 static const char payload_name[] = "AWS4-HMAC-SHA256-PAYLOAD\n", trailer_name[] = "AWS4-HMAC-SHA256-TRAILER\n";
 enum { TEXT_TAIL = 3 * SHA256_HEX + 2 };
@@ -64,7 +66,7 @@ static int prepare_text(struct s3_body *body, struct arena *arena)
     if (auth->scope.size)
         memcpy(out, auth->scope.data, auth->scope.size);
     out[auth->scope.size] = '\n';
-    hex_of(auth->signature, SHA256_BYTES, body->previous);
+    hex_put(body->previous, auth->signature, SHA256_BYTES);
     return 0;
 }
 
@@ -106,7 +108,7 @@ static bool signed_as(struct s3_body *body, const uint8_t claimed[SHA256_BYTES])
 
     hmac_sha256(slice_of(body->auth->signing_key, SHA256_BYTES), slice_of(body->text, body->text_size + TEXT_TAIL),
                 signature);
-    hex_of(signature, SHA256_BYTES, body->previous);
+    hex_put(body->previous, signature, SHA256_BYTES);
     return equal_secret(signature, claimed, SHA256_BYTES);
 }
 
@@ -130,7 +132,7 @@ static void verify_segments(void *arg)
         out[SHA256_HEX] = '\n';
         memcpy(out + SHA256_HEX + 1, sha256_of_nothing, SHA256_HEX);
         out[2 * SHA256_HEX + 1] = '\n';
-        hex_of(digest, SHA256_BYTES, (char *)out + 2 * SHA256_HEX + 2);
+        hex_put((char *)out + 2 * SHA256_HEX + 2, digest, SHA256_BYTES);
         if (!signed_as(body, s->claimed))
             body->wrong = true;
     }
@@ -177,7 +179,7 @@ static bool trailer_is_signed(struct s3_body *body)
     memcpy(body->text, trailer_name, sizeof trailer_name - 1);
     memcpy(out, body->previous, SHA256_HEX);
     out[SHA256_HEX] = '\n';
-    hex_of(digest, SHA256_BYTES, (char *)out + SHA256_HEX + 1);
+    hex_put((char *)out + SHA256_HEX + 1, digest, SHA256_BYTES);
     text = slice_of(body->text, body->text_size + 2 * SHA256_HEX + 1);
     hmac_sha256(slice_of(body->auth->signing_key, SHA256_BYTES), text, signature);
     return equal_secret(signature, body->chunks.trailer_signature, SHA256_BYTES);

@@ -7,6 +7,8 @@
 #include <assert.h>
 #include <strings.h>
 
+#include "base/hex.h"
+
 enum { SIZE_DIGITS_MAX = 15 };
 
 int aws_chunks_init(struct aws_chunks *chunks, enum s3_payload payload, uint64_t size_max, struct arena *arena)
@@ -36,15 +38,10 @@ static int parse_line(struct aws_chunks *c, struct error *err)
     size_t       digits = 0;
 
     for (; digits < line.size && line.data[digits] != ';'; digits++) {
-        uint8_t d = line.data[digits], lower = d | 0x20;
-        if (digits == SIZE_DIGITS_MAX)
+        int digit = hex_digit(line.data[digits]);
+        if (digits == SIZE_DIGITS_MAX || digit < 0)
             return malformed(err);
-        if (d >= '0' && d <= '9')
-            size = size * 16 + (d - '0');
-        else if (lower >= 'a' && lower <= 'f')
-            size = size * 16 + (lower - 'a' + 10);
-        else
-            return malformed(err);
+        size = size * 16 + (uint64_t)digit;
     }
     if (digits == 0)
         return malformed(err);
@@ -52,7 +49,7 @@ static int parse_line(struct aws_chunks *c, struct error *err)
         static const char name[] = ";chunk-signature=";
         struct slice      rest = slice_from(line, digits);
         if (!slice_starts(rest, SLICE(";chunk-signature=")) ||
-            !hex_parse(slice_from(rest, sizeof name - 1), c->claimed, SHA256_BYTES))
+            !hex_decode_lower(c->claimed, SHA256_BYTES, slice_from(rest, sizeof name - 1)))
             return malformed(err);
     }
     if (size > c->size_max - c->size)
@@ -91,7 +88,7 @@ static int parse_trailer(struct aws_chunks *c, struct slice line, struct error *
     name = slice_of(line.data, (size_t)(colon - line.data));
     value = trim(slice_from(line, name.size + 1));
     if (c->sign && name.size == sizeof sign - 1 && strncasecmp((const char *)name.data, sign, name.size) == 0) {
-        c->trailer_signed = hex_parse(value, c->trailer_signature, SHA256_BYTES);
+        c->trailer_signed = hex_decode_lower(c->trailer_signature, SHA256_BYTES, value);
         return c->trailer_signed ? 0 : s3_fail(err, S3_MALFORMED_TRAILER);
     }
     if (c->trailer_count == AWS_TRAILERS_MAX)

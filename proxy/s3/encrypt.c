@@ -2,6 +2,7 @@
  * each request (SSE-C), and by keys of the key management service (SSE-KMS, proxy/kms).
  *
  * AWS takes a customer's key only over TLS. That is left to whoever runs the service. */
+#include "base/base64.h"
 #include "proxy/s3/access.h"
 #include "proxy/s3/object.h"
 

@@ -78,35 +78,6 @@ void sigv4_signing_key(struct slice secret, struct slice date, struct slice regi
     OPENSSL_cleanse(first, sizeof first);
 }
 
-void hex_of(const uint8_t *data, size_t size, char *out)
-{
-    static const char digits[] = "0123456789abcdef";
-
-    for (size_t i = 0; i < size; i++) {
-        out[2 * i] = digits[data[i] >> 4];
-        out[2 * i + 1] = digits[data[i] & 15];
-    }
-}
-
-static int hex_value(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-bool hex_parse(struct slice text, uint8_t *out, size_t size)
-{
-    if (text.size != 2 * size)
-        return false;
-    for (size_t i = 0; i < text.size; i++)
-        if (hex_value(text.data[i]) < 0)
-            return false;
-    for (size_t i = 0; i < size; i++)
-        out[i] = (uint8_t)(hex_value(text.data[2 * i]) << 4 | hex_value(text.data[2 * i + 1]));
-    return true;
-}
-
 bool equal_secret(const void *a, const void *b, size_t size)
 {
     return CRYPTO_memcmp(a, b, size) == 0;

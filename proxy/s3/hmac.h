@@ -19,9 +19,6 @@ enum { S3_SECRET_MAX = 256 };
 void sigv4_signing_key(struct slice secret, struct slice date, struct slice region, struct slice service,
                        uint8_t ret_key[SHA256_BYTES]);
 
-void hex_of(const uint8_t *data, size_t size, char *out);   /* Lower case; no NUL. */
-/* Lower case only, as signatures are written; false unless 'text' has exactly 2 * size digits. */
-bool hex_parse(struct slice text, uint8_t *out, size_t size);
 bool equal_secret(const void *a, const void *b, size_t size);   /* Takes the same time whatever differs. */
 
 #endif

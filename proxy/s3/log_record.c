@@ -3,6 +3,8 @@
 
 #include <time.h>
 
+#include "base/hex.h"
+
 /* --- Fields. --- */
 
 enum { PLAIN_TEXT = 1, PLAIN_WORD = 2, PLAIN_KEY = 4 };   /* May stand as it is: between quotes; alone; in a key. */
@@ -19,13 +21,12 @@ static int plain(uint8_t b)
 
 static void encode(struct text *t, struct slice s, int as, size_t max)
 {
-    static const char hex[] = "0123456789ABCDEF";
-    size_t            start = 0;
+    size_t start = 0;
 
     if (s.size > max)
         s.size = max;
     for (size_t i = 0; i < s.size; i++) {
-        char escape[3] = { '%', hex[s.data[i] >> 4], hex[s.data[i] & 15] };
+        char escape[3] = { '%', HEX_UPPER[s.data[i] >> 4], HEX_UPPER[s.data[i] & 15] };
         if (plain(s.data[i]) & as)
             continue;
         text_add(t, slice_of(s.data + start, i - start));

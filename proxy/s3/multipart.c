@@ -1,4 +1,5 @@
 /* proxy/s3/multipart.c - multipart uploads: begin, list, complete, abort. Parts are sent in multipart_part.c. */
+#include "base/hex.h"
 #include "proxy/object/checksum.h"
 #include "proxy/s3/compiled.h"
 #include "proxy/s3/multipart.h"
@@ -9,31 +10,14 @@
 
 int upload_id_parse(struct s3_call *c, uint8_t ret_id[UPLOAD_ID_BYTES])
 {
-    struct slice text = s3_query(c, "uploadId");
-    uint8_t      id[UPLOAD_ID_BYTES] = { 0 };
-
-    if (text.size != sizeof id * 2)
-        return s3_error(c, S3_NO_SUCH_UPLOAD);
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t d = text.data[i];
-        uint8_t nibble = d >= '0' && d <= '9' ? d - '0' : d >= 'a' && d <= 'f' ? d - 'a' + 10 : 255;
-        if (nibble == 255)
-            return s3_error(c, S3_NO_SUCH_UPLOAD);
-        id[i / 2] = (uint8_t)(id[i / 2] << 4 | nibble);
-    }
-    memcpy(ret_id, id, sizeof id);
-    return 0;
+    return hex_decode_lower(ret_id, UPLOAD_ID_BYTES, s3_query(c, "uploadId")) ? 0 : s3_error(c, S3_NO_SUCH_UPLOAD);
 }
 
 static struct slice hex_of(struct arena *arena, const uint8_t *bytes, size_t size)
 {
     char *text = arena_alloc(arena, size * 2 + 1);
 
-    for (size_t i = 0; text && i < size; i++) {
-        text[i * 2] = "0123456789abcdef"[bytes[i] >> 4];
-        text[i * 2 + 1] = "0123456789abcdef"[bytes[i] & 15];
-    }
-    return slice_of(text, text ? size * 2 : 0);
+    return slice_of(text, text ? hex_encode(text, bytes, size) : 0);
 }
 
 /* -ENOENT of the object service is NoSuchUpload here. */
@@ -304,17 +288,8 @@ static int uploads_query_read(struct s3_call *c, struct uploads_query *q)
         return s3_bad_argument(c, "encoding-type", encoding, "Invalid Encoding Method specified in Request");
     if (q->key_marker.size == 0)
         q->id_marker = SLICE_NONE;   /* It counts only beside a key. */
-    if (q->id_marker.size) {
-        struct slice text = q->id_marker;
-        if (text.size != UPLOAD_ID_BYTES * 2)
-            return s3_bad_argument(c, "upload-id-marker", text, "Invalid uploadId marker");
-        for (size_t i = 0; i < text.size; i++) {
-            uint8_t d = text.data[i], nibble = d <= '9' ? d - '0' : (d | 32) - 'a' + 10;
-            if (nibble > 15)
-                return s3_bad_argument(c, "upload-id-marker", text, "Invalid uploadId marker");
-            q->id[i / 2] = (uint8_t)(q->id[i / 2] << 4 | nibble);
-        }
-    }
+    if (q->id_marker.size && !hex_decode(q->id, UPLOAD_ID_BYTES, q->id_marker))
+        return s3_bad_argument(c, "upload-id-marker", q->id_marker, "Invalid uploadId marker");
     return query_number(c, "max-uploads", S3_LIST_MAX, S3_LIST_MAX, &q->limit);
 }
 

@@ -1,4 +1,5 @@
 /* proxy/s3/multipart_complete.c - CompleteMultipartUpload: the list of parts becomes an object. */
+#include "base/hex.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/multipart.h"
 #include "proxy/s3/object.h"
@@ -58,16 +59,7 @@ static bool etag_parse(struct slice text, uint8_t ret_md5[16])
 {
     if (text.size >= 2 && text.data[0] == '"' && text.data[text.size - 1] == '"')
         text = slice_of(text.data + 1, text.size - 2);
-    if (text.size != 32)
-        return false;
-    for (size_t i = 0; i < 32; i++) {
-        uint8_t d = text.data[i];
-        uint8_t nibble = d >= '0' && d <= '9' ? d - '0' : (d | 32) >= 'a' && (d | 32) <= 'f' ? (d | 32) - 'a' + 10 : 255;
-        if (nibble == 255)
-            return false;
-        ret_md5[i / 2] = (uint8_t)(ret_md5[i / 2] << 4 | nibble);
-    }
-    return true;
+    return hex_decode(ret_md5, 16, text);
 }
 
 static int invalid_part(struct s3_call *c, uint32_t number)

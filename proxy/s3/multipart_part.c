@@ -1,4 +1,5 @@
 /* proxy/s3/multipart_part.c - UploadPart and UploadPartCopy. */
+#include "base/hex.h"
 #include "proxy/s3/large.h"
 #include "proxy/s3/multipart.h"
 #include "proxy/s3/receive.h"
@@ -70,10 +71,7 @@ WAITS static int part_commit(struct s3_call *c, struct container *container, str
 static void part_etag(const Rs__Part *part, char quoted[36])
 {
     quoted[0] = '"';
-    for (size_t i = 0; i < 16 && i < part->etag.len; i++) {
-        quoted[1 + i * 2] = "0123456789abcdef"[part->etag.data[i] >> 4];
-        quoted[2 + i * 2] = "0123456789abcdef"[part->etag.data[i] & 15];
-    }
+    hex_put(quoted + 1, part->etag.data, part->etag.len < 16 ? part->etag.len : 16);
     quoted[33] = '"';
     quoted[34] = 0;
 }

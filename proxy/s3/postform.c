@@ -3,6 +3,8 @@
 
 #include <strings.h>
 
+#include "base/base64.h"
+#include "base/hex.h"
 #include "proxy/object/checksum.h"
 
 WAITS static int read_http(void *ctx, void *data, size_t capacity, size_t *ret_size)
@@ -382,7 +384,7 @@ static int verify_v4(const struct s3_form *form, const struct s3_auth_options *o
     if (rc)
         return rc;
     hmac_sha256(slice_of(auth->signing_key, SHA256_BYTES), policy, auth->signature);
-    if (hex_parse(signature, given, sizeof given) && equal_secret(given, auth->signature, sizeof given))
+    if (hex_decode_lower(given, sizeof given, signature) && equal_secret(given, auth->signature, sizeof given))
         return 0;
     auth->given = signature;
     return s3_fail(err, S3_SIGNATURE_DOES_NOT_MATCH);

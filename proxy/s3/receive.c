@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/base64.h"
 #include "proxy/s3/receive.h"
 
 void checksum_header(enum checksum_kind kind, char header[40])

@@ -2,6 +2,7 @@
  * x-amz- headers and resource; in the Authorization header, or with an expiry in the query. */
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "proxy/object/checksum.h"
 #include "proxy/s3/auth.h"
 

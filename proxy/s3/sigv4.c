@@ -4,6 +4,7 @@
  * blanks made one, equal names joined by commas), their names, and x-amz-content-sha256 as sent. */
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "proxy/s3/auth.h"
 
 /* What the Authorization header or the query says, not verified. */
@@ -276,7 +277,7 @@ static struct slice string_to_sign(const struct claim *claim, struct arena *aren
     *out++ = '\n';
     out = put(out, scope);
     *out++ = '\n';
-    hex_of(digest, sizeof digest, (char *)out);
+    hex_put((char *)out, digest, sizeof digest);
     return slice_of(text, (size_t)(out - text) + SHA256_HEX);
 }
 
@@ -299,7 +300,7 @@ static int verify(const struct s3_auth_options *options, const struct claim *cla
         return error_set(err, -ENOMEM, "out of memory");
     hmac_sha256(slice_of(auth->signing_key, SHA256_BYTES), to_sign, auth->signature);
     auth->timestamp = claim->timestamp;
-    if (hex_parse(claim->signature, given, sizeof given) && equal_secret(given, auth->signature, sizeof given))
+    if (hex_decode_lower(given, sizeof given, claim->signature) && equal_secret(given, auth->signature, sizeof given))
         return 0;
     auth->string_to_sign = to_sign;
     auth->canonical_request = canonical;
@@ -317,7 +318,7 @@ static struct slice body_hash(const struct s3_auth_options *options, struct aren
     if (!hex)
         return SLICE_NONE;
     hash_sha256(*options->body, digest);
-    hex_of(digest, sizeof digest, hex);
+    hex_put(hex, digest, sizeof digest);
     return slice_of(hex, SHA256_HEX);
 }
 

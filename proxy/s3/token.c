@@ -3,6 +3,8 @@
 
 #include <assert.h>
 
+#include "base/base64.h"
+
 enum { FORM = '1' };
 
 size_t s3_token_write(struct slice name, char out[S3_TOKEN_TEXT_MAX])

@@ -4,7 +4,7 @@
 #ifndef PROXY_S3_TOKEN_H
 #define PROXY_S3_TOKEN_H
 
-#include "proxy/object/checksum.h"
+#include "base/base64.h"
 #include "proxy/s3/call.h"
 
 enum {

@@ -4,6 +4,8 @@
 #include <expat.h>
 #include <strings.h>
 
+#include "base/hex.h"
+
 enum { NAMES_KEPT = 32, NAME_MAX_BYTES = 128 };
 
 /* --- Reading. --- */
@@ -308,8 +310,7 @@ void xml_leaf_time(struct text *t, const char *name, uint64_t us)
 
 void xml_escape(struct text *t, struct slice s)
 {
-    static const char hex[] = "0123456789abcdef";
-    size_t            start = 0;
+    size_t start = 0;
 
     for (size_t i = 0; i < s.size; i++) {
         uint8_t b = s.data[i];
@@ -325,7 +326,7 @@ void xml_escape(struct text *t, struct slice s)
         case '>': text_lit(t, "&gt;"); break;
         case '"': text_lit(t, "&quot;"); break;
         default: {
-            char reference[6] = { '&', '#', 'x', hex[b >> 4], hex[b & 15], ';' };
+            char reference[6] = { '&', '#', 'x', HEX_LOWER[b >> 4], HEX_LOWER[b & 15], ';' };
             text_add(t, slice_of(reference, 6));
         }
         }

@@ -1,6 +1,7 @@
 /* proxy/swift/object_get.c - GET and HEAD of objects: conditions, ranges, large objects. */
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/tempurl.h"
 
@@ -244,8 +245,7 @@ static void make_boundary(struct sender *sender)
     uint8_t random[16];
 
     env_random(sender->c->rq->env, random, sizeof random);
-    for (int i = 0; i < 16; i++)
-        snprintf(sender->boundary + 2 * i, 3, "%02x", random[i]);
+    hex_encode(sender->boundary, random, 16);
 }
 
 WAITS static int object_answer(struct sender *sender)

@@ -1,4 +1,5 @@
 /* proxy/swift/object_put.c - PUT of objects. */
+#include "base/hex.h"
 #include "proxy/swift/slo.h"
 
 #include "proxy/swift/put.h"
@@ -208,19 +209,11 @@ WAITS static int receive(struct upload *u, uint64_t size)
 
 static int check_etag(struct upload *u)
 {
-    const uint8_t *md5 = object_put_md5(u->put);
-    struct slice   tag = u->etag;
+    uint8_t given[16];
 
-    if (tag.size == 0)
+    if (u->etag.size == 0)
         return 0;
-    if (tag.size != 32)
-        return 422;
-    for (int i = 0; i < 32; i++) {
-        uint8_t d = tag.data[i] | 32, nibble = i % 2 ? md5[i / 2] & 15 : md5[i / 2] >> 4;
-        if (d != "0123456789abcdef"[nibble])
-            return 422;
-    }
-    return 0;
+    return hex_decode(given, sizeof given, u->etag) && memcmp(given, object_put_md5(u->put), sizeof given) == 0 ? 0 : 422;
 }
 
 int object_put_call(struct call *c)

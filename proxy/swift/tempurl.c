@@ -8,7 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "proxy/object/checksum.h"
+#include "base/base64.h"
+#include "base/hex.h"
 
 enum { KEYS_MAX = 4, SIGNATURE_MAX = 2 * EVP_MAX_MD_SIZE };
 
@@ -71,28 +72,16 @@ static const EVP_MD *signature_parse(struct slice text, uint8_t *out)
     static const struct { const char *name; size_t size; const EVP_MD *(*md)(void); } digests[] = {
         { "sha1:", 20, EVP_sha1 }, { "sha256:", 32, EVP_sha256 }, { "sha512:", 64, EVP_sha512 },
     };
-    char copy[SIGNATURE_MAX + 8];
 
     for (size_t i = 0; i < sizeof digests / sizeof *digests; i++) {
         size_t size = digests[i].size;
-        if (text.size == 2 * size) {
-            for (size_t k = 0; k < size; k++) {
-                char pair[3] = { (char)text.data[2 * k], (char)text.data[2 * k + 1], 0 }, *end;
-                out[k] = (uint8_t)strtoul(pair, &end, 16);
-                if (end != pair + 2)
-                    return NULL;
-            }
-            return digests[i].md();
-        }
+        if (text.size == 2 * size)
+            return hex_decode(out, size, text) ? digests[i].md() : NULL;
         if (!slice_starts(text, slice_str(digests[i].name)) || text.size > SIGNATURE_MAX)
             continue;
         text = slice_from(text, strlen(digests[i].name));
-        size_t used = text.size, got = 0;
-        for (size_t k = 0; k < used; k++)
-            copy[k] = text.data[k] == '-' ? '+' : text.data[k] == '_' ? '/' : (char)text.data[k];
-        while (used % 4)
-            copy[used++] = '=';
-        return base64_decode(out, size, slice_of(copy, used), &got) == 0 && got == size ? digests[i].md() : NULL;
+        size_t got = 0;
+        return base64_decode_any(out, size, text, &got) == 0 && got == size ? digests[i].md() : NULL;
     }
     return NULL;
 }

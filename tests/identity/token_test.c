@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "base/env_kernel.h"
 #include "base/log.h"
 #include "identity/token.h"
@@ -220,16 +221,16 @@ static void base64__is_strict(struct env *env)
 
     for (size_t size = 0; size <= sizeof bytes; size++) {
         env_random(env, bytes, size);
-        size_t length = token_base64(text, bytes, size);
-        assert_int_equal(token_unbase64(back, sizeof back, slice_of(text, length), &n), 0);
+        size_t length = base64url_encode(text, bytes, size);
+        assert_int_equal(base64url_decode(back, sizeof back, slice_of(text, length), &n), 0);
         assert_int_equal(n, size);
         assert_memory_equal(bytes, back, size);
     }
-    assert_int_equal(token_unbase64(back, sizeof back, SLICE("A"), &n), -E_SYNTAX);
-    assert_int_equal(token_unbase64(back, sizeof back, SLICE("AB"), &n), -E_SYNTAX);   /* Bits left over. */
-    assert_int_equal(token_unbase64(back, sizeof back, SLICE("AA=="), &n), -E_SYNTAX);
-    assert_int_equal(token_unbase64(back, sizeof back, SLICE("A+/A"), &n), -E_SYNTAX);
-    assert_int_equal(token_unbase64(back, 2, SLICE("AAAA"), &n), -E_SYNTAX);
+    assert_int_equal(base64url_decode(back, sizeof back, SLICE("A"), &n), -E_SYNTAX);
+    assert_int_equal(base64url_decode(back, sizeof back, SLICE("AB"), &n), -E_SYNTAX);   /* Bits left over. */
+    assert_int_equal(base64url_decode(back, sizeof back, SLICE("AA=="), &n), -E_SYNTAX);
+    assert_int_equal(base64url_decode(back, sizeof back, SLICE("A+/A"), &n), -E_SYNTAX);
+    assert_int_equal(base64url_decode(back, 2, SLICE("AAAA"), &n), -E_LIMIT);
 }
 
 #define TEST(test) { #test, run_in_loop, NULL, NULL, &(struct run) { test } }

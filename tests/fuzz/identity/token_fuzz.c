@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "identity/token.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -27,8 +28,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size)
         memcpy(copy, data, size);
     assert(token_unseal(ring, slice_of(copy, size), &token) == -E_UNAUTHORIZED && token.methods == 77);
-    if (token_unbase64(bytes, sizeof bytes, slice_of(copy, size), &n) == 0) {
-        assert(token_base64(text, bytes, n) == size);
+    if (base64url_decode(bytes, sizeof bytes, slice_of(copy, size), &n) == 0) {
+        assert(base64url_encode(text, bytes, n) == size);
         assert(size == 0 || memcmp(text, copy, size) == 0);
     }
     free(copy);

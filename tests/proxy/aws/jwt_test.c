@@ -1,4 +1,5 @@
 /* tests/proxy/aws/jwt_test.c - tokens of OpenID providers. Keys and signatures were made once by Python's cryptography package. */
+#include "base/base64.h"
 #include "proxy/aws/jwt.h"
 
 #include <stdio.h>
@@ -171,7 +172,7 @@ static void token__nests_within_a_limit(void **state)
     for (int lists = JSON_DEPTH_MAX - 1; lists <= JSON_DEPTH_MAX; lists++) {
         int size = snprintf(json, sizeof json, "{\"a\":%.*s%.*s}", lists, "[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[", lists,
                             "]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]");
-        token_base64(text, (const uint8_t *)json, (size_t)size);
+        base64url_encode(text, (const uint8_t *)json, (size_t)size);
         assert_int_equal(jwt_parse(&arena, slice_str(arena_printf(&arena, "e30.%s.AA", text)), &jwt),
                          lists < JSON_DEPTH_MAX ? 0 : -E_SYNTAX);
         jwt_done(&jwt);

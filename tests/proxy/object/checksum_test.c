@@ -1,4 +1,5 @@
 /* tests/proxy/object/checksum_test.c - check values of the algorithms, in any pieces, combined, as text. */
+#include "base/base64.h"
 #include "proxy/object/checksum.h"
 
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 /* tests/proxy/s3/auth_test.c - signatures of version 4 and 2: Amazon's published examples, and every refusal. */
+#include "base/hex.h"
 #include "tests/proxy/s3/request.h"
 
 #define NOTHING "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
@@ -446,14 +447,14 @@ static void hmac__published_examples(void **unused)
 
     (void)unused;
     hmac_sha256(SLICE("Jefe"), SLICE("what do ya want for nothing?"), digest);
-    hex_of(digest, SHA256_BYTES, hex);
+    hex_put(hex, digest, SHA256_BYTES);
     assert_memory_equal(hex, "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843", SHA256_HEX);
     memset(key, 0xaa, sizeof key);
     hmac_sha256(slice_of(key, sizeof key), SLICE("Test Using Larger Than Block-Size Key - Hash Key First"), digest);
-    hex_of(digest, SHA256_BYTES, hex);
+    hex_put(hex, digest, SHA256_BYTES);
     assert_memory_equal(hex, "60e431591ee0b67f0d8a26aacbf5b77f8e0bc6213728c5140546040f0ee37f54", SHA256_HEX);
     hmac_sha1(SLICE("Jefe"), SLICE("what do ya want for nothing?"), digest);
-    hex_of(digest, SHA1_BYTES, hex);
+    hex_put(hex, digest, SHA1_BYTES);
     assert_memory_equal(hex, "effcdf6ae5eb2fa2d27416d5f184df9c259a7c79", 2 * SHA1_BYTES);
 }
 

@@ -1,4 +1,6 @@
 /* tests/proxy/s3/postform_test.c - POST forms: the reader in any pieces, policies, signatures. */
+#include "base/base64.h"
+#include "base/hex.h"
 #include "proxy/s3/postform.h"
 
 #include "proxy/object/checksum.h"
@@ -409,7 +411,7 @@ static void signature__version_4(void **unused)
     base64_encode(policy, json, strlen(json));
     sigv4_signing_key(SLICE(EXAMPLE_SECRET), SLICE("20130524"), SLICE("RegionOne"), SLICE("s3"), key);
     hmac_sha256(slice_of(key, sizeof key), slice_str(policy), digest);
-    hex_of(digest, sizeof digest, signature);
+    hex_put(signature, digest, sizeof digest);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         snprintf(fields, sizeof fields, FIELD("key", "k"));
         add_field(fields, sizeof fields, "X-Amz-Algorithm", cases[i].algorithm);
@@ -424,7 +426,7 @@ static void signature__version_4(void **unused)
     /* Signed, but no policy. */
     memcpy(policy, "!!!!", 4);
     hmac_sha256(slice_of(key, sizeof key), slice_str(policy), digest);
-    hex_of(digest, sizeof digest, signature);
+    hex_put(signature, digest, sizeof digest);
     snprintf(fields, sizeof fields, FIELD("key", "k") FIELD("x-amz-algorithm", "AWS4-HMAC-SHA256")
              FIELD("x-amz-date", "20130524T000000Z"));
     add_field(fields, sizeof fields, "x-amz-credential", good);
