@@ -6,9 +6,9 @@
 
 #include "base/log.h"
 #include "compute/image/import.h"
-#include "proxy/http/client.h"
+#include "proxy/http/fetch.h"
 
-enum { IMPORTS_AT_ONCE = 4, IMPORT_TRIES_MAX = 4 };
+enum { IMPORTS_AT_ONCE = 4, IMPORT_TRIES_MAX = 4, IMPORT_REDIRECTS_MAX = 10, IMPORT_DOWNLOAD_MAX_S = 48 * 3600 };
 #define REGION "RegionOne"
 
 struct step {
@@ -182,24 +182,21 @@ static bool is_named(const char *words, const char *word)
 }
 
 /* Only the Internet, by its usual ports, and what the operator named. */
-static bool allowed(void *ctx, const struct http_url *url, const char *address, bool global)
+static bool allowed(void *ctx, const char *origin, const char *address, bool global)
 {
     const struct glance_options *o = &((struct step *)ctx)->glance->options;
     const char                  *port = strrchr(address, ':');
 
-    return is_named(o->sources, url->address) || (global && (strcmp(port, ":80") == 0 || strcmp(port, ":443") == 0));
+    return is_named(o->sources, origin) || (global && (strcmp(port, ":80") == 0 || strcmp(port, ":443") == 0));
 }
 
 WAITS static int download(struct step *s)
 {
-    struct glance    *g = s->glance;
-    struct http_fetch fetch = { .allowed = allowed, .take = take, .ctx = s };
-    int               rc = 0;
+    struct env       *env = s->glance->options.env;
+    struct http_fetch fetch = { .allowed = allowed, .take = take, .ctx = s, .redirects_max = IMPORT_REDIRECTS_MAX,
+                                .deadline = env_now(env) + IMPORT_DOWNLOAD_MAX_S * NS_PER_S };
 
-    if (strncasecmp(s->image->import->uri, "https:", 6) == 0 && g->tls == NULL)
-        rc = tls_new_internet_client(&g->tls, &s->err);
-    fetch.tls = g->tls;
-    return rc ? rc : http_fetch(g->options.env, s->image->import->uri, &fetch, &s->err);
+    return http_fetch(env, s->image->import->uri, &fetch, &s->err);
 }
 
 WAITS static int copy_from(struct step *s, const Rs__GlanceImage *image, const Rs__GlanceCopy *copy)
@@ -338,5 +335,4 @@ int glance_imports_start(struct glance *g, struct error *err)
 void glance_imports_stop(struct glance *g)
 {
     g->imports = agent_stop(g->imports);
-    g->tls = tls_free(g->tls);
 }

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "compute/image/import.h"
-#include "proxy/http/client.h"
+#include "proxy/http/fetch.h"
 
 /* --- What is wanted. --- */
 
@@ -89,7 +89,7 @@ static int read_method(struct rest_call *call, Rs__GlanceImport *import)
     import->source = (char *)(uintptr_t)text_of(call, method, "glance_image_id");
     import->region = (char *)(uintptr_t)text_of(call, method, "glance_region");
     import->interface = (char *)(uintptr_t)text_of(call, method, "glance_service_interface");
-    if (strcmp(import->method, "web-download") == 0 && (strncmp(import->uri, "http", 4) != 0 || strlen(import->uri) > HTTP_URL_MAX))
+    if (strcmp(import->method, "web-download") == 0 && (strncmp(import->uri, "http", 4) != 0 || strlen(import->uri) > HTTP_FETCH_URL_MAX))
         return rest_fail(call, 400, "URI for web-download does not pass filtering: %.200s", import->uri);
     if (strcmp(import->method, "glance-download") == 0 && import->region[0] == '\0')
         return rest_fail(call, 400, "'glance_region' needs to be set for glance-download import method");

@@ -35,7 +35,6 @@ struct glance {
     struct glance_options options;
     struct rest           rest;
     struct agent         *trash, *views, *sums, *imports;
-    struct tls           *tls;           /* For downloads; NULL: none was needed yet. */
     struct nbd_server    *nbd;           /* For qemu-img alone; NULL: there is no socket. */
     char                  socket[128];
     struct conversion    *conversions;

@@ -6,7 +6,8 @@
 
 #include "base/json.h"
 #include "base/log.h"
-#include "proxy/http/client.h"
+#include "base/text.h"
+#include "proxy/http/fetch.h"
 
 struct provider {
     char        *issuer;             /* NULL: free. */
@@ -21,7 +22,6 @@ struct provider {
 struct web_keys {
     struct provider provider[WEB_KEYS_MAX];
     uint64_t        clock;
-    struct tls     *tls;
 };
 
 struct web_keys *web_keys_new(void)
@@ -40,8 +40,6 @@ struct web_keys *web_keys_free(struct web_keys *keys)
 {
     for (int i = 0; keys && i < WEB_KEYS_MAX; i++)
         forget(&keys->provider[i]);
-    if (keys)
-        tls_free(keys->tls);
     free(keys);
     return NULL;
 }
@@ -65,28 +63,39 @@ static struct provider *find(struct web_keys *keys, const char *issuer)
     return oldest && oldest->issuer ? oldest : NULL;
 }
 
-WAITS static int get_json(struct web_keys *keys, struct env *env, const char *url, int64_t deadline, json_t **ret, struct error *err)
+/* Providers may be on private networks, but not at link-local addresses, where metadata services hand out secrets. */
+static bool allowed(void *ctx, const char *origin, const char *address, bool global)
 {
-    struct arena arena;
-    struct slice body;
-    int          status, rc = strncmp(url, "https:", 6) == 0 && !keys->tls ? tls_new_internet_client(&keys->tls, err) : 0;
+    (void)ctx;
+    (void)origin;
+    return global || (strncmp(address, "169.254.", 8) != 0 && strncmp(address, "[fe80:", 6) != 0 && strncmp(address, "[::ffff:169.254.", 16) != 0);
+}
 
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    if (rc == 0)
-        rc = http_get(env, url, keys->tls, WEB_KEYS_BYTES_MAX, deadline, &arena, &status, &body, err);
-    if (rc == 0 && status != 200)
-        rc = error_set(err, -E_UNAVAILABLE, "%s answers with status %d", url, status);
+static int collect(void *ctx, struct slice bytes, struct error *err)
+{
+    struct text *body = ctx;
+
+    text_add(body, bytes);
+    return body->failed ? error_set(err, -E_LIMIT, "the document is larger than %d bytes", WEB_KEYS_BYTES_MAX) : 0;
+}
+
+WAITS static int get_json(struct env *env, const char *url, int64_t deadline, json_t **ret, struct error *err)
+{
+    struct text       body = { .limit = WEB_KEYS_BYTES_MAX };
+    struct http_fetch fetch = { .allowed = allowed, .take = collect, .ctx = &body, .deadline = deadline };
+    int               rc = http_fetch(env, url, &fetch, err);
+
     *ret = NULL;
-    if (rc == 0 && json_parse(body, WEB_KEYS_BYTES_MAX, ret, NULL))
+    if (rc == 0 && json_parse(text_slice(&body), WEB_KEYS_BYTES_MAX, ret, NULL))
         rc = error_set(err, -E_UNAVAILABLE, "%s has no JSON", url);
-    arena_done(&arena);
+    text_done(&body);
     return rc;
 }
 
-WAITS static int ask(struct web_keys *keys, struct env *env, const char *issuer, json_t **ret_set, struct error *err)
+WAITS static int ask(struct env *env, const char *issuer, json_t **ret_set, struct error *err)
 {
     int64_t     deadline = env_now(env) + WEB_KEYS_TIMEOUT_MS * NS_PER_MS;
-    char        url[HTTP_URL_MAX + 1];
+    char        url[HTTP_FETCH_URL_MAX + 1];
     json_t     *about = NULL;
     const char *where;
     int         rc, size = (int)strlen(issuer);
@@ -94,12 +103,12 @@ WAITS static int ask(struct web_keys *keys, struct env *env, const char *issuer,
     size -= size && issuer[size - 1] == '/';
     if (snprintf(url, sizeof url, "%.*s/.well-known/openid-configuration", size, issuer) >= (int)sizeof url)
         return -EINVAL;
-    rc = get_json(keys, env, url, deadline, &about, err);
+    rc = get_json(env, url, deadline, &about, err);
     where = json_string_value(json_object_get(about, "jwks_uri"));
-    if (rc == 0 && (!where || strlen(where) > HTTP_URL_MAX))
+    if (rc == 0 && (!where || strlen(where) > HTTP_FETCH_URL_MAX))
         rc = error_set(err, -E_UNAVAILABLE, "%s names no jwks_uri", url);
     if (rc == 0)
-        rc = get_json(keys, env, where, deadline, ret_set, err);
+        rc = get_json(env, where, deadline, ret_set, err);
     json_decref(about);
     return rc;
 }
@@ -128,7 +137,7 @@ int web_keys_get(struct web_keys *keys, struct env *env, const char *issuer, boo
     if (stale && (p->asked_ns == 0 || now - p->asked_ns > WEB_KEYS_RETRY_S * NS_PER_S)) {
         p->asking = true;
         p->asked_ns = now;
-        rc = ask(keys, env, issuer, &set, err);
+        rc = ask(env, issuer, &set, err);
         p->asking = false;
         if (rc == 0) {
             json_decref(p->set);

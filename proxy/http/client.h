@@ -9,11 +9,6 @@
 
 enum { HTTP_URL_MAX = 1024 };
 
-/* 'url': "http://host[:port]/path", or "https://..." with 'tls'. The body, at most 'limit' bytes, is in the arena. -EINVAL: no such
- * URL; -E_LIMIT: a longer body; -E_SYNTAX: no HTTP; -E_FORBIDDEN: a link-local address; and what a connection gives. */
-WAITS int http_get(struct env *env, const char *url, struct tls *tls, size_t limit, int64_t deadline, struct arena *arena,
-                   int *ret_status, struct slice *ret_body, struct error *err);
-
 struct http_url {
     bool        tls;
     char        host[256];      /* For TLS: "::1" without brackets. */
@@ -22,20 +17,6 @@ struct http_url {
     const char *target;         /* Borrowed: "/path?query". */
 };
 
-/* --- A long answer, piece by piece (fetch.c), for URLs that a tenant chose. Redirects are followed, each judged as the first URL. --- */
-enum { HTTP_REDIRECTS_MAX = 5, HTTP_FETCH_IDLE_MS = 60000 };
-struct http_fetch {
-    /* May this address be asked for this URL? As conn_allowed. */
-    bool      (*allowed)(void *ctx, const struct http_url *url, const char *address, bool global);
-    /* The next bytes of the body; another code than 0 ends the fetch. */
-    WAITS int (*take)(void *ctx, struct slice bytes, struct error *err);
-    void       *ctx;
-    struct tls *tls;            /* NULL: no https. */
-};
-/* 0: all of it was taken. -E_FORBIDDEN; -E_UNAVAILABLE: another status than 200; -E_SYNTAX; -EINVAL; and what a connection gives. */
-WAITS int http_fetch(struct env *env, const char *url, const struct http_fetch *fetch, struct error *err);
-
-/* --- The parts of it that know nothing of sockets. --- */
 int http_url_parse(const char *url, struct http_url *ret_url);   /* -EINVAL */
 
 struct http_answer {

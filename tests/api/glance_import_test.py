@@ -3,33 +3,37 @@
 import hashlib
 import http.server
 import os
+import ssl
 import sys
+import tempfile
 import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import glance_test
-from cloud import Cloud, Report, check, payload
+from cloud import Cloud, Report, check, openssl, payload
 from glance_test import DATA, MIB, demo_password
 
 report = Report()
 FILE = payload(11, 5 * MIB + 321)
+SIGNED = '/file?X-Amz-Credential=a%2Fb@c&X-Amz-Signature=' + 'secret' * 2000
 
 
 class Web(http.server.BaseHTTPRequestHandler):
-    """/file, /chunked, /moved (to /file), /far (to another port), /loop, /cut, all else 404."""
+    """/file, /chunked, /cut, /stall, /headers, the redirects, all else 404."""
     protocol_version = 'HTTP/1.1'
     asked = []
+    redirects = {}
 
     def do_GET(self):
         Web.asked.append(self.path)
-        if self.path in ('/moved', '/loop', '/far'):
-            self.send_response(302)
-            to = {'/moved': '/file', '/loop': '/loop', '/far': 'http://127.0.0.1:%d/file' % (self.server.server_port + 1)}[self.path]
+        if self.path in Web.redirects:
+            status, to = Web.redirects[self.path]
+            self.send_response(status)
             self.send_header('Location', to)
             self.send_header('Content-Length', '0')
             self.end_headers()
-        elif self.path in ('/file', '/cut', '/chunked'):
+        elif self.path in ('/file', SIGNED, '/cut', '/chunked'):
             self.send_response(200)
             if self.path == '/chunked':
                 self.send_header('Transfer-Encoding', 'chunked')
@@ -41,13 +45,38 @@ class Web(http.server.BaseHTTPRequestHandler):
                 return
             self.send_header('Content-Length', str(len(FILE)))
             self.end_headers()
-            self.wfile.write(FILE if self.path == '/file' else FILE[:100])
+            self.wfile.write(FILE if self.path != '/cut' else FILE[:100])
             self.close_connection = True
+        elif self.path == '/stall':
+            self.rfile.read()
+        elif self.path == '/headers':
+            self.wfile.write(b'HTTP/1.1 200 OK\r\n' + (b'A: ' + b'b' * 1000 + b'\r\n') * 2000)
         else:
             self.send_error(404)
 
     def log_message(self, *_):
         pass
+
+
+class Server(http.server.ThreadingHTTPServer):
+    forbidden = None   # One that is no --image-source.
+
+    def __init__(self, certificate=None):
+        super().__init__(('127.0.0.1', 0), Web)
+        self.connections = 0
+        self.origin = '127.0.0.1:%d' % self.server_port
+        if certificate:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(certificate, certificate + '.key')
+            self.socket = context.wrap_socket(self.socket, server_side=True)
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def verify_request(self, *_):
+        self.connections += 1
+        return True
+
+    def handle_error(self, *_):
+        pass   # The importer hangs up on bad answers.
 
 
 def start(api, image, name, status=202, **more):
@@ -102,7 +131,8 @@ def test_direct(cloud, admin, demo, web):
 
 
 def test_web(cloud, admin, demo, web):
-    for path in ('file', 'chunked', 'moved'):
+    start(demo, demo.image(), 'web-download', method={'uri': web + 'stall'})   # Holds up neither the others nor the shutdown.
+    for path in ('file#part', 'chunked', 'moved', 'a/b/relative', 'secure', SIGNED[1:]):
         image = demo.image()
         start(demo, image, 'web-download', method={'uri': web + path})
         image = finished(demo, image)
@@ -111,20 +141,22 @@ def test_web(cloud, admin, demo, web):
 
 
 def test_refused(cloud, admin, demo, web):
-    """Other ports of this machine, its neighbours, what redirects lead to: nobody is asked."""
-    port = int(web.split(':')[2].strip('/'))
+    """Only this test's servers are named; tests/base/conn_address_test.c has the address ranges."""
+    port = Server.forbidden.server_port
     Web.asked.clear()
-    for url in ('http://127.0.0.1:%d/' % cloud.base, 'http://localhost:%d/file' % port, 'http://[::1]:80/', 'http://[::ffff:127.0.0.1]:%d/file' % port,
-                'http://169.254.169.254/latest/meta-data/', 'http://10.0.0.1/', 'http://2130706433:%d/file' % port, 'http://0x7f.1:%d/file' % port,
-                'http://does-not.exist/no/way', 'https://127.0.0.1/', web + 'far', web + 'loop', web + 'cut', web + 'none', 'http://a@127.0.0.1:%d/file' % port):
+    cases = {'http://%s:%d/file?secret' % (host, port): 'not allowed' for host in ('127.0.0.1', 'localhost', '[::ffff:127.0.0.1]', '2130706433', '0x7f.1')}
+    cases.update({web.replace('127.0.0.1', 'localhost') + 'file': 'not allowed', web.replace('//', '//a@') + 'file': 'user name',
+                  web + 'far': 'not allowed', web + 'loop': 'redirects', web + 'cut': 'partial', web + 'none': '404', web + 'headers': web[7:-1],
+                  web + 'untrusted': 'certificate', web + 'ftp': 'protocol', web + 'local': 'malformed'})
+    for url, why in cases.items():
         image = demo.image()
         start(demo, image, 'web-download', method={'uri': url})
         image = finished(demo, image)
         check(image['status'] == 'queued' and image['os_glance_failed_import'] == 'replicated-3' and image['size'] is None, '%s %s' % (url, image))
         task, = demo.ok(200, 'GET', image['self'] + '/tasks')['tasks']
-        check(task['status'] == 'failure' and task['message'], task)
-    check(set(Web.asked) == {'/far', '/loop', '/cut', '/none'}, Web.asked)
-    for url in ('file:///etc/passwd', 'gopher://x/', '', 'http://' + 'x' * 1100):
+        check(task['status'] == 'failure' and why in task['message'] and 'secret' not in task['message'], task)
+    check('/file' not in Web.asked and Web.asked.count('/loop') == 11 and Server.forbidden.connections == 0, Web.asked)
+    for url in ('file:///etc/passwd', 'gopher://x/', '', 'http://' + 'x' * 17000):
         start(demo, demo.image(), 'web-download', 400, method={'uri': url})
 
 
@@ -148,10 +180,21 @@ def test_glance(cloud, admin, demo, web):
 
 def main():
     tests = {n[5:]: f for n, f in globals().items() if n.startswith('test_')}
-    server = http.server.ThreadingHTTPServer(('127.0.0.1', 0), Web)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    web = 'http://127.0.0.1:%d/' % server.server_port
-    with Cloud('--image-source', web[7:-1]) as cloud:
+    keys = tempfile.TemporaryDirectory()
+    for name in ('trusted', 'untrusted'):
+        openssl('req', '-x509', '-newkey', 'ed25519', '-nodes', '-subj', '/CN=' + name, '-addext', 'subjectAltName=IP:127.0.0.1',
+                '-keyout', name + '.key', '-out', name, cwd=keys.name)
+    plain, secure, untrusted = (s.origin for s in (Server(), Server(keys.name + '/trusted'), Server(keys.name + '/untrusted')))
+    Server.forbidden = Server()
+    os.environ.update(SSL_CERT_FILE=keys.name + '/trusted', http_proxy='http://' + Server.forbidden.origin, no_proxy='')
+    Web.redirects = {
+        '/moved': (302, '/file'), '/a/b/relative': (303, '../next'), '/a/next': (308, '//%s/file' % plain),
+        '/secure': (301, 'https://%s/sign' % secure), '/sign': (307, SIGNED), '/loop': (302, '/loop'),
+        '/far': (302, 'http://%s/file' % Server.forbidden.origin), '/untrusted': (302, 'https://%s/file' % untrusted),
+        '/ftp': (302, 'ftp://%s/file' % plain), '/local': (302, 'file://%s/trusted' % keys.name),
+    }
+    web = 'http://%s/' % plain
+    with keys, Cloud('--image-source', ','.join((plain, secure, untrusted))) as cloud:
         admin, demo = glance_test.Api(cloud), glance_test.Api(cloud, 'demo', demo_password(cloud))
         for name in os.environ.get('ONLY', '').split() or list(tests):
             with report.test(name):
