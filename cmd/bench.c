@@ -115,7 +115,7 @@ WAITS static int create_container(struct bench *b, struct error *err)
     int rc = bench_call(&client, &call, &answer);
     bench_client_done(&client);
     if (rc)
-        return error_set(err, rc, "cannot reach %s: %s", b->target.address, error_text(rc));
+        return error_set(err, rc, "cannot reach %s: %s", b->target.origin.address, error_text(rc));
     if (answer.status / 100 != 2)
         return error_set(err, -EINVAL, "creating the container %s was answered with status %d", b->target.path,
                          answer.status);

@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 #include "base/cli.h"
-#include "base/conn.h"
+#include "proxy/http/client.h"
 
 enum {
     BENCH_CONCURRENCY_MAX = 4096,
@@ -34,10 +34,7 @@ struct bench_options {
 
 /* Where requests go. */
 struct bench_target {
-    bool        tls;
-    char        address[300];            /* "HOST:PORT" */
-    char        host[300];               /* Of the Host header. */
-    char        name[256];               /* To verify the certificate by. */
+    struct http_url origin;              /* Without its target. */
     char        path[BENCH_URL_MAX];     /* Of the container; no slash at the end. */
 };
 
@@ -101,9 +98,7 @@ struct bench_client {
     const struct bench_target *target;
     struct conn  *conn;
     uint8_t      *in;
-    size_t        capacity, start, end;
-    bool          used;          /* At least one answer came on this connection. */
-    uint32_t      match;         /* Bytes of the listing's mark seen at the end of a piece. */
+    size_t        capacity;
 };
 int        bench_client_init(struct bench_client *client, struct bench *bench, const struct bench_target *target);
 void       bench_client_done(struct bench_client *client);

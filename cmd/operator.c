@@ -170,27 +170,17 @@ WAITS static int exchange(struct env *env, struct asking *a, struct http_answer 
 {
     int64_t      deadline = env_now(env) + OPERATOR_CALL_MS * NS_PER_MS;
     struct conn *conn = NULL;
-    size_t       size = a->body ? strlen(a->body) : 0;
-    char        *head = arena_printf(arena, "%s %s HTTP/1.1\r\nHost: operator\r\nConnection: close\r\nContent-Length: %zu\r\n\r\n", a->method,
-                                     a->path, size);
+    struct http_call call = { a->method, a->path, "operator", "Connection: close\r\n", slice_str(a->body ? a->body : ""), 0 };
     uint8_t     *buffer = arena_alloc(arena, READ_BYTES);
-    int          rc = head && buffer ? http_answer_begin(reply, arena, OPERATOR_ANSWER_MAX) : -ENOMEM;
+    int          rc = buffer ? http_connect(env, a->address, a->tls, NULL, deadline, &conn) : -ENOMEM;
 
-    if (rc == 0)
-        rc = conn_connect(env, a->address, deadline, &conn, NULL);
+    http_answer_begin(reply, arena, OPERATOR_ANSWER_MAX);
     if ((rc == -ENOENT || rc == -ECONNREFUSED) && !strncmp(a->address, "unix:", 5))
         return error_set(a->err, -E_UNAVAILABLE, "no cloud runs here: nobody listens on %s; name its data directory with --data", a->address + 5);
-    if (rc == 0 && a->tls)
-        rc = conn_start_tls(conn, a->tls, NULL, deadline);
-    if (rc == 0) {
-        struct iovec iov[] = { { head, strlen(head) }, { a->body, size } };
-        rc = conn_write(conn, iov, size ? 2 : 1, deadline);
-    }
-    while (rc == 0 && !reply->done) {
-        rc = conn_read(conn, buffer, READ_BYTES, deadline, &size);
-        if (rc == 0)
-            rc = http_answer_add(reply, slice_of(buffer, size));
-    }
+    if (rc == 0)
+        rc = http_send(conn, &call, deadline);
+    if (rc == 0)
+        rc = http_receive(conn, reply, buffer, READ_BYTES, deadline);
     conn_free(conn);
     return rc == 0 ? 0 : error_set(a->err, rc, "%s: %s", a->address, error_text(rc));
 }

@@ -63,14 +63,8 @@ int etcd_connect(struct etcd *e, uint32_t member, struct conn **ret_conn)
 {
     const struct http_url *url = &e->member[member].url;
     int64_t                deadline = env_now(e->base.env) + ETCD_TRY_MS * NS_PER_MS;
-    struct conn           *conn;
-    int                    rc = conn_connect(e->base.env, url->address, deadline, &conn, NULL);
 
-    if (rc == 0 && url->tls && (rc = conn_start_tls(conn, e->tls, url->host, deadline)) != 0)
-        conn_free(conn);
-    if (rc == 0)
-        *ret_conn = conn;
-    return rc;
+    return http_connect(e->base.env, url->address, url->tls ? e->tls : NULL, url->host, deadline, ret_conn);
 }
 
 WAITS static int take_connection(struct etcd *e, uint32_t member, struct conn **ret_conn)
@@ -101,12 +95,9 @@ static void keep_connection(struct etcd *e, uint32_t member, struct conn *conn)
 
 int etcd_send(struct etcd *e, struct conn *conn, uint32_t member, const char *path, struct slice body, int64_t deadline)
 {
-    char         head[HTTP_URL_MAX + 256];
-    int          size = snprintf(head, sizeof head, "POST %s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n\r\n",
-                                 path, e->member[member].url.authority, body.size);
-    struct iovec iov[] = { { head, (size_t)size }, { (void *)(uintptr_t)body.data, body.size } };
+    struct http_call call = { "POST", path, e->member[member].url.authority, "Content-Type: application/json\r\n", body, 0 };
 
-    return conn_write(conn, iov, 2, deadline);
+    return http_send(conn, &call, deadline);
 }
 
 /* --- Calls. --- */
@@ -124,18 +115,15 @@ WAITS static int exchange(struct etcd *e, uint32_t member, const char *path, str
         return rc;
     arena_init(&arena, 4 * (size_t)ETCD_ANSWER_MAX);
     uint8_t *buffer = arena_alloc(&arena, READ_BYTES);
-    rc = buffer ? http_answer_begin(&answer, &arena, ETCD_ANSWER_MAX) : -ENOMEM;
+    rc = buffer ? 0 : -ENOMEM;
+    http_answer_begin(&answer, &arena, ETCD_ANSWER_MAX);
     etcd_begin(e, &busy, conn);
     if (rc == 0) {
         *ret_sent = true;
         rc = etcd_send(e, conn, member, path, body, deadline);
     }
-    while (rc == 0 && !answer.done) {
-        size_t size;
-        rc = conn_read(conn, buffer, READ_BYTES, deadline, &size);
-        if (rc == 0)
-            rc = http_answer_add(&answer, slice_of(buffer, size));
-    }
+    if (rc == 0)
+        rc = http_receive(conn, &answer, buffer, READ_BYTES, deadline);
     etcd_end(&busy);
     if (rc == 0 && answer.keep)
         keep_connection(e, member, conn);

@@ -115,8 +115,7 @@ WAITS static int connect_watch(struct etcd *e, struct etcd_watch *w)
     w->buffer = arena_alloc(&w->arena, READ_BYTES);
     if (rc || text.failed || !w->buffer)
         rc = -ENOMEM;
-    if (rc == 0)
-        rc = http_answer_begin(&w->answer, &w->arena, ETCD_ANSWER_MAX);
+    http_answer_begin(&w->answer, &w->arena, ETCD_ANSWER_MAX);
     if (rc == 0)
         rc = etcd_connect(e, w->member, &w->conn);
     if (rc == 0)

@@ -1,9 +1,10 @@
-/* proxy/http/client.h - one GET to another server, for what this cloud has to ask others: the keys of OpenID providers.
+/* proxy/http/client.h - the HTTP/1.1 client for servers that the operator names: etcd, other nodes, the target of a benchmark.
  *
- * A connection each; redirects are answers as any other. Nothing is asked of link-local addresses: where hypervisors give secrets
- * to whoever asks (169.254.169.254), a URL that a tenant chose must not lead. */
+ * Callers own their connections and decide about reuse and retries. URLs that tenants choose go through fetch.h. */
 #ifndef PROXY_HTTP_CLIENT_H
 #define PROXY_HTTP_CLIENT_H
+
+#include <llhttp.h>
 
 #include "proxy/http/http.h"
 
@@ -19,6 +20,13 @@ struct http_url {
 
 int http_url_parse(const char *url, struct http_url *ret_url);   /* -EINVAL */
 
+/* A response header to keep. 'value' is zeroed by the caller, and stays empty if the header does not fit. */
+struct http_capture {
+    const char *name;
+    char       *value;
+    size_t      capacity;
+};
+
 struct http_answer {
     struct arena *arena;
     size_t        limit, size, capacity, seen;
@@ -26,10 +34,30 @@ struct http_answer {
     int           status;
     bool          done;
     bool          keep;         /* When done: the connection may be asked again. */
-    void         *parser;
+    /* Optional, set after http_answer_begin(). */
+    bool          head;         /* The request was HEAD. */
+    const struct http_capture *capture;                  /* Ends with a NULL name. */
+    void        (*sink)(void *ctx, struct slice bytes);  /* Takes the body instead of the arena. */
+    void         *ctx;
+    /* Private. */
+    llhttp_t      parser;
+    char          name[32];
+    size_t        name_size, value_size;
 };
-int http_answer_begin(struct http_answer *answer, struct arena *arena, size_t limit);   /* -ENOMEM */
+void http_answer_begin(struct http_answer *answer, struct arena *arena, size_t limit);
 /* The next bytes; empty: the server ended its side. 0 until 'done'. -E_SYNTAX, -E_LIMIT, -ENOMEM. */
 int http_answer_add(struct http_answer *answer, struct slice bytes);
+
+struct http_call {
+    const char  *method, *target, *host;
+    const char  *headers;       /* Whole lines; may be NULL. */
+    struct slice body;          /* data NULL: no Content-Length. */
+    uint64_t     body_more;     /* Further bytes of the body, which the caller writes next. */
+};
+/* 'tls' NULL: plain. 'name': as conn_start_tls(). */
+WAITS int http_connect(struct env *env, const char *address, struct tls *tls, const char *name, int64_t deadline, struct conn **ret_conn);
+WAITS int http_send(struct conn *conn, const struct http_call *call, int64_t deadline);
+/* Reads through 'buffer' until the answer is done. -E_CLOSED: the server closed before that. */
+WAITS int http_receive(struct conn *conn, struct http_answer *answer, void *buffer, size_t capacity, int64_t deadline);
 
 #endif

@@ -48,10 +48,10 @@ static int answer(const char *text, size_t step, size_t limit, int *ret_status, 
     struct http_answer a;
     struct arena       arena;
     size_t             size = strlen(text);
-    int                rc;
+    int                rc = 0;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    rc = http_answer_begin(&a, &arena, limit);
+    http_answer_begin(&a, &arena, limit);
     for (size_t at = 0; rc == 0 && !a.done && at <= size; at += step)
         rc = http_answer_add(&a, slice_of(text + at, size - at < step ? size - at : step));
     if (rc == 0 && !a.done)
@@ -71,6 +71,7 @@ static void answer__in_each_framing(void **state)
     static const char *const texts[] = {
         "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello",
         "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhe\r\n3\r\nllo\r\n0\r\n\r\n",
+        "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello",
         "HTTP/1.0 200 OK\r\n\r\nhello",
     };
     char body[64];
@@ -91,8 +92,30 @@ static void answer__in_each_framing(void **state)
     assert_int_equal(answer("", 99, 99, &status, body), -E_SYNTAX);
 }
 
+static void answer__to_head_with_captured_headers(void **state)
+{
+    struct slice text = SLICE("HTTP/1.1 200 OK\r\nEmpty:\r\netag: abc\r\nETags: no\r\nLong: 1234\r\nContent-Length: 5\r\n\r\n");
+
+    (void)state;
+    for (size_t cut = 1; cut < text.size; cut++) {
+        char                etag[4] = "", too_long[4] = "";
+        struct http_capture capture[] = { { "ETag", etag, sizeof etag }, { "Long", too_long, sizeof too_long }, { 0 } };
+        struct http_answer  a;
+
+        http_answer_begin(&a, NULL, 0);
+        a.head = true;
+        a.capture = capture;
+        assert_int_equal(http_answer_add(&a, slice_of(text.data, cut)), 0);
+        assert_int_equal(http_answer_add(&a, slice_from(text, cut)), 0);
+        assert_true(a.done && a.keep);
+        assert_string_equal(etag, "abc");
+        assert_string_equal(too_long, "");
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(url__is_host_port_and_target), cmocka_unit_test(answer__in_each_framing) };
+    const struct CMUnitTest tests[] = { cmocka_unit_test(url__is_host_port_and_target), cmocka_unit_test(answer__in_each_framing),
+                                        cmocka_unit_test(answer__to_head_with_captured_headers) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
