@@ -12,10 +12,11 @@
 #include <strings.h>
 
 #include "base/bytes.h"
+#include "base/gcm.h"
 #include "base/hex.h"
 #include "identity/private.h"
 
-enum { NONCE_BYTES = 12, TAG_BYTES = 16, AAD_MAX = 4 * (2 + IDENTITY_NAME_MAX) };
+enum { AAD_MAX = 4 * (2 + IDENTITY_NAME_MAX) };
 
 int credential_derive(struct identity *identity, const char *what, const char *id, char ret[33])
 {
@@ -81,57 +82,46 @@ int credential_seal(struct identity *identity, Rs__IdentityCredential *record, s
 {
     const Rs__IdentityKey *key = key_of(identity, NULL);
     uint8_t                aad[AAD_MAX];
-    int                    aad_size = additional(record, aad), n = 0, tail = 0, rc = -ENOMEM;
+    int                    aad_size = additional(record, aad);
 
     if (key == NULL)
         return -E_UNAVAILABLE;
     if (aad_size == 0 || blob.size > CREDENTIAL_BLOB_MAX)
         return -E_LIMIT;
-    uint8_t        *nonce = arena_alloc(arena, NONCE_BYTES), *sealed = arena_alloc(arena, blob.size + TAG_BYTES);
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    if (nonce == NULL || sealed == NULL || cipher == NULL)
-        goto out;
-    env_random(identity->env, nonce, NONCE_BYTES);
-    if (EVP_EncryptInit_ex(cipher, EVP_aes_256_gcm(), NULL, key->secret.data, nonce) != 1 ||
-        EVP_EncryptUpdate(cipher, NULL, &n, aad, aad_size) != 1 ||
-        EVP_EncryptUpdate(cipher, sealed, &n, blob.data, (int)blob.size) != 1 ||
-        EVP_EncryptFinal_ex(cipher, sealed + n, &tail) != 1 ||
-        EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_GET_TAG, TAG_BYTES, sealed + blob.size) != 1)
-        goto out;
+    uint8_t        *nonce = arena_alloc(arena, GCM_NONCE_BYTES), *sealed = arena_alloc(arena, blob.size + GCM_TAG_BYTES);
+    if (nonce == NULL || sealed == NULL)
+        return -ENOMEM;
+    env_random(identity->env, nonce, GCM_NONCE_BYTES);
+    struct gcm *cipher = gcm_new(key->secret.data);
+    int         rc = gcm_seal(cipher, nonce, slice_of(aad, (size_t)aad_size), blob, sealed);
+    gcm_free(cipher);
+    if (rc)
+        return rc;
     record->key_id = key->id;
-    record->nonce = (ProtobufCBinaryData) { NONCE_BYTES, nonce };
-    record->sealed = (ProtobufCBinaryData) { blob.size + TAG_BYTES, sealed };
-    rc = 0;
-out:
-    EVP_CIPHER_CTX_free(cipher);
-    return rc;
+    record->nonce = (ProtobufCBinaryData) { GCM_NONCE_BYTES, nonce };
+    record->sealed = (ProtobufCBinaryData) { blob.size + GCM_TAG_BYTES, sealed };
+    return 0;
 }
 
 int credential_open(struct identity *identity, const Rs__IdentityCredential *record, struct arena *arena,
                     struct slice *ret_blob)
 {
     const Rs__IdentityKey *key = key_of(identity, record);
-    uint8_t                aad[AAD_MAX], tag[TAG_BYTES];
-    int                    aad_size = additional(record, aad), n = 0, tail = 0, rc = -E_CORRUPT;
+    uint8_t                aad[AAD_MAX];
+    int                    aad_size = additional(record, aad);
 
-    if (key == NULL || aad_size == 0 || record->nonce.len != NONCE_BYTES || record->sealed.len < TAG_BYTES ||
-        record->sealed.len > CREDENTIAL_BLOB_MAX + TAG_BYTES)
+    if (key == NULL || aad_size == 0 || record->nonce.len != GCM_NONCE_BYTES || record->sealed.len < GCM_TAG_BYTES ||
+        record->sealed.len > CREDENTIAL_BLOB_MAX + GCM_TAG_BYTES)
         return -E_CORRUPT;
-    size_t          size = record->sealed.len - TAG_BYTES;
+    size_t          size = record->sealed.len - GCM_TAG_BYTES;
     uint8_t        *blob = arena_alloc(arena, size + 1);
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    memcpy(tag, record->sealed.data + size, TAG_BYTES);
-    if (blob == NULL || cipher == NULL)
-        rc = -ENOMEM;
-    else if (EVP_DecryptInit_ex(cipher, EVP_aes_256_gcm(), NULL, key->secret.data, record->nonce.data) == 1 &&
-             EVP_DecryptUpdate(cipher, NULL, &n, aad, aad_size) == 1 &&
-             EVP_DecryptUpdate(cipher, blob, &n, record->sealed.data, (int)size) == 1 &&
-             EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_SET_TAG, TAG_BYTES, tag) == 1 &&
-             EVP_DecryptFinal_ex(cipher, blob + n, &tail) == 1)
-        rc = 0;
+    if (blob == NULL)
+        return -ENOMEM;
+    struct gcm *cipher = gcm_new(key->secret.data);
+    int         rc = gcm_open(cipher, record->nonce.data, slice_of(aad, (size_t)aad_size), slice_of(record->sealed.data, record->sealed.len), blob);
     if (rc == 0)
         *ret_blob = slice_of(blob, size);
-    EVP_CIPHER_CTX_free(cipher);
+    gcm_free(cipher);
     return rc;
 }
 

@@ -1,16 +1,16 @@
 /* identity/token.c - see token.h. */
 #include "identity/token.h"
 
-#include <openssl/evp.h>
 #include <stdlib.h>
 
 #include "base/base64.h"
 #include "base/bytes.h"
+#include "base/gcm.h"
 #include "base/hex.h"
 
-enum { NONCE_BYTES = 12, TAG_BYTES = 16, HEAD_BYTES = 5, PAYLOAD_MAX = 512 };
+enum { HEAD_BYTES = 5, PAYLOAD_MAX = 512 };
 enum { SEALED_MAX = TOKEN_SEAL_BYTES + PAYLOAD_MAX };
-_Static_assert(TOKEN_SEAL_BYTES == HEAD_BYTES + NONCE_BYTES + TAG_BYTES, "as written below");
+_Static_assert(TOKEN_SEAL_BYTES == HEAD_BYTES + GCM_NONCE_BYTES + GCM_TAG_BYTES, "as written below");
 _Static_assert(SEALED_MAX * 4 / 3 + 4 < TOKEN_TEXT_MAX, "every token fits its text");
 
 enum { FLAG_USER_HEX = 1, FLAG_SCOPE_HEX = 2, FLAG_PARENT = 4, FLAG_VIA = 8, FLAG_VIA_HEX = 16 };
@@ -19,7 +19,7 @@ struct token_key {
     uint32_t        id;
     int64_t         created_s;
     bool            seen;
-    EVP_CIPHER_CTX *seal, *open;   /* With the key scheduled; only the nonce changes. */
+    struct gcm     *cipher;
 };
 
 struct token_ring {
@@ -36,8 +36,7 @@ struct token_ring *token_ring_new(void)
 
 static void key_done(struct token_key *key)
 {
-    EVP_CIPHER_CTX_free(key->seal);
-    EVP_CIPHER_CTX_free(key->open);
+    gcm_free(key->cipher);
     memset(key, 0, sizeof *key);
 }
 
@@ -68,13 +67,9 @@ int token_ring_add(struct token_ring *ring, uint32_t id, const uint8_t secret[TO
     if (ring->count == TOKEN_KEYS_MAX)
         return -E_LIMIT;
     struct token_key *key = &ring->key[ring->count];
-    *key = (struct token_key) { id, created_s, true, EVP_CIPHER_CTX_new(), EVP_CIPHER_CTX_new() };
-    if (key->seal == NULL || key->open == NULL ||
-        EVP_EncryptInit_ex(key->seal, EVP_aes_256_gcm(), NULL, secret, NULL) != 1 ||
-        EVP_DecryptInit_ex(key->open, EVP_aes_256_gcm(), NULL, secret, NULL) != 1) {
-        key_done(key);
+    *key = (struct token_key) { id, created_s, true, gcm_new(secret) };
+    if (key->cipher == NULL)
         return -ENOMEM;
-    }
     ring->count++;
     return 0;
 }
@@ -199,28 +194,18 @@ static int unpack(struct slice payload, struct token *ret)
 int token_seal_bytes(struct token_ring *ring, struct env *env, enum token_use use, struct slice payload, uint8_t *sealed)
 {
     struct token_key *key = sealing_key(ring, env_wall(env) / NS_PER_S);
-    int               n = 0, tail = 0, aad = 0;
 
     if (key == NULL)
         return -E_UNAVAILABLE;
     sealed[0] = (uint8_t)use;
     put_u32be(sealed + 1, key->id);
-    env_random(env, sealed + HEAD_BYTES, NONCE_BYTES);
-    uint8_t *body = sealed + HEAD_BYTES + NONCE_BYTES;
-    if (EVP_EncryptInit_ex(key->seal, NULL, NULL, NULL, sealed + HEAD_BYTES) != 1 ||
-        EVP_EncryptUpdate(key->seal, NULL, &aad, sealed, HEAD_BYTES) != 1 ||
-        EVP_EncryptUpdate(key->seal, body, &n, payload.data, (int)payload.size) != 1 ||
-        EVP_EncryptFinal_ex(key->seal, body + n, &tail) != 1 ||
-        EVP_CIPHER_CTX_ctrl(key->seal, EVP_CTRL_GCM_GET_TAG, TAG_BYTES, body + payload.size) != 1)
-        return -ENOMEM;
-    return 0;
+    env_random(env, sealed + HEAD_BYTES, GCM_NONCE_BYTES);
+    return gcm_seal(key->cipher, sealed + HEAD_BYTES, slice_of(sealed, HEAD_BYTES), payload, sealed + HEAD_BYTES + GCM_NONCE_BYTES);
 }
 
 int token_open_bytes(struct token_ring *ring, enum token_use use, struct slice sealed, uint8_t *ret_payload)
 {
     struct token_key *key = NULL;
-    uint8_t           tag[TAG_BYTES];
-    int               n = 0, tail = 0, aad = 0;
 
     if (sealed.size < TOKEN_SEAL_BYTES || sealed.data[0] != use)
         return -E_UNAUTHORIZED;
@@ -230,16 +215,8 @@ int token_open_bytes(struct token_ring *ring, enum token_use use, struct slice s
     }
     if (key == NULL)
         return -E_UNAUTHORIZED;
-    size_t         size = sealed.size - TOKEN_SEAL_BYTES;
-    const uint8_t *body = sealed.data + HEAD_BYTES + NONCE_BYTES;
-    memcpy(tag, body + size, TAG_BYTES);
-    if (EVP_DecryptInit_ex(key->open, NULL, NULL, NULL, sealed.data + HEAD_BYTES) != 1 ||
-        EVP_DecryptUpdate(key->open, NULL, &aad, sealed.data, HEAD_BYTES) != 1 ||
-        EVP_DecryptUpdate(key->open, ret_payload, &n, body, (int)size) != 1 ||
-        EVP_CIPHER_CTX_ctrl(key->open, EVP_CTRL_GCM_SET_TAG, TAG_BYTES, tag) != 1 ||
-        EVP_DecryptFinal_ex(key->open, ret_payload + n, &tail) != 1)
-        return -E_UNAUTHORIZED;
-    return 0;
+    struct slice body = slice_from(sealed, HEAD_BYTES + GCM_NONCE_BYTES);
+    return gcm_open(key->cipher, sealed.data + HEAD_BYTES, slice_of(sealed.data, HEAD_BYTES), body, ret_payload) ? -E_UNAUTHORIZED : 0;
 }
 
 int token_seal(struct token_ring *ring, struct env *env, const struct token *token, char ret_text[TOKEN_TEXT_MAX])

@@ -6,6 +6,7 @@
 #include <openssl/hmac.h>
 
 #include "base/bytes.h"
+#include "base/gcm.h"
 
 enum { NONCE_LAST = 1 };   /* In the nonce's first byte, of an object's last frame. */
 
@@ -37,39 +38,11 @@ static void frame_nonce(uint8_t nonce[CRYPT_NONCE_BYTES], uint64_t number, bool 
     put_u64be(nonce + CRYPT_NONCE_BYTES - 8, number);
 }
 
-static int seal_frame(EVP_CIPHER_CTX *cipher, const uint8_t *nonce, struct slice plain, uint8_t *out)
-{
-    int n = 0, tail = 0;
-
-    if (EVP_EncryptInit_ex(cipher, NULL, NULL, NULL, nonce) != 1 ||
-        EVP_EncryptUpdate(cipher, out, &n, plain.data, (int)plain.size) != 1 ||
-        EVP_EncryptFinal_ex(cipher, out + n, &tail) != 1 ||
-        EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_GET_TAG, CRYPT_TAG_BYTES, out + plain.size) != 1)
-        return -EINVAL;
-    return 0;
-}
-
-static int open_frame(EVP_CIPHER_CTX *cipher, const uint8_t *nonce, struct slice sealed, uint8_t *out)
-{
-    size_t  size = sealed.size - CRYPT_TAG_BYTES;
-    uint8_t tag[CRYPT_TAG_BYTES];
-    int     n = 0, tail = 0;
-
-    memcpy(tag, sealed.data + size, sizeof tag);
-    if (EVP_DecryptInit_ex(cipher, NULL, NULL, NULL, nonce) != 1 ||
-        EVP_DecryptUpdate(cipher, out, &n, sealed.data, (int)size) != 1 ||
-        EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_SET_TAG, CRYPT_TAG_BYTES, tag) != 1)
-        return -EINVAL;
-    return EVP_DecryptFinal_ex(cipher, out + n, &tail) == 1 ? 0 : -E_CORRUPT;
-}
-
 int crypt_seal(const struct crypt_key *key, uint64_t first, bool ends, struct slice plain, uint8_t *out)
 {
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    int             rc = cipher ? 0 : -ENOMEM;
+    struct gcm *cipher = gcm_new(key->bytes);
+    int         rc = 0;
 
-    if (rc == 0 && EVP_EncryptInit_ex(cipher, EVP_aes_256_gcm(), NULL, key->bytes, NULL) != 1)
-        rc = -EINVAL;
     while (rc == 0 && plain.size > 0) {
         uint8_t nonce[CRYPT_NONCE_BYTES];
         size_t  n = plain.size < CRYPT_FRAME_BYTES ? plain.size : CRYPT_FRAME_BYTES;
@@ -79,21 +52,19 @@ int crypt_seal(const struct crypt_key *key, uint64_t first, bool ends, struct sl
             rc = -EINVAL;
         frame_nonce(nonce, first++, last);
         if (rc == 0)
-            rc = seal_frame(cipher, nonce, slice_of(plain.data, n), out);
+            rc = gcm_seal(cipher, nonce, SLICE_NONE, slice_of(plain.data, n), out);
         plain = slice_from(plain, n);
         out += n + CRYPT_TAG_BYTES;
     }
-    EVP_CIPHER_CTX_free(cipher);
+    gcm_free(cipher);
     return rc;
 }
 
 int crypt_open(const struct crypt_key *key, uint64_t first, bool ends, struct slice stored, uint8_t *out)
 {
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    int             rc = cipher ? 0 : -ENOMEM;
+    struct gcm *cipher = gcm_new(key->bytes);
+    int         rc = 0;
 
-    if (rc == 0 && EVP_DecryptInit_ex(cipher, EVP_aes_256_gcm(), NULL, key->bytes, NULL) != 1)
-        rc = -EINVAL;
     while (rc == 0 && stored.size > 0) {
         uint8_t nonce[CRYPT_NONCE_BYTES];
         size_t  n = stored.size < CRYPT_SEALED_BYTES ? stored.size : CRYPT_SEALED_BYTES;
@@ -104,11 +75,11 @@ int crypt_open(const struct crypt_key *key, uint64_t first, bool ends, struct sl
             break;
         }
         frame_nonce(nonce, first++, last);
-        rc = open_frame(cipher, nonce, slice_of(stored.data, n), out);
+        rc = gcm_open(cipher, nonce, SLICE_NONE, slice_of(stored.data, n), out);
         stored = slice_from(stored, n);
         out += n - CRYPT_TAG_BYTES;
     }
-    EVP_CIPHER_CTX_free(cipher);
+    gcm_free(cipher);
     return rc;
 }
 
@@ -126,46 +97,22 @@ int crypt_derive(const struct crypt_key *from, struct slice salt, struct crypt_k
 
 int crypt_box(const struct crypt_key *by, const uint8_t *nonce, struct slice context, struct slice plain, uint8_t *out)
 {
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    uint8_t        *sealed = out + CRYPT_NONCE_BYTES;
-    int             n = 0, rc = cipher ? 0 : -ENOMEM;
+    struct gcm *cipher = gcm_new(by->bytes);
+    int         rc = gcm_seal(cipher, nonce, context, plain, out + CRYPT_NONCE_BYTES);
 
     memcpy(out, nonce, CRYPT_NONCE_BYTES);
-    if (rc == 0 && (EVP_EncryptInit_ex(cipher, EVP_aes_256_gcm(), NULL, by->bytes, nonce) != 1 ||
-                    EVP_EncryptUpdate(cipher, NULL, &n, context.data, (int)context.size) != 1 ||
-                    EVP_EncryptUpdate(cipher, sealed, &n, plain.data, (int)plain.size) != 1 ||
-                    EVP_EncryptFinal_ex(cipher, sealed + n, &n) != 1 ||
-                    EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_GET_TAG, CRYPT_TAG_BYTES, sealed + plain.size) != 1))
-        rc = -EINVAL;
-    EVP_CIPHER_CTX_free(cipher);
+    gcm_free(cipher);
     return rc;
 }
 
 int crypt_unbox(const struct crypt_key *by, struct slice context, struct slice box, uint8_t *out)
 {
-    EVP_CIPHER_CTX *cipher;
-    uint8_t         tag[CRYPT_TAG_BYTES];
-    const uint8_t  *sealed = box.data + CRYPT_NONCE_BYTES;
-    size_t          size;
-    int             n = 0, rc = 0;
-
     if (box.size < CRYPT_BOX_BYTES)
         return -E_UNAUTHORIZED;
-    size = box.size - CRYPT_BOX_BYTES;
-    cipher = EVP_CIPHER_CTX_new();
-    if (!cipher)
-        return -ENOMEM;
-    memcpy(tag, sealed + size, sizeof tag);
-    if (EVP_DecryptInit_ex(cipher, EVP_aes_256_gcm(), NULL, by->bytes, box.data) != 1 ||
-        EVP_DecryptUpdate(cipher, NULL, &n, context.data, (int)context.size) != 1 ||
-        EVP_DecryptUpdate(cipher, out, &n, sealed, (int)size) != 1 ||
-        EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_GCM_SET_TAG, CRYPT_TAG_BYTES, tag) != 1 ||
-        EVP_DecryptFinal_ex(cipher, out + n, &n) != 1)
-        rc = -E_UNAUTHORIZED;
-    if (rc)
-        OPENSSL_cleanse(out, size);   /* Not proved to be anything. */
-    EVP_CIPHER_CTX_free(cipher);
-    return rc;
+    struct gcm *cipher = gcm_new(by->bytes);
+    int         rc = gcm_open(cipher, box.data, context, slice_from(box, CRYPT_NONCE_BYTES), out);
+    gcm_free(cipher);
+    return rc == -E_CORRUPT ? -E_UNAUTHORIZED : rc;
 }
 
 int crypt_wrap(const struct crypt_key *by, const uint8_t *nonce, struct slice context, const struct crypt_key *key,
