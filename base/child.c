@@ -2,13 +2,14 @@
 #include "base/child.h"
 
 #include <fcntl.h>
-#include <linux/audit.h>
 #include <linux/filter.h>
 #include <linux/landlock.h>
 #include <linux/seccomp.h>
 #include <poll.h>
+#include <pthread.h>
+#include <seccomp.h>
 #include <signal.h>
-#include <stddef.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -17,15 +18,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { LOOK_MS = 100, FILES_MAX = 256, NOT_STARTED = 127 };
-
-#if defined(__x86_64__)
-#define ARCH AUDIT_ARCH_X86_64
-#elif defined(__aarch64__)
-#define ARCH AUDIT_ARCH_AARCH64
-#else
-#error "which AUDIT_ARCH_... is this?"
-#endif
+enum { LOOK_MS = 100, FILES_MAX = 256, NOT_STARTED = 127, FILTER_MAX = 128 /* BPF instructions. */ };
 
 struct job {
     const struct child *child;
@@ -58,33 +51,6 @@ static void close_files(void)
         _exit(NOT_STARTED);
 }
 
-#define REFUSE(number) BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, (number), 0, 1), BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM)
-#define LOAD(field) BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, field))
-
-/* No sockets but unix ones, and none of what makes them, or looks into other processes, by another way. */
-static void close_network(void)
-{
-    static struct sock_filter filter[] = {
-        LOAD(arch),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ARCH, 1, 0),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS),
-        LOAD(nr),
-        BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, 0x40000000, 0, 1),   /* x32 has other numbers. */
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
-        REFUSE(SYS_io_uring_setup), REFUSE(SYS_ptrace), REFUSE(SYS_process_vm_readv), REFUSE(SYS_process_vm_writev), REFUSE(SYS_bpf),
-        REFUSE(SYS_userfaultfd), REFUSE(SYS_keyctl), REFUSE(SYS_add_key), REFUSE(SYS_mount), REFUSE(SYS_unshare), REFUSE(SYS_setns),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_socket, 0, 2),
-        LOAD(args[0]),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, AF_UNIX, 0, 1),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
-    };
-    struct sock_fprog program = { sizeof filter / sizeof filter[0], filter };
-
-    if (prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0)
-        _exit(NOT_STARTED);
-}
-
 static void limit(int what, uint64_t value)
 {
     struct rlimit limit = { value, value };
@@ -92,7 +58,7 @@ static void limit(int what, uint64_t value)
         _exit(NOT_STARTED);
 }
 
-static void become(const struct child *child, int output, pid_t parent)
+static void become(const struct child *child, const struct sock_fprog *filter, int output, pid_t parent)
 {
     char *const env[] = { "PATH=/usr/bin:/bin", "LC_ALL=C", NULL };
     sigset_t    none;
@@ -111,12 +77,41 @@ static void become(const struct child *child, int output, pid_t parent)
     limit(RLIMIT_CORE, 0);
     limit(RLIMIT_NOFILE, FILES_MAX);
     close_files();
-    close_network();
+    if (prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, filter) != 0)
+        _exit(NOT_STARTED);
     execve(child->argv[0], (char *const *)(uintptr_t)child->argv, env);
     _exit(NOT_STARTED);
 }
 
 /* --- On a worker. --- */
+
+/* No sockets but unix ones, and none of what makes them, or looks into other processes, by another way. Compiled before fork(),
+ * because libseccomp allocates; under a lock, because it has global state. */
+static int compile_filter(struct sock_fprog *program)
+{
+    static const int denied[] = {
+        SCMP_SYS(io_uring_setup), SCMP_SYS(ptrace), SCMP_SYS(process_vm_readv), SCMP_SYS(process_vm_writev), SCMP_SYS(bpf),
+        SCMP_SYS(userfaultfd), SCMP_SYS(keyctl), SCMP_SYS(add_key), SCMP_SYS(mount), SCMP_SYS(unshare), SCMP_SYS(setns),
+    };
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    const ssize_t          capacity = FILTER_MAX * sizeof *program->filter;
+    int                    fd = memfd_create("seccomp", MFD_CLOEXEC);
+
+    if (fd < 0)
+        return -errno;
+    pthread_mutex_lock(&lock);
+    scmp_filter_ctx ctx = seccomp_init(SCMP_ACT_ALLOW);
+    bool ok = ctx && seccomp_attr_set(ctx, SCMP_FLTATR_ACT_BADARCH, SCMP_ACT_KILL_PROCESS) == 0 &&
+              seccomp_rule_add(ctx, SCMP_ACT_ERRNO(EPERM), SCMP_SYS(socket), 1, SCMP_A0(SCMP_CMP_NE, AF_UNIX, 0)) == 0;
+    for (size_t i = 0; ok && i < sizeof denied / sizeof denied[0]; i++)
+        ok = seccomp_rule_add(ctx, SCMP_ACT_ERRNO(EPERM), denied[i], 0) == 0;
+    ssize_t size = ok && seccomp_export_bpf(ctx, fd) == 0 ? pread(fd, program->filter, (size_t)capacity, 0) : 0;
+    seccomp_release(ctx);
+    pthread_mutex_unlock(&lock);
+    close(fd);
+    program->len = (unsigned short)((size_t)size / sizeof *program->filter);
+    return size > 0 && size < capacity ? 0 : -ENOTSUP;
+}
 
 static int64_t now_ns(void)
 {
@@ -172,14 +167,19 @@ static void run(void *arg)
     struct job *job = arg;
     int         fd[2];
     pid_t       self = getpid();
+    struct sock_filter code[FILTER_MAX];
+    struct sock_fprog  filter = { .filter = code };
 
+    job->rc = compile_filter(&filter);
+    if (job->rc)
+        return;
     if (pipe2(fd, O_CLOEXEC) != 0) {
         job->rc = -errno;
         return;
     }
     pid_t pid = fork();
     if (pid == 0)
-        become(job->child, fd[1], self);
+        become(job->child, &filter, fd[1], self);
     close(fd[1]);
     if (pid < 0) {
         job->rc = -errno;
