@@ -4,7 +4,6 @@
  * them. What was found is good until the model changes: then user, project and
  * roles are looked up again, and the secret only when its record changed. */
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <xxhash.h>
@@ -216,41 +215,6 @@ int identity_s3_key(struct identity *identity, struct slice access_key, const st
 
 /* --- Signing keys. --- */
 
-static int hmac(const uint8_t *key, size_t key_size, struct slice text, uint8_t out[IDENTITY_SIGNING_KEY_BYTES])
-{
-    uint8_t  digest[EVP_MAX_MD_SIZE];
-    unsigned size = 0;
-
-    if (HMAC(EVP_sha256(), key, (int)key_size, text.data, text.size, digest, &size) == NULL ||
-        size != IDENTITY_SIGNING_KEY_BYTES)
-        return -ENOMEM;
-    memcpy(out, digest, IDENTITY_SIGNING_KEY_BYTES);
-    explicit_bzero(digest, sizeof digest);
-    return 0;
-}
-
-int access_key_derive(struct slice secret, struct slice date, struct slice region, struct slice service,
-                      uint8_t ret_key[IDENTITY_SIGNING_KEY_BYTES])
-{
-    uint8_t first[4 + IDENTITY_SECRET_MAX] = "AWS4", key[IDENTITY_SIGNING_KEY_BYTES];
-
-    if (secret.size == 0 || secret.size > IDENTITY_SECRET_MAX)
-        return -E_LIMIT;
-    memcpy(first + 4, secret.data, secret.size);
-    int rc = hmac(first, 4 + secret.size, date, key);
-    if (rc == 0)
-        rc = hmac(key, sizeof key, region, key);
-    if (rc == 0)
-        rc = hmac(key, sizeof key, service, key);
-    if (rc == 0)
-        rc = hmac(key, sizeof key, SLICE("aws4_request"), key);
-    if (rc == 0)
-        memcpy(ret_key, key, sizeof key);
-    explicit_bzero(first, sizeof first);
-    explicit_bzero(key, sizeof key);
-    return rc;
-}
-
 int identity_s3_signing_key(struct identity *identity, struct slice access_key, struct slice date, struct slice region,
                             struct slice service, const struct identity_context **ret_who,
                             uint8_t ret_key[IDENTITY_SIGNING_KEY_BYTES])
@@ -278,7 +242,7 @@ int identity_s3_signing_key(struct identity *identity, struct slice access_key, 
         }
     }
     uint8_t key[IDENTITY_SIGNING_KEY_BYTES];
-    int     rc = access_key_derive(slice_of(c->secret, c->secret_size), date, region, service, key);
+    int     rc = sigv4_signing_key(slice_of(c->secret, c->secret_size), date, region, service, key);
     if (rc)
         return rc;
     counter_inc(identity_signing_keys_derived);

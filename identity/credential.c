@@ -38,11 +38,9 @@ int credential_derive(struct identity *identity, const char *what, const char *i
 
 void sha256_text(struct slice text, char ret[SHA256_TEXT])
 {
-    uint8_t digest[EVP_MAX_MD_SIZE] = { 0 };
+    uint8_t digest[SHA256_BYTES];
 
-    /* It fails only without memory; a hash of zeros then finds nothing, since no access key has it. */
-    if (EVP_Digest(text.size ? text.data : (const void *)"", text.size, digest, NULL, EVP_sha256(), NULL) != 1)
-        memset(digest, 0, sizeof digest);
+    hash_sha256(text, digest);
     hex_encode(ret, digest, 32);
 }
 

@@ -161,27 +161,22 @@ static struct slice without_port(struct slice host)
     return colon && (bracket == NULL || bracket < colon) ? slice_of(host.data, (size_t)(colon - host.data)) : host;
 }
 
-static bool same_text(struct slice given, const char *made)
-{
-    return given.size == strlen(made) && CRYPTO_memcmp(given.data, made, given.size) == 0;
-}
-
 /* 0: the signature is the secret's. */
 static int check_ec2(struct arena *arena, const json_t *credentials, struct slice secret)
 {
     bool         bad = false;
     struct slice signature = json_text(credentials, "signature", &bad), host = json_text(credentials, "host", &bad);
-    char         made[SIGNATURE_MAX];
+    char         made[AWS_SIGNATURE_MAX];
 
     if (bad || signature.size == 0)
         return -E_UNAUTHORIZED;
     if (host.data == NULL)
         host = SLICE("");
     int rc = ec2_signature(arena, credentials, host, secret, made);
-    if (rc == 0 && !same_text(signature, made)) {
+    if (rc == 0 && !aws_signature_equal(signature, made)) {
         struct slice bare = host.size ? without_port(host) : host;
         rc = bare.size == host.size ? -E_UNAUTHORIZED : ec2_signature(arena, credentials, bare, secret, made);
-        if (rc == 0 && !same_text(signature, made))
+        if (rc == 0 && !aws_signature_equal(signature, made))
             rc = -E_UNAUTHORIZED;
     }
     return rc == -ENOMEM ? rc : rc ? -E_UNAUTHORIZED : 0;
@@ -192,12 +187,12 @@ static int check_s3(struct arena *arena, const json_t *credentials, struct slice
     bool         bad = false;
     struct slice signature = json_text(credentials, "signature", &bad), token = json_text(credentials, "token", &bad);
     struct slice text;
-    char         made[SIGNATURE_MAX];
+    char         made[AWS_SIGNATURE_MAX];
 
     if (bad || signature.size == 0 || token.size == 0 || ec2_unbase64(arena, token, &text))
         return -E_UNAUTHORIZED;
     int rc = s3_signature(text, secret, made);
-    return rc == 0 && !same_text(signature, made) ? -E_UNAUTHORIZED : rc == -E_LIMIT ? -E_UNAUTHORIZED : rc;
+    return rc == 0 && !aws_signature_equal(signature, made) ? -E_UNAUTHORIZED : rc == -E_LIMIT ? -E_UNAUTHORIZED : rc;
 }
 
 /* A request that says when it was signed must be young. */

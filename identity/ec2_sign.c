@@ -5,17 +5,15 @@
  * host, path and sorted query) and Version 4, in the variants that Keystone's
  * clients send: the path goes in as given, a POST of version 4 signs no query,
  * and headers count by their own names, whatever their case. */
-#include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #include "base/base64.h"
-#include "base/hex.h"
+#include "base/text.h"
 #include "identity/private.h"
 
-enum { PARAMS_MAX = 128, SIGNED_HEADERS_MAX = 128, SHA256_BYTES = 32 };
+enum { PARAMS_MAX = 128, SIGNED_HEADERS_MAX = 128 };
 
 static struct slice text_of(const json_t *object, const char *name)
 {
@@ -37,61 +35,34 @@ static struct slice header_of(const json_t *headers, struct slice name)
     return SLICE_NONE;
 }
 
-static struct slice trim(struct slice text)
-{
-    while (text.size && (text.data[0] == ' ' || text.data[0] == '\t'))
-        text = slice_from(text, 1);
-    while (text.size && (text.data[text.size - 1] == ' ' || text.data[text.size - 1] == '\t'))
-        text.size--;
-    return text;
-}
-
-static int sign(const EVP_MD *md, const uint8_t *key, size_t key_size, struct slice text, uint8_t *out, unsigned *ret_size)
-{
-    return HMAC(md, key, (int)key_size, text.size ? text.data : (const void *)"", text.size, out, ret_size) ? 0 : -ENOMEM;
-}
-
 /* --- Version 2. --- */
-
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
 
 /* name=value&..., sorted by name, all but unreserved characters quoted. 'method': SignatureMethod as it counts. */
 static int canonical_query(struct arena *arena, const json_t *params, const char *method, struct slice *ret)
 {
-    const char *names[PARAMS_MAX], *key;
-    size_t      count = 0;
-    json_t     *value;
-    char       *text = arena_str(arena, SLICE(""));
+    struct http_query query[PARAMS_MAX];
+    uint32_t          count = 0;
+    const char       *key;
+    json_t           *value;
 
     if (method)
-        names[count++] = "SignatureMethod";
+        query[count++] = (struct http_query) { SLICE("SignatureMethod"), slice_str(method) };
     json_object_foreach ((json_t *)(uintptr_t)params, key, value) {
         if (method && strcmp(key, "SignatureMethod") == 0)
             continue;
         if (!json_is_string(value) || count == PARAMS_MAX)
             return -E_SYNTAX;
-        names[count++] = key;
+        query[count++] = (struct http_query) { slice_str(key), text_of(params, key) };
     }
-    qsort(names, count, sizeof names[0], by_name);
-    for (size_t i = 0; i < count && text; i++) {
-        bool         fixed = method && strcmp(names[i], "SignatureMethod") == 0;
-        struct slice name = http_quote(arena, slice_str(names[i]), "");
-        struct slice quoted = http_quote(arena, fixed ? slice_str(method) : text_of(params, names[i]), "");
-        text = arena_printf(arena, "%s%s%.*s=%.*s", text, i ? "&" : "", SLICE_ARG(name), SLICE_ARG(quoted));
-    }
-    *ret = slice_str(text);
-    return text ? 0 : -ENOMEM;
+    *ret = aws_canonical_query(arena, query, count, NULL, AWS_SORT_DECODED);
+    return ret->data ? 0 : -ENOMEM;
 }
 
 static int signature_2(struct arena *arena, const json_t *credentials, struct slice host, struct slice secret,
-                       char ret[SIGNATURE_MAX])
+                       char ret[AWS_SIGNATURE_MAX])
 {
     struct slice verb = text_of(credentials, "verb"), path = text_of(credentials, "path"), query;
-    uint8_t      digest[EVP_MAX_MD_SIZE];
-    unsigned     size = 0;
+    uint8_t      digest[SHA256_BYTES];
 
     if (verb.data == NULL || path.data == NULL)
         return -E_SYNTAX;
@@ -100,10 +71,11 @@ static int signature_2(struct arena *arena, const json_t *credentials, struct sl
         return rc;
     const char *text = arena_printf(arena, "%.*s\n%.*s\n%.*s\n%.*s", SLICE_ARG(verb), SLICE_ARG(host), SLICE_ARG(path),
                                     SLICE_ARG(query));
-    rc = text ? sign(EVP_sha256(), secret.data, secret.size, slice_str(text), digest, &size) : -ENOMEM;
-    if (rc == 0)
-        base64_encode(ret, digest, size);
-    return rc;
+    if (text == NULL)
+        return -ENOMEM;
+    hmac_sha256(secret, slice_str(text), digest);
+    base64_encode(ret, digest, sizeof digest);
+    return 0;
 }
 
 /* --- Version 4. --- */
@@ -125,7 +97,7 @@ static struct slice auth_part(const json_t *credentials, const char *name)
     at += strlen(wanted);
     size_t         left = (size_t)(authorization.data + authorization.size - at);
     const uint8_t *comma = memchr(at, ',', left);
-    return trim(slice_of(at, comma ? (size_t)(comma - at) : left));
+    return slice_trim(slice_of(at, comma ? (size_t)(comma - at) : left));
 }
 
 static bool is_version_4(const json_t *credentials)
@@ -158,54 +130,37 @@ static const char *canonical_headers(struct arena *arena, const json_t *headers,
     for (int i = 0; i < SIGNED_HEADERS_MAX && text && next_piece(&signed_names, ';', &name); i++) {
         struct slice value = header_of(headers, name);
         if (value.data) {
-            value = trim(value);
+            value = slice_trim(value);
             text = arena_printf(arena, "%s%.*s:%.*s\n", text, SLICE_ARG(name), SLICE_ARG(value));
         }
     }
     return text;
 }
 
-struct scope {
-    struct slice date, region, service, end;
-};
-
-/* DATE/REGION/SERVICE/aws4_request */
-static bool parse_scope(struct slice text, struct scope *ret)
+static int sign_4(struct slice string_to_sign, const struct sigv4_credential *scope, struct slice secret, char ret[AWS_SIGNATURE_MAX])
 {
-    return next_piece(&text, '/', &ret->date) && next_piece(&text, '/', &ret->region) &&
-           next_piece(&text, '/', &ret->service) && next_piece(&text, '/', &ret->end) && text.data == NULL &&
-           ret->date.size && slice_equal(ret->end, SLICE("aws4_request"));
-}
+    uint8_t key[SHA256_BYTES];
 
-static int sign_4(struct slice string_to_sign, const struct scope *scope, struct slice secret, char ret[SIGNATURE_MAX])
-{
-    uint8_t  key[IDENTITY_SIGNING_KEY_BYTES], digest[EVP_MAX_MD_SIZE];
-    unsigned size = 0;
-
-    int rc = access_key_derive(secret, scope->date, scope->region, scope->service, key);
+    int rc = sigv4_signing_key(secret, scope->date, scope->region, scope->service, key);
     if (rc == 0)
-        rc = sign(EVP_sha256(), key, sizeof key, string_to_sign, digest, &size);
-    if (rc == 0)
-        hex_encode(ret, digest, size);
+        sigv4_sign(key, string_to_sign, ret);
     explicit_bzero(key, sizeof key);
     return rc;
 }
 
-static int signature_4(struct arena *arena, const json_t *credentials, struct slice secret, char ret[SIGNATURE_MAX])
+static int signature_4(struct arena *arena, const json_t *credentials, struct slice secret, char ret[AWS_SIGNATURE_MAX])
 {
     const json_t *headers = json_object_get(credentials, "headers"), *params = json_object_get(credentials, "params");
     struct slice  verb = text_of(credentials, "verb"), path = text_of(credentials, "path"), query = SLICE("");
     struct slice  body_hash = text_of(credentials, "body_hash"), signed_names = auth_part(credentials, "SignedHeaders");
-    struct slice  credential = auth_part(credentials, "Credential"), access, date;
-    struct scope  scope;
-    char          hash[SHA256_TEXT];
+    struct slice  credential = auth_part(credentials, "Credential"), canonical, date;
+    struct sigv4_credential scope;
 
     date = header_of(headers, SLICE("X-Amz-Date"));
     if (date.data == NULL)
         date = text_of(params, "X-Amz-Date");
     if (verb.data == NULL || path.data == NULL || body_hash.data == NULL || signed_names.data == NULL ||
-        date.data == NULL || !next_piece(&credential, '/', &access) || credential.data == NULL ||
-        !parse_scope(credential, &scope))
+        date.data == NULL || !sigv4_scope_parse(credential, &scope) || scope.access_key.data == NULL || scope.date.size == 0)
         return -E_SYNTAX;
     if (!slice_starts(date, scope.date))
         return -E_UNAUTHORIZED;
@@ -218,19 +173,13 @@ static int signature_4(struct arena *arena, const json_t *credentials, struct sl
     for (size_t i = 0; upper && upper[i]; i++)
         upper[i] = (char)(upper[i] >= 'a' && upper[i] <= 'z' ? upper[i] - 'a' + 'A' : upper[i]);
     const char *names = canonical_headers(arena, headers, signed_names);
-    const char *request = upper && names ? arena_printf(arena, "%s\n%.*s\n%.*s\n%s\n%.*s\n%.*s", upper, SLICE_ARG(path),
-                                                        SLICE_ARG(query), names[0] ? names : "\n",
-                                                        SLICE_ARG(signed_names), SLICE_ARG(body_hash)) : NULL;
-    if (request == NULL)
-        return -ENOMEM;
-    sha256_text(slice_str(request), hash);
-    const char *text = arena_printf(arena, "AWS4-HMAC-SHA256\n%.*s\n%.*s\n%s", SLICE_ARG(date), SLICE_ARG(credential),
-                                    hash);
-    return text ? sign_4(slice_str(text), &scope, secret, ret) : -ENOMEM;
+    struct sigv4_request request = { slice_str(upper), path, query, slice_str(names && !names[0] ? "\n" : names), signed_names, body_hash, date, scope.scope };
+    struct slice text = sigv4_string_to_sign(arena, &request, &canonical);
+    return text.data ? sign_4(text, &scope, secret, ret) : -ENOMEM;
 }
 
 int ec2_signature(struct arena *arena, const json_t *credentials, struct slice host, struct slice secret,
-                  char ret[SIGNATURE_MAX])
+                  char ret[AWS_SIGNATURE_MAX])
 {
     struct slice version = text_of(json_object_get(credentials, "params"), "SignatureVersion");
 
@@ -241,22 +190,18 @@ int ec2_signature(struct arena *arena, const json_t *credentials, struct slice h
     return -E_SYNTAX;
 }
 
-int s3_signature(struct slice text, struct slice secret, char ret[SIGNATURE_MAX])
+int s3_signature(struct slice text, struct slice secret, char ret[AWS_SIGNATURE_MAX])
 {
     struct slice rest = text, algorithm, date, scope_text, hash;
-    struct scope scope;
-    uint8_t      digest[EVP_MAX_MD_SIZE];
-    unsigned     size = 0;
+    struct sigv4_credential scope;
 
     if (!slice_starts(text, SLICE("AWS4"))) {
-        int rc = sign(EVP_sha1(), secret.data, secret.size, text, digest, &size);
-        if (rc == 0)
-            base64_encode(ret, digest, size);
-        return rc;
+        sigv2_sign(secret, text, ret);
+        return 0;
     }
     if (!next_piece(&rest, '\n', &algorithm) || !next_piece(&rest, '\n', &date) ||
         !next_piece(&rest, '\n', &scope_text) || !next_piece(&rest, '\n', &hash) || rest.data ||
-        !slice_equal(algorithm, SLICE("AWS4-HMAC-SHA256")) || !parse_scope(scope_text, &scope) ||
+        !slice_equal(algorithm, SLICE("AWS4-HMAC-SHA256")) || !sigv4_scope_parse(scope_text, &scope) || scope.access_key.data || scope.date.size == 0 ||
         (!slice_equal(scope.service, SLICE("s3")) && !slice_equal(scope.service, SLICE("iam")) &&
          !slice_equal(scope.service, SLICE("sts"))))
         return -E_UNAUTHORIZED;

@@ -110,7 +110,7 @@ int oauth_check(struct identity *identity, const struct http_request *rq, struct
     struct http_query *params = arena_array(arena, struct http_query, PARAMS_MAX + 1), *copy = arena_array(arena, struct http_query, PARAMS_MAX + 1);
     uint32_t           count = 0, kept = 0;
     uint64_t           signed_s;
-    char               made[SIGNATURE_MAX];
+    char               made[AWS_SIGNATURE_MAX];
 
     if (params == NULL || copy == NULL)
         return -ENOMEM;

@@ -3,6 +3,7 @@
 #define IDENTITY_PRIVATE_H
 
 #include "base/json.h"
+#include "identity/aws_signature.h"
 #include "identity/iam.h"
 #include "identity/model.h"
 #include "identity/password.h"
@@ -186,18 +187,14 @@ const struct mirror_record *credential_of_access(struct identity *identity, stru
 /* --- access_key.c --- */
 struct key_cached;
 void access_key_cache_clear(struct identity *identity);
-/* AWS Signature Version 4, "deriving the signing key". -E_LIMIT: no secret, or too long. */
-int  access_key_derive(struct slice secret, struct slice date, struct slice region, struct slice service,
-                       uint8_t ret_key[IDENTITY_SIGNING_KEY_BYTES]);
 
 /* --- ec2_sign.c: signatures of token requests, as Keystone checks them. Pure. --- */
-enum { SIGNATURE_MAX = 65 };
 /* What was signed, from the JSON of POST /v3/ec2tokens; the signature in base64 (version 2) or hex (version 4). 'host'
  * is what to take for the host, in version 2. -E_SYNTAX: something is missing; -E_UNAUTHORIZED: dates that differ. */
 int ec2_signature(struct arena *arena, const json_t *credentials, struct slice host, struct slice secret,
-                  char ret[SIGNATURE_MAX]);
+                  char ret[AWS_SIGNATURE_MAX]);
 /* Of a string to sign, for POST /v3/s3tokens: version 4 when it begins with "AWS4", else HMAC-SHA1. */
-int s3_signature(struct slice string_to_sign, struct slice secret, char ret[SIGNATURE_MAX]);
+int s3_signature(struct slice string_to_sign, struct slice secret, char ret[AWS_SIGNATURE_MAX]);
 /* "2015-08-30T12:36:00Z" or "20150830T123600Z" in Unix seconds. False: neither. */
 bool ec2_time(struct slice text, int64_t *ret_s);
 /* Base64 of either alphabet, padded or not; into the arena. -E_SYNTAX. */

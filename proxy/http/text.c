@@ -14,21 +14,16 @@ static bool unreserved(uint8_t c)
 
 struct slice http_quote(struct arena *arena, struct slice text, const char *keep)
 {
-    bool     plain[256];
-    size_t   size = 0, n = 0;
+    size_t size = 0, n = 0;
 
-    for (uint32_t c = 0; c < 256; c++)
-        plain[c] = unreserved((uint8_t)c);
-    for (; keep && *keep; keep++)
-        plain[(uint8_t)*keep] = true;
     for (size_t i = 0; i < text.size; i++)
-        size += plain[text.data[i]] ? 1 : 3;
+        size += unreserved(text.data[i]) ? 1 : 3;
     uint8_t *out = arena_alloc(arena, size + 1);
     if (!out)
         return SLICE_NONE;
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
-        if (plain[c]) {
+        if (unreserved(c) || (keep && c && strchr(keep, c))) {
             out[n++] = c;
         } else {
             out[n++] = '%';

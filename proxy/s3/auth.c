@@ -219,21 +219,3 @@ struct slice s3_session_token(const struct http_request *rq)
         token = http_query(rq, "X-Amz-Security-Token");
     return token.size ? token : http_query(rq, "x-amz-security-token");   /* Of version 2. */
 }
-
-/* --- Percent-encoding as signed. --- */
-
-uint8_t *s3_encode(uint8_t *out, struct slice text, bool path)
-{
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t c = text.data[i];
-        if ((c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || c == '-' || c == '.' ||
-            c == '_' || c == '~' || (path && c == '/')) {
-            *out++ = c;
-        } else {
-            *out++ = '%';
-            *out++ = (uint8_t)HEX_UPPER[c >> 4];
-            *out++ = (uint8_t)HEX_UPPER[c & 15];
-        }
-    }
-    return out;
-}

@@ -6,9 +6,9 @@
 #ifndef PROXY_S3_AUTH_H
 #define PROXY_S3_AUTH_H
 
+#include "identity/aws_signature.h"
 #include "proxy/http/http.h"
 #include "proxy/s3/code.h"
-#include "proxy/s3/hmac.h"
 
 enum {
     S3_SKEW_MAX_S = 15 * 60,          /* Between the client's clock and ours. */
@@ -69,7 +69,7 @@ struct s3_auth {
     int64_t         signed_s;                  /* Unix: when the client signed; 0: unknown. */
     /* Version 4: what the signatures of chunks go on from. */
     uint8_t         signing_key[SHA256_BYTES];
-    uint8_t         signature[SHA256_BYTES];
+    char            signature[AWS_SIGNATURE_MAX];
     struct slice    timestamp, scope;
     /* After S3_SIGNATURE_DOES_NOT_MATCH, for the answer; else empty. */
     struct slice    string_to_sign, canonical_request, given;
@@ -94,9 +94,6 @@ int sigv2_query(const struct s3_auth_options *options, struct http_request *rq, 
                 struct error *err);
 
 /* "20130524/us-east-1/s3/aws4_request" behind an access key. */
-struct sigv4_credential {
-    struct slice access_key, date, region, service, scope;
-};
 bool sigv4_credential_parse(struct slice text, struct sigv4_credential *ret);
 /* 0; S3_AUTHORIZATION_HEADER_MALFORMED or 'malformed' with a sentence. */
 int sigv4_credential_check(const struct s3_auth_options *options, const struct sigv4_credential *credential,
@@ -113,8 +110,6 @@ int s3_payload_parse(struct slice text, struct s3_auth *auth, struct error *err)
 /* The time of a signed request from x-amz-date or Date, near ours. S3_ACCESS_DENIED, S3_REQUEST_TIME_TOO_SKEWED. */
 int s3_request_time(const struct s3_auth_options *options, const struct http_request *rq, int64_t *ret_unix_s,
                     struct error *err);
-/* Percent-encodes all but unreserved bytes (and '/' when 'path'); returns the end. Room for three times the size. */
-uint8_t *s3_encode(uint8_t *out, struct slice text, bool path);
 
 /* Is this parameter of the query part of what version 2 signs? */
 bool s3_sigv2_signs(const char *query);

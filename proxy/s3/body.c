@@ -66,7 +66,7 @@ static int prepare_text(struct s3_body *body, struct arena *arena)
     if (auth->scope.size)
         memcpy(out, auth->scope.data, auth->scope.size);
     out[auth->scope.size] = '\n';
-    hex_put(body->previous, auth->signature, SHA256_BYTES);
+    memcpy(body->previous, auth->signature, SHA256_HEX);
     return 0;
 }
 

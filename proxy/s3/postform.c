@@ -4,7 +4,6 @@
 #include <strings.h>
 
 #include "base/base64.h"
-#include "base/hex.h"
 #include "proxy/object/checksum.h"
 
 WAITS static int read_http(void *ctx, void *data, size_t capacity, size_t *ret_size)
@@ -366,7 +365,6 @@ static int verify_v4(const struct s3_form *form, const struct s3_auth_options *o
     struct slice credential = s3_form_field(form, "x-amz-credential");
     struct slice signature = s3_form_field(form, "x-amz-signature");
     struct sigv4_credential c;
-    uint8_t      given[SHA256_BYTES];
     int          rc;
 
     if (!algorithm.size || !date.size || !credential.size || !signature.size)
@@ -383,8 +381,8 @@ static int verify_v4(const struct s3_form *form, const struct s3_auth_options *o
         rc = sigv4_key(options, &c, auth, err);
     if (rc)
         return rc;
-    hmac_sha256(slice_of(auth->signing_key, SHA256_BYTES), policy, auth->signature);
-    if (hex_decode_lower(given, sizeof given, signature) && equal_secret(given, auth->signature, sizeof given))
+    sigv4_sign(auth->signing_key, policy, auth->signature);
+    if (aws_signature_equal(signature, auth->signature))
         return 0;
     auth->given = signature;
     return s3_fail(err, S3_SIGNATURE_DOES_NOT_MATCH);
@@ -394,8 +392,7 @@ static int verify_v2(const struct s3_form *form, const struct s3_auth_options *o
                      struct s3_auth *auth, struct error *err)
 {
     struct slice signature = s3_form_field(form, "signature"), secret;
-    uint8_t      given[SHA1_BYTES], digest[SHA1_BYTES];
-    size_t       size;
+    char         expected[AWS_SIGNATURE_MAX];
     int          rc;
 
     auth->access_key = s3_form_field(form, "AWSAccessKeyId");
@@ -406,9 +403,8 @@ static int verify_v2(const struct s3_form *form, const struct s3_auth_options *o
              ? -E_UNAUTHORIZED : options->keys.secret(options->keys.ctx, auth->access_key, &auth->who, &secret);
     if (rc)
         return s3_fail(err, rc > 0 ? rc : S3_INVALID_ACCESS_KEY_ID);
-    hmac_sha1(secret, policy, digest);
-    if (base64_decode(given, sizeof given, signature, &size) == 0 && size == SHA1_BYTES &&
-        equal_secret(given, digest, sizeof given))
+    sigv2_sign(secret, policy, expected);
+    if (aws_signature_equal(signature, expected))
         return 0;
     auth->given = signature;
     return s3_fail(err, S3_SIGNATURE_DOES_NOT_MATCH);

@@ -2,7 +2,6 @@
  * x-amz- headers and resource; in the Authorization header, or with an expiry in the query. */
 #include <stdlib.h>
 
-#include "base/base64.h"
 #include "proxy/object/checksum.h"
 #include "proxy/s3/auth.h"
 
@@ -130,12 +129,10 @@ static uint8_t *put_resource(uint8_t *out, const struct s3_auth_options *options
 
 static bool signature_fits(struct slice secret, struct slice to_sign, struct slice given)
 {
-    uint8_t digest[SHA1_BYTES], claimed[SHA1_BYTES];
-    size_t  size;
+    char expected[AWS_SIGNATURE_MAX];
 
-    hmac_sha1(secret, to_sign, digest);
-    return base64_decode(claimed, sizeof claimed, given, &size) == 0 && size == SHA1_BYTES &&
-           equal_secret(claimed, digest, sizeof digest);
+    sigv2_sign(secret, to_sign, expected);
+    return aws_signature_equal(given, expected);
 }
 
 static int verify(const struct s3_auth_options *options, struct http_request *rq, struct slice date,

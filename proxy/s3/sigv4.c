@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/hex.h"
+#include "base/text.h"
 #include "proxy/s3/auth.h"
 
 /* What the Authorization header or the query says, not verified. */
@@ -22,22 +23,7 @@ struct claim {
 
 bool sigv4_credential_parse(struct slice text, struct sigv4_credential *ret)
 {
-    size_t end = text.size, slash[4];
-
-    for (int i = 3; i >= 0; i--) {   /* From the end: an access key may contain slashes. */
-        while (end > 0 && text.data[end - 1] != '/')
-            end--;
-        if (end == 0)
-            return false;
-        slash[i] = --end;
-    }
-    ret->access_key = slice_of(text.data, slash[0]);
-    ret->scope = slice_from(text, slash[0] + 1);
-    ret->date = slice_of(text.data + slash[0] + 1, slash[1] - slash[0] - 1);
-    ret->region = slice_of(text.data + slash[1] + 1, slash[2] - slash[1] - 1);
-    ret->service = slice_of(text.data + slash[2] + 1, slash[3] - slash[2] - 1);
-    return ret->access_key.size > 0 && ret->access_key.size <= S3_ACCESS_KEY_MAX &&
-           slice_equal(slice_from(text, slash[3] + 1), SLICE("aws4_request"));
+    return sigv4_scope_parse(text, ret) && ret->access_key.size > 0 && ret->access_key.size <= S3_ACCESS_KEY_MAX;
 }
 
 int sigv4_credential_check(const struct s3_auth_options *options, const struct sigv4_credential *credential,
@@ -71,59 +57,11 @@ int sigv4_key(const struct s3_auth_options *options, const struct sigv4_credenti
 
 /* --- The canonical request. --- */
 
-struct pair {
-    struct slice name, value;   /* Encoded. */
-};
-
-static int pair_compare(const void *a, const void *b)
-{
-    const struct pair *x = a, *y = b;
-    int                c = slice_compare(x->name, y->name);
-
-    return c ? c : slice_compare(x->value, y->value);
-}
-
 static uint8_t *put(uint8_t *out, struct slice text)
 {
     if (text.size)
         memcpy(out, text.data, text.size);
     return out + text.size;
-}
-
-static bool in_query(const struct claim *claim, const struct http_query *q)
-{
-    return !(claim->query && slice_equal(q->name, SLICE("X-Amz-Signature")));
-}
-
-/* Names and values sorted by their encoded form. The pairs' text is written behind 'out', which is then moved over. */
-static uint8_t *put_query(uint8_t *out, const struct claim *claim, const struct http_request *rq, struct pair *pairs,
-                          uint8_t *text)
-{
-    uint32_t count = 0;
-
-    for (uint32_t i = 0; i < rq->query_count; i++) {
-        const struct http_query *q = &rq->query[i];
-        uint8_t                 *end;
-
-        if (!in_query(claim, q))
-            continue;
-        end = s3_encode(text, q->name, false);
-        pairs[count].name = slice_of(text, (size_t)(end - text));
-        text = end;
-        end = s3_encode(text, q->value, false);
-        pairs[count++].value = slice_of(text, (size_t)(end - text));
-        text = end;
-    }
-    if (count > 1)
-        qsort(pairs, count, sizeof *pairs, pair_compare);
-    for (uint32_t i = 0; i < count; i++) {
-        if (i)
-            *out++ = '&';
-        out = put(out, pairs[i].name);
-        *out++ = '=';
-        out = put(out, pairs[i].value);
-    }
-    return out;
 }
 
 static bool blank(uint8_t c)
@@ -231,61 +169,28 @@ static int check_signed_headers(const struct claim *claim, const struct http_req
 }
 
 /* In the arena; data NULL when that is full. */
-static struct slice canonical_request(const struct claim *claim, struct http_request *rq)
+static struct slice string_to_sign(const struct claim *claim, struct http_request *rq, struct slice *ret_canonical)
 {
-    size_t       size = rq->method.size + 3 * rq->path.size + 2 * claim->signed_headers.size + claim->payload.size + 16;
-    size_t       query = 0;
-    struct pair *pairs;
-    uint8_t     *text, *out;
+    size_t size = claim->signed_headers.size + S3_SIGNED_HEADERS_MAX * 2 + rq->host.size;
 
-    for (uint32_t i = 0; i < rq->query_count; i++)
-        query += 3 * (rq->query[i].name.size + rq->query[i].value.size) + 2;
     for (uint32_t i = 0; i < rq->header_count; i++)
         size += rq->headers[i].value.size + 1;
-    size += S3_SIGNED_HEADERS_MAX * 2 + rq->host.size;
-    text = arena_alloc(&rq->arena, size + 2 * query);
-    pairs = arena_array(&rq->arena, struct pair, rq->query_count + 1);
-    if (!text || !pairs)
+    uint8_t *headers = arena_alloc(&rq->arena, size);
+    if (!headers)
         return SLICE_NONE;
-    out = put(text, rq->method);
-    *out++ = '\n';
-    if (rq->path.size == 0)
-        *out++ = '/';
-    out = s3_encode(out, rq->path, true);
-    *out++ = '\n';
-    out = put_query(out, claim, rq, pairs, text + size + query);
-    *out++ = '\n';
-    out = put_headers(out, claim, rq);
-    *out++ = '\n';
-    out = put(out, claim->signed_headers);
-    *out++ = '\n';
-    out = put(out, claim->payload);
-    return slice_of(text, (size_t)(out - text));
-}
-
-static struct slice string_to_sign(const struct claim *claim, struct arena *arena, struct slice canonical)
-{
-    struct slice scope = claim->credential.scope;
-    uint8_t     *text = arena_alloc(arena, 17 + S3_TIMESTAMP + 1 + scope.size + 1 + SHA256_HEX), *out;
-    uint8_t      digest[SHA256_BYTES];
-
-    if (!text)
-        return SLICE_NONE;
-    hash_sha256(canonical, digest);
-    out = put(text, SLICE("AWS4-HMAC-SHA256\n"));
-    out = put(out, claim->timestamp);
-    *out++ = '\n';
-    out = put(out, scope);
-    *out++ = '\n';
-    hex_put((char *)out, digest, sizeof digest);
-    return slice_of(text, (size_t)(out - text) + SHA256_HEX);
+    struct sigv4_request request = {
+        .method = rq->method, .path = rq->path.size ? http_quote(&rq->arena, rq->path, "/") : SLICE("/"),
+        .query = aws_canonical_query(&rq->arena, rq->query, rq->query_count, claim->query ? "X-Amz-Signature" : NULL, AWS_SORT_ENCODED),
+        .headers = slice_of(headers, (size_t)(put_headers(headers, claim, rq) - headers)), .signed_headers = claim->signed_headers,
+        .payload_hash = claim->payload, .timestamp = claim->timestamp, .scope = claim->credential.scope,
+    };
+    return sigv4_string_to_sign(&rq->arena, &request, ret_canonical);
 }
 
 static int verify(const struct s3_auth_options *options, const struct claim *claim, struct http_request *rq,
                   struct s3_auth *auth, struct error *err)
 {
-    uint8_t      given[SHA256_BYTES];
-    struct slice canonical, to_sign;
+    struct slice canonical = SLICE_NONE, to_sign;
     int          rc = check_signed_headers(claim, rq, err);
 
     if (rc == 0)
@@ -294,13 +199,12 @@ static int verify(const struct s3_auth_options *options, const struct claim *cla
         rc = sigv4_key(options, &claim->credential, auth, err);
     if (rc)
         return rc;
-    canonical = canonical_request(claim, rq);
-    to_sign = canonical.data ? string_to_sign(claim, &rq->arena, canonical) : SLICE_NONE;
+    to_sign = string_to_sign(claim, rq, &canonical);
     if (!to_sign.data)
         return error_set(err, -ENOMEM, "out of memory");
-    hmac_sha256(slice_of(auth->signing_key, SHA256_BYTES), to_sign, auth->signature);
+    sigv4_sign(auth->signing_key, to_sign, auth->signature);
     auth->timestamp = claim->timestamp;
-    if (hex_decode_lower(given, sizeof given, claim->signature) && equal_secret(given, auth->signature, sizeof given))
+    if (aws_signature_equal(claim->signature, auth->signature))
         return 0;
     auth->string_to_sign = to_sign;
     auth->canonical_request = canonical;
@@ -324,20 +228,11 @@ static struct slice body_hash(const struct s3_auth_options *options, struct aren
 
 /* --- The Authorization header. --- */
 
-static struct slice trim(struct slice text)
-{
-    while (text.size && blank(text.data[0]))
-        text = slice_from(text, 1);
-    while (text.size && blank(text.data[text.size - 1]))
-        text.size--;
-    return text;
-}
-
 static bool take(struct slice field, struct slice name, struct slice *value)
 {
     if (!slice_starts(field, name) || value->data)
         return false;
-    *value = trim(slice_from(field, name.size));
+    *value = slice_trim(slice_from(field, name.size));
     return value->size > 0;
 }
 
@@ -345,13 +240,13 @@ static int parse_header(struct slice text, struct claim *claim, struct error *er
 {
     struct slice credential = SLICE_NONE;
 
-    text = trim(slice_from(text, strlen("AWS4-HMAC-SHA256")));
+    text = slice_trim(slice_from(text, strlen("AWS4-HMAC-SHA256")));
     while (text.size) {
         const uint8_t *comma = memchr(text.data, ',', text.size);
         struct slice   field = slice_of(text.data, comma ? (size_t)(comma - text.data) : text.size);
 
         text = slice_from(text, field.size + (comma != NULL));
-        field = trim(field);
+        field = slice_trim(field);
         if (!take(field, SLICE("Credential="), &credential) &&
             !take(field, SLICE("SignedHeaders="), &claim->signed_headers) &&
             !take(field, SLICE("Signature="), &claim->signature))

@@ -39,7 +39,7 @@ static int signing_key_of(void *ctx, struct slice access_key, struct slice date,
         return identity_s3_signing_key(source->identity, access_key, date, region, service, ret_who, ret_key);
     rc = open_session(source, access_key, ret_who, &secret);
     if (rc == 0)
-        sigv4_signing_key(secret, date, region, service, ret_key);
+        rc = sigv4_signing_key(secret, date, region, service, ret_key);
     return rc;
 }
 

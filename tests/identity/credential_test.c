@@ -141,20 +141,20 @@ static void signing_key__is_derived_once_and_follows_the_secret(struct ks *f)
         assert_string_equal(who->user_name, "demo");
     }
     assert_int_equal(counter_value("identity_signing_keys_derived"), before + 1);
-    access_key_derive(SLICE("first"), SLICE("20260101"), SLICE("r"), SLICE("s3"), want);
+    sigv4_signing_key(SLICE("first"), SLICE("20260101"), SLICE("r"), SLICE("s3"), want);
     assert_memory_equal(key, want, sizeof key);
     /* More scopes than are kept; the parts of one are not taken for another's. */
     for (int i = 0; i < 9; i++) {
         snprintf(region, sizeof region, "r%d", i);
         assert_int_equal(identity_s3_signing_key(f->identity, SLICE("AK"), SLICE("20260101"), slice_str(region),
                                                  SLICE("s3"), &who, key), 0);
-        access_key_derive(SLICE("first"), SLICE("20260101"), slice_str(region), SLICE("s3"), want);
+        sigv4_signing_key(SLICE("first"), SLICE("20260101"), slice_str(region), SLICE("s3"), want);
         assert_memory_equal(key, want, sizeof key);
     }
     assert_int_equal(ks_status(f, f->token, "PATCH", path, credential_body(f, "demo", "demo", "AK", "second")), 200);
     assert_int_equal(identity_s3_signing_key(f->identity, SLICE("AK"), SLICE("20260101"), SLICE("r8"), SLICE("s3"), &who,
                                              key), 0);
-    access_key_derive(SLICE("second"), SLICE("20260101"), SLICE("r8"), SLICE("s3"), want);
+    sigv4_signing_key(SLICE("second"), SLICE("20260101"), SLICE("r8"), SLICE("s3"), want);
     assert_memory_equal(key, want, sizeof key);
 
     /* As long as a scope may be: date, region, service, and a slash after each. */
@@ -409,7 +409,7 @@ static void policy__everybody_has_only_the_own(struct ks *f)
 
 static const char *ec2_body(struct ks *f, const char *access, const char *secret, int64_t age_s)
 {
-    char    stamp[TIME_TEXT_MAX], signature[SIGNATURE_MAX];
+    char    stamp[TIME_TEXT_MAX], signature[AWS_SIGNATURE_MAX];
     json_t *json;
 
     time_text(env_wall(f->env) / NS_PER_US - age_s * 1000000, stamp);

@@ -287,7 +287,7 @@ WAITS static struct ks_answer signed_by(struct ks *f, const char *path, const ch
         { SLICE("oauth_verifier"), slice_str(verifier) }, { SLICE("oauth_signature_method"), SLICE("HMAC-SHA1") },
         { SLICE("oauth_timestamp"), slice_str(now) }, { SLICE("oauth_nonce"), slice_str(nonce) },
     };
-    char         signature[SIGNATURE_MAX];
+    char         signature[AWS_SIGNATURE_MAX];
     struct slice base = oauth_base_string(&f->arena, SLICE("POST"), slice_str(PATH("http://x%s", path)), params, 6);
 
     assert_int_equal(s3_signature(base, slice_str(secrets), signature), 0);

@@ -11,7 +11,7 @@
 static const char *sign(struct arena *arena, const char *text, const char *host, const char *secret, int want)
 {
     json_t *json = json_loads(text, 0, NULL);
-    char   *signature = arena_alloc(arena, SIGNATURE_MAX);
+    char   *signature = arena_alloc(arena, AWS_SIGNATURE_MAX);
 
     assert_non_null(json);
     assert_int_equal(ec2_signature(arena, json, slice_str(host), slice_str(secret), signature), want);
@@ -91,18 +91,18 @@ static void signing_key__example_of_the_documentation(void **state)
     char    longest[IDENTITY_SECRET_MAX + 2];
 
     (void)state;
-    assert_int_equal(access_key_derive(SLICE(SUITE_SECRET), SLICE("20120215"), SLICE("us-east-1"), SLICE("iam"), key), 0);
+    assert_int_equal(sigv4_signing_key(SLICE(SUITE_SECRET), SLICE("20120215"), SLICE("us-east-1"), SLICE("iam"), key), 0);
     assert_memory_equal(key, want, sizeof want);
     memset(longest, 's', sizeof longest);
-    assert_int_equal(access_key_derive(slice_of(longest, IDENTITY_SECRET_MAX), SLICE("1"), SLICE(""), SLICE(""), key), 0);
-    assert_int_equal(access_key_derive(slice_of(longest, IDENTITY_SECRET_MAX + 1), SLICE("1"), SLICE(""), SLICE(""), key),
+    assert_int_equal(sigv4_signing_key(slice_of(longest, IDENTITY_SECRET_MAX), SLICE("1"), SLICE(""), SLICE(""), key), 0);
+    assert_int_equal(sigv4_signing_key(slice_of(longest, IDENTITY_SECRET_MAX + 1), SLICE("1"), SLICE(""), SLICE(""), key),
                      -E_LIMIT);
-    assert_int_equal(access_key_derive(SLICE_NONE, SLICE("1"), SLICE(""), SLICE(""), key), -E_LIMIT);
+    assert_int_equal(sigv4_signing_key(SLICE_NONE, SLICE("1"), SLICE(""), SLICE(""), key), -E_LIMIT);
 }
 
 static void s3_strings__of_both_kinds(void **state)
 {
-    char signature[SIGNATURE_MAX];
+    char signature[AWS_SIGNATURE_MAX];
 
     (void)state;
     assert_int_equal(s3_signature(SLICE("GET\n\n\nTue, 27 Mar 2007 19:36:42 +0000\n/awsexamplebucket1/photos/puppy.jpg"),

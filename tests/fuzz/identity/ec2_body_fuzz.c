@@ -9,7 +9,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void try_json(struct arena *arena, struct slice text)
 {
-    char         signature[SIGNATURE_MAX];
+    char         signature[AWS_SIGNATURE_MAX];
     struct error err;
     json_t      *root;
 
@@ -28,7 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena    arena;
     struct ec2_blob blob;
     struct slice    out;
-    char            signature[SIGNATURE_MAX];
+    char            signature[AWS_SIGNATURE_MAX];
     int64_t         time_s;
     uint8_t        *copy = malloc(size ? size : 1);   /* Ends where the input ends. */
 
