@@ -3,15 +3,23 @@
 #include <string.h>
 
 #include "base/error.h"
-#include "base/pattern.h"
+#include "base/regex.h"
 #include "tests/lib/test.h"
+
+static struct arena arena;
+
+static struct regex *compile(struct slice pattern)
+{
+    arena_reset(&arena);
+    return regex_compile(&arena, pattern);
+}
 
 static bool matches(const char *pattern, const char *text)
 {
-    static struct pattern p;
+    struct regex *regex = compile(slice_str(pattern));
 
-    assert_int_equal(pattern_parse(&p, slice_str(pattern)), 0);
-    return pattern_matches(&p, slice_str(text));
+    assert_non_null(regex);
+    return regex_search(regex, slice_str(text));
 }
 
 static void pattern__matches_as_people_expect(void **state)
@@ -21,6 +29,7 @@ static void pattern__matches_as_people_expect(void **state)
         { "a|bc|d", "xbcx", "b" }, { "^(ab)+$", "abab", "aba" }, { "^(a|b)*c?$", "abba", "abd" }, { "[^a-c]", "abcd", "abc" },
         { "^[]x]+$", "]x", "[" }, { "\\d\\s\\w", "1 a", "1a" }, { "^x+y$", "xxxy", "y" }, { "^$", "", "a" }, { "a.c", "abc", "ac" },
         { "[\\d.-]$", "a-", "ab" }, { "^(|a)b$", "b", "aab" }, { "1\\.2", "1.2", "1x2" }, { "^(a|b|c)+d$", "abcd", "abc" },
+        { "^a{2,3}$", "aa", "a" }, { "(?i)^web", "WEB", "aweb" }, { "^a$", "a", "a\n" },
     };
 
     (void)state;
@@ -33,18 +42,17 @@ static void pattern__matches_as_people_expect(void **state)
 static void pattern__bad_ones_are_refused(void **state)
 {
     static const char *const bad[] = { "(", ")", "a)", "[a", "[", "*", "a|*", "[b-a]", "\\", "(a" };
-    struct pattern           p;
-    char                     text[PATTERN_STEPS_MAX + 2];
+    char                     text[REGEX_PATTERN_MAX + 1];
 
     (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
-        assert_int_equal(pattern_parse(&p, slice_str(bad[i])), -E_SYNTAX);
+        assert_null(compile(slice_str(bad[i])));
     memset(text, 'a', sizeof text);
-    assert_int_equal(pattern_parse(&p, slice_of(text, PATTERN_STEPS_MAX - 1)), 0);   /* And its end. */
-    assert_int_equal(pattern_parse(&p, slice_of(text, PATTERN_STEPS_MAX)), -E_LIMIT);
-    memset(text, '(', sizeof text);
-    assert_int_equal(pattern_parse(&p, slice_of(text, sizeof text)), -E_LIMIT);
-    assert_int_equal(pattern_parse(&p, slice_str("[a][a][a][a][a][a][a][a][a][a][a][a][a][a][a][a][a]")), -E_LIMIT);
+    assert_non_null(compile(slice_of(text, REGEX_PATTERN_MAX)));
+    assert_null(compile(slice_of(text, sizeof text)));
+    memset(text, '(', 100);
+    memset(text + 100, ')', 100);
+    assert_null(compile(slice_of(text, 200)));
 }
 
 /* What takes others for ever. */
@@ -55,7 +63,21 @@ static void pattern__no_pattern_is_slow(void **state)
     (void)state;
     memset(text, 'a', 10000);
     text[10000] = '\0';
-    assert_false(matches("^(a*)*(a|a?)+b$", text));
+    struct regex *regex = compile(SLICE("^(a*)*(a|a?)+[bc]$"));
+    assert_false(regex_search(regex, slice_str(text)));
+    assert_true(regex_exhausted(regex));
+
+    /* Cheap enough for one text, but not for a list. */
+    regex = compile(SLICE("(a|a)+[bc]"));
+    assert_false(regex_search(regex, slice_of(text, 12)) || regex_exhausted(regex));
+    for (int i = 0; i < 1000; i++)
+        regex_search(regex, slice_of(text, 12));
+    assert_true(regex_exhausted(regex));
+
+    regex = compile(SLICE(".*web.*-[0-9]+$"));
+    for (int i = 0; i < 100000; i++)
+        assert_true(regex_search(regex, SLICE("production-web-frontend-17")));
+    assert_false(regex_search(regex, SLICE_NONE) || regex_exhausted(regex));
 }
 
 int main(void)
@@ -65,5 +87,8 @@ int main(void)
         cmocka_unit_test(pattern__bad_ones_are_refused),
         cmocka_unit_test(pattern__no_pattern_is_slow),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    arena_done(&arena);
+    return failed;
 }
