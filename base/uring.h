@@ -15,19 +15,9 @@
 
 enum { URING_IN_FLIGHT_MAX = 512 };
 
-struct io_uring_sqe;
-struct io_uring_cqe;
-
 struct uring {
-    int       fd;                 /* -1: there is none. */
-    uint32_t *sq_head, *sq_tail, *sq_flags;
-    uint32_t  sq_mask, sq_entries, sq_local_tail, unsubmitted;
-    uint32_t *cq_head, *cq_tail;
-    uint32_t  cq_mask;
-    struct io_uring_sqe *sqes;
-    struct io_uring_cqe *cqes;
-    void     *map, *sqe_map;
-    size_t    map_bytes, sqe_bytes;
+    int              fd;     /* -1: there is none. */
+    struct io_uring *ring;
 };
 
 /* One operation; the caller's until done() is called with its result. */
