@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "base/hex.h"
-#include "identity/private.h"
+#include "identity/resource.h"
 
 static const struct service {
     const char *name, *type, *description;
@@ -225,4 +225,70 @@ json_t *catalog_endpoints(struct identity *identity)
         }
     }
     return array;
+}
+
+/* --- Endpoint filters. --- */
+
+const Rs__IdentityEndpointFilter *model_endpoint_filter(struct identity *identity, const char *project)
+{
+    const struct mirror_record *record = mirror_get(&identity->model, MODEL_ENDPOINT_FILTER, project);
+    return record ? MIRROR_MESSAGE(record, Rs__IdentityEndpointFilter) : NULL;
+}
+
+const Rs__IdentityEndpointGroup *model_endpoint_group(struct identity *identity, const char *id)
+{
+    const struct mirror_record *record = id[0] ? mirror_get(&identity->model, MODEL_ENDPOINT_GROUP, id) : NULL;
+    return record ? MIRROR_MESSAGE(record, Rs__IdentityEndpointGroup) : NULL;
+}
+
+bool id_listed(char *const *list, size_t count, const char *id)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(list[i], id) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool endpoint_group_has(const Rs__IdentityEndpointGroup *group, const char *service_id, const json_t *endpoint)
+{
+    const char  *name;
+    json_t      *filters, *value;
+    struct error err;
+    bool         has = true;
+
+    if (json_parse(slice_str(group->filters), EXTRA_MAX, &filters, &err))
+        return false;
+    json_object_foreach (filters, name, value)
+        has &= strcmp(json_string_value(value), strcmp(name, "service_id") ? json_string_value(json_object_get(endpoint, name)) ?: "" : service_id) == 0;
+    json_decref(filters);
+    return has;
+}
+
+static bool shows(struct identity *identity, const Rs__IdentityEndpointFilter *filter, const char *service, const json_t *endpoint)
+{
+    if (id_listed(filter->endpoint_ids, filter->n_endpoint_ids, json_string_value(json_object_get(endpoint, "id"))))
+        return true;
+    for (size_t i = 0; i < filter->n_group_ids; i++) {
+        const Rs__IdentityEndpointGroup *group = model_endpoint_group(identity, filter->group_ids[i]);
+        if (group && endpoint_group_has(group, service, endpoint))
+            return true;
+    }
+    return false;
+}
+
+void catalog_filter(struct identity *identity, const char *project_id, json_t *catalog)
+{
+    const Rs__IdentityEndpointFilter *filter = model_endpoint_filter(identity, project_id);
+
+    for (size_t i = filter ? json_array_size(catalog) : 0; i > 0; i--) {
+        json_t     *service = json_array_get(catalog, i - 1), *endpoints = json_object_get(service, "endpoints");
+        const char *id = json_string_value(json_object_get(service, "id"));
+        for (size_t k = json_array_size(endpoints); k > 0; k--) {
+            if (!shows(identity, filter, id, json_array_get(endpoints, k - 1)))
+                json_array_remove(endpoints, k - 1);
+        }
+        if (json_array_size(endpoints) == 0)
+            json_array_remove(catalog, i - 1);
+    }
 }

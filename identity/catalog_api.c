@@ -2,12 +2,6 @@
  * catalog; /v3/OS-EP-FILTER/endpoint_groups; /v3/policies. */
 #include "identity/resource.h"
 
-static const char *own_text(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text ? text : "";
-}
-
 /* --- Regions. --- */
 
 static const struct field region_fields[] = {
@@ -223,21 +217,6 @@ RESOURCE_HANDLERS(endpoint_group, endpoint_groups)
 json_t *endpoint_group_json(struct identity *identity, const Rs__IdentityEndpointGroup *group)
 {
     return resource_json(&endpoint_groups, identity, &group->base);
-}
-
-bool endpoint_group_has(const Rs__IdentityEndpointGroup *group, const char *service_id, const json_t *endpoint)
-{
-    const char  *name;
-    json_t      *filters, *value;
-    struct error err;
-    bool         has = true;
-
-    if (json_parse(slice_str(group->filters), EXTRA_MAX, &filters, &err))
-        return false;
-    json_object_foreach (filters, name, value)
-        has &= strcmp(json_string_value(value), strcmp(name, "service_id") ? own_text(endpoint, name) : service_id) == 0;
-    json_decref(filters);
-    return has;
 }
 
 /* --- Policies: texts for services that ask for them. --- */

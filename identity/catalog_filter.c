@@ -2,57 +2,6 @@
  * its catalogs. */
 #include "identity/resource.h"
 
-static const Rs__IdentityEndpointFilter *filter_of(struct identity *identity, const char *project)
-{
-    const struct mirror_record *record = mirror_get(&identity->model, MODEL_ENDPOINT_FILTER, project);
-    return record ? MIRROR_MESSAGE(record, Rs__IdentityEndpointFilter) : NULL;
-}
-
-static const Rs__IdentityEndpointGroup *group_of(struct identity *identity, const char *id)
-{
-    const struct mirror_record *record = id[0] ? mirror_get(&identity->model, MODEL_ENDPOINT_GROUP, id) : NULL;
-    return record ? MIRROR_MESSAGE(record, Rs__IdentityEndpointGroup) : NULL;
-}
-
-static bool has(char *const *list, size_t count, const char *id)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(list[i], id) == 0)
-            return true;
-    }
-    return false;
-}
-
-static bool shows(struct identity *identity, const Rs__IdentityEndpointFilter *filter, const char *service, const json_t *endpoint)
-{
-    if (has(filter->endpoint_ids, filter->n_endpoint_ids, json_string_value(json_object_get(endpoint, "id"))))
-        return true;
-    for (size_t i = 0; i < filter->n_group_ids; i++) {
-        const Rs__IdentityEndpointGroup *group = group_of(identity, filter->group_ids[i]);
-        if (group && endpoint_group_has(group, service, endpoint))
-            return true;
-    }
-    return false;
-}
-
-void catalog_filter(struct identity *identity, const char *project_id, json_t *catalog)
-{
-    const Rs__IdentityEndpointFilter *filter = filter_of(identity, project_id);
-
-    for (size_t i = filter ? json_array_size(catalog) : 0; i > 0; i--) {
-        json_t     *service = json_array_get(catalog, i - 1), *endpoints = json_object_get(service, "endpoints");
-        const char *id = json_string_value(json_object_get(service, "id"));
-        for (size_t k = json_array_size(endpoints); k > 0; k--) {
-            if (!shows(identity, filter, id, json_array_get(endpoints, k - 1)))
-                json_array_remove(endpoints, k - 1);
-        }
-        if (json_array_size(endpoints) == 0)
-            json_array_remove(catalog, i - 1);
-    }
-}
-
-/* --- The API. --- */
-
 /* What a path names. */
 struct named {
     const char *project, *thing;   /* "": not in the path. */
@@ -71,7 +20,7 @@ WAITS static bool read_path(struct identity *identity, struct http_request *rq, 
         return false;
     *ret = (struct named) { api_param(rq, params, of_project), api_param(rq, params, 1 - of_project), groups };
     json_t *endpoint = groups || ret->thing[0] == '\0' ? NULL : endpoint_json_of(identity, ret->thing);
-    bool    missing = groups ? group_of(identity, ret->thing) == NULL : ret->thing[0] && endpoint == NULL;
+    bool    missing = groups ? model_endpoint_group(identity, ret->thing) == NULL : ret->thing[0] && endpoint == NULL;
     json_decref(endpoint);
     if ((projects || params->count > 1) && model_project(&identity->model, ret->project) == NULL)
         resource_missing(identity, rq, "project", ret->project);
@@ -84,10 +33,10 @@ WAITS static bool read_path(struct identity *identity, struct http_request *rq, 
 
 static bool chosen(struct identity *identity, const char *project, const struct named *n)
 {
-    const Rs__IdentityEndpointFilter *filter = filter_of(identity, project);
+    const Rs__IdentityEndpointFilter *filter = model_endpoint_filter(identity, project);
 
-    return filter && (n->group ? has(filter->group_ids, filter->n_group_ids, n->thing)
-                               : has(filter->endpoint_ids, filter->n_endpoint_ids, n->thing));
+    return filter && (n->group ? id_listed(filter->group_ids, filter->n_group_ids, n->thing)
+                               : id_listed(filter->endpoint_ids, filter->n_endpoint_ids, n->thing));
 }
 
 /* .../projects/ID/endpoints and .../projects/ID/endpoint_groups */
@@ -100,10 +49,10 @@ HANDLER(filter_list)
 
     if (!read_path(identity, rq, params, &n))
         return;
-    const Rs__IdentityEndpointFilter *filter = filter_of(identity, n.project);
+    const Rs__IdentityEndpointFilter *filter = model_endpoint_filter(identity, n.project);
     array = json_array();
     for (size_t i = 0; filter && i < (groups ? filter->n_group_ids : filter->n_endpoint_ids); i++) {
-        const Rs__IdentityEndpointGroup *group = groups ? group_of(identity, filter->group_ids[i]) : NULL;
+        const Rs__IdentityEndpointGroup *group = groups ? model_endpoint_group(identity, filter->group_ids[i]) : NULL;
         json_t *object = group ? endpoint_group_json(identity, group) : groups ? NULL : endpoint_json_of(identity, filter->endpoint_ids[i]);
         if (object)
             json_array_append_new(array, object);
@@ -138,7 +87,7 @@ HANDLER(filter_group_endpoints)
 
     if (!read_path(identity, rq, params, &n))
         return;
-    const Rs__IdentityEndpointGroup *group = group_of(identity, n.thing);
+    const Rs__IdentityEndpointGroup *group = model_endpoint_group(identity, n.thing);
     json_t *array = json_array(), *catalog = catalog_json(identity, &all);
     json_array_foreach (catalog, i, service) {
         const char *id = json_string_value(json_object_get(service, "id"));

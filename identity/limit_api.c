@@ -153,12 +153,6 @@ static const struct field limit_fields[] = {
     { "description", FIELD_NULL, DESCRIPTION_MAX },
 };
 
-bool limit_is_of(const Rs__IdentityLimit *limit, const Rs__IdentityRegisteredLimit *registered)
-{
-    return strcmp(limit->service_id, registered->service_id) == 0 && strcmp(limit->region_id, registered->region_id) == 0 &&
-           strcmp(limit->resource_name, registered->resource_name) == 0;
-}
-
 static void show_limit(struct identity *identity, const ProtobufCMessage *record, json_t *object)
 {
     (void)identity;

@@ -163,3 +163,30 @@ int oauth_login(struct identity *identity, const struct http_request *rq, struct
         return error_set(err, -E_UNAUTHORIZED, "no such access token");
     return login_by_oauth(identity, access->user_id, access->id, ret_token, ret_context, err);
 }
+
+const Rs__IdentityOauthToken *model_oauth_token(struct identity *identity, const char *id)
+{
+    const struct mirror_record *record = id[0] ? mirror_get(&identity->model, MODEL_OAUTH_TOKEN, id) : NULL;
+    return record ? MIRROR_MESSAGE(record, Rs__IdentityOauthToken) : NULL;
+}
+
+int oauth_forget(struct identity *identity)
+{
+    int64_t now_us = env_wall(identity->env) / NS_PER_US;
+    char    id[IDENTITY_ID_MAX];
+    int     rc = 0;
+    bool    more = true;
+
+    while (more && rc == 0) {
+        more = false;
+        for (const struct mirror_record *o = identity->model.first[MODEL_OAUTH_TOKEN]; o && !more; o = o->after) {
+            const Rs__IdentityOauthToken *token = MIRROR_MESSAGE(o, Rs__IdentityOauthToken);
+            if (token->expires_us <= now_us) {
+                text_copy(id, sizeof id, token->id);
+                more = true;
+            }
+        }
+        rc = more ? remove_oauth_token(identity, id) : 0;
+    }
+    return rc;
+}

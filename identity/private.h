@@ -228,7 +228,10 @@ WAITS void rules_tell(struct identity *identity, const char *user_id, bool right
 /* The hash that goes is kept, in a copy of the record that gets another. -ENOMEM. */
 int        rules_keep(const struct identity *identity, struct arena *arena, Rs__IdentityUser *user, const char *old_hash);
 WAITS int  rules_judge(struct identity *identity, const char *user_id, struct slice password);   /* -EEXIST: it is one of the last. */
-/* --- catalog_filter.c: leaves what the project may see. --- */
+/* --- catalog.c: endpoint filters leave what the project may see. --- */
+const Rs__IdentityEndpointFilter *model_endpoint_filter(struct identity *identity, const char *project);
+const Rs__IdentityEndpointGroup  *model_endpoint_group(struct identity *identity, const char *id);
+bool id_listed(char *const *list, size_t count, const char *id);
 void catalog_filter(struct identity *identity, const char *project_id, json_t *catalog);
 enum { URL_MAX = 512 };
 

@@ -17,15 +17,6 @@ int project_depth(struct identity *identity, const Rs__IdentityProject *project)
     return depth;
 }
 
-bool project_has_children(struct identity *identity, const char *id)
-{
-    for (const struct mirror_record *o = identity->model.first[MODEL_PROJECT]; o; o = o->after) {
-        if (strcmp(MIRROR_MESSAGE(o, Rs__IdentityProject)->parent_id, id) == 0)
-            return true;
-    }
-    return false;
-}
-
 bool project_may_switch(struct identity *identity, const Rs__IdentityProject *project)
 {
     const Rs__IdentityProject *above = parent(identity, project);

@@ -416,3 +416,18 @@ int remove_role(struct identity *identity, const char *id)
     const Rs__IdentityRole *role = model_role(&identity->model, id);
     return role ? drop(identity, "role", id, role->domain_id, role->name) : -ENOENT;
 }
+
+bool limit_is_of(const Rs__IdentityLimit *limit, const Rs__IdentityRegisteredLimit *registered)
+{
+    return strcmp(limit->service_id, registered->service_id) == 0 && strcmp(limit->region_id, registered->region_id) == 0 &&
+           strcmp(limit->resource_name, registered->resource_name) == 0;
+}
+
+bool project_has_children(struct identity *identity, const char *id)
+{
+    for (const struct mirror_record *o = identity->model.first[MODEL_PROJECT]; o; o = o->after) {
+        if (strcmp(MIRROR_MESSAGE(o, Rs__IdentityProject)->parent_id, id) == 0)
+            return true;
+    }
+    return false;
+}
