@@ -1,10 +1,12 @@
 /* proxy/s3/auth.c - see auth.h: which kind of signature, times, forms of the body. */
 #include "proxy/s3/auth.h"
 
+#include <stdio.h>
 #include <strings.h>
 #include <time.h>
 
 #include "base/hex.h"
+#include "identity/iam.h"
 
 /* --- Times. --- */
 
@@ -218,4 +220,55 @@ struct slice s3_session_token(const struct http_request *rq)
     if (!token.size)
         token = http_query(rq, "X-Amz-Security-Token");
     return token.size ? token : http_query(rq, "x-amz-security-token");   /* Of version 2. */
+}
+
+/* --- Keys, from the identity service's memory, or from the token that came along. --- */
+
+static int open_session(const struct s3_key_source *source, struct slice access_key, const struct identity_context **ret_who,
+                        struct slice *ret_secret)
+{
+    int rc = iam_session_open(source->identity, source->arena, access_key, source->token, ret_who);
+
+    if (rc == 0)
+        *ret_secret = slice_str((*ret_who)->session->secret);
+    return rc == -ETIMEDOUT ? S3_EXPIRED_TOKEN : rc == -E_UNAUTHORIZED ? S3_INVALID_TOKEN : rc;
+}
+
+static int secret_of(void *ctx, struct slice access_key, const struct identity_context **ret_who,
+                     struct slice *ret_secret)
+{
+    struct s3_key_source *source = ctx;
+
+    return source->token.size ? open_session(source, access_key, ret_who, ret_secret)
+                              : identity_s3_key(source->identity, access_key, ret_who, ret_secret);
+}
+
+static int signing_key_of(void *ctx, struct slice access_key, struct slice date, struct slice region,
+                          struct slice service, const struct identity_context **ret_who, uint8_t ret_key[SHA256_BYTES])
+{
+    struct s3_key_source *source = ctx;
+    struct slice          secret;
+    int                   rc;
+
+    if (!source->token.size)
+        return identity_s3_signing_key(source->identity, access_key, date, region, service, ret_who, ret_key);
+    rc = open_session(source, access_key, ret_who, &secret);
+    if (rc == 0)
+        rc = sigv4_signing_key(secret, date, region, service, ret_key);
+    return rc;
+}
+
+struct s3_keys s3_keys_of(struct s3_key_source *source)
+{
+    return (struct s3_keys) { .ctx = source, .secret = secret_of, .signing_key = signing_key_of };
+}
+
+void s3_iso_time(uint64_t us, char out[40])
+{
+    time_t    s = (time_t)(us / 1000000);
+    struct tm tm;
+
+    gmtime_r(&s, &tm);
+    snprintf(out, 40, "%04d-%02d-%02dT%02d:%02d:%02d.%03uZ", (tm.tm_year + 1900) % 10000, tm.tm_mon + 1, tm.tm_mday,
+             tm.tm_hour, tm.tm_min, tm.tm_sec, (unsigned)(us % 1000000 / 1000));
 }

@@ -45,8 +45,13 @@ struct s3_keys {
     int (*signing_key)(void *ctx, struct slice access_key, struct slice date, struct slice region,
                        struct slice service, const struct identity_context **ret_who, uint8_t ret_key[SHA256_BYTES]);
 };
-struct s3_key_source;
-struct s3_keys s3_keys_of(struct s3_key_source *source);   /* who.c */
+/* Keys of identity's memory, and temporary ones: those come with a token, in which everything is. 'source' is borrowed. */
+struct s3_key_source {
+    struct identity *identity;
+    struct arena    *arena;
+    struct slice     token;   /* x-amz-security-token, if there is one. */
+};
+struct s3_keys s3_keys_of(struct s3_key_source *source);
 struct slice   s3_session_token(const struct http_request *rq);   /* Of header or query; empty: none. */
 
 struct s3_auth_options {
@@ -105,6 +110,7 @@ int sigv4_key(const struct s3_auth_options *options, const struct sigv4_credenti
 /* "20130524T000000Z", "2013-05-24T00:00:00[.000]Z", or an HTTP date; "+0000" and "-0000" mean GMT. */
 bool s3_time_parse(struct slice text, int64_t *ret_unix_s);
 void s3_timestamp(int64_t unix_s, char out[S3_TIMESTAMP]);
+void s3_iso_time(uint64_t us, char out[40]);   /* 2026-01-31T12:00:00.123Z */
 /* Parses x-amz-content-sha256; empty: unsigned. S3_INVALID_ARGUMENT, S3_NOT_IMPLEMENTED. */
 int s3_payload_parse(struct slice text, struct s3_auth *auth, struct error *err);
 /* The time of a signed request from x-amz-date or Date, near ours. S3_ACCESS_DENIED, S3_REQUEST_TIME_TOO_SKEWED. */

@@ -12,6 +12,7 @@
 
 #include "base/text.h"
 #include "proxy/s3/acl.h"
+#include "proxy/s3/auth.h"
 #include "proxy/s3/code.h"
 #include "proxy/s3/s3.h"
 

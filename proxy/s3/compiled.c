@@ -6,12 +6,10 @@
 
 enum { SLOTS = 2048 };   /* Of the hash table: a power of two, twice the entries. */
 
-enum kind { KIND_POLICY, KIND_PRINCIPAL, KIND_TRUST, KIND_CORS, KIND_LIFECYCLE };
-
 struct entry {
     struct entry *next;             /* In its slot. */
     struct entry *newer, *older;    /* By use. */
-    enum kind     kind;
+    compile_fn    compile;
     uint64_t      hash;
     struct slice  document, bucket; /* In the arena; bucket empty but for policies. */
     void         *value;
@@ -70,45 +68,17 @@ struct compiled *compiled_free(struct compiled *c)
     return NULL;
 }
 
-static int compile(struct entry *e, struct error *err)
-{
-    struct s3_policy *policy;
-    struct cors      *cors;
-    struct lifecycle *lifecycle;
-    int               rc;
-
-    switch (e->kind) {
-    case KIND_POLICY:
-        rc = s3_policy_parse(&e->arena, e->document, e->bucket, &policy, err);
-        e->value = rc ? NULL : policy;
-        return rc;
-    case KIND_PRINCIPAL: case KIND_TRUST:
-        rc = s3_policy_parse_for(&e->arena, e->document, e->kind == KIND_TRUST ? POLICY_OF_TRUST : POLICY_OF_PRINCIPAL,
-                                 &policy, err);
-        e->value = rc ? NULL : policy;
-        return rc;
-    case KIND_CORS:
-        rc = cors_parse(&e->arena, e->document, &cors, err);
-        e->value = rc ? NULL : cors;
-        return rc;
-    default:
-        rc = lifecycle_parse(&e->arena, e->document, &lifecycle, err);
-        e->value = rc ? NULL : lifecycle;
-        return rc;
-    }
-}
-
-static struct entry *find(struct compiled *c, enum kind kind, uint64_t hash, struct slice document,
+static struct entry *find(struct compiled *c, compile_fn compile, uint64_t hash, struct slice document,
                           struct slice bucket)
 {
     for (struct entry *e = c->slots[hash % SLOTS]; e; e = e->next)
-        if (e->hash == hash && e->kind == kind && slice_equal(e->bucket, bucket) && slice_equal(e->document, document))
+        if (e->hash == hash && e->compile == compile && slice_equal(e->bucket, bucket) && slice_equal(e->document, document))
             return e;
     return NULL;
 }
 
 /* What does not parse is not kept: it is never stored either. */
-static int add(struct compiled *c, enum kind kind, uint64_t hash, struct slice document, struct slice bucket,
+static int add(struct compiled *c, compile_fn compile, uint64_t hash, struct slice document, struct slice bucket,
                struct entry **ret, struct error *err)
 {
     struct entry *e = calloc(1, sizeof *e);
@@ -116,7 +86,7 @@ static int add(struct compiled *c, enum kind kind, uint64_t hash, struct slice d
 
     if (!e)
         return -ENOMEM;
-    e->kind = kind;
+    e->compile = compile;
     e->hash = hash;
     arena_init(&e->arena, COMPILED_ONE_BYTES_MAX);
     e->document = arena_dup(&e->arena, document);
@@ -124,7 +94,7 @@ static int add(struct compiled *c, enum kind kind, uint64_t hash, struct slice d
     if (!e->document.data || !e->bucket.data)
         rc = -ENOMEM;
     if (rc == 0)
-        rc = compile(e, err);
+        rc = compile(&e->arena, e->document, e->bucket, &e->value, err);
     if (rc) {
         entry_free(e);
         return rc;
@@ -143,11 +113,11 @@ static int add(struct compiled *c, enum kind kind, uint64_t hash, struct slice d
     return 0;
 }
 
-static int get(struct compiled *c, enum kind kind, struct slice document, struct slice bucket, const void **ret,
+int compiled_get(struct compiled *c, compile_fn compile, struct slice document, struct slice bucket, const void **ret,
                struct error *err)
 {
-    uint64_t      hash = XXH3_64bits_withSeed(document.data, document.size, (uint64_t)kind);
-    struct entry *e = find(c, kind, hash, document, bucket);
+    uint64_t      hash = XXH3_64bits(document.data, document.size);
+    struct entry *e = find(c, compile, hash, document, bucket);
     int           rc = 0;
 
     if (e) {
@@ -156,53 +126,40 @@ static int get(struct compiled *c, enum kind kind, struct slice document, struct
         link_newest(c, e);
     } else {
         c->stats.misses++;
-        rc = add(c, kind, hash, document, bucket, &e, err);
+        rc = add(c, compile, hash, document, bucket, &e, err);
     }
     if (rc == 0)
         *ret = e->value;
     return rc;
 }
 
+static int compile_bucket(struct arena *arena, struct slice document, struct slice bucket, void **ret, struct error *err)
+{
+    return s3_policy_parse(arena, document, bucket, (struct s3_policy **)ret, err);
+}
+
+static int compile_principal(struct arena *arena, struct slice document, struct slice bucket, void **ret, struct error *err)
+{
+    (void)bucket;
+    return s3_policy_parse_for(arena, document, POLICY_OF_PRINCIPAL, (struct s3_policy **)ret, err);
+}
+
+static int compile_trust(struct arena *arena, struct slice document, struct slice bucket, void **ret, struct error *err)
+{
+    (void)bucket;
+    return s3_policy_parse_for(arena, document, POLICY_OF_TRUST, (struct s3_policy **)ret, err);
+}
+
 int compiled_policy(struct compiled *c, struct slice document, struct slice bucket, const struct s3_policy **ret,
                     struct error *err)
 {
-    const void *value;
-    int         rc = get(c, KIND_POLICY, document, bucket, &value, err);
-
-    if (rc == 0)
-        *ret = value;
-    return rc;
+    return compiled_get(c, compile_bucket, document, bucket, (const void **)ret, err);
 }
 
 int compiled_policy_for(struct compiled *c, struct slice document, enum policy_use use, const struct s3_policy **ret,
                         struct error *err)
 {
-    const void *value;
-    int         rc = get(c, use == POLICY_OF_TRUST ? KIND_TRUST : KIND_PRINCIPAL, document, SLICE_NONE, &value, err);
-
-    if (rc == 0)
-        *ret = value;
-    return rc;
-}
-
-int compiled_cors(struct compiled *c, struct slice document, const struct cors **ret, struct error *err)
-{
-    const void *value;
-    int         rc = get(c, KIND_CORS, document, SLICE_NONE, &value, err);
-
-    if (rc == 0)
-        *ret = value;
-    return rc;
-}
-
-int compiled_lifecycle(struct compiled *c, struct slice document, const struct lifecycle **ret, struct error *err)
-{
-    const void *value;
-    int         rc = get(c, KIND_LIFECYCLE, document, SLICE_NONE, &value, err);
-
-    if (rc == 0)
-        *ret = value;
-    return rc;
+    return compiled_get(c, use == POLICY_OF_TRUST ? compile_trust : compile_principal, document, SLICE_NONE, (const void **)ret, err);
 }
 
 struct compiled_stats compiled_stats(const struct compiled *c)

@@ -7,9 +7,8 @@
 #ifndef PROXY_S3_COMPILED_H
 #define PROXY_S3_COMPILED_H
 
-#include "proxy/s3/cors.h"
-#include "proxy/s3/lifecycle.h"
 #include "proxy/s3/policy.h"
+#include "proxy/s3/xml.h"
 
 enum {
     COMPILED_COUNT_MAX = 1024,
@@ -22,14 +21,15 @@ struct compiled;
 struct compiled *compiled_new(void);                             /* NULL: memory is out. */
 struct compiled *compiled_free(struct compiled *compiled);       /* Accepts NULL; returns NULL. */
 
-/* What s3_policy_parse(), cors_parse() and lifecycle_parse() give, with their errors. */
+/* What 'compile' makes of the document, or its error. The function and the bucket are part of the key. */
+typedef int (*compile_fn)(struct arena *arena, struct slice document, struct slice bucket, void **ret, struct error *err);
+int compiled_get(struct compiled *compiled, compile_fn compile, struct slice document, struct slice bucket, const void **ret,
+                 struct error *err);
+/* What s3_policy_parse() gives. */
 int compiled_policy(struct compiled *compiled, struct slice document, struct slice bucket,
                     const struct s3_policy **ret, struct error *err);
 int compiled_policy_for(struct compiled *compiled, struct slice document, enum policy_use use,   /* Not of a bucket. */
                         const struct s3_policy **ret, struct error *err);
-int compiled_cors(struct compiled *compiled, struct slice document, const struct cors **ret, struct error *err);
-int compiled_lifecycle(struct compiled *compiled, struct slice document, const struct lifecycle **ret,
-                       struct error *err);
 
 struct compiled_stats {
     uint64_t hits, misses, dropped;

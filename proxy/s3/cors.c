@@ -226,3 +226,14 @@ int cors_answer(struct arena *arena, const struct cors_rule *rule, struct slice 
     *ret = a;
     return 0;
 }
+
+static int compile_cors(struct arena *arena, struct slice document, struct slice bucket, void **ret, struct error *err)
+{
+    (void)bucket;
+    return cors_parse(arena, document, (struct cors **)ret, err);
+}
+
+int compiled_cors(struct compiled *compiled, struct slice document, const struct cors **ret, struct error *err)
+{
+    return compiled_get(compiled, compile_cors, document, SLICE_NONE, (const void **)ret, err);
+}

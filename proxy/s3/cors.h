@@ -4,6 +4,7 @@
 #ifndef PROXY_S3_CORS_H
 #define PROXY_S3_CORS_H
 
+#include "proxy/s3/compiled.h"
 #include "proxy/s3/xml.h"
 
 enum { CORS_RULES_MAX = 100, CORS_ID_MAX = 255, CORS_BYTES_MAX = 64 * 1024, CORS_AGE_MAX_S = 0x7fffffff };
@@ -50,5 +51,8 @@ struct cors_answer {
 };
 int cors_answer(struct arena *arena, const struct cors_rule *rule, struct slice origin, struct slice headers,
                 struct cors_answer *ret);   /* -ENOMEM */
+
+/* cors_parse() through the cache. */
+int compiled_cors(struct compiled *compiled, struct slice document, const struct cors **ret, struct error *err);
 
 #endif

@@ -4,6 +4,7 @@
  * as ever. */
 #include "proxy/s3/call.h"
 #include "proxy/s3/compiled.h"
+#include "proxy/s3/cors.h"
 
 /* A preflight carries no credentials, but a presigned URL names a key, and so the name space of its bucket. */
 static const struct identity_context *presigner(struct s3_call *c)

@@ -8,19 +8,10 @@
 #include "proxy/s3/body.h"
 #include "proxy/s3/compiled.h"
 #include "proxy/s3/docs.h"
+#include "proxy/s3/lifecycle.h"
 #include "proxy/s3/lifecycle_work.h"
 #include "proxy/s3/object.h"
 #include "proxy/s3/xml.h"
-
-void s3_iso_time(uint64_t us, char out[40])
-{
-    time_t    s = (time_t)(us / 1000000);
-    struct tm tm;
-
-    gmtime_r(&s, &tm);
-    snprintf(out, 40, "%04d-%02d-%02dT%02d:%02d:%02d.%03uZ", (tm.tm_year + 1900) % 10000, tm.tm_mon + 1, tm.tm_mday,
-             tm.tm_hour, tm.tm_min, tm.tm_sec, (unsigned)(us % 1000000 / 1000));
-}
 
 struct slice s3_kept_header(const Rs__ObjectMeta *meta, const char *lower_name)
 {

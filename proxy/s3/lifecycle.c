@@ -566,3 +566,14 @@ const char *lifecycle_expiry_text(struct arena *arena, const struct lifecycle_du
     http_date((int64_t)(due->at_us / 1000000), date);
     return arena_printf(arena, "expiry-date=\"%s\", rule-id=\"%.*s\"", date, SLICE_ARG(id));
 }
+
+static int compile_lifecycle(struct arena *arena, struct slice document, struct slice bucket, void **ret, struct error *err)
+{
+    (void)bucket;
+    return lifecycle_parse(arena, document, (struct lifecycle **)ret, err);
+}
+
+int compiled_lifecycle(struct compiled *compiled, struct slice document, const struct lifecycle **ret, struct error *err)
+{
+    return compiled_get(compiled, compile_lifecycle, document, SLICE_NONE, (const void **)ret, err);
+}

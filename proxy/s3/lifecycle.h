@@ -6,6 +6,7 @@
 #define PROXY_S3_LIFECYCLE_H
 
 #include "proto/object.pb-c.h"
+#include "proxy/s3/compiled.h"
 #include "proxy/s3/xml.h"
 
 enum {
@@ -108,5 +109,8 @@ const char *lifecycle_expiry_text(struct arena *arena, const struct lifecycle_du
 /* When an upload will be aborted, for x-amz-abort-date and x-amz-abort-rule-id; false: never. */
 bool lifecycle_abort(const struct lifecycle *lifecycle, const struct lifecycle_subject *subject,
                      uint32_t day_s, struct lifecycle_due *ret);
+
+/* lifecycle_parse() through the cache. */
+int compiled_lifecycle(struct compiled *compiled, struct slice document, const struct lifecycle **ret, struct error *err);
 
 #endif

@@ -2,6 +2,7 @@
 #include "base/hex.h"
 #include "proxy/object/checksum.h"
 #include "proxy/s3/compiled.h"
+#include "proxy/s3/lifecycle.h"
 #include "proxy/s3/multipart.h"
 #include "proxy/s3/object.h"
 #include "proxy/s3/xml.h"

@@ -22,7 +22,6 @@ void         s3_add_header(struct s3_call *c, const char *name, struct slice val
 struct slice s3_etag_in(struct arena *arena, const Rs__ObjectMeta *meta);   /* As s3_etag(). */
 void         s3_header_checksum(struct s3_call *c, const Rs__ObjectMeta *meta);
 struct slice s3_kept_header(const Rs__ObjectMeta *meta, const char *lower_name);   /* data NULL: none. */
-void         s3_iso_time(uint64_t us, char out[40]);   /* 2026-01-31T12:00:00.123Z */
 /* The answer for a version that cannot be read: nothing there, or a delete marker ('object' as the service filled it). */
 WAITS int    s3_gone(struct s3_call *c, struct container *container, const struct s3_need *need,
                      const struct version_ref *version, const struct object *object);

@@ -3,7 +3,7 @@
 
 #include <strings.h>
 
-#include "proxy/s3/object.h"
+#include "proxy/s3/auth.h"
 
 /* --- Condition keys. --- */
 

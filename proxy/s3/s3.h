@@ -30,13 +30,6 @@ struct s3 {
     struct s3_logs        *logs;                   /* log_work.h; borrowed. NULL: no bucket can be logged. */
 };
 
-/* Keys of identity's memory, and temporary ones: those come with a token, in which everything is. 'source' is borrowed. */
-struct s3_key_source {
-    struct identity *identity;
-    struct arena    *arena;
-    struct slice     token;   /* x-amz-security-token, if there is one. */
-};
-
 /* AWS credentials, a bucket in front of one of our host names, or a path that is not one of the Swift dialect's. */
 bool s3_claims(const struct s3 *s3, const struct http_request *rq);
 bool s3_host_valid(struct slice name);   /* A DNS name that may be one of 'hosts'. Pure. */

@@ -5,10 +5,10 @@
 #define PROXY_S3_TOKEN_H
 
 #include "base/base64.h"
-#include "proxy/s3/call.h"
+#include "proxy/object/object.h"
 
 enum {
-    S3_TOKEN_NAME_MAX = S3_KEY_MAX + 8,
+    S3_TOKEN_NAME_MAX = OBJECT_NAME_MAX + 8,
     S3_TOKEN_TEXT_MAX = BASE64_SIZE(1 + S3_TOKEN_NAME_MAX)   /* With a NUL. */
 };
 

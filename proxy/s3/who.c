@@ -7,47 +7,6 @@
 #include "proxy/s3/body.h"
 #include "proxy/s3/receive.h"
 
-/* --- Keys, from the identity service's memory, or from the token that came along. --- */
-
-static int open_session(const struct s3_key_source *source, struct slice access_key, const struct identity_context **ret_who,
-                        struct slice *ret_secret)
-{
-    int rc = iam_session_open(source->identity, source->arena, access_key, source->token, ret_who);
-
-    if (rc == 0)
-        *ret_secret = slice_str((*ret_who)->session->secret);
-    return rc == -ETIMEDOUT ? S3_EXPIRED_TOKEN : rc == -E_UNAUTHORIZED ? S3_INVALID_TOKEN : rc;
-}
-
-static int secret_of(void *ctx, struct slice access_key, const struct identity_context **ret_who,
-                     struct slice *ret_secret)
-{
-    struct s3_key_source *source = ctx;
-
-    return source->token.size ? open_session(source, access_key, ret_who, ret_secret)
-                              : identity_s3_key(source->identity, access_key, ret_who, ret_secret);
-}
-
-static int signing_key_of(void *ctx, struct slice access_key, struct slice date, struct slice region,
-                          struct slice service, const struct identity_context **ret_who, uint8_t ret_key[SHA256_BYTES])
-{
-    struct s3_key_source *source = ctx;
-    struct slice          secret;
-    int                   rc;
-
-    if (!source->token.size)
-        return identity_s3_signing_key(source->identity, access_key, date, region, service, ret_who, ret_key);
-    rc = open_session(source, access_key, ret_who, &secret);
-    if (rc == 0)
-        rc = sigv4_signing_key(secret, date, region, service, ret_key);
-    return rc;
-}
-
-struct s3_keys s3_keys_of(struct s3_key_source *source)
-{
-    return (struct s3_keys) { .ctx = source, .secret = secret_of, .signing_key = signing_key_of };
-}
-
 struct s3_auth_options s3_auth_options(struct s3_call *c)
 {
     c->keys = (struct s3_key_source) { .identity = c->s3->identity, .arena = c->arena, .token = s3_session_token(c->rq) };

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proxy/s3/cors.h"
+#include "proxy/s3/lifecycle.h"
 #include "tests/lib/test.h"
 
 static struct compiled *compiled;
