@@ -116,7 +116,7 @@ WAITS static int create_container(struct bench *b, struct error *err)
     bench_client_done(&client);
     if (rc)
         return error_set(err, rc, "cannot reach %s: %s", b->target.origin.address, error_text(rc));
-    if (answer.status / 100 != 2)
+    if (answer.status / 100 != 2 && !(b->options.s3_key && answer.status == 409))   /* The bucket exists. */
         return error_set(err, -EINVAL, "creating the container %s was answered with status %d", b->target.path,
                          answer.status);
     return 0;
@@ -459,6 +459,16 @@ static int check(const struct cli_command *command, struct bench *b)
         return cli_usage(command, "--size must be a number of bytes up to 5g, not '%s'", o->size_text);
     if (!o->url && !o->auth_url)
         return cli_usage(command, "--url or --auth-url is needed");
+    if ((o->s3_key || o->s3_secret || o->region) && !(o->s3_key && o->s3_secret && o->s3_secret[0]))
+        return cli_usage(command, "S3 needs both --s3-key and --s3-secret");
+    if (o->s3_key && (o->token || o->auth_url || o->policy || b->op == BENCH_LIST))
+        return cli_usage(command, "--token, --auth-url, --policy and --op list are for Swift, not for S3");
+    o->region = o->region ? o->region : "us-east-1";
+    if (o->s3_key && (strpbrk(o->s3_key, " ,\r\n") || strpbrk(o->region, " ,/\r\n")))
+        return cli_usage(command, "--s3-key or --region has a character that is not allowed");
+    for (uint32_t i = 0; o->s3_key && i < o->headers.count; i++)
+        if (strncasecmp(o->headers.value[i], "x-amz-", 6) == 0)
+            return cli_usage(command, "--header cannot add x-amz- headers: they would not be signed");
     if (o->prefix[strcspn(o->prefix, " %?#&\r\n")] || strlen(o->prefix) > 256)
         return cli_usage(command, "--prefix must be short and need no escaping");
     if (o->policy && (strpbrk(o->policy, "\r\n") || strlen(o->policy) > 128))
@@ -488,36 +498,39 @@ int cmd_bench(int argc, char **argv)
         .create = true, .progress = isatty(STDERR_FILENO),
     };
     const struct cli_option options[] = {
-        { "url", CLI_STRING, "URL", "the container, or with --container the account", &o->url, 0, 0 },
-        { "container", CLI_STRING, "NAME", "is added to the URL (default after a login: bench)", &o->container, 0, 0 },
-        { "token", CLI_STRING, "TOKEN", "sent as X-Auth-Token", &o->token, 0, 0 },
-        { "auth-url", CLI_STRING, "URL", "log in there first (Swift v1: .../auth/v1.0)", &o->auth_url, 0, 0 },
-        { "user", CLI_STRING, "USER", "for --auth-url", &o->user, 0, 0 },
-        { "key", CLI_STRING, "KEY", "for --auth-url", &o->key, 0, 0 },
-        { "header", CLI_LIST, "LINE", "another header for every request; may be repeated", &o->headers, 0, 0 },
-        { "ca", CLI_STRING, "FILE", "trust this certificate authority", &o->ca, 0, 0 },
-        { "op", CLI_STRING, "OP", "put, get, head, delete, list or mixed", &o->op, 0, 0 },
-        { "size", CLI_STRING, "BYTES", "of an object, with k, m or g (4k)", &o->size_text, 0, 0 },
-        { "concurrency", CLI_U64, "N", "requests at once (16)", &o->concurrency, 1, BENCH_CONCURRENCY_MAX },
-        { "secs", CLI_U64, "N", "stop after so long", &o->seconds, 1, 7 * 24 * 3600 },
-        { "count", CLI_U64, "N", "stop after so many operations", &o->count, 1, 0 },
-        { "objects", CLI_U64, "N", "that exist, or to write over and over; mixed: 1000", &o->objects, 1, BENCH_OBJECTS_MAX },
-        { "start", CLI_U64, "N", "number of the first object (0)", &o->start, 0, BENCH_OBJECTS_MAX },
-        { "sequential", CLI_BOOL, NULL, "get and head: each object once, in order", &o->sequential, 0, 0 },
-        { "ledger", CLI_STRING, "FILE", "put: append what was acknowledged; else: these are the objects", &o->ledger, 0, 0 },
-        { "prefix", CLI_STRING, "TEXT", "objects are called TEXT and ten digits (o)", &o->prefix, 0, 0 },
-        { "limit", CLI_U64, "N", "entries of a page of a listing (1000)", &o->limit, 1, 10000 },
-        { "policy", CLI_STRING, "NAME", "storage policy of a container that is created", &o->policy, 0, 0 },
-        { "create", CLI_BOOL, NULL, "put and mixed: create the container first (default)", &o->create, 0, 0 },
-        { "seed", CLI_U64, "N", "decides all contents and choices (1)", &o->seed, 0, 0 },
-        { "verify", CLI_BOOL, NULL, "get: every byte; put: the MD5 ETag; list: the number of entries", &o->verify, 0, 0 },
-        { "timeout", CLI_U64, "SECS", "for one operation (120)", &o->timeout_s, 1, 3600 },
-        { "pid", CLI_LIST, "PID", "of the server: report its CPU and memory; may be repeated", &o->pids, 0, 0 },
-        { "progress", CLI_BOOL, NULL, "draw a progress bar on stderr (default on a terminal)", &o->progress, 0, 0 },
-        { "json", CLI_BOOL, NULL, "print one JSON object", &o->json, 0, 0 },
+        { "url", CLI_STRING, "URL", "container or bucket URL; with --container, the account or S3 endpoint", &o->url, 0, 0 },
+        { "container", CLI_STRING, "NAME", "container to append to the URL (default with --auth-url: bench)", &o->container, 0, 0 },
+        { "token", CLI_STRING, "TOKEN", "Swift token, sent as X-Auth-Token", &o->token, 0, 0 },
+        { "auth-url", CLI_STRING, "URL", "get a token from this Swift v1 endpoint (.../auth/v1.0)", &o->auth_url, 0, 0 },
+        { "user", CLI_STRING, "USER", "PROJECT:USER for --auth-url", &o->user, 0, 0 },
+        { "key", CLI_STRING, "KEY", "password for --auth-url", &o->key, 0, 0 },
+        { "s3-key", CLI_STRING, "KEY", "S3 access key: use S3 (Signature Version 4, path style) instead of Swift", &o->s3_key, 0, 0 },
+        { "s3-secret", CLI_STRING, "SECRET", "S3 secret key", &o->s3_secret, 0, 0 },
+        { "region", CLI_STRING, "NAME", "S3 region to sign for (default: us-east-1)", &o->region, 0, 0 },
+        { "header", CLI_LIST, "LINE", "add 'Name: value' to every request (repeatable)", &o->headers, 0, 0 },
+        { "ca", CLI_STRING, "FILE", "CA certificate for HTTPS (PEM)", &o->ca, 0, 0 },
+        { "op", CLI_STRING, "OP", "operation: put, get, head, delete, list or mixed", &o->op, 0, 0 },
+        { "size", CLI_STRING, "BYTES", "object size, with optional suffix k, m or g (default: 4k)", &o->size_text, 0, 0 },
+        { "concurrency", CLI_U64, "N", "number of parallel requests (default: 16)", &o->concurrency, 1, BENCH_CONCURRENCY_MAX },
+        { "secs", CLI_U64, "N", "stop after N seconds", &o->seconds, 1, 7 * 24 * 3600 },
+        { "count", CLI_U64, "N", "stop after N operations", &o->count, 1, 0 },
+        { "objects", CLI_U64, "N", "number of objects to read, delete or overwrite (default for mixed: 1000)", &o->objects, 1, BENCH_OBJECTS_MAX },
+        { "start", CLI_U64, "N", "number of the first object (default: 0)", &o->start, 0, BENCH_OBJECTS_MAX },
+        { "sequential", CLI_BOOL, NULL, "get, head: read each object once, in order", &o->sequential, 0, 0 },
+        { "ledger", CLI_STRING, "FILE", "put: append acknowledged object numbers to FILE; get, head, delete: use the objects in FILE", &o->ledger, 0, 0 },
+        { "prefix", CLI_STRING, "TEXT", "object name prefix, followed by ten digits (default: o)", &o->prefix, 0, 0 },
+        { "limit", CLI_U64, "N", "list: entries per page (default: 1000)", &o->limit, 1, 10000 },
+        { "policy", CLI_STRING, "NAME", "storage policy for a new Swift container", &o->policy, 0, 0 },
+        { "create", CLI_BOOL, NULL, "put, mixed: create the container first (default: on)", &o->create, 0, 0 },
+        { "seed", CLI_U64, "N", "random seed for object contents and access order (default: 1)", &o->seed, 0, 0 },
+        { "verify", CLI_BOOL, NULL, "verify downloaded bytes, upload ETags and listing lengths", &o->verify, 0, 0 },
+        { "timeout", CLI_U64, "SECS", "timeout per operation (default: 120)", &o->timeout_s, 1, 3600 },
+        { "pid", CLI_LIST, "PID", "report CPU and memory use of this server process (repeatable)", &o->pids, 0, 0 },
+        { "progress", CLI_BOOL, NULL, "show a progress bar on stderr (default: on for a terminal)", &o->progress, 0, 0 },
+        { "json", CLI_BOOL, NULL, "print the results as JSON", &o->json, 0, 0 },
         CLI_END
     };
-    const struct cli_command command = { "ringstack bench", "Generates object load over HTTP and checks the answers.", NULL,
+    const struct cli_command command = { "ringstack bench", "Benchmark a Swift or S3 endpoint: report throughput, latency and errors.", NULL,
                                          0, 0, options };
     int status = cli_parse(&command, argc, argv, NULL);
 

@@ -66,12 +66,14 @@ WAITS static int send_call(struct bench_client *client, const struct bench_call 
     char             headers[BENCH_HEADERS_MAX + 4096];
     struct http_call http = { .method = call->method, .target = call->path, .host = client->target->origin.authority, .headers = headers };
 
-    snprintf(headers, sizeof headers, "User-Agent: ringstack-bench\r\n%s%s", b->headers, call->headers ? call->headers : "");
+    int used = snprintf(headers, sizeof headers, "User-Agent: ringstack-bench\r\n%s%s", b->headers, call->headers ? call->headers : "");
     if (call->has_body) {
         http.body = call->body_size ? body_piece(b, call, 0) : SLICE("");
         http.body_more = call->body_size - http.body.size;
     }
-    int rc = http_send(client->conn, &http, deadline);
+    int rc = b->options.s3_key ? bench_s3_sign(b, &http, headers + used, sizeof headers - (size_t)used) : 0;
+    if (rc == 0)
+        rc = http_send(client->conn, &http, deadline);
     while (rc == 0 && http.body_more) {
         struct slice piece = body_piece(b, call, call->body_size - http.body_more);
         rc = conn_write(client->conn, &(struct iovec) { (void *)(uintptr_t)piece.data, piece.size }, 1, deadline);

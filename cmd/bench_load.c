@@ -117,7 +117,7 @@ static bool judge(struct bench *b, enum bench_op op, uint64_t number, const stru
         note_error(b, text, op, number);
         return false;
     }
-    if (good && expect == EXISTS_NOT)
+    if (good && expect == EXISTS_NOT && !(b->options.s3_key && op == BENCH_DELETE))   /* S3 deletes a missing key with 204. */
         wrong = "it is there, though its deletion was acknowledged";
     else if (good && op == BENCH_GET && (answer->differs || answer->size != b->options.size))
         wrong = "the content is not what was written";

@@ -3,6 +3,7 @@
  *   bench.c         options, the run, the report
  *   bench_load.c    workers: which operation on which object next, and is the answer right
  *   bench_client.c  one HTTP connection
+ *   bench_s3.c      S3 signatures
  *   bench_stats.c   latencies, CPU of the server's processes */
 #ifndef CMD_BENCH_PRIVATE_H
 #define CMD_BENCH_PRIVATE_H
@@ -27,6 +28,7 @@ enum { BENCH_OPS = BENCH_MIXED + 1 };
 
 struct bench_options {
     const char *url, *token, *auth_url, *user, *key, *op, *container, *prefix, *policy, *ca, *size_text, *ledger;
+    const char *s3_key, *s3_secret, *region;
     uint64_t    size, concurrency, seconds, count, objects, start, seed, limit, timeout_s;
     bool        verify, json, sequential, create, progress;
     struct cli_list headers, pids;
@@ -107,6 +109,8 @@ void       bench_client_done(struct bench_client *client);
 WAITS int  bench_call(struct bench_client *client, const struct bench_call *call, struct bench_answer *ret);
 /* "http://host[:port]/path". */
 int        bench_parse_url(const char *url, struct bench_target *ret, struct error *err);
+/* The header lines that sign a request without a query. -E_LIMIT, -E_SYNTAX, -ENOMEM. */
+int        bench_s3_sign(const struct bench *b, const struct http_call *call, char *out, size_t capacity);
 
 /* --- Load. --- */
 WAITS void bench_worker(struct bench *bench, uint32_t index);
