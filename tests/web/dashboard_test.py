@@ -3,23 +3,17 @@
 
   dashboard_test.py [NAME]...    (default: all of images volumes objects object_names networks groups addresses keys server looks)
 
-WEB_PICTURES=DIR leaves screenshots there. GUEST names a folder with guest.qcow2, or with the recipe build-guest: without one, or without root,
-no server starts, and its screen is not looked at."""
+WEB_PICTURES=DIR leaves screenshots there. The server test needs root and the tiny guest (`make test-images`)."""
 import contextlib
 import os
 import sys
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path[:0] = [os.path.join(TOP, 'tests', folder) for folder in ('api', 'clients', 'web')]
+sys.path[:0] = [os.path.join(TOP, 'tests', folder) for folder in ('api', 'guest', 'web')]
 import console_text
-import guest_vm
+import images as guest_images
+from browser import Browser, downloaded
 from cloud import PASSWORD, Cloud, Report, check, payload
-
-try:
-    from browser import Browser, downloaded
-except ImportError as missing:
-    print('ok dashboard # SKIP %s' % missing)
-    sys.exit(0)
 
 MIB = 1024 * 1024
 PICTURES = os.environ.get('WEB_PICTURES')
@@ -188,21 +182,10 @@ def keys(browser, cloud):
     check(b'PRIVATE KEY' in downloaded(browser, os.path.join(cloud.dir, 'downloads/mine.pem')))
 
 
-def guest_image(directory):
-    """The path of an image that boots to a login prompt; None where servers cannot start, or nobody can make one."""
-    ready = os.path.join(guest_vm.FOLDER, 'guest.qcow2')
-    if os.geteuid() != 0 or os.path.exists(ready):
-        return ready if os.geteuid() == 0 else None
-    if guest_vm.missing():
-        return None
-    guest_vm.build_image(os.path.join(directory, 'guest.qcow2'))
-    return os.path.join(directory, 'guest.qcow2')
-
-
 def server(browser, cloud):
     """The five steps: from nothing to a server, and to its login prompt on its screen in the page."""
-    image = guest_image(cloud.dir)
-    upload_image(browser, image or write(cloud.dir, 'blank.raw', bytes(MIB)), 'guest')
+    check(os.geteuid() == 0, 'servers need root')
+    upload_image(browser, guest_images.path('guest.qcow2'), 'guest')
     browser.click('Launch a server')
     browser.fill(volumeName='records', size=1)
     picture(browser, 'launch')
@@ -218,18 +201,17 @@ def server(browser, cloud):
     browser.sees('Show it in the list', 60)
     browser.click('Show it in the list')
     browser.row('first')
-    if image:
-        browser.row_says('first', 'active', BOOT_S)
-        picture(browser, 'servers')
-        browser.act('first', 'Open the screen')
-        browser.until('login: on the screen', lambda: any('login:' in line for line in screen(browser)), BOOT_S)
-        picture(browser, 'screen')
-        by_url(browser, cloud)
-        browser.click('Serial line')
-        browser.until('login: on the serial line', lambda: browser.type('\n') or 'login:' in browser.find('.xterm-rows').text)
-        browser.click('Networks', '.side a')
-        browser.until('the server in the drawing', lambda: 'first' in browser.find('.topology svg').text)
-        picture(browser, 'networks')
+    browser.row_says('first', 'active', BOOT_S)
+    picture(browser, 'servers')
+    browser.act('first', 'Open the screen')
+    browser.until('login: on the screen', lambda: any('login:' in line for line in screen(browser)), BOOT_S)
+    picture(browser, 'screen')
+    by_url(browser, cloud)
+    browser.click('Serial line')
+    browser.until('login: on the serial line', lambda: browser.type('\n') or 'login:' in browser.find('.xterm-rows').text)
+    browser.click('Networks', '.side a')
+    browser.until('the server in the drawing', lambda: 'first' in browser.find('.topology svg').text)
+    picture(browser, 'networks')
     browser.click('Servers')
     browser.act('first', 'Delete')
     browser.submit('Delete')
