@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/cli.h"
 #include "base/env_kernel.h"
+#include "base/hex.h"
 #include "base/log.h"
 #include "base/record.h"
 #include "cmd/cluster.h"
@@ -45,25 +46,10 @@ static json_t *hex(const void *data, size_t size)
 
     if (!text)
         return json_null();
-    for (size_t i = 0; i < size; i++)
-        snprintf(text + 2 * i, 3, "%02x", p[i]);
-    text[2 * size] = 0;
+    hex_encode(text, p, size);
     value = json_string(text);
     free(text);
     return value;
-}
-
-static bool unhex(const char *text, uint8_t *out, size_t size)
-{
-    if (strlen(text) != 2 * size || strspn(text, "0123456789abcdefABCDEF") != 2 * size)
-        return false;
-    for (size_t i = 0; i < size; i++) {
-        unsigned byte;
-
-        sscanf(text + 2 * i, "%2x", &byte);
-        out[i] = (uint8_t)byte;
-    }
-    return true;
 }
 
 /* Names may hold any bytes; what is not printable is escaped. */
@@ -342,7 +328,7 @@ WAITS static int inspect_row(struct inspection *in)
     uint8_t         shard[SHARD_ID_BYTES];
     int             rc;
 
-    if (!unhex(in->arg1, shard, sizeof shard) || strlen(in->arg2) > ROW_NAME_MAX)
+    if (!hex_decode(shard, sizeof shard, slice_str(in->arg1)) || strlen(in->arg2) > ROW_NAME_MAX)
         return fail(in, -EINVAL, "a shard id is 32 hex digits, a name at most 2048 bytes");
     rc = index_open(in, &kv);
     if (rc)
@@ -477,7 +463,7 @@ WAITS static int inspect_blob(struct inspection *in)
     int                 rc;
 
     json_object_set_new(in->out, "chunks", l.chunks);
-    if (!unhex(in->arg1, from + 1, 16))
+    if (!hex_decode(from + 1, 16, slice_str(in->arg1)))
         return fail(in, -EINVAL, "a blob id is 32 hex digits");
     memcpy(to, from, sizeof from);
     to[17] = 0xff;

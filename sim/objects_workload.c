@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "base/hex.h"
 #include "proxy/object/object.h"
 
 COUNTER(sim_objects_read, "Simulator: objects read back whole and compared.");
@@ -333,8 +334,7 @@ static WAITS void do_put(struct run *run, struct life *life, uint32_t client, ui
         const uint8_t  *md5 = object_put_md5(put);
         struct content *content = content_of(run, id);
 
-        for (int i = 0; i < 16; i++)
-            snprintf(content->etag + 2 * i, 3, "%02x", md5[i]);
+        hex_encode(content->etag, md5, 16);
         content->hashed = true;
         if (kind == HISTORY_SWAP && expected == 0)
             condition.must_be_missing = true;

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "base/hex.h"
 #include "base/log.h"
 #include "storage/blob_store.h"
 #include "storage/disk_log.h"
@@ -40,8 +41,7 @@ static int identity_format(char out[IDENTITY_BYTES_MAX], uint64_t cluster_id, co
 {
     int n = snprintf(out, IDENTITY_BYTES_MAX, "ringstack-device 1\ncluster %016" PRIx64 "\ndevice ", cluster_id);
 
-    for (int i = 0; i < 16; i++)
-        n += snprintf(out + n, IDENTITY_BYTES_MAX - (size_t)n, "%02x", uuid[i]);
+    n += (int)hex_encode(out + n, uuid, 16);
     n += snprintf(out + n, IDENTITY_BYTES_MAX - (size_t)n, "\nid %u\n", id);
     n += snprintf(out + n, IDENTITY_BYTES_MAX - (size_t)n, "checksum %016" PRIx64 "\n",
                   (uint64_t)XXH3_64bits(out, (size_t)n));
@@ -59,14 +59,8 @@ static int identity_parse(const char *text, uint64_t *ret_cluster, uint8_t ret_u
         return -E_TOO_NEW;
     if (sscanf(text, "ringstack-device 1\ncluster %16" SCNx64 "\ndevice %32[0-9a-f]\nid %5u\n", ret_cluster, hex,
                ret_id) != 3 ||
-        strlen(hex) != 32 || *ret_id >= RING_NONE)
+        !hex_decode(ret_uuid, 16, slice_str(hex)) || *ret_id >= RING_NONE)
         return -E_CORRUPT;
-    for (int i = 0; i < 16; i++) {
-        unsigned byte;
-
-        sscanf(hex + 2 * i, "%2x", &byte);
-        ret_uuid[i] = (uint8_t)byte;
-    }
     identity_format(again, *ret_cluster, ret_uuid, (uint16_t)*ret_id);
     return strcmp(again, text) == 0 ? 0 : -E_CORRUPT;
 }
