@@ -4,13 +4,12 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <stdarg.h>
+#include <liburing.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/uio.h>
 #include <time.h>
@@ -106,21 +105,10 @@ READ(preadv2, (int fd, const struct iovec *iov, int count, off_t at, int flags),
 READ(preadv64v2, (int fd, const struct iovec *iov, int count, off_t at, int flags), (fd, iov, count, at, flags))
 
 /* Without io_uring, all reads come by here. */
-long syscall(long number, ...)
+int io_uring_queue_init_params(unsigned entries, struct io_uring *ring, struct io_uring_params *params)
 {
-    static __typeof__(&syscall) real;
-    va_list                     list;
-    long                        a[6];
-
-    if (!real)
-        real = REAL(syscall);
-    if (number == SYS_io_uring_setup) {
-        errno = ENOSYS;
-        return -1;
-    }
-    va_start(list, number);
-    for (int i = 0; i < 6; i++)
-        a[i] = va_arg(list, long);
-    va_end(list);
-    return real(number, a[0], a[1], a[2], a[3], a[4], a[5]);
+    (void)entries;
+    (void)ring;
+    (void)params;
+    return -ENOSYS;
 }
