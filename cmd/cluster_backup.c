@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/base64.h"
 #include "base/cli.h"
 #include "base/env_kernel.h"
 #include "base/log.h"
@@ -19,7 +20,6 @@
 #include "cmd/commands.h"
 #include "cmd/operator.h"
 #include "control/dump.h"
-#include "proxy/object/checksum.h"
 
 enum { DUMP_TRIES = 3, MIB = 1024 * 1024 };
 

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/base64.h"
+#include "base/hex.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "cmd/cloud_private.h"
@@ -24,9 +26,8 @@ void join_token_text(const struct join_token *token, char ret[TOKEN_TEXT_BYTES])
     char plain[TOKEN_ADDRESS_MAX + 2 * TOKEN_SECRET_BYTES + 2 * CA_FINGERPRINT_BYTES + 3];
     int  n = snprintf(plain, sizeof plain, "%s/%s/", token->address, token->secret);
 
-    for (int i = 0; i < CA_FINGERPRINT_BYTES; i++)
-        n += snprintf(plain + n, sizeof plain - (size_t)n, "%02x", token->fingerprint[i]);
-    token_base64(ret, (const uint8_t *)plain, (size_t)n);
+    n += (int)hex_encode(plain + n, token->fingerprint, CA_FINGERPRINT_BYTES);
+    base64url_encode(ret, (const uint8_t *)plain, (size_t)n);
 }
 
 int join_token_parse(const char *text, struct join_token *ret, struct error *err)
@@ -34,19 +35,16 @@ int join_token_parse(const char *text, struct join_token *ret, struct error *err
     char              plain[TOKEN_TEXT_BYTES + 1];
     struct join_token token;
     size_t            size = 0;
-    unsigned          byte;
 
-    bool good = strlen(text) < TOKEN_TEXT_BYTES && token_unbase64((uint8_t *)plain, TOKEN_TEXT_BYTES, slice_str(text), &size) == 0;
+    bool good = strlen(text) < TOKEN_TEXT_BYTES && base64url_decode((uint8_t *)plain, TOKEN_TEXT_BYTES, slice_str(text), &size) == 0;
     plain[good ? size : 0] = '\0';
     char *secret = strchr(plain, '/'), *fingerprint = secret ? strchr(secret + 1, '/') : NULL;
     good = good && strlen(plain) == size && fingerprint && secret - plain < TOKEN_ADDRESS_MAX && fingerprint - secret - 1 == 2 * TOKEN_SECRET_BYTES &&
-           strlen(fingerprint + 1) == 2 * CA_FINGERPRINT_BYTES && strspn(fingerprint + 1, "0123456789abcdef") == 2 * CA_FINGERPRINT_BYTES;
+           hex_decode_lower(token.fingerprint, CA_FINGERPRINT_BYTES, slice_str(fingerprint + 1));
     if (!good)
         return error_set(err, -E_SYNTAX, "this is not a join token; 'ringstack cluster token' prints one");
     snprintf(token.address, sizeof token.address, "%.*s", (int)(secret - plain), plain);
     snprintf(token.secret, sizeof token.secret, "%.*s", 2 * TOKEN_SECRET_BYTES, secret + 1);
-    for (int i = 0; i < CA_FINGERPRINT_BYTES && sscanf(fingerprint + 1 + 2 * i, "%2x", &byte) == 1; i++)
-        token.fingerprint[i] = (uint8_t)byte;
     if (!member_address_good(token.address))
         return error_set(err, -E_SYNTAX, "this is not a join token: it leads nowhere");
     *ret = token;

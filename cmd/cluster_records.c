@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/record.h"
 #include "base/text.h"
 #include "cmd/cloud.h"
@@ -293,8 +294,7 @@ static void token_key(const char *secret, char key[MEMBER_KEY_MAX])
     int     n = snprintf(key, MEMBER_KEY_MAX, "cluster/token/");
 
     SHA256((const uint8_t *)secret, strlen(secret), hash);
-    for (size_t i = 0; i < sizeof hash; i++)
-        n += snprintf(key + n, MEMBER_KEY_MAX - (size_t)n, "%02x", hash[i]);
+    hex_encode(key + n, hash, sizeof hash);
 }
 
 int members_token(struct env *env, struct control *control, uint32_t seconds, char ret_secret[2 * TOKEN_SECRET_BYTES + 1], struct error *err)
@@ -304,8 +304,7 @@ int members_token(struct env *env, struct control *control, uint32_t seconds, ch
     char             key[MEMBER_KEY_MAX];
 
     env_random(env, bytes, sizeof bytes);
-    for (size_t i = 0; i < sizeof bytes; i++)
-        snprintf(ret_secret + 2 * i, 3, "%02x", bytes[i]);
+    hex_encode(ret_secret, bytes, sizeof bytes);
     token.expires_ms = (uint64_t)(env_wall(env) / NS_PER_MS) + seconds * 1000ull;
     token_key(ret_secret, key);
     return put_record(control, key, &token.base, err);

@@ -8,7 +8,6 @@
 #ifndef IDENTITY_TOKEN_H
 #define IDENTITY_TOKEN_H
 
-#include "base/base64.h"
 #include "base/error.h"
 #include "base/slice.h"
 #include "identity/identity.h"
@@ -59,8 +58,5 @@ int token_open_bytes(struct token_ring *ring, enum token_use use, struct slice s
 int token_seal(struct token_ring *ring, struct env *env, const struct token *token, char ret_text[TOKEN_TEXT_MAX]);
 /* -E_UNAUTHORIZED: not sealed by us, or damaged. Says nothing about expiry or revocation. */
 int token_unseal(struct token_ring *ring, struct slice text, struct token *ret_token);
-
-#define token_base64 base64url_encode
-#define token_unbase64 base64url_decode
 
 #endif

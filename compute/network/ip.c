@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "base/text.h"
 
 static int width(int version) { return version == 4 ? 32 : 128; }
@@ -84,19 +85,13 @@ bool prefixes_overlap(struct prefix a, struct prefix b)
     return prefix_has(a, b.first) || prefix_has(b, a.first);
 }
 
-static int hex(char c)
-{
-    return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 static bool mac_bytes(const char *text, uint8_t out[6])
 {
     if (strlen(text) != MAC_TEXT_MAX - 1)
         return false;
     for (int i = 0; i < 6; i++, text += 3) {
-        if (hex(text[0]) < 0 || hex(text[1]) < 0 || (i < 5 && text[2] != ':' && text[2] != '-'))
+        if (!hex_decode(&out[i], 1, slice_of(text, 2)) || (i < 5 && text[2] != ':' && text[2] != '-'))
             return false;
-        out[i] = (uint8_t)(hex(text[0]) << 4 | hex(text[1]));
     }
     return true;
 }
