@@ -12,6 +12,7 @@
 #include "base/heir.h"
 #include "base/log.h"
 #include "base/rpc_tcp.h"
+#include "cmd/cloud_aws.h"
 #include "cmd/cloud_private.h"
 #include "cmd/cluster_etcd.h"
 #include "cmd/cluster_join.h"
@@ -19,7 +20,7 @@
 #include "cmd/healing.h"
 #include "cmd/operator.h"
 #include "cmd/ring_file.h"
-#include "proxy/aws/aws.h"
+#include "proxy/aws/web_keys.h"
 #include "proxy/http/metrics.h"
 #include "proxy/s3/lifecycle_work.h"
 #include "proxy/s3/log_work.h"
@@ -248,11 +249,21 @@ struct dialects {
     struct aws   aws;
 };
 
+static bool is_aws_call(const struct dialects *dialects, const struct http_request *rq)
+{
+    struct slice bucket;
+
+    if (!aws_claims(rq))
+        return false;
+    (void)s3_host_bucket(&dialects->s3, rq->host, &bucket);
+    return bucket.size == 0;
+}
+
 WAITS static void objects_handle(void *ctx, struct http_request *rq)
 {
     struct dialects *dialects = ctx;
 
-    if (aws_claims(&dialects->aws, rq))
+    if (is_aws_call(dialects, rq))
         aws_handle(&dialects->aws, rq);
     else if (s3_claims(&dialects->s3, rq))
         s3_handle(&dialects->s3, rq);
@@ -296,7 +307,10 @@ WAITS static int listen_objects(struct cloud *cloud, struct error *err)
                                 .lifecycle_day_s = cloud->plan->s3_day_s };
     for (uint32_t i = 0; i < cloud->plan->s3_host_count; i++)
         dialects.s3.hosts[i] = cloud->plan->s3_hosts[i];
-    dialects.aws = (struct aws) { .s3 = &dialects.s3, .identity = cloud->identity, .kms = cloud->kms };
+    if (s3_ready(&dialects.s3) != 0)
+        return error_set(err, -ENOMEM, "out of memory");
+    dialects.aws = (struct aws) { .services = aws_services, .region = dialects.s3.region, .compiled = dialects.s3.compiled,
+                                  .identity = cloud->identity, .kms = cloud->kms };
     dialects.cloud = cloud;
     cloud->s3 = &dialects.s3;
     cloud->aws = &dialects.aws;
@@ -588,7 +602,7 @@ static void cloud_free(struct cloud *cloud)
     http_server_free(cloud->operator_);
     http_server_free(cloud->join);
     if (cloud->aws)
-        aws_done(cloud->aws);
+        cloud->aws->web_keys = web_keys_free(cloud->aws->web_keys);
     if (cloud->s3) {
         logs_free(cloud->s3->logs);
         s3_done(cloud->s3);

@@ -5,21 +5,24 @@
 #ifndef PROXY_AWS_AWS_H
 #define PROXY_AWS_AWS_H
 
-#include "proxy/s3/s3.h"
+#include "identity/identity.h"
 
+struct aws_service;
+struct compiled;
 struct kms;
 struct web_keys;
 
 struct aws {
-    struct s3       *s3;         /* Region, host names, compiled policies. */
+    const struct aws_service *const *services;   /* NULL ends them. */
+    const char      *region;
+    struct compiled *compiled;   /* The policy cache; borrowed. */
     struct identity *identity;
     struct kms      *kms;
-    struct web_keys *web_keys;   /* web_keys.h; made when it is needed, freed by aws_done(). */
+    struct web_keys *web_keys;   /* web_keys.h; made when it is needed, freed by the owner of this struct. */
 };
 
-/* POST / with a target or a form, and no bucket in front of the host's name. */
-bool aws_claims(const struct aws *aws, const struct http_request *rq);
+/* POST / with a target or a form. The caller checks that the host name has no bucket in it. */
+bool aws_claims(const struct http_request *rq);
 WAITS void aws_handle(void *ctx /* struct aws */, struct http_request *rq);
-void aws_done(struct aws *aws);
 
 #endif

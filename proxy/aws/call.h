@@ -35,7 +35,6 @@ struct aws_service {
     const struct aws_operation *operations;
     size_t      operation_count;         /* 0: the service is not built: 501. */
 };
-extern const struct aws_service *const aws_services[];   /* services.c; NULL ends them. */
 extern const struct aws_service kms_service;             /* proxy/kms/api.c */
 
 struct aws_call {

@@ -4,7 +4,6 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/aws/call.h"
-#include "proxy/aws/web_keys.h"
 #include "proxy/s3/auth.h"
 
 COUNTER(aws_requests, "Requests to AWS services other than S3.");
@@ -18,15 +17,9 @@ static bool is_form(const struct http_request *rq)
     return sent.size >= sizeof type - 1 && strncasecmp((const char *)sent.data, type, sizeof type - 1) == 0;
 }
 
-bool aws_claims(const struct aws *aws, const struct http_request *rq)
+bool aws_claims(const struct http_request *rq)
 {
-    struct slice bucket;
-
-    if (!slice_equal(rq->method, SLICE("POST")) || !slice_equal(rq->path, SLICE("/")) ||
-        (!http_header(rq, "X-Amz-Target").data && !is_form(rq)))
-        return false;
-    (void)s3_host_bucket(aws->s3, rq->host, &bucket);
-    return bucket.size == 0;
+    return slice_equal(rq->method, SLICE("POST")) && slice_equal(rq->path, SLICE("/")) && (http_header(rq, "X-Amz-Target").data || is_form(rq));
 }
 
 struct slice aws_field(const struct aws_call *c, const char *name)
@@ -41,11 +34,11 @@ struct slice aws_field(const struct aws_call *c, const char *name)
 
 static int find_by_target(struct aws_call *c, struct slice target, struct slice *ret_name)
 {
-    for (int i = 0; aws_services[i]; i++) {
-        struct slice prefix = slice_str(aws_services[i]->target);
+    for (int i = 0; c->aws->services[i]; i++) {
+        struct slice prefix = slice_str(c->aws->services[i]->target);
 
         if (prefix.size && slice_starts(target, prefix)) {
-            c->service = aws_services[i];
+            c->service = c->aws->services[i];
             *ret_name = slice_from(target, prefix.size);
             return 0;
         }
@@ -67,9 +60,9 @@ static int find_by_form(struct aws_call *c, struct slice *ret_name)
     *ret_name = aws_field(c, "Action");
     if (ret_name->size == 0)
         return aws_error(c, 400, "MissingAction", "The request has no Action.");
-    for (int i = 0; aws_services[i]; i++)
-        if (aws_services[i]->version && slice_equal(version, slice_str(aws_services[i]->version))) {
-            c->service = aws_services[i];
+    for (int i = 0; c->aws->services[i]; i++)
+        if (c->aws->services[i]->version && slice_equal(version, slice_str(c->aws->services[i]->version))) {
+            c->service = c->aws->services[i];
             return 0;
         }
     return aws_error(c, 400, "InvalidAction", "No service here has actions of this Version.");
@@ -90,7 +83,7 @@ static int identify(struct aws_call *c)
 {
     struct s3_key_source   source = { .identity = c->aws->identity, .arena = c->arena, .token = s3_session_token(c->rq) };
     struct s3_auth_options options = {
-        .keys = s3_keys_of(&source), .region = slice_str(c->aws->s3->region),
+        .keys = s3_keys_of(&source), .region = slice_str(c->aws->region),
         .now_s = env_wall(c->rq->env) / NS_PER_S, .service = slice_str(c->service->name), .body = &c->body,
     };
     struct s3_auth          *auth = arena_new(c->arena, struct s3_auth);
@@ -152,9 +145,7 @@ void aws_handle(void *ctx, struct http_request *rq)
 
     rq->service = "aws";
     counter_inc(aws_requests);
-    rc = s3_ready(c.aws->s3);
-    if (rc == 0)
-        rc = serve(&c);
+    rc = serve(&c);
     if (rc == 0)
         return;
     if (rc < 0 && rc != -ECANCELED && error_http(rc) >= 500) {
@@ -166,9 +157,4 @@ void aws_handle(void *ctx, struct http_request *rq)
         http_reply_abort(rq);
     else
         aws_reply_error(&c, rc);
-}
-
-void aws_done(struct aws *aws)
-{
-    aws->web_keys = web_keys_free(aws->web_keys);
 }

@@ -90,7 +90,7 @@ const struct aws_service aws_iam = {
 
 struct asker iam_asker(const struct aws_call *c)
 {
-    return (struct asker) { .identity = c->aws->identity, .compiled = c->aws->s3->compiled, .rq = c->rq, .who = c->who };
+    return (struct asker) { .identity = c->aws->identity, .compiled = c->aws->compiled, .rq = c->rq, .who = c->who };
 }
 
 const char *iam_arn_of_who(struct aws_call *c)
