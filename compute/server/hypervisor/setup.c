@@ -5,6 +5,7 @@
 #include "compute/server/hypervisor/private.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -70,6 +71,17 @@ static int give_to_guests(const char *path, struct error *err)
     return chown(path, GUEST_USER, GUEST_USER) == 0 ? 0 : error_set(err, -errno, "cannot give %.200s to QEMU: %s", path, strerror(errno));
 }
 
+/* realpath() needs a buffer of PATH_MAX. False, and errno. */
+static bool resolve(const char *path, char ret[ENV_PATH_MAX])
+{
+    char whole[PATH_MAX];
+
+    if (!realpath(path, whole))
+        return false;
+    errno = ENAMETOOLONG;
+    return snprintf(ret, ENV_PATH_MAX, "%s", whole) < ENV_PATH_MAX;
+}
+
 /* --- Once a process. --- */
 
 static int identify(struct hypervisor *h, struct error *err)
@@ -95,7 +107,7 @@ int daemon_prepare(struct hypervisor *h, struct error *err)
 
     if (rc)
         return rc;
-    if (!realpath(h->options.directory, h->directory))
+    if (!resolve(h->options.directory, h->directory))
         return error_set(err, -errno, "%.200s: %s", h->options.directory, strerror(errno));
     rc = identify(h, err);
     snprintf(h->run, sizeof h->run, "/run/rs-%.8s", h->uuid);
@@ -109,7 +121,7 @@ int daemon_lend_disks(struct hypervisor *h, struct error *err)
 {
     if (!h->options.nbd_socket)
         return 0;
-    if (!realpath(h->options.nbd_socket, h->nbd))
+    if (!resolve(h->options.nbd_socket, h->nbd))
         return error_set(err, -errno, "the server of disks is not at %.200s: %s", h->options.nbd_socket, strerror(errno));
     return give_to_guests(h->nbd, err);
 }
