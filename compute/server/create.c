@@ -4,8 +4,8 @@
 #include <crypt.h>
 #include <stdio.h>
 
+#include "base/base64.h"
 #include "base/text.h"
-#include "proxy/object/checksum.h"
 
 #define CANNOT(call) rest_fail(call, 503, "%s", error_text(-ENOMEM))
 

@@ -5,8 +5,8 @@
 #include <openssl/x509v3.h>
 #include <stdio.h>
 
+#include "base/base64.h"
 #include "compute/server/ssh_key.h"
-#include "proxy/object/checksum.h"
 
 enum { YEARS = 10, DER_MAX = SSH_KEY_PRIVATE_MAX / 4 * 3 - 4 };
 

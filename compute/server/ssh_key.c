@@ -8,8 +8,8 @@
 #include <openssl/rsa.h>
 #include <stdio.h>
 
+#include "base/base64.h"
 #include "base/bytes.h"
-#include "proxy/object/checksum.h"
 
 /* --- Judging. --- */
 

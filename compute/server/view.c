@@ -1,4 +1,5 @@
 /* compute/server/view.c - servers as clients see them, member by member as microversions brought them. */
+#include "base/hex.h"
 #include "compute/server/server.h"
 
 #include <openssl/evp.h>
@@ -43,8 +44,7 @@ json_t *nova_host_id(const char *project, const char *host)
     int      n = snprintf(text, sizeof text, "%s%s", project, host);
 
     if (host[0] && n < (int)sizeof text && EVP_Digest(text, (size_t)n, digest, &size, EVP_sha224(), NULL) == 1)
-        for (unsigned i = 0; i < 28; i++)
-            snprintf(out + 2 * i, 3, "%02x", digest[i]);
+        hex_encode(out, digest, 28);
     return json_string(out);
 }
 

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "base/log.h"
 #include "proxy/block/private.h"
 
@@ -91,8 +92,7 @@ WAITS struct disk_service *disk_service_free(struct disk_service *s)
 
 const char *disk_name(const struct disk_id *id, char out[2 * DISK_ID_BYTES + 1])
 {
-    for (int i = 0; i < DISK_ID_BYTES; i++)
-        snprintf(out + 2 * i, 3, "%02x", id->bytes[i]);
+    hex_encode(out, id->bytes, DISK_ID_BYTES);
     return out;
 }
 

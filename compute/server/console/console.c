@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/log.h"
 #include "compute/server/hypervisor/hypervisor.h"
 #include "compute/server/private.h"
@@ -19,8 +20,7 @@ static void key_of(struct slice token, char out[2 * 32 + 1])
 
     out[0] = '\0';
     if (EVP_Digest(token.size ? token.data : (const void *)"", token.size, digest, NULL, EVP_sha256(), NULL) == 1)
-        for (int i = 0; i < 32; i++)
-            snprintf(out + 2 * i, 3, "%02x", digest[i]);
+        hex_encode(out, digest, 32);
 }
 
 /* --- Tokens. --- */
@@ -62,8 +62,7 @@ int nova_console_url(struct nova *nova, const char *server_id, const char *type,
     if (record == NULL || !SERVER_OF(record)->host[0])
         return error_set(err, -ENOENT, "server %s is on no host", server_id);
     env_random(nova->options.env, token, sizeof token);
-    for (int i = 0; i < TOKEN_BYTES; i++)
-        snprintf(text + 2 * i, 3, "%02x", token[i]);
+    hex_encode(text, token, TOKEN_BYTES);
     key_of(slice_str(text), key);
     const char *base = base_url(nova, host_url, serial, arena);
     *ret_url = base ? arena_printf(arena, serial ? "%s/?token=%s" : "%s/vnc_auto.html?path=%%3Ftoken%%3D%s", base, text) : NULL;

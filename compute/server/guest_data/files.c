@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "compute/server/guest_data/guest_data.h"
-#include "proxy/object/checksum.h"
 
 enum { SEED_BYTES = 512 };
 

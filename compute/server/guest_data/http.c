@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hex.h"
 #include "base/log.h"
 #include "compute/server/guest_data/guest_data.h"
 
@@ -168,8 +169,7 @@ static bool signed_well(const struct nova *nova, struct slice id, struct slice s
 
     if (secret == NULL || !secret[0] || HMAC(EVP_sha256(), secret, (int)strlen(secret), id.data, id.size, mac, &size) == NULL)
         return false;
-    for (unsigned i = 0; i < size; i++)
-        snprintf(hex + 2 * i, 3, "%02x", mac[i]);
+    hex_encode(hex, mac, size);
     return signature.size == 2 * size && CRYPTO_memcmp(hex, signature.data, signature.size) == 0;
 }
 

@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/hex.h"
 #include "base/log.h"
 
 enum { HELLO_MS = 10000, PIECE_BYTES = 256 * 1024, NONCE_BYTES = 32, MAC_BYTES = 32,
@@ -225,8 +226,7 @@ int relay_start(struct hypervisor *h, struct error *err)
     int rc = listener_new(h->options.env, address, &h->relay, err);
     if (rc)
         return rc;
-    for (size_t i = 0; i < RELAY_KEY_BYTES; i++)
-        snprintf(key + 2 * i, 3, "%02x", h->relay_key[i]);
+    hex_encode(key, h->relay_key, RELAY_KEY_BYTES);
     snprintf(h->migrate_uri, sizeof h->migrate_uri, v6 ? "[%s]:%u/%s" : "%s:%u/%s", h->options.migrate_ip, listener_port(h->relay), key);
     return task_spawn(h->options.env->sched, &h->tasks, "hypervisor.relay", serve, h);
 }
@@ -240,10 +240,7 @@ static int parse_uri(const char *uri, struct relay_way *way)
     if (!slash || (size_t)(slash - uri) >= sizeof way->address || strlen(slash + 1) != 2 * RELAY_KEY_BYTES)
         return -EINVAL;
     snprintf(way->address, sizeof way->address, "%.*s", (int)(slash - uri), uri);
-    for (size_t i = 0; i < RELAY_KEY_BYTES; i++)
-        if (sscanf(slash + 1 + 2 * i, "%2hhx", &way->key[i]) != 1)
-            return -EINVAL;
-    return 0;
+    return hex_decode(way->key, RELAY_KEY_BYTES, slice_str(slash + 1)) ? 0 : -EINVAL;
 }
 
 WAITS static int introduce(struct env *env, struct tls *tls, const struct relay_way *way, enum relay_kind kind, struct conn **ret, struct error *err)

@@ -3,9 +3,9 @@
  *
  * It is JSON in base64, as clients expect (they change the "id" in it when the backup is still there). Where the objects are is all that
  * is needed; the rest is for people. The account is that of the importing project when the old one is not known here. */
-#include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "base/text.h"
 #include "proxy/block/api/backup_private.h"
 
@@ -31,9 +31,9 @@ int backup_export(struct rest_call *call)
     json_object_set_new(object, "metadata", rest_pairs_json(b->metadata, b->n_metadata));
     char   *text = json_dumps(object, JSON_COMPACT);
     size_t  size = text ? strlen(text) : 0;
-    uint8_t *code = arena_alloc(call->arena, (size + 2) / 3 * 4 + 1);
+    char   *code = arena_alloc(call->arena, BASE64_SIZE(size));
     if (text && code)
-        EVP_EncodeBlock(code, (const uint8_t *)text, (int)size);
+        base64_encode(code, text, size);
     free(text);
     json_decref(object);
     if (size == 0 || !code)
@@ -46,11 +46,9 @@ static int decode(struct rest_call *call, const char *code, json_t **ret)
 {
     size_t   size = strlen(code);
     uint8_t *text = arena_alloc(call->arena, size / 4 * 3 + 1);
-    int      n = text && size % 4 == 0 ? EVP_DecodeBlock(text, (const uint8_t *)code, (int)size) : -1;
 
-    for (size_t i = 1; i <= 2 && n > 0 && size > i && code[size - i] == '='; i++)
-        n--;
-    if (n <= 0 || json_parse(slice_of(text, (size_t)n), REST_BODY_MAX, ret, NULL) || !json_is_object(*ret))
+    if (!text || base64_decode(text, size / 4 * 3, slice_str(code), &size) ||
+        json_parse(slice_of(text, size), REST_BODY_MAX, ret, NULL) || !json_is_object(*ret))
         return rest_fail(call, 400, "Invalid input received: Can't parse backup record.");
     return 0;
 }

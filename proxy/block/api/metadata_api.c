@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "proxy/block/api/private.h"
 
 /* Either of the two, by the route. */
@@ -52,8 +53,7 @@ static const char *etag_of(struct rest_call *call, struct rest_pairs pairs)
     char     hex[33] = "";
 
     if (text && EVP_Digest(text, strlen(text), digest, &size, EVP_md5(), NULL) == 1)
-        for (unsigned i = 0; i < 16; i++)
-            snprintf(hex + 2 * i, 3, "%02x", digest[i]);
+        hex_encode(hex, digest, 16);
     free(text);
     json_decref(object);
     return rest_str(call, hex);

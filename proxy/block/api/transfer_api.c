@@ -6,6 +6,7 @@
 #include <openssl/hmac.h>
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "proxy/block/api/attachment.h"
 
 #define TRANSFER_OF(record) MIRROR_MESSAGE(record, Rs__CinderTransfer)
@@ -66,8 +67,7 @@ static const char *make_key(struct rest_call *call, Rs__CinderTransfer *transfer
     char     key[2 * KEY_BYTES + 1];
 
     env_random(call->rest->env, bytes, sizeof bytes);
-    for (int i = 0; i < KEY_BYTES; i++)
-        snprintf(key + 2 * i, 3, "%02x", bytes[i]);
+    hex_encode(key, bytes, KEY_BYTES);
     if (!salt || !hash)
         return NULL;
     env_random(call->rest->env, salt, SALT_BYTES);

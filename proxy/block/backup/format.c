@@ -4,6 +4,7 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "base/hex.h"
 #include "base/text.h"
 
 enum { FORMAT_VERSION = 1, FOOTER_HASHED = 48, FOOTER_HASH_BYTES = 16, SHA256_BYTES = 32, SHA256_HEX = 64 };
@@ -138,14 +139,6 @@ static void put_chain(struct text *t, const struct manifest *m)
     text_lit(t, "]");
 }
 
-static void hex(const uint8_t *bytes, size_t size, char *out)
-{
-    for (size_t i = 0; i < size; i++) {
-        out[2 * i] = "0123456789abcdef"[bytes[i] >> 4];
-        out[2 * i + 1] = "0123456789abcdef"[bytes[i] & 15];
-    }
-}
-
 int manifest_encode(const struct manifest *m, struct arena *arena, struct slice *ret_text, struct error *err)
 {
     struct text t = { .limit = BACKUP_MANIFEST_MAX - SHA256_HEX - 1 };
@@ -176,7 +169,7 @@ int manifest_encode(const struct manifest *m, struct arena *arena, struct slice 
         rc = -ENOMEM;
     t.limit = BACKUP_MANIFEST_MAX;
     if (rc == 0 && !t.failed) {
-        hex(digest, sizeof digest, sum);
+        hex_put(sum, digest, sizeof digest);
         sum[SHA256_HEX] = '\n';
         text_add(&t, slice_of(sum, sizeof sum));
     }
@@ -285,7 +278,7 @@ static int check_sum(struct slice text, struct slice *ret_json)
     *ret_json = slice_of(text.data, text.size - SHA256_HEX - 1);
     if (!hash_tail(ret_json->data, ret_json->size, digest))
         return -ENOMEM;
-    hex(digest, sizeof digest, sum);
+    hex_put(sum, digest, sizeof digest);
     return memcmp(sum, text.data + ret_json->size, SHA256_HEX) == 0 ? 0 : -E_CORRUPT;
 }
 

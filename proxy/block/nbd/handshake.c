@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/bytes.h"
+#include "base/uuid.h"
 #include "proxy/block/nbd/wire.h"
 
 #define BASE_ALLOCATION "base:allocation"
@@ -65,35 +66,9 @@ static enum nbd_step acknowledge(const struct nbd_handshake *h, struct text *out
 
 /* --- Metadata contexts. --- */
 
-static int hex(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 bool nbd_disk_id(struct slice text, struct disk_id *ret_id)
 {
-    struct disk_id id = { 0 };
-    uint32_t       digits = 0;
-
-    if (text.size != 2 * DISK_ID_BYTES && text.size != 2 * DISK_ID_BYTES + 4)
-        return false;
-    for (size_t i = 0; i < text.size; i++) {
-        int digit = hex(text.data[i]);
-        if (text.size > 2 * DISK_ID_BYTES && (i == 8 || i == 13 || i == 18 || i == 23)) {
-            if (text.data[i] != '-')
-                return false;
-            continue;
-        }
-        if (digit < 0)
-            return false;
-        id.bytes[digits / 2] = (uint8_t)(id.bytes[digits / 2] << 4 | digit);
-        digits++;
-    }
-    *ret_id = id;
-    return true;
+    return uuid_parse(text, ret_id->bytes);
 }
 
 static bool name_equal(const struct nbd_name *a, const struct nbd_name *b)
