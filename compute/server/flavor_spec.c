@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "base/pattern.h"
+#include "base/regex.h"
 #include "base/text.h"
 
 /* What may stand behind a name. */
@@ -53,7 +53,7 @@ static const struct known {
 static int judge(struct rest_call *call, const struct known *k, const char *value)
 {
     struct slice    text = slice_str(value);
-    struct pattern *pattern = k->form == PATTERN ? arena_new(call->arena, struct pattern) : NULL;
+    struct regex   *pattern = k->form == PATTERN ? regex_compile(call->arena, slice_str(k->more)) : NULL;
     uint64_t        n = 0;
     bool            flag, minus = value[0] == '-';
 
@@ -76,9 +76,9 @@ static int judge(struct rest_call *call, const struct known *k, const char *valu
             return rest_fail(call, 400, "Validation failed; '%s' is not one of: %s.", value, k->more);
         break;
     case PATTERN:
-        if (pattern == NULL || pattern_parse(pattern, slice_str(k->more)))
+        if (pattern == NULL)
             return -ENOMEM;
-        if (!pattern_matches(pattern, text))
+        if (!regex_search(pattern, text))
             return rest_fail(call, 400, "Validation failed; '%s' is not of the format '%s'.", value, k->more);
         break;
     }

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/pattern.h"
+#include "base/regex.h"
 #include "base/text.h"
 
 enum how { LIKE /* A regular expression. */, EXACT, FLAG, NUMBER, STATUS, FLAVOR_ID, ADDRESS };
@@ -46,7 +46,7 @@ static const struct rest_field sort_fields[] = {
 
 enum { FILTERS_MAX = 32 };
 struct asked {
-    struct { const struct filter *filter; struct slice text; const struct pattern *pattern; bool yes; } one[FILTERS_MAX];
+    struct { const struct filter *filter; struct slice text; struct regex *pattern; bool yes; } one[FILTERS_MAX];
     uint32_t count;
     int64_t  since, before;  /* Changes; 0: whenever. */
     bool     gone, all;      /* Only deleted ones; those, too. */
@@ -64,15 +64,13 @@ static const struct filter *filter_of(const struct rest_call *call, struct slice
 
 static int add(struct rest_call *call, struct asked *a, const struct filter *filter, struct slice text)
 {
-    struct pattern *pattern = NULL;
+    struct regex *pattern = NULL;
 
     if (a->count == FILTERS_MAX)
         return rest_fail(call, 400, "There are more than %d filters.", FILTERS_MAX);
     if (filter->how == LIKE || filter->how == ADDRESS) {
-        pattern = arena_new(call->arena, struct pattern);
+        pattern = regex_compile(call->arena, text);
         if (pattern == NULL)
-            return rest_fail(call, 503, "%s", error_text(-ENOMEM));
-        if (pattern_parse(pattern, text))
             return rest_fail(call, 400, "Invalid input for query parameters %s. Value: %.*s. It is not a 'regex'", filter->name,
                              (int)(text.size < 100 ? text.size : 100), text.size ? (const char *)text.data : "");
     }
@@ -148,7 +146,7 @@ static int read_query(struct rest_call *call, struct asked *a, bool *ret_none)
 
 /* --- Choosing. --- */
 
-static bool has_address(struct rest_call *call, const Rs__NovaServer *s, int version, const struct pattern *pattern)
+static bool has_address(struct rest_call *call, const Rs__NovaServer *s, int version, struct regex *pattern)
 {
     struct neutron_nic nic;
 
@@ -157,8 +155,8 @@ static bool has_address(struct rest_call *call, const Rs__NovaServer *s, int ver
             continue;
         for (uint32_t k = 0; k < nic.addresses; k++) {
             const struct neutron_address *a = &nic.address[k];
-            if ((a->version == version && pattern_matches(pattern, slice_str(a->ip))) ||
-                (version == 4 && a->floating && a->floating[0] && pattern_matches(pattern, slice_str(a->floating))))
+            if ((a->version == version && regex_search(pattern, slice_str(a->ip))) ||
+                (version == 4 && a->floating && a->floating[0] && regex_search(pattern, slice_str(a->floating))))
                 return true;
         }
     }
@@ -173,7 +171,7 @@ static bool fits(struct rest_call *call, const struct asked *a, uint32_t i, cons
     uint64_t             n;
 
     switch (f->how) {
-    case LIKE: return pattern_matches(a->one[i].pattern, slice_str(record_text(&s->base, f->field)));
+    case LIKE: return regex_search(a->one[i].pattern, slice_str(record_text(&s->base, f->field)));
     case EXACT: return slice_equal(text, slice_str(record_text(&s->base, f->field)));
     case FLAG: return !!*(const protobuf_c_boolean *)record_field(&s->base, f->field, NULL) == a->one[i].yes;
     case NUMBER: return slice_u64(text, &n) && *(const int64_t *)record_field(&s->base, f->field, NULL) == (int64_t)n;
@@ -228,7 +226,11 @@ static int list(struct rest_call *call, const char *path, json_t *(*show)(struct
     none |= slice_equal(http_query(call->rq, "limit"), SLICE("0"));   /* Other lists take it for the most there is. */
     const struct rest_list l = { .kind = SERVER, .also = a->gone || a->all ? GONE : 0, .collection = "servers", .path = path, .fields = sort_fields,
                                  .field_count = REST_COUNT(sort_fields), .listed = listed, .show = show, .ignored = KNOWN };
-    return none ? rest_answer(call, json_pack("{s:[]}", "servers")) : rest_list(call, &l);
+    int rc = none ? rest_answer(call, json_pack("{s:[]}", "servers")) : rest_list(call, &l);
+    for (uint32_t i = 0; i < a->count; i++)
+        if (a->one[i].pattern && regex_exhausted(a->one[i].pattern))
+            return rest_fail(call, 400, "Invalid input for query parameters %s. The regular expression is too expensive to match.", a->one[i].filter->name);
+    return rc;
 }
 
 int server_list(struct rest_call *call) { return list(call, "servers", show_brief); }
