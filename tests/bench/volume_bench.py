@@ -1,11 +1,11 @@
 #!/usr/bin/python3
-"""Volumes over NBD under the fio jobs of the peers, and what a snapshot and a clone of 1 TiB cost.
+"""Volumes over NBD under the fio jobs of block.fio, and what a snapshot and a clone of 1 TiB cost.
 
-    PEERS=../shared/peers RUNTIME=5 ROUNDS=3 tests/bench/volume_bench.py [snapshot] [POLICY...]
+    RUNTIME=5 ROUNDS=3 tests/bench/volume_bench.py [snapshot] [POLICY...]
 
-Where Ceph runs (PEERS/ceph/up, then rbd-nbd up) each round of a case is followed by one on RBD. CASES names sections of the job file.
+If RBD_REPLICATED or RBD_EC is the NBD URI of a 4 GiB RBD image, which is overwritten (PEER_PIDS: Ceph's processes),
+each round of a case is followed by one on RBD. CASES names sections of the job file.
 Prints one JSON line a case, with the medians of its rounds. Figures of docs/performance.md."""
-import glob
 import json
 import os
 import statistics
@@ -18,9 +18,8 @@ from cinder_test import Api   # noqa: E402
 from cloud import TOP, Cloud, check, payload   # noqa: E402
 from nbd_client import Disk   # noqa: E402
 
-JOBS = os.path.join(os.environ.get('PEERS', TOP + '/../shared/peers'), 'ceph/fio/block.fio')
-CEPH = os.environ.get('CEPH_DATA', '/tmp/peer-ceph') + '/run'
-RBD = {'replicated-3': CEPH + '/nbd-3.sock', 'ec-4-2': CEPH + '/nbd-ec.sock'}
+JOBS = TOP + '/tests/bench/block.fio'
+RBD = {'replicated-3': os.environ.get('RBD_REPLICATED'), 'ec-4-2': os.environ.get('RBD_EC')}
 CASES = os.environ.get('CASES', 'seqwrite-1m-qd8 seqread-1m-qd8 randread-qd32 randwrite-qd1-fsync randwrite-qd32 randwrite-qd32-fsync').split()
 ROUNDS, GIB = int(os.environ.get('ROUNDS', '3')), 1 << 30
 
@@ -55,8 +54,8 @@ def compare(cloud, api, policy):
     api.ok(200, 'POST', '/types', {'volume_type': {'name': policy, 'extra_specs': {'ringstack:storage_policy': policy}}})
     volume = api.volume(size=4, volume_type=policy)['id']
     targets = {'ringstack': ('nbd+unix:///%s?socket=%s/nbd.sock' % (volume, cloud.data), [cloud.process.process.pid])}
-    if os.path.exists(RBD[policy]):
-        targets['rbd'] = ('nbd+unix:///?socket=' + RBD[policy], [int(read(f)) for f in glob.glob(CEPH + '/*.pid')])
+    if RBD[policy]:
+        targets['rbd'] = (RBD[policy], [int(pid) for pid in os.environ.get('PEER_PIDS', '').split()])
     for target in targets.values():
         fio('fill', *target)
     for case in CASES:
