@@ -1,0 +1,74 @@
+#!/usr/bin/python3
+"""Runs the commands of the README and the quickstart as written, with default ports, and boots Debian by them.
+
+They run in a directory of links to this tree, so `make` finds everything built and ./data is a new one."""
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import first_server
+import pages
+from terminal import Terminal
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / 'api'))
+from cloud import TOP, Report, check, until   # noqa: E402
+
+QUICKSTART = TOP + '/docs/quickstart.md'
+# Other tests are running the program, so it must not be rebuilt. The test is root already.
+PRELUDE = '''sudo() { "$@"; }
+make() { command make -o build/guest/debian.qcow2 MAKE='make -o bin/ringstack' "$@"; }
+'''
+
+
+def commands(page, heading):
+    found = pages.blocks(pages.section(page, heading), 'sh')
+    check(found, 'no commands under ' + heading)
+    return ''.join(found)
+
+
+def follow_the_pages(report, terminal):
+    terminal.run(PRELUDE)
+    with report.test('readme: a first object'):
+        output = terminal.run(commands(first_server.README, 'A first object'))
+        check(output.count('hello, ring') == 2, output)
+    with report.test('quickstart: first object, first volume'):
+        output = terminal.run(commands(QUICKSTART, 'First object') + commands(QUICKSTART, 'First volume'))
+        check(all(text in output for text in ('hello, ring', '"hello.txt"', 'read 1048576/1048576')), output)
+    with report.test('quickstart: its first server is that of the README'):
+        check(commands(QUICKSTART, 'First server') == ''.join(first_server.COMMANDS).replace('. data/openrc\n', ''))
+    with report.test('readme: Debian boots with SSH, hostname, user-data, a grown disk, the MTU and a volume'):
+        terminal.run(''.join(first_server.COMMANDS))
+        first_server.check_guest(terminal, int(terminal.run('openstack network show private -f value -c mtu')))
+
+
+def main():
+    if sys.argv[1:] != ['--isolated']:
+        os.execv(TOP + '/tools/isolate', ['isolate', os.path.abspath(__file__), '--isolated'])
+    report = Report()
+    with tempfile.TemporaryDirectory(prefix='ringstack-test-') as clone:
+        for name in ('Makefile', 'tools', 'tests', 'dashboard', 'cmd', 'bin', 'build'):
+            os.symlink(os.path.join(TOP, name), os.path.join(clone, name))
+        log = Path(clone, 'log')
+        with log.open('w') as f:
+            cloud = subprocess.Popen(['bash', '-c', PRELUDE + commands(first_server.README, 'Run it')], cwd=clone,
+                                     env={'PATH': os.environ['PATH']}, stdin=subprocess.DEVNULL, stdout=f, stderr=f,
+                                     process_group=0, preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
+        try:
+            until('the cloud is ready', lambda: cloud.poll() is not None or 'ringstack: ready' in log.read_text())
+            check(cloud.poll() is None, log.read_text())
+            with Terminal(clone) as terminal:
+                follow_the_pages(report, terminal)
+        finally:
+            if cloud.poll() is None:
+                os.killpg(cloud.pid, signal.SIGINT)
+                cloud.wait(120)
+        consoles = ''.join(path.read_text(errors='replace') for path in Path(clone).glob('data/servers/log/guests/*'))
+        with report.test('readme: Ctrl-C lets the guest shut down'):
+            check('reboot: Power down' in consoles, consoles[-2000:])
+    report.exit()
+
+
+main()
