@@ -22,7 +22,7 @@
 COUNTER(network_rounds, "Times that the network agent compared this host with the records.");
 COUNTER(network_failures, "Rounds of the network agent in which something could not be made.");
 
-enum { SHARE = 4, LOOK_S = 10, RETRY_MS = 1000, DRAW_ROUNDS = 30 /* After so many it looks at what is there, changed or not. */ };
+enum { SHARE = 4, LOOK_S = 10, RETRY_MS = 1000, WATCH_MS = 100, DRAW_ROUNDS = 30 /* After so many it looks at what is there, changed or not. */ };
 
 /* --- Rounds. --- */
 
@@ -41,10 +41,17 @@ bool network_port_made(const struct network_agent *a, const struct want_port *po
     return a->want->spaces->rc == 0 && (space == NULL || space->rc == 0);
 }
 
+bool network_port_works(const struct network_agent *a, const struct want_port *port)
+{
+    if (!network_port_made(a, port) || (port->link && port->link->failed))
+        return false;
+    return !port->remote || (port->uplink && !port->uplink->failed);
+}
+
 WAITS static int round_once(struct network_agent *a)
 {
     struct want_options options = { .mirror = a->mirror, .host = a->options.host, .netns = a->options.netns, .tunnel_ip = a->options.tunnel_ip,
-                                    .physical = a->options.physical, .directory = a->options.directory };
+                                    .physical = a->options.physical, .directory = a->options.directory, .nat = a->options.nat };
     uint64_t            generation = a->mirror->generation;
     int64_t             from = env_now(a->env);
     struct maker_job    job = { .maker = &a->maker, .want = want_new(&options) };
@@ -54,11 +61,8 @@ WAITS static int round_once(struct network_agent *a)
         return -ENOMEM;
     counter_inc(network_rounds);
     if (++a->rounds % DRAW_ROUNDS == 0)
-        for (struct made *m = a->maker.made; m; m = m->next) {
+        for (struct made *m = a->maker.made; m; m = m->next)
             m->drawn = false;
-            m->rules = MADE_UNKNOWN;
-            text_done(&m->loaded);
-        }
     int rc = env_work(a->env, WORK_IO, maker_run, &job);
     if (rc) {
         want_free(job.want);
@@ -78,6 +82,21 @@ WAITS static int round_once(struct network_agent *a)
     return job.rc;
 }
 
+/* Until records or the kernel's state change, or the deadline. Failing rounds may cause notifications themselves, so then it looks less often. */
+WAITS static void await_change(struct network_agent *a, int64_t deadline, bool failing)
+{
+    bool changed = false;
+
+    while (!changed && env_now(a->env) < deadline) {
+        bool    idle = a->want == NULL || a->want->spaces->links == NULL;
+        int64_t next = idle ? deadline : env_now(a->env) + (failing ? RETRY_MS : WATCH_MS) * NS_PER_MS;
+        if (event_wait(&a->news, next) != -ETIMEDOUT)
+            return;
+        for (struct made *m = a->maker.made; m; m = m->next)
+            changed |= monitor_poll(m->monitor);
+    }
+}
+
 WAITS static void run(void *arg)
 {
     struct network_agent *a = arg;
@@ -90,7 +109,7 @@ WAITS static void run(void *arg)
         if (a->want)
             network_records_report(a);
         pause = rc == 0 ? LOOK_S * INT64_C(1000) : pause == 0 || pause >= LOOK_S * 1000 ? RETRY_MS : pause * 2;
-        event_wait(&a->news, env_now(a->env) + pause * NS_PER_MS);
+        await_change(a, env_now(a->env) + pause * NS_PER_MS, rc != 0);
         task_sleep(SHARE * a->spent);   /* With many ports a round takes milliseconds of the loop, which has others to serve. */
     }
 }
@@ -146,7 +165,7 @@ int network_agent_namespace(struct network_agent *a, const char **ret_path, stru
 /* --- Beginning and end. --- */
 
 struct check {
-    const char *directory;
+    const char *directory, *netns;
     char        path[PATH_MAX];        /* Absolute: dnsmasq is somewhere else. */
     int         rc;
     struct error err;
@@ -163,7 +182,7 @@ static void check_host(void *arg)
     } else if (access("/dev/net/tun", F_OK) != 0) {
         c->rc = error_set(&c->err, -ENOENT, "/dev/net/tun is missing");
     } else if (geteuid() != 0 || space_enter("", &back) != 0) {
-        c->rc = error_set(&c->err, -E_FORBIDDEN, "networks need root");
+        c->rc = error_set(&c->err, -E_FORBIDDEN, "guest networks need root; start Ringstack with sudo");
     } else {
         int rc = unshare(CLONE_NEWNET) == 0 ? 0 : -E_FORBIDDEN;
         space_leave(back);
@@ -171,6 +190,9 @@ static void check_host(void *arg)
     }
     if (c->rc == 0 && ((mkdir(c->directory, 0700) != 0 && errno != EEXIST) || realpath(c->directory, c->path) == NULL))
         c->rc = error_set(&c->err, -errno, "cannot make %s: %s", c->directory, error_text(errno));
+    /* Before the hypervisor starts: it takes over only the guests that are in the namespace of that name. */
+    if (c->rc == 0 && c->netns && !space_exists(c->netns) && space_recover(c->netns, c->path) == 0)
+        monitor_repaired(c->netns, "namespace");
 }
 
 static char *copy(struct network_agent *a, const char *text, bool *ret_failed)
@@ -182,7 +204,7 @@ static char *copy(struct network_agent *a, const char *text, bool *ret_failed)
 
 int network_agent_start(const struct network_agent_options *options, struct network_agent **ret_agent, struct error *err)
 {
-    struct check          check = { .directory = options->directory };
+    struct check          check = { .directory = options->directory, .netns = options->netns };
     struct network_agent *a = NULL;
     bool                  failed = false;
     int                   rc = env_work(options->env, WORK_IO, check_host, &check);

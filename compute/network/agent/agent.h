@@ -21,6 +21,7 @@ struct network_agent_options {
     const char     *netns;
     const char     *tunnel_ip;         /* Of VXLAN; NULL: there are no other hosts. */
     const char     *physical;          /* "public=eth1 storage=eth2"; with 'netns' and none: "public" leads to the machine. */
+    bool            nat;               /* Where "public" leads to the machine, that forwards for guests: nat.h. */
     bool            keep;              /* At the end everything goes on without the agent (a node); else it is taken down (dev). */
     /* A guest asks for http://169.254.169.254: the port that it asks from. */
     WAITS void    (*metadata)(void *ctx, const char *port_id, struct http_request *rq);

@@ -8,6 +8,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "compute/network/agent/nat.h"
 #include "compute/network/agent/want.h"
 
 enum { LEASE_S = 86400, OPTION_MAX = 512, ADVERTISE_S = 30 };
@@ -169,7 +170,7 @@ void want_dhcp(struct want_draft *d, struct want_net *net)
     if (link == NULL)
         return;
     want_mac(port->mac, link->mac);
-    want_made(d, net, port, "");
+    want_made(d, net, port, NULL);
     want_address_add(d, space, name, metadata, 32, false);
     domain_of(net->network, domain);
     begin(d, space);
@@ -185,6 +186,29 @@ void want_dhcp(struct want_draft *d, struct want_net *net)
     }
     for (uint32_t i = 0; i < net->port_count; i++)
         put_port(d, space, net->ports[i], 4, domain);
+}
+
+/* Queries go through the network's router, so an isolated network stays isolated. */
+void want_forward_dns(struct want_draft *d, struct want_space *space)
+{
+    const struct want_net *net = want_net_of(d, space->id);
+    char                   text[IP_TEXT_MAX];
+    struct ip              router;
+
+    for (uint32_t i = 0; i < net->port_count; i++) {
+        const Rs__NeutronPort      *port = net->ports[i];
+        const struct mirror_record *record = want_is_router_port(port) ? mirror_get(d->options->mirror, ROUTER, port->device_id) : NULL;
+        const struct want_net      *outside = record ? want_net_of(d, ROUTER_OF(record)->gateway_network_id) : NULL;
+        if (outside == NULL || outside == net || outside->machine[0] == '\0' || port->n_fixed_ips == 0)
+            continue;
+        const Rs__NeutronSubnet *subnet = want_subnet_of(d, port->fixed_ips[0]->subnet_id);
+        if (subnet && subnet->enable_dhcp && ip_parse(port->fixed_ips[0]->ip, &router) && router.version == 4) {
+            want_route_add(d, space, (struct prefix) { d->resolver, 32 }, router);
+            break;
+        }
+    }
+    if (space->routes || net->machine[0])
+        want_text(&space->conf, "server=%s#%d\n", ip_text(d->resolver, text), NAT_DNS_PORT);
 }
 
 /* --- IPv6: by routers. --- */

@@ -12,6 +12,7 @@
  * that is removed ends its connections at once, and the others notice nothing. */
 #include <stdio.h>
 
+#include "compute/network/agent/nat.h"
 #include "compute/network/agent/want.h"
 #include "compute/network/rule.h"
 
@@ -345,6 +346,36 @@ static void put_states(struct want_draft *d)
                    "  ct state invalid meta mark set meta mark | " MARK_INVALID "\n }\n}\n");
 }
 
+/* Nothing in a tenant network talks to this machine by its bridge, not even by ARP. */
+static void put_host_guards(struct want_draft *d)
+{
+    struct text *out = &d->main->rules;
+
+    want_text(out, " chain input {\n  type filter hook input priority 0\n  iifname \"rst-*\" drop\n  iifname \"rsx-*\" drop\n  iifname \"rsd-*\" drop\n");
+    for (uint32_t i = 0; i < d->port_count; i++)
+        if (want_is_router_port(d->ports[i]) && want_port_here(d, d->ports[i]) && strcmp(d->ports[i]->device_owner, "network:router_gateway") != 0)
+            want_text(out, "  iifname \"rsr-%.11s\" drop\n", d->ports[i]->id);
+    want_text(out, " }\n");
+    /* Guests reach a machine that is their gateway; its VXLAN port would lead them into any network. */
+    if (d->outer && d->options->tunnel_ip)
+        want_text(out, " chain tunnels {\n  type filter hook forward priority 8\n  oifname \"rsm-*\" udp dport %d drop\n }\n", WANT_VXLAN_PORT);
+}
+
+/* Each host has a DHCP server of its own with one and the same address, for its own guests alone. */
+static void put_dhcp(struct want_draft *d)
+{
+    struct text *out = &d->main->rules;
+    char         text[IP_TEXT_MAX];
+
+    want_text(out, " chain dhcp {\n  type filter hook forward priority 9\n");
+    if (d->resolver.version) {   /* There is one host, and its servers ask the forwarder. */
+        ip_text(d->resolver, text);
+        want_text(out, "  ether type arp accept\n  ip daddr %s meta l4proto { tcp, udp } th dport %d accept\n"
+                       "  ip saddr %s meta l4proto { tcp, udp } th sport %d accept\n", text, NAT_DNS_PORT, text, NAT_DNS_PORT);
+    }
+    want_text(out, "  iifname \"rsd-*\" oifname != \"rst-*\" drop\n  oifname \"rsd-*\" iifname != \"rst-*\" drop\n }\n");
+}
+
 void want_filters(struct want_draft *d)
 {
     struct text  *out = &d->main->rules;
@@ -368,9 +399,7 @@ void want_filters(struct want_draft *d)
     put_gate(d, "spoof", "prerouting", -350, "iifname", 's');
     put_gate(d, "from", "forward", 10, "iifname", 'f');
     put_gate(d, "to", "forward", 11, "oifname", 't');
-    /* Guests do not talk to this machine by its bridges. And each host has a DHCP server of its own with one and the same address, for its own
-     * guests alone. */
-    want_text(out, " chain input {\n  type filter hook input priority 0\n  iifname \"rst-*\" drop\n }\n"
-                   " chain dhcp {\n  type filter hook forward priority 9\n"
-                   "  iifname \"rsd-*\" oifname != \"rst-*\" drop\n  oifname \"rsd-*\" iifname != \"rst-*\" drop\n }\n}\n");
+    put_host_guards(d);
+    put_dhcp(d);
+    want_text(out, "}\n");
 }

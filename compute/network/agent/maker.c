@@ -4,67 +4,29 @@
 #include "compute/network/agent/maker.h"
 
 #include <arpa/inet.h>
-#include <nftables/libnftables.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 #include <xxhash.h>
 
 #include "base/log.h"
-#include "compute/network/agent/delta.h"
+#include "compute/network/agent/nat.h"
 #include "compute/network/agent/netlink.h"
 #include "compute/network/agent/server.h"
 #include "compute/network/agent/space.h"
+#include "compute/network/agent/uplink.h"
 
 enum { METADATA_PORT = 80 };
 #define DIRECTORY_NOTE "ringstack:"    /* At "lo" of the main namespace in `dev`. */
+#define DETACHED_NOTE "detached"       /* At a tap that replaced a deleted one, until a guest opens it. */
 
 /* --- Rules. --- */
 
 static uint64_t hash_of(const struct text *text) { return text->size ? XXH3_64bits(text->data, text->size) : 0; }
-
-/* One transaction: at no moment are there half of the rules. */
-static int load_text(const struct text *rules, struct error *err)
-{
-    struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
-    char           *text = malloc(rules->size + 1);
-    int             rc = nft && text ? 0 : -ENOMEM;
-
-    if (rc == 0) {
-        memcpy(text, rules->data, rules->size);
-        text[rules->size] = '\0';
-        nft_ctx_buffer_output(nft);
-        nft_ctx_buffer_error(nft);
-        if (nft_run_cmd_from_buffer(nft, text) != 0)
-            rc = error_set(err, -EPROTO, "nftables refuses the rules: %.*s", (int)strcspn(nft_ctx_get_error_buffer(nft), "\n"),
-                           nft_ctx_get_error_buffer(nft));
-    }
-    free(text);
-    if (nft)
-        nft_ctx_free(nft);
-    return rc;
-}
-
-/* With hundreds of ports it is the kernel's time that matters, so only what differs is told; should that be refused, everything is. */
-static int load_rules(struct made *made, const struct text *rules, struct error *err)
-{
-    struct text delta = { .limit = WANT_TEXT_MAX }, before = made->loaded;
-    int         rc = rules_delta(text_slice(&before), text_slice(rules), &delta);
-
-    if (rc == 0 && delta.size)
-        rc = load_text(&delta, err);
-    if (rc == -EPROTO)
-        log_warn("network.delta", "space=%s why=\"%s\"", made->name, err->text);
-    if (rc)
-        rc = load_text(rules, err);
-    text_done(&delta);
-    text_done(&before);
-    made->loaded = (struct text) { .limit = WANT_TEXT_MAX };
-    if (rc == 0)
-        text_add(&made->loaded, text_slice(rules));
-    return rc;
-}
 
 static int sync_rules(struct made *made, const struct want_space *space, bool left, struct error *err)
 {
@@ -76,9 +38,9 @@ static int sync_rules(struct made *made, const struct want_space *space, bool le
         return 0;
     int rc = 0;
     if (space->rules.size)
-        rc = load_rules(made, &space->rules, err);
+        rc = ruleset_load(&made->ruleset, made->name, text_slice(&space->rules), err);
     else if (space->type == WANT_MAIN && (left || made->rules != MADE_UNKNOWN))
-        rc = load_rules(made, &none, err);
+        rc = ruleset_load(&made->ruleset, made->name, text_slice(&none), err);
     if (rc == 0)
         made->rules = hash;
     return rc;
@@ -90,6 +52,7 @@ struct scene {                         /* What is there. */
     struct netlink      *netlink;
     struct netlink_link *links;
     uint32_t             count;
+    bool                 created;      /* A link, in this round. */
 };
 
 static const struct netlink_link *find_link(const struct scene *scene, const char *name)
@@ -119,13 +82,23 @@ static const struct want_link *wants_link(const struct want_space *space, const 
 /* "rsb-..." and so on are ours alone. */
 static bool is_ours(const char *name) { return name[0] == 'r' && name[1] == 's' && name[2] && strchr("bxmdtri", name[2]) && name[3] == '-'; }
 
-static int drop_links(struct scene *scene, const struct want_space *space, bool *ret_left)
+/* Is it wrong in a way that cannot be set? */
+static bool needs_replacing(const struct maker *maker, const struct netlink_link *is, const struct want_link *want)
+{
+    for (const struct made *m = maker->made; m && want->kind == WANT_VETH; m = m->next)
+        if (m->rewire && strcmp(m->name, want->inner) == 0)
+            return true;
+    return want->kind == WANT_VXLAN && (is->vni != want->vni || !ip_equal(is->local, want->local));
+}
+
+static int drop_links(const struct maker *maker, struct scene *scene, const struct want_space *space, bool *ret_left)
 {
     bool any = false;
 
     for (uint32_t i = 0; i < scene->count; i++) {
         *ret_left |= is_ours(scene->links[i].name);
-        if (is_ours(scene->links[i].name) && !wants_link(space, scene->links[i].name)) {
+        const struct want_link *want = wants_link(space, scene->links[i].name);
+        if (is_ours(scene->links[i].name) && (!want || needs_replacing(maker, &scene->links[i], want))) {
             int rc = netlink_link_drop(scene->netlink, scene->links[i].index);
             if (rc)
                 return rc;
@@ -135,33 +108,26 @@ static int drop_links(struct scene *scene, const struct want_space *space, bool 
     return any ? look(scene) : 0;
 }
 
-/* Made in the machine's own namespace and put into that of bridges: tunnels and shared interfaces go on working where they came from. */
-static int make_outside(const struct maker *maker, const struct want_link *want)
+/* A running guest holds the tap that was deleted, and cannot be given the new one. */
+static int make_tap(const struct made *made, struct scene *scene, const struct want_link *want)
 {
-    struct netlink *outside = NULL;
-    int             fd, back, rc = space_open(maker->netns, &fd);
+    struct netlink_link tap;
+    int                 rc = netlink_tap_make(want->name);
 
-    if (rc)
+    if (rc || !made->auditing || (rc = netlink_link_get(scene->netlink, want->name, &tap)) != 0)
         return rc;
-    if ((rc = space_enter("", &back)) == 0) {
-        rc = netlink_open(&outside);
-        if (rc == 0)
-            rc = netlink_link_make(outside, want, fd);
-        netlink_close(outside);
-        space_leave(back);
-    }
-    close(fd);
-    return rc;
+    log_warn("network.tap_replaced", "link=%s hint=\"its port is DOWN until the server is hard-rebooted\"", want->name);
+    return netlink_link_note(scene->netlink, tap.index, DETACHED_NOTE);
 }
 
-static int make_link(struct maker *maker, struct scene *scene, const struct want_link *want)
+static int make_link(struct maker *maker, const struct made *made, struct scene *scene, const struct want_link *want)
 {
     int fd = -1, rc = 0;
 
     if (want->kind == WANT_TAP)
-        return netlink_tap_make(want->name);
+        return make_tap(made, scene, want);
     if (maker->netns && (want->kind == WANT_VXLAN || want->kind == WANT_SHARE || want->kind == WANT_VLAN))
-        return make_outside(maker, want);
+        return uplink_sync(maker->netns, want, true);
     if (want->kind == WANT_VETH)
         rc = space_open(want->inner, &fd);
     if (rc == 0)
@@ -169,19 +135,24 @@ static int make_link(struct maker *maker, struct scene *scene, const struct want
     if (fd >= 0)
         close(fd);
     for (struct made *m = maker->made; m && want->kind == WANT_VETH; m = m->next)
-        if (strcmp(m->name, want->inner) == 0)
+        if (strcmp(m->name, want->inner) == 0) {
             m->drawn = false;          /* Its end is a new one. */
+            m->new_link = true;
+        }
     return rc;
 }
 
 /* What leads out of this host may fail for reasons out there; guests here need not wait for it. It is tried again and again, and logged once. */
-static bool is_odd(struct maker *maker, struct made *made, const struct want_link *want, int rc)
+static bool is_odd(struct maker *maker, struct made *made, struct want_link *want, int rc)
 {
     struct error err = { 0 };
 
     if (want->kind != WANT_VXLAN && want->kind != WANT_GIVEN && want->kind != WANT_VLAN && want->kind != WANT_SHARE)
         return false;
-    made->partial = true;
+    bool first = !made->partial;
+    made->partial = want->failed = true;
+    if (!first)
+        return true;
     error_set(&err, rc, "%s%s%s", want->name, want->inner_name[0] ? " at " : "", want->inner_name);
     if (strcmp(err.text, maker->odd.text) != 0)
         log_warn("network.link", "link=\"%s\" error=%s", err.text, error_name(rc));
@@ -193,21 +164,55 @@ static int make_links(struct maker *maker, struct made *made, struct scene *scen
 {
     bool any = false;
 
-    for (const struct want_link *l = space->links; l; l = l->next) {
-        if (find_link(scene, l->name))
+    for (struct want_link *l = space->links; l; l = l->next) {
+        if (find_link(scene, l->name)) {
+            if (l->kind == WANT_SHARE)
+                uplink_sync(maker->netns, l, false);   /* If that fails, check_carriers() finds no carrier. */
             continue;
-        int rc = l->kind == WANT_GIVEN || l->kind == WANT_END ? -ENODEV : make_link(maker, scene, l);
+        }
+        int rc = l->kind == WANT_GIVEN || l->kind == WANT_END ? -ENODEV : make_link(maker, made, scene, l);
         if (rc && !is_odd(maker, made, l, rc))
             return error_set(err, rc, "cannot make %s: %s", l->name, error_text(rc));
         any = true;
+        scene->created |= rc == 0;
     }
     return any ? look(scene) : 0;
 }
 
+/* By default Linux answers ARP for any of the machine's addresses on every interface. Provider networks are not filtered against that. */
+static void ignore_arp(const char *bridge)
+{
+    char setting[64];
+
+    snprintf(setting, sizeof setting, "net/ipv4/conf/%s/arp_ignore", bridge);
+    space_set(setting, "1");
+}
+
+/* Marks links that exist and lead nowhere. */
+static void check_carriers(struct maker *maker, struct made *made, struct scene *scene, const struct want_space *space)
+{
+    for (struct want_link *l = space->links; l; l = l->next) {
+        const struct netlink_link *is = find_link(scene, l->name);
+        if (is && !is->carrier)
+            is_odd(maker, made, l, -ENETDOWN);
+        if (is == NULL || strcmp(is->note, DETACHED_NOTE) != 0)
+            continue;
+        if (is->carrier)
+            netlink_link_note(scene->netlink, is->index, "");
+        else
+            made->partial = l->failed = true;
+    }
+    if (!made->partial)
+        maker->odd = (struct error) { 0 };
+}
+
 static int set_links(struct maker *maker, struct made *made, struct scene *scene, const struct want_space *space, struct error *err)
 {
-    for (const struct want_link *l = space->links; l; l = l->next) {
+    for (struct want_link *l = space->links; l; l = l->next) {
         const struct netlink_link *is = find_link(scene, l->name), *master = l->master[0] ? find_link(scene, l->master) : NULL;
+        made->rewire |= is == NULL && l->kind == WANT_END;
+        if (is && l->kind == WANT_BRIDGE && !maker->netns)
+            ignore_arp(l->name);
         if (is == NULL && made->partial)
             continue;
         int rc = is == NULL || (l->master[0] && master == NULL) ? -ENODEV : netlink_link_set(scene->netlink, is, l, master ? master->index : 0);
@@ -220,20 +225,26 @@ static int set_links(struct maker *maker, struct made *made, struct scene *scene
 /* A limit that the kernel refuses holds up nothing else. */
 static void set_limits(struct scene *scene, struct made *made, const struct want_space *space)
 {
-    bool any = false;
+    bool any = false, lost = false;
 
+    if (!monitor_take(made->monitor, MONITOR_QUEUES) && made->auditing && !scene->created)
+        return;
     for (const struct want_link *l = space->links; l; l = l->next)
         any |= l->kbps || l->wait[0];
     for (const struct want_link *l = any || made->limited ? space->links : NULL; l; l = l->next) {
         const struct netlink_link *is = l->kind == WANT_TAP || l->kind == WANT_WAIT ? find_link(scene, l->name) : NULL;
         const struct netlink_link *wait = is && l->wait[0] ? find_link(scene, l->wait) : NULL;
         int                        rc = is ? netlink_limit(scene->netlink, is->index, l->kbps, l->burst) : 0;
+        lost |= rc == 0 && is && l->kbps && !is->shaped;
         if (rc == 0 && is && l->kind == WANT_TAP)
             rc = netlink_divert(scene->netlink, is->index, wait ? wait->index : 0);
         if (rc)
             log_warn("network.limit", "link=%s error=%s", l->name, error_text(rc));
     }
     made->limited = any;
+    monitor_take(made->monitor, MONITOR_QUEUES);   /* Those were our own. */
+    if (lost && made->auditing)
+        monitor_repaired(made->name, "qos");
 }
 
 /* --- Addresses. --- */
@@ -288,6 +299,8 @@ static int sync_addresses(struct scene *scene, const struct want_space *space, s
         uint32_t                   i = 0;
         while (link && i < count && !(is[i].link == link->index && ip_equal(is[i].address, a->address) && is[i].bits == a->bits))
             i++;
+        if (link && link->up && i < count)
+            netlink_subnet_route(scene->netlink, &is[i]);
         if (link == NULL || i < count)
             continue;
         if (space->type == WANT_MACHINE && !is_free(scene, a, is, count, err)) {
@@ -306,7 +319,17 @@ static int sync_addresses(struct scene *scene, const struct want_space *space, s
 
 static bool same_prefix(struct prefix a, struct prefix b) { return a.bits == b.bits && ip_equal(a.first, b.first); }
 
-static int sync_routes(struct scene *scene, const struct want_space *space, struct error *err)
+/* Of several routes to one prefix the last that works is in force. */
+static bool is_routed(const struct want_route *want, const struct netlink_route *is, uint32_t count)
+{
+    for (const struct want_route *r = want; r; r = r->next)
+        for (uint32_t i = 0; i < count && same_prefix(r->to, want->to); i++)
+            if (same_prefix(r->to, is[i].to) && ip_equal(r->via, is[i].via))
+                return true;
+    return false;
+}
+
+static int sync_routes(struct scene *scene, const struct made *made, const struct want_space *space, struct error *err)
 {
     struct netlink_route *is = NULL;
     uint32_t              count = 0;
@@ -318,14 +341,14 @@ static int sync_routes(struct scene *scene, const struct want_space *space, stru
             r = r->next;
         rc = r ? 0 : netlink_route(scene->netlink, &is[i], false);
     }
-    free(is);
     for (const struct want_route *r = space->routes; r && rc == 0; r = r->next) {
         char to[PREFIX_TEXT_MAX], via[IP_TEXT_MAX];
-        int  one = netlink_route(scene->netlink, &(struct netlink_route) { .to = r->to, .via = r->via }, true);
+        int  one = is_routed(r, is, count) ? 0 : netlink_route(scene->netlink, &(struct netlink_route) { .to = r->to, .via = r->via }, true);
         /* A user may name a next hop that no link leads to: that is his route's trouble, not the router's. */
-        if (one)
+        if (one && !made->auditing)
             log_warn("network.route", "router=%s to=%s via=%s error=%s", space->id, prefix_text(r->to, to), ip_text(r->via, via), error_name(one));
     }
+    free(is);
     return rc ? error_set(err, rc, "cannot set routes: %s", error_text(rc)) : 0;
 }
 
@@ -342,9 +365,13 @@ static int sync_fdb(struct scene *scene, const struct want_space *space, struct 
         rc = netlink_fdb(scene->netlink, &is, &count);
     for (uint32_t i = 0; i < count && rc == 0; i++) {
         const struct want_fdb *f = space->fdb;
+        const char            *name = "";
+        for (uint32_t k = 0; k < scene->count; k++)
+            name = scene->links[k].index == is[i].link ? scene->links[k].name : name;
+        if (!is_ours(name))
+            continue;                  /* The machine may have tunnels of its own. */
         for (; f; f = f->next) {
-            const struct netlink_link *link = find_link(scene, f->link);
-            if (link && link->index == is[i].link && memcmp(f->mac, is[i].mac, 6) == 0 && ip_equal(f->to, is[i].to))
+            if (memcmp(f->mac, is[i].mac, 6) == 0 && ip_equal(f->to, is[i].to) && strcmp(f->link, name) == 0)
                 break;
         }
         rc = f ? 0 : netlink_fdb_entry(scene->netlink, &is[i], false);
@@ -399,84 +426,152 @@ static int listen_for_metadata(struct made *made)
     return 0;
 }
 
-static int enable_forwarding(void)
+static bool wants_nat(const struct want_space *space) { return space->type == WANT_MACHINE && space->rules.size; }
+
+static int switch_on(const struct made *made, const char *setting)
 {
-    int rc = space_set("net/ipv4/ip_forward", "1"), rc6 = space_set("net/ipv6/conf/all/forwarding", "1");
+    if (space_is(setting, "1"))
+        return 0;
+    int rc = space_set(setting, "1");
+    if (rc == 0 && made->auditing)
+        monitor_repaired(made->name, setting);
+    return rc;
+}
+
+static int enable_forwarding(const struct made *made)
+{
+    int rc = switch_on(made, "net/ipv4/ip_forward"), rc6 = switch_on(made, "net/ipv6/conf/all/forwarding");
     return rc ? rc : rc6 == -ENOENT ? 0 : rc6;
+}
+
+/* Did the last step change anything? */
+static bool note_changes(const struct made *made, struct scene *scene, const char *what)
+{
+    bool changed = netlink_changes(scene->netlink) > 0;
+
+    if (changed && made->auditing)
+        monitor_repaired(made->name, what);
+    return changed;
+}
+
+static int draw_main(struct maker *maker, struct made *made, struct scene *scene, const struct want_space *space, struct error *err)
+{
+    bool left = false;
+    int  rc = drop_links(maker, scene, space, &left);
+
+    if (rc)
+        return rc;
+    for (struct made *m = maker->made; m; m = m->next)
+        m->rewire = false;
+    if ((rc = sync_rules(made, space, left, err)) != 0 || (rc = make_links(maker, made, scene, space, err)) != 0 ||
+        (rc = set_links(maker, made, scene, space, err)) != 0)
+        return rc;
+    /* A bridge's MTU follows the ports that it got. */
+    if (note_changes(made, scene, "links") && ((rc = look(scene)) != 0 || (rc = set_links(maker, made, scene, space, err)) != 0))
+        return rc;
+    check_carriers(maker, made, scene, space);
+    set_limits(scene, made, space);
+    netlink_changes(scene->netlink);
+    rc = sync_fdb(scene, space, err);
+    note_changes(made, scene, "fdb");
+    return rc;
+}
+
+static int draw_routed(struct maker *maker, struct made *made, struct scene *scene, const struct want_space *space, struct error *err)
+{
+    int rc = sync_rules(made, space, false, err);
+
+    if (rc == 0 && space->type == WANT_ROUTER)
+        rc = enable_forwarding(made);
+    if (rc || (rc = set_links(maker, made, scene, space, err)) != 0)
+        return rc;
+    if (note_changes(made, scene, "links") && (rc = look(scene)) != 0)   /* Announcements need the MAC that was just set. */
+        return rc;
+    rc = sync_addresses(scene, space, err);
+    note_changes(made, scene, "addresses");
+    if (rc || space->type == WANT_MACHINE)
+        return rc;
+    rc = sync_routes(scene, made, space, err);
+    note_changes(made, scene, "routes");
+    return rc;
 }
 
 static int draw(struct maker *maker, struct made *made, const struct want_space *space, struct error *err)
 {
     struct scene scene = { 0 };
-    bool         main = space->type == WANT_MAIN, left = false;
     int          rc = netlink_open(&scene.netlink);
 
+    made->partial = false;
     if (rc == 0)
         rc = look(&scene);
-    if (rc == 0 && main)
-        rc = drop_links(&scene, space, &left);
-    if (rc == 0 && space->type != WANT_MACHINE)
-        rc = sync_rules(made, space, left, err);
-    if (rc == 0 && main)
-        rc = make_links(maker, made, &scene, space, err);
-    if (rc == 0 && space->type == WANT_ROUTER)
-        rc = enable_forwarding();
     const struct netlink_link *lo = find_link(&scene, "lo");
     if (rc == 0 && lo && !lo->up)
         rc = netlink_link_up(scene.netlink, lo->index);
     if (rc == 0)
-        rc = set_links(maker, made, &scene, space, err);
-    if (rc == 0 && main)
-        set_limits(&scene, made, space);
-    if (rc == 0 && !main)
-        rc = sync_addresses(&scene, space, err);
-    if (rc == 0 && (space->type == WANT_ROUTER || space->type == WANT_DHCP))
-        rc = sync_routes(&scene, space, err);
-    if (rc == 0 && main)
-        rc = sync_fdb(&scene, space, err);
+        rc = space->type == WANT_MAIN ? draw_main(maker, made, &scene, space, err) : draw_routed(maker, made, &scene, space, err);
     netlink_close(scene.netlink);
     free(scene.links);
     return rc;
 }
 
-/* The bridges' frames pass the filters of IP only when this is on. */
-static int join_filters(struct error *err)
+/* The bridges' frames pass the filters of IP only when this is on. Unlike our other modules, the kernel does not load this one on demand. */
+static int join_filters(const struct made *made, struct error *err)
 {
-    int rc = space_set("net/bridge/bridge-nf-call-iptables", "1"), rc6 = space_set("net/bridge/bridge-nf-call-ip6tables", "1");
+    char *const modprobe[] = { "/sbin/modprobe", "-q", "br_netfilter", NULL }, *const no_variables[] = { NULL };
+    pid_t       pid;
 
-    rc = rc ? rc : rc6;
+    if (access("/proc/sys/net/bridge", F_OK) != 0 && posix_spawn(&pid, modprobe[0], NULL, NULL, modprobe, no_variables) == 0)
+        waitpid(pid, NULL, 0);
+    int rc = switch_on(made, "net/bridge/bridge-nf-call-iptables");
+    if (rc == 0)
+        rc = switch_on(made, "net/bridge/bridge-nf-call-ip6tables");
     return rc ? error_set(err, rc, "security groups need the kernel's br_netfilter (modprobe br_netfilter): %s", error_text(rc)) : 0;
 }
 
-static int settle_inside(struct maker *maker, struct made *made, const struct want_space *space, struct error *err)
+/* May the links, addresses, routes or FDB differ from what is wanted? The main namespace has ends in others, whose changes it is not told of. */
+static bool needs_drawing(struct made *made)
 {
-    bool main = space->type == WANT_MAIN, news = made->rules != hash_of(&space->rules);
+    return monitor_take(made->monitor, MONITOR_LINKS) || !made->drawn || !made->auditing || (made->type == WANT_MAIN && made->monitor);
+}
+
+static int settle_inside(struct maker *maker, struct made *made, struct want_space *space, struct error *err)
+{
+    bool repaired = false;
     int  rc = 0;
 
+    if (made->monitor == NULL && space->links && (made->monitor = monitor_open(space->type == WANT_MAIN)) == NULL)
+        return error_set(err, -errno, "cannot watch the namespace: %s", error_text(errno));
+    if (wants_nat(space) && (rc = nat_prepare(maker->netns, space, err)) != 0)
+        return rc;
+    bool news = made->rules != hash_of(&space->rules);
+    made->auditing = made->links == space->hash;
     if (space->metered || made->meter_count)
         meter_read(made);              /* Before rules are loaded anew. */
-    if (main && space->links && (made->rules == 0 || made->rules == MADE_UNKNOWN))
-        rc = join_filters(err);
-    bool again = !made->drawn || made->links != space->hash || news;
-    made->partial &= !again;
-    if (rc == 0 && again)
-        rc = draw(maker, made, space, err);
-    if (rc)
+    if ((monitor_take(made->monitor, MONITOR_RULES) || !made->drawn || !made->auditing) &&
+        (rc = ruleset_verify(&made->ruleset, made->name, &repaired, err)) != 0)
+        return rc;
+    if (space->type == WANT_MAIN && space->links && (rc = join_filters(made, err)) != 0)
+        return rc;
+    if ((needs_drawing(made) || news) && (rc = draw(maker, made, space, err)) != 0)
         return rc;
     made->links = space->hash;
     made->drawn = !made->partial;
-    if (space->type == WANT_ROUTER && news)
-        netlink_flows_end(is_stale, (void *)(uintptr_t)space, NULL);
+    if (space->type == WANT_ROUTER && (news || repaired))
+        netlink_flows_end(is_stale, space, NULL);
     if ((space->type == WANT_ROUTER || space->type == WANT_DHCP) && made->metadata < 0 && made->listener == NULL)
         rc = listen_for_metadata(made);
-    return rc ? rc : server_sync(maker, made, space, err);
+    if (rc == 0)
+        rc = server_sync(maker, made, space, err);
+    monitor_server(made->monitor, made->server);
+    return rc == 0 && wants_nat(space) ? nat_enable(maker->netns, space, err) : rc;
 }
 
 struct made *made_free(struct made *made)
 {
     if (made->metadata >= 0)
         close(made->metadata);
-    text_done(&made->loaded);
+    text_done(&made->ruleset.loaded);
+    monitor_close(made->monitor);
     free(made->meters);
     free(made);
     return NULL;
@@ -499,7 +594,7 @@ static struct made *made_of(struct maker *maker, const struct want_space *space)
     return *at;
 }
 
-static int sync_space(struct maker *maker, const struct want_space *space, struct error *err)
+static int sync_space(struct maker *maker, struct want_space *space, struct error *err)
 {
     struct made *made = made_of(maker, space);
     int          back, rc = made ? space_enter(space->name, &back) : -ENOMEM;
@@ -511,7 +606,7 @@ static int sync_space(struct maker *maker, const struct want_space *space, struc
     if (made)
         made->wanted = true;
     if (rc && made)
-        made->drawn = false;
+        made->links = 0;
     return rc;
 }
 
@@ -550,6 +645,7 @@ static void look_for_orphan(void *ctx, const char *name)
         return;                        /* "rs-1f2e3d4c" alone; the others go with it. */
     log_info("network.orphan", "space=%s why=\"its cloud died, and its directory is gone\"", name);
     snprintf(prefix, sizeof prefix, "%s", name);
+    nat_undo(prefix);
     space_each(prefix, drop_one, NULL);
 }
 
@@ -560,6 +656,8 @@ static int begin_main(const struct maker *maker)
     bool         fresh = !space_exists(maker->netns);
     int          back, rc = space_make(maker->netns);
 
+    if (rc == 0 && (fresh || !maker->begun))
+        space_remember(maker->netns, maker->directory);
     if (rc || !fresh || maker->keep)
         return rc;
     space_each("rs-", look_for_orphan, NULL);
@@ -604,19 +702,50 @@ static void drop_spaces(struct maker *maker, const struct want *want)
     }
 }
 
+/* A namespace that lost its name gets it back, with all that lives in it. */
+static int ensure_space(struct maker *maker, const struct want_space *space)
+{
+    struct made *made = made_of(maker, space);
+    struct stat  held, named;
+    char         path[WANT_NAME_MAX + sizeof SPACE_DIRECTORY];
+
+    if (made == NULL)
+        return -ENOMEM;
+    snprintf(path, sizeof path, SPACE_DIRECTORY "/%s", space->name);
+    int fd = monitor_namespace(made->monitor);
+    if (fd >= 0 && fstat(fd, &held) == 0 && (stat(path, &named) != 0 || named.st_dev != held.st_dev || named.st_ino != held.st_ino)) {
+        int rc = space_name(space->name, fd);
+        if (rc == 0)
+            monitor_repaired(space->name, "namespace");
+        return rc;
+    }
+    if (space->type == WANT_MAIN)
+        return begin_main(maker);
+    made->rewire |= !space_exists(space->name);
+    return space_make(space->name);
+}
+
+static void end_nat(struct maker *maker)
+{
+    if (maker->netns && nat_undo(maker->netns))
+        server_forget(maker, "");
+}
+
 void maker_run(void *arg)
 {
     struct maker_job *job = arg;
     struct maker     *maker = job->maker;
+    bool              nat = false;
 
     for (struct made *m = maker->made; m; m = m->next)
         m->wanted = false;
     for (struct want_space *s = job->want->spaces; s; s = s->next)
         if (s->type != WANT_MACHINE && s->name[0] && (s->links || maker->main || s->type != WANT_MAIN))
-            s->rc = s->type == WANT_MAIN ? begin_main(maker) : space_make(s->name);
+            s->rc = ensure_space(maker, s);
     maker->main_made = maker->main && job->want->spaces->rc == 0;
     for (struct want_space *s = job->want->spaces; s; s = s->next) {
         struct error err = { 0 };
+        nat |= wants_nat(s);
         if (s->rc == 0 && s->type == WANT_MAIN && s->links == NULL && s->name[0] && !space_exists(s->name))
             continue;                  /* Nothing is wanted, and nothing was made. */
         if (s->rc == 0)
@@ -627,6 +756,9 @@ void maker_run(void *arg)
         }
     }
     drop_spaces(maker, job->want);
+    if (!nat)
+        end_nat(maker);
+    maker->begun = true;
 }
 
 /* Everything that has our names in the main namespace. */
@@ -640,7 +772,7 @@ static void drop_main(struct maker *maker)
     if ((maker->netns && !space_exists(maker->netns)) || space_enter(maker->netns ? maker->netns : "", &back) != 0)
         return;
     int rc = draw(maker, &made, &nothing, &err);
-    text_done(&made.loaded);
+    text_done(&made.ruleset.loaded);
     space_leave(back);
     if (rc == 0 && maker->netns)
         rc = space_drop(maker->netns);
@@ -654,6 +786,7 @@ void maker_end(void *arg)
     struct maker     *maker = job->maker;
 
     if (!maker->keep) {
+        end_nat(maker);
         drop_spaces(maker, NULL);
         drop_main(maker);
     }

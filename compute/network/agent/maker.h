@@ -1,12 +1,14 @@
 /* compute/network/agent/maker.h - makes a host as want.h says: compares with what is there, and changes the difference.
  *
- * It remembers what it made last, so that a round without news for a namespace costs nothing there; what it found at its start is taken over.
+ * A namespace is read again when what is wanted there changes, or when the kernel reports a change (monitor.h); what it found at its start is taken over.
  * maker_run() and maker_end() are jobs of a worker, one at a time; everything else is touched between them. */
 #ifndef COMPUTE_NETWORK_AGENT_MAKER_H
 #define COMPUTE_NETWORK_AGENT_MAKER_H
 
 #include <sys/types.h>
 
+#include "compute/network/agent/monitor.h"
+#include "compute/network/agent/ruleset.h"
 #include "compute/network/agent/want.h"
 
 #define MADE_UNKNOWN UINT64_MAX        /* What an earlier process left. */
@@ -23,9 +25,13 @@ struct made {                          /* One namespace. */
     char         id[64];
     bool         wanted, drawn;        /* drawn: it is as 'links' says. */
     bool         partial;              /* But for links that lead out of this host. */
+    bool         auditing;             /* The same is wanted as in the last round, which succeeded: any change now is a repair. */
+    bool         rewire;               /* Its veths lead elsewhere, and must be created again. */
+    bool         new_link;             /* A link was replaced under its dnsmasq. */
     bool         limited;              /* A link of it may have a limit. */
     uint64_t     links, rules, files;  /* Hashes of what it has. */
-    struct text  loaded;               /* The rules, to tell only what differs from them; empty: unknown. */
+    struct ruleset ruleset;
+    struct monitor *monitor;           /* NULL: nothing of ours is there. */
     pid_t        server;               /* Its dnsmasq; 0: none. */
     int          metadata;             /* A socket that listens there; -1: none, or handed on. */
     struct meter *meters;              /* Of a router (meter.c). */
@@ -36,6 +42,7 @@ struct maker {
     const char  *netns, *directory;    /* As in network_agent_options. */
     bool         keep;
     bool         main, main_made;      /* The main namespace is wanted though no link is; it is there. */
+    bool         begun;                /* A round has run. */
     struct made *made;
     struct error odd;                  /* The last link that leads out, and could not be made. */
 };

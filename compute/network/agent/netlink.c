@@ -22,11 +22,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { VXLAN_PORT = 4789, VXLAN_TTL = 64, MESSAGE_MAX = 8192, RECEIVE_MAX = 65536, LISTED_MAX = 1 << 20 };
+enum { VXLAN_TTL = 64, MESSAGE_MAX = 8192, RECEIVE_MAX = 65536, LISTED_MAX = 1 << 20 };
 
 struct netlink {
     struct mnl_socket *socket;
-    uint32_t           seq;
+    uint32_t           seq, changes;
     uint8_t            message[MESSAGE_MAX], answer[RECEIVE_MAX];
 };
 
@@ -95,7 +95,17 @@ static int talk(struct netlink *n, struct nlmsghdr *h, mnl_cb_t each, void *ctx)
 static int command(struct netlink *n, struct nlmsghdr *h)
 {
     h->nlmsg_flags |= NLM_F_ACK;
-    return talk(n, h, NULL, NULL);
+    int rc = talk(n, h, NULL, NULL);
+    n->changes += rc == 0;
+    return rc;
+}
+
+uint32_t netlink_changes(struct netlink *n)
+{
+    uint32_t changes = n->changes;
+
+    n->changes = 0;
+    return changes;
 }
 
 /* --- Addresses in attributes. --- */
@@ -165,6 +175,26 @@ static int dump(struct netlink *n, uint16_t type, const void *header, size_t hea
     return 0;
 }
 
+static void read_kind(const struct nlattr *info, struct netlink_link *link)
+{
+    const struct nlattr *a, *detail;
+    const char          *kind = "";
+
+    mnl_attr_for_each_nested(a, info) {
+        if (mnl_attr_get_type(a) == IFLA_INFO_KIND)
+            kind = mnl_attr_get_str(a);
+        if (mnl_attr_get_type(a) != IFLA_INFO_DATA || strcmp(kind, "vxlan") != 0)
+            continue;
+        mnl_attr_for_each_nested(detail, a) {
+            if (mnl_attr_get_type(detail) == IFLA_VXLAN_ID)
+                link->vni = mnl_attr_get_u32(detail);
+            else if (mnl_attr_get_type(detail) == IFLA_VXLAN_LOCAL || mnl_attr_get_type(detail) == IFLA_VXLAN_LOCAL6)
+                link->local = get_ip(detail);
+        }
+    }
+    link->bridge = strcmp(kind, "bridge") == 0;
+}
+
 static int each_link(const struct nlmsghdr *h, void *ctx)
 {
     const struct ifinfomsg *info = mnl_nlmsg_get_payload(h);
@@ -182,6 +212,12 @@ static int each_link(const struct nlmsghdr *h, void *ctx)
             memcpy(link->note, mnl_attr_get_str(a), strnlen(mnl_attr_get_str(a), sizeof link->note - 1));
         else if (mnl_attr_get_type(a) == IFLA_MASTER)
             link->master = (int)mnl_attr_get_u32(a);
+        else if (mnl_attr_get_type(a) == IFLA_CARRIER)
+            link->carrier = link->up && mnl_attr_get_u8(a);
+        else if (mnl_attr_get_type(a) == IFLA_QDISC)
+            link->shaped = strcmp(mnl_attr_get_str(a), "tbf") == 0;
+        else if (mnl_attr_get_type(a) == IFLA_LINKINFO)
+            read_kind(a, link);
         else if (mnl_attr_get_type(a) == IFLA_MTU)
             link->mtu = mnl_attr_get_u32(a);
         else if (mnl_attr_get_type(a) == IFLA_ADDRESS && mnl_attr_get_payload_len(a) == 6)
@@ -194,6 +230,22 @@ int netlink_links(struct netlink *n, struct netlink_link **ret, uint32_t *ret_co
 {
     struct ifinfomsg info = { .ifi_family = AF_UNSPEC };
     return dump(n, RTM_GETLINK, &info, sizeof info, each_link, sizeof **ret, (void **)ret, ret_count);
+}
+
+int netlink_link_get(struct netlink *n, const char *name, struct netlink_link *ret)
+{
+    struct nlmsghdr *h = begin(n, RTM_GETLINK, NLM_F_ACK);
+    struct list      list = { .size = sizeof *ret };
+
+    mnl_nlmsg_put_extra_header(h, sizeof(struct ifinfomsg));
+    mnl_attr_put_strz(h, IFLA_IFNAME, name);
+    int rc = talk(n, h, each_link, &list);
+    if (rc == 0 && list.count == 0)
+        rc = -ENODEV;
+    if (rc == 0)
+        memcpy(ret, list.items, sizeof *ret);
+    free(list.items);
+    return rc;
 }
 
 static int each_address(const struct nlmsghdr *h, void *ctx)
@@ -293,7 +345,7 @@ static void put_kind(struct nlmsghdr *h, const struct want_link *want, int space
     } else if (want->kind == WANT_VXLAN) {
         mnl_attr_put_u32(h, IFLA_VXLAN_ID, want->vni);
         put_ip(h, want->local.version == 4 ? IFLA_VXLAN_LOCAL : IFLA_VXLAN_LOCAL6, want->local);
-        mnl_attr_put_u16(h, IFLA_VXLAN_PORT, htons(VXLAN_PORT));
+        mnl_attr_put_u16(h, IFLA_VXLAN_PORT, htons(WANT_VXLAN_PORT));
         mnl_attr_put_u8(h, IFLA_VXLAN_LEARNING, 0);
         mnl_attr_put_u8(h, IFLA_VXLAN_TTL, VXLAN_TTL);
     } else if (want->kind == WANT_VLAN) {
@@ -425,6 +477,28 @@ int netlink_route(struct netlink *n, const struct netlink_route *route, bool add
         put_ip(h, RTA_DST, route->to.first);
     put_ip(h, RTA_GATEWAY, route->via);
     return settled(command(n, h), add);
+}
+
+int netlink_subnet_route(struct netlink *n, const struct netlink_address *address)
+{
+    enum { IPV6_SUBNET_METRIC = 256 };
+    struct ip first = address->address;
+    int       host_bits = (first.version == 4 ? 32 : 128) - address->bits;
+
+    if (host_bits == 0 || address->bits == 0)
+        return 0;
+    struct nlmsghdr *h = begin(n, RTM_NEWROUTE, NLM_F_CREATE | NLM_F_EXCL);
+    struct rtmsg    *info = mnl_nlmsg_put_extra_header(h, sizeof *info);
+    *info = (struct rtmsg) { .rtm_family = (uint8_t)family_of(first), .rtm_dst_len = (uint8_t)address->bits, .rtm_table = RT_TABLE_MAIN,
+                             .rtm_protocol = RTPROT_KERNEL, .rtm_type = RTN_UNICAST, .rtm_scope = RT_SCOPE_LINK };
+    first.number = first.number >> host_bits << host_bits;
+    put_ip(h, RTA_DST, first);
+    mnl_attr_put_u32(h, RTA_OIF, (uint32_t)address->link);
+    if (first.version == 4)
+        put_ip(h, RTA_PREFSRC, address->address);
+    else
+        mnl_attr_put_u32(h, RTA_PRIORITY, IPV6_SUBNET_METRIC);
+    return settled(command(n, h), true);
 }
 
 int netlink_fdb_entry(struct netlink *n, const struct netlink_fdb *entry, bool add)

@@ -9,6 +9,7 @@
 struct netlink;
 int             netlink_open(struct netlink **ret);   /* In the namespace where the thread is now; it stays there. */
 struct netlink *netlink_close(struct netlink *n);     /* Accepts NULL; returns NULL. */
+uint32_t        netlink_changes(struct netlink *n);   /* Commands that succeeded since the last call. */
 
 enum { NETLINK_NOTE_MAX = 256 };
 struct netlink_link {
@@ -16,7 +17,10 @@ struct netlink_link {
     int      index, master;           /* master 0: none. */
     uint32_t mtu;
     uint8_t  mac[6];
-    bool     up;
+    bool     up, carrier;
+    bool     bridge, shaped;          /* shaped: it has the queue of netlink_limit(). */
+    uint32_t vni;                     /* Of a VXLAN, */
+    struct ip local;                  /* and its tunnel address. */
     char     note[NETLINK_NOTE_MAX];  /* What somebody wrote to it ("alias"). */
 };
 struct netlink_address {
@@ -38,6 +42,9 @@ int netlink_addresses(struct netlink *n, struct netlink_address **ret, uint32_t 
 int netlink_routes(struct netlink *n, struct netlink_route **ret, uint32_t *ret_count);
 int netlink_fdb(struct netlink *n, struct netlink_fdb **ret, uint32_t *ret_count);   /* Of VXLAN devices. */
 
+/* One link. -ENODEV. */
+int netlink_link_get(struct netlink *n, const char *name, struct netlink_link *ret);
+
 /* Makes a link of a kind that is made so (no tap), down and alone. 'space_fd': the namespace of a veth's other end; of the others
  * themselves, when it is not this one (-1). */
 int netlink_link_make(struct netlink *n, const struct want_link *want, int space_fd);
@@ -54,6 +61,8 @@ int netlink_divert(struct netlink *n, int link, int wait);
 
 int netlink_address(struct netlink *n, const struct netlink_address *address, bool add);
 int netlink_route(struct netlink *n, const struct netlink_route *route, bool add);
+/* Adds the route to the subnet of an address, as the kernel does with the address. */
+int netlink_subnet_route(struct netlink *n, const struct netlink_address *address);
 int netlink_fdb_entry(struct netlink *n, const struct netlink_fdb *entry, bool add);
 
 /* A tracked connection, as its first packet was and as its replies are. */

@@ -26,6 +26,8 @@ struct network_agent {
 
 /* Is all there that the port needs? */
 bool network_port_made(const struct network_agent *agent, const struct want_port *port);
+/* And does it reach the rest of its network? */
+bool network_port_works(const struct network_agent *agent, const struct want_port *port);
 
 /* metadata.c: servers on the sockets that the maker made, and the end of those whose namespace went. */
 WAITS void network_metadata_sync(struct network_agent *agent);

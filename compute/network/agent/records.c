@@ -71,13 +71,15 @@ WAITS static uint32_t report_some(struct network_agent *a, struct arena *arena)
         return 0;
     txn_begin(txn, a->mirror, arena);
     for (const struct want_port *p = a->want->ports; p && count < REPORTS_MAX; p = p->next) {
-        const struct mirror_record *record = p->coming || !network_port_made(a, p) ? NULL : mirror_get(a->mirror, PORT, p->id);
-        const char                 *status = p->up ? "ACTIVE" : "DOWN";
+        const struct mirror_record *record = p->coming || (p->shared && !network_port_made(a, p)) ? NULL : mirror_get(a->mirror, PORT, p->id);
+        const char                 *status = p->up && (p->shared || network_port_works(a, p)) ? "ACTIVE" : "DOWN";
         if (record == NULL || strcmp(PORT_OF(record)->status, status) == 0)
             continue;
         Rs__NeutronPort *port = record_copy(arena, record->message);
         if (port == NULL)
             break;
+        if (p->up && strcmp(status, "DOWN") == 0)
+            log_warn("network.port_down", "port=%s why=\"%s\"", p->id, network_port_made(a, p) ? "its tap, tunnel or physical interface is missing or down" : a->trouble.text);
         port->status = (char *)(uintptr_t)status;
         txn_replace(txn, record, &port->base);
         count++;

@@ -126,7 +126,7 @@ int server_sync(struct maker *maker, struct made *made, const struct want_space 
 {
     const struct text *texts[] = { &space->conf, &space->hosts, &space->options, &space->names };
     uint64_t           hash = 0;
-    bool               news = false, anew = false;
+    bool               news = false, anew = made->new_link;   /* Its sockets are bound to the old one. */
 
     if (space->conf.size == 0) {
         if (made->files != 0)
@@ -140,7 +140,8 @@ int server_sync(struct maker *maker, struct made *made, const struct want_space 
     if (made->server == 0)
         made->server = left_by_another(maker, space->name);
     bool runs = server_runs(maker, made);
-    if (runs && made->files == hash)
+    bool died = !runs && made->server != 0;
+    if (runs && made->files == hash && !anew)
         return 0;
     int rc = write_files(maker, space, &news, &anew);
     if (rc)
@@ -156,6 +157,9 @@ int server_sync(struct maker *maker, struct made *made, const struct want_space 
         return rc;
     }
     made->files = hash;
+    made->new_link = false;
+    if (died)
+        monitor_repaired(made->name, "dnsmasq");
     return 0;
 }
 
@@ -173,5 +177,6 @@ void server_forget(struct maker *maker, const char *name)
         daemon_stop(pid);
     for (size_t i = 0; i < sizeof file_names / sizeof file_names[0]; i++)
         unlink(path_of(maker, name, file_names[i], path));
-    rmdir(path_of(maker, name, "", path));
+    if (name[0])
+        rmdir(path_of(maker, name, "", path));
 }

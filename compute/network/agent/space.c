@@ -5,10 +5,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -58,17 +61,16 @@ static int settle(void)
     return 0;
 }
 
-int space_make(const char *name)
+/* 'existing' -1: a new namespace. */
+static int mount_space(const char *name, int existing)
 {
     char path[PATH_BYTES];
     int  back = -1, rc;
 
-    if (space_exists(name))
-        return 0;
     if ((rc = prepare()) != 0 || (rc = space_open("", &back)) != 0)
         return rc;
     int fd = open(path_of(name, path), O_RDONLY | O_CREAT | O_CLOEXEC, 0);
-    if (fd < 0 || unshare(CLONE_NEWNET) != 0) {
+    if (fd < 0 || (existing < 0 ? unshare(CLONE_NEWNET) : setns(existing, CLONE_NEWNET)) != 0) {
         rc = -errno;
         if (fd >= 0)
             close(fd);
@@ -81,6 +83,14 @@ int space_make(const char *name)
     if (rc)
         space_drop(name);
     return rc;
+}
+
+int space_make(const char *name) { return space_exists(name) ? 0 : mount_space(name, -1); }
+
+int space_name(const char *name, int fd)
+{
+    space_drop(name);
+    return mount_space(name, fd);
 }
 
 int space_drop(const char *name)
@@ -150,5 +160,94 @@ int space_set(const char *setting, const char *value)
         return -errno;
     int rc = write(fd, value, strlen(value)) < 0 ? -errno : 0;
     close(fd);
+    return rc;
+}
+
+/* The first line of a file; "": it cannot be read. */
+static void read_line(const char *path, char out[PATH_BYTES])
+{
+    FILE *file = fopen(path, "re");
+
+    if (!file || !fgets(out, PATH_BYTES, file))
+        out[0] = '\0';
+    out[strcspn(out, "\n")] = '\0';
+    if (file)
+        fclose(file);
+}
+
+bool space_is(const char *setting, const char *value)
+{
+    char path[PATH_BYTES], line[PATH_BYTES];
+
+    snprintf(path, sizeof path, "/proc/sys/%.200s", setting);
+    read_line(path, line);
+    return strcmp(line, value) == 0;
+}
+
+/* "INODE COOKIE BOOT NAME". The kernel reuses inode numbers, but no cookie before the next boot. */
+static int identify(int fd, const char *name, char out[PATH_BYTES])
+{
+    char        boot[PATH_BYTES];
+    struct stat st;
+    uint64_t    cookie = 0;
+    socklen_t   size = sizeof cookie;
+    int         back = -1, rc = space_enter("", &back);
+
+    if (rc)
+        return rc;
+    int probe = setns(fd, CLONE_NEWNET) == 0 ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
+    space_leave(back);
+    if (probe < 0)
+        return -EIO;
+    bool known = getsockopt(probe, SOL_SOCKET, SO_NETNS_COOKIE, &cookie, &size) == 0 && fstat(fd, &st) == 0;
+    close(probe);
+    if (!known)
+        return -ENOTSUP;
+    read_line("/proc/sys/kernel/random/boot_id", boot);
+    snprintf(out, PATH_BYTES, "%ju %" PRIu64 " %.40s %.100s", (uintmax_t)st.st_ino, cookie, boot, name);
+    return 0;
+}
+
+int space_remember(const char *name, const char *directory)
+{
+    char path[PATH_MAX], identity[PATH_BYTES];
+    int  fd = -1, rc = space_open(name, &fd);
+
+    if (rc)
+        return rc;
+    rc = identify(fd, name, identity);
+    close(fd);
+    if (rc)
+        return rc;
+    snprintf(path, sizeof path, "%s/namespace", directory);
+    FILE *file = fopen(path, "we");
+    if (!file)
+        return -errno;
+    fputs(identity, file);
+    return fclose(file) == 0 ? 0 : -errno;
+}
+
+int space_recover(const char *name, const char *directory)
+{
+    char           path[PATH_MAX], wanted[PATH_BYTES], identity[PATH_BYTES];
+    struct dirent *entry;
+    struct stat    st;
+    int            rc = -ENOENT;
+
+    snprintf(path, sizeof path, "%s/namespace", directory);
+    read_line(path, wanted);
+    DIR *processes = wanted[0] ? opendir("/proc") : NULL;
+    if (!processes)
+        return rc;
+    while (rc && (entry = readdir(processes))) {
+        snprintf(path, sizeof path, "/proc/%s/ns/net", entry->d_name);
+        int fd = stat(path, &st) == 0 && st.st_ino == strtoumax(wanted, NULL, 10) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+        if (fd < 0)
+            continue;
+        if (identify(fd, name, identity) == 0 && strcmp(identity, wanted) == 0)
+            rc = space_name(name, fd);
+        close(fd);
+    }
+    closedir(processes);
     return rc;
 }

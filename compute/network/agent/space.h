@@ -9,6 +9,7 @@
 #define SPACE_DIRECTORY "/run/netns"
 
 int  space_make(const char *name);              /* 0 also when it is there. */
+int  space_name(const char *name, int fd);      /* Gives the name back to a namespace that lost it. */
 int  space_drop(const char *name);              /* It ends when nobody is in it any more. */
 bool space_exists(const char *name);
 int  space_open(const char *name, int *ret_fd); /* "": this process's own. */
@@ -19,5 +20,11 @@ void space_leave(int back);
 int  space_each(const char *prefix, void (*each)(void *ctx, const char *name), void *ctx);
 /* "net/ipv4/ip_forward": of the namespace where the thread is. */
 int  space_set(const char *setting, const char *value);
+bool space_is(const char *setting, const char *value);
+
+/* A namespace with guests in it outlives its name, which is lost by `ip netns delete` or with the mount namespace of an earlier process.
+ * space_remember() notes in 'directory' which one it is; space_recover() looks for a process in that one, and names it again. -ENOENT. */
+int  space_remember(const char *name, const char *directory);
+int  space_recover(const char *name, const char *directory);
 
 #endif

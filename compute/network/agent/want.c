@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "compute/network/agent/nat.h"
+
 /* --- Pieces. --- */
 
 void want_text(struct text *text, const char *format, ...)
@@ -263,6 +265,7 @@ static bool read_records(struct want_draft *d)
             bool here = want_port_here(d, d->ports[at]);
             net->port_count++;
             net->here |= here;
+            net->remote |= !here && want_port_host(d, d->ports[at])[0];
             net->guests |= here && !want_is_router_port(d->ports[at]);
         }
         if (net->here && !read_subnets(d, net))
@@ -360,6 +363,9 @@ static void lead_to_machine(struct want_draft *d, struct want_net *net)
         if (ip_parse(net->subnets[i]->gateway_ip, &gateway) && prefix_parse(net->subnets[i]->cidr, &prefix, NULL))
             want_address_add(d, d->outer, inner, gateway, prefix.bits, true);
     }
+    net->uplink = link;
+    if (d->options->nat)
+        want_nat(d, net);
 }
 
 /* Flat networks and VLANs of a physical one. */
@@ -370,6 +376,7 @@ static void lead_outside(struct want_draft *d, struct want_net *net)
     bool                      vlan = strcmp(network->type, "vlan") == 0;
     char                      physical[NETWORK_NIC_MAX] = "", name[NETWORK_NIC_MAX] = "";
 
+    net->remote = true;
     if (!find_physical(d->options->physical, network->physical_network, physical)) {
         if (netns && d->options->physical == NULL && !vlan && strcmp(network->physical_network, "public") == 0)
             lead_to_machine(d, net);
@@ -381,6 +388,7 @@ static void lead_outside(struct want_draft *d, struct want_net *net)
         return;
     memcpy(link->master, net->bridge, sizeof link->master);
     memcpy(link->inner_name, physical, sizeof link->inner_name);
+    net->uplink = link;
     link->vni = vlan ? (uint32_t)network->segmentation_id : 0;
 }
 
@@ -403,6 +411,7 @@ static void want_network(struct want_draft *d, struct want_net *net)
         link->mtu = net->mtu;
         link->vni = (uint32_t)network->segmentation_id;
         link->local = local;
+        net->uplink = link;
         spread(d, net, name);
     } else if (strcmp(network->type, "vxlan") != 0) {
         lead_outside(d, net);
@@ -411,17 +420,23 @@ static void want_network(struct want_draft *d, struct want_net *net)
 
 /* --- Ports. --- */
 
-void want_made(struct want_draft *d, const struct want_net *net, const Rs__NeutronPort *port, const char *tap)
+void want_made(struct want_draft *d, const struct want_net *net, const Rs__NeutronPort *port, const struct want_link *tap)
 {
     struct want_port *made = piece(d, sizeof *made);
 
     if (made == NULL)
         return;
     made->id = arena_str(d->arena, slice_str(port->id));
-    made->where = arena_str(d->arena, slice_str(tap[0] ? port->network_id : port->device_id));
+    made->where = arena_str(d->arena, slice_str(tap ? port->network_id : port->device_id));
     made->up = port->admin_state_up && net->network->admin_state_up;
+    const struct mirror_record *router = want_is_router_port(port) ? mirror_get(d->options->mirror, ROUTER, port->device_id) : NULL;
+    made->up &= router == NULL || ROUTER_OF(router)->admin_state_up;
+    made->shared = !has_link(port);
+    made->remote = net->remote;
+    made->uplink = net->uplink;
+    made->link = tap;
     made->coming = has_link(port) && strcmp(want_port_host(d, port), d->options->host) != 0;
-    snprintf(made->tap.name, sizeof made->tap.name, "%s", tap);
+    snprintf(made->tap.name, sizeof made->tap.name, "%s", tap ? tap->name : "");
     snprintf(made->tap.mac, sizeof made->tap.mac, "%s", port->mac);
     made->tap.mtu = net->mtu;
     APPEND(d->want->last_port, made);
@@ -437,7 +452,7 @@ static void want_ports(struct want_draft *d, const struct want_net *net)
         if (!want_port_here(d, port))
             continue;
         if (want_is_router_port(port)) {
-            want_made(d, net, port, "");
+            want_made(d, net, port, NULL);
             continue;
         }
         want_name(name, 't', port->id);
@@ -448,7 +463,7 @@ static void want_ports(struct want_draft *d, const struct want_net *net)
         tap->mtu = net->mtu;
         tap->up = port->admin_state_up && net->network->admin_state_up;
         want_limits(d, net, port, tap);
-        want_made(d, net, port, name);
+        want_made(d, net, port, tap);
     }
 }
 
@@ -530,6 +545,9 @@ struct want *want_new(const struct want_options *options)
         if (d.nets[i].guests && serves_dhcp(&d, d.nets[i].network))
             want_dhcp(&d, &d.nets[i]);
     }
+    for (struct want_space *s = want->spaces; s && d.resolver.version; s = s->next)
+        if (s->type == WANT_DHCP && s->id)
+            want_forward_dns(&d, s);
     want_routers(&d);
     want_filters(&d);
     return finish(&d) ? want : want_free(want);

@@ -19,6 +19,7 @@ enum {
     WANT_NAME_MAX = 80,                     /* Of a namespace. */
     WANT_BYTES_MAX = 256 * 1024 * 1024,     /* Memory of it all. */
     WANT_TEXT_MAX = 32 * 1024 * 1024,       /* Of one ruleset or configuration. */
+    WANT_VXLAN_PORT = 4789,
     WANT_ZONES = 65535                      /* Of connection tracking: one a bridge. */
 };
 #define WANT_METADATA "169.254.169.254"
@@ -38,6 +39,7 @@ struct want_link {
     char              name[NETWORK_NIC_MAX], master[NETWORK_NIC_MAX];
     enum want_kind    kind;
     bool              up;
+    bool              failed;               /* Of the maker: it carries no frames. */
     uint32_t          mtu, vni;
     uint8_t           mac[6];               /* Zeros: any. */
     char              inner[WANT_NAME_MAX], inner_name[NETWORK_NIC_MAX];   /* Of WANT_VETH; inner "": the machine's own namespace. */
@@ -91,6 +93,9 @@ struct want_port {
     const char        *id, *where;          /* where: its network's id, or its router's. */
     struct network_tap tap;                 /* name "": of a router. */
     bool               up;                  /* Else an admin switched it off. */
+    bool               shared;              /* A DHCP port, which every host has: one host's trouble does not change its status. */
+    bool               remote;              /* Its network goes on beyond this host, */
+    const struct want_link *uplink, *link;  /* by this link (NULL: there is none). Its tap, or NULL. */
     bool               coming;              /* The other host says what its status is. */
 };
 
@@ -103,6 +108,7 @@ struct want {
 struct want_options {
     const struct mirror *mirror;
     const char          *host, *netns, *tunnel_ip, *physical, *directory;   /* As network_agent_options. */
+    bool                 nat;
 };
 /* NULL: no memory. */
 struct want *want_new(const struct want_options *options);
@@ -117,6 +123,8 @@ struct want_net {
     uint32_t                   subnet_count;
     bool                       here, guests;   /* Ports, and taps, on this host. */
     uint32_t                   zone, mtu;
+    bool                       remote;      /* As in want_port. */
+    const struct want_link    *uplink;
     char                       bridge[NETWORK_NIC_MAX];
     char                       machine[NETWORK_NIC_MAX];   /* Outer end of the veth to the machine; "": none. */
 };
@@ -129,6 +137,7 @@ struct want_draft {
     uint32_t                   net_count;
     const Rs__NeutronPort    **ports;       /* All, sorted by network and id. */
     uint32_t                   port_count;
+    struct ip                  resolver;    /* The DNS forwarder of nat.h; version 0: none. */
     bool                       failed;      /* No memory. */
 };
 bool want_is_router_port(const Rs__NeutronPort *port);
@@ -145,7 +154,7 @@ struct want_link  *want_veth_add(struct want_draft *draft, struct want_net *net,
 void want_address_add(struct want_draft *draft, struct want_space *space, const char *link, struct ip address, int bits, bool announce);
 void want_route_add(struct want_draft *draft, struct want_space *space, struct prefix to, struct ip via);
 void want_fdb_add(struct want_draft *draft, const char *link, const uint8_t mac[6], struct ip to);
-void want_made(struct want_draft *draft, const struct want_net *net, const Rs__NeutronPort *port, const char *tap);   /* Its status is ours to tell. */
+void want_made(struct want_draft *draft, const struct want_net *net, const Rs__NeutronPort *port, const struct want_link *tap);   /* Its status is ours to tell. */
 bool want_mac(const char *text, uint8_t ret[6]);
 void want_text(struct text *text, const char *format, ...) PRINTF_LIKE(2, 3);
 
@@ -159,6 +168,7 @@ void want_meters(struct want_draft *draft, struct want_space *space, const Rs__N
 void want_routers(struct want_draft *draft);
 /* dhcp.c: the DHCP and DNS server of a network; and router advertisements and DHCPv6 by a router's link. */
 void want_dhcp(struct want_draft *draft, struct want_net *net);
+void want_forward_dns(struct want_draft *draft, struct want_space *dhcp);
 void want_advertise(struct want_draft *draft, struct want_space *space, const Rs__NeutronPort *port, const char *link, uint32_t mtu);
 
 #endif

@@ -1,0 +1,27 @@
+/* compute/network/agent/ruleset.h - keeps our nftables tables in the calling thread's namespace as wanted.
+ *
+ * The kernel numbers every transaction. While that generation advances only by our own, the tables are as
+ * we loaded them; otherwise they are read back. For workers. */
+#ifndef COMPUTE_NETWORK_AGENT_RULESET_H
+#define COMPUTE_NETWORK_AGENT_RULESET_H
+
+#include <jansson.h>
+
+#include "base/error.h"
+#include "base/text.h"
+
+struct ruleset {
+    struct text loaded; /* Empty: unknown. */
+    uint32_t generation; /* What the kernel's is unless somebody else changed a table. */
+    uint64_t listing; /* Hash of how the kernel lists 'loaded'; 0: unknown. */
+};
+
+/* 'rules' replace whole tables, each introduced by a line "delete table ...". 'space' is for the log. */
+int ruleset_load(struct ruleset *ruleset, const char *space, struct slice rules, struct error *err);
+/* Restores what was loaded, if the kernel has something else. */
+int ruleset_verify(struct ruleset *ruleset, const char *space, bool *ret_repaired, struct error *err);
+
+int ruleset_run(struct slice commands, struct error *err); /* One transaction. */
+json_t *ruleset_list(const char *command); /* The array that `nft -j` prints; NULL: it failed. */
+
+#endif
