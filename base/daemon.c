@@ -2,6 +2,7 @@
 #include "base/daemon.h"
 
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <linux/landlock.h>
 #include <poll.h>
 #include <signal.h>
@@ -44,6 +45,22 @@ static void close_files(const char *directory)
         _exit(NOT_STARTED);
 }
 
+/* Without its capabilities root cannot enter another user's directory, such as the home of whoever ran sudo. */
+static bool needs_override(const char *directory)
+{
+    char        path[PATH_BYTES];
+    struct stat st;
+    size_t      size = strnlen(directory, sizeof path - 1);
+
+    memcpy(path, directory, size);
+    for (char *end = path + size; end; end = strrchr(path, '/')) {
+        *end = '\0';
+        if (stat(path, &st) == 0 && st.st_uid != geteuid())
+            return true;
+    }
+    return false;
+}
+
 static void become(const struct daemon *daemon, int log, pid_t parent)
 {
     char *const env[] = { "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", NULL };
@@ -57,8 +74,9 @@ static void become(const struct daemon *daemon, int log, pid_t parent)
         prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != parent || setsid() < 0 || null < 0 || dup2(null, 0) < 0 || dup2(log, 1) < 0 || dup2(log, 2) < 0 || close_range(3, ~0U, 0) != 0)
         _exit(NOT_STARTED);
+    uint64_t kept = daemon->capabilities | (needs_override(daemon->directory) ? 1 << CAP_DAC_OVERRIDE : 0);
     for (int i = 0; i < CAPABILITIES; i++)
-        if ((daemon->capabilities >> i & 1) == 0)
+        if ((kept >> i & 1) == 0)
             prctl(PR_CAPBSET_DROP, i, 0, 0, 0);   /* Numbers that the kernel does not know are refused. */
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
         _exit(NOT_STARTED);

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/rpc_tcp.h"
 #include "cmd/cloud_aws.h"
+#include "cmd/cloud_data.h"
 #include "cmd/cloud_private.h"
 #include "cmd/cluster_etcd.h"
 #include "cmd/cluster_join.h"
@@ -479,6 +480,8 @@ static void announce(const struct cloud *cloud)
     if (plan->proxy)
         cloud_dashboard_announce(cloud);
     printf("metrics    http://%s:%u/metrics\n", plan->listen, cloud_port(plan, RANK_METRICS));
+    if (plan->proxy)
+        cloud_compute_announce(cloud);
     if (plan->credentials) {
         printf("credentials: %s/openrc (admin), %s/openrc-demo (demo), %s/clouds.yaml, %s/s3.env\n", plan->data, plan->data,
                plan->data, plan->data);
@@ -504,7 +507,9 @@ WAITS static void stop(struct cloud *cloud)
         http_server_stop(cloud->keystone, deadline);
     if (cloud->s3 && cloud->s3->logs)   /* After the last request, before the devices go. */
         logs_stop(cloud->s3->logs, deadline);
+    int64_t guests_began = env_now(cloud->env);
     cloud_compute_stop(cloud);   /* Guests use all that follows. */
+    deadline += env_now(cloud->env) - guests_began;   /* They have time-outs of their own. */
     cloud_servers_stop(cloud, deadline);
     cloud_placement_stop(cloud, deadline);
     if (cloud->cinder)
@@ -544,6 +549,8 @@ WAITS static void main_task(void *arg)
         return;
     }
     cloud->ready = true;
+    if (cloud->plan->sudo_user)
+        data_share_credentials(cloud->plan->data);
     malloc_trim(0);
     announce(cloud);
     cloud_is_ready(cloud);
@@ -557,11 +564,24 @@ WAITS static void stop_task(void *arg)
     kernel_stop(cloud->env);
 }
 
-/* First signal: stop in order. Second: at once; everything acknowledged is durable anyway. */
+WAITS static void force_task(void *arg)
+{
+    struct cloud *cloud = arg;
+
+    cloud_compute_stop(cloud);
+    kernel_stop(cloud->env);
+}
+
+/* First signal: stop in order. Second: power guests off and take their networks down, without waiting for requests; everything acknowledged
+ * is durable anyway. Third: at once. */
 static void on_signal(void *arg)
 {
     struct cloud *cloud = arg;
 
+    cloud->again = false;
+    if (cloud->stopping && cloud->ready && cloud->network_agent && !cloud->plan->keep_guests && !atomic_exchange(&cloud->force_stop, true) &&
+        (cloud->compute_stopping || env_spawn(cloud->env, "force", force_task, cloud) == 0))
+        return;
     if (cloud->stopping || !cloud->ready) {
         cloud->stopping = true;
         kernel_stop(cloud->env);

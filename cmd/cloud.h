@@ -46,6 +46,8 @@ struct cloud_node {
 
 enum { CLOUD_SHARD_ROWS = 1000000, CLOUD_SHARD_ROWS_MIN = 100, CLOUD_SHARD_REQUESTS = 10000 };
 
+#define CLOUD_RESERVE_AUTO UINT64_MAX
+
 struct cloud_plan {
     uint32_t             node_id;
     uint64_t             cluster_id;      /* 0: made at random and kept in the control store (dev). */
@@ -76,17 +78,23 @@ struct cloud_plan {
     const char          *policy_file;     /* An operator's rules, identity/policy.h; NULL: none. */
     const char          *password_rules;  /* "failures=6 lock=1800 history=5"; NULL: none. */
     bool                 credentials;     /* Write openrc and clouds.yaml below 'data'. */
+    bool                 sudo_user;       /* They belong to the user who ran sudo. */
     bool                 access_log;      /* One line a request of the object service. */
     bool                 new_object_key;  /* Of encrypted objects: made at this start. Proxies only. */
     const char          *s3_hosts[S3_HOSTS_MAX];   /* "BUCKET.<host>" names a bucket: cloud_add_s3_host(). */
     uint32_t             s3_host_count;
     uint32_t             s3_day_s;        /* Length of a day of lifecycle rules; 0: a real one. */
     const char          *image_sources;   /* "HOST:PORT ...": where images may be downloaded from besides the Internet; NULL: nowhere. */
-    /* Of the compute role; NULL: the machine's name; none: this is the only host; see compute/network/agent/agent.h. */
+    /* Of the compute role; NULL: the name that it joined with; the node's address; see compute/network/agent/agent.h. */
     const char          *host_name, *tunnel_ip, *physical_networks;
     uint16_t             migrate_port;    /* For guests that come from other hosts; 0: any. */
     const char          *netns;           /* "": that of the process. NULL: an own one. */
-    const char          *virt_type;       /* "qemu", "kvm" */
+    const char          *virt_type;       /* "auto", "qemu", "kvm" */
+    const char          *cpu_model;       /* NULL: the default. */
+    uint64_t             reserved_memory_mib;   /* Or CLOUD_RESERVE_AUTO. */
+    const char          *external_interface;    /* Of the physical network "public", or "none"; 'physical_networks' overrides it. */
+    uint64_t             physical_mtu;    /* 0: as the cluster's settings say. */
+    bool                 nat;             /* The machine forwards for guests. */
     bool                 private_network; /* A new cloud starts with one, and a router. */
     bool                 keep_guests;     /* When the process ends in order. */
     uint32_t             drain_ms;        /* Requests in progress get so long at the end; 0: CLOUD_DRAIN_MS. */
@@ -103,7 +111,7 @@ int cloud_add_s3_host(struct cloud_plan *plan, const char *name, struct error *e
 /* "CLASS=POLICY", once the policies are known. -E_SYNTAX; -E_LIMIT: more than STORAGE_CLASSES_MAX. */
 int cloud_add_class(struct cloud_plan *plan, const char *text, struct error *err);
 
-/* "replicated-3 ec-4-2" with the default one, or NULL for the first; and "CLASS=POLICY ...". node.c. -E_SYNTAX, -E_LIMIT. */
+/* "replicated-3 ec-4-2" with the default one, or NULL for the first; and "CLASS=POLICY ...". -E_SYNTAX, -E_LIMIT. */
 int cloud_set_policies(struct cloud_plan *plan, const char *names, const char *standard, struct error *err);
 int cloud_set_classes(struct cloud_plan *plan, const char *classes, struct error *err);
 

@@ -2,6 +2,7 @@
 #include <arpa/inet.h>
 #include <ifaddrs.h>
 
+#include "cmd/cloud_host.h"
 #include "cmd/cloud_private.h"
 
 /* --- A new cloud's external subnet. --- */
@@ -41,13 +42,42 @@ static struct prefix external_subnet(const struct cloud_plan *plan)
     return prefix;
 }
 
+/* On a worker, for the node's address may be a name. */
+static void find_tunnel_address(void *arg)
+{
+    struct cloud *cloud = arg;
+    const char   *node = cloud_node_address(cloud->plan, cloud->plan->node_id);
+    bool          alone = !cloud->plan->stored && cloud->plan->node_count < 2;
+    struct ip     address;
+
+    if (cloud->plan->tunnel_ip ? ip_parse(cloud->plan->tunnel_ip, &address) : !alone && host_resolve(node, &address))
+        ip_text(address, cloud->tunnel_ip);
+}
+
+static int apply_settings(const struct cloud *cloud, struct neutron_options *options, struct error *err)
+{
+    options->ipv6_tunnels = strchr(cloud->tunnel_ip, ':') != NULL;
+    options->physical_mtu = (uint32_t)cloud->plan->physical_mtu;
+    if (!cloud->settings)
+        return 0;
+    if (options->physical_mtu == 0)
+        options->physical_mtu = cloud->settings->physical_mtu;
+    if (cloud->settings->external_interface[0])   /* No invented subnet on a real network. */
+        options->external = false;
+    return host_parse_external(cloud->settings, options, err);
+}
+
 int cloud_networks_start(struct cloud *cloud, struct error *err)
 {
     struct http_server_options server = { .name = "network", .tls = cloud->tls, .access_log = true };
     struct neutron_options     options = { .env = cloud->env, .control = cloud->control, .identity = cloud->identity,
                                            .starter = cloud->plan->private_network, .external = cloud->plan->node_count <= 1, .subnet = external_subnet(cloud->plan) };
-    int rc = neutron_start(&options, &cloud->neutron, err);
+    int rc = env_work(cloud->env, WORK_IO, find_tunnel_address, cloud);
 
+    if (rc == 0)
+        rc = apply_settings(cloud, &options, err);
+    if (rc == 0)
+        rc = neutron_start(&options, &cloud->neutron, err);
     return rc ? rc : cloud_listen(cloud, &cloud->networks, &server, neutron_handle, cloud->neutron, RANK_NETWORK, err);
 }
 

@@ -105,6 +105,11 @@ struct cloud {
     struct neutron        *neutron;
     struct network_agent  *network_agent;   /* NULL: this host makes no networks. */
     char                   host[HOST_NAME_MAX + 1];   /* Of agents: this machine's name. */
+    char                   tunnel_ip[IP_TEXT_MAX];    /* "": this is the only host. */
+    struct error           no_compute;      /* Why servers cannot run here. */
+    bool                   compute_stopping;
+    atomic_bool            force_stop;      /* A second signal came: guests are not waited for. */
+    const struct Rs__ClusterSettings *settings;   /* NULL: members are not stored. */
     struct nova           *nova;
     const char            *metadata_secret;
     struct placement      *placement;
@@ -160,6 +165,7 @@ WAITS void cloud_consoles_stop(struct cloud *cloud, int64_t deadline);
 /* cloud_compute.c: guests and their networks on this machine; after NBD, and gone before it. */
 WAITS int  cloud_compute_start(struct cloud *cloud, struct error *err);
 WAITS void cloud_compute_stop(struct cloud *cloud);
+void       cloud_compute_announce(const struct cloud *cloud);   /* How servers run here, or why they cannot. */
 
 /* cloud_motion.c: this node's devices follow the index rings; some process is the steward who changes them. */
 int        cloud_motion_start(struct cloud *cloud, struct error *err);
@@ -207,6 +213,7 @@ int        cloud_copy_start(struct cloud *cloud);
 /* cloud_restart.c */
 uint32_t   cloud_rpc_id(const struct cloud_plan *plan);   /* The id under which this process calls others; at its start. */
 void       cloud_is_ready(struct cloud *cloud);           /* Tells who waits for it: the process before, the service manager. */
+void       cloud_stop_takes_longer(void);                 /* Asks the service manager for more time. */
 WAITS bool cloud_succeeded(struct cloud *cloud);          /* May this process end, since there is a next one? */
 int        cloud_become_next(void);                       /* Returns only when it fails: an exit status. */
 WAITS void cloud_drain(struct cloud *cloud);              /* Takes no new connections; waits as long as the notice lasts. */

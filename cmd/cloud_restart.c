@@ -72,6 +72,8 @@ static void tell_manager(const char *state)
     close(fd);
 }
 
+void cloud_stop_takes_longer(void) { tell_manager("EXTEND_TIMEOUT_USEC=90000000"); }
+
 /* The one before may still have requests in progress, under the id that the next one gets, and under the node's. */
 WAITS static int await_predecessor(void)
 {

@@ -21,6 +21,7 @@
 #include "base/conn.h"
 #include "base/env_kernel.h"
 #include "base/text.h"
+#include "cmd/cluster_compute.h"
 #include "cmd/cluster_etcd.h"
 #include "cmd/cluster_join.h"
 #include "cmd/cluster_seed.h"
@@ -37,6 +38,8 @@ struct forming {
     uint64_t        port_base, region, zone, weight;
     bool            json;
     struct cli_list drives;
+    struct compute_setup compute;
+    char            roles[128];                          /* As given, and those that they imply. */
     char            drive[CLI_LIST_MAX][ENV_PATH_MAX];   /* As absolute paths. */
     const char     *drive_at[CLI_LIST_MAX];
     char            own[TOKEN_ADDRESS_MAX];              /* 'address', or one that was found. */
@@ -53,6 +56,7 @@ struct forming {
     { "host", CLI_STRING, "NAME", "failure domain of the drives (default: the machine's address)", &(f)->host, 0, 0 },                   \
     { "region", CLI_U64, "N", "region of this machine (default: 1)", &(f)->region, 1, 65535 },                                           \
     { "zone", CLI_U64, "N", "zone of this machine: what may fail as one, as a rack (default: 1)", &(f)->zone, 1, 65535 },                \
+    COMPUTE_SETUP_OPTIONS(&(f)->compute), \
     { "json", CLI_BOOL, NULL, "print JSON", &(f)->json, 0, 0 }
 
 static int failed(const struct cli_command *command, const struct error *err)
@@ -161,8 +165,22 @@ static int check_drives(struct forming *f, struct error *err)
     return 0;
 }
 
+/* Before anything is written. */
+static int check_options(struct forming *f, const char *roles, const char *towards, struct error *err)
+{
+    uint32_t bits;
+    int      rc = member_roles(roles, &bits, err);
+
+    if (rc || (rc = find_address(f, towards, err)) != 0)
+        return rc;
+    f->compute.enabled = bits & NODE_COMPUTE;
+    if ((size_t)snprintf(f->roles, sizeof f->roles, "%s%s", roles, f->compute.enabled && !(bits & NODE_PROXY) ? " proxy" : "") >= sizeof f->roles)
+        return error_set(err, -E_SYNTAX, "--roles is too long");
+    return compute_setup_check(&f->compute, f->own, towards == NULL, err);
+}
+
 /* The directories, and that there is no configuration yet. */
-static int prepare(struct forming *f, const char *towards, struct error *err)
+static int prepare(struct forming *f, struct error *err)
 {
     char path[ENV_PATH_MAX];
     char data[PATH_MAX];
@@ -183,8 +201,7 @@ static int prepare(struct forming *f, const char *towards, struct error *err)
         if (mkdir(path, 0755) != 0 && errno != EEXIST)
             return error_set(err, -errno, "cannot make %.150s: %s", path, strerror(errno));
     }
-    int rc = find_address(f, towards, err);
-    return rc ? rc : check_drives(f, err);
+    return check_drives(f, err);
 }
 
 static int write_tls(const struct forming *f, const char *name, const char *text, struct error *err)
@@ -202,6 +219,7 @@ struct membership {
     uint32_t    node, control_node;
     const char *control_address, *etcd, *etcd_root, *etcd_ca, *etcd_cert, *etcd_key, *roles, *join_listen;
     int         etcd_own;
+    json_int_t  mtu;   /* From the configuration of the node that was asked; 0: the cluster's settings hold. */
 };
 
 static void add(struct text *text, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -223,8 +241,10 @@ static int write_config(const struct forming *f, const struct membership *m, str
     char        host[TOKEN_ADDRESS_MAX];
 
     member_host(f->own, host);
-    add(&text, "# This machine as a member of a cluster, by 'ringstack cluster'. What else can be set: docs/operations.md.\n"
+    add(&text, "# Written by 'ringstack cluster'. All keys are described in docs/reference/configuration.md.\n"
                "[cluster]\nid = %016" PRIx64 "\nmembers = stored\ncontrol-node = %u\n", m->cluster, m->control_node);
+    if (m->mtu)
+        add(&text, "mtu = %lld\n", m->mtu);
     if (m->control_address && m->control_node != m->node)
         add(&text, "\n[node %u]\naddress = %s\n", m->control_node, m->control_address);
     add(&text, "\n[node %u]\naddress = %s\n", m->node, f->own);
@@ -239,6 +259,7 @@ static int write_config(const struct forming *f, const struct membership *m, str
         add(&text, "port-base = %u\n", (unsigned)f->port_base);
     if (m->join_listen)
         add(&text, "join-listen = %s\n", m->join_listen);
+    compute_setup_write(&f->compute, &text);
     add(&text, "\n[tls]\nca = %s/tls/ca.pem\ncert = %s/tls/node.pem\nkey = %s/tls/node-key.pem\n", f->data, f->data, f->data);
     int rc = text.failed ? error_set(err, -ENOMEM, "the configuration is too long") : ring_file_write(f->config, text_slice(&text), true, err);
     text_done(&text);
@@ -248,12 +269,13 @@ static int write_config(const struct forming *f, const struct membership *m, str
 static int print(const struct forming *f, const struct membership *m, const char *token)
 {
     if (f->json) {
-        json_t *json = json_pack("{s:I, s:s, s:s*}", "node", (json_int_t)m->node, "config", f->config, "token", token);
+        json_t *json = json_pack("{s:I, s:s, s:s*, s:s*}", "node", (json_int_t)m->node, "config", f->config, "token", token, "host_name", f->compute.name);
         json_dumpf(json, stdout, JSON_INDENT(2));
         putchar('\n');
         json_decref(json);
         return 0;
     }
+    compute_setup_print(&f->compute);
     printf("node %u of cluster %016" PRIx64 ": %s\n\nstart it:  systemctl enable --now --no-block ringstack     (or: ringstack node --config %s)\n", m->node, m->cluster,
            f->config, f->config);
     if (token)
@@ -298,12 +320,17 @@ static void next_port(const char *address, char ret[TOKEN_ADDRESS_MAX])
 
 int cluster_run_init(int argc, char **argv)
 {
-    static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = 100 };
-    struct seed           seed = { .policies = "replicated-3", .classes = "", .machines = 1, .etcd = "own" };
+    static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = 100, .compute.reserved_memory_mib = CLOUD_RESERVE_AUTO };
+    struct seed           seed = { .policies = "replicated-3", .classes = "", .machines = 1, .etcd = "own", .settings = RS__CLUSTER_SETTINGS__INIT };
+    uint64_t              mtu = 0;
     const char           *roles = "control storage proxy", *join_listen = NULL;
     struct cli_option     options[] = {
         FORMING_OPTIONS(&f),
         { "roles", CLI_STRING, "ROLES", "of this machine (default: control storage proxy)", &roles, 0, 0 },
+        { "mtu", CLI_U64, "BYTES", "physical MTU between compute hosts, such as 9000 for jumbo frames (default: 1500)", &mtu, NEUTRON_PHYSICAL_MTU_MIN, NEUTRON_PHYSICAL_MTU_MAX },
+        { "external-cidr", CLI_STRING, "CIDR", "create the external network 'public' with this IPv4 subnet", &seed.settings.external_cidr, 0, 0 },
+        { "external-gateway", CLI_STRING, "IP", "upstream router of the external subnet (default: its first address)", &seed.settings.external_gateway, 0, 0 },
+        { "external-range", CLI_STRING, "FIRST-LAST", "addresses for floating IPs and routers (default: the rest of the external subnet)", &seed.settings.external_range, 0, 0 },
         { "policies", CLI_STRING, "NAMES", "storage policies (default: replicated-3)", &seed.policies, 0, 0 },
         { "default-policy", CLI_STRING, "NAME", "the one of new containers (default: the first)", &seed.standard, 0, 0 },
         { "s3-class", CLI_STRING, "CLASS=POLICY ...", "S3 storage classes", &seed.classes, 0, 0 },
@@ -333,7 +360,8 @@ int cluster_run_init(int argc, char **argv)
         return cli_usage(&command, "etcd is missing: install the package etcd-server; or keep the control store on this machine alone, with --etcd none");
     if (join_listen && !member_address_good(join_listen))
         return cli_usage(&command, "--join-listen %s is not HOST:PORT", join_listen);
-    if (prepare(&f, NULL, &err) != 0)
+    seed.settings.physical_mtu = (uint32_t)mtu;
+    if (check_options(&f, roles, NULL, &err) != 0 || compute_setup_settings(&f.compute, &seed.settings, &err) != 0 || prepare(&f, &err) != 0)
         return failed(&command, &err);
     next_port(f.own, token.address);
     if (join_listen)
@@ -344,14 +372,15 @@ int cluster_run_init(int argc, char **argv)
     seed.region = (uint32_t)f.region;
     seed.zone = (uint32_t)f.zone;
     seed.weight = (uint32_t)f.weight;
-    seed.roles = roles;
+    seed.roles = f.roles;
+    seed.compute_name = f.compute.enabled ? f.compute.name : "";
     seed.drives = f.drive_at;
     seed.drive_count = f.drives.count;
     if (make_authority(&f, token.fingerprint, seed.serial, &err) != 0 || cluster_seed(&seed, token.secret, &err) != 0)
         return failed(&command, &err);
     struct membership m = { .cluster = seed.cluster, .node = seed.node, .control_node = seed.node, .etcd = seed.etcd, .etcd_root = seed.root,
                             .etcd_ca = seed.tls.ca_file, .etcd_cert = seed.tls.cert_file, .etcd_key = seed.tls.key_file, .etcd_own = seed.own,
-                            .roles = roles, .join_listen = token.address };
+                            .roles = f.roles, .join_listen = token.address };
     if (write_config(&f, &m, &err) != 0)
         return failed(&command, &err);
     join_token_text(&token, text);
@@ -388,8 +417,9 @@ static json_t *make_request(const struct forming *f, const struct join_token *to
 
     for (uint32_t i = 0; i < f->drives.count; i++)
         json_array_append_new(drives, json_string(f->drive[i]));
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:i, s:o}", "token", token->secret, "request", csr, "address", f->own, "roles", roles, "host",
-                     f->host ? f->host : "", "region", (int)f->region, "zone", (int)f->zone, "weight", (int)f->weight, "drives", drives);
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:i, s:o, s:o*}", "token", token->secret, "request", csr, "address", f->own, "roles", roles, "host",
+                     f->host ? f->host : "", "region", (int)f->region, "zone", (int)f->zone, "weight", (int)f->weight, "drives", drives,
+                     "compute", compute_setup_request(&f->compute));
 }
 
 static int ask_to_join(const struct forming *f, const struct join_token *token, const char *roles, json_t **ret_answer, struct error *err)
@@ -416,7 +446,7 @@ static int ask_to_join(const struct forming *f, const struct join_token *token, 
 
 int cluster_run_join(int argc, char **argv)
 {
-    static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = 100 };
+    static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = 100, .compute.reserved_memory_mib = CLOUD_RESERVE_AUTO };
     const char           *roles = "storage";
     struct cli_option     options[] = {
         FORMING_OPTIONS(&f),
@@ -429,15 +459,14 @@ int cluster_run_join(int argc, char **argv)
     json_t            *answer = NULL;
     const char        *cluster, *cert, *ca_key = NULL;
     char               listen[TOKEN_ADDRESS_MAX];
-    struct membership  m = { .roles = roles };
+    struct membership  m = { .roles = f.roles };
     json_int_t         node, control_node;
 
     int status = cli_parse(&command, argc, argv, NULL);
     if (status >= 0)
         return status;
-    m.roles = roles;
-    if (join_token_parse(argv[1], &token, &err) != 0 || prepare(&f, token.address, &err) != 0 || fetch_authority(&f, &token, &err) != 0 ||
-        ask_to_join(&f, &token, roles, &answer, &err) != 0)
+    if (join_token_parse(argv[1], &token, &err) != 0 || check_options(&f, roles, token.address, &err) != 0 || prepare(&f, &err) != 0 || fetch_authority(&f, &token, &err) != 0 ||
+        ask_to_join(&f, &token, f.roles, &answer, &err) != 0)
         return failed(&command, &err);
     if (json_unpack(answer, "{s:s, s:I, s:s, s:I, s?s, s?s, s?s, s?s, s?s, s?s, s?b, s?s}", "cluster", &cluster, "node", &node, "certificate", &cert, "control_node", &control_node,
                     "control_address", &m.control_address, "etcd", &m.etcd, "etcd_root", &m.etcd_root, "etcd_ca", &m.etcd_ca,
@@ -446,6 +475,8 @@ int cluster_run_join(int argc, char **argv)
         return failed(&command, &err);
     }
     m.cluster = strtoull(cluster, NULL, 16);
+    m.mtu = json_integer_value(json_object_get(answer, "mtu"));
+    compute_setup_inherit(&f.compute, json_object_get(answer, "compute"));
     m.node = (uint32_t)node;
     m.control_node = (uint32_t)control_node;
     if (ca_key) {   /* With the control role: others can join here, too. */

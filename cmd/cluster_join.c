@@ -11,6 +11,7 @@
 #include "base/hex.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "cmd/cloud_host.h"
 #include "cmd/cloud_private.h"
 #include "cmd/cluster_etcd.h"
 #include "cmd/operator.h"
@@ -193,6 +194,40 @@ static int read_joining(const json_t *request, struct joining *j, struct new_mem
     return member_roles(j->roles, &ret->node.roles, err);
 }
 
+/* What a compute host says of itself; older versions say nothing. */
+static int read_compute(const struct cloud *cloud, const json_t *request, struct new_member *member, struct error *err)
+{
+    const json_t *compute = json_object_get(request, "compute");
+    const char   *name = json_string_value(json_object_get(compute, "name"));
+    json_int_t    mtu = json_integer_value(json_object_get(compute, "mtu"));
+
+    if (!name)
+        return 0;
+    if (!cloud->settings)
+        return error_set(err, -E_UNAVAILABLE, "this node is still starting; try again");
+    json_int_t needed = cloud->plan->physical_mtu ? (json_int_t)cloud->plan->physical_mtu : cloud->settings->physical_mtu;
+    if (mtu > 0 && mtu < needed)
+        return error_set(err, -E_CONFLICT, "the cluster's MTU is %lld, but the interface with this machine's tunnel address has %lld; raise it, or "
+                         "choose another --tunnel-address", needed, mtu);
+    member->node.compute_name = (char *)(uintptr_t)name;
+    member->may_rename = json_is_true(json_object_get(compute, "may_rename"));
+    return host_check_word("host-name", name, err);
+}
+
+/* What it inherits. Without an external interface the first compute host is the gateway of "public". */
+static json_t *compute_defaults(const struct cloud *cloud, const struct new_member *member)
+{
+    const char *interface = cloud->settings->external_interface;
+
+    for (uint32_t i = 0; i < cloud->plan->node_count && !interface[0]; i++) {
+        const Rs__ClusterNode *node = cloud->plan->nodes[i].record;
+        if (node && !node->left && node->id < member->node.id && (node->roles & NODE_COMPUTE))
+            interface = HOST_NO_INTERFACE;
+    }
+    return json_pack("{s:s, s:s, s:s}", "name", member->renamed[0] ? member->renamed : member->node.compute_name, "external_interface", interface,
+                     "cpu_model", cloud->settings->cpu_model);
+}
+
 static int sign(const struct cloud *cloud, const struct joining *j, char **ret_cert, struct error *err)
 {
     char  host[TOKEN_ADDRESS_MAX], *key = NULL, *ca = NULL;
@@ -233,6 +268,8 @@ WAITS static int answer_join(struct cloud *cloud, const json_t *request, json_t 
     if (rc == 0)
         rc = members_check_token(cloud->env, cloud->control, j.token, err);
     if (rc == 0)
+        rc = read_compute(cloud, request, &member, err);
+    if (rc == 0)
         rc = sign(cloud, &j, &cert, err);
     if (rc)
         return rc;
@@ -254,6 +291,9 @@ WAITS static int answer_join(struct cloud *cloud, const json_t *request, json_t 
                                 "etcd_root", plan->etcd.root, "etcd_ca", own_files ? plan->etcd.ca_file : NULL, "etcd_cert",
                                 own_files ? plan->etcd.cert_file : NULL, "etcd_key", own_files ? plan->etcd.key_file : NULL, "etcd_own", plan->etcd_own, "ca_key",
                                 key);
+        if (member.node.compute_name[0])
+            json_object_set_new(*ret_answer, "compute", compute_defaults(cloud, &member));
+        json_object_set_new(*ret_answer, "mtu", json_integer((json_int_t)plan->physical_mtu));
         log_info("cluster.joined", "node=%u address=%s drives=%u", member.node.id, j.address, member.drive_count);
     }
     free(key);

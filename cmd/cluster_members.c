@@ -24,6 +24,7 @@ static int take_settings(struct cloud *cloud, struct slice value, struct error *
     if (cloud->growing->policy_count)   /* Objects refer to policies by their place: what serves does not change them. */
         return 0;
     cloud->machines = s->machines;
+    cloud->settings = s;
     int rc = cloud_set_policies(cloud->growing, s->policies, s->default_policy[0] ? s->default_policy : NULL, err);
     return rc ? rc : cloud_set_classes(cloud->growing, s->s3_classes, err);
 }

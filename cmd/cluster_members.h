@@ -30,6 +30,8 @@ struct new_member {
     const char *const  *drives;     /* Paths. */
     uint32_t            drive_count;
     uint32_t            weight;
+    bool                may_rename; /* A compute name that is taken gets the node's id appended, */
+    char                renamed[MEMBER_KEY_MAX];   /* here; "": it was free. */
 };
 /* Gives ids that were never used, for the node and its drives, and writes all of it at once. */
 WAITS int members_add(struct control *control, struct new_member *member, struct error *err);

@@ -18,6 +18,7 @@ static int record_error(struct error *err, int rc) { return error_set(err, rc, "
 struct census {
     uint32_t node_next, device_next, nodes, devices;
     uint32_t there;   /* The node that is reached at the new one's address already; 0: none. */
+    uint32_t namesake;   /* Likewise, that has its compute name. */
 };
 
 static uint32_t id_behind(struct slice key, const char *prefix)
@@ -28,15 +29,20 @@ static uint32_t id_behind(struct slice key, const char *prefix)
     return slice_u64(rest, &id) && id < UINT32_MAX ? (uint32_t)id : 0;
 }
 
-static bool is_at(struct arena *arena, struct slice record, const char *address)
+static void find_conflicts(struct arena *arena, struct slice record, const Rs__ClusterNode *joining, struct census *census)
 {
     const Rs__ClusterNode *node = record_unpack(arena, &rs__cluster_node__descriptor, record);
 
-    return node && !node->left && !strcmp(node->address, address);
+    if (!node || node->left)
+        return;
+    if (!strcmp(node->address, joining->address))
+        census->there = node->id;
+    if (node->compute_name[0] && !strcmp(node->compute_name, joining->compute_name))
+        census->namesake = node->id;
 }
 
-/* 'address' "": of no new node. */
-WAITS static int take_census(struct control *control, const char *address, struct arena *arena, struct census *ret)
+/* 'joining' NULL: of no new node. */
+WAITS static int take_census(struct control *control, const Rs__ClusterNode *joining, struct arena *arena, struct census *ret)
 {
     static const char *const prefixes[] = { "cluster/node/", "cluster/device/", "device/" };   /* The last: drives of a cloud that grew into this. */
     struct census            c = { .node_next = 1 };
@@ -52,8 +58,8 @@ WAITS static int take_census(struct control *control, const char *address, struc
         for (uint32_t j = 0; j < count; j++) {
             uint32_t id = id_behind(entries[j].key, prefixes[i]);
             *next = id >= *next ? id + 1 : *next;
-            if (i == 0 && is_at(arena, entries[j].value, address))
-                c.there = id;
+            if (i == 0 && joining)
+                find_conflicts(arena, entries[j].value, joining, &c);
         }
         if (i < 2)
             *(i ? &c.devices : &c.nodes) = count;
@@ -78,17 +84,25 @@ WAITS static int try_add(struct control *control, struct new_member *m, struct a
     struct census          census;
     char                   key[MEMBER_KEY_MAX];
     uint32_t               n = 0, id = m->node.id;
-    int                    rc = take_census(control, m->node.address, arena, &census);
+    int                    rc = take_census(control, &m->node, arena, &census);
 
     if (rc)
         return record_error(err, rc);
     if (id == 0 && census.there)
         return error_set(err, -E_CONFLICT, "node %u is at %.60s already; if that machine was made anew, 'ringstack cluster remove %u' comes first", census.there,
                          m->node.address, census.there);
+    if (id == 0 && census.namesake && !m->may_rename)
+        return error_set(err, -E_CONFLICT, "node %u already has the host name %.64s; choose another --host-name", census.namesake, m->node.compute_name);
     if (id == 0) {   /* With a node of its own: else only drives come to one that is there. */
         m->node.id = census.node_next;
         snprintf(key, sizeof key, "cluster/node/%u", m->node.id);
-        rc = put(arena, key, &m->node.base, &missing[n], &ops[n]);
+        Rs__ClusterNode node = m->node;
+        m->renamed[0] = '\0';
+        if (census.namesake) {
+            snprintf(m->renamed, sizeof m->renamed, "%.50s-node%u", node.compute_name, node.id);
+            node.compute_name = m->renamed;
+        }
+        rc = put(arena, key, &node.base, &missing[n], &ops[n]);
         n++;
     }
     if (census.nodes + (id == 0) > CLOUD_NODES_MAX || census.devices + m->drive_count > CLOUD_DEVICES_MAX)
@@ -132,7 +146,7 @@ WAITS static int try_replace(struct control *control, const struct cloud_device 
     struct control_op      ops[2];
     struct census          census;
     char                   key[MEMBER_KEY_MAX], identity[MEMBER_KEY_MAX];
-    int                    rc = take_census(control, "", arena, &census);
+    int                    rc = take_census(control, NULL, arena, &census);
 
     if (rc)
         return record_error(err, rc);

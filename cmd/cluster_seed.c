@@ -216,7 +216,7 @@ WAITS static int carry_policies(struct seeding *s, char text[POLICIES_TEXT_MAX])
 WAITS static int write_settings(struct seeding *s, const char *policies)
 {
     static struct cloud_plan plan;   /* To judge the names by. */
-    Rs__ClusterSettings      settings = RS__CLUSTER_SETTINGS__INIT;
+    Rs__ClusterSettings      settings = s->seed->settings;
 
     plan = (struct cloud_plan) { 0 };
     int rc = cloud_set_policies(&plan, policies, s->seed->standard, s->err);
@@ -224,6 +224,10 @@ WAITS static int write_settings(struct seeding *s, const char *policies)
         rc = cloud_set_classes(&plan, s->seed->classes, s->err);
     if (rc)
         return rc;
+    struct control_entry first;
+    if (settings.external_cidr[0] && control_get(s->control, SLICE("neutron/claim/first"), &s->arena, &first) == 0)
+        return error_set(s->err, -E_CONFLICT, "--external-cidr: the cloud in this data directory already has an external network; omit the option, "
+                         "and replace the subnet of 'public' with 'openstack subnet create'");
     settings.policies = (char *)(uintptr_t)policies;
     settings.default_policy = (char *)(uintptr_t)(s->seed->standard ? s->seed->standard : "");
     settings.s3_classes = (char *)(uintptr_t)s->seed->classes;
@@ -240,6 +244,7 @@ WAITS static int add_node(struct env *env, struct seeding *s)
     member_host(seed->address, host);
     member.node.address = (char *)(uintptr_t)seed->address;
     member.node.host = (char *)(uintptr_t)(seed->host ? seed->host : host);
+    member.node.compute_name = (char *)(uintptr_t)seed->compute_name;
     member.node.serial = seed->serial;
     member.node.region = seed->region;
     member.node.zone = seed->zone;

@@ -13,6 +13,8 @@ struct seed {
     const char        *address, *host, *roles;
     const char        *policies, *standard, *classes;
     char               serial[TLS_SERIAL_MAX];   /* Of the node's certificate. */
+    const char        *compute_name;
+    Rs__ClusterSettings settings;             /* Those of compute hosts; the rest is filled from here. */
     uint64_t           machines;
     uint32_t           region, zone, weight;
     const char *const *drives;

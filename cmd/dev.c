@@ -10,6 +10,8 @@
 #include "base/cli.h"
 #include "base/log.h"
 #include "cmd/cloud.h"
+#include "cmd/cloud_data.h"
+#include "cmd/cloud_host.h"
 #include "cmd/commands.h"
 
 enum { DRIVES_MIN = 3, DRIVES_MAX = 64, DRIVES_DEFAULT = 6 };
@@ -19,10 +21,14 @@ static int take_directory(const char *path)
 {
     char lock[ENV_PATH_MAX];
 
-    if (mkdir(path, 0700) != 0 && errno != EEXIST) {
+    bool created = mkdir(path, 0700) == 0;
+    if (!created && errno != EEXIST) {
         fprintf(stderr, "ringstack dev: cannot make %s: %s; name another directory with --data\n", path, strerror(errno));
         return -1;
     }
+    if (!data_check_access("ringstack dev", path))
+        return -1;
+    data_share_directory(path, created);
     if ((size_t)snprintf(lock, sizeof lock, "%s/lock", path) >= sizeof lock) {
         fprintf(stderr, "ringstack dev: the name of the data directory is too long\n");
         return -1;
@@ -99,7 +105,7 @@ int cmd_dev(int argc, char **argv)
     static struct cloud_plan plan;
     static char              paths[DRIVES_MAX][ENV_PATH_MAX];
     const char *data = "data", *listen = "127.0.0.1", *policy = "replicated-3", *password = getenv("RINGSTACK_ADMIN_PASSWORD");
-    const char *cert = NULL, *key = NULL, *format = "text", *debug = "", *virt_type = "qemu";
+    const char *cert = NULL, *key = NULL, *format = "text", *debug = "";
     bool        access_log = true, new_object_key = false, compute = true;
     static struct cli_list s3_hosts, s3_classes;
     uint64_t    port_base = 0, drives = DRIVES_DEFAULT, lifecycle_day = 0, log_time = 0, disk_cache = CLOUD_DISK_CACHE_MIB, shard_rows = CLOUD_SHARD_ROWS;
@@ -126,16 +132,19 @@ int cmd_dev(int argc, char **argv)
         { "image-source", CLI_STRING, "HOST:PORT ...", "where images may be downloaded from besides the Internet", &plan.image_sources, 0, 0 },
         { "compute", CLI_BOOL, NULL, "this machine is a host for servers, if it can be (default: yes; --no-compute)", &compute, 0, 0 },
         { "private-network", CLI_BOOL, NULL, "give a new cloud the network 'private' and a router (default: yes; --no-private-network)", &plan.private_network, 0, 0 },
-        { "virt-type", CLI_STRING, "qemu|kvm", "how servers run: emulated everywhere, or by the processor (default: qemu)", &virt_type, 0, 0 },
+        HOST_GUEST_OPTIONS(&plan),
+        { "nat", CLI_BOOL, NULL, "give guests outbound NAT and DNS through this machine; undone on exit", &plan.nat, 0, 0 },
         { "new-object-key", CLI_BOOL, NULL, "make a master key for objects that are encrypted from now on", &new_object_key, 0, 0 },
         { "debug", CLI_STRING, "MODULES", "debug lines of these modules, comma-separated, or 'all'", &debug, 0, 0 },
         CLI_END
     };
     static const struct cli_command head = { "ringstack dev", "A whole cloud in one process, on this machine.", NULL, 0, 0, NULL };
     struct cli_command command = head;
+    struct error       err;
 
     command.options = options;
-    plan.private_network = true;
+    plan.private_network = plan.sudo_user = true;
+    plan.reserved_memory_mib = CLOUD_RESERVE_AUTO;
     int status = cli_parse(&command, argc, argv, NULL);
     if (status >= 0)
         return status;
@@ -145,8 +154,10 @@ int cmd_dev(int argc, char **argv)
         return cli_usage(&command, "--nbd-ca needs --tls-cert and --tls-key");
     if (strcmp(format, "text") && strcmp(format, "json"))
         return cli_usage(&command, "--log-format is text or json, not '%s'", format);
-    if (strcmp(virt_type, "qemu") && strcmp(virt_type, "kvm"))
-        return cli_usage(&command, "--virt-type is qemu or kvm, not '%s'", virt_type);
+    if (host_check_guest_options(plan.virt_type, plan.cpu_model, &err) != 0)
+        return cli_usage(&command, "--%s", err.text);
+    if (plan.nat && !compute)
+        return cli_usage(&command, "--nat cannot be combined with --no-compute");
     status = add_hosts(&plan, &command, &s3_hosts);
     if (status >= 0)
         return status;
@@ -161,8 +172,7 @@ int cmd_dev(int argc, char **argv)
     plan.node_id = plan.control_node = 1;
     plan.control = plan.storage = plan.proxy = true;
     plan.compute = compute;
-    plan.compute_if_possible = true;
-    plan.virt_type = virt_type;
+    plan.compute_if_possible = !plan.nat;
     plan.data = data;
     plan.nodes[plan.node_count++] = (struct cloud_node) { .id = 1 };
     for (uint32_t i = 0; i < drives; i++) {

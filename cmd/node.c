@@ -1,5 +1,5 @@
 /* cmd/node.c - `ringstack node`: the roles of one machine, from its configuration
- * file (docs/operations.md, "Configuration of a node"). */
+ * file (docs/reference/configuration.md). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +9,8 @@
 #include "base/config.h"
 #include "base/log.h"
 #include "cmd/cloud.h"
+#include "cmd/cloud_data.h"
+#include "cmd/cloud_host.h"
 #include "cmd/commands.h"
 #include "proxy/s3/log_work.h"
 
@@ -37,14 +39,12 @@ static int parse_roles(struct cloud_plan *plan, const char *text, struct error *
         else if (!strcmp(word, "proxy"))
             plan->proxy = true;
         else if (!strcmp(word, "compute"))
-            plan->compute = true;
+            plan->compute = plan->proxy = true;   /* Servers use the disks of the proxy. */
         else
             return error_set(err, -E_SYNTAX, "roles: '%s' is none of control, storage, proxy, compute", word);
     }
     if (!plan->control && !plan->storage && !plan->proxy)
         return error_set(err, -E_SYNTAX, "roles: name at least one of control, storage, proxy");
-    if (plan->compute && !plan->proxy)
-        return error_set(err, -E_SYNTAX, "roles: compute needs proxy, whose disks its servers use");
     return 0;
 }
 
@@ -236,18 +236,23 @@ static int parse_compute(struct cloud_plan *plan, struct config *config, struct 
 {
     struct config_section *self = config_find(config, "self", "");
     uint64_t               port;
+    bool                   own_namespace;
 
     TRY(config_string(self, "host-name", NULL, &plan->host_name, err));
     TRY(config_string(self, "tunnel-address", NULL, &plan->tunnel_ip, err));
     TRY(config_u64(self, "migrate-port", 0, 0, 65535, &port, err));
     plan->migrate_port = (uint16_t)port;
     TRY(config_string(self, "physical-networks", NULL, &plan->physical_networks, err));
-    TRY(config_string(self, "network-namespace", "", &plan->netns, err));
-    TRY(config_string(self, "virt-type", "qemu", &plan->virt_type, err));
+    TRY(config_bool(self, "own-namespace", false, &own_namespace, err));
+    TRY(config_string(self, "network-namespace", own_namespace ? NULL : "", &plan->netns, err));
+    TRY(config_string(self, "virt-type", "auto", &plan->virt_type, err));
     TRY(config_bool(self, "keep-guests", true, &plan->keep_guests, err));
-    if (strcmp(plan->virt_type, "qemu") && strcmp(plan->virt_type, "kvm"))
-        return error_set(err, -E_SYNTAX, "virt-type is qemu or kvm, not '%s'", plan->virt_type);
-    return 0;
+    TRY(config_string(self, "cpu-model", NULL, &plan->cpu_model, err));
+    TRY(config_u64(self, "reserved-memory", CLOUD_RESERVE_AUTO, 0, HOST_RESERVE_MIB_MAX, &plan->reserved_memory_mib, err));
+    TRY(config_string(self, "external-interface", NULL, &plan->external_interface, err));
+    TRY(host_check_word("external-interface", plan->external_interface, err));
+    TRY(config_u64(config_find(config, "cluster", ""), "mtu", 0, NEUTRON_PHYSICAL_MTU_MIN, NEUTRON_PHYSICAL_MTU_MAX, &plan->physical_mtu, err));
+    return host_check_guest_options(plan->virt_type, plan->cpu_model, err);
 }
 
 /* RPC between nodes: all of a cluster speak TLS, or none. */
@@ -350,8 +355,10 @@ int cmd_node(int argc, char **argv)
 {
     static struct cloud_plan plan;
     const char              *file = NULL, *format = "text", *debug = "";
+    bool                     check = false;
     struct cli_option        options[] = {
         { "config", CLI_STRING, "FILE", "configuration of this node", &file, 0, 0 },
+        { "check", CLI_BOOL, NULL, "validate the configuration file and exit", &check, 0, 0 },
         { "new-object-key", CLI_BOOL, NULL, "make a master key for objects that are encrypted from now on", &plan.new_object_key, 0, 0 },
         { "log-format", CLI_STRING, "text|json", "form of log lines on stderr (default: text)", &format, 0, 0 },
         { "debug", CLI_STRING, "MODULES", "debug lines of these modules, comma-separated, or 'all'", &debug, 0, 0 },
@@ -374,6 +381,13 @@ int cmd_node(int argc, char **argv)
         fprintf(stderr, "ringstack node: %s: %s\n", file, err.text);
         return 2;
     }
+    if (check) {
+        printf("%s: configuration is valid\n", file);
+        config_free(config);
+        return 0;
+    }
+    if (!data_check_access(command.name, plan.data))
+        return 1;
     umask(077);
     if (mkdir(plan.data, 0700) != 0 && errno != EEXIST) {
         fprintf(stderr, "ringstack node: cannot make %s: %s\n", plan.data, strerror(errno));

@@ -64,6 +64,7 @@ struct neutron_address {
     bool        dhcp;
     const char *v6_mode;                /* "slaac", "dhcpv6-stateful", "dhcpv6-stateless"; "": none. */
     const char *const *dns;             /* Ended by NULL. */
+    const char *const *routes;          /* The subnet's host routes: destination, next hop, ..., NULL. */
 };
 struct neutron_nic {                    /* All in the arena. */
     const char *port_id, *network_id, *network, *project, *mac, *status, *server_id, *dns_domain;

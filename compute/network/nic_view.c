@@ -45,6 +45,14 @@ static void view_address(const struct mirror *mirror, const Rs__NeutronPort *por
     a->dhcp = subnet && subnet->enable_dhcp;
     a->v6_mode = copy(arena, subnet ? subnet->ipv6_address_mode : "", ok);
     a->dns = copy_all(arena, subnet ? subnet->dns_nameservers : NULL, subnet ? subnet->n_dns_nameservers : 0, ok);
+    size_t       count = subnet ? subnet->n_host_routes : 0;
+    const char **routes = arena_array(arena, const char *, 2 * count + 1);
+    *ok &= routes != NULL;
+    for (size_t i = 0; routes && i < count; i++) {
+        routes[2 * i] = copy(arena, subnet->host_routes[i]->destination, ok);
+        routes[2 * i + 1] = copy(arena, subnet->host_routes[i]->nexthop, ok);
+    }
+    a->routes = routes;
 }
 
 static const char **view_groups(const struct mirror *mirror, const Rs__NeutronPort *port, struct arena *arena, bool *ok)

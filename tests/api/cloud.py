@@ -63,7 +63,9 @@ class Process:
         self.process = subprocess.Popen(self.before + [self.program] + self.args, stdout=subprocess.PIPE, stderr=err, stdin=subprocess.DEVNULL,
                                         env=dict(os.environ, **(self.env or {})))
         err.close()
+        self.banner = ''
         for line in self.process.stdout:
+            self.banner += line.decode(errors='replace')
             if line.strip() == b'ringstack: ready':
                 return self
         self.process.wait()
@@ -75,13 +77,23 @@ class Process:
         self.process.wait()
         self.process.stdout.close()
 
+    def await_exit(self):
+        """A guest that ignores its power button is not given its whole shutdown time-out."""
+        try:
+            self.process.wait(15)
+        except subprocess.TimeoutExpired:
+            with open(self.log, errors='replace') as f:
+                if 'Ctrl-C again' in f.read():
+                    self.process.send_signal(signal.SIGTERM)
+            self.process.wait(45)
+
     def stop(self):
         """Ends it politely; the exit status."""
         if self.process is None or self.process.poll() is not None:
             return self.process.returncode if self.process else None
         self.process.send_signal(signal.SIGTERM)
         try:
-            self.process.wait(60)
+            self.await_exit()
         except subprocess.TimeoutExpired:
             self.kill()
             raise RuntimeError('SIGTERM did not end it in 60 s')
@@ -306,7 +318,11 @@ class Report:
         sys.stdout.flush()
 
     def skip(self, name, why):
-        print('ok %s # SKIP %s' % (name, why))
+        if os.environ.get('CI'):
+            self.failed += 1
+            print('not ok %s: skipped in CI: %s' % (name, why))
+        else:
+            print('ok %s # SKIP %s' % (name, why))
         sys.stdout.flush()
 
     def exit(self):

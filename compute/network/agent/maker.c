@@ -4,12 +4,10 @@
 #include "compute/network/agent/maker.h"
 
 #include <arpa/inet.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include <xxhash.h>
 
@@ -514,14 +512,10 @@ static int draw(struct maker *maker, struct made *made, const struct want_space 
     return rc;
 }
 
-/* The bridges' frames pass the filters of IP only when this is on. Unlike our other modules, the kernel does not load this one on demand. */
+/* The bridges' frames pass the filters of IP only when this is on. */
 static int join_filters(const struct made *made, struct error *err)
 {
-    char *const modprobe[] = { "/sbin/modprobe", "-q", "br_netfilter", NULL }, *const no_variables[] = { NULL };
-    pid_t       pid;
-
-    if (access("/proc/sys/net/bridge", F_OK) != 0 && posix_spawn(&pid, modprobe[0], NULL, NULL, modprobe, no_variables) == 0)
-        waitpid(pid, NULL, 0);
+    space_load_bridge_filter();
     int rc = switch_on(made, "net/bridge/bridge-nf-call-iptables");
     if (rc == 0)
         rc = switch_on(made, "net/bridge/bridge-nf-call-ip6tables");

@@ -14,9 +14,10 @@
 #include "base/counter.h"
 #include "base/log.h"
 
-COUNTER(network_repairs, "Times that the network agent restored kernel state or a dnsmasq that something else changed.");
+COUNTER(network_repairs,
+        "Times that the network agent restored kernel state or a dnsmasq that something else changed.");
 
-#define GROUP(number) (1U << ((number) - 1))
+#define GROUP(number) (1U << ((number)-1))
 
 enum { DRAIN_MAX = 4096 }; /* Messages in one call; more than a socket's buffer holds. */
 
@@ -38,7 +39,7 @@ static bool subscribe(struct pollfd *source, int protocol, uint32_t groups)
 struct monitor *monitor_open(bool bridges)
 {
     const uint32_t routing = RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE | RTMGRP_IPV6_ROUTE |
-        GROUP(RTNLGRP_IPV4_NETCONF) | GROUP(RTNLGRP_IPV6_NETCONF);
+                             GROUP(RTNLGRP_IPV4_NETCONF) | GROUP(RTNLGRP_IPV6_NETCONF);
     struct monitor *m = calloc(1, sizeof *m);
 
     if (!m)
@@ -46,7 +47,9 @@ struct monitor *monitor_open(bool bridges)
     for (int i = 0; i < MONITOR_SOURCES; i++)
         m->source[i] = (struct pollfd){.fd = -1, .events = POLLIN};
     m->space = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
-    if (m->space < 0 || !subscribe(&m->source[MONITOR_LINKS], NETLINK_ROUTE, RTMGRP_LINK | (bridges ? RTMGRP_NEIGH : routing)) ||
+    if (m->space < 0 ||
+        !subscribe(&m->source[MONITOR_LINKS], NETLINK_ROUTE,
+                   RTMGRP_LINK | (bridges ? RTMGRP_NEIGH : routing)) ||
         !subscribe(&m->source[MONITOR_RULES], NETLINK_NETFILTER, GROUP(NFNLGRP_NFTABLES)) ||
         (bridges && !subscribe(&m->source[MONITOR_QUEUES], NETLINK_ROUTE, RTMGRP_TC)))
         return monitor_close(m);
@@ -127,5 +130,6 @@ bool monitor_take(struct monitor *m, enum monitor_source source)
 void monitor_repaired(const char *space, const char *what)
 {
     counter_inc(network_repairs);
-    log_warn("network.repaired", "space=%s what=%s why=\"changed or removed by something else\"", space[0] ? space : "host", what);
+    log_warn("network.repaired", "space=%s what=%s why=\"changed or removed by something else\"",
+             space[0] ? space : "host", what);
 }

@@ -16,10 +16,10 @@ struct monitor;
 struct monitor *monitor_open(bool bridges);
 
 /* These accept NULL. */
-struct monitor *monitor_close(struct monitor *monitor); /* Returns NULL. */
-int monitor_namespace(const struct monitor *monitor); /* A borrowed descriptor; -1: none. */
+struct monitor *monitor_close(struct monitor *monitor);  /* Returns NULL. */
+int monitor_namespace(const struct monitor *monitor);    /* A borrowed descriptor; -1: none. */
 void monitor_server(struct monitor *monitor, pid_t pid); /* Watches for its exit; 0: for nobody's. */
-bool monitor_poll(struct monitor *monitor); /* Did a notification arrive since the last call? */
+bool monitor_poll(struct monitor *monitor);              /* Did a notification arrive since the last call? */
 bool monitor_take(struct monitor *monitor, enum monitor_source source); /* Likewise, of one source. */
 
 /* Logs and counts that 'what' was changed behind the agent's back, and restored. */

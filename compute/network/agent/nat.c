@@ -27,24 +27,31 @@ void want_nat(struct want_draft *d, const struct want_net *net)
     for (uint32_t i = 0; i < net->subnet_count; i++) {
         if (!prefix_parse(net->subnets[i]->cidr, &prefix, NULL) || prefix.first.version != 4)
             continue;
-        want_text(rules, "  iifname \"%s\" ip saddr %s oifname != \"%s\" masquerade\n", link, prefix_text(prefix, text), link);
+        want_text(rules, "  iifname \"%s\" ip saddr %s oifname != \"%s\" masquerade\n", link,
+                  prefix_text(prefix, text), link);
         if (d->resolver.version == 0)
             ip_parse(net->subnets[i]->gateway_ip, &d->resolver);
     }
     /* Outbound only, with a source that gets translated, and not to the machine's own metadata service. */
-    want_text(rules, " }\n chain guests {\n  type filter hook forward priority -1\n"
-                     "  iifname \"%s\" ip daddr 169.254.0.0/16 drop\n"
-                     "  oifname \"%s\" ct state != { established, related } drop\n", link, link);
+    want_text(rules,
+              " }\n chain guests {\n  type filter hook forward priority -1\n"
+              "  iifname \"%s\" ip daddr 169.254.0.0/16 drop\n"
+              "  oifname \"%s\" ct state != { established, related } drop\n",
+              link, link);
     for (uint32_t i = 0; i < net->subnet_count; i++)
         if (prefix_parse(net->subnets[i]->cidr, &prefix, NULL) && prefix.first.version == 4)
             want_text(rules, "  ip saddr %s accept\n", prefix_text(prefix, text));
     want_text(rules, "  iifname \"%s\" drop\n }\n", link);
     if (d->resolver.version) {
         ip_text(d->resolver, text);
-        want_text(rules, " chain resolver {\n  type filter hook input priority -1\n"
-                         "  iifname != \"%s\" ip daddr %s meta l4proto { tcp, udp } th dport %d drop\n }\n", link, text, NAT_DNS_PORT);
-        want_text(&d->outer->conf, "user=root\ngroup=root\nno-hosts\nno-resolv\nbind-interfaces\ncache-size=0\n"
-                                   "listen-address=%s\nport=%d\npid-file=%s/pid\n", text, NAT_DNS_PORT, d->options->directory);
+        want_text(rules,
+                  " chain resolver {\n  type filter hook input priority -1\n"
+                  "  iifname != \"%s\" ip daddr %s meta l4proto { tcp, udp } th dport %d drop\n }\n",
+                  link, text, NAT_DNS_PORT);
+        want_text(&d->outer->conf,
+                  "user=root\ngroup=root\nno-hosts\nno-resolv\nbind-interfaces\ncache-size=0\n"
+                  "listen-address=%s\nport=%d\npid-file=%s/pid\n",
+                  text, NAT_DNS_PORT, d->options->directory);
     }
     want_text(rules, "}\n");
 }
@@ -125,12 +132,15 @@ int nat_prepare(const char *netns, struct want_space *machine, struct error *err
     struct if_nameindex *all = if_nameindex();
     bool router = machine_is_router();
     /* Where we enable forwarding it is for guests alone: ours, and those of other clouds on this machine. */
-    want_text(&machine->rules, TABLE " {\n chain others {\n  type filter hook forward priority -1\n"
-                               "  iifname \"%s\" accept\n  oifname \"rs*\" ct state { established, related } accept\n", netns, machine->links->name);
+    want_text(&machine->rules,
+              TABLE " {\n chain others {\n  type filter hook forward priority -1\n"
+                    "  iifname \"%s\" accept\n  oifname \"rs*\" ct state { established, related } accept\n",
+              netns, machine->links->name);
     for (const struct if_nameindex *i = all; i && i->if_name && !router; i++) {
         const char *name = i->if_name;
         bool cloud = strncmp(name, "rs", 2) == 0 && strlen(name) == IF_NAMESIZE - 1 && strchr(name, '.');
-        if (strcmp(name, "lo") == 0 || strchr(name, '"') || (cloud && strcmp(name, machine->links->name) != 0))
+        if (strcmp(name, "lo") == 0 || strchr(name, '"') ||
+            (cloud && strcmp(name, machine->links->name) != 0))
             continue;
         snprintf(setting, sizeof setting, FORWARDING, name);
         if (!is_logged(log, name)) {
@@ -167,7 +177,8 @@ static int sync_chain(const json_t *chain, const char *tag, const char *link, st
     struct text commands = {.limit = WANT_TEXT_MAX};
     int found = 0;
 
-    snprintf(name, sizeof name, "%s %s %s", member(chain, "family"), member(chain, "table"), member(chain, "name"));
+    snprintf(name, sizeof name, "%s %s %s", member(chain, "family"), member(chain, "table"),
+             member(chain, "name"));
     snprintf(command, sizeof command, "list chain %s", name);
     json_t *items = ruleset_list(command);
     if (!items)
@@ -176,7 +187,8 @@ static int sync_chain(const json_t *chain, const char *tag, const char *link, st
         const json_t *rule = json_object_get(json_array_get(items, i), "rule");
         if (strcmp(member(rule, "comment"), tag) != 0)
             continue;
-        want_text(&commands, "delete rule %s handle %lld\n", name, json_integer_value(json_object_get(rule, "handle")));
+        want_text(&commands, "delete rule %s handle %lld\n", name,
+                  json_integer_value(json_object_get(rule, "handle")));
         found++;
     }
     json_decref(items);
@@ -184,7 +196,8 @@ static int sync_chain(const json_t *chain, const char *tag, const char *link, st
         if (strcmp(member(chain, "hook"), "forward") == 0)
             want_text(&commands, "add rule %s %s \"%s\"", name, i ? "oifname" : "iifname", link);
         else
-            want_text(&commands, "add rule %s iifname \"%s\" %s dport %d", name, link, i ? "tcp" : "udp", NAT_DNS_PORT);
+            want_text(&commands, "add rule %s iifname \"%s\" %s dport %d", name, link, i ? "tcp" : "udp",
+                      NAT_DNS_PORT);
         want_text(&commands, " accept comment \"%s\"\n", tag);
     }
     int rc = link && found == 2 ? 0 : ruleset_run(text_slice(&commands), err);
@@ -202,7 +215,8 @@ static int sync_firewall(const char *netns, const char *link, struct error *err)
     for (size_t i = 0; i < json_array_size(items) && rc == 0; i++) {
         const json_t *chain = json_object_get(json_array_get(items, i), "chain");
         const char *family = member(chain, "family"), *hook = member(chain, "hook");
-        if ((strcmp(family, "ip") != 0 && strcmp(family, "inet") != 0) || (strcmp(hook, "forward") != 0 && strcmp(hook, "input") != 0))
+        if ((strcmp(family, "ip") != 0 && strcmp(family, "inet") != 0) ||
+            (strcmp(hook, "forward") != 0 && strcmp(hook, "input") != 0))
             continue;
         if (!link || strcmp(member(chain, "policy"), "drop") == 0)
             rc = sync_chain(chain, tag, link, err);

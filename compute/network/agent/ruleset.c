@@ -52,7 +52,9 @@ json_t *ruleset_list(const char *command)
 
     if (!nft)
         return NULL;
-    json_t *root = nft_run_cmd_from_buffer(nft, command) == 0 ? json_loads(nft_ctx_get_output_buffer(nft), 0, NULL) : NULL;
+    json_t *root = nft_run_cmd_from_buffer(nft, command) == 0
+                       ? json_loads(nft_ctx_get_output_buffer(nft), 0, NULL)
+                       : NULL;
     json_t *items = json_incref(json_object_get(root, "nftables"));
     json_decref(root);
     nft_ctx_free(nft);

@@ -11,9 +11,9 @@
 #include "base/text.h"
 
 struct ruleset {
-    struct text loaded; /* Empty: unknown. */
+    struct text loaded;  /* Empty: unknown. */
     uint32_t generation; /* What the kernel's is unless somebody else changed a table. */
-    uint64_t listing; /* Hash of how the kernel lists 'loaded'; 0: unknown. */
+    uint64_t listing;    /* Hash of how the kernel lists 'loaded'; 0: unknown. */
 };
 
 /* 'rules' replace whole tables, each introduced by a line "delete table ...". 'space' is for the log. */

@@ -8,11 +8,13 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <sched.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 enum { PATH_BYTES = 320 };
@@ -161,6 +163,16 @@ int space_set(const char *setting, const char *value)
     int rc = write(fd, value, strlen(value)) < 0 ? -errno : 0;
     close(fd);
     return rc;
+}
+
+int space_load_bridge_filter(void)
+{
+    char *const modprobe[] = { "/sbin/modprobe", "-q", "br_netfilter", NULL }, *const no_variables[] = { NULL };
+    pid_t       pid;
+
+    if (access("/proc/sys/net/bridge", F_OK) != 0 && posix_spawn(&pid, modprobe[0], NULL, NULL, modprobe, no_variables) == 0)
+        waitpid(pid, NULL, 0);
+    return access("/proc/sys/net/bridge", F_OK) == 0 ? 0 : -ENOENT;
 }
 
 /* The first line of a file; "": it cannot be read. */

@@ -21,6 +21,8 @@ int  space_each(const char *prefix, void (*each)(void *ctx, const char *name), v
 /* "net/ipv4/ip_forward": of the namespace where the thread is. */
 int  space_set(const char *setting, const char *value);
 bool space_is(const char *setting, const char *value);
+/* Unlike the other modules that we need, the kernel does not load br_netfilter on demand. -ENOENT: it is still missing. */
+int  space_load_bridge_filter(void);
 
 /* A namespace with guests in it outlives its name, which is lost by `ip netns delete` or with the mount namespace of an earlier process.
  * space_remember() notes in 'directory' which one it is; space_recover() looks for a process in that one, and names it again. -ENOENT. */

@@ -7,7 +7,8 @@
 #include "compute/network/agent/netlink.h"
 #include "compute/network/agent/space.h"
 
-static int plug_into_bridge(struct netlink *netlink, const struct want_link *want, const struct netlink_link *bridge, int space)
+static int plug_into_bridge(struct netlink *netlink, const struct want_link *want,
+                            const struct netlink_link *bridge, int space)
 {
     /* A bridge takes the lowest MTU and MAC address of its ports; this one must change neither. */
     struct want_link outer = {.kind = WANT_VETH, .up = true, .mtu = bridge->mtu};
@@ -34,7 +35,8 @@ static int sync_outside(struct netlink *netlink, const struct want_link *want, i
 
     if (want->kind != WANT_VXLAN) {
         int rc = netlink_link_get(netlink, want->inner_name, &physical);
-        if (rc == 0 && !physical.up && space >= 0) /* Nothing else may bring up an interface without an address. */
+        if (rc == 0 && !physical.up &&
+            space >= 0) /* Nothing else may bring up an interface without an address. */
             rc = netlink_link_up(netlink, physical.index);
         if (rc)
             return rc;

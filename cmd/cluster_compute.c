@@ -1,0 +1,143 @@
+/* cmd/cluster_compute.c - see cluster_compute.h. */
+#include "cmd/cluster_compute.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+static bool has_interface(const struct compute_setup *c)
+{
+    return c->external_interface && strcmp(c->external_interface, HOST_NO_INTERFACE) != 0;
+}
+
+static const char *option_needing_role(const struct compute_setup *c, bool first)
+{
+    if (c->name)
+        return "host-name";
+    if (c->tunnel_address)
+        return "tunnel-address";
+    if (c->virt_type)
+        return "virt-type";
+    if (c->reserved_memory_mib != CLOUD_RESERVE_AUTO)
+        return "reserved-memory";
+    if (!first && c->external_interface)
+        return "external-interface";
+    return !first && c->cpu_model ? "cpu-model" : NULL;
+}
+
+int compute_setup_check(struct compute_setup *c, const char *node_address, bool first, struct error *err)
+{
+    struct ip tunnel = {0};
+
+    if (host_check_guest_options(c->virt_type, c->cpu_model, err) ||
+        host_check_word("external-interface", c->external_interface, err))
+        return -E_SYNTAX;
+    if (!c->enabled) {
+        const char *option = option_needing_role(c, first);
+        return option ? error_set(err, -EINVAL, "--%s requires the compute role; add it to --roles", option)
+                      : 0;
+    }
+    if (!c->name && gethostname(c->machine_name, sizeof c->machine_name) == 0)
+        c->name = c->machine_name;
+    if (host_check_word("--host-name", c->name ? c->name : "", err))
+        return -E_SYNTAX;
+    if (c->tunnel_address ? ip_parse(c->tunnel_address, &tunnel) : host_resolve(node_address, &tunnel))
+        c->tunnel_mtu = host_mtu_at(tunnel);
+    if (c->tunnel_address && c->tunnel_mtu == 0)
+        return error_set(err, -EINVAL, "--tunnel-address '%.60s' is not an IP address of this machine",
+                         c->tunnel_address);
+    return has_interface(c) ? host_check_external(c->external_interface, NULL, &c->external_mtu, err) : 0;
+}
+
+int compute_setup_settings(const struct compute_setup *c, Rs__ClusterSettings *settings, struct error *err)
+{
+    struct neutron_options parsed = {0};
+
+    if (c->tunnel_mtu && settings->physical_mtu > c->tunnel_mtu)
+        return error_set(
+            err, -EINVAL,
+            "--mtu is %u, but the interface with this machine's tunnel address has %u; raise that first",
+            settings->physical_mtu, c->tunnel_mtu);
+    if (settings->physical_mtu == 0 && c->tunnel_mtu < NEUTRON_MTU)
+        settings->physical_mtu = c->tunnel_mtu;
+    /* Jumbo frames between hosts say nothing about an external network that we cannot see. */
+    uint32_t physical = settings->physical_mtu ? settings->physical_mtu : NEUTRON_MTU;
+    uint32_t external = c->external_mtu ? c->external_mtu : NEUTRON_MTU;
+    settings->external_mtu = external < physical ? external : physical;
+    if (c->external_interface)
+        settings->external_interface = (char *)c->external_interface;
+    if (c->cpu_model)
+        settings->cpu_model = (char *)c->cpu_model;
+    return host_parse_external(settings, &parsed, err);
+}
+
+json_t *compute_setup_request(const struct compute_setup *c)
+{
+    if (!c->enabled)
+        return NULL;
+    return json_pack("{s:s, s:b, s:i}", "name", c->name, "may_rename", c->name == c->machine_name, "mtu",
+                     (int)c->tunnel_mtu);
+}
+
+static const char *inherited(const json_t *defaults, const char *key)
+{
+    const char *value = json_string_value(json_object_get(defaults, key));
+
+    return host_check_word(key, value, NULL) == 0 ? value : NULL;
+}
+
+void compute_setup_inherit(struct compute_setup *c, const json_t *defaults)
+{
+    struct error why;
+
+    if (!c->enabled)
+        return;
+    if (c->name == c->machine_name && inherited(defaults, "name"))
+        snprintf(c->machine_name, sizeof c->machine_name, "%s", inherited(defaults, "name"));
+    if (!c->cpu_model)
+        c->cpu_model = inherited(defaults, "cpu_model");
+    if (c->external_interface)
+        return;
+    c->external_interface = defaults ? inherited(defaults, "external_interface") : HOST_NO_INTERFACE;
+    if (has_interface(c) && host_check_external(c->external_interface, NULL, &c->external_mtu, &why) != 0) {
+        fprintf(stderr, "warning: %s. Routers with a gateway will run on other hosts.\n", why.text);
+        c->external_interface = HOST_NO_INTERFACE;
+    }
+}
+
+static void put_key(struct text *text, const char *key, const char *value)
+{
+    if (!value)
+        return;
+    text_add(text, slice_str(key));
+    text_lit(text, " = ");
+    text_add(text, slice_str(value));
+    text_lit(text, "\n");
+}
+
+/* Defaults are not written out: scripts add host-name, tunnel-address or network-namespace to the file,
+ * and a key may appear only once. */
+void compute_setup_write(const struct compute_setup *c, struct text *text)
+{
+    char number[24];
+
+    put_key(text, "own-namespace", "true");
+    if (!c->enabled) { /* Should it get the role later, it must not claim to be the external gateway. */
+        put_key(text, "external-interface", HOST_NO_INTERFACE);
+        return;
+    }
+    snprintf(number, sizeof number, "%llu", (unsigned long long)c->reserved_memory_mib);
+    put_key(text, "host-name", c->name == c->machine_name ? NULL : c->name);
+    put_key(text, "tunnel-address", c->tunnel_address);
+    put_key(text, "external-interface", c->external_interface);
+    put_key(text, "virt-type", c->virt_type);
+    put_key(text, "cpu-model", c->cpu_model);
+    put_key(text, "reserved-memory", c->reserved_memory_mib == CLOUD_RESERVE_AUTO ? NULL : number);
+}
+
+void compute_setup_print(const struct compute_setup *c)
+{
+    if (c->enabled && c->external_interface)
+        printf("compute host %s, external interface: %s\n", c->name, c->external_interface);
+    else if (c->enabled)
+        printf("compute host %s, no --external-interface: only this machine reaches floating IPs\n", c->name);
+}
