@@ -120,6 +120,9 @@ def everything(site):
             eventually(lambda: not namespaces(other.taps() + '-router') and reachable(ip), machine.host)
             check(reachable('192.0.2.2'), 'the bridge lost its own address')
     with report.test('own_and_unrelated_changes_are_no_repairs'):
+        options = [{'opt_name': 'domain-name', 'opt_value': 'own.test'}]
+        neutron('ports/' + c.port['id'], 'PUT', {'port': {'extra_dhcp_opts': options}})
+        eventually(lambda: c.dhcp().get('domain') == 'own.test', 'no DHCP option')
         sh(old.space, 'nft add table ip other; ip link add other type vxlan id 7 dstport 4790; '
                       'bridge fdb add 02:00:00:00:00:07 dev other dst 10.9.0.7')
         site.guest(neutron, old, network)

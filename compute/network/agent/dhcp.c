@@ -79,7 +79,9 @@ static void put_port(struct want_draft *d, struct want_space *space, const Rs__N
         }
         if (ip.version != version)
             continue;
-        want_text(&space->hosts, "%02x:%02x:%02x:%02x:%02x:%02x,set:p-%.11s,", mac[0], mac[1], mac[2], mac[3], mac[4], mac[5], port->id);
+        want_text(&space->hosts, "%02x:%02x:%02x:%02x:%02x:%02x,", mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
+        if (port->n_dhcp_options)
+            want_text(&space->hosts, "set:p-%.11s,", port->id);
         put_host_name(&space->hosts, port, text);
         want_text(&space->hosts, version == 4 ? ",%s\n" : ",[%s]\n", text);
     }

@@ -71,6 +71,7 @@ static int write_files(struct maker *maker, const struct want_space *space, bool
 {
     const struct text *texts[] = { &space->conf, &space->hosts, &space->options, &space->names };
     char               path[FILE_PATH_MAX];
+    bool               tagged = false;
     int                rc = mkdir(path_of(maker, space->name, "", path), 0700) == 0 || errno == EEXIST ? 0 : -errno;
 
     for (int i = 0; i < 4 && rc == 0; i++) {
@@ -80,8 +81,11 @@ static int write_files(struct maker *maker, const struct want_space *space, bool
             *ret_anew |= i == 0 || (i == 1 && lost_line(&old, texts[i]));
             rc = write_file(path, texts[i]);
         }
+        /* dnsmasq 2.90 crashes on SIGHUP once it has served a host with a tag. */
+        tagged |= i == 1 && old.size && memmem(old.data, old.size, ",set:", strlen(",set:"));
         text_done(&old);
     }
+    *ret_anew |= *ret_news && tagged;
     return rc;
 }
 

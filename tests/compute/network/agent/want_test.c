@@ -97,7 +97,7 @@ static void want__a_network_of_guests(void **state)
     assert_int_equal(entries, 2);   /* The port on host two, and everybody. */
     assert_true(has_address(dhcp, "rsd-aaaaaaaa-00", "10.0.0.2", 24));
     assert_true(has_address(dhcp, "rsd-aaaaaaaa-00", "169.254.169.254", 32));
-    assert_true(has(&dhcp->hosts, "fa:16:3e:00:0a:01,set:p-a1a1a1a1-00,host-10-0-0-11,10.0.0.11\n"));
+    assert_true(has(&dhcp->hosts, "fa:16:3e:00:0a:01,host-10-0-0-11,10.0.0.11\n"));
     assert_false(has(&dhcp->hosts, "fa:16:3e:00:0b:01"));
     assert_true(has(&dhcp->options, "tag:s0,121,169.254.169.254/32,10.0.0.2,0.0.0.0/0,10.0.0.1\n"));
     assert_non_null(space(f, WANT_DHCP, ID(net_b)));
