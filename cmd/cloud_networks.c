@@ -46,11 +46,11 @@ static struct prefix external_subnet(const struct cloud_plan *plan)
 static void find_tunnel_address(void *arg)
 {
     struct cloud *cloud = arg;
-    const char   *node = cloud_node_address(cloud->plan, cloud->plan->node_id);
+    const char   *node = cloud_node_address(cloud->plan, cloud->plan->node_id), *given = cloud->plan->tunnel_ip;
     bool          alone = !cloud->plan->stored && cloud->plan->node_count < 2;
     struct ip     address;
 
-    if (cloud->plan->tunnel_ip ? ip_parse(cloud->plan->tunnel_ip, &address) : !alone && host_resolve(node, &address))
+    if (given ? ip_parse(given, &address) || host_resolve(given, &address) : !alone && host_resolve(node, &address))
         ip_text(address, cloud->tunnel_ip);
 }
 

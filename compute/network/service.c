@@ -40,7 +40,7 @@ static int64_t count(struct rest_call *call, const char *project, int kind)
 {
     const ProtobufCMessage *pending;
     uint32_t                at = 0;
-    int64_t                 n = mirror_count(call->mirror, kind, project);
+    int64_t                 n = mirror_count(call->mirror, kind, project) - starter_count(call->mirror, kind, project);
 
     while (call->items && (pending = rest_pending(call, kind, &at)) != NULL)
         n += strcmp(record_text(pending, "project_id"), project) == 0;

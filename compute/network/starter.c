@@ -4,6 +4,7 @@
 #include "compute/network/router.h"
 
 #define NETWORK_NAME "private"
+#define SUBNET_NAME "dev-private-subnet"
 #define SUBNET_PREFIX "10.191.0." /* Just below the default subnet pool. */
 
 enum { VNI_FIRST = 1 << 23 }; /* Far from the segmentation ids that people choose. */
@@ -39,7 +40,7 @@ void starter_put_network(const struct neutron *neutron, struct txn *txn, int64_t
     network.mtu = neutron_mtu_max(neutron, network.type);
     network.admin_state_up = network.port_security = true;
     subnet.id = subnet_id;
-    subnet.name = "dev-private-subnet";
+    subnet.name = SUBNET_NAME;
     subnet.ip_version = 4;
     subnet.enable_dhcp = true;
     subnet.cidr = SUBNET_PREFIX "0/24";
@@ -137,6 +138,22 @@ bool starter_router_idle(const struct mirror *mirror, const char *router_id)
         if (port_any_bound(mirror, PORT_OF(port)->network_id))
             return false;
     return true;
+}
+
+int64_t starter_count(const struct mirror *mirror, int kind, const char *project)
+{
+    const Rs__NeutronClaim *claim = find_claim(mirror);
+    const struct mirror_record *r = claim ? mirror_get(mirror, NETWORK, claim->holder) : NULL;
+
+    if (!r || strcmp(NETWORK_OF(r)->project_id, project) != 0)
+        return 0;
+    if (kind != SUBNET && kind != PORT)
+        return kind == NETWORK || (kind == ROUTER && mirror_get(mirror, ROUTER, claim->owner));
+    for (r = NULL; (r = mirror_owned(mirror, kind, claim->holder, r)) != NULL;)
+        if (kind == SUBNET ? strcmp(SUBNET_OF(r)->name, SUBNET_NAME) == 0
+                           : strcmp(PORT_OF(r)->device_id, claim->owner) == 0)
+            return 1;
+    return 0;
 }
 
 void starter_yield_name(struct rest_call *call, const char *new_name)

@@ -16,6 +16,8 @@ bool starter_is_network(const struct mirror *mirror, const char *network_id);
 const char *starter_router(const struct mirror *mirror); /* Its id; "": none. */
 /* The starter router gets no host until a guest is behind it, so an idle cloud leaves the machine alone. */
 bool starter_router_idle(const struct mirror *mirror, const char *router_id);
+/* How many records of a kind the project was given unasked; they use none of its quota. */
+int64_t starter_count(const struct mirror *mirror, int kind, const char *project);
 /* Renames the unused starter network when a user creates a "private" too: clients refuse ambiguous names. */
 void starter_yield_name(struct rest_call *call, const char *new_name);
 

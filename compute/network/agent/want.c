@@ -265,7 +265,7 @@ static bool read_records(struct want_draft *d)
             bool here = want_port_here(d, d->ports[at]);
             net->port_count++;
             net->here |= here;
-            net->remote |= !here && want_port_host(d, d->ports[at])[0];
+            net->remote = net->remote || (!here && mirror_get(mirror, NETWORK_HOST, want_port_host(d, d->ports[at])));
             net->guests |= here && !want_is_router_port(d->ports[at]);
         }
         if (net->here && !read_subnets(d, net))
