@@ -7,8 +7,8 @@
 #include <xxhash.h>
 
 #include "base/log.h"
+#include "base/version.h"
 #include "cmd/cloud_private.h"
-#include "cmd/commands.h"
 #include "control/dump.h"
 
 enum {

@@ -11,8 +11,10 @@
 
 #include "base/error.h"
 
+struct arena;
 struct cloud;
 struct rpc;
+struct slice;
 struct text;
 
 enum {
@@ -49,8 +51,10 @@ void cluster_metrics(const struct cloud *cloud, struct text *text);
 
 /* GET /cluster/status (operator.h). */
 WAITS int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
-/* POST /cluster/backup, and the commands (cluster_backup.c). */
+/* POST /cluster/backup with the readers of its fields (cloud_backup.c), and the commands (cluster_backup.c). */
 WAITS int cluster_backup(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+int       cluster_backup_bytes(struct arena *arena, const json_t *text, struct slice *ret);
+uint64_t  cluster_backup_number(const json_t *object, const char *name);
 int       cluster_run_backup(int argc, char **argv);
 int       cluster_run_restore(int argc, char **argv);
 int       cluster_run_adopt(int argc, char **argv);

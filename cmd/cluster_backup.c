@@ -11,7 +11,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/base64.h"
 #include "base/cli.h"
 #include "base/env_kernel.h"
 #include "base/log.h"
@@ -23,56 +22,6 @@
 
 enum { DUMP_TRIES = 3, MIB = 1024 * 1024 };
 
-/* --- In the live process. --- */
-
-static json_t *base64_json(struct arena *arena, struct slice bytes)
-{
-    char *text = arena_alloc(arena, BASE64_SIZE(bytes.size));
-
-    return text ? json_stringn(text, base64_encode(text, bytes.data, bytes.size)) : NULL;
-}
-
-static int base64_slice(struct arena *arena, const json_t *text, struct slice *ret)
-{
-    size_t   size = json_string_length(text);
-    uint8_t *bytes = arena_alloc(arena, size + 1);
-    int      rc = bytes ? base64_decode(bytes, size, slice_of(json_string_value(text), size), &size) : -ENOMEM;
-
-    if (rc == 0)
-        *ret = slice_of(bytes, size);
-    return rc;
-}
-
-static uint64_t number_of(const json_t *object, const char *name) { return (uint64_t)json_integer_value(json_object_get(object, name)); }
-
-/* POST /cluster/backup: a piece, and what to ask for the next one. */
-int cluster_backup(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
-{
-    struct dump_place place = { .keys_read = json_is_true(json_object_get(request, "keys_read")), .after = number_of(request, "after"),
-                                  .until = number_of(request, "until"), .records = number_of(request, "records") };
-    const json_t       *from = json_object_get(request, "from");
-    enum dump_kind    kind = DUMP_HEAD;
-    struct slice        piece = SLICE_NONE;
-    struct arena        arena;
-    int                 rc = 0;
-
-    arena_init(&arena, 3 * DUMP_ARENA);
-    if (!from)
-        piece = dump_head(&arena, cloud->cluster_id, (uint64_t)env_wall(cloud->env) / 1000, RINGSTACK_VERSION);
-    else if ((rc = base64_slice(&arena, from, &place.from)) == 0)
-        rc = dump_next(cloud->control, &place, &arena, &kind, &piece);
-    if (rc) {
-        error_set(err, rc, "the control store: %s", error_text(rc));
-    } else {
-        *ret_answer = json_pack("{s:o, s:b, s:I, s:I, s:I, s:i, s:o}", "from", base64_json(&arena, place.from), "keys_read", place.keys_read, "after",
-                                (json_int_t)place.after, "until", (json_int_t)place.until, "records", (json_int_t)place.records, "kind", (int)kind,
-                                "piece", base64_json(&arena, piece));
-        rc = *ret_answer ? 0 : error_set(err, -ENOMEM, "no memory");
-    }
-    arena_done(&arena);
-    return rc;
-}
-
 /* --- Making one. --- */
 
 static int write_piece(FILE *file, const json_t *answer, uint32_t number)
@@ -82,9 +31,9 @@ static int write_piece(FILE *file, const json_t *answer, uint32_t number)
     uint8_t      frame[DUMP_FRAME_BYTES];
 
     arena_init(&arena, 2 * DUMP_ARENA);
-    int rc = base64_slice(&arena, json_object_get(answer, "piece"), &piece);
+    int rc = cluster_backup_bytes(&arena, json_object_get(answer, "piece"), &piece);
     if (rc == 0) {
-        dump_frame((enum dump_kind)number_of(answer, "kind"), number, piece, frame);
+        dump_frame((enum dump_kind)cluster_backup_number(answer, "kind"), number, piece, frame);
         if (fwrite(frame, 1, sizeof frame, file) < sizeof frame || fwrite(piece.data, 1, piece.size, file) < piece.size)
             rc = -errno;
     }
@@ -106,7 +55,7 @@ static int write_pieces(FILE *file, const char *data, struct error *err)
         if ((rc = write_piece(file, answer, number)) != 0)
             error_set(err, rc, "cannot write the file: %s", error_text(rc));
         request = answer;
-        if (number_of(answer, "kind") == DUMP_END)
+        if (cluster_backup_number(answer, "kind") == DUMP_END)
             break;
         json_object_del(request, "piece");
     }

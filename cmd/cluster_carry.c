@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "base/version.h"
 #include "cmd/cluster_seed.h"
-#include "cmd/commands.h"
 #include "control/dump.h"
 
 enum { CARRY_BYTES_MAX = 1 << 30, ID_BYTES = 32 };

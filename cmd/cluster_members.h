@@ -55,7 +55,7 @@ WAITS int cluster_holds_nothing(struct cloud *cloud, uint16_t device, struct err
 WAITS int members_remove(struct control *control, uint32_t node, struct error *err);
 WAITS int members_remove_drive(struct control *control, uint16_t device, struct error *err);
 
-/* cluster_drives.c: POST /cluster/add-drive {"paths": [...], "weight": N}, at the node that has them: {"drives": [{"id", "path", "why"}]}, once
+/* cloud_drives.c: POST /cluster/add-drive {"paths": [...], "weight": N}, at the node that has them: {"drives": [{"id", "path", "why"}]}, once
  * they serve, or don't; /cluster/remove-drive {"drive": ID}. */
 WAITS int cluster_add_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 WAITS int cluster_remove_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/version.h"
 #include "cmd/cloud_private.h"
-#include "cmd/commands.h"
 #include "proto/cluster.pb-c.h"
 
 enum { ASK_MS = 2000, OFFSET_ANSWERS = 16 /* So long the answer with the shortest way counts. */ };

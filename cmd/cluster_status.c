@@ -4,7 +4,6 @@
 
 #include "base/counter.h"
 #include "cmd/cloud_private.h"
-#include "cmd/commands.h"
 
 /* A ring of this cloud, by number: object rings, then index rings. */
 struct named_ring {

@@ -3,9 +3,7 @@
 #ifndef CMD_COMMANDS_H
 #define CMD_COMMANDS_H
 
-#ifndef RINGSTACK_VERSION
-#define RINGSTACK_VERSION "0.1.0"
-#endif
+#include "base/version.h"
 
 int cmd_dev(int argc, char **argv);
 int cmd_node(int argc, char **argv);
