@@ -101,11 +101,11 @@ static int run_status(int argc, char **argv)
     const char        *data = "data";
     bool               json = false;
     struct cli_option  options[] = {
-        { "data", CLI_STRING, "DIR", "data directory of a process of the cluster on this machine (default: data)", &data, 0, 0 },
+        { "data", CLI_STRING, "DIR", "data directory of the local node (default: data, or " OPERATOR_INSTALLED ")", &data, 0, 0 },
         { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 },
         CLI_END
     };
-    struct cli_command command = { "ringstack cluster status", "The machines, drives and rings of a cluster, as a process of it sees them.", NULL, 0, 0, options };
+    struct cli_command command = { "ringstack cluster status", "Show the cluster's nodes, drives, rings and control store, as the local node sees them.", NULL, 0, 0, options };
     struct error       err;
     json_t            *answer;
 
@@ -128,10 +128,10 @@ static int run_remove(int argc, char **argv)
 {
     const char        *data = "data";
     struct cli_option  options[] = {
-        { "data", CLI_STRING, "DIR", "data directory of a process of the cluster on this machine (default: data)", &data, 0, 0 },
+        { "data", CLI_STRING, "DIR", "data directory of the local node (default: data, or " OPERATOR_INSTALLED ")", &data, 0, 0 },
         CLI_END
     };
-    struct cli_command command = { "ringstack cluster remove", "Strikes off a machine that holds no data and won't come back.", "NODE",
+    struct cli_command command = { "ringstack cluster remove", "Permanently remove a node that holds no data.", "NODE",
                                    1, 1, options };
     struct error       err;
     uint64_t           node;
@@ -141,7 +141,7 @@ static int run_remove(int argc, char **argv)
     if (status >= 0)
         return status;
     if (!config_parse_u64(argv[1], &node) || node > UINT32_MAX)
-        return cli_usage(&command, "'%s' is not the number of a node", argv[1]);
+        return cli_usage(&command, "'%s' is not a node id", argv[1]);
     json_t *request = json_pack("{s:I}", "node", (json_int_t)node);
     int     rc = operator_call(data, "POST", "/cluster/remove", request, &answer, &err);
     json_decref(request);
@@ -155,16 +155,16 @@ static const struct {
     const char *name, *summary;
     int (*run)(int argc, char **argv);
 } commands[] = {
-    { "init", "make this machine the first one of a cluster", cluster_run_init },
-    { "join", "make it a member of a cluster", cluster_run_join },
-    { "token", "let more machines join", cluster_run_token },
-    { "leave", "end this machine's membership", cluster_run_leave },
-    { "remove", "strike off a machine that is gone", run_remove },
-    { "add-drive", "give this machine more drives", cluster_run_add_drive },
-    { "remove-drive", "strike off a drive that holds no data", cluster_run_remove_drive },
-    { "status", "machines, drives, rings and the control store", run_status },
-    { "backup", "write the control store into a file", cluster_run_backup },
-    { "restore", "make it anew from such a file", cluster_run_restore },
+    { "init", "create a cluster on this machine", cluster_run_init },
+    { "join", "add this machine to a cluster", cluster_run_join },
+    { "token", "create a join token", cluster_run_token },
+    { "leave", "drain this node and remove it", cluster_run_leave },
+    { "remove", "remove a lost node", run_remove },
+    { "add-drive", "add drives to this node", cluster_run_add_drive },
+    { "remove-drive", "remove a drained drive", cluster_run_remove_drive },
+    { "status", "show nodes, drives, rings and the control store", run_status },
+    { "backup", "back up the control store", cluster_run_backup },
+    { "restore", "restore the control store from a backup", cluster_run_restore },
 };
 enum { COMMANDS = sizeof commands / sizeof commands[0] };
 
@@ -180,7 +180,7 @@ int cmd_cluster(int argc, char **argv)
         fprintf(stderr, "ringstack cluster: unknown command '%s'; see ringstack cluster --help\n", argv[1]);
         return 2;
     }
-    fprintf(help ? stdout : stderr, "usage: ringstack cluster COMMAND [OPTION]...\nForms a cluster of machines, and shows it.\n\n");
+    fprintf(help ? stdout : stderr, "usage: ringstack cluster COMMAND [OPTION]...\nCreate, inspect and maintain a cluster.\n\n");
     for (size_t i = 0; i < COMMANDS; i++)
         fprintf(help ? stdout : stderr, "  %-12s %s\n", commands[i].name, commands[i].summary);
     return help ? 0 : 2;

@@ -184,12 +184,12 @@ int cluster_run_backup(int argc, char **argv)
     const char           *data = "data";
     bool                  verify = false;
     struct cli_option     options[] = {
-        { "data", CLI_STRING, "DIR", "data directory of a process of the cluster on this machine (default: data)", &data, 0, 0 },
-        { "verify", CLI_BOOL, NULL, "make none: read FILE, and say whether it is whole", &verify, 0, 0 },
+        { "data", CLI_STRING, "DIR", "data directory of the local node (default: data, or " OPERATOR_INSTALLED ")", &data, 0, 0 },
+        { "verify", CLI_BOOL, NULL, "verify the existing backup FILE instead of writing one", &verify, 0, 0 },
         CLI_END
     };
     struct cli_command    command = { "ringstack cluster backup",
-                                      "Writes the control store into a file: rings, users, keys, what there is of volumes, networks and servers. It has secrets: keep it safe.",
+                                      "Back up the control store: rings, users, keys, and volume, network and server records. The file contains secrets.",
                                       "FILE", 1, 1, options };
     struct dump_summary   summary;
     struct error          err = { 0 };
@@ -339,13 +339,13 @@ static int restore_command(int argc, char **argv, struct cli_command command, bo
     struct restore     r = { .data = "data", .config = "/etc/ringstack/node.conf", .etcd.root = "/ringstack/" };
     struct cli_option  options[] = {
         { "data", CLI_STRING, "DIR", "data directory of the node with the control role (default: data)", &r.data, 0, 0 },
-        { "replace", CLI_BOOL, NULL, "there is a control store: move it away", &r.replace, 0, 0 },
-        { "config", CLI_STRING, "FILE", "its configuration, if it runs an etcd of the cluster's own (default: /etc/ringstack/node.conf)", &r.config, 0, 0 },
-        { "etcd", CLI_STRING, "URLS", "into this etcd, as `members` in a node's configuration; instead of --data", &r.etcd.members, 0, 0 },
-        { "etcd-root", CLI_STRING, "PREFIX", "before all keys there (default: /ringstack/)", &r.etcd.root, 0, 0 },
-        { "etcd-ca", CLI_STRING, "FILE", "who signed the members' certificates", &r.etcd.ca_file, 0, 0 },
-        { "etcd-cert", CLI_STRING, "FILE", "the certificate to show them", &r.etcd.cert_file, 0, 0 },
-        { "etcd-key", CLI_STRING, "FILE", "its key", &r.etcd.key_file, 0, 0 },
+        { "replace", CLI_BOOL, NULL, "move an existing control store aside", &r.replace, 0, 0 },
+        { "config", CLI_STRING, "FILE", "node configuration, if the cluster runs its own etcd (default: /etc/ringstack/node.conf)", &r.config, 0, 0 },
+        { "etcd", CLI_STRING, "URLS", "restore into this external etcd instead of --data", &r.etcd.members, 0, 0 },
+        { "etcd-root", CLI_STRING, "PREFIX", "key prefix in etcd (default: /ringstack/)", &r.etcd.root, 0, 0 },
+        { "etcd-ca", CLI_STRING, "FILE", "CA certificate for etcd (PEM)", &r.etcd.ca_file, 0, 0 },
+        { "etcd-cert", CLI_STRING, "FILE", "client certificate for etcd (PEM)", &r.etcd.cert_file, 0, 0 },
+        { "etcd-key", CLI_STRING, "FILE", "private key for --etcd-cert (PEM)", &r.etcd.key_file, 0, 0 },
         CLI_END
     };
     char               copy[ENV_PATH_MAX];
@@ -366,7 +366,7 @@ static int restore_command(int argc, char **argv, struct cli_command command, bo
 
 int cluster_run_restore(int argc, char **argv)
 {
-    struct cli_command command = { "ringstack cluster restore", "Makes the control store of a stopped cluster anew, from what `ringstack cluster backup` wrote.",
+    struct cli_command command = { "ringstack cluster restore", "Restore the control store of a stopped cluster from a backup.",
                                    "FILE", 1, 1, NULL };
 
     return restore_command(argc, argv, command, false);
@@ -374,7 +374,7 @@ int cluster_run_restore(int argc, char **argv)
 
 int cluster_run_adopt(int argc, char **argv)
 {
-    struct cli_command command = { "ringstack inspect --adopt", "Makes the control store of a stopped cluster anew from its drives: rings and machines, but no users and keys.",
+    struct cli_command command = { "ringstack inspect --adopt", "Rebuild the control store of a stopped cluster from its drives. Recovers rings and nodes, but not users or keys.",
                                    "DRIVE...", 1, CLOUD_DEVICES_MAX, NULL };
 
     return restore_command(argc, argv, command, true);

@@ -32,7 +32,7 @@ static int read_paths(int count, char **operands, json_t *list, struct error *er
     return 0;
 }
 
-static int print_drives(const json_t *answer, bool json)
+static int print_drives(const json_t *answer, const char *data, bool json)
 {
     const json_t *drives = json_object_get(answer, "drives"), *drive;
     size_t        i;
@@ -50,7 +50,7 @@ static int print_drives(const json_t *answer, bool json)
             printf("drive %d, %s: %s\n", id, path, why ? why : "in service");
     }
     if (!json && !status)
-        puts("to put data on a new one:  ringstack ring add ID && ringstack ring apply");
+        printf("to store data on a new drive:  ringstack ring add --data %s ID && ringstack ring apply --data %s\n", data, data);
     return status;
 }
 
@@ -61,11 +61,11 @@ int cluster_run_add_drive(int argc, char **argv)
     bool               json = false;
     struct cli_option  options[] = {
         { "data", CLI_STRING, "DIR", "data directory of this machine (default: data, or " OPERATOR_INSTALLED ")", &data, 0, 0 },
-        { "weight", CLI_U64, "N", "share of data that each gets (default: 100)", &weight, 0, MEMBER_WEIGHT_MAX },
+        { "weight", CLI_U64, "N", "ring weight of each drive (default: 100)", &weight, 0, MEMBER_WEIGHT_MAX },
         { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 },
         CLI_END
     };
-    struct cli_command command = { "ringstack cluster add-drive", "Gives this machine more drives, while it serves. Each is an empty directory, or a drive from another machine of the cluster.", "PATH...", 1, MEMBER_DRIVES_MAX, options };
+    struct cli_command command = { "ringstack cluster add-drive", "Add drives to the running node. Each PATH is an empty directory, or a drive moved from another node.", "PATH...", 1, MEMBER_DRIVES_MAX, options };
     struct error       err;
     json_t            *answer = NULL;
     int                count;
@@ -79,7 +79,7 @@ int cluster_run_add_drive(int argc, char **argv)
     if (rc == 0)
         rc = operator_call(data, "POST", "/cluster/add-drive", request, &answer, &err);
     json_decref(request);
-    status = rc ? failed(&command, &err) : print_drives(answer, json);
+    status = rc ? failed(&command, &err) : print_drives(answer, data, json);
     json_decref(answer);
     return status;
 }
@@ -88,10 +88,10 @@ int cluster_run_remove_drive(int argc, char **argv)
 {
     const char        *data = "data";
     struct cli_option  options[] = {
-        { "data", CLI_STRING, "DIR", "data directory of the machine that has it; of any other one when it is lost", &data, 0, 0 },
+        { "data", CLI_STRING, "DIR", "data directory of the drive's node, or of any node if the drive is lost", &data, 0, 0 },
         CLI_END
     };
-    struct cli_command command = { "ringstack cluster remove-drive", "Strikes off a drive that holds no data. Its machine lets go of it when it is started again.", "ID", 1, 1, options };
+    struct cli_command command = { "ringstack cluster remove-drive", "Remove a drained drive from the cluster. Its node closes it at the next restart.", "ID", 1, 1, options };
     struct error       err;
     json_t            *answer = NULL;
     uint64_t           id;
@@ -100,7 +100,7 @@ int cluster_run_remove_drive(int argc, char **argv)
     if (status >= 0)
         return status;
     if (!config_parse_u64(argv[1], &id) || id >= RING_NONE)
-        return cli_usage(&command, "'%s' is not the number of a drive", argv[1]);
+        return cli_usage(&command, "'%s' is not a drive id", argv[1]);
     json_t *request = json_pack("{s:I}", "drive", (json_int_t)id);
     int     rc = operator_call(data, "POST", "/cluster/remove-drive", request, &answer, &err);
     json_decref(request);

@@ -47,15 +47,15 @@ struct forming {
 
 #define FORMING_OPTIONS(f)                                                                                                              \
     { "data", CLI_STRING, "DIR", "data directory of this machine (default: " DEFAULT_DATA ")", &(f)->data, 0, 0 },                       \
-    { "config", CLI_STRING, "FILE", "configuration to write (default: " DEFAULT_CONFIG ")", &(f)->config, 0, 0 },                        \
-    { "address", CLI_STRING, "HOST:PORT", "where other machines reach this one (default: its own address, port 6200)", &(f)->address, 0, 0 }, \
-    { "listen", CLI_STRING, "ADDR", "address of the public services (default: the same host)", &(f)->listen, 0, 0 },                     \
-    { "port-base", CLI_U64, "N", "Keystone on port N, the others at N + rank (default: the well-known ports)", &(f)->port_base, 1, 65000 }, \
-    { "drive", CLI_LIST, "PATH", "an empty directory on a drive of its own; may be repeated", &(f)->drives, 0, 0 },                      \
-    { "weight", CLI_U64, "N", "share of data that each drive gets (default: 100)", &(f)->weight, 0, 1000000 },                           \
+    { "config", CLI_STRING, "FILE", "configuration file to write (default: " DEFAULT_CONFIG ")", &(f)->config, 0, 0 },                        \
+    { "address", CLI_STRING, "HOST:PORT", "address for traffic between nodes (default: detected, port 6200)", &(f)->address, 0, 0 }, \
+    { "listen", CLI_STRING, "ADDR", "listen address of the public APIs (default: the host of --address)", &(f)->listen, 0, 0 },                     \
+    { "port-base", CLI_U64, "N", "use ports N (Keystone) to N+12 for the APIs (default: the well-known ports)", &(f)->port_base, 1, 65000 }, \
+    { "drive", CLI_LIST, "PATH", "empty mount point of a drive; may be repeated", &(f)->drives, 0, 0 },                      \
+    { "weight", CLI_U64, "N", "ring weight of each drive (default: 100)", &(f)->weight, 0, 1000000 },                           \
     { "host", CLI_STRING, "NAME", "failure domain of the drives (default: the machine's address)", &(f)->host, 0, 0 },                   \
     { "region", CLI_U64, "N", "region of this machine (default: 1)", &(f)->region, 1, 65535 },                                           \
-    { "zone", CLI_U64, "N", "zone of this machine: what may fail as one, as a rack (default: 1)", &(f)->zone, 1, 65535 },                \
+    { "zone", CLI_U64, "N", "failure zone of this machine, such as its rack (default: 1)", &(f)->zone, 1, 65535 },                \
     COMPUTE_SETUP_OPTIONS(&(f)->compute), \
     { "json", CLI_BOOL, NULL, "print JSON", &(f)->json, 0, 0 }
 
@@ -111,7 +111,7 @@ static int find_address(struct forming *f, const char *towards, struct error *er
     else if (towards ? address_towards(towards, ip) : first_address(ip))
         snprintf(f->own, sizeof f->own, strchr(ip, ':') ? "[%s]:%d" : "%s:%d", ip, RPC_PORT);
     else
-        return error_set(err, -EINVAL, "this machine's address is not plain; name it with --address HOST:PORT");
+        return error_set(err, -EINVAL, "cannot detect this machine's address; set it with --address HOST:PORT");
     if (f->address && !member_address_good(f->address))
         return error_set(err, -EINVAL, "--address %.100s is not HOST:PORT", f->address);
     return 0;
@@ -154,11 +154,11 @@ static int check_drives(struct forming *f, struct error *err)
         int         n = snprintf(f->drive[i], ENV_PATH_MAX, "%s%s%s", path[0] == '/' ? "" : here, path[0] == '/' ? "" : "/", path);
         f->drive_at[i] = f->drive[i];
         if (n >= ENV_PATH_MAX || !member_path_good(f->drive[i]))
-            return error_set(err, -EINVAL, "--drive %.100s: such a path can't be used", path);
+            return error_set(err, -EINVAL, "--drive %.100s: the path is too long, or contains a quote, '#' or a control character", path);
         int rc = member_check_drive(f->drive[i], err);
         for (uint32_t j = 0; rc == 0 && j < i; j++)
             if (!strcmp(f->drive[i], f->drive[j]))
-                rc = error_set(err, -EINVAL, "--drive %.100s is there twice", path);
+                rc = error_set(err, -EINVAL, "--drive %.100s is listed twice", path);
         if (rc)
             return rc;
     }
@@ -326,23 +326,23 @@ int cluster_run_init(int argc, char **argv)
     const char           *roles = "control storage proxy", *join_listen = NULL;
     struct cli_option     options[] = {
         FORMING_OPTIONS(&f),
-        { "roles", CLI_STRING, "ROLES", "of this machine (default: control storage proxy)", &roles, 0, 0 },
+        { "roles", CLI_STRING, "ROLES", "any of control, storage, proxy and compute (default: control storage proxy)", &roles, 0, 0 },
         { "mtu", CLI_U64, "BYTES", "physical MTU between compute hosts, such as 9000 for jumbo frames (default: 1500)", &mtu, NEUTRON_PHYSICAL_MTU_MIN, NEUTRON_PHYSICAL_MTU_MAX },
         { "external-cidr", CLI_STRING, "CIDR", "create the external network 'public' with this IPv4 subnet", &seed.settings.external_cidr, 0, 0 },
         { "external-gateway", CLI_STRING, "IP", "upstream router of the external subnet (default: its first address)", &seed.settings.external_gateway, 0, 0 },
         { "external-range", CLI_STRING, "FIRST-LAST", "addresses for floating IPs and routers (default: the rest of the external subnet)", &seed.settings.external_range, 0, 0 },
-        { "policies", CLI_STRING, "NAMES", "storage policies (default: replicated-3)", &seed.policies, 0, 0 },
-        { "default-policy", CLI_STRING, "NAME", "the one of new containers (default: the first)", &seed.standard, 0, 0 },
-        { "s3-class", CLI_STRING, "CLASS=POLICY ...", "S3 storage classes", &seed.classes, 0, 0 },
-        { "machines", CLI_U64, "N", "machines with drives that data is first spread over: nothing is stored before they joined (default: 1)", &seed.machines, 1, 256 },
-        { "join-listen", CLI_STRING, "HOST:PORT", "where others join (default: the next port)", &join_listen, 0, 0 },
-        { "etcd", CLI_STRING, "URL ...", "members of an etcd that keeps the control store; 'own' (the default): nodes with the control role run them; 'none': this machine keeps it alone", &seed.etcd, 0, 0 },
-        { "etcd-ca", CLI_STRING, "FILE", "the CA of their certificates, PEM; at the same path on every machine, as the next two", &seed.tls.ca_file, 0, 0 },
-        { "etcd-cert", CLI_STRING, "FILE", "what they are shown", &seed.tls.cert_file, 0, 0 },
-        { "etcd-key", CLI_STRING, "FILE", "its key", &seed.tls.key_file, 0, 0 },
+        { "policies", CLI_STRING, "NAMES", "storage policies, separated by spaces; cannot be changed later (default: replicated-3)", &seed.policies, 0, 0 },
+        { "default-policy", CLI_STRING, "NAME", "storage policy of new containers (default: the first)", &seed.standard, 0, 0 },
+        { "s3-class", CLI_STRING, "CLASS=POLICY ...", "map S3 storage classes to storage policies", &seed.classes, 0, 0 },
+        { "machines", CLI_U64, "N", "wait for N machines with drives before building the first rings (default: 1)", &seed.machines, 1, 256 },
+        { "join-listen", CLI_STRING, "HOST:PORT", "listen address for join requests (default: the port after that of --address)", &join_listen, 0, 0 },
+        { "etcd", CLI_STRING, "URL ...", "control store: URLs of an external etcd, 'own' (control nodes run etcd) or 'none' (embedded, not replicated) (default: own)", &seed.etcd, 0, 0 },
+        { "etcd-ca", CLI_STRING, "FILE", "CA certificate for an external etcd (PEM); the three files need the same paths on every node", &seed.tls.ca_file, 0, 0 },
+        { "etcd-cert", CLI_STRING, "FILE", "client certificate for etcd (PEM)", &seed.tls.cert_file, 0, 0 },
+        { "etcd-key", CLI_STRING, "FILE", "private key for --etcd-cert (PEM)", &seed.tls.key_file, 0, 0 },
         CLI_END
     };
-    struct cli_command command = { "ringstack cluster init", "Makes this machine the first one of a cluster.", NULL, 0, 0, options };
+    struct cli_command command = { "ringstack cluster init", "Create a cluster with this machine as its first node.", NULL, 0, 0, options };
     struct error       err;
     struct join_token  token = { 0 };
     char               text[TOKEN_TEXT_BYTES];
@@ -351,13 +351,13 @@ int cluster_run_init(int argc, char **argv)
     if (status >= 0)
         return status;
     if (!seed.tls.ca_file != !seed.tls.cert_file || !seed.tls.ca_file != !seed.tls.key_file)
-        return cli_usage(&command, "--etcd-ca, --etcd-cert and --etcd-key go together");
+        return cli_usage(&command, "--etcd-ca, --etcd-cert and --etcd-key must be given together");
     seed.own = !strcmp(seed.etcd, "own");
     seed.etcd = strcmp(seed.etcd, "none") ? seed.etcd : NULL;
     if ((seed.own || !seed.etcd) && (seed.tls.ca_file || !strstr(roles, "control")))
-        return cli_usage(&command, "without an etcd elsewhere this machine needs the control role, and --etcd-ca and the like mean nothing");
+        return cli_usage(&command, "without an external etcd, --roles must include control, and --etcd-ca, --etcd-cert and --etcd-key are not allowed");
     if (seed.own && !etcd_seat_possible())
-        return cli_usage(&command, "etcd is missing: install the package etcd-server; or keep the control store on this machine alone, with --etcd none");
+        return cli_usage(&command, "etcd is missing: install the package etcd-server, or use --etcd none for an unreplicated control store");
     if (join_listen && !member_address_good(join_listen))
         return cli_usage(&command, "--join-listen %s is not HOST:PORT", join_listen);
     seed.settings.physical_mtu = (uint32_t)mtu;
@@ -450,10 +450,10 @@ int cluster_run_join(int argc, char **argv)
     const char           *roles = "storage";
     struct cli_option     options[] = {
         FORMING_OPTIONS(&f),
-        { "roles", CLI_STRING, "ROLES", "of this machine: storage, proxy, compute, and control with an own etcd (default: storage)", &roles, 0, 0 },
+        { "roles", CLI_STRING, "ROLES", "any of storage, proxy, compute and, if the cluster runs its own etcd, control (default: storage)", &roles, 0, 0 },
         CLI_END
     };
-    struct cli_command command = { "ringstack cluster join", "Makes this machine a member of a cluster.", "TOKEN", 1, 1, options };
+    struct cli_command command = { "ringstack cluster join", "Add this machine to a cluster, using a token from 'cluster init' or 'cluster token'.", "TOKEN", 1, 1, options };
     struct error       err;
     struct join_token  token;
     json_t            *answer = NULL;
@@ -471,7 +471,7 @@ int cluster_run_join(int argc, char **argv)
     if (json_unpack(answer, "{s:s, s:I, s:s, s:I, s?s, s?s, s?s, s?s, s?s, s?s, s?b, s?s}", "cluster", &cluster, "node", &node, "certificate", &cert, "control_node", &control_node,
                     "control_address", &m.control_address, "etcd", &m.etcd, "etcd_root", &m.etcd_root, "etcd_ca", &m.etcd_ca,
                     "etcd_cert", &m.etcd_cert, "etcd_key", &m.etcd_key, "etcd_own", &m.etcd_own, "ca_key", &ca_key) != 0) {
-        error_set(&err, -E_SYNTAX, "%s answers otherwise than this version understands", token.address);
+        error_set(&err, -E_SYNTAX, "%s sent a response that this version does not understand", token.address);
         return failed(&command, &err);
     }
     m.cluster = strtoull(cluster, NULL, 16);
@@ -499,11 +499,11 @@ int cluster_run_token(int argc, char **argv)
     uint64_t           seconds = TOKEN_TTL_S;
     struct cli_option  options[] = {
         { "data", CLI_STRING, "DIR", "data directory of a node with the control role (default: data, or " DEFAULT_DATA ")", &data, 0, 0 },
-        { "seconds", CLI_U64, "N", "how long it is good (default: 3600)", &seconds, 1, TOKEN_TTL_MAX_S },
+        { "seconds", CLI_U64, "N", "lifetime of the token in seconds (default: 3600)", &seconds, 1, TOKEN_TTL_MAX_S },
         { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 },
         CLI_END
     };
-    struct cli_command command = { "ringstack cluster token", "Prints a token with which machines can join.", NULL, 0, 0, options };
+    struct cli_command command = { "ringstack cluster token", "Create and print a join token.", NULL, 0, 0, options };
     struct error       err;
     json_t            *answer;
 

@@ -116,11 +116,11 @@ int cluster_run_leave(int argc, char **argv)
     struct leaving     l = { .data = OPERATOR_INSTALLED };
     struct cli_option  options[] = {
         { "data", CLI_STRING, "DIR", "data directory of this machine (default: " OPERATOR_INSTALLED ")", &l.data, 0, 0 },
-        { "config", CLI_STRING, "FILE", "its configuration, which is renamed to FILE.left (default: " DEFAULT_CONFIG ")", &config, 0, 0 },
-        { "now", CLI_BOOL, NULL, "only if it holds no data", &now, 0, 0 },
+        { "config", CLI_STRING, "FILE", "node configuration, which is renamed to FILE.left (default: " DEFAULT_CONFIG ")", &config, 0, 0 },
+        { "now", CLI_BOOL, NULL, "do not drain; fail if the node still holds data", &now, 0, 0 },
         CLI_END
     };
-    struct cli_command command = { "ringstack cluster leave", "Gives this machine's data to the others, and ends its membership when that is done.", NULL, 0, 0, options };
+    struct cli_command command = { "ringstack cluster leave", "Drain this node's drives, then remove it from the cluster.", NULL, 0, 0, options };
     struct error       err = { 0 };
     char               left[ENV_PATH_MAX];
     json_t            *answer = NULL;

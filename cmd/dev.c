@@ -110,35 +110,35 @@ int cmd_dev(int argc, char **argv)
     static struct cli_list s3_hosts, s3_classes;
     uint64_t    port_base = 0, drives = DRIVES_DEFAULT, lifecycle_day = 0, log_time = 0, disk_cache = CLOUD_DISK_CACHE_MIB, shard_rows = CLOUD_SHARD_ROWS;
     struct cli_option options[] = {
-        { "data", CLI_STRING, "DIR", "where everything is kept (default: data)", &data, 0, 0 },
-        { "listen", CLI_STRING, "ADDR", "address of the services (default: 127.0.0.1)", &listen, 0, 0 },
-        { "port-base", CLI_U64, "N", "Keystone on port N, the others at N + rank (default: the well-known ports)", &port_base, 1, 65000 },
-        { "drives", CLI_U64, "N", "number of drives (default: 6); more at a later start join by 'ringstack ring add'", &drives, DRIVES_MIN, DRIVES_MAX },
+        { "data", CLI_STRING, "DIR", "data directory (default: data)", &data, 0, 0 },
+        { "listen", CLI_STRING, "ADDR", "listen address of the APIs (default: 127.0.0.1)", &listen, 0, 0 },
+        { "port-base", CLI_U64, "N", "use ports N (Keystone) to N+12 for the APIs (default: the well-known ports)", &port_base, 1, 65000 },
+        { "drives", CLI_U64, "N", "number of drives (default: 6); drives added later also need 'ringstack ring add'", &drives, DRIVES_MIN, DRIVES_MAX },
         { "policy", CLI_STRING, "NAME", "default storage policy: replicated-R or ec-K-M (default: replicated-3)", &policy, 0, 0 },
-        { "admin-password", CLI_STRING, "PW", "password of admin (default: $RINGSTACK_ADMIN_PASSWORD, else random)", &password, 0, 0 },
-        { "policy-file", CLI_STRING, "FILE", "rules of who may do what, instead of the built-in ones; see 'ringstack policy'", &plan.policy_file, 0, 0 },
-        { "password-rules", CLI_STRING, "RULES", "failures=N lock=SECONDS history=N: when users are locked, and which passwords they may not take again", &plan.password_rules, 0, 0 },
-        { "tls-cert", CLI_STRING, "FILE", "certificate chain, PEM: serve HTTPS", &cert, 0, 0 },
-        { "tls-key", CLI_STRING, "FILE", "its private key, PEM", &key, 0, 0 },
-        { "nbd-ca", CLI_STRING, "FILE", "NBD clients over TCP must show a certificate of this CA, PEM", &plan.nbd_ca, 0, 0 },
-        { "disk-cache", CLI_U64, "MIB", "memory for what was read from virtual disks lately (default: 256)", &disk_cache, 1, CLOUD_DISK_CACHE_MIB_MAX },
-        { "shard-rows", CLI_U64, "N", "objects of a container that are kept in one place; more are divided (default: 1000000)", &shard_rows, CLOUD_SHARD_ROWS_MIN, INT64_MAX },
-        { "log-format", CLI_STRING, "text|json", "form of log lines on stderr (default: text)", &format, 0, 0 },
-        { "access-log", CLI_BOOL, NULL, "one line for each request (default: yes; --no-access-log)", &access_log, 0, 0 },
-        { "s3-day", CLI_U64, "SECONDS", "length of a day of S3 lifecycle rules, for tests (default: 86400)", &lifecycle_day, 1, 86400 },
-        { "s3-log-time", CLI_U64, "SECONDS", "age at which an S3 access log is written into its bucket (default: 300)", &log_time, 1, 3600 },
-        { "s3-host", CLI_LIST, "NAME", "BUCKET.NAME is a bucket's host name, as BUCKET.localhost is; may be repeated", &s3_hosts, 0, 0 },
-        { "s3-class", CLI_LIST, "CLASS=POLICY", "storage class whose objects are stored by that policy; may be repeated", &s3_classes, 0, 0 },
-        { "image-source", CLI_STRING, "HOST:PORT ...", "where images may be downloaded from besides the Internet", &plan.image_sources, 0, 0 },
-        { "compute", CLI_BOOL, NULL, "this machine is a host for servers, if it can be (default: yes; --no-compute)", &compute, 0, 0 },
+        { "admin-password", CLI_STRING, "PW", "admin password, set at the first start (default: $RINGSTACK_ADMIN_PASSWORD, else random)", &password, 0, 0 },
+        { "policy-file", CLI_STRING, "FILE", "access policy rules that override the built-in ones; see 'ringstack policy'", &plan.policy_file, 0, 0 },
+        { "password-rules", CLI_STRING, "RULES", "account lockout and password reuse: 'failures=N lock=SECONDS history=N'", &plan.password_rules, 0, 0 },
+        { "tls-cert", CLI_STRING, "FILE", "serve HTTPS with this certificate chain (PEM)", &cert, 0, 0 },
+        { "tls-key", CLI_STRING, "FILE", "private key for --tls-cert (PEM)", &key, 0, 0 },
+        { "nbd-ca", CLI_STRING, "FILE", "require NBD clients over TCP to present a certificate from this CA (PEM)", &plan.nbd_ca, 0, 0 },
+        { "disk-cache", CLI_U64, "MIB", "read cache for virtual disks (default: 256)", &disk_cache, 1, CLOUD_DISK_CACHE_MIB_MAX },
+        { "shard-rows", CLI_U64, "N", "split a container's shard when it exceeds N objects (default: 1000000)", &shard_rows, CLOUD_SHARD_ROWS_MIN, INT64_MAX },
+        { "log-format", CLI_STRING, "text|json", "log format on stderr (default: text)", &format, 0, 0 },
+        { "access-log", CLI_BOOL, NULL, "log each object request (default: yes; --no-access-log)", &access_log, 0, 0 },
+        { "s3-day", CLI_U64, "SECONDS", "length of a day in S3 lifecycle rules, for tests (default: 86400)", &lifecycle_day, 1, 86400 },
+        { "s3-log-time", CLI_U64, "SECONDS", "delivery interval of S3 access logs (default: 300)", &log_time, 1, 3600 },
+        { "s3-host", CLI_LIST, "NAME", "domain for virtual-hosted S3 requests (BUCKET.NAME); may be repeated", &s3_hosts, 0, 0 },
+        { "s3-class", CLI_LIST, "CLASS=POLICY", "map an S3 storage class to a storage policy; may be repeated", &s3_classes, 0, 0 },
+        { "image-source", CLI_STRING, "HOST:PORT ...", "private addresses that image import may download from", &plan.image_sources, 0, 0 },
+        { "compute", CLI_BOOL, NULL, "run servers on this machine if possible (default: yes; --no-compute)", &compute, 0, 0 },
         { "private-network", CLI_BOOL, NULL, "give a new cloud the network 'private' and a router (default: yes; --no-private-network)", &plan.private_network, 0, 0 },
         HOST_GUEST_OPTIONS(&plan),
         { "nat", CLI_BOOL, NULL, "give guests outbound NAT and DNS through this machine; undone on exit", &plan.nat, 0, 0 },
-        { "new-object-key", CLI_BOOL, NULL, "make a master key for objects that are encrypted from now on", &new_object_key, 0, 0 },
-        { "debug", CLI_STRING, "MODULES", "debug lines of these modules, comma-separated, or 'all'", &debug, 0, 0 },
+        { "new-object-key", CLI_BOOL, NULL, "rotate the master key for newly encrypted objects", &new_object_key, 0, 0 },
+        { "debug", CLI_STRING, "MODULES", "enable debug logging for these comma-separated modules, or 'all'", &debug, 0, 0 },
         CLI_END
     };
-    static const struct cli_command head = { "ringstack dev", "A whole cloud in one process, on this machine.", NULL, 0, 0, NULL };
+    static const struct cli_command head = { "ringstack dev", "Run a complete cloud in one process on this machine.", NULL, 0, 0, NULL };
     struct cli_command command = head;
     struct error       err;
 
@@ -149,11 +149,11 @@ int cmd_dev(int argc, char **argv)
     if (status >= 0)
         return status;
     if (!cert != !key)
-        return cli_usage(&command, "--tls-cert and --tls-key go together");
+        return cli_usage(&command, "--tls-cert and --tls-key must be given together");
     if (plan.nbd_ca && !cert)
-        return cli_usage(&command, "--nbd-ca needs --tls-cert and --tls-key");
+        return cli_usage(&command, "--nbd-ca requires --tls-cert and --tls-key");
     if (strcmp(format, "text") && strcmp(format, "json"))
-        return cli_usage(&command, "--log-format is text or json, not '%s'", format);
+        return cli_usage(&command, "--log-format must be text or json, not '%s'", format);
     if (host_check_guest_options(plan.virt_type, plan.cpu_model, &err) != 0)
         return cli_usage(&command, "--%s", err.text);
     if (plan.nat && !compute)

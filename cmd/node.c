@@ -41,7 +41,7 @@ static int parse_roles(struct cloud_plan *plan, const char *text, struct error *
         else if (!strcmp(word, "compute"))
             plan->compute = plan->proxy = true;   /* Servers use the disks of the proxy. */
         else
-            return error_set(err, -E_SYNTAX, "roles: '%s' is none of control, storage, proxy, compute", word);
+            return error_set(err, -E_SYNTAX, "roles: unknown role '%s'; use control, storage, proxy or compute", word);
     }
     if (!plan->control && !plan->storage && !plan->proxy)
         return error_set(err, -E_SYNTAX, "roles: name at least one of control, storage, proxy");
@@ -67,7 +67,7 @@ static int parse_peer(struct cloud_plan *plan, struct config_section *s, struct 
         return error_set(err, -E_SYNTAX, "node 0: ids begin at 1");
     for (uint32_t i = 0; i < plan->node_count; i++)
         if (plan->nodes[i].id == id)
-            return error_set(err, -E_SYNTAX, "node %llu is there twice", (unsigned long long)id);
+            return error_set(err, -E_SYNTAX, "node %llu is listed twice", (unsigned long long)id);
     node->id = (uint32_t)id;
     TRY(config_string(s, "address", NULL, &node->address, err));
     if (!node->address)
@@ -86,7 +86,7 @@ static int parse_device(struct cloud_plan *plan, struct config_section *s, struc
     TRY(parse_number(config_section_name(s), 65533, "device", &id, err));
     for (uint32_t i = 0; i < plan->device_count; i++)
         if (plan->devices[i].id == id)
-            return error_set(err, -E_SYNTAX, "device %llu is there twice", (unsigned long long)id);
+            return error_set(err, -E_SYNTAX, "device %llu is listed twice", (unsigned long long)id);
     TRY(config_u64(s, "node", 0, 1, UINT32_MAX, &node, err));
     TRY(config_u64(s, "region", 1, 1, 65535, &region, err));
     TRY(config_u64(s, "zone", 1, 1, 65535, &zone, err));
@@ -177,7 +177,7 @@ static int parse_self(struct cloud_plan *plan, struct config *config, struct err
     TRY(config_string(self, "nbd-listen", NULL, &plan->nbd_listen, err));
     TRY(config_string(self, "nbd-ca", NULL, &plan->nbd_ca, err));
     if (!plan->tls_cert != !plan->tls_key)
-        return error_set(err, -E_SYNTAX, "tls-cert and tls-key go together");
+        return error_set(err, -E_SYNTAX, "tls-cert and tls-key must be given together");
     if (plan->nbd_ca && !plan->tls_cert)
         return error_set(err, -E_SYNTAX, "nbd-ca needs tls-cert and tls-key");
     plan->node_id = (uint32_t)id;
@@ -263,9 +263,9 @@ static int parse_common(struct cloud_plan *plan, struct config_section *cluster,
     TRY(config_string(cluster, "members", "listed", &members, err));
     plan->stored = !strcmp(members, "stored");
     if (!plan->stored && strcmp(members, "listed"))
-        return error_set(err, -E_SYNTAX, "members are 'listed' here or 'stored' in the control store, not '%s'", members);
+        return error_set(err, -E_SYNTAX, "members must be 'listed' or 'stored', not '%s'", members);
     if (plan->stored)
-        return plan->device_count ? error_set(err, -E_SYNTAX, "members are stored: there is no [device] here") : 0;
+        return plan->device_count ? error_set(err, -E_SYNTAX, "[device] sections are not allowed with members = stored") : 0;
     TRY(config_string(cluster, "policies", "replicated-3", &policies, err));
     TRY(config_string(cluster, "default-policy", NULL, &standard, err));
     TRY(cloud_set_policies(plan, policies, standard, err));
@@ -322,14 +322,14 @@ int cmd_node(int argc, char **argv)
     const char              *file = NULL, *format = "text", *debug = "";
     bool                     check = false;
     struct cli_option        options[] = {
-        { "config", CLI_STRING, "FILE", "configuration of this node", &file, 0, 0 },
+        { "config", CLI_STRING, "FILE", "node configuration file (required)", &file, 0, 0 },
         { "check", CLI_BOOL, NULL, "validate the configuration file and exit", &check, 0, 0 },
-        { "new-object-key", CLI_BOOL, NULL, "make a master key for objects that are encrypted from now on", &plan.new_object_key, 0, 0 },
-        { "log-format", CLI_STRING, "text|json", "form of log lines on stderr (default: text)", &format, 0, 0 },
-        { "debug", CLI_STRING, "MODULES", "debug lines of these modules, comma-separated, or 'all'", &debug, 0, 0 },
+        { "new-object-key", CLI_BOOL, NULL, "rotate the master key for newly encrypted objects", &plan.new_object_key, 0, 0 },
+        { "log-format", CLI_STRING, "text|json", "log format on stderr (default: text)", &format, 0, 0 },
+        { "debug", CLI_STRING, "MODULES", "enable debug logging for these comma-separated modules, or 'all'", &debug, 0, 0 },
         CLI_END
     };
-    struct cli_command command = { "ringstack node", "The roles of one machine of a cluster.", NULL, 0, 0, options };
+    struct cli_command command = { "ringstack node", "Run one node of a cluster from its configuration file.", NULL, 0, 0, options };
     struct config     *config;
     struct error       err;
 
@@ -337,9 +337,9 @@ int cmd_node(int argc, char **argv)
     if (status >= 0)
         return status;
     if (!file)
-        return cli_usage(&command, "--config FILE is needed");
+        return cli_usage(&command, "--config FILE is required");
     if (strcmp(format, "text") && strcmp(format, "json"))
-        return cli_usage(&command, "--log-format is text or json, not '%s'", format);
+        return cli_usage(&command, "--log-format must be text or json, not '%s'", format);
     log_set_json(!strcmp(format, "json"));
     log_set_debug(debug);
     if (config_load(file, &config, &err) != 0 || parse_plan(&plan, config, &err) != 0) {
