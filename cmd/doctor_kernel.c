@@ -11,6 +11,7 @@
 
 #include "cmd/doctor.h"
 #include "compute/network/agent/netlink.h"
+#include "compute/network/agent/space.h"
 
 static bool can_create_link(struct want_link link)
 {
@@ -72,8 +73,7 @@ void doctor_check_kernel(struct doctor *doctor)
     require(doctor, can_create_link(veth), "veth", "routers and DHCP");
     require(doctor, can_create_link(vxlan), "vxlan", "networks that span hosts");
     require(doctor, netlink_tap_make("tap") == 0, "tun", "guest interfaces");
-    require(doctor, access("/proc/sys/net/bridge/bridge-nf-call-iptables", F_OK) == 0, "br_netfilter",
-            "security groups");
+    require(doctor, space_load_bridge_filter() == 0, "br_netfilter", "security groups");
     require(doctor, can_load_rules("table bridge t { chain c { type filter hook forward priority 0; }; }"),
             "nf_tables", "security groups");
     require(doctor, can_load_rules("table inet t { chain c { ct zone set 1; }; }"), "nft_ct",
