@@ -7,6 +7,9 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from types import SimpleNamespace
+
+from osc_lib.command.commandmanager import CommandManager
 
 import pages
 
@@ -57,7 +60,7 @@ def test_make_targets():
 
 
 def test_openstack_commands():
-    from osc_lib.command.commandmanager import CommandManager
+    app = SimpleNamespace(client_manager=SimpleNamespace(is_network_endpoint_enabled=lambda: True))
     manager = CommandManager('openstack.common')
     for group in ('identity.v3', 'image.v2', 'volume.v3', 'network.v2', 'compute.v2', 'object_store.v1'):
         manager.add_command_group('openstack.' + group)
@@ -66,7 +69,7 @@ def test_openstack_commands():
             del arguments[:2]
         command, name, rest = manager.find_command(arguments)
         try:
-            command(None, None).get_parser(name).parse_args(rest)
+            command(app, None).get_parser(name).parse_args(rest)
         except SystemExit:
             raise AssertionError(arguments)
 

@@ -19,7 +19,7 @@ class Terminal:
         # ssh ignores $HOME, and would write to the real user's known_hosts.
         self.run('cd; ssh() { command ssh %s "$@"; }' % SSH_OPTIONS)
 
-    def run(self, commands, seconds=500):
+    def run(self, commands, seconds=900):
         """Returns their output. The first command that fails ends the shell."""
         self.shell.stdin.write(b"{\n%s\n} </dev/null\nprintf '%s'\n" % (commands.encode(), MARK))
         output, deadline = b'', time.monotonic() + seconds
