@@ -282,22 +282,6 @@ WAITS static int connect_one(struct kernel *kernel, const struct sockaddr_storag
 
 int conn_connect(struct env *env, const char *address, int64_t deadline, struct conn **ret_conn, struct error *err)
 {
-    return conn_connect_allowed(env, address, NULL, NULL, deadline, ret_conn, err);
-}
-
-static bool may_ask(const struct sockaddr_storage *address, conn_allowed allowed, void *ctx)
-{
-    char text[CONN_ADDRESS_MAX];
-
-    if (allowed == NULL)
-        return true;
-    address_format(address, text, sizeof text);
-    return allowed(ctx, text, address_global(address));
-}
-
-int conn_connect_allowed(struct env *env, const char *address, conn_allowed allowed, void *ctx, int64_t deadline, struct conn **ret_conn,
-                         struct error *err)
-{
     struct sockaddr_storage addresses[ADDRESS_RESULTS_MAX];
     uint32_t                count = 0;
     int                     rc = -ECANCELED;
@@ -307,10 +291,6 @@ int conn_connect_allowed(struct env *env, const char *address, conn_allowed allo
     if (rc == -EINVAL)
         return error_set(err, rc, "'%.64s' is not an address like 127.0.0.1:8080 or [::1]:8080", address);
     for (uint32_t i = 0; i < count; i++) {
-        if (!may_ask(&addresses[i], allowed, ctx)) {
-            rc = rc ? rc : -E_FORBIDDEN;
-            continue;
-        }
         rc = connect_one(kernel_of(env), &addresses[i], deadline, ret_conn);
         if (rc == 0 || rc == -ECANCELED || rc == -ETIMEDOUT)
             break;

@@ -19,8 +19,6 @@ struct tls_options {
 /* TLS 1.2 and 1.3 only. */
 int         tls_new_server(const struct tls_options *options, struct tls **ret_tls, struct error *err);
 int         tls_new_client(const struct tls_options *options, struct tls **ret_tls, struct error *err);
-/* For servers of the Internet: the system's authorities vouch for them, or those that SSL_CERT_FILE names. */
-int         tls_new_internet_client(struct tls **ret_tls, struct error *err);
 /* From now on nobody is believed who shows the certificate with this serial number (hexadecimal); connections that are there stay. Only where a
  * CA is asked for. -E_LIMIT: more than TLS_REFUSED_MAX; -EINVAL; -ENOMEM. */
 enum { TLS_REFUSED_MAX = 256, TLS_SERIAL_BYTES = 20, TLS_SERIAL_MAX = 2 * TLS_SERIAL_BYTES + 1 };
@@ -42,11 +40,6 @@ struct listener *listener_free(struct listener *listener);
 
 WAITS int conn_connect(struct env *env, const char *address, int64_t deadline, struct conn **ret_conn,
                        struct error *err);
-/* The same for a name that somebody else chose: each address that it has is only asked if 'allowed' says so. 'address': "203.0.113.5:80";
- * 'global': it is one of the Internet's, not of this machine, its neighbours or anything special. -E_FORBIDDEN: none is allowed. */
-typedef bool (*conn_allowed)(void *ctx, const char *address, bool global);
-WAITS int conn_connect_allowed(struct env *env, const char *address, conn_allowed allowed, void *ctx, int64_t deadline, struct conn **ret_conn,
-                               struct error *err);
 /* Performs the handshake in the direction that the settings say. 'name' (may be NULL): SNI and verified host, which
  * may be an address. Errors as conn_read(); also -E_OVERLOAD. After a failure the connection can only be freed. */
 WAITS int conn_start_tls(struct conn *conn, struct tls *tls, const char *name, int64_t deadline);

@@ -160,12 +160,6 @@ int tls_new_client(const struct tls_options *options, struct tls **ret_tls, stru
     return tls_new(options, false, ret_tls, err);
 }
 
-int tls_new_internet_client(struct tls **ret_tls, struct error *err)
-{
-    const char *file = getenv(X509_get_default_cert_file_env());
-    return tls_new_client(&(struct tls_options) { .ca_file = file ? file : "/etc/ssl/certs/ca-certificates.crt" }, ret_tls, err);
-}
-
 struct tls *tls_free(struct tls *tls)
 {
     if (tls) {
