@@ -1,6 +1,7 @@
 /* compute/server/action.c - POST /servers/ID/action: what happens to a server's power, place and life. Most are a row in the table of state.c, and
  * arguments for the agents. */
 #include "compute/server/create.h"
+#include "compute/server/machine.h"
 
 static int begin_and_put(struct rest_call *call, enum server_act act)
 {
@@ -126,8 +127,11 @@ WAITS static int rebuild(struct rest_call *call)
     if (!server_is_volume_backed(s))
         s->image_id = s->job_image;
     if (other) {
+        const char *old_bus = rest_pair(s->image_properties, s->n_image_properties, "hw_disk_bus");
         s->image_properties = image.properties.pair;
         s->n_image_properties = image.properties.count;
+        if (server_rebuild_disks(call, s, &image, old_bus))
+            return call->status;
     }
     server_put(call, &edit);
     json_t *object = server_json(call, s, SERVER_CHANGED);
@@ -136,6 +140,23 @@ WAITS static int rebuild(struct rest_call *call)
         json_object_set_new(object, "user_data", s->user_data[0] ? json_string(s->user_data) : json_null());
     rest_header(call, "Location", rest_url(call, "servers/%s", s->id));
     return rest_answer_one(call, "server", object);
+}
+
+/* 'image' NULL: its own. */
+static int set_rescue_image(struct rest_call *call, Rs__NovaServer *s, const struct cinder_image *image)
+{
+    struct machine machine;
+
+    s->rescue_image = NULL;
+    if (image == NULL && s->flavor->machine_version == 0)
+        return 0;
+    s->rescue_image = record_new(call->arena, &rs__nova_rescue_image__descriptor);
+    if (s->rescue_image == NULL)
+        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+    s->rescue_image->properties = image ? image->properties.pair : s->image_properties;
+    s->rescue_image->n_properties = image ? image->properties.count : s->n_image_properties;
+    s->rescue_image->iso = image ? strcmp(image->disk_format, "iso") == 0 : server_iso(s) || (server_root(s) && disk_is_cdrom(server_root(s)));
+    return server_check_machine(call, s, true, &machine);
 }
 
 /* A server that boots from a volume can only be rescued by an image that says how (2.87). */
@@ -156,6 +177,8 @@ WAITS static int rescue(struct rest_call *call)
                   rest_pair(image.properties.pair, image.properties.count, "hw_rescue_device");
     if (server_is_volume_backed(edit.server) && !stable)
         return rest_fail(call, 400, "Instance %s cannot be rescued: Cannot rescue a volume-backed instance", edit.server->id);
+    if (set_rescue_image(call, edit.server, id[0] ? &image : NULL))
+        return call->status;
     edit.server->job_image = rest_str(call, id);
     edit.server->admin_pass_hash = hash;
     server_put(call, &edit);
@@ -170,6 +193,19 @@ static int move(struct rest_call *call, struct server_edit *edit, const char *ty
     if (nova_migration_begin(call->txn, call->rest->env, edit->server, type, call->who.user_id, rest_now_us(call)))
         return -ENOMEM;
     return server_put(call, edit);
+}
+
+/* The server keeps its machine version, unless the new flavor needs the current one. */
+static int check_new_flavor(struct rest_call *call, const Rs__NovaServer *s, Rs__NovaFlavorCopy *flavor)
+{
+    struct machine machine = { 0 };
+    struct error   err = { 0 };
+
+    if (machine_read_properties((struct rest_pairs) { 0 }, (struct rest_pairs) { flavor->extra_specs, flavor->n_extra_specs }, &machine, &err))
+        return rest_fail(call, 400, "%s", err.text);
+    if (!machine.needs_version)
+        flavor->machine_version = s->flavor->machine_version;
+    return machine_of(s, flavor, &machine, &err) ? rest_fail(call, 400, "%s", err.text) : 0;
 }
 
 static int resize(struct rest_call *call)
@@ -191,6 +227,8 @@ static int resize(struct rest_call *call)
     if (server_claim(call, s->project_id, 0, new->vcpus - old->vcpus, new->ram - old->ram, server_disk(s, new) - server_disk(s, old)))
         return call->status;
     s->new_flavor = (Rs__NovaFlavorCopy *)(uintptr_t)new;
+    if (check_new_flavor(call, s, s->new_flavor))
+        return call->status;
     return move(call, &edit, "resize", "");
 }
 
@@ -224,6 +262,9 @@ static int migrate_live(struct rest_call *call)
         return rest_fail(call, 400, "Can't force to a non-provided destination");
     if (server_begin(call, ACT_MIGRATE_LIVE, &edit) || check_host(call, edit.server, host, 400))
         return call->status;
+    const char *what = host_lacks_for_migration(call->mirror, host, edit.server);
+    if (what)
+        return rest_fail(call, 400, "Migration pre-check error: host %s lacks %s.", host, what);
     return move(call, &edit, "live-migration", host);
 }
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "compute/server/machine.h"
 
 #define WANTED RS__NOVA_PART_STATE__NOVA_WANTED
 #define LEAVING RS__NOVA_PART_STATE__NOVA_LEAVING
@@ -85,26 +86,39 @@ static int check_volume(struct rest_call *call, const Rs__NovaServer *s, const s
         return rest_fail(call, 400, "Multiattach volumes are only supported starting with compute API version 2.60.");
     if (v->multiattach && strcmp(s->vm_state, "shelved_offloaded") == 0)
         return rest_fail(call, 400, "Attaching multiattach volumes is not supported for shelved-offloaded instances.");
-    if (strcmp(v->status, "available") != 0 && !(v->multiattach && strcmp(v->status, "in-use") == 0))
+    if (strcmp(v->status, "available") != 0 && !(v->multiattach && rest_is_word("in-use reserved attaching", slice_str(v->status))))
         return rest_fail(call, 400, "Invalid input received: Invalid volume: Volume %s status must be available or downloading to reserve, but the current "
                          "status is %s.", v->id, v->status);
     return 0;
 }
 
-/* "/dev/vdc", or the next free one. Guests name their disks themselves; it is what the user is told. */
+/* SATA and IDE have no hot-plug, and IDE and USB few ports: a volume that cannot go on the image's bus is a virtio disk. */
+static bool fits_image_bus(const struct machine *m, const Rs__NovaServer *s)
+{
+    if (!rest_is_word("sata ide usb", slice_str(m->disk_bus)))
+        return true;
+    if (strcmp(m->disk_bus, "ide") == 0 && s->n_disks + s->config_drive >= MACHINE_IDE_DISKS_MAX)
+        return false;
+    return rest_is_word("stopped shelved shelved_offloaded", slice_str(s->vm_state));
+}
+
+/* The name that the guest will give it. As with Nova's libvirt driver, the request cannot choose another. */
 static int choose_device(struct rest_call *call, const Rs__NovaServer *s, Rs__NovaDisk *disk)
 {
     const char *wanted = rest_text(call, "device");
-    char        device[16];
+    struct machine machine;
 
     if (wanted[0] && (strncmp(wanted, "/dev/", 5) != 0 || strlen(wanted) > 15 || strspn(wanted + 5, "abcdefghijklmnopqrstuvwxyz") != strlen(wanted + 5)))
         return rest_fail(call, 400, "The supplied device path (%.100s) is invalid.", wanted);
     for (size_t i = 0; wanted[0] && i < s->n_disks; i++)
         if (s->disks[i] != disk && strcmp(s->disks[i]->device, wanted) == 0)
             return rest_fail(call, 409, "The supplied device path (%s) is in use.", wanted);
-    if (wanted[0] == '\0' && server_new_device(s, "", device) == NULL)
+    if (s->n_disks >= SERVER_DISKS_MAX)
         return rest_fail(call, 403, "The maximum allowed number of disk devices (%d) to attach to a single instance has been exceeded.", SERVER_DISKS_MAX);
-    disk->device = rest_str(call, wanted[0] ? wanted : device);
+    machine_of(s, s->flavor, &machine, NULL);   /* It was checked when the server got it. */
+    if (!fits_image_bus(&machine, s))
+        disk->bus = "virtio";
+    disk->device = rest_str(call, device_name_next(&machine, s, disk, LEAVING, call->arena));
     return 0;
 }
 
@@ -118,7 +132,7 @@ static int begin_volume(struct rest_call *call, enum server_act act, struct serv
     return 0;
 }
 
-static int volume_attach(struct rest_call *call)
+WAITS static int volume_attach(struct rest_call *call)
 {
     const char          *id = rest_text(call, "volumeId");
     struct cinder_volume volume;
@@ -148,6 +162,9 @@ static int volume_attach(struct rest_call *call)
     disks[s->n_disks++] = disk;
     s->disks = disks;
     server_put(call, &edit);
+    int rc = server_reserve_volumes(call, s, s->n_disks - 1);
+    if (rc)
+        return rc;
     json_t *object = disk_json(call, s, disk);
     json_object_set_new(object, "id", json_string(disk->volume_id));
     return rest_answer_one(call, "volumeAttachment", object);

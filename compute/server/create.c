@@ -369,7 +369,7 @@ static int read_common(struct rest_call *call, Rs__NovaServer *s)
 
 static int make_one(struct rest_call *call, const Rs__NovaServer *common, const struct cinder_image *image, int64_t index, int64_t count, Rs__NovaServer *s)
 {
-    const char *hostname = rest_text(call, "hostname"), *option = image ? rest_pair(image->properties.pair, image->properties.count, "img_config_drive") : NULL;
+    const char *hostname = rest_text(call, "hostname");
 
     *s = *common;
     s->id = rest_new_id(call);
@@ -377,7 +377,6 @@ static int make_one(struct rest_call *call, const Rs__NovaServer *common, const 
     if (count > 1)
         s->name = rest_str(call, arena_printf(call->arena, "%s-%lld", common->name, (long long)index + 1));
     s->hostname = hostname[0] ? rest_str(call, hostname) : server_host_name(call, s->name, s->id);
-    s->config_drive |= option && strcmp(option, "mandatory") == 0;
     if (server_disks(call, s, image) || server_nics(call, s))
         return call->status;
     txn_require(call->txn, CONTROL_IF_MISSING, 0, "server/%s", s->id);
@@ -429,5 +428,6 @@ int server_create(struct rest_call *call)
         if (i == 0)
             first = server;
     }
-    return answer(call, &first, password);
+    int rc = server_reserve_volumes(call, &first, 0);   /* Several servers have none in common: check_many(). */
+    return rc ? rc : answer(call, &first, password);
 }

@@ -1,10 +1,11 @@
 /* compute/server/disk.c - the disks of a new server: from its image, its flavor, and "block_device_mapping" of both kinds.
  *
- * Each entry of a body becomes a NovaDisk that says what is wanted: an id, and what it is made from. Volumes that are there are only looked
- * at here; the agent of the server's host takes them, and whoever is first has them. */
-#include "compute/server/server.h"
+ * Each entry of a body becomes a NovaDisk that says what is wanted: an id, and what it is made from. Volumes that are there are reserved
+ * in the transaction that gives them to the server. */
+#include "compute/server/machine.h"
 
 #include <stdio.h>
+#include <strings.h>
 
 #include "base/text.h"
 
@@ -36,7 +37,7 @@ static Rs__NovaDisk *add(struct making *m, const char *kind)
 {
     Rs__NovaDisk *disk = record_new(m->call->arena, &rs__nova_disk__descriptor);
 
-    if (disk == NULL || m->server->n_disks == SERVER_DISKS_MAX) {
+    if (disk == NULL || m->server->n_disks >= SERVER_DISKS_MAX) {
         if (disk)
             rest_fail(m->call, 400, "A server has up to %d disks.", SERVER_DISKS_MAX);
         else
@@ -53,7 +54,6 @@ static Rs__NovaDisk *add(struct making *m, const char *kind)
 
 /* --- One entry. --- */
 
-/* Nobody else may have it; who comes first is only seen by the agents. */
 static int take_volume(struct making *m, Rs__NovaDisk *disk, const char *id)
 {
     struct rest_call    *call = m->call;
@@ -64,10 +64,13 @@ static int take_volume(struct making *m, Rs__NovaDisk *disk, const char *id)
         return rest_fail(call, 400, "Block Device Mapping is Invalid: failed to get volume %.255s.", id);
     if (v.multiattach && call->version < 60)
         return rest_fail(call, 400, "Multiattach volumes are only supported starting with compute API version 2.60.");
-    if (strcmp(v.status, "available") != 0 && !(v.multiattach && strcmp(v.status, "in-use") == 0))
+    if (strcmp(v.status, "available") != 0 && !(v.multiattach && rest_is_word("in-use reserved attaching", slice_str(v.status))))
         return rest_fail(call, 400, "Invalid volume: Volume %s status must be available or downloading to reserve, but the current status is %s.", id, v.status);
     if (disk->boot_index == 0 && !v.bootable)
         return rest_fail(call, 400, "Block Device %s is not bootable.", id);
+    for (size_t i = 0; i < m->server->n_disks; i++)
+        if (strcmp(m->server->disks[i]->volume_id, id) == 0)
+            return rest_fail(call, 400, "Block Device Mapping is Invalid: volume %s is given twice.", id);
     disk->disk_id = disk->volume_id = rest_str(call, id);
     disk->attachment_id = rest_new_id(call);
     disk->size = v.size;
@@ -104,6 +107,10 @@ static int make_volume(struct making *m, Rs__NovaDisk *disk, const char *source,
         if (cinder_snapshot_get(nova_of(call)->options.cinder, id, call->arena, &s) || (strcmp(s.project, call->project) != 0 && !call->admin))
             return rest_fail(call, 400, "Block Device Mapping is Invalid: failed to get snapshot %.255s.", id);
         disk->size = disk->size ? disk->size : s.size;
+        if (disk->boot_index == 0) {
+            m->server->image_properties = s.image_metadata.pair;
+            m->server->n_image_properties = s.image_metadata.count;
+        }
     } else if (disk->size == 0) {
         return rest_fail(call, 400, "Blank volumes (source: 'blank', dest: 'volume') need to have non-zero size");
     }
@@ -130,7 +137,7 @@ static const char *source_of(const struct making *m, const char **ret_id)
 
 static bool is_bus(const char *bus)
 {
-    static const char buses[] = " fdc ide sata scsi usb virtio ";
+    static const char buses[] = " ide sata scsi usb virtio ";
     char              word[16];
 
     return bus[0] == '\0' || (strlen(bus) < sizeof word - 3 && snprintf(word, sizeof word, " %s ", bus) > 0 && strstr(buses, word));
@@ -173,6 +180,8 @@ static int read_entry(struct making *m)
         return invalid(call, "Specifying volume type to existing volume is not supported.");
     if (!is_bus(rest_text(call, "disk_bus")))
         return rest_fail(call, 400, "Block Device Mapping is invalid: The provided disk bus %.50s is not valid.", rest_text(call, "disk_bus"));
+    if (rest_text(call, "device_type")[0] && !rest_is_word("disk cdrom", slice_str(rest_text(call, "device_type"))))
+        return invalid(call, "device_type must be disk or cdrom.");
     Rs__NovaDisk *disk = add(m, volume ? "volume" : image ? "root" : strcmp(format, "swap") == 0 || strcmp(rest_text(call, "virtual_name"), "swap") == 0 ? "swap" : "ephemeral");
     if (disk == NULL)
         return call->status;
@@ -272,21 +281,43 @@ static int put_in_order(struct making *m)
     return 0;
 }
 
+/* A "device_name" only orders the disks: the guest names them itself. */
 static int name_devices(struct making *m)
 {
-    const char *bus = rest_pair(m->server->image_properties, m->server->n_image_properties, "hw_disk_bus");
-    char        device[16];
+    Rs__NovaServer *s = m->server;
+    const char     *drive = rest_pair(s->image_properties, s->n_image_properties, "img_config_drive");
+    struct machine  machine;
 
-    for (size_t i = 0; i < m->server->n_disks; i++) {
-        Rs__NovaDisk *disk = m->server->disks[i];
-        if (i == 0 && disk->bus[0] == '\0' && bus && is_bus(bus))
-            disk->bus = rest_str(m->call, bus);
-        if (disk->device[0])
-            continue;
-        if (server_new_device(m->server, disk->bus, device) == NULL)
-            return rest_fail(m->call, 400, "A server has up to %d disks.", SERVER_DISKS_MAX);
-        disk->device = rest_str(m->call, device);
+    s->config_drive |= drive && strcasecmp(drive, "mandatory") == 0;
+    if (server_check_machine(m->call, s, false, &machine))
+        return m->call->status;
+    for (size_t i = 0; i < s->n_disks; i++) {
+        Rs__NovaDisk *disk = s->disks[i];
+        if (disk->device[0] == '\0')
+            disk->device = rest_str(m->call, device_name_next(&machine, s, disk, RS__NOVA_PART_STATE__NOVA_LEAVING, m->call->arena));
     }
+    if (s->host[0])
+        return 0;   /* A rebuild: its host renames them, and tells the volume service. */
+    s->disks[0]->device = "/dev/vda";   /* First, on whichever bus. */
+    return device_names_at_boot(&machine, s, m->call->arena) ? rest_fail(m->call, 503, "%s", error_text(-ENOMEM)) : 0;
+}
+
+/* An ISO image is a CD-ROM beside a blank root disk to install on; with a flavor that has no disk, the CD-ROM alone. */
+static int insert_iso(struct making *m, Rs__NovaDisk *root, const struct cinder_image *image)
+{
+    if (strcmp(image->disk_format, "iso") != 0 || disk_is_cdrom(root))
+        return 0;
+    if (m->server->flavor->disk == 0) {
+        root->device_type = "cdrom";
+        return 0;
+    }
+    Rs__NovaDisk *iso = add(m, "iso");
+    if (iso == NULL)
+        return m->call->status;
+    iso->image_id = rest_str(m->call, image->id);
+    iso->device_type = "cdrom";
+    iso->delete_on_termination = true;
+    root->image_id = "";
     return 0;
 }
 
@@ -320,10 +351,49 @@ int server_disks(struct rest_call *call, Rs__NovaServer *server, const struct ci
         root->size = server->flavor->disk;
         server->image_properties = image->properties.pair;
         server->n_image_properties = image->properties.count;
-        if (server_check_image(call, image, server->flavor, root))
+        if (server_check_image(call, image, server->flavor, root) || insert_iso(&m, root, image))
             return call->status;
     } else {
         return invalid(call, "Boot sequence for the instance and image/block device mapping combination is not valid.");
     }
     return name_devices(&m);
+}
+
+int server_rebuild_disks(struct rest_call *call, Rs__NovaServer *server, const struct cinder_image *image, const char *old_bus)
+{
+    struct making  m = { .call = call, .server = server };
+    Rs__NovaDisk  *root = server_root(server), *iso = server_iso(server);
+    Rs__NovaDisk **disks = arena_array(call->arena, Rs__NovaDisk *, server->n_disks + 1);
+
+    if (disks == NULL)
+        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+    if (root == NULL)
+        return 0;
+    server->disks = memcpy(disks, server->disks, server->n_disks * sizeof *disks);
+    if (server->flavor->machine_version == 0 && old_bus && strcmp(root->bus, old_bus) == 0)
+        root->bus = "";   /* It was copied from the old image. */
+    server->flavor->machine_version = MACHINE_VERSION;
+    if (iso)
+        iso->state = RS__NOVA_PART_STATE__NOVA_LEAVING;
+    if (root->volume_id[0] == '\0') {
+        root->device_type = "disk";
+        if (insert_iso(&m, root, image))
+            return call->status;
+    }
+    return name_devices(&m);
+}
+
+int server_reserve_volumes(struct rest_call *call, const Rs__NovaServer *server, size_t first)
+{
+    struct cinder_attach *wants = arena_array(call->arena, struct cinder_attach, server->n_disks + 1);
+    uint32_t              count = 0;
+
+    if (wants == NULL)
+        return -ENOMEM;
+    for (size_t i = first; i < server->n_disks; i++) {
+        const Rs__NovaDisk *d = server->disks[i];
+        if (d->volume_id[0] && d->source[0] == '\0')
+            wants[count++] = (struct cinder_attach) { .volume_id = d->volume_id, .server_id = server->id, .id = d->attachment_id, .use = CINDER_RESERVED };
+    }
+    return count ? cinder_attach_with(nova_of(call)->options.cinder, call, wants, count) : 0;
 }

@@ -1,5 +1,5 @@
-/* compute/server/flavor_spec.c - extra specs that Nova knows, and what their values may be. Few of them mean something here (docs/api-server.md); the
- * others are judged for whoever writes flavors for several clouds. */
+/* compute/server/flavor_spec.c - extra specs that Nova knows, and what their values may be. Whether a server can have them
+ * is decided when it gets the flavor (property.c). */
 #include "compute/server/private.h"
 
 #include <string.h>
@@ -21,6 +21,7 @@ static const struct known {
     { "hw:cpu_realtime hw:hide_hypervisor_id hw:boot_menu hw:mem_encryption hw:pmu hw:locked_memory hw:virtio_packed_ring hw:vif_multiqueue_enabled", FLAG, NULL },
     { "hw:cpu_realtime_mask hw:cpu_dedicated_mask hw:numa_cpus.", PATTERN, CPUS },
     { "hw:numa_nodes hw:numa_mem. hw:cpu_sockets hw:cpu_cores hw:cpu_threads hw:max_cpu_sockets hw:max_cpu_cores hw:max_cpu_threads hw:maxphysaddr_bits", SOME, NULL },
+    { "hw:cpu_max_sockets hw:cpu_max_cores hw:cpu_max_threads", SOME, NULL },
     { "hw:serial_port_count", COUNT, NULL },
     { "hw:cpu_policy", WORDS, "dedicated shared mixed" },
     { "hw:cpu_thread_policy", WORDS, "prefer isolate require" },
@@ -36,7 +37,7 @@ static const struct known {
     { "hw_rng:allowed", FLAG, NULL },
     { "hw_rng:rate_bytes hw_rng:rate_period", COUNT, NULL },
     { "hw_video:ram_max_mb", COUNT, NULL },
-    { "os:secure_boot", WORDS, "disabled required" },
+    { "os:secure_boot", WORDS, "disabled optional required" },
     { "accel:device_profile", ANY, NULL },
     { "pci_passthrough:alias", PATTERN, "^[^:]+:\\d+(\\s*,\\s*[^:]+:\\d+)*$" },
     { "vmware:hw_version vmware:storage_policy vmware:evc_mode", ANY, NULL },

@@ -2,7 +2,6 @@
 #include "compute/server/host.h"
 
 #include "base/text.h"
-#include "compute/server/life/life.h"
 #include "compute/server/placement/claim.h"
 
 const struct mirror_record *host_by_id(const struct rest_call *call, const char *id)
@@ -21,6 +20,11 @@ const struct mirror_record *host_by_id(const struct rest_call *call, const char 
 json_t *host_id_json(const struct rest_call *call, const struct mirror_record *record)
 {
     return call->version < 53 ? json_integer((json_int_t)record->create_revision) : json_string(SERVER_HOST_OF(record)->id);
+}
+
+bool schedule_alive(const Rs__NovaHost *host, int64_t now_us)
+{
+    return !host->forced_down && now_us - host->seen_at < (int64_t)SERVER_DEAD_S * 1000 * 1000;
 }
 
 bool host_is_up(const struct rest_call *call, const Rs__NovaHost *host)

@@ -13,6 +13,7 @@
 /* A host by its id: a UUID since 2.53, before that a number, which is the revision that created its record. NULL: there is none. */
 const struct mirror_record *host_by_id(const struct rest_call *call, const char *id);
 json_t *host_id_json(const struct rest_call *call, const struct mirror_record *record);
+bool    schedule_alive(const Rs__NovaHost *host, int64_t now_us);
 bool    host_is_up(const struct rest_call *call, const Rs__NovaHost *host);
 
 struct host_use {

@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <strings.h>
 
 const struct mirror_record *server_find(struct rest_call *call)
 {
@@ -83,29 +84,14 @@ char *server_host_name(struct rest_call *call, const char *name, const char *id)
     return rest_str(call, size ? out : arena_printf(call->arena, "server-%s", id));
 }
 
-static const char *device_prefix(const char *bus)
+const char *server_admin_user(const Rs__NovaServer *server)
 {
-    static const struct { const char *bus, *prefix; } prefixes[] = {
-        { "scsi", "/dev/sd" }, { "sata", "/dev/sd" }, { "usb", "/dev/sd" }, { "ide", "/dev/hd" }, { "fdc", "/dev/fd" },
-    };
+    const char *user = rest_pair(server->image_properties, server->n_image_properties, "os_admin_user");
+    const char *os = rest_pair(server->image_properties, server->n_image_properties, "os_type");
 
-    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++)
-        if (strcmp(prefixes[i].bus, bus) == 0)
-            return prefixes[i].prefix;
-    return "/dev/vd";
-}
-
-const char *server_new_device(const Rs__NovaServer *server, const char *bus, char ret[16])
-{
-    for (char letter = 'a'; letter <= 'z'; letter++) {
-        bool taken = false;
-        snprintf(ret, 16, "%s%c", device_prefix(bus), letter);
-        for (size_t i = 0; i < server->n_disks && !taken; i++)
-            taken = strcmp(server->disks[i]->device, ret) == 0;
-        if (!taken)
-            return ret;
-    }
-    return NULL;
+    if (user && user[0])
+        return user;
+    return os && strcasecmp(os, "windows") == 0 ? "Administrator" : "root";
 }
 
 /* --- Disks. --- */

@@ -12,6 +12,7 @@ enum {
     SERVERS_AT_ONCE = 20,            /* That one request makes: they are one transaction. */
     SERVER_DISKS_MAX = 26,           /* "/dev/vda" to "/dev/vdz". */
     SERVER_NICS_MAX = 16,
+    SERVER_SHUTDOWN_S_MAX = 3600,    /* Of the image property "os_shutdown_timeout". */
     SERVER_TAGS_MAX = 50,
     SERVER_GROUPS_MAX = 32,          /* Security groups that it is made with. */
     SERVER_FILES_MAX = 16,
@@ -34,7 +35,7 @@ int  server_begin(struct rest_call *call, enum server_act act, struct server_edi
 int  server_put(struct rest_call *call, struct server_edit *edit);
 /* "action/SERVER/REQUEST", begun now; with 'done' also ended. */
 void server_action(struct rest_call *call, const Rs__NovaServer *server, const char *action, bool done);
-const char *server_new_device(const Rs__NovaServer *server, const char *bus, char ret[16]);   /* "/dev/vdb": the next free one; NULL: none is. */
+const char *server_admin_user(const Rs__NovaServer *server);   /* Whose password changePassword sets. */
 /* The disk that it boots from; NULL: there is none. */
 Rs__NovaDisk *server_root(const Rs__NovaServer *server);
 bool          server_is_volume_backed(const Rs__NovaServer *server);
@@ -58,6 +59,13 @@ int server_image(struct rest_call *call, const char *id, struct cinder_image *re
 int server_check_image(struct rest_call *call, const struct cinder_image *image, const Rs__NovaFlavorCopy *flavor, const Rs__NovaDisk *root);
 /* disk.c: the disks of a new server, from image, flavor and block_device_mapping. */
 int server_disks(struct rest_call *call, Rs__NovaServer *server, const struct cinder_image *image);
+/* After a rebuild has given it this image's properties; 'old_bus' is the "hw_disk_bus" before, or NULL. */
+int server_rebuild_disks(struct rest_call *call, Rs__NovaServer *server, const struct cinder_image *image, const char *old_bus);
+/* Last in a handler: commits the call's transaction together with the reservation of existing volumes among the disks from 'first' on. */
+WAITS int server_reserve_volumes(struct rest_call *call, const Rs__NovaServer *server, size_t first);
+/* source.c: can the server's machine, or the one that rescues it, be built, and by its host if it has one? */
+struct machine;
+int server_check_machine(struct rest_call *call, const Rs__NovaServer *server, bool rescue, struct machine *ret);
 /* nic.c: its interfaces, from "networks" and "security_groups". */
 int server_groups(struct rest_call *call, Rs__NovaServer *server);
 int server_nics(struct rest_call *call, Rs__NovaServer *server);

@@ -1,5 +1,5 @@
 /* compute/server/source.c - what a server is made of, as the body names it: a flavor, an image; and whether they fit. */
-#include "compute/server/server.h"
+#include "compute/server/machine.h"
 
 #include <stdio.h>
 
@@ -39,6 +39,7 @@ Rs__NovaFlavorCopy *server_flavor(struct rest_call *call, const json_t *referenc
     copy->swap = f->swap;
     copy->extra_specs = f->extra_specs;
     copy->n_extra_specs = f->n_extra_specs;
+    copy->machine_version = MACHINE_VERSION;
     return copy;
 }
 
@@ -78,4 +79,16 @@ int server_check_image(struct rest_call *call, const struct cinder_image *image,
         return rest_fail(call, 400, "Flavor's disk is smaller than the minimum size specified in image metadata. Flavor disk is %lld bytes, minimum size "
                          "is %lld bytes.", (long long)(flavor->disk * GIB_BYTES), (long long)(image->min_disk * GIB_BYTES));
     return 0;
+}
+
+/* --- Both together. --- */
+
+int server_check_machine(struct rest_call *call, const Rs__NovaServer *server, bool rescue, struct machine *ret)
+{
+    struct error err = { 0 };
+
+    if (rescue ? machine_of_rescue(server, ret, &err) : machine_of(server, server->flavor, ret, &err))
+        return rest_fail(call, 400, "%s", err.text);
+    const char *what = host_lacks_for_machine(call->mirror, server->host, ret);
+    return what ? rest_fail(call, 400, "The server's host lacks %s.", what) : 0;
 }

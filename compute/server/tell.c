@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "compute/server/hypervisor/hypervisor.h"
-#include "compute/server/private.h"
+#include "compute/server/server.h"
 #include "storage/device.h"
 
 enum { TELL_S = 60, PIECE_BYTES = 1024 * 1024 };
@@ -108,7 +108,7 @@ WAITS static int tell(struct nova *nova, const Rs__NovaServer *s, const Rs__Nova
             *ret = q->version >= 48 ? diagnostics_json(s, stats) : old_diagnostics_json(s, stats);
         break;
     case RS__NOVA_ASK__WHAT__PASSWORD:
-        rc = guest_set_password(nova->hypervisor, s->id, "root", q->password, err);
+        rc = guest_set_password(nova->hypervisor, s->id, server_admin_user(s), q->password, err);
         *ret = json_null();
         break;
     default:

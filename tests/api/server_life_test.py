@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Servers that really run: a small Linux guest, from an image and from a volume, through all that a server can go through; and through kills of the
-whole cloud. One guest at a time. Needs root, libvirt, QEMU and the image of ../shared/guest (GUEST names another folder; GUEST_IMAGE a built one)."""
+whole cloud. One guest at a time. Needs root, libvirt, QEMU and the tiny guest (tests/guest/images.py)."""
 import http.client
 import os
 import re
@@ -10,8 +10,9 @@ import sys
 import time
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path[:0] = [os.path.join(TOP, 'tests/api'), os.path.join(TOP, 'tests/clients')]
+sys.path[:0] = [os.path.join(TOP, 'tests/api'), os.path.join(TOP, 'tests/clients'), os.path.join(TOP, 'tests/guest')]
 import guest_vm   # noqa: E402
+import images   # noqa: E402
 from cloud import Cloud, Report, check   # noqa: E402
 from nova_test import Api   # noqa: E402
 
@@ -49,13 +50,22 @@ class Lab:
         self.subnet = api.ok(201, 'POST', '//v2.0/subnets', {'subnet': {'network_id': self.network, 'cidr': '10.9.0.0/24', 'ip_version': 4}},
                              service='network')['subnet']['id']
 
-    def new_image(self, name, path):
-        image = self.api.ok(201, 'POST', '//v2/images', {'name': name, 'disk_format': 'raw', 'container_format': 'bare', 'min_disk': 0}, service='image')
+    def new_image(self, name, path, **properties):
+        image = self.api.ok(201, 'POST', '//v2/images', {'name': name, 'disk_format': 'raw', 'container_format': 'bare', 'min_disk': 0, **properties}, service='image')
         with open(path, 'rb') as f:
             connection = http.client.HTTPConnection('127.0.0.1', self.cloud.base + 2)
             connection.request('PUT', '/v2/images/%s/file' % image['id'], f, {'X-Auth-Token': self.api.token, 'Content-Type': 'application/octet-stream'})
             check(connection.getresponse().status == 204)
         return image['id']
+
+    def new_flavor(self, name, specs=None, **fields):
+        self.api.ok(200, 'POST', '/flavors', {'flavor': {'name': name, 'id': name, 'ram': 128, 'vcpus': 1, 'disk': 1, **fields}})
+        if specs:
+            self.api.ok(200, 'POST', '/flavors/%s/os-extra_specs' % name, {'extra_specs': specs}, version='2.86')
+
+    def attach(self, server, volume, status=200, **fields):
+        body = {'volumeAttachment': {'volumeId': volume, **fields}}
+        return self.api.ok(status, 'POST', '/servers/%s/os-volume_attachments' % server, body).get('volumeAttachment')
 
     def login(self):
         self.api = Api(self.cloud)
@@ -138,6 +148,7 @@ def test_life(lab):
         s = lab.reach(server, 'ACTIVE')
         check(s['addresses']['n'][0]['addr'].startswith('10.9.0.') and s['OS-EXT-STS:power_state'] == 1, s)
         lab.says(server, 'login:')
+        lab.says(server, 'DMI: OpenStack Foundation OpenStack Nova')
     with report.test('servers: a volume comes and goes while the guest runs'):
         volume = lab.new_volume()
         a = lab.api.ok(200, 'POST', '/servers/%s/os-volume_attachments' % server, {'volumeAttachment': {'volumeId': volume}})['volumeAttachment']
@@ -240,11 +251,7 @@ def main():
         report.exit()
     only = os.environ.get('ONLY', 'life volume kills').split()
     with Cloud() as cloud:
-        path = os.environ.get('GUEST_IMAGE')
-        if not path:
-            path = cloud.dir + '/guest.raw'
-            guest_vm.build_image(path)
-        lab = Lab(cloud, path)
+        lab = Lab(cloud, os.environ.get('GUEST_IMAGE') or images.path('guest.raw'))
         if 'life' in only:
             test_life(lab)
         if 'volume' in only:

@@ -5,6 +5,7 @@ import contextlib
 import glob
 import os
 import re
+import signal
 import socket
 import subprocess
 import sys
@@ -14,13 +15,14 @@ import urllib.parse
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from cloud import Report, check   # noqa: E402
 from machines import Machines   # noqa: E402
-from server_life_test import SLOW_S, Lab, guest_vm, missing, until   # noqa: E402
+from server_life_test import SLOW_S, Lab, guest_vm, images, missing, until   # noqa: E402
 from guest_work import CHECK, LOAD   # noqa: E402
 
 report = Report()
 STOP_PORT = 7000
 ANYWHERE = {'host': None, 'block_migration': 'auto'}
 PHASES = ['prepare', 'perform3', 'perform3_done', 'finish3', 'confirm3']   # Of libvirt's migration protocol, version 3.
+PHASE_TRIES_MAX = 10
 SILENT_S_MAX = 20   # No answer to a ping; a guest that moves stands still for a second or two, but this machine may have much else to do.
 
 # The guest's user data. Who connects to STOP_PORT ends the writers, and then all that they wrote is read again.
@@ -122,15 +124,25 @@ def libvirt_states(server):
     return {path: text for path, text in found.items() if server in text}
 
 
-def migrate_until(lab, server, phase):
-    """Returns as soon as a daemon is in that phase. Some last for milliseconds: then it may be a later one, or the end."""
+def phase_of(states):
+    """The furthest that a daemon is in."""
+    return next((p for p in reversed(PHASES) if any("phase='%s'" % p in text for text in states.values())), None)
+
+
+def kill_in_phase(lab, server, node, phase):
+    """Starts a migration. Some phases last for milliseconds, so the node is frozen first, and killed only if the phase still holds. False: it was missed."""
     (source,), end = libvirt_states(server), time.monotonic() + SLOW_S
     lab.api.ok(202, 'POST', '/servers/%s/action' % server, {'os-migrateLive': ANYWHERE}, version='2.30')
     while source in (states := libvirt_states(server)):
-        if any("phase='%s'" % p in text for p in PHASES[PHASES.index(phase):] for text in states.values()):
-            return
+        if phase_of(states) == phase:
+            node.process.send_signal(signal.SIGSTOP)
+            if phase_of(libvirt_states(server)) == phase:
+                node.kill()
+                return True
+            node.process.send_signal(signal.SIGCONT)
         check(time.monotonic() < end, 'it does not move')
         time.sleep(0.001)
+    return False
 
 
 def test_kills(hosts, lab):
@@ -142,11 +154,16 @@ def test_kills(hosts, lab):
     for role, source in ('target', 'host1'), ('source', 'host2'):
         for phase in PHASES if os.environ.get('PHASES') == 'all' else ['finish3']:
             with report.test('servers: the %s is killed in phase %s of a live migration' % (role, phase)):
-                if host_of(lab, server) != source:
-                    lab.act(server, 'os-migrateLive', 'ACTIVE', ANYWHERE, version='2.30')
-                check(host_of(lab, server) == source and boot_of(lab, server) == boot, 'it does not move any more')
-                migrate_until(lab, server, phase)
-                hosts.nodes[2].kill()
+                for _ in range(PHASE_TRIES_MAX):
+                    if host_of(lab, server) != source:
+                        lab.act(server, 'os-migrateLive', 'ACTIVE', ANYWHERE, version='2.30')
+                    check(host_of(lab, server) == source and boot_of(lab, server) == boot, 'it does not move any more')
+                    if kill_in_phase(lab, server, hosts.nodes[2], phase):
+                        break
+                    print('# missed the phase')
+                    lab.reach(server, 'ACTIVE')
+                else:
+                    check(False, 'no migration was caught in that phase')
                 until(lambda: not any("phase='finish3'" in text for text in libvirt_states(server).values()), SLOW_S)
                 states = [re.search(r"state='(\w+)' reason='([^']+)'", text).groups() for text in libvirt_states(server).values()]
                 hosts.nodes[2].start()
@@ -222,11 +239,7 @@ if __name__ == '__main__':
         report.exit()
     only = os.environ.get('ONLY', 'moves load kills').split()
     with Machines() as hosts:
-        path = os.environ.get('GUEST_IMAGE')
-        if not path:
-            path = hosts.dir + '/guest.raw'
-            guest_vm.build_image(path)
-        lab = Lab(hosts, path)
+        lab = Lab(hosts, os.environ.get('GUEST_IMAGE') or images.path('guest.raw'))
         if 'load' in only:
             test_under_load(hosts, lab)
         if 'kills' in only:

@@ -115,6 +115,28 @@ int hypervisor_info(struct hypervisor *h, struct hypervisor_info *ret)
     return 0;
 }
 
+void guests_shut_down(struct hypervisor *h) { (void)h; }
+
+/* These guests have a BIOS and no TPM. */
+int guest_firmware_stamp(struct hypervisor *h, const char *id, uint64_t *ret)
+{
+    (void)h, (void)id;
+    *ret = 0;
+    return 0;
+}
+
+int guest_firmware_read(struct hypervisor *h, const char *id, struct arena *arena, struct guest_firmware *ret, struct error *err)
+{
+    (void)h, (void)id, (void)arena, (void)ret, (void)err;
+    abort();
+}
+
+int guest_firmware_write(struct hypervisor *h, const char *id, const struct guest_firmware *state, bool replace, struct error *err)
+{
+    (void)h, (void)id, (void)state, (void)replace, (void)err;
+    abort();
+}
+
 const char *hypervisor_migrate_uri(const struct hypervisor *h) { return h->options.migrate_ip ? h->host : NULL; }
 
 static struct fake_thing *guest_of(const struct hypervisor *h, const char *id)

@@ -67,7 +67,7 @@ static int attach_disk(struct hypervisor *h, virConnectPtr c, virDomainPtr domai
     if (view.disk_count == GUEST_DISKS_MAX)
         return error_set(err, -E_LIMIT, "a server has at most %d disks", GUEST_DISKS_MAX);
     guest_device(call->disk, &view, call->device);
-    rc = guest_write_disk(call->disk, call->device, NULL, &xml, err);
+    rc = guest_write_disk(call->disk, &view, call->device, NULL, &xml, err);
     /* libvirt would make a controller by itself, of a kind that few guests know. */
     if (rc == 0 && !view.scsi && memmem(xml.data, xml.size, "bus='scsi'", 10) && virDomainAttachDeviceFlags(domain, GUEST_SCSI, VIR_DOMAIN_AFFECT_LIVE) != 0)
         rc = link_error(err, "the server gets no controller for SCSI");

@@ -242,6 +242,10 @@ static int forget(struct hypervisor *h, virConnectPtr c, virDomainPtr domain, vo
         snprintf(path, sizeof path, "%s%s/guests/%s.%s", files[i].run ? h->run : h->directory, files[i].run ? "" : "/log", id, files[i].suffix);
         unlink(path);
     }
+    if (rc == 0)
+        guest_firmware_remove(h, id);
+    snprintf(path, sizeof path, "%s/%s.iso", h->directory, id);   /* Its config drive, also when its record is gone or elsewhere. */
+    unlink(path);
     snprintf(path, sizeof path, "%s/log/qemu/%s.log", h->directory, id);
     unlink(path);
     for (uint32_t i = 0; rc == 0 && i < GUEST_DISKS_MAX; i++) {

@@ -88,6 +88,8 @@ int hypervisor_info(struct hypervisor *h, struct hypervisor_info *ret)
         return -errno;
     *ret = (struct hypervisor_info) { .vcpus = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN), .type = "QEMU", .version = h->version };
     ret->memory_mib = (uint64_t)system.totalram * system.mem_unit >> 20;
+    ret->uefi = h->uefi;
+    ret->tpm = h->tpm;
     ret->kvm = strcmp(h->virt_type, "kvm") == 0;
     snprintf(ret->accelerator, sizeof ret->accelerator, "%s", h->accelerator);
     write_cpu(&t, slice_of(info, size), ret->vcpus);
@@ -150,6 +152,20 @@ struct prepare {
     bool               running;
 };
 
+/* A daemon that an older release started is not set up for swtpm. It is replaced once it has no guests. */
+static bool offers_tpm(struct hypervisor *h, bool guests_run)
+{
+    char ca[ENV_PATH_MAX + 16];
+
+    snprintf(ca, sizeof ca, "%s/swtpm-ca", h->directory);
+    if (daemon_pid(h->run) && access(ca, F_OK) != 0) {
+        if (guests_run)
+            return false;
+        libvirtd_stop(h);
+    }
+    return access("/usr/bin/swtpm", X_OK) == 0 && access("/usr/bin/swtpm_setup", X_OK) == 0;
+}
+
 static void prepare(void *arg)
 {
     struct prepare *p = arg;
@@ -158,6 +174,8 @@ static void prepare(void *arg)
     if (p->rc == 0)
         p->rc = accelerator_choose(p->h, p->err);
     p->running = p->rc == 0 && daemon_has_running(p->h);
+    p->h->uefi = access(GUEST_OVMF "CODE_4M.fd", R_OK) == 0;
+    p->h->tpm = p->rc == 0 && offers_tpm(p->h, p->running);
 }
 
 int hypervisor_start(const struct hypervisor_options *o, struct hypervisor **ret, struct error *err)

@@ -43,6 +43,7 @@ struct hypervisor_options {
 };
 /* -ENOENT: a program is missing; -E_FORBIDDEN: not root. Starts no daemon unless guests are left from before. */
 WAITS int  hypervisor_start(const struct hypervisor_options *options, struct hypervisor **ret_hypervisor, struct error *err);
+WAITS void guests_shut_down(struct hypervisor *h);                /* All, each within its time-out. hypervisor_stop() does it unless 'keep'. */
 WAITS struct hypervisor *hypervisor_stop(struct hypervisor *h);   /* Accepts NULL; returns NULL. */
 
 struct hypervisor_info {
@@ -50,11 +51,14 @@ struct hypervisor_info {
     uint64_t memory_mib;
     char     type[16], cpu[8192];      /* "QEMU"; JSON as in Nova's cpu_info. */
     uint32_t version;                  /* 7002022 */
-    bool     kvm;
+    bool     kvm, uefi, tpm;
     char     accelerator[256];         /* For operators: "KVM", or why not. */
 };
 int hypervisor_info(struct hypervisor *h, struct hypervisor_info *ret);   /* Needs no daemon. */
 
+struct guest_io_rate { uint64_t total, read, write; };   /* Per second; 0: no limit. */
+struct guest_io_limits { struct guest_io_rate bytes, iops; };
+struct guest_topology { uint64_t sockets, cores, threads; };
 struct guest_disk {
     const char *export_name;           /* Of the NBD server; NULL: 'file' instead (config drive, read-only). */
     const char *file;
@@ -63,13 +67,14 @@ struct guest_disk {
     const char *device;                /* "vda"; "" : the next one. Where it was attached is written back by guest_disk_device(). */
     bool        cdrom, read_only;
     int         boot;                  /* 1 is tried first; 0: never. */
-    uint64_t    iops, bytes_s;         /* 0: no limit. */
+    struct guest_io_limits limits;
 };
 struct guest_nic {
     const char *tap;                   /* Made by the network agent. */
     const char *mac;
     const char *model;                 /* "virtio" (also "") */
     uint32_t    mtu;
+    uint32_t    queues;                /* More than one need a multi-queue tap. */
 };
 struct guest {
     const char *id, *name;
@@ -83,6 +88,13 @@ struct guest {
     bool        agent;                 /* A channel for QEMU's guest agent. */
     bool        rng;
     const char *vnc_keymap;
+    bool        legacy;                /* Machine version 0: a PCIe port for each disk, QEMU's default timers. */
+    bool        secure_boot, boot_menu, windows, hpet, hide_hypervisor;
+    bool        conventional_pci;      /* It has, or may get, devices that fit no PCIe port. */
+    struct guest_topology topology;    /* Zeros: a socket for each vCPU. */
+    const char *tpm_version, *tpm_model, *watchdog;   /* NULL: none; "tpm-tis"; none. */
+    const char *video, *input_bus;     /* NULL: "vga"; a USB tablet alone. */
+    uint64_t    video_mib, serial_ports, rng_bytes, rng_period_ms;   /* 0: the default. */
 };
 /* Defined anew by this, and running. */
 WAITS int guest_start(struct hypervisor *h, const struct guest *guest, struct error *err);
@@ -120,6 +132,14 @@ struct guest_stats {
     struct { char device[16]; uint64_t read_bytes, reads, write_bytes, writes, errors; } disk[GUEST_DISKS_MAX];
 };
 WAITS int guest_get_stats(struct hypervisor *h, const char *id, struct guest_stats *ret, struct error *err);
+
+/* A guest's UEFI variables and TPM state, which are files on its host until guest_forget(). Each is compressed and checksummed; empty: it has none. */
+enum { GUEST_FIRMWARE_FILES = 4 };
+struct guest_firmware { struct slice file[GUEST_FIRMWARE_FILES]; };
+WAITS int guest_firmware_stamp(struct hypervisor *h, const char *id, uint64_t *ret);   /* Changes with the files; 0: there are none. */
+WAITS int guest_firmware_read(struct hypervisor *h, const char *id, struct arena *arena, struct guest_firmware *ret, struct error *err);
+/* While it is off. Without 'replace', only files that are missing. */
+WAITS int guest_firmware_write(struct hypervisor *h, const char *id, const struct guest_firmware *state, bool replace, struct error *err);
 
 /* Live migration. The target has the guest's taps, by the same names, and what guest_expect() makes; its NBD server takes a disk over with the
  * first request after the switch. The guest stays defined here, and off, until guest_forget().

@@ -2,6 +2,7 @@
 #include "compute/server/hypervisor/relay.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 enum { DOWNTIME_MAX_MS = 2000 * 1000 };   /* QEMU's. */
 
@@ -123,11 +124,31 @@ int guest_hurry(struct hypervisor *h, const char *id, enum guest_haste haste, st
     return guest_call(h, id, 0, haste == GUEST_STAY ? stay : go, NULL, err);
 }
 
+/* A file is named by its place among the disks when the guest started, and disks may have come or gone since. */
+static int link_all_places(const struct hypervisor *h, const char *id, uint32_t place, struct error *err)
+{
+    char from[ENV_PATH_MAX + 64], to[ENV_PATH_MAX + 64];
+
+    snprintf(from, sizeof from, "%s/lib/drives/%s.%u", h->directory, id, place);
+    for (uint32_t i = 0; i < GUEST_DISKS_MAX; i++) {
+        snprintf(to, sizeof to, "%s/lib/drives/%s.%u", h->directory, id, i);
+        if (link(from, to) != 0 && errno != EEXIST)
+            return error_set(err, -errno, "cannot make %.200s: %s", to, strerror(errno));
+    }
+    return 0;
+}
+
 /* What a guest finds here besides its taps. */
 static int expect(struct hypervisor *h, virConnectPtr c, virDomainPtr domain, void *arg, struct error *err)
 {
+    const struct guest *guest = arg;
+    int                 rc = guest_place_files(h, guest, err);
+
     (void)c, (void)domain;
-    return guest_place_files(h, arg, err);
+    for (uint32_t i = 0; rc == 0 && i < guest->disk_count; i++)
+        if (!guest->disks[i].export_name)
+            rc = link_all_places(h, guest->id, i, err);
+    return rc;
 }
 
 int guest_expect(struct hypervisor *h, const struct guest *guest, struct error *err)

@@ -20,7 +20,6 @@ enum {
     HYPERVISOR_XML_MAX = 256 * 1024,
     HYPERVISOR_NAME_MAX = 64,          /* Of an export, a tap, a device. */
     HYPERVISOR_RUN_MAX = 40,           /* A short path, since names of sockets have room for 107 bytes. */
-    HYPERVISOR_SPARE_PORTS = 12,       /* PCIe ports for what is attached later. */
     GUEST_PORTS_OWN = 6,               /* For each guest's controllers, and what else it always has. */
     GUEST_DEVICE_MAX = 16,
     GUEST_TB_CACHE_MIB = 32            /* Of translated code; QEMU would take up to 1 GiB a guest. */
@@ -32,6 +31,8 @@ enum {
 #define GUEST_NVRAM "/var/lib/libvirt/qemu/nvram/"
 #define GUEST_DRIVES "/var/lib/libvirt/drives/"
 #define GUEST_NBD "/run/libvirt/nbd"
+#define GUEST_OVMF "/usr/share/OVMF/OVMF_"   /* The 4M builds, which both Debian 12 and 13 have. */
+#define GUEST_DISK_BRIDGE "ua-disk-bridge"
 #define GUEST_SCSI "<controller type='scsi' index='0' model='virtio-scsi'/>"
 
 /* A guest that a call is changing; lives in its task. */
@@ -67,6 +68,7 @@ struct hypervisor {
     uint32_t    version;                     /* Of QEMU. */
     const char *virt_type;                   /* Of guests that start here: "kvm", "qemu". */
     char        accelerator[256];            /* As in hypervisor_info. */
+    bool        uefi, tpm;                   /* Likewise. */
 
     /* On the loop thread. */
     struct credit       calls, long_calls;
@@ -93,13 +95,14 @@ struct hypervisor {
     int             timer;                   /* Of libvirt's event loop, to wake it. */
 };
 
-int        accelerator_choose(struct hypervisor *h, struct error *err);   /* accelerator.c, on workers. */
-WAITS void guests_shut_down(struct hypervisor *h);                        /* shutdown.c */
+int  accelerator_choose(struct hypervisor *h, struct error *err);          /* accelerator.c, on workers. */
+void guest_firmware_remove(const struct hypervisor *h, const char *id);   /* firmware.c, on workers. */
 
 /* --- setup.c, on workers. --- */
-enum { DAEMON_PLACES = 8, GUEST_USER = 64055 /* libvirt-qemu, on each Debian. */ };
+enum { DAEMON_PLACES = 10, GUEST_USER = 64055 /* libvirt-qemu, on each Debian. */ };
 /* What is mounted for the daemon: 'ours' is in the directory; NULL: that in /run. */
 extern const struct daemon_place { const char *ours, *theirs; } daemon_places[DAEMON_PLACES];
+int  daemon_make_directories(char *path, mode_t mode);
 int  daemon_prepare(struct hypervisor *h, struct error *err);   /* The directory, and the host's identity. */
 int  daemon_configure(const struct hypervisor *h, struct error *err);
 int  daemon_lend_disks(struct hypervisor *h, struct error *err);
@@ -144,12 +147,15 @@ enum call_flags { CALL_LONG = 1, CALL_START = 2 /* Starts the daemon for it. */ 
 WAITS int guest_call(struct hypervisor *h, const char *id, int flags, guest_fn fn, void *arg, struct error *err);
 enum guest_state guest_state_of(virDomainPtr domain, int *ret_reason);   /* NULL: GUEST_NONE. On workers. */
 
-/* --- write.c: XML. Everything is escaped. --- */
+/* --- domain.c, write.c: XML. Everything is escaped. --- */
 int  guest_write(const struct hypervisor *h, const struct guest *guest, struct text *ret, struct error *err);
-int  guest_write_disk(const struct guest_disk *disk, const char *device, const char *file, struct text *ret, struct error *err);
+/* Writes the template; '%' stands for the next argument, a text, and '#' for a uint64_t. */
+void xml_put(struct text *t, const char *template, ...);
+struct guest_view;
+int  guest_write_disks(const struct guest *guest, struct guest_view *view, struct text *ret, struct error *err);
+int  guest_write_disk(const struct guest_disk *disk, const struct guest_view *view, const char *device, const char *file, struct text *ret, struct error *err);
 void guest_write_nic(const struct guest_nic *nic, struct text *ret);
 /* The name that a disk gets: its own, or the next that is free on its bus. */
-struct guest_view;
 void guest_device(const struct guest_disk *disk, const struct guest_view *taken, char ret[GUEST_DEVICE_MAX]);
 int  guest_write_end(struct text *text, struct error *err);   /* Now it can be given to libvirt, as a string. */
 /* How libvirt calls a device of ours; 'key': an export's name, a file, or a MAC. */
@@ -163,6 +169,8 @@ int guest_place_files(struct hypervisor *h, const struct guest *guest, struct er
 struct guest_view {
     uint32_t disk_count, nic_count;
     bool     scsi;                                           /* Has a controller for it. */
+    bool     pcie;
+    uint32_t disk_bus;                                       /* Index of the PCI bridge for virtio disks; 0: it has none. */
     struct { char alias[HYPERVISOR_NAME_MAX], device[GUEST_DEVICE_MAX]; } disk[GUEST_DISKS_MAX];
     struct { char alias[HYPERVISOR_NAME_MAX], mac[18], tap[16]; } nic[GUEST_NICS_MAX];
 };

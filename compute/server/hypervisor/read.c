@@ -10,7 +10,7 @@ enum part { OTHER, DISK, NIC };
 struct reader {
     struct guest_view *view;
     enum part          part;
-    uint32_t           depth, part_depth;
+    uint32_t           depth, part_depth, controller;
 };
 
 static const char *attribute(const XML_Char **attributes, const char *name)
@@ -33,6 +33,12 @@ static void on_start(void *ctx, const XML_Char *name, const XML_Char **a)
         r->part = strcmp(name, "disk") == 0 && v->disk_count < GUEST_DISKS_MAX ? DISK : strcmp(name, "interface") == 0 && v->nic_count < GUEST_NICS_MAX ? NIC : OTHER;
         r->part_depth = r->depth;
         v->scsi |= strcmp(name, "controller") == 0 && strcmp(attribute(a, "type"), "scsi") == 0;
+        if (strcmp(name, "controller") == 0) {
+            r->controller = (uint32_t)strtoul(attribute(a, "index"), NULL, 10);
+            v->pcie |= strcmp(attribute(a, "model"), "pcie-root") == 0;
+        }
+        if (strcmp(name, "alias") == 0 && strcmp(attribute(a, "name"), GUEST_DISK_BRIDGE) == 0)
+            v->disk_bus = r->controller;
     } else if (r->depth != r->part_depth + 1) {
         return;   /* A backing file has a target, too. */
     } else if (strcmp(name, "alias") == 0) {

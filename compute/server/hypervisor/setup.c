@@ -14,10 +14,11 @@
 const struct daemon_place daemon_places[DAEMON_PLACES] = {
     { "etc", "/etc/libvirt" }, { "lib", "/var/lib/libvirt" }, { "log", "/var/log/libvirt" }, { "cache", "/var/cache/libvirt" }, { NULL, "/run/libvirt" },
     { "passwd", "/etc/passwd" }, { "group", "/etc/group" }, { "hosts", "/etc/hosts" },
+    { "log/swtpm", "/var/log/swtpm" }, { "swtpm-ca", "/var/lib/swtpm-localca" },
 };
 
 /* New ones above get 0755. The process's umask hides everything from others, and QEMU is another. */
-static int make_directories(char *path, mode_t mode)
+int daemon_make_directories(char *path, mode_t mode)
 {
     for (char *at = path + 1;; at++) {
         char c = *at;
@@ -41,7 +42,7 @@ static int directory(struct error *err, mode_t mode, const char *base, const cha
 
     if ((size_t)snprintf(path, sizeof path, "%s%s%s", base, *name ? "/" : "", name) >= sizeof path)
         return error_set(err, -ENAMETOOLONG, "the name of %.100s is too long", base);
-    int rc = make_directories(path, mode);
+    int rc = daemon_make_directories(path, mode);
     return rc ? error_set(err, rc, "cannot make %.200s: %s", path, strerror(-rc)) : 0;
 }
 
@@ -176,7 +177,8 @@ static int write_configuration(const struct hypervisor *h, struct error *err)
     int rc = put_file(h, "etc/libvirtd.conf", text, err);
     snprintf(text, sizeof text,
              "user = \"%s\"\ngroup = \"%s\"\ndynamic_ownership = 0\nremember_owner = 0\nsecurity_driver = \"none\"\n"
-             "security_default_confined = 0\nnamespaces = []\ncgroup_controllers = []\nstdio_handler = \"file\"\n", user, user);
+             "security_default_confined = 0\nnamespaces = []\ncgroup_controllers = []\nstdio_handler = \"file\"\n"
+             "swtpm_user = \"%s\"\nswtpm_group = \"%s\"\n", user, user, user, user);
     if (rc == 0)
         rc = put_file(h, "etc/qemu.conf", text, err);
     snprintf(text, sizeof text, "root:x:0:0::/:/bin/false\nlibvirt-qemu:x:%d:%u::/:/bin/false\n", GUEST_USER, group);
@@ -197,8 +199,8 @@ static int write_configuration(const struct hypervisor *h, struct error *err)
 int daemon_configure(const struct hypervisor *h, struct error *err)
 {
     static const char *const inner[] = { "etc/qemu/networks", "etc/storage", "etc/nwfilter", "etc/secrets", "lib", "lib/qemu/nvram", "lib/drives", "log/qemu",
-                                         "log/guests", "cache" };
-    char                     place[64];
+                                         "log/guests", "cache", "log/swtpm/libvirt/qemu", "swtpm-ca" };
+    char                     place[ENV_PATH_MAX + 16];
     int                      rc = directory(err, 0700, h->run, "guests");
 
     for (size_t i = 0; rc == 0 && i < sizeof inner / sizeof inner[0]; i++)
@@ -208,6 +210,9 @@ int daemon_configure(const struct hypervisor *h, struct error *err)
         if (access(place, F_OK) != 0)
             rc = directory(err, 0755, place, "");
     }
+    snprintf(place, sizeof place, "%s/swtpm-ca", h->directory);
+    if (rc == 0)
+        rc = give_to_guests(place, err);
     snprintf(place, sizeof place, "%s/guests", h->run);
     if (rc == 0)
         rc = give_to_guests(place, err);

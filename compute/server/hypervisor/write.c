@@ -1,12 +1,9 @@
-/* compute/server/hypervisor/write.c - guests and their devices as libvirt's XML. */
+/* compute/server/hypervisor/write.c - disks and interfaces as libvirt's XML. */
 #include "compute/server/hypervisor/private.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
-
-#define EMULATOR "/usr/bin/qemu-system-x86_64"
 
 /* Any text of anybody as a value, between quotes of either kind or between tags. What XML cannot say at all becomes '?'. */
 static void put_value(struct text *t, struct slice s)
@@ -28,8 +25,7 @@ static void put_value(struct text *t, struct slice s)
     }
 }
 
-/* Writes the template; '%' stands for the next argument, a text, and '#' for a uint64_t. */
-static void put(struct text *t, const char *template, ...)
+void xml_put(struct text *t, const char *template, ...)
 {
     va_list args;
 
@@ -129,7 +125,27 @@ void guest_device(const struct guest_disk *disk, const struct guest_view *taken,
     }
 }
 
-int guest_write_disk(const struct guest_disk *disk, const char *device, const char *file, struct text *t, struct error *err)
+static void write_rate(const struct guest_io_rate *rate, const char *unit, struct text *t)
+{
+    if (rate->total)
+        xml_put(t, "<total_%_sec>#</total_%_sec>", unit, rate->total, unit);
+    if (rate->read)
+        xml_put(t, "<read_%_sec>#</read_%_sec>", unit, rate->read, unit);
+    if (rate->write)
+        xml_put(t, "<write_%_sec>#</write_%_sec>", unit, rate->write, unit);
+}
+
+/* "vda" is 0, "vdaa" 26. */
+static uint64_t device_index(const char *device)
+{
+    uint64_t number = 0;
+
+    for (const char *letter = device + 2; *letter; letter++)
+        number = number * 26 + (uint64_t)(*letter - 'a' + 1);
+    return number - 1;
+}
+
+int guest_write_disk(const struct guest_disk *disk, const struct guest_view *view, const char *device, const char *file, struct text *t, struct error *err)
 {
     const struct bus *bus = bus_of(disk);
     char              alias[HYPERVISOR_NAME_MAX];
@@ -137,39 +153,41 @@ int guest_write_disk(const struct guest_disk *disk, const char *device, const ch
     if (!bus)
         return error_set(err, -EINVAL, "there is no bus '%.32s' for disks", disk->bus);
     guest_alias(disk->export_name ? disk->export_name : strrchr(file, '/') + 1, alias);
-    put(t, "<disk type='%' device='%'>", disk->export_name ? "network" : "file", disk->cdrom ? "cdrom" : "disk");
+    bool on_bridge = view->disk_bus && is(bus->name, "virtio");
+    xml_put(t, "<disk type='%' device='%'", disk->export_name ? "network" : "file", disk->cdrom ? "cdrom" : "disk");
+    xml_put(t, on_bridge && view->pcie ? " model='virtio-non-transitional'>" : ">");   /* As on a PCIe port: it needs no I/O space. */
+    /* The address follows from the name, so that the guest finds disks in the order of their names. */
+    if (on_bridge)
+        xml_put(t, "<address type='pci' bus='#' slot='#'/>", (uint64_t)view->disk_bus, device_index(device) + 1);
+    else if (is(bus->name, "scsi"))
+        xml_put(t, "<address type='drive' controller='0' unit='#'/>", device_index(device));
     /* Errors stop the guest until its disk is back (link.c). What it flushed is durable: nothing is cached here. */
-    put(t, "<driver name='qemu' type='raw' cache='none' discard='unmap' error_policy='stop' rerror_policy='stop'/>");
+    xml_put(t, "<driver name='qemu' type='raw' cache='none' discard='unmap' error_policy='stop' rerror_policy='stop'/>");
     if (disk->export_name)
-        put(t, "<source protocol='nbd' name='%'><host transport='unix' socket='" GUEST_NBD "'/></source>", disk->export_name);
+        xml_put(t, "<source protocol='nbd' name='%'><host transport='unix' socket='" GUEST_NBD "'/></source>", disk->export_name);
     else
-        put(t, "<source file='%'/>", file);
-    put(t, "<target dev='%' bus='%'/><alias name='%'/>", device, bus->name, alias);
+        xml_put(t, "<source file='%'/>", file);
+    xml_put(t, "<target dev='%' bus='%'/><alias name='%'/>", device, bus->name, alias);
     /* Without a geometry QEMU guesses one from the first sector, and a guest that only comes here must not touch its disk yet. */
     if (bus->geometry && !disk->cdrom)
-        put(t, "<geometry cyls='16383' heads='16' secs='63'/>");
-    if (disk->iops || disk->bytes_s) {
-        put(t, "<iotune>");
-        if (disk->bytes_s)
-            put(t, "<total_bytes_sec>#</total_bytes_sec>", disk->bytes_s);
-        if (disk->iops)
-            put(t, "<total_iops_sec>#</total_iops_sec>", disk->iops);
-        put(t, "</iotune>");
-    }
+        xml_put(t, "<geometry cyls='16383' heads='16' secs='63'/>");
+    xml_put(t, "<iotune>");
+    write_rate(&disk->limits.bytes, "bytes", t);
+    write_rate(&disk->limits.iops, "iops", t);
+    xml_put(t, "</iotune>");
     if (disk->read_only || !disk->export_name || disk->cdrom)
-        put(t, "<readonly/>");
+        xml_put(t, "<readonly/>");
     if (disk->serial && *disk->serial)
-        put(t, "<serial>%</serial>", disk->serial);
+        xml_put(t, "<serial>%</serial>", disk->serial);
     if (disk->boot > 0)
-        put(t, "<boot order='#'/>", (uint64_t)disk->boot);
-    put(t, "</disk>");
+        xml_put(t, "<boot order='#'/>", (uint64_t)disk->boot);
+    xml_put(t, "</disk>");
     return 0;
 }
 
-static int write_disks(const struct guest *guest, struct text *t, struct error *err)
+int guest_write_disks(const struct guest *guest, struct guest_view *view, struct text *t, struct error *err)
 {
-    struct guest_view names = { 0 };
-    bool              scsi = false;
+    bool scsi = false;
 
     /* Names that were asked for go first: the others get what is left. */
     for (int named = 1; named >= 0; named--) {
@@ -178,17 +196,17 @@ static int write_disks(const struct guest *guest, struct text *t, struct error *
             char                     device[GUEST_DEVICE_MAX], file[sizeof GUEST_DRIVES + UUID_TEXT_MAX + 12];
             if ((*or(disk->device, "") != '\0') != named)
                 continue;
-            guest_device(disk, &names, device);
-            memcpy(names.disk[names.disk_count++].device, device, sizeof device);
+            guest_device(disk, view, device);
+            memcpy(view->disk[view->disk_count++].device, device, sizeof device);
             snprintf(file, sizeof file, GUEST_DRIVES "%s.%u", guest->id, i);
-            int rc = guest_write_disk(disk, device, file, t, err);
+            int rc = guest_write_disk(disk, view, device, file, t, err);
             if (rc)
                 return rc;
             scsi |= is(bus_of(disk)->name, "scsi");
         }
     }
     if (scsi)
-        put(t, GUEST_SCSI);
+        xml_put(t, GUEST_SCSI);
     return 0;
 }
 
@@ -199,93 +217,11 @@ void guest_write_nic(const struct guest_nic *nic, struct text *t)
     char alias[HYPERVISOR_NAME_MAX];
 
     guest_alias(nic->mac, alias);
-    put(t, "<interface type='ethernet'><mac address='%'/><target dev='%' managed='no'/><model type='%'/><alias name='%'/>", nic->mac, nic->tap,
+    xml_put(t, "<interface type='ethernet'><mac address='%'/><target dev='%' managed='no'/><model type='%'/><alias name='%'/>", nic->mac, nic->tap,
         or(nic->model, "virtio"), alias);
+    if (nic->queues > 1)
+        xml_put(t, "<driver queues='#'/>", (uint64_t)nic->queues);
     if (nic->mtu)
-        put(t, "<mtu size='#'/>", (uint64_t)nic->mtu);
-    put(t, "<rom enabled='no'/></interface>");   /* Nothing boots from here, so that the firmware need not try. */
-}
-
-/* --- The machine. --- */
-
-/* What programs of today are built for (x86-64-v2), of a maker whose processors need no workarounds: those cost an emulated guest much. */
-static const char emulated_cpu[] = "<cpu mode='custom' match='exact' check='none'><model fallback='allow'>qemu64</model>"
-    "<feature policy='require' name='ssse3'/><feature policy='require' name='sse4.1'/><feature policy='require' name='sse4.2'/>"
-    "<feature policy='require' name='popcnt'/><feature policy='disable' name='svm'/></cpu>";
-
-static void write_cpu(const struct hypervisor *h, const struct guest *guest, struct text *t)
-{
-    const char *cpu = or(guest->cpu, or(h->options.cpu_model, ""));
-
-    if (is(cpu, "host-model") || is(cpu, "host-passthrough") || is(cpu, "maximum"))
-        put(t, "<cpu mode='%'/>", cpu);
-    else if (*cpu)
-        put(t, "<cpu mode='custom' match='exact' check='none'><model fallback='allow'>%</model></cpu>", cpu);
-    else
-        put(t, is(h->virt_type, "kvm") ? "<cpu mode='host-model'/>" : emulated_cpu);
-}
-
-static int write_firmware(const struct guest *guest, struct text *t, struct error *err)
-{
-    static const char code[] = "/usr/share/OVMF/OVMF_CODE_4M.fd", variables[] = "/usr/share/OVMF/OVMF_VARS_4M.fd";
-
-    if (is(or(guest->firmware, "bios"), "bios"))
-        return 0;
-    if (!is(guest->firmware, "uefi"))
-        return error_set(err, -EINVAL, "there is no firmware '%.32s': bios or uefi", guest->firmware);
-    if (access(code, R_OK) != 0)
-        return error_set(err, -ENOENT, "UEFI needs the package ovmf on this host");
-    put(t, "<loader readonly='yes' type='pflash'>%</loader><nvram template='%'>" GUEST_NVRAM "%.fd</nvram>", code, variables, guest->id);
-    return 0;
-}
-
-static void write_devices(const struct guest *guest, bool pcie, struct text *t)
-{
-    /* Each device takes a port, and those that come later need theirs from the beginning. */
-    for (uint32_t i = 0; pcie && i < GUEST_PORTS_OWN + guest->disk_count + guest->nic_count + HYPERVISOR_SPARE_PORTS; i++)
-        put(t, i ? "<controller type='pci' model='pcie-root-port'/>" : "<controller type='pci' model='pcie-root'/>");
-    put(t, "<controller type='usb' model='qemu-xhci'/><input type='tablet' bus='usb'/><video><model type='vga'/></video><memballoon model='virtio'/>");
-    put(t, "<graphics type='vnc' socket='" GUEST_RUN "%.vnc'", guest->id);
-    if (guest->vnc_keymap && *guest->vnc_keymap)
-        put(t, " keymap='%'", guest->vnc_keymap);
-    put(t, "/>");
-    put(t, "<serial type='unix'><source mode='bind' path='" GUEST_RUN "%.tty'/><log file='" GUEST_LOG "%.log' append='on'/><target port='0'/></serial>",
-        guest->id, guest->id);
-    if (guest->agent)
-        put(t, "<channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>");
-    if (guest->rng)
-        put(t, "<rng model='virtio'><backend model='random'>/dev/urandom</backend></rng>");
-}
-
-int guest_write(const struct hypervisor *h, const struct guest *guest, struct text *t, struct error *err)
-{
-    const char *type = or(h->virt_type, "qemu"), *machine = or(guest->machine, "q35");
-
-    if (guest->disk_count > GUEST_DISKS_MAX || guest->nic_count > GUEST_NICS_MAX)
-        return error_set(err, -E_LIMIT, "a server has at most %d disks and %d interfaces", GUEST_DISKS_MAX, GUEST_NICS_MAX);
-    put(t, "<domain type='%'><name>%</name><uuid>%</uuid>", type, guest->id, guest->id);
-    if (guest->name && *guest->name)
-        put(t, "<title>%</title>", guest->name);
-    put(t, "<memory unit='MiB'>#</memory><vcpu>#</vcpu>", guest->memory_mib, (uint64_t)guest->vcpus);
-    /* cloud-init looks for its data source only on a machine with this product name. */
-    put(t, "<sysinfo type='smbios'><system><entry name='manufacturer'>OpenStack Foundation</entry><entry name='product'>OpenStack Nova</entry>"
-           "<entry name='version'>Ringstack</entry><entry name='serial'>%</entry><entry name='uuid'>%</entry>"
-           "<entry name='family'>Virtual Machine</entry></system></sysinfo>", guest->id, guest->id);
-    put(t, "<os><type arch='x86_64' machine='%'>hvm</type><smbios mode='sysinfo'/>", machine);
-    int rc = write_firmware(guest, t, err);
-    if (rc)
-        return rc;
-    put(t, "</os><features><acpi/><apic/>");
-    if (is(type, "qemu"))
-        put(t, "<tcg><tb-cache unit='MiB'>#</tb-cache></tcg>", (uint64_t)GUEST_TB_CACHE_MIB);
-    put(t, "</features>");
-    write_cpu(h, guest, t);
-    put(t, "<clock offset='utc'/><pm><suspend-to-mem enabled='no'/><suspend-to-disk enabled='no'/></pm>");
-    put(t, "<on_poweroff>destroy</on_poweroff><on_reboot>restart</on_reboot><on_crash>destroy</on_crash><devices><emulator>" EMULATOR "</emulator>");
-    write_devices(guest, strstr(machine, "q35") != NULL, t);
-    rc = write_disks(guest, t, err);
-    for (uint32_t i = 0; rc == 0 && i < guest->nic_count; i++)
-        guest_write_nic(&guest->nics[i], t);
-    put(t, "</devices></domain>");
-    return rc;
+        xml_put(t, "<mtu size='#'/>", (uint64_t)nic->mtu);
+    xml_put(t, "<rom enabled='no'/></interface>");   /* Nothing boots from here, so that the firmware need not try. */
 }

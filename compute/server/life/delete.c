@@ -23,6 +23,8 @@ WAITS static int bury(struct work *w)
         if (rc == 0 && w->s->migration_id[0])
             rc = placement_give_back(txn, kinds, w->s->migration_id, now_us);
         if (rc == 0)
+            rc = life_firmware_drop(txn, w->s->id);
+        if (rc == 0)
             rc = nova_bury(txn, record, now_us);
         txn_replace(txn, record, NULL);
         rc = rc ? rc : txn_commit(txn);

@@ -173,6 +173,9 @@ WAITS static int compare(struct nova *nova, const char *id, struct error *err)
         int  rc = settled ? guest_get_state(nova->hypervisor, id, &state, err) : 0;
         if (rc == 0 && settled && state != GUEST_RUNNING)
             note(nova, id, false);
+        uint64_t stamp;
+        if (rc == 0 && guest_firmware_stamp(nova->hypervisor, id, &stamp) == 0 && stamp)
+            rc = life_firmware_watch(nova, id);
         return rc;
     }
     log_info("server.leftover", "server=%s", id);   /* Deleted or evacuated while this host was away. */
@@ -237,6 +240,24 @@ static void reserve_memory(Rs__PlacementInventory *memory, Rs__NovaHost *host, i
         memory->reserved = host->reserved_memory_mb = automatic;
 }
 
+/* Other traits are the admin's. */
+static int set_trait(Rs__PlacementProvider *p, char *trait, bool present, struct arena *arena)
+{
+    char **traits = arena_array(arena, char *, p->n_traits + 1);
+    size_t count = 0;
+
+    if (traits == NULL)
+        return -ENOMEM;
+    for (size_t i = 0; i < p->n_traits; i++)
+        if (strcmp(p->traits[i], trait) != 0)
+            traits[count++] = p->traits[i];
+    if (present)
+        traits[count++] = trait;
+    p->traits = traits;
+    p->n_traits = count;
+    return 0;
+}
+
 static int put_provider(const struct nova *nova, struct txn *txn, Rs__NovaHost *host, int64_t now_us)
 {
     struct arena           *arena = txn->arena;
@@ -260,10 +281,20 @@ static int put_provider(const struct nova *nova, struct txn *txn, Rs__NovaHost *
     for (size_t i = 0; i < p->n_inventories; i++)
         if (strcmp(p->inventories[i]->resource_class, "MEMORY_MB") == 0)
             reserve_memory(p->inventories[i], host, nova->host.reserved_memory_mib);
+    const struct hypervisor_info *info = &nova->life->info;
+    if (set_trait(p, TRAIT_TPM_1_2, info->tpm, arena) || set_trait(p, TRAIT_TPM_2_0, info->tpm, arena) || set_trait(p, TRAIT_UEFI, info->uefi, arena))
+        return -ENOMEM;
     p->generation++;
     p->updated_at = now_us;
     txn_set(txn, PROVIDER, p->id, &p->base);
     return 0;
+}
+
+char *life_cpu_model(const struct nova *nova)
+{
+    if (nova->host.cpu_model && nova->host.cpu_model[0])
+        return (char *)(uintptr_t)nova->host.cpu_model;
+    return nova->life->info.kvm ? "host-model" : "";
 }
 
 /* Everything that this process knows of its host; what an admin has said of it stays. */
@@ -282,9 +313,7 @@ static int describe(struct nova *nova, Rs__NovaHost *host, int64_t now_us)
     host->hypervisor_version = info->version;
     host->cpu_info = info->cpu;
     host->virt_type = info->kvm ? "kvm" : "qemu";
-    host->cpu_model = info->kvm ? "host-model" : "";
-    if (nova->host.cpu_model && nova->host.cpu_model[0])
-        host->cpu_model = (char *)(uintptr_t)nova->host.cpu_model;
+    host->cpu_model = life_cpu_model(nova);
     host->migrate_uri = (char *)(uintptr_t)(uri ? uri : "");
     host->node = nova->options.env->node_id;
     host->started_at = host->seen_at = now_us;
@@ -402,6 +431,8 @@ int nova_host_start(struct nova *nova, const struct nova_host_options *options, 
         rc = agent_start(&work, &nova->life->work);
     if (rc == 0)
         rc = task_spawn(nova->options.env->sched, &nova->life->tasks, "host", live, nova);
+    if (rc == 0)
+        rc = task_spawn(nova->options.env->sched, &nova->life->tasks, "host.firmware", life_firmware_follow, nova);
     if (rc == 0) {
         nova->life->volumes = (struct mirror_listener) { .changed = life_volume_changed, .ctx = nova };
         mirror_listen(&cinder_rest(nova->options.cinder)->mirror, &nova->life->volumes);
@@ -427,6 +458,9 @@ void nova_host_stop(struct nova *nova)
     while (nova->life->notes)
         take_note(nova->life, nova->life->notes->id);
     nova_tell_stop(nova);
+    if (nova->hypervisor && !nova->host.keep)
+        guests_shut_down(nova->hypervisor);
+    life_firmware_stop(nova);
     nova->hypervisor = hypervisor_stop(nova->hypervisor);
     nova->host = (struct nova_host_options) { 0 };
 }

@@ -31,7 +31,10 @@ WAITS static int fill(struct work *w, const char *image)
         return error_set(w->err, -EINVAL, "The server has no disk that it boots from.");
     struct disk_id disk = life_disk_id(root->disk_id);
     bool           quiet = strcmp(w->s->vm_state, "active") == 0 && guest_freeze(w->nova->hypervisor, w->s->id, true, &ignored) == 0;
-    int            rc = images->fill(images->ctx, image, &disk, deadline_of(w), w->err);
+    struct machine m;
+    if (!quiet && w->s->job == RS__NOVA_JOB__NOVA_SNAPSHOT && strcmp(w->s->vm_state, "active") == 0 && machine_of(w->s, w->s->flavor, &m, NULL) == 0 && m.require_quiesce)
+        return error_set(w->err, -EINVAL, "The image has os_require_quiesce, but the QEMU guest agent did not freeze the file systems.");
+    int rc = images->fill(images->ctx, image, &disk, deadline_of(w), w->err);
     if (quiet)
         guest_freeze(w->nova->hypervisor, w->s->id, false, &ignored);
     return rc;
@@ -77,7 +80,8 @@ static int change_root(struct work *w, struct txn *txn, Rs__NovaServer *s, const
     disks[s->n_disks++] = old;
     s->disks = disks;
     root->state = RS__NOVA_PART_STATE__NOVA_WANTED;
-    root->image_id = s->job_image;
+    root->image_id = server_iso(s) ? "" : s->job_image;
+    root->size = root->size > s->flavor->disk ? root->size : s->flavor->disk;
     s->job_image = "";   /* That is done. */
     return 0;
 }
@@ -135,7 +139,7 @@ int life_rescue_disk(struct work *w)
     disk.disk_id = w->s->rescue_disk;
     disk.kind = "root";
     disk.image_id = w->s->job_image[0] ? w->s->job_image : w->s->image_id;
-    disk.size = w->s->flavor->disk;
+    disk.size = w->s->rescue_image && w->s->rescue_image->iso ? 0 : w->s->flavor->disk;
     return life_disk_comes(w, &disk);
 }
 
@@ -172,13 +176,13 @@ int life_shelve_image(struct work *w)
     return rc ? rc : fill(w, w->s->shelved_image);
 }
 
-/* Its own disks are wanted from now on; volumes stay taken. */
+/* Its own disks are wanted from now on; volumes stay taken, and so does a CD-ROM, whose image may be deleted. */
 static int off_host(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
 {
     (void)arg;
     for (size_t i = 0; i < s->n_disks; i++) {
         Rs__NovaDisk *d = s->disks[i];
-        if (d->volume_id[0])
+        if (d->volume_id[0] || d == server_iso(s))
             continue;
         d->state = RS__NOVA_PART_STATE__NOVA_WANTED;
         d->disk_id = new_id(w);   /* Of a disk that is gone nothing may come back. */
@@ -193,14 +197,14 @@ static int off_host(struct work *w, struct txn *txn, Rs__NovaServer *s, const vo
 
 int life_offload(struct work *w)
 {
-    int rc = life_guest_gone(w);
+    int rc = life_guest_leaves(w);
 
     for (size_t i = 0; i < w->s->n_nics && rc == 0; i++) {
         rc = neutron_nic_bind(w->nova->options.neutron, w->s->nics[i]->port_id, "", false, w->err);
         rc = rc == -ENOENT ? 0 : rc;
     }
     for (size_t i = 0; i < w->s->n_disks && rc == 0; i++)
-        if (w->s->disks[i]->volume_id[0] == '\0')
+        if (w->s->disks[i]->volume_id[0] == '\0' && w->s->disks[i] != server_iso(w->s))
             rc = life_disk_drop(w, w->s->disks[i]->disk_id);
     if (rc == 0)
         rc = life_end(w, 0, off_host, NULL);

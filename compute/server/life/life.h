@@ -7,15 +7,14 @@
 #ifndef COMPUTE_SERVER_LIFE_LIFE_H
 #define COMPUTE_SERVER_LIFE_LIFE_H
 
-#include "compute/server/hypervisor/hypervisor.h"
-#include "compute/server/server.h"
+#include "compute/server/host.h"
+#include "compute/server/machine.h"
 
 enum {
     LIFE_HOSTS_MAX = 3,                  /* That try to build a server. */
     LIFE_TRIES_MAX = 4,                  /* At what may pass; then the job has failed. */
     LIFE_STEP_MS = 60 * 1000,            /* One thing that a step waits for. */
     LIFE_STOP_MS = 60 * 1000,            /* A guest gets so long to switch itself off; Nova's default. */
-    LIFE_GRACE_S_MAX = 3600,             /* What its image may ask for instead, by the property "os_shutdown_timeout". */
     LIFE_BUSY_MS = 10 * 1000,            /* A disk whose guest just ended is let go within it. */
     LIFE_NOTES_MAX = 4096                /* Guests that changed by themselves, and were not looked at yet. */
 };
@@ -29,6 +28,8 @@ struct life {
     uint32_t          note_count;
     struct mirror_listener volumes;      /* Of the volume service. */
     struct hypervisor_info info;         /* Of this host. */
+    struct firmware_watch *firmware;     /* Servers of this host with UEFI variables or a TPM. */
+    struct waitq      firmware_added;
 };
 
 /* For service.c, after the records are there and before they go. */
@@ -85,6 +86,7 @@ bool life_may_pass(int rc);
 /* --- The agent of this host (work.c, host.c). --- */
 WAITS int life_work(void *nova, const char *key, uint32_t tries, struct arena *arena, struct error *err);
 WAITS int life_look(struct work *w);                            /* Its guest changed by itself, or this host was off. */
+char     *life_cpu_model(const struct nova *nova);              /* Of guests that start here; borrowed. */
 bool      life_is_noted(const struct life *life, const char *server_id);
 void      life_note(struct nova *nova, const char *server_id);  /* Its guest is to be looked at. */
 /* grow.c: a listener of the volume service's records; the guest gets to know which of its volumes grew. */
@@ -113,7 +115,17 @@ WAITS int life_guest_as_wanted(struct work *w);
 WAITS int life_guest_off(struct work *w);                       /* By its power button, then by the plug. */
 WAITS int life_guest_gone(struct work *w);
 uint32_t  life_shutdown_ms(const Rs__NovaServer *s);            /* How long its guest may take to shut down. */
-struct guest_disk life_guest_disk(const struct work *w, const Rs__NovaDisk *d);
+WAITS int life_guest_leaves(struct work *w);                    /* Gone, to start again here or elsewhere with its firmware state. */
+struct guest_disk life_guest_disk(const struct machine *m, const Rs__NovaDisk *d);
+WAITS int life_guest_nic(struct work *w, const struct machine *m, const char *port_id, struct guest_nic *ret);   /* Waits for its tap. */
+/* firmware.c: UEFI variables and TPM state. */
+WAITS int life_firmware_restore(struct work *w, const struct guest *guest);   /* Before the guest starts or arrives. */
+WAITS int life_firmware_claim(struct work *w);                  /* After that: this host's files count, and are followed. */
+WAITS int life_firmware_save(struct work *w);
+int       life_firmware_drop(struct txn *txn, const char *server_id);
+int       life_firmware_watch(struct nova *nova, const char *server_id);
+WAITS void life_firmware_follow(void *nova);                    /* A task: saves what changes. */
+WAITS void life_firmware_stop(struct nova *nova);               /* After that task: saves a last time. */
 /* part.c: disks and interfaces come and go while there is no job. */
 WAITS int life_parts(struct work *w);
 bool      life_parts_due(const Rs__NovaServer *s);              /* Is there one? */
@@ -157,6 +169,5 @@ enum { SCHEDULE_NEEDS_MAX = 16 };
 uint32_t schedule_needs(const Rs__NovaServer *server, const Rs__NovaFlavorCopy *flavor, struct placement_need out[SCHEDULE_NEEDS_MAX]);
 /* NULL: none is left; '*ret_why' tells operators which filter took the last ones. */
 const Rs__NovaHost *schedule_choose(const struct schedule *s, const char **ret_why);
-bool schedule_alive(const Rs__NovaHost *host, int64_t now_us);
 
 #endif

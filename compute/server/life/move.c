@@ -66,7 +66,7 @@ int life_resize(struct work *w)
         return grow(w);
     rc = life_guest_off(w);
     if (rc == 0)
-        rc = life_guest_gone(w);
+        rc = life_guest_leaves(w);
     if (rc == 0)
         rc = life_change(w, hand_over, NULL);
     return rc ? rc : -E_STALE;   /* The target's turn, which may be this host's. */
@@ -118,7 +118,7 @@ int life_revert(struct work *w)
         return 0;
     if (w->s->old_flavor == NULL || w->s->source_host[0] == '\0')
         return error_set(w->err, -EINVAL, "There is no resize to revert.");
-    rc = life_guest_gone(w);
+    rc = life_guest_leaves(w);
     if (rc == 0)
         rc = life_change(w, hand_back, NULL);
     return rc ? rc : -E_STALE;
@@ -153,6 +153,8 @@ WAITS static int receive(struct work *w)
         rc = life_guest_gone(w);   /* Of an earlier migration. */
     if (rc == 0)
         rc = life_guest_of(w, &guest);
+    if (rc == 0)
+        rc = life_firmware_restore(w, &guest);   /* QEMU brings the current state along, into these files. */
     if (rc == 0)
         rc = guest_expect(w->nova->hypervisor, &guest, w->err);
     return rc ? rc : life_change(w, next_step, NULL);
@@ -215,7 +217,9 @@ WAITS static int arrive(struct work *w)
     if (rc || (state != GUEST_PAUSED && state != GUEST_RUNNING))
         return rc;
     rc = guest_pause(w->nova->hypervisor, w->s->id, false, w->err);
-    return rc || strcmp(w->s->vm_state, "paused") != 0 ? rc : guest_pause(w->nova->hypervisor, w->s->id, true, w->err);
+    if (rc == 0 && strcmp(w->s->vm_state, "paused") == 0)
+        rc = guest_pause(w->nova->hypervisor, w->s->id, true, w->err);
+    return rc ? rc : life_firmware_claim(w);
 }
 
 int life_migrate(struct work *w)

@@ -1,5 +1,4 @@
 /* compute/server/life/part.c - disks and interfaces that come and go while a server has no job: one at a time, live when its guest runs. */
-#include "compute/network/agent/agent.h"
 #include "compute/server/life/life.h"
 
 /* --- Names of disks in the guest. --- */
@@ -7,15 +6,14 @@
 /* Requests name them; a server that was made otherwise gets names here. */
 int life_name_devices(Rs__NovaServer *s, struct arena *arena)
 {
-    char name[16];
+    struct machine m;
 
+    machine_of(s, s->flavor, &m, NULL);   /* The request has checked it. */
     for (size_t i = 0; i < s->n_disks; i++) {
         Rs__NovaDisk *d = s->disks[i];
         if (d->device[0] || d->state == RS__NOVA_PART_STATE__NOVA_LEAVING)
             continue;
-        if (server_new_device(s, d->bus, name) == NULL)
-            return -E_LIMIT;
-        d->device = arena_str(arena, slice_str(name));
+        d->device = device_name_next(&m, s, d, RS__NOVA_PART_STATE__NOVA_LEAVING, arena);
         if (d->device == NULL)
             return -ENOMEM;
     }
@@ -124,14 +122,22 @@ static int part_settled(struct work *w, struct txn *txn, Rs__NovaServer *s, cons
 
 static bool is_on(enum guest_state state) { return state == GUEST_RUNNING || state == GUEST_PAUSED; }
 
-WAITS static int plug_disk(struct work *w, const Rs__NovaDisk *d, struct part *p)
+WAITS static int plug_disk(struct work *w, Rs__NovaDisk *d, struct part *p)
 {
-    struct guest_disk disk = life_guest_disk(w, d);
-    char              device[16] = "";
+    struct machine m;
+    char           device[16] = "";
 
+    if (machine_of(w->s, w->s->flavor, &m, w->err))
+        return -EINVAL;
+    /* The request's name, unless an attach or detach before this one has gone otherwise than expected. */
+    char *name = device_name_next(&m, w->s, d, RS__NOVA_PART_STATE__NOVA_WANTED, w->arena);
+    if (name == NULL)
+        return -ENOMEM;
+    p->device = d->device = name;
+    struct guest_disk disk = life_guest_disk(&m, d);
     disk.boot = 0;
     int rc = guest_attach_disk(w->nova->hypervisor, w->s->id, &disk, device, w->err);
-    if (rc == 0 && device[0])
+    if (rc == 0 && strncmp(device, "vd", 2) == 0)   /* libvirt's other names count CD-ROMs. */
         p->device = arena_printf(w->arena, "/dev/%s", device);
     return rc;
 }
@@ -152,14 +158,12 @@ WAITS static int change_disk(struct work *w, Rs__NovaDisk *d, bool on, struct pa
 
 WAITS static int change_nic(struct work *w, const Rs__NovaNic *n, bool on, struct part *p)
 {
-    int64_t             deadline = env_now(w->nova->options.env) + LIFE_STEP_MS * NS_PER_MS;
-    struct network_tap *tap = arena_new(w->arena, struct network_tap);
+    struct machine      m;
+    struct guest_nic    guest;
     struct arena       *arena = w->arena;
     struct neutron_nic  nic;
     int                 rc;
 
-    if (tap == NULL)
-        return -ENOMEM;
     if (!p->comes) {
         rc = on ? neutron_nic_get(w->nova->options.neutron, n->port_id, arena, &nic) : -ENOENT;
         if (rc == 0)
@@ -169,9 +173,9 @@ WAITS static int change_nic(struct work *w, const Rs__NovaNic *n, bool on, struc
     rc = life_nic_comes(w, n);
     if (rc || !on)
         return rc;
-    rc = network_agent_tap(w->nova->host.network, n->port_id, deadline, tap, w->err);
-    const struct guest_nic guest = { .tap = tap->name, .mac = tap->mac, .mtu = (uint32_t)tap->mtu,
-                                     .model = rest_pair(w->s->image_properties, w->s->n_image_properties, "hw_vif_model") };
+    rc = machine_of(w->s, w->s->flavor, &m, w->err);
+    if (rc == 0)
+        rc = life_guest_nic(w, &m, n->port_id, &guest);
     return rc ? rc : guest_attach_nic(w->nova->hypervisor, w->s->id, &guest, w->err);
 }
 

@@ -43,7 +43,7 @@ static void forget(Rs__NovaServer *s)
 {
     switch (s->job) {
     case RS__NOVA_JOB__NOVA_BUILD: s->n_tried_hosts = 0; break;
-    case RS__NOVA_JOB__NOVA_UNRESCUE: s->rescue_disk = ""; break;
+    case RS__NOVA_JOB__NOVA_UNRESCUE: s->rescue_disk = "", s->rescue_image = NULL; break;
     case RS__NOVA_JOB__NOVA_UNSHELVE: s->shelved_image = ""; break;
     case RS__NOVA_JOB__NOVA_CONFIRM:
     case RS__NOVA_JOB__NOVA_REVERT:

@@ -44,11 +44,6 @@ uint32_t schedule_needs(const Rs__NovaServer *server, const Rs__NovaFlavorCopy *
 
 /* --- Filters. --- */
 
-bool schedule_alive(const Rs__NovaHost *host, int64_t now_us)
-{
-    return !host->forced_down && now_us - host->seen_at < (int64_t)SERVER_DEAD_S * 1000 * 1000;
-}
-
 static bool alive(const struct schedule *s, const struct option *o) { return schedule_alive(o->host, s->now_us); }
 
 static bool enabled(const struct schedule *s, const struct option *o)
@@ -79,21 +74,13 @@ static bool another_host(const struct schedule *s, const struct option *o)
     return grows || strcmp(server->host, o->host->name) != 0;
 }
 
-static bool has_trait(const Rs__PlacementProvider *p, const char *trait)
-{
-    for (size_t i = 0; i < p->n_traits; i++)
-        if (strcmp(p->traits[i], trait) == 0)
-            return true;
-    return false;
-}
-
 /* "trait:HW_CPU_X86_AVX2" = "required" or "forbidden". */
 static bool traits_of(Rs__RestPair *const *pairs, size_t count, const Rs__PlacementProvider *p)
 {
     for (size_t i = 0; i < count; i++) {
         if (strncmp(pairs[i]->name, "trait:", 6) != 0)
             continue;
-        bool has = has_trait(p, pairs[i]->name + 6);
+        bool has = provider_has_trait(p, pairs[i]->name + 6);
         if (strcmp(pairs[i]->value, "required") == 0 ? !has : strcmp(pairs[i]->value, "forbidden") == 0 && has)
             return false;
     }
@@ -115,6 +102,8 @@ static bool image(const struct schedule *s, const struct option *o)
     };
 
     (void)o;
+    if (s->flavor->machine_version > 0)
+        return true;   /* The request has checked it. */
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
         const char *value = rest_pair(s->server->image_properties, s->server->n_image_properties, known[i].name);
         char        word[32];
@@ -256,6 +245,14 @@ static const struct {
 };
 enum { FILTERS = sizeof filters / sizeof filters[0] };
 
+/* What a host that passes the filters lacks for this guest; NULL: nothing. */
+static const char *lacks(const struct schedule *s, const struct machine *machine, const char *host)
+{
+    const char *what = host_lacks_for_machine(s->mirror, host, machine);
+
+    return what || s->server->job != RS__NOVA_JOB__NOVA_MIGRATE_LIVE ? what : host_lacks_for_migration(s->mirror, host, s->server);
+}
+
 /* --- Weights. --- */
 
 static double part_free(const Rs__PlacementProvider *p, const char *resource_class)
@@ -287,7 +284,10 @@ const Rs__NovaHost *schedule_choose(const struct schedule *s, const char **ret_w
     double                best_weight = 0;
     uint64_t              equals = 0;
     uint32_t              hosts = 0, last = 0;
+    const char           *lacking = NULL;
+    struct machine        machine;
 
+    machine_of(s->server, s->flavor, &machine, NULL);   /* The request has checked it. */
     if (s->server->hints[0])
         json_parse(slice_str(s->server->hints), REST_BODY_MAX, &o.hints, NULL);
     for (const struct mirror_record *r = s->mirror->first[SERVER_HOST]; r; r = r->after) {
@@ -301,6 +301,11 @@ const Rs__NovaHost *schedule_choose(const struct schedule *s, const char **ret_w
         last = f > last ? f : last;
         if (f < FILTERS)
             continue;
+        const char *what = lacks(s, &machine, o.host->name);
+        if (what) {
+            lacking = what;
+            continue;
+        }
         double w = weight(s, &o);
         equals = best && w == best_weight ? equals + 1 : 1;
         if (best == NULL || w > best_weight || (w == best_weight && s->random % equals == 0)) {
@@ -309,7 +314,9 @@ const Rs__NovaHost *schedule_choose(const struct schedule *s, const char **ret_w
         }
     }
     json_decref(o.hints);
-    if (best == NULL)
+    if (best == NULL && lacking)
+        *ret_why = arena_printf(s->arena, "the last of %u hosts lacks %s", hosts, lacking);
+    else if (best == NULL)
         *ret_why = hosts ? arena_printf(s->arena, "the last of %u hosts was lost to the filter '%s'", hosts, filters[last < FILTERS ? last : 0].name)
                          : "there is no host for servers";
     return best;

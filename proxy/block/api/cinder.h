@@ -54,6 +54,7 @@ int cinder_volume_get(struct cinder *cinder, const char *id, struct arena *arena
 struct cinder_snapshot {
     const char *id, *project, *status;
     int64_t     size;                    /* GiB. */
+    struct rest_pairs image_metadata;    /* Of its volume. */
 };
 int cinder_snapshot_get(struct cinder *cinder, const char *id, struct arena *arena, struct cinder_snapshot *ret);   /* Likewise. */
 
@@ -82,6 +83,9 @@ struct cinder_attach {
 };
 /* -ENOENT: the volume is gone. -E_CONFLICT: it is not available, or another server's. */
 WAITS int cinder_attach(struct cinder *cinder, const struct cinder_attach *attach, struct error *err);
+/* The same for several, atomically with the transaction of another service's handler, which this commits. The handler changes nothing afterwards,
+ * and returns any result but 0 as its own. */
+WAITS int cinder_attach_with(struct cinder *cinder, struct rest_call *call, const struct cinder_attach *wants, uint32_t count);
 WAITS int cinder_detach(struct cinder *cinder, const char *attachment_id, struct error *err);   /* 0 when it is gone. */
 
 /* Its tables, for who lists what services do. */

@@ -1,6 +1,6 @@
 /* proxy/block/api/server.c - what servers need of volumes: made with them, attached, detached, deleted with them.
  *
- * The server service has its own records, so nothing here can be in one transaction with them. It writes down ids of volumes and
+ * The server service has its own records, and only a reservation is in one transaction with them. It writes down ids of volumes and
  * attachments first, and then calls these until they succeed. */
 #include <stdio.h>
 
@@ -30,7 +30,11 @@ int cinder_snapshot_get(struct cinder *cinder, const char *id, struct arena *are
     if (s == NULL)
         return record ? -ENOMEM : -ENOENT;
     *ret = (struct cinder_snapshot) { .id = s->id, .project = s->project_id, .status = s->status, .size = s->size };
-    return 0;
+    struct cinder_volume volume;
+    int                  rc = cinder_volume_get(cinder, s->volume_id, arena, &volume);
+    if (rc == 0)
+        ret->image_metadata = volume.image_metadata;
+    return rc == -ENOENT ? 0 : rc;
 }
 
 /* --- Made for a server, and deleted with it. --- */
@@ -150,6 +154,51 @@ int cinder_attach(struct cinder *cinder, const struct cinder_attach *want, struc
 {
     const struct rest_inside inside = { .arg = want, .id = want->id };
     return rest_inside(&cinder->rest, &inside, attach, err);
+}
+
+/* txn_commit() for records of two mirrors; the conditions from 'first' on are about 'other'. */
+WAITS static int commit_both(struct txn *txn, struct mirror *other, uint32_t first)
+{
+    uint64_t revision;
+    uint32_t failed = 0;
+
+    if (txn->rc)
+        return txn->rc;
+    if (txn->mirror->count >= MIRROR_RECORDS_MAX || other->count >= MIRROR_RECORDS_MAX)
+        return -E_OVERLOAD;
+    int rc = control_txn(other->control, txn->compare, txn->compares, txn->op, txn->ops, &revision, &failed);
+    if (rc == -E_CONDITION) {
+        int behind = mirror_refresh(failed < first ? txn->mirror : other, txn->compare[failed].key);
+        return behind ? behind : rc;
+    }
+    if (rc)
+        return rc;
+    txn_begin(txn, txn->mirror, txn->arena);
+    return mirror_wait(txn->mirror, revision) || mirror_wait(other, revision) ? -E_UNSURE : 0;
+}
+
+int cinder_attach_with(struct cinder *cinder, struct rest_call *call, const struct cinder_attach *wants, uint32_t count)
+{
+    struct mirror *theirs = call->txn->mirror, *ours = &cinder->rest.mirror;
+    uint32_t       first = call->txn->compares;
+
+    if (call->status)
+        return call->status;
+    if (call->turn && !call->has_turn) {   /* It passed a quota's gate: let it take its turn there and run again. */
+        call->txn->rc = -E_CONDITION;
+        return 0;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const struct rest_inside inside = { .arg = &wants[i], .id = wants[i].id };
+        call->inside = &inside;
+        call->mirror = call->txn->mirror = ours;
+        int rc = attach(call);
+        call->mirror = call->txn->mirror = theirs;
+        call->inside = NULL;
+        if (rc)
+            return rc;
+    }
+    return commit_both(call->txn, ours, first);
 }
 
 static int detach(struct rest_call *call)

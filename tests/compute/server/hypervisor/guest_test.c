@@ -495,7 +495,7 @@ static int remove_entry(const char *path, const struct stat *st, int type_, stru
 static void guest__lives(void **state)
 {
     struct fixture f = { 0 };
-    const char    *folder = getenv("GUEST") ? getenv("GUEST") : "/tmp/guest";
+    const char    *folder = getenv("GUEST") ? getenv("GUEST") : "build/guest";
 
     (void)state;
     snprintf(f.image, sizeof f.image, "%s/guest.raw", folder);

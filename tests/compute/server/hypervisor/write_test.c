@@ -89,7 +89,7 @@ static void write__has_what_was_asked(void **state)
 {
     const struct guest_disk disks[] = {
         { .export_name = "e-one", .serial = "s-one", .boot = 1 }, { .file = "/x/drive", .read_only = true },
-        { .export_name = "e-two", .bus = "scsi", .device = "/dev/sdb", .iops = 100, .bytes_s = 5000 }, { .export_name = "e-cd", .cdrom = true, .device = "vda" },
+        { .export_name = "e-two", .bus = "scsi", .device = "/dev/sdb", .limits = { .iops.total = 100, .bytes.total = 5000 } }, { .export_name = "e-cd", .cdrom = true, .device = "vda" },
     };
     const struct guest_nic nic = { .tap = "rs0", .mac = "fa:16:3e:00:00:01", .mtu = 1450 };
     const struct guest     guest = { .id = ID, .name = "web", .vcpus = 2, .memory_mib = 512, .disks = disks, .disk_count = 4, .nics = &nic, .nic_count = 1, .agent = true };

@@ -1,0 +1,81 @@
+/* compute/server/capability.c - whether a host can start a machine or take over a running one; see machine.h. */
+#include "compute/server/machine.h"
+
+static const Rs__NovaHost *find_host(const struct mirror *mirror, const char *name)
+{
+    const struct mirror_record *record = mirror_get(mirror, SERVER_HOST, name);
+
+    return record ? SERVER_HOST_OF(record) : NULL;
+}
+
+bool provider_has_trait(const Rs__PlacementProvider *provider, const char *trait)
+{
+    for (size_t i = 0; i < provider->n_traits; i++)
+        if (strcmp(provider->traits[i], trait) == 0)
+            return true;
+    return false;
+}
+
+const char *host_lacks_for_machine(const struct mirror *mirror, const char *host, const struct machine *m)
+{
+    const Rs__NovaHost *h = find_host(mirror, host);
+    const struct mirror_record *record = h ? mirror_get(mirror, PROVIDER, h->id) : NULL;
+
+    if (record == NULL)
+        return NULL;
+    if (h->virt_type[0] == '\0')
+        return m->needs_version ? "the upgrade that this server's properties need" : NULL;
+    const Rs__PlacementProvider *provider = MIRROR_MESSAGE(record, Rs__PlacementProvider);
+    if (m->guest.firmware && strcmp(m->guest.firmware, "uefi") == 0 &&
+        !provider_has_trait(provider, TRAIT_UEFI))
+        return "the package ovmf, for hw_firmware_type=uefi";
+    if (m->guest.tpm_version && !provider_has_trait(provider, TRAIT_TPM_2_0))
+        return "the packages swtpm and swtpm-tools, for hw_tpm_version or hw:tpm_version";
+    return NULL;
+}
+
+static bool same_member(const json_t *a, const json_t *b, const char *name)
+{
+    return json_equal(json_object_get(a, name), json_object_get(b, name));
+}
+
+static bool includes(const json_t *all, const json_t *some)
+{
+    for (size_t i = 0; i < json_array_size(some); i++) {
+        size_t k = 0;
+        while (k < json_array_size(all) && !json_equal(json_array_get(all, k), json_array_get(some, i)))
+            k++;
+        if (k == json_array_size(all))
+            return false;
+    }
+    return true;
+}
+
+/* The same processor counts whatever its flags, which vary with the kernel. libvirt has the last word. */
+static bool cpu_is_compatible(const Rs__NovaHost *origin, const Rs__NovaHost *target, const char *model)
+{
+    json_t *from = json_loads(origin->cpu_info, 0, NULL), *to = json_loads(target->cpu_info, 0, NULL);
+    bool compatible = same_member(from, to, "model");
+
+    if (!compatible && strcmp(model, "host-passthrough") != 0 && same_member(from, to, "vendor"))
+        compatible = (strcmp(model, "host-model") != 0 && strcmp(model, target->cpu_model) == 0) ||
+                     includes(json_object_get(to, "features"), json_object_get(from, "features"));
+    json_decref(from);
+    json_decref(to);
+    return compatible;
+}
+
+const char *host_lacks_for_migration(const struct mirror *mirror, const char *host, const Rs__NovaServer *s)
+{
+    const Rs__NovaHost *target = find_host(mirror, host), *origin = find_host(mirror, s->started_on);
+
+    if (target == NULL || strcmp(s->virt_type, "kvm") != 0)
+        return NULL; /* An emulated guest takes its CPU along. */
+    if (strcmp(target->virt_type, "qemu") == 0)
+        return "KVM, which this server runs on (virt-type)";
+    if (origin == NULL)
+        origin = find_host(mirror, s->host);
+    if (origin && !cpu_is_compatible(origin, target, s->cpu_model))
+        return "a CPU that is compatible with this server's (cpu-model)";
+    return NULL;
+}

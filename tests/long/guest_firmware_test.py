@@ -1,0 +1,129 @@
+#!/usr/bin/python3
+"""UEFI variables and TPM state, written by a Linux guest, follow its server between two hosts."""
+import glob
+import os
+import signal
+import subprocess
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '../api'))
+from cloud import Report, check   # noqa: E402
+from machines import Machines   # noqa: E402
+from server_life_test import SLOW_S, Lab, images, until   # noqa: E402
+from server_shell import Shell   # noqa: E402
+
+report = Report()
+# Run by the firmware's shell: a variable grows by one byte at each boot.
+STARTUP = '\r\n'.join(['set boots x%boots%', 'echo counted %boots%.', 'fs0:',
+                       'vmlinuz.efi initrd=initrd console=ttyS0 quiet', ''])
+# TPM 2.0 commands on one byte at NV index 0x1500000, with the owner's empty password.
+PASSWORD = '00000009 40000009 0000 00 0000'
+NV_DEFINE = '0000012a 40000001' + PASSWORD + '0000 000e 01500000 000b 00020002 0000 0001'
+NV_WRITE = '00000137 40000001 01500000' + PASSWORD + '0001 %02x 0000'
+NV_READ = '0000014e 40000001 01500000' + PASSWORD + '0001 0000'
+
+
+def uefi_disk(folder):
+    path = folder + '/uefi.raw'
+    subprocess.run(['mformat', '-C', '-T', '65536', '-i', path], check=True)
+    for source, name in (images.path('vmlinuz'), 'vmlinuz.efi'), (images.path('initrd'), 'initrd'):
+        subprocess.run(['mcopy', '-i', path, source, '::' + name], check=True)
+    subprocess.run(['mcopy', '-i', path, '-', '::startup.nsh'], input=STARTUP.encode(), check=True)
+    return path
+
+
+def tpm(shell, command):
+    body = bytes.fromhex(command)
+    escaped = ''.join('\\x%02x' % b for b in b'\x80\x02' + (6 + len(body)).to_bytes(4, 'big') + body)
+    words = shell("printf '%s' >/tmp/c; (cat /tmp/c | dd status=none >&3; od -An -v -tx1 <&3) 3<>/dev/tpm0" % escaped)
+    check(words[6:10] == ['00'] * 4, words)
+    return bytes.fromhex(''.join(words))
+
+
+class Guest:
+    def __init__(self, lab, server):
+        self.lab, self.server, self.boots, self.secret = lab, server, 0, 0
+
+    def saves(self):
+        with open(self.lab.cloud.nodes[2].log) as log:
+            return log.read().count('server.firmware_saved')
+
+    def booted(self):
+        self.boots += 1
+        self.lab.says(self.server, r'(?s)counted x{%d}\..*guest ready' % self.boots)
+
+    def check_and_change_tpm(self):
+        with Shell(self.lab, self.server) as shell:
+            if self.secret:
+                check(tpm(shell, NV_READ)[16] == self.secret, 'the TPM has an older state')
+            else:
+                tpm(shell, NV_DEFINE)
+            self.secret += 1
+            self.saves_before = self.saves()
+            tpm(shell, NV_WRITE % self.secret)
+
+
+def test_state(hosts, lab, disk):
+    image = lab.new_image('uefi', disk, hw_firmware_type='uefi', hw_tpm_version='2.0', hw_tpm_model='tpm-crb')
+    server = lab.create(imageRef=image, flavorRef='u', host='host1', version='2.74', config_drive=True)
+    guest = Guest(lab, server)
+    with report.test('firmware: a UEFI guest has a TPM, and takes a volume'):
+        lab.reach(server, 'ACTIVE')
+        guest.booted()
+        guest.check_and_change_tpm()
+        volume = lab.new_volume()
+        device = lab.attach(server, volume)['device']
+        with Shell(lab, server) as shell:
+            until(lambda: shell('cat /sys/block/%s/serial' % device[5:]) == [volume[:20]], SLOW_S)
+    with report.test('firmware: state survives a live migration'):
+        s = lab.act(server, 'os-migrateLive', 'ACTIVE', {'host': 'host2', 'block_migration': 'auto'}, version='2.30')
+        check(s['OS-EXT-SRV-ATTR:host'] == 'host2', s)
+        guest.check_and_change_tpm()
+    with report.test('firmware: state survives a hard reboot'):
+        lab.act(server, 'reboot', 'ACTIVE', {'type': 'HARD'})
+        guest.booted()
+        guest.check_and_change_tpm()
+    with report.test('firmware: state survives the sudden death of the host'):
+        until(lambda: guest.saves() > guest.saves_before, SLOW_S)
+        hosts.nodes[2].kill()
+        os.kill(int(*lab.guests()), signal.SIGKILL)
+        service, = lab.api.ok(200, 'GET', '/os-services?host=host2', version='2.53')['services']
+        lab.api.ok(200, 'PUT', '/os-services/' + service['id'], {'forced_down': True}, version='2.53')
+        lab.act(server, 'evacuate', 'ACTIVE', {}, status=200, version='2.60')
+        hosts.nodes[2].start()
+        lab.api.ok(200, 'PUT', '/os-services/' + service['id'], {'forced_down': False}, version='2.53')
+        guest.booted()
+        guest.check_and_change_tpm()
+    with report.test('firmware: state survives a cold migration and shelving'):
+        lab.act(server, 'os-stop', 'SHUTOFF')
+        lab.act(server, 'migrate', 'VERIFY_RESIZE')
+        lab.act(server, 'confirmResize', 'SHUTOFF', status=204)
+        lab.act(server, 'shelve', 'SHELVED_OFFLOADED')
+        lab.act(server, 'unshelve', 'ACTIVE')
+        guest.booted()
+        guest.check_and_change_tpm()
+    with report.test('firmware: no host keeps a file of a deleted server'):
+        lab.delete(server)
+        left = glob.glob('%s/**/*%s*' % (hosts.dir, server), recursive=True)
+        check(left == [], left)
+
+
+def test_secure_boot(lab, disk):
+    with report.test('firmware: Secure Boot refuses a loader that Microsoft has not signed'):
+        subprocess.run(['mmd', '-i', disk, '::EFI', '::EFI/BOOT'], check=True)
+        subprocess.run(['mmove', '-i', disk, '::vmlinuz.efi', '::EFI/BOOT/BOOTX64.EFI'], check=True)
+        image = lab.new_image('secure', disk, hw_firmware_type='uefi', os_secure_boot='required')
+        server = lab.create(imageRef=image, flavorRef='u')
+        lab.reach(server, 'ACTIVE')
+        lab.says(server, 'Access Denied')
+        lab.delete(server)
+
+
+if __name__ == '__main__':
+    with Machines() as machines:
+        cloud = Lab(machines, images.path('guest.raw'))
+        cloud.new_flavor('u', ram=256)
+        raw = uefi_disk(machines.dir)
+        test_state(machines, cloud, raw)
+        test_secure_boot(cloud, raw)
+    report.exit()
