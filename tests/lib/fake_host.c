@@ -363,8 +363,9 @@ int network_agent_namespace(struct network_agent *agent, const char **ret_path, 
     return 0;
 }
 
-int network_agent_tap(struct network_agent *agent, const char *port_id, int64_t deadline, struct network_tap *ret, struct error *err)
+int network_agent_guest_tap(struct network_agent *agent, const char *port_id, bool multi_queue, int64_t deadline, struct network_tap *ret, struct error *err)
 {
+    (void)multi_queue;
     (void)agent, (void)deadline;
     CALL("network_agent_tap");
     if (fake_find(FAKE_PORT, port_id) == NULL)

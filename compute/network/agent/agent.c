@@ -48,6 +48,25 @@ bool network_port_works(const struct network_agent *a, const struct want_port *p
     return !port->remote || (port->uplink && !port->uplink->failed);
 }
 
+struct tap_request {                   /* On the stack of the task that waits for it. */
+    struct tap_request *next;
+    const char         *name;
+    bool                multi_queue;
+};
+
+static void apply_tap_requests(struct network_agent *a, struct want *want)
+{
+    for (const struct tap_request *r = a->tap_requests; r; r = r->next)
+        for (struct want_link *l = want->spaces->links; l; l = l->next)
+            if (strcmp(l->name, r->name) == 0) {
+                l->set_mode = true;
+                l->multi_queue = r->multi_queue;
+            }
+    for (struct made *m = a->maker.made; m && a->tap_requests; m = m->next)
+        if (m->type == WANT_MAIN)
+            m->links = 0;              /* The change is no repair. */
+}
+
 WAITS static int round_once(struct network_agent *a)
 {
     struct want_options options = { .mirror = a->mirror, .host = a->options.host, .netns = a->options.netns, .tunnel_ip = a->options.tunnel_ip,
@@ -59,6 +78,7 @@ WAITS static int round_once(struct network_agent *a)
     a->spent = env_now(a->env) - from;
     if (job.want == NULL)
         return -ENOMEM;
+    apply_tap_requests(a, job.want);
     counter_inc(network_rounds);
     if (++a->rounds % DRAW_ROUNDS == 0)
         for (struct made *m = a->maker.made; m; m = m->next)
@@ -146,6 +166,24 @@ int network_agent_tap(struct network_agent *a, const char *port_id, int64_t dead
             continue;
         const char *why = port && a->trouble.text[0] ? a->trouble.text : port ? "it is still being made" : "it is not bound to this host";
         return error_set(err, rc, "port %s has no tap: %s", port_id, why);
+    }
+}
+
+int network_agent_guest_tap(struct network_agent *a, const char *port_id, bool multi_queue, int64_t deadline, struct network_tap *ret, struct error *err)
+{
+    for (;;) {
+        int rc = network_agent_tap(a, port_id, deadline, ret, err);
+        if (rc || port_of(a, port_id)->link->multi_queue == multi_queue)
+            return rc;
+        struct tap_request request = { a->tap_requests, ret->name, multi_queue }, **at = &a->tap_requests;
+        a->tap_requests = &request;
+        event_set(&a->news);
+        rc = waitq_wait(&a->moved, deadline);
+        while (*at != &request)
+            at = &(*at)->next;
+        *at = request.next;
+        if (rc)
+            return error_set(err, rc, "the tap of port %s does not get its queues", port_id);
     }
 }
 

@@ -39,6 +39,8 @@ struct network_tap {
     int64_t mtu;
 };
 WAITS int network_agent_tap(struct network_agent *agent, const char *port_id, int64_t deadline, struct network_tap *ret, struct error *err);
+/* The same, for a guest that is about to open it. A tap of the other mode is replaced: the kernel fixes the mode at creation. */
+WAITS int network_agent_guest_tap(struct network_agent *agent, const char *port_id, bool multi_queue, int64_t deadline, struct network_tap *ret, struct error *err);
 /* Lines for /metrics: what routers of this host counted under metering labels, up to ten seconds ago. */
 struct text;
 void network_agent_metrics(const struct network_agent *agent, struct text *text);

@@ -86,6 +86,8 @@ static bool needs_replacing(const struct maker *maker, const struct netlink_link
     for (const struct made *m = maker->made; m && want->kind == WANT_VETH; m = m->next)
         if (m->rewire && strcmp(m->name, want->inner) == 0)
             return true;
+    if (want->set_mode)
+        return is->multi_queue != want->multi_queue;
     return want->kind == WANT_VXLAN && (is->vni != want->vni || !ip_equal(is->local, want->local));
 }
 
@@ -110,7 +112,7 @@ static int drop_links(const struct maker *maker, struct scene *scene, const stru
 static int make_tap(const struct made *made, struct scene *scene, const struct want_link *want)
 {
     struct netlink_link tap;
-    int                 rc = netlink_tap_make(want->name);
+    int                 rc = want->multi_queue ? netlink_tap_make_multi_queue(want->name) : netlink_tap_make(want->name);
 
     if (rc || !made->auditing || (rc = netlink_link_get(scene->netlink, want->name, &tap)) != 0)
         return rc;
@@ -208,6 +210,7 @@ static int set_links(struct maker *maker, struct made *made, struct scene *scene
 {
     for (struct want_link *l = space->links; l; l = l->next) {
         const struct netlink_link *is = find_link(scene, l->name), *master = l->master[0] ? find_link(scene, l->master) : NULL;
+        l->multi_queue = is && is->multi_queue;
         made->rewire |= is == NULL && l->kind == WANT_END;
         if (is && l->kind == WANT_BRIDGE && !maker->netns)
             ignore_arp(l->name);

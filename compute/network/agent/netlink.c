@@ -183,6 +183,9 @@ static void read_kind(const struct nlattr *info, struct netlink_link *link)
     mnl_attr_for_each_nested(a, info) {
         if (mnl_attr_get_type(a) == IFLA_INFO_KIND)
             kind = mnl_attr_get_str(a);
+        if (mnl_attr_get_type(a) == IFLA_INFO_DATA && strcmp(kind, "tun") == 0)
+            mnl_attr_for_each_nested(detail, a)
+                link->multi_queue |= mnl_attr_get_type(detail) == IFLA_TUN_MULTI_QUEUE && mnl_attr_get_u8(detail);
         if (mnl_attr_get_type(a) != IFLA_INFO_DATA || strcmp(kind, "vxlan") != 0)
             continue;
         mnl_attr_for_each_nested(detail, a) {
@@ -592,9 +595,9 @@ int netlink_divert(struct netlink *n, int link, int wait)
 
 /* --- What netlink has no messages for. --- */
 
-int netlink_tap_make(const char *name)
+static int make_tap(const char *name, short flags)
 {
-    struct ifreq request = { .ifr_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR };
+    struct ifreq request = { .ifr_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR | flags };
     int          fd = open("/dev/net/tun", O_RDWR | O_CLOEXEC);
 
     if (fd < 0)
@@ -604,6 +607,9 @@ int netlink_tap_make(const char *name)
     close(fd);
     return rc;
 }
+
+int netlink_tap_make(const char *name) { return make_tap(name, 0); }
+int netlink_tap_make_multi_queue(const char *name) { return make_tap(name, IFF_MULTI_QUEUE); }
 
 int netlink_announce(const struct netlink_link *link, struct ip address)
 {

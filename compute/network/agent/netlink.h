@@ -17,7 +17,7 @@ struct netlink_link {
     int      index, master;           /* master 0: none. */
     uint32_t mtu;
     uint8_t  mac[6];
-    bool     up, carrier;
+    bool     up, carrier, multi_queue;
     bool     bridge, shaped;          /* shaped: it has the queue of netlink_limit(). */
     uint32_t vni;                     /* Of a VXLAN, */
     struct ip local;                  /* and its tunnel address. */
@@ -77,5 +77,6 @@ int netlink_flows_end(bool (*ends)(void *ctx, const struct netlink_flow *flow), 
 int netlink_announce(const struct netlink_link *link, struct ip address);
 /* A tap that stays when nobody has it open. 0 also when it is there. */
 int netlink_tap_make(const char *name);
+int netlink_tap_make_multi_queue(const char *name);
 
 #endif

@@ -17,6 +17,7 @@ struct network_agent {
     int64_t                      alive;     /* When the last sign of life was given; 0: none yet. */
     struct text                  meters;    /* Metrics of routers, since the last round. */
     struct error                 trouble;   /* Of the last round. */
+    struct tap_request          *tap_requests;
     struct event                 news;
     struct waitq                 moved;     /* A round ended. */
     struct task_group            tasks;

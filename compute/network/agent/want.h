@@ -40,6 +40,7 @@ struct want_link {
     enum want_kind    kind;
     bool              up;
     bool              failed;               /* Of the maker: it carries no frames. */
+    bool              set_mode, multi_queue;   /* Of a tap. Without 'set_mode' it keeps its mode, which the maker writes here. */
     uint32_t          mtu, vni;
     uint8_t           mac[6];               /* Zeros: any. */
     char              inner[WANT_NAME_MAX], inner_name[NETWORK_NIC_MAX];   /* Of WANT_VETH; inner "": the machine's own namespace. */

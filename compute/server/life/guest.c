@@ -92,7 +92,7 @@ int life_guest_nic(struct work *w, const struct machine *m, const char *port_id,
         return -ENOMEM;
     if (m->multiqueue && (m->vif_model == NULL || strcmp(m->vif_model, "virtio") == 0))
         queues = m->guest.vcpus < NIC_QUEUES_MAX ? m->guest.vcpus : NIC_QUEUES_MAX;
-    int rc = network_agent_tap(w->nova->host.network, port_id, deadline, tap, w->err);
+    int rc = network_agent_guest_tap(w->nova->host.network, port_id, queues > 1, deadline, tap, w->err);
     *ret = (struct guest_nic) { .tap = tap->name, .mac = tap->mac, .mtu = (uint32_t)tap->mtu, .model = m->vif_model, .queues = queues };
     return rc;
 }
