@@ -43,7 +43,7 @@ class Guest:
 
 def make_server(cloud, nova):
     """A server without a network; whether a host takes it does not matter here."""
-    image = Api(cloud).image(b'x' * 512, min_disk=0)['id']
+    image = Api(cloud).image(b'x' * 512, min_disk=0, os_shutdown_timeout='0')['id']
     status, _ = nova.call('POST', '/v2.1/os-keypairs', {'keypair': {'name': 'k', 'public_key': KEY}})
     check(status == 200, status)
     flavor = nova.ok(200, 'POST', '/v2.1/flavors', {'flavor': {'name': 'tiny', 'ram': 64, 'vcpus': 1, 'disk': 1}})['flavor']['id']

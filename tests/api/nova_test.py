@@ -268,7 +268,7 @@ def test_lists(admin, demo, disk):
                              ('marker=' + ids['mail'], ['web-2', 'web-1']), ('host=moon', ['mail', 'web-2', 'web-1']), ('moon=1&limit=2', ['mail', 'web-2']), ('limit=0', [])):
             check(found(query) == names, (query, found(query)))
         check(found('all_tenants=1&host=moon', admin) == [] and found('all_tenants=1&name=mail', admin) == ['mail'])
-        for query, status in (('name=(', 400), ('marker=moon', 400), ('limit=-1', 400), ('changes-since=x', 400), ('all_tenants=1', 403)):
+        for query, status in (('name=(', 400), ('name=(.%3F)%7B60%7D[XY]', 400), ('marker=moon', 400), ('limit=-1', 400), ('changes-since=x', 400), ('all_tenants=1', 403)):
             demo.ok(status, 'GET', '/servers?' + query)
         demo.ok(400, 'GET', '/servers?status=moon', version='2.38')
         demo.ok(400, 'GET', '/servers?moon=1', version='2.75')

@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """Requests refuse image properties and extra specs by name, and reserve volumes. The guest is one sector."""
 import concurrent.futures
+import json
 import os
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from cloud import Cloud, Report, check   # noqa: E402
+from guest_data_test import Guest   # noqa: E402
 from server_life_test import Lab, guest_vm, until   # noqa: E402
 
 report = Report()
@@ -67,6 +69,21 @@ def test_reservation(lab, server):
         check(delete(volume) == 202)
 
 
+def test_network_data(lab, server):
+    with report.test('network_data.json: routes and DNS servers are listed where DHCP does not give them'):
+        network = lab.api.ok(201, 'POST', '//v2.0/networks', {'network': {}}, service='network')['network']['id']
+        lab.api.ok(201, 'POST', '//v2.0/subnets', {'subnet': {
+            'network_id': network, 'cidr': '10.8.0.0/24', 'ip_version': 4, 'enable_dhcp': False,
+            'dns_nameservers': ['10.8.0.53'], 'host_routes': [{'destination': '10.7.0.0/16', 'nexthop': '10.8.0.9'}]}},
+            service='network')
+        for net_id in lab.network, network:
+            lab.api.ok(200, 'POST', '/servers/%s/os-interface' % server, {'interfaceAttachment': {'net_id': net_id}})
+        text = Guest(lab.cloud, server, lab.api.project).get('/openstack/latest/network_data.json')
+        dhcp, static = json.loads(text)['networks']
+        check(dhcp['routes'] == [] and static['services'] == [{'type': 'dns', 'address': '10.8.0.53'}], text)
+        check(static['routes'][1:] == [{'network': '10.7.0.0', 'netmask': '255.255.0.0', 'gateway': '10.8.0.9'}], text)
+
+
 def test_shutdown(lab, path):
     with report.test('shutdown: the cloud waits for os_shutdown_timeout and says so; a second signal forces'):
         with open(path, 'wb') as f:
@@ -92,6 +109,7 @@ def main():
         lab.reach(server, 'ACTIVE')
         test_refusals(lab, server, path)
         test_reservation(lab, server)
+        test_network_data(lab, server)
         lab.delete(server)
         test_shutdown(lab, path)
     report.exit()

@@ -7,9 +7,9 @@
 #include "compute/server/guest_data/guest_data.h"
 
 /* "10.0.0.0/24": its mask, or for IPv6 what its addresses have. */
-static void netmask(const struct neutron_address *a, char *out, size_t capacity)
+static void netmask(const struct neutron_address *a, const char *cidr, char *out, size_t capacity)
 {
-    const char *slash = a->cidr ? strchr(a->cidr, '/') : NULL;
+    const char *slash = cidr ? strchr(cidr, '/') : NULL;
     long        bits = slash ? strtol(slash + 1, NULL, 10) : 0;
     uint8_t     mask[16] = { 0 };
 
@@ -50,11 +50,16 @@ static json_t *address_json(const struct neutron_nic *nic, const struct neutron_
     if (a->version == 4 && a->dhcp)
         return json_pack("{s:s,s:s,s:s,s:s,s:[]}", "id", id, "type", type, "link", link, "network_id", nic->network_id, "routes");
     json_t *routes = json_array(), *services = json_array();
-    netmask(a, mask, sizeof mask);
+    netmask(a, a->cidr, mask, sizeof mask);
     add_dns_servers(services, a);
     if (a->gateway && a->gateway[0])
         json_array_append_new(routes, json_pack("{s:s,s:s,s:s}", "network", six ? "::" : "0.0.0.0", "netmask", six ? "::" : "0.0.0.0", "gateway",
                                                 a->gateway));
+    for (const char *const *route = a->routes; route && route[0]; route += 2) {
+        char route_mask[64];
+        netmask(a, route[0], route_mask, sizeof route_mask);
+        json_array_append_new(routes, json_pack("{s:s%,s:s,s:s}", "network", route[0], strcspn(route[0], "/"), "netmask", route_mask, "gateway", route[1]));
+    }
     return json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:o,s:o}", "id", id, "type", type, "link", link, "network_id", nic->network_id, "ip_address", a->ip,
                      "netmask", mask, "routes", routes, "services", services);
 }
