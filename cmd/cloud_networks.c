@@ -34,8 +34,8 @@ static struct prefix external_subnet(const struct cloud_plan *plan)
     struct prefix prefix = { .first.version = 4, .bits = 24 };
     uint32_t      number = plan->port_base ? plan->port_base / PORTS : KNOWN;
 
-    for (int tries = 0; tries < COUNT; tries++) {
-        prefix.first.number = FIRST + ((number + (uint32_t)tries) % COUNT << 8);
+    for (uint32_t tries = 0; tries < COUNT; tries++) {
+        prefix.first.number = FIRST + ((number + tries) % COUNT << 8);
         if (!is_taken(prefix))
             break;
     }
