@@ -7,6 +7,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from cloud import Cloud, Report, check   # noqa: E402
+from glance_test import Api   # noqa: E402
 from guest_data_test import Guest   # noqa: E402
 from server_life_test import Lab, guest_vm, until   # noqa: E402
 
@@ -25,6 +26,16 @@ def new_server(**fields):
 def mapping(source, uuid, boot_index=0, **more):
     return {'source_type': source, 'destination_type': 'volume', 'uuid': uuid, 'boot_index': boot_index,
             'volume_size': 1, **more}
+
+
+def test_host(lab):
+    with report.test('host: guests get its CPU model, and its reserved memory is in Placement'):
+        with open('/proc/%s/cmdline' % lab.guests()[0]) as f:
+            check('-cpu\0Nehalem' in f.read())
+        placement = Api(lab.cloud, rank=6)
+        provider, = placement.ok(200, 'GET', '/resource_providers')['resource_providers']
+        memory = placement.ok(200, 'GET', '/resource_providers/%s/inventories/MEMORY_MB' % provider['uuid'])
+        check(memory['reserved'] == 300, memory)
 
 
 def test_refusals(lab, server, path):
@@ -100,13 +111,14 @@ def test_shutdown(lab, path):
 
 
 def main():
-    with Cloud() as cloud:
+    with Cloud('--virt-type', 'qemu', '--cpu-model', 'Nehalem', '--reserved-memory', '300') as cloud:
         path = cloud.dir + '/small'
         with open(path, 'wb') as f:
             f.write(guest_vm.small_image())
         lab = Lab(cloud, path)
         server = lab.create(networks='none', config_drive=True)
         lab.reach(server, 'ACTIVE')
+        test_host(lab)
         test_refusals(lab, server, path)
         test_reservation(lab, server)
         test_network_data(lab, server)

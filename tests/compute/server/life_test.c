@@ -31,6 +31,31 @@ static void build__runs_with_all_that_it_has(void **state)
     close_world();
 }
 
+static void put_firmware(void *arg)
+{
+    assert_int_equal(control_put(world.process->control, SLICE("nova-firmware/" SERVER_ID(1)), SLICE("state"), NULL), 0);
+    ((struct request *)arg)->made = ((struct request *)arg)->done = true;
+}
+
+static void expect_no_firmware(void *arg)
+{
+    assert_int_equal(control_delete(world.process->control, SLICE("nova-firmware/" SERVER_ID(1)), NULL), -ENOENT);
+    ((struct request *)arg)->made = ((struct request *)arg)->done = true;
+}
+
+static void delete__takes_the_firmware_state_along(void **state)
+{
+    (void)state;
+    prepare();
+    request(create, (struct request) { .id = SERVER_ID(1) });
+    settle(SERVER_ID(1));
+    request(put_firmware, (struct request) { 0 });
+    request(ask, (struct request) { .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_DELETE });
+    settle(SERVER_ID(1));
+    request(expect_no_firmware, (struct request) { 0 });
+    close_world();
+}
+
 /* The same volume, with what is in the image. */
 static void rebuild__fills_the_volume_it_boots_from(void **state)
 {
@@ -440,6 +465,7 @@ static void guests__change_by_themselves(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(delete__takes_the_firmware_state_along),
         cmocka_unit_test(build__runs_with_all_that_it_has),
         cmocka_unit_test(rebuild__fills_the_volume_it_boots_from),
         cmocka_unit_test(shelve__what_cannot_come_back_stays),
