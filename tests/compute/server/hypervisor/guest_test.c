@@ -241,7 +241,7 @@ static void check_disks(struct fixture *f)
     assert_int_equal(truncate(path, GREW_BYTES), 0);
     start_nbd(f);
     OK(guest_refresh_disk(f->h, f->id, "data", GREW_BYTES, &err));
-    type(f, "echo now $(cat /sys/block/vdc/size)\n");
+    type(f, "date >~/now; sync; echo now $(cat /sys/block/vdc/size)\n");   /* The root disk reconnects here, not in a later check. */
     wait_console(f, "now 49152", SLOW_S);
 
     OK(guest_detach_disk(f->h, f->id, "data", &err));
