@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proxy/s3/call.h"
 #include "proxy/s3/log_record.h"
 #include "proxy/s3/token.h"
 
