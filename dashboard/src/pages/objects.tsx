@@ -19,7 +19,7 @@ const SEGMENT_MIN = 1024 * MIB, SEGMENTS_MAX = 1000, PAGE = 10000, LIST_MAX = 10
 function at(...names: string[]): string {
     // Either would address something else: the parent, or an object in another container.
     if (names.includes('') || names[0]?.includes('/')) throw new ApiError(0, t('badName'), '')
-    return swiftPath(session.value!.services['object-store'], ...names)
+    return swiftPath(session.value!.services['object-store']!, ...names)
 }
 
 // Routes have no empty parts, so this stands for the folder between the slashes of "a//b".
