@@ -11,7 +11,7 @@
 #include <stdio.h>
 
 #include "base/cli.h"
-#include "proxy/http/client.h"
+#include "base/http/client.h"
 
 enum {
     BENCH_CONCURRENCY_MAX = 4096,

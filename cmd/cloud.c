@@ -22,7 +22,7 @@
 #include "cmd/operator.h"
 #include "cmd/ring_file.h"
 #include "proxy/aws/web_keys.h"
-#include "proxy/http/metrics.h"
+#include "base/http/metrics.h"
 #include "proxy/s3/lifecycle_work.h"
 #include "proxy/s3/log_work.h"
 #include "proxy/s3/s3.h"

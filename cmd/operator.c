@@ -14,7 +14,7 @@
 #include "cmd/cluster_join.h"
 #include "cmd/ring_calls.h"
 #include "cmd/healing.h"
-#include "proxy/http/client.h"
+#include "base/http/client.h"
 
 #define SOCKET_NAME "operator.sock"
 enum { SOCKET_PATH_MAX = sizeof((struct sockaddr_un *)0)->sun_path, READ_BYTES = 64 * 1024 };

@@ -9,7 +9,7 @@
 
 #include "base/text.h"
 #include "control/internal.h"
-#include "proxy/http/client.h"
+#include "base/http/client.h"
 
 enum {
     ETCD_IDLE_MAX = 8,                      /* Connections kept for the next call. */

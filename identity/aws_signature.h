@@ -3,7 +3,7 @@
 #ifndef IDENTITY_AWS_SIGNATURE_H
 #define IDENTITY_AWS_SIGNATURE_H
 
-#include "proxy/http/http.h"
+#include "base/http/http.h"
 
 enum { SHA256_BYTES = 32, SHA256_HEX = 64, SHA1_BYTES = 20, AWS_SECRET_MAX = 256, AWS_SIGNATURE_MAX = 65 };
 

@@ -9,7 +9,7 @@
 #define IDENTITY_IDENTITY_H
 
 #include "control/store.h"
-#include "proxy/http/http.h"
+#include "base/http/http.h"
 
 enum {
     IDENTITY_ID_MAX = 65,           /* Bytes with NUL: 32 hex, or a chosen id such as "default". */

@@ -6,7 +6,7 @@
 
 #include "base/log.h"
 #include "compute/image/import.h"
-#include "proxy/http/fetch.h"
+#include "base/http/fetch.h"
 
 enum { IMPORTS_AT_ONCE = 4, IMPORT_TRIES_MAX = 4, IMPORT_REDIRECTS_MAX = 10, IMPORT_DOWNLOAD_MAX_S = 48 * 3600 };
 #define REGION "RegionOne"

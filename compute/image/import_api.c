@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "compute/image/import.h"
-#include "proxy/http/fetch.h"
+#include "base/http/fetch.h"
 
 /* --- What is wanted. --- */
 

@@ -7,7 +7,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "proxy/http/fetch.h"
+#include "base/http/fetch.h"
 
 struct provider {
     char        *issuer;             /* NULL: free. */

@@ -26,7 +26,7 @@
 #include "control/txn.h"
 #include "identity/policy.h"
 #include "proto/rest.pb-c.h"
-#include "proxy/http/http.h"
+#include "base/http/http.h"
 
 enum {
     REST_BODY_MAX = 114688,        /* Bytes, as Nova's and Cinder's. */

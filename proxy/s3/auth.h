@@ -7,7 +7,7 @@
 #define PROXY_S3_AUTH_H
 
 #include "identity/aws_signature.h"
-#include "proxy/http/http.h"
+#include "base/http/http.h"
 #include "proxy/s3/code.h"
 
 enum {

@@ -1,5 +1,5 @@
 /* proxy/s3/docs_lists.c - documents that are lists: tags, objects to delete, parts to complete; see docs.h. */
-#include "proxy/http/http.h"
+#include "base/http/http.h"
 #include "proxy/s3/docs.h"
 
 static int malformed(struct error *err)

@@ -1,7 +1,7 @@
 /* proxy/s3/lifecycle.c - see lifecycle.h. */
 #include "proxy/s3/lifecycle.h"
 
-#include "proxy/http/http.h"
+#include "base/http/http.h"
 #include "proxy/object/object.h"
 
 static const uint64_t day_us = 86400ull * 1000000;

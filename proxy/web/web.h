@@ -9,7 +9,7 @@
 #ifndef PROXY_WEB_WEB_H
 #define PROXY_WEB_WEB_H
 
-#include "proxy/http/http.h"
+#include "base/http/http.h"
 
 enum { WEB_SERVICES_MAX = 16, WEB_FORM_MAX = 8 * 1024 };
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/env_kernel.h"
-#include "proxy/http/http.h"
+#include "base/http/http.h"
 
 enum { UNIT_BYTES = 256 * 1024 };
 

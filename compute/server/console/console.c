@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "compute/server/hypervisor/hypervisor.h"
 #include "compute/server/private.h"
-#include "proxy/http/websocket.h"
+#include "base/http/websocket.h"
 
 enum { TOKEN_BYTES = 24, EXPIRED_AT_ONCE = 16, CONNECT_MS = 5000 };
 

@@ -7,7 +7,7 @@
 #include "control/txn.h"
 #include "identity/identity.h"
 #include "proto/placement.pb-c.h"
-#include "proxy/http/http.h"
+#include "base/http/http.h"
 
 struct placement;
 struct rest_api;

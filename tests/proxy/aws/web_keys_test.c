@@ -3,7 +3,7 @@
 
 #include "base/env_kernel.h"
 #include "base/log.h"
-#include "proxy/http/http.h"
+#include "base/http/http.h"
 #include "tests/lib/test.h"
 
 enum { ALL = WEB_KEYS_WAITING_MAX + 2 };   /* Who asks, who waits, and one more. */

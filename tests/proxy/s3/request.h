@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "proxy/http/private.h"
+#include "base/http/private.h"
 #include "proxy/s3/auth.h"
 #include "tests/lib/test.h"
 

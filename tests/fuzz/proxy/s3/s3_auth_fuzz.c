@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/http/private.h"
+#include "base/http/private.h"
 #include "proxy/s3/auth.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
