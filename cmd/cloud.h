@@ -17,7 +17,7 @@
 #include "base/env.h"
 #include "control/store.h"
 #include "proxy/s3/s3.h"
-#include "storage/policy.h"
+#include "storage/device/policy.h"
 
 enum {
     CLOUD_DEVICES_MAX = 1024, CLOUD_NODES_MAX = 256, CLOUD_PART_POWER = 10, CLOUD_PART_POWER_JOINED = 13,

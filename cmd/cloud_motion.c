@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "cmd/cloud_private.h"
 #include "control/steward.h"
-#include "storage/row_move.h"
+#include "storage/row/row_move.h"
 
 enum { JUDGE_MS = 1000, TELL_MS = 5000 };
 

@@ -34,7 +34,7 @@ struct node_view {
     char     version[NODE_VERSION_MAX];
     uint32_t features;               /* Bits, enum node_feature; of its last answer. */
 };
-enum node_feature { NODE_PIECES = 1 /* storage/row_pieces.h */, NODE_RINGS_GROW = 2 /* Their part power. */ };
+enum node_feature { NODE_PIECES = 1 /* storage/row/row_pieces.h */, NODE_RINGS_GROW = 2 /* Their part power. */ };
 enum { NODE_FEATURES = NODE_PIECES | NODE_RINGS_GROW };
 /* Does every node of the plan have the feature? One that has not answered since this process began may not. */
 bool cluster_all_have(const struct cloud *cloud, enum node_feature feature);

@@ -4,9 +4,9 @@
 
 #include "cmd/cloud_private.h"
 #include "cmd/cluster_members.h"
-#include "storage/blob_store.h"
-#include "storage/disk_log.h"
-#include "storage/row_store.h"
+#include "storage/blob/blob_store.h"
+#include "storage/disk_log/disk_log.h"
+#include "storage/row/row_store.h"
 
 enum { HOLDS_CALL_MS = 10000, HOLDS_BATCH = 512 };
 

@@ -1,4 +1,4 @@
-/* cmd/healing.h - how operators see and steer what keeps blobs whole: repair (storage/mend.h) and scrubbing (storage/scrub.h).
+/* cmd/healing.h - how operators see and steer what keeps blobs whole: repair (storage/repair/mend.h) and scrubbing (storage/repair/scrub.h).
  *
  * What they say counts for the whole cluster: it is kept in the control store ("healing"), where every process that has devices follows
  * it. What they see is gathered from all of them. */

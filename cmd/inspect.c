@@ -16,10 +16,10 @@
 #include "cmd/cluster.h"
 #include "cmd/commands.h"
 #include "proto/object.pb-c.h"
-#include "storage/blob_store_private.h"
-#include "storage/disk_log.h"
-#include "storage/journal_format.h"
-#include "storage/row_record.h"
+#include "storage/blob/blob_store_private.h"
+#include "storage/disk_log/disk_log.h"
+#include "storage/device/journal_format.h"
+#include "storage/row/row_record.h"
 
 struct inspection {
     const char *what, *path, *arg1, *arg2;

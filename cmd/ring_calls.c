@@ -8,7 +8,7 @@
 #include "cmd/cloud_private.h"
 #include "control/steward.h"
 #include "ring/builder.h"
-#include "storage/row_move.h"
+#include "storage/row/row_move.h"
 
 enum { RINGS_MAX = POLICIES_MAX + CLOUD_INDEX_RINGS_MAX, KEY_MAX = STEWARD_NAME_MAX + 32 };
 

@@ -22,7 +22,7 @@
 #include "base/log.h"
 #include "cmd/commands.h"
 #include "sim/scenario.h"
-#include "storage/mutant.h"
+#include "storage/device/mutant.h"
 
 enum {
     JOBS_MAX = 256,

@@ -8,8 +8,8 @@
 #include "base/record.h"
 #include "control/store.h"
 #include "proto/control.pb-c.h"
-#include "storage/journal.h"
-#include "storage/kv.h"
+#include "storage/device/journal.h"
+#include "storage/device/kv.h"
 
 enum {
     CONTROL_FORMAT = 1,

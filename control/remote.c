@@ -8,7 +8,7 @@
 
 #include "base/rpc.h"
 #include "control/internal.h"
-#include "storage/device.h"
+#include "storage/device/device.h"
 
 enum { RETRY_MS = 100, WATCH_GRACE_MS = 5000, CLOSE_TICK_MS = 500 };
 

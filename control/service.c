@@ -10,7 +10,7 @@
 #include "base/counter.h"
 #include "base/rpc.h"
 #include "control/internal.h"
-#include "storage/device.h"
+#include "storage/device/device.h"
 
 COUNTER(control_txn_duplicates, "Duplicated control transactions that were not run again.");
 

@@ -13,7 +13,7 @@
  *      '---- one is not wanted any more, -----'
  *            so all goes back
  *
- * A ring goes from joint to settled as a whole: replicas rely on it (storage/row_epoch.c). One process of the
+ * A ring goes from joint to settled as a whole: replicas rely on it (storage/row/row_epoch.c). One process of the
  * cluster is the steward, by a lease; each change is made on the condition that it still is. Dying at any moment is
  * harmless: all it knows is in the store.
  *

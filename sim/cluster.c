@@ -14,11 +14,11 @@
 #include "sim/moves.h"
 #include "sim/motion.h"
 #include "sim/objects.h"
-#include "storage/gc.h"
-#include "storage/mend.h"
-#include "storage/row_record.h"
-#include "storage/row_rings.h"
-#include "storage/scrub.h"
+#include "storage/gc/gc.h"
+#include "storage/repair/mend.h"
+#include "storage/row/row_record.h"
+#include "storage/row/row_rings.h"
+#include "storage/repair/scrub.h"
 
 /* --- Rings --- */
 

@@ -14,10 +14,10 @@
 #include "sim/env_sim.h"
 #include "sim/history.h"
 #include "sim/net_sim.h"
-#include "storage/blob.h"
-#include "storage/device.h"
-#include "storage/row.h"
-#include "storage/row_cache.h"
+#include "storage/blob/blob.h"
+#include "storage/device/device.h"
+#include "storage/row/row.h"
+#include "storage/row/row_cache.h"
 
 enum {
     CLUSTER_NODES_MAX = 16,

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/counter.h"
-#include "storage/mutant.h"
+#include "storage/device/mutant.h"
 
 COUNTER(sim_syncs_failed, "Simulator: syncs that failed.");
 

@@ -1,10 +1,10 @@
-/* sim/kv_sim.h - the index of a simulated device: storage/kv.h's contract at its
+/* sim/kv_sim.h - the index of a simulated device: storage/device/kv.h's contract at its
  * weakest. After a crash the content is that of a prefix of the batches, chosen
  * by chance, but never less than the last completed flush. */
 #ifndef SIM_KV_SIM_H
 #define SIM_KV_SIM_H
 
-#include "storage/kv.h"
+#include "storage/device/kv.h"
 
 struct drive;
 /* All keys that begin with this byte are gone, as if they had never been there. Nobody has the index open. */

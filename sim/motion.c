@@ -9,8 +9,8 @@
 #include "base/counter.h"
 #include "sim/kv_sim.h"
 #include "sim/objects_workload.h"
-#include "storage/blob_store_private.h"
-#include "storage/mend.h"
+#include "storage/blob/blob_store_private.h"
+#include "storage/repair/mend.h"
 
 COUNTER(sim_rings_changed, "Simulator: rings of storage policies set in motion.");
 COUNTER(sim_rings_settled, "Simulator: rings settled after everything had moved.");

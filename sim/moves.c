@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "storage/row_move.h"
+#include "storage/row/row_move.h"
 
 COUNTER(sim_moves, "Simulator: changes of a ring that were carried through.");
 COUNTER(sim_moves_undone, "Simulator: changes of a ring that were given up half-way.");

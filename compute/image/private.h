@@ -17,7 +17,7 @@
 #include "proto/image.pb-c.h"
 #include "proxy/block/api/images.h"
 #include "proxy/rest/rest.h"
-#include "storage/policy.h"
+#include "storage/device/policy.h"
 
 enum glance_kind { IMAGE = REST_KINDS, TRASH, TASK, METADEF, GLANCE_KINDS };
 

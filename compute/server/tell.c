@@ -5,7 +5,7 @@
 
 #include "compute/server/hypervisor/hypervisor.h"
 #include "compute/server/server.h"
-#include "storage/device.h"
+#include "storage/device/device.h"
 
 enum { TELL_S = 60, PIECE_BYTES = 1024 * 1024 };
 

@@ -9,7 +9,7 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/block/private.h"
-#include "storage/mutant.h"
+#include "storage/device/mutant.h"
 
 COUNTER(disk_checkpoints, "Checkpoints of virtual disks.");
 COUNTER(disk_checkpoints_failed, "Checkpoints that failed and are tried again.");

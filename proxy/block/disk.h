@@ -7,8 +7,8 @@
 #ifndef PROXY_BLOCK_DISK_H
 #define PROXY_BLOCK_DISK_H
 
-#include "storage/blob.h"
-#include "storage/disk_log.h"
+#include "storage/blob/blob.h"
+#include "storage/disk_log/disk_log.h"
 
 enum {
     DISK_BLOCK = 4096, DISK_SECTOR = 512,

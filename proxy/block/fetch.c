@@ -1,7 +1,7 @@
 /* proxy/block/fetch.c - bytes of segments: from one device at first, and, when they are not what they must be, by all means. */
 #include "base/counter.h"
 #include "proxy/block/private.h"
-#include "storage/hash.h"
+#include "storage/device/hash.h"
 
 COUNTER(disk_reads_repeated, "Reads of segments that one device alone could not answer rightly.");
 

@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "storage/blob.h"
+#include "storage/blob/blob.h"
 
 enum {
     BLOCK_BYTES = 4096,

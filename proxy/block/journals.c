@@ -1,4 +1,4 @@
-/* proxy/block/journals.c - a disk's journals on LOG_COPIES devices (storage/disk_log.h), as its writer uses them.
+/* proxy/block/journals.c - a disk's journals on LOG_COPIES devices (storage/disk_log/disk_log.h), as its writer uses them.
  *
  * A batch is durable when all of them have it. So one that refuses this writer's epoch is enough to stop him, and any one of them
  * that is left has everything that was acknowledged. When one is lost, all that was committed is packed into segments, the head
@@ -8,7 +8,7 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/block/private.h"
-#include "storage/mutant.h"
+#include "storage/device/mutant.h"
 
 COUNTER(disk_journals_replaced, "Times that a virtual disk went on with journals on other devices.");
 

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "proxy/block/private.h"
-#include "storage/mutant.h"
+#include "storage/device/mutant.h"
 
 enum { SNAPSHOT_TRIES = 3 };
 

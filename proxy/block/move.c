@@ -7,7 +7,7 @@
 
 #include "base/counter.h"
 #include "proxy/block/private.h"
-#include "storage/mutant.h"
+#include "storage/device/mutant.h"
 
 COUNTER(disk_blocks_moved, "Blocks that were copied into other segments.");
 COUNTER(disk_blocks_not_moved, "Of these, blocks that were written meanwhile.");

@@ -9,7 +9,7 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/block/private.h"
-#include "storage/mutant.h"
+#include "storage/device/mutant.h"
 
 COUNTER(disk_opens, "Disks opened for writing.");
 COUNTER(disk_recoveries, "Of these, disks whose last writer had not closed them.");

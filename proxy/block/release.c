@@ -8,7 +8,7 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/block/private.h"
-#include "storage/mutant.h"
+#include "storage/device/mutant.h"
 
 COUNTER(disk_segments_released, "Segments of virtual disks deleted because nothing needs them.");
 

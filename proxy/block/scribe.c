@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "proxy/block/private.h"
-#include "storage/hash.h"
+#include "storage/device/hash.h"
 
 void scribe_done(struct scribe *w)
 {

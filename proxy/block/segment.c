@@ -3,7 +3,7 @@
 
 #include "base/counter.h"
 #include "proxy/block/private.h"
-#include "storage/hash.h"
+#include "storage/device/hash.h"
 
 COUNTER(disk_segments, "Segments that virtual disks stored.");
 COUNTER(disk_segments_narrow, "Of these, segments with fewer data fragments than their policy says, because devices are missing.");

@@ -1,4 +1,4 @@
-/* proxy/block/stray.c - rows of virtual disks that are gone (storage/gc_stray.c asks).
+/* proxy/block/stray.c - rows of virtual disks that are gone (storage/gc/gc_stray.c asks).
  *
  * A disk's head is its first row and the last one to go. What is found without it was written by somebody who did not know yet that
  * the disk had been deleted; garbage collection then deletes the blobs that it named. */

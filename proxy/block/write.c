@@ -4,7 +4,7 @@
  * of blocks are read, changed and written whole; meanwhile nobody else writes these blocks. */
 #include "base/counter.h"
 #include "proxy/block/private.h"
-#include "storage/mutant.h"
+#include "storage/device/mutant.h"
 
 COUNTER(disk_writes, "Writes to virtual disks.");
 COUNTER(disk_write_bytes, "Bytes written to virtual disks.");

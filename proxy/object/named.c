@@ -4,7 +4,7 @@
  * row, then the head, then a version's row; and a version that comes back to the head keeps its row. So looking in that
  * order misses nothing. */
 #include "proxy/object/upload.h"
-#include "storage/mutant.h"
+#include "storage/device/mutant.h"
 
 static bool value_names(const Rs__RowValue *value, struct slice blob, bool group)
 {

@@ -2,7 +2,7 @@
  * beneath the Swift and S3 dialects. Knows nothing of HTTP, so that the
  * simulator calls it directly.
  *
- * Rows (storage/row.h). The account's shard id is a hash of its name; its rows,
+ * Rows (storage/row/row.h). The account's shard id is a hash of its name; its rows,
  * on the widest index ring of the policies, are the containers: name ->
  * ContainerEntry {container id, policy}; row "" has the account's metadata. A
  * container's shard id is its id; the row "" of that shard is its configuration
@@ -34,7 +34,7 @@
 #include "base/record.h"
 #include "proto/object.pb-c.h"
 #include "proxy/object/crypt_keys.h"
-#include "storage/blob.h"
+#include "storage/blob/blob.h"
 
 enum {
     ACCOUNT_NAME_MAX = 256, CONTAINER_NAME_MAX = 256, OBJECT_NAME_MAX = 1024,   /* Bytes, as Swift's. */
@@ -466,7 +466,7 @@ struct object_move {
 WAITS int object_move(struct object_service *service, struct container *container, struct slice name,
                       const struct object_move *move, int64_t deadline, struct error *err);
 
-/* --- For garbage collection on nodes that have no object service (storage/gc.h). --- */
+/* --- For garbage collection on nodes that have no object service (storage/gc/gc.h). --- */
 /* Does some row name this extent? 'name': the row that named it, or was to. */
 WAITS int object_rows_name(struct row_client *rows, const struct shard *shard, struct slice name,
                            const Rs__Extent *extent, int64_t deadline, bool *ret_named);

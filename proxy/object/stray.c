@@ -1,4 +1,4 @@
-/* proxy/object/stray.c - hidden rows that a writer has left which died between two steps (storage/gc_stray.c asks):
+/* proxy/object/stray.c - hidden rows that a writer has left which died between two steps (storage/gc/gc_stray.c asks):
  *
  *   an archived null version   another one has its place, but who wrote that did not get to erasing it
  *   a version's own row        copied from a head that was not replaced then: its bytes count twice

@@ -20,7 +20,7 @@
 #include "proxy/object/checksum.h"
 #include "proxy/object/put_private.h"
 #include "proxy/object/upload.h"
-#include "storage/mutant.h"
+#include "storage/device/mutant.h"
 
 COUNTER(upload_completed, "Multipart uploads that became objects.");
 COUNTER(upload_resumed, "Completions of uploads that another call had decided.");

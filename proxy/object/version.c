@@ -3,7 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
-#include "storage/mutant.h"
+#include "storage/device/mutant.h"
 
 COUNTER(version_archived, "Versions copied to rows of their own before they were replaced.");
 COUNTER(version_contended, "Tries of a change that met another change of the same object.");

@@ -11,8 +11,8 @@
 #include "base/counter.h"
 #include "base/env_kernel.h"
 #include "base/log.h"
-#include "storage/blob.h"
-#include "storage/device.h"
+#include "storage/blob/blob.h"
+#include "storage/device/device.h"
 
 enum { DEVICES = 6 };
 

@@ -11,7 +11,7 @@
 #include "base/counter.h"
 #include "base/env_kernel.h"
 #include "proto/storage.pb-c.h"
-#include "storage/disk_log.h"
+#include "storage/disk_log/disk_log.h"
 
 enum { DEVICES = 3, TIMES_MAX = 1 << 20 };
 

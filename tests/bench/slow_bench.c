@@ -12,7 +12,7 @@
 #include "base/rpc_private.h"
 #include "proto/blob.pb-c.h"
 #include "proto/row.pb-c.h"
-#include "storage/blob.h"
+#include "storage/blob/blob.h"
 #include "tests/lib/row_cluster.h"
 
 enum { ROWS = 2000, BLOBS = 500, BLOB_BYTES = 65536 };

@@ -6,7 +6,7 @@
 #include "base/env_kernel.h"
 #include "base/log.h"
 #include "control/store.h"
-#include "storage/kv.h"
+#include "storage/device/kv.h"
 #include "tests/lib/test.h"
 
 struct fixture {

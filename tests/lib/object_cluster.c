@@ -1,7 +1,7 @@
 /* tests/lib/object_cluster.c - see object_cluster.h. */
 #include "tests/lib/object_cluster.h"
 
-#include "storage/blob_store.h"
+#include "storage/blob/blob_store.h"
 #include "tests/lib/test.h"
 
 static const struct slice account = { (const uint8_t *)"AUTH_test", 9 };

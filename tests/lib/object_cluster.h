@@ -3,7 +3,7 @@
 #define TESTS_LIB_OBJECT_CLUSTER_H
 
 #include "proxy/object/service.h"
-#include "storage/gc.h"
+#include "storage/gc/gc.h"
 #include "tests/lib/row_cluster.h"
 
 struct object_cluster {

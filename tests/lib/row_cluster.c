@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "storage/row_store_private.h"
+#include "storage/row/row_store_private.h"
 
 #define MUST(condition)                                                                            \
     do {                                                                                           \

@@ -4,9 +4,9 @@
 #define TESTS_LIB_ROW_CLUSTER_H
 
 #include "base/env_kernel.h"
-#include "storage/device.h"
-#include "storage/row.h"
-#include "storage/row_store.h"
+#include "storage/device/device.h"
+#include "storage/row/row.h"
+#include "storage/row/row_store.h"
 
 enum { CLUSTER_DEVICES_MAX = 8 };
 

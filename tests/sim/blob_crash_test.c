@@ -9,7 +9,7 @@
 
 #include "sim/env_sim.h"
 #include "sim/kv_sim.h"
-#include "storage/blob_store.h"
+#include "storage/blob/blob_store.h"
 #include "tests/lib/test.h"
 
 enum { SEEDS = 300, LIVES = 4, BLOBS_MAX = 400, SIZE = 3000,

@@ -9,7 +9,7 @@
 #include "base/counter.h"
 #include "sim/env_sim.h"
 #include "sim/kv_sim.h"
-#include "storage/disk_log.h"
+#include "storage/disk_log/disk_log.h"
 #include "tests/lib/test.h"
 
 enum { SEEDS = 300, LIVES = 8, DISKS = 4, BATCH_MAX = 9000, PAGES = 16 };

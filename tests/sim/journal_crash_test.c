@@ -9,7 +9,7 @@
 
 #include "base/bytes.h"
 #include "sim/env_sim.h"
-#include "storage/journal.h"
+#include "storage/device/journal.h"
 #include "tests/lib/test.h"
 
 enum { SEEDS = 400, LIVES = 8, RECORD_MAX = 6000 };

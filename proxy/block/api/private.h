@@ -15,7 +15,7 @@
 #include "proto/cinder.pb-c.h"
 #include "proxy/block/api/cinder.h"
 #include "proxy/rest/rest.h"
-#include "storage/policy.h"
+#include "storage/device/policy.h"
 
 enum cinder_kind { VOLUME = REST_KINDS, SNAPSHOT, TYPE, QOS, DEFAULT_TYPE, SERVICE, ATTACHMENT, TRANSFER, MESSAGE, BACKUP, GROUP_TYPE,
                    GROUP, GROUP_SNAPSHOT, CINDER_KINDS };

@@ -13,7 +13,7 @@
 enum {
     NBD_GATHER_PIECES = 64,              /* Of one write to the socket, ... */
     NBD_GATHER_BYTES = 128 * 1024,       /* ... which the loop does itself up to this size. */
-    NBD_PAYLOAD_BYTES = 1024 * 1024,     /* Buffers of long payloads: whole chunks of blobs (storage/blob.h). */
+    NBD_PAYLOAD_BYTES = 1024 * 1024,     /* Buffers of long payloads: whole chunks of blobs (storage/blob/blob.h). */
     NBD_SHARE_MIN = 1024 * 1024,         /* Of NBD_MEMORY_MAX for a connection. */
     NBD_SHARE_MAX = 64 * 1024 * 1024,
     NBD_EXTENTS_MAX = 1024               /* In a reply of BLOCK_STATUS. */

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/bytes.h"
-#include "storage/disk_log_private.h"
+#include "storage/disk_log/disk_log_private.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

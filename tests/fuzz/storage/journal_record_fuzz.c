@@ -6,7 +6,7 @@
 #include <xxhash.h>
 
 #include "base/bytes.h"
-#include "storage/journal_format.h"
+#include "storage/device/journal_format.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/row.pb-c.h"
-#include "storage/row_record.h"
+#include "storage/row/row_record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

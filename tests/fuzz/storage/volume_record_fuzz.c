@@ -6,7 +6,7 @@
 #include <xxhash.h>
 
 #include "base/bytes.h"
-#include "storage/volume_format.h"
+#include "storage/blob/volume_format.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,7 +5,7 @@
 
 #include "base/counter.h"
 #include "base/rng.h"
-#include "storage/blob_store.h"
+#include "storage/blob/blob_store.h"
 #include "tests/lib/disk_cluster.h"
 
 enum { MIB = 1024 * 1024, COMPRESSED = 0x100 /* With the policy. */ };

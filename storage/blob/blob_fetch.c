@@ -1,0 +1,176 @@
+/* storage/blob/blob_fetch.c - bytes as one device has them; see blob.h.
+ *
+ * One call, one read of the disk, no checksum: for callers who know each block's checksum themselves, and want one block, not
+ * the 64 KiB around it that the devices' checksums cover. Whatever goes wrong is a blob_reader's business. */
+#include <string.h>
+
+#include "base/counter.h"
+#include "storage/blob/blob_private.h"
+#include "storage/device/device.h"
+
+COUNTER(blob_fetches, "Ranges of blobs fetched for callers who verify them.");
+COUNTER(blob_fetches_failed, "Of these, ranges that did not come, or not soon.");
+
+enum {
+    LATE_MIN_MS = 30,                /* A device that takes longer, ... */
+    LATE_TIMES_USUAL = 8             /* ... and so many times the usual, is late. */
+};
+
+/* Where a byte of a blob is. */
+struct spot {
+    uint32_t segment, fragment, offset, room;
+};
+
+static struct spot spot_of(const struct blob_ref *b, uint32_t offset)
+{
+    struct blob_shape shape = { b->k, b->m, b->erasure ? EC_UNIT_BYTES : REPLICA_CHUNK_BYTES, b->erasure };
+    uint32_t          whole = shape_segment(&shape), begin = offset / whole * whole;
+    uint32_t          length = b->size - begin < whole ? b->size - begin : whole, chunk = shape_chunk(&shape, length);
+    struct spot       s = { .segment = offset / whole, .fragment = (offset - begin) / chunk, .offset = (offset - begin) % chunk };
+
+    s.room = chunk - s.offset;
+    if (s.room > b->size - offset)
+        s.room = b->size - offset;
+    return s;
+}
+
+uint32_t blob_fetch_room(const struct blob_ref *blob, uint32_t offset)
+{
+    return spot_of(blob, offset).room;
+}
+
+void blob_ref_extent(const struct blob_ref *blob, Rs__Extent *e)
+{
+    rs__extent__init(e);
+    e->blob = (ProtobufCBinaryData) { BLOB_ID_BYTES, (uint8_t *)(uintptr_t)blob->id };
+    e->size = blob->size;
+    e->policy = blob->policy;
+    e->k = blob->k;
+    e->m = blob->m;
+    e->erasure = blob->erasure;
+    e->unit = blob->erasure ? EC_UNIT_BYTES : REPLICA_CHUNK_BYTES;
+}
+
+/* Whom to ask: the fragment's device, or, of copies, a quick one, the nearer the better, not always the same. NULL: none is in service. */
+static const struct ring_device *choose(struct blob_client *client, const struct ring *ring, const struct blob_fetch *f,
+                                        uint32_t *io_fragment)
+{
+    const struct blob_directory *d = &client->directory;
+    const struct ring_device    *best = NULL;
+    struct ring_set              set;
+    uint32_t                     copies = f->blob.erasure ? 1 : f->blob.k + f->blob.m, first = *io_fragment;
+    int                          best_rank = -1;
+
+    ring_lookup(ring, ring_partition(ring, slice_of(f->blob.id, BLOB_ID_BYTES)), &set);
+    if (!f->blob.erasure)
+        first = (uint32_t)((f->offset / BUF_ALIGN * UINT64_C(0x9E3779B97F4A7C15)) >> 32) % copies;
+    for (uint32_t i = 0; i < copies && best_rank < 3; i++) {
+        uint32_t                  slot = f->blob.erasure ? first : (first + i) % copies;
+        uint16_t                  id = slot < set.count ? set.device[slot] : RING_NONE;
+        const struct ring_device *device = id == RING_NONE ? NULL : ring_device(ring, id);
+
+        if (!device || !d->device_up(d->ctx, id))
+            continue;
+        int rank = pace_slow(client->paces, id) ? 0 : blob_far(client, device) ? 1 : device->node != rpc_node(client->rpc) ? 2 : 3;
+        if (rank <= best_rank)
+            continue;
+        best = device;
+        best_rank = rank;
+        *io_fragment = slot;
+    }
+    return best;
+}
+
+static int ask(struct blob_client *client, struct rpc_fan *fan, uint32_t tag, const struct blob_fetch *f)
+{
+    const struct ring        *ring = client->directory.ring(client->directory.ctx, f->blob.policy);
+    struct spot               spot = spot_of(&f->blob, f->offset);
+    const struct ring_device *device = ring ? choose(client, ring, f, &spot.fragment) : NULL;
+    struct rpc_message       *message;
+    Rs__BlobRead             *head;
+    uint8_t                  *id;
+
+    if (!device)
+        return -E_UNAVAILABLE;
+    if (f->blob.erasure && !blob_far(client, device) && pace_slow(client->paces, device->id))
+        return -ETIMEDOUT;   /* It would be late: the caller has the others' fragments decoded. */
+    if (f->size == 0 || f->size > spot.room)
+        return -EINVAL;
+    message = rpc_message_new();
+    head = message ? arena_new(&message->arena, Rs__BlobRead) : NULL;
+    id = head ? arena_alloc(&message->arena, BLOB_ID_BYTES) : NULL;
+    if (!id) {
+        rpc_message_unref(message);
+        return -ENOMEM;
+    }
+    memcpy(id, f->blob.id, BLOB_ID_BYTES);
+    rs__blob_read__init(head);
+    head->device = device->id;
+    head->blob = (ProtobufCBinaryData) { BLOB_ID_BYTES, id };
+    head->fragment = spot.fragment;
+    head->segment = spot.segment;
+    head->offset = spot.offset;
+    head->size = f->size;
+    head->unverified = true;
+    message->head = &head->base;
+    rpc_fan_send(fan, tag, device->node, METHOD_BLOB_READ, ring_epoch(ring), message);
+    rpc_message_unref(message);
+    return 0;
+}
+
+/* A transport may have cut the payload. */
+static int take(const struct rpc_message *message, uint32_t size, struct buf_part *ret_part)
+{
+    struct buf *buf;
+    uint32_t    at = 0;
+
+    if (!message || message->payload_bytes != size)
+        return -E_CORRUPT;
+    if (message->parts_count == 1) {
+        *ret_part = message->parts[0];
+        buf_ref(ret_part->buf);
+        return 0;
+    }
+    buf = buf_new(size);
+    if (!buf)
+        return -ENOMEM;
+    for (uint32_t i = 0; i < message->parts_count; i++) {
+        struct slice s = buf_part_slice(&message->parts[i]);
+
+        memcpy(buf->data + at, s.data, s.size);
+        at += (uint32_t)s.size;
+    }
+    *ret_part = (struct buf_part) { buf, 0, size };
+    return 0;
+}
+
+WAITS void blob_fetch(struct blob_client *client, struct blob_fetch *fetch, uint32_t count, int64_t deadline)
+{
+    const struct rpc_reply *reply;
+    struct rpc_fan          fan;
+    int64_t                 begun = env_now(client->env), late = begun + LATE_MIN_MS * NS_PER_MS;
+
+    if (late < begun + LATE_TIMES_USUAL * client->fetch_ns)
+        late = begun + LATE_TIMES_USUAL * client->fetch_ns;
+    if (late > deadline)
+        late = deadline;
+    rpc_fan_open(&fan, client->rpc, deadline);
+    for (uint32_t i = 0; i < count; i++) {
+        fetch[i].part = (struct buf_part) { 0 };
+        fetch[i].code = ask(client, &fan, i, &fetch[i]);
+        if (fetch[i].code == 0)
+            fetch[i].code = -ETIMEDOUT;   /* Until its answer. */
+    }
+    while (rpc_fan_next(&fan, late, &reply) == 0) {
+        struct blob_fetch *f = &fetch[reply->tag];
+
+        f->code = reply->code ? reply->code : take(reply->message, f->size, &f->part);
+        if (f->code == 0)
+            client->fetch_ns += (env_now(client->env) - begun - client->fetch_ns) / 8;
+    }
+    rpc_fan_close(&fan);
+    counter_add(blob_fetches, count);
+    for (uint32_t i = 0; i < count; i++)
+        if (fetch[i].code)
+            counter_inc(blob_fetches_failed);
+}

@@ -1,0 +1,124 @@
+/* storage/blob/blob_store.h - the chunks of blobs on one device.
+ *
+ * A chunk is written to a volume file, made durable by a sync, and then named in
+ * the index, in this order:
+ *
+ *   (none) -- write --> OPEN -- sync --> durable -- index --> STORED -- delete --> (dead space)
+ *
+ * The index (device->kv) is not journaled: what it may lack after a crash is
+ * found again by scanning the volumes from a checkpoint that is in every batch of
+ * the index. OPEN chunks live in memory only; when their writer does not come
+ * back they become dead space. Dead space is won back by compaction
+ * (storage/blob/blob_compact.c).
+ *
+ * Every call answers -E_DEVICE when the device is out of service, and takes it
+ * out of service on failed I/O. A chunk that can't be read, or whose checksum does
+ * not match, is quarantined instead: it is missing here from then on, and what is
+ * missing is written again (storage/repair/mend.h). Many of them condemn the device. */
+#ifndef STORAGE_BLOB_STORE_H
+#define STORAGE_BLOB_STORE_H
+
+#include "storage/device/device.h"
+#include "storage/blob/volume.h"
+
+enum {
+    BLOB_OPEN_MAX = 4096,              /* Fragments being written to one device. */
+    BLOB_CHUNKS_MAX = 1024,            /* Of one fragment: 64 MiB in segments of one or more units of 64 KiB. */
+    BLOB_IDLE_MS = 15 * 60 * 1000,     /* A writer that is silent for so long is gone. */
+    BLOB_FLUSH_BYTES = 128 * 1024 * 1024,   /* The index is flushed after so much: what a start may have to scan. */
+    BLOB_TICK_MS = 5000,               /* How often compaction and idle writers are looked at. */
+    COMPACT_BYTES_PER_S = 64 * 1024 * 1024,
+    COMPACT_BATCH_BYTES = 8 * 1024 * 1024,
+    QUARANTINE_TELL = 16,              /* So many rotten chunks in one life of the process: a line that says to replace the drive; ... */
+    QUARANTINE_MAX = 1024,             /* ... and so many take it out of service. */
+    LOST_MAX = 256                     /* Remembered for blob_store_lost(). */
+};
+
+struct blob_store;
+
+/* What a blob is stored as; kept beside the place of each chunk. 'k' 0: an early version wrote it, look at a chunk's header. */
+struct blob_kind {
+    uint8_t policy;   /* Index of its storage policy, and 1; 0: not known. */
+    uint8_t k, m;
+    bool    erasure;
+};
+
+/* Opens the volumes, scans what the index may lack, makes it durable. -E_CORRUPT. */
+WAITS int blob_store_open(struct device *device, uint64_t volume_bytes, struct blob_store **ret_store,
+                          struct error *err);
+WAITS struct blob_store *blob_store_close(struct blob_store *store);   /* No call may be in progress. NULL. */
+
+/* The record's name is borrowed for the call. Idempotent. With 'sync' as blob_store_sync() afterwards,
+ * for all chunks up to this one. -E_LIMIT, -EINVAL (payload and record differ), -ENOSPC, -E_OVERLOAD. */
+WAITS int blob_store_write(struct blob_store *store, const struct volume_record *record,
+                           const struct buf_part *parts, uint32_t count, bool sync);
+/* -ENOENT: not all chunks [0, chunks) were written to this device since it started. */
+WAITS int blob_store_sync(struct blob_store *store, const uint8_t blob[16], uint8_t fragment, uint32_t chunks);
+/* -ENOENT, -E_CORRUPT, -EINVAL (range). The part's reference is the caller's. */
+WAITS int blob_store_read(struct blob_store *store, const struct chunk_id *id, uint32_t offset, uint32_t size,
+                          struct buf_part *ret_part, struct volume_record *ret_record);
+/* The same bytes without verifying them, or whose they are: for callers who know what they must be. */
+WAITS int blob_store_peek(struct blob_store *store, const struct chunk_id *id, uint32_t offset, uint32_t size,
+                          struct buf_part *ret_part);
+WAITS int blob_store_delete(struct blob_store *store, const uint8_t blob[16], uint32_t *ret_chunks);
+
+/* What is stored of a blob, by fragment. */
+struct blob_stat {
+    uint32_t chunks[POLICY_FRAGMENTS_MAX];
+    uint64_t bytes[POLICY_FRAGMENTS_MAX];
+};
+WAITS int blob_store_stat(struct blob_store *store, const uint8_t blob[16], struct blob_stat *ret_stat);
+
+/* Ids of blobs of which something is stored here, from 'from' on, in their order; fewer than 'limit': the last. */
+WAITS int blob_store_walk(struct blob_store *store, const uint8_t from[16], uint32_t limit, uint8_t (*ret_blobs)[16],
+                          uint32_t *ret_count);
+
+/* What is stored of each fragment of the blobs from 'from' on, in the order of their ids; '*ret_more': there are others behind.
+ * 'limit' is more than POLICY_FRAGMENTS_MAX. */
+struct blob_held {
+    uint8_t          blob[16];
+    uint8_t          fragment;
+    struct blob_kind kind;
+    uint32_t         chunks, end;   /* How many, and behind the last one: when they differ, some are missing between. */
+    uint64_t         bytes;         /* On disk. */
+};
+WAITS int blob_store_survey(struct blob_store *store, const uint8_t from[16], uint32_t limit, struct blob_held *ret_held,
+                            uint32_t *ret_count, bool *ret_more);
+/* Of each blob a bit for every fragment of which all chunks [0, end) are stored here, and none is missing behind. The blobs are
+ * different ones. */
+WAITS int blob_store_holds(struct blob_store *store, const uint8_t (*blob)[16], const uint32_t *end, uint32_t count,
+                           uint32_t *ret_mask);
+/* Forgets one fragment; the others of the blob stay. */
+WAITS int blob_store_drop(struct blob_store *store, const uint8_t blob[16], uint8_t fragment);
+
+/* Chunks in the order of the index, from behind 'after' on; fewer than 'limit': those were the last. */
+WAITS int blob_store_list(struct blob_store *store, const struct chunk_id *after, uint32_t limit, struct chunk_id *ret_ids,
+                          uint32_t *ret_count);
+/* Takes one blob of which a chunk was quarantined since; false: there is none. */
+struct blob_lost {
+    uint8_t          blob[16];
+    struct blob_kind kind;
+};
+bool blob_store_lost(struct blob_store *store, struct blob_lost *ret_lost);
+
+/* The row that was to name the blob, and its shape, as its chunks say. The name is in the arena, empty when
+ * the chunk at hand does not tell (written by an early version). -ENOENT: nothing of it is stored here. */
+struct blob_owner {
+    uint8_t          shard[SHARD_ID_BYTES];
+    struct slice     name;
+    struct blob_kind kind;
+};
+WAITS int blob_store_owner(struct blob_store *store, const uint8_t blob[16], struct arena *arena,
+                           struct blob_owner *ret_owner);
+
+struct blob_usage {
+    uint64_t live_bytes, dead_bytes;
+    uint32_t volumes, open;
+    uint32_t quarantined;          /* Chunks since the process started. */
+};
+void blob_store_usage(const struct blob_store *store, struct blob_usage *ret_usage);
+
+/* Compacts one volume now, if one deserves it; '*ret_done' tells. For the store's own task, and tests. */
+WAITS int blob_store_compact(struct blob_store *store, bool *ret_done);
+
+#endif

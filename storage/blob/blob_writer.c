@@ -1,0 +1,664 @@
+/* storage/blob/blob_writer.c - cutting, encoding and sending a blob; see storage/blob/blob.h.
+ *
+ * Bytes gather in a stage (blob_segment.h). A full stage is a segment: a
+ * worker computes its checksums and parity, then each fragment's chunk goes out as
+ * a call; a task of its own does that for a segment, so that the next one can
+ * gather meanwhile. Segments in flight are a queue, settled in order. A blob's life:
+ *
+ *   FILLING -- full, or the end --> CLOSED -- all chunks answered --> SYNCING -- all answered --> STORED
+ *
+ * so that one blob of a large object syncs while the next one fills. A blob of one
+ * segment is written and synced by the same call, and while that lasts its bytes are
+ * still here: a fragment whose device fails, is full or leaves service goes to another
+ * device. Of a longer blob it is lost. */
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/counter.h"
+#include "base/log.h"
+#include "storage/blob/blob_segment.h"
+#include "storage/device/device.h"
+
+COUNTER(blob_writes, "Blobs written and acknowledged.");
+COUNTER(blob_write_copies_lost, "Copies or fragments dropped from a blob while it was written.");
+COUNTER(blob_write_moves, "Fragments that went to another device since theirs did not take them.");
+COUNTER(blob_write_deferred, "Fragments written in this region that belong in another one, and get there later.");
+COUNTER(blob_writes_failed, "Blob writers that failed.");
+
+enum {
+    SEGMENTS_IN_FLIGHT = 32,
+    RUNS_AT_ONCE = 2,                           /* Blobs of a writer that are not stored yet, besides the one filling. */
+    INLINE_BYTES = 16 * 1024,                   /* Smaller segments are hashed on the loop. */
+    CHUNK_WAIT_MS = 30 * 1000,                  /* A device that takes longer is given up, ... */
+    LOOK_MS = 250,                              /* ... or one that is silent, and by now known to be out of service. */
+    MOVES_MAX = 4                               /* Of a blob's fragments to other devices. */
+};
+
+enum run_state { RUN_FILLING, RUN_CLOSED, RUN_SYNCING, RUN_STORED };
+
+/* One blob being written. */
+struct run {
+    struct run    *next;
+    uint8_t        id[BLOB_ID_BYTES];
+    enum run_state state;
+    uint64_t       epoch;
+    uint64_t       bytes;
+    uint32_t       segments;        /* Sent. */
+    uint32_t       unsettled;       /* Of these. */
+    uint32_t       alive;           /* Bit per fragment: all its calls so far went well. */
+    uint32_t       deferred;        /* Bit per fragment: it belongs in another region, and gets there later. */
+    struct blob_places at;
+    uint8_t        moves, moved[POLICY_FRAGMENTS_MAX];   /* In all; the number of each fragment's last one. */
+    struct rpc_fan fan;             /* While SYNCING. */
+    int64_t        synced_at;       /* When that began. */
+};
+
+struct flight {
+    struct blob_writer  *writer;
+    struct run          *run;
+    struct blob_segment *segment;   /* Until it is sent. */
+    struct blob_segment *kept;      /* Until it is stored, when it is all of its blob. */
+    struct rpc_fan       fan;
+    int64_t              sent_at;
+    uint32_t             asked;     /* Bit per fragment, not yet answered. */
+    size_t               bytes;
+};
+
+struct blob_writer {
+    struct blob_client *client;
+    struct blob_alive   alive;          /* Its place among the client's writers. */
+    struct policy       policy;
+    struct blob_shape   shape;
+    struct ring        *ring;
+    const struct ec    *ec;
+    uint8_t             owner_shard[SHARD_ID_BYTES];
+    uint8_t            *owner_name;
+    size_t              owner_name_size;
+    int64_t             deadline;
+    int                 failed;         /* First failure; final. */
+    bool                finished;
+    struct error        why;
+    uint8_t             given_id[BLOB_ID_BYTES];      /* For the first blob. */
+    bool                id_given;
+    uint32_t            mends;          /* Bit per fragment to write, ...; 0: all, wherever there is room. */
+    uint16_t            place[POLICY_FRAGMENTS_MAX];  /* ... and where. */
+    struct run         *first, *last;   /* In order; 'last' may be filling. */
+    uint32_t            runs_open;      /* CLOSED or SYNCING. */
+    struct flight       flight[SEGMENTS_IN_FLIGHT];   /* Ring. */
+    uint32_t            flight_first, flights;
+    size_t              flying;         /* Bytes. */
+    uint32_t            encoding;       /* Tasks of this writer. */
+    struct waitq        encoded_q;
+    struct task        *closer;         /* Waits for them. */
+    struct blob_stage   stage;
+};
+
+static int give_up(struct blob_writer *w, int code, const char *text)
+{
+    if (!w->failed) {
+        w->failed = code;
+        error_set(&w->why, code, "%s", text);
+        if (code != -ECANCELED)
+            counter_inc(blob_writes_failed);
+    }
+    return w->failed;
+}
+
+static int failure(const struct blob_writer *w, struct error *err)
+{
+    return error_set(err, w->failed, "%s", w->why.text);
+}
+
+/* --- Starting a blob. --- */
+
+static bool enough(const struct blob_writer *w, uint32_t alive)
+{
+    uint32_t n = (uint32_t)__builtin_popcount(alive), all = shape_fragments(&w->shape);
+
+    if (w->mends)
+        return n > 0;
+    return w->shape.erasure ? n == all : n > all / 2;
+}
+
+static void make_id(struct blob_client *client, uint8_t id[BLOB_ID_BYTES])
+{
+    /* Ordered by time, so that the index appends; unique by clock and node; random against two lives of a node. */
+    put_u64be(id, hlc_next(client->hlc));
+    put_u32be(id + 8, client->env->node_id);
+    env_random(client->env, id + 12, 4);
+}
+
+static int place_mended(struct blob_writer *w, struct run *run)
+{
+    run->at.count = shape_fragments(&w->shape);
+    for (uint32_t i = 0; i < run->at.count; i++) {
+        const struct ring_device *device = w->mends >> i & 1 ? ring_device(w->ring, w->place[i]) : NULL;
+
+        blob_place_at(&run->at, i, device);
+        run->alive |= (uint32_t)(device != NULL) << i;
+    }
+    return run->alive ? 0 : give_up(w, -E_UNAVAILABLE, "the devices where the fragments belong are not in the ring");
+}
+
+/* Full devices get nothing; slow ones neither, unless the blob would have fewer fragments then, or wait for another region. A blob that
+ * its row names beforehand is looked for by the ring alone, so nothing of it is deferred. */
+static int place(struct blob_writer *w, struct run *run)
+{
+    uint32_t fragments = shape_fragments(&w->shape);
+    bool     defers = w->policy.async && !w->id_given;
+
+    run->alive = blob_place(w->client, w->ring, run->id, fragments, defers ? BLOB_TAKES : BLOB_QUICK, &run->at);
+    if ((uint32_t)__builtin_popcount(run->alive) < fragments)
+        run->alive = blob_place(w->client, w->ring, run->id, fragments, BLOB_TAKES, &run->at);
+    if (enough(w, run->alive)) {
+        run->deferred = defers ? blob_place_near(w->client, &run->at) : 0;
+        counter_add(blob_write_deferred, __builtin_popcount(run->deferred));
+        return 0;
+    }
+    run->alive = blob_place(w->client, w->ring, run->id, fragments, BLOB_UP, &run->at);
+    return enough(w, run->alive) ? give_up(w, -ENOSPC, "too many devices are full for this storage policy")
+                                 : give_up(w, -E_UNAVAILABLE, "too few devices are in service for this storage policy");
+}
+
+WAITS static int settle_one(struct blob_writer *w);
+WAITS static int sync_wait(struct blob_writer *w, struct run *run);
+
+WAITS static int start_run(struct blob_writer *w)
+{
+    struct run *run;
+    int         rc = 0;
+
+    while (rc == 0 && w->runs_open >= RUNS_AT_ONCE) {
+        for (run = w->first; run->state == RUN_STORED; run = run->next)
+            ;
+        rc = run->state == RUN_SYNCING ? sync_wait(w, run) : settle_one(w);
+    }
+    if (rc)
+        return rc;
+    run = calloc(1, sizeof *run);
+    if (!run)
+        return give_up(w, -ENOMEM, "no memory for a blob");
+    if (!w->first && w->id_given) {
+        memcpy(run->id, w->given_id, BLOB_ID_BYTES);   /* Named: nobody asks whether it has a writer. */
+    } else {
+        make_id(w->client, run->id);
+        if (w->alive.first == UINT64_MAX)
+            w->alive.first = blob_id_time(run->id);
+    }
+    *(w->last ? &w->last->next : &w->first) = run;
+    w->last = run;
+    run->epoch = ring_epoch(w->ring);
+    return w->mends ? place_mended(w, run) : place(w, run);
+}
+
+/* --- Answers. --- */
+
+static int lose(struct blob_writer *w, struct run *run, uint32_t fragment, int code, const char *text)
+{
+    char why[ERROR_TEXT_MAX];
+
+    if (!(run->alive >> fragment & 1))
+        return 0;
+    run->alive &= ~(UINT32_C(1) << fragment);
+    counter_inc(blob_write_copies_lost);
+    if (enough(w, run->alive))
+        return 0;
+    snprintf(why, sizeof why, "device %u: %.180s", run->at.device[fragment], text[0] ? text : error_text(code));
+    return give_up(w, code == -ENOSPC ? -ENOSPC : -E_UNAVAILABLE, why);
+}
+
+static struct rpc_message *chunk_message(struct blob_writer *w, struct run *run, const struct blob_segment *s, uint32_t i);
+
+/* Sends a fragment to the next handoff device. False: the blob is longer than this segment, or there is no other device. */
+static bool move(struct blob_writer *w, struct run *run, struct rpc_fan *fan, const struct blob_segment *s, uint32_t fragment)
+{
+    if (!s || run->moves == MOVES_MAX || w->failed || !blob_place_anew(w->client, &run->at, fragment))
+        return false;
+    run->moved[fragment] = ++run->moves;
+    struct rpc_message *message = chunk_message(w, run, s, fragment);
+    if (!message)
+        return false;
+    counter_inc(blob_write_moves);
+    rpc_fan_send(fan, fragment | (uint32_t)run->moves << 8, run->at.node[fragment], METHOD_BLOB_WRITE, run->epoch, message);
+    rpc_message_unref(message);
+    return true;
+}
+
+/* Takes all answers of a fan. 'asked': who has not answered yet; 's': all of the blob, or NULL; 'durable_since': when they were asked
+ * to make it durable, which tells how quick they are; 0: they were not. */
+WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan *fan, const struct blob_segment *s, uint32_t *asked,
+                         int64_t durable_since)
+{
+    const struct blob_directory *d = &w->client->directory;
+    const struct rpc_reply      *reply;
+
+    while (*asked) {
+        int64_t look = env_now(w->client->env) + LOOK_MS * NS_PER_MS;
+        bool    last = look >= fan->deadline;
+        int     rc = rpc_fan_next(fan, last ? fan->deadline : look, &reply);
+
+        if (rc == -ECANCELED)
+            return give_up(w, rc, "cancelled");
+        if (rc == 0) {
+            uint32_t i = reply->tag & 0xff;
+
+            if (reply->tag >> 8 != run->moved[i])
+                continue;   /* Of a device that the fragment has left. */
+            if (reply->code == -ENOSPC)
+                blob_note_full(w->client, run->at.device[i]);
+            if (reply->code == 0 && durable_since && run->moved[i] == 0) {
+                int64_t now = env_now(w->client->env);
+                pace_took(w->client->paces, run->at.device[i], PACE_BLOB_WRITE, now - durable_since, now);
+            }
+            if (reply->code && move(w, run, fan, s, i))
+                continue;
+            *asked &= ~(UINT32_C(1) << i);
+            if (reply->code)
+                lose(w, run, i, reply->code, reply->text);
+            continue;
+        }
+        last = last || rc == -ENOENT;
+        for (uint32_t i = 0, silent = *asked; silent >> i; i++)
+            if ((silent >> i & 1) && (last || !d->device_up(d->ctx, run->at.device[i])) && !(!last && move(w, run, fan, s, i))) {
+                *asked &= ~(UINT32_C(1) << i);
+                lose(w, run, i, -ETIMEDOUT, "no answer in time");
+            }
+    }
+    return w->failed;
+}
+
+static int64_t call_deadline(const struct blob_writer *w)
+{
+    int64_t limit = env_now(w->client->env) + CHUNK_WAIT_MS * NS_PER_MS;
+
+    return limit < w->deadline ? limit : w->deadline;
+}
+
+static void *message_head(struct rpc_message *message, size_t size, const uint8_t id[BLOB_ID_BYTES],
+                          uint8_t **ret_id)
+{
+    void *head = message ? arena_alloc(&message->arena, size) : NULL;
+
+    *ret_id = head ? arena_alloc(&message->arena, BLOB_ID_BYTES) : NULL;
+    if (*ret_id)
+        memcpy(*ret_id, id, BLOB_ID_BYTES);
+    return *ret_id ? head : NULL;
+}
+
+static void sync_send(struct blob_writer *w, struct run *run)
+{
+    run->state = RUN_SYNCING;
+    run->synced_at = env_now(w->client->env);
+    rpc_fan_open(&run->fan, w->client->rpc, call_deadline(w));
+    for (uint32_t i = 0; i < shape_fragments(&w->shape); i++) {
+        struct rpc_message *message;
+        Rs__BlobSync       *head;
+        uint8_t            *id;
+
+        if (!(run->alive >> i & 1))
+            continue;
+        message = rpc_message_new();
+        head = message_head(message, sizeof *head, run->id, &id);
+        if (head) {
+            rs__blob_sync__init(head);
+            head->device = run->at.device[i];
+            head->blob = (ProtobufCBinaryData) { BLOB_ID_BYTES, id };
+            head->fragment = i;
+            head->chunks = run->segments;
+            message->head = &head->base;
+            rpc_fan_send(&run->fan, i, run->at.node[i], METHOD_BLOB_SYNC, run->epoch, message);
+        } else {
+            lose(w, run, i, -ENOMEM, "no memory");
+        }
+        rpc_message_unref(message);
+    }
+}
+
+static void run_stored(struct blob_writer *w, struct run *run)
+{
+    run->state = RUN_STORED;
+    w->runs_open--;
+    if (!w->failed)
+        counter_inc(blob_writes);
+}
+
+WAITS static int sync_wait(struct blob_writer *w, struct run *run)
+{
+    uint32_t asked = run->alive;
+    int      rc = collect(w, run, &run->fan, NULL, &asked, run->synced_at);
+
+    rpc_fan_close(&run->fan);
+    run_stored(w, run);
+    return rc;
+}
+
+/* Waits for the answers of the oldest segment in flight. */
+WAITS static int settle_one(struct blob_writer *w)
+{
+    struct flight *f = &w->flight[w->flight_first];
+    struct run    *run = f->run;
+    int            rc;
+
+    assert(w->flights > 0);
+    while (f->segment)
+        if (waitq_wait(&w->encoded_q, TASK_FOREVER))
+            return give_up(w, -ECANCELED, "cancelled");
+    rc = collect(w, run, &f->fan, f->kept, &f->asked, f->kept ? f->sent_at : 0);
+    rpc_fan_close(&f->fan);
+    f->kept = blob_segment_free(f->kept);
+    w->flying -= f->bytes;
+    w->flight_first = (w->flight_first + 1) % SEGMENTS_IN_FLIGHT;
+    w->flights--;
+    run->unsettled--;
+    if (run->state == RUN_CLOSED && run->unsettled == 0) {
+        if (run->segments == 1)   /* Its only write was synced. */
+            run_stored(w, run);
+        else if (rc == 0)
+            sync_send(w, run);
+    }
+    return rc;
+}
+
+/* --- Sending a segment. --- */
+
+static struct rpc_message *chunk_message(struct blob_writer *w, struct run *run, const struct blob_segment *s, uint32_t i)
+{
+    struct rpc_message *message = rpc_message_new();
+    uint32_t            from = s->erasure ? i : 0, blocks = chunk_blocks(s->chunk);
+    uint8_t            *id;
+    Rs__BlobWrite      *head = message_head(message, sizeof *head, run->id, &id);
+    Rs__BlobChunk      *chunk = head ? arena_new(&message->arena, Rs__BlobChunk) : NULL;
+    uint64_t           *checksums = chunk ? arena_array(&message->arena, uint64_t, blocks) : NULL;
+    struct slice        owner_shard, owner_name;
+
+    if (!checksums || rpc_message_add(message, s->part[from].buf, s->part[from].offset, s->chunk))
+        return rpc_message_unref(message);
+    memcpy(checksums, s->checksums[from], blocks * sizeof *checksums);
+    rs__blob_write__init(head);
+    rs__blob_chunk__init(chunk);
+    head->device = run->at.device[i];
+    head->chunk = chunk;
+    head->sync = s->sync;
+    chunk->blob = (ProtobufCBinaryData) { BLOB_ID_BYTES, id };
+    chunk->fragment = i;
+    chunk->segment = s->number;
+    chunk->segment_bytes = s->length;
+    chunk->segment_checksum = s->checksum;
+    chunk->checksums = checksums;
+    chunk->n_checksums = blocks;
+    chunk->k = s->k;
+    chunk->m = s->m;
+    chunk->erasure = s->erasure;
+    chunk->unit = w->shape.unit;
+    chunk->policy = w->policy.index + 1u;
+    owner_shard = arena_dup(&message->arena, slice_of(w->owner_shard, SHARD_ID_BYTES));
+    owner_name = arena_dup(&message->arena, slice_of(w->owner_name, w->owner_name_size));
+    if (!owner_shard.data || !owner_name.data)
+        return rpc_message_unref(message);
+    chunk->owner_shard = (ProtobufCBinaryData) { owner_shard.size, (uint8_t *)owner_shard.data };
+    chunk->owner_name = (ProtobufCBinaryData) { owner_name.size, (uint8_t *)owner_name.data };
+    message->head = &head->base;
+    return message;
+}
+
+/* Encodes and sends the segment of a flight. */
+WAITS static void flight_launch(struct flight *f)
+{
+    struct blob_writer  *w = f->writer;
+    struct blob_segment *s = f->segment;
+    struct run          *run = f->run;
+
+    if (s->length <= INLINE_BYTES || env_work(w->client->env, WORK_CPU, blob_segment_encode, s))
+        blob_segment_encode(s);
+    rpc_fan_open(&f->fan, w->client->rpc, call_deadline(w));
+    f->sent_at = env_now(w->client->env);
+    for (uint32_t i = 0; i < shape_fragments(&w->shape) && !w->failed; i++) {
+        struct rpc_message *message;
+
+        if (!(run->alive >> i & 1))
+            continue;
+        message = chunk_message(w, run, s, i);
+        if (!message) {
+            lose(w, run, i, -ENOMEM, "no memory");
+            continue;
+        }
+        f->asked |= UINT32_C(1) << i;
+        rpc_fan_send(&f->fan, i, run->at.node[i], METHOD_BLOB_WRITE, run->epoch, message);
+        rpc_message_unref(message);
+    }
+    f->segment = NULL;
+    if (s->sync)
+        f->kept = s;
+    else
+        blob_segment_free(s);
+}
+
+WAITS static void encode_task(void *arg)
+{
+    struct flight      *f = arg;
+    struct blob_writer *w = f->writer;
+
+    flight_launch(f);
+    w->encoding--;
+    waitq_wake_all(&w->encoded_q);
+    if (w->encoding == 0 && w->closer)
+        task_unpark(w->closer);
+}
+
+/* Puts a segment in flight. The last one of a blob is not worth a task. */
+WAITS static void segment_fly(struct blob_writer *w, struct run *run, struct blob_segment *s, bool end)
+{
+    struct flight *f = &w->flight[(w->flight_first + w->flights++) % SEGMENTS_IN_FLIGHT];
+
+    *f = (struct flight) { .writer = w, .run = run, .segment = s,
+                           .bytes = (size_t)s->chunk * (uint32_t)__builtin_popcount(run->alive) };
+    s->number = run->segments++;
+    s->sync = end && s->number == 0;
+    w->flying += f->bytes;
+    run->unsettled++;
+    run->bytes += s->length;
+    if (end) {
+        run->state = RUN_CLOSED;
+        w->runs_open++;
+    }
+    if (!end) {
+        w->encoding++;
+        if (env_spawn(w->client->env, "blob-encode", encode_task, f) == 0)
+            return;
+        w->encoding--;
+    }
+    flight_launch(f);
+}
+
+/* Sends what is staged. 'end': nothing follows it. */
+WAITS static int segment_send(struct blob_writer *w, bool end)
+{
+    uint32_t             whole = shape_segment(&w->shape);
+    size_t               expected = (size_t)shape_chunk(&w->shape, w->stage.bytes) * shape_fragments(&w->shape);
+    struct blob_segment *s;
+    struct run          *run;
+    int                  rc = 0;
+
+    if (!w->last || w->last->state != RUN_FILLING)
+        rc = start_run(w);
+    while (rc == 0 && w->flights > 0 &&
+           (w->flights == SEGMENTS_IN_FLIGHT || w->flying + expected > BLOB_WINDOW_BYTES))
+        rc = settle_one(w);
+    if (rc)
+        return rc;
+    run = w->last;
+    s = blob_segment_new(&w->stage, &w->shape, w->ec);
+    if (!s)
+        return give_up(w, -ENOMEM, "no memory for a segment");
+    end = end || (run->segments + 2) * (uint64_t)whole > BLOB_SIZE_MAX;   /* No room for another one. */
+    segment_fly(w, run, s, end);
+    return w->failed;
+}
+
+/* --- The interface. --- */
+
+WAITS int blob_writer_new(struct blob_client *client, const struct policy *policy, const struct shard *owner_shard,
+                          struct slice owner_name, int64_t deadline, struct blob_writer **ret_writer,
+                          struct error *err)
+{
+    const struct ring  *ring = client->directory.ring(client->directory.ctx, policy->index);
+    struct blob_writer *w;
+    int                 rc = 0;
+
+    if (!ring)
+        return error_set(err, -E_UNAVAILABLE, "no ring is known for storage policy %.60s", policy->name);
+    if (owner_name.size > ROW_NAME_MAX)
+        return error_set(err, -E_LIMIT, "a name of more than %d bytes", ROW_NAME_MAX);
+    w = calloc(1, sizeof *w);
+    if (!w || !(w->owner_name = malloc(owner_name.size + 1))) {
+        free(w);
+        return error_set(err, -ENOMEM, "no memory for a writer");
+    }
+    w->client = client;
+    blob_alive_enter(client, &w->alive);
+    w->policy = *policy;
+    w->shape = (struct blob_shape) { policy->k, policy->m, policy_unit(policy), policy->erasure };
+    w->ring = ring_ref((struct ring *)ring);
+    w->deadline = deadline;
+    memcpy(w->owner_shard, owner_shard->id, SHARD_ID_BYTES);
+    if (owner_name.size)
+        memcpy(w->owner_name, owner_name.data, owner_name.size);
+    w->owner_name_size = owner_name.size;
+    if (policy->erasure)
+        rc = blob_ec(client, policy->k, policy->m, &w->ec, err);
+    if (rc) {
+        blob_writer_free(w);
+        return rc;
+    }
+    *ret_writer = w;
+    return 0;
+}
+
+void blob_writer_id(struct blob_writer *w, const uint8_t id[BLOB_ID_BYTES])
+{
+    assert(!w->first);
+    memcpy(w->given_id, id, BLOB_ID_BYTES);
+    w->id_given = true;
+}
+
+void blob_writer_mend(struct blob_writer *w, const uint8_t id[BLOB_ID_BYTES], uint32_t want, const uint16_t *device)
+{
+    blob_writer_id(w, id);
+    w->mends = want;
+    for (uint32_t i = 0; i < shape_fragments(&w->shape); i++)
+        w->place[i] = want >> i & 1 ? device[i] : RING_NONE;
+}
+
+WAITS int blob_write(struct blob_writer *w, struct buf *buf, uint32_t offset, uint32_t size, struct error *err)
+{
+    assert(!w->finished && offset <= buf->capacity && size <= buf->capacity - offset);
+    buf_ref(buf);   /* The caller may let go of it while we wait. */
+    while (size > 0 && !w->failed) {
+        int n;
+
+        /* A full stage is sent only when more comes: the last segment carries the end with it. */
+        if (w->stage.bytes == shape_segment(&w->shape) && segment_send(w, false))
+            break;
+        n = blob_stage_add(&w->stage, w->shape.unit, buf, offset, size);
+        if (n < 0) {
+            give_up(w, n, "no memory for a segment");
+            break;
+        }
+        offset += (uint32_t)n;
+        size -= (uint32_t)n;
+    }
+    buf_unref(buf);
+    return w->failed ? failure(w, err) : 0;
+}
+
+static int make_extents(const struct blob_writer *w, struct arena *arena, Rs__Extent ***ret_extents, size_t *ret_count)
+{
+    size_t       count = 0, i = 0;
+    Rs__Extent **extents;
+
+    for (const struct run *run = w->first; run; run = run->next)
+        count++;
+    extents = arena_array(arena, Rs__Extent *, count + 1);
+    if (!extents)
+        return -ENOMEM;
+    for (const struct run *run = w->first; run; run = run->next) {
+        Rs__Extent *e = arena_new(arena, Rs__Extent);
+        uint32_t    n = shape_fragments(&w->shape);
+
+        if (!e)
+            return -ENOMEM;
+        rs__extent__init(e);
+        e->blob = (ProtobufCBinaryData) { BLOB_ID_BYTES, arena_alloc(arena, BLOB_ID_BYTES) };
+        e->devices = arena_array(arena, uint32_t, n);
+        if (!e->blob.data || !e->devices)
+            return -ENOMEM;
+        memcpy(e->blob.data, run->id, BLOB_ID_BYTES);
+        e->size = run->bytes;
+        e->policy = w->policy.index;
+        e->k = w->shape.k;
+        e->m = w->shape.m;
+        e->erasure = w->shape.erasure;
+        e->unit = w->shape.unit;
+        e->n_devices = n;
+        for (uint32_t f = 0; f < n; f++)
+            e->devices[f] = run->alive >> f & 1 ? run->at.device[f] : RING_NONE;
+        extents[i++] = e;
+    }
+    *ret_extents = extents;
+    *ret_count = count;
+    return 0;
+}
+
+WAITS int blob_writer_finish(struct blob_writer *w, struct arena *arena, Rs__Extent ***ret_extents, size_t *ret_count,
+                             struct error *err)
+{
+    int rc = w->failed;
+
+    if (rc == 0 && w->stage.bytes > 0)
+        rc = segment_send(w, true);
+    while (rc == 0 && w->flights > 0)
+        rc = settle_one(w);
+    for (struct run *run = w->first; run && rc == 0; run = run->next)
+        if (run->state == RUN_SYNCING)
+            rc = sync_wait(w, run);
+    if (rc)
+        return failure(w, err);
+    rc = make_extents(w, arena, ret_extents, ret_count);
+    if (rc)
+        return error_set(err, rc, "no memory for the extents");
+    w->finished = true;
+    return 0;
+}
+
+WAITS struct blob_writer *blob_writer_free(struct blob_writer *w)
+{
+    if (!w)
+        return NULL;
+    w->closer = task_self();
+    while (w->encoding > 0)   /* They use what is freed below. */
+        task_park_shielded();
+    for (; w->flights > 0; w->flights--) {
+        rpc_fan_close(&w->flight[w->flight_first].fan);
+        blob_segment_free(w->flight[w->flight_first].kept);
+        w->flight_first = (w->flight_first + 1) % SEGMENTS_IN_FLIGHT;
+    }
+    for (struct run *run = w->first, *next; run; run = next) {
+        next = run->next;
+        if (run->state == RUN_SYNCING)
+            rpc_fan_close(&run->fan);
+        if (!w->finished && run->segments > 0 && !w->mends)
+            blob_places_tell(w->client, &run->at, UINT32_MAX, run->id, run->epoch, METHOD_BLOB_DELETE);
+        if (w->finished && run->deferred)   /* Only now: what no row names yet is given to nobody. */
+            blob_places_tell(w->client, &run->at, run->deferred, run->id, run->epoch, METHOD_BLOB_FORWARD);
+        free(run);
+    }
+    blob_stage_clear(&w->stage);
+    blob_alive_leave(w->client, &w->alive);
+    ring_unref(w->ring);
+    free(w->owner_name);
+    free(w);
+    return NULL;
+}

@@ -1,0 +1,56 @@
+/* storage/device/mutant.h - deliberately broken variants, to test the simulator itself.
+ *
+ * Built only with -DRINGSTACK_MUTANTS; otherwise every mutant() is constant
+ * false and the compiler drops the code. `make sim-mutants` expects each to be
+ * found. */
+#ifndef STORAGE_MUTANT_H
+#define STORAGE_MUTANT_H
+
+#include <stdbool.h>
+
+enum mutant {
+    MUTANT_NONE,
+    MUTANT_SKIP_WRITE_BACK,        /* A read answers without repairing the quorum. */
+    MUTANT_ACK_BEFORE_SYNC,        /* A replica answers before its journal is durable. */
+    MUTANT_RETRY_AFTER_TIMEOUT,    /* A write takes another ballot after silence. */
+    MUTANT_PURGE_EARLY,            /* Tombstones go while a replica may lack them. */
+    MUTANT_READ_ONE,               /* A read trusts one replica. */
+    MUTANT_JOINT_WRITE_OLD,        /* While a partition moves, writes need a majority of the old replicas only. */
+    MUTANT_JOINT_READ_OLD,         /* The same of reads. */
+    MUTANT_COPY_UNDATED,           /* Who takes rows over reads them without an epoch: older writes go on. */
+    MUTANT_COPY_FROM_ONE,          /* ... or from any one of those that hold them. */
+    MUTANT_OLDER_ACKED,            /* A write under an older ballot than the row's is answered as done, and dropped. */
+    MUTANT_NAMES_UNSYNCED,         /* Directories are never synced, so that a power cut takes new files away. */
+    MUTANT_ORPHAN_EARLY,           /* Blobs that no row names go while their writer lives. */
+    MUTANT_ARCHIVE_BLIND,          /* A version is archived though it was deleted meanwhile. */
+    MUTANT_COMPLETE_AGAIN,         /* A decided completion is carried out over another object than was judged. */
+    MUTANT_GROUP_EARLY,            /* Parts go with their upload's row though an object has them. */
+    MUTANT_REPAIR_TIMID,           /* A replica never gets a row that its promises or a floor keep out. */
+    MUTANT_DISK_UNFENCED,          /* A virtual disk's new writer leaves the journals to the old one, too. */
+    MUTANT_DISK_ACK_EARLY,         /* A write is acknowledged though a journal did not take it. */
+    MUTANT_DISK_RELEASE_EARLY,     /* Segments go though a snapshot needs them. */
+    MUTANT_DISK_HOLD_LATE,         /* Disks of a group's snapshots go on before all are held. */
+    MUTANT_DISK_MOVE_BLIND,        /* A block is moved though it was written meanwhile. */
+    MUTANT_DISK_TRIM_EARLY,        /* Journals forget what is not in segments yet. */
+    MUTANT_DISK_FREE_EARLY,        /* Segments go before the checkpoint that does without them counts. */
+    MUTANT_DISK_LOCK_SKIPPED,      /* Writes of parts of a block don't wait for each other. */
+    MUTANT_MEND_DROP_EARLY,        /* A fragment is dropped after one push, or one look, without a proof and whatever ring others know. */
+    MUTANT_ORPHAN_PARTIAL,         /* A blob is garbage when none of the replicas that answer names it. */
+    MUTANT_HASH_UNDATED,           /* Replicas are compared by their values, without ballots. */
+    MUTANT_PIECE_BLIND,            /* Who does not know that a shard was divided is served where its rows were. */
+    MUTANT_PIECE_OPEN_EARLY,       /* Rows that move to another piece are used there before all are copied. */
+    MUTANT_COUNT_
+};
+
+#ifdef RINGSTACK_MUTANTS
+extern enum mutant mutant_now;
+static inline bool mutant(enum mutant which) { return mutant_now == which; }
+#else
+static inline bool mutant(enum mutant which)
+{
+    (void)which;
+    return false;
+}
+#endif
+
+#endif

@@ -1,0 +1,260 @@
+/* storage/device/pace.c - see pace.h.
+ *
+ *   GOOD --- much slower than its peers ------------------> SLOW
+ *     ^                                                    ^  |
+ *     '--- PACE_TRY_MS without that --- TRIED --- again ---'  |
+ *                                         ^-------------------'
+ *                            it answers soon, or did not have to answer for long
+ *
+ * The tail is a running estimate: an answer that took longer moves it up by nine steps, one that was quicker down by one, so it rests
+ * where one of ten is longer. It needs no memory of samples and forgets by itself. */
+#include "storage/device/pace.h"
+
+#include <stdlib.h>
+
+#include "base/counter.h"
+#include "base/log.h"
+
+COUNTER(pace_hedges, "Requests that were sent to another device because an answer was late.");
+COUNTER(pace_hedges_refused, "Times that an answer was late and the budget for hedges spent.");
+COUNTER(pace_slow_found, "Times that a device became much slower than its peers.");
+GAUGE(pace_slow_devices, "Devices that are much slower than their peers, as this process sees them.");
+
+enum { PAGE = 256, PAGES = 65536 / PAGE, STEP = 64, UP = 9, COMPARED_MAX = 256, CREDIT = 100 };
+
+enum state { GOOD, SLOW, TRIED };
+
+struct pace {
+    int64_t    tail[PACE_KINDS];
+    uint32_t   samples[PACE_KINDS];
+    int64_t    sampled_at[PACE_KINDS];   /* The last one. */
+    enum state state;
+    bool       reported;
+    uint32_t   try_ms;                   /* Silence after which it is tried. */
+    int64_t    slow_since;               /* 0: it is GOOD. */
+    int64_t    tried_at;
+};
+
+struct paces {
+    struct env  *env;
+    uint32_t     refs;
+    int64_t      judge_at;
+    int64_t      usual[PACE_KINDS];      /* Median of the devices' tails; 0: not known. */
+    int32_t      budget;                 /* Hedges, in hundredths. */
+    struct pace *page[PAGES];
+};
+
+struct paces *paces_new(struct env *env)
+{
+    struct paces *paces = calloc(1, sizeof *paces);
+
+    if (paces)
+        *paces = (struct paces) { .env = env, .refs = 1, .budget = PACE_HEDGE_BURST * CREDIT };
+    return paces;
+}
+
+struct paces *paces_ref(struct paces *paces)
+{
+    paces->refs++;
+    return paces;
+}
+
+struct paces *paces_unref(struct paces *paces)
+{
+    if (!paces || --paces->refs > 0)
+        return NULL;
+    for (uint32_t i = 0; i < PAGES; i++)
+        free(paces->page[i]);
+    free(paces);
+    return NULL;
+}
+
+/* --- Judging. --- */
+
+static int order(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+
+    return (x > y) - (x < y);
+}
+
+/* The median of all devices: one that is slow does not move it. */
+static int64_t usual_of(const struct paces *paces, enum pace_kind kind)
+{
+    int64_t  tail[COMPARED_MAX];
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < PAGES; i++)
+        for (uint32_t j = 0; paces->page[i] && j < PAGE && count < COMPARED_MAX; j++)
+            if (paces->page[i][j].samples[kind] >= PACE_SAMPLES_MIN)
+                tail[count++] = paces->page[i][j].tail[kind];
+    if (count == 0)
+        return 0;
+    qsort(tail, count, sizeof *tail, order);
+    return tail[(count - 1) / 2];
+}
+
+static bool is_known(const struct pace *p)
+{
+    uint32_t samples = 0;
+
+    for (int kind = 0; kind < PACE_KINDS; kind++)
+        samples |= p->samples[kind];
+    return samples != 0;
+}
+
+static int64_t limit_of(const struct paces *paces, enum pace_kind kind)
+{
+    int64_t limit = PACE_SLOW_TIMES * paces->usual[kind];
+
+    return limit > PACE_SLOW_MIN_MS * NS_PER_MS ? limit : PACE_SLOW_MIN_MS * NS_PER_MS;
+}
+
+static bool is_slow(const struct paces *paces, const struct pace *p)
+{
+    for (int kind = 0; kind < PACE_KINDS; kind++)
+        if (p->samples[kind] >= PACE_SAMPLES_MIN && p->tail[kind] > limit_of(paces, kind))
+            return true;
+    return false;
+}
+
+static void set_state(struct pace *p, enum state state)
+{
+    counter_add(pace_slow_devices, (state == SLOW) - (p->state == SLOW));
+    if (state == SLOW && p->state == GOOD)
+        counter_inc(pace_slow_found);
+    p->state = state;
+}
+
+/* Kinds of calls that it was not asked for long begin anew, near the limit: few late answers end the trial. */
+static void forget(const struct paces *paces, struct pace *p, int64_t now)
+{
+    for (int kind = 0; kind < PACE_KINDS; kind++)
+        if (p->tail[kind] > limit_of(paces, kind) / 2 && now - p->sampled_at[kind] >= p->try_ms * NS_PER_MS)
+            p->tail[kind] = limit_of(paces, kind) / 2;
+}
+
+static void report(struct pace *p, uint16_t device, int64_t now)
+{
+    int64_t ms = (now - p->slow_since) / NS_PER_MS;
+
+    if (p->state == GOOD && p->reported)
+        log_info("device.slow_over", "device=%u after_s=%lld", device, (long long)(ms / 1000));
+    if (p->state == SLOW && !p->reported && ms >= PACE_REPORT_MS)
+        log_warn("device.slow", "device=%u row_read_ms=%.1f blob_read_ms=%.1f blob_write_ms=%.1f why=\"much slower than its peers; it is asked last\"",
+                 device, (double)p->tail[PACE_ROW_READ] / 1e6, (double)p->tail[PACE_BLOB_READ] / 1e6, (double)p->tail[PACE_BLOB_WRITE] / 1e6);
+    p->reported = p->state != GOOD && (p->reported || (p->state == SLOW && ms >= PACE_REPORT_MS));
+}
+
+static void judge(const struct paces *paces, struct pace *p, uint16_t device, int64_t now)
+{
+    if (p->state == SLOW)
+        forget(paces, p, now);
+    bool slow = is_slow(paces, p);
+    if (p->state == GOOD && slow) {
+        p->slow_since = now;
+        p->try_ms = PACE_TRY_MS;
+        set_state(p, SLOW);
+    } else if (p->state == SLOW && !slow) {
+        p->tried_at = now;
+        set_state(p, TRIED);
+    } else if (p->state == TRIED && slow) {
+        p->try_ms = p->try_ms * 2 < PACE_TRY_MS_MAX ? p->try_ms * 2 : PACE_TRY_MS_MAX;
+        set_state(p, SLOW);
+    } else if (p->state == TRIED && now - p->tried_at >= PACE_TRY_MS * NS_PER_MS) {
+        set_state(p, GOOD);
+    }
+    report(p, device, now);
+    if (p->state == GOOD)
+        p->slow_since = 0;
+}
+
+static void judge_all(struct paces *paces, int64_t now)
+{
+    paces->judge_at = now + PACE_JUDGE_MS * NS_PER_MS;
+    for (int kind = 0; kind < PACE_KINDS; kind++)
+        paces->usual[kind] = usual_of(paces, kind);
+    for (uint32_t i = 0; i < PAGES; i++)
+        for (uint32_t j = 0; paces->page[i] && j < PAGE; j++)
+            if (is_known(&paces->page[i][j]))
+                judge(paces, &paces->page[i][j], (uint16_t)(i * PAGE + j), now);
+}
+
+/* --- Samples. --- */
+
+static struct pace *pace_get(struct paces *paces, uint16_t device)
+{
+    struct pace **page = &paces->page[device / PAGE];
+
+    if (!*page && !(*page = calloc(PAGE, sizeof **page)))
+        return NULL;
+    return &(*page)[device % PAGE];
+}
+
+void pace_took(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t ns, int64_t now)
+{
+    struct pace *p = pace_get(paces, device);
+
+    if (p) {
+        int64_t *tail = &p->tail[kind];
+
+        if (p->samples[kind]++ == 0)
+            *tail = ns;
+        else if (ns > *tail)
+            *tail += *tail * UP / STEP + UP;
+        else
+            *tail -= *tail / STEP;
+        p->sampled_at[kind] = now;
+    }
+    if (now >= paces->judge_at)
+        judge_all(paces, now);
+}
+
+void pace_late(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t now)
+{
+    /* How long it would have taken nobody waited to see: it counts as slow. */
+    pace_took(paces, device, kind, 2 * limit_of(paces, kind), now);
+}
+
+bool pace_slow(const struct paces *paces, uint16_t device)
+{
+    const struct pace *page = paces->page[device / PAGE];
+
+    return page && page[device % PAGE].state == SLOW;
+}
+
+/* --- Hedges. --- */
+
+int64_t pace_patience(struct paces *paces, enum pace_kind kind)
+{
+    int64_t ns = PACE_HEDGE_TIMES * paces->usual[kind];
+
+    if (paces->budget < PACE_HEDGE_BURST * CREDIT)
+        paces->budget += PACE_HEDGE_PERCENT;
+    if (paces->usual[kind] == 0)
+        return PACE_HEDGE_FIRST_MS * NS_PER_MS;
+    return ns > PACE_HEDGE_MIN_MS * NS_PER_MS ? ns : PACE_HEDGE_MIN_MS * NS_PER_MS;
+}
+
+bool pace_may_hedge(struct paces *paces)
+{
+    if (paces->budget < CREDIT) {
+        counter_inc(pace_hedges_refused);
+        return false;
+    }
+    paces->budget -= CREDIT;
+    counter_inc(pace_hedges);
+    return true;
+}
+
+bool pace_look(const struct paces *paces, uint16_t device, struct pace_view *ret_view)
+{
+    const struct pace *p = paces->page[device / PAGE] ? &paces->page[device / PAGE][device % PAGE] : NULL;
+
+    if (!p || !is_known(p))
+        return false;
+    *ret_view = (struct pace_view) { .slow = p->state == SLOW, .slow_ms = p->slow_since ? (env_now(paces->env) - p->slow_since) / NS_PER_MS : 0 };
+    for (int kind = 0; kind < PACE_KINDS; kind++)
+        ret_view->tail_ns[kind] = p->tail[kind];
+    return true;
+}

@@ -1,0 +1,429 @@
+/* storage/gc/gc_orphan.c - blobs that no row names, and none ever will.
+ *
+ * An upload that dies between its blobs and its row leaves blobs that nobody
+ * names; a deletion that a crash undid (they are not journaled) leaves a part of
+ * one. Each device's index is walked slowly. Of every blob that is old enough:
+ *
+ *   its writer is gone   the blob's id tells the node that made it; that node says
+ *                        which blobs still have a writer (blob.h: blob_floor()).
+ *                        Its answer counts after a settle time, when the last
+ *                        messages of the writers that had ended have arrived too,
+ *                        if the same life of the node still answers: a later one
+ *                        could have made blobs with times that are below.
+ *   no row names it      the row is in the chunk's header. A linearizable read
+ *                        proves nothing: a single replica may hold a write of
+ *                        unknown outcome that a later read settles. So every
+ *                        replica is asked, twice, with the rows that may inherit
+ *                        the blob in between: when nothing moved between the two
+ *                        rounds and nobody names the blob, there was a moment at
+ *                        which nobody did, and no writer to change that.
+ *
+ * Then the device forgets its part of the blob; the others find theirs in their own
+ * walks. Whatever can't be proved now (a node is away, something moved) stays until
+ * the next walk. */
+#include "storage/gc/gc_private.h"
+
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "base/bytes.h"
+#include "base/counter.h"
+#include "base/log.h"
+#include "storage/blob/blob_store.h"
+#include "storage/device/mutant.h"
+#include "storage/row/row_pieces.h"
+
+COUNTER(gc_orphans_deleted, "Blobs, on one device, deleted because no row names them and none can any more.");
+COUNTER(gc_orphans_named, "Blobs looked at by the walk for orphans that a row names.");
+COUNTER(gc_orphans_unsure, "Blobs that no row seemed to name, kept because it could not be proved now.");
+COUNTER(gc_orphans_ownerless, "Blobs of early versions, kept because the chunk at hand does not tell their row.");
+
+enum { RANGE_LIMIT = 1000 };
+
+enum verdict { KEEP, UNSURE, ORPHAN };
+
+/* --- Is its writer gone? --- */
+
+static struct gc_writer *writer_of(struct gc *gc, uint32_t node)
+{
+    for (uint32_t i = 0; i < GC_WRITERS_MAX; i++) {
+        struct gc_writer *w = &gc->writer[(node + i) % GC_WRITERS_MAX];
+
+        if (w->node == 0)
+            w->node = node;
+        if (w->node == node)
+            return w;
+    }
+    return NULL;
+}
+
+/* After the blobs of this batch were listed: an answer of the same life as 'settled' proves that those of them
+ * below settled.before are not from a later life. */
+WAITS static void ask_writer(struct gc *gc, struct gc_writer *w)
+{
+    struct blob_floor now;
+
+    w->batch = gc->orphan_batch;
+    w->answers = blob_floor(gc->o.blobs, w->node, gc_deadline(gc), &now, NULL) == 0;
+    if (!w->answers)
+        return;
+    if (now.life != w->newer.life) {
+        w->settled = (struct blob_floor) { .life = now.life };   /* Nothing is below it. */
+        w->newer = now;
+        w->newer_at = env_now(gc->env);
+    } else if (env_now(gc->env) >= w->newer_at + gc->o.orphan_settle_ms * NS_PER_MS) {
+        w->settled = w->newer;
+        w->newer = now;
+        w->newer_at = env_now(gc->env);
+    }
+}
+
+/* KEEP: until the next walk, at least. UNSURE: worth a walk as soon as the node's answer has settled. */
+WAITS static enum verdict writer_verdict(struct gc *gc, const uint8_t *id)
+{
+    uint64_t          age_ms = gc_wall_ms(gc) > hlc_ms(blob_id_time(id)) ? gc_wall_ms(gc) - hlc_ms(blob_id_time(id)) : 0;
+    struct gc_writer *w;
+
+    if (mutant(MUTANT_ORPHAN_EARLY))
+        return ORPHAN;
+    if (age_ms < gc->o.orphan_age_ms || blob_id_node(id) == 0)
+        return KEEP;
+    w = writer_of(gc, blob_id_node(id));
+    if (!w)
+        return KEEP;
+    if (w->batch != gc->orphan_batch)
+        ask_writer(gc, w);
+    if (!w->answers)
+        return age_ms > GC_ORPHAN_SILENT_MS ? ORPHAN : KEEP;
+    if (blob_id_time(id) < w->settled.before)
+        return ORPHAN;
+    return blob_id_time(id) < w->newer.before ? UNSURE : KEEP;
+}
+
+/* --- Does any row name it? --- */
+
+struct search {
+    struct gc    *gc;
+    struct slice  blob;
+    struct slice  name;
+    struct arena *arena;
+    uint64_t      state;    /* Hash of what the replicas hold: equal in two rounds when nothing moved. */
+    bool          named;
+    struct row_state config;   /* As the replicas have it that have any: those of a wrong ring mostly don't. */
+    bool          divided, differ;   /* One of them has pieces; not all have the same. */
+};
+
+static void search_saw(struct search *s, uint64_t replica, struct slice name, struct ballot ballot)
+{
+    uint64_t sum[4] = { replica, ballot.time, ballot.node, XXH3_64bits(name.data, name.size) };
+
+    s->state += XXH3_64bits(sum, sizeof sum);   /* Replicas answer in any order. */
+}
+
+/* What one replica holds. */
+static int saw_reply(struct search *s, const struct row_target *target, const struct rpc_reply *reply)
+{
+    const Rs__RowReadReply *r = reply->message ? (const Rs__RowReadReply *)reply->message->head : NULL;
+    struct row_state        state;
+    int                     rc = reply->code;
+
+    if (rc == 0 && (!r || !row_reply_verified(r, ROW_META)))
+        rc = -E_CORRUPT;
+    if (rc == 0)
+        rc = row_state_of(r, ROW_META, s->arena, &state);
+    if (rc)
+        return rc;
+    search_saw(s, reply->tag & 0xff, target->name, state.ballot);
+    s->named = s->named || (state.exists && gc_names(state.value, s->blob));
+    if (target->name.size == 0 && state.exists) {
+        s->divided = s->divided || state.value->pieces;
+        s->differ = s->differ || (s->config.exists && ballot_compare(state.ballot, s->config.ballot) != 0);
+        s->config = state;
+    }
+    return 0;
+}
+
+/* The row itself, at every replica. One that names the blob is enough, though others be away. */
+WAITS static int ask_replicas(struct search *s, struct row_target *target)
+{
+    const struct rpc_reply *reply;
+    struct rpc_fan          fan;
+    uint32_t                asked = 0;
+    int                     rc = 0;
+
+    rpc_fan_open(&fan, target->client->rpc, gc_deadline(s->gc));
+    for (uint8_t i = 0; i < target->members.count; i++)
+        asked += row_send_read(&fan, target, i, ROW_META);
+    if (asked < target->members.count)
+        rc = -E_UNAVAILABLE;
+    while (!s->named && asked-- > 0) {
+        int one = rpc_fan_next(&fan, fan.deadline, &reply);
+
+        if (one) {
+            rc = one;
+            break;
+        }
+        one = saw_reply(s, target, reply);
+        rc = rc ? rc : one;
+    }
+    rpc_fan_close(&fan);
+    return rc;
+}
+
+/* One page of the heirs' rows at one replica. '*io_from' moves behind it; empty: that was the last. */
+WAITS static int ask_heirs(struct search *s, struct row_target *target, uint8_t replica, struct slice to,
+                           struct slice *io_from)
+{
+    struct rpc_message        *message = rpc_message_new(), *reply = NULL;
+    Rs__RowRangeRequest       *q = row_range_request(message, target, replica);
+    const Rs__RowRangeReply   *r;
+    struct row_range_entry     e;
+    struct slice               bytes, next = SLICE_NONE;
+    size_t                     at = 0;
+    int                        rc = q ? 0 : -ENOMEM;
+
+    if (rc == 0) {
+        q->from = row_copy_bin(message, *io_from);
+        q->to = row_copy_bin(message, to);
+        q->limit = RANGE_LIMIT;
+        q->meta = true;
+        q->uncounted = true;   /* Heirs are hidden rows; without their values nothing could be ruled out. */
+        rc = rpc_call(target->client->rpc, target->node[replica], METHOD_ROW_RANGE, target->epoch, message,
+                      gc_deadline(s->gc), &reply, NULL);
+    }
+    r = rc == 0 && reply ? (const Rs__RowRangeReply *)reply->head : NULL;
+    if (rc == 0 && (!r || reply->parts_count > 1))
+        rc = -E_UNAVAILABLE;
+    bytes = rc == 0 && reply->parts_count ? buf_part_slice(&reply->parts[0]) : SLICE_NONE;
+    while (rc == 0 && at < bytes.size) {
+        const Rs__RowValue *value = NULL;
+
+        rc = row_range_entry_decode(bytes, &at, &e);
+        if (rc || (e.flags & ROW_FLAG_TOMBSTONE))
+            continue;
+        search_saw(s, replica, e.name, e.ballot);
+        if (e.meta.size)
+            value = row_unpack(&rs__row_value__descriptor, e.meta, s->arena);
+        /* What can't be seen may name it. */
+        s->named = s->named || !value || gc_names(value, s->blob);
+    }
+    if (rc == 0 && r->more) {
+        uint8_t *after = arena_alloc(s->arena, r->upto.len + 1);
+
+        rc = after ? 0 : -ENOMEM;
+        if (rc == 0) {
+            memcpy(after, r->upto.data, r->upto.len);
+            after[r->upto.len] = 0;
+            next = slice_of(after, r->upto.len + 1);
+        }
+    }
+    *io_from = next;
+    rpc_message_unref(message);
+    rpc_message_unref(reply);
+    return rc;
+}
+
+/* Heirs are hidden rows, and those stay in the root. */
+WAITS static int search_heirs(struct search *s, struct row_target *root)
+{
+    uint8_t        *prefix = arena_alloc(s->arena, ROW_NAME_MAX);
+    struct row_key *after = arena_new(s->arena, struct row_key);
+    size_t          size = prefix && after ? s->gc->o.heirs(s->gc->o.ctx, s->name, prefix) : 0;
+    struct slice    to;
+    int             rc = prefix && after ? 0 : -ENOMEM;
+
+    if (rc || size == 0)
+        return rc;
+    to = row_key_after(after, slice_of(prefix, size));
+    for (uint8_t i = 0; i < root->members.count && !s->named; i++) {
+        struct slice from = slice_of(prefix, size);
+        int          one = root->device[i] == RING_NONE ? -E_UNAVAILABLE : 0;
+
+        while (one == 0 && from.size && !s->named && !s->gc->stopping)
+            one = ask_heirs(s, root, i, to, &from);
+        rc = rc ? rc : one;
+    }
+    return rc;
+}
+
+/* The row, at every replica of the piece that has it by this map; NULL: of the shard itself. */
+WAITS static int ask_piece(struct search *s, const struct shard *shard, const Rs__ShardPieces *map)
+{
+    struct shard      place = *shard;
+    struct row_target target;
+    int               rc;
+
+    if (map)
+        memcpy(place.id, map->pieces[pieces_find(map, s->name)]->id.data, SHARD_ID_BYTES);
+    rc = row_target_init(&target, s->gc->o.rows, &place, s->name, NULL);
+    return rc ? rc : ask_replicas(s, &target);
+}
+
+/* Where the shard's rows are. -EAGAIN: its replicas differ on that, or the row is on its way. */
+WAITS static int ask_map(struct search *s, struct row_target *root, const Rs__ShardPieces **ret_map)
+{
+    const Rs__ShardPieces *map;
+    int                    rc;
+
+    s->config = (struct row_state) { 0 };
+    s->divided = s->differ = false;
+    rc = ask_replicas(s, root);
+    map = s->config.exists ? s->config.value->pieces : NULL;
+    if (rc == 0 && s->divided && (s->differ || !pieces_valid(map) || pieces_closed(map, s->name)))
+        rc = -EAGAIN;
+    if (rc == 0)
+        *ret_map = map;
+    return rc;
+}
+
+/* Nearly every blob is named by its own row, where that was seen last. The first replica that says so ends the search. */
+WAITS static int search_likely(struct search *s, const struct shard *shard)
+{
+    struct row_division *known = NULL;
+    int                  rc = row_division_get(s->gc->o.rows, shard, &known);
+
+    rc = rc ? rc : ask_piece(s, shard, known ? known->map : NULL);
+    row_division_unref(known);
+    return rc;
+}
+
+/* Every replica that the shard would have on this ring: its configuration first, which tells where a name is, and last, in case that
+ * changed. */
+WAITS static int search_ring(struct search *s, const struct shard *shard)
+{
+    const Rs__ShardPieces *map = NULL;
+    struct row_target      root;
+    uint64_t               before;
+    int                    rc = row_target_init(&root, s->gc->o.rows, shard, SLICE_NONE, NULL);
+
+    if (rc)
+        return rc;
+    rc = search_likely(s, shard);
+    if (s->named)
+        return 0;
+    s->state = 0;
+    rc = rc ? rc : ask_map(s, &root, &map);
+    rc = rc ? rc : ask_piece(s, shard, map);
+    before = s->state;
+    if (!s->named && s->gc->o.heirs) {
+        int heirs = search_heirs(s, &root);
+        rc = rc ? rc : heirs;
+    }
+    s->state = 0;
+    if (rc == 0 && !s->named)
+        rc = ask_piece(s, shard, map);
+    if (rc == 0 && !s->named)
+        rc = ask_replicas(s, &root);
+    if (rc == 0 && !s->named && s->state != before)
+        rc = -EAGAIN;   /* It was written meanwhile. */
+    return rc;
+}
+
+/* The shard's rows are on one of the index rings; which, the chunk does not tell: an object may be stored by another policy
+ * than its container's. So all are asked, the likely one first. Only asked: a linearizable read may write what it read to
+ * the replicas, and on a wrong ring those have no business with it. */
+WAITS static enum verdict row_verdict(struct search *s, const struct blob_owner *owner)
+{
+    const struct policy policy = { .k = owner->kind.k, .m = owner->kind.m, .erasure = owner->kind.erasure };
+    uint32_t            likely = policy_row_replicas(&policy);
+    struct shard        shard;
+    bool                unsure = !gc_shard(s->gc, owner->shard, likely, &shard);
+
+    for (uint32_t i = 0; i <= ROW_REPLICAS_MAX; i++) {
+        uint32_t replicas = i ? i : likely;
+
+        if ((i && i == likely) || !gc_shard(s->gc, owner->shard, replicas, &shard))
+            continue;
+        struct ring *held = ring_ref(s->gc->ring[replicas]);   /* Mending asks beside gc_run(), which may let go of it meanwhile. */
+        unsure = search_ring(s, &shard) || unsure;
+        ring_unref(held);
+        if (s->named)
+            return KEEP;
+    }
+    return unsure && !mutant(MUTANT_ORPHAN_PARTIAL) ? UNSURE : ORPHAN;
+}
+
+WAITS int gc_blob_named(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named)
+{
+    struct search s = { .gc = gc, .blob = slice_of(blob, BLOB_ID_BYTES), .name = owner->name };
+    struct arena  arena;
+    enum verdict  verdict = KEEP;
+
+    if (owner->name.size > 0) {   /* Else nobody can tell, and it stays. */
+        arena_init(&arena, ARENA_LIMIT_DEFAULT);
+        s.arena = &arena;
+        verdict = row_verdict(&s, owner);
+        arena_done(&arena);
+    }
+    if (verdict == UNSURE)
+        return -EAGAIN;
+    *ret_named = verdict == KEEP;
+    return 0;
+}
+
+/* --- One blob, and the walk. --- */
+
+WAITS static void judge(struct gc *gc, struct gc_device *d, const uint8_t *id)
+{
+    struct search     s = { .gc = gc, .blob = slice_of(id, BLOB_ID_BYTES) };
+    struct blob_owner owner;
+    struct arena      arena;
+    enum verdict      verdict = UNSURE;
+    uint32_t          chunks = 0;
+    int               rc;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    s.arena = &arena;
+    rc = blob_store_owner(d->device->blobs, id, &arena, &owner);
+    if (rc == 0 && owner.name.size == 0) {
+        counter_inc(gc_orphans_ownerless);
+    } else if (rc == 0) {
+        s.name = owner.name;
+        verdict = row_verdict(&s, &owner);
+        if (verdict == KEEP)
+            counter_inc(gc_orphans_named);
+        else if (verdict == UNSURE)
+            counter_inc(gc_orphans_unsure);
+        else if (!gc->stopping && blob_store_delete(d->device->blobs, id, &chunks) == 0 && chunks > 0) {
+            counter_inc(gc_orphans_deleted);
+            d->orphans++;
+        }
+    }
+    arena_done(&arena);
+}
+
+static void id_after(uint8_t id[BLOB_ID_BYTES])
+{
+    for (int i = BLOB_ID_BYTES - 1; i >= 0 && ++id[i] == 0; i--)
+        ;
+}
+
+WAITS void gc_orphans(struct gc *gc, struct gc_device *d)
+{
+    uint8_t  ids[GC_ORPHAN_BATCH][BLOB_ID_BYTES];
+    uint32_t count = 0;
+    int64_t  now = env_now(gc->env);
+
+    if (!gc->o.blobs || now < d->orphan_at)
+        return;
+    if (blob_store_walk(d->device->blobs, d->orphan_next, GC_ORPHAN_BATCH, ids, &count))
+        return;
+    gc->orphan_batch++;
+    for (uint32_t i = 0; i < count && !gc->stopping; i++) {
+        enum verdict verdict = writer_verdict(gc, ids[i]);
+
+        d->orphan_again = d->orphan_again || verdict == UNSURE;
+        if (verdict == ORPHAN)
+            judge(gc, d, ids[i]);
+        memcpy(d->orphan_next, ids[i], BLOB_ID_BYTES);
+        id_after(d->orphan_next);
+    }
+    if (count == GC_ORPHAN_BATCH || gc->stopping)
+        return;
+    if (d->orphans)
+        log_info("gc.orphans", "device=%u blobs_deleted=%u", d->device->id, d->orphans);
+    d->orphans = 0;
+    memset(d->orphan_next, 0, sizeof d->orphan_next);
+    d->orphan_at = now + (d->orphan_again ? gc->o.orphan_settle_ms : gc->o.orphan_pass_ms) * NS_PER_MS;
+    d->orphan_again = false;
+}

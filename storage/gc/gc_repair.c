@@ -1,0 +1,177 @@
+/* storage/gc/gc_repair.c - replicas that missed writes get them.
+ *
+ * Every shard's hash over its rows is compared among the replicas now and then,
+ * by the first of them that knows the shard. Where hashes differ, the shard is
+ * walked at all replicas side by side, and each row that is not the same on all
+ * is repaired: its settled value goes to whoever lacks it, by the accept rule. */
+#include "storage/gc/gc_private.h"
+
+#include "base/counter.h"
+#include "storage/device/mutant.h"
+#include "storage/row/row_pieces.h"
+#include "storage/row/row_walk.h"
+
+COUNTER(repair_shards_compared, "Shards whose replicas' hashes were compared.");
+COUNTER(repair_shards_differ, "Comparisons in which they differed, so that the shard was walked.");
+COUNTER(repair_rows, "Rows that a walk found different and repaired.");
+COUNTER(repair_rows_failed, "Rows that a walk found different and could not repair now.");
+
+/* --- Comparing. --- */
+
+struct sums {
+    uint32_t got;
+    uint64_t hash[ROW_REPLICAS_MAX];
+    bool     known[ROW_REPLICAS_MAX];   /* It has ever seen the shard. */
+};
+
+WAITS static void fetch_sums(struct row_target *target, int64_t deadline, struct sums *sums)
+{
+    const struct rpc_reply *reply;
+    struct rpc_fan          fan;
+
+    *sums = (struct sums) { 0 };
+    rpc_fan_open(&fan, target->client->rpc, deadline);
+    for (uint8_t i = 0; i < target->members.count; i++)
+        row_send_stats(&fan, target, i);
+    while (rpc_fan_next(&fan, deadline, &reply) == 0) {
+        const Rs__ShardStatsReply *r = reply->message ? (const Rs__ShardStatsReply *)reply->message->head : NULL;
+        if (reply->code || !r)
+            continue;
+        sums->got |= UINT32_C(1) << reply->tag;
+        sums->hash[reply->tag] = r->hash;
+        sums->known[reply->tag] = r->newest_time != 0;
+    }
+    rpc_fan_close(&fan);
+}
+
+static bool sums_differ(const struct sums *sums)
+{
+    uint64_t first = 0;
+    bool     have = false;
+
+    for (uint8_t i = 0; i < ROW_REPLICAS_MAX; i++) {
+        if (!(sums->got & (UINT32_C(1) << i)))
+            continue;
+        if (have && sums->hash[i] != first)
+            return true;
+        first = sums->hash[i];
+        have = true;
+    }
+    return false;
+}
+
+/* --- Walking. --- */
+
+static bool needs_repair(const struct gc *gc, const struct row_walk *w, uint32_t members)
+{
+    const struct row_range_entry *best = NULL;
+    bool                          alike = true;
+
+    for (uint32_t left = members; left; left &= left - 1) {
+        const struct row_range_entry *e = &w->entry[__builtin_ctz(left)];
+        if (best && (ballot_compare(e->ballot, best->ballot) != 0 || !row_digest_equal(e->digest, best->digest)))
+            alike = false;
+        if (!best || ballot_compare(e->ballot, best->ballot) > 0)
+            best = e;
+    }
+    /* A write on its way: it will be the same everywhere in a moment, or differ the next time. */
+    if (hlc_ms(best->ballot.time) + gc->o.repair_ms > gc_wall_ms(gc))
+        return false;
+    if (members == w->got)
+        return !alike;
+    /* An old tombstone that is missing somewhere is about to be purged, and purge sees to it. */
+    return !alike || !(best->flags & ROW_FLAG_TOMBSTONE) ||
+           hlc_ms(best->ballot.time) + gc->o.purge_age_ms > gc_wall_ms(gc);
+}
+
+WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_division *division)
+{
+    uint32_t     members;
+    struct slice name = SLICE_NONE;
+    int          rc = row_walk_page(w, gc_deadline(gc));
+
+    if (rc == 0 && __builtin_popcount(w->got) < 2)
+        rc = -E_UNAVAILABLE;
+    while (rc == 0 && !gc->stopping) {
+        rc = row_walk_next(w, &members, &name);
+        if (rc || members == 0)
+            break;
+        if (division && !pieces_own(division->map, w->target->shard->id, name))
+            continue;   /* Each replica forgets it when it hears of that. */
+        if (needs_repair(gc, w, members)) {
+            struct row_target target = *w->target;
+            target.name = name;
+            target.placed = division != NULL;   /* This replica may not have heard yet that there are pieces. */
+            if (row_repair(&target, mutant(MUTANT_REPAIR_TIMID) ? 0 : UINT64_MAX, gc_deadline(gc)) == 0)
+                counter_inc(repair_rows);
+            else
+                counter_inc(repair_rows_failed);
+        }
+    }
+    return rc;
+}
+
+WAITS static void walk_shard(struct gc *gc, struct row_target *target, const struct row_division *division, struct arena *arena)
+{
+    struct row_walk *w = arena_new(arena, struct row_walk);
+    bool             more = w != NULL;
+
+    if (w)
+        row_walk_init(w, target);
+    while (more) {
+        int rc = walk_page(gc, w, division);
+        more = row_walk_end(w) && rc == 0 && !gc->stopping && task_yield() == 0;
+    }
+}
+
+WAITS static void repair_shard(struct gc *gc, struct gc_device *d, const struct shard *shard, const struct row_division *division, struct arena *arena)
+{
+    struct row_target config, target;
+    struct shard      any = *shard;
+    struct sums       sums;
+    uint8_t           slot = gc_slot(shard, d->device->id);
+
+    if (slot == ROW_REPLICAS_MAX || row_target_init(&target, gc->o.rows, shard, SLICE_NONE, NULL))
+        return;
+    any.config = (struct ballot) { 0 };
+    target.shard = &any;   /* Whatever configuration they have. */
+    fetch_sums(&target, gc_deadline(gc), &sums);
+    target.shard = shard;
+    /* The first that knows the shard does it. */
+    for (uint8_t i = 0; i < slot; i++)
+        if ((sums.got & (UINT32_C(1) << i)) && sums.known[i])
+            return;
+    counter_inc(repair_shards_compared);
+    if (!sums_differ(&sums))
+        return;
+    counter_inc(repair_shards_differ);
+    config = target;
+    /* The configuration row is not in walks. Under another ballot it is another configuration: one that is just being changed
+     * keeps its own. */
+    if (!shard->piece || memcmp(shard->id, shard->root, SHARD_ID_BYTES) == 0)
+        row_repair(&config, gc_wall_ms(gc) - gc->o.repair_ms, gc_deadline(gc));
+    else
+        for (uint8_t i = 0; i < target.members.count; i++)   /* A piece has what its root has. */
+            row_repair_config(&target, i, gc_deadline(gc));
+    walk_shard(gc, &target, division, arena);
+}
+
+WAITS static bool visit(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas)
+{
+    struct row_division *division;
+    struct shard         shard;
+    struct arena         arena;
+
+    if (gc_place(gc, d, id, replicas, true, &shard, &division))
+        return false;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    repair_shard(gc, d, &shard, division, &arena);
+    arena_done(&arena);
+    row_division_unref(division);
+    return false;
+}
+
+WAITS void gc_repair(struct gc *gc, struct gc_device *d)
+{
+    gc_walk_shards(gc, d, &d->repair, gc->o.repair_ms * NS_PER_MS, visit);
+}

@@ -1,0 +1,89 @@
+/* storage/repair/mend.h - brings the fragments of blobs back to where the ring wants them.
+ *
+ * Each device walks what it holds and asks, many blobs at a time, the devices where their other fragments belong:
+ *
+ *   missing     a fragment that its device does not have is built anew from the others, or copied
+ *   misplaced   a fragment that is here but belongs elsewhere (it came while that device was away, or the ring changed) is
+ *               written there, and dropped here once every fragment of the blob is proved to be in its place
+ *
+ * What is found waits in a queue, the blobs with the fewest fragments left first. The first device in service that holds a
+ * fragment does the work; the others look again later, so that nobody's absence leaves a gap.
+ *
+ * Why nothing is lost or comes back: a blob id stands for the same bytes for ever, so that whoever writes a fragment writes the same
+ * one. Only blobs that a row names are given away: what a writer has not finished, and garbage, stays where it is, and the little
+ * that is written while a blob is being deleted is garbage that gc_orphan.c finds. And a fragment is dropped only after all devices
+ * of the ring have said that they have theirs, under a ring that nobody knows to be old: see mend_drop.c.
+ *
+ * All on the thread of env->sched. */
+#ifndef STORAGE_MEND_H
+#define STORAGE_MEND_H
+
+#include "storage/blob/blob.h"
+#include "storage/blob/blob_store.h"
+#include "storage/device/device.h"
+
+enum {
+    MEND_BATCH = 512,                        /* Fragments looked at together. */
+    MEND_QUEUE_MAX = 16384,                  /* Blobs that wait; past it the least endangered are left to the next walk. */
+    MEND_WORKERS = 8,                        /* Blobs worked on at once, in one process, ... */
+    MEND_ROOM_BYTES = 96 * 1024 * 1024,      /* ... and what they may have in memory together: six large ones. */
+    MEND_BYTES_PER_S = 64 * 1024 * 1024,     /* The default limit of what is read and written anew, for one process. */
+    MEND_BLOB_COST_BYTES = 96 * 1024,        /* What each blob counts against it besides: its look-ups, syncs and proofs. */
+    MEND_BLOBS_PER_S = 5000,                 /* Fragments that one device's walk looks at. */
+    MEND_PASS_MS = 30 * 60 * 1000,           /* Between two walks when nothing changes. */
+    MEND_AGAIN_MS = 30 * 1000,               /* After one that left something undone, or while a ring is moving. */
+    MEND_LATER_MS = 30 * 1000,               /* How long the next device in order waits for the one before. */
+    MEND_DEVICES_MAX = 256
+};
+
+struct mend;
+
+struct mend_options {
+    struct rpc            *rpc;
+    struct blob_client    *blobs;
+    struct storage_service *service;
+    struct blob_directory  directory;
+    void                  *ctx;
+    /* Does some row name the blob? A negative code: it can't be told now. NULL: all are named. */
+    WAITS int (*named)(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named);
+    uint64_t               bytes_per_s;      /* 0: the default; UINT64_MAX: no limit. */
+    uint32_t               pass_ms, again_ms, later_ms;   /* 0: the defaults. */
+    bool                   manual;           /* No tasks: mend_run() is called by hand (tests). */
+};
+
+/* Also registers METHOD_BLOB_HAVE, which other nodes ask, and METHOD_BLOB_FORWARD, by which writers spare a misplaced fragment the wait for a walk. */
+int  mend_new(const struct mend_options *options, struct mend **ret_mend);
+int  mend_add(struct mend *mend, struct device *device);   /* Borrowed; skipped while out of service. -E_LIMIT. */
+/* Ends the tasks before the devices are closed. Accepts NULL. */
+WAITS struct mend *mend_free(struct mend *mend);
+
+/* One whole walk of every device, and all that it finds to do. */
+WAITS void mend_run(struct mend *mend);
+
+void mend_pause(struct mend *mend, bool pause);
+void mend_start(struct mend *mend);                             /* A whole walk begins now. */
+void mend_limit(struct mend *mend, uint64_t bytes_per_s);       /* UINT64_MAX: none. */
+
+struct mend_progress {
+    uint64_t items_done, items_left;   /* Fragments looked at in the walks at hand; the rest is an estimate. */
+    uint64_t bytes_done;               /* Written since the start of the process. */
+};
+/* Is every fragment that has a joining device under the ring of this epoch (or a later one) there, durable, as far as the devices of
+ * this process can tell from the blobs of which they hold something? Blobs written since the ring began to move don't count. When all processes say so, the ring may be settled. Devices
+ * out of service have no voice: the others speak for what they hold. */
+bool mend_whole(struct mend *mend, uint16_t policy, uint64_t epoch, struct mend_progress *ret_progress);
+
+struct mend_status {
+    bool     paused, walking;
+    uint32_t walks;                    /* That every device has done since the process started. */
+    uint64_t bytes_per_s;
+    uint64_t blobs_queued;             /* Waiting, or worked on. */
+    uint64_t blobs_endangered;         /* Of these, with no fragment to spare. */
+    uint64_t fragments_looked, fragments_left;   /* Of the walks at hand. */
+    uint64_t bytes_written;
+    uint64_t blobs_failed;             /* Of the last walks: could not be made whole. */
+    int64_t  seconds_left;             /* Of the walks and what they found; -1: not known. */
+};
+void mend_status(const struct mend *mend, struct mend_status *ret_status);
+
+#endif

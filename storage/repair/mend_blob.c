@@ -1,0 +1,399 @@
+/* storage/repair/mend_blob.c - making one blob whole.
+ *
+ * What is here already, a copy or the very fragment that is missing, is sent as it is, chunk by chunk. Other fragments of an
+ * erasure-coded blob are computed: the blob is read, verified, and written again, of which only what is missing leaves. */
+#include <string.h>
+
+#include "base/counter.h"
+#include "base/log.h"
+#include "storage/repair/mend_private.h"
+#include "storage/device/mutant.h"
+
+COUNTER(mend_fragments_copied, "Copies and fragments written to the devices where they belong, as they were here.");
+COUNTER(mend_fragments_rebuilt, "Fragments computed anew from the others and written where they belong.");
+COUNTER(mend_bytes, "Bytes of these.");
+COUNTER(mend_blobs_unnamed, "Blobs with fragments missing that were left alone because no row names them.");
+COUNTER(mend_blobs_short, "Blobs that a row names, seen with too few fragments to compute the others.");
+COUNTER(mend_blobs_failed, "Tries to make a blob whole that failed and are repeated.");
+
+enum { PUSH_WINDOW = 4 };
+
+static int64_t blob_deadline(const struct mend *mend)
+{
+    return env_now(mend->env) + MEND_BLOB_MS * NS_PER_MS;
+}
+
+static const struct ring_device *device_of(const struct mend *mend, const struct mend_look *look, uint32_t fragment)
+{
+    const struct ring *ring = mend->o.directory.ring(mend->o.directory.ctx, look->policy);
+
+    return ring ? ring_device(ring, look->target[fragment]) : NULL;
+}
+
+/* --- As it is. --- */
+
+static struct rpc_message *chunk_message(uint16_t device, const struct volume_record *r, const struct buf_part *part, bool sync)
+{
+    struct rpc_message *message = rpc_message_new();
+    Rs__BlobWrite      *head = message ? arena_new(&message->arena, Rs__BlobWrite) : NULL;
+    Rs__BlobChunk      *chunk = head ? arena_new(&message->arena, Rs__BlobChunk) : NULL;
+    struct slice        blob, shard, name, checksums;
+
+    if (!chunk || rpc_message_add(message, part->buf, part->offset, part->size))
+        return rpc_message_unref(message);
+    blob = arena_dup(&message->arena, slice_of(r->blob, 16));
+    shard = arena_dup(&message->arena, slice_of(r->owner_shard, SHARD_ID_BYTES));
+    name = arena_dup(&message->arena, r->owner_name);
+    checksums = arena_dup(&message->arena, slice_of(r->checksum, chunk_blocks(r->length) * sizeof r->checksum[0]));
+    if (!blob.data || !shard.data || !checksums.data || (r->owner_name.size && !name.data))
+        return rpc_message_unref(message);
+    rs__blob_write__init(head);
+    rs__blob_chunk__init(chunk);
+    head->device = device;
+    head->chunk = chunk;
+    head->sync = sync;
+    chunk->blob = (ProtobufCBinaryData) { 16, (uint8_t *)blob.data };
+    chunk->fragment = r->fragment;
+    chunk->segment = r->segment;
+    chunk->segment_bytes = r->segment_bytes;
+    chunk->segment_checksum = r->segment_checksum;
+    chunk->checksums = (uint64_t *)checksums.data;
+    chunk->n_checksums = chunk_blocks(r->length);
+    chunk->k = r->k;
+    chunk->m = r->m;
+    chunk->erasure = r->erasure;
+    chunk->unit = r->unit;
+    chunk->policy = r->policy;
+    chunk->owner_shard = (ProtobufCBinaryData) { shard.size, (uint8_t *)shard.data };
+    chunk->owner_name = (ProtobufCBinaryData) { name.size, (uint8_t *)name.data };
+    message->head = &head->base;
+    return message;
+}
+
+WAITS static int sync_call(struct mend *mend, const struct mend_look *look, uint32_t fragment, const struct ring_device *device)
+{
+    struct rpc_message *message = rpc_message_new();
+    Rs__BlobSync       *head = message ? arena_new(&message->arena, Rs__BlobSync) : NULL;
+    struct slice        blob = head ? arena_dup(&message->arena, slice_of(look->blob, 16)) : SLICE_NONE;
+    int                 rc = blob.data ? 0 : -ENOMEM;
+
+    if (rc == 0) {
+        rs__blob_sync__init(head);
+        head->device = device->id;
+        head->blob = (ProtobufCBinaryData) { 16, (uint8_t *)blob.data };
+        head->fragment = fragment;
+        head->chunks = look->end;
+        message->head = &head->base;
+        rc = rpc_call(mend->o.rpc, device->node, METHOD_BLOB_SYNC, look->epoch, message, blob_deadline(mend), NULL, NULL);
+    }
+    rpc_message_unref(message);
+    return rc;
+}
+
+/* One answer. */
+WAITS static int push_settle(struct rpc_fan *fan)
+{
+    const struct rpc_reply *reply;
+    int                     rc = rpc_fan_next(fan, fan->deadline, &reply);
+
+    if (rc)
+        return rc;
+    rc = reply->code;
+    rpc_fan_forget(fan, reply);
+    return rc;
+}
+
+/* Sends fragment 'from' of this device to where fragment 'to' belongs: the same one, or another copy. */
+WAITS static int push(struct mend *mend, struct mend_device *d, const struct mend_look *look, const struct blob_owner *owner,
+                      uint8_t from, uint8_t to)
+{
+    const struct ring_device *known = device_of(mend, look, to);
+    struct ring_device        device = known ? *known : (struct ring_device) { 0 };   /* The ring may go while we wait. */
+    struct chunk_id           id = { .fragment = from };
+    struct rpc_fan            fan;
+    uint32_t                  flying = 0;
+    uint64_t                  bytes = 0;
+    int                       rc = known ? 0 : -EAGAIN;
+
+    memcpy(id.blob, look->blob, 16);
+    rpc_fan_open(&fan, mend->o.rpc, blob_deadline(mend));
+    for (id.segment = 0; id.segment < look->end && rc == 0; id.segment++) {
+        struct volume_record record;
+        struct rpc_message  *message;
+        struct buf_part      part;
+
+        rc = blob_store_read(d->device->blobs, &id, 0, 0, &part, &record);
+        if (rc)
+            break;
+        record.fragment = to;
+        record.policy = (uint8_t)(look->policy + 1);
+        record.owner_name = owner->name;
+        bytes += part.size;
+        message = chunk_message(device.id, &record, &part, look->end == 1);
+        rc = message ? mend_pace(mend, part.size) : -ENOMEM;
+        buf_unref(part.buf);
+        if (rc == 0) {
+            rpc_fan_send(&fan, id.segment, device.node, METHOD_BLOB_WRITE, look->epoch, message);
+            if (++flying == PUSH_WINDOW) {
+                flying--;
+                rc = push_settle(&fan);
+            }
+        }
+        rpc_message_unref(message);
+    }
+    for (; flying > 0 && rc == 0; flying--)
+        rc = push_settle(&fan);
+    rpc_fan_close(&fan);
+    if (rc == 0 && look->end > 1)
+        rc = sync_call(mend, look, to, &device);
+    if (rc == 0) {
+        counter_inc(mend_fragments_copied);
+        counter_add(mend_bytes, bytes);
+        mend->bytes += bytes;
+    }
+    return rc;
+}
+
+/* --- Anew. --- */
+
+/* Bytes of the blob in its last segment, from any device that has a fragment. */
+WAITS static int last_segment(struct mend *mend, const struct mend_look *look, uint32_t *ret_bytes)
+{
+    uint32_t                  fragment = (uint32_t)__builtin_ctz(look->have);
+    const struct ring_device *device = device_of(mend, look, fragment);
+    struct rpc_message       *message = rpc_message_new(), *reply = NULL;
+    Rs__BlobRead             *head = message ? arena_new(&message->arena, Rs__BlobRead) : NULL;
+    struct slice              blob = head ? arena_dup(&message->arena, slice_of(look->blob, 16)) : SLICE_NONE;
+    int                       rc = !blob.data ? -ENOMEM : device ? 0 : -EAGAIN;
+
+    if (rc == 0) {
+        rs__blob_read__init(head);
+        head->device = device->id;
+        head->blob = (ProtobufCBinaryData) { 16, (uint8_t *)blob.data };
+        head->fragment = fragment;
+        head->segment = look->end - 1;
+        head->size = 1;
+        message->head = &head->base;
+        rc = rpc_call(mend->o.rpc, device->node, METHOD_BLOB_READ, look->epoch, message,
+                      env_now(mend->env) + MEND_CALL_MS * NS_PER_MS, &reply, NULL);
+    }
+    if (rc == 0 && (!reply || !reply->head))
+        rc = -E_CORRUPT;
+    if (rc == 0)
+        *ret_bytes = ((const Rs__BlobReadReply *)reply->head)->segment_bytes;
+    rpc_message_unref(message);
+    rpc_message_unref(reply);
+    return rc;
+}
+
+/* Reads the blob and gives it to the writer. */
+WAITS static int pump(struct mend *mend, Rs__Extent *extent, uint32_t want, struct blob_writer *writer)
+{
+    struct blob_reader *reader;
+    struct buf_part     part;
+    int rc = blob_reader_new(mend->o.blobs, &extent, 1, 0, extent->size, blob_deadline(mend), &reader, NULL);
+
+    if (rc)
+        return rc;
+    while ((rc = blob_read(reader, &part, NULL)) == 0 && part.size > 0) {
+        rc = mend_pace(mend, part.size * (uint64_t)__builtin_popcount(want) / extent->k);
+        if (rc == 0)
+            rc = blob_write(writer, part.buf, part.offset, part.size, NULL);
+        buf_unref(part.buf);
+        if (rc)
+            break;
+    }
+    blob_reader_free(reader);
+    return rc;
+}
+
+/* Computes the fragments in 'want'; '*ret_done': those that are durable now. */
+WAITS static int rebuild(struct mend *mend, const struct mend_device *d, const struct mend_look *look, const struct blob_owner *owner,
+                         uint32_t want, uint32_t *ret_done)
+{
+    const struct policy *known = mend->o.directory.policy(mend->o.directory.ctx, look->policy);
+    struct policy        policy = known ? *known : (struct policy) { 0 };
+    struct shard         shard = { 0 };
+    Rs__Extent           extent = RS__EXTENT__INIT, **written;
+    uint32_t             devices[POLICY_FRAGMENTS_MAX], last = 0;
+    struct blob_writer  *writer = NULL;
+    struct arena         arena;
+    size_t               count = 0;
+    uint64_t             room;
+    int                  rc = known && look->have ? last_segment(mend, look, &last) : -EAGAIN;
+
+    if (rc)
+        return rc;
+    policy.k = look->kind.k;
+    memcpy(shard.id, owner->shard, SHARD_ID_BYTES);
+    extent.blob = (ProtobufCBinaryData) { 16, (uint8_t *)look->blob };
+    extent.policy = look->policy;
+    extent.k = look->kind.k;
+    extent.m = look->kind.m;
+    extent.erasure = true;
+    extent.unit = policy_unit(&policy);
+    extent.size = (uint64_t)(look->end - 1) * extent.k * extent.unit + last;
+    extent.devices = devices;
+    extent.n_devices = look->fragments;
+    for (uint32_t f = 0; f < look->fragments; f++)
+        devices[f] = look->have >> f & 1 ? look->target[f] : look->here >> f & 1 ? d->device->id : RING_NONE;
+
+    room = extent.size * 2 < MEND_ROOM_BYTES / 2 ? extent.size * 2 : MEND_ROOM_BYTES / 2;
+    rc = credit_take(&mend->room, room, blob_deadline(mend));
+    if (rc)
+        return rc;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    rc = blob_writer_new(mend->o.blobs, &policy, &shard, owner->name, blob_deadline(mend), &writer, NULL);
+    if (rc == 0) {
+        blob_writer_mend(writer, look->blob, want, look->target);
+        rc = pump(mend, &extent, want, writer);
+    }
+    if (rc == 0)
+        rc = blob_writer_finish(writer, &arena, &written, &count, NULL);
+    *ret_done = 0;
+    for (uint32_t f = 0; rc == 0 && count == 1 && f < look->fragments; f++)
+        *ret_done |= (uint32_t)(written[0]->devices[f] != RING_NONE) << f;
+    blob_writer_free(writer);
+    arena_done(&arena);
+    credit_give(&mend->room, room);
+    if (rc == 0) {
+        uint64_t bytes = extent.size / extent.k * (uint32_t)__builtin_popcount(*ret_done);
+
+        counter_add(mend_fragments_rebuilt, __builtin_popcount(*ret_done));
+        counter_add(mend_bytes, bytes);
+        mend->bytes += bytes;
+    }
+    return rc;
+}
+
+/* --- Both. --- */
+
+/* Writes what is missing and can be written now; 0 when all of that is durable. What another device is about to send is left to it
+ * unless it had time. -ENOENT: there is nothing to do for this device. */
+WAITS static int mend_fragments(struct mend *mend, struct mend_device *d, const struct mend_look *look,
+                                const struct blob_owner *owner, bool late)
+{
+    uint32_t want = mend_all(look) & ~look->have & look->reach & ~(late ? 0 : look->moves & ~look->here), done = 0;
+    int      rc = want ? 0 : -ENOENT;
+
+    for (uint8_t f = 0; f < look->fragments; f++) {
+        bool as_it_is = look->kind.erasure ? look->here >> f & 1 : look->here != 0;
+        int  one;
+
+        if (!(want >> f & 1) || !as_it_is)
+            continue;
+        one = push(mend, d, look, owner, look->kind.erasure ? f : (uint8_t)__builtin_ctz(look->here), f);
+        if (mutant(MUTANT_MEND_DROP_EARLY) && one == 0 && look->here >> f & 1)
+            blob_store_drop(d->device->blobs, look->blob, f);
+        rc = rc ? rc : one;
+        want &= ~(UINT32_C(1) << f);
+    }
+    if (want && !look->kind.erasure)
+        return -ENOENT;   /* What is here is not whole: others have to do it. */
+    if (want && (uint32_t)__builtin_popcount(look->have | look->here) < look->kind.k) {
+        counter_inc(mend_blobs_short);
+        return rc ? rc : -E_GONE;
+    }
+    if (want) {
+        int one = rebuild(mend, d, look, owner, want, &done);
+
+        rc = rc ? rc : one ? one : done == want ? 0 : -EAGAIN;
+    }
+    return rc;
+}
+
+WAITS int mend_look_again(struct mend *mend, struct mend_device *d, const uint8_t blob[16],
+                          struct mend_look *ret_look)
+{
+    struct blob_held held[POLICY_FRAGMENTS_MAX + 2];
+    uint32_t         count = 0, n = 0;
+    bool             more;
+    int              rc = blob_store_survey(d->device->blobs, blob, POLICY_FRAGMENTS_MAX + 2, held, &count, &more);
+
+    while (rc == 0 && n < count && memcmp(held[n].blob, blob, 16) == 0)
+        n++;
+    if (rc || n == 0)
+        return rc ? rc : -ENOENT;
+    return mend_look_init(mend, d, held, n, ret_look) ? mend_ask(mend, d, ret_look, 1) : -ENOENT;
+}
+
+/* Does a row name it? Fills 'ret_owner'. */
+WAITS static int find_owner(struct mend *mend, const struct mend_device *d, const uint8_t blob[16], struct arena *arena,
+                            struct blob_owner *ret_owner, bool *ret_named)
+{
+    int rc = blob_store_owner(d->device->blobs, blob, arena, ret_owner);
+
+    *ret_named = true;
+    if (rc == 0 && mend->o.named)
+        rc = mend->o.named(mend->o.ctx, blob, ret_owner, ret_named);
+    if (rc != -EAGAIN)
+        return rc;
+    *ret_named = true;   /* A device that may have the row is away: in doubt the blob is needed. If not, gc_orphan.c finds it. */
+    return 0;
+}
+
+WAITS bool mend_needed(struct mend *mend, const struct mend_device *d, const uint8_t blob[16])
+{
+    struct blob_owner owner;
+    struct arena      arena;
+    bool              named;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = find_owner(mend, d, blob, &arena, &owner, &named);
+    arena_done(&arena);
+    return rc || named;
+}
+
+WAITS static int give(struct mend *mend, struct mend_device *d, const struct mend_look *look, bool late, bool *io_joins)
+{
+    struct blob_owner owner;
+    struct arena      arena;
+    bool              named;
+    int               rc;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    rc = find_owner(mend, d, look->blob, &arena, &owner, &named);
+    if (rc == 0 && !named) {
+        counter_inc(mend_blobs_unnamed);
+        *io_joins = false;   /* Nobody will miss it. */
+        rc = -ENOENT;
+    } else if (rc == 0) {
+        rc = mend_fragments(mend, d, look, &owner, late);
+        if (rc == -E_GONE) {   /* No ring can wait for it. */
+            *io_joins = false;
+            rc = -ENOENT;
+        }
+    }
+    arena_done(&arena);
+    return rc;
+}
+
+WAITS enum mend_verdict mend_blob(struct mend *mend, struct mend_device *d, const uint8_t blob[16], bool late, bool *ret_joins,
+                                  uint16_t *ret_policy)
+{
+    struct mend_look look;
+    int              rc = 0;
+
+    for (int round = 0; rc == 0; round++) {
+        uint32_t missing;
+
+        rc = mend_look_again(mend, d, blob, &look);
+        if (rc)
+            break;
+        missing = mend_all(&look) & ~look.have;
+        *ret_joins = missing & look.joins;
+        *ret_policy = look.policy;
+        if (missing == 0) {
+            rc = look.strays ? mend_drop(mend, d, &look) : 0;
+            break;
+        }
+        if ((missing & look.reach) == 0)
+            return MEND_FINE;   /* Until its device is back; the walk then finds it. */
+        rc = round < 2 ? give(mend, d, &look, late, ret_joins) : -EAGAIN;
+    }
+    if (rc == 0 || rc == -ENOENT)   /* Gone meanwhile, or nothing that this device can do. */
+        return MEND_FINE;
+    counter_inc(mend_blobs_failed);
+    log_debug("mend.blob", "device=%u code=%s", d->device->id, error_name(rc));
+    return MEND_FAILED;
+}

@@ -1,0 +1,237 @@
+/* storage/repair/mend_look.c - where the fragments of blobs belong, and whether they are there. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/counter.h"
+#include "storage/repair/mend_private.h"
+
+COUNTER(mend_blobs_unplaced, "Blobs of early versions left alone because their storage policy can't be told.");
+
+/* --- Where they belong. --- */
+
+/* A virtual disk writes with fewer data fragments while devices are missing: then only the parities are the policy's. */
+static bool fits(const struct policy *policy, const struct blob_kind *kind)
+{
+    return policy && policy->erasure == kind->erasure && policy->m == kind->m && kind->k <= policy->k;
+}
+
+/* Of early versions only the shape is known. It must leave no doubt. */
+static bool guess(const struct blob_directory *d, const struct blob_kind *kind, uint16_t *ret_policy)
+{
+    uint32_t exact = 0, fitting = 0;
+    uint16_t index = 0;
+
+    for (uint16_t i = 0; i < POLICIES_MAX; i++) {
+        const struct policy *policy = d->policy(d->ctx, i);
+
+        if (!fits(policy, kind))
+            continue;
+        fitting++;
+        if (policy->k == kind->k || exact == 0)
+            index = i;
+        exact += policy->k == kind->k;
+    }
+    *ret_policy = index;
+    return exact == 1 || (exact == 0 && fitting == 1);
+}
+
+/* What early versions wrote has its kind in the chunks only. */
+WAITS static bool kind_of_chunk(struct mend_device *d, const uint8_t blob[16], struct blob_kind *ret_kind)
+{
+    struct blob_owner owner;
+    struct arena      arena;
+    int               rc;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    rc = blob_store_owner(d->device->blobs, blob, &arena, &owner);
+    arena_done(&arena);
+    if (rc == 0)
+        *ret_kind = owner.kind;
+    return rc == 0;
+}
+
+static bool belongs(const struct ring_set *set, uint32_t fragment, uint16_t device)
+{
+    return fragment < set->count && (set->device[fragment] == device || set->joining[fragment] == device);
+}
+
+WAITS bool mend_look_init(struct mend *mend, struct mend_device *d, const struct blob_held *held, uint32_t count,
+                          struct mend_look *ret_look)
+{
+    const struct blob_directory *directory = &mend->o.directory;
+    struct mend_look             look = { .kind = held->kind };
+    const struct policy         *policy;
+    const struct ring           *ring;
+    struct ring_set              set;
+
+    memcpy(look.blob, held->blob, 16);
+    if (look.kind.k == 0 && !kind_of_chunk(d, held->blob, &look.kind))
+        return false;
+    if (look.kind.policy)
+        look.policy = look.kind.policy - 1;
+    else if (!guess(directory, &look.kind, &look.policy)) {
+        counter_inc(mend_blobs_unplaced);
+        return false;
+    }
+    ring = directory->ring(directory->ctx, look.policy);
+    look.fragments = (uint32_t)look.kind.k + look.kind.m;
+    if (!ring || look.fragments == 0 || look.fragments > POLICY_FRAGMENTS_MAX)
+        return false;
+    ring_lookup(ring, ring_partition(ring, slice_of(look.blob, 16)), &set);
+    look.epoch = set.epoch;
+    for (uint32_t f = 0; f < look.fragments; f++) {
+        bool joins = f < set.count && set.joining[f] != RING_NONE;
+
+        look.target[f] = f >= set.count ? (uint16_t)RING_NONE : joins ? set.joining[f] : set.device[f];
+        look.joins |= (uint32_t)joins << f;
+        look.moves |= (uint32_t)(joins && set.device[f] != RING_NONE && directory->device_up(directory->ctx, set.device[f])) << f;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        look.end = held[i].end > look.end ? held[i].end : look.end;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t bit = UINT32_C(1) << held[i].fragment;
+
+        if (held[i].chunks == look.end)
+            look.here |= bit;
+        if (!belongs(&set, held[i].fragment, d->device->id))
+            look.strays |= bit;
+    }
+    policy = directory->policy(directory->ctx, look.policy);
+    if (policy && policy->async && look.strays)   /* Others stand in for a far device as this one does. */
+        look.moves = mend_all(&look);
+    *ret_look = look;
+    return true;
+}
+
+uint32_t mend_rank(const struct mend_look *look, uint16_t device, uint32_t turn)
+{
+    uint32_t rank = 0;
+
+    for (uint32_t i = 0; i < look->fragments; i++) {
+        uint32_t f = (i + turn) % look->fragments;
+
+        if (!(look->have >> f & 1))
+            continue;
+        if (look->target[f] == device)
+            return rank;
+        rank++;
+    }
+    return rank;   /* Behind all of them. */
+}
+
+/* --- Whether they are there. --- */
+
+struct rpc_message *mend_have_message(uint16_t device, uint32_t count, Rs__BlobHave **ret_head)
+{
+    struct rpc_message *message = rpc_message_new();
+    Rs__BlobHave       *head = message ? arena_new(&message->arena, Rs__BlobHave) : NULL;
+
+    if (head) {
+        rs__blob_have__init(head);
+        head->device = device;
+        head->blobs.data = arena_alloc(&message->arena, count * 16);
+        head->ends = arena_array(&message->arena, uint32_t, count);
+        message->head = &head->base;
+    }
+    if (!head || !head->blobs.data || !head->ends)
+        return rpc_message_unref(message);
+    *ret_head = head;
+    return message;
+}
+
+/* One fragment to ask for. */
+struct question {
+    uint16_t device;
+    uint16_t look;
+    uint8_t  fragment;
+};
+
+static int by_device(const void *a, const void *b)
+{
+    const struct question *x = a, *y = b;
+
+    if (x->device != y->device)
+        return x->device < y->device ? -1 : 1;
+    if (x->look != y->look)
+        return x->look < y->look ? -1 : 1;
+    return (x->fragment > y->fragment) - (x->fragment < y->fragment);
+}
+
+/* The questions [from, to) are for one device. */
+static void send(struct mend *mend, struct rpc_fan *fan, const struct mend_look *look, const struct question *q, uint32_t from,
+                 uint32_t to)
+{
+    const struct blob_directory *d = &mend->o.directory;
+    const struct ring           *ring = d->ring(d->ctx, look[q[from].look].policy);
+    const struct ring_device    *device = ring ? ring_device(ring, q[from].device) : NULL;
+    struct rpc_message          *message;
+    Rs__BlobHave                *head;
+
+    if (!device || !d->device_up(d->ctx, q[from].device))
+        return;
+    message = mend_have_message(q[from].device, to - from, &head);
+    if (!message)
+        return;
+    for (uint32_t i = from; i < to; i++) {
+        if (i > from && q[i].look == q[i - 1].look)
+            continue;   /* Two fragments of one blob on one device. */
+        memcpy(head->blobs.data + head->blobs.len, look[q[i].look].blob, 16);
+        head->blobs.len += 16;
+        head->ends[head->n_ends++] = look[q[i].look].end;
+        head->missed = head->missed || look[q[i].look].missed;
+    }
+    rpc_fan_send(fan, from, device->node, METHOD_BLOB_HAVE, 0, message);
+    rpc_message_unref(message);
+}
+
+static void take(struct mend_look *look, const struct question *q, uint32_t count, const struct rpc_reply *reply)
+{
+    const Rs__BlobHaveReply *r = reply->message ? (const Rs__BlobHaveReply *)reply->message->head : NULL;
+    uint32_t                 from = reply->tag, at = 0;
+
+    if (reply->code || !r)
+        return;
+    for (uint32_t i = from; i < count && q[i].device == q[from].device; i++) {
+        struct mend_look *l = &look[q[i].look];
+        uint32_t          bit = UINT32_C(1) << q[i].fragment;
+
+        at += i > from && q[i].look != q[i - 1].look;
+        if (at >= r->n_whole)
+            return;
+        l->have |= r->whole[at] & bit;
+        l->reach |= r->full ? 0 : bit;
+    }
+}
+
+WAITS int mend_ask(struct mend *mend, const struct mend_device *d, struct mend_look *look, uint32_t count)
+{
+    struct question        *q = malloc((count * POLICY_FRAGMENTS_MAX + 1) * sizeof *q);
+    uint32_t                n = 0;
+    struct rpc_fan          fan;
+    const struct rpc_reply *reply;
+
+    if (!q)
+        return -ENOMEM;
+    for (uint32_t i = 0; i < count; i++) {
+        look[i].have = look[i].reach = 0;
+        for (uint32_t f = 0; f < look[i].fragments; f++)
+            if (look[i].target[f] == d->device->id) {
+                look[i].have |= look[i].here & UINT32_C(1) << f;
+                look[i].reach |= (uint32_t)!d->device->full << f;
+            } else if (look[i].target[f] != RING_NONE) {
+                q[n++] = (struct question) { look[i].target[f], (uint16_t)i, (uint8_t)f };
+            }
+    }
+    qsort(q, n, sizeof *q, by_device);
+    rpc_fan_open(&fan, mend->o.rpc, env_now(mend->env) + MEND_CALL_MS * NS_PER_MS);
+    for (uint32_t from = 0, to; from < n; from = to) {
+        for (to = from + 1; to < n && q[to].device == q[from].device; to++)
+            ;
+        send(mend, &fan, look, q, from, to);
+    }
+    while (rpc_fan_next(&fan, fan.deadline, &reply) == 0)
+        take(look, q, n, reply);
+    rpc_fan_close(&fan);
+    free(q);
+    return task_cancelled() ? -ECANCELED : 0;
+}

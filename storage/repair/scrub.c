@@ -1,0 +1,266 @@
+/* storage/repair/scrub.c - see storage/repair/scrub.h. */
+#include "storage/repair/scrub.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/counter.h"
+#include "base/log.h"
+#include "storage/blob/blob_store.h"
+
+COUNTER(scrub_bytes, "Bytes of blobs that were read to see whether they are still what they were.");
+COUNTER(scrub_rounds, "Devices that were read from beginning to end.");
+
+enum {
+    NOTE_BYTES = 22 + 8 + 8,   /* The last chunk read; when the round began, ns since 1970; bytes read. */
+    DONE = 1                   /* In the place of the last chunk's fragment and segment: the round is over. */
+};
+static const struct slice note_key = SLICE("Bs");
+
+struct scrub_device {
+    struct scrub   *scrub;
+    struct device  *device;
+    struct chunk_id last;       /* All zeros: from the start. */
+    bool            reading, known;
+    int64_t         began;      /* By the wall clock, ns; 0: never. */
+    uint64_t        bytes;      /* Of this round. */
+    int64_t         next_at;    /* The next chunk is read then. */
+};
+
+struct scrub {
+    struct scrub_options o;
+    struct scrub_device *device[SCRUB_DEVICES_MAX];
+    struct task         *task[SCRUB_DEVICES_MAX];
+    uint32_t             count, tasks;
+    bool                 paused, stopping;
+    struct task         *closer;
+};
+
+/* --- Where it is, kept in the device's index. --- */
+
+WAITS static void load(struct scrub_device *d)
+{
+    struct arena arena;
+    struct slice value;
+
+    arena_init(&arena, ARENA_BLOCK_BYTES);
+    if (kv_get(d->device->kv, note_key, &arena, &value) == 0 && value.size == NOTE_BYTES) {
+        memcpy(d->last.blob, value.data, 16);
+        d->last.fragment = value.data[16];
+        d->last.segment = get_u32le(value.data + 17);
+        d->reading = value.data[21] != DONE;
+        d->began = (int64_t)get_u64le(value.data + 22);
+        d->bytes = get_u64le(value.data + 30);
+    }
+    arena_done(&arena);
+    d->known = true;
+}
+
+WAITS static void note(struct scrub_device *d)
+{
+    struct kv_batch *batch = kv_batch_new();
+    uint8_t          value[NOTE_BYTES];
+
+    memcpy(value, d->last.blob, 16);
+    value[16] = d->last.fragment;
+    put_u32le(value + 17, d->last.segment);
+    value[21] = d->reading ? 0 : DONE;
+    put_u64le(value + 22, (uint64_t)d->began);
+    put_u64le(value + 30, d->bytes);
+    if (batch && kv_batch_put(batch, note_key, slice_of(value, sizeof value)) == 0)
+        kv_write(d->device->kv, batch);   /* Lost, it costs reading some again. */
+    kv_batch_free(batch);
+}
+
+/* --- Reading. --- */
+
+static void begin(struct scrub_device *d)
+{
+    memset(&d->last, 0, sizeof d->last);
+    d->reading = true;
+    d->began = env_wall(d->scrub->o.env);
+    d->bytes = 0;
+}
+
+/* So that all is read a little before the period ends. */
+static uint64_t rate(const struct scrub_device *d)
+{
+    uint64_t          limit = d->scrub->o.bytes_per_s, even;
+    struct blob_usage usage;
+
+    blob_store_usage(d->device->blobs, &usage);
+    even = usage.live_bytes / d->scrub->o.period_s * 5 / 4;
+    even = even < SCRUB_BYTES_PER_S_MIN ? SCRUB_BYTES_PER_S_MIN : even;
+    return limit && limit < even ? limit : even;
+}
+
+/* Reads the next chunks, unhurried or not. False: the device can't be read now, or the task shall end. */
+WAITS static bool read_some(struct scrub_device *d, bool hurry)
+{
+    struct env      *env = d->scrub->o.env;
+    struct chunk_id *id = malloc(SCRUB_BATCH * sizeof *id);
+    uint32_t         count = 0, i;
+    int rc = id ? blob_store_list(d->device->blobs, &d->last, SCRUB_BATCH, id, &count) : -ENOMEM;
+
+    for (i = 0; i < count && rc == 0 && !d->scrub->stopping && !d->scrub->paused && d->reading; i++) {
+        struct volume_record record;
+        struct buf_part      part;
+
+        if (blob_store_read(d->device->blobs, &id[i], 0, 0, &part, &record) == 0) {
+            counter_add(scrub_bytes, part.size);
+            d->bytes += part.size;
+            d->next_at += (int64_t)((double)part.size * (double)NS_PER_S / (double)rate(d));
+            buf_unref(part.buf);
+        }
+        d->last = id[i];
+        if (d->device->state != DEVICE_IN_SERVICE)
+            rc = -E_DEVICE;
+        else if (!hurry && d->next_at > env_now(env))
+            rc = task_sleep_until(d->next_at);
+    }
+    free(id);
+    if (rc == 0 && i == count && count < SCRUB_BATCH && d->reading) {
+        d->reading = false;
+        counter_inc(scrub_rounds);
+    }
+    if (d->device->state == DEVICE_IN_SERVICE && !task_cancelled())
+        note(d);
+    return rc == 0;
+}
+
+static bool is_due(const struct scrub_device *d)
+{
+    int64_t now = env_wall(d->scrub->o.env);
+
+    return !d->reading && (d->began == 0 || now < d->began || now - d->began >= d->scrub->o.period_s * NS_PER_S);
+}
+
+WAITS static void scrub_task(void *arg)
+{
+    struct scrub_device *d = arg;
+    struct scrub        *s = d->scrub;
+    uint32_t             i = 0;
+
+    while (s->device[i] != d)
+        i++;
+    s->task[i] = task_self();
+    while (!s->stopping && task_sleep(SCRUB_TICK_MS * NS_PER_MS) == 0) {
+        if (s->paused || d->device->state != DEVICE_IN_SERVICE)
+            continue;
+        if (!d->known)
+            load(d);
+        if (is_due(d))
+            begin(d);
+        d->next_at = env_now(s->o.env);   /* What was not read while it was paused is not made up for at once. */
+        while (d->reading && !s->paused && !s->stopping && read_some(d, false))
+            ;
+    }
+    s->task[i] = NULL;
+    if (--s->tasks == 0 && s->closer)
+        task_unpark(s->closer);
+}
+
+WAITS void scrub_run(struct scrub *s)
+{
+    for (uint32_t i = 0; i < s->count; i++) {
+        struct scrub_device *d = s->device[i];
+
+        if (d->device->state != DEVICE_IN_SERVICE)
+            continue;
+        begin(d);
+        while (d->reading && read_some(d, true))
+            ;
+    }
+}
+
+/* --- Life. --- */
+
+int scrub_new(const struct scrub_options *options, struct scrub **ret_scrub)
+{
+    struct scrub *s = calloc(1, sizeof *s);
+
+    if (!s)
+        return -ENOMEM;
+    s->o = *options;
+    s->o.period_s = options->period_s ? options->period_s : SCRUB_PERIOD_S;
+    *ret_scrub = s;
+    return 0;
+}
+
+int scrub_add(struct scrub *s, struct device *device)
+{
+    struct scrub_device *d = s->count < SCRUB_DEVICES_MAX ? calloc(1, sizeof *d) : NULL;
+    int                  rc;
+
+    if (!d)
+        return s->count < SCRUB_DEVICES_MAX ? -ENOMEM : -E_LIMIT;
+    d->scrub = s;
+    d->device = device;
+    s->device[s->count++] = d;
+    if (s->o.manual)
+        return 0;
+    s->tasks++;
+    rc = env_spawn(s->o.env, "scrub", scrub_task, d);
+    if (rc)
+        s->tasks--;
+    return rc;
+}
+
+WAITS struct scrub *scrub_free(struct scrub *s)
+{
+    if (!s)
+        return NULL;
+    s->stopping = true;
+    s->closer = task_self();
+    for (uint32_t i = 0; i < s->count; i++)
+        if (s->task[i])
+            task_cancel(s->task[i]);
+    while (s->tasks > 0)
+        task_park_shielded();
+    for (uint32_t i = 0; i < s->count; i++)
+        free(s->device[i]);
+    free(s);
+    return NULL;
+}
+
+/* --- What an operator wants. --- */
+
+void scrub_pause(struct scrub *s, bool pause) { s->paused = pause; }
+bool scrub_paused(const struct scrub *s) { return s->paused; }
+uint64_t scrub_limit_now(const struct scrub *s) { return s->o.bytes_per_s; }
+
+void scrub_start(struct scrub *s)
+{
+    for (uint32_t i = 0; i < s->count; i++) {
+        s->device[i]->known = true;
+        s->device[i]->reading = false;   /* Ends the batch at hand; then it is due. */
+        s->device[i]->began = 0;
+    }
+}
+
+void scrub_limit(struct scrub *s, uint64_t bytes_per_s)
+{
+    s->o.bytes_per_s = bytes_per_s;
+}
+
+bool scrub_status(const struct scrub *s, uint32_t i, struct scrub_status *ret_status)
+{
+    const struct scrub_device *d = i < s->count ? s->device[i] : NULL;
+    struct blob_usage          usage = { 0 };
+
+    if (!d)
+        return false;
+    blob_store_usage(d->device->blobs, &usage);
+    *ret_status = (struct scrub_status) { .device = d->device->id, .reading = d->reading, .bytes_read = d->bytes,
+                                          .round_began_s = d->began / NS_PER_S, .chunks_quarantined = usage.quarantined };
+    if (d->reading) {
+        ret_status->bytes_left = usage.live_bytes > d->bytes ? usage.live_bytes - d->bytes : 0;
+        ret_status->seconds_left = (int64_t)(ret_status->bytes_left / rate(d));
+    } else if (d->began) {
+        int64_t left = d->began + s->o.period_s * NS_PER_S - env_wall(s->o.env);
+
+        ret_status->seconds_left = left > 0 ? left / NS_PER_S : 0;
+    }
+    return true;
+}

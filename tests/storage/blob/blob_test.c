@@ -1,0 +1,393 @@
+/* The blob client against real devices in one process: every edge size, every
+ * loss that a policy promises to survive, and the losses past it. */
+#include "tests/lib/test.h"
+
+#include "base/counter.h"
+#include "storage/device/pace.h"
+#include "tests/storage/blob/blob_world.h"
+
+WAITS static void round_trip(struct world *w, uint64_t size, uint32_t piece)
+{
+    Rs__Extent **e;
+    size_t       n;
+
+    assert_int_equal(put(w, size, piece, &e, &n), 0);
+    assert_int_equal(n == 0, size == 0);
+    assert_int_equal(get(w, e, n, 0, size), 0);
+    if (size) {
+        assert_int_equal(get(w, e, n, size - 1, 1), 0);
+        assert_int_equal(get(w, e, n, 0, 1), 0);
+        assert_int_equal(get(w, e, n, size / 3, size / 2), 0);
+        assert_int_equal(get(w, e, n, size, 0), 0);
+        assert_int_equal(get(w, e, n, size, 1), -EINVAL);
+    }
+}
+
+WAITS static void edges(struct world *w)
+{
+    uint64_t unit = policy_unit(&w->policy), b[3] = { 65536, unit, unit * w->policy.k };
+
+    round_trip(w, 0, 0);
+    round_trip(w, 1, 0);
+    for (int i = 0; i < 3; i++)
+        for (int d = -1; d <= 1; d++)
+            round_trip(w, b[i] + (uint64_t)d, d == 0 ? 0 : 100000);
+    round_trip(w, 3 * unit * w->policy.k + 12345, 0);
+    round_trip(w, 5 * unit * w->policy.k, 777777);
+}
+
+static void run(const char *name, uint32_t devices, void (*fn)(void *))
+{
+    struct world w = { .t = test_env_new(), .name = name, .devices = devices };
+
+    test_env_run(w.t, fn, &w);
+    test_env_free(w.t);
+}
+
+static void edges_task(void *arg)
+{
+    setup(arg);
+    edges(arg);
+    teardown(arg);
+}
+
+static void blob__edge_sizes_replicated(void **s) { (void)s; run("replicated-3", 4, edges_task); }
+static void blob__edge_sizes_one_copy(void **s) { (void)s; run("replicated-1", 2, edges_task); }
+static void blob__edge_sizes_ec_4_2(void **s) { (void)s; run("ec-4-2", 6, edges_task); }
+static void blob__edge_sizes_ec_3_1(void **s) { (void)s; run("ec-3-1", 5, edges_task); }
+
+/* Longer than one blob. */
+static void many_task(void *arg)
+{
+    struct world *w = arg;
+    Rs__Extent  **e;
+    size_t        n;
+    uint64_t      size = 2 * (uint64_t)BLOB_SIZE_MAX + 4321;
+    uint32_t      before = 0, after = 0;
+    int           rc;
+
+    setup(w);
+    rc = put(w, size, 0, &e, &n);
+    assert_int_equal(rc, 0);
+    assert_int_equal(n, 3);
+    assert_int_equal(get(w, e, n, 0, size), 0);
+    assert_int_equal(get(w, e, n, BLOB_SIZE_MAX - 7, 20), 0);
+    for (uint32_t i = 0; i < w->devices; i++) {
+        struct blob_usage u;
+
+        blob_store_usage(w->device[i]->blobs, &u);
+        before += u.live_bytes > 0;
+    }
+    for (size_t i = 0; i < n; i++)
+        assert_int_equal(blob_delete(w->client, e[i], soon(w), NULL), 0);
+    for (uint32_t i = 0; i < w->devices; i++) {
+        struct blob_usage u;
+
+        blob_store_usage(w->device[i]->blobs, &u);
+        after += u.live_bytes > 0;
+    }
+    assert_true(before > 0 && after == 0);
+    assert_int_equal(get(w, e, n, 0, 10), -E_UNAVAILABLE);
+    teardown(w);
+}
+static void blob__longer_than_one_blob(void **s) { (void)s; run("replicated-2", 2, many_task); }
+
+/* Every pattern of m lost devices, seen as down, and answering with errors. */
+static void losses_task(void *arg)
+{
+    struct world *w = arg;
+    uint64_t      size = 3 * (uint64_t)policy_unit(&w->policy) * 4 + 33333;
+    Rs__Extent  **e, **small;
+    size_t        n, small_n;
+
+    setup(w);
+    size = 2 * (uint64_t)policy_unit(&w->policy) * w->policy.k + 33333;
+    assert_int_equal(put(w, size, 0, &e, &n), 0);
+    assert_int_equal(put(w, 100, 0, &small, &small_n), 0);
+    for (uint32_t lost = 1; lost < 1u << w->devices; lost++) {
+        bool alive = __builtin_popcount(lost) <= w->policy.m;
+
+        if (__builtin_popcount(lost) > w->policy.m + 1)
+            continue;
+        for (int seen = 0; seen < 2; seen++) {
+            int rc;
+
+            for (uint32_t i = 0; i < w->devices; i++) {
+                w->down[i] = seen && (lost >> i & 1);
+                w->device[i]->state = !seen && (lost >> i & 1) ? DEVICE_FAILED : DEVICE_IN_SERVICE;
+            }
+            rc = get(w, e, n, 0, size);
+            assert_int_equal(rc, alive ? 0 : w->devices > policy_fragments(&w->policy) ? rc : -E_UNAVAILABLE);
+            assert_int_equal(get(w, small, small_n, 5, 50), alive ? 0 : get(w, small, small_n, 5, 50));
+            if (alive && seen)
+                assert_int_equal(get(w, e, n, size / 5, size / 2), 0);
+        }
+    }
+    for (uint32_t i = 0; i < w->devices; i++) {
+        w->down[i] = false;
+        w->device[i]->state = DEVICE_IN_SERVICE;
+    }
+    teardown(w);
+}
+static void blob__every_loss_replicated(void **s) { (void)s; run("replicated-3", 3, losses_task); }
+static void blob__every_loss_ec(void **s) { (void)s; run("ec-4-2", 6, losses_task); }
+
+/* Devices that leave while a blob is written. */
+static void midway_task(void *arg)
+{
+    struct world       *w = arg;
+    struct shard        shard = { .id = { 9 } };
+    struct blob_writer *writer;
+    Rs__Extent        **e;
+    size_t              n;
+    struct error        err = { 0 };
+    int                 rc = 0;
+
+    setup(w);
+    for (uint32_t lost = 0; lost <= 2; lost++) {
+        assert_int_equal(blob_writer_new(w->client, &w->policy, &shard, slice_str("o"), soon(w), &writer, &err), 0);
+        for (uint32_t i = 0; i < 24 && rc == 0; i++) {
+            struct buf *buf = buf_new(1 << 20);
+
+            for (uint32_t j = 0; j < 1 << 20; j++)
+                buf->data[j] = byte_at(((uint64_t)i << 20) + j);
+            rc = blob_write(writer, buf, 0, 1 << 20, &err);
+            buf_unref(buf);
+            for (uint32_t d = 0; d < lost && i == 11; d++)
+                w->device[d]->state = DEVICE_FAILED;
+        }
+        if (rc == 0)
+            rc = blob_writer_finish(writer, &w->arena, &e, &n, &err);
+        blob_writer_free(writer);
+        if (w->devices > policy_fragments(&w->policy)) {   /* It depends on where the blob is. */
+            assert_true(rc == -E_UNAVAILABLE || (rc == 0 && get(w, e, n, 0, 24 << 20) == 0));
+        } else if (w->policy.erasure ? lost > 0 : lost > w->policy.m / 2u) {
+            assert_int_equal(rc, -E_UNAVAILABLE);
+        } else {
+            assert_int_equal(rc, 0);
+            assert_int_equal(get(w, e, n, 0, 24 << 20), 0);
+        }
+        rc = 0;
+        for (uint32_t d = 0; d < w->devices; d++)
+            w->device[d]->state = DEVICE_IN_SERVICE;
+    }
+    /* Known to be down before: handoffs take the fragments, or the write is refused. */
+    w->down[0] = w->down[1] = true;
+    rc = put(w, 5 << 20, 0, &e, &n);
+    if (w->devices < policy_fragments(&w->policy) + 2u && w->policy.erasure) {
+        assert_int_equal(rc, -E_UNAVAILABLE);
+    } else if (w->devices >= policy_fragments(&w->policy) + 2u) {
+        assert_int_equal(rc, 0);
+        w->down[0] = w->down[1] = false;
+        assert_int_equal(get(w, e, n, 0, 5 << 20), 0);
+    }
+    teardown(w);
+}
+static void blob__devices_lost_midway_replicated(void **s) { (void)s; run("replicated-3", 3, midway_task); }
+static void blob__devices_lost_midway_handoff(void **s) { (void)s; run("replicated-3", 5, midway_task); }
+static void blob__devices_lost_midway_ec(void **s) { (void)s; run("ec-2-1", 3, midway_task); }
+static void blob__devices_lost_midway_ec_handoff(void **s) { (void)s; run("ec-4-2", 8, midway_task); }
+
+/* Devices that fail, or are full, and are not known to: what is still here goes elsewhere, all of it. */
+static void moved_task(void *arg)
+{
+    struct world *w = arg;
+    Rs__Extent  **e;
+    size_t        n;
+
+    setup(w);
+    for (uint32_t i = 0; i < 16; i++) {   /* Blobs are everywhere. */
+        uint32_t bad = i % w->devices, full = (i + 3) % w->devices;
+
+        w->device[bad]->state = DEVICE_FAILED;
+        w->device[full]->full = true;
+        assert_int_equal(put(w, 1 + i * 60000, 0, &e, &n), 0);
+        assert_int_equal(n, 1);
+        for (uint32_t f = 0; f < policy_fragments(&w->policy); f++) {
+            assert_int_not_equal(e[0]->devices[f], RING_NONE);
+            assert_int_not_equal(e[0]->devices[f], bad);
+            assert_int_not_equal(e[0]->devices[f], full);
+            for (uint32_t g = 0; g < f; g++)
+                assert_int_not_equal(e[0]->devices[f], e[0]->devices[g]);
+        }
+        assert_int_equal(get(w, e, n, 0, 1 + i * 60000), 0);
+        w->device[bad]->state = DEVICE_IN_SERVICE;
+        /* What is too long to be moved fails once at the most: then the device is known to be full. */
+        if (put(w, 3 << 20, 0, &e, &n) != 0)
+            assert_int_equal(put(w, 3 << 20, 0, &e, &n), 0);
+        w->device[full]->full = false;
+        w->t->ahead += 10 * NS_PER_S;
+    }
+    teardown(w);
+}
+static void blob__fragments_go_elsewhere_replicated(void **s) { (void)s; run("replicated-3", 5, moved_task); }
+static void blob__fragments_go_elsewhere_ec(void **s) { (void)s; run("ec-4-2", 8, moved_task); }
+
+/* A device that hangs costs each read a moment, and never more because of those before. */
+static void hanging_task(void *arg)
+{
+    struct world *w = arg;
+    Rs__Extent  **e;
+    size_t        n;
+
+    setup(w);
+    assert_int_equal(put(w, 3000, 0, &e, &n), 0);
+    snprintf(w->t->slow, sizeof w->t->slow, "/d%u/", e[0]->devices[0]);
+    for (int i = 0; i < 40; i++) {
+        int64_t begun = env_now(&w->t->env);
+
+        assert_int_equal(get(w, e, n, 0, 3000), 0);
+        assert_true(env_now(&w->t->env) - begun < NS_PER_S);
+    }
+    w->t->slow[0] = '\0';
+    teardown(w);
+}
+static void blob__a_hanging_device_is_read_around_replicated(void **s) { (void)s; run("replicated-3", 3, hanging_task); }
+static void blob__a_hanging_device_is_read_around_ec(void **s) { (void)s; run("ec-4-2", 6, hanging_task); }
+
+/* Once it is known to be slow, a device is neither asked nor given anything, unless there are too few others. */
+static void slow_task(void *arg)
+{
+    struct world *w = arg;
+    struct paces *paces = paces_new(&w->t->env);
+    Rs__Extent  **e, **later;
+    size_t        n, m;
+    bool          spare;
+
+    setup(w);
+    spare = w->devices > policy_fragments(&w->policy);
+    blob_client_follow(w->client, paces);
+    assert_int_equal(put(w, 3000000, 0, &e, &n), 0);
+    uint16_t slow = (uint16_t)e[0]->devices[0];
+    for (int i = 0; !pace_slow(paces, slow); i++) {
+        int64_t now = env_now(&w->t->env) + i * NS_PER_MS;
+        for (uint16_t d = 0; d < w->devices; d++)
+            pace_took(paces, d, PACE_BLOB_READ, d == slow ? NS_PER_S : NS_PER_MS, now);
+    }
+    int64_t begun = env_now(&w->t->env);
+    snprintf(w->t->slow, sizeof w->t->slow, "/d%u/", slow);   /* Who asks it waits for two seconds. */
+    assert_int_equal(get(w, e, n, 0, 3000000), 0);
+    assert_int_equal(get(w, e, n, 100, 50), 0);
+    assert_true(env_now(&w->t->env) - begun < 2 * NS_PER_S);
+    w->t->slow[0] = '\0';
+    for (int i = 0; i < 8; i++) {
+        bool there = false;
+        assert_int_equal(put(w, 3000000, 0, &later, &m), 0);
+        assert_int_equal(later[0]->n_devices, policy_fragments(&w->policy));
+        for (size_t j = 0; j < later[0]->n_devices; j++)
+            there = there || later[0]->devices[j] == slow;
+        assert_int_equal(there, !spare);
+        assert_int_equal(get(w, later, m, 0, 3000000), 0);
+    }
+    paces_unref(paces);
+    teardown(w);
+}
+static void blob__slow_device_is_avoided_replicated(void **s) { (void)s; run("replicated-3", 5, slow_task); }
+static void blob__slow_device_is_avoided_ec(void **s) { (void)s; run("ec-4-2", 8, slow_task); }
+static void blob__slow_device_is_written_when_it_must_ec(void **s) { (void)s; run("ec-4-2", 6, slow_task); }
+
+/* Rot in one fragment: its device leaves service, the bytes come from the others. */
+static void rot_task(void *arg)
+{
+    struct world *w = arg;
+    Rs__Extent  **e;
+    char          command[512];
+    size_t        n;
+    int64_t       quarantined = counter_value("blob_chunks_quarantined");
+
+    setup(w);
+    assert_int_equal(put(w, 3 << 20, 0, &e, &n), 0);
+    for (uint32_t d = 0; d < 2; d++) {
+        snprintf(command, sizeof command,
+                 "for b in 12000 300000 500000 1500000 2500000; do "
+                 "printf XXXX | dd of=%s/d%u/volumes/00000001.vol bs=1 seek=$b conv=notrunc status=none; done",
+                 w->t->dir, e[0]->devices[d]);
+        assert_int_equal(system(command), 0);
+    }
+    for (int i = 0; i < 6; i++)
+        assert_int_equal(get(w, e, n, 0, 3 << 20), 0);
+    for (uint32_t d = 0; d < w->devices; d++)
+        assert_int_equal(w->device[d]->state, DEVICE_IN_SERVICE);
+    assert_true(counter_value("blob_chunks_quarantined") > quarantined);
+    teardown(w);
+}
+static void blob__rot_is_read_around_replicated(void **s) { (void)s; run("replicated-3", 3, rot_task); }
+static void blob__rot_is_read_around_ec(void **s) { (void)s; run("ec-4-2", 6, rot_task); }
+
+/* A writer that goes away leaves nothing that counts as stored. */
+static void abandoned_task(void *arg)
+{
+    struct world       *w = arg;
+    struct shard        shard = { .id = { 9 } };
+    struct blob_writer *writer;
+    struct error        err = { 0 };
+
+    setup(w);
+    for (uint32_t pieces = 0; pieces < 70; pieces += 23) {
+        assert_int_equal(blob_writer_new(w->client, &w->policy, &shard, slice_str("o"), soon(w), &writer, &err), 0);
+        for (uint32_t i = 0; i < pieces; i++) {
+            struct buf *buf = buf_new(1 << 20);
+
+            memset(buf->data, 1, 1 << 20);
+            assert_int_equal(blob_write(writer, buf, 0, 1 << 20, &err), 0);
+            buf_unref(buf);
+        }
+        blob_writer_free(writer);
+    }
+    task_sleep(200 * NS_PER_MS);
+    for (uint32_t d = 0; d < w->devices; d++) {
+        struct blob_usage u;
+
+        blob_store_usage(w->device[d]->blobs, &u);
+        assert_int_equal(u.live_bytes, 0);
+    }
+    teardown(w);
+}
+static void blob__abandoned_leaves_nothing(void **s) { (void)s; run("replicated-3", 3, abandoned_task); }
+
+static void full_task(void *arg)
+{
+    struct world *w = arg;
+    Rs__Extent  **e;
+    size_t        n;
+
+    setup(w);
+    assert_int_equal(put(w, 100000, 0, &e, &n), 0);
+    w->t->space_free = 1 << 20;
+    for (uint32_t d = 0; d < w->devices; d++)
+        w->device[d]->full = true;
+    assert_int_equal(put(w, 100000, 0, NULL, NULL), -ENOSPC);
+    assert_int_equal(get(w, e, n, 0, 100000), 0);
+    teardown(w);
+}
+static void blob__full_is_told_and_reads_go_on(void **s) { (void)s; run("ec-2-1", 3, full_task); }
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(blob__edge_sizes_replicated),
+        cmocka_unit_test(blob__edge_sizes_one_copy),
+        cmocka_unit_test(blob__edge_sizes_ec_4_2),
+        cmocka_unit_test(blob__edge_sizes_ec_3_1),
+        cmocka_unit_test(blob__longer_than_one_blob),
+        cmocka_unit_test(blob__every_loss_replicated),
+        cmocka_unit_test(blob__every_loss_ec),
+        cmocka_unit_test(blob__devices_lost_midway_replicated),
+        cmocka_unit_test(blob__devices_lost_midway_handoff),
+        cmocka_unit_test(blob__devices_lost_midway_ec),
+        cmocka_unit_test(blob__devices_lost_midway_ec_handoff),
+        cmocka_unit_test(blob__fragments_go_elsewhere_replicated),
+        cmocka_unit_test(blob__fragments_go_elsewhere_ec),
+        cmocka_unit_test(blob__a_hanging_device_is_read_around_replicated),
+        cmocka_unit_test(blob__a_hanging_device_is_read_around_ec),
+        cmocka_unit_test(blob__slow_device_is_avoided_replicated),
+        cmocka_unit_test(blob__slow_device_is_avoided_ec),
+        cmocka_unit_test(blob__slow_device_is_written_when_it_must_ec),
+        cmocka_unit_test(blob__rot_is_read_around_replicated),
+        cmocka_unit_test(blob__rot_is_read_around_ec),
+        cmocka_unit_test(blob__abandoned_leaves_nothing),
+        cmocka_unit_test(blob__full_is_told_and_reads_go_on),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,134 @@
+/* Scrubbing: everything is read, rot is found before anybody asks for it, and a restart goes on where the last life was. */
+#include "tests/lib/test.h"
+
+#include "base/counter.h"
+#include "storage/repair/mend.h"
+#include "storage/repair/scrub.h"
+#include "tests/storage/blob/blob_world.h"
+
+enum { BLOBS = 12, SIZE = 300000 };
+
+static struct mend *mend_of(struct world *w)
+{
+    struct mend_options o = { .rpc = w->rpc, .blobs = w->client, .service = w->service, .directory = w->directory, .later_ms = 1, .manual = true };
+    struct mend        *mend;
+
+    assert_int_equal(mend_new(&o, &mend), 0);
+    for (uint32_t i = 0; i < w->devices; i++)
+        assert_int_equal(mend_add(mend, w->device[i]), 0);
+    return mend;
+}
+
+static struct scrub *scrub_of(struct world *w, bool manual, uint64_t bytes_per_s)
+{
+    struct scrub_options o = { .env = &w->t->env, .bytes_per_s = bytes_per_s, .manual = manual };
+    struct scrub        *scrub;
+
+    assert_int_equal(scrub_new(&o, &scrub), 0);
+    for (uint32_t i = 0; i < w->devices; i++)
+        assert_int_equal(scrub_add(scrub, w->device[i]), 0);
+    return scrub;
+}
+
+static void rot_task(void *arg)
+{
+    struct world *w = arg;
+    Rs__Extent  **e[BLOBS];
+    size_t        n[BLOBS];
+    char          command[512];
+
+    setup(w);
+    struct scrub *scrub = scrub_of(w, true, 0);
+    struct mend  *mend = mend_of(w);
+    for (int i = 0; i < BLOBS; i++)
+        assert_int_equal(put(w, SIZE, 0, &e[i], &n[i]), 0);
+    int64_t quarantined = counter_value("blob_chunks_quarantined");
+    scrub_run(scrub);
+    assert_int_equal(counter_value("blob_chunks_quarantined"), quarantined);
+    /* Every block of 64 KiB of the second device has a flipped byte; its first block is left alone. */
+    snprintf(command, sizeof command, "for b in $(seq 65636 65536 $(stat -c %%s %s/d1/volumes/00000001.vol)); do "
+             "printf X | dd of=%s/d1/volumes/00000001.vol bs=1 seek=$b conv=notrunc status=none; "
+             "test $b -gt 4000000 && break; done; true", w->t->dir, w->t->dir);
+    assert_int_equal(system(command), 0);
+    scrub_run(scrub);
+    assert_true(counter_value("blob_chunks_quarantined") > quarantined + 3);
+    assert_int_equal(w->device[1]->state, DEVICE_IN_SERVICE);
+    mend_run(mend);
+    quarantined = counter_value("blob_chunks_quarantined");
+    scrub_run(scrub);
+    assert_int_equal(counter_value("blob_chunks_quarantined"), quarantined);
+    /* Without the others that the policy can miss, so that it is needed. */
+    for (uint16_t d = 0; d < w->devices; d++) {
+        if (d == 1 || d == 3)
+            continue;
+        w->down[d] = true;
+        if (w->policy.m > 1)
+            w->down[3] = true;
+        for (int i = 0; i < BLOBS; i++)
+            assert_int_equal(get(w, e[i], n[i], 0, SIZE), 0);
+        w->down[d] = w->down[3] = false;
+    }
+    mend_free(mend);
+    scrub_free(scrub);
+    teardown(w);
+}
+
+static void restart_task(void *arg)
+{
+    struct world       *w = arg;
+    struct scrub_status s = { 0 };
+    Rs__Extent        **e;
+    uint64_t            read;
+    size_t              n;
+
+    setup(w);
+    for (int i = 0; i < BLOBS; i++)
+        assert_int_equal(put(w, SIZE, 0, &e, &n), 0);
+    struct scrub *scrub = scrub_of(w, false, 2 * SIZE);
+    while (s.bytes_read < 2 * SIZE) {
+        task_sleep(10 * NS_PER_MS);
+        assert_true(scrub_status(scrub, 0, &s));
+    }
+    assert_true(s.reading && s.seconds_left > 0 && s.bytes_left > 0);
+    scrub_pause(scrub, true);
+    task_sleep(1200 * NS_PER_MS);   /* The chunk at hand ends, and where it was is noted. */
+    assert_true(scrub_status(scrub, 0, &s));
+    read = s.bytes_read;
+    task_sleep(100 * NS_PER_MS);
+    assert_true(scrub_status(scrub, 0, &s));
+    assert_int_equal(s.bytes_read, read);
+    scrub_free(scrub);
+
+    scrub = scrub_of(w, false, 100 * SIZE);
+    do {
+        task_sleep(10 * NS_PER_MS);
+        assert_true(scrub_status(scrub, 0, &s));
+    } while (s.bytes_read == 0 || s.reading);
+    assert_int_equal(s.bytes_read, BLOBS * SIZE);   /* The rest, and nothing twice. */
+    assert_true(s.seconds_left > SCRUB_PERIOD_S - 3600);
+    assert_false(scrub_status(scrub, w->devices, &s));
+    scrub_free(scrub);
+    teardown(w);
+}
+
+static void run(const char *name, uint32_t devices, void (*fn)(void *))
+{
+    struct world w = { .t = test_env_new(), .name = name, .devices = devices };
+
+    test_env_run(w.t, fn, &w);
+    test_env_free(w.t);
+}
+
+static void scrub__finds_rot_that_mending_heals_replicated(void **s) { (void)s; run("replicated-3", 4, rot_task); }
+static void scrub__finds_rot_that_mending_heals_ec(void **s) { (void)s; run("ec-4-2", 6, rot_task); }
+static void scrub__goes_on_after_a_restart(void **s) { (void)s; run("replicated-1", 1, restart_task); }
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(scrub__finds_rot_that_mending_heals_replicated),
+        cmocka_unit_test(scrub__finds_rot_that_mending_heals_ec),
+        cmocka_unit_test(scrub__goes_on_after_a_restart),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

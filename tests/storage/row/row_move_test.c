@@ -1,0 +1,334 @@
+/* A ring changes under real devices: epochs, copying, leaving, restarts. */
+#include "tests/lib/test.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/counter.h"
+#include "storage/row/row_move.h"
+#include "storage/row/row_rings.h"
+#include "storage/row/row_store_private.h"
+#include "tests/lib/row_cluster.h"
+
+enum { DEVICES = 4, REPLICAS = 3, ROWS = 100 };
+
+struct fixture {
+    struct row_cluster *c;
+    struct row_rings   *rings;
+    struct row_mover   *mover[DEVICES];
+    uint64_t            whole[DEVICES];
+    uint16_t            from, to;      /* Who holds the shard, and who does not. */
+};
+
+static int report(void *ctx, uint16_t device, uint32_t replicas, const struct row_progress *progress)
+{
+    struct fixture *f = ctx;
+
+    assert_int_equal(replicas, REPLICAS);
+    if (progress->done)
+        f->whole[device] = progress->epoch;
+    return 0;
+}
+
+static void start_movers(struct fixture *f)
+{
+    for (uint32_t i = 0; i < DEVICES; i++) {
+        struct row_mover_options options = { .device = f->c->device[i], .rows = f->c->client, .ctx = f, .report = report };
+
+        f->c->device[i]->rings = f->rings;
+        assert_int_equal(row_mover_new(&options, &f->mover[i]), 0);
+    }
+}
+
+static void stop_movers(struct fixture *f)
+{
+    for (uint32_t i = 0; i < DEVICES; i++)
+        f->mover[i] = row_mover_free(f->mover[i]);
+}
+
+static void setup(struct fixture *f, struct row_cluster *c)
+{
+    struct ring_set set;
+
+    *f = (struct fixture) { .c = c, .rings = row_rings_new() };
+    assert_non_null(f->rings);
+    assert_int_equal(row_rings_set(f->rings, c->ring), 0);
+    row_client_follow(c->client, f->rings);
+    ring_lookup(c->ring, shard_partition(&c->shard), &set);
+    f->from = set.device[1];
+    f->to = (uint16_t)(0 + 1 + 2 + 3 - set.device[0] - set.device[1] - set.device[2]);
+    start_movers(f);
+}
+
+static void teardown(struct fixture *f)
+{
+    stop_movers(f);
+    row_client_follow(f->c->client, NULL);
+    for (uint32_t i = 0; i < DEVICES; i++)
+        f->c->device[i]->rings = NULL;
+    row_rings_free(f->rings);
+}
+
+/* The ring in which 'to' takes over from 'from' wherever it can. */
+static struct ring *joint(struct fixture *f, uint16_t from, uint16_t to)
+{
+    const struct ring *ring = row_rings_view(f->rings, REPLICAS)->ring;
+    uint32_t           partitions = ring_partitions(ring);
+    struct ring_device device[DEVICES];
+    uint16_t           slots[64 * REPLICAS], joining[64 * REPLICAS];
+    struct ring_spec   spec = { .epoch = ring_epoch(ring) + 1, .hash_seed = ring_hash_seed(ring), .replicas = REPLICAS,
+                                .part_power = (uint8_t)ring_part_power(ring), .full = partitions, .devices = device,
+                                .device_count = DEVICES, .device = slots, .joining = joining };
+    struct ring       *next;
+
+    assert_true(partitions <= 64);
+    for (uint16_t i = 0; i < DEVICES; i++)
+        device[i] = *ring_device(ring, i);
+    for (uint32_t p = 0; p < partitions; p++) {
+        struct ring_set set;
+        bool            has = false;
+
+        ring_lookup(ring, p, &set);
+        for (int r = 0; r < REPLICAS; r++)
+            has = has || set.device[r] == to;
+        for (int r = 0; r < REPLICAS; r++) {
+            slots[p * REPLICAS + r] = set.device[r];
+            joining[p * REPLICAS + r] = !has && set.device[r] == from ? to : RING_NONE;
+        }
+    }
+    assert_int_equal(ring_new(&spec, &next, NULL), 0);
+    return next;
+}
+
+static void publish(struct fixture *f, struct ring *ring)
+{
+    assert_int_equal(row_rings_set(f->rings, ring), 0);
+    ring_unref(ring);
+}
+
+static void settle(struct fixture *f)
+{
+    const struct ring *ring = row_rings_view(f->rings, REPLICAS)->ring;
+    struct ring       *next;
+
+    assert_int_equal(ring_settle(ring, ring_epoch(ring) + 1, NULL, &next, NULL), 0);
+    publish(f, next);
+}
+
+static int write_row(struct row_cluster *c, uint32_t i, uint64_t size)
+{
+    Rs__RowValue v = RS__ROW_VALUE__INIT;
+    char         name[16];
+
+    v.size = size;
+    v.counted = size != 0;
+    v.tombstone = size == 0;
+    snprintf(name, sizeof name, "row-%03u", i);
+    return row_write(c->client, &c->shard, slice_str(name), &v, row_cluster_soon(c), NULL, NULL, NULL);
+}
+
+static uint64_t read_row(struct row_cluster *c, uint32_t i)
+{
+    struct row_state state;
+    struct arena     arena;
+    char             name[16];
+    uint64_t         size;
+
+    snprintf(name, sizeof name, "row-%03u", i);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    assert_int_equal(row_read(c->client, &c->shard, slice_str(name), ROW_META, row_cluster_soon(c), &arena, &state, NULL), 0);
+    size = state.exists ? state.value->size : 0;
+    arena_done(&arena);
+    return size;
+}
+
+/* Live rows of the shard on one device, as its own index counts them. */
+static int64_t rows_on(struct fixture *f, uint16_t device)
+{
+    struct shard_state state;
+
+    assert_int_equal(shard_load(f->c->device[device]->rows, f->c->shard.id, &state), 0);
+    return state.record.count;
+}
+
+#define WAIT_FOR(condition)                                                                        \
+    for (int tries_ = 0; !(condition); tries_++) {                                                 \
+        assert_true(tries_ < 4000);                                                                \
+        task_sleep(5 * NS_PER_MS);                                                                 \
+    }
+
+static void moves(struct row_cluster *c, void *arg)
+{
+    struct fixture f;
+
+    (void)arg;
+    setup(&f, c);
+    for (uint32_t i = 0; i < ROWS; i++)
+        assert_int_equal(write_row(c, i, i + 1), 0);
+    assert_int_equal(write_row(c, 7, 0), 0);
+    assert_int_equal(rows_on(&f, f.to), 0);
+
+    publish(&f, joint(&f, f.from, f.to));
+    WAIT_FOR(f.whole[f.to] == 2);
+    assert_int_equal(rows_on(&f, f.to), ROWS - 1);
+    assert_int_equal(write_row(c, 8, 1000), 0);
+
+    settle(&f);
+    assert_int_equal(write_row(c, 9, 1001), 0);
+    WAIT_FOR(rows_on(&f, f.from) == 0);
+    for (uint32_t i = 0; i < ROWS; i++)
+        assert_int_equal(read_row(c, i), i == 7 ? 0 : i == 8 ? 1000 : i == 9 ? 1001 : i + 1);
+    teardown(&f);
+}
+
+static void row_move__joining_device_gets_all_rows_and_leaving_one_drops_them(void **state)
+{
+    (void)state;
+    row_cluster_run(DEVICES, REPLICAS, moves, NULL);
+}
+
+/* A client that does not know of the change counts the old replicas. */
+static void refuses(struct row_cluster *c, void *arg)
+{
+    struct row_client *old = row_client_new(c->rpc, &c->hlc);
+    struct row_rings  *behind = row_rings_new();
+    Rs__RowValue       v = RS__ROW_VALUE__INIT;
+    struct fixture     f;
+    int64_t            refused;
+
+    (void)arg;
+    setup(&f, c);
+    assert_int_equal(row_rings_set(behind, c->ring), 0);
+    row_client_follow(old, behind);
+    assert_int_equal(write_row(c, 1, 5), 0);
+    publish(&f, joint(&f, f.from, f.to));
+    WAIT_FOR(f.whole[f.to] == 2);
+    refused = counter_value("row_epoch_refused");
+    assert_int_equal(row_write(old, &c->shard, SLICE("row-001"), &v, env_now(c->env) + 300 * NS_PER_MS, NULL, NULL, NULL),
+                     -E_UNAVAILABLE);
+    assert_true(counter_value("row_epoch_refused") >= refused + REPLICAS);
+    assert_int_equal(read_row(c, 1), 5);
+    /* Once it has the ring, it goes on. */
+    assert_int_equal(row_rings_set(behind, row_rings_view(f.rings, REPLICAS)->ring), 0);
+    v.size = 6;
+    assert_int_equal(row_write(old, &c->shard, SLICE("row-001"), &v, row_cluster_soon(c), NULL, NULL, NULL), 0);
+    assert_int_equal(read_row(c, 1), 6);
+    teardown(&f);
+    row_client_free(old);
+    row_rings_free(behind);
+}
+
+static void row_move__older_epoch_is_refused(void **state)
+{
+    (void)state;
+    row_cluster_run(DEVICES, REPLICAS, refuses, NULL);
+}
+
+/* What was adopted is durable: a store that ran back would not be followed. */
+static void remembers(struct row_cluster *c, void *arg)
+{
+    struct row_rings *first = row_rings_new();
+    struct fixture    f;
+
+    (void)arg;
+    setup(&f, c);
+    assert_int_equal(row_rings_set(first, c->ring), 0);
+    publish(&f, joint(&f, f.from, f.to));
+    WAIT_FOR(f.whole[f.to] == 2);
+    stop_movers(&f);
+    for (uint32_t i = 0; i < DEVICES; i++) {
+        row_cluster_reopen(c->device[i]);
+        assert_int_equal(c->device[i]->rows->epoch[REPLICAS], 2);
+        assert_int_equal(row_store_adopt(c->device[i]->rows, row_rings_view(first, REPLICAS)), -E_STALE);
+    }
+    /* And the device that joins is filled again from where it was, and reported. */
+    f.whole[f.to] = 0;
+    start_movers(&f);
+    WAIT_FOR(f.whole[f.to] == 2);
+    teardown(&f);
+    row_rings_free(first);
+}
+
+static void row_move__epoch_survives_a_restart(void **state)
+{
+    (void)state;
+    row_cluster_run(DEVICES, REPLICAS, remembers, NULL);
+}
+
+/* It left, the others deleted and purged, and it comes back with what it had kept. */
+static void comes_back(struct row_cluster *c, void *arg)
+{
+    struct fixture f;
+
+    (void)arg;
+    setup(&f, c);
+    assert_int_equal(write_row(c, 1, 5), 0);
+    assert_int_equal(write_row(c, 2, 5), 0);
+    f.mover[f.from] = row_mover_free(f.mover[f.from]);   /* It sleeps through what follows. */
+    publish(&f, joint(&f, f.from, f.to));
+    WAIT_FOR(f.whole[f.to] == 2);
+    settle(&f);
+    assert_int_equal(write_row(c, 1, 0), 0);
+    WAIT_FOR(rows_on(&f, f.to) == 1);
+    assert_int_equal(rows_on(&f, f.from), 2);
+
+    publish(&f, joint(&f, f.to, f.from));
+    assert_int_equal(row_store_adopt(c->device[f.from]->rows, row_rings_view(f.rings, REPLICAS)), 0);
+    assert_int_equal(rows_on(&f, f.from), 0);   /* Empty, before it is asked for anything. */
+    struct row_mover_options options = { .device = c->device[f.from], .rows = c->client, .ctx = &f, .report = report };
+    assert_int_equal(row_mover_new(&options, &f.mover[f.from]), 0);
+    WAIT_FOR(f.whole[f.from] == 4);
+    assert_int_equal(rows_on(&f, f.from), 1);
+    settle(&f);
+    assert_int_equal(read_row(c, 1), 0);
+    assert_int_equal(read_row(c, 2), 5);
+    teardown(&f);
+}
+
+static void row_move__device_that_comes_back_joins_empty(void **state)
+{
+    (void)state;
+    row_cluster_run(DEVICES, REPLICAS, comes_back, NULL);
+}
+
+/* A shard whose sum says that rows are left, and none is: it goes all the same, and the ring can be adopted. */
+static void drifted(struct row_cluster *c, void *arg)
+{
+    struct shard_record record = { .count = 1, .hash = 77, .replicas = REPLICAS };
+    uint8_t             id[SHARD_ID_BYTES] = { 0xee }, bytes[SHARD_RECORD_BYTES];
+    struct kv_batch    *batch = kv_batch_new();
+    struct row_key      key;
+    bool                any = false;
+    struct slice        name = row_key_make(&key, ROW_KEY_SHARD, id, SLICE_NONE);
+
+    (void)arg;
+    assert_non_null(batch);
+    shard_record_encode(&record, name, bytes);
+    assert_int_equal(kv_batch_put(batch, name, slice_of(bytes, sizeof bytes)), 0);
+    assert_int_equal(kv_write(c->device[0]->kv, batch), 0);
+    kv_batch_free(batch);
+    assert_int_equal(row_store_holds(c->device[0]->rows, &any), 0);
+    assert_true(any);
+    assert_int_equal(row_store_forget(c->device[0]->rows, id), 0);
+    assert_int_equal(row_store_holds(c->device[0]->rows, &any), 0);
+    assert_false(any);
+}
+
+static void row_move__shard_with_a_wrong_sum_is_forgotten(void **state)
+{
+    (void)state;
+    row_cluster_run(DEVICES, REPLICAS, drifted, NULL);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(row_move__joining_device_gets_all_rows_and_leaving_one_drops_them),
+        cmocka_unit_test(row_move__older_epoch_is_refused),
+        cmocka_unit_test(row_move__epoch_survives_a_restart),
+        cmocka_unit_test(row_move__device_that_comes_back_joins_empty),
+        cmocka_unit_test(row_move__shard_with_a_wrong_sum_is_forgotten),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
