@@ -1,4 +1,4 @@
-/* identity/oauth_api.c - /v3/OS-OAUTH1: consumers, programs that ask users for some of their roles on a project.
+/* identity/api/oauth_api.c - /v3/OS-OAUTH1: consumers, programs that ask users for some of their roles on a project.
  *
  * A consumer gets a request token for a project; a user authorises it with roles, and
  * tells the consumer the verifier; with that the consumer turns it into an access

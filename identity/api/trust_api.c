@@ -1,4 +1,4 @@
-/* identity/trust_api.c - /v3/OS-TRUST/trusts: roles of one user (the trustor) in the hands of another (the trustee). */
+/* identity/api/trust_api.c - /v3/OS-TRUST/trusts: roles of one user (the trustor) in the hands of another (the trustee). */
 #include "identity/resource.h"
 
 static json_t *time_json(int64_t us)

@@ -1,4 +1,4 @@
-/* identity/keystone.c - the Keystone v3 API as a table. Policy: identity/policy.c. */
+/* identity/api/keystone.c - the Keystone v3 API as a table. Policy: identity/policy.c. */
 #include "identity/resource.h"
 
 /* Roles of WHO: a user or group. 'end' is at the end of all paths. */

@@ -1,4 +1,4 @@
-/* identity/limit_api.c - /v3/registered_limits, /v3/limits: Keystone's unified limits. A registered limit is for every project; a limit is one project's
+/* identity/api/limit_api.c - /v3/registered_limits, /v3/limits: Keystone's unified limits. A registered limit is for every project; a limit is one project's
  * own, instead of it. Both have ids that follow from what they are of, so that there is one of each, and services find theirs at once (identity_limit()). */
 #include <openssl/evp.h>
 #include <stdio.h>

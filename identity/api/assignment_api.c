@@ -1,4 +1,4 @@
-/* identity/assignment_api.c - /v3/role_assignments: the grants as they were made, or (effective) who has which role where
+/* identity/api/assignment_api.c - /v3/role_assignments: the grants as they were made, or (effective) who has which role where
  * because of them. */
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-/* identity/auth_v1.c - Swift's own login: GET /auth/v1.0 with X-Auth-User and X-Auth-Key.
+/* identity/api/auth_v1.c - Swift's own login: GET /auth/v1.0 with X-Auth-User and X-Auth-Key.
  *
  * The user is "project:user", or "user" for the user's default project, in
  * domain Default. */

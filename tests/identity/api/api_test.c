@@ -1,4 +1,4 @@
-/* tests/identity/api_test.c - the Keystone API and Swift's login through a real HTTP server, in one process. */
+/* tests/identity/api/api_test.c - the Keystone API and Swift's login through a real HTTP server, in one process. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

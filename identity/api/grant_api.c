@@ -1,4 +1,4 @@
-/* identity/grant_api.c - grants of roles to users and groups, on projects, domains, all projects beneath one, or the
+/* identity/api/grant_api.c - grants of roles to users and groups, on projects, domains, all projects beneath one, or the
  * system. */
 #include "identity/resource.h"
 

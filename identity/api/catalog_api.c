@@ -1,4 +1,4 @@
-/* identity/catalog_api.c - /v3/services, /v3/endpoints, /v3/regions: the program's own, and what operators add to the
+/* identity/api/catalog_api.c - /v3/services, /v3/endpoints, /v3/regions: the program's own, and what operators add to the
  * catalog; /v3/OS-EP-FILTER/endpoint_groups; /v3/policies. */
 #include "identity/resource.h"
 

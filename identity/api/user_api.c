@@ -1,4 +1,4 @@
-/* identity/user_api.c - /v3/users. Passwords and their hashes never leave. */
+/* identity/api/user_api.c - /v3/users. Passwords and their hashes never leave. */
 #include <stdlib.h>
 
 #include "identity/resource.h"

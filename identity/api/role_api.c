@@ -1,4 +1,4 @@
-/* identity/role_api.c - /v3/roles, and which role implies which. */
+/* identity/api/role_api.c - /v3/roles, and which role implies which. */
 #include "identity/resource.h"
 
 enum { ROLE_NAME_MAX = 63 };   /* As a context holds it. */

@@ -1,4 +1,4 @@
-/* identity/application_api.c - /v3/users/ID/application_credentials, and the access rules that limit them. */
+/* identity/api/application_api.c - /v3/users/ID/application_credentials, and the access rules that limit them. */
 #include <stdio.h>
 
 #include "base/base64.h"

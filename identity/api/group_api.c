@@ -1,4 +1,4 @@
-/* identity/group_api.c - /v3/groups, and who is in them. */
+/* identity/api/group_api.c - /v3/groups, and who is in them. */
 #include "identity/resource.h"
 
 static const struct field fields[] = {

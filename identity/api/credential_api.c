@@ -1,4 +1,4 @@
-/* identity/credential_api.c - /v3/credentials: any credential of a user, its secret part a text that we keep sealed.
+/* identity/api/credential_api.c - /v3/credentials: any credential of a user, its secret part a text that we keep sealed.
  *
  * Of type "ec2" the text is JSON with an access key and its secret, and a name of
  * the model leads from the access key to the credential. */

@@ -1,4 +1,4 @@
-/* identity/auth_api.c - version discovery and /v3/auth: tokens, catalog, where one may go. */
+/* identity/api/auth_api.c - version discovery and /v3/auth: tokens, catalog, where one may go. */
 #include <stdio.h>
 #include <stdlib.h>
 

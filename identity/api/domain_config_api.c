@@ -1,4 +1,4 @@
-/* identity/domain_config_api.c - /v3/domains/ID/config: options that clients keep for a domain, in Keystone's groups.
+/* identity/api/domain_config_api.c - /v3/domains/ID/config: options that clients keep for a domain, in Keystone's groups.
  *
  * As in a Keystone without domain-specific drivers they are kept and shown, and change nothing: the users of all domains are
  * in this cloud's own store. */

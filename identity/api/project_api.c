@@ -1,4 +1,4 @@
-/* identity/project_api.c - /v3/projects and /v3/domains. */
+/* identity/api/project_api.c - /v3/projects and /v3/domains. */
 #include "identity/resource.h"
 
 /* --- Projects. --- */
