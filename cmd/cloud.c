@@ -21,7 +21,7 @@
 #include "cmd/healing.h"
 #include "cmd/operator.h"
 #include "cmd/ring_file.h"
-#include "proxy/aws/web_keys.h"
+#include "proxy/iam/web_keys.h"
 #include "base/http/metrics.h"
 #include "proxy/s3/lifecycle_work.h"
 #include "proxy/s3/log_work.h"

@@ -1,6 +1,6 @@
 /* proxy/aws/services.c - the services that POST / leads to. */
 #include "proxy/aws/call.h"
-#include "proxy/aws/iam.h"
+#include "proxy/iam/iam.h"
 
 static const struct aws_service sns = { .name = "sns", .version = "2010-03-31", .xmlns = "http://sns.amazonaws.com/doc/2010-03-31/" };
 

@@ -1,7 +1,7 @@
-/* tests/fuzz/proxy/aws/jwt_fuzz.c - a token and, behind a line end, a set of keys: any bytes are read and checked without trouble. */
+/* tests/fuzz/proxy/iam/jwt_fuzz.c - a token and, behind a line end, a set of keys: any bytes are read and checked without trouble. */
 #include <assert.h>
 
-#include "proxy/aws/jwt.h"
+#include "proxy/iam/jwt.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
-/* proxy/aws/iam_managed.c - managed policies: their versions, and who has them. */
+/* proxy/iam/iam_managed.c - managed policies: their versions, and who has them. */
 #include <stdlib.h>
 
-#include "proxy/aws/iam.h"
+#include "proxy/iam/iam.h"
 
 static Rs__IamPolicy *new_version(struct aws_call *c, struct arena *arena, uint32_t number, const char *document)
 {

@@ -1,5 +1,5 @@
-/* proxy/aws/sts.c - AWS STS: temporary credentials. docs/api-iam.md says what is there. */
-#include "proxy/aws/sts.h"
+/* proxy/iam/sts.c - AWS STS: temporary credentials. docs/api-iam.md says what is there. */
+#include "proxy/iam/sts.h"
 
 #include <strings.h>
 

@@ -1,13 +1,13 @@
-/* proxy/aws/sts_web.c - AssumeRoleWithWebIdentity: a role for whom an OpenID provider vouches.
+/* proxy/iam/sts_web.c - AssumeRoleWithWebIdentity: a role for whom an OpenID provider vouches.
  *
  * The provider is one that the role's account registered; its name is the issuer's URL without the scheme. Claims are condition keys
  * behind that name: "idp.example/x:sub". Over plain http nobody vouches for the provider's keys, so there only those count that
  * come with a certificate of a registered thumbprint, as Ceph's gateway has it. */
 #include <strings.h>
 
-#include "proxy/aws/jwt.h"
-#include "proxy/aws/sts.h"
-#include "proxy/aws/web_keys.h"
+#include "proxy/iam/jwt.h"
+#include "proxy/iam/sts.h"
+#include "proxy/iam/web_keys.h"
 
 enum { CLOCKS_DIFFER_S = 60, VALUES_MAX = 16 };
 

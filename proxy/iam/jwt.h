@@ -1,4 +1,4 @@
-/* proxy/aws/jwt.h - JSON Web Tokens of OpenID providers: read, and checked against the provider's published keys.
+/* proxy/iam/jwt.h - JSON Web Tokens of OpenID providers: read, and checked against the provider's published keys.
  *
  * RFC 7515 in its compact form, RFC 7517, 7518: RS256, RS384, RS512, ES256, ES384. Pure; any thread. */
 #ifndef PROXY_AWS_JWT_H

@@ -1,5 +1,5 @@
-/* tests/proxy/aws/web_keys_test.c - one question to a provider for all who need its keys, and how many may wait for it. */
-#include "proxy/aws/web_keys.h"
+/* tests/proxy/iam/web_keys_test.c - one question to a provider for all who need its keys, and how many may wait for it. */
+#include "proxy/iam/web_keys.h"
 
 #include "base/env_kernel.h"
 #include "base/log.h"

@@ -1,8 +1,8 @@
-/* proxy/aws/sts.h - what sts.c and sts_web.c share; only for them. */
+/* proxy/iam/sts.h - what sts.c and sts_web.c share; only for them. */
 #ifndef PROXY_AWS_STS_H
 #define PROXY_AWS_STS_H
 
-#include "proxy/aws/iam.h"
+#include "proxy/iam/iam.h"
 
 enum { STS_SESSION_MIN_S = 900, STS_SESSION_S = 12 * 3600, STS_CHAINED_MAX_S = 3600, STS_SESSION_NAME_MAX = 64,
        STS_POLICY_CHARS_MAX = 2048, STS_EXTERNAL_ID_MAX = 1224 };

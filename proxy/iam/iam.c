@@ -1,5 +1,5 @@
-/* proxy/aws/iam.c - AWS IAM as a table, and who may use it. docs/api-iam.md says what is there. */
-#include "proxy/aws/iam.h"
+/* proxy/iam/iam.c - AWS IAM as a table, and who may use it. docs/api-iam.md says what is there. */
+#include "proxy/iam/iam.h"
 
 const struct iam_noun iam_nouns[IAM_KINDS] = {
     [IAM_USER] = { "User", "Users", "UserName", "UserId", 64, 2048 },

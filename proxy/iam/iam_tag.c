@@ -1,7 +1,7 @@
-/* proxy/aws/iam_tag.c - tags of users, roles, policies and providers; lists inside of records. */
+/* proxy/iam/iam_tag.c - tags of users, roles, policies and providers; lists inside of records. */
 #include <strings.h>
 
-#include "proxy/aws/iam.h"
+#include "proxy/iam/iam.h"
 
 /* --- Lists of texts in a record. --- */
 

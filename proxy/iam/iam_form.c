@@ -1,8 +1,8 @@
-/* proxy/aws/iam_form.c - the fields of a call of IAM, checked; pages of lists. */
+/* proxy/iam/iam_form.c - the fields of a call of IAM, checked; pages of lists. */
 #include <ctype.h>
 #include <strings.h>
 
-#include "proxy/aws/iam.h"
+#include "proxy/iam/iam.h"
 #include "proxy/s3/token.h"
 
 static bool fits(const char *text, enum iam_text kind)

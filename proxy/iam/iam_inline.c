@@ -1,5 +1,5 @@
-/* proxy/aws/iam_inline.c - the policies of users, groups and roles: those inside of them, those attached, and the boundary. */
-#include "proxy/aws/iam.h"
+/* proxy/iam/iam_inline.c - the policies of users, groups and roles: those inside of them, those attached, and the boundary. */
+#include "proxy/iam/iam.h"
 
 static Rs__IamPolicy *find(const Rs__IamEntity *entity, const char *name)
 {

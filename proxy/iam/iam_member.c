@@ -1,5 +1,5 @@
-/* proxy/aws/iam_member.c - the members of groups, access keys, and what an account has. */
-#include "proxy/aws/iam.h"
+/* proxy/iam/iam_member.c - the members of groups, access keys, and what an account has. */
+#include "proxy/iam/iam.h"
 
 /* --- Members. --- */
 

@@ -1,6 +1,6 @@
-/* tests/proxy/aws/jwt_test.c - tokens of OpenID providers. Keys and signatures were made once by Python's cryptography package. */
+/* tests/proxy/iam/jwt_test.c - tokens of OpenID providers. Keys and signatures were made once by Python's cryptography package. */
 #include "base/base64.h"
-#include "proxy/aws/jwt.h"
+#include "proxy/iam/jwt.h"
 
 #include <stdio.h>
 #include <stdlib.h>

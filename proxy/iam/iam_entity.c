@@ -1,9 +1,9 @@
-/* proxy/aws/iam_entity.c - what users, groups, roles, policies and providers have alike: finding, making, showing, changing,
+/* proxy/iam/iam_entity.c - what users, groups, roles, policies and providers have alike: finding, making, showing, changing,
  * deleting; tags. */
 #include <stdlib.h>
 #include <strings.h>
 
-#include "proxy/aws/iam.h"
+#include "proxy/iam/iam.h"
 
 /* --- Finding. --- */
 

@@ -1,7 +1,7 @@
-/* proxy/aws/iam_provider.c - OpenID Connect providers, whose tokens AssumeRoleWithWebIdentity takes. */
+/* proxy/iam/iam_provider.c - OpenID Connect providers, whose tokens AssumeRoleWithWebIdentity takes. */
 #include <strings.h>
 
-#include "proxy/aws/iam.h"
+#include "proxy/iam/iam.h"
 
 /* "https://host[:port]/path"; the name is what follows the scheme. */
 static int read_url(struct aws_call *c, const char **ret_name, bool *ret_plain)

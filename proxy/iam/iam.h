@@ -1,4 +1,4 @@
-/* proxy/aws/iam.h - what the files of IAM and STS share; only for them.
+/* proxy/iam/iam.h - what the files of IAM and STS share; only for them.
  *
  * IAM's API says the same of users, groups, roles, policies and providers under different names. Here a thing is built once,
  * for a kind (the operation's 'kind'), and a table has the names. Each operation first finds what it is about, then asks

@@ -1,4 +1,4 @@
-/* proxy/aws/web_keys.h - the keys that OpenID providers sign with, fetched when they are needed and kept for a while.
+/* proxy/iam/web_keys.h - the keys that OpenID providers sign with, fetched when they are needed and kept for a while.
  *
  * OpenID Connect Discovery 1.0: ISSUER/.well-known/openid-configuration names the set of keys ("jwks_uri"). Anybody can make us ask,
  * since AssumeRoleWithWebIdentity needs no credentials; so a provider is asked at most once in WEB_KEYS_RETRY_S, by one task at a

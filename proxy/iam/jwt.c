@@ -1,5 +1,5 @@
-/* proxy/aws/jwt.c - see jwt.h. */
-#include "proxy/aws/jwt.h"
+/* proxy/iam/jwt.c - see jwt.h. */
+#include "proxy/iam/jwt.h"
 
 #include <openssl/core_names.h>
 #include <openssl/ecdsa.h>

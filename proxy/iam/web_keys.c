@@ -1,5 +1,5 @@
-/* proxy/aws/web_keys.c - see web_keys.h. */
-#include "proxy/aws/web_keys.h"
+/* proxy/iam/web_keys.c - see web_keys.h. */
+#include "proxy/iam/web_keys.h"
 
 #include <stdio.h>
 #include <stdlib.h>
