@@ -1,7 +1,7 @@
 /* cmd/bench_s3.c - signs the load generator's S3 requests. Payloads are unsigned, so that hashing them does
  * not limit the generator. */
 #include "cmd/bench_private.h"
-#include "proxy/s3/auth.h"
+#include "proxy/aws/auth.h"
 
 #define SIGNED_HEADERS "host;x-amz-content-sha256;x-amz-date"
 #define PAYLOAD "UNSIGNED-PAYLOAD"

@@ -4,7 +4,7 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/aws/call.h"
-#include "proxy/s3/auth.h"
+#include "proxy/aws/auth.h"
 
 COUNTER(aws_requests, "Requests to AWS services other than S3.");
 COUNTER(aws_failures, "Requests to AWS services other than S3 that were answered with a 5xx status, but 501.");

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "proxy/aws/call.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 /* Without a service: what the request's headers promise. */
 static bool speaks_json(const struct aws_call *c)

@@ -8,8 +8,8 @@
 
 #include "identity/iam.h"
 #include "proxy/aws/call.h"
-#include "proxy/s3/rights.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/rights.h"
+#include "proxy/aws/xml.h"
 
 /* Limits of IAM: AWS IAM user guide, "IAM and AWS STS quotas". Characters of policies are counted without blanks; but with them
  * a user's, group's or role's inline policies have IAM_INLINE_BYTES_MAX together. */

@@ -3,7 +3,7 @@
 #include <strings.h>
 
 #include "proxy/iam/iam.h"
-#include "proxy/s3/token.h"
+#include "proxy/aws/token.h"
 
 static bool fits(const char *text, enum iam_text kind)
 {

@@ -7,7 +7,7 @@
  *   a grant of the key ------------------------------------> yes
  *   otherwise ---------------------------------------------> no */
 #include "proxy/kms/private.h"
-#include "proxy/s3/rights.h"
+#include "proxy/aws/rights.h"
 
 static const struct {
     const char *name;

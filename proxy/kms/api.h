@@ -10,7 +10,7 @@
 #include "proxy/aws/call.h"
 #include "proxy/kms/private.h"
 #include "proxy/kms/request.h"
-#include "proxy/s3/rights.h"
+#include "proxy/aws/rights.h"
 
 struct kms_call {
     struct aws_call   *aws;

@@ -70,7 +70,7 @@ enum kms_action {                    /* Numbers are stored, in grants. */
     KMS_ACTION_COUNT
 };
 
-struct asker;                        /* proxy/s3/rights.h */
+struct asker;                        /* proxy/aws/rights.h */
 struct kms_caller {
     const struct identity_context *who;        /* NULL: anonymous, who may nothing. */
     bool                           s3;         /* S3 asks for him. */

@@ -18,7 +18,7 @@
  * an object is allowed may depend on the object (its owner, ACL, tags), which is only known once it was read: then
  * s3_bucket_open() leaves c->ask_object, and s3_object_allowed() decides. */
 #include "proxy/s3/access.h"
-#include "proxy/s3/compiled.h"
+#include "proxy/aws/compiled.h"
 #include "proxy/s3/log_call.h"
 
 #include "base/counter.h"

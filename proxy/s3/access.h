@@ -3,8 +3,8 @@
 #define PROXY_S3_ACCESS_H
 
 #include "proxy/s3/call.h"
-#include "proxy/s3/policy.h"
-#include "proxy/s3/rights.h"
+#include "proxy/aws/policy.h"
+#include "proxy/aws/rights.h"
 
 static inline struct asker s3_asker(const struct s3_call *c)
 {

@@ -8,7 +8,7 @@
 #include "proxy/s3/access.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/object.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 enum { TAGS_MAX = 50 };
 

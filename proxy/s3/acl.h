@@ -7,8 +7,8 @@
 #define PROXY_S3_ACL_H
 
 #include "proto/object.pb-c.h"
-#include "proxy/s3/action.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/action.h"
+#include "proxy/aws/xml.h"
 
 enum { ACL_GRANTS_MAX = 100, ACL_HEADER_BYTES_MAX = 8192 };
 

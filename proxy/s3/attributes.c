@@ -1,7 +1,7 @@
 /* proxy/s3/attributes.c - GetObjectAttributes. */
 #include "proxy/object/checksum.h"
 #include "proxy/s3/large.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 enum { WANT_ETAG = 1, WANT_CHECKSUM = 2, WANT_PARTS = 4, WANT_CLASS = 8, WANT_SIZE = 16 };
 static const struct { const char *name; uint32_t bit; } wants[] = {

@@ -7,8 +7,8 @@
 
 #include "proxy/s3/docs.h"
 #include "proxy/s3/object.h"
-#include "proxy/s3/token.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/token.h"
+#include "proxy/aws/xml.h"
 
 enum { BUCKET_NAME_MIN = 3, BUCKET_NAME_MAX = 63, BUCKETS_MAX = 10000, BUCKETS_STEP = 1000, BUCKETS_ARENA = 8 * 1024 * 1024 };
 

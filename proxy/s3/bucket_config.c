@@ -7,8 +7,8 @@
 #include "proxy/s3/docs.h"
 #include "proxy/s3/lifecycle.h"
 #include "proxy/s3/lifecycle_index.h"
-#include "proxy/s3/policy.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/policy.h"
+#include "proxy/aws/xml.h"
 
 enum { CONFIG_BYTES_MAX = 64 * 1024 };
 

@@ -2,7 +2,7 @@
  * of Ceph's gateway, which writes what is there at once. */
 #include "proxy/s3/config.h"
 #include "proxy/s3/log_call.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 enum { LOGGING_DOCUMENT_MAX = 64 * 1024 };
 

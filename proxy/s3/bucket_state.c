@@ -2,8 +2,8 @@
  * status, request payment. */
 #include "proxy/s3/config.h"
 #include "proxy/s3/docs.h"
-#include "proxy/s3/policy.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/policy.h"
+#include "proxy/aws/xml.h"
 
 enum { STATE_DOCUMENT_MAX = 64 * 1024 };
 

@@ -12,8 +12,8 @@
 
 #include "base/text.h"
 #include "proxy/s3/acl.h"
-#include "proxy/s3/auth.h"
-#include "proxy/s3/code.h"
+#include "proxy/aws/auth.h"
+#include "proxy/aws/code.h"
 #include "proxy/s3/s3.h"
 
 enum {

@@ -9,7 +9,7 @@
 #ifndef PROXY_S3_CHUNKED_H
 #define PROXY_S3_CHUNKED_H
 
-#include "proxy/s3/auth.h"
+#include "proxy/aws/auth.h"
 
 enum {
     AWS_CHUNK_LINE_MAX = 256,      /* Bytes of the line before a chunk's data. */

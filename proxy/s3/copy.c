@@ -3,7 +3,7 @@
  * A copy rewrites the bytes: every blob is named by one row. */
 #include "proxy/s3/large.h"
 #include "proxy/s3/write.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 /* --- The source. --- */
 

@@ -4,8 +4,8 @@
 #ifndef PROXY_S3_CORS_H
 #define PROXY_S3_CORS_H
 
-#include "proxy/s3/compiled.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/compiled.h"
+#include "proxy/aws/xml.h"
 
 enum { CORS_RULES_MAX = 100, CORS_ID_MAX = 255, CORS_BYTES_MAX = 64 * 1024, CORS_AGE_MAX_S = 0x7fffffff };
 

@@ -10,7 +10,7 @@
 
 #include "proxy/kms/objects.h"
 #include "proxy/object/checksum.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 #define SSE      "x-amz-server-side-encryption"
 #define CUSTOMER "x-amz-server-side-encryption-customer-"

@@ -1,8 +1,8 @@
 /* proxy/s3/handle.c - from host, path, method and subresource to the operation that answers. */
 #include "base/counter.h"
 #include "base/log.h"
-#include "proxy/s3/auth.h"
-#include "proxy/s3/compiled.h"
+#include "proxy/aws/auth.h"
+#include "proxy/aws/compiled.h"
 #include "proxy/s3/log_call.h"
 
 COUNTER(s3_requests, "Requests of the S3 dialect.");

@@ -6,12 +6,12 @@
 #include <time.h>
 
 #include "proxy/s3/body.h"
-#include "proxy/s3/compiled.h"
+#include "proxy/aws/compiled.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/lifecycle.h"
 #include "proxy/s3/lifecycle_work.h"
 #include "proxy/s3/object.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 struct slice s3_kept_header(const Rs__ObjectMeta *meta, const char *lower_name)
 {

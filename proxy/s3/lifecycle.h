@@ -6,8 +6,8 @@
 #define PROXY_S3_LIFECYCLE_H
 
 #include "proto/object.pb-c.h"
-#include "proxy/s3/compiled.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/compiled.h"
+#include "proxy/aws/xml.h"
 
 enum {
     LIFECYCLE_RULES_MAX = 1000, LIFECYCLE_ID_MAX = 255, LIFECYCLE_PREFIX_MAX = 1024,   /* Bytes. */

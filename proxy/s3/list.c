@@ -7,8 +7,8 @@
 #include "proxy/object/checksum.h"
 #include "proxy/object/manifest.h"
 #include "proxy/s3/object.h"
-#include "proxy/s3/token.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/token.h"
+#include "proxy/aws/xml.h"
 
 enum { LIST_ARENA_MAX = 16 * 1024 * 1024, LIST_TEXT_MAX = 8 * 1024 * 1024, LIST_STEP = 1000 };
 

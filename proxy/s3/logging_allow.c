@@ -2,7 +2,7 @@
 #include "proxy/s3/call.h"
 #include "proxy/s3/logging.h"
 #include "proxy/s3/object.h"
-#include "proxy/s3/policy.h"
+#include "proxy/aws/policy.h"
 
 enum { KEYS = 8, KEYS_OF_SOURCE = 2 };
 

@@ -1,11 +1,11 @@
 /* proxy/s3/multipart.c - multipart uploads: begin, list, complete, abort. Parts are sent in multipart_part.c. */
 #include "base/hex.h"
 #include "proxy/object/checksum.h"
-#include "proxy/s3/compiled.h"
+#include "proxy/aws/compiled.h"
 #include "proxy/s3/lifecycle.h"
 #include "proxy/s3/multipart.h"
 #include "proxy/s3/object.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 /* --- What the calls share. --- */
 

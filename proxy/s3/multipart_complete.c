@@ -4,7 +4,7 @@
 #include "proxy/s3/multipart.h"
 #include "proxy/s3/object.h"
 #include "proxy/s3/receive.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 /* 10,000 parts as XML, as a tree, as what the object service is asked, and its table. */
 enum { COMPLETION_ARENA_BYTES = XML_ARENA_BYTES + S3_DOCUMENT_MAX + 16 * 1024 * 1024 };

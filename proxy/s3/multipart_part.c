@@ -3,7 +3,7 @@
 #include "proxy/s3/large.h"
 #include "proxy/s3/multipart.h"
 #include "proxy/s3/receive.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 /* A part on its way. Its bytes are sent once; what may be repeated after -E_STALE is the commit. */
 struct part_put {

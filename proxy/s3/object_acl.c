@@ -1,7 +1,7 @@
 /* proxy/s3/object_acl.c - the ACL of an object. */
 #include "proxy/s3/config.h"
 #include "proxy/s3/object.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 enum { ACL_DOCUMENT_MAX = 256 * 1024 };
 

@@ -4,7 +4,7 @@
 #include "proxy/s3/config.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/object.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 enum { OBJECT_DOCUMENT_MAX = 256 * 1024 };
 

@@ -1,7 +1,7 @@
 /* proxy/s3/object_delete.c - DeleteObject and DeleteObjects. */
 #include "proxy/s3/docs.h"
 #include "proxy/s3/object.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 /* One object or version to delete. */
 struct target {

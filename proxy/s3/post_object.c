@@ -9,7 +9,7 @@
 #include "proxy/s3/object.h"
 #include "proxy/s3/postform.h"
 #include "proxy/s3/write.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 enum { POST_URL_MAX = 2048 };
 

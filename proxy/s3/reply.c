@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "proxy/s3/object.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/xml.h"
 
 /* --- Beginning. --- */
 

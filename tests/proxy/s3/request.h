@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/http/private.h"
-#include "proxy/s3/auth.h"
+#include "proxy/aws/auth.h"
 #include "tests/lib/test.h"
 
 #define EXAMPLE_KEY "AKIAIOSFODNN7EXAMPLE"

@@ -1,7 +1,7 @@
 /* tests/proxy/s3/rules_test.c - the small rules of S3: entity tags and conditions, names of buckets and hosts, tokens of
  * listings, the table of operations. */
 #include "proxy/s3/object.h"
-#include "proxy/s3/token.h"
+#include "proxy/aws/token.h"
 #include "tests/proxy/s3/request.h"
 
 /* --- Entity tags and conditions. --- */

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/http/private.h"
-#include "proxy/s3/auth.h"
+#include "proxy/aws/auth.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,7 +7,7 @@
 
 #include "proxy/s3/call.h"
 #include "proxy/s3/log_record.h"
-#include "proxy/s3/token.h"
+#include "proxy/aws/token.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/s3/policy.h"
+#include "proxy/aws/policy.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,5 +1,5 @@
-/* proxy/s3/auth.c - see auth.h: which kind of signature, times, forms of the body. */
-#include "proxy/s3/auth.h"
+/* proxy/aws/auth.c - see auth.h: which kind of signature, times, forms of the body. */
+#include "proxy/aws/auth.h"
 
 #include <stdio.h>
 #include <strings.h>

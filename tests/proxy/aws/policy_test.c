@@ -1,5 +1,5 @@
-/* tests/proxy/s3/policy_test.c - bucket policies: what is refused, and how requests are judged. */
-#include "proxy/s3/policy.h"
+/* tests/proxy/aws/policy_test.c - bucket policies: what is refused, and how requests are judged. */
+#include "proxy/aws/policy.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,11 +1,11 @@
-/* proxy/s3/policy.c - judging by a compiled policy; see policy.h. */
+/* proxy/aws/policy.c - judging by a compiled policy; see policy.h. */
 #include <arpa/inet.h>
 #include <math.h>
 #include <stdlib.h>
 #include <strings.h>
 
-#include "proxy/s3/policy_private.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/policy_private.h"
+#include "proxy/aws/xml.h"
 
 enum { NUMBER_BYTES_MAX = 40, RESOURCE_BYTES = 2048 };
 

@@ -1,4 +1,4 @@
-/* proxy/s3/action.h - the actions of S3 that policies name. ops.c says which ones an operation needs.
+/* proxy/aws/action.h - the actions of S3 that policies name. ops.c says which ones an operation needs.
  *
  * The table also says which permission of an ACL stands for an action. Source: AWS Service Authorization Reference,
  * "Actions, resources, and condition keys for Amazon S3"; S3 user guide, "Access control list overview". Pure. */

@@ -1,4 +1,4 @@
-/* proxy/s3/sigv4.c - AWS Signature Version 4 in the Authorization header and in the query.
+/* proxy/aws/sigv4.c - AWS Signature Version 4 in the Authorization header and in the query.
  *
  * Canonical request: method, path (decoded, then encoded once), sorted query, the signed headers (trimmed, runs of
  * blanks made one, equal names joined by commas), their names, and x-amz-content-sha256 as sent. */
@@ -6,7 +6,7 @@
 
 #include "base/hex.h"
 #include "base/text.h"
-#include "proxy/s3/auth.h"
+#include "proxy/aws/auth.h"
 
 /* What the Authorization header or the query says, not verified. */
 struct claim {

@@ -1,5 +1,5 @@
-/* proxy/s3/xml.c - see xml.h. */
-#include "proxy/s3/xml.h"
+/* proxy/aws/xml.c - see xml.h. */
+#include "proxy/aws/xml.h"
 
 #include <expat.h>
 #include <strings.h>

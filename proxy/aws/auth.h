@@ -1,4 +1,4 @@
-/* proxy/s3/auth.h - who signed a request: Signature Version 4 (sigv4.c) and Version 2 (sigv2.c), in a header or in
+/* proxy/aws/auth.h - who signed a request: Signature Version 4 (sigv4.c) and Version 2 (sigv2.c), in a header or in
  * the query; and in what form the body comes.
  *
  * No I/O: keys come from callbacks that look into memory. Everything borrowed from the request, or in its arena.
@@ -8,7 +8,7 @@
 
 #include "identity/aws_signature.h"
 #include "base/http/http.h"
-#include "proxy/s3/code.h"
+#include "proxy/aws/code.h"
 
 enum {
     S3_SKEW_MAX_S = 15 * 60,          /* Between the client's clock and ours. */

@@ -1,4 +1,4 @@
-/* proxy/s3/rights.h - what the requester's own side says: AWS's identity-based policies, for S3 and for every other service.
+/* proxy/aws/rights.h - what the requester's own side says: AWS's identity-based policies, for S3 and for every other service.
  *
  * IAM's users and the sessions of its roles may do what their policies allow, within their boundary and the policies of the
  * session; Keystone's users what their roles allow. access.c puts it together with what a bucket says. Nothing waits. */
@@ -6,7 +6,7 @@
 #define PROXY_S3_RIGHTS_H
 
 #include "identity/iam.h"
-#include "proxy/s3/compiled.h"
+#include "proxy/aws/compiled.h"
 
 enum { POLICY_KEYS_MAX = 160 };
 

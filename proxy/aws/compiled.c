@@ -1,5 +1,5 @@
-/* proxy/s3/compiled.c - see compiled.h. */
-#include "proxy/s3/compiled.h"
+/* proxy/aws/compiled.c - see compiled.h. */
+#include "proxy/aws/compiled.h"
 
 #include <stdlib.h>
 #include <xxhash.h>

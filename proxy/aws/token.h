@@ -1,4 +1,4 @@
-/* proxy/s3/token.h - continuation tokens of listings: the last name that was shown, in a form that clients leave alone.
+/* proxy/aws/token.h - continuation tokens of listings: the last name that was shown, in a form that clients leave alone.
  *
  * Pure; any thread. */
 #ifndef PROXY_S3_TOKEN_H

@@ -1,4 +1,4 @@
-/* proxy/s3/compiled.h - policies, CORS and lifecycle rules in the form that requests are judged by, kept by their
+/* proxy/aws/compiled.h - policies, CORS and lifecycle rules in the form that requests are judged by, kept by their
  * text, so that a request does not parse what the one before it parsed.
  *
  * The text is the key: a bucket that gets other rules has another key, so nothing is ever stale and nothing needs to
@@ -7,8 +7,8 @@
 #ifndef PROXY_S3_COMPILED_H
 #define PROXY_S3_COMPILED_H
 
-#include "proxy/s3/policy.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/policy.h"
+#include "proxy/aws/xml.h"
 
 enum {
     COMPILED_COUNT_MAX = 1024,

@@ -1,4 +1,4 @@
-/* proxy/s3/code.h - the error codes of S3: name, HTTP status, usual sentence.
+/* proxy/aws/code.h - the error codes of S3: name, HTTP status, usual sentence.
  *
  * Functions of this folder return 0, a negative code (base/error.h: memory, storage), or a positive S3_* from
  * this table, which is what the client is told. A 'struct error *err' carries a better sentence than the table's,

@@ -1,5 +1,5 @@
-/* proxy/s3/action.c - see action.h. */
-#include "proxy/s3/action.h"
+/* proxy/aws/action.c - see action.h. */
+#include "proxy/aws/action.h"
 
 enum { ON_A, ON_B, ON_O };   /* The account, a bucket, an object. */
 

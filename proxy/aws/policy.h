@@ -1,4 +1,4 @@
-/* proxy/s3/policy.h - policies in the IAM language, of buckets and of principals: read once, judged at each request.
+/* proxy/aws/policy.h - policies in the IAM language, of buckets and of principals: read once, judged at each request.
  *
  * s3_policy_parse() checks a document and compiles it: actions become bits, strings become patterns, condition keys are
  * lower case. Judging then touches no JSON and allocates only for policy variables. A compiled policy is immutable:
@@ -25,8 +25,8 @@
 #define PROXY_S3_POLICY_H
 
 #include "base/arena.h"
-#include "proxy/s3/action.h"
-#include "proxy/s3/code.h"
+#include "proxy/aws/action.h"
+#include "proxy/aws/code.h"
 
 enum {
     S3_POLICY_BYTES_MAX = 20 * 1024,         /* As AWS. */

@@ -1,9 +1,9 @@
-/* proxy/s3/sigv2.c - AWS Signature Version 2, for old clients: HMAC-SHA1 over method, Content-MD5, Content-Type, date,
+/* proxy/aws/sigv2.c - AWS Signature Version 2, for old clients: HMAC-SHA1 over method, Content-MD5, Content-Type, date,
  * x-amz- headers and resource; in the Authorization header, or with an expiry in the query. */
 #include <stdlib.h>
 
 #include "proxy/object/checksum.h"
-#include "proxy/s3/auth.h"
+#include "proxy/aws/auth.h"
 
 /* Parameters of the query that belong to the resource. Sorted. */
 static const char *const resource_names[] = {

@@ -1,9 +1,9 @@
-/* proxy/s3/rights.c - see rights.h. */
-#include "proxy/s3/rights.h"
+/* proxy/aws/rights.c - see rights.h. */
+#include "proxy/aws/rights.h"
 
 #include <strings.h>
 
-#include "proxy/s3/auth.h"
+#include "proxy/aws/auth.h"
 
 /* --- Condition keys. --- */
 

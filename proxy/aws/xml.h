@@ -1,4 +1,4 @@
-/* proxy/s3/xml.h - the XML of S3: a writer, and a small bounded reader.
+/* proxy/aws/xml.h - the XML of S3: a writer, and a small bounded reader.
  *
  * A document is read whole into a tree in an arena, and looked at by the names of its elements; namespace prefixes
  * are dropped. There are no DTDs, no entities but the five of XML, no encoding but UTF-8. The reader is expat, whose
@@ -8,7 +8,7 @@
 
 #include "base/arena.h"
 #include "base/text.h"
-#include "proxy/s3/code.h"
+#include "proxy/aws/code.h"
 
 enum {
     XML_BYTES_MAX = 4 * 1024 * 1024,    /* 10,000 parts with checksums take 2 MiB. */

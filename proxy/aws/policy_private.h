@@ -1,8 +1,8 @@
-/* proxy/s3/policy_private.h - a compiled policy, shared by the file that makes it and the one that judges by it. */
+/* proxy/aws/policy_private.h - a compiled policy, shared by the file that makes it and the one that judges by it. */
 #ifndef PROXY_S3_POLICY_PRIVATE_H
 #define PROXY_S3_POLICY_PRIVATE_H
 
-#include "proxy/s3/policy.h"
+#include "proxy/aws/policy.h"
 
 /* A string with wildcards and variables: one code a byte, or one of these. What a variable brings in is literal
  * bytes, so that a request cannot bring in a wildcard. */

@@ -1,5 +1,5 @@
-/* tests/proxy/s3/xml_test.c - XML in and out, and its limits. */
-#include "proxy/s3/xml.h"
+/* tests/proxy/aws/xml_test.c - XML in and out, and its limits. */
+#include "proxy/aws/xml.h"
 
 #include <stdlib.h>
 

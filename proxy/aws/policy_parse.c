@@ -1,10 +1,10 @@
-/* proxy/s3/policy_parse.c - from the JSON of a policy to its compiled form; see policy.h. */
+/* proxy/aws/policy_parse.c - from the JSON of a policy to its compiled form; see policy.h. */
 #include <stdlib.h>
 #include <strings.h>
 
 #include "base/json.h"
-#include "proxy/s3/policy_private.h"
-#include "proxy/s3/xml.h"
+#include "proxy/aws/policy_private.h"
+#include "proxy/aws/xml.h"
 
 struct parser {
     struct arena  *arena;

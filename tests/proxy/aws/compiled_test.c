@@ -1,5 +1,5 @@
-/* tests/proxy/s3/compiled_test.c - what is compiled once, and how much of it is kept. */
-#include "proxy/s3/compiled.h"
+/* tests/proxy/aws/compiled_test.c - what is compiled once, and how much of it is kept. */
+#include "proxy/aws/compiled.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* proxy/s3/code.c - see code.h. */
-#include "proxy/s3/code.h"
+/* proxy/aws/code.c - see code.h. */
+#include "proxy/aws/code.h"
 
 static const struct row {
     const char *name;

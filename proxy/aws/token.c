@@ -1,5 +1,5 @@
-/* proxy/s3/token.c - see token.h. A token is the base64 of the name behind a byte that says its form. */
-#include "proxy/s3/token.h"
+/* proxy/aws/token.c - see token.h. A token is the base64 of the name behind a byte that says its form. */
+#include "proxy/aws/token.h"
 
 #include <assert.h>
 

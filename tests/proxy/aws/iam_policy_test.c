@@ -1,6 +1,6 @@
-/* tests/proxy/s3/iam_policy_test.c - policies of principals and roles: what they may hold, and how they are judged; and IAM's
+/* tests/proxy/aws/iam_policy_test.c - policies of principals and roles: what they may hold, and how they are judged; and IAM's
  * principals in policies of buckets. */
-#include "proxy/s3/policy.h"
+#include "proxy/aws/policy.h"
 
 #include <stdlib.h>
 
