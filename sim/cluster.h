@@ -9,7 +9,7 @@
 #define SIM_CLUSTER_H
 
 #include "base/hlc.h"
-#include "proxy/block/disk.h"
+#include "proxy/block/disk/disk.h"
 #include "ring/builder.h"
 #include "sim/env_sim.h"
 #include "sim/history.h"

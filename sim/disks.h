@@ -5,7 +5,7 @@
 #ifndef SIM_DISKS_H
 #define SIM_DISKS_H
 
-#include "proxy/block/disk.h"
+#include "proxy/block/disk/disk.h"
 #include "sim/disk_model.h"
 #include "sim/scenario.h"
 

@@ -4,7 +4,7 @@
 #ifndef COMPUTE_IMAGE_BYTES_H
 #define COMPUTE_IMAGE_BYTES_H
 
-#include "proxy/block/disk.h"
+#include "proxy/block/disk/disk.h"
 
 enum {
     SINK_PIECE_BYTES = 2 * BUF_SIZE_MAX,         /* Written at once. */

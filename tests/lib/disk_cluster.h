@@ -2,7 +2,7 @@
 #ifndef TESTS_LIB_DISK_CLUSTER_H
 #define TESTS_LIB_DISK_CLUSTER_H
 
-#include "proxy/block/private.h"
+#include "proxy/block/disk/private.h"
 #include "tests/lib/row_cluster.h"
 
 struct disk_cluster {

@@ -1,6 +1,6 @@
 /* compute/server/life/image.c - jobs that are about images: snapshots, another root disk, rescue, and servers on the shelf.
  *
- * Images and disks of servers are the same (proxy/block/disk.h): none of this copies data. */
+ * Images and disks of servers are the same (proxy/block/disk/disk.h): none of this copies data. */
 #include <stdio.h>
 
 #include "base/log.h"

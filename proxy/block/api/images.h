@@ -4,7 +4,7 @@
 #ifndef PROXY_BLOCK_API_IMAGES_H
 #define PROXY_BLOCK_API_IMAGES_H
 
-#include "proxy/block/disk.h"
+#include "proxy/block/disk/disk.h"
 #include "proxy/rest/rest.h"
 
 struct cinder_image {                    /* All in the call's arena. */

@@ -10,7 +10,7 @@
 #define PROXY_BLOCK_BACKUP_BACKUP_H
 
 #include "base/uuid.h"
-#include "proxy/block/disk.h"
+#include "proxy/block/disk/disk.h"
 #include "proxy/object/object.h"
 
 enum {

@@ -7,7 +7,7 @@
 #define PROXY_BLOCK_NBD_H
 
 #include "base/conn.h"
-#include "proxy/block/disk.h"
+#include "proxy/block/disk/disk.h"
 
 enum {
     NBD_EXPORT_NAME_MAX = 255,

@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "proxy/block/frames.h"
-#include "proxy/block/table.h"
+#include "proxy/block/disk/frames.h"
+#include "proxy/block/disk/table.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

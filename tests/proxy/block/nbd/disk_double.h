@@ -1,4 +1,4 @@
-/* tests/proxy/block/nbd/disk_double.h - proxy/block/disk.h in memory, for tests and benches of the NBD server alone.
+/* tests/proxy/block/nbd/disk_double.h - proxy/block/disk/disk.h in memory, for tests and benches of the NBD server alone.
  *
  * To be included by one file of a program: it defines the functions of the real thing, which the linker then leaves out. A test
  * may hold requests back, make them fail, and look at what was asked. */
@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "proxy/block/disk.h"
+#include "proxy/block/disk/disk.h"
 
 enum { DOUBLE_DISKS_MAX = 4, DOUBLE_PIECE_BYTES = 1024 * 1024 };
 

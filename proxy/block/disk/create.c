@@ -1,0 +1,101 @@
+/* proxy/block/disk/create.c - new disks, empty or as clones.
+ *
+ * A clone begins with the view of its parent's snapshot, so that it costs three small row writes whatever its size. First it has a head
+ * (forming), then the snapshot knows it, then it counts: who deletes the snapshot meanwhile finds either of them. */
+#include "proxy/block/disk/private.h"
+
+struct create {
+    const struct disk_shape *shape;
+    struct view              view;      /* To begin with. */
+    uint64_t                 epoch;
+};
+
+static bool same(const struct head *head, const struct disk_shape *shape)
+{
+    return !head->dying && head->view.size >= shape->size && head->policy == shape->policy && head->compress == shape->compress &&
+           (head->forming || head->cloned == (shape->parent != NULL));
+}
+
+static int create_head(void *ctx, bool exists, struct head *head, struct error *err)
+{
+    const struct create     *c = ctx;
+    const struct disk_shape *shape = c->shape;
+
+    if (exists)
+        return same(head, shape) ? -EALREADY : error_set(err, -EEXIST, "there is a disk with this id");
+    *head = (struct head) { .epoch = c->epoch, .policy = shape->policy, .compress = shape->compress, .view = c->view,
+                            .next_group = c->view.next_group, .own_group = c->view.next_group };
+    head->view.size = shape->size;
+    if (shape->parent) {
+        head->forming = head->cloned = true;
+        head->parent = *shape->parent;
+        head->parent_snapshot = *shape->snapshot;
+    }
+    return 0;
+}
+
+static int formed(void *ctx, bool exists, struct head *head, struct error *err)
+{
+    (void)ctx;
+    if (!exists || head->dying)
+        return error_set(err, -ENOENT, "the disk was deleted meanwhile");
+    if (!head->forming)
+        return -EALREADY;
+    head->forming = false;
+    return 0;
+}
+
+WAITS static int read_parent(struct disk_service *s, const struct disk_shape *shape, int64_t deadline, struct view *ret_view,
+                             struct error *err)
+{
+    struct head  head = { 0 };
+    struct shard shard;
+    int          rc = disk_shard(s, shape->parent, &shard, err);
+
+    if (rc)
+        return rc;
+    rc = disk_head_read(s, &shard, deadline, &head, err);
+    if (rc == 0 && snapshot_at(&head, shape->snapshot) < 0)
+        rc = error_set(err, -ENOENT, "there is no such snapshot");
+    if (rc == 0)
+        rc = snapshot_read(s, &shard, shape->snapshot, deadline, ret_view, NULL, err);
+    if (rc == 0 && shape->size < ret_view->size)
+        rc = error_set(err, -EINVAL, "a clone can't be smaller than its snapshot");
+    head_done(&head);
+    disk_shard_drop(&shard);
+    return rc;
+}
+
+WAITS int disk_create(struct disk_service *s, const struct disk_id *id, const struct disk_shape *shape, int64_t deadline,
+                      struct error *err)
+{
+    /* A disk that had the id before was of lower epochs, and the journals remember them. */
+    struct create create = { .shape = shape, .view = { .next_group = 1 }, .epoch = hlc_ms(hlc_next(s->o.hlc)) };
+    struct shard  shard;
+    int           rc = 0;
+
+    if (shape->size == 0 || shape->size % DISK_SECTOR || shape->size > DISK_SIZE_MAX || !shape->parent != !shape->snapshot)
+        return error_set(err, -EINVAL, "a disk has a multiple of %d bytes, up to %llu", DISK_SECTOR, (unsigned long long)DISK_SIZE_MAX);
+    if (!s->o.directory.policy(s->o.directory.ctx, shape->policy))
+        return error_set(err, -EINVAL, "there is no storage policy %u", shape->policy);
+    if (shape->parent)
+        rc = read_parent(s, shape, deadline, &create.view, err);
+    if (rc == 0)
+        rc = disk_shard(s, id, &shard, err);
+    if (rc)
+        return rc;
+    rc = disk_head_change(s, &shard, create_head, &create, deadline, NULL, err);
+    if (rc == -EALREADY)
+        rc = 0;
+    if (rc == 0 && shape->parent) {
+        rc = child_add(s, shape->parent, shape->snapshot, id, deadline, err);
+        if (rc == 0)
+            rc = disk_head_change(s, &shard, formed, NULL, deadline, NULL, err);
+        if (rc == -EALREADY)
+            rc = 0;
+        if (rc == -ENOENT)
+            disk_delete(s, id, deadline, NULL);
+    }
+    disk_shard_drop(&shard);
+    return rc;
+}

@@ -1,0 +1,368 @@
+/* proxy/block/disk/delete.c - snapshots and disks that go, and what stays for clones.
+ *
+ * A snapshot's row knows its clones. A snapshot that has some is only marked, and goes with the last of them; so does a disk with
+ * such snapshots. Each step can be repeated: the head goes last. */
+#include <stdlib.h>
+
+#include "base/counter.h"
+#include "proxy/block/disk/private.h"
+
+COUNTER(disk_snapshots_kept, "Snapshots that were deleted and stay for their clones.");
+
+enum { ARENA_BYTES = 512 * 1024, PAGE_ROWS = 500 };
+
+/* --- The row of a snapshot. --- */
+
+static int decide(void *ctx, const struct row_state *now, struct arena *arena, Rs__RowValue **ret_value, struct error *err)
+{
+    struct snapshot_update *u = ctx;
+    Rs__DiskSnapshot       *m = now->exists ? disk_unpack(&rs__disk_snapshot__descriptor, now->value->meta, arena) : NULL;
+    int                     rc;
+
+    if (!m)
+        return now->exists ? error_set(err, -E_CORRUPT, "a snapshot's row can't be read") : error_set(err, -ENOENT, "there is no such snapshot");
+    u->dying = m->dying;
+    rc = u->change(u, m, arena, err);
+    u->children = (uint32_t)m->n_children;
+    if (rc == 0)
+        rc = disk_pack_value(&m->base, arena, ret_value);
+    return rc;
+}
+
+WAITS int snapshot_update(struct disk_service *s, const struct shard *shard, const struct disk_id *snapshot, struct snapshot_update *u,
+                          int64_t deadline, struct error *err)
+{
+    struct arena arena;
+    uint8_t      name[SNAPSHOT_ROW_BYTES];
+    int          rc;
+
+    arena_init(&arena, ARENA_BYTES);
+    do {   /* Every change is the same when it is made twice. */
+        rc = row_update(s->o.rows, shard, snapshot_row(snapshot, name), decide, u, deadline, &arena, NULL, NULL, err);
+        arena_reset(&arena);
+    } while ((rc == -E_UNSURE || rc == -E_OUTBID) && env_now(s->env) < deadline && task_yield() == 0);
+    arena_done(&arena);
+    return rc == -EALREADY ? 0 : rc;
+}
+
+WAITS int snapshot_read(struct disk_service *s, const struct shard *shard, const struct disk_id *snapshot, int64_t deadline,
+                        struct view *ret_view, uint64_t *ret_moment, struct error *err)
+{
+    struct row_state row;
+    struct arena     arena;
+    uint8_t          name[SNAPSHOT_ROW_BYTES];
+    int              rc;
+
+    arena_init(&arena, ARENA_BYTES);
+    rc = row_read(s->o.rows, shard, snapshot_row(snapshot, name), ROW_META, deadline, &arena, &row, err);
+    if (rc == 0 && !row.exists)
+        rc = error_set(err, -ENOENT, "there is no such snapshot");
+    if (rc == 0) {
+        const Rs__DiskSnapshot *m = disk_unpack(&rs__disk_snapshot__descriptor, row.value->meta, &arena);
+
+        rc = m ? view_in(m->view, ret_view) : -E_CORRUPT;
+        if (rc)
+            error_set(err, rc, "the snapshot can't be read: %s", error_text(rc));
+        else if (ret_moment)
+            *ret_moment = m->moment;
+    }
+    arena_done(&arena);
+    return rc;
+}
+
+/* --- Erasing rows. --- */
+
+WAITS static int erase_row(struct disk_service *s, const struct shard *shard, struct slice name, int64_t deadline, struct error *err)
+{
+    Rs__RowValue value = RS__ROW_VALUE__INIT;
+    int          rc;
+
+    value.tombstone = true;
+    do
+        rc = row_write(s->o.rows, shard, name, &value, deadline, NULL, NULL, err);
+    while ((rc == -E_UNSURE || rc == -E_OUTBID) && env_now(s->env) < deadline && task_yield() == 0);
+    return rc;
+}
+
+/* All rows of the shard but the head; what their extents name becomes garbage. */
+WAITS static int erase_rows(struct disk_service *s, const struct shard *shard, int64_t deadline, struct error *err)
+{
+    struct row_range range = { .prefix = SLICE("\0b"), .uncounted = true, .limit = PAGE_ROWS };
+    struct row_page  page = { .more = true };
+    struct arena     arena;
+    uint8_t          after[64];
+    int              rc = 0;
+
+    arena_init(&arena, 4 * ARENA_LIMIT_DEFAULT);
+    while (rc == 0 && page.more) {
+        arena_reset(&arena);
+        rc = row_list(s->o.rows, shard, &range, deadline, &arena, &page, err);
+        for (uint32_t i = 0; rc == 0 && i < page.count; i++) {
+            struct slice name = page.entries[i].name;
+
+            if (!slice_equal(name, HEAD_ROW))
+                rc = erase_row(s, shard, name, deadline, err);
+            if (i + 1 == page.count && name.size <= sizeof after) {
+                memcpy(after, name.data, name.size);
+                range.after = slice_of(after, name.size);
+            }
+        }
+        if (page.count == 0)
+            break;
+    }
+    arena_done(&arena);
+    return rc;
+}
+
+/* --- Snapshots. --- */
+
+static int mark_dying(struct snapshot_update *u, Rs__DiskSnapshot *m, struct arena *arena, struct error *err)
+{
+    (void)u;
+    (void)arena;
+    (void)err;
+    m->dying = true;
+    return 0;
+}
+
+static int forget_snapshot(void *ctx, bool exists, struct head *head, struct error *err)
+{
+    int at = exists ? snapshot_at(head, ctx) : -1;
+
+    (void)err;
+    if (at < 0)
+        return -EALREADY;
+    head->snapshots[at] = head->snapshots[--head->snapshot_count];
+    return 0;
+}
+
+WAITS static int snapshot_erase(struct disk_service *s, const struct shard *shard, const struct disk_id *snapshot, int64_t deadline,
+                                struct error *err)
+{
+    uint8_t name[SNAPSHOT_ROW_BYTES];
+    int     rc = disk_head_change(s, shard, forget_snapshot, (void *)(uintptr_t)snapshot, deadline, NULL, err);
+
+    return rc && rc != -EALREADY ? rc : erase_row(s, shard, snapshot_row(snapshot, name), deadline, err);
+}
+
+WAITS int disk_snapshot_delete(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int64_t deadline,
+                               struct error *err)
+{
+    struct snapshot_update u = { .change = mark_dying };
+    struct shard           shard;
+    int                    rc = disk_shard(s, id, &shard, err);
+
+    if (rc)
+        return rc;
+    rc = snapshot_update(s, &shard, snapshot, &u, deadline, err);
+    if (rc == 0 && u.children == 0)
+        rc = snapshot_erase(s, &shard, snapshot, deadline, err);
+    else if (rc == 0)
+        counter_inc(disk_snapshots_kept);
+    else if (rc == -ENOENT)   /* One that was cut short may have left its name. */
+        rc = disk_head_change(s, &shard, forget_snapshot, (void *)(uintptr_t)snapshot, deadline, NULL, err);
+    disk_shard_drop(&shard);
+    return rc == -EALREADY ? 0 : rc;
+}
+
+/* --- Clones. --- */
+
+static int add_child(struct snapshot_update *u, Rs__DiskSnapshot *m, struct arena *arena, struct error *err)
+{
+    ProtobufCBinaryData *children = arena_array(arena, ProtobufCBinaryData, m->n_children + 1);
+
+    if (m->dying)
+        return error_set(err, -ENOENT, "the snapshot was deleted");
+    if (!children)
+        return error_set(err, -ENOMEM, "no memory");
+    for (size_t i = 0; i < m->n_children; i++) {
+        children[i] = m->children[i];
+        if (slice_equal(slice_of(children[i].data, children[i].len), slice_of(u->child->bytes, DISK_ID_BYTES)))
+            return -EALREADY;
+    }
+    if (m->n_children >= CHILDREN_MAX)
+        return error_set(err, -E_LIMIT, "more than %d clones of one snapshot", CHILDREN_MAX);
+    children[m->n_children++] = (ProtobufCBinaryData) { DISK_ID_BYTES, (uint8_t *)(uintptr_t)u->child->bytes };
+    m->children = children;
+    return 0;
+}
+
+static int remove_child(struct snapshot_update *u, Rs__DiskSnapshot *m, struct arena *arena, struct error *err)
+{
+    (void)arena;
+    (void)err;
+    for (size_t i = 0; i < m->n_children; i++)
+        if (slice_equal(slice_of(m->children[i].data, m->children[i].len), slice_of(u->child->bytes, DISK_ID_BYTES))) {
+            m->children[i] = m->children[--m->n_children];
+            return 0;
+        }
+    return -EALREADY;
+}
+
+WAITS int child_add(struct disk_service *s, const struct disk_id *parent, const struct disk_id *snapshot, const struct disk_id *child,
+                    int64_t deadline, struct error *err)
+{
+    struct snapshot_update u = { .change = add_child, .child = child };
+    struct shard           shard;
+    int                    rc = disk_shard(s, parent, &shard, err);
+
+    if (rc)
+        return rc;
+    rc = snapshot_update(s, &shard, snapshot, &u, deadline, err);
+    disk_shard_drop(&shard);
+    return rc;
+}
+
+/* It needs the snapshot no more. If nobody does and it was deleted, it goes, and perhaps its disk with it. */
+WAITS int child_remove(struct disk_service *s, const struct disk_id *parent, const struct disk_id *snapshot, const struct disk_id *child,
+                       int64_t deadline, struct error *err)
+{
+    struct snapshot_update u = { .change = remove_child, .child = child };
+    struct head            head = { 0 };
+    struct shard           shard;
+    int                    rc = disk_shard(s, parent, &shard, err);
+
+    if (rc)
+        return rc;
+    rc = snapshot_update(s, &shard, snapshot, &u, deadline, err);
+    if (rc == 0 && u.dying && u.children == 0)
+        rc = snapshot_erase(s, &shard, snapshot, deadline, err);
+    if (rc == 0 || rc == -ENOENT)   /* One that was cut short may have erased the snapshot and left its disk. */
+        rc = disk_head_read(s, &shard, deadline, &head, err);
+    disk_shard_drop(&shard);
+    if (rc == 0 && head.dying)
+        rc = disk_delete(s, parent, deadline, err);
+    head_done(&head);
+    return rc == -ENOENT ? 0 : rc;
+}
+
+/* --- Disks. --- */
+
+/* Whoever has it open after all is out from now on. */
+static int close_for_good(void *ctx, bool exists, struct head *head, struct error *err)
+{
+    struct head *before = ctx;
+
+    if (!exists)
+        return error_set(err, -ENOENT, "there is no such disk");
+    *before = *head;
+    before->snapshots = NULL;
+    head->dying = true;
+    head->epoch++;
+    head->owner = 0;
+    head->journals = 0;
+    return 0;
+}
+
+/* Marks the snapshots as deleted; how many have clones. */
+WAITS static int delete_snapshots(struct disk_service *s, const struct shard *shard, const struct head *head, int64_t deadline,
+                                  uint32_t *ret_kept, struct error *err)
+{
+    int rc = 0;
+
+    *ret_kept = 0;
+    for (uint32_t i = 0; i < head->snapshot_count && rc == 0; i++) {
+        struct snapshot_update u = { .change = mark_dying };
+
+        rc = snapshot_update(s, shard, &head->snapshots[i], &u, deadline, err);
+        if (rc == 0 && u.children == 0)
+            rc = snapshot_erase(s, shard, &head->snapshots[i], deadline, err);
+        else if (rc == 0)
+            ++*ret_kept;
+        if (rc == -ENOENT)
+            rc = 0;
+    }
+    return rc;
+}
+
+WAITS static int erase(struct disk_service *s, const struct disk_id *id, const struct shard *shard, int64_t deadline, struct error *err)
+{
+    struct head before = { 0 }, head = { 0 };
+    uint32_t    kept = 0;
+    int         rc = disk_head_change(s, shard, close_for_good, &before, deadline, &head, err);
+
+    if (rc)
+        return rc;
+    journals_drop(s, id, shard, head.epoch, before.journal, before.journals);
+    rc = delete_snapshots(s, shard, &head, deadline, &kept, err);
+    if (rc == 0 && kept == 0) {
+        if (head.cloned)
+            rc = child_remove(s, &head.parent, &head.parent_snapshot, id, deadline, err);
+        if (rc == 0)
+            rc = erase_rows(s, shard, deadline, err);
+        if (rc == 0)
+            rc = erase_row(s, shard, HEAD_ROW, deadline, err);
+    }
+    head_done(&head);
+    return rc;
+}
+
+WAITS int disk_delete(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err)
+{
+    struct shard shard;
+    struct found found;
+    int          rc = disk_find(s, id, deadline, &found, err);
+
+    if (rc == 0 && (found.disk || found.node))
+        rc = error_set(err, -EBUSY, "the disk is open");
+    found_leave(&found);
+    if (rc && rc != -ENOENT)   /* One that is marked is not found, and may have to go now. */
+        return rc;
+    rc = disk_shard(s, id, &shard, err);
+    if (rc)
+        return rc;
+    rc = erase(s, id, &shard, deadline, err);
+    disk_shard_drop(&shard);
+    return rc == -ENOENT ? 0 : rc;
+}
+
+/* --- Back to a snapshot. --- */
+
+struct revert {
+    struct disk_id snapshot;
+    struct view    view;
+    struct head    before;
+};
+
+static int take_view(void *ctx, bool exists, struct head *head, struct error *err)
+{
+    struct revert *r = ctx;
+
+    if (!exists || head->dying || snapshot_at(head, &r->snapshot) < 0)
+        return error_set(err, -ENOENT, "there is no such snapshot");
+    r->before = *head;
+    r->before.snapshots = NULL;
+    head->epoch++;
+    head->owner = 0;
+    head->journals = 0;   /* What they have beyond the segments goes, too. */
+    head->view = r->view;
+    /* What the journals have is from before: no number behind this one is in any. */
+    head->view.seq = r->before.view.seq + SEQ_JUMP;
+    return 0;
+}
+
+WAITS int disk_revert(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int64_t deadline,
+                      struct error *err)
+{
+    struct revert r = { .snapshot = *snapshot };
+    struct head   head = { 0 };
+    struct shard  shard;
+    struct found  found;
+    int           rc = disk_find(s, id, deadline, &found, err);
+
+    if (rc == 0 && (found.disk || found.node))
+        rc = error_set(err, -EBUSY, "the disk is open");
+    found_leave(&found);
+    if (rc == 0)
+        rc = disk_shard(s, id, &shard, err);
+    if (rc)
+        return rc;
+    rc = snapshot_read(s, &shard, snapshot, deadline, &r.view, NULL, err);
+    if (rc == 0)
+        rc = disk_head_change(s, &shard, take_view, &r, deadline, &head, err);
+    if (rc == 0)
+        journals_drop(s, id, &shard, head.epoch, r.before.journal, r.before.journals);
+    head_done(&head);
+    disk_shard_drop(&shard);
+    return rc;
+}

@@ -1,0 +1,106 @@
+/* proxy/block/disk/disk.h - virtual disks on the ring: what NBD and the volume service call.
+ *
+ * Every change is durable on three devices before the call returns; flush has nothing to do. One process at a time has a disk
+ * open: opening takes the next epoch and fences whoever had it (-E_FENCED for him from then on, for good). Many connections of one
+ * process may share a struct disk. Offsets and sizes are in bytes, multiples of DISK_SECTOR; whole aligned blocks of 4 KiB are cheapest.
+ * All on the loop thread, as tasks. docs/decisions/0008-virtual-disks.md has the design. */
+#ifndef PROXY_BLOCK_DISK_H
+#define PROXY_BLOCK_DISK_H
+
+#include "storage/blob/blob.h"
+#include "storage/disk_log/disk_log.h"
+
+enum {
+    DISK_BLOCK = 4096, DISK_SECTOR = 512,
+    DISK_REQUEST_MAX = 32 * 1024 * 1024,      /* Bytes of one read or write. */
+    DISK_INFLIGHT_MAX = 1024,                 /* Requests of a disk; more wait. */
+};
+#define DISK_SIZE_MAX (UINT64_C(64) << 40)
+
+/* How far things of a disk grow before something is done about it. 0: as private.h says; simulations shrink them. The same for all
+ * processes that may have a disk open. */
+struct disk_limits {
+    uint32_t batch_blocks;                    /* Of one append to the journals. */
+    uint32_t draft_blocks;                    /* Of a segment that small writes fill; at least as many. */
+    uint32_t direct_blocks;                   /* Writes of so many go straight into segments. */
+    uint32_t map_blocks;                      /* Of a segment that has parts of the map; more than its table's largest page. */
+    uint32_t pending_bytes;                   /* In memory only; then writers wait. */
+    uint32_t indexes, delta_bytes, fresh_blocks;   /* Since a checkpoint: indexes, memory of changes, blocks of segments; then the next one is due. */
+    uint32_t dead_blocks;                     /* Dead space that is always allowed. */
+    uint32_t nodes_bytes;                     /* Of the cache of maps. */
+};
+
+struct disk_service;
+struct disk_service_options {
+    struct env         *env;
+    struct rpc         *rpc;
+    struct hlc         *hlc;
+    struct row_client  *rows;
+    struct blob_client *blobs;
+    struct blob_directory directory;
+    const struct ring *(*index_ring)(void *ctx, uint8_t replicas);    /* As the object service has it. */
+    void               *index_ring_ctx;
+    uint64_t            cache_bytes;          /* Read cache of the process; 0: 256 MiB. */
+    struct disk_limits  limits;
+};
+int disk_service_new(const struct disk_service_options *options, struct disk_service **ret_service, struct error *err);
+WAITS struct disk_service *disk_service_free(struct disk_service *service);   /* Closes what is open. */
+
+struct disk_id { uint8_t bytes[DISK_ID_BYTES]; };
+
+/* --- Management. By any process; what needs the writer is asked of the process that has the disk open (RPC), or, when nobody has, done here. All are
+ * idempotent: repeated after an unknown outcome they finish what was begun. --- */
+struct disk_shape {
+    uint64_t            size;       /* Bytes, a multiple of DISK_SECTOR. */
+    uint16_t            policy;     /* Index of the storage policy of its segments. */
+    bool                compress;
+    const struct disk_id *parent, *snapshot;   /* A clone of that snapshot; both NULL: empty. 'size' at least the snapshot's. */
+};
+WAITS int disk_create(struct disk_service *s, const struct disk_id *id, const struct disk_shape *shape, int64_t deadline, struct error *err);
+WAITS int disk_delete(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err);       /* -EBUSY: open somewhere. */
+WAITS int disk_resize(struct disk_service *s, const struct disk_id *id, uint64_t size, int64_t deadline, struct error *err);   /* Grows, online; -EINVAL: smaller. */
+/* Snapshots of all of them at one moment. */
+WAITS int disk_snapshot(struct disk_service *s, const struct disk_id *ids, const struct disk_id *snapshots, uint32_t count, int64_t deadline, struct error *err);
+WAITS int disk_snapshot_delete(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int64_t deadline, struct error *err);
+WAITS int disk_revert(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int64_t deadline, struct error *err);   /* -EBUSY: open. */
+WAITS int disk_flatten(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err);
+struct disk_info {
+    uint64_t size, stored_bytes;    /* Stored: live bytes in its own segments, before copies or parity. */
+    uint64_t epoch;
+    uint32_t owner;                 /* Node that has it open; 0: nobody. */
+    uint32_t snapshots;
+    bool     cloned;                /* Still reads from a parent. */
+};
+WAITS int disk_info(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct disk_info *ret_info, struct error *err);   /* -ENOENT. */
+
+/* Garbage collection found a row that has been the same for long (struct gc_options' 'stray'): erases it if it is one of a disk that is gone. */
+WAITS int disk_stray(struct row_client *rows, const struct shard *shard, struct slice name, struct ballot ballot, int64_t deadline);
+
+/* --- When rings change. --- */
+void disk_rings_changed(struct disk_service *s);   /* Journals of open disks leave the devices that are to be empty. Accepts NULL. */
+/* May the journal of a disk on this device have something that is nowhere else? 'shard': the disk's id, and the widest index ring. */
+WAITS int disk_needs_journal(struct row_client *rows, const struct shard *shard, uint16_t device, int64_t deadline, bool *ret_needed);
+
+/* --- Use. --- */
+struct disk;
+enum disk_open_flags { DISK_READ_ONLY = 1 };
+/* For writing: takes it over from whoever has it. An open disk of this process is shared (counted). With 'snapshot' (read-only): as it was then. */
+WAITS int disk_open(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags, int64_t deadline, struct disk **ret_disk, struct error *err);
+WAITS struct disk *disk_close(struct disk *disk);   /* The last one packs and writes a checkpoint, so that the next open is quick. NULL. */
+uint64_t disk_size(const struct disk *disk);
+/* Called on the loop thread when the size changed (0), or the disk was taken away (-E_FENCED) or can't go on. One for each 'ctx';
+ * 'changed' NULL: no more. Must be ended before the disk is closed. */
+void disk_watch(struct disk *disk, void (*changed)(void *ctx, int rc), void *ctx);
+
+/* Into 'parts' (referenced for the caller, to unref): as many as needed, zeros as parts of one shared buffer. */
+WAITS int disk_read(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena, struct buf_part **ret_parts, uint32_t *ret_count, struct error *err);
+/* Durable on return. References the buffers; they must not change afterwards. */
+WAITS int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *parts, uint32_t count, struct error *err);
+WAITS int disk_zero(struct disk *disk, uint64_t offset, uint64_t size, bool keep_allocated, struct error *err);   /* Trim and write-zeroes: reads as zeros. */
+void disk_prefetch(struct disk *disk, uint64_t offset, uint32_t size);
+/* Runs of the same state from 'offset' on, at most 'max'; they may end before the range does. With 'since' (a snapshot of this disk): what may have changed since then is DISK_DIRTY, and the rest has no flags. */
+enum disk_extent_flags { DISK_HOLE = 1, DISK_ZERO = 2, DISK_DIRTY = 4 };
+struct disk_extent { uint64_t size; uint32_t flags; };
+WAITS int disk_extents(struct disk *disk, const struct disk_id *since, uint64_t offset, uint64_t size, struct disk_extent *ret_extents, uint32_t max, uint32_t *ret_count, struct error *err);
+
+#endif

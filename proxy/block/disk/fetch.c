@@ -1,0 +1,105 @@
+/* proxy/block/disk/fetch.c - bytes of segments: from one device at first, and, when they are not what they must be, by all means. */
+#include "base/counter.h"
+#include "proxy/block/disk/private.h"
+#include "storage/device/hash.h"
+
+COUNTER(disk_reads_repeated, "Reads of segments that one device alone could not answer rightly.");
+
+enum { AGAIN_MS = 200 };
+
+/* Verified by the devices, decoded if need be; waits for devices that come back. */
+WAITS int bytes_read(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf **ret_buf,
+                     struct error *err)
+{
+    int64_t     deadline = env_now(s->env) + READ_MS * NS_PER_MS;
+    Rs__Extent  extent, *extents[1] = { &extent };
+    struct buf *buf = buf_new(size);
+    int         rc;
+
+    if (!buf)
+        return error_set(err, -ENOMEM, "no memory for %u bytes", size);
+    blob_ref_extent(blob, &extent);
+    counter_inc(disk_reads_repeated);
+    do {
+        struct blob_reader *reader = NULL;
+        uint32_t            at = 0;
+
+        rc = blob_reader_new(s->o.blobs, extents, 1, offset, size, deadline, &reader, err);
+        while (rc == 0 && at < size) {
+            struct buf_part part;
+
+            rc = blob_read(reader, &part, err);
+            if (rc == 0 && part.size == 0)
+                rc = error_set(err, -E_CORRUPT, "a segment is shorter than it should be");
+            if (rc == 0) {
+                memcpy(buf->data + at, part.buf->data + part.offset, part.size);
+                at += part.size;
+                buf_unref(part.buf);
+            }
+        }
+        blob_reader_free(reader);
+    } while (rc && rc != -ECANCELED && rc != -E_CORRUPT && env_now(s->env) < deadline && task_sleep(AGAIN_MS * NS_PER_MS) == 0);
+    if (rc) {
+        buf_unref(buf);
+        return rc;
+    }
+    *ret_buf = buf;
+    return 0;
+}
+
+WAITS int bytes_fetch(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf_part *ret_part)
+{
+    struct blob_fetch fetch[8];
+    struct buf       *buf;
+    uint32_t          count = 0, at = 0;
+    int               rc = 0;
+
+    while (at < size && count < 8) {
+        uint32_t room = blob_fetch_room(blob, offset + at);
+
+        fetch[count] = (struct blob_fetch) { .blob = *blob, .offset = offset + at, .size = room < size - at ? room : size - at };
+        at += fetch[count++].size;
+    }
+    if (at < size)
+        return -E_LIMIT;
+    blob_fetch(s->o.blobs, fetch, count, env_now(s->env) + CALL_MS * NS_PER_MS);
+    for (uint32_t i = 0; i < count && rc == 0; i++)
+        rc = fetch[i].code;
+    if (rc == 0 && count == 1) {
+        *ret_part = fetch[0].part;
+        return 0;
+    }
+    buf = rc == 0 ? buf_new(size) : NULL;
+    at = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (buf)
+            memcpy(buf->data + at, fetch[i].part.buf->data + fetch[i].part.offset, fetch[i].size);
+        at += fetch[i].size;
+        buf_unref(fetch[i].part.buf);
+    }
+    if (buf)
+        *ret_part = (struct buf_part) { buf, 0, size };
+    return rc ? rc : buf ? 0 : -ENOMEM;
+}
+
+/* --- Passages: what they say was written, or nothing. --- */
+
+WAITS int passage_read(struct disk_service *s, const struct passage *p, struct buf **ret_buf, struct error *err)
+{
+    struct blob_ref blob;
+    struct buf     *buf;
+    int             rc = blob_of(&s->o.directory, p->policy, p->k, p->blocks, &blob);
+
+    if (rc)
+        return error_set(err, rc, "storage policy %u is not known", p->policy);
+    memcpy(blob.id, p->blob, BLOB_ID_BYTES);
+    rc = bytes_read(s, &blob, p->offset, p->size, &buf, err);
+    if (rc)
+        return rc;
+    if (XXH3_64bits(buf->data, p->size) != p->checksum) {
+        buf_unref(buf);
+        return error_set(err, -E_CORRUPT, "metadata of a disk in segment %llu is damaged", (unsigned long long)p->segment);
+    }
+    *ret_buf = buf;
+    return 0;
+}

@@ -1,0 +1,462 @@
+/* proxy/block/disk/journals.c - a disk's journals on LOG_COPIES devices (storage/disk_log/disk_log.h), as its writer uses them.
+ *
+ * A batch is durable when all of them have it. So one that refuses this writer's epoch is enough to stop him, and any one of them
+ * that is left has everything that was acknowledged. When one is lost, all that was committed is packed into segments, the head
+ * names other devices, and their logs begin anew: nothing has to be copied. */
+#include <stdlib.h>
+
+#include "base/counter.h"
+#include "base/log.h"
+#include "proxy/block/disk/private.h"
+#include "storage/device/mutant.h"
+
+COUNTER(disk_journals_replaced, "Times that a virtual disk went on with journals on other devices.");
+
+enum {
+    APPEND_MS = 5000,                /* A device that is silent for so long is replaced. */
+    AGAIN_MS = 20,
+    LOOK_MS = 5000,                  /* Between two looks whether a missing third journal can be had. */
+    CANDIDATES_MAX = 2 * RING_SET_MAX
+};
+
+/* --- Calls. --- */
+
+struct call {
+    struct rpc_message *message;
+    void               *head;        /* Of the type's size, in the message. */
+    ProtobufCBinaryData id;
+};
+
+static int call_new(const struct disk_id *id, const ProtobufCMessageDescriptor *type, struct call *ret)
+{
+    ret->message = rpc_message_new();
+    ret->head = ret->message ? arena_alloc(&ret->message->arena, type->sizeof_message) : NULL;
+    ret->id = (ProtobufCBinaryData) { DISK_ID_BYTES, ret->head ? arena_alloc(&ret->message->arena, DISK_ID_BYTES) : NULL };
+    if (!ret->id.data) {
+        rpc_message_unref(ret->message);
+        return -ENOMEM;
+    }
+    memcpy(ret->id.data, id->bytes, DISK_ID_BYTES);
+    protobuf_c_message_init(type, ret->head);
+    ret->message->head = ret->head;
+    return 0;
+}
+
+/* As it is now: a disk may be open for longer than the ring lives by which it was found. Borrowed until the next wait. */
+static const struct ring *ring_now(const struct disk_service *s, const struct shard *shard)
+{
+    const struct ring *now = s->o.index_ring(s->o.index_ring_ctx, s->replicas);
+
+    return now ? now : shard->ring;
+}
+
+static uint32_t node_of(const struct disk_service *s, const struct shard *shard, uint16_t device)
+{
+    const struct ring_device *d = ring_device(ring_now(s, shard), device);
+
+    if (!d)
+        d = ring_device(shard->ring, device);
+    return d ? d->node : 0;
+}
+
+/* Makes their logs know the epoch. Bits of those that do now. -E_FENCED. */
+WAITS int journals_open(struct disk *disk, const uint16_t *devices, uint32_t count, struct disk_log_state *ret_states,
+                        uint32_t *ret_good)
+{
+    const struct rpc_reply *reply;
+    struct rpc_fan          fan;
+    uint32_t                good = 0;
+    int                     rc = 0, next;
+
+    rpc_fan_open(&fan, disk->service->o.rpc, env_now(disk->service->env) + APPEND_MS * NS_PER_MS);
+    for (uint32_t i = 0; i < count && rc == 0; i++) {
+        Rs__DiskLogOpen *head;
+        struct call      call;
+
+        rc = call_new(&disk->id, &rs__disk_log_open__descriptor, &call);
+        if (rc)
+            break;
+        head = call.head;
+        head->device = devices[i];
+        head->disk = call.id;
+        head->epoch = disk->head.epoch;
+        rpc_fan_send(&fan, i, node_of(disk->service, &disk->shard, devices[i]), METHOD_DISK_LOG_OPEN, 0, call.message);
+        rpc_message_unref(call.message);
+    }
+    while (rc == 0 && (next = rpc_fan_next(&fan, fan.deadline, &reply)) != -ENOENT) {
+        const Rs__DiskLogState *state = next == 0 && reply->message ? (const Rs__DiskLogState *)reply->message->head : NULL;
+
+        if (next == -ETIMEDOUT)
+            break;
+        /* Gone: a later writer has even closed the disk. */
+        rc = next ? next : reply->code == -E_FENCED || reply->code == -E_GONE ? -E_FENCED : 0;
+        if (rc == 0 && reply->code == 0 && state) {
+            ret_states[reply->tag] = (struct disk_log_state) { state->epoch, state->first, state->last };
+            good |= UINT32_C(1) << reply->tag;
+        }
+    }
+    rpc_fan_close(&fan);
+    *ret_good = good;
+    return rc;
+}
+
+/* Header, records and blocks of a batch, for all its messages. */
+static int batch_parts(const struct batch *b, struct buf_part ret_parts[4], uint32_t *ret_count)
+{
+    struct batch_about about = { .place = place_make(b->draft->number, b->first), .blocks = b->blocks,
+                                 .records = text_slice(&b->records) };
+    struct buf        *head = buf_new(BATCH_HEADER_BYTES + about.records.size);
+    uint32_t           count = 1;
+
+    if (!head)
+        return -ENOMEM;
+    batch_header(head->data, &about);
+    memcpy(head->data + BATCH_HEADER_BYTES, about.records.data, about.records.size);
+    ret_parts[0] = (struct buf_part) { head, 0, (uint32_t)(BATCH_HEADER_BYTES + about.records.size) };
+    for (uint32_t at = 0; at < b->blocks; at += ret_parts[count++].size / BLOCK_BYTES)
+        ret_parts[count] = draft_part(b->draft, b->first + at, b->blocks - at);
+    *ret_count = count;
+    return 0;
+}
+
+static int append_send(struct disk *disk, struct rpc_fan *fan, uint32_t i, uint64_t seq, const struct buf_part *parts, uint32_t count)
+{
+    const struct journals *j = &disk->journals;
+    Rs__DiskLogAppend     *head;
+    struct call            call;
+    int                    rc = call_new(&disk->id, &rs__disk_log_append__descriptor, &call);
+
+    if (rc)
+        return rc;
+    head = call.head;
+    head->device = j->device[i];
+    head->disk = call.id;
+    head->epoch = disk->head.epoch;
+    head->previous = j->anew ? DISK_LOG_ANEW : seq - 1;
+    head->last = seq;
+    head->trimmed = mutant(MUTANT_DISK_TRIM_EARLY) ? seq - 1 : disk->head.view.seq;
+    for (uint32_t p = 0; p < count && rc == 0; p++)
+        rc = rpc_message_add(call.message, parts[p].buf, parts[p].offset, parts[p].size);
+    if (rc == 0)
+        rpc_fan_send(fan, i, node_of(disk->service, &disk->shard, j->device[i]), METHOD_DISK_LOG_APPEND, 0, call.message);
+    rpc_message_unref(call.message);
+    return rc;
+}
+
+/* To all of them. '*ret_lost': bits of those that did not take it, and '*ret_why' what one of them said. */
+WAITS static int append(struct disk *disk, const struct batch *b, uint64_t seq, uint32_t *ret_lost, int *ret_why)
+{
+    const struct rpc_reply *reply;
+    struct buf_part         parts[4];
+    struct rpc_fan          fan;
+    uint32_t                count = 0, lost = (UINT32_C(1) << disk->journals.count) - 1;
+    bool                    full = false;
+    int                     rc = batch_parts(b, parts, &count);
+
+    *ret_why = -ETIMEDOUT;
+    rpc_fan_open(&fan, disk->service->o.rpc, env_now(disk->service->env) + APPEND_MS * NS_PER_MS);
+    for (uint32_t i = 0; i < disk->journals.count && rc == 0; i++)
+        rc = append_send(disk, &fan, i, seq, parts, count);
+    while (rc == 0 && lost) {
+        int next = rpc_fan_next(&fan, fan.deadline, &reply);
+
+        if (next == -ETIMEDOUT || next == -ENOENT)
+            break;
+        rc = next ? next : reply->code == -E_FENCED ? -E_FENCED : 0;
+        full = full || (next == 0 && reply->code == -E_OVERLOAD);
+        if (rc == 0 && reply->code == 0)
+            lost &= ~(UINT32_C(1) << reply->tag);
+        else if (rc == 0)
+            *ret_why = reply->code;
+    }
+    rpc_fan_close(&fan);
+    if (count)
+        buf_unref(parts[0].buf);
+    *ret_lost = lost;
+    return rc ? rc : full ? -E_OVERLOAD : 0;
+}
+
+/* --- Choosing devices. --- */
+
+/* Those that the ring has for the disk, and then others, in service, with a share of the data, and not lately met without an answer. Hosts
+ * differ as far as the ring can make them. */
+uint32_t journals_choose(const struct disk *disk, const uint16_t *not, uint32_t not_count, uint16_t ret_devices[LOG_COPIES])
+{
+    const struct blob_directory *d = &disk->service->o.directory;
+    const struct ring           *ring = ring_now(disk->service, &disk->shard);
+    struct ring_handoff          walk;
+    struct ring_set              set;
+    uint32_t                     partition = shard_partition(&disk->shard), count = 0;
+
+    ring_lookup(ring, partition, &set);
+    ring_handoff_init(&walk, ring, partition);
+    for (uint32_t i = 0; count < LOG_COPIES; i++) {
+        uint16_t id = i < set.count ? set.device[i] : ring_handoff_next(&walk);
+        bool     good = id != RING_NONE && d->device_up(d->ctx, id) && ring_device(ring, id)->weight > 0;
+
+        if (id == RING_NONE && i >= set.count)
+            break;
+        for (uint32_t n = 0; n < not_count && good; n++)
+            good = not[n] != id;
+        if (good)
+            ret_devices[count++] = id;
+    }
+    return count;
+}
+
+struct renewal {
+    uint16_t device[LOG_COPIES];
+    uint32_t count;
+};
+
+static int name_journals(void *ctx, bool exists, struct head *head, struct error *err)
+{
+    const struct renewal *r = ctx;
+
+    (void)exists;
+    (void)err;
+    memcpy(head->journal, r->device, sizeof head->journal);
+    head->journals = r->count;
+    return 0;
+}
+
+/* Everything committed is in segments, and the logs of these devices begin anew. */
+WAITS static int renew(struct disk *disk, const struct renewal *r)
+{
+    int rc = disk_pack(disk, true);
+
+    if (rc == 0)
+        rc = own_head_update(disk, name_journals, (void *)(uintptr_t)r, env_now(disk->service->env) + CALL_MS * NS_PER_MS, NULL);
+    if (rc)
+        return rc;
+    memcpy(disk->journals.device, r->device, sizeof r->device);
+    disk->journals.count = r->count;
+    disk->journals.anew = true;
+    counter_inc(disk_journals_replaced);
+    return 0;
+}
+
+/* 'lost': bits of the present devices that are not to be used any more. Until it worked, or the disk is not ours any more. */
+WAITS int journals_renew(struct disk *disk, uint32_t lost, int why)
+{
+    struct disk_log_state states[LOG_COPIES];
+    uint16_t              not[CANDIDATES_MAX];
+    uint32_t              not_count = 0, good;
+    char                  name[2 * DISK_ID_BYTES + 1];
+    int                   rc = 0;
+
+    for (uint32_t i = 0; i < disk->journals.count; i++)
+        if (lost >> i & 1)
+            not[not_count++] = disk->journals.device[i];
+    if (not_count && why == 0)
+        log_info("disk.journal_leaves", "disk=%s device=%u devices=%u", disk_name(&disk->id, name), not[0], not_count);
+    else if (not_count)
+        log_warn("disk.journal_lost", "disk=%s device=%u devices_lost=%u code=%s", disk_name(&disk->id, name), not[0], not_count,
+                 error_name(why));
+    while (!disk->failed) {
+        struct renewal r = { 0 };
+
+        r.count = journals_choose(disk, not, not_count, r.device);
+        if (r.count >= LOG_COPIES_MIN) {
+            rc = journals_open(disk, r.device, r.count, states, &good);
+            if (rc == -E_FENCED || rc == -ECANCELED)
+                return rc;
+            if (rc == 0 && good == (UINT32_C(1) << r.count) - 1) {
+                rc = renew(disk, &r);
+                if (rc == 0 || rc == -E_FENCED || rc == -ECANCELED)
+                    return rc;
+            }
+            for (uint32_t i = 0; rc == 0 && i < r.count && not_count < CANDIDATES_MAX; i++)
+                if (!(good >> i & 1))
+                    not[not_count++] = r.device[i];
+        } else {
+            not_count = 0;   /* All there is: perhaps those that were lost are back. */
+        }
+        rc = task_sleep(AGAIN_MS * NS_PER_MS);
+        if (rc)
+            return rc;
+    }
+    return disk->failed;
+}
+
+/* Too few devices were in service for LOG_COPIES, and now there are more. */
+static bool may_grow(struct disk *disk)
+{
+    uint16_t devices[LOG_COPIES];
+    int64_t  now = env_now(disk->service->env);
+
+    if (disk->journals.count >= LOG_COPIES || now < disk->journals.look)
+        return false;
+    disk->journals.look = now + LOOK_MS * NS_PER_MS;
+    return journals_choose(disk, NULL, 0, devices) > disk->journals.count;
+}
+
+uint32_t journals_unwanted(const struct disk *disk)
+{
+    const struct ring *ring = ring_now(disk->service, &disk->shard);
+    uint16_t           not[LOG_COPIES], devices[LOG_COPIES];
+    uint32_t           count = 0, bits = 0;
+
+    for (uint32_t i = 0; i < disk->journals.count; i++) {
+        const struct ring_device *d = ring_device(ring, disk->journals.device[i]);
+        if (d && d->weight > 0)
+            continue;
+        not[count++] = disk->journals.device[i];
+        bits |= UINT32_C(1) << i;
+    }
+    return bits && journals_choose(disk, not, count, devices) >= disk->journals.count ? bits : 0;
+}
+
+WAITS int journals_append(struct disk *disk, const struct batch *b, uint64_t seq)
+{
+    uint32_t unwanted = journals_unwanted(disk);
+
+    if (unwanted || may_grow(disk)) {
+        int rc = journals_renew(disk, unwanted, 0);
+
+        if (rc)
+            return rc;
+    }
+    for (;;) {
+        uint32_t lost;
+        int      why, rc = append(disk, b, seq, &lost, &why);
+
+        if (rc == 0 && (lost == 0 || (mutant(MUTANT_DISK_ACK_EARLY) && (lost & (lost - 1)) == 0))) {
+            disk->journals.anew = false;
+            return 0;
+        }
+        if (disk->failed)
+            return disk->failed;
+        if (rc == -E_FENCED || rc == -ECANCELED)
+            return rc;
+        if (rc == -E_OVERLOAD || rc == -ENOMEM) {   /* It wants what is packed already to be trimmed, or others to get on. */
+            rc = disk_pack(disk, true);
+            if (rc == 0)
+                rc = task_sleep(AGAIN_MS * NS_PER_MS);
+        } else {
+            rc = journals_renew(disk, lost, why);
+        }
+        if (rc)
+            return rc;
+    }
+}
+
+/* --- Reading back, when a disk is opened. --- */
+
+/* The next 'size' bytes of a payload: where they are, or a copy when they lie in several parts. */
+struct payload {
+    const struct rpc_message *message;
+    uint32_t                  part, at;
+    struct buf               *copy;
+};
+
+static int payload_next(struct payload *p, uint32_t size, struct slice *ret)
+{
+    const struct buf_part *part = &p->message->parts[p->part];
+    uint32_t               done = 0;
+
+    p->copy = buf_unref(p->copy);
+    while (p->part < p->message->parts_count && p->at == part->size) {
+        part = &p->message->parts[++p->part];
+        p->at = 0;
+    }
+    if (p->part < p->message->parts_count && part->size - p->at >= size) {
+        *ret = slice_of(part->buf->data + part->offset + p->at, size);
+        p->at += size;
+        return 0;
+    }
+    p->copy = buf_new(size);
+    if (!p->copy)
+        return -ENOMEM;
+    for (; done < size; p->part++, p->at = 0) {
+        uint32_t n;
+
+        if (p->part == p->message->parts_count)
+            return -E_CORRUPT;
+        part = &p->message->parts[p->part];
+        n = part->size - p->at < size - done ? part->size - p->at : size - done;
+        memcpy(p->copy->data + done, part->buf->data + part->offset + p->at, n);
+        done += n;
+        p->at += n;
+        if (done == size)
+            break;
+    }
+    *ret = slice_of(p->copy->data, size);
+    return 0;
+}
+
+WAITS static int page_read(const struct rpc_message *message, uint64_t *io_after, journal_visit visit, void *ctx)
+{
+    const Rs__DiskLogBatches *page = message ? (const Rs__DiskLogBatches *)message->head : NULL;
+    struct payload            payload = { .message = message };
+    int                       rc = 0;
+
+    if (!page || page->n_last == 0 || page->n_last != page->n_bytes || page->previous != *io_after)
+        return -E_CORRUPT;
+    for (size_t i = 0; i < page->n_last && rc == 0; i++) {
+        struct slice bytes;
+
+        rc = payload_next(&payload, page->bytes[i], &bytes);
+        if (rc == 0 && page->last[i] != *io_after + 1)
+            rc = -E_CORRUPT;
+        if (rc == 0)
+            rc = visit(ctx, page->last[i], bytes);
+        if (rc == 0)
+            *io_after = page->last[i];
+    }
+    buf_unref(payload.copy);
+    return rc;
+}
+
+WAITS int journals_read(struct disk *disk, uint16_t device, uint64_t *io_after, uint64_t last, journal_visit visit, void *ctx,
+                        struct error *err)
+{
+    int rc = 0;
+
+    while (rc == 0 && *io_after < last) {
+        struct rpc_message *reply = NULL;
+        Rs__DiskLogRead    *head;
+        struct call         call;
+
+        rc = call_new(&disk->id, &rs__disk_log_read__descriptor, &call);
+        if (rc)
+            break;
+        head = call.head;
+        head->device = device;
+        head->disk = call.id;
+        head->epoch = disk->head.epoch;
+        head->after = *io_after;
+        rc = rpc_call(disk->service->o.rpc, node_of(disk->service, &disk->shard, device), METHOD_DISK_LOG_READ, 0, call.message,
+                      env_now(disk->service->env) + CALL_MS * NS_PER_MS, &reply, err);
+        rpc_message_unref(call.message);
+        if (rc == 0) {
+            rc = page_read(reply, io_after, visit, ctx);
+            if (rc)
+                error_set(err, rc, "the journal of the disk on device %u: %s", device, error_text(rc));
+        }
+        rpc_message_unref(reply);
+    }
+    return rc;
+}
+
+void journals_drop(struct disk_service *s, const struct disk_id *id, const struct shard *shard, uint64_t epoch,
+                   const uint16_t *devices, uint32_t count)
+{
+    struct rpc_fan fan;
+
+    rpc_fan_open(&fan, s->o.rpc, env_now(s->env) + APPEND_MS * NS_PER_MS);
+    for (uint32_t i = 0; i < count; i++) {
+        Rs__DiskLogDrop *head;
+        struct call      call;
+
+        if (call_new(id, &rs__disk_log_drop__descriptor, &call))
+            break;
+        head = call.head;
+        head->device = devices[i];
+        head->disk = call.id;
+        head->epoch = epoch;
+        rpc_fan_send(&fan, i, node_of(s, shard, devices[i]), METHOD_DISK_LOG_DROP, 0, call.message);
+        rpc_message_unref(call.message);
+    }
+    rpc_fan_close(&fan);
+}

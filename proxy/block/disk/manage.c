@@ -1,0 +1,353 @@
+/* proxy/block/disk/manage.c - calls about a disk that only its writer can carry out: asked of the process that has it open, or, when
+ * nobody has, done here after opening it. */
+#include <stdlib.h>
+
+#include "proxy/block/disk/private.h"
+#include "storage/device/mutant.h"
+
+enum { SNAPSHOT_TRIES = 3 };
+
+/* --- On this process. --- */
+
+static struct disk *find_open(struct disk_service *s, const struct disk_id *id)
+{
+    for (struct disk *d = s->disks; d; d = d->next)
+        if (memcmp(d->id.bytes, id->bytes, DISK_ID_BYTES) == 0 && !d->read_only && !d->failed && d->state == DISK_OPEN)
+            return d;
+    return NULL;
+}
+
+static int grow(void *ctx, bool exists, struct head *head, struct error *err)
+{
+    uint64_t size = *(const uint64_t *)ctx;
+
+    (void)exists;
+    if (size < head->view.size)
+        return error_set(err, -EINVAL, "a disk can't shrink");
+    head->view.size = size;
+    return 0;
+}
+
+WAITS static int resize(struct disk *disk, uint64_t size, int64_t deadline, struct error *err)
+{
+    uint64_t before = disk->head.view.size;
+    int      rc = map_roots(&disk->map, size);
+
+    if (rc)
+        return error_set(err, rc, "no memory for a disk of that size");
+    rc = own_head_update(disk, grow, &size, deadline, err);
+    for (struct disk_watch *w = disk->watches; w && rc == 0 && size != before; w = w->next)
+        w->changed(w->ctx, 0);
+    return rc;
+}
+
+WAITS static int answer(struct disk *disk, struct ask *ask, int64_t deadline, struct error *err)
+{
+    switch (ask->what) {
+    case RS__DISK_ASK__WHAT__NOTHING:
+        return 0;
+    case RS__DISK_ASK__WHAT__RESIZE:
+        return resize(disk, ask->size, deadline, err);
+    case RS__DISK_ASK__WHAT__HOLD:
+        return disk_hold(disk, &ask->hold);
+    case RS__DISK_ASK__WHAT__RELEASE:
+        return disk_release(disk, ask->hold);
+    case RS__DISK_ASK__WHAT__SNAPSHOT:
+        return disk_keep(disk, ask->hold, &ask->snapshot, ask->moment, deadline, err);
+    case RS__DISK_ASK__WHAT__FLATTEN:
+        return flatten(disk, deadline, err);
+    default:
+        return error_set(err, -ENOSYS, "this version does not know that call");
+    }
+}
+
+/* --- From another one. -ENOENT: it is not open here. --- */
+
+WAITS static int handle(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+{
+    struct disk_service *s = ctx;
+    const Rs__DiskAsk   *q = (const Rs__DiskAsk *)request->message->head;
+    Rs__DiskTold        *told = arena_new(&reply->arena, Rs__DiskTold);
+    struct ask           ask = { .what = q->what, .size = q->size, .hold = q->hold, .moment = q->moment };
+    struct disk_id       id;
+    struct disk         *disk;
+    int                  rc;
+
+    if (!told || q->disk.len != DISK_ID_BYTES || (q->snapshot.len && q->snapshot.len != DISK_ID_BYTES))
+        return told ? -E_SYNTAX : -ENOMEM;
+    memcpy(id.bytes, q->disk.data, DISK_ID_BYTES);
+    if (q->snapshot.len)
+        memcpy(ask.snapshot.bytes, q->snapshot.data, DISK_ID_BYTES);
+    disk = find_open(s, &id);
+    if (!disk)
+        return error_set(err, -ENOENT, "the disk is not open here");
+    disk->handles++;
+    s->asked++;
+    rc = answer(disk, &ask, request->deadline, err);
+    disk_close(disk);
+    s->asked--;
+    waitq_wake_all(&s->state_q);
+    rs__disk_told__init(told);
+    told->hold = ask.hold;
+    reply->head = &told->base;
+    return rc;
+}
+
+void manage_register(struct disk_service *s)
+{
+    rpc_register(s->o.rpc, METHOD_DISK_ASK, "disk-ask", &rs__disk_ask__descriptor, &rs__disk_told__descriptor, handle, s);
+}
+
+WAITS void manage_stop(struct disk_service *s)
+{
+    static struct disk_service nothing_open;   /* What late calls meet. */
+
+    rpc_register(s->o.rpc, METHOD_DISK_ASK, "disk-ask", &rs__disk_ask__descriptor, &rs__disk_told__descriptor, handle, &nothing_open);
+    while (s->asked > 0 && waitq_wait(&s->state_q, TASK_FOREVER) == 0)
+        ;
+}
+
+WAITS static int ask_node(struct disk_service *s, uint32_t node, const struct disk_id *id, struct ask *ask, int64_t deadline,
+                          struct error *err)
+{
+    struct rpc_message *message = rpc_message_new(), *reply = NULL;
+    Rs__DiskAsk        *q = message ? arena_new(&message->arena, Rs__DiskAsk) : NULL;
+    struct slice        disk = q ? arena_dup(&message->arena, slice_of(id->bytes, DISK_ID_BYTES)) : SLICE_NONE;
+    struct slice        snapshot = q ? arena_dup(&message->arena, slice_of(ask->snapshot.bytes, DISK_ID_BYTES)) : SLICE_NONE;
+    int                 rc = snapshot.data && disk.data ? 0 : error_set(err, -ENOMEM, "no memory");
+
+    if (rc == 0) {
+        rs__disk_ask__init(q);
+        q->what = ask->what;
+        q->disk = (ProtobufCBinaryData) { disk.size, (uint8_t *)(uintptr_t)disk.data };
+        q->snapshot = (ProtobufCBinaryData) { snapshot.size, (uint8_t *)(uintptr_t)snapshot.data };
+        q->size = ask->size;
+        q->hold = ask->hold;
+        q->moment = ask->moment;
+        message->head = &q->base;
+        rc = rpc_call(s->o.rpc, node, METHOD_DISK_ASK, 0, message, deadline, &reply, err);
+    }
+    if (rc == 0 && reply && reply->head)
+        ask->hold = ((const Rs__DiskTold *)reply->head)->hold;
+    rpc_message_unref(message);
+    rpc_message_unref(reply);
+    return rc;
+}
+
+/* --- Whoever it is. --- */
+
+WAITS int disk_find(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct found *ret_found, struct error *err)
+{
+    struct ask   ask = { .what = RS__DISK_ASK__WHAT__NOTHING };
+    struct head  head = { 0 };
+    struct shard shard;
+    int          rc;
+
+    *ret_found = (struct found) { .disk = find_open(s, id) };
+    if (ret_found->disk) {
+        ret_found->disk->handles++;
+        return 0;
+    }
+    rc = disk_shard(s, id, &shard, err);
+    if (rc)
+        return rc;
+    rc = disk_head_read(s, &shard, deadline, &head, err);
+    if (rc == 0 && (head.dying || head.forming))
+        rc = error_set(err, -ENOENT, "there is no such disk");
+    if (rc == 0 && head.owner && head.owner != s->env->node_id) {
+        rc = ask_node(s, head.owner, id, &ask, deadline, err);
+        if (rc == 0)
+            ret_found->node = head.owner;
+        else if (rc == -ENOENT || rc == -ENOSYS)
+            rc = 0;   /* It was, and died; perhaps the node does not serve disks any more. */
+    }
+    head_done(&head);
+    disk_shard_drop(&shard);
+    return rc;
+}
+
+WAITS int disk_reach(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct found *ret_found, struct error *err)
+{
+    int rc = disk_find(s, id, deadline, ret_found, err);
+
+    if (rc == 0 && !ret_found->disk && !ret_found->node)
+        rc = disk_open(s, id, NULL, 0, deadline, &ret_found->disk, err);
+    return rc;
+}
+
+WAITS int found_ask(struct disk_service *s, const struct found *found, const struct disk_id *id, struct ask *ask, int64_t deadline,
+                    struct error *err)
+{
+    return found->disk ? answer(found->disk, ask, deadline, err) : ask_node(s, found->node, id, ask, deadline, err);
+}
+
+WAITS void found_leave(struct found *found)
+{
+    found->disk = disk_close(found->disk);
+}
+
+/* --- The interface. --- */
+
+WAITS int disk_resize(struct disk_service *s, const struct disk_id *id, uint64_t size, int64_t deadline, struct error *err)
+{
+    struct ask   ask = { .what = RS__DISK_ASK__WHAT__RESIZE, .size = size };
+    struct found found;
+    int          rc;
+
+    if (size == 0 || size % DISK_SECTOR || size > DISK_SIZE_MAX)
+        return error_set(err, -EINVAL, "a disk has a multiple of %d bytes, up to %llu", DISK_SECTOR, (unsigned long long)DISK_SIZE_MAX);
+    rc = disk_reach(s, id, deadline, &found, err);
+    if (rc)
+        return rc;
+    rc = found_ask(s, &found, id, &ask, deadline, err);
+    found_leave(&found);
+    return rc;
+}
+
+WAITS int disk_flatten(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err)
+{
+    struct ask   ask = { .what = RS__DISK_ASK__WHAT__FLATTEN };
+    struct found found;
+    int          rc = disk_reach(s, id, deadline, &found, err);
+
+    if (rc)
+        return rc;
+    rc = found_ask(s, &found, id, &ask, deadline, err);
+    found_leave(&found);
+    return rc;
+}
+
+WAITS int disk_info(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct disk_info *ret_info, struct error *err)
+{
+    struct head  head = { 0 };
+    struct shard shard;
+    int          rc = disk_shard(s, id, &shard, err);
+
+    if (rc)
+        return rc;
+    rc = disk_head_read(s, &shard, deadline, &head, err);
+    if (rc == 0 && (head.dying || head.forming))
+        rc = error_set(err, -ENOENT, "there is no such disk");
+    if (rc == 0)
+        *ret_info = (struct disk_info) { .size = head.view.size, .stored_bytes = head.view.stored_blocks * BLOCK_BYTES,
+                                         .epoch = head.epoch, .owner = head.owner, .snapshots = head.snapshot_count,
+                                         .cloned = head.cloned };
+    head_done(&head);
+    disk_shard_drop(&shard);
+    return rc;
+}
+
+/* Of all of them, at one moment. */
+WAITS static int hold_all(struct disk_service *s, const struct disk_id *ids, const struct found *found, struct ask *ask, uint32_t count,
+                          int64_t deadline, struct error *err)
+{
+    int rc = 0;
+
+    for (uint32_t i = 0; i < count && rc == 0; i++) {
+        ask[i].what = RS__DISK_ASK__WHAT__HOLD;
+        rc = found_ask(s, &found[i], &ids[i], &ask[i], deadline, err);
+        if (rc == 0 && mutant(MUTANT_DISK_HOLD_LATE)) {
+            ask[i].what = RS__DISK_ASK__WHAT__RELEASE;
+            found_ask(s, &found[i], &ids[i], &ask[i], deadline, NULL);
+            task_sleep(5 * NS_PER_MS);   /* As when the next disk is another node's. */
+        }
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        int late = 0;
+
+        ask[i].what = RS__DISK_ASK__WHAT__RELEASE;
+        if (ask[i].hold)
+            late = found_ask(s, &found[i], &ids[i], &ask[i], deadline, NULL);
+        if (rc == 0 && late)
+            rc = error_set(err, late == -ETIMEDOUT ? -E_OVERLOAD : late, "the disks could not be held together for long enough");
+    }
+    return rc;
+}
+
+WAITS static int snapshot_all(struct disk_service *s, const struct disk_id *ids, const struct disk_id *snapshots,
+                              const struct found *found, struct ask *ask, uint32_t count, int64_t deadline, struct error *err)
+{
+    uint64_t moment = env_random64(s->env);
+    int      rc = hold_all(s, ids, found, ask, count, deadline, err);
+
+    for (uint32_t i = 0; i < count && rc == 0; i++) {
+        ask[i].what = RS__DISK_ASK__WHAT__SNAPSHOT;
+        ask[i].snapshot = snapshots[i];
+        ask[i].moment = moment;
+        rc = found_ask(s, &found[i], &ids[i], &ask[i], deadline, err);
+    }
+    return rc;
+}
+
+/* How many of them there are already, and of one moment. */
+WAITS static int count_made(struct disk_service *s, const struct disk_id *ids, const struct disk_id *snapshots, uint32_t count,
+                            int64_t deadline, uint32_t *ret_made, bool *ret_together, struct error *err)
+{
+    uint64_t first = 0;
+    int      rc = 0;
+
+    *ret_made = 0;
+    *ret_together = true;
+    for (uint32_t i = 0; i < count && rc == 0; i++) {
+        struct head  head = { 0 };
+        struct view  view;
+        struct shard shard;
+        uint64_t     moment;
+
+        rc = disk_shard(s, &ids[i], &shard, err);
+        if (rc)
+            break;
+        rc = disk_head_read(s, &shard, deadline, &head, err);
+        if (rc == 0 && snapshot_at(&head, &snapshots[i]) >= 0) {
+            rc = snapshot_read(s, &shard, &snapshots[i], deadline, &view, &moment, err);
+            first = *ret_made ? first : moment;
+            *ret_together = *ret_together && rc == 0 && moment == first;
+            ++*ret_made;
+            if (rc == -ENOENT)
+                rc = 0;
+        }
+        head_done(&head);
+        disk_shard_drop(&shard);
+    }
+    return rc;
+}
+
+WAITS static int snapshot_try(struct disk_service *s, const struct disk_id *ids, const struct disk_id *snapshots, uint32_t count,
+                              int64_t deadline, struct error *err)
+{
+    struct found *found = calloc(count, sizeof *found);
+    struct ask   *ask = calloc(count, sizeof *ask);
+    uint32_t      reached = 0;
+    int           rc = found && ask ? 0 : error_set(err, -ENOMEM, "no memory");
+
+    for (; reached < count && rc == 0; reached += rc == 0)
+        rc = disk_reach(s, &ids[reached], deadline, &found[reached], err);
+    if (rc == 0)
+        rc = snapshot_all(s, ids, snapshots, found, ask, count, deadline, err);
+    for (uint32_t i = 0; i < reached; i++)
+        found_leave(&found[i]);
+    free(found);
+    free(ask);
+    return rc;
+}
+
+WAITS int disk_snapshot(struct disk_service *s, const struct disk_id *ids, const struct disk_id *snapshots, uint32_t count,
+                        int64_t deadline, struct error *err)
+{
+    uint32_t made;
+    bool     together;
+    int      rc = count_made(s, ids, snapshots, count, deadline, &made, &together, err);
+
+    if (rc || (made == count && together))
+        return rc;
+    /* A call that was cut short may have made some, or may yet: those are not of the moment of the others. */
+    for (int i = 0;; i++) {
+        for (uint32_t n = 0; n < count && rc == 0 && (made || i); n++)
+            rc = disk_snapshot_delete(s, &ids[n], &snapshots[n], deadline, err);
+        if (rc == 0)
+            rc = snapshot_try(s, ids, snapshots, count, deadline, err);
+        if (rc != -EEXIST || i + 1 == SNAPSHOT_TRIES)
+            return rc;
+        rc = 0;
+    }
+}

@@ -1,0 +1,230 @@
+/* proxy/block/disk/move.c - blocks that are given another place: what the cleaner and flattening do.
+ *
+ * They are copied into a new segment first. Whether a block is still where it was copied from is decided when the batch with its
+ * new place is the next to be committed: then nothing else is on its way, and what changed since is in the map's changes. So no
+ * write ever waits for a move. The caller holds the checkpoint lock, or what changed could be elsewhere. */
+#include <stdlib.h>
+
+#include "base/counter.h"
+#include "proxy/block/disk/private.h"
+#include "storage/device/mutant.h"
+
+COUNTER(disk_blocks_moved, "Blocks that were copied into other segments.");
+COUNTER(disk_blocks_not_moved, "Of these, blocks that were written meanwhile.");
+
+enum { FETCH_PIECES = 64, BATCH_MOVES = 2000 /* Their records fit a batch. */ };
+
+struct moving {
+    struct disk         *disk;
+    struct segment_about about;
+    struct move         *moves;
+    uint32_t             count;
+    struct buf          *chunk[DRAFT_CHUNKS];
+};
+
+static int by_place(const void *a, const void *b)
+{
+    const struct move *x = a, *y = b;
+
+    return (x->place > y->place) - (x->place < y->place);
+}
+
+static int by_block(const void *a, const void *b)
+{
+    const struct move *x = a, *y = b;
+
+    return (x->block > y->block) - (x->block < y->block);
+}
+
+/* --- Copying. --- */
+
+static uint8_t *block_at(const struct moving *m, uint32_t i)
+{
+    return m->chunk[i / DRAFT_CHUNK_BLOCKS]->data + i % DRAFT_CHUNK_BLOCKS * BLOCK_BYTES;
+}
+
+/* Some of the moves, from 'from' on, in pieces that lie together. */
+WAITS static int fetch_some(struct moving *m, uint32_t from, uint32_t *ret_done, struct error *err)
+{
+    struct piece piece[FETCH_PIECES];
+    uint32_t     sums[WINDOW_BLOCKS], at = from, pieces = 0, done = 0;
+    int          rc = 0;
+
+    while (at < m->count && pieces < FETCH_PIECES && done < WINDOW_BLOCKS) {
+        const struct move *first = &m->moves[at];
+        struct piece      *p = &piece[pieces++];
+        uint32_t           n = 1;
+
+        while (at + n < m->count && done + n < WINDOW_BLOCKS && first[n].place == first->place + n && place_block(first[n].place) != 0)
+            n++;
+        rc = piece_at(m->disk, first->place, n, sums + done, p, err);
+        if (rc)
+            return rc;
+        piece_cut(p, n);
+        for (uint32_t i = 0; i < p->blocks; i++)
+            sums[done++] = first[i].sum;
+        at += p->blocks;
+    }
+    rc = pieces_fetch(m->disk, piece, pieces, KEEP_NOT, err);
+    if (rc)
+        return rc;
+    at = from;
+    for (uint32_t i = 0; i < pieces; i++) {
+        for (uint32_t n = 0; n < piece[i].part.size; n += BLOCK_BYTES)
+            memcpy(block_at(m, m->moves[at++].to), piece[i].part.buf->data + piece[i].part.offset + n, BLOCK_BYTES);
+        buf_unref(piece[i].part.buf);
+    }
+    *ret_done = at - from;
+    return 0;
+}
+
+static void put_records(struct text *to, const struct moving *m, const struct move *moves, uint32_t count)
+{
+    uint8_t sums[NODE_SPOTS * sizeof(uint32_t)];
+
+    for (uint32_t i = 0, n; i < count; i += n) {
+        put_u32le(sums, moves[i].sum);
+        for (n = 1; i + n < count && n < NODE_SPOTS && moves[i + n].block == moves[i].block + n && moves[i + n].to == moves[i].to + n; n++)
+            put_u32le(sums + n * sizeof(uint32_t), moves[i + n].sum);
+        record_put_at(to, moves[i].block, n, place_make(m->about.number, moves[i].to), sums);
+    }
+}
+
+/* The segment, with an index of its own, so that it can be cleaned one day. */
+WAITS static int store(struct moving *m, struct error *err)
+{
+    struct passage  index;
+    struct text     text = { .limit = UINT32_MAX };
+    struct buf     *packed[DRAFT_CHUNKS] = { 0 };
+    struct buf_part parts[DRAFT_CHUNKS];
+    uint32_t        bytes = m->count * BLOCK_BYTES;
+    int             rc;
+
+    chunk_parts(m->chunk, bytes, parts);
+    rc = m->disk->head.compress ? segment_compress(m->disk, parts, m->count, packed, &bytes) : -E_LIMIT;
+    if (rc == 0) {
+        chunks_free(m->chunk);
+        memcpy(m->chunk, packed, sizeof packed);
+        m->about.packed = (uint16_t)m->count;
+    } else if (rc != -E_LIMIT) {
+        return error_set(err, rc, "no memory to move blocks");
+    }
+    index_begin(&text, NULL, 0);
+    put_records(&text, m, m->moves, m->count);
+    rc = text.failed ? -ENOMEM : segment_close(m->disk, m->about.number, m->chunk, bytes, text_slice(&text), &index);
+    text_done(&text);
+    if (rc)
+        return error_set(err, rc, "no memory to move blocks");
+    m->about.blocks = index.blocks;
+    m->about.k = index.k;
+    m->about.indexed = true;
+    return segment_store_chunks(m->disk, &m->about, m->chunk, err);
+}
+
+/* --- Taking effect. --- */
+
+struct filling {
+    struct moving *moving;
+    uint32_t       first, count;
+};
+
+static bool unchanged(const struct disk *disk, const struct move *move)
+{
+    uint64_t place = PLACE_UNKNOWN;
+    uint32_t sum;
+
+    if (mutant(MUTANT_DISK_MOVE_BLIND))
+        return true;
+    delta_fill(&disk->map.now, move->block / NODE_SPOTS, move->block % NODE_SPOTS, 1, &place, &sum);
+    delta_fill(&disk->map.frozen, move->block / NODE_SPOTS, move->block % NODE_SPOTS, 1, &place, &sum);
+    return place == PLACE_UNKNOWN || place == move->place;
+}
+
+static void fill(struct disk *disk, struct batch *batch, void *ctx)
+{
+    const struct filling *f = ctx;
+    struct moving        *m = f->moving;
+    uint32_t              from = f->first;
+
+    record_put_segment(&batch->records, &m->about);
+    for (uint32_t i = f->first; i <= f->first + f->count; i++)
+        if (i == f->first + f->count || !unchanged(disk, &m->moves[i])) {
+            put_records(&batch->records, m, m->moves + from, i - from);
+            counter_add(disk_blocks_moved, i - from);
+            counter_add(disk_blocks_not_moved, i < f->first + f->count);
+            from = i + 1;
+        }
+}
+
+WAITS static int commit(struct moving *m, struct error *err)
+{
+    int rc = 0;
+
+    for (uint32_t at = 0; at < m->count && rc == 0; at += BATCH_MOVES) {
+        struct filling f = { m, at, m->count - at < BATCH_MOVES ? m->count - at : BATCH_MOVES };
+        struct batch  *b;
+
+        rc = disk_room(m->disk, err);
+        if (rc)
+            break;
+        b = batch_special(m->disk, BATCH_RECORD_BYTES, fill, &f);
+        rc = b ? batch_wait(m->disk, b, err) : error_set(err, -ENOMEM, "no memory to move blocks");
+    }
+    return rc;
+}
+
+WAITS static int blocks_move(struct disk *disk, struct move *moves, uint32_t count, struct error *err)
+{
+    struct moving m = { .disk = disk, .moves = moves, .count = count };
+    int           rc = segment_begin(disk, &m.about.number);
+
+    qsort(moves, count, sizeof *moves, by_block);
+    for (uint32_t i = 0; i < count; i++)
+        moves[i].to = i;
+    qsort(moves, count, sizeof *moves, by_place);
+    if (rc == 0)
+        rc = chunks_grow(m.chunk, count);
+    if (rc)
+        error_set(err, rc, "no memory to move blocks");
+    for (uint32_t at = 0, done; at < count && rc == 0; at += rc == 0 ? done : 0)
+        rc = fetch_some(&m, at, &done, err);
+    qsort(moves, count, sizeof *moves, by_block);
+    if (rc == 0)
+        rc = store(&m, err);
+    if (rc == 0)
+        rc = commit(&m, err);
+    chunks_free(m.chunk);
+    return rc;
+}
+
+int moves_add(struct moves *m, uint64_t block, uint64_t place, uint32_t sum)
+{
+    if (m->count == m->capacity) {
+        uint32_t     n = m->capacity ? m->capacity * 2 : MOVES_MAX;
+        struct move *more = realloc(m->move, n * sizeof *more);
+
+        if (!more)
+            return -ENOMEM;
+        m->move = more;
+        m->capacity = n;
+    }
+    m->move[m->count++] = (struct move) { .block = block, .place = place, .sum = sum };
+    return 0;
+}
+
+WAITS int moves_make(struct disk *disk, struct moves *m, struct error *err)
+{
+    uint32_t kept = 0;
+    int      rc = 0;
+
+    if (m->count == 0)
+        return 0;
+    qsort(m->move, m->count, sizeof *m->move, by_block);
+    for (uint32_t i = 0; i < m->count; i++)   /* A segment's index tells of each time that a block was written. */
+        if (kept == 0 || m->move[kept - 1].block != m->move[i].block)
+            m->move[kept++] = m->move[i];
+    m->count = kept;
+    for (uint32_t at = 0; at < m->count && rc == 0; at += MOVES_MAX)
+        rc = blocks_move(disk, m->move + at, m->count - at < MOVES_MAX ? m->count - at : MOVES_MAX, err);
+    return rc;
+}

@@ -1,0 +1,392 @@
+/* proxy/block/disk/open.c - taking a disk over, and finding its content again.
+ *
+ *   the next epoch in the head -> the journals refuse older ones -> the last checkpoint and the indexes since -> what the
+ *   journals have beyond them goes into drafts, as if it were written anew -> open
+ *
+ * So the same code that writes also recovers, and a disk that was killed again meanwhile recovers the same. */
+#include <stdlib.h>
+
+#include "base/counter.h"
+#include "base/log.h"
+#include "proxy/block/disk/private.h"
+#include "storage/device/mutant.h"
+
+COUNTER(disk_opens, "Disks opened for writing.");
+COUNTER(disk_recoveries, "Of these, disks whose last writer had not closed them.");
+COUNTER(disk_batches_replayed, "Batches found in journals when disks were opened.");
+
+/* --- What a view says. --- */
+
+WAITS static int index_load(struct disk *disk, const struct passage *p, struct buf **ret_buf, struct slice *ret_earlier,
+                            struct slice *ret_records, struct error *err)
+{
+    int rc = passage_read(disk->service, p, ret_buf, err);
+
+    if (rc)
+        return rc;
+    rc = index_decode(slice_of((*ret_buf)->data, p->size), ret_earlier, ret_records);
+    if (rc) {
+        buf_unref(*ret_buf);
+        error_set(err, rc, "an index of the disk can't be read: %s", error_text(rc));
+    }
+    return rc;
+}
+
+/* Of a segment that has one: its last bytes tell where. */
+WAITS int index_find(struct disk *disk, uint64_t segment, struct passage *ret_index, struct error *err)
+{
+    const struct group *group = table_group(&disk->table, segment / GROUP_SEGMENTS);
+    struct blob_ref     blob;
+    struct buf         *buf;
+    int                 rc = table_blob(&disk->table, &disk->service->o.directory, segment, &blob);
+
+    if (rc)
+        return error_set(err, rc, "segment %llu is not known", (unsigned long long)segment);
+    *ret_index = (struct passage) { .segment = segment, .policy = group->about.policy, .k = blob.k,
+                                    .blocks = (uint16_t)(blob.size / BLOCK_BYTES) };
+    memcpy(ret_index->blob, blob.id, BLOB_ID_BYTES);
+    rc = bytes_read(disk->service, &blob, blob.size - INDEX_TAIL_BYTES, INDEX_TAIL_BYTES, &buf, err);
+    if (rc)
+        return rc;
+    index_from_tail(buf->data, ret_index);
+    buf_unref(buf);
+    if (ret_index->size == 0 || (uint64_t)ret_index->offset + ret_index->size > blob.size || ret_index->size > BUF_SIZE_MAX)
+        return error_set(err, -E_CORRUPT, "segment %llu does not end as it should", (unsigned long long)segment);
+    return 0;
+}
+
+static int index_apply(struct disk *disk, const struct passage *p, struct slice records, struct error *err)
+{
+    struct segment_about about = { .number = p->segment, .blocks = p->blocks, .packed = p->packed, .k = p->k };
+    int                  rc = disk_apply(disk, records, p->seq);
+
+    if (rc == 0)
+        rc = table_add_segment(&disk->table, &about, p->seq, SEGMENT_INDEXED);
+    if (rc == 0)
+        rc = indexes_add(disk, p);
+    return rc ? error_set(err, rc, "an index of the disk can't be applied: %s", error_text(rc)) : 0;
+}
+
+/* A segment that has a piece of the checkpoint: the table was written before it was complete. */
+static int base_add(struct disk *disk, const struct passage *p)
+{
+    struct segment_about about = { .number = p->segment, .blocks = p->blocks, .k = p->k };
+    struct passage      *more = realloc(disk->base, (disk->bases + 1) * sizeof *more);
+    int                  rc = more ? table_add_segment(&disk->table, &about, 0, SEGMENT_MAP) : -ENOMEM;
+
+    disk->base = more ? more : disk->base;
+    if (rc == 0) {
+        table_segment(&disk->table, p->segment)->blocks = p->blocks;
+        disk->base[disk->bases++] = *p;
+    }
+    return rc;
+}
+
+WAITS static int table_load(struct disk *disk, struct slice pages, struct error *err)
+{
+    int rc = 0;
+
+    for (size_t at = 0; at < pages.size && rc == 0; at += PASSAGE_BYTES) {
+        struct passage p;
+        struct buf    *buf;
+
+        rc = passage_decode(slice_of(pages.data + at, PASSAGE_BYTES), &p);
+        if (rc == 0)
+            rc = passage_read(disk->service, &p, &buf, err);
+        if (rc)
+            break;
+        rc = table_decode(&disk->table, slice_of(buf->data, p.size));
+        buf_unref(buf);
+    }
+    for (size_t at = 0; at < pages.size && rc == 0; at += PASSAGE_BYTES) {   /* Only now all groups are known. */
+        struct passage p;
+
+        rc = passage_decode(slice_of(pages.data + at, PASSAGE_BYTES), &p);
+        if (rc == 0)
+            rc = base_add(disk, &p);
+    }
+    return rc;
+}
+
+WAITS static int checkpoint_load(struct disk *disk, const struct passage *checkpoint, struct error *err)
+{
+    struct roots_view view;
+    struct buf       *buf;
+    int               rc = passage_read(disk->service, checkpoint, &buf, err);
+
+    if (rc)
+        return rc;
+    rc = roots_decode(slice_of(buf->data, checkpoint->size), &view);
+    if (rc == 0)
+        rc = map_roots(&disk->map, view.roots.size / ROOT_BYTES * MAP_ROOT_BYTES);
+    for (size_t i = 0; rc == 0 && i < view.roots.size / ROOT_BYTES; i++) {
+        disk->map.ref[i] = get_u64le(view.roots.data + i * ROOT_BYTES);
+        disk->map.sum[i] = get_u32le(view.roots.data + i * ROOT_BYTES + 8);
+    }
+    if (rc == 0)
+        rc = table_load(disk, view.pages, err);
+    if (rc == 0)
+        rc = base_add(disk, checkpoint);
+    if (rc == 0)
+        table_settle(&disk->table, 0);
+    buf_unref(buf);
+    return rc ? error_set(err, rc, "the disk's checkpoint can't be read: %s", error_text(rc)) : 0;
+}
+
+WAITS int view_load(struct disk *disk, const struct view *view, struct error *err)
+{
+    struct slice earlier, records, before, now;
+    struct buf  *last, *buf;
+    int          rc = map_roots(&disk->map, view->size);
+
+    disk->seq = view->seq;
+    if (rc == 0 && passage_is(&view->checkpoint))
+        rc = checkpoint_load(disk, &view->checkpoint, err);
+    if (rc || !passage_is(&view->index) || view->index.seq <= view->checkpoint.seq)
+        return rc;   /* What the checkpoint covers may be gone. */
+    rc = index_load(disk, &view->index, &last, &earlier, &records, err);
+    if (rc)
+        return rc;
+    for (size_t at = 0; at < earlier.size && rc == 0; at += PASSAGE_BYTES) {
+        struct passage p;
+
+        rc = passage_decode(slice_of(earlier.data + at, PASSAGE_BYTES), &p);
+        if (rc || p.seq <= view->checkpoint.seq)
+            continue;
+        rc = index_load(disk, &p, &buf, &before, &now, err);
+        if (rc == 0) {
+            rc = index_apply(disk, &p, now, err);
+            buf_unref(buf);
+        }
+    }
+    if (rc == 0)
+        rc = index_apply(disk, &view->index, records, err);
+    buf_unref(last);
+    return rc;
+}
+
+/* --- What the journals have beyond it. --- */
+
+/* The records with the places that their blocks have now. */
+static int move_records(const struct batch_about *about, uint64_t place, struct text *to)
+{
+    struct bytes_reader reader;
+    struct record       r;
+    int                 rc;
+
+    bytes_reader_init(&reader, about->records);
+    for (;;) {
+        size_t from = reader.at;
+
+        rc = record_next(&reader, &r);
+        if (rc != 1)
+            return to->failed ? -ENOMEM : rc;
+        if (r.kind == RECORD_AT && r.place >= about->place && r.place < about->place + about->blocks) {
+            if (r.place + r.count > about->place + about->blocks)
+                return -E_CORRUPT;
+            record_put_at(to, r.first, (uint32_t)r.count, place + (r.place - about->place), r.sums);
+        } else {
+            text_add(to, slice_of(reader.data + from, reader.at - from));
+        }
+    }
+}
+
+static bool batch_good(const struct batch_about *about, struct slice blocks)
+{
+    struct bytes_reader reader;
+    struct record       r;
+
+    bytes_reader_init(&reader, about->records);
+    while (record_next(&reader, &r) == 1) {
+        uint64_t at = r.place - about->place;
+
+        for (uint32_t i = 0; r.kind == RECORD_AT && i < r.count && r.place >= about->place && at + i < about->blocks; i++)
+            if (block_sum(blocks.data + (at + i) * BLOCK_BYTES) != get_u32le(r.sums + i * sizeof(uint32_t)))
+                return false;
+    }
+    return true;
+}
+
+static int replay(void *ctx, uint64_t seq, struct slice bytes)
+{
+    struct disk       *disk = ctx;
+    struct batch_about about;
+    struct text        records = { .limit = 4 * BATCH_RECORD_BYTES };
+    struct slice       blocks;
+    struct draft      *draft;
+    int                rc = batch_decode(bytes, &about, &blocks);
+
+    if (rc == 0 && !batch_good(&about, blocks))
+        rc = -E_CORRUPT;
+    if (rc)
+        return rc;
+    draft = draft_room(disk, about.blocks, (uint32_t)about.records.size);
+    if (!draft || draft_grow(disk, draft, draft->blocks + about.blocks))
+        return -ENOMEM;
+    if (disk->notes.size) {
+        text_add(&records, text_slice(&disk->notes));
+        disk->notes.size = 0;
+    }
+    for (uint32_t i = 0; i < about.blocks; i++)
+        memcpy(draft_block(draft, draft->blocks + i), blocks.data + (size_t)i * BLOCK_BYTES, BLOCK_BYTES);
+    rc = move_records(&about, place_make(draft->number, draft->blocks), &records);
+    draft->blocks += about.blocks;
+    draft->record_bytes += (uint32_t)records.size;
+    if (rc == 0)
+        rc = disk_apply(disk, text_slice(&records), seq);
+    if (rc == 0)
+        rc = history_add(disk, text_slice(&records), seq, draft->number);
+    text_done(&records);
+    if (rc == 0) {
+        disk->seq = seq;
+        counter_inc(disk_batches_replayed);
+    }
+    return rc;
+}
+
+/* Old writers are out; what they left is in. '*ret_lost': bits of journals that can't go on as they are. */
+WAITS static int recover(struct disk *disk, uint32_t *ret_lost, struct error *err)
+{
+    struct disk_log_state states[LOG_COPIES] = { 0 };
+    const struct head    *head = &disk->head;
+    uint64_t              last = disk->seq;
+    uint32_t              good;
+    int                   rc = journals_open(disk, head->journal, head->journals, states, &good);
+
+    if (rc || good == 0)
+        return error_set(err, rc ? rc : -E_UNAVAILABLE, "%s", rc == -E_FENCED ? "the disk was opened elsewhere at the same time"
+                         : "none of the devices with the disk's journal answers");
+    for (uint32_t i = 0; i < head->journals; i++)
+        if ((good >> i & 1) && states[i].last > last)
+            last = states[i].last;
+    /* Any of them has everything that was acknowledged. */
+    for (uint32_t i = 0; i < head->journals && disk->seq < last; i++)
+        if ((good >> i & 1) && states[i].last == last)
+            rc = journals_read(disk, head->journal[i], &disk->seq, last, replay, disk, err);
+    if (disk->seq < last)
+        return rc ? rc : error_set(err, -E_CORRUPT, "the disk's journal ends too early");
+    *ret_lost = 0;
+    for (uint32_t i = 0; i < head->journals; i++)
+        if (!(good >> i & 1))
+            *ret_lost |= UINT32_C(1) << i;
+        else if (states[i].last != last)
+            disk->journals.anew = true;
+    /* Groups begun on the way are in no journal yet; what is written next may be in them. */
+    for (uint32_t i = 0; i < disk->table.count; i++)
+        if (disk->table.group[i]->about.epoch == head->epoch)
+            record_put_group(&disk->notes, &disk->table.group[i]->about);
+    return 0;
+}
+
+/* --- Opening. --- */
+
+struct take {
+    uint32_t        node;
+    struct journals journals;       /* For a disk that has none. */
+    bool            recovers;
+};
+
+static int take_over(void *ctx, bool exists, struct head *head, struct error *err)
+{
+    struct take *t = ctx;
+
+    if (!exists || head->dying || head->forming)
+        return error_set(err, -ENOENT, "there is no such disk");
+    head->epoch += !mutant(MUTANT_DISK_UNFENCED);
+    head->owner = t->node;
+    t->recovers = head->journals > 0;
+    /* The last writer may have begun groups that only his journals know, or nobody: their numbers are not given again. */
+    head->next_group += GROUPS_AHEAD_MAX;
+    if (!t->recovers) {
+        head->view.seq += SEQ_JUMP;
+        memcpy(head->journal, t->journals.device, sizeof head->journal);
+        head->journals = t->journals.count;
+    }
+    return 0;
+}
+
+WAITS static int start_writing(struct disk *disk, bool recovers, struct error *err)
+{
+    struct disk_log_state states[LOG_COPIES];
+    uint32_t              good = 0, lost = 0;
+    int                   rc;
+
+    memcpy(disk->journals.device, disk->head.journal, sizeof disk->head.journal);
+    disk->journals.count = disk->head.journals;
+    if (recovers) {
+        counter_inc(disk_recoveries);
+        rc = recover(disk, &lost, err);
+    } else {
+        disk->journals.anew = true;
+        rc = journals_open(disk, disk->head.journal, disk->head.journals, states, &good);
+        lost = ~good & ((UINT32_C(1) << disk->head.journals) - 1);
+        if (rc)
+            error_set(err, rc, "the disk's journals can't be opened: %s", error_text(rc));
+    }
+    if (rc == 0)
+        rc = disk_task_keep(disk, "disk-commit", commit_task, disk);
+    if (rc == 0)
+        rc = disk_task_keep(disk, "disk-pack", pack_task, disk);
+    if (rc)
+        return rc;
+    if (lost || (disk->journals.anew && disk->marks > 0)) {
+        rc = journals_renew(disk, lost, -E_UNAVAILABLE);
+        if (rc)
+            return error_set(err, rc, "the disk's journals can't go on: %s", error_text(rc));
+    }
+    return 0;
+}
+
+WAITS static int start_writer(struct disk *disk, int64_t deadline, struct error *err)
+{
+    struct disk_service *s = disk->service;
+    struct take          take = { .node = s->env->node_id };
+    int64_t              begun = env_now(s->env);
+    char                 name[2 * DISK_ID_BYTES + 1];
+    int                  rc;
+
+    take.journals.count = journals_choose(disk, NULL, 0, take.journals.device);
+    if (take.journals.count < LOG_COPIES_MIN)
+        return error_set(err, -E_UNAVAILABLE, "too few devices are in service for a disk's journals");
+    rc = disk_head_change(s, &disk->shard, take_over, &take, deadline, &disk->head, err);
+    if (rc == 0)
+        rc = view_load(disk, &disk->head.view, err);
+    if (rc)
+        return rc;
+    disk->next_group = disk->head.next_group;
+    rc = start_writing(disk, take.recovers, err);
+    if (rc == 0) {
+        counter_inc(disk_opens);
+        log_info("disk.open", "disk=%s epoch=%llu recovered=%d ms=%lld", disk_name(&disk->id, name),
+                 (unsigned long long)disk->head.epoch, take.recovers, (long long)((env_now(s->env) - begun) / NS_PER_MS));
+    }
+    return rc;
+}
+
+/* As it is now: with what the journals have, which stays in memory. A writer, if there is one, goes on. */
+WAITS static int start_reader(struct disk *disk, int64_t deadline, struct error *err)
+{
+    uint32_t lost;
+    int      rc = disk_head_read(disk->service, &disk->shard, deadline, &disk->head, err);
+
+    if (rc == 0 && (disk->head.dying || disk->head.forming))
+        rc = error_set(err, -ENOENT, "there is no such disk");
+    if (rc == 0 && disk->of_snapshot) {
+        if (snapshot_at(&disk->head, &disk->snapshot) < 0)
+            return error_set(err, -ENOENT, "there is no such snapshot");
+        disk->head.journals = 0;
+        rc = snapshot_read(disk->service, &disk->shard, &disk->snapshot, deadline, &disk->head.view, NULL, err);
+    }
+    if (rc == 0)
+        rc = view_load(disk, &disk->head.view, err);
+    disk->next_group = disk->head.next_group + GROUPS_AHEAD_MAX;   /* For what stays in memory. */
+    disk->head.next_group = disk->next_group;
+    if (rc == 0 && disk->head.journals)
+        rc = recover(disk, &lost, err);
+    return rc;
+}
+
+WAITS int disk_start(struct disk *disk, int64_t deadline, struct error *err)
+{
+    return disk->read_only ? start_reader(disk, deadline, err) : start_writer(disk, deadline, err);
+}

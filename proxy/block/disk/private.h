@@ -1,0 +1,535 @@
+/* proxy/block/disk/private.h - inside of virtual disks. docs/decisions/0008-virtual-disks.md says why it is so.
+ *
+ * An open disk has two tasks: commit_task() carries batches to the journals and then into the map, pack_task() carries what was
+ * committed to segments. Everything else is the callers' tasks. Between two waits a task runs alone, so there are no locks on
+ * memory; what must not cross over a wait is said at the field. */
+#ifndef PROXY_BLOCK_PRIVATE_H
+#define PROXY_BLOCK_PRIVATE_H
+
+#include "proto/disk.pb-c.h"
+#include "proxy/block/disk/cache.h"
+#include "proxy/block/disk/delta.h"
+#include "proxy/block/disk/disk.h"
+#include "proxy/block/disk/frames.h"
+#include "proxy/block/disk/table.h"
+
+enum {
+    LOG_COPIES = 3,                               /* Journals of a disk, ... */
+    LOG_COPIES_MIN = 2,                           /* ... and how few will do while no more devices are in service. */
+    CALL_MS = 10 * 1000,                          /* A row's or a blob's turn; then it is tried again, or given up. */
+    READ_MS = 30 * 1000,                          /* Bytes that no device gives for so long can't be read. */
+    DRAFT_CHUNK_BYTES = 1024 * 1024,
+    DRAFT_CHUNKS = SEGMENT_BLOCKS * BLOCK_BYTES / DRAFT_CHUNK_BYTES,
+    DRAFT_BLOCKS = SEGMENT_BLOCKS - 288,          /* Of data; the rest is for the index. */
+    DRAFT_RECORD_BYTES = 768 * 1024,              /* Of records; then the segment is closed, however few blocks it has. */
+    BATCH_BLOCKS = 224,                           /* With its records less than DISK_BATCH_MAX. */
+    BATCH_RECORD_BYTES = 64 * 1024,
+    DIRECT_BLOCKS = 64,                           /* Writes of so many whole blocks go straight into segments... */
+    DIRECT_BLOCKS_MAX = 1024,                     /* ...of so many at the most, ... */
+    DIRECT_PARTS_MAX = 64,                        /* ...unless they come in more pieces. */
+    PENDING_BYTES = 64 * 1024 * 1024,             /* Of a disk, in drafts that are not stored yet; then writers wait. */
+    INDEXES_MAX = 192,                            /* Since a checkpoint: then the next one is due, ... */
+    DELTA_BYTES = 24 * 1024 * 1024,               /* ... or after so much memory of changes, ... */
+    FRESH_BLOCKS = 512 * 1024,                    /* ... or 2 GiB of new segments: what they replaced takes space until then. */
+    NODES_BYTES = 48 * 1024 * 1024,               /* Of maps, for all disks of a process. */
+    HISTORY_BYTES_MAX = 8 * 1024 * 1024,          /* Records that are in no index yet; writers wait at half of it. */
+    WINDOW_BLOCKS = 256,                          /* Of a read: how many are looked up at a time. */
+    DRAFT_CHUNK_BLOCKS = DRAFT_CHUNK_BYTES / BLOCK_BYTES,
+    RECORD_BYTES_MAX = 64,                        /* Without sums. */
+    GROUPS_AHEAD_MAX = 4096,                      /* That a writer begins without telling the head: 64 GiB at the least. */
+    GROUP_ROW_BYTES = 19, SNAPSHOT_ROW_BYTES = 3 + DISK_ID_BYTES,
+    SNAPSHOTS_MAX = 1024,                         /* Of a disk, ... */
+    CHILDREN_MAX = 4096,                          /* ... and clones of a snapshot: rows of 16 and 64 KiB. */
+    CLEARED_MAX = 1024,                           /* Segments that are cleared between two checkpoints. */
+    DEAD_BLOCKS = 256 * 1024,                     /* 1 GiB: less dead space is not worth cleaning, nor is less than half of the live. */
+    STREAMS_MAX = 8,                              /* Of a disk, that are noticed. */
+    CACHE_BYTES = 256 * 1024 * 1024,              /* Of blocks that were read, for all disks of a process. */
+    ROW_RING_MAX = 9                              /* Replicas of the widest index ring that is looked for. */
+};
+#define MAP_ROOT_BYTES ((uint64_t)NODE_SPOTS * NODE_SPOTS * BLOCK_BYTES)   /* 4 GiB: below one inner node. */
+
+/* --- The head: the one row that says what a disk is. --- */
+struct view {
+    uint64_t       size;
+    struct passage checkpoint, index;
+    uint64_t       seq, next_group, stored_blocks;
+};
+struct head {
+    uint64_t        epoch, change;
+    uint32_t        owner;
+    uint16_t        policy;
+    bool            compress, dying, forming;
+    uint16_t        journal[LOG_COPIES];
+    uint32_t        journals;
+    struct view     view;
+    uint64_t        next_group, own_group;
+    bool            cloned;                       /* 'parent' and 'parent_snapshot' count. */
+    struct disk_id  parent, parent_snapshot;
+    struct disk_id *snapshots;                    /* malloc()ed. */
+    uint32_t        snapshot_count;
+};
+
+/* --- The map: where each block is. --- */
+struct map {
+    uint64_t    *ref;                             /* Of the inner nodes, and their sums: as of the last checkpoint. */
+    uint32_t    *sum;
+    uint32_t     roots;
+    uint64_t     version;                         /* Another one when these change. */
+    struct delta now, frozen;                     /* Since then; 'frozen' is what the checkpoint being made covers. */
+};
+
+/* --- A segment in memory, being filled or on its way to the devices. --- */
+struct draft {
+    struct draft *next;
+    uint64_t      number;
+    uint32_t      blocks;                         /* Taken. */
+    uint32_t      record_bytes;
+    uint32_t      uncommitted;                    /* Batches. */
+    uint32_t      marks;                          /* Batches that its index covers. */
+    bool          sealed;                         /* Nothing is added any more. */
+    bool          written, stored;                /* The blob is durable; and the head knows. */
+    struct passage index;                         /* When it has one. */
+    uint32_t      chunks;                         /* That count into disk->draft_bytes. */
+    struct buf   *chunk[DRAFT_CHUNKS];
+    struct buf   *packed[DRAFT_CHUNKS];           /* What is written of it, if that is compressed. */
+};
+
+/* --- Writes that go to the journals together. --- */
+struct batch {
+    struct batch    *next;
+    struct draft    *draft;
+    uint32_t         first, blocks;               /* In the draft. */
+    struct text      records;
+    bool             closed;                      /* Nothing is added any more. */
+    int              rc;
+    uint32_t         refs;
+    struct wait_group done;
+    void           (*fill)(struct disk *disk, struct batch *batch, void *ctx);   /* NULL, or called when it is the next to be committed. */
+    void            *ctx;
+};
+
+/* What was committed and is in no index yet: struct disk's 'history' up to 'end' is batch 'seq'. */
+struct mark {
+    uint64_t seq, draft;
+    size_t   end;
+};
+
+/* The journals as this writer uses them. */
+struct journals {
+    uint16_t device[LOG_COPIES];
+    uint32_t count;
+    bool     anew;                                /* The next batch begins them anew. */
+    int64_t  look;                                /* Not before then: whether there could be more of them. */
+};
+
+/* A write in progress. Exclusive ones (parts of blocks, moves) wait for all before them that they meet, and all later ones for them. */
+struct span {
+    struct span *next, *prev;
+    uint64_t     first, end;                      /* Blocks. */
+    bool         exclusive;
+};
+
+/* A snapshot in the making; see snapshot.c. */
+struct hold {
+    struct hold *next;
+    uint64_t     token, draft;                    /* What is in later drafts comes after it. */
+    int64_t      until;
+    bool         released, ready;
+    uint32_t     keepers;                         /* Calls to disk_keep(): the network may bring one twice. */
+    int          kept;                            /* What came of the first; 1: it is not through. */
+    struct view  view;                            /* When ready. */
+};
+
+/* Reads of which each begins where the one before ended. */
+struct stream {
+    uint64_t next, end;                           /* Blocks: where the next one is expected; fetched up to here. */
+    uint32_t window;                              /* How many were fetched last. */
+    uint32_t reads;
+    uint64_t used;                                /* The larger the later. */
+    bool     busy;                                /* Some are being fetched. */
+};
+
+struct disk_watch {
+    struct disk_watch *next;
+    void             (*changed)(void *ctx, int rc);
+    void              *ctx;
+};
+
+enum disk_state { DISK_OPENING, DISK_OPEN, DISK_CLOSING, DISK_CLOSED };
+
+struct disk {
+    struct disk         *next;
+    struct disk_service *service;
+    struct disk_id       id, snapshot;
+    bool                 of_snapshot, read_only;
+    uint32_t             handles;
+    enum disk_state      state;
+    int                  failed;                  /* What every call gets from now on; 0: none. */
+    struct shard         shard;                   /* Its ring is held. */
+    struct head          head;                    /* As last written. */
+    struct credit        head_lock;
+    struct credit        inflight;                /* Requests. */
+    struct disk_watch   *watches;
+    struct disk         *before;                  /* The snapshot that it was compared with last; NULL: none. */
+
+    struct map           map;
+    struct table         table;
+
+    /* From writes to journals. */
+    struct journals      journals;
+    uint64_t             seq;                     /* Of the last batch committed. */
+    struct batch        *batch_first, *batch_last;
+    struct text          notes;                   /* Records to go before the next one. */
+    struct waitq         commit_q, committed_q;   /* For the task; for who waits until it has nothing to do. */
+
+    /* From there to segments. */
+    struct text          history;                 /* Records that were committed and are in no index yet. */
+    struct mark         *mark;
+    uint32_t             marks, marks_capacity;
+    struct passage      *index;                   /* Indexes since the last checkpoint. */
+    uint32_t             indexes, indexes_capacity;
+    struct draft        *draft_first, *draft_last;
+    uint64_t             draft_bytes;
+    uint32_t             pack_now;
+    struct waitq         pack_q, packed_q;
+
+    struct hold         *holds;
+
+    bool                 freezing;                /* The map's changes are frozen when all up to this draft is in it. */
+    uint64_t             freeze_draft;
+    uint64_t             frozen_seq;              /* What map.frozen covers. */
+    struct credit        checkpoint_lock;
+    bool                 checkpointing;           /* By a task of its own. */
+    bool                 cleaning;
+    uint64_t             cleared[CLEARED_MAX];    /* Segments that were cleared since the last checkpoint. */
+    uint32_t             cleared_count;
+    struct pins         *pins;                    /* Segments that snapshots need, as far as they were looked at. */
+    bool                 swept;                   /* Names that earlier writers have left are gone. */
+    struct stream        streams[STREAMS_MAX];    /* Reads that follow each other. */
+    uint64_t             stream_time;
+    struct ahead        *aheads;                  /* Blocks on their way into the cache. */
+    struct waitq         ahead_q;
+    uint32_t             readers[2];              /* Of segments, by phase; see readers_wait(). */
+    uint32_t             phase;
+    struct waitq         readers_q;
+    struct passage      *base;                    /* What the last checkpoint consists of, besides nodes. */
+    uint32_t             bases;
+
+    uint64_t             next_segment, next_group;
+    struct naming       *namings;                 /* Groups whose row may not be there yet. */
+
+    struct span         *span_first, *span_last;  /* Writes in progress, in order. */
+    uint32_t             exclusives;
+    struct waitq         span_q;
+
+    uint32_t             tasks;                   /* That use the disk. */
+    struct waitq         tasks_q;
+    struct task         *closer;
+    uint32_t             tasks_kept;              /* Of these, those that others need: they end last. */
+    bool                 stopping, ending;        /* The others are to end soon; those, too. */
+    bool                 deaf;                    /* Nobody commits any more. */
+};
+
+struct disk_service {
+    struct disk_service_options o;                /* No limit is 0, nor the cache. */
+    struct env                 *env;
+    uint8_t                     replicas;         /* Of the index ring that has the disks' rows: the widest. */
+    struct disk                *disks;
+    uint32_t                    asked;            /* Calls of other processes being answered. */
+    struct waitq                state_q;          /* One was opened or closed, or answered. */
+    struct nodes               *nodes;
+    struct block_cache               *cache;            /* Of o.cache_bytes. */
+    struct buf                 *zeros;            /* WINDOW_BLOCKS blocks. */
+};
+
+/* --- service.c --- */
+const char *disk_name(const struct disk_id *id, char out[2 * DISK_ID_BYTES + 1]);
+int  disk_task_begin(struct disk *disk, const char *name, task_fn fn, void *arg);
+void disk_task_ends(struct disk *disk);           /* The task's last call. */
+int  disk_task_keep(struct disk *disk, const char *name, task_fn fn, void *arg);   /* One that others need: told to end after them. */
+void disk_task_kept_ends(struct disk *disk);
+
+/* --- head.c: rows. --- */
+#define HEAD_ROW SLICE("\0bh")
+int  disk_shard(struct disk_service *s, const struct disk_id *id, struct shard *ret_shard, struct error *err);
+void disk_shard_drop(struct shard *shard);
+void head_done(struct head *head);
+void *disk_unpack(const ProtobufCMessageDescriptor *type, ProtobufCBinaryData from, struct arena *arena);
+int  disk_pack_value(const ProtobufCMessage *message, struct arena *arena, Rs__RowValue **ret_value);
+int  view_in(const Rs__DiskView *message, struct view *ret_view);                 /* -E_CORRUPT. */
+Rs__DiskView *view_out(const struct view *view, struct arena *arena);             /* NULL: no memory. */
+WAITS int disk_head_read(struct disk_service *s, const struct shard *shard, int64_t deadline, struct head *ret_head, struct error *err);
+/* Changes the head as it is now: 'change' is called with it (not 'exists': empty) and returns 0 to have it written. Repeats until
+ * the outcome is known or the deadline comes. '*ret_head' is as written. */
+typedef int (*head_change)(void *ctx, bool exists, struct head *head, struct error *err);
+WAITS int disk_head_change(struct disk_service *s, const struct shard *shard, head_change change, void *ctx, int64_t deadline,
+                      struct head *ret_head, struct error *err);
+/* By the writer: the head is still of his epoch, or -E_FENCED. Updates disk->head. */
+WAITS int own_head_update(struct disk *disk, head_change change, void *ctx, int64_t deadline, struct error *err);
+
+/* --- group.c: segments' blobs are named before there are any. --- */
+int       segment_begin(struct disk *disk, uint64_t *ret_number);     /* -ENOMEM, -E_OVERLOAD. */
+WAITS int segment_named(struct disk *disk, uint64_t number);          /* Returns when a row names its blob. */
+struct slice group_row(const struct group_about *group, uint8_t out[GROUP_ROW_BYTES]);
+/* Names those segments (bits). What is not 'known' (may be NULL) is named with each k that it may come to have. */
+int       group_value(const struct group_about *group, const struct group *known, uint64_t segments, struct arena *arena,
+                      Rs__RowValue **ret_value);
+void      namings_free(struct disk *disk);
+
+/* --- draft.c --- */
+/* The draft that is being filled, or a new one when that has no room. NULL: no memory. */
+struct draft   *draft_room(struct disk *disk, uint32_t blocks, uint32_t record_bytes);
+int             draft_grow(struct disk *disk, struct draft *draft, uint32_t blocks);   /* Memory for so many in all. */
+void            draft_seal(struct disk *disk);
+uint64_t        draft_border(struct disk *disk);   /* Seals; what comes from now on has its blocks and records in later drafts than this one. */
+uint8_t        *draft_block(const struct draft *draft, uint32_t block);
+struct buf_part draft_part(const struct draft *draft, uint32_t block, uint32_t blocks);   /* As many as lie together; borrowed. */
+struct draft   *draft_find(const struct disk *disk, uint64_t segment);    /* NULL: not in memory. */
+void            draft_free(struct disk *disk, struct draft *draft);
+
+/* --- commit.c --- */
+struct batch *batch_get(struct disk *disk, uint32_t blocks, uint32_t record_bytes);   /* To add to, at once. NULL: no memory. */
+/* One of its own, whose records 'fill' adds when everything before is in the map, and nothing is on its way. */
+struct batch *batch_special(struct disk *disk, uint32_t record_bytes, void (*fill)(struct disk *disk, struct batch *batch, void *ctx),
+                            void *ctx);
+WAITS int     batch_wait(struct disk *disk, struct batch *batch, struct error *err);  /* Until it is durable and in the map. */
+int           disk_apply(struct disk *disk, struct slice records, uint64_t seq);
+int           history_add(struct disk *disk, struct slice records, uint64_t seq, uint64_t draft);
+void          disk_fail(struct disk *disk, int code, const char *why);
+WAITS void    commit_task(void *disk);
+
+/* --- journals.c --- */
+uint32_t  journals_choose(const struct disk *disk, const uint16_t *not, uint32_t not_count, uint16_t ret_devices[LOG_COPIES]);
+WAITS int journals_open(struct disk *disk, const uint16_t *devices, uint32_t count, struct disk_log_state *ret_states,
+                        uint32_t *ret_good);
+/* A device that is named again as a journal may still have batches that were never acknowledged, of a writer who died. When journals begin with nothing
+ * before them, numbers go on behind all that there can be, so that nobody takes those for what follows. */
+#define SEQ_JUMP (DISK_UNTRIMMED_MAX / DISK_BATCH_COST)
+WAITS int journals_append(struct disk *disk, const struct batch *batch, uint64_t seq);
+WAITS int journals_renew(struct disk *disk, uint32_t lost, int why);   /* 'why': what the log says of the lost ones. 0: they are not lost. */
+/* Bits of journals that are on devices which are to be empty, as long as there are as many others. */
+uint32_t  journals_unwanted(const struct disk *disk);
+typedef int (*journal_visit)(void *ctx, uint64_t seq, struct slice batch);
+WAITS int journals_read(struct disk *disk, uint16_t device, uint64_t *io_after, uint64_t last, journal_visit visit, void *ctx,
+                        struct error *err);
+/* The disk needs them no more. Whoever does not hear it keeps a little for a while. */
+void      journals_drop(struct disk_service *s, const struct disk_id *id, const struct shard *shard, uint64_t epoch,
+                        const uint16_t *devices, uint32_t count);
+
+/* --- segment.c --- */
+/* Bytes of a segment, in DRAFT_CHUNKS chunks that are there as far as they were needed. */
+int       chunks_grow(struct buf **chunk, uint32_t blocks);          /* -ENOMEM. */
+void      chunks_free(struct buf **chunk);
+void      chunks_put(struct buf *const *chunk, uint32_t offset, struct slice bytes);
+void      chunks_zero(struct buf *const *chunk, uint32_t from, uint32_t to);
+/* Data fragments for a segment to be written now: fewer than the policy says when devices are missing, so that as many may be lost. */
+uint8_t   segment_k(const struct disk *disk);
+uint32_t  segment_round(uint32_t blocks, uint8_t k);                 /* How many the blob must have. */
+uint32_t  chunk_parts(struct buf *const *chunk, uint32_t bytes, struct buf_part ret_parts[DRAFT_CHUNKS]);   /* Borrowed. */
+/* Index, padding and tail behind the data. '*ret_index' has everything but 'seq' and 'packed'. -ENOMEM. */
+int       segment_close(const struct disk *disk, uint64_t number, struct buf **chunk, uint32_t bytes, struct slice index,
+                        struct passage *ret_index);
+int       segment_fit(const struct disk *disk, struct buf **chunk, struct passage *index);   /* Padding and tail anew, for the devices of now. */
+/* Writes the blob; returns when it is durable. */
+WAITS int segment_store(struct disk *disk, const struct segment_about *about, const struct buf_part *parts, uint32_t count,
+                        struct error *err);
+WAITS int segment_store_chunks(struct disk *disk, const struct segment_about *about, struct buf *const *chunk, struct error *err);
+
+/* --- move.c --- */
+struct move {
+    uint64_t block, place;                        /* Of the disk; where it was found. */
+    uint32_t sum, to;                             /* 'to' is set here. */
+};
+struct moves {
+    struct move *move;                            /* malloc()ed. */
+    uint32_t     count, capacity;
+};
+enum { MOVES_MAX = DRAFT_BLOCKS };
+int       moves_add(struct moves *moves, uint64_t block, uint64_t place, uint32_t sum);   /* -ENOMEM. */
+/* Into new segments; those that were written meanwhile stay. The checkpoint lock is held. */
+WAITS int moves_make(struct disk *disk, struct moves *moves, struct error *err);
+
+/* --- flatten.c --- */
+WAITS int flatten(struct disk *disk, int64_t deadline, struct error *err);
+WAITS int parent_leave(struct disk *disk, struct error *err);   /* If it needs nothing of its parent. The lock is held. */
+
+/* --- pack.c --- */
+int       indexes_add(struct disk *disk, const struct passage *index);
+/* Until all that was committed is in segments, and the head says so. 'now': also segments with blocks of batches that are still on
+ * their way, as the one who carries them asks. */
+WAITS int disk_pack(struct disk *disk, bool now);
+WAITS void pack_task(void *disk);
+
+/* --- scribe.c: pieces of the map into segments of their own. Zeros but for 'disk' to begin with. --- */
+struct scribe {
+    struct disk         *disk;
+    struct segment_about about;                   /* Of the one being filled; number 0: none. */
+    uint32_t             used;                    /* Bytes. */
+    struct buf          *chunk[DRAFT_CHUNKS];
+};
+/* '*ret_at' has everything but 'blocks' and 'seq'. */
+WAITS int scribe_put(struct scribe *w, struct slice bytes, struct passage *ret_at, struct error *err);
+WAITS int scribe_room(struct scribe *w, size_t bytes, uint32_t *ret_blocks, struct error *err);   /* As the last piece; what the blob will have. */
+WAITS int scribe_store(struct scribe *w, struct error *err);
+void      scribe_done(struct scribe *w);
+
+/* --- checkpoint.c --- */
+WAITS int disk_checkpoint(struct disk *disk, struct error *err);
+void      checkpoint_if_due(struct disk *disk);
+
+/* --- release.c --- */
+WAITS int disk_release_segments(struct disk *disk, struct error *err);   /* After a checkpoint; its lock is held. */
+void      pins_free(struct disk *disk);
+void      pins_forget(struct disk *disk, const struct disk_id *snapshot);   /* It is made, perhaps anew. */
+uint64_t  pinned(const struct disk *disk, uint64_t group);    /* Bits of segments that snapshots need. */
+bool      base_has(const struct disk *disk, uint64_t segment);   /* It has a piece of the last checkpoint itself. */
+
+/* --- clean.c --- */
+void      clean_if_due(struct disk *disk);        /* After a checkpoint. */
+
+/* --- open.c --- */
+WAITS int view_load(struct disk *disk, const struct view *view, struct error *err);
+WAITS int index_find(struct disk *disk, uint64_t segment, struct passage *ret_index, struct error *err);
+WAITS int disk_start(struct disk *disk, int64_t deadline, struct error *err);
+
+/* --- snapshot.c --- */
+int       disk_hold(struct disk *disk, uint64_t *ret_token);
+int       disk_release(struct disk *disk, uint64_t token);   /* -ETIMEDOUT: it was not held any more. */
+/* -EEXIST: there is one with this id of another moment. */
+WAITS int disk_keep(struct disk *disk, uint64_t token, const struct disk_id *snapshot, uint64_t moment, int64_t deadline, struct error *err);
+/* The last draft whose changes an index in 'draft' may have: a snapshot that is being made ends where an index does. */
+uint64_t  holds_border(const struct disk *disk, uint64_t draft);
+/* A snapshot is about to be named that may need what the disk does not. Forgets holds that were given up. */
+bool      holds_need_segments(struct disk *disk);
+void      holds_look(struct disk *disk);          /* After each change of the head, before the next. */
+bool      holds_stop(struct disk *disk, const struct batch *batch, int64_t *ret_until);
+void      holds_free(struct disk *disk);
+struct slice snapshot_row(const struct disk_id *snapshot, uint8_t out[SNAPSHOT_ROW_BYTES]);
+int       snapshot_at(const struct head *head, const struct disk_id *snapshot);   /* -1: it has none with that id. */
+
+/* --- delete.c --- */
+struct snapshot_update {
+    /* 0: 'message' is written; -EALREADY: as it is. */
+    int (*change)(struct snapshot_update *u, Rs__DiskSnapshot *message, struct arena *arena, struct error *err);
+    const struct disk_id *child;
+    uint32_t              children;               /* As written. */
+    bool                  dying;                  /* Before. */
+};
+WAITS int snapshot_update(struct disk_service *s, const struct shard *shard, const struct disk_id *snapshot, struct snapshot_update *u,
+                          int64_t deadline, struct error *err);
+WAITS int snapshot_read(struct disk_service *s, const struct shard *shard, const struct disk_id *snapshot, int64_t deadline,
+                        struct view *ret_view, uint64_t *ret_moment, struct error *err);   /* 'ret_moment' may be NULL. */
+WAITS int child_add(struct disk_service *s, const struct disk_id *parent, const struct disk_id *snapshot, const struct disk_id *child,
+                    int64_t deadline, struct error *err);
+WAITS int child_remove(struct disk_service *s, const struct disk_id *parent, const struct disk_id *snapshot, const struct disk_id *child,
+                       int64_t deadline, struct error *err);
+
+/* --- manage.c: who has a disk open. --- */
+struct found {
+    struct disk *disk;                            /* This process: a handle. */
+    uint32_t     node;                            /* Another one. Neither: nobody. */
+};
+struct ask {
+    Rs__DiskAsk__What what;
+    uint64_t          size, hold, moment;
+    struct disk_id    snapshot;
+};
+void       manage_register(struct disk_service *s);
+WAITS void manage_stop(struct disk_service *s);
+WAITS int  disk_find(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct found *ret_found, struct error *err);
+WAITS int  disk_reach(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct found *ret_found, struct error *err);   /* Opens it if need be. */
+WAITS int  found_ask(struct disk_service *s, const struct found *found, const struct disk_id *id, struct ask *ask, int64_t deadline,
+                     struct error *err);
+WAITS void found_leave(struct found *found);
+
+/* --- map.c --- */
+void      map_clear(struct map *map);
+int       map_roots(struct map *map, uint64_t size);   /* For a disk of that size. -ENOMEM. */
+int       map_zero(struct map *map, uint64_t first, uint64_t count, uint64_t place);
+/* So many blocks from this one on are certainly PLACE_HOLE; 0: look. */
+uint64_t  map_hole(const struct map *map, uint64_t block);
+/* Of a leaf or an inner node, as of the last checkpoint. */
+WAITS int map_ref(struct disk *disk, uint64_t number, bool leaf, uint64_t *ret_ref, struct error *err);
+/* Who looks up places and reads there does it between these two: what he finds stays until then. */
+uint32_t  reader_enter(struct disk *disk);
+void      reader_leave(struct disk *disk, uint32_t phase);
+WAITS int readers_wait(struct disk *disk);        /* For all that entered before. One caller at a time. */
+/* Places and sums of blocks. */
+WAITS int map_look(struct disk *disk, uint64_t first, uint32_t count, uint64_t *places, uint32_t *sums, struct error *err);
+
+/* --- changes.c: what may have changed since a snapshot. --- */
+/* The disk as it was then, to be closed by the caller. The last one stays open with the disk, for the next call. -ENOENT: there is no
+ * such snapshot. */
+WAITS int before_open(struct disk *disk, const struct disk_id *snapshot, struct disk **ret_before, struct error *err);
+WAITS void before_forget(struct disk *disk);
+/* So many blocks from this one on are certainly as they were; 0: look. */
+WAITS int before_same(struct disk *disk, struct disk *before, uint64_t block, uint64_t *ret_count, struct error *err);
+
+/* --- nodes.c: nodes of maps in memory, for all disks. --- */
+struct node {
+    struct node     *hash_next, *newer, *older;
+    uint8_t          blob[BLOB_ID_BYTES];
+    uint32_t         offset, size;
+    uint32_t         refs;
+    int              state;                       /* 1: being read; 0: there; or why not. */
+    struct node_view view;
+    struct waitq     q;
+    uint8_t          data[];
+};
+struct nodes *nodes_new(size_t bytes_max);
+struct nodes *nodes_free(struct nodes *nodes);
+WAITS int nodes_get(struct disk *disk, uint64_t ref, uint32_t sum, uint64_t number, bool leaf, struct node **ret_node,
+                   struct error *err);
+/* The head of a segment with so many compressed blocks. */
+WAITS int nodes_get_frames(struct disk_service *s, const struct blob_ref *blob, uint32_t blocks, struct node **ret_node, struct error *err);
+void      nodes_put(struct nodes *nodes, struct node *node);   /* Accepts NULL. */
+void      nodes_offer(struct nodes *nodes, const uint8_t blob[BLOB_ID_BYTES], uint32_t offset, struct slice data, uint64_t number,
+                     bool leaf);
+
+/* --- fetch.c --- */
+/* Bytes of a segment as one device has them, not verified; those that were verified. */
+WAITS int bytes_fetch(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf_part *ret_part);
+WAITS int bytes_read(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf **ret_buf,
+                     struct error *err);
+WAITS int passage_read(struct disk_service *s, const struct passage *passage, struct buf **ret_buf, struct error *err);
+
+/* --- piece.c --- */
+struct piece {                                    /* Blocks that lie together in a segment. */
+    struct blob_ref blob;
+    uint32_t        packed;                       /* As in struct segment. */
+    uint32_t        block, blocks;
+    const uint32_t *sums;
+    struct buf_part part;                         /* When fetched: the caller's reference. */
+};
+enum keep { KEEP_NOT, KEEP, KEEP_AHEAD };         /* In the cache; 'ahead': nobody asked for it yet. */
+int       piece_at(struct disk *disk, uint64_t place, uint32_t blocks, const uint32_t *sums, struct piece *ret_piece, struct error *err);
+void      piece_cut(struct piece *piece, uint32_t blocks);   /* To so many, and to what can be fetched as one. */
+WAITS int pieces_fetch(struct disk *disk, struct piece *pieces, uint32_t count, enum keep keep, struct error *err);   /* BLOB_FETCH_MAX at most; all or none. */
+bool      piece_good(const struct piece *piece, const struct buf_part *part);   /* Their checksums are right. */
+int       blocks_corrupt(struct error *err);      /* Counts it, and says it. */
+
+/* --- compress.c, unpack.c: segments of disks that want it, and pieces of them. --- */
+/* Head and frames of 'blocks' blocks, into chunks that have nothing yet. -E_LIMIT: not worth it. */
+WAITS int segment_compress(struct disk *disk, const struct buf_part *parts, uint32_t blocks, struct buf **chunk, uint32_t *ret_bytes);
+WAITS int pieces_unpack(struct disk *disk, struct piece *pieces, uint32_t count, struct error *err);   /* Those that are packed. */
+
+/* --- ahead.c --- */
+WAITS void ahead_look(struct disk *disk, uint64_t first, uint32_t count);   /* These are about to be read. Waits while they are being fetched. */
+
+/* --- read.c, write.c --- */
+int       disk_range_check(const struct disk *disk, uint64_t offset, uint64_t size, struct error *err);
+WAITS int blocks_read(struct disk *disk, uint64_t first, uint32_t count, enum keep keep, struct arena *arena,
+                      struct buf_part **ret_parts, uint32_t *ret_count, struct error *err);
+struct cursor {                                   /* What comes, part by part. */
+    const struct buf_part *part;
+    uint32_t               at;                    /* In it. */
+};
+void      cursor_take(struct cursor *c, uint8_t *to, uint32_t size);
+WAITS int disk_room(struct disk *disk, struct error *err);    /* Until enough is packed to take more. */
+/* Through the journals; straight into a segment, up to DIRECT_BLOCKS_MAX. */
+WAITS int blocks_write(struct disk *disk, uint64_t first, uint64_t count, struct cursor *data, struct error *err);
+WAITS int direct_write(struct disk *disk, uint64_t first, uint32_t count, struct cursor *data, struct error *err);
+WAITS int span_enter(struct disk *disk, struct span *span);   /* Waits for those in the way. */
+void      span_leave(struct disk *disk, struct span *span);
+
+#endif

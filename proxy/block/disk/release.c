@@ -1,0 +1,339 @@
+/* proxy/block/disk/release.c - segments that nobody needs any more go.
+ *
+ * After a checkpoint has taken effect, a settled segment without a live block is dead: neither the head nor anything that comes after
+ * it names it. It may be needed by a snapshot, which tells by its own table. Its blob is deleted, then its name; who dies in between leaves a
+ * name without a blob. */
+#include <stdlib.h>
+
+#include "base/counter.h"
+#include "base/log.h"
+#include "proxy/block/disk/private.h"
+#include "storage/device/mutant.h"
+
+COUNTER(disk_segments_released, "Segments of virtual disks deleted because nothing needs them.");
+
+enum { DELETES_AT_ONCE = 16, ARENA_BYTES = 1024 * 1024, SWEEP_ROWS = 200 };
+
+/* --- What snapshots need: their segments, group by group. --- */
+
+struct pin {
+    uint64_t group, segments;
+};
+struct pins {
+    struct pins   *next;
+    struct disk_id snapshot;
+    uint32_t       count;
+    struct pin     pin[];            /* By group. */
+};
+
+static struct pins *pins_of(const struct disk *disk, const struct disk_id *snapshot)
+{
+    struct pins *p = disk->pins;
+
+    while (p && memcmp(p->snapshot.bytes, snapshot->bytes, DISK_ID_BYTES))
+        p = p->next;
+    return p;
+}
+
+void pins_free(struct disk *disk)
+{
+    while (disk->pins) {
+        struct pins *next = disk->pins->next;
+
+        free(disk->pins);
+        disk->pins = next;
+    }
+}
+
+void pins_forget(struct disk *disk, const struct disk_id *snapshot)
+{
+    struct pins **at = &disk->pins, *p = pins_of(disk, snapshot);
+
+    while (p && *at != p)
+        at = &(*at)->next;
+    if (p)
+        *at = p->next;
+    free(p);
+}
+
+/* Segments that a view's table has, and that are not dead in it. */
+static uint64_t needed(const struct disk *view, const struct group *g)
+{
+    uint64_t bits = 0;
+
+    for (uint32_t i = 0; i < GROUP_SEGMENTS; i++) {
+        const struct segment *s = &g->segment[i];
+
+        if (s->state == SEGMENT_FRESH || (s->state == SEGMENT_SETTLED && s->live > 0))
+            bits |= UINT64_C(1) << i;
+    }
+    for (uint32_t i = 0; i < view->bases; i++)
+        if (view->base[i].segment / GROUP_SEGMENTS == g->about.number)
+            bits |= UINT64_C(1) << view->base[i].segment % GROUP_SEGMENTS;
+    return bits;
+}
+
+static int group_at(const struct pins *p, uint64_t group)
+{
+    uint32_t low = 0, high = p->count;
+
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+
+        if (p->pin[middle].group < group)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < p->count && p->pin[low].group == group ? (int)low : -1;
+}
+
+/* What changed since the view's checkpoint may be in segments of which that knew no block in use. */
+static void pin_changes(struct pins *p, const struct delta *changes)
+{
+    for (uint32_t i = 0; i < changes->slots; i++)
+        for (uint32_t n = 0; changes->slot[i] && n < changes->slot[i]->count; n++) {
+            uint64_t segment = place_segment(changes->slot[i]->place[n]);
+            int      at = place_stored(changes->slot[i]->place[n]) ? group_at(p, segment / GROUP_SEGMENTS) : -1;
+
+            if (at >= 0)
+                p->pin[at].segments |= UINT64_C(1) << segment % GROUP_SEGMENTS;
+        }
+}
+
+WAITS static int pins_load(struct disk *disk, const struct disk_id *snapshot, struct error *err)
+{
+    struct disk *view;
+    struct pins *p = NULL;
+    int          rc = disk_open(disk->service, &disk->id, snapshot, DISK_READ_ONLY, env_now(disk->service->env) + READ_MS * NS_PER_MS,
+                                &view, err);
+
+    if (rc)
+        return rc;
+    p = malloc(sizeof *p + view->table.count * sizeof *p->pin);
+    if (p) {
+        *p = (struct pins) { .next = disk->pins, .snapshot = *snapshot };
+        for (uint32_t i = 0; i < view->table.count; i++)
+            p->pin[p->count++] = (struct pin) { view->table.group[i]->about.number, needed(view, view->table.group[i]) };
+        pin_changes(p, &view->map.now);
+        disk->pins = p;
+    }
+    disk_close(view);
+    return p ? 0 : error_set(err, -ENOMEM, "no memory for a snapshot's segments");
+}
+
+/* Knows all snapshots of now, and forgets those that are gone. */
+WAITS static int pins_update(struct disk *disk, struct error *err)
+{
+    struct pins **at = &disk->pins, *p;
+    int           rc = 0;
+
+    while ((p = *at) != NULL)
+        if (snapshot_at(&disk->head, &p->snapshot) < 0) {
+            *at = p->next;
+            free(p);
+        } else {
+            at = &p->next;
+        }
+    for (uint32_t i = 0; i < disk->head.snapshot_count && rc == 0; i++)
+        if (!pins_of(disk, &disk->head.snapshots[i])) {
+            struct disk_id snapshot = disk->head.snapshots[i];   /* The list may change meanwhile. */
+
+            rc = pins_load(disk, &snapshot, err);
+            i = (uint32_t)-1;
+        }
+    return rc;
+}
+
+uint64_t pinned(const struct disk *disk, uint64_t group)
+{
+    uint64_t bits = 0;
+
+    for (const struct pins *p = disk->pins; p; p = p->next) {
+        int at = group_at(p, group);
+
+        if (at >= 0)
+            bits |= p->pin[at].segments;
+    }
+    return bits;
+}
+
+/* --- What is dead. --- */
+
+bool base_has(const struct disk *disk, uint64_t segment)
+{
+    for (uint32_t i = 0; i < disk->bases; i++)
+        if (disk->base[i].segment == segment)
+            return true;
+    return false;
+}
+
+static uint64_t dead(const struct disk *disk, const struct group *g)
+{
+    uint64_t bits = 0;
+
+    for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
+        if (g->segment[i].state == SEGMENT_SETTLED && g->segment[i].live == 0 &&
+            !base_has(disk, g->about.number * GROUP_SEGMENTS + i))
+            bits |= UINT64_C(1) << i;
+    return bits && !mutant(MUTANT_DISK_RELEASE_EARLY) ? bits & ~pinned(disk, g->about.number) : bits;
+}
+
+struct deletion {
+    struct disk       *disk;
+    Rs__Extent *const *extents;
+    size_t             count, next;
+    struct wait_group  tasks;
+};
+
+WAITS static void delete_task(void *arg)
+{
+    struct deletion *d = arg;
+
+    while (d->next < d->count) {
+        /* What a device that is away keeps of it is found later: no row will name it. */
+        blob_delete(d->disk->service->o.blobs, d->extents[d->next++], env_now(d->disk->service->env) + CALL_MS * NS_PER_MS, NULL);
+        counter_inc(disk_segments_released);
+    }
+    wait_group_done(&d->tasks);
+    disk_task_ends(d->disk);
+}
+
+WAITS static int delete_blobs(struct disk *disk, Rs__Extent *const *extents, size_t count)
+{
+    struct deletion d = { .disk = disk, .extents = extents, .count = count };
+
+    for (size_t i = 0; i < DELETES_AT_ONCE && i < count; i++)
+        if (disk_task_begin(disk, "disk-release", delete_task, &d) == 0)
+            wait_group_add(&d.tasks, 1);
+    wait_group_wait_shielded(&d.tasks);   /* They use what is on this stack. */
+    return d.next < count ? -E_OVERLOAD : 0;
+}
+
+/* --- Names. --- */
+
+/* Deletes the blobs of some segments, then their names. */
+WAITS static int give_back(struct disk *disk, const struct group *g, uint64_t gone, uint64_t keep, struct error *err)
+{
+    Rs__RowValue *value;
+    struct arena  arena;
+    uint8_t       name[GROUP_ROW_BYTES];
+    int           rc;
+
+    arena_init(&arena, ARENA_BYTES);
+    rc = group_value(&g->about, g, gone, &arena, &value);
+    if (rc == 0)
+        rc = delete_blobs(disk, value->extents, value->n_extents);
+    if (rc == 0)
+        rc = group_value(&g->about, g, keep, &arena, &value);
+    if (rc == 0)
+        rc = row_write(disk->service->o.rows, &disk->shard, group_row(&g->about, name), value,
+                       env_now(disk->service->env) + CALL_MS * NS_PER_MS, NULL, NULL, err);
+    arena_done(&arena);
+    return rc;
+}
+
+/* What of a group is needed once 'gone' are gone. */
+static uint64_t kept(const struct disk *disk, const struct group *g, uint64_t gone)
+{
+    uint64_t keep = pinned(disk, g->about.number);
+
+    if (g->about.epoch == disk->head.epoch)   /* Some may just be written. */
+        return ~(g->gone | gone);
+    for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
+        if (g->segment[i].state != SEGMENT_NONE && !(gone >> i & 1))
+            keep |= UINT64_C(1) << i;
+    return keep;
+}
+
+/* --- Names that earlier writers have left: of segments that they did not come to use, or that only snapshots needed which are gone. --- */
+
+static uint64_t names_of(const Rs__RowValue *value, struct group_about *ret_about)
+{
+    struct bytes_reader reader;
+    struct record       r;
+    uint64_t            bits = 0;
+
+    bytes_reader_init(&reader, slice_of(value->meta.data, value->meta.len));
+    if (record_next(&reader, &r) != 1 || r.kind != RECORD_GROUP)
+        return 0;
+    *ret_about = r.group;
+    for (size_t i = 0; i < value->n_extents; i++)
+        if (value->extents[i]->blob.len == BLOB_ID_BYTES)
+            bits |= UINT64_C(1) << ((blob_id_time(value->extents[i]->blob.data) - blob_id_time(r.group.blob)) % GROUP_SEGMENTS);
+    return bits;
+}
+
+WAITS static int sweep_group(struct disk *disk, const Rs__RowValue *value, struct error *err)
+{
+    struct group        unknown = { .about = { 0 } };
+    uint64_t            names = names_of(value, &unknown.about), keep, gone;
+    const struct group *g = names ? table_group(&disk->table, unknown.about.number) : NULL;
+
+    if (!names || unknown.about.epoch >= disk->head.epoch)   /* Ours; or of one who has taken the disk over, which we do not know yet. */
+        return 0;
+    if (!g || g->about.epoch != unknown.about.epoch)
+        g = &unknown;
+    keep = g == &unknown ? pinned(disk, g->about.number) : kept(disk, g, 0);
+    gone = names & ~keep;
+    return gone ? give_back(disk, g, gone, names & keep, err) : 0;
+}
+
+WAITS static int sweep(struct disk *disk, struct error *err)
+{
+    struct row_range range = { .prefix = SLICE("\0bs"), .uncounted = true, .limit = SWEEP_ROWS };
+    struct row_page  page = { .more = true };
+    struct arena     arena;
+    uint8_t          after[GROUP_ROW_BYTES];
+    int              rc = 0;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    while (rc == 0 && page.more && !disk->stopping) {
+        arena_reset(&arena);
+        rc = row_list(disk->service->o.rows, &disk->shard, &range, env_now(disk->service->env) + CALL_MS * NS_PER_MS, &arena, &page, err);
+        if (rc || page.count == 0)
+            break;
+        for (uint32_t i = 0; i < page.count && rc == 0; i++)
+            rc = sweep_group(disk, page.entries[i].value, err);
+        if (page.entries[page.count - 1].name.size != GROUP_ROW_BYTES)
+            break;
+        memcpy(after, page.entries[page.count - 1].name.data, GROUP_ROW_BYTES);
+        range.after = slice_of(after, GROUP_ROW_BYTES);
+    }
+    arena_done(&arena);
+    return rc;
+}
+
+/* --- All of it. --- */
+
+WAITS int disk_release_segments(struct disk *disk, struct error *err)
+{
+    struct table *t = &disk->table;
+    int           rc;
+
+    if (holds_need_segments(disk))
+        return 0;
+    rc = pins_update(disk, err);
+    if (rc == 0)
+        rc = readers_wait(disk);
+    for (uint32_t i = 0; i < t->count && rc == 0; i++) {
+        struct group *g = t->group[i];
+        uint64_t      bits = g->about.number >= disk->head.own_group ? dead(disk, g) : 0;
+
+        if (bits == 0)
+            continue;
+        rc = give_back(disk, g, bits, kept(disk, g, bits), err);
+        if (rc)
+            break;
+        g->gone |= bits;
+        for (uint32_t n = 0; n < GROUP_SEGMENTS; n++)
+            if (bits >> n & 1)
+                g->segment[n] = (struct segment) { 0 };
+    }
+    table_shrink(t, disk->head.epoch);
+    if (rc == 0 && !disk->swept) {
+        rc = sweep(disk, err);
+        disk->swept = rc == 0;
+    }
+    return rc;
+}

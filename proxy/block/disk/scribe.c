@@ -1,0 +1,86 @@
+/* proxy/block/disk/scribe.c - segments for what a disk's map is made of, filled piece by piece. */
+#include <stdlib.h>
+
+#include "proxy/block/disk/private.h"
+#include "storage/device/hash.h"
+
+void scribe_done(struct scribe *w)
+{
+    chunks_free(w->chunk);
+    w->about.number = 0;
+    w->used = 0;
+}
+
+static int begin(struct scribe *w)
+{
+    int rc = segment_begin(w->disk, &w->about.number);
+
+    w->about.blocks = SEGMENT_BLOCKS;   /* Until it is known. */
+    w->about.k = segment_k(w->disk);
+    return rc ? rc : table_add_segment(&w->disk->table, &w->about, 0, SEGMENT_MAP);
+}
+
+static uint32_t blocks_for(const struct scribe *w, uint32_t more)
+{
+    return segment_round((w->used + more + BLOCK_BYTES - 1) / BLOCK_BYTES, w->about.k);
+}
+
+static uint32_t units(size_t bytes)
+{
+    return (uint32_t)((bytes + NODE_UNIT - 1) / NODE_UNIT * NODE_UNIT);
+}
+
+static uint32_t room(const struct scribe *w)
+{
+    return w->disk->service->o.limits.map_blocks * BLOCK_BYTES;
+}
+
+WAITS int scribe_store(struct scribe *w, struct error *err)
+{
+    int rc;
+
+    if (w->about.number == 0)
+        return 0;
+    w->about.blocks = (uint16_t)blocks_for(w, 0);
+    if (chunks_grow(w->chunk, w->about.blocks))
+        return error_set(err, -ENOMEM, "no memory for the map of a disk");
+    chunks_zero(w->chunk, w->used, w->about.blocks * BLOCK_BYTES);
+    rc = segment_store_chunks(w->disk, &w->about, w->chunk, err);
+    if (rc == 0)
+        table_segment(&w->disk->table, w->about.number)->blocks = w->about.blocks;
+    scribe_done(w);
+    return rc;
+}
+
+WAITS int scribe_room(struct scribe *w, size_t bytes, uint32_t *ret_blocks, struct error *err)
+{
+    int rc = w->used + units(bytes) > room(w) ? scribe_store(w, err) : 0;
+
+    if (rc == 0 && w->about.number == 0)
+        rc = begin(w);
+    if (rc)
+        return error_set(err, rc, "the map of a disk can't be written: %s", error_text(rc));
+    *ret_blocks = blocks_for(w, units(bytes));
+    return 0;
+}
+
+WAITS int scribe_put(struct scribe *w, struct slice bytes, struct passage *ret_at, struct error *err)
+{
+    uint32_t size = units(bytes.size);
+    int      rc = w->used + size > room(w) ? scribe_store(w, err) : 0;
+
+    if (rc == 0 && w->about.number == 0)
+        rc = begin(w);
+    if (rc)
+        return error_set(err, rc, "the map of a disk can't be written: %s", error_text(rc));
+    *ret_at = (struct passage) { .segment = w->about.number, .policy = w->disk->head.policy, .k = w->about.k, .offset = w->used,
+                                 .size = (uint32_t)bytes.size, .checksum = XXH3_64bits(bytes.data, bytes.size) };
+    group_blob(&table_group(&w->disk->table, w->about.number / GROUP_SEGMENTS)->about, w->about.number, w->about.k,
+               ret_at->blob);
+    if (chunks_grow(w->chunk, (w->used + size + BLOCK_BYTES - 1) / BLOCK_BYTES))
+        return error_set(err, -ENOMEM, "no memory for the map of a disk");
+    chunks_put(w->chunk, w->used, bytes);
+    chunks_zero(w->chunk, w->used + (uint32_t)bytes.size, w->used + size);
+    w->used += size;
+    return 0;
+}

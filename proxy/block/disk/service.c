@@ -1,0 +1,324 @@
+/* proxy/block/disk/service.c - the disks that a process has open. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/hex.h"
+#include "base/log.h"
+#include "proxy/block/disk/private.h"
+
+enum {
+    CLOSE_MS = 30 * 1000,
+    CLOSE_INDEXES_MAX = 8            /* With so many the next open would take longer than it has to. */
+};
+
+static void service_done(struct disk_service *s)
+{
+    nodes_free(s->nodes);
+    block_cache_free(s->cache);
+    buf_unref(s->zeros);
+    free(s);
+}
+
+static struct disk_limits limits_of(const struct disk_limits *given)
+{
+    return (struct disk_limits) {
+        .batch_blocks = given->batch_blocks ? given->batch_blocks : BATCH_BLOCKS,
+        .draft_blocks = given->draft_blocks ? given->draft_blocks : DRAFT_BLOCKS,
+        .direct_blocks = given->direct_blocks ? given->direct_blocks : DIRECT_BLOCKS,
+        .map_blocks = given->map_blocks ? given->map_blocks : SEGMENT_BLOCKS,
+        .pending_bytes = given->pending_bytes ? given->pending_bytes : PENDING_BYTES,
+        .indexes = given->indexes ? given->indexes : INDEXES_MAX,
+        .delta_bytes = given->delta_bytes ? given->delta_bytes : DELTA_BYTES,
+        .fresh_blocks = given->fresh_blocks ? given->fresh_blocks : FRESH_BLOCKS,
+        .dead_blocks = given->dead_blocks ? given->dead_blocks : DEAD_BLOCKS,
+        .nodes_bytes = given->nodes_bytes ? given->nodes_bytes : NODES_BYTES,
+    };
+}
+
+int disk_service_new(const struct disk_service_options *options, struct disk_service **ret_service, struct error *err)
+{
+    struct disk_limits   limits = limits_of(&options->limits);
+    uint64_t             cache_bytes = options->cache_bytes ? options->cache_bytes : CACHE_BYTES;
+    struct disk_service *s = calloc(1, sizeof *s);
+
+    if (!s || !(s->nodes = nodes_new(limits.nodes_bytes)) || !(s->zeros = buf_new(WINDOW_BLOCKS * BLOCK_BYTES)) ||
+        !(s->cache = block_cache_new(cache_bytes))) {
+        if (s)
+            service_done(s);
+        return error_set(err, -ENOMEM, "no memory for virtual disks");
+    }
+    memset(s->zeros->data, 0, s->zeros->capacity);
+    s->o = *options;
+    s->o.limits = limits;
+    s->o.cache_bytes = cache_bytes;
+    s->env = options->env;
+    for (uint8_t replicas = 1; replicas <= ROW_RING_MAX; replicas++)
+        if (options->index_ring(options->index_ring_ctx, replicas))
+            s->replicas = replicas;
+    if (s->replicas > 0) {
+        manage_register(s);
+        *ret_service = s;
+        return 0;
+    }
+    service_done(s);
+    return error_set(err, -E_UNAVAILABLE, "virtual disks need an index ring");
+}
+
+void disk_rings_changed(struct disk_service *s)
+{
+    for (struct disk *disk = s ? s->disks : NULL; disk; disk = disk->next)
+        waitq_wake_one(&disk->commit_q);
+}
+
+WAITS struct disk_service *disk_service_free(struct disk_service *s)
+{
+    if (!s)
+        return NULL;
+    manage_stop(s);
+    for (struct disk *disk = s->disks; disk; disk = disk ? disk->next : s->disks)
+        if (disk->before) {
+            before_forget(disk);
+            disk = NULL;   /* Others may be gone: from the beginning. */
+        }
+    while (s->disks) {
+        struct disk *disk = s->disks;
+
+        disk->handles = 1;   /* Whoever has it open must not use it any more. */
+        disk_close(disk);
+    }
+    service_done(s);
+    return NULL;
+}
+
+const char *disk_name(const struct disk_id *id, char out[2 * DISK_ID_BYTES + 1])
+{
+    hex_encode(out, id->bytes, DISK_ID_BYTES);
+    return out;
+}
+
+/* --- Tasks of a disk: it is freed after the last. --- */
+
+int disk_task_begin(struct disk *disk, const char *name, task_fn fn, void *arg)
+{
+    int rc = env_spawn(disk->service->env, name, fn, arg);
+
+    disk->tasks += rc == 0;
+    return rc;
+}
+
+int disk_task_keep(struct disk *disk, const char *name, task_fn fn, void *arg)
+{
+    int rc = disk_task_begin(disk, name, fn, arg);
+
+    disk->tasks_kept += rc == 0;
+    return rc;
+}
+
+void disk_task_kept_ends(struct disk *disk)
+{
+    disk->tasks_kept--;
+    disk_task_ends(disk);
+}
+
+void disk_task_ends(struct disk *disk)
+{
+    disk->tasks--;
+    waitq_wake_all(&disk->tasks_q);
+    if (disk->closer)
+        task_unpark(disk->closer);
+}
+
+/* --- Opening and closing. --- */
+
+/* An open one that may be shared. Who reads a disk without writing it has it as it was when he opened it: the next one wants it as it
+ * is now. */
+static struct disk *find(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot)
+{
+    for (struct disk *d = s->disks; d; d = d->next)
+        if (memcmp(d->id.bytes, id->bytes, DISK_ID_BYTES) == 0 && d->of_snapshot == (snapshot != NULL) &&
+            (!snapshot || memcmp(d->snapshot.bytes, snapshot->bytes, DISK_ID_BYTES) == 0) &&
+            (snapshot || !d->read_only) && !d->failed)
+            return d;
+    return NULL;
+}
+
+static void disk_free(struct disk *disk)
+{
+    struct disk **at = &disk->service->disks;
+
+    while (*at != disk)
+        at = &(*at)->next;
+    *at = disk->next;
+    while (disk->draft_first)
+        draft_free(disk, disk->draft_first);
+    while (disk->watches)
+        disk_watch(disk, NULL, disk->watches->ctx);
+    holds_free(disk);
+    pins_free(disk);
+    namings_free(disk);
+    map_clear(&disk->map);
+    table_clear(&disk->table);
+    text_done(&disk->history);
+    text_done(&disk->notes);
+    free(disk->mark);
+    free(disk->index);
+    free(disk->base);
+    head_done(&disk->head);
+    disk_shard_drop(&disk->shard);
+    free(disk);
+}
+
+static int disk_new(struct disk_service *s, const struct disk_id *id, struct disk **ret_disk, struct error *err)
+{
+    struct disk *disk = calloc(1, sizeof *disk);
+    int          rc = disk ? disk_shard(s, id, &disk->shard, err) : error_set(err, -ENOMEM, "no memory for a disk");
+
+    if (rc) {
+        free(disk);
+        return rc;
+    }
+    disk->service = s;
+    disk->id = *id;
+    disk->handles = 1;
+    disk->history.limit = HISTORY_BYTES_MAX;
+    disk->notes.limit = BATCH_RECORD_BYTES;
+    credit_init(&disk->head_lock, 1, UINT32_MAX);
+    credit_init(&disk->checkpoint_lock, 1, UINT32_MAX);
+    credit_init(&disk->inflight, DISK_INFLIGHT_MAX, UINT32_MAX);
+    disk->next = s->disks;
+    s->disks = disk;
+    *ret_disk = disk;
+    return 0;
+}
+
+/* Those that only work in the background. */
+WAITS static void stop_background(struct disk *disk)
+{
+    disk->closer = task_self();
+    disk->stopping = true;
+    while (disk->tasks > disk->tasks_kept)
+        task_park_shielded();
+}
+
+/* Ends all of the disk's tasks; its memory stays. */
+WAITS static void stop_tasks(struct disk *disk)
+{
+    stop_background(disk);
+    disk->ending = true;
+    waitq_wake_all(&disk->commit_q);
+    waitq_wake_all(&disk->pack_q);
+    while (disk->tasks > 0)
+        task_park_shielded();
+    disk->closer = NULL;
+}
+
+/* Another process may have taken it over, and an idle writer does not know: what he would show is old. */
+WAITS static int look_at_epoch(struct disk *disk, int64_t deadline, struct error *err)
+{
+    struct head head = { 0 };
+    int         rc = disk_head_read(disk->service, &disk->shard, deadline, &head, err);
+
+    if (rc == 0 && head.epoch != disk->head.epoch)
+        disk_fail(disk, -E_FENCED, "the disk was opened elsewhere");
+    head_done(&head);
+    return rc;
+}
+
+WAITS int disk_open(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags, int64_t deadline,
+                    struct disk **ret_disk, struct error *err)
+{
+    struct disk *disk;
+    int          rc;
+
+    while ((disk = find(s, id, snapshot)) != NULL) {
+        if (disk->state == DISK_OPEN) {
+            disk->handles++;
+            rc = snapshot ? 0 : look_at_epoch(disk, deadline, err);
+            if (rc == 0 && !disk->failed) {
+                *ret_disk = disk;
+                return 0;
+            }
+            disk_close(disk);
+            if (rc)
+                return rc;
+        } else {
+            rc = waitq_wait(&s->state_q, deadline);
+            if (rc)
+                return error_set(err, rc, "the disk is being opened or closed: %s", error_text(rc));
+        }
+    }
+    rc = disk_new(s, id, &disk, err);
+    if (rc)
+        return rc;
+    disk->read_only = snapshot || (flags & DISK_READ_ONLY);
+    disk->of_snapshot = snapshot != NULL;
+    if (snapshot)
+        disk->snapshot = *snapshot;
+    rc = disk_start(disk, deadline, err);
+    if (rc) {
+        disk_fail(disk, rc == -E_FENCED ? rc : -ECANCELED, "it can't be opened");
+        stop_tasks(disk);
+        disk_free(disk);
+    } else {
+        disk->state = DISK_OPEN;
+        *ret_disk = disk;
+    }
+    waitq_wake_all(&s->state_q);
+    return rc;
+}
+
+static int let_go(void *ctx, bool exists, struct head *head, struct error *err)
+{
+    (void)ctx;
+    (void)exists;
+    (void)err;
+    head->owner = 0;
+    head->journals = 0;
+    return 0;
+}
+
+/* So that the next one has nothing to recover. When it does not work, he recovers. */
+WAITS static void finish(struct disk *disk)
+{
+    struct journals journals;
+    int64_t         deadline = env_now(disk->service->env) + CLOSE_MS * NS_PER_MS;
+    char            name[2 * DISK_ID_BYTES + 1];
+    int             rc = 0;
+
+    stop_background(disk);
+    while (disk->batch_first && !disk->failed && rc == 0)   /* Notes, at the most: writers hold the disk. */
+        rc = waitq_wait(&disk->committed_q, deadline);
+    if (rc == 0 && disk->indexes >= CLOSE_INDEXES_MAX)
+        rc = disk_checkpoint(disk, NULL);   /* Of what was frozen: that may be older than the last write. */
+    if (rc == 0)
+        rc = disk_pack(disk, false);
+    journals = disk->journals;
+    if (rc == 0)
+        rc = own_head_update(disk, let_go, NULL, deadline, NULL);
+    if (rc == 0)
+        journals_drop(disk->service, &disk->id, &disk->shard, disk->head.epoch, journals.device, journals.count);
+    else if (rc != -E_FENCED && rc != -ECANCELED)
+        log_warn("disk.close_late", "disk=%s why=\"%s\"", disk_name(&disk->id, name), error_text(rc));
+}
+
+WAITS struct disk *disk_close(struct disk *disk)
+{
+    struct disk_service *s;
+
+    if (!disk || --disk->handles > 0)
+        return NULL;
+    s = disk->service;
+    disk->state = DISK_CLOSING;
+    if (!disk->failed && !disk->read_only)
+        finish(disk);
+    stop_tasks(disk);
+    before_forget(disk);
+    disk_free(disk);
+    waitq_wake_all(&s->state_q);
+    return NULL;
+}
+
+uint64_t disk_size(const struct disk *disk)
+{
+    return disk->head.view.size;
+}

@@ -1,0 +1,76 @@
+/* proxy/block/disk/table.h - the segments that a disk's map may name: what their blobs are, and how much of them is in use.
+ *
+ *   (none) -- record committed --> FRESH -- checkpoint that covers it --> SETTLED -- nothing in use --> given back
+ *
+ * 'live' counts blocks (of the map's own segments: nodes) that the map names as of the last checkpoint. So a fresh segment may
+ * have none and be in use. 16 bytes a segment: 1 MiB of memory for each TiB in whole segments. */
+#ifndef PROXY_BLOCK_TABLE_H
+#define PROXY_BLOCK_TABLE_H
+
+#include "proxy/block/disk/format.h"
+
+enum segment_state { SEGMENT_NONE, SEGMENT_FRESH, SEGMENT_SETTLED };
+
+struct segment {
+    uint16_t blocks;             /* Of its blob. */
+    uint16_t packed;             /* Compressed ones in it; 0: it has none. */
+    uint16_t live;
+    uint16_t next;               /* The same while a checkpoint is being made. */
+    uint8_t  k;
+    uint8_t  state;
+    uint32_t leaf;               /* Of the only run of blocks in it, where that begins; SEGMENT_INDEXED: its index tells. */
+};
+#define SEGMENT_INDEXED UINT32_MAX
+#define SEGMENT_RUN (UINT32_MAX - 1)   /* Not known yet. */
+#define SEGMENT_MAP (UINT32_MAX - 2)   /* It has nodes of the map. */
+
+/* So much of its blob is in use. Nodes count by what they take at the most. */
+uint32_t segment_live(const struct segment *segment, uint32_t live);
+static inline uint32_t segment_data(const struct segment *s) { return s->packed ? s->packed : s->blocks; }   /* Places in it are below. */
+
+struct group {
+    struct group_about about;
+    uint64_t           gone;     /* Bit per segment whose blob was deleted by this writer. */
+    struct segment     segment[GROUP_SEGMENTS];
+};
+
+struct fresh {
+    uint64_t number, seq;        /* A checkpoint that covers 'seq' has it in its table, ... */
+    uint64_t last;               /* ... and settles it when it covers this one, too. */
+};
+
+struct table {
+    struct group **group;        /* By number. */
+    uint32_t       count, capacity;
+    struct fresh  *fresh;
+    uint32_t       fresh_count, fresh_capacity;
+    uint64_t       fresh_blocks;
+};
+
+void            table_clear(struct table *table);
+struct group   *table_group(const struct table *table, uint64_t number);      /* NULL. */
+int             table_add_group(struct table *table, const struct group_about *about);   /* 0 also when it is there; -E_CORRUPT: another one is. */
+struct segment *table_segment(const struct table *table, uint64_t segment);   /* NULL; also while SEGMENT_NONE. */
+/* It is durable as of batch 'seq'. -E_CORRUPT: its group is not known; -ENOMEM. */
+int             table_add_segment(struct table *table, const struct segment_about *about, uint64_t seq, uint32_t leaf);
+
+/* Batches up to 'last' may still come to name blocks of it. Directly after table_add_segment(). */
+void            table_expect(struct table *table, uint64_t segment, uint64_t last);
+
+/* Drops groups of which nothing is left. 'epoch': of who begins groups now. */
+void            table_shrink(struct table *table, uint64_t epoch);
+
+/* Counting for a checkpoint: 'next' begins as 'live'. When it has taken effect it becomes that, and what it covers is settled. */
+void table_count_anew(struct table *table);
+void table_settle(struct table *table, uint64_t seq);
+
+/* Pages of the table in a checkpoint that covers 'seq'. Groups [from, ...) as many as fit; returns the next one. */
+enum { TABLE_PAGE_BYTES = 1024 * 1024 };
+uint32_t table_encode(const struct table *table, uint32_t from, uint64_t seq, struct text *to);
+int      table_decode(struct table *table, struct slice page);   /* Adds. -E_CORRUPT, -ENOMEM. */
+
+/* The blob of a segment. -E_CORRUPT: the table does not have it; -E_UNAVAILABLE: its policy is not known. */
+int table_blob(const struct table *table, const struct blob_directory *directory, uint64_t segment, struct blob_ref *ret_blob);
+int blob_of(const struct blob_directory *directory, uint16_t policy, uint8_t k, uint32_t blocks, struct blob_ref *ret_blob);   /* Without its id. */
+
+#endif

@@ -1,0 +1,264 @@
+/* proxy/block/disk/write.c - writing a disk.
+ *
+ * Blocks are copied into a draft, where their final place is, and are acknowledged when the batch with them is on all journals. Parts
+ * of blocks are read, changed and written whole; meanwhile nobody else writes these blocks. */
+#include "base/counter.h"
+#include "proxy/block/disk/private.h"
+#include "storage/device/mutant.h"
+
+COUNTER(disk_writes, "Writes to virtual disks.");
+COUNTER(disk_write_bytes, "Bytes written to virtual disks.");
+COUNTER(disk_writes_waited, "Writes that waited because too much was not packed yet.");
+COUNTER(disk_writes_partial, "Writes that did not consist of whole blocks.");
+
+/* --- Spans. --- */
+
+static bool in_the_way(const struct disk *disk, const struct span *s)
+{
+    if (disk->exclusives == 0 || mutant(MUTANT_DISK_LOCK_SKIPPED))
+        return false;
+    for (const struct span *other = s->prev; other; other = other->prev)
+        if (other->first < s->end && s->first < other->end && (s->exclusive || other->exclusive))
+            return true;
+    return false;
+}
+
+WAITS int span_enter(struct disk *disk, struct span *s)
+{
+    int rc = 0;
+
+    s->next = NULL;
+    s->prev = disk->span_last;
+    *(s->prev ? &s->prev->next : &disk->span_first) = s;
+    disk->span_last = s;
+    disk->exclusives += s->exclusive;
+    while (rc == 0 && in_the_way(disk, s))
+        rc = waitq_wait(&disk->span_q, TASK_FOREVER);
+    if (rc)
+        span_leave(disk, s);
+    return rc;
+}
+
+void span_leave(struct disk *disk, struct span *s)
+{
+    *(s->prev ? &s->prev->next : &disk->span_first) = s->next;
+    *(s->next ? &s->next->prev : &disk->span_last) = s->prev;
+    disk->exclusives -= s->exclusive;
+    if (disk->span_q.first)
+        waitq_wake_all(&disk->span_q);
+}
+
+/* --- What comes, part by part. --- */
+
+void cursor_take(struct cursor *c, uint8_t *to, uint32_t size)
+{
+    while (size > 0) {
+        uint32_t n = c->part->size - c->at < size ? c->part->size - c->at : size;
+
+        memcpy(to, c->part->buf->data + c->part->offset + c->at, n);
+        to += n;
+        size -= n;
+        c->at += n;
+        if (c->at == c->part->size) {
+            c->part++;
+            c->at = 0;
+        }
+    }
+}
+
+/* --- Into a draft. --- */
+
+static bool too_much(const struct disk *disk)
+{
+    return disk->draft_bytes > disk->service->o.limits.pending_bytes || disk->history.size > HISTORY_BYTES_MAX / 2;
+}
+
+WAITS int disk_room(struct disk *disk, struct error *err)
+{
+    int rc = 0;
+
+    if (too_much(disk))
+        counter_inc(disk_writes_waited);
+    while (rc == 0 && !disk->failed && too_much(disk))
+        rc = waitq_wait(&disk->packed_q, TASK_FOREVER);
+    if (disk->failed)
+        rc = disk->failed;
+    return rc ? error_set(err, rc, "the disk can't take more now: %s", error_text(rc)) : 0;
+}
+
+WAITS static int write_some(struct disk *disk, uint64_t first, uint32_t count, struct cursor *data, struct error *err)
+{
+    uint8_t       sums[BATCH_BLOCKS * sizeof(uint32_t)];
+    uint32_t      block;
+    struct batch *b;
+    int           rc = disk_room(disk, err);
+
+    if (rc)
+        return rc;
+    b = batch_get(disk, count, count * sizeof(uint32_t) + RECORD_BYTES_MAX);
+    if (!b)
+        return error_set(err, -ENOMEM, "no memory for a write");
+    block = b->draft->blocks;
+    b->draft->blocks += count;
+    b->blocks += count;
+    for (uint32_t i = 0; i < count; i++) {
+        uint8_t *to = draft_block(b->draft, block + i);
+
+        cursor_take(data, to, BLOCK_BYTES);
+        put_u32le(sums + i * sizeof(uint32_t), block_sum(to));
+    }
+    record_put_at(&b->records, first, count, place_make(b->draft->number, block), sums);
+    return batch_wait(disk, b, err);
+}
+
+WAITS int blocks_write(struct disk *disk, uint64_t first, uint64_t count, struct cursor *data, struct error *err)
+{
+    uint32_t most = disk->service->o.limits.batch_blocks;
+    int      rc = 0;
+
+    while (count > 0 && rc == 0) {
+        uint32_t n = count < most ? (uint32_t)count : most;
+
+        rc = write_some(disk, first, n, data, err);
+        first += n;
+        count -= n;
+    }
+    return rc;
+}
+
+/* --- Parts of a block. --- */
+
+WAITS static int write_part(struct disk *disk, uint64_t block, uint32_t from, uint32_t size, struct cursor *data, struct error *err)
+{
+    struct buf     *whole = buf_new(BLOCK_BYTES);
+    struct buf_part part = { whole, 0, BLOCK_BYTES }, *old;
+    struct cursor   cursor = { .part = &part };
+    struct arena    arena;
+    uint32_t        count;
+    int             rc;
+
+    if (!whole)
+        return error_set(err, -ENOMEM, "no memory for a write");
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    rc = blocks_read(disk, block, 1, KEEP, &arena, &old, &count, err);
+    if (rc == 0) {
+        memcpy(whole->data, old[0].buf->data + old[0].offset, BLOCK_BYTES);
+        buf_unref(old[0].buf);
+        if (data)
+            cursor_take(data, whole->data + from, size);
+        else
+            memset(whole->data + from, 0, size);
+        rc = blocks_write(disk, block, 1, &cursor, err);
+    }
+    buf_unref(whole);
+    arena_done(&arena);
+    return rc;
+}
+
+/* --- The interface. --- */
+
+static int check_write(const struct disk *disk, uint64_t offset, uint64_t size, struct error *err)
+{
+    if (disk->read_only)
+        return error_set(err, -EROFS, "the disk is open for reading only");
+    return disk_range_check(disk, offset, size, err);
+}
+
+/* Whole blocks by 'whole', what is left at both ends by parts. 'data' NULL: zeros. */
+typedef WAITS int (*whole_blocks)(struct disk *disk, uint64_t first, uint64_t count, struct cursor *data, void *ctx, struct error *err);
+
+WAITS static int change(struct disk *disk, uint64_t offset, uint64_t size, struct cursor *data, whole_blocks whole, void *ctx,
+                        struct error *err)
+{
+    uint64_t    first = offset / BLOCK_BYTES, end = offset + size;
+    struct span span = { .first = first, .end = (end + BLOCK_BYTES - 1) / BLOCK_BYTES };
+    uint32_t    head = (uint32_t)(offset % BLOCK_BYTES), n;
+    int         rc;
+
+    span.exclusive = head || end % BLOCK_BYTES;
+    if (span.exclusive)
+        counter_inc(disk_writes_partial);
+    rc = credit_take(&disk->inflight, 1, TASK_FOREVER);
+    if (rc)
+        return error_set(err, rc, "%s", error_text(rc));
+    rc = span_enter(disk, &span);
+    if (rc) {
+        credit_give(&disk->inflight, 1);
+        return error_set(err, rc, "%s", error_text(rc));
+    }
+    if (disk->failed)   /* While it waited for its turn: reading what a newer writer has deleted would take READ_MS each time. */
+        rc = error_set(err, disk->failed, "the disk is not usable any more: %s", error_text(disk->failed));
+    if (rc == 0 && head) {
+        n = BLOCK_BYTES - head < size ? BLOCK_BYTES - head : (uint32_t)size;
+        rc = write_part(disk, first++, head, n, data, err);
+        size -= n;
+    }
+    if (rc == 0 && size >= BLOCK_BYTES) {
+        rc = whole(disk, first, size / BLOCK_BYTES, data, ctx, err);
+        first += size / BLOCK_BYTES;
+        size %= BLOCK_BYTES;
+    }
+    if (rc == 0 && size > 0)
+        rc = write_part(disk, first, 0, (uint32_t)size, data, err);
+    span_leave(disk, &span);
+    credit_give(&disk->inflight, 1);
+    return rc;
+}
+
+WAITS static int write_whole(struct disk *disk, uint64_t first, uint64_t count, struct cursor *data, void *ctx, struct error *err)
+{
+    int rc = 0;
+
+    (void)ctx;
+    while (count >= disk->service->o.limits.direct_blocks && rc == 0) {
+        uint32_t n = count < DIRECT_BLOCKS_MAX ? (uint32_t)count : DIRECT_BLOCKS_MAX;
+
+        rc = direct_write(disk, first, n, data, err);
+        first += n;
+        count -= n;
+    }
+    return rc || count == 0 ? rc : blocks_write(disk, first, count, data, err);
+}
+
+WAITS int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *parts, uint32_t count, struct error *err)
+{
+    struct cursor data = { .part = parts };
+    uint64_t      size = 0;
+    int           rc;
+
+    for (uint32_t i = 0; i < count; i++)
+        size += parts[i].size;
+    rc = check_write(disk, offset, size, err);
+    if (rc == 0 && size > DISK_REQUEST_MAX)
+        rc = error_set(err, -E_LIMIT, "more than %d bytes in one write", DISK_REQUEST_MAX);
+    if (rc == 0)
+        rc = change(disk, offset, size, &data, write_whole, NULL, err);
+    if (rc)
+        return rc;
+    counter_inc(disk_writes);
+    counter_add(disk_write_bytes, size);
+    return 0;
+}
+
+WAITS static int zero_whole(struct disk *disk, uint64_t first, uint64_t count, struct cursor *data, void *ctx, struct error *err)
+{
+    struct batch *b;
+    int           rc = disk_room(disk, err);
+
+    (void)data;
+    if (rc)
+        return rc;
+    b = batch_get(disk, 0, RECORD_BYTES_MAX);
+    if (!b)
+        return error_set(err, -ENOMEM, "no memory for a write");
+    record_put_zero(&b->records, first, count, *(const uint64_t *)ctx);
+    return batch_wait(disk, b, err);
+}
+
+WAITS int disk_zero(struct disk *disk, uint64_t offset, uint64_t size, bool keep_allocated, struct error *err)
+{
+    uint64_t place = keep_allocated ? PLACE_ZERO : PLACE_HOLE;
+    int      rc = check_write(disk, offset, size, err);
+
+    return rc ? rc : change(disk, offset, size, NULL, zero_whole, &place, err);
+}
