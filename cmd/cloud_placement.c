@@ -1,6 +1,6 @@
 /* cmd/cloud_placement.c - the placement service of a process with the proxy role. */
 #include "cmd/cloud_private.h"
-#include "compute/server/placement/placement.h"
+#include "compute/placement/placement.h"
 
 int cloud_placement_start(struct cloud *cloud, struct error *err)
 {

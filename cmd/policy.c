@@ -10,7 +10,7 @@
 #include "compute/image/glance.h"
 #include "compute/network/neutron.h"
 #include "compute/server/nova.h"
-#include "compute/server/placement/placement.h"
+#include "compute/placement/placement.h"
 #include "identity/policy.h"
 #include "proxy/block/api/cinder.h"
 #include "proxy/rest/rest.h"

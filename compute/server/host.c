@@ -2,7 +2,7 @@
 #include "compute/server/host.h"
 
 #include "base/text.h"
-#include "compute/server/placement/claim.h"
+#include "compute/placement/claim.h"
 
 const struct mirror_record *host_by_id(const struct rest_call *call, const char *id)
 {

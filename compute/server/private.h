@@ -5,7 +5,7 @@
 #define COMPUTE_SERVER_PRIVATE_H
 
 #include "compute/server/nova.h"
-#include "compute/server/placement/placement.h"
+#include "compute/placement/placement.h"
 #include "control/agent.h"
 #include "proto/server.pb-c.h"
 

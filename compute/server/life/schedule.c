@@ -3,7 +3,7 @@
 
 #include "base/text.h"
 #include "compute/server/life/life.h"
-#include "compute/server/placement/claim.h"
+#include "compute/placement/claim.h"
 
 struct option {
     const Rs__NovaHost          *host;

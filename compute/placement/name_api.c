@@ -1,5 +1,5 @@
-/* compute/server/placement/name_api.c - traits and resource classes: the standard ones, and those that users add ("CUSTOM_..."). */
-#include "compute/server/placement/private.h"
+/* compute/placement/name_api.c - traits and resource classes: the standard ones, and those that users add ("CUSTOM_..."). */
+#include "compute/placement/private.h"
 
 static int64_t made_at(const struct rest_call *call, bool trait, const char *name)
 {

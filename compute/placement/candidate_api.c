@@ -1,8 +1,8 @@
-/* compute/server/placement/candidate_api.c - GET /allocation_candidates: a query with groups of wishes, and the ways to fulfil them. */
+/* compute/placement/candidate_api.c - GET /allocation_candidates: a query with groups of wishes, and the ways to fulfil them. */
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "compute/server/placement/candidate.h"
+#include "compute/placement/candidate.h"
 
 /* --- The query. --- */
 

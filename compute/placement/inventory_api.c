@@ -1,5 +1,5 @@
-/* compute/server/placement/inventory_api.c - what providers have of each resource class, and what is used of it. */
-#include "compute/server/placement/private.h"
+/* compute/placement/inventory_api.c - what providers have of each resource class, and what is used of it. */
+#include "compute/placement/private.h"
 
 #define NAME "placement:resource_providers:inventories:"
 

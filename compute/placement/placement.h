@@ -1,4 +1,4 @@
-/* compute/server/placement/placement.h - the placement service (OpenStack's API of that name), and how the scheduler takes resources.
+/* compute/placement/placement.h - the placement service (OpenStack's API of that name), and how the scheduler takes resources.
  *
  * Its records are below the server service's prefix, so that one transaction gives a server its host and takes the host's resources. */
 #ifndef COMPUTE_SERVER_PLACEMENT_PLACEMENT_H

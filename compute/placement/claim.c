@@ -1,8 +1,8 @@
-/* compute/server/placement/claim.c - taking resources of providers, and giving them back; see claim.h and placement.h.
+/* compute/placement/claim.c - taking resources of providers, and giving them back; see claim.h and placement.h.
  *
  * A provider's record has the sums of what consumers have of it. Both records change in one transaction, on the condition that the
  * provider is as it was read: of two that would take the last of it, the second finds it changed and judges anew. */
-#include "compute/server/placement/claim.h"
+#include "compute/placement/claim.h"
 
 #include <math.h>
 

@@ -1,8 +1,8 @@
-/* compute/server/placement/private.h - what the files of the placement service share; nobody else includes it. */
+/* compute/placement/private.h - what the files of the placement service share; nobody else includes it. */
 #ifndef COMPUTE_SERVER_PLACEMENT_PRIVATE_H
 #define COMPUTE_SERVER_PLACEMENT_PRIVATE_H
 
-#include "compute/server/placement/claim.h"
+#include "compute/placement/claim.h"
 #include "proxy/rest/rest.h"
 
 enum placement_kind { PROVIDER = REST_KINDS, CONSUMER, CLASS, TRAIT, PLACEMENT_KINDS };

@@ -1,9 +1,9 @@
-/* compute/server/placement/claim.h - what consumers have of providers, changed in a transaction: the one way in which that happens,
+/* compute/placement/claim.h - what consumers have of providers, changed in a transaction: the one way in which that happens,
  * for the scheduler (placement.h) and for the API. */
 #ifndef COMPUTE_SERVER_PLACEMENT_CLAIM_H
 #define COMPUTE_SERVER_PLACEMENT_CLAIM_H
 
-#include "compute/server/placement/placement.h"
+#include "compute/placement/placement.h"
 
 /* Of one provider, by class; NULL: it has none. */
 const Rs__PlacementInventory *placement_inventory(const Rs__PlacementProvider *provider, const char *resource_class);

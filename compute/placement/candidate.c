@@ -1,5 +1,5 @@
-/* compute/server/placement/candidate.c - the search; see candidate.h. Tree by tree, a provider is tried for each slot, and given up as soon as it does not fit. */
-#include "compute/server/placement/candidate.h"
+/* compute/placement/candidate.c - the search; see candidate.h. Tree by tree, a provider is tried for each slot, and given up as soon as it does not fit. */
+#include "compute/placement/candidate.h"
 
 #include <stdlib.h>
 

@@ -1,11 +1,11 @@
-/* tests/compute/server/placement/claim_test.c - resources of hosts are taken and given back, on a real control store. */
+/* tests/compute/placement/claim_test.c - resources of hosts are taken and given back, on a real control store. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/env_kernel.h"
 #include "base/log.h"
-#include "compute/server/placement/claim.h"
+#include "compute/placement/claim.h"
 #include "tests/lib/test.h"
 
 enum { PROVIDER, CONSUMER, KINDS };

@@ -1,8 +1,8 @@
-/* compute/server/placement/names.c - names of traits and resource classes: the standard ones, as OpenStack's services agreed on them, and those that
+/* compute/placement/names.c - names of traits and resource classes: the standard ones, as OpenStack's services agreed on them, and those that
  * users have added. */
 #include <stdlib.h>
 
-#include "compute/server/placement/private.h"
+#include "compute/placement/private.h"
 
 static const char *const classes[] = {
     "VCPU", "MEMORY_MB", "DISK_GB", "PCI_DEVICE", "SRIOV_NET_VF", "NUMA_SOCKET", "NUMA_CORE", "NUMA_THREAD", "NUMA_MEMORY_MB", "IPV4_ADDRESS", "VGPU",

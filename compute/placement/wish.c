@@ -1,8 +1,8 @@
-/* compute/server/placement/wish.c - what a query asks of providers: resources, traits, aggregates. */
+/* compute/placement/wish.c - what a query asks of providers: resources, traits, aggregates. */
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "compute/server/placement/private.h"
+#include "compute/placement/private.h"
 
 static struct slice until(struct slice *text, char c)
 {

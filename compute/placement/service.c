@@ -1,7 +1,7 @@
-/* compute/server/placement/service.c - the placement service's tables, its errors, its beginning and end. */
+/* compute/placement/service.c - the placement service's tables, its errors, its beginning and end. */
 #include <stdlib.h>
 
-#include "compute/server/placement/private.h"
+#include "compute/placement/private.h"
 
 static const struct mirror_kind kinds[PLACEMENT_KINDS] = {
     REST_OWN_KINDS,

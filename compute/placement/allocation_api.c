@@ -1,5 +1,5 @@
-/* compute/server/placement/allocation_api.c - what consumers (servers, migrations) have of providers; and the reshaper, which moves inventories with it. */
-#include "compute/server/placement/private.h"
+/* compute/placement/allocation_api.c - what consumers (servers, migrations) have of providers; and the reshaper, which moves inventories with it. */
+#include "compute/placement/private.h"
 
 #define NOBODY "00000000-0000-0000-0000-000000000000"   /* Project and user of old clients, which name none. */
 

@@ -1,5 +1,5 @@
-/* compute/server/placement/provider_api.c - resource providers: trees of what can give resources, with their traits and aggregates. */
-#include "compute/server/placement/private.h"
+/* compute/placement/provider_api.c - resource providers: trees of what can give resources, with their traits and aggregates. */
+#include "compute/placement/private.h"
 
 #define GATE "providers"   /* Whoever makes or names one passes it, so that names are unique. */
 #define NAME "placement:resource_providers:"

@@ -1,11 +1,11 @@
-/* compute/server/placement/candidate.h - ways to satisfy a request for resources: which providers would give what.
+/* compute/placement/candidate.h - ways to satisfy a request for resources: which providers would give what.
  *
  * A request has groups. One without a suffix may be satisfied by several providers of a tree; each other one by a single provider. A tree may use what
  * providers with the trait MISC_SHARES_VIA_AGGREGATE have, when one of its providers is in an aggregate with them. */
 #ifndef COMPUTE_SERVER_PLACEMENT_CANDIDATE_H
 #define COMPUTE_SERVER_PLACEMENT_CANDIDATE_H
 
-#include "compute/server/placement/private.h"
+#include "compute/placement/private.h"
 
 enum {
     CANDIDATE_GROUPS_MAX = 32,
