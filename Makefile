@@ -169,7 +169,7 @@ sim: all
 ## sim-mutants: the simulator must find each deliberately broken variant
 sim-mutants:
 	$(Q)$(MAKE) --no-print-directory -j$(J) $(B)/mutants/ringstack
-	$(Q)tests/sim/mutants $(B)/mutants/ringstack
+	$(Q)tests/tools/sim/mutants $(B)/mutants/ringstack
 
 ## model: check the row protocol's Promela models with SPIN
 model:

@@ -1,7 +1,7 @@
 /* base/env.h - the only door to time, randomness, disk, network and threads.
  *
  * Two implementations: the kernel (base/env_kernel.c, libuv and a worker pool)
- * and the simulator (sim/env_sim.c). One env is one node: its tasks are in
+ * and the simulator (tools/sim/env_sim.c). One env is one node: its tasks are in
  * env->group, its files below its own root. All calls on the scheduler's thread.
  *
  * After env is "dead" (simulated kill, or shutdown) every call fails with

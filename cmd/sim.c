@@ -21,7 +21,7 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "cmd/commands.h"
-#include "sim/scenario.h"
+#include "tools/sim/scenario.h"
 #include "storage/device/mutant.h"
 
 enum {

@@ -2,7 +2,7 @@
  *
  * The truth lies in journals and volume files; the map may forget. Contract,
  * kept by RocksDB without WAL (storage/device/kv_rocks.c) and by the simulator
- * (sim/kv_sim.c): batches are atomic and ordered; after a crash the content is
+ * (tools/sim/kv_sim.c): batches are atomic and ordered; after a crash the content is
  * that of some prefix of the batches written, at least up to the last completed
  * kv_flush(). Readers see every batch whose kv_write() was called before. */
 #ifndef STORAGE_KV_H

@@ -12,9 +12,9 @@
 #include "base/log.h"
 #include "base/rpc.h"
 #include "control/store.h"
-#include "sim/env_sim.h"
-#include "sim/kv_sim.h"
-#include "sim/net_sim.h"
+#include "tools/sim/env_sim.h"
+#include "tools/sim/kv_sim.h"
+#include "tools/sim/net_sim.h"
 #include "tests/lib/test.h"
 
 enum {

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "sim/kv_sim.h"
+#include "tools/sim/kv_sim.h"
 #include "tests/lib/test.h"
 
 enum { DISK_BYTES = 64 * 1024 * 1024, WAIT_S = 600 };

@@ -3,7 +3,7 @@
 #define TESTS_LIB_FAKE_WORLD_H
 
 #include "compute/server/life/life.h"
-#include "sim/env_sim.h"
+#include "tools/sim/env_sim.h"
 #include "tests/lib/fake_host.h"
 
 #define SERVER_ID(n) "00000000-0000-4000-8000-00000000000" #n

@@ -1,0 +1,91 @@
+/* tests/tools/sim/scenario_test.c - a few seeds of every scenario, and that a seed is a
+ * run: the same trace twice. `ringstack sim --count N` explores. */
+#include "tools/sim/scenario.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "tests/lib/test.h"
+
+enum { SEEDS = 6 };
+
+static void drop_line(void *arg, enum log_level level, const char *line)
+{
+    (void)arg;
+    (void)level;
+    (void)line;
+}
+
+static void scenario__few_seeds_of_each_pass(void **state)
+{
+    struct sim_result result;
+
+    (void)state;
+    for (uint32_t s = 0; s < scenarios_count; s++) {
+        uint64_t ok = 0;
+
+        for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+            scenario_run(&scenarios[s], seed, scenarios[s].steps, false, &result);
+            if (result.failed)
+                fail_msg("%s\n  replay: ringstack sim --scenario %s --seed %llu --verbose", result.failure,
+                         scenarios[s].name, (unsigned long long)seed);
+            ok += result.ok;
+        }
+        /* Refusing all is no success; a step of the S3 scenarios is many calls, of which one counts. */
+        uint64_t wanted = scenarios[s].steps * SEEDS / (strncmp(scenarios[s].name, "s3-", 3) == 0 ? 12 : 4);
+        assert_true(ok > wanted);
+    }
+}
+
+/* Each has found a bug that few seeds find. */
+static void scenario__seeds_that_failed_once(void **state)
+{
+    static const struct { const char *scenario; uint64_t seed; } seeds[] = {
+        { "disks", 1000899 },   /* A clone let go of its parent while a snapshot of it was on its way. */
+        { "disks", 4000796 },   /* A journal was named again, and what a dead writer had left there came back. */
+        { "disks", 5001671 },   /* A checkpoint overtook the index that was about to be named. */
+        { "disks-damage", 10328 },   /* The deletion of a last clone was repeated, and left the deleted parent's rows. */
+        { "disks-together", 70012 },   /* An index was in the first segment of a group that no batch had named yet, ... */
+        { "disks-together", 70716 },   /* ... and could not be read. */
+        { "set-dpr", 70347 },   /* A write was said to be nowhere; a device that was still opening took its duplicate. */
+        { "rows-r", 241 },      /* A row came to a shard while a device gave that up, and was not counted any more. */
+    };
+    struct sim_result result;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof seeds / sizeof seeds[0]; i++) {
+        const struct scenario *s = scenario_find(seeds[i].scenario);
+
+        scenario_run(s, seeds[i].seed, s->steps, false, &result);
+        if (result.failed)
+            fail_msg("%s seed %llu: %s", s->name, (unsigned long long)seeds[i].seed, result.failure);
+    }
+}
+
+static void scenario__same_seed_same_trace(void **state)
+{
+    struct sim_result first, second, other;
+
+    (void)state;
+    for (uint32_t s = 0; s < scenarios_count; s++) {
+        scenario_run(&scenarios[s], 77, 60, false, &first);
+        scenario_run(&scenarios[s], 77, 60, false, &second);
+        scenario_run(&scenarios[s], 78, 60, false, &other);
+        assert_true(first.trace == second.trace);
+        assert_int_equal(first.frames, second.frames);
+        assert_true(first.trace != other.trace);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(scenario__few_seeds_of_each_pass),
+        cmocka_unit_test(scenario__seeds_that_failed_once),
+        cmocka_unit_test(scenario__same_seed_same_trace),
+    };
+
+    log_set_sink(drop_line, NULL);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

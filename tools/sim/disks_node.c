@@ -1,0 +1,86 @@
+/* tools/sim/disks_node.c - virtual disks in a simulated node. */
+#include "tools/sim/disks.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "proto/blob.pb-c.h"
+
+enum { ASK_MS = 1000, ANSWER_MS = 2000 };
+
+static const struct ring *index_ring(void *ctx, uint8_t replicas)
+{
+    const struct life *life = ctx;
+
+    return replicas == 3 ? life->node->cluster->index3 : replicas == 5 ? life->node->cluster->index5 : NULL;
+}
+
+/* --- Which devices answer: the same as a real process does. --- */
+
+struct watch {
+    struct life *life;
+    uint32_t     node;
+};
+
+WAITS static bool answers(const struct watch *w)
+{
+    struct rpc_message *request = rpc_message_new(), *reply = NULL;
+    Rs__DeviceStatus   *head = request ? arena_new(&request->arena, Rs__DeviceStatus) : NULL;
+    bool                up = false;
+
+    assert(head);
+    rs__device_status__init(head);
+    head->device = w->node;
+    request->head = &head->base;
+    if (rpc_call(w->life->rpc, w->node, METHOD_DEVICE_STATUS, 0, request, env_now(&w->life->env.env) + ANSWER_MS * NS_PER_MS, &reply, NULL) == 0)
+        up = reply && reply->head && ((const Rs__DeviceStatusReply *)reply->head)->state == DEVICE_IN_SERVICE;
+    rpc_message_unref(request);
+    rpc_message_unref(reply);
+    return up;
+}
+
+WAITS static void watch_task(void *arg)
+{
+    struct watch w = *(struct watch *)arg;
+
+    free(arg);
+    do
+        w.life->away[w.node] = !answers(&w);
+    while (task_sleep(ASK_MS * NS_PER_MS) == 0);
+}
+
+static void watch(struct life *life)
+{
+    for (uint32_t i = 1; i <= life->node->cluster->options.nodes; i++) {
+        struct watch *w = malloc(sizeof *w);
+
+        assert(w);
+        *w = (struct watch) { life, i };
+        if (i == life->node->id || env_spawn(&life->env.env, "watch", watch_task, w))
+            free(w);
+    }
+}
+
+/* --- The service. --- */
+
+void disks_start(struct life *life)
+{
+    struct cluster             *cluster = life->node->cluster;
+    struct disk_service_options options;
+    struct error                err;
+
+    if (!cluster->options.disks)
+        return;
+    options = (struct disk_service_options) {
+        .env = &life->env.env, .rpc = life->rpc, .hlc = &life->hlc, .rows = life->rows, .blobs = life->blobs,
+        .directory = life->directory, .index_ring = index_ring, .index_ring_ctx = life, .limits = cluster->disk_limits,
+    };
+    watch(life);
+    if (disk_service_new(&options, &life->disks, &err) < 0)
+        sim_fail(&cluster->sim, "node %u: virtual disks do not start: %s", life->node->id, err.text);
+}
+
+WAITS void disks_stop(struct life *life)
+{
+    life->disks = disk_service_free(life->disks);
+}

@@ -1,0 +1,15 @@
+/* tools/sim/rows.h - the registers workload, straight on the row client. */
+#ifndef SIM_ROWS_H
+#define SIM_ROWS_H
+
+#include "tools/sim/scenario.h"
+
+WAITS void rows_step(struct run *run, struct life *life, uint32_t client);
+/* Jepsen's grow-only set: each key is written once, and all are listed now and then. So no later write hides one that was lost, and few reads
+ * repair it. Wants as many keys as steps. */
+WAITS void rows_set_step(struct run *run, struct life *life, uint32_t client);
+/* Writes a configuration for their shard, without which it is never divided. */
+WAITS int  rows_prepare(struct run *run, struct life *life);
+WAITS int  rows_verify(struct run *run, struct life *life, uint32_t key);
+
+#endif

@@ -1,0 +1,290 @@
+/* tools/sim/scenarios.c - the table of scenarios. */
+#include "tools/sim/containers_workload.h"
+#include "tools/sim/control_workload.h"
+#include "tools/sim/disks.h"
+#include "tools/sim/motion.h"
+#include "tools/sim/objects_workload.h"
+#include "tools/sim/rows.h"
+#include "tools/sim/s3_uploads.h"
+#include "tools/sim/s3_versions.h"
+
+#define ROW_NODES(n, replicas)                                                                     \
+    .nodes = (n), .row_replicas = (replicas), .disk_bytes = 64 * 1024 * 1024,                      \
+    .journal_segment_bytes = 256 * 1024, .journal_segments = 3, .volume_bytes = 1024 * 1024, .gc_ms = 100
+
+#define OBJECT_NODES(n)                                                                            \
+    .nodes = (n), .row_replicas = 3, .objects = true, .disk_bytes = 256 * 1024 * 1024,             \
+    .journal_segment_bytes = 512 * 1024, .journal_segments = 3, .volume_bytes = 8 * 1024 * 1024
+
+#define OBJECTS { OBJECT_NODES(6), .gc_ms = 250 }
+
+/* More devices than a blob has fragments, so that there are handoffs, and rings to change. */
+#define HEALING { OBJECT_NODES(8), .gc_ms = 250, .scrub_s = 20, .grows = true }
+
+/* Tombstones are kept longer than a step of a change takes, as they are outside of the simulator. */
+#define S3_OBJECTS { OBJECT_NODES(6), .gc_ms = 250, .purge_ms = 20000 }
+
+#define DISKS(n)                                                                                   \
+    { .nodes = (n), .row_replicas = 5, .objects = true, .disks = true, .disk_bytes = 256 * 1024 * 1024, \
+      .journal_segment_bytes = 512 * 1024, .journal_segments = 3, .volume_bytes = 8 * 1024 * 1024, .gc_ms = 250, \
+      .purge_ms = 20000 }
+
+#define ROWS { ROW_NODES(4, 3) }
+
+/* The index ring changes all the time. */
+#define ROWS_MOVE(n, replicas) { ROW_NODES(n, replicas), .moves_ms = 100 }
+
+/* Every piece has two or three rows, so that they move all the time. */
+#define ROWS_PIECES { ROW_NODES(6, 3), .piece_rows = 2 }
+
+const struct scenario scenarios[] = {
+    {
+        .name = "rows-calm", .summary = "registers on 3 replicas; only the network misbehaves",
+        .options = ROWS, .faults = FAULT_PARTITION | FAULT_BREAK,
+        .keys = 3, .clients = 2, .steps = 250, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-crash", .summary = "registers; kills, power cuts, blackouts, slow disks, partitions",
+        .options = ROWS,
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 3, .clients = 2, .steps = 250, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-clock", .summary = "registers; clocks jump and drift, nodes are killed",
+        .options = ROWS, .faults = FAULT_CLOCK | FAULT_KILL | FAULT_PARTITION,
+        .keys = 3, .clients = 2, .steps = 250, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-disk", .summary = "registers; failing syncs on one node, full and slow disks, power cuts",
+        .options = ROWS,
+        .faults = FAULT_SYNC | FAULT_FULL | FAULT_SLOW_DISK | FAULT_POWER | FAULT_KILL,
+        .keys = 3, .clients = 2, .steps = 250, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-5", .summary = "registers on 5 replicas; every fault",
+        .options = { ROW_NODES(6, 5) },
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK |
+                  FAULT_CLOCK | FAULT_SYNC | FAULT_FULL,
+        .keys = 3, .clients = 1, .steps = 200, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-purge", .summary = "registers, many deletes; tombstones are purged while nodes come and go",
+        .options = ROWS, .faults = FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 4, .clients = 1, .steps = 200, .think_ms = 400, .deletes = true, .step = rows_step,
+        .verify = rows_verify,
+    },
+    {
+        .name = "rows-p", .summary = "registers in a network that is cut",
+        .options = ROWS, .faults = FAULT_PARTITION | FAULT_BREAK,
+        .keys = 3, .clients = 2, .steps = 250, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-cp", .summary = "registers; clocks jump and drift, the network is cut",
+        .options = ROWS, .faults = FAULT_CLOCK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 3, .clients = 2, .steps = 250, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-r", .summary = "registers whose replicas move all the time; only the network misbehaves",
+        .options = ROWS_MOVE(5, 3), .faults = FAULT_BREAK,
+        .keys = 3, .clients = 2, .steps = 400, .think_ms = 150, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-pr", .summary = "registers whose replicas move, in a network that is cut",
+        .options = ROWS_MOVE(5, 3), .faults = FAULT_PARTITION | FAULT_BREAK,
+        .keys = 3, .clients = 2, .steps = 400, .think_ms = 150, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-cpr", .summary = "registers whose replicas move; clocks jump and drift, the network is cut",
+        .options = ROWS_MOVE(5, 3), .faults = FAULT_CLOCK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 3, .clients = 2, .steps = 400, .think_ms = 150, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-dpr", .summary = "registers whose replicas move; kills, power cuts, blackouts, slow disks, partitions",
+        .options = ROWS_MOVE(5, 3),
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 3, .clients = 2, .steps = 400, .think_ms = 150, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-dpr-5", .summary = "the same with 5 replicas and many deletes",
+        .options = ROWS_MOVE(7, 5),
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
+        .keys = 3, .clients = 1, .steps = 300, .think_ms = 150, .deletes = true, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "set-cpr", .summary = "a set that only grows, whose replicas move; clocks jump and drift, the network is cut",
+        .options = ROWS_MOVE(5, 3), .faults = FAULT_CLOCK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 200, .clients = 2, .steps = 200, .think_ms = 300, .step = rows_set_step, .verify = rows_verify,
+    },
+    {
+        .name = "set-dpr", .summary = "the same set; kills, power cuts, blackouts, slow disks, partitions",
+        .options = ROWS_MOVE(5, 3),
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 200, .clients = 2, .steps = 200, .think_ms = 300, .step = rows_set_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-grow", .summary = "registers whose ring gets more partitions while their replicas move; kills, power cuts, partitions",
+        .options = { ROW_NODES(6, 3), .moves_ms = 100, .grows = true },
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK,
+        .calm = 2, .keys = 3, .clients = 1, .steps = 300, .think_ms = 300, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-pieces", .summary = "registers of a shard that is divided and joined again; only the network misbehaves",
+        .options = ROWS_PIECES, .faults = FAULT_PARTITION | FAULT_BREAK,
+        .keys = 7, .clients = 2, .steps = 400, .think_ms = 100, .deletes = true, .step = rows_step, .prepare = rows_prepare, .verify = rows_verify,
+    },
+    {
+        .name = "rows-pieces-crash", .summary = "the same; kills, power cuts, blackouts, slow disks, partitions, clocks",
+        .options = ROWS_PIECES,
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
+        .keys = 7, .clients = 2, .steps = 400, .think_ms = 100, .step = rows_step, .prepare = rows_prepare, .verify = rows_verify,
+    },
+    {
+        .name = "rows-pieces-r", .summary = "the same, while the replicas of each piece move, too",
+        .options = { ROW_NODES(6, 3), .piece_rows = 2, .moves_ms = 400 },
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 7, .clients = 2, .steps = 300, .think_ms = 200, .deletes = true, .step = rows_step, .prepare = rows_prepare, .verify = rows_verify,
+    },
+    {
+        .name = "rows-pieces-load", .summary = "the same; any replica divides what is busy",
+        .options = { ROW_NODES(6, 3), .piece_rows = 100, .piece_requests_s = 4 },
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .calm = 2, .keys = 7, .clients = 2, .steps = 400, .think_ms = 600, .step = rows_step, .prepare = rows_prepare, .verify = rows_verify,
+    },
+    {
+        .name = "control", .summary = "keys of the control store; its node is killed, its disk loses power, its clients are cut off",
+        .options = { .nodes = 3, .row_replicas = 3, .control = true, .disk_bytes = 64 * 1024 * 1024,
+                     .journal_segment_bytes = 256 * 1024, .journal_segments = 3, .volume_bytes = 1024 * 1024 },
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
+        .keys = 4, .clients = 2, .steps = 250, .step = control_step, .verify = control_verify,
+    },
+    {
+        .name = "containers", .summary = "containers made, filled, emptied and deleted at once from every node",
+        .options = OBJECTS,
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
+        .keys = 2, .clients = 1, .steps = 150, .step = containers_step, .prepare = containers_prepare,
+        .verify = containers_verify,
+    },
+    {
+        .name = "objects-calm", .summary = "objects of edge sizes in both policies; only the network misbehaves",
+        .options = OBJECTS, .faults = FAULT_PARTITION | FAULT_BREAK,
+        .keys = 6, .clients = 1, .steps = 80, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .free_workload = objects_free,
+    },
+    {
+        .name = "objects-crash", .summary = "objects; kills, power cuts, blackouts, slow disks, partitions",
+        .options = OBJECTS,
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 6, .clients = 1, .steps = 80, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .free_workload = objects_free,
+    },
+    {
+        .name = "objects-disk", .summary = "objects; failing syncs, lost and rotten sectors on one node, full disks",
+        .options = OBJECTS,
+        .faults = FAULT_SYNC | FAULT_ROT | FAULT_FULL | FAULT_SLOW_DISK | FAULT_POWER | FAULT_KILL | FAULT_CLOCK,
+        .keys = 6, .clients = 1, .steps = 80, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .free_workload = objects_free,
+    },
+    {
+        .name = "objects-orphans", .summary = "objects; writers die at any moment: what no row names goes, and nothing else",
+        .options = OBJECTS, .faults = FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
+        .keys = 6, .clients = 2, .steps = 80, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .orphans = objects_orphans, .free_workload = objects_free,
+    },
+    {
+        .name = "objects-cut", .summary = "objects, while the network is cut in two for long: nobody takes for garbage what he can't see",
+        .options = OBJECTS, .faults = FAULT_PARTITION,
+        .calm = 3, .keys = 6, .clients = 1, .steps = 80, .think_ms = 4000, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .orphans = objects_orphans, .free_workload = objects_free,
+    },
+    {
+        .name = "objects-heal", .summary = "objects; one device rots and loses all blobs again and again, rings change: all fragments come back to their places",
+        .options = HEALING,
+        .faults = FAULT_LOSS | FAULT_RING | FAULT_ROT | FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .calm = 2, .keys = 8, .clients = 1, .steps = 120, .think_ms = 400, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .orphans = objects_orphans, .unwhole = motion_unwhole, .free_workload = objects_free,
+    },
+    {
+        .name = "objects-single", .summary = "objects in one copy follow rings that nodes learn of late: no other copy hides one that is dropped too soon",
+        .options = { OBJECT_NODES(4), .policies = { "replicated-1" }, .gc_ms = 50 },
+        .faults = FAULT_RING | FAULT_SLOW_DISK | FAULT_BREAK,
+        .calm = 2, .keys = 24, .clients = 1, .steps = 80, .think_ms = 3000, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .unwhole = motion_unwhole, .free_workload = objects_free,
+    },
+    {
+        .name = "objects-single-cut", .summary = "objects in one copy, on a device that is cut off from their rows",
+        .options = { OBJECT_NODES(8), .policies = { "replicated-1" }, .gc_ms = 50 }, .faults = FAULT_PARTITION,
+        .calm = 4, .keys = 12, .clients = 1, .steps = 60, .think_ms = 8000, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .free_workload = objects_free,
+    },
+    {
+        .name = "objects-regions", .summary = "objects are written in one of two regions and reach the other later; kills, power cuts, partitions, rings change",
+        .options = { OBJECT_NODES(8), .regions = 2, .policies = { "replicated-3-async", "ec-2-2-async" }, .gc_ms = 250 },
+        .faults = FAULT_RING | FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .calm = 2, .keys = 8, .clients = 1, .steps = 100, .think_ms = 400, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .orphans = objects_orphans, .unwhole = motion_unwhole, .free_workload = objects_free,
+    },
+    {
+        .name = "objects-pieces", .summary = "objects, while the rows of their containers are divided and joined again",
+        .options = { OBJECT_NODES(6), .gc_ms = 250, .piece_rows = 2 },
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 10, .clients = 1, .steps = 100, .think_ms = 300, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .orphans = objects_orphans, .free_workload = objects_free,
+    },
+    {
+        .name = "s3-pieces", .summary = "versions and their marks, while the rows of their container are divided",
+        .options = { OBJECT_NODES(6), .gc_ms = 250, .purge_ms = 20000, .piece_rows = 1 },
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 3, .clients = 1, .steps = 200, .step = s3_versions_step, .prepare = s3_versions_prepare,
+        .verify = s3_versions_verify, .orphans = s3_versions_strays, .free_workload = s3_versions_free,
+    },
+    {
+        .name = "s3-uploads", .summary = "multipart uploads: every pair of calls crosses and is repeated; kills, power cuts, partitions",
+        .options = S3_OBJECTS,
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 4, .clients = 1, .steps = 150, .step = s3_uploads_step, .prepare = s3_uploads_prepare,
+        .verify = s3_uploads_verify, .orphans = s3_uploads_strays, .free_workload = s3_uploads_free,
+    },
+    {
+        .name = "s3-copies", .summary = "objects copied onto others and themselves, overwritten, deleted and collected",
+        .options = S3_OBJECTS,
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 4, .clients = 1, .steps = 120, .step = s3_copies_step, .prepare = s3_uploads_prepare,
+        .verify = s3_uploads_verify, .orphans = s3_uploads_strays, .free_workload = s3_uploads_free,
+    },
+    {
+        .name = "s3-versions", .summary = "versions made, read, marked, listed and deleted while versioning is switched",
+        .options = S3_OBJECTS,
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .keys = 2, .clients = 1, .steps = 200, .step = s3_versions_step, .prepare = s3_versions_prepare,
+        .verify = s3_versions_verify, .orphans = s3_versions_strays, .free_workload = s3_versions_free,
+    },
+    {
+        .name = "disks", .summary = "virtual disks: writes that meet, snapshots, clones, reverts; kills, power cuts, partitions",
+        .options = DISKS(6),
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .calm = 3, .keys = DISKS_MAX, .clients = 2, .steps = 150, .step = disks_step, .prepare = disks_prepare,
+        .verify = disks_verify, .orphans = disks_leftovers, .free_workload = disks_free,
+    },
+    {
+        .name = "disks-handover", .summary = "virtual disks that move from node to node; the old one may not know and go on",
+        .options = DISKS(6),
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
+        .calm = 3, .keys = DISKS_MAX, .clients = 2, .steps = 150, .step = disks_handover_step, .prepare = disks_prepare,
+        .verify = disks_verify, .orphans = disks_leftovers, .free_workload = disks_free,
+    },
+    {
+        .name = "disks-together", .summary = "virtual disks whose snapshots are of one moment, while writes go from disk to disk",
+        .options = DISKS(6),
+        .faults = FAULT_SLOW_DISK,
+        .calm = 3, .keys = DISKS_MAX, .clients = 2, .steps = 40, .step = disks_together_step, .prepare = disks_prepare,
+        .verify = disks_verify, .orphans = disks_leftovers, .free_workload = disks_free,
+    },
+    {
+        .name = "disks-damage", .summary = "virtual disks; failing syncs, lost and rotten sectors on one node, full devices",
+        .options = DISKS(6),
+        .faults = FAULT_SYNC | FAULT_ROT | FAULT_FULL | FAULT_SLOW_DISK | FAULT_POWER | FAULT_KILL,
+        .calm = 3, .keys = DISKS_MAX, .clients = 2, .steps = 150, .step = disks_step, .prepare = disks_prepare,
+        .verify = disks_verify, .orphans = disks_leftovers, .free_workload = disks_free,
+    },
+};
+const uint32_t scenarios_count = sizeof scenarios / sizeof scenarios[0];
