@@ -6,10 +6,10 @@
 #include "base/cli.h"
 #include "base/config.h"
 #include "base/log.h"
-#include "cmd/cluster.h"
+#include "cmd/node/cluster.h"
 #include "cmd/cluster_form.h"
 #include "cmd/commands.h"
-#include "cmd/operator.h"
+#include "cmd/node/operator.h"
 
 static int failed(const struct cli_command *command, const struct error *err)
 {

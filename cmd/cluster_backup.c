@@ -14,10 +14,10 @@
 #include "base/cli.h"
 #include "base/env_kernel.h"
 #include "base/log.h"
-#include "cmd/cloud_private.h"
-#include "cmd/cluster_revive.h"
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_revive.h"
 #include "cmd/commands.h"
-#include "cmd/operator.h"
+#include "cmd/node/operator.h"
 #include "control/dump.h"
 
 enum { DUMP_TRIES = 3, MIB = 1024 * 1024 };

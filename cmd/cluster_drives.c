@@ -5,10 +5,10 @@
 
 #include "base/cli.h"
 #include "base/config.h"
-#include "cmd/cloud_private.h"
+#include "cmd/node/cloud_private.h"
 #include "cmd/cluster_form.h"
-#include "cmd/cluster_join.h"
-#include "cmd/operator.h"
+#include "cmd/node/cluster_join.h"
+#include "cmd/node/operator.h"
 
 static int failed(const struct cli_command *command, const struct error *err)
 {

@@ -22,11 +22,11 @@
 #include "base/env_kernel.h"
 #include "base/text.h"
 #include "cmd/cluster_compute.h"
-#include "cmd/cluster_etcd.h"
-#include "cmd/cluster_join.h"
-#include "cmd/cluster_seed.h"
-#include "cmd/operator.h"
-#include "cmd/ring_file.h"
+#include "cmd/node/cluster_etcd.h"
+#include "cmd/node/cluster_join.h"
+#include "cmd/node/cluster_seed.h"
+#include "cmd/node/operator.h"
+#include "cmd/node/ring_file.h"
 
 #define DEFAULT_DATA OPERATOR_INSTALLED
 #define DEFAULT_CONFIG "/etc/ringstack/node.conf"

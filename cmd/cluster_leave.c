@@ -10,7 +10,7 @@
 #include "base/cli.h"
 #include "base/env.h"
 #include "cmd/cluster_form.h"
-#include "cmd/operator.h"
+#include "cmd/node/operator.h"
 
 #define DEFAULT_CONFIG "/etc/ringstack/node.conf"
 enum { LOOK_MS = 1000, EMPTY_LOOKS = 3, SAY_LOOKS = 30 };

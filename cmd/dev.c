@@ -9,9 +9,9 @@
 
 #include "base/cli.h"
 #include "base/log.h"
-#include "cmd/cloud.h"
-#include "cmd/cloud_data.h"
-#include "cmd/cloud_host.h"
+#include "cmd/node/cloud.h"
+#include "cmd/node/cloud_data.h"
+#include "cmd/node/cloud_host.h"
 #include "cmd/commands.h"
 
 enum { DRIVES_MIN = 3, DRIVES_MAX = 64, DRIVES_DEFAULT = 6 };

@@ -8,9 +8,9 @@
 #include "base/cli.h"
 #include "base/config.h"
 #include "base/log.h"
-#include "cmd/cloud.h"
-#include "cmd/cloud_data.h"
-#include "cmd/cloud_host.h"
+#include "cmd/node/cloud.h"
+#include "cmd/node/cloud_data.h"
+#include "cmd/node/cloud_host.h"
 #include "cmd/commands.h"
 #include "proxy/s3/log_work.h"
 

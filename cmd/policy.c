@@ -6,7 +6,7 @@
 
 #include "base/cli.h"
 #include "cmd/commands.h"
-#include "cmd/ring_file.h"
+#include "cmd/node/ring_file.h"
 #include "compute/image/glance.h"
 #include "compute/network/neutron.h"
 #include "compute/server/nova.h"

@@ -7,7 +7,7 @@
 
 #include "base/cli.h"
 #include "cmd/commands.h"
-#include "cmd/operator.h"
+#include "cmd/node/operator.h"
 
 static json_int_t number_of(const json_t *object, const char *name) { return json_integer_value(json_object_get(object, name)); }
 

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "cmd/commands.h"
-#include "cmd/ring_file.h"
+#include "cmd/node/ring_file.h"
 #include "cmd/ring_private.h"
 
 int ring_failed(const struct cli_command *command, const struct error *err)

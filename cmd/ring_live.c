@@ -5,7 +5,7 @@
 #include "base/config.h"
 #include "base/log.h"
 #include "cmd/commands.h"
-#include "cmd/operator.h"
+#include "cmd/node/operator.h"
 #include "cmd/ring_private.h"
 
 enum { MIB = 1024 * 1024 };

@@ -1,0 +1,675 @@
+/* cmd/node/cloud.c - one process of a cloud: starts its roles in order, serves, stops them in reverse. */
+#include "cmd/node/cloud.h"
+
+#include <inttypes.h>
+#include <malloc.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/env_kernel.h"
+#include "base/heir.h"
+#include "base/log.h"
+#include "base/rpc_tcp.h"
+#include "cmd/node/cloud_aws.h"
+#include "cmd/node/cloud_data.h"
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_etcd.h"
+#include "cmd/node/cluster_join.h"
+#include "cmd/node/cluster_members.h"
+#include "cmd/node/healing.h"
+#include "cmd/node/operator.h"
+#include "cmd/node/ring_file.h"
+#include "proxy/iam/web_keys.h"
+#include "base/http/metrics.h"
+#include "proxy/s3/lifecycle_work.h"
+#include "proxy/s3/log_work.h"
+#include "proxy/s3/s3.h"
+#include "proxy/swift/swift.h"
+
+#define CLOUD_STOP_MS 10000  /* Calls of other nodes that are being served get this long at the end. */
+#define CLOUD_GRACE_MS 500   /* Handlers that take longer at a stop wait for something. */
+
+uint16_t cloud_port(const struct cloud_plan *plan, unsigned rank)
+{
+    static const uint16_t known[] = { 5000, 8080, 9292, 8776, 9696, 8774, 8778, 9876, 8775, 10809, 6080, 8000, 9100 };
+
+    return plan->port_base ? (uint16_t)(plan->port_base + rank) : known[rank];
+}
+
+const char *cloud_node_address(const struct cloud_plan *plan, uint32_t id)
+{
+    for (uint32_t i = 0; i < plan->node_count; i++)
+        if (plan->nodes[i].id == id)
+            return plan->nodes[i].address;
+    return NULL;
+}
+
+/* The cluster's id: given, or made at the first start. */
+WAITS static int find_cluster_id(struct cloud *cloud, struct error *err)
+{
+    struct control_entry entry;
+    struct slice         key = SLICE("cluster/id");
+    char                 text[17];
+
+    if (cloud->plan->cluster_id) {
+        cloud->cluster_id = cloud->plan->cluster_id;
+        return 0;
+    }
+    int rc = control_get(cloud->control, key, &cloud->arena, &entry);
+    if (rc == -ENOENT) {
+        uint64_t id;
+        do
+            id = env_random64(cloud->env);
+        while (id == 0);
+        snprintf(text, sizeof text, "%016" PRIx64, id);
+        rc = control_put(cloud->control, key, slice_str(text), NULL);
+        cloud->cluster_id = id;
+    } else if (rc == 0) {
+        cloud->cluster_id = strtoull(arena_str(&cloud->arena, entry.value), NULL, 16);
+    }
+    return rc == 0 ? 0 : error_set(err, rc, "control store: %s", error_text(rc));
+}
+
+WAITS static int start_control(struct cloud *cloud, struct error *err)
+{
+    char path[ENV_PATH_MAX];
+
+    if (cloud->plan->etcd.members) {
+        int rc = cluster_etcd_recall(cloud, err);
+        if (rc == 0)
+            rc = control_open_etcd(cloud->env, &cloud->plan->etcd, &cloud->control, err);
+        return rc ? rc : cluster_etcd_start(cloud, err);
+    }
+    if (!cloud->plan->control)
+        return 0;
+    if ((size_t)snprintf(path, sizeof path, "%s/control", cloud->plan->data) >= sizeof path)
+        return error_set(err, -ENAMETOOLONG, "the name of the data directory is too long");
+    return control_open_embedded(cloud->env, path, NULL, &cloud->control, err);
+}
+
+WAITS static int start_rpc(struct cloud *cloud, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+
+    hlc_init(&cloud->hlc, cloud->env);
+    cloud->rpc = rpc_new(cloud->env, cloud->cluster_id);
+    if (!cloud->rpc)
+        return error_set(err, -ENOMEM, "no memory");
+    if (plan->control && !plan->etcd.members)
+        control_serve(cloud->control, cloud->rpc);
+    cluster_nodes_init(cloud, cloud->rpc);
+    healing_init(cloud);
+    return 0;
+}
+
+static int load_rpc_tls(struct cloud *cloud, struct error *err)
+{
+    struct tls_options options = { .cert_file = cloud->plan->rpc_cert, .key_file = cloud->plan->rpc_key,
+                                   .ca_file = cloud->plan->rpc_ca };
+    int                rc = tls_new_server(&options, &cloud->rpc_server_tls, err);
+
+    return rc == 0 ? tls_new_client(&options, &cloud->rpc_client_tls, err) : rc;
+}
+
+/* After all handlers are registered: calls may come in from now on. */
+WAITS static int start_network(struct cloud *cloud, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    int                      rc = 0;
+
+    if (plan->node_count < 2 && !plan->stored)
+        return 0;
+    if (plan->rpc_ca)
+        rc = load_rpc_tls(cloud, err);
+    if (rc != 0)
+        return rc;
+    /* The successor of a proxy calls under another id than the node's, whose address is not its own. */
+    const char *listen = cloud->env->node_id == plan->node_id ? cloud_node_address(plan, plan->node_id) : NULL;
+    struct rpc_tcp_options options = { .listen = listen, .server_tls = cloud->rpc_server_tls,
+                                       .client_tls = cloud->rpc_client_tls };
+    rc = rpc_tcp_new(cloud->rpc, cloud->cluster_id, &options, &cloud->tcp, err);
+    if (rc != 0)
+        return rc;
+    for (uint32_t i = 0; i < plan->node_count; i++)
+        if (plan->nodes[i].id != plan->node_id) {
+            rc = rpc_tcp_add_peer(cloud->tcp, plan->nodes[i].id, plan->nodes[i].address);
+            if (rc != 0)
+                return error_set(err, rc, "node %u at %s: %s", plan->nodes[i].id, plan->nodes[i].address, error_text(rc));
+        }
+    return 0;
+}
+
+/* As the configuration says, or the record of this member, or its drives. 0: nobody does. */
+static uint32_t own_region(const struct cloud_plan *plan)
+{
+    uint32_t region = (uint32_t)plan->region;
+
+    for (uint32_t i = 0; i < plan->node_count && !region; i++)
+        if (plan->nodes[i].id == plan->node_id && plan->nodes[i].record)
+            region = plan->nodes[i].record->region;
+    for (uint32_t i = 0; i < plan->device_count && !region; i++)
+        if (plan->devices[i].node == plan->node_id)
+            region = plan->devices[i].region;
+    return region;
+}
+
+WAITS static int start_storage_clients(struct cloud *cloud, struct error *err)
+{
+    cloud_directory_init(cloud);
+    cloud->rows = row_client_new(cloud->rpc, &cloud->hlc);
+    cloud->blobs = blob_client_new(cloud->rpc, &cloud->hlc, &cloud->directory);
+    if (!cloud->rows || !cloud->blobs)
+        return error_set(err, -ENOMEM, "no memory");
+    blob_client_follow(cloud->blobs, row_client_paces(cloud->rows));
+    blob_client_region(cloud->blobs, own_region(cloud->plan));
+    row_client_follow(cloud->rows, cloud->rings);
+    return cloud->watching ? 0 : cloud_devices_watch(cloud);
+}
+
+WAITS static int start_identity(struct cloud *cloud, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    char                    *admin, *demo;
+
+    if (plan->stored) {
+        int rc = cloud_credentials_turn(cloud, err);
+        if (rc != 0)
+            return rc;
+    }
+    if (plan->credentials) {
+        int rc = cloud_credentials_prepare(cloud, err);
+        if (rc != 0)
+            return rc;
+    }
+    uint8_t *rules = NULL;
+    size_t   rules_size = 0;
+    if (plan->policy_file) {
+        int rc = ring_file_read(plan->policy_file, &rules, &rules_size, err);
+        if (rc != 0)
+            return rc;
+    }
+    struct identity_options options = {
+        .policy = slice_of(rules, rules_size), .password_rules = plan->password_rules,
+        .admin_password = cloud->admin_password ? cloud->admin_password : plan->admin_password,
+        .demo_password = cloud->demo_password,
+        .public_host = plan->listen, .port_base = plan->port_base, .tls = plan->tls_cert != NULL,
+    };
+    int rc = identity_new(cloud->env, cloud->control, &options, &cloud->identity, &cloud->arena, &admin, &demo, err);
+    free(rules);
+    if (rc == 0 && plan->credentials)
+        rc = cloud_credentials_made(cloud, err);
+    if (rc == 0 && plan->credentials)
+        rc = cloud_credentials_s3(cloud, err);
+    return rc;
+}
+
+int cloud_listen(struct cloud *cloud, struct http_server **ret_server, const struct http_server_options *options,
+                 http_handler handler, void *ctx, unsigned rank, struct error *err)
+{
+    char address[CONN_ADDRESS_MAX];
+    bool v6 = strchr(cloud->plan->listen, ':') != NULL;
+
+    *ret_server = http_server_new(cloud->env, options, handler, ctx);
+    if (!*ret_server)
+        return error_set(err, -ENOMEM, "no memory");
+    snprintf(address, sizeof address, v6 ? "[%s]:%u" : "%s:%u", cloud->plan->listen, cloud_port(cloud->plan, rank));
+    return http_server_listen(*ret_server, address, err);
+}
+
+int cloud_add_s3_host(struct cloud_plan *plan, const char *name, struct error *err)
+{
+    if (!s3_host_valid(slice_str(name)))
+        return error_set(err, -E_SYNTAX, "s3-host '%s' is not a host name", name);
+    if (plan->s3_host_count == S3_HOSTS_MAX)
+        return error_set(err, -E_LIMIT, "more than %d s3-hosts", S3_HOSTS_MAX);
+    plan->s3_hosts[plan->s3_host_count++] = name;
+    return 0;
+}
+
+int cloud_add_class(struct cloud_plan *plan, const char *text, struct error *err)
+{
+    struct storage_class *class_ = &plan->classes[plan->class_count];
+
+    if (plan->class_count == STORAGE_CLASSES_MAX)
+        return error_set(err, -E_LIMIT, "more than %d storage classes", STORAGE_CLASSES_MAX);
+    int rc = storage_class_parse(text, plan->policies, plan->policy_count, class_, err);
+    for (uint32_t i = 0; rc == 0 && i < plan->class_count; i++)
+        if (!strcmp(plan->classes[i].name, class_->name))
+            rc = error_set(err, -E_SYNTAX, "storage class %s is there twice", class_->name);
+    plan->class_count += rc == 0;
+    return rc;
+}
+
+/* The two dialects share the object port, with what AWS has beside S3. */
+struct dialects {
+    const struct cloud *cloud;
+    struct swift swift;
+    struct s3    s3;
+    struct aws   aws;
+};
+
+static bool is_aws_call(const struct dialects *dialects, const struct http_request *rq)
+{
+    struct slice bucket;
+
+    if (!aws_claims(rq))
+        return false;
+    (void)s3_host_bucket(&dialects->s3, rq->host, &bucket);
+    return bucket.size == 0;
+}
+
+WAITS static void objects_handle(void *ctx, struct http_request *rq)
+{
+    struct dialects *dialects = ctx;
+
+    if (is_aws_call(dialects, rq))
+        aws_handle(&dialects->aws, rq);
+    else if (s3_claims(&dialects->s3, rq))
+        s3_handle(&dialects->s3, rq);
+    else
+        swift_handle(&dialects->swift, rq);
+}
+
+/* As many requests at a time as keep the processor and all drives busy; more would only wait for them, and in no fair order. */
+enum { TURNS_A_DEVICE = 10, TURNS_MAX = HTTP_REQUESTS_MAX / 2 };
+
+static uint32_t turns_of(const struct cloud *cloud)
+{
+    uint32_t n = cloud->plan->device_count * TURNS_A_DEVICE;
+
+    return n < HTTP_TURNS ? HTTP_TURNS : n < TURNS_MAX ? n : TURNS_MAX;
+}
+
+/* Keystone's unified limits of the service swift. */
+static struct turn_rate rate_of(void *ctx, struct slice tenant)
+{
+    const struct dialects *dialects = ctx;
+    char                   project[TURN_TENANT_MAX + 1];
+
+    snprintf(project, sizeof project, "%.*s", SLICE_ARG(tenant));
+    int64_t requests = identity_limit(dialects->swift.identity, "swift", project, "requests_per_second");
+    int64_t mib = identity_limit(dialects->swift.identity, "swift", project, "mib_per_second");
+    return (struct turn_rate) { requests > 0 ? (uint32_t)requests : requests == 0, mib > 0 ? (uint32_t)mib : mib == 0, turns_of(dialects->cloud) };
+}
+
+WAITS static int listen_objects(struct cloud *cloud, struct error *err)
+{
+    static struct dialects     dialects;
+    struct http_server_options options = { .name = "object", .tls = cloud->tls, .swift_trans_id = true,
+                                           .access_log = cloud->plan->access_log, .rate = rate_of };
+    struct lifecycle_options   lifecycle = { .objects = cloud->objects, .day_s = cloud->plan->s3_day_s };
+    struct logs_options        logs = { .objects = cloud->objects, .roll_s = cloud->plan->s3_log_s };
+    int                        rc;
+
+    dialects.swift = (struct swift) { .objects = cloud->objects, .identity = cloud->identity, .kms = cloud->kms };
+    dialects.s3 = (struct s3) { .objects = cloud->objects, .identity = cloud->identity, .kms = cloud->kms, .region = CLOUD_REGION,
+                                .lifecycle_day_s = cloud->plan->s3_day_s };
+    for (uint32_t i = 0; i < cloud->plan->s3_host_count; i++)
+        dialects.s3.hosts[i] = cloud->plan->s3_hosts[i];
+    if (s3_ready(&dialects.s3) != 0)
+        return error_set(err, -ENOMEM, "out of memory");
+    dialects.aws = (struct aws) { .services = aws_services, .region = dialects.s3.region, .compiled = dialects.s3.compiled,
+                                  .identity = cloud->identity, .kms = cloud->kms };
+    dialects.cloud = cloud;
+    cloud->s3 = &dialects.s3;
+    cloud->aws = &dialects.aws;
+    logs.region = dialects.s3.region;
+    rc = logs_new(&logs, &cloud->s3->logs, err);
+    if (rc != 0)
+        return rc;
+    rc = cloud_listen(cloud, &cloud->swift, &options, objects_handle, &dialects, RANK_OBJECT, err);
+    return rc ? rc : lifecycle_start(&lifecycle, err);
+}
+
+static int start_disks(struct cloud *cloud, struct error *err)
+{
+    struct disk_service_options options = {
+        .env = cloud->env, .rpc = cloud->rpc, .hlc = &cloud->hlc, .rows = cloud->rows, .blobs = cloud->blobs,
+        .directory = cloud->directory, .index_ring = cloud_index_ring, .index_ring_ctx = cloud,
+        .cache_bytes = (uint64_t)cloud->plan->disk_cache_mib << 20,
+    };
+
+    return disk_service_new(&options, &cloud->disks, err);
+}
+
+static int start_kms(struct cloud *cloud, struct error *err)
+{
+    struct kms_options options = { .env = cloud->env, .control = cloud->control, .keys = cloud->object_keys,
+                                   .region = CLOUD_REGION };
+
+    cloud->kms = kms_new(&options);
+    return cloud->kms ? kms_start(cloud->kms, err) : error_set(err, -ENOMEM, "no memory");
+}
+
+WAITS static int start_proxy(struct cloud *cloud, struct error *err)
+{
+    const struct cloud_plan      *plan = cloud->plan;
+    struct object_service_options options = {
+        .env = cloud->env, .rows = cloud->rows, .blobs = cloud->blobs, .directory = cloud->directory,
+        .policies = plan->policies, .policy_count = plan->policy_count,
+        .classes = plan->classes, .class_count = plan->class_count,
+        .index_ring = cloud_index_ring, .index_ring_ctx = cloud,
+    };
+
+    if (!plan->proxy)
+        return 0;
+    int rc = 0;
+    if (plan->node_count > 1)   /* Elsewhere devices may still be starting; here they are open, or lost. */
+        rc = cloud_devices_wait(cloud);
+    if (rc == 0)
+        rc = start_identity(cloud, err);
+    if (rc == 0)
+        rc = crypt_keys_open(cloud->env, cloud->control, &cloud->object_keys, err);
+    if (rc == 0 && plan->new_object_key)
+        rc = crypt_keys_rotate(cloud->object_keys, err);
+    options.keys = cloud->object_keys;
+    if (rc == 0)
+        rc = start_kms(cloud, err);
+    if (rc == 0)
+        rc = object_service_new(&options, &cloud->objects, err);
+    if (rc == 0)
+        rc = start_disks(cloud, err);
+    if (rc == 0 && plan->tls_cert) {
+        struct tls_options tls = { .cert_file = plan->tls_cert, .key_file = plan->tls_key };
+        rc = tls_new_server(&tls, &cloud->tls, err);
+    }
+    if (rc != 0)
+        return rc;
+    struct http_server_options keystone = { .name = "identity", .tls = cloud->tls, .access_log = true };
+    rc = cloud_listen(cloud, &cloud->keystone, &keystone, keystone_handle, cloud->identity, RANK_IDENTITY, err);
+    if (rc == 0)
+        rc = listen_objects(cloud, err);
+    if (rc == 0)
+        rc = cloud_volumes_start(cloud, err);
+    if (rc == 0)
+        rc = cloud_images_start(cloud, err);
+    if (rc == 0)
+        rc = cloud_networks_start(cloud, err);
+    if (rc == 0)
+        rc = cloud_servers_start(cloud, err);
+    if (rc == 0)
+        rc = cloud_placement_start(cloud, err);
+    if (rc == 0)
+        rc = cloud_nbd_start(cloud, err);
+    if (rc == 0)
+        rc = cloud_compute_start(cloud, err);
+    return rc ? rc : cloud_dashboard_start(cloud, err);
+}
+
+/* Every role of this process serves, and it knows enough working devices. */
+static bool is_ready(void *ctx)
+{
+    const struct cloud *cloud = ctx;
+
+    return cloud->ready && !cloud->stopping;
+}
+
+static void more_metrics(void *ctx, struct text *text)
+{
+    struct cloud *cloud = ctx;
+
+    cloud_devices_metrics(cloud, text);
+    cluster_metrics(cloud, text);
+    if (cloud->network_agent)
+        network_agent_metrics(cloud->network_agent, text);
+}
+
+WAITS static int start_metrics(struct cloud *cloud, struct error *err)
+{
+    static struct metrics      metrics;
+    struct http_server_options options = { .name = "metrics" };
+
+    metrics = (struct metrics) { .ready = is_ready, .more = more_metrics, .ctx = cloud };
+    return cloud_listen(cloud, &cloud->metrics, &options, metrics_handle, &metrics, RANK_METRICS, err);
+}
+
+WAITS static int start(struct cloud *cloud, struct error *err)
+{
+    int rc;
+
+    if ((rc = start_control(cloud, err)) != 0)
+        return rc;
+    if (!cloud->plan->control || cloud->plan->stored)   /* Not everybody may be up whom it takes to read the store. */
+        cloud->cluster_id = cloud->plan->cluster_id;
+    else if ((rc = find_cluster_id(cloud, err)) != 0)
+        return rc;
+    if ((rc = start_rpc(cloud, err)) != 0)
+        return rc;
+    /* Other roles have one without devices: it makes the answers of the storage role known to their RPC. */
+    if ((rc = storage_service_new(cloud->rpc, &cloud->hlc, &cloud->service)) != 0)
+        return error_set(err, rc, "no memory");
+    if ((rc = start_network(cloud, err)) != 0)
+        return rc;
+    if (!cloud->control && (rc = control_open_remote(cloud->rpc, cloud->plan->control_node, &cloud->control, err)) != 0)
+        return rc;
+    if ((rc = operator_start(cloud, err)) != 0)   /* What follows may wait long for machines and devices: one can ask what for. */
+        return rc;
+    if ((rc = cluster_join_start(cloud, err)) != 0 || (rc = cluster_members_load(cloud, err)) != 0)
+        return rc;
+    if ((rc = cloud_rings_load(cloud, err)) != 0)
+        return rc;
+    if ((rc = start_storage_clients(cloud, err)) != 0)
+        return rc;
+    if ((rc = cloud_devices_open(cloud, err)) != 0)
+        return rc;
+    if ((rc = cloud_copy_start(cloud)) != 0)
+        return error_set(err, rc, "no memory");
+    cloud->operable = true;
+    if ((rc = start_proxy(cloud, err)) != 0)
+        return rc;
+    return start_metrics(cloud, err);
+}
+
+static void announce(const struct cloud *cloud)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    const char              *scheme = plan->tls_cert ? "https" : "http";
+
+    if (plan->proxy) {
+        printf("Keystone   %s://%s:%u/v3\n", scheme, plan->listen, cloud_port(plan, RANK_IDENTITY));
+        printf("Swift      %s://%s:%u/v1   (legacy auth at /auth/v1.0)\n", scheme, plan->listen, cloud_port(plan, RANK_OBJECT));
+        printf("Glance     %s://%s:%u/v2\n", scheme, plan->listen, cloud_port(plan, RANK_IMAGE));
+        printf("Cinder     %s://%s:%u/v3\n", scheme, plan->listen, cloud_port(plan, RANK_VOLUME));
+        printf("Neutron    %s://%s:%u/v2.0\n", scheme, plan->listen, cloud_port(plan, RANK_NETWORK));
+        printf("Nova       %s://%s:%u/v2.1\n", scheme, plan->listen, cloud_port(plan, RANK_COMPUTE));
+        printf("Placement  %s://%s:%u\n", scheme, plan->listen, cloud_port(plan, RANK_PLACEMENT));
+        printf("NBD        port %u, and %s/nbd.sock\n", cloud_port(plan, RANK_NBD), plan->data);
+    }
+    if (plan->proxy)
+        cloud_dashboard_announce(cloud);
+    printf("metrics    http://%s:%u/metrics\n", plan->listen, cloud_port(plan, RANK_METRICS));
+    if (plan->proxy)
+        cloud_compute_announce(cloud);
+    if (plan->credentials) {
+        printf("credentials: %s/openrc (admin), %s/openrc-demo (demo), %s/clouds.yaml, %s/s3.env\n", plan->data, plan->data,
+               plan->data, plan->data);
+        printf("try:  . %s/openrc && swift upload first README.md && swift list first\n", plan->data);
+    }
+    printf("ringstack: ready\n");
+    fflush(stdout);
+}
+
+WAITS static void stop(struct cloud *cloud)
+{
+    uint32_t drain_ms = cloud->plan->drain_ms ? cloud->plan->drain_ms : CLOUD_DRAIN_MS;
+
+    cloud->stopping = true;
+    cloud_drain(cloud);
+    int64_t deadline = env_now(cloud->env) + drain_ms * NS_PER_MS;
+    operator_stop(cloud, deadline);
+    cluster_join_stop(cloud, deadline);
+    cloud_dashboard_stop(cloud, deadline);
+    if (cloud->swift)
+        http_server_stop(cloud->swift, deadline);
+    if (cloud->keystone)
+        http_server_stop(cloud->keystone, deadline);
+    if (cloud->s3 && cloud->s3->logs)   /* After the last request, before the devices go. */
+        logs_stop(cloud->s3->logs, deadline);
+    int64_t guests_began = env_now(cloud->env);
+    cloud_compute_stop(cloud);   /* Guests use all that follows. */
+    deadline += env_now(cloud->env) - guests_began;   /* They have time-outs of their own. */
+    cloud_servers_stop(cloud, deadline);
+    cloud_placement_stop(cloud, deadline);
+    if (cloud->cinder)
+        cinder_set_nbd(cloud->cinder, NULL);
+    cloud->nbd = nbd_stop(cloud->nbd, deadline);
+    cloud_volumes_stop(cloud, deadline);
+    cloud_networks_stop(cloud, deadline);
+    cloud_images_stop(cloud, deadline);   /* Volumes ask it until they are stopped. */
+    cloud->disks = disk_service_free(cloud->disks);   /* Everything goes into segments, while devices and rows answer. */
+    if (cloud->metrics)
+        http_server_stop(cloud->metrics, deadline);
+    /* Background work and other nodes may call still: devices go only when no handler uses them. */
+    int64_t now = env_now(cloud->env);
+    if (cloud->rpc && rpc_stop_serving(cloud->rpc, now + CLOUD_GRACE_MS * NS_PER_MS, now + CLOUD_STOP_MS * NS_PER_MS) != 0) {
+        log_warn("cloud.stop_late", "why=\"calls are still being served; the next start replays\"");
+        return;
+    }
+    cloud_devices_close(cloud);
+    if (cloud->control)
+        cloud->control = control_close(cloud->control);
+    cluster_etcd_stop(cloud);
+}
+
+WAITS static void main_task(void *arg)
+{
+    struct cloud *cloud = arg;
+    struct error  err = { 0 };
+
+    int rc = start(cloud, &err);
+    if (rc != 0) {
+        if (!cloud->stopping) {
+            fprintf(stderr, "ringstack: %s\n", err.text[0] ? err.text : error_text(rc));
+            cloud->status = 1;
+        }
+        stop(cloud);
+        kernel_stop(cloud->env);
+        return;
+    }
+    cloud->ready = true;
+    if (cloud->plan->sudo_user)
+        data_share_credentials(cloud->plan->data);
+    malloc_trim(0);
+    announce(cloud);
+    cloud_is_ready(cloud);
+}
+
+WAITS static void stop_task(void *arg)
+{
+    struct cloud *cloud = arg;
+
+    stop(cloud);
+    kernel_stop(cloud->env);
+}
+
+WAITS static void force_task(void *arg)
+{
+    struct cloud *cloud = arg;
+
+    cloud_compute_stop(cloud);
+    kernel_stop(cloud->env);
+}
+
+/* First signal: stop in order. Second: power guests off and take their networks down, without waiting for requests; everything acknowledged
+ * is durable anyway. Third: at once. */
+static void on_signal(void *arg)
+{
+    struct cloud *cloud = arg;
+
+    cloud->again = false;
+    if (cloud->stopping && cloud->ready && cloud->network_agent && !cloud->plan->keep_guests && !atomic_exchange(&cloud->force_stop, true) &&
+        (cloud->compute_stopping || env_spawn(cloud->env, "force", force_task, cloud) == 0))
+        return;
+    if (cloud->stopping || !cloud->ready) {
+        cloud->stopping = true;
+        kernel_stop(cloud->env);
+        return;
+    }
+    cloud->stopping = true;
+    log_info("cloud.stopping", "node=%u", cloud->plan->node_id);
+    if (env_spawn(cloud->env, "stop", stop_task, cloud) != 0)
+        kernel_stop(cloud->env);
+}
+
+WAITS static void restart_task(void *arg)
+{
+    struct cloud *cloud = arg;
+
+    cloud->succeeded = cloud_succeeded(cloud);
+    cloud->restarting = false;
+    if (cloud->succeeded && !cloud->stopping) {
+        cloud->stopping = true;
+        stop_task(cloud);
+    }
+}
+
+static void on_restart(void *arg)
+{
+    struct cloud *cloud = arg;
+
+    if (!cloud->ready || cloud->stopping || cloud->restarting)
+        return;
+    cloud->restarting = env_spawn(cloud->env, "restart", restart_task, cloud) == 0;
+}
+
+static void cloud_free(struct cloud *cloud)
+{
+    http_server_free(cloud->swift);
+    http_server_free(cloud->keystone);
+    http_server_free(cloud->metrics);
+    http_server_free(cloud->operator_);
+    http_server_free(cloud->join);
+    if (cloud->aws)
+        cloud->aws->web_keys = web_keys_free(cloud->aws->web_keys);
+    if (cloud->s3) {
+        logs_free(cloud->s3->logs);
+        s3_done(cloud->s3);
+    }
+    object_service_free(cloud->objects);
+    kms_free(cloud->kms);
+    crypt_keys_close(cloud->object_keys);
+    identity_free(cloud->identity);
+    blob_client_free(cloud->blobs);
+    row_client_free(cloud->rows);
+    storage_service_free(cloud->service);
+    rpc_tcp_close(cloud->tcp);
+    rpc_free(cloud->rpc);
+    rpc_tcp_close(cloud->seat_tcp);
+    rpc_free(cloud->seat);
+    cloud_rings_done(cloud);
+    tls_free(cloud->tls);
+    tls_free(cloud->nbd_tls);
+    tls_free(cloud->join_tls);
+    tls_free(cloud->rpc_server_tls);
+    tls_free(cloud->rpc_client_tls);
+    arena_done(&cloud->arena);
+}
+
+int cloud_run(struct cloud_plan *plan)
+{
+    static struct cloud   cloud;
+    struct kernel_options options = { .node_id = cloud_rpc_id(plan) };
+    struct error          err;
+
+    cloud.plan = cloud.growing = plan;
+    heir_init();
+    cloud.row_memory.limit = ROW_MEMORY_BYTES;
+    arena_init(&cloud.arena, ARENA_LIMIT_DEFAULT);
+    if (kernel_new(&options, &cloud.env, &err) != 0) {
+        fprintf(stderr, "ringstack: %s\n", err.text);
+        return 1;
+    }
+    kernel_on_signal(cloud.env, SIGTERM, on_signal, &cloud);
+    kernel_on_signal(cloud.env, SIGINT, on_signal, &cloud);
+    kernel_on_signal(cloud.env, SIGUSR2, on_restart, &cloud);
+    if (env_spawn(cloud.env, "main", main_task, &cloud) != 0)
+        return 1;
+    log_gather(true);
+    kernel_run(cloud.env);
+    log_gather(false);
+    cloud_free(&cloud);
+    kernel_free(cloud.env);
+    return cloud.again ? cloud_become_next() : cloud.status;
+}

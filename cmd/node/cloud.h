@@ -1,0 +1,128 @@
+/* cmd/node/cloud.h - one process of a cloud: puts the rooms together by its roles.
+ *
+ * `ringstack dev` makes a plan with all roles in one process, `ringstack node`
+ * reads one from its configuration file; both come here.
+ *
+ * Rings are made once, by the control role, from the devices of the plan, and
+ * kept in the control store ("ring/<name>"), where every process reads them.
+ * Each device's identity is recorded there too ("device/<id>"): a drive that was
+ * known and comes back empty is kept out of service, because an empty replica
+ * that votes could undo acknowledged writes. */
+#ifndef CMD_CLOUD_H
+#define CMD_CLOUD_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/env.h"
+#include "control/store.h"
+#include "proxy/s3/s3.h"
+#include "storage/device/policy.h"
+
+enum {
+    CLOUD_DEVICES_MAX = 1024, CLOUD_NODES_MAX = 256, CLOUD_PART_POWER = 10, CLOUD_PART_POWER_JOINED = 13,
+    CLOUD_DISK_CACHE_MIB = 256, CLOUD_DISK_CACHE_MIB_MAX = 1024 * 1024,
+    CLOUD_DRAIN_MS = 10000,     /* What is in progress when a process ends gets so long. */
+    CLOUD_QUIET_MS = 1000       /* Clients that had an answer so lately may send another request on the same connection. */
+};
+
+struct cloud_device {
+    uint16_t    id;
+    uint32_t    node;
+    uint32_t    region, zone;
+    double      weight;
+    const char *host;    /* Failure domain. */
+    const char *path;    /* On its node. */
+    bool        left;    /* Was struck off while this process ran, or another one has its place now. */
+    uint32_t    slot;    /* 1 and the id of the first drive that had this place, which this one was given; 0: it is the first. */
+};
+/* 1 and the id of the first drive that had its place. */
+uint32_t cloud_slot(const struct cloud_device *device);
+struct cloud_node {
+    uint32_t    id;
+    const char *address;   /* "ADDR:PORT" of its RPC; NULL in a cloud of one process. */
+    const struct Rs__ClusterNode *record;   /* With stored members: what the control store says. */
+};
+
+enum { CLOUD_SHARD_ROWS = 1000000, CLOUD_SHARD_ROWS_MIN = 100, CLOUD_SHARD_REQUESTS = 10000 };
+
+#define CLOUD_RESERVE_AUTO UINT64_MAX
+
+struct cloud_plan {
+    uint32_t             node_id;
+    uint64_t             cluster_id;      /* 0: made at random and kept in the control store (dev). */
+    bool                 control, storage, proxy, compute;
+    bool                 compute_if_possible;   /* A machine that can have no servers is no error. */
+    uint32_t             control_node;    /* Of an embedded store. */
+    struct control_etcd  etcd;            /* 'members' NULL: the control store is an embedded one. */
+    bool                 etcd_own;        /* Its members are run by the nodes with the control role: cluster_etcd.h. */
+    const char          *data;            /* Directory of this process: control store, credentials. */
+    bool                 stored;          /* Policies and members are in the control store (cluster_members.h); here is only whom to ask, and this node. */
+    const char          *join_listen;     /* "ADDR:PORT" where machines join; NULL: not at this node. */
+    struct cloud_node    nodes[CLOUD_NODES_MAX];
+    uint32_t             node_count;
+    struct cloud_device  devices[CLOUD_DEVICES_MAX];
+    uint32_t             device_count;
+    struct policy        policies[POLICIES_MAX];
+    uint32_t             policy_count;
+    struct storage_class classes[STORAGE_CLASSES_MAX];   /* cloud_add_class() */
+    uint32_t             class_count;
+    const char          *listen;          /* Address of the public services. */
+    uint16_t             port_base;       /* 0: the default ports. */
+    const char          *tls_cert, *tls_key;             /* Of the public services. */
+    const char          *nbd_listen;      /* Address of NBD; NULL: with 'nbd_ca' that of the others, without it this machine's. */
+    const char          *nbd_ca;          /* NBD clients over TCP show a certificate of this CA. NULL: anybody. */
+    uint32_t             disk_cache_mib;  /* Of blocks read from virtual disks. */
+    const char          *rpc_ca, *rpc_cert, *rpc_key;    /* Between nodes: both sides show a certificate of this CA. NULL: plain TCP. */
+    const char          *admin_password;
+    const char          *policy_file;     /* An operator's rules, identity/policy.h; NULL: none. */
+    const char          *password_rules;  /* "failures=6 lock=1800 history=5"; NULL: none. */
+    bool                 credentials;     /* Write openrc and clouds.yaml below 'data'. */
+    bool                 sudo_user;       /* They belong to the user who ran sudo. */
+    bool                 access_log;      /* One line a request of the object service. */
+    bool                 new_object_key;  /* Of encrypted objects: made at this start. Proxies only. */
+    const char          *s3_hosts[S3_HOSTS_MAX];   /* "BUCKET.<host>" names a bucket: cloud_add_s3_host(). */
+    uint32_t             s3_host_count;
+    uint32_t             s3_day_s;        /* Length of a day of lifecycle rules; 0: a real one. */
+    const char          *image_sources;   /* "HOST:PORT ...": where images may be downloaded from besides the Internet; NULL: nowhere. */
+    /* Of the compute role; NULL: the name that it joined with; the node's address; see compute/network/agent/agent.h. */
+    const char          *host_name, *tunnel_ip, *physical_networks;
+    uint16_t             migrate_port;    /* For guests that come from other hosts; 0: any. */
+    const char          *netns;           /* "": that of the process. NULL: an own one. */
+    const char          *virt_type;       /* "auto", "qemu", "kvm" */
+    const char          *cpu_model;       /* NULL: the default. */
+    uint64_t             reserved_memory_mib;   /* Or CLOUD_RESERVE_AUTO. */
+    const char          *external_interface;    /* Of the physical network "public", or "none"; 'physical_networks' overrides it. */
+    uint64_t             physical_mtu;    /* 0: as the cluster's settings say. */
+    bool                 nat;             /* The machine forwards for guests. */
+    bool                 private_network; /* A new cloud starts with one, and a router. */
+    bool                 keep_guests;     /* When the process ends in order. */
+    uint32_t             drain_ms;        /* Requests in progress get so long at the end; 0: CLOUD_DRAIN_MS. */
+    uint32_t             drain_notice_ms; /* Before it ends, it is not ready for so long and still serves. */
+    uint64_t             region;          /* Where this node is; 0: where it joined, or where its drives are. */
+    uint64_t             shard_rows;      /* Rows of a container that are kept in one place; more are divided. */
+    uint64_t             shard_requests;  /* Likewise, of requests a second at one replica; 0: any number. */
+    uint32_t             s3_log_s;        /* Age at which a bucket's access log is written; 0: LOGS_ROLL_S. */
+};
+
+/* Another name of the S3 service; borrows 'name'. -E_SYNTAX: not a DNS name; -E_LIMIT: more than S3_HOSTS_MAX. */
+int cloud_add_s3_host(struct cloud_plan *plan, const char *name, struct error *err);
+
+/* "CLASS=POLICY", once the policies are known. -E_SYNTAX; -E_LIMIT: more than STORAGE_CLASSES_MAX. */
+int cloud_add_class(struct cloud_plan *plan, const char *text, struct error *err);
+
+/* "replicated-3 ec-4-2" with the default one, or NULL for the first; and "CLASS=POLICY ...". -E_SYNTAX, -E_LIMIT. */
+int cloud_set_policies(struct cloud_plan *plan, const char *names, const char *standard, struct error *err);
+int cloud_set_classes(struct cloud_plan *plan, const char *classes, struct error *err);
+
+/* Runs until SIGTERM or SIGINT; the exit status. Members that join are added to the plan. */
+int cloud_run(struct cloud_plan *plan);
+
+/* Port of the service with this rank in docs/operations.md. */
+uint16_t cloud_port(const struct cloud_plan *plan, unsigned rank);
+enum {
+    RANK_IDENTITY = 0, RANK_OBJECT = 1, RANK_IMAGE = 2, RANK_VOLUME = 3, RANK_NETWORK = 4, RANK_COMPUTE = 5, RANK_PLACEMENT = 6,
+    RANK_METADATA = 8, RANK_NBD = 9, RANK_CONSOLE = 10, RANK_DASHBOARD = 11, RANK_METRICS = 12
+};
+
+#endif

@@ -1,0 +1,158 @@
+/* cmd/node/cloud_compute.c - the compute role: this machine as a host for servers, with the networks that they need.
+ *
+ * Nothing is made or started on the machine before a server, router or DHCP needs it. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "cmd/node/cloud_host.h"
+#include "cmd/node/cloud_private.h"
+
+enum { DISK_GB_UNKNOWN = 1024 };   /* Of a device that is on another node. */
+enum { STOP_LOOK_MS = 10 };
+
+/* What the cloud's devices hold, less copies or parity. Directories on one file system share it. */
+WAITS static uint64_t disk_gb(const struct cloud *cloud)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    const struct policy     *policy = &plan->policies[0];
+    uint64_t                 sum = 0;
+    dev_t                    seen[CLOUD_DEVICES_MAX];
+    uint32_t                 seen_count = 0;
+
+    for (uint32_t i = 0; i < plan->policy_count; i++)
+        policy = plan->policies[i].is_default ? &plan->policies[i] : policy;
+    for (uint32_t i = 0; i < plan->device_count; i++) {
+        struct stat st;
+        uint64_t    free_bytes, total;
+        uint32_t    k = 0;
+        if (plan->devices[i].node != plan->node_id || stat(plan->devices[i].path, &st) != 0) {
+            sum += DISK_GB_UNKNOWN;
+            continue;
+        }
+        while (k < seen_count && seen[k] != st.st_dev)
+            k++;
+        if (k < seen_count || env_space(cloud->env, plan->devices[i].path, &free_bytes, &total) != 0)
+            continue;
+        seen[seen_count++] = st.st_dev;
+        sum += total >> 30;
+    }
+    return sum * policy->k / policy_fragments(policy);
+}
+
+/* Programs that run elsewhere get whole paths. NULL: it is too long, or there is no memory. */
+static const char *path_of(struct cloud *cloud, const char *name)
+{
+    char data[PATH_MAX];
+    return realpath(cloud->plan->data, data) ? arena_printf(&cloud->arena, "%s/%s", data, name) : NULL;
+}
+
+static const char *host_name(struct cloud *cloud)
+{
+    const struct cloud_plan *plan = cloud->plan;
+
+    if (plan->host_name)
+        return plan->host_name;
+    for (uint32_t i = 0; i < plan->node_count; i++)
+        if (plan->nodes[i].id == plan->node_id && plan->nodes[i].record && plan->nodes[i].record->compute_name[0])
+            return plan->nodes[i].record->compute_name;
+    gethostname(cloud->host, sizeof cloud->host - 1);
+    return cloud->host;
+}
+
+/* Of two mappings of one name the first counts. */
+static int map_physical(struct cloud *cloud, const char **ret, struct error *err)
+{
+    const char *interface = cloud->plan->external_interface, *others = cloud->plan->physical_networks;
+    struct ip   tunnel = { 0 };
+    uint32_t    mtu;
+
+    *ret = others || !interface ? others : "";
+    if (!interface || !strcmp(interface, HOST_NO_INTERFACE))
+        return 0;
+    ip_parse(cloud->tunnel_ip, &tunnel);
+    struct error why;
+    if (host_check_external(interface, &tunnel, &mtu, &why) == -EADDRINUSE)   /* One that is missing may yet appear. */
+        return error_set(err, -EINVAL, "%s", why.text);
+    *ret = arena_printf(&cloud->arena, "%s public=%s", *ret, interface);
+    return *ret ? 0 : error_set(err, -ENOMEM, "no memory");
+}
+
+static void on_awaiting(void *ctx, const char *line)
+{
+    (void)ctx;
+    fprintf(stderr, "ringstack: %s (press Ctrl-C again to power it off)\n", line);
+    cloud_stop_takes_longer();
+}
+
+WAITS static int start(struct cloud *cloud, struct error *err)
+{
+    const struct cloud_plan     *plan = cloud->plan;
+    const char                  *netns = plan->netns ? plan->netns : arena_printf(&cloud->arena, "rs-%08x", (uint32_t)cloud->cluster_id + plan->node_id - 1);
+    struct network_agent_options network = {
+        .env = cloud->env, .neutron = cloud->neutron, .host = host_name(cloud), .directory = path_of(cloud, "network"), .netns = netns && netns[0] ? netns : NULL,
+        .tunnel_ip = cloud->tunnel_ip[0] ? cloud->tunnel_ip : NULL, .nat = plan->nat, .keep = plan->keep_guests, .metadata = nova_metadata,
+        .ctx = cloud->nova,
+    };
+    struct nova_host_options host = {
+        .name = network.host, .directory = path_of(cloud, "servers"), .virt_type = plan->virt_type, .nbd_socket = path_of(cloud, "nbd.sock"),
+        .migrate_ip = plan->tunnel_ip ? plan->tunnel_ip : network.tunnel_ip, .migrate_port = plan->migrate_port, .server_tls = cloud->rpc_server_tls, .client_tls = cloud->rpc_client_tls,
+        .keep = plan->keep_guests, .disk_gb = disk_gb(cloud), .cpu_model = plan->cpu_model, .force_stop = &cloud->force_stop, .awaiting = on_awaiting,
+        .reserved_memory_mib = plan->reserved_memory_mib == CLOUD_RESERVE_AUTO ? NOVA_RESERVED_MEMORY_AUTO : (int64_t)plan->reserved_memory_mib,
+        .netns = network.netns ? arena_printf(&cloud->arena, "/run/netns/%s", netns) : NULL,
+    };
+
+    if (!network.directory || !host.directory || !host.nbd_socket)
+        return error_set(err, -ENOMEM, "no memory");
+    int rc = map_physical(cloud, &network.physical, err);
+    if (rc == 0)
+        rc = network_agent_start(&network, &cloud->network_agent, err);
+    if (rc != 0)
+        return rc;
+    host.network = cloud->network_agent;
+    return nova_host_start(cloud->nova, &host, err);
+}
+
+int cloud_compute_start(struct cloud *cloud, struct error *err)
+{
+    struct error why = { 0 };
+    int          rc = cloud->plan->compute ? start(cloud, &why) : 0;
+
+    if (rc == 0)
+        return 0;
+    cloud_compute_stop(cloud);
+    if (!cloud->plan->compute_if_possible || rc == -EINVAL)
+        return error_set(err, rc, "servers cannot run: %s. 'ringstack doctor' checks this machine.", why.text[0] ? why.text : error_text(rc));
+    error_set(&cloud->no_compute, rc, "%s", why.text[0] ? why.text : error_text(rc));
+    log_info("compute.none", "why=\"%s\"", why.text[0] ? why.text : error_text(rc));   /* Everything else works, and servers have no host. */
+    return 0;
+}
+
+void cloud_compute_stop(struct cloud *cloud)
+{
+    while (cloud->compute_stopping)   /* An orderly and a forced stop may meet here. */
+        if (task_sleep(STOP_LOOK_MS * NS_PER_MS) != 0)
+            return;
+    cloud->compute_stopping = true;
+    if (cloud->nova)
+        nova_host_stop(cloud->nova);   /* Guests end before their taps, and before NBD and disks do. */
+    cloud->network_agent = network_agent_stop(cloud->network_agent);
+    cloud->compute_stopping = false;
+}
+
+void cloud_compute_announce(const struct cloud *cloud)
+{
+    const char *accelerator = nova_host_accelerator(cloud->nova);
+
+    if (accelerator)
+        printf("servers    %s\n", accelerator);
+    else if (cloud->no_compute.code)
+        printf("servers    cannot run: %s. 'ringstack doctor' checks this machine.\n", cloud->no_compute.text);
+    else
+        printf("servers    cannot run on this machine: the compute role is off\n");
+    if (cloud->plan->nat)
+        printf("NAT        guests behind a router use this machine's routes and DNS resolver\n");
+}

@@ -1,0 +1,50 @@
+/* cmd/node/cloud_consoles.c - what servers have besides their API: the port of consoles, and that of metadata for proxies of other networks. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "cmd/node/cloud_private.h"
+
+enum { SECRET_BYTES = 32 };
+
+/* One for the cloud, made by whoever needs it first; the operator finds it in DATA/metadata.secret. */
+WAITS int cloud_metadata_secret(struct cloud *cloud, struct error *err)
+{
+    struct slice           key = SLICE("cloud/metadata-secret");
+    struct control_compare missing = { .kind = CONTROL_IF_MISSING, .key = key };
+    struct control_entry   entry;
+    char                   text[2 * SECRET_BYTES + 1];
+
+    int rc = control_get(cloud->control, key, &cloud->arena, &entry);
+    if (rc == -ENOENT) {
+        for (int i = 0; i < SECRET_BYTES / 8; i++)
+            snprintf(text + 16 * i, 17, "%016" PRIx64, env_random64(cloud->env));
+        struct control_op put = { .kind = CONTROL_PUT, .key = key, .value = slice_str(text) };
+        rc = control_txn(cloud->control, &missing, 1, &put, 1, NULL, NULL);
+        if (rc == 0 || rc == -E_CONDITION)
+            rc = control_get(cloud->control, key, &cloud->arena, &entry);
+    }
+    if (rc != 0)
+        return error_set(err, rc, "the secret of the metadata service: %s", error_text(rc));
+    cloud->metadata_secret = arena_str(&cloud->arena, entry.value);
+    return cloud_write_file(cloud, "metadata.secret", cloud->metadata_secret, err);
+}
+
+int cloud_consoles_start(struct cloud *cloud, struct error *err)
+{
+    struct http_server_options metadata = { .name = "metadata", .tls = cloud->tls, .access_log = true };
+    struct http_server_options console = { .name = "console", .tls = cloud->tls, .access_log = true };
+    int                        rc = cloud_listen(cloud, &cloud->metadata, &metadata, nova_metadata_handle, cloud->nova, RANK_METADATA, err);
+
+    return rc ? rc : cloud_listen(cloud, &cloud->consoles, &console, nova_console_handle, cloud->nova, RANK_CONSOLE, err);
+}
+
+void cloud_consoles_stop(struct cloud *cloud, int64_t deadline)
+{
+    struct http_server **servers[] = { &cloud->consoles, &cloud->metadata };
+
+    for (int i = 0; i < 2; i++)
+        if (*servers[i]) {
+            http_server_stop(*servers[i], deadline);
+            *servers[i] = http_server_free(*servers[i]);
+        }
+}

@@ -1,0 +1,500 @@
+/* cmd/node/cloud_devices.c - opens this node's devices and follows the state of all.
+ *
+ * Devices open side by side, so that a start takes as long as the slowest. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "base/uuid.h"
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/healing.h"
+#include "proto/blob.pb-c.h"
+
+/* How often a proxy asks devices of other nodes how they are, and how long it waits for an answer. */
+#define STATUS_EVERY_MS 1000
+#define STATUS_FIRST_MS 100   /* While the cloud starts. */
+#define STATUS_WAIT_MS 2000
+#define PATIENCE_MS 5000      /* Of a proxy that starts, with devices that it could do without. */
+
+struct opening {
+    struct cloud      *cloud;
+    uint32_t           place;     /* In the plan. */
+    struct wait_group *group;
+};
+
+static void device_key(char key[32], uint16_t id) { snprintf(key, 32, "device/%u", id); }
+
+bool cloud_is_device(struct env *env, const char *path)
+{
+    char         name[ENV_PATH_MAX];
+    struct file *file;
+
+    if ((size_t)snprintf(name, sizeof name, "%s/device.id", path) >= sizeof name)
+        return false;
+    if (env_open(env, name, FILE_READ_ONLY, &file) != 0)
+        return false;
+    file_close(file);
+    return true;
+}
+
+static void stays_out(struct cloud *cloud, uint32_t place, const char *why)
+{
+    const struct cloud_device *d = &cloud->plan->devices[place];
+
+    log_error("device.kept_out", "device=%u path=\"%s\" why=\"%s\"", d->id, d->path, why);
+    snprintf(cloud->out[place], sizeof cloud->out[place], "%s", why);
+}
+
+/* Opens one device unless it was known and is gone or another one now. */
+WAITS static void open_device(struct cloud *cloud, uint32_t place)
+{
+    const struct cloud_device *d = &cloud->plan->devices[place];
+    struct device_options      options = { .id = d->id, .path = d->path, .cluster_id = cloud->cluster_id,
+                                           .row_memory = &cloud->row_memory, .rings = cloud->rings };
+    struct control_entry       entry;
+    struct device             *device;
+    struct error               err = { 0 };
+    struct arena               arena;
+    char                       key[32];
+
+    device_key(key, d->id);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = control_get(cloud->control, slice_str(key), &arena, &entry);
+    bool known = rc == 0;
+    if (rc != 0 && rc != -ENOENT) {
+        stays_out(cloud, place, error_text(rc));
+    } else if (known && !cloud_is_device(cloud->env, d->path)) {
+        stays_out(cloud, place, "the drive is missing or empty; it held data before; to give a new drive its place: ringstack repair replace");
+    } else if ((rc = device_open(cloud->env, &cloud->hlc, &options, &device, &err)) != 0) {
+        stays_out(cloud, place, err.text[0] ? err.text : error_text(rc));
+    } else if (known && (entry.value.size != UUID_BYTES || memcmp(entry.value.data, device->uuid, UUID_BYTES))) {
+        stays_out(cloud, place, "this is another drive than the one that served under this id");
+        device_close(device);
+    } else if (!known && (rc = control_put(cloud->control, slice_str(key), slice_of(device->uuid, UUID_BYTES), NULL)) != 0) {
+        stays_out(cloud, place, "its identity could not be recorded in the control store");
+        device_close(device);
+    } else {
+        cloud->device[place] = device;
+    }
+    arena_done(&arena);
+}
+
+WAITS static void open_task(void *arg)
+{
+    struct opening *opening = arg;
+
+    open_device(opening->cloud, opening->place);
+    wait_group_done(opening->group);
+}
+
+static const struct ring *gc_index_ring(void *ctx, uint32_t replicas)
+{
+    return cloud_index_ring(ctx, (uint8_t)replicas);
+}
+
+WAITS static int gc_named(void *ctx, const struct shard *shard, struct slice name, const Rs__Extent *extent,
+                          int64_t deadline, bool *ret_named)
+{
+    return object_rows_name(((struct cloud *)ctx)->rows, shard, name, extent, deadline, ret_named);
+}
+
+static size_t gc_heirs(void *ctx, struct slice name, uint8_t prefix[ROW_NAME_MAX])
+{
+    (void)ctx;
+    return object_row_heirs(name, prefix);
+}
+
+WAITS static int gc_stray(void *ctx, const struct shard *shard, struct slice name, struct ballot ballot, int64_t deadline)
+{
+    struct row_client *rows = ((struct cloud *)ctx)->rows;
+    int                rc = disk_stray(rows, shard, name, ballot, deadline);
+
+    return rc ? rc : object_stray(rows, shard, name, ballot, deadline);
+}
+
+enum { EXPIRE_MS = 10000 };
+
+WAITS static int gc_expire(void *ctx, const struct shard *shard, struct slice name, struct ballot ballot)
+{
+    struct cloud *cloud = ctx;
+
+    return object_expire(cloud->objects, cloud->rows, shard, name, ballot, env_now(cloud->env) + EXPIRE_MS * NS_PER_MS);
+}
+
+WAITS static int mend_named(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named)
+{
+    return gc_blob_named(((struct cloud *)ctx)->gc, blob, owner, ret_named);
+}
+
+static int start_mending(struct cloud *cloud)
+{
+    struct mend_options options = {
+        .rpc = cloud->rpc, .blobs = cloud->blobs, .service = cloud->service, .directory = cloud->directory, .ctx = cloud, .named = mend_named,
+    };
+    struct scrub_options reading = { .env = cloud->env };
+    int                  rc = mend_new(&options, &cloud->mend);
+
+    if (rc == 0)
+        rc = scrub_new(&reading, &cloud->scrub);
+    for (uint32_t i = 0; i < cloud->plan->device_count && rc == 0; i++)
+        if (cloud->device[i]) {
+            rc = mend_add(cloud->mend, cloud->device[i]);
+            if (rc == 0)
+                rc = scrub_add(cloud->scrub, cloud->device[i]);
+        }
+    return rc ? rc : healing_start(cloud);
+}
+
+/* A node of an older version would look for all rows in one place. Among three nodes, each has a replica of every piece anyway. */
+static struct gc_piece_limits gc_piece_limits(void *ctx)
+{
+    const struct cloud *cloud = ctx;
+
+    return (struct gc_piece_limits) { .rows = cluster_all_have(cloud, NODE_PIECES) ? cloud->plan->shard_rows : 0,
+                                      .requests_s = cloud->plan->node_count > 3 ? (uint32_t)cloud->plan->shard_requests : 0 };
+}
+
+/* Garbage, expiry, purge and repair of rows, mending of blobs, on each device that serves. */
+static int start_background(struct cloud *cloud)
+{
+    struct gc_options options = {
+        .rpc = cloud->rpc, .hlc = &cloud->hlc, .rows = cloud->rows, .blobs = cloud->blobs, .ctx = cloud, .index_ring = gc_index_ring,
+        .named = gc_named, .heirs = gc_heirs, .expire = gc_expire, .stray = gc_stray,
+        .piece_limits = gc_piece_limits,
+    };
+    int rc = gc_new(&options, &cloud->gc);
+
+    for (uint32_t i = 0; i < cloud->plan->device_count && rc == 0; i++)
+        if (cloud->device[i])
+            rc = gc_add(cloud->gc, cloud->device[i]);
+    return rc ? rc : start_mending(cloud);
+}
+
+/* Drives may have changed places within the machine: each is opened where its identity is. */
+WAITS static void find_drives(struct cloud *cloud)
+{
+    static const char *path[CLOUD_DEVICES_MAX];
+    static uint16_t    id[CLOUD_DEVICES_MAX];   /* What is there. */
+    struct cloud_plan *plan = cloud->growing;
+    uint64_t           cluster;
+
+    for (uint32_t i = 0; i < plan->device_count; i++) {
+        path[i] = plan->devices[i].path;
+        if (plan->devices[i].node != plan->node_id || device_identify(cloud->env, path[i], &cluster, &id[i]) != 0 || cluster != cloud->cluster_id)
+            id[i] = RING_NONE;
+    }
+    for (uint32_t i = 0; i < plan->device_count; i++)
+        for (uint32_t j = 0; j < plan->device_count; j++) {
+            struct cloud_device *d = &plan->devices[i];
+            if (d->node != plan->node_id || id[i] == d->id || id[j] != d->id)
+                continue;
+            log_info("device.moved", "device=%u path=\"%s\" before=\"%s\"", d->id, path[j], path[i]);
+            d->path = path[j];
+        }
+}
+
+WAITS int cloud_devices_open(struct cloud *cloud, struct error *err)
+{
+    static struct opening openings[CLOUD_DEVICES_MAX];
+    struct wait_group     group = { 0 };
+    uint32_t              mine = 0, open = 0;
+
+    if (!cloud->plan->storage)
+        return 0;
+    find_drives(cloud);
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
+        if (cloud->plan->devices[i].node != cloud->plan->node_id || cloud->plan->devices[i].left)
+            continue;
+        mine++;
+        openings[i] = (struct opening) { cloud, i, &group };
+        wait_group_add(&group, 1);
+        int rc = env_spawn(cloud->env, "device.open", open_task, &openings[i]);
+        if (rc != 0) {
+            wait_group_done(&group);
+            return error_set(err, rc, "device %u: %s", cloud->plan->devices[i].id, error_text(rc));
+        }
+    }
+    int rc = wait_group_wait(&group, TASK_FOREVER);
+    if (rc != 0)
+        return rc;
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
+        if (!cloud->device[i])
+            continue;
+        rc = storage_service_add(cloud->service, cloud->device[i]);
+        if (rc != 0)
+            return error_set(err, rc, "device %u: %s", cloud->plan->devices[i].id, error_text(rc));
+        open++;
+    }
+    log_info("cloud.devices", "open=%u of=%u", open, mine);
+    if (mine && !open)
+        return error_set(err, -E_DEVICE, "none of this node's %u devices can serve; see the log lines above", mine);
+    rc = start_background(cloud);
+    return rc == 0 ? cloud_motion_start(cloud, err) : error_set(err, rc, "background work of devices: %s", error_text(rc));
+}
+
+/* --- One that comes while others serve. --- */
+
+WAITS static int serve(struct cloud *cloud, uint32_t place)
+{
+    struct device *device = cloud->device[place];
+    int            rc = storage_service_add(cloud->service, device);
+
+    if (rc == 0)
+        rc = gc_add(cloud->gc, device);
+    if (rc == 0)
+        rc = mend_add(cloud->mend, device);
+    if (rc == 0)
+        rc = scrub_add(cloud->scrub, device);
+    return rc ? rc : cloud_motion_add(cloud, place);
+}
+
+WAITS static void bring_task(void *arg)
+{
+    struct opening *opening = arg;
+    struct cloud   *cloud = opening->cloud;
+
+    open_device(cloud, opening->place);
+    if (!cloud->device[opening->place])
+        return;
+    if (cloud->stopping) {   /* The others are being closed. */
+        cloud->device[opening->place] = device_close(cloud->device[opening->place]);
+        return;
+    }
+    int rc = serve(cloud, opening->place);
+    if (rc)
+        device_fail(cloud->device[opening->place], rc, "it can't serve before the process is started again");
+}
+
+int cloud_devices_bring(struct cloud *cloud, uint32_t place)
+{
+    static struct opening openings[CLOUD_DEVICES_MAX];
+
+    openings[place] = (struct opening) { .cloud = cloud, .place = place };
+    return env_spawn(cloud->env, "device.bring", bring_task, &openings[place]);
+}
+
+WAITS void cloud_devices_close(struct cloud *cloud)
+{
+    healing_stop(cloud);
+    cloud->scrub = scrub_free(cloud->scrub);
+    cloud->mend = mend_free(cloud->mend);   /* It asks the next one. */
+    cloud_motion_stop(cloud);
+    cloud->gc = gc_free(cloud->gc);
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
+        if (cloud->device[i])
+            cloud->device[i] = device_close(cloud->device[i]);
+}
+
+/* --- What is known of every device. --- */
+
+const struct cloud_device *cloud_find_device(const struct cloud *cloud, uint16_t id)
+{
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
+        if (cloud->plan->devices[i].id == id)
+            return &cloud->plan->devices[i];
+    return NULL;
+}
+
+static const struct policy *find_policy(void *ctx, uint16_t index)
+{
+    const struct cloud *cloud = ctx;
+
+    return index < cloud->plan->policy_count ? &cloud->plan->policies[index] : NULL;
+}
+
+static const struct ring *find_ring(void *ctx, uint16_t policy_index)
+{
+    const struct cloud *cloud = ctx;
+
+    return policy_index < POLICIES_MAX ? cloud->object_ring[policy_index] : NULL;
+}
+
+static bool is_up(void *ctx, uint16_t id)
+{
+    const struct cloud  *cloud = ctx;
+    const struct device *here = cloud->service ? storage_service_device(cloud->service, id) : NULL;
+
+    return here ? here->state == DEVICE_IN_SERVICE : cloud->up[id];
+}
+
+void cloud_directory_init(struct cloud *cloud)
+{
+    cloud->directory = (struct blob_directory) { .ctx = cloud, .policy = find_policy, .ring = find_ring, .device_up = is_up };
+}
+
+WAITS bool cloud_device_ask(struct cloud *cloud, const struct cloud_device *d)
+{
+    struct rpc_message *request = rpc_message_new(), *reply = NULL;
+    bool                up = false;
+
+    if (!request)
+        return cloud->up[d->id];
+    Rs__DeviceStatus *head = arena_new(&request->arena, Rs__DeviceStatus);
+    if (head) {
+        rs__device_status__init(head);
+        head->device = d->id;
+        request->head = &head->base;
+        int rc = rpc_call(cloud->rpc, d->node, METHOD_DEVICE_STATUS, 1, request,
+                          env_now(cloud->env) + STATUS_WAIT_MS * NS_PER_MS, &reply, NULL);
+        if (rc == 0 && reply && reply->head) {
+            const Rs__DeviceStatusReply *status = (const Rs__DeviceStatusReply *)reply->head;
+            up = status->state == DEVICE_IN_SERVICE;
+            cloud->room[d - cloud->plan->devices].free_bytes = status->free_bytes;
+            cloud->room[d - cloud->plan->devices].total_bytes = status->total_bytes;
+        }
+    }
+    rpc_message_unref(reply);
+    rpc_message_unref(request);
+    return up;
+}
+
+struct watching {
+    struct cloud *cloud;
+    uint32_t      place;   /* Of the node, in the plan. */
+};
+
+/* One task a node, so that one that is away delays no other. */
+WAITS static void watch_task(void *arg)
+{
+    struct watching *w = arg;
+    struct cloud    *cloud = w->cloud;
+    uint32_t         node = cloud->plan->nodes[w->place].id;
+
+    do {
+        bool alive = cluster_ask_node(cloud, w->place);
+        for (uint32_t i = 0; i < cloud->plan->device_count && !task_cancelled(); i++) {
+            const struct cloud_device *d = &cloud->plan->devices[i];
+            if (d->node != node || d->left)
+                continue;
+            bool up = alive && cloud_device_ask(cloud, d);
+            if (up != cloud->up[d->id])
+                log_warn("cloud.device", "device=%u node=%u in_service=%s", d->id, d->node, up ? "yes" : "no");
+            cloud->up[d->id] = up;
+        }
+    } while (task_sleep((cloud->ready ? STATUS_EVERY_MS : STATUS_FIRST_MS) * NS_PER_MS) == 0);
+}
+
+/* Devices that every policy can do without. */
+static uint32_t spare_devices(const struct cloud_plan *plan)
+{
+    uint32_t spare = UINT32_MAX;
+
+    for (uint32_t i = 0; i < plan->policy_count; i++)
+        if (policy_losses(&plan->policies[i]) < spare)
+            spare = policy_losses(&plan->policies[i]);
+    return spare;
+}
+
+/* Has every partition lost no more than that many of its devices? */
+static bool ring_serves(struct cloud *cloud, const struct ring *ring, uint32_t losses)
+{
+    for (uint32_t p = 0; p < ring_partitions(ring); p++) {
+        struct ring_set set;
+        uint32_t        down = 0;
+        ring_lookup(ring, p, &set);
+        for (uint8_t i = 0; i < set.count; i++)
+            down += !is_up(cloud, set.device[i]);
+        if (down > losses)
+            return false;
+    }
+    return true;
+}
+
+static bool rings_serve(struct cloud *cloud)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    bool                     good = true;
+
+    for (uint32_t i = 0; i < plan->policy_count && good; i++)
+        good = ring_serves(cloud, cloud->object_ring[plan->policies[i].index], policy_losses(&plan->policies[i]));
+    for (uint32_t i = 0; i < cloud->index_rings && good; i++)
+        good = ring_serves(cloud, cloud->index_ring[i].ring, cloud->index_ring[i].replicas / 2);
+    return good;
+}
+
+/* At a start of the whole cluster all but a few come soon. Who is not there by then may be away for long: what is needed is enough. */
+WAITS int cloud_devices_wait(struct cloud *cloud)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    int64_t                  began = env_now(cloud->env), said = 0;
+
+    for (;;) {
+        uint32_t up = 0, members = 0;
+        for (uint32_t i = 0; i < plan->device_count; i++) {
+            const struct ring_device *d = ring_device(cloud->object_ring[0], plan->devices[i].id);
+            members += d && d->weight > 0;
+            up += d && d->weight > 0 && is_up(cloud, d->id);
+        }
+        if (up + spare_devices(plan) >= members || (env_now(cloud->env) - began > PATIENCE_MS * NS_PER_MS && rings_serve(cloud)))
+            return 0;
+        if (env_now(cloud->env) - said > 5 * NS_PER_S) {
+            log_info("cloud.waiting", "for=devices in_service=%u of=%u", up, members);
+            said = env_now(cloud->env);
+        }
+        int rc = task_sleep(STATUS_FIRST_MS * NS_PER_MS);
+        if (rc != 0)
+            return rc;
+    }
+}
+
+int cloud_devices_watch_node(struct cloud *cloud, uint32_t place)
+{
+    static struct watching watching[CLOUD_NODES_MAX];
+
+    watching[place] = (struct watching) { cloud, place };
+    return cloud->plan->nodes[place].id == cloud->plan->node_id ? 0 : env_spawn(cloud->env, "devices.watch", watch_task, &watching[place]);
+}
+
+int cloud_devices_watch(struct cloud *cloud)
+{
+    int rc = 0;
+
+    cloud->watching = true;
+    for (uint32_t i = 0; i < cloud->plan->node_count && rc == 0; i++)
+        rc = cloud_devices_watch_node(cloud, i);
+    return rc;
+}
+
+struct pace_view cloud_device_pace(const struct cloud *cloud, uint16_t device)
+{
+    struct pace_view view = { 0 };
+
+    if (cloud->rows)
+        pace_look(row_client_paces(cloud->rows), device, &view);
+    return view;
+}
+
+enum { METRIC_UP, METRIC_SIZE, METRIC_FREE, METRIC_SLOW, METRIC_ROW_READ, METRIC_BLOB_READ, METRIC_BLOB_WRITE, METRICS };
+
+void cloud_devices_metrics(void *ctx, struct text *text)
+{
+    static const char *const names[METRICS][2] = {
+        [METRIC_UP] = { "device_up", "Is the device in service, as far as this process knows?" },
+        [METRIC_SIZE] = { "device_size_bytes", "Size of the device's file system." },
+        [METRIC_FREE] = { "device_free_bytes", "Free bytes on it." },
+        [METRIC_SLOW] = { "device_slow", "Does it take much longer than its peers, so that it is asked last?" },
+        [METRIC_ROW_READ] = { "device_row_read_us", "Nine of ten reads of rows took less lately, as this process sees it." },
+        [METRIC_BLOB_READ] = { "device_blob_read_us", "The same of pieces of blobs." },
+        [METRIC_BLOB_WRITE] = { "device_blob_write_us", "The same of blobs that are made durable." },
+    };
+    struct cloud            *cloud = ctx;
+    const struct cloud_plan *plan = cloud->plan;
+    char                     line[512];
+
+    for (int m = 0; m < METRICS; m++) {
+        snprintf(line, sizeof line, "# HELP ringstack_%s %s\n# TYPE ringstack_%s gauge\n", names[m][0], names[m][1], names[m][0]);
+        text_add(text, slice_str(line));
+        for (uint32_t i = 0; i < plan->device_count; i++) {
+            const struct cloud_device *d = &plan->devices[i];
+            const struct device       *here = cloud->service ? storage_service_device(cloud->service, d->id) : NULL;
+            uint64_t size = here ? here->total_bytes : cloud->room[i].total_bytes, left = here ? here->free_bytes : cloud->room[i].free_bytes;
+            struct pace_view  pace = cloud_device_pace(cloud, d->id);
+            const uint64_t value[METRICS] = { is_up(cloud, d->id), size, left, pace.slow, (uint64_t)pace.tail_ns[PACE_ROW_READ] / 1000,
+                                              (uint64_t)pace.tail_ns[PACE_BLOB_READ] / 1000, (uint64_t)pace.tail_ns[PACE_BLOB_WRITE] / 1000 };
+            snprintf(line, sizeof line, "ringstack_%s{device=\"%u\",node=\"%u\",zone=\"%u\"} %" PRIu64 "\n", names[m][0], d->id, d->node, d->zone,
+                     value[m]);
+            text_add(text, slice_str(line));
+        }
+    }
+}

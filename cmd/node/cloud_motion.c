@@ -1,0 +1,207 @@
+/* cmd/node/cloud_motion.c - rings in motion: this node's devices follow them, one process of the cluster changes them. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "cmd/node/cloud_private.h"
+#include "control/steward.h"
+#include "storage/row/row_move.h"
+
+enum { JUDGE_MS = 1000, TELL_MS = 5000 };
+
+WAITS static int report(void *ctx, uint16_t device, uint32_t replicas, const struct row_progress *progress)
+{
+    struct cloud        *cloud = ctx;
+    struct ring_progress said = { .epoch = progress->epoch, .done = progress->done, .items_done = progress->rows,
+                                  .items_left = progress->rows_left, .bytes_done = progress->bytes, .ms = progress->ms };
+    char                 ring[32];
+
+    snprintf(ring, sizeof ring, "index-%u", replicas);
+    if (progress->done)
+        log_info("rows.taken_over", "ring=%s epoch=%llu device=%u shards=%llu rows=%llu bytes=%llu", ring,
+                 (unsigned long long)progress->epoch, device, (unsigned long long)progress->shards,
+                 (unsigned long long)progress->rows, (unsigned long long)progress->bytes);
+    return ring_progress_put(cloud->control, ring, device, &said);
+}
+
+bool cloud_ring_moves(const char *name)
+{
+    return strncmp(name, "index-", 6) == 0 || strncmp(name, "object-", 7) == 0;
+}
+
+/* Who takes rows over copies them himself. Fragments of blobs are brought by those who have others of the same blobs. */
+static bool all_judge(void *ctx, const char *ring)
+{
+    (void)ctx;
+    return strncmp(ring, "object-", 7) == 0;
+}
+
+static bool moves(void *ctx, const char *ring)
+{
+    (void)ctx;
+    return cloud_ring_moves(ring);
+}
+
+static bool device_up(void *ctx, uint16_t device)
+{
+    const struct cloud *cloud = ctx;
+
+    return cloud->directory.device_up(cloud->directory.ctx, device);
+}
+
+static bool carried(void *ctx, struct ring_device *device)
+{
+    const struct cloud_device *d = cloud_find_device(ctx, device->id);
+
+    if (!d || d->left || d->node == device->node)
+        return false;
+    device->node = d->node;
+    device->region = d->region;
+    device->zone = d->zone;
+    device->host = d->host;
+    return true;
+}
+
+/* --- What operators say to all who move data. --- */
+
+static void wishes_anew(struct cloud *cloud)
+{
+    cloud->moves_paused = false;
+    cloud->moves_limit = cloud->moves_step = 0;
+}
+
+static void take_wish(struct cloud *cloud, const struct control_entry *entry, bool deleted)
+{
+    uint64_t number;
+
+    if (deleted || !slice_u64(entry->value, &number))
+        number = 0;
+    if (slice_equal(entry->key, SLICE(STEWARD_PAUSED)))
+        cloud->moves_paused = number != 0;
+    if (slice_equal(entry->key, SLICE(STEWARD_LIMIT)))
+        cloud->moves_limit = number;
+    if (slice_equal(entry->key, SLICE(STEWARD_STEP)))
+        cloud->moves_step = number;
+}
+
+static uint64_t bytes_s(void *ctx)
+{
+    const struct cloud *cloud = ctx;
+
+    return cloud->moves_paused ? 0 : cloud->moves_limit ? cloud->moves_limit : ROW_MOVE_BYTES_S;
+}
+
+int cloud_motion_add(struct cloud *cloud, uint32_t place)
+{
+    struct row_mover_options mover = { .device = cloud->device[place], .rows = cloud->rows, .ctx = cloud, .report = report, .limit = bytes_s };
+
+    return row_mover_new(&mover, &cloud->mover[place]);
+}
+
+/* --- Blobs: what the devices here can tell of a ring of objects that moves. --- */
+
+static bool is_member(const struct ring *ring, uint16_t device, bool *ret_joins)
+{
+    struct ring_set set;
+    bool            member = false;
+
+    *ret_joins = false;
+    for (uint32_t p = 0; p < ring_partitions(ring); p++) {
+        ring_lookup(ring, p, &set);
+        for (uint8_t i = 0; i < set.count; i++) {
+            member = member || set.device[i] == device;
+            *ret_joins = *ret_joins || set.joining[i] == device;
+        }
+    }
+    return member || *ret_joins;
+}
+
+/* For each device here; before all is whole only of those that join, for who looks how far it is. */
+WAITS static int tell(struct cloud *cloud, const struct policy *p, struct ring *ring, const struct ring_progress *said)
+{
+    char name[STEWARD_NAME_MAX + 1];
+    int  rc = 0;
+
+    snprintf(name, sizeof name, "object-%.64s", p->name);
+    for (uint32_t i = 0; i < cloud->plan->device_count && rc == 0; i++) {
+        const struct device *device = cloud->device[i];
+        bool                 joins;
+        if (device && device->state == DEVICE_IN_SERVICE && is_member(ring, device->id, &joins) && (said->done || joins))
+            rc = ring_progress_put(cloud->control, name, device->id, said);
+    }
+    return rc;
+}
+
+struct judgement {
+    uint64_t epoch;      /* Of the ring that moves. */
+    int64_t  began, told;
+    bool     done;       /* That was told last. */
+};
+
+WAITS static void judge(struct cloud *cloud, const struct policy *p, struct judgement *j)
+{
+    struct ring         *ring = ring_ref(cloud->object_ring[p->index]);
+    struct mend_progress progress;
+    int64_t              now = env_now(cloud->env);
+
+    if (j->epoch != ring_epoch(ring))
+        *j = (struct judgement) { .epoch = ring_epoch(ring), .began = now };
+    if (ring_moving(ring)) {
+        struct ring_progress said = { .epoch = j->epoch, .done = mend_whole(cloud->mend, p->index, j->epoch, &progress),
+                                      .items_done = progress.items_done, .items_left = progress.items_left, .bytes_done = progress.bytes_done,
+                                      .ms = (uint64_t)((now - j->began) / NS_PER_MS) };
+        if ((said.done && !j->done) || now - j->told > TELL_MS * NS_PER_MS) {
+            j->told = now;
+            j->done = tell(cloud, p, ring, &said) == 0 && said.done;
+        }
+    }
+    ring_unref(ring);
+}
+
+WAITS static void judge_task(void *arg)
+{
+    static struct judgement judgement[POLICIES_MAX];
+    struct cloud           *cloud = arg;
+
+    cloud->judge = task_self();
+    while (!cloud->motion_ends && task_sleep(JUDGE_MS * NS_PER_MS) == 0)
+        for (uint32_t i = 0; i < cloud->plan->policy_count && cloud->mend && !cloud->motion_ends; i++)
+            judge(cloud, &cloud->plan->policies[i], &judgement[i]);
+    cloud->judge = NULL;
+    wait_group_done(&cloud->motion);
+}
+
+int cloud_motion_start(struct cloud *cloud, struct error *err)
+{
+    struct steward_options options = { .env = cloud->env, .control = cloud->control, .ctx = cloud, .moves = moves, .all_judge = all_judge,
+                                       .device_up = device_up, .carried = cloud->plan->stored ? carried : NULL };
+    static struct following following;
+    int                     rc;
+
+    following = (struct following) { .cloud = cloud, .prefix = "ring-steward/", .anew = wishes_anew, .take = take_wish };
+    cloud->moves_paused = true;   /* Until the store has said what is so. */
+    rc = cloud_follow(&following);
+    for (uint32_t i = 0; i < cloud->plan->device_count && rc == 0; i++)
+        if (cloud->device[i])
+            rc = cloud_motion_add(cloud, i);
+    if (rc == 0)
+        rc = steward_start(&options, &cloud->steward);
+    if (rc == 0) {
+        wait_group_add(&cloud->motion, 1);
+        rc = env_spawn(cloud->env, "rings.judge", judge_task, cloud);
+        if (rc)
+            wait_group_done(&cloud->motion);
+    }
+    return rc ? error_set(err, rc, "moving rings: %s", error_text(rc)) : 0;
+}
+
+WAITS void cloud_motion_stop(struct cloud *cloud)
+{
+    cloud->motion_ends = true;
+    if (cloud->judge)
+        task_cancel(cloud->judge);
+    wait_group_wait_shielded(&cloud->motion);
+    cloud->steward = steward_stop(cloud->steward);
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
+        cloud->mover[i] = row_mover_free(cloud->mover[i]);
+}

@@ -1,0 +1,91 @@
+/* cmd/node/cloud_networks.c - the network service of a process with the proxy role. */
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+
+#include "cmd/node/cloud_host.h"
+#include "cmd/node/cloud_private.h"
+
+/* --- A new cloud's external subnet. --- */
+
+static bool is_taken(struct prefix prefix)
+{
+    struct ifaddrs *all = NULL;
+    bool            taken = false;
+
+    if (getifaddrs(&all) != 0)
+        return false;
+    for (const struct ifaddrs *a = all; a; a = a->ifa_next) {
+        if (!a->ifa_addr || !a->ifa_netmask || a->ifa_addr->sa_family != AF_INET)
+            continue;
+        uint32_t      address = ntohl(((const struct sockaddr_in *)(const void *)a->ifa_addr)->sin_addr.s_addr);
+        uint32_t      mask = ntohl(((const struct sockaddr_in *)(const void *)a->ifa_netmask)->sin_addr.s_addr);
+        struct prefix own = { .first = { 4, address & mask }, .bits = __builtin_popcount(mask) };
+        taken |= prefixes_overlap(own, prefix);
+    }
+    freeifaddrs(all);
+    return taken;
+}
+
+/* The machine will have an address in it. Clouds on one machine differ in their ports, so the ports choose; with the known ones it is 172.24.4.0/24.
+ * What an interface has already is passed over. */
+static struct prefix external_subnet(const struct cloud_plan *plan)
+{
+    enum { FIRST = 0xac100000, COUNT = 4096, KNOWN = 2052, PORTS = 16 };   /* /24s of 172.16.0.0/12; services are in less than 16 ports. */
+    struct prefix prefix = { .first.version = 4, .bits = 24 };
+    uint32_t      number = plan->port_base ? plan->port_base / PORTS : KNOWN;
+
+    for (uint32_t tries = 0; tries < COUNT; tries++) {
+        prefix.first.number = FIRST + ((number + tries) % COUNT << 8);
+        if (!is_taken(prefix))
+            break;
+    }
+    return prefix;
+}
+
+/* On a worker, for the node's address may be a name. */
+static void find_tunnel_address(void *arg)
+{
+    struct cloud *cloud = arg;
+    const char   *node = cloud_node_address(cloud->plan, cloud->plan->node_id), *given = cloud->plan->tunnel_ip;
+    bool          alone = !cloud->plan->stored && cloud->plan->node_count < 2;
+    struct ip     address;
+
+    if (given ? ip_parse(given, &address) || host_resolve(given, &address) : !alone && host_resolve(node, &address))
+        ip_text(address, cloud->tunnel_ip);
+}
+
+static int apply_settings(const struct cloud *cloud, struct neutron_options *options, struct error *err)
+{
+    options->ipv6_tunnels = strchr(cloud->tunnel_ip, ':') != NULL;
+    options->physical_mtu = (uint32_t)cloud->plan->physical_mtu;
+    if (!cloud->settings)
+        return 0;
+    if (options->physical_mtu == 0)
+        options->physical_mtu = cloud->settings->physical_mtu;
+    if (cloud->settings->external_interface[0])   /* No invented subnet on a real network. */
+        options->external = false;
+    return host_parse_external(cloud->settings, options, err);
+}
+
+int cloud_networks_start(struct cloud *cloud, struct error *err)
+{
+    struct http_server_options server = { .name = "network", .tls = cloud->tls, .access_log = true };
+    struct neutron_options     options = { .env = cloud->env, .control = cloud->control, .identity = cloud->identity,
+                                           .starter = cloud->plan->private_network, .external = cloud->plan->node_count <= 1, .subnet = external_subnet(cloud->plan) };
+    int rc = env_work(cloud->env, WORK_IO, find_tunnel_address, cloud);
+
+    if (rc == 0)
+        rc = apply_settings(cloud, &options, err);
+    if (rc == 0)
+        rc = neutron_start(&options, &cloud->neutron, err);
+    return rc ? rc : cloud_listen(cloud, &cloud->networks, &server, neutron_handle, cloud->neutron, RANK_NETWORK, err);
+}
+
+void cloud_networks_stop(struct cloud *cloud, int64_t deadline)
+{
+    if (cloud->networks) {
+        http_server_stop(cloud->networks, deadline);
+        cloud->networks = http_server_free(cloud->networks);
+    }
+    cloud->neutron = neutron_stop(cloud->neutron);
+}

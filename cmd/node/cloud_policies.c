@@ -1,0 +1,45 @@
+/* cmd/node/cloud_policies.c - storage policies and classes of a plan, from their text form. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/config.h"
+#include "cmd/node/cloud.h"
+
+int cloud_set_policies(struct cloud_plan *plan, const char *names, const char *standard, struct error *err)
+{
+    char copy[1024];
+
+    if ((size_t)snprintf(copy, sizeof copy, "%s", names) >= sizeof copy)
+        return error_set(err, -E_SYNTAX, "policies: too long");
+    char *rest = copy, *word;
+    while ((word = strsep(&rest, " ,")) != NULL) {
+        if (!*word)
+            continue;
+        if (plan->policy_count >= POLICIES_MAX)
+            return error_set(err, -E_LIMIT, "more than %d policies", POLICIES_MAX);
+        struct policy *p = &plan->policies[plan->policy_count];
+        int rc = policy_parse(word, (uint16_t)plan->policy_count, p, err);
+        if (rc)
+            return rc;
+        p->is_default = standard ? !strcmp(word, standard) : plan->policy_count == 0;
+        plan->policy_count++;
+    }
+    for (uint32_t i = 0; i < plan->policy_count; i++)
+        if (plan->policies[i].is_default)
+            return 0;
+    return error_set(err, -E_SYNTAX, "default-policy is not among policies");
+}
+
+int cloud_set_classes(struct cloud_plan *plan, const char *classes, struct error *err)
+{
+    char copy[CONFIG_LINE_MAX], *rest = copy, *word;
+
+    if ((size_t)snprintf(copy, sizeof copy, "%s", classes) >= sizeof copy)
+        return error_set(err, -E_SYNTAX, "s3-class: too long");
+    while ((word = strsep(&rest, " ,")) != NULL) {
+        int rc = *word ? cloud_add_class(plan, word, err) : 0;
+        if (rc)
+            return rc;
+    }
+    return 0;
+}

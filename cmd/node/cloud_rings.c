@@ -1,0 +1,278 @@
+/* cmd/node/cloud_rings.c - the cloud's rings, kept in the control store.
+ *
+ * Index rings hold rows: one for each number of replicas that a policy asks
+ * for. Each policy has an object ring. All are built from the same devices with
+ * fixed seeds, and only once: what is stored is what counts. From then on the
+ * steward changes them, and every process follows. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "cmd/node/cloud_private.h"
+#include "ring/builder.h"
+
+enum { RING_LOAD_TRIES_MS = 500, RING_NAME_BYTES = 96, RINGS_ARENA_BYTES = 32 * 1024 * 1024 };
+
+struct ring_device cloud_ring_device(const struct cloud_device *d, char name[DEVICE_NAME_BYTES])
+{
+    snprintf(name, DEVICE_NAME_BYTES, "%u", d->id);
+    return (struct ring_device) { .id = d->id, .region = d->region, .zone = d->zone, .node = d->node, .weight = d->weight,
+                                  .host = d->host, .name = name };
+}
+
+static int add_devices(const struct cloud_plan *plan, struct builder *builder, struct error *err)
+{
+    for (uint32_t i = 0; i < plan->device_count; i++) {
+        char               name[DEVICE_NAME_BYTES];
+        struct ring_device device = cloud_ring_device(&plan->devices[i], name);
+        if (plan->devices[i].left || cluster_left(plan, device.node))
+            continue;
+        int rc = builder_add(builder, &device, NULL, err);
+        if (rc != 0)
+            return rc;
+    }
+    return 0;
+}
+
+/* The steward writes a ring and its builder in one transaction. Both have two bytes for each replica, and the devices; the builder has four more for
+ * each partition, the ring six for each that moves (docs/formats/ring.md). */
+uint8_t cloud_part_power_max(unsigned replicas)
+{
+    uint8_t power = RING_PART_POWER_MAX;
+
+    while ((UINT64_C(4) * replicas + 10) << power > CONTROL_TXN_BYTES_MAX - 2 * CLOUD_DEVICES_MAX * 64)
+        power--;
+    return power;
+}
+
+/* A hundred partitions and more for each device. A cluster that machines join has room for 400 devices from the start. */
+static uint8_t part_power(const struct cloud_plan *plan, unsigned replicas)
+{
+    uint8_t power = plan->stored ? CLOUD_PART_POWER_JOINED : CLOUD_PART_POWER, most = cloud_part_power_max(replicas);
+
+    while ((UINT64_C(1) << power) * replicas < plan->device_count * UINT64_C(128))
+        power++;
+    return power < most ? power : most;
+}
+
+static int make_ring(const struct cloud_plan *plan, unsigned replicas, uint64_t seed, uint8_t **ret_data,
+                     size_t *ret_size, struct error *err)
+{
+    struct builder_options   options = { .part_power = part_power(plan, replicas), .replicas = replicas, .hash_seed = seed };
+    struct builder_rebalance how = { .seed = seed, .ignore_min_part_hours = true };
+    struct builder          *builder = NULL;
+    struct ring             *ring = NULL;
+
+    int rc = builder_new(&options, &builder, err);
+    if (rc == 0)
+        rc = add_devices(plan, builder, err);
+    if (rc == 0)
+        rc = builder_rebalance(builder, &how, NULL, err);
+    if (rc == 0)
+        rc = ring_make(builder, 1, NULL, &ring, err);
+    if (rc == 0)
+        rc = ring_encode(ring, ret_data, ret_size, err);
+    ring_unref(ring);
+    builder_free(builder);
+    return rc;
+}
+
+/* Loads "ring/<name>"; makes it first on the control node. Elsewhere waits until it is there. */
+WAITS static int load_ring(struct cloud *cloud, const char *name, unsigned replicas, uint64_t seed,
+                           struct ring **ret_ring, struct error *err)
+{
+    char                 key_text[RING_NAME_BYTES];
+    struct control_entry entry;
+    struct arena         arena;
+    int                  rc;
+
+    snprintf(key_text, sizeof key_text, "ring/%s", name);
+    struct slice key = slice_str(key_text);
+    for (;;) {
+        arena_init(&arena, ARENA_LIMIT_DEFAULT);
+        rc = control_get(cloud->control, key, &arena, &entry);
+        if (rc == 0) {
+            rc = ring_parse(entry.value, ret_ring, err);
+            arena_done(&arena);
+            return rc;
+        }
+        arena_done(&arena);
+        if (!cloud->plan->control) {
+            if (rc == -ECANCELED)
+                return rc;
+            log_info("cloud.waiting", "for=ring ring=%s reason=%s", name, error_name(rc));
+            rc = task_sleep(RING_LOAD_TRIES_MS * NS_PER_MS);
+            if (rc != 0)
+                return rc;
+            continue;
+        }
+        if (rc != -ENOENT)
+            return error_set(err, rc, "ring %s: %s", name, error_text(rc));
+        uint8_t *data;
+        size_t   size;
+        rc = make_ring(cloud->plan, replicas, seed, &data, &size, err);
+        if (rc != 0)
+            return rc;
+        struct control_compare missing = { .kind = CONTROL_IF_MISSING, .key = key };
+        struct control_op      put = { .kind = CONTROL_PUT, .key = key, .value = slice_of(data, size) };
+        rc = control_txn(cloud->control, &missing, 1, &put, 1, NULL, NULL);
+        free(data);
+        if (rc != 0 && rc != -E_CONDITION)
+            return error_set(err, rc, "ring %s: %s", name, error_text(rc));
+        log_info("cloud.ring_made", "ring=%s replicas=%u devices=%u", name, replicas, cloud->plan->device_count);
+    }
+}
+
+/* --- Following. --- */
+
+static int take_index(struct cloud *cloud, uint32_t i, struct ring *ring)
+{
+    int rc = row_rings_set(cloud->rings, ring);
+
+    if (rc)
+        return rc;
+    ring_unref(cloud->index_ring[i].ring);
+    cloud->index_ring[i].ring = ring_ref(ring);
+    disk_rings_changed(cloud->disks);
+    return 0;
+}
+
+/* Whoever works with the older one has a reference, or asks again after his next wait. */
+static void take_ring(struct cloud *cloud, const struct control_entry *entry, bool deleted)
+{
+    char         name[RING_NAME_BYTES], of[RING_NAME_BYTES];
+    struct ring *ring = NULL;
+    struct error err = { 0 };
+    bool         taken = false;
+    int          rc;
+
+    if (deleted)   /* Nobody does that; who serves goes on with what he has. */
+        return;
+    rc = ring_parse(entry->value, &ring, &err);
+    snprintf(name, sizeof name, "%.*s", SLICE_ARG(slice_from(entry->key, strlen("ring/"))));
+    for (uint32_t i = 0; rc == 0 && i < cloud->index_rings; i++) {
+        snprintf(of, sizeof of, "index-%u", cloud->index_ring[i].replicas);
+        if (strcmp(name, of) == 0 && ring_epoch(ring) > ring_epoch(cloud->index_ring[i].ring)) {
+            rc = take_index(cloud, i, ring);
+            taken = rc == 0;
+        }
+    }
+    for (uint32_t i = 0; rc == 0 && i < cloud->plan->policy_count; i++) {
+        const struct policy *p = &cloud->plan->policies[i];
+        snprintf(of, sizeof of, "object-%s", p->name);
+        if (strcmp(name, of) == 0 && ring_epoch(ring) > ring_epoch(cloud->object_ring[p->index])) {
+            ring_unref(cloud->object_ring[p->index]);
+            cloud->object_ring[p->index] = ring_ref(ring);
+            taken = true;
+        }
+    }
+    if (rc)
+        log_error("cloud.ring_refused", "ring=%s code=%s why=\"%s\"", name, error_name(rc), err.text);
+    else if (taken)
+        log_info("cloud.ring", "ring=%s epoch=%" PRIu64 " moving=%" PRIu64, name, ring_epoch(ring), ring_moving(ring));
+    ring_unref(ring);
+}
+
+/* All records as they are, then each change, until the store can't be followed any more. */
+WAITS static int follow(const struct following *f)
+{
+    struct control_watch *watch = NULL;
+    struct control_entry *entries;
+    struct control_change change;
+    struct arena          arena;
+    uint64_t              revision;
+    uint32_t              count;
+    int                   rc;
+
+    arena_init(&arena, RINGS_ARENA_BYTES);
+    rc = control_prefix(f->cloud->control, slice_str(f->prefix), &arena, &entries, &count, &revision);
+    if (rc == 0 && f->anew)
+        f->anew(f->cloud);
+    for (uint32_t i = 0; rc == 0 && i < count; i++)
+        f->take(f->cloud, &entries[i], false);
+    arena_done(&arena);
+    if (rc == 0)
+        rc = control_watch(f->cloud->control, slice_str(f->prefix), revision, &watch);
+    while (rc == 0 && (rc = control_watch_next(watch, TASK_FOREVER, &change)) == 0)
+        f->take(f->cloud, &change.entry, change.deleted);
+    control_watch_free(watch);
+    return rc;
+}
+
+WAITS static void follow_task(void *arg)
+{
+    const struct following *f = arg;
+    int                     rc;
+
+    do
+        rc = follow(f);
+    while (!f->cloud->stopping && rc != -ECANCELED && rc != -E_CLOSED && task_sleep(RING_LOAD_TRIES_MS * NS_PER_MS) == 0);
+}
+
+int cloud_follow(struct following *following)
+{
+    return env_spawn(following->cloud->env, "follow", follow_task, following);
+}
+
+/* --- At the start. --- */
+
+static bool has_index_ring(const struct cloud *cloud, uint8_t replicas)
+{
+    for (uint32_t i = 0; i < cloud->index_rings; i++)
+        if (cloud->index_ring[i].replicas == replicas)
+            return true;
+    return false;
+}
+
+WAITS int cloud_rings_load(struct cloud *cloud, struct error *err)
+{
+    static struct following following;
+    char                    name[RING_NAME_BYTES];
+
+    following = (struct following) { .cloud = cloud, .prefix = "ring/", .take = take_ring };
+    cloud->rings = row_rings_new();
+    if (!cloud->rings)
+        return error_set(err, -ENOMEM, "no memory");
+    for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
+        const struct policy *p = &cloud->plan->policies[i];
+        uint8_t              replicas = policy_row_replicas(p);
+        if (!has_index_ring(cloud, replicas)) {
+            if (cloud->index_rings == CLOUD_INDEX_RINGS_MAX)
+                return error_set(err, -E_LIMIT, "policies of more than %d kinds of durability", CLOUD_INDEX_RINGS_MAX);
+            snprintf(name, sizeof name, "index-%u", replicas);
+            int rc = load_ring(cloud, name, replicas, 1000 + replicas, &cloud->index_ring[cloud->index_rings].ring, err);
+            if (rc == 0)
+                rc = row_rings_set(cloud->rings, cloud->index_ring[cloud->index_rings].ring);
+            if (rc != 0)
+                return rc;
+            cloud->index_ring[cloud->index_rings++].replicas = replicas;
+        }
+        snprintf(name, sizeof name, "object-%s", p->name);
+        int rc = load_ring(cloud, name, policy_fragments(p), 2000 + p->index, &cloud->object_ring[p->index], err);
+        if (rc != 0)
+            return rc;
+    }
+    return cloud_follow(&following);
+}
+
+void cloud_rings_done(struct cloud *cloud)
+{
+    cloud->rings = row_rings_free(cloud->rings);
+    for (uint32_t i = 0; i < cloud->index_rings; i++)
+        ring_unref(cloud->index_ring[i].ring);
+    for (uint32_t i = 0; i < POLICIES_MAX; i++)
+        cloud->object_ring[i] = ring_unref(cloud->object_ring[i]);
+    cloud->index_rings = 0;
+}
+
+const struct ring *cloud_index_ring(void *ctx, uint8_t replicas)
+{
+    const struct cloud *cloud = ctx;
+
+    for (uint32_t i = 0; i < cloud->index_rings; i++)
+        if (cloud->index_ring[i].replicas == replicas)
+            return cloud->index_ring[i].ring;
+    return NULL;
+}

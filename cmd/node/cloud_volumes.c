@@ -1,0 +1,33 @@
+/* cmd/node/cloud_volumes.c - the volume service of a process with the proxy role. */
+#include "cmd/node/cloud_private.h"
+
+#include <string.h>
+
+/* Where hypervisors find the NBD server, as cloud_nbd.c has it listen; NULL: where clients find this one. */
+static const char *nbd_host(const struct cloud_plan *plan)
+{
+    const char *listen = plan->nbd_listen ? plan->nbd_listen : plan->nbd_ca ? NULL : "127.0.0.1";
+    return listen && strcmp(listen, "0.0.0.0") != 0 && strcmp(listen, "::") != 0 ? listen : NULL;
+}
+
+int cloud_volumes_start(struct cloud *cloud, struct error *err)
+{
+    struct http_server_options server = { .name = "volume", .tls = cloud->tls, .access_log = true };
+    struct cinder_options      options = {
+        .env = cloud->env, .control = cloud->control, .identity = cloud->identity, .disks = cloud->disks,
+        .policies = cloud->plan->policies, .policy_count = cloud->plan->policy_count,
+        .objects = cloud->objects, .nbd_host = nbd_host(cloud->plan), .nbd_port = cloud_port(cloud->plan, RANK_NBD),
+    };
+    int rc = cinder_start(&options, &cloud->cinder, err);
+
+    return rc ? rc : cloud_listen(cloud, &cloud->volumes, &server, cinder_handle, cloud->cinder, RANK_VOLUME, err);
+}
+
+void cloud_volumes_stop(struct cloud *cloud, int64_t deadline)
+{
+    if (cloud->volumes) {
+        http_server_stop(cloud->volumes, deadline);
+        cloud->volumes = http_server_free(cloud->volumes);
+    }
+    cloud->cinder = cinder_stop(cloud->cinder);
+}

@@ -1,0 +1,63 @@
+/* cmd/node/cluster.h - the machines of a cluster: what this process knows of them, and what operators are told.
+ *
+ * Each process asks every other one how it is, once a second (cloud_devices.c has the task): that is the failure detector. A node that
+ * answers nothing is down, and so are its devices; who writes goes by that, but a wrong guess costs time only, never data. */
+#ifndef CMD_CLUSTER_H
+#define CMD_CLUSTER_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/error.h"
+
+struct arena;
+struct cloud;
+struct rpc;
+struct slice;
+struct text;
+
+enum {
+    NODE_VERSION_MAX = 32,
+    NODE_CLOCK_WARN_MS = 500   /* Clocks further apart are reported; from HLC_AHEAD_MAX_MS on requests are refused. */
+};
+enum node_role { NODE_CONTROL = 1, NODE_STORAGE = 2, NODE_PROXY = 4, NODE_COMPUTE = 8 };
+
+struct node_view {
+    bool     up, ready;
+    bool     clock_off;              /* And that was logged. */
+    uint32_t roles;                  /* Bits; 0: it never answered, or is of a version that does not tell. */
+    uint32_t worse;                  /* Answers since the one that 'offset_ns' is from. */
+    int64_t  since_ms;               /* Wall clock of the last change of 'up'; 0: there was none. */
+    int64_t  started_ms;             /* By its clock. */
+    int64_t  offset_ns, trip_ns;     /* Its clock less ours, give or take half the round trip. */
+    char     version[NODE_VERSION_MAX];
+    uint32_t features;               /* Bits, enum node_feature; of its last answer. */
+};
+enum node_feature { NODE_PIECES = 1 /* storage/row/row_pieces.h */, NODE_RINGS_GROW = 2 /* Their part power. */ };
+enum { NODE_FEATURES = NODE_PIECES | NODE_RINGS_GROW };
+/* Does every node of the plan have the feature? One that has not answered since this process began may not. */
+bool cluster_all_have(const struct cloud *cloud, enum node_feature feature);
+
+/* Before calls may come in: this node tells others about itself. */
+void cluster_nodes_init(struct cloud *cloud, struct rpc *rpc);
+/* Asks a node, by its place in the plan; is it up? */
+WAITS bool cluster_ask_node(struct cloud *cloud, uint32_t place);
+struct cloud_plan;
+bool cluster_left(const struct cloud_plan *plan, uint32_t node);   /* Was it removed, while this process ran? */
+/* The same of this node itself. */
+struct node_view cluster_own_view(const struct cloud *cloud);
+void cluster_metrics(const struct cloud *cloud, struct text *text);
+
+/* GET /cluster/status (operator.h). */
+WAITS int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* POST /cluster/backup with the readers of its fields (cloud_backup.c), and the commands (cluster_backup.c). */
+WAITS int cluster_backup(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+int       cluster_backup_bytes(struct arena *arena, const json_t *text, struct slice *ret);
+uint64_t  cluster_backup_number(const json_t *object, const char *name);
+int       cluster_run_backup(int argc, char **argv);
+int       cluster_run_restore(int argc, char **argv);
+int       cluster_run_adopt(int argc, char **argv);
+#define CLUSTER_COPY_NAME "control-copy"   /* On each drive: cloud_copy.c. */
+
+#endif

@@ -1,0 +1,486 @@
+/* cmd/node/cluster_etcd.c - see cluster_etcd.h.
+ *
+ * A joining member is a learner until it has all changes: one that never starts takes no majority away. */
+#include "cmd/node/cluster_etcd.h"
+
+#include <arpa/inet.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/daemon.h"
+#include "base/log.h"
+#include "base/record.h"
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_join.h"
+#include "cmd/node/ring_file.h"
+
+#define PROGRAM "/usr/bin/etcd"
+#define KEPT_NAME "etcd-members"
+enum { LOOK_MS = 1000, ARGUMENTS_MAX = 40, ARGUMENT_MAX = 4096, LIST_MAX = CONTROL_ETCD_MEMBERS_MAX * CONTROL_ETCD_URL_MAX };
+
+void cluster_etcd_url(const char *address, unsigned ports, char ret[CONTROL_ETCD_URL_MAX])
+{
+    const char *colon = strrchr(address, ':');
+
+    snprintf(ret, CONTROL_ETCD_URL_MAX, "https://%.*s:%lu", (int)(colon - address), address, strtoul(colon + 1, NULL, 10) + ports);
+}
+
+/* --- Certificates of nodes that left. --- */
+
+static char     refused[TLS_REFUSED_MAX][TLS_SERIAL_MAX];
+static uint32_t refused_count, refused_written;
+
+int cluster_etcd_refuse(const char *serial)
+{
+    for (uint32_t i = 0; i < refused_count; i++)
+        if (!strcmp(refused[i], serial))
+            return 0;
+    if (refused_count == TLS_REFUSED_MAX || strlen(serial) >= TLS_SERIAL_MAX)
+        return -E_LIMIT;
+    snprintf(refused[refused_count++], TLS_SERIAL_MAX, "%s", serial);
+    return 0;
+}
+
+static int read_pem(const char *data, const char *name, char **ret, struct error *err)
+{
+    char     path[ENV_PATH_MAX + 32];
+    uint8_t *bytes;
+    size_t   size;
+
+    snprintf(path, sizeof path, "%s/tls/%s", data, name);
+    int rc = ring_file_read(path, &bytes, &size, err);
+    if (rc)
+        return rc;
+    *ret = strndup((const char *)bytes, size);
+    free(bytes);
+    return *ret ? 0 : error_set(err, -ENOMEM, "no memory");
+}
+
+/* etcd reads it at each handshake, and wants one. It looks at the numbers alone, so the node signs it itself. */
+static int write_list(const char *data, uint32_t count, struct error *err)
+{
+    char  path[ENV_PATH_MAX + 32], *key = NULL, *cert = NULL, *list = NULL;
+    int   rc = read_pem(data, "node-key.pem", &key, err);
+
+    if (rc == 0)
+        rc = read_pem(data, "node.pem", &cert, err);
+    if (rc == 0)
+        rc = ca_list(key, cert, refused, count, &list, err);
+    snprintf(path, sizeof path, "%s/etcd/refused.pem", data);
+    if (rc == 0)
+        rc = ring_file_write_secret(path, slice_str(list), err);
+    free(list);
+    free(cert);
+    free(key);
+    return rc;
+}
+
+struct listing {
+    const char  *data;
+    uint32_t     count;
+    struct error err;
+    int          rc;
+};
+static void list_job(void *arg)
+{
+    struct listing *l = arg;
+    l->rc = write_list(l->data, l->count, &l->err);
+}
+
+/* --- The program. --- */
+
+struct launch {
+    const struct etcd_seat *seat;
+    const char             *initial;
+    bool                    fresh;
+    struct error           *err;
+    pid_t                   pid;
+    int                     rc;
+    char                    text[ARGUMENTS_MAX][ARGUMENT_MAX];
+    const char             *argv[ARGUMENTS_MAX + 1];
+    int                     count;
+};
+
+static void add(struct launch *l, const char *format, ...) PRINTF_LIKE(2, 3);
+static void add(struct launch *l, const char *format, ...)
+{
+    va_list list;
+
+    va_start(list, format);
+    if (vsnprintf(l->text[l->count], ARGUMENT_MAX, format, list) >= ARGUMENT_MAX)
+        l->rc = -ENAMETOOLONG;
+    va_end(list);
+    l->argv[l->count] = l->text[l->count];
+    l->count++;
+}
+
+/* It reads nothing outside of its directory, so the certificates are copied there. */
+static int copy_certificates(const struct launch *l, const char *directory)
+{
+    static const char *const names[] = { "ca.pem", "node.pem", "node-key.pem" };
+    char                     path[ENV_PATH_MAX + 32];
+    uint8_t                 *data;
+    size_t                   size;
+    int                      rc = 0;
+
+    for (int i = 0; i < 3 && rc == 0; i++) {
+        snprintf(path, sizeof path, "%s/tls/%s", l->seat->data, names[i]);
+        rc = ring_file_read(path, &data, &size, l->err);
+        if (rc)
+            break;
+        snprintf(path, sizeof path, "%s/%s", directory, names[i]);
+        rc = ring_file_write_secret(path, slice_of(data, size), l->err);
+        free(data);
+    }
+    return rc;
+}
+
+/* Where to listen: etcd wants an address, not a name. */
+static void add_listener(struct launch *l, const char *what, unsigned ports)
+{
+    char          host[TOKEN_ADDRESS_MAX], url[CONTROL_ETCD_URL_MAX];
+    unsigned char bytes[16];
+
+    member_host(l->seat->address, host);
+    cluster_etcd_url(l->seat->address, ports, url);
+    if (inet_pton(AF_INET, host, bytes) == 1 || inet_pton(AF_INET6, host, bytes) == 1)
+        add(l, "--listen-%s-urls=%s", what, url);
+    else
+        add(l, "--listen-%s-urls=https://0.0.0.0%s", what, strrchr(url, ':'));
+    add(l, ports == ETCD_PEER_PORT ? "--initial-advertise-peer-urls=%s" : "--advertise-client-urls=%s", url);
+}
+
+static void add_arguments(struct launch *l, const char *directory)
+{
+    add(l, PROGRAM);
+    add(l, "--name=node%u", l->seat->node);
+    add(l, "--data-dir=%s/data", directory);
+    add_listener(l, "client", ETCD_CLIENT_PORT);
+    add_listener(l, "peer", ETCD_PEER_PORT);
+    if (l->initial) {
+        add(l, "--initial-cluster=%s", l->initial);
+        add(l, "--initial-cluster-state=%s", l->fresh ? "new" : "existing");
+    }
+    for (int peer = 0; peer < 2; peer++) {
+        const char *whose = peer ? "peer-" : "";
+        add(l, "--%sclient-cert-auth", whose);
+        add(l, "--%strusted-ca-file=%s/ca.pem", whose, directory);
+        add(l, "--%scert-file=%s/node.pem", whose, directory);
+        add(l, "--%skey-file=%s/node-key.pem", whose, directory);
+        add(l, "--%s-crl-file=%s/refused.pem", peer ? "peer" : "client", directory);
+    }
+    add(l, "--heartbeat-interval=150");   /* Its disk and processor are not its own. */
+    add(l, "--election-timeout=1500");
+    add(l, "--auto-compaction-mode=revision");
+    add(l, "--auto-compaction-retention=%d", CONTROL_HISTORY_MAX);
+    add(l, "--max-txn-ops=1024");
+    add(l, "--quota-backend-bytes=8589934592");
+    add(l, "--logger=zap");
+    add(l, "--log-level=error");
+}
+
+bool etcd_seat_possible(void) { return access(PROGRAM, X_OK) == 0; }
+
+static void launch(void *arg)
+{
+    struct launch *l = arg;
+    char           directory[ENV_PATH_MAX], list[ENV_PATH_MAX + 16];
+    struct daemon  daemon = { .argv = l->argv, .directory = directory };
+
+    if (!etcd_seat_possible()) {
+        l->rc = error_set(l->err, -ENOENT, PROGRAM " is missing: install the package etcd-server");
+        return;
+    }
+    snprintf(directory, sizeof directory, "%.900s/etcd", l->seat->data);
+    if (mkdir(directory, 0700) != 0 && errno != EEXIST) {
+        l->rc = error_set(l->err, -errno, "cannot make %.150s: %s", directory, strerror(errno));
+        return;
+    }
+    add_arguments(l, directory);
+    if (l->rc == 0)
+        l->rc = copy_certificates(l, directory);
+    snprintf(list, sizeof list, "%s/refused.pem", directory);
+    if (l->rc == 0 && access(list, F_OK) != 0)
+        l->rc = write_list(l->seat->data, 0, l->err);
+    if (l->rc == 0)
+        l->rc = daemon_start(&daemon, &l->pid, l->err);
+}
+
+int etcd_seat_start(struct env *env, const struct etcd_seat *seat, const char *initial, bool fresh, pid_t *ret_pid, struct error *err)
+{
+    struct launch *l = calloc(1, sizeof *l);   /* Too large for a task's stack. */
+
+    if (!l)
+        return error_set(err, -ENOMEM, "no memory");
+    *l = (struct launch) { .seat = seat, .initial = initial, .fresh = fresh, .err = err };
+    int rc = env_work(env, WORK_IO, launch, l);
+    if (rc == 0)
+        rc = l->rc;
+    if (rc == 0)
+        *ret_pid = l->pid;
+    free(l);
+    return rc;
+}
+
+static void end(void *arg) { daemon_stop(*(pid_t *)arg); }
+
+void etcd_seat_stop(struct env *env, pid_t pid)
+{
+    if (pid > 0)
+        env_work(env, WORK_IO, end, &pid);
+}
+
+/* --- Whom to ask. --- */
+
+int cluster_etcd_recall(struct cloud *cloud, struct error *err)
+{
+    static char text[LIST_MAX];
+    char        path[ENV_PATH_MAX + 32];
+    uint8_t    *data;
+    size_t      size;
+
+    snprintf(path, sizeof path, "%s/" KEPT_NAME, cloud->plan->data);
+    if (!cloud->plan->etcd_own || access(path, F_OK) != 0)
+        return 0;
+    int rc = ring_file_read(path, &data, &size, err);
+    if (rc)
+        return rc;
+    if (size > 0 && size < sizeof text) {
+        snprintf(text, sizeof text, "%.*s", (int)size, (const char *)data);
+        text[strcspn(text, "\n")] = '\0';
+        cloud->growing->etcd.members = text;
+    }
+    free(data);
+    return 0;
+}
+
+void cluster_etcd_follow(struct cloud *cloud)
+{
+    static char              text[LIST_MAX];
+    const struct cloud_plan *plan = cloud->plan;
+    char                     list[sizeof text], url[CONTROL_ETCD_URL_MAX];
+    size_t                   n = 0;
+    struct error             err;
+
+    if (!plan->etcd_own)
+        return;
+    if (plan->control && refused_written != refused_count) {
+        struct listing l = { .data = plan->data, .count = refused_count };
+        if (env_work(cloud->env, WORK_IO, list_job, &l) == 0 && l.rc == 0)
+            refused_written = l.count;
+        else
+            log_error("control.etcd", "why=\"%s\" means=\"it still believes who left\"", l.err.text);
+    }
+    for (uint32_t i = 0; i < plan->node_count; i++) {
+        const Rs__ClusterNode *record = plan->nodes[i].record;
+        if (!record || record->left || !(record->roles & NODE_CONTROL))
+            continue;
+        cluster_etcd_url(record->address, ETCD_CLIENT_PORT, url);
+        if (!control_etcd_know(cloud->control, url))
+            log_warn("control.etcd", "member=%s why=\"not an address, or too many members\"", url);
+        n += n < sizeof list ? (size_t)snprintf(list + n, sizeof list - n, "%s%s", n ? " " : "", url) : 0;
+    }
+    if (n == 0 || n >= sizeof list || !strcmp(list, text))
+        return;
+    memcpy(text, list, n + 1);
+    cloud->growing->etcd.members = text;   /* For who joins here. */
+    if (cloud_write_file(cloud, KEPT_NAME, text, &err) != 0)
+        log_warn("control.etcd", "why=\"%s\"", err.text);
+}
+
+/* --- This node's member. --- */
+
+static struct etcd_seat seat_of(const struct cloud *cloud)
+{
+    return (struct etcd_seat) { .data = cloud->plan->data, .address = cloud_node_address(cloud->plan, cloud->plan->node_id), .node = cloud->plan->node_id };
+}
+
+/* By where the others reach it. False: there is none. */
+WAITS static int find_member(struct cloud *cloud, const char *address, struct control_etcd_member *ret, uint32_t *ret_voters)
+{
+    struct control_etcd_member members[CONTROL_ETCD_MEMBERS_MAX];
+    char                       peer[CONTROL_ETCD_URL_MAX];
+    uint32_t                   count;
+    int                        rc = control_etcd_members(cloud->control, members, &count);
+
+    if (rc)
+        return rc;
+    rc = -ENOENT;
+    *ret_voters = 0;
+    cluster_etcd_url(address, ETCD_PEER_PORT, peer);
+    for (uint32_t i = 0; i < count; i++) {
+        *ret_voters += !members[i].learner;
+        if (strcmp(members[i].peer, peer))
+            continue;
+        *ret = members[i];
+        rc = 0;
+    }
+    return rc;
+}
+
+/* Does the control store say that this node has the control role? */
+WAITS static int check_role(struct cloud *cloud, uint32_t node, struct error *err)
+{
+    struct control_entry entry;
+    struct arena         arena;
+    char                 key[MEMBER_KEY_MAX];
+
+    snprintf(key, sizeof key, "cluster/node/%u", node);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int                    rc = control_get(cloud->control, slice_str(key), &arena, &entry);
+    const Rs__ClusterNode *record = rc == 0 ? record_unpack(&arena, &rs__cluster_node__descriptor, entry.value) : NULL;
+    bool                   good = record && !record->left && (record->roles & NODE_CONTROL);
+    arena_done(&arena);
+    if (rc && rc != -ENOENT)
+        return error_set(err, rc, "control store: %s", error_text(rc));
+    return good ? 0 : error_set(err, -E_FORBIDDEN, "node %u has no control role in this cluster any more: let the machine join anew", node);
+}
+
+/* A member without files is one that never started; or they are lost, or the store was restored: then it begins anew, with another identity, since what
+ * it once promised is forgotten. */
+WAITS static int become_member(struct cloud *cloud, const struct etcd_seat *seat, struct error *err)
+{
+    struct control_etcd_member own;
+    char                       peer[CONTROL_ETCD_URL_MAX];
+    uint32_t                   voters;
+    int                        rc;
+
+    cluster_etcd_url(seat->address, ETCD_PEER_PORT, peer);
+    for (;;) {
+        rc = find_member(cloud, seat->address, &own, &voters);
+        if (rc == 0 && !own.name[0])
+            return 0;
+        if (rc == 0)
+            rc = control_etcd_remove(cloud->control, own.id);
+        else if (rc == -ENOENT && (rc = check_role(cloud, seat->node, err)) == 0)
+            rc = control_etcd_add(cloud->control, peer);
+        if (rc && rc != -E_UNAVAILABLE && rc != -E_CONFLICT)   /* The second: another learner comes first. */
+            return rc == -E_FORBIDDEN ? rc : error_set(err, rc, "etcd: %s", error_text(rc));
+        if (rc)
+            log_info("cloud.waiting", "for=etcd members=\"%s\" code=%s", cloud->plan->etcd.members, error_name(rc));
+    }
+}
+
+/* "NAME=URL,..." of all members, for one that starts for the first time; their names must be those that they have. */
+WAITS static int initial_cluster(struct cloud *cloud, const struct etcd_seat *seat, char ret[LIST_MAX], struct error *err)
+{
+    struct control_etcd_member members[CONTROL_ETCD_MEMBERS_MAX];
+    char                       peer[CONTROL_ETCD_URL_MAX];
+    uint32_t                   count;
+    size_t                     n = 0;
+    int                        rc = become_member(cloud, seat, err);
+
+    if (rc)
+        return rc;
+    rc = control_etcd_members(cloud->control, members, &count);
+    if (rc)
+        return error_set(err, rc, "etcd: %s", error_text(rc));
+    cluster_etcd_url(seat->address, ETCD_PEER_PORT, peer);
+    for (uint32_t i = 0; i < count && n < LIST_MAX; i++)
+        n += (size_t)(strcmp(members[i].peer, peer) ? snprintf(ret + n, LIST_MAX - n, "%s%s=%s", n ? "," : "", members[i].name, members[i].peer)
+                                                    : snprintf(ret + n, LIST_MAX - n, "%snode%u=%s", n ? "," : "", seat->node, peer));
+    return n < LIST_MAX ? 0 : error_set(err, -E_LIMIT, "etcd has too many members");
+}
+
+/* True: nothing is left to do. */
+WAITS static bool promote(struct cloud *cloud)
+{
+    struct control_etcd_member own;
+    uint32_t                   voters;
+    struct etcd_seat           seat = seat_of(cloud);
+    int                        rc = find_member(cloud, seat.address, &own, &voters);
+
+    if (rc == 0 && own.learner && (rc = control_etcd_promote(cloud->control, own.id)) == 0)
+        log_info("control.etcd", "node=%u why=\"has all changes, and a vote\"", seat.node);
+    return rc == 0;
+}
+
+struct look {
+    pid_t pid;
+    char  name[32];
+    bool  runs;
+};
+static void look(void *arg)
+{
+    struct look *l = arg;
+    l->runs = daemon_runs(l->pid, l->name);
+}
+
+WAITS static void tend_task(void *arg)
+{
+    struct cloud    *cloud = arg;
+    struct etcd_seat seat = seat_of(cloud);
+    bool             votes = false;
+
+    while (task_sleep(LOOK_MS * NS_PER_MS) == 0 && !cloud->stopping && !cluster_left(cloud->plan, seat.node)) {
+        struct look  l = { .pid = cloud->etcd };
+        struct error err = { 0 };
+        snprintf(l.name, sizeof l.name, "--name=node%u", seat.node);
+        if (env_work(cloud->env, WORK_IO, look, &l) != 0 || cloud->stopping)
+            continue;
+        if (!l.runs) {
+            log_error("control.etcd_ended", "why=\"it is started again; its last words are in %s/etcd/log\"", seat.data);
+            cloud->etcd = 0;
+            if (etcd_seat_start(cloud->env, &seat, NULL, false, &cloud->etcd, &err) != 0)
+                log_error("control.etcd_ended", "why=\"%s\"", err.text);
+        }
+        votes = votes || promote(cloud);
+    }
+}
+
+int cluster_etcd_start(struct cloud *cloud, struct error *err)
+{
+    struct etcd_seat seat = seat_of(cloud);
+    char             path[ENV_PATH_MAX + 32], *initial = NULL;
+    int              rc = 0;
+
+    if (!cloud->plan->etcd_own || !cloud->plan->control)
+        return 0;
+    snprintf(path, sizeof path, "%s/etcd/data/member", seat.data);
+    if (access(path, F_OK) != 0) {
+        initial = malloc(LIST_MAX);
+        rc = initial ? initial_cluster(cloud, &seat, initial, err) : error_set(err, -ENOMEM, "no memory");
+    }
+    if (rc == 0)
+        rc = etcd_seat_start(cloud->env, &seat, initial, false, &cloud->etcd, err);
+    free(initial);
+    return rc ? rc : env_spawn(cloud->env, "etcd.tend", tend_task, cloud);
+}
+
+void cluster_etcd_stop(struct cloud *cloud)
+{
+    etcd_seat_stop(cloud->env, cloud->etcd);
+    cloud->etcd = 0;
+}
+
+/* --- Others. --- */
+
+int cluster_etcd_add(struct cloud *cloud, const char *address, struct error *err)
+{
+    char peer[CONTROL_ETCD_URL_MAX];
+
+    if (!cloud->plan->etcd_own)
+        return error_set(err, -E_CONFLICT, "this cluster's control store has no members of its own on other machines: 'cluster init --etcd own' makes such a one");
+    cluster_etcd_url(address, ETCD_PEER_PORT, peer);
+    int rc = control_etcd_add(cloud->control, peer);
+    return rc ? error_set(err, -E_CONFLICT, "etcd takes no other member now (%s): start the machine with the control role that joined last", error_text(rc)) : 0;
+}
+
+int cluster_etcd_remove(struct cloud *cloud, const char *address, struct error *err)
+{
+    struct control_etcd_member member;
+    uint32_t                   voters;
+    int                        rc = find_member(cloud, address, &member, &voters);
+
+    if (rc == -ENOENT)
+        return 0;
+    if (rc == 0 && !member.learner && voters == 1)
+        return error_set(err, -E_CONFLICT, "this node alone has the control store");
+    if (rc == 0)
+        rc = control_etcd_remove(cloud->control, member.id);
+    return rc ? error_set(err, rc, "etcd does not let it go (%s): is a majority of the others up?", error_text(rc)) : 0;
+}

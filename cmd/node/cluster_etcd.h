@@ -1,0 +1,39 @@
+/* cmd/node/cluster_etcd.h - members of etcd that nodes with the control role run themselves, so that the control store survives a lost machine.
+ *
+ * A node's member has its files in DATA/etcd and listens behind the ports of the node: RPC + 2 for clients, RPC + 3 for the others. All show
+ * certificates of the cluster's authority. Everybody learns from the nodes' records whom to ask, and keeps it in DATA/etcd-members. */
+#ifndef CMD_CLUSTER_ETCD_H
+#define CMD_CLUSTER_ETCD_H
+
+#include <sys/types.h>
+
+#include "cmd/node/cloud.h"
+
+struct cloud;
+enum { ETCD_CLIENT_PORT = 2, ETCD_PEER_PORT = 3 };
+
+/* "https://HOST:PORT" that many ports behind a node's address. */
+void cluster_etcd_url(const char *address, unsigned ports, char ret[CONTROL_ETCD_URL_MAX]);
+
+/* --- In a process. Nothing of this does anything unless [etcd] says 'own'. --- */
+/* Whom to ask first, before the store is opened: what was kept, else what the configuration names. */
+int        cluster_etcd_recall(struct cloud *cloud, struct error *err);
+WAITS int  cluster_etcd_start(struct cloud *cloud, struct error *err);    /* After that; on other nodes than those of the control role nothing. */
+WAITS void cluster_etcd_stop(struct cloud *cloud);                        /* After the store was closed. */
+int        cluster_etcd_refuse(const char *serial);                       /* The certificate of a node that left; follow() tells etcd. */
+WAITS void cluster_etcd_follow(struct cloud *cloud);                      /* The nodes' records changed. */
+/* A node joins with the control role, or is to go. -E_CONFLICT: it is not possible now; the text says why. */
+WAITS int  cluster_etcd_add(struct cloud *cloud, const char *address, struct error *err);
+WAITS int  cluster_etcd_remove(struct cloud *cloud, const char *address, struct error *err);
+
+/* --- For `cluster init`: the first member, for as long as the command writes into it. --- */
+struct etcd_seat {
+    const char *data, *address;   /* Of the node. */
+    uint32_t    node;
+};
+bool       etcd_seat_possible(void);   /* etcd is installed. */
+/* 'initial': "NAME=URL,..." of a store that is new, or that it is to join; NULL: it has been a member before. -ENOENT: etcd is not installed. */
+WAITS int  etcd_seat_start(struct env *env, const struct etcd_seat *seat, const char *initial, bool fresh, pid_t *ret_pid, struct error *err);
+WAITS void etcd_seat_stop(struct env *env, pid_t pid);
+
+#endif

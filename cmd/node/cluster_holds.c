@@ -1,0 +1,122 @@
+/* cmd/node/cluster_holds.c - may this machine leave? Rings may have nothing on its drives any more, and yet there may be something that is
+ * nowhere else: rows and blobs that were not proved to be in their new places, and journals of virtual disks. */
+#include <stdlib.h>
+
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_members.h"
+#include "storage/blob/blob_store.h"
+#include "storage/disk_log/disk_log.h"
+#include "storage/row/row_store.h"
+
+enum { HOLDS_CALL_MS = 10000, HOLDS_BATCH = 512 };
+
+WAITS static int check_rows(const struct device *device, struct error *err)
+{
+    bool any = false;
+    int  rc = row_store_holds(device->rows, &any);
+
+    if (rc)
+        return error_set(err, rc, "device %u: %s", device->id, error_text(rc));
+    return any ? error_set(err, -EAGAIN, "device %u has rows that are not in their new places yet: try again soon", device->id) : 0;
+}
+
+/* The disks' rows are on the widest index ring. */
+static const struct ring *disks_ring(const struct cloud *cloud)
+{
+    const struct ring *widest = NULL;
+
+    for (uint32_t i = 0; i < cloud->index_rings; i++)
+        if (!widest || cloud->index_ring[i].replicas > ring_replicas(widest))
+            widest = cloud->index_ring[i].ring;
+    return widest;
+}
+
+WAITS static int check_journal(struct cloud *cloud, const struct device *device, const uint8_t *disk, struct error *err)
+{
+    struct ring *ring = ring_ref((struct ring *)(uintptr_t)disks_ring(cloud));
+    struct shard shard = { .ring = ring };
+    bool         needed = true;
+
+    memcpy(shard.id, disk, SHARD_ID_BYTES);
+    int rc = disk_needs_journal(cloud->rows, &shard, device->id, env_now(cloud->env) + HOLDS_CALL_MS * NS_PER_MS, &needed);
+    ring_unref(ring);
+    if (rc)
+        return error_set(err, rc, "a virtual disk with a journal on device %u: %s", device->id, error_text(rc));
+    return needed ? error_set(err, -EAGAIN, "device %u has a journal of virtual disk %02x%02x%02x%02x...: "
+                              "try again soon; if the disk is not in use, attach it once", device->id, disk[0], disk[1], disk[2], disk[3]) : 0;
+}
+
+WAITS static int check_journals(struct cloud *cloud, const struct device *device, struct error *err)
+{
+    uint8_t (*disk)[DISK_ID_BYTES];
+    uint32_t  count;
+    int       rc = disk_log_list(device->disk_log, &disk, &count);
+
+    if (rc)
+        return error_set(err, rc, "no memory");
+    for (uint32_t i = 0; i < count && rc == 0; i++)
+        rc = check_journal(cloud, device, disk[i], err);
+    free(disk);
+    return rc;
+}
+
+/* Garbage, and what nobody finished, may stay behind: a row must name it. */
+WAITS static int check_blob(struct cloud *cloud, const struct device *device, const uint8_t *blob, struct error *err)
+{
+    struct blob_owner owner;
+    struct arena      arena;
+    bool              named = true;
+
+    arena_init(&arena, ARENA_BLOCK_BYTES);
+    int rc = blob_store_owner(device->blobs, blob, &arena, &owner);
+    if (rc == -ENOENT)   /* It went meanwhile. */
+        named = false;
+    else if (rc == 0)
+        rc = gc_blob_named(cloud->gc, blob, &owner, &named);
+    arena_done(&arena);
+    if (rc && rc != -ENOENT)
+        return error_set(err, -EAGAIN, "device %u has a blob of which is not known whether it is needed (%s): try again", device->id, error_text(rc));
+    return named ? error_set(err, -EAGAIN, "device %u has blobs that are not all in their new places yet: 'ringstack repair' shows how far that is",
+                             device->id) : 0;
+}
+
+WAITS static int check_blobs(struct cloud *cloud, const struct device *device, struct error *err)
+{
+    struct blob_held *held = malloc(HOLDS_BATCH * sizeof *held);
+    uint8_t           from[16] = { 0 };
+    uint32_t          count = 0;
+    bool              more = true;
+    int               rc = held ? 0 : error_set(err, -ENOMEM, "no memory");
+
+    while (rc == 0 && more) {
+        rc = blob_store_survey(device->blobs, from, HOLDS_BATCH, held, &count, &more);
+        if (rc)
+            error_set(err, rc, "device %u: %s", device->id, error_text(rc));
+        for (uint32_t i = 0; i < count && rc == 0; i++)
+            rc = check_blob(cloud, device, held[i].blob, err);
+        if (count)
+            memcpy(from, held[count - 1].blob, sizeof from);
+        for (int i = 15; i >= 0 && ++from[i] == 0; i--)
+            ;
+    }
+    free(held);
+    return rc;
+}
+
+WAITS int cluster_holds_nothing(struct cloud *cloud, uint16_t only, struct error *err)
+{
+    int rc = 0;
+
+    for (uint32_t i = 0; i < cloud->plan->device_count && rc == 0; i++) {
+        const struct device *device = cloud->device[i];
+
+        if (!device || (only != RING_NONE && device->id != only) || device->state != DEVICE_IN_SERVICE)   /* Nobody can read it anyway. */
+            continue;
+        rc = check_rows(device, err);
+        if (rc == 0)
+            rc = check_journals(cloud, device, err);
+        if (rc == 0)
+            rc = check_blobs(cloud, device, err);
+    }
+    return rc;
+}

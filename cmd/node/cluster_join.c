@@ -1,0 +1,353 @@
+/* cmd/node/cluster_join.c - see cluster_join.h: tokens, and the service that lets machines in. */
+#include "cmd/node/cluster_join.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/base64.h"
+#include "base/hex.h"
+#include "base/json.h"
+#include "base/log.h"
+#include "cmd/node/cloud_host.h"
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_etcd.h"
+#include "cmd/node/operator.h"
+#include "cmd/node/ring_file.h"
+#include "identity/token.h"
+
+enum { PLACE_MAX = 65535 };
+
+/* --- Tokens. --- */
+
+void join_token_text(const struct join_token *token, char ret[TOKEN_TEXT_BYTES])
+{
+    char plain[TOKEN_ADDRESS_MAX + 2 * TOKEN_SECRET_BYTES + 2 * CA_FINGERPRINT_BYTES + 3];
+    int  n = snprintf(plain, sizeof plain, "%s/%s/", token->address, token->secret);
+
+    n += (int)hex_encode(plain + n, token->fingerprint, CA_FINGERPRINT_BYTES);
+    base64url_encode(ret, (const uint8_t *)plain, (size_t)n);
+}
+
+int join_token_parse(const char *text, struct join_token *ret, struct error *err)
+{
+    char              plain[TOKEN_TEXT_BYTES + 1];
+    struct join_token token;
+    size_t            size = 0;
+
+    bool good = strlen(text) < TOKEN_TEXT_BYTES && base64url_decode((uint8_t *)plain, TOKEN_TEXT_BYTES, slice_str(text), &size) == 0;
+    plain[good ? size : 0] = '\0';
+    char *secret = strchr(plain, '/'), *fingerprint = secret ? strchr(secret + 1, '/') : NULL;
+    good = good && strlen(plain) == size && fingerprint && secret - plain < TOKEN_ADDRESS_MAX && fingerprint - secret - 1 == 2 * TOKEN_SECRET_BYTES &&
+           hex_decode_lower(token.fingerprint, CA_FINGERPRINT_BYTES, slice_str(fingerprint + 1));
+    if (!good)
+        return error_set(err, -E_SYNTAX, "this is not a join token; 'ringstack cluster token' prints one");
+    snprintf(token.address, sizeof token.address, "%.*s", (int)(secret - plain), plain);
+    snprintf(token.secret, sizeof token.secret, "%.*s", 2 * TOKEN_SECRET_BYTES, secret + 1);
+    if (!member_address_good(token.address))
+        return error_set(err, -E_SYNTAX, "this is not a join token: it leads nowhere");
+    *ret = token;
+    return 0;
+}
+
+/* --- What strangers may name. --- */
+
+bool member_address_good(const char *address)
+{
+    const char *colon = strrchr(address, ':');
+    char       *end;
+
+    if (!colon || colon == address || strlen(address) >= TOKEN_ADDRESS_MAX ||
+        strspn(address, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-:[]") != strlen(address))
+        return false;
+    unsigned long port = isdigit((unsigned char)colon[1]) ? strtoul(colon + 1, &end, 10) : 0;
+    return port > 0 && port <= UINT16_MAX && *end == '\0' && (address[0] == '[') == (colon[-1] == ']') &&
+           (address[0] == '[' || memchr(address, ':', strlen(address)) == colon);
+}
+
+bool member_path_good(const char *path)
+{
+    if (path[0] != '/' || strlen(path) >= ENV_PATH_MAX / 2)
+        return false;
+    for (const char *p = path; *p; p++)
+        if ((unsigned char)*p < ' ' || *p == 0x7f || *p == '"' || *p == '#')
+            return false;
+    return true;
+}
+
+void member_host(const char *address, char ret[TOKEN_ADDRESS_MAX])
+{
+    const char *colon = strrchr(address, ':');
+    size_t      size = colon ? (size_t)(colon - address) : strlen(address);
+
+    if (size > 1 && address[0] == '[') {
+        address++;
+        size -= 2;
+    }
+    snprintf(ret, TOKEN_ADDRESS_MAX, "%.*s", (int)size, address);
+}
+
+int member_roles(const char *text, uint32_t *ret, struct error *err)
+{
+    static const struct { const char *name; uint32_t role; } roles[] = { { "control", NODE_CONTROL }, { "storage", NODE_STORAGE },
+                                                                         { "proxy", NODE_PROXY }, { "compute", NODE_COMPUTE } };
+    enum { ROLES = sizeof roles / sizeof roles[0] };
+    uint32_t found = 0;
+
+    for (const char *at = text + strspn(text, " "); *at; at += strspn(at, " ")) {
+        size_t size = strcspn(at, " "), i = 0;
+        while (i < ROLES && (strlen(roles[i].name) != size || strncmp(at, roles[i].name, size)))
+            i++;
+        if (i == ROLES)
+            return error_set(err, -E_SYNTAX, "roles: '%.*s' is none of control, storage, proxy, compute", (int)(size < 40 ? size : 40), at);
+        found |= roles[i].role;
+        at += size;
+    }
+    *ret = found;
+    return found ? 0 : error_set(err, -E_SYNTAX, "roles: name at least one");
+}
+
+/* --- The service. --- */
+
+/* A file of the authority as a text, to free(). */
+static int read_tls(const struct cloud *cloud, const char *name, char **ret, struct error *err)
+{
+    char     path[ENV_PATH_MAX];
+    uint8_t *data;
+    size_t   size;
+
+    snprintf(path, sizeof path, "%s/tls/%s", cloud->plan->data, name);
+    int   rc = ring_file_read(path, &data, &size, err);
+    char *text = rc == 0 && size < CA_PEM_MAX ? malloc(size + 1) : NULL;
+    if (text) {
+        memcpy(text, data, size);
+        text[size] = '\0';
+        *ret = text;
+    }
+    if (rc == 0)
+        free(data);
+    return rc ? rc : text ? 0 : error_set(err, -E_LIMIT, "%s is too large", path);
+}
+
+WAITS static int answer_ca(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    char *cert;
+    int   rc = read_tls(cloud, "ca.pem", &cert, err);
+
+    (void)request;
+    if (rc)
+        return rc;
+    *ret_answer = json_pack("{s:s}", "certificate", cert);
+    free(cert);
+    return 0;
+}
+
+int member_drives(const json_t *drives, const char *ret[MEMBER_DRIVES_MAX], struct error *err)
+{
+    const json_t *drive;
+    size_t        i;
+
+    if (json_array_size(drives) > MEMBER_DRIVES_MAX)
+        return error_set(err, -E_LIMIT, "more than %d drives", MEMBER_DRIVES_MAX);
+    json_array_foreach (drives, i, drive) {
+        ret[i] = json_string_value(drive);
+        if (!ret[i] || !member_path_good(ret[i]))
+            return error_set(err, -E_SYNTAX, "a drive is named by an absolute path without quotes and '#'");
+    }
+    return 0;
+}
+
+/* A request to join, judged. Strings stay the request's. */
+struct joining {
+    const char *token, *csr, *address, *roles, *host;
+    int         region, zone, weight;
+    const char *drives[MEMBER_DRIVES_MAX];
+};
+
+static int read_joining(const json_t *request, struct joining *j, struct new_member *ret, struct error *err)
+{
+    json_t      *drives = NULL;
+    json_error_t why;
+
+    *j = (struct joining) { .host = "", .region = 1, .zone = 1, .weight = MEMBER_WEIGHT };
+    if (json_unpack_ex((json_t *)(uintptr_t)request, &why, 0, "{s:s, s:s, s:s, s:s, s?s, s?i, s?i, s?i, s?o}", "token", &j->token, "request", &j->csr,
+                       "address", &j->address, "roles", &j->roles, "host", &j->host, "region", &j->region, "zone", &j->zone, "weight", &j->weight,
+                       "drives", &drives) != 0)
+        return error_set(err, -E_SYNTAX, "not a request to join: %.100s", why.text);
+    if (!member_address_good(j->address))
+        return error_set(err, -E_SYNTAX, "address '%.60s' is not HOST:PORT", j->address);
+    if (strlen(j->host) > 60 || strspn(j->host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:") != strlen(j->host))
+        return error_set(err, -E_SYNTAX, "the host's name has other than letters, digits, '.', '-', '_', or is too long");
+    if (j->region < 1 || j->region > PLACE_MAX || j->zone < 1 || j->zone > PLACE_MAX || j->weight < 0 || j->weight > MEMBER_WEIGHT_MAX)
+        return error_set(err, -E_LIMIT, "region and zone are 1 to %d, weights 0 to %d", PLACE_MAX, MEMBER_WEIGHT_MAX);
+    int rc = member_drives(drives, j->drives, err);
+    if (rc)
+        return rc;
+    *ret = (struct new_member) { .node = RS__CLUSTER_NODE__INIT, .drives = j->drives, .drive_count = (uint32_t)json_array_size(drives),
+                                 .weight = (uint32_t)j->weight };
+    ret->node.address = (char *)(uintptr_t)j->address;
+    ret->node.host = (char *)(uintptr_t)j->host;
+    ret->node.region = (uint32_t)j->region;
+    ret->node.zone = (uint32_t)j->zone;
+    return member_roles(j->roles, &ret->node.roles, err);
+}
+
+/* What a compute host says of itself; older versions say nothing. */
+static int read_compute(const struct cloud *cloud, const json_t *request, struct new_member *member, struct error *err)
+{
+    const json_t *compute = json_object_get(request, "compute");
+    const char   *name = json_string_value(json_object_get(compute, "name"));
+    json_int_t    mtu = json_integer_value(json_object_get(compute, "mtu"));
+
+    if (!name)
+        return 0;
+    if (!cloud->settings)
+        return error_set(err, -E_UNAVAILABLE, "this node is still starting; try again");
+    json_int_t needed = cloud->plan->physical_mtu ? (json_int_t)cloud->plan->physical_mtu : cloud->settings->physical_mtu;
+    if (mtu > 0 && mtu < needed)
+        return error_set(err, -E_CONFLICT, "the cluster's MTU is %lld, but the interface with this machine's tunnel address has %lld; raise it, or "
+                         "choose another --tunnel-address", needed, mtu);
+    member->node.compute_name = (char *)(uintptr_t)name;
+    member->may_rename = json_is_true(json_object_get(compute, "may_rename"));
+    return host_check_word("host-name", name, err);
+}
+
+/* What it inherits. Without an external interface the first compute host is the gateway of "public". */
+static json_t *compute_defaults(const struct cloud *cloud, const struct new_member *member)
+{
+    const char *interface = cloud->settings->external_interface;
+
+    for (uint32_t i = 0; i < cloud->plan->node_count && !interface[0]; i++) {
+        const Rs__ClusterNode *node = cloud->plan->nodes[i].record;
+        if (node && !node->left && node->id < member->node.id && (node->roles & NODE_COMPUTE))
+            interface = HOST_NO_INTERFACE;
+    }
+    return json_pack("{s:s, s:s, s:s}", "name", member->renamed[0] ? member->renamed : member->node.compute_name, "external_interface", interface,
+                     "cpu_model", cloud->settings->cpu_model);
+}
+
+static int sign(const struct cloud *cloud, const struct joining *j, char **ret_cert, struct error *err)
+{
+    char  host[TOKEN_ADDRESS_MAX], *key = NULL, *ca = NULL;
+    int   rc = read_tls(cloud, "ca-key.pem", &key, err);
+
+    member_host(j->address, host);
+    if (rc == 0)
+        rc = read_tls(cloud, "ca.pem", &ca, err);
+    if (rc == 0)
+        rc = ca_sign(key, ca, j->csr, host, host, ret_cert, err);
+    free(key);
+    free(ca);
+    return rc;
+}
+
+/* With the control role it has a member of etcd, too. */
+WAITS static int add_member(struct cloud *cloud, struct new_member *member, struct error *err)
+{
+    struct error why;
+    bool         control = member->node.roles & NODE_CONTROL;
+
+    if (control && !cloud->plan->etcd_own)
+        return error_set(err, -E_CONFLICT, "the control role has one machine here; 'cluster init --etcd own' makes a cluster where more have it");
+    int rc = members_add(cloud->control, member, err);
+    if (rc == 0 && control && (rc = cluster_etcd_add(cloud, member->node.address, err)) != 0)
+        members_remove(cloud->control, member->node.id, &why);
+    return rc;
+}
+
+WAITS static int answer_join(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    struct new_member        member;
+    struct joining           j;
+    char                     host[TOKEN_ADDRESS_MAX], serial[TLS_SERIAL_MAX], id[17], *cert, *key = NULL;
+    int                      rc = read_joining(request, &j, &member, err);
+
+    if (rc == 0)
+        rc = members_check_token(cloud->env, cloud->control, j.token, err);
+    if (rc == 0)
+        rc = read_compute(cloud, request, &member, err);
+    if (rc == 0)
+        rc = sign(cloud, &j, &cert, err);
+    if (rc)
+        return rc;
+    rc = ca_serial(cert, serial, err);
+    member.node.serial = serial;
+    member_host(j.address, host);
+    if (!*j.host)
+        member.node.host = host;
+    member.node.joined_ms = (uint64_t)(env_wall(cloud->env) / NS_PER_MS);
+    if (rc == 0)
+        rc = add_member(cloud, &member, err);
+    if (rc == 0 && (member.node.roles & NODE_CONTROL))   /* So that others can join when this machine is lost. It could read all secrets anyway. */
+        rc = read_tls(cloud, "ca-key.pem", &key, err);
+    if (rc == 0) {
+        bool own_files = plan->etcd.ca_file && strcmp(plan->etcd.ca_file, plan->rpc_ca) != 0;
+        snprintf(id, sizeof id, "%016" PRIx64, cloud->cluster_id);
+        *ret_answer = json_pack("{s:s, s:I, s:s, s:I, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:b, s:s*}", "cluster", id, "node", (json_int_t)member.node.id, "certificate", cert, "control_node",
+                                (json_int_t)plan->control_node, "control_address", cloud_node_address(plan, plan->control_node), "etcd", plan->etcd.members,
+                                "etcd_root", plan->etcd.root, "etcd_ca", own_files ? plan->etcd.ca_file : NULL, "etcd_cert",
+                                own_files ? plan->etcd.cert_file : NULL, "etcd_key", own_files ? plan->etcd.key_file : NULL, "etcd_own", plan->etcd_own, "ca_key",
+                                key);
+        if (member.node.compute_name[0])
+            json_object_set_new(*ret_answer, "compute", compute_defaults(cloud, &member));
+        json_object_set_new(*ret_answer, "mtu", json_integer((json_int_t)plan->physical_mtu));
+        log_info("cluster.joined", "node=%u address=%s drives=%u", member.node.id, j.address, member.drive_count);
+    }
+    free(key);
+    free(cert);
+    return rc;
+}
+
+int cluster_token(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    struct join_token token = { 0 };
+    char              text[TOKEN_TEXT_BYTES], *cert;
+    const json_t     *asked = json_object_get(request, "seconds");
+    json_int_t        seconds = asked ? json_integer_value(asked) : TOKEN_TTL_S;
+
+    if (!cloud->join)
+        return error_set(err, -E_CONFLICT, "machines don't join at this node: ask one with the control role");
+    if (seconds < 1 || seconds > TOKEN_TTL_MAX_S)
+        return error_set(err, -E_LIMIT, "a token is good for 1 to %d seconds", TOKEN_TTL_MAX_S);
+    int rc = read_tls(cloud, "ca.pem", &cert, err);
+    if (rc)
+        return rc;
+    rc = ca_fingerprint(cert, token.fingerprint, err);
+    free(cert);
+    if (rc == 0)
+        rc = members_token(cloud->env, cloud->control, (uint32_t)seconds, token.secret, err);
+    if (rc)
+        return rc;
+    snprintf(token.address, sizeof token.address, "%s", cloud->plan->join_listen);
+    join_token_text(&token, text);
+    *ret_answer = json_pack("{s:s, s:I}", "token", text, "seconds", seconds);
+    return 0;
+}
+
+int cluster_join_start(struct cloud *cloud, struct error *err)
+{
+    static const struct operator_call calls[] = { { "GET", "/ca", answer_ca, true }, { "POST", "/join", answer_join, true } };
+    static struct operator_door       door;
+    struct tls_options                tls = { .cert_file = cloud->plan->rpc_cert, .key_file = cloud->plan->rpc_key };
+
+    if (!cloud->plan->join_listen)
+        return 0;
+    if (!cloud->plan->stored || !tls.cert_file || !member_address_good(cloud->plan->join_listen))
+        return error_set(err, -E_SYNTAX, "join-listen is ADDR:PORT, and needs stored members and [tls]");
+    int rc = tls_new_server(&tls, &cloud->join_tls, err);
+    if (rc)
+        return rc;
+    door = (struct operator_door) { cloud, calls, sizeof calls / sizeof calls[0] };
+    struct http_server_options options = { .name = "join", .tls = cloud->join_tls, .access_log = true };
+    cloud->join = http_server_new(cloud->env, &options, operator_handle, &door);
+    return cloud->join ? http_server_listen(cloud->join, cloud->plan->join_listen, err) : error_set(err, -ENOMEM, "no memory");
+}
+
+void cluster_join_stop(struct cloud *cloud, int64_t deadline)
+{
+    if (cloud->join)
+        http_server_stop(cloud->join, deadline);
+}

@@ -1,0 +1,39 @@
+/* cmd/node/cluster_join.h - how machines become members.
+ *
+ * A node that has the cluster's authority (DATA/tls/ca-key.pem) and `join-listen` answers strangers there, over TLS:
+ *   GET  /ca     the authority's certificate, for who can compare it with the fingerprint in his token
+ *   POST /join   with the token's secret: a certificate, ids, and where the control store is; for the control role the authority's key
+ * The token is base64url of "ADDRESS/SECRET/FINGERPRINT". */
+#ifndef CMD_CLUSTER_JOIN_H
+#define CMD_CLUSTER_JOIN_H
+
+#include "cmd/node/cluster.h"
+#include "cmd/node/cluster_ca.h"
+#include "cmd/node/cluster_members.h"
+
+enum { TOKEN_ADDRESS_MAX = 64, TOKEN_TEXT_BYTES = 256 };
+struct join_token {
+    char    address[TOKEN_ADDRESS_MAX];
+    char    secret[2 * TOKEN_SECRET_BYTES + 1];
+    uint8_t fingerprint[CA_FINGERPRINT_BYTES];
+};
+void join_token_text(const struct join_token *token, char ret[TOKEN_TEXT_BYTES]);
+int  join_token_parse(const char *text, struct join_token *ret, struct error *err);   /* -E_SYNTAX */
+
+/* What goes into configurations, certificates and logs: "HOST:PORT", "[::1]:PORT"; an absolute path. */
+bool member_address_good(const char *address);
+bool member_path_good(const char *path);
+enum { MEMBER_DRIVES_MAX = 100, MEMBER_WEIGHT = 100, MEMBER_WEIGHT_MAX = 1000000 };
+int  member_drives(const json_t *drives, const char *ret[MEMBER_DRIVES_MAX], struct error *err);   /* Borrowed. -E_SYNTAX, -E_LIMIT */
+/* "storage proxy" as NODE_STORAGE | NODE_PROXY. -E_SYNTAX */
+int  member_roles(const char *text, uint32_t *ret, struct error *err);
+/* The host of an address, without brackets. */
+void member_host(const char *address, char ret[TOKEN_ADDRESS_MAX]);
+
+WAITS int  cluster_join_start(struct cloud *cloud, struct error *err);   /* Does nothing without 'join-listen'. */
+WAITS void cluster_join_stop(struct cloud *cloud, int64_t deadline);
+
+/* POST /cluster/token {"seconds": N}: {"token": ...}, for the next machines. */
+WAITS int cluster_token(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+
+#endif

@@ -1,0 +1,403 @@
+/* cmd/node/cluster_members.c - see cluster_members.h: the process's side. */
+#include "cmd/node/cluster_members.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "base/record.h"
+#include "base/rpc_tcp.h"
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_etcd.h"
+
+enum { SAY_EVERY_MS = 10000, AGAIN_MS = 1000 };
+
+/* --- Records into the plan. --- */
+
+static int take_settings(struct cloud *cloud, struct slice value, struct error *err)
+{
+    const Rs__ClusterSettings *s = record_unpack(&cloud->arena, &rs__cluster_settings__descriptor, value);
+
+    if (!s)
+        return error_set(err, -E_CORRUPT, "the cluster's settings can't be read");
+    if (cloud->growing->policy_count)   /* Objects refer to policies by their place: what serves does not change them. */
+        return 0;
+    cloud->machines = s->machines;
+    cloud->settings = s;
+    int rc = cloud_set_policies(cloud->growing, s->policies, s->default_policy[0] ? s->default_policy : NULL, err);
+    return rc ? rc : cloud_set_classes(cloud->growing, s->s3_classes, err);
+}
+
+/* Whoever has its key from now on is no member, on any way into the cluster. */
+static int shut_out(struct cloud *cloud, const Rs__ClusterNode *n, struct error *err)
+{
+    int rc = n->serial[0] && cloud->rpc_server_tls ? tls_refuse(cloud->rpc_server_tls, n->serial) : 0;
+
+    if (rc == 0 && n->serial[0] && cloud->rpc_client_tls)
+        rc = tls_refuse(cloud->rpc_client_tls, n->serial);
+    if (rc == 0 && n->serial[0])
+        rc = cluster_etcd_refuse(n->serial);
+    return rc ? error_set(err, rc, "the certificate of node %u, which has left, can't be refused: %s", n->id, error_text(rc)) : 0;
+}
+
+static int take_node(struct cloud *cloud, struct slice value, struct error *err)
+{
+    struct cloud_plan     *plan = cloud->growing;
+    const Rs__ClusterNode *n = record_unpack(&cloud->arena, &rs__cluster_node__descriptor, value);
+    uint32_t               place = 0;
+
+    if (!n || n->id == 0)
+        return error_set(err, -E_CORRUPT, "the record of a node can't be read");
+    int rc = n->left && n->id != plan->node_id ? shut_out(cloud, n, err) : 0;
+    if (rc)
+        return rc;
+    while (place < plan->node_count && plan->nodes[place].id != n->id)
+        place++;
+    if (place == CLOUD_NODES_MAX)
+        return error_set(err, -E_LIMIT, "more than %d nodes", CLOUD_NODES_MAX);
+    bool fresh = place == plan->node_count;
+    if (n->left && fresh)
+        return 0;
+    plan->nodes[place].record = n;
+    if (!fresh)   /* Its address is what this process began with, until it is started again. */
+        return 0;
+    plan->nodes[place].id = n->id;
+    plan->nodes[place].address = n->address;
+    rc = n->id == plan->node_id || !cloud->tcp ? 0 : rpc_tcp_add_peer(cloud->tcp, n->id, n->address);
+    if (rc && rc != -EEXIST)
+        return error_set(err, rc, "node %u at %s: %s", n->id, n->address, error_text(rc));
+    plan->node_count++;
+    log_info("cloud.member", "node=%u address=%s", n->id, n->address);
+    return cloud->watching ? cloud_devices_watch_node(cloud, place) : 0;
+}
+
+bool cluster_left(const struct cloud_plan *plan, uint32_t node)
+{
+    for (uint32_t i = 0; i < plan->node_count; i++)
+        if (plan->nodes[i].id == node)
+            return plan->nodes[i].record && plan->nodes[i].record->left;
+    return false;
+}
+
+static const Rs__ClusterNode *record_of(const struct cloud_plan *plan, uint32_t node)
+{
+    for (uint32_t i = 0; i < plan->node_count; i++)
+        if (plan->nodes[i].id == node)
+            return plan->nodes[i].record;
+    return NULL;
+}
+
+uint32_t cloud_slot(const struct cloud_device *device) { return device->slot ? device->slot : device->id + UINT32_C(1); }
+
+/* Of the drives that had a place one after the other, the last one has it. */
+static void settle_slots(struct cloud_plan *plan)
+{
+    for (uint32_t i = 0; i < plan->device_count; i++)
+        for (uint32_t j = 0; plan->devices[i].slot && j < plan->device_count; j++)
+            if (cloud_slot(&plan->devices[j]) == plan->devices[i].slot && plan->devices[j].id < plan->devices[i].id)
+                plan->devices[j].left = true;
+}
+
+/* The index of a lost drive is open until the process ends, at the same path as that of the new one. */
+static bool is_taken(const struct cloud *cloud, uint32_t place)
+{
+    bool taken = false;
+
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
+        taken = taken || (i != place && cloud->device[i] && cloud_slot(&cloud->plan->devices[i]) == cloud_slot(&cloud->plan->devices[place]));
+    return taken;
+}
+
+static int take_device(struct cloud *cloud, struct slice value, struct error *err)
+{
+    struct cloud_plan       *plan = cloud->growing;
+    const Rs__ClusterDevice *d = record_unpack(&cloud->arena, &rs__cluster_device__descriptor, value);
+    const Rs__ClusterNode   *node = d ? record_of(plan, d->node) : NULL;
+    const struct cloud_device *first = NULL;   /* Where the configuration lists the members, it knows the place. */
+    uint32_t                 place = 0;
+
+    if (!d || d->id >= RING_NONE)
+        return error_set(err, -E_CORRUPT, "the record of a drive can't be read");
+    for (uint32_t i = 0; i < plan->device_count && !plan->stored; i++)
+        if (d->slot && plan->devices[i].id == d->slot - 1)
+            first = &plan->devices[i];
+    while (place < plan->device_count && plan->devices[place].id != d->id)
+        place++;
+    bool carried = place < plan->device_count && node && !d->left && plan->devices[place].node != d->node;
+    if (place < plan->device_count && !carried) {
+        plan->devices[place].weight = d->left ? 0 : d->weight;
+        plan->devices[place].left = d->left;
+        settle_slots(plan);
+        return 0;
+    }
+    if ((!node && !first) || d->left)
+        return 0;
+    if (place == CLOUD_DEVICES_MAX)
+        return error_set(err, -E_LIMIT, "more than %d drives", CLOUD_DEVICES_MAX);
+    plan->devices[place] = (struct cloud_device) {
+        .id = (uint16_t)d->id, .node = d->node, .region = node ? node->region : first->region, .zone = node ? node->zone : first->zone,
+        .weight = first ? first->weight : d->weight, .host = node ? node->host : first->host, .path = first ? first->path : d->path, .slot = d->slot,
+    };
+    plan->device_count += !carried;
+    cloud->out[place][0] = '\0';   /* Of a drive that was carried: why its last machine missed it. */
+    settle_slots(plan);
+    log_info("cloud.member", "device=%u node=%u path=\"%s\"", d->id, d->node, d->path);
+    return cloud->operable && d->node == plan->node_id && !is_taken(cloud, place) ? cloud_devices_bring(cloud, place) : 0;
+}
+
+static int take(struct cloud *cloud, const struct control_entry *entry, struct error *err)
+{
+    if (!cloud->plan->stored && !slice_starts(entry->key, SLICE("cluster/device/")))
+        return 0;
+    if (slice_starts(entry->key, SLICE("cluster/node/")))
+        return take_node(cloud, entry->value, err);
+    if (slice_starts(entry->key, SLICE("cluster/device/")))
+        return take_device(cloud, entry->value, err);
+    return slice_equal(entry->key, SLICE(MEMBER_SETTINGS)) ? take_settings(cloud, entry->value, err) : 0;
+}
+
+/* Nodes before their drives: "cluster/device" sorts first. */
+WAITS static int read_all(struct cloud *cloud, uint64_t *ret_revision, struct error *err)
+{
+    struct control_entry *entries;
+    struct arena          arena;
+    uint32_t              count;
+
+    arena_init(&arena, MEMBERS_ARENA);
+    int rc = control_prefix(cloud->control, SLICE("cluster/"), &arena, &entries, &count, ret_revision);
+    if (rc)
+        error_set(err, rc, "control store: %s", error_text(rc));
+    for (int drives = 0; drives < 2; drives++)
+        for (uint32_t i = 0; i < count && rc == 0; i++)
+            if (slice_starts(entries[i].key, SLICE("cluster/device/")) == drives)
+                rc = take(cloud, &entries[i], err);
+    arena_done(&arena);
+    if (rc == 0)
+        cluster_etcd_follow(cloud);
+    return rc;
+}
+
+/* --- Those who go. --- */
+
+/* By weight alone a drive may be in a ring and hold nothing: what counts is who is in its sets, or joins them. */
+static bool is_meant(const struct cloud_device *d, uint32_t node, uint16_t device)
+{
+    return device == RING_NONE ? d->node == node : d->id == device;
+}
+
+static bool ring_uses(const struct cloud_plan *plan, const struct ring *ring, uint32_t node, uint16_t device)
+{
+    for (uint32_t p = 0; p < ring_partitions(ring); p++) {
+        struct ring_set set;
+        ring_lookup(ring, p, &set);
+        for (uint8_t i = 0; i < set.count; i++)
+            for (uint32_t d = 0; d < plan->device_count; d++)
+                if (is_meant(&plan->devices[d], node, device) && (plan->devices[d].id == set.device[i] || plan->devices[d].id == set.joining[i]))
+                    return true;
+    }
+    return false;
+}
+
+int cluster_check_unused(struct cloud *cloud, uint32_t node, uint16_t device, struct error *err)
+{
+    struct control_entry *rings;
+    struct arena          arena;
+    uint32_t              count;
+    uint64_t              revision;
+    bool                  used = false;
+
+    arena_init(&arena, 4 * (size_t)MEMBERS_ARENA);
+    int rc = control_prefix(cloud->control, SLICE("ring/"), &arena, &rings, &count, &revision);
+    if (rc)
+        error_set(err, rc, "control store: %s", error_text(rc));
+    for (uint32_t i = 0; i < count && rc == 0 && !used; i++) {
+        struct ring *ring;
+        rc = ring_parse(rings[i].value, &ring, err);
+        if (rc == 0) {
+            used = ring_uses(cloud->plan, ring, node, device);
+            ring_unref(ring);
+        }
+    }
+    arena_done(&arena);
+    if (rc || !used)
+        return rc;
+    return device == RING_NONE ? error_set(err, -EBUSY, "node %u has drives that the rings put data on: take them out of the rings first", node)
+                               : error_set(err, -EBUSY, "the rings put data on drive %u: take it out of them first", device);
+}
+
+static bool answers(const struct cloud *cloud, uint32_t node)
+{
+    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
+        if (cloud->plan->nodes[i].id == node)
+            return cloud->view[i].up;
+    return false;
+}
+
+int cluster_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    const json_t *named = json_object_get(request, "node");
+    json_int_t    node = named ? json_integer_value(named) : cloud->plan->node_id;
+
+    (void)ret_answer;
+    if (node <= 0 || node > UINT32_MAX)
+        return error_set(err, -E_SYNTAX, "name a node by its number");
+    if (!cloud->plan->stored)
+        return error_set(err, -E_CONFLICT, "the members of this cluster are in the configuration of its nodes");
+    if ((uint32_t)node == cloud->plan->control_node && !cloud->plan->etcd.members)
+        return error_set(err, -E_CONFLICT, "node %u has the control store", (uint32_t)node);
+    int rc = cluster_check_unused(cloud, (uint32_t)node, RING_NONE, err);
+    if (rc == 0 && (uint32_t)node == cloud->plan->node_id)
+        rc = cluster_holds_nothing(cloud, RING_NONE, err);
+    else if (rc == 0 && answers(cloud, (uint32_t)node))
+        rc = error_set(err, -E_CONFLICT, "node %u is in service: 'ringstack cluster leave' there looks whether it may go", (uint32_t)node);
+    const char *address = cloud_node_address(cloud->plan, (uint32_t)node);
+    if (rc == 0 && address && cloud->plan->etcd_own)
+        rc = cluster_etcd_remove(cloud, address, err);
+    return rc ? rc : members_remove(cloud->control, (uint32_t)node, err);
+}
+
+/* --- Following. --- */
+
+WAITS static int follow(struct cloud *cloud)
+{
+    struct control_watch *watch;
+    struct control_change change;
+    struct error          err = { 0 };
+    uint64_t              revision;
+    int                   rc = read_all(cloud, &revision, &err);
+
+    if (rc == 0)
+        rc = control_watch(cloud->control, SLICE("cluster/"), revision, &watch);
+    if (rc)
+        return rc;
+    while ((rc = control_watch_next(watch, TASK_FOREVER, &change)) == 0) {
+        if (change.deleted)
+            continue;
+        rc = take(cloud, &change.entry, &err);
+        if (rc == 0 && slice_starts(change.entry.key, SLICE("cluster/node/")))   /* Its drives may have come before it. */
+            rc = read_all(cloud, &revision, &err);
+        if (rc)
+            log_error("cloud.member_refused", "why=\"%s\"", err.text);
+    }
+    control_watch_free(watch);
+    return rc;
+}
+
+WAITS static void follow_task(void *arg)
+{
+    struct cloud *cloud = arg;
+    int           rc;
+
+    do
+        rc = follow(cloud);
+    while (!cloud->stopping && rc != -ECANCELED && rc != -E_CLOSED && task_sleep(AGAIN_MS * NS_PER_MS) == 0);
+}
+
+/* --- The start. --- */
+
+/* Devices that the policies need at least. */
+static uint32_t devices_needed(const struct cloud_plan *plan)
+{
+    uint32_t need = 1;
+
+    for (uint32_t i = 0; i < plan->policy_count; i++) {
+        const struct policy *p = &plan->policies[i];
+        need = policy_fragments(p) > need ? policy_fragments(p) : need;
+        need = policy_row_replicas(p) > need ? policy_row_replicas(p) : need;
+    }
+    return need;
+}
+
+/* What there is to make rings of: machines with drives, and their drives. One that does not answer may be there by mistake. */
+struct muster {
+    uint32_t machines, drives, silent;
+};
+static struct muster muster(const struct cloud *cloud)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    struct muster            m = { 0 };
+
+    for (uint32_t i = 0; i < plan->node_count; i++) {
+        uint32_t drives = 0;
+        for (uint32_t j = 0; j < plan->device_count; j++)
+            drives += plan->devices[j].node == plan->nodes[i].id;
+        if (drives == 0 || !plan->nodes[i].record || plan->nodes[i].record->left)
+            continue;
+        m.machines++;
+        m.drives += drives;
+        if (plan->nodes[i].id != plan->node_id && !cloud->view[i].up)
+            m.silent = plan->nodes[i].id;
+    }
+    return m;
+}
+
+WAITS static int has_rings(struct cloud *cloud, bool *ret)
+{
+    struct control_entry *entries;
+    struct arena          arena;
+    uint32_t              count;
+    uint64_t              revision;
+    bool                  more;
+
+    arena_init(&arena, MEMBERS_ARENA);
+    int rc = control_range(cloud->control, SLICE("ring/"), SLICE("ring0"), 1, &arena, &entries, &count, &more, &revision);
+    arena_done(&arena);
+    *ret = rc == 0 && count > 0;
+    return rc;
+}
+
+/* Rings are made once, of all that is there: so not before enough is, unless another node with the control role made them. */
+WAITS static int wait_for_machines(struct cloud *cloud, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    int64_t                  said = 0;
+
+    for (uint32_t round = 0; plan->control; round++) {
+        struct muster m = muster(cloud);
+        bool          rings = false;
+        int           rc = round % 10 == 0 ? has_rings(cloud, &rings) : 0;
+        if (rc && rc != -E_UNAVAILABLE)
+            return error_set(err, rc, "control store: %s", error_text(rc));
+        if (rings)
+            return 0;
+        if (m.drives >= devices_needed(plan) && m.machines >= cloud->machines && !m.silent)
+            return 0;
+        if (said == 0 || env_now(cloud->env) - said > SAY_EVERY_MS * NS_PER_MS) {
+            log_info("cloud.waiting", "for=machines machines=%u of=%u drives=%u of=%u silent_node=%u "
+                     "why=\"let others join (ringstack cluster token), start them, or ringstack cluster remove them\"",
+                     m.machines, cloud->machines, m.drives, devices_needed(plan), m.silent);
+            said = env_now(cloud->env);
+        }
+        if ((rc = task_sleep(AGAIN_MS / 10 * NS_PER_MS)) != 0)
+            return rc;
+    }
+    return 0;
+}
+
+int cluster_members_load(struct cloud *cloud, struct error *err)
+{
+    uint64_t revision;
+    int      rc;
+
+    if (!cloud->plan->stored) {   /* But drives that were replaced are. */
+        while ((rc = read_all(cloud, &revision, err)) == -E_UNAVAILABLE && task_sleep(AGAIN_MS * NS_PER_MS) == 0)
+            ;
+        return rc ? rc : env_spawn(cloud->env, "members.follow", follow_task, cloud);
+    }
+    do {   /* Whoever joined starts before or after the node with the store. */
+        rc = read_all(cloud, &revision, err);
+        if (rc == 0 && cloud->plan->policy_count == 0)
+            return error_set(err, -ENOENT, "the control store has no settings of this cluster; was it formed by 'ringstack cluster init'?");
+        if (rc == -E_UNAVAILABLE)
+            log_info("cloud.waiting", "for=control why=\"no answer from the control store; or this machine was removed, and its certificate with it\"");
+    } while (rc == -E_UNAVAILABLE && task_sleep(AGAIN_MS * NS_PER_MS) == 0);
+    const Rs__ClusterNode *self = record_of(cloud->plan, cloud->plan->node_id);
+    if (rc == 0 && (!self || self->left))
+        return error_set(err, -E_FORBIDDEN, "node %u is no member of this cluster any more: let the machine join anew", cloud->plan->node_id);
+    if (rc == 0)
+        rc = env_spawn(cloud->env, "members.follow", follow_task, cloud);
+    if (rc == 0)
+        rc = cloud_devices_watch(cloud);
+    return rc ? rc : wait_for_machines(cloud, err);
+}

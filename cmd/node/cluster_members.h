@@ -1,0 +1,63 @@
+/* cmd/node/cluster_members.h - nodes and drives as records of the control store.
+ *
+ * With `members = stored` in its configuration a node knows only itself and where the control store is; the rest it reads there, and
+ * learns by a watch what comes later. Nodes and drives are appended to the plan while the process runs: a place in it stays what it is. */
+#ifndef CMD_CLUSTER_MEMBERS_H
+#define CMD_CLUSTER_MEMBERS_H
+
+#include "base/uuid.h"
+#include "cmd/node/cluster.h"
+#include "control/store.h"
+#include "proto/cluster.pb-c.h"
+
+enum {
+    MEMBERS_TRIES = 16,             /* Of a transaction that somebody else was quicker than. */
+    MEMBERS_ARENA = 16 * 1024 * 1024,
+    MEMBER_KEY_MAX = 96,
+    TOKEN_SECRET_BYTES = 16,
+    TOKEN_TTL_S = 3600,             /* So long a join token is good, unless something else is asked for. */
+    TOKEN_TTL_MAX_S = 7 * 24 * 3600
+};
+#define MEMBER_SETTINGS "cluster/settings"
+
+/* Reads settings, nodes and drives into the plan, and follows them from then on. The control role waits until the machines that the first
+ * rings are to be made of are there. Does nothing when the configuration lists the members. */
+WAITS int cluster_members_load(struct cloud *cloud, struct error *err);
+
+/* --- What commands and the join service change. 'control' may be one that was opened for this alone. --- */
+struct new_member {
+    Rs__ClusterNode     node;       /* Its id is given when it is 0; node.base must be initialised. Strings are the caller's. */
+    const char *const  *drives;     /* Paths. */
+    uint32_t            drive_count;
+    uint32_t            weight;
+    bool                may_rename; /* A compute name that is taken gets the node's id appended, */
+    char                renamed[MEMBER_KEY_MAX];   /* here; "": it was free. */
+};
+/* Gives ids that were never used, for the node and its drives, and writes all of it at once. */
+WAITS int members_add(struct control *control, struct new_member *member, struct error *err);
+struct cloud_device;
+/* Another drive has the place of this one from now on. Its id was never used, and is not below 'from'. */
+WAITS int members_replace(struct control *control, const struct cloud_device *old, uint32_t from, struct error *err);
+/* The drive is in this node now, with all that it holds. */
+WAITS int members_carry_drive(struct control *control, uint16_t device, uint32_t node, const char *path, struct error *err);
+WAITS int members_settings(struct control *control, const Rs__ClusterSettings *settings, struct error *err);
+WAITS int members_token(struct env *env, struct control *control, uint32_t seconds, char ret_secret[2 * TOKEN_SECRET_BYTES + 1], struct error *err);
+WAITS int members_check_token(struct env *env, struct control *control, const char *secret, struct error *err);   /* -E_UNAUTHORIZED */
+
+/* POST /cluster/remove {"node": N}, without it the one that is asked: a machine that holds nothing of the rings is no member any more.
+ * -EBUSY: it does; -EAGAIN: it may soon be gone; -E_CONFLICT: it never can. */
+WAITS int cluster_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* Do the rings put nothing on this drive; or, with RING_NONE, on any of this node? They are read from the store: those of this process may be
+ * older, or not there yet. -EBUSY: they do. */
+WAITS int cluster_check_unused(struct cloud *cloud, uint32_t node, uint16_t device, struct error *err);
+/* cluster_holds.c: has this machine, or this drive of it, nothing that may be nowhere else? -EAGAIN: it has, for now. */
+WAITS int cluster_holds_nothing(struct cloud *cloud, uint16_t device, struct error *err);
+WAITS int members_remove(struct control *control, uint32_t node, struct error *err);
+WAITS int members_remove_drive(struct control *control, uint16_t device, struct error *err);
+
+/* cloud_drives.c: POST /cluster/add-drive {"paths": [...], "weight": N}, at the node that has them: {"drives": [{"id", "path", "why"}]}, once
+ * they serve, or don't; /cluster/remove-drive {"drive": ID}. */
+WAITS int cluster_add_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+WAITS int cluster_remove_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+
+#endif

@@ -1,0 +1,164 @@
+/* cmd/node/cluster_nodes.c - what nodes tell each other: that they live, what they do, and what time it is. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "base/version.h"
+#include "cmd/node/cloud_private.h"
+#include "proto/cluster.pb-c.h"
+
+enum { ASK_MS = 2000, OFFSET_ANSWERS = 16 /* So long the answer with the shortest way counts. */ };
+
+static uint32_t own_roles(const struct cloud_plan *plan)
+{
+    return (plan->control ? NODE_CONTROL : 0) | (plan->storage ? NODE_STORAGE : 0) | (plan->proxy ? NODE_PROXY : 0) |
+           (plan->compute ? NODE_COMPUTE : 0);
+}
+
+/* This node's devices that are not in service, with the reason. */
+static int add_out(struct cloud *cloud, struct arena *arena, Rs__NodeStatusReply *reply)
+{
+    const struct cloud_plan *plan = cloud->plan;
+
+    reply->out = arena_array(arena, Rs__NodeDeviceOut *, plan->device_count + 1);
+    if (!reply->out)
+        return -ENOMEM;
+    for (uint32_t i = 0; i < plan->device_count; i++) {
+        const struct device *here = cloud->device[i];
+        const char          *why = here ? here->failure : cloud->out[i];
+        if (plan->devices[i].node != plan->node_id || !*why)
+            continue;
+        Rs__NodeDeviceOut *out = arena_new(arena, Rs__NodeDeviceOut);
+        if (!out)
+            return -ENOMEM;
+        rs__node_device_out__init(out);
+        out->device = plan->devices[i].id;
+        out->why = arena_str(arena, slice_str(why));
+        if (!out->why)
+            return -ENOMEM;
+        reply->out[reply->n_out++] = out;
+    }
+    return 0;
+}
+
+WAITS static int handle_status(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+{
+    struct cloud        *cloud = ctx;
+    Rs__NodeStatusReply *status = arena_new(&reply->arena, Rs__NodeStatusReply);
+
+    (void)request;
+    (void)err;
+    if (!status)
+        return -ENOMEM;
+    rs__node_status_reply__init(status);
+    status->version = arena_str(&reply->arena, SLICE(RINGSTACK_VERSION));
+    status->roles = own_roles(cloud->plan);
+    status->started_ms = (uint64_t)cloud->started_ms;
+    status->ready = cloud->ready && !cloud->stopping;
+    status->features = NODE_FEATURES;
+    if (!status->version || add_out(cloud, &reply->arena, status) != 0)
+        return -ENOMEM;
+    status->wall_ns = (uint64_t)env_wall(cloud->env);
+    reply->head = &status->base;
+    return 0;
+}
+
+struct node_view cluster_own_view(const struct cloud *cloud)
+{
+    return (struct node_view) { .up = true, .ready = cloud->ready && !cloud->stopping, .roles = own_roles(cloud->plan),
+                                .since_ms = cloud->started_ms, .started_ms = cloud->started_ms, .version = RINGSTACK_VERSION };
+}
+
+bool cluster_all_have(const struct cloud *cloud, enum node_feature feature)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    bool                     all = true;
+
+    for (uint32_t i = 0; i < plan->node_count; i++) {
+        const struct cloud_node *node = &plan->nodes[i];
+        if (node->id != plan->node_id && !(node->record && node->record->left))
+            all = all && (cloud->view[i].features & feature);
+    }
+    return all;
+}
+
+void cluster_nodes_init(struct cloud *cloud, struct rpc *rpc)
+{
+    if (cloud->started_ms == 0)
+        cloud->started_ms = env_wall(cloud->env) / NS_PER_MS;
+    rpc_register(rpc, METHOD_NODE_STATUS, "node-status", &rs__node_status__descriptor, &rs__node_status_reply__descriptor,
+                 handle_status, cloud);
+}
+
+/* Of late answers that with the shortest way says most exactly how far the clocks are apart. */
+static void judge_clock(struct cloud *cloud, uint32_t place, int64_t offset_ns, int64_t trip_ns)
+{
+    struct node_view *v = &cloud->view[place];
+
+    if (v->trip_ns && trip_ns > v->trip_ns && ++v->worse < OFFSET_ANSWERS)
+        return;
+    v->worse = 0;
+    v->offset_ns = offset_ns;
+    v->trip_ns = trip_ns;
+    bool off = llabs(offset_ns) - trip_ns / 2 > NODE_CLOCK_WARN_MS * NS_PER_MS;
+    if (off != v->clock_off)
+        log_write(off ? LOG_WARN : LOG_INFO, "cloud.clock", "node=%u offset_ms=%" PRId64 " why=\"%s\"", cloud->plan->nodes[place].id, offset_ns / NS_PER_MS,
+                  off ? "its clock and this one's differ; see that both follow a time server" : "the clocks agree again");
+    v->clock_off = off;
+}
+
+static void take_out(struct cloud *cloud, uint32_t node, const Rs__NodeStatusReply *reply)
+{
+    const struct cloud_plan *plan = cloud->plan;
+
+    for (uint32_t i = 0; i < plan->device_count; i++) {
+        if (plan->devices[i].node != node)
+            continue;
+        cloud->out[i][0] = '\0';
+        for (size_t j = 0; j < reply->n_out; j++)
+            if (reply->out[j]->device == plan->devices[i].id)
+                snprintf(cloud->out[i], sizeof cloud->out[i], "%s", reply->out[j]->why);
+    }
+}
+
+static void take(struct cloud *cloud, uint32_t place, const Rs__NodeStatusReply *reply)
+{
+    struct node_view *v = &cloud->view[place];
+
+    snprintf(v->version, sizeof v->version, "%s", reply->version);
+    v->roles = reply->roles;
+    v->features = reply->features;
+    v->ready = reply->ready;
+    v->started_ms = (int64_t)reply->started_ms;
+    take_out(cloud, cloud->plan->nodes[place].id, reply);
+}
+
+bool cluster_ask_node(struct cloud *cloud, uint32_t place)
+{
+    struct node_view   *v = &cloud->view[place];
+    struct rpc_message *request = rpc_message_new(), *reply = NULL;
+    int64_t             began = env_now(cloud->env), wall = env_wall(cloud->env);
+
+    if (!request)
+        return v->up;
+    int rc = rpc_call(cloud->rpc, cloud->plan->nodes[place].id, METHOD_NODE_STATUS, 1, request, began + ASK_MS * NS_PER_MS, &reply, NULL);
+    int64_t trip = env_now(cloud->env) - began;
+    /* Any answer is one, also that of a version which does not know the question. */
+    bool up = rc != -ETIMEDOUT && rc != -E_CLOSED && rc != -E_UNAVAILABLE && rc != -ECANCELED;
+
+    if (rc == 0 && reply && reply->head) {
+        const Rs__NodeStatusReply *status = (const Rs__NodeStatusReply *)reply->head;
+        take(cloud, place, status);
+        judge_clock(cloud, place, (int64_t)status->wall_ns - wall - trip / 2, trip);
+    }
+    if (up != v->up && rc != -ECANCELED) {
+        log_write(up ? LOG_INFO : LOG_WARN, "cloud.node", "node=%u up=%s", cloud->plan->nodes[place].id, up ? "yes" : "no");
+        v->up = up;
+        v->since_ms = env_wall(cloud->env) / NS_PER_MS;
+    }
+    rpc_message_unref(reply);
+    rpc_message_unref(request);
+    return up;
+}

@@ -1,0 +1,344 @@
+/* cmd/node/cluster_records.c - changes of the records of nodes, drives and join tokens; for the join service and for offline commands. */
+#include <inttypes.h>
+#include <openssl/crypto.h>
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/hex.h"
+#include "base/record.h"
+#include "base/text.h"
+#include "cmd/node/cloud.h"
+#include "cmd/node/cluster_members.h"
+
+static int record_error(struct error *err, int rc) { return error_set(err, rc, "control store: %s", error_text(rc)); }
+
+/* What a new member must know of those that are there, and were. */
+struct census {
+    uint32_t node_next, device_next, nodes, devices;
+    uint32_t there;   /* The node that is reached at the new one's address already; 0: none. */
+    uint32_t namesake;   /* Likewise, that has its compute name. */
+};
+
+static uint32_t id_behind(struct slice key, const char *prefix)
+{
+    struct slice rest = slice_from(key, strlen(prefix));
+    uint64_t     id;
+
+    return slice_u64(rest, &id) && id < UINT32_MAX ? (uint32_t)id : 0;
+}
+
+static void find_conflicts(struct arena *arena, struct slice record, const Rs__ClusterNode *joining, struct census *census)
+{
+    const Rs__ClusterNode *node = record_unpack(arena, &rs__cluster_node__descriptor, record);
+
+    if (!node || node->left)
+        return;
+    if (!strcmp(node->address, joining->address))
+        census->there = node->id;
+    if (node->compute_name[0] && !strcmp(node->compute_name, joining->compute_name))
+        census->namesake = node->id;
+}
+
+/* 'joining' NULL: of no new node. */
+WAITS static int take_census(struct control *control, const Rs__ClusterNode *joining, struct arena *arena, struct census *ret)
+{
+    static const char *const prefixes[] = { "cluster/node/", "cluster/device/", "device/" };   /* The last: drives of a cloud that grew into this. */
+    struct census            c = { .node_next = 1 };
+
+    for (int i = 0; i < 3; i++) {
+        struct control_entry *entries;
+        uint32_t              count;
+        uint64_t              revision;
+        int                   rc = control_prefix(control, slice_str(prefixes[i]), arena, &entries, &count, &revision);
+        if (rc)
+            return rc;
+        uint32_t *next = i ? &c.device_next : &c.node_next;
+        for (uint32_t j = 0; j < count; j++) {
+            uint32_t id = id_behind(entries[j].key, prefixes[i]);
+            *next = id >= *next ? id + 1 : *next;
+            if (i == 0 && joining)
+                find_conflicts(arena, entries[j].value, joining, &c);
+        }
+        if (i < 2)
+            *(i ? &c.devices : &c.nodes) = count;
+    }
+    *ret = c;
+    return 0;
+}
+
+static int put(struct arena *arena, const char *key, const ProtobufCMessage *record, struct control_compare *ret_missing, struct control_op *ret_put)
+{
+    struct slice name = arena_dup(arena, slice_str(key)), value = record_pack(arena, record);
+
+    *ret_missing = (struct control_compare) { .kind = CONTROL_IF_MISSING, .key = name };
+    *ret_put = (struct control_op) { .kind = CONTROL_PUT, .key = name, .value = value };
+    return name.data && value.data ? 0 : -ENOMEM;
+}
+
+WAITS static int try_add(struct control *control, struct new_member *m, struct arena *arena, struct error *err)
+{
+    struct control_compare missing[CONTROL_TXN_COMPARES_MAX];
+    struct control_op      ops[CONTROL_TXN_OPS_MAX];
+    struct census          census;
+    char                   key[MEMBER_KEY_MAX];
+    uint32_t               n = 0, id = m->node.id;
+    int                    rc = take_census(control, &m->node, arena, &census);
+
+    if (rc)
+        return record_error(err, rc);
+    if (id == 0 && census.there)
+        return error_set(err, -E_CONFLICT, "node %u is at %.60s already; if that machine was made anew, 'ringstack cluster remove %u' comes first", census.there,
+                         m->node.address, census.there);
+    if (id == 0 && census.namesake && !m->may_rename)
+        return error_set(err, -E_CONFLICT, "node %u already has the host name %.64s; choose another --host-name", census.namesake, m->node.compute_name);
+    if (id == 0) {   /* With a node of its own: else only drives come to one that is there. */
+        m->node.id = census.node_next;
+        snprintf(key, sizeof key, "cluster/node/%u", m->node.id);
+        Rs__ClusterNode node = m->node;
+        m->renamed[0] = '\0';
+        if (census.namesake) {
+            snprintf(m->renamed, sizeof m->renamed, "%.50s-node%u", node.compute_name, node.id);
+            node.compute_name = m->renamed;
+        }
+        rc = put(arena, key, &node.base, &missing[n], &ops[n]);
+        n++;
+    }
+    if (census.nodes + (id == 0) > CLOUD_NODES_MAX || census.devices + m->drive_count > CLOUD_DEVICES_MAX)
+        return error_set(err, -E_LIMIT, "a cluster has at most %d nodes and %d drives, those that left included", CLOUD_NODES_MAX, CLOUD_DEVICES_MAX);
+    for (uint32_t i = 0; i < m->drive_count && rc == 0; i++, n++) {
+        Rs__ClusterDevice device = RS__CLUSTER_DEVICE__INIT;
+        device.id = census.device_next + i;
+        device.node = m->node.id;
+        device.path = (char *)(uintptr_t)m->drives[i];
+        device.weight = m->weight;
+        snprintf(key, sizeof key, "cluster/device/%u", device.id);
+        rc = put(arena, key, &device.base, &missing[n], &ops[n]);
+    }
+    if (rc == 0)
+        rc = control_txn(control, missing, n, ops, n, NULL, NULL);
+    if (rc == -E_CONDITION)
+        m->node.id = id;
+    return rc == 0 || rc == -E_CONDITION ? rc : record_error(err, rc);
+}
+
+int members_add(struct control *control, struct new_member *member, struct error *err)
+{
+    struct arena arena;
+    int          rc = -E_CONDITION;
+
+    if (member->drive_count > CONTROL_TXN_OPS_MAX - 1)
+        return error_set(err, -E_LIMIT, "more than %d drives at once", CONTROL_TXN_OPS_MAX - 1);
+    arena_init(&arena, MEMBERS_ARENA);
+    for (int i = 0; i < MEMBERS_TRIES && rc == -E_CONDITION; i++) {
+        arena_reset(&arena);
+        rc = try_add(control, member, &arena, err);
+    }
+    arena_done(&arena);
+    return rc == -E_CONDITION ? error_set(err, -E_OVERLOAD, "too many join at once; try again") : rc;
+}
+
+WAITS static int try_replace(struct control *control, const struct cloud_device *old, uint32_t from, struct arena *arena, struct error *err)
+{
+    Rs__ClusterDevice      device = RS__CLUSTER_DEVICE__INIT;
+    struct control_compare missing;
+    struct control_op      ops[2];
+    struct census          census;
+    char                   key[MEMBER_KEY_MAX], identity[MEMBER_KEY_MAX];
+    int                    rc = take_census(control, NULL, arena, &census);
+
+    if (rc)
+        return record_error(err, rc);
+    if (census.devices >= CLOUD_DEVICES_MAX)
+        return error_set(err, -E_LIMIT, "a cluster has at most %d drives, those that left included", CLOUD_DEVICES_MAX);
+    device.id = census.device_next > from ? census.device_next : from;
+    device.node = old->node;
+    device.path = (char *)(uintptr_t)old->path;
+    device.weight = (uint32_t)old->weight;
+    device.slot = cloud_slot(old);
+    snprintf(key, sizeof key, "cluster/device/%u", device.id);
+    rc = put(arena, key, &device.base, &missing, &ops[0]);
+    snprintf(identity, sizeof identity, "device/%u", old->id);
+    ops[1] = (struct control_op) { .kind = CONTROL_DELETE, .key = slice_str(identity) };
+    if (rc == 0)
+        rc = control_txn(control, &missing, 1, ops, 2, NULL, NULL);
+    return rc == 0 || rc == -E_CONDITION ? rc : record_error(err, rc);
+}
+
+int members_replace(struct control *control, const struct cloud_device *old, uint32_t from, struct error *err)
+{
+    struct arena arena;
+    int          rc = -E_CONDITION;
+
+    arena_init(&arena, MEMBERS_ARENA);
+    for (int i = 0; i < MEMBERS_TRIES && rc == -E_CONDITION; i++) {
+        arena_reset(&arena);
+        rc = try_replace(control, old, from, &arena, err);
+    }
+    arena_done(&arena);
+    return rc == -E_CONDITION ? error_set(err, -E_OVERLOAD, "too many change the drives at once; try again") : rc;
+}
+
+/* The record with 'left' set, if nobody changed it meanwhile. */
+static int mark_left(struct arena *arena, const struct control_entry *entry, const ProtobufCMessageDescriptor *type, struct control_compare *ret_same,
+                     struct control_op *ret_put)
+{
+    ProtobufCMessage *record = record_unpack(arena, type, entry->value);
+
+    if (!record)
+        return -E_CORRUPT;
+    *(protobuf_c_boolean *)record_field(record, "left", NULL) = true;
+    *ret_same = (struct control_compare) { .kind = CONTROL_IF_MOD_REVISION, .key = entry->key, .revision = entry->mod_revision };
+    *ret_put = (struct control_op) { .kind = CONTROL_PUT, .key = entry->key, .value = record_pack(arena, record) };
+    return ret_put->value.data ? 0 : -ENOMEM;
+}
+
+WAITS static int try_remove(struct control *control, uint32_t node, struct arena *arena, struct error *err)
+{
+    struct control_compare same[CONTROL_TXN_COMPARES_MAX];
+    struct control_op      ops[CONTROL_TXN_OPS_MAX];
+    struct control_entry   entry, *devices;
+    char                   key[MEMBER_KEY_MAX];
+    uint32_t               count, n = 1;
+    uint64_t               revision;
+
+    snprintf(key, sizeof key, "cluster/node/%u", node);
+    int rc = control_get(control, slice_str(key), arena, &entry);
+    if (rc == -ENOENT)
+        return error_set(err, rc, "there is no node %u", node);
+    if (rc == 0)
+        rc = mark_left(arena, &entry, &rs__cluster_node__descriptor, &same[0], &ops[0]);
+    if (rc == 0)
+        rc = control_prefix(control, SLICE("cluster/device/"), arena, &devices, &count, &revision);
+    for (uint32_t i = 0; rc == 0 && i < count; i++) {
+        const Rs__ClusterDevice *d = record_unpack(arena, &rs__cluster_device__descriptor, devices[i].value);
+        if (!d || d->node != node)
+            continue;
+        rc = n == CONTROL_TXN_OPS_MAX ? -E_LIMIT : mark_left(arena, &devices[i], &rs__cluster_device__descriptor, &same[n], &ops[n]);
+        n++;
+    }
+    if (rc == 0)
+        rc = control_txn(control, same, n, ops, n, NULL, NULL);
+    return rc == 0 || rc == -E_CONDITION ? rc : record_error(err, rc);
+}
+
+WAITS static int try_remove_drive(struct control *control, uint32_t device, struct arena *arena, struct error *err)
+{
+    struct control_compare same;
+    struct control_op      op;
+    struct control_entry   entry;
+    char                   key[MEMBER_KEY_MAX];
+
+    snprintf(key, sizeof key, "cluster/device/%u", device);
+    int rc = control_get(control, slice_str(key), arena, &entry);
+    if (rc == -ENOENT)
+        return error_set(err, rc, "there is no drive %u", device);
+    if (rc == 0)
+        rc = mark_left(arena, &entry, &rs__cluster_device__descriptor, &same, &op);
+    if (rc == 0)
+        rc = control_txn(control, &same, 1, &op, 1, NULL, NULL);
+    return rc == 0 || rc == -E_CONDITION ? rc : record_error(err, rc);
+}
+
+int members_carry_drive(struct control *control, uint16_t device, uint32_t node, const char *path, struct error *err)
+{
+    struct control_compare same;
+    struct control_op      op;
+    struct control_entry   entry;
+    struct arena           arena;
+    char                   key[MEMBER_KEY_MAX];
+
+    snprintf(key, sizeof key, "cluster/device/%u", device);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int                rc = control_get(control, slice_str(key), &arena, &entry);
+    Rs__ClusterDevice *d = rc ? NULL : record_unpack(&arena, &rs__cluster_device__descriptor, entry.value);
+    if (d && !d->left) {
+        d->node = node;
+        d->path = (char *)(uintptr_t)path;
+        rc = put(&arena, key, &d->base, &same, &op);
+        same = (struct control_compare) { .kind = CONTROL_IF_MOD_REVISION, .key = op.key, .revision = entry.mod_revision };
+        rc = rc ? rc : control_txn(control, &same, 1, &op, 1, NULL, NULL);
+    } else if (rc == 0) {
+        rc = -E_GONE;
+    }
+    arena_done(&arena);
+    return rc ? record_error(err, rc) : 0;
+}
+
+/* Until nobody changes the records at the same time. */
+WAITS static int again(struct control *control, uint32_t id, int (*attempt)(struct control *, uint32_t, struct arena *, struct error *), struct error *err)
+{
+    struct arena arena;
+    int          rc = -E_CONDITION;
+
+    arena_init(&arena, MEMBERS_ARENA);
+    for (int i = 0; i < MEMBERS_TRIES && rc == -E_CONDITION; i++) {
+        arena_reset(&arena);
+        rc = attempt(control, id, &arena, err);
+    }
+    arena_done(&arena);
+    return rc == -E_CONDITION ? error_set(err, -E_OVERLOAD, "its records keep changing; try again") : rc;
+}
+
+int members_remove(struct control *control, uint32_t node, struct error *err) { return again(control, node, try_remove, err); }
+int members_remove_drive(struct control *control, uint16_t device, struct error *err) { return again(control, device, try_remove_drive, err); }
+
+WAITS static int put_record(struct control *control, const char *key, const ProtobufCMessage *record, struct error *err)
+{
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    struct slice value = record_pack(&arena, record);
+    int          rc = value.data ? control_put(control, slice_str(key), value, NULL) : -ENOMEM;
+    arena_done(&arena);
+    return rc ? record_error(err, rc) : 0;
+}
+
+int members_settings(struct control *control, const Rs__ClusterSettings *settings, struct error *err)
+{
+    return put_record(control, MEMBER_SETTINGS, &settings->base, err);
+}
+
+/* --- Tokens. Only the hash of a secret is kept: who reads the store learns none. --- */
+
+static void token_key(const char *secret, char key[MEMBER_KEY_MAX])
+{
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    int     n = snprintf(key, MEMBER_KEY_MAX, "cluster/token/");
+
+    SHA256((const uint8_t *)secret, strlen(secret), hash);
+    hex_encode(key + n, hash, sizeof hash);
+}
+
+int members_token(struct env *env, struct control *control, uint32_t seconds, char ret_secret[2 * TOKEN_SECRET_BYTES + 1], struct error *err)
+{
+    Rs__ClusterToken token = RS__CLUSTER_TOKEN__INIT;
+    uint8_t          bytes[TOKEN_SECRET_BYTES];
+    char             key[MEMBER_KEY_MAX];
+
+    env_random(env, bytes, sizeof bytes);
+    hex_encode(ret_secret, bytes, sizeof bytes);
+    token.expires_ms = (uint64_t)(env_wall(env) / NS_PER_MS) + seconds * 1000ull;
+    token_key(ret_secret, key);
+    return put_record(control, key, &token.base, err);
+}
+
+int members_check_token(struct env *env, struct control *control, const char *secret, struct error *err)
+{
+    struct control_entry entry;
+    struct arena         arena;
+    char                 key[MEMBER_KEY_MAX];
+
+    token_key(secret, key);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int                     rc = control_get(control, slice_str(key), &arena, &entry);
+    const Rs__ClusterToken *token = rc == 0 ? record_unpack(&arena, &rs__cluster_token__descriptor, entry.value) : NULL;
+    bool                    good = token && token->expires_ms > (uint64_t)(env_wall(env) / NS_PER_MS);
+    if (token && !good)
+        control_delete(control, slice_str(key), NULL);
+    arena_done(&arena);
+    if (rc && rc != -ENOENT)
+        return record_error(err, rc);
+    return good ? 0 : error_set(err, -E_UNAUTHORIZED, "this token is not known, or too old; get another one by: ringstack cluster token");
+}

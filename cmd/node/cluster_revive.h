@@ -1,0 +1,12 @@
+/* cmd/node/cluster_revive.h - `ringstack cluster restore` where nodes run an etcd of the cluster's own. */
+#ifndef CMD_CLUSTER_REVIVE_H
+#define CMD_CLUSTER_REVIVE_H
+
+#include "control/dump.h"
+
+/* Has this data directory a member of it? */
+bool cluster_revives(const char *data);
+/* Makes the node of this configuration the only member of a new one, which has what was dumped; the old member's files are out of the way. */
+WAITS int cluster_revive(struct env *env, const char *config_file, const char *data, const struct dump_source *source, struct error *err);
+
+#endif

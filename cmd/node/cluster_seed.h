@@ -1,0 +1,36 @@
+/* cmd/node/cluster_seed.h - the first records of a cluster: settings, the first node and its drives, a token. */
+#ifndef CMD_CLUSTER_SEED_H
+#define CMD_CLUSTER_SEED_H
+
+#include "base/conn.h"
+#include "cmd/node/cluster_members.h"
+
+struct seed {
+    const char        *data;                  /* An embedded store is below it; one that is there already is carried over. */
+    const char        *etcd;                  /* NULL: embedded. With 'own' it is filled. */
+    bool               own;                   /* This machine runs the first member of an etcd, from now on too. */
+    struct control_etcd tls;                  /* Its files, or none. */
+    const char        *address, *host, *roles;
+    const char        *policies, *standard, *classes;
+    char               serial[TLS_SERIAL_MAX];   /* Of the node's certificate. */
+    const char        *compute_name;
+    Rs__ClusterSettings settings;             /* Those of compute hosts; the rest is filled from here. */
+    uint64_t           machines;
+    uint32_t           region, zone, weight;
+    const char *const *drives;
+    uint32_t           drive_count;
+    /* Filled. */
+    uint64_t           cluster;
+    uint32_t           node;
+    const char        *root;                  /* In etcd. */
+    char               root_text[32], etcd_text[CONTROL_ETCD_URL_MAX];
+};
+/* Outside of tasks, while no process runs on the data directory. -E_CONFLICT: there is a cluster already. */
+int cluster_seed(struct seed *seed, char ret_secret[2 * TOKEN_SECRET_BYTES + 1], struct error *err);
+
+/* cluster_carry.c: all of an embedded store that nobody uses, into one that is empty. The text becomes the caller's, also when it fails. */
+struct text;
+WAITS int cluster_carry_read(struct env *env, const char *path, struct text *ret_text, uint64_t *ret_cluster, struct error *err);
+WAITS int cluster_carry_write(struct control *control, const struct text *text, struct error *err);
+
+#endif

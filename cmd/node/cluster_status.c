@@ -1,0 +1,192 @@
+/* cmd/node/cluster_status.c - what this process knows of the cluster: as JSON for `ringstack cluster status`, as metrics for Prometheus. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/counter.h"
+#include "cmd/node/cloud_private.h"
+
+/* A ring of this cloud, by number: object rings, then index rings. */
+struct named_ring {
+    char               name[96];
+    const struct ring *ring;
+};
+
+static uint32_t list_rings(const struct cloud *cloud, struct named_ring rings[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX])
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
+        if (!cloud->object_ring[i])
+            continue;
+        snprintf(rings[count].name, sizeof rings[count].name, "object-%s", cloud->plan->policies[i].name);
+        rings[count++].ring = cloud->object_ring[i];
+    }
+    for (uint32_t i = 0; i < cloud->index_rings; i++) {
+        snprintf(rings[count].name, sizeof rings[count].name, "index-%u", cloud->index_ring[i].replicas);
+        rings[count++].ring = cloud->index_ring[i].ring;
+    }
+    return count;
+}
+
+static json_t *ring_json(const struct named_ring *named)
+{
+    const struct ring *ring = named->ring;
+    json_int_t         devices = 0;
+
+    for (uint32_t id = 0; id < ring_device_end(ring); id++)
+        devices += ring_device(ring, (uint16_t)id) != NULL;
+    return json_pack("{s:s, s:I, s:i, s:i, s:I, s:I}", "name", named->name, "epoch", (json_int_t)ring_epoch(ring), "replicas",
+                     (int)ring_replicas(ring), "partitions", (int)ring_partitions(ring), "devices", devices, "moving",
+                     (json_int_t)ring_moving(ring));
+}
+
+static json_t *roles_json(uint32_t roles)
+{
+    static const char *const names[] = { "control", "storage", "proxy", "compute" };
+    json_t                  *list = json_array();
+
+    for (int i = 0; i < 4; i++)
+        if (roles & 1u << i)
+            json_array_append_new(list, json_string(names[i]));
+    return list;
+}
+
+static json_t *time_json(int64_t ms)
+{
+    char text[TIME_ISO_MAX];
+
+    if (ms <= 0)
+        return json_null();
+    time_iso((uint64_t)ms * 1000, text);
+    text[19] = '\0';   /* Whole seconds. */
+    return json_sprintf("%sZ", text);
+}
+
+static json_t *node_json(const struct cloud *cloud, uint32_t place)
+{
+    const struct cloud_node *node = &cloud->plan->nodes[place];
+    struct node_view         v = cloud->view[place];
+
+    if (node->id == cloud->plan->node_id)
+        v = cluster_own_view(cloud);
+    json_t *json = json_pack("{s:I, s:s?, s:o, s:b, s:b, s:o, s:o, s:s}", "id", (json_int_t)node->id, "address", node->address, "roles",
+                             roles_json(v.roles), "up", v.up, "ready", v.up && v.ready, "since", time_json(v.since_ms), "started",
+                             time_json(v.started_ms), "version", v.version);
+    if (json && v.trip_ns) {
+        json_object_set_new(json, "clock_offset_ms", json_real((double)v.offset_ns / 1e6));
+        json_object_set_new(json, "round_trip_ms", json_real((double)v.trip_ns / 1e6));
+    }
+    return json;
+}
+
+static json_t *device_json(const struct cloud *cloud, uint32_t place)
+{
+    const struct cloud_device *d = &cloud->plan->devices[place];
+    const struct device       *here = cloud->device[place];
+    bool                       up = cloud->directory.device_up && cloud->directory.device_up(cloud->directory.ctx, d->id);
+    uint64_t                   size = here ? here->total_bytes : cloud->room[place].total_bytes;
+    uint64_t                   left = here ? here->free_bytes : cloud->room[place].free_bytes;
+    const char                *why = here && here->failure[0] ? here->failure : cloud->out[place];
+    bool                       node_up = d->node == cloud->plan->node_id;
+    struct pace_view           pace = cloud_device_pace(cloud, d->id);
+
+    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
+        node_up |= cloud->plan->nodes[i].id == d->node && cloud->view[i].up;
+    return json_pack("{s:i, s:I, s:i, s:i, s:f, s:s, s:s, s:s, s:I, s:I}", "id", d->id, "node", (json_int_t)d->node, "region", (int)d->region,
+                     "zone", (int)d->zone, "weight", d->weight, "path", d->path, "state", up ? "in service" : "out of service", "why",
+                     up ? pace.slow ? "much slower than its peers; it is asked last" : "" : node_up ? why : "its node does not answer", "size_bytes", (json_int_t)size, "used_bytes",
+                     (json_int_t)(size - left));
+}
+
+/* Asks the store something, so that what is said of it is true now. */
+WAITS static json_t *control_json(struct cloud *cloud)
+{
+    struct arena          arena;
+    struct control_entry *entries;
+    uint32_t              count;
+    uint64_t              revision = 0;
+    bool                  more;
+    int64_t               began = env_now(cloud->env);
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = control_range(cloud->control, SLICE("cluster/"), SLICE("cluster0"), 1, &arena, &entries, &count, &more, &revision);
+    arena_done(&arena);
+    const char *etcd = cloud->plan->etcd.members;
+    json_t     *where = etcd ? json_string(etcd) : json_sprintf("node %u", cloud->plan->control_node);
+    return json_pack("{s:s, s:o, s:b, s:s, s:I, s:f}", "kind", etcd ? "etcd" : "embedded", "where", where, "up", rc == 0, "why",
+                     rc ? error_text(rc) : "", "revision", (json_int_t)revision, "answered_ms", (double)(env_now(cloud->env) - began) / 1e6);
+}
+
+int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    struct named_ring        rings[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX];
+    json_t                  *control = control_json(cloud);
+    json_t                  *nodes = json_array(), *devices = json_array(), *list = json_array();
+    uint32_t                 ring_count = list_rings(cloud, rings);
+    char                     id[17];
+    int                      rc = 0;
+
+    (void)request;
+    for (uint32_t i = 0; i < plan->node_count; i++)
+        if (!cluster_left(plan, plan->nodes[i].id))
+            rc |= json_array_append_new(nodes, node_json(cloud, i));
+    for (uint32_t i = 0; i < plan->device_count; i++)
+        if (!plan->devices[i].left && !cluster_left(plan, plan->devices[i].node))
+            rc |= json_array_append_new(devices, device_json(cloud, i));
+    for (uint32_t i = 0; i < ring_count; i++)
+        rc |= json_array_append_new(list, ring_json(&rings[i]));
+    snprintf(id, sizeof id, "%016" PRIx64, cloud->cluster_id);
+    json_t *answer = json_pack("{s:s, s:I, s:o, s:o, s:o, s:o}", "cluster", id, "node", (json_int_t)plan->node_id, "control", control, "nodes",
+                               nodes, "devices", devices, "rings", list);
+    if (rc || !answer) {
+        json_decref(answer);
+        return error_set(err, -ENOMEM, "no memory");
+    }
+    *ret_answer = answer;
+    return 0;
+}
+
+/* --- Metrics. --- */
+
+static void add_head(struct text *text, const char *name, const char *help)
+{
+    char line[256];
+
+    snprintf(line, sizeof line, "# HELP ringstack_%s %s\n# TYPE ringstack_%s gauge\n", name, help, name);
+    text_add(text, slice_str(line));
+}
+
+static void add_value(struct text *text, const char *name, const char *label, const char *of, double value)
+{
+    char line[256];
+
+    snprintf(line, sizeof line, "ringstack_%.60s{%.20s=\"%.100s\"} %.9g\n", name, label, of, value);
+    text_add(text, slice_str(line));
+}
+
+void cluster_metrics(const struct cloud *cloud, struct text *text)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    struct named_ring        rings[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX];
+    uint32_t                 ring_count = list_rings(cloud, rings);
+    char                     id[16];
+
+    for (int m = 0; m < 2; m++) {
+        const char *name = m ? "node_clock_offset_seconds" : "node_up";
+        add_head(text, name, m ? "Its clock less that of this process's machine." : "Does the node answer this process?");
+        for (uint32_t i = 0; i < plan->node_count; i++) {
+            bool own = plan->nodes[i].id == plan->node_id;
+            if (m && !own && !cloud->view[i].trip_ns)
+                continue;
+            snprintf(id, sizeof id, "%u", plan->nodes[i].id);
+            add_value(text, name, "node", id, m ? (double)cloud->view[i].offset_ns / 1e9 : own || cloud->view[i].up);
+        }
+    }
+    add_head(text, "ring_epoch", "Epoch of the ring that this process uses.");
+    for (uint32_t i = 0; i < ring_count; i++)
+        add_value(text, "ring_epoch", "ring", rings[i].name, (double)ring_epoch(rings[i].ring));
+    add_head(text, "ring_moving", "Replicas or fragments of partitions that are on their way to another device.");
+    for (uint32_t i = 0; i < ring_count; i++)
+        add_value(text, "ring_moving", "ring", rings[i].name, (double)ring_moving(rings[i].ring));
+}

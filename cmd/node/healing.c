@@ -1,0 +1,294 @@
+/* cmd/node/healing.c - see healing.h. */
+#include "cmd/node/healing.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "cmd/node/cloud_private.h"
+#include "proto/cluster.pb-c.h"
+
+enum { FOLLOW_RETRY_MS = 5000, HEALING_ASK_MS = 3000 };
+#define SETTINGS_KEY SLICE("healing")
+
+/* --- Settings. --- */
+
+/* An empty record when nobody ever said anything. '*ret_revision': of the key; 0: it is missing. */
+WAITS static int read_settings(struct cloud *cloud, struct arena *arena, Rs__HealingSettings **ret_settings, uint64_t *ret_revision)
+{
+    struct control_entry entry = { .value = SLICE_NONE };
+    int                  rc = control_get(cloud->control, SETTINGS_KEY, arena, &entry);
+
+    if (rc && rc != -ENOENT)
+        return rc;
+    *ret_revision = rc == 0 ? entry.mod_revision : 0;
+    *ret_settings = row_unpack(&rs__healing_settings__descriptor, entry.value, arena);
+    return *ret_settings ? 0 : -E_CORRUPT;
+}
+
+static void apply(struct cloud *cloud, const Rs__HealingSettings *s)
+{
+    mend_pause(cloud->mend, s->repair_paused);
+    mend_limit(cloud->mend, s->repair_bytes_per_s ? s->repair_bytes_per_s : (uint64_t)MEND_BYTES_PER_S);
+    scrub_pause(cloud->scrub, s->scrub_paused);
+    scrub_limit(cloud->scrub, s->scrub_bytes_per_s);
+    /* What was asked for before this process began is no news. */
+    if (cloud->healing_known && s->repair_start != cloud->repair_start)
+        mend_start(cloud->mend);
+    if (cloud->healing_known && s->scrub_start != cloud->scrub_start)
+        scrub_start(cloud->scrub);
+    cloud->healing_known = true;
+    cloud->repair_start = s->repair_start;
+    cloud->scrub_start = s->scrub_start;
+}
+
+/* Until the watch ends, or the task. */
+WAITS static void follow(struct cloud *cloud)
+{
+    struct control_watch *watch = NULL;
+    struct control_change change;
+    Rs__HealingSettings  *settings;
+    struct arena          arena;
+    uint64_t              revision;
+    int                   rc;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    rc = read_settings(cloud, &arena, &settings, &revision);
+    if (rc == 0) {
+        apply(cloud, settings);
+        rc = control_watch(cloud->control, SETTINGS_KEY, revision, &watch);
+    }
+    while (rc == 0) {
+        rc = control_watch_next(watch, TASK_FOREVER, &change);
+        if (rc || change.deleted || !slice_equal(change.entry.key, SETTINGS_KEY))
+            continue;
+        arena_reset(&arena);
+        settings = row_unpack(&rs__healing_settings__descriptor, change.entry.value, &arena);
+        if (settings)
+            apply(cloud, settings);
+    }
+    control_watch_free(watch);
+    arena_done(&arena);
+}
+
+/* One task follows the settings, one brings in new drives. */
+WAITS static void healing_task(struct cloud *cloud, uint32_t which)
+{
+    cloud->healing_task[which] = task_self();
+    while (!cloud->healing_ends) {
+        if (which == 0)
+            follow(cloud);
+        else if (cloud->ready)
+            replace_go_on(cloud);
+        if (task_sleep(FOLLOW_RETRY_MS * NS_PER_MS))
+            break;
+    }
+    cloud->healing_task[which] = NULL;
+    wait_group_done(&cloud->healing);
+}
+
+WAITS static void follow_task(void *arg) { healing_task(arg, 0); }
+WAITS static void replace_task(void *arg) { healing_task(arg, 1); }
+
+int healing_start(struct cloud *cloud)
+{
+    int rc = 0;
+
+    for (int i = 0; i < 2 && rc == 0; i++) {
+        wait_group_add(&cloud->healing, 1);
+        rc = env_spawn(cloud->env, "healing", i ? replace_task : follow_task, cloud);
+        if (rc)
+            wait_group_done(&cloud->healing);
+    }
+    return rc;
+}
+
+void healing_stop(struct cloud *cloud)
+{
+    cloud->healing_ends = true;
+    for (int i = 0; i < 2; i++)
+        if (cloud->healing_task[i])
+            task_cancel(cloud->healing_task[i]);
+    wait_group_wait_shielded(&cloud->healing);
+}
+
+/* A member of the request overrides what is set. */
+static bool take_member(const json_t *request, const char *name, protobuf_c_boolean *io_flag, uint64_t *io_number)
+{
+    const json_t *value = json_object_get(request, name);
+
+    if (!value)
+        return false;
+    if (io_flag)
+        *io_flag = json_is_true(value);
+    else
+        *io_number = json_integer_value(value) < 0 ? UINT64_MAX : (uint64_t)json_integer_value(value);
+    return true;
+}
+
+int healing_set(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    const char          *what = json_string_value(json_object_get(request, "what"));
+    bool                 repair = what && !strcmp(what, "repair");
+    protobuf_c_boolean   start = false;
+    Rs__HealingSettings *s;
+    struct arena         arena;
+    uint64_t             revision;
+    int                  rc;
+
+    (void)ret_answer;
+    if (!repair && !(what && !strcmp(what, "scrub")))
+        return error_set(err, -E_SYNTAX, "'what' is neither \"repair\" nor \"scrub\"");
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    do {
+        arena_reset(&arena);
+        rc = read_settings(cloud, &arena, &s, &revision);
+        if (rc)
+            break;
+        take_member(request, "paused", repair ? &s->repair_paused : &s->scrub_paused, NULL);
+        take_member(request, "bytes_per_s", NULL, repair ? &s->repair_bytes_per_s : &s->scrub_bytes_per_s);
+        if (take_member(request, "start", &start, NULL) && start)
+            ++*(repair ? &s->repair_start : &s->scrub_start);
+        size_t   size = rs__healing_settings__get_packed_size(s);
+        uint8_t *packed = arena_alloc(&arena, size + 1);
+        if (!packed) {
+            rc = -ENOMEM;
+            break;
+        }
+        rs__healing_settings__pack(s, packed);
+        struct control_compare unchanged = { .kind = CONTROL_IF_MOD_REVISION, .key = SETTINGS_KEY, .revision = revision };
+        struct control_op      put = { .kind = CONTROL_PUT, .key = SETTINGS_KEY, .value = slice_of(packed, size) };
+        rc = control_txn(cloud->control, &unchanged, 1, &put, 1, NULL, NULL);
+    } while (rc == -E_CONDITION);   /* Another operator was faster. */
+    arena_done(&arena);
+    if (rc == 0)
+        log_info("healing.set", "what=%s", what);
+    return rc ? error_set(err, rc, "the control store: %s", error_text(rc)) : 0;
+}
+
+/* --- Status. --- */
+
+WAITS static int handle_status(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+{
+    struct cloud           *cloud = ctx;
+    Rs__HealingStatusReply *r = arena_new(&reply->arena, Rs__HealingStatusReply);
+    struct scrub_status     device;
+    struct mend_status      mend;
+
+    (void)request;
+    if (!cloud->mend || !cloud->scrub || cloud->stopping)
+        return error_set(err, -E_UNAVAILABLE, "this node has no devices in service");
+    if (!r)
+        return -ENOMEM;
+    rs__healing_status_reply__init(r);
+    mend_status(cloud->mend, &mend);
+    r->walking = mend.walking;
+    r->walks = mend.walks;
+    r->repair_paused = mend.paused;
+    r->scrub_paused = scrub_paused(cloud->scrub);
+    r->blobs_queued = mend.blobs_queued;
+    r->blobs_endangered = mend.blobs_endangered;
+    r->fragments_looked = mend.fragments_looked;
+    r->fragments_left = mend.fragments_left;
+    r->bytes_written = mend.bytes_written;
+    r->blobs_failed = mend.blobs_failed;
+    r->seconds_left = mend.seconds_left;
+    r->scrub = arena_array(&reply->arena, Rs__ScrubbedDevice *, SCRUB_DEVICES_MAX);
+    for (uint32_t i = 0; r->scrub && scrub_status(cloud->scrub, i, &device); i++) {
+        Rs__ScrubbedDevice *d = arena_new(&reply->arena, Rs__ScrubbedDevice);
+        if (!d)
+            return -ENOMEM;
+        rs__scrubbed_device__init(d);
+        d->device = device.device;
+        d->reading = device.reading;
+        d->bytes_read = device.bytes_read;
+        d->bytes_left = device.bytes_left;
+        d->seconds_left = device.seconds_left;
+        d->round_began_s = device.round_began_s;
+        d->chunks_quarantined = device.chunks_quarantined;
+        r->scrub[r->n_scrub++] = d;
+    }
+    reply->head = &r->base;
+    return 0;
+}
+
+void healing_init(struct cloud *cloud)
+{
+    rpc_register(cloud->rpc, METHOD_HEALING_STATUS, "healing-status", &rs__healing_status__descriptor, &rs__healing_status_reply__descriptor,
+                 handle_status, cloud);
+}
+
+static json_t *scrub_json(const Rs__HealingStatusReply *r)
+{
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < r->n_scrub; i++) {
+        const Rs__ScrubbedDevice *d = r->scrub[i];
+        json_array_append_new(list, json_pack("{s:i, s:b, s:I, s:I, s:I, s:I, s:i}", "device", (int)d->device, "reading", d->reading, "bytes_read",
+                                              (json_int_t)d->bytes_read, "bytes_left", (json_int_t)d->bytes_left, "seconds_left",
+                                              (json_int_t)d->seconds_left, "round_began", (json_int_t)d->round_began_s, "chunks_quarantined",
+                                              (int)d->chunks_quarantined));
+    }
+    return list;
+}
+
+static json_t *node_json(uint32_t node, const struct rpc_reply *reply)
+{
+    const Rs__HealingStatusReply *r = reply->code == 0 && reply->message ? (const Rs__HealingStatusReply *)reply->message->head : NULL;
+
+    if (!r)
+        return json_pack("{s:I, s:s}", "node", (json_int_t)node, "error", reply->text[0] ? reply->text : error_text(reply->code));
+    return json_pack("{s:I, s:b, s:b, s:b, s:i, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "node", (json_int_t)node, "repair_paused", r->repair_paused, "scrub_paused", r->scrub_paused,
+                     "walking", r->walking, "walks", (int)r->walks, "blobs_queued",
+                     (json_int_t)r->blobs_queued, "blobs_endangered", (json_int_t)r->blobs_endangered, "fragments_looked",
+                     (json_int_t)r->fragments_looked, "fragments_left", (json_int_t)r->fragments_left, "bytes_written", (json_int_t)r->bytes_written,
+                     "blobs_failed", (json_int_t)r->blobs_failed, "seconds_left", (json_int_t)r->seconds_left, "scrub", scrub_json(r));
+}
+
+static bool has_devices(const struct cloud_plan *plan, uint32_t node)
+{
+    for (uint32_t i = 0; i < plan->device_count; i++)
+        if (plan->devices[i].node == node)
+            return true;
+    return false;
+}
+
+int healing_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    struct rpc_message      *message = rpc_message_new();
+    Rs__HealingStatus       *head = message ? arena_new(&message->arena, Rs__HealingStatus) : NULL;
+    Rs__HealingSettings     *s;
+    const struct rpc_reply  *reply;
+    json_t                  *nodes = json_array();
+    struct arena             arena;
+    struct rpc_fan           fan;
+    uint64_t                 revision;
+    int                      rc = head && nodes ? 0 : -ENOMEM;
+
+    (void)request;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    if (rc == 0)
+        rc = read_settings(cloud, &arena, &s, &revision);
+    rpc_fan_open(&fan, cloud->rpc, env_now(cloud->env) + HEALING_ASK_MS * NS_PER_MS);
+    if (rc == 0) {
+        rs__healing_status__init(head);
+        message->head = &head->base;
+        for (uint32_t i = 0; i < plan->node_count; i++)
+            if (has_devices(plan, plan->nodes[i].id))
+                rpc_fan_send(&fan, plan->nodes[i].id, plan->nodes[i].id, METHOD_HEALING_STATUS, 1, message);
+        while (rpc_fan_next(&fan, fan.deadline, &reply) == 0)
+            json_array_append_new(nodes, node_json(reply->tag, reply));
+    }
+    rpc_fan_close(&fan);
+    rpc_message_unref(message);
+    if (rc == 0)
+        *ret_answer = json_pack("{s:{s:b, s:I}, s:{s:b, s:I}, s:O}", "repair", "paused", s->repair_paused, "bytes_per_s",
+                                s->repair_bytes_per_s == UINT64_MAX ? (json_int_t)-1
+                                : s->repair_bytes_per_s             ? (json_int_t)s->repair_bytes_per_s
+                                                                    : (json_int_t)MEND_BYTES_PER_S,
+                                "scrub", "paused", s->scrub_paused, "bytes_per_s", (json_int_t)s->scrub_bytes_per_s, "nodes", nodes);
+    json_decref(nodes);
+    arena_done(&arena);
+    return rc ? error_set(err, rc, "the control store: %s", error_text(rc)) : 0;
+}

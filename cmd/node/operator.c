@@ -1,0 +1,233 @@
+/* cmd/node/operator.c - see operator.h. */
+#include "cmd/node/operator.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/env_kernel.h"
+#include "base/json.h"
+#include "base/log.h"
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_join.h"
+#include "cmd/node/ring_calls.h"
+#include "cmd/node/healing.h"
+#include "base/http/client.h"
+
+#define SOCKET_NAME "operator.sock"
+enum { SOCKET_PATH_MAX = sizeof((struct sockaddr_un *)0)->sun_path, READ_BYTES = 64 * 1024 };
+
+/* Every call there is. */
+static const struct operator_call calls[] = {
+    { "GET", "/cluster/status", cluster_status, true },
+    { "POST", "/cluster/token", cluster_token, true },
+    { "POST", "/cluster/remove", cluster_remove, true },
+    { "POST", "/cluster/add-drive", cluster_add_drive, false },
+    { "POST", "/cluster/remove-drive", cluster_remove_drive, false },
+    { "POST", "/cluster/backup", cluster_backup, true },
+    { "GET", "/rings", ring_call_status, false },
+    { "POST", "/rings/change", ring_call_change, false },
+    { "POST", "/rings/grow", ring_call_grow, false },
+    { "POST", "/rings/apply", ring_call_apply, false },
+    { "POST", "/rings/discard", ring_call_discard, false },
+    { "POST", "/rings/pace", ring_call_pace, false },
+    { "GET", "/healing/status", healing_status, false },
+    { "POST", "/healing/set", healing_set, false },
+    { "POST", "/healing/replace", healing_replace, false },
+};
+enum { CALLS = sizeof calls / sizeof calls[0] };
+
+/* --- The process's side. --- */
+
+WAITS static void answer(struct http_request *rq, int status, const json_t *json)
+{
+    char *text = json_dumps(json, JSON_COMPACT);
+
+    http_reply_begin(rq, text ? status : 503);
+    http_reply_body(rq, "application/json", text ? slice_str(text) : SLICE("{}"));
+    free(text);
+}
+
+WAITS static void answer_error(struct http_request *rq, int status, int code, const char *text)
+{
+    json_t *json = json_pack("{s:i, s:s}", "code", code, "error", text);
+
+    answer(rq, status, json);
+    json_decref(json);
+}
+
+/* The body's members and the query's, in one object. */
+WAITS static int read_request(struct http_request *rq, json_t **ret_request, struct error *err)
+{
+    struct slice body;
+    json_t      *request = NULL;
+    int          rc = http_body_all(rq, OPERATOR_REQUEST_MAX, &body);
+
+    if (rc)
+        return error_set(err, rc, "the request's body: %s", error_text(rc));
+    if (body.size)
+        rc = json_parse(body, OPERATOR_REQUEST_MAX, &request, err);
+    else if (!(request = json_object()))
+        rc = -ENOMEM;
+    if (rc == 0 && !json_is_object(request))
+        rc = error_set(err, -E_SYNTAX, "the body is not a JSON object");
+    for (uint32_t i = 0; rc == 0 && i < rq->query_count; i++) {
+        const struct http_query *q = &rq->query[i];
+        const char              *name = arena_str(&rq->arena, q->name);
+        if (!name || json_object_set_new(request, name, json_stringn((const char *)q->value.data, q->value.size)) != 0)
+            rc = error_set(err, -E_SYNTAX, "a parameter that is no text");
+    }
+    if (rc)
+        json_decref(request);
+    else
+        *ret_request = request;
+    return rc;
+}
+
+WAITS static void run(struct cloud *cloud, const struct operator_call *call, struct http_request *rq)
+{
+    struct error err = { 0 };
+    json_t      *request = NULL, *result = NULL;
+    int          rc = read_request(rq, &request, &err);
+
+    if (rc == 0) {
+        rc = call->run(cloud, request, &result, &err);
+        json_decref(request);
+    }
+    if (rc == 0 && !result && !(result = json_object()))
+        rc = -ENOMEM;
+    if (rc)
+        answer_error(rq, error_http(rc), rc, err.text[0] ? err.text : error_text(rc));
+    else
+        answer(rq, 200, result);
+    json_decref(result);
+}
+
+void operator_handle(void *ctx, struct http_request *rq)
+{
+    const struct operator_door *door = ctx;
+    bool                        known = false;
+
+    rq->service = "operator";
+    for (size_t i = 0; i < door->count; i++) {
+        const struct operator_call *call = &door->calls[i];
+        if (!slice_equal(rq->path, slice_str(call->path)))
+            continue;
+        known = true;
+        if (!slice_equal(rq->method, slice_str(call->method)))
+            continue;
+        rq->action = call->path;
+        if (call->early || door->cloud->operable)
+            run(door->cloud, call, rq);
+        else
+            answer_error(rq, 503, -E_UNAVAILABLE, "the process still waits for machines or devices; see its log, and ringstack cluster status");
+        return;
+    }
+    answer_error(rq, known ? 405 : 404, -ENOSYS, known ? "this call has another method" : "this process knows no such call");
+}
+
+static int socket_path(char path[SOCKET_PATH_MAX], const char *data)
+{
+    return (size_t)snprintf(path, SOCKET_PATH_MAX, "%s/" SOCKET_NAME, data) < SOCKET_PATH_MAX ? 0 : -ENAMETOOLONG;
+}
+
+int operator_start(struct cloud *cloud, struct error *err)
+{
+    struct http_server_options options = { .name = "operator", .access_log = true };
+    char                       path[SOCKET_PATH_MAX], address[SOCKET_PATH_MAX + 8];
+    static struct operator_door door;
+
+    door = (struct operator_door) { cloud, calls, CALLS };
+    if (socket_path(path, cloud->plan->data) != 0) {
+        log_warn("operator.no_socket", "why=\"the name of the data directory is too long for a unix socket\"");
+        return 0;
+    }
+    snprintf(address, sizeof address, "unix:%s", path);
+    cloud->operator_ = http_server_new(cloud->env, &options, operator_handle, &door);
+    return cloud->operator_ ? http_server_listen(cloud->operator_, address, err) : error_set(err, -ENOMEM, "no memory");
+}
+
+void operator_stop(struct cloud *cloud, int64_t deadline)
+{
+    if (cloud->operator_)
+        http_server_stop(cloud->operator_, deadline);
+}
+
+/* --- The command's side. --- */
+
+struct asking {
+    const char    *address, *method, *path;
+    struct tls    *tls;
+    char          *body;
+    json_t       **ret_answer;
+    struct error  *err;
+    int            rc;
+};
+
+WAITS static int exchange(struct env *env, struct asking *a, struct http_answer *reply, struct arena *arena)
+{
+    int64_t      deadline = env_now(env) + OPERATOR_CALL_MS * NS_PER_MS;
+    struct conn *conn = NULL;
+    struct http_call call = { a->method, a->path, "operator", "Connection: close\r\n", slice_str(a->body ? a->body : ""), 0 };
+    uint8_t     *buffer = arena_alloc(arena, READ_BYTES);
+    int          rc = buffer ? http_connect(env, a->address, a->tls, NULL, deadline, &conn) : -ENOMEM;
+
+    http_answer_begin(reply, arena, OPERATOR_ANSWER_MAX);
+    if ((rc == -ENOENT || rc == -ECONNREFUSED) && !strncmp(a->address, "unix:", 5))
+        return error_set(a->err, -E_UNAVAILABLE, "no cloud runs here: nobody listens on %s; name its data directory with --data", a->address + 5);
+    if (rc == 0)
+        rc = http_send(conn, &call, deadline);
+    if (rc == 0)
+        rc = http_receive(conn, reply, buffer, READ_BYTES, deadline);
+    conn_free(conn);
+    return rc == 0 ? 0 : error_set(a->err, rc, "%s: %s", a->address, error_text(rc));
+}
+
+WAITS static void ask(struct env *env, void *arg)
+{
+    struct asking     *a = arg;
+    struct http_answer reply;
+    struct arena       arena;
+    json_t            *json = NULL;
+
+    arena_init(&arena, 4 * (size_t)OPERATOR_ANSWER_MAX);
+    a->rc = exchange(env, a, &reply, &arena);
+    if (a->rc == 0)
+        a->rc = json_parse(slice_of(reply.body, reply.size), OPERATOR_ANSWER_MAX, &json, a->err);
+    if (a->rc == 0 && reply.status != 200) {
+        int         code = (int)json_integer_value(json_object_get(json, "code"));
+        const char *text = json_string_value(json_object_get(json, "error"));
+        a->rc = error_set(a->err, code < 0 ? code : -EPROTO, "%s", text ? text : http_status_text(reply.status));
+        json_decref(json);
+    } else if (a->rc == 0) {
+        *a->ret_answer = json;
+    }
+    arena_done(&arena);
+}
+
+int operator_call(const char *data, const char *method, const char *path, const json_t *body, json_t **ret_answer, struct error *err)
+{
+    char socket[SOCKET_PATH_MAX], address[SOCKET_PATH_MAX + 8];
+
+    if (!strcmp(data, "data") && access("data/" SOCKET_NAME, F_OK) != 0 && access(OPERATOR_INSTALLED "/" SOCKET_NAME, F_OK) == 0)
+        data = OPERATOR_INSTALLED;
+    if (socket_path(socket, data) != 0)
+        return error_set(err, -ENAMETOOLONG, "%s: the name is too long for a unix socket", data);
+    snprintf(address, sizeof address, "unix:%s", socket);
+    return operator_ask(address, NULL, method, path, body, ret_answer, err);
+}
+
+int operator_ask(const char *address, struct tls *tls, const char *method, const char *path, const json_t *body, json_t **ret_answer,
+                 struct error *err)
+{
+    struct kernel_options options = { .cpu_threads = 1, .io_threads = 1, .no_uring = true };
+    struct asking         a = { .address = address, .method = method, .path = path, .tls = tls, .ret_answer = ret_answer, .err = err };
+
+    if (body && !(a.body = json_dumps(body, JSON_COMPACT)))
+        return error_set(err, -ENOMEM, "no memory");
+    int rc = kernel_main(&options, ask, &a);
+    free(a.body);
+    return rc ? error_set(err, rc, "%s", error_text(rc)) : a.rc;
+}

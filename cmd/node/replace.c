@@ -1,0 +1,144 @@
+/* cmd/node/replace.c - an empty drive takes the place of one that is lost.
+ *
+ * Who forgot what it promised must not vote under its old name (docs/decisions/0006-known-drives.md). So the new drive gets an id that none
+ * had before:
+ *
+ *   an operator says so   "cluster/device/NEW" tells whose place it has; the old one never serves again
+ *   its node opens it     at once, or, while the lost one is open still, at its next start
+ *   it is in service      the rings are changed: it joins, is filled by those that have the rows and blobs, and takes over
+ *
+ * Each step is found undone and done after a crash. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/log.h"
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_members.h"
+#include "cmd/node/healing.h"
+#include "cmd/node/ring_calls.h"
+
+/* --- An operator says so. --- */
+
+/* What looks like a new drive may be the empty directory below a missing mount: that is for the operator to know. But other files are a
+ * sign that he errs. */
+WAITS static int check_empty(struct cloud *cloud, const char *path, struct error *err)
+{
+    struct env_entry *entries = NULL;
+    uint32_t          count = 0;
+    int               rc = env_list(cloud->env, path, &entries, &count);
+
+    if (rc)
+        error_set(err, rc, "%s can't be read (%s): mount the new drive there", path, error_text(rc));
+    for (uint32_t i = 0; i < count && rc == 0; i++)
+        if (strcmp(entries[i].name, "lost+found") != 0)
+            rc = error_set(err, -E_CONFLICT, "%s is not empty", path);
+    free(entries);
+    return rc;
+}
+
+int healing_replace(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    const json_t            *id = json_object_get(request, "device");
+    uint32_t                 place = 0, next = 0;
+
+    while (place < plan->device_count && !(json_is_integer(id) && json_integer_value(id) == plan->devices[place].id))
+        place++;
+    const struct cloud_device *d = &plan->devices[place];
+    if (place == plan->device_count)
+        return error_set(err, -ENOENT, "there is no such drive: see ringstack cluster status");
+    if (d->node != plan->node_id)
+        return error_set(err, -E_CONFLICT, "device %u is a drive of node %u: say it there", d->id, d->node);
+    if (d->left)
+        return error_set(err, -E_CONFLICT, "device %u was replaced already", d->id);
+    if (cloud->device[place] && cloud->device[place]->state == DEVICE_IN_SERVICE)
+        return error_set(err, -E_CONFLICT, "device %u is in service", d->id);
+    int rc = check_empty(cloud, d->path, err);
+    for (uint32_t i = 0; i < plan->device_count; i++)
+        next = plan->devices[i].id >= next ? plan->devices[i].id + 1u : next;
+    if (rc == 0)
+        rc = members_replace(cloud->control, d, next, err);
+    if (rc == 0) {
+        log_info("device.replaced", "device=%u path=\"%s\"", d->id, d->path);
+        *ret_answer = json_pack("{s:b}", "restart", cloud->device[place] != NULL);
+    }
+    return rc;
+}
+
+/* --- It is in service. --- */
+
+static bool lacks(const struct ring *ring, uint16_t old, uint16_t next)
+{
+    return ring_device(ring, old) && !ring_device(ring, next);
+}
+
+/* Is there a ring that still counts on the old one only? */
+static bool is_missed(const struct cloud *cloud, uint16_t old, uint16_t next)
+{
+    bool missed = false;
+
+    for (uint32_t i = 0; i < cloud->index_rings; i++)
+        missed = missed || lacks(cloud->index_ring[i].ring, old, next);
+    for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
+        const struct policy *p = &cloud->plan->policies[i];
+        char                 name[POLICY_NAME_MAX + 8];
+        snprintf(name, sizeof name, "object-%s", p->name);
+        missed = missed || (cloud_ring_moves(name) && lacks(cloud->object_ring[p->index], old, next));
+    }
+    return missed;
+}
+
+/* What an operator drafts is not applied behind his back. */
+WAITS static int check_draft(struct cloud *cloud, struct error *err)
+{
+    struct control_entry *entries;
+    struct arena          arena;
+    uint64_t              revision;
+    uint32_t              count;
+
+    arena_init(&arena, MEMBERS_ARENA);
+    int rc = control_prefix(cloud->control, SLICE("ring-draft/"), &arena, &entries, &count, &revision);
+    arena_done(&arena);
+    return rc == 0 && count ? error_set(err, -E_CONFLICT, "changes of the rings wait to be applied or discarded") : rc;
+}
+
+WAITS static int change_rings(struct cloud *cloud, uint16_t old, uint16_t next, struct error *err)
+{
+    json_t *add = json_pack("{s:s, s:[i]}", "action", "add", "devices", (int)next), *answer = NULL;
+    json_t *drop = json_pack("{s:s, s:[i]}", "action", "remove", "devices", (int)old), *all = json_object();
+    int     rc = check_draft(cloud, err);
+
+    if (rc == 0)
+        rc = ring_call_change(cloud, add, &answer, err);
+    if (rc == 0)
+        rc = ring_call_change(cloud, drop, &answer, err);
+    if (rc == 0)
+        rc = ring_call_apply(cloud, all, &answer, err);
+    json_decref(add);
+    json_decref(drop);
+    json_decref(all);
+    json_decref(answer);
+    return rc;
+}
+
+void replace_go_on(struct cloud *cloud)
+{
+    const struct cloud_plan *plan = cloud->plan;
+
+    for (uint32_t i = 0; i < plan->device_count; i++) {
+        const struct cloud_device *next = &plan->devices[i];
+        if (!next->slot || next->left || !cloud->device[i] || cloud->device[i]->state != DEVICE_IN_SERVICE)
+            continue;
+        for (uint32_t j = 0; j < plan->device_count && !cloud->healing_ends; j++) {
+            const struct cloud_device *old = &plan->devices[j];
+            struct error               err = { 0 };
+            if (!old->left || cloud_slot(old) != next->slot || !is_missed(cloud, old->id, next->id))
+                continue;
+            int rc = change_rings(cloud, old->id, next->id, &err);
+            if (rc == 0 || rc != cloud->replace_said)
+                log_info("device.joins", "device=%u instead_of=%u code=%s why=\"%s\"", next->id, old->id, error_name(rc), err.text);
+            cloud->replace_said = rc;
+        }
+    }
+}

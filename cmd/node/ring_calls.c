@@ -1,0 +1,466 @@
+/* cmd/node/ring_calls.c - rings of a live cluster, as operators see and change them. */
+#include "cmd/node/ring_calls.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/node/cloud_private.h"
+#include "control/steward.h"
+#include "ring/builder.h"
+#include "storage/row/row_move.h"
+
+enum { RINGS_MAX = POLICIES_MAX + CLOUD_INDEX_RINGS_MAX, KEY_MAX = STEWARD_NAME_MAX + 32 };
+
+/* --- Rings and what is wanted of them. --- */
+
+struct plan {
+    char            name[STEWARD_NAME_MAX + 1];
+    struct ring    *ring;                          /* Referenced. */
+    struct builder *builder;                       /* The draft, or what was applied last, or as the ring is. */
+    uint64_t        draft_revision, builder_revision;   /* 0: there is none. */
+    bool            changed;
+};
+struct plans {
+    struct plan at[RINGS_MAX];
+    uint32_t    count;
+};
+
+static void plans_free(struct plans *plans)
+{
+    for (uint32_t i = 0; plans && i < plans->count; i++) {
+        ring_unref(plans->at[i].ring);
+        builder_free(plans->at[i].builder);
+    }
+    free(plans);
+}
+
+static void add_plan(struct plans *plans, const char *only, struct ring *ring, const char *kind, const char *name)
+{
+    struct plan p = { .ring = ring };
+
+    snprintf(p.name, sizeof p.name, "%s-%.64s", kind, name);
+    if (plans->count == RINGS_MAX || !ring || !cloud_ring_moves(p.name) || (only && strcmp(only, p.name) != 0))
+        return;
+    ring_ref(ring);
+    plans->at[plans->count++] = p;
+}
+
+static struct slice plan_key(char key[KEY_MAX], const char *kind, const struct plan *p)
+{
+    return slice_of(key, (size_t)snprintf(key, KEY_MAX, "ring-%s/%s", kind, p->name));
+}
+
+WAITS static int read_builder(struct cloud *cloud, struct plan *p, const char *kind, uint64_t *ret_revision, struct error *err)
+{
+    struct control_entry entry;
+    struct arena         arena;
+    char                 key[KEY_MAX];
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = control_get(cloud->control, plan_key(key, kind, p), &arena, &entry);
+    if (rc == 0) {
+        *ret_revision = entry.mod_revision;
+        if (!p->builder)
+            rc = builder_parse(entry.value, &p->builder, err);
+    } else if (rc != -ENOENT) {
+        error_set(err, rc, "control store: %s", error_text(rc));
+    }
+    arena_done(&arena);
+    return rc == -ENOENT ? 0 : rc;
+}
+
+/* All rings that can move, or the one that the request names. */
+WAITS static int plans_read(struct cloud *cloud, const json_t *request, struct plans **ret_plans, struct error *err)
+{
+    const char   *only = json_string_value(json_object_get(request, "ring"));
+    struct plans *plans = calloc(1, sizeof *plans);
+    int           rc = plans ? 0 : error_set(err, -ENOMEM, "no memory");
+
+    for (uint32_t i = 0; rc == 0 && i < cloud->index_rings; i++) {
+        char replicas[8];
+        snprintf(replicas, sizeof replicas, "%u", cloud->index_ring[i].replicas);
+        add_plan(plans, only, cloud->index_ring[i].ring, "index", replicas);
+    }
+    for (uint32_t i = 0; rc == 0 && i < cloud->plan->policy_count; i++)
+        add_plan(plans, only, cloud->object_ring[cloud->plan->policies[i].index], "object", cloud->plan->policies[i].name);
+    if (rc == 0 && plans->count == 0)
+        rc = error_set(err, -ENOENT, "there is no ring '%.64s' that can be changed", only ? only : "");
+    for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
+        struct plan *p = &plans->at[i];
+        rc = read_builder(cloud, p, "draft", &p->draft_revision, err);
+        if (rc == 0)
+            rc = read_builder(cloud, p, "builder", &p->builder_revision, err);
+        if (rc == 0 && !p->builder)
+            rc = builder_of_ring(p->ring, &p->builder, err);
+    }
+    if (rc)
+        plans_free(plans);
+    else
+        *ret_plans = plans;
+    return rc;
+}
+
+/* What the steward will do next, behind what moves now. Fails where he would be stuck. */
+static int foresee(const struct cloud *cloud, const struct plan *p, uint64_t *ret_moves, struct error *err)
+{
+    struct builder_rebalance how = { .now = (uint64_t)(env_wall(cloud->env) / NS_PER_S), .seed = ring_epoch(p->ring) };
+    struct builder_moves     moves;
+    struct builder          *trial = NULL;
+    struct ring             *settled = NULL;
+    uint8_t                 *data;
+    size_t                   size;
+    int                      rc = builder_encode(p->builder, &data, &size, err);
+
+    if (rc)
+        return rc;
+    rc = builder_parse(slice_of(data, size), &trial, err);
+    free(data);
+    if (rc == 0)
+        rc = ring_settle(p->ring, ring_epoch(p->ring) + 1, NULL, &settled, err);
+    if (rc == 0)
+        rc = builder_follow(trial, settled, err);
+    if (rc == 0)
+        rc = builder_rebalance(trial, &how, &moves, err);
+    if (rc == 0)
+        *ret_moves = moves.moved + moves.placed;
+    ring_unref(settled);
+    builder_free(trial);
+    return rc;
+}
+
+/* --- Showing. --- */
+
+static void count_slots(const struct ring *ring, uint32_t *held, uint32_t *joining)
+{
+    struct ring_set set;
+
+    for (uint32_t p = 0; p < ring_partitions(ring); p++) {
+        ring_lookup(ring, p, &set);
+        for (uint8_t i = 0; i < set.count; i++) {
+            held[set.device[i]]++;
+            if (set.joining[i] != RING_NONE)
+                joining[set.joining[i]]++;
+        }
+    }
+}
+
+/* How long a device still needs, in seconds; -1: nobody can tell yet. */
+static json_int_t seconds_left(const struct ring_progress *p)
+{
+    if (p->done)
+        return 0;
+    return p->items_done ? (json_int_t)((double)p->ms / 1000 * (double)p->items_left / (double)p->items_done) + 1 : -1;
+}
+
+WAITS static json_t *device_json(struct cloud *cloud, const struct plan *p, uint16_t id, uint32_t held, uint32_t joining, json_int_t *seconds)
+{
+    const struct ring_device *now = ring_device(p->ring, id), *wanted = builder_device(p->builder, id);
+    const struct ring_device *d = now ? now : wanted;
+    struct ring_progress      progress = { 0 };
+    json_t *json = json_pack("{s:i, s:I, s:i, s:f, s:i, s:i}", "id", id, "node", (json_int_t)d->node, "zone", (int)d->zone, "weight",
+                             now ? now->weight : 0.0, "partitions", (int)held, "joining", (int)joining);
+
+    if (!wanted)
+        json_object_set_new(json, "wanted_weight", json_null());   /* It is to leave. */
+    else if (!now || wanted->weight != now->weight)
+        json_object_set_new(json, "wanted_weight", json_real(wanted->weight));
+    if (!joining)
+        return json;
+    if (ring_progress_get(cloud->control, p->name, id, &progress) != 0 || progress.epoch != ring_epoch(p->ring))
+        progress = (struct ring_progress) { 0 };   /* It has not begun. */
+    json_int_t left = seconds_left(&progress);
+    *seconds = left < 0 || *seconds < 0 ? -1 : left > *seconds ? left : *seconds;
+    json_object_set_new(json, "progress", json_pack("{s:b, s:I, s:I, s:I, s:I}", "done", progress.done, "items_done",
+                                                    (json_int_t)progress.items_done, "items_left", (json_int_t)progress.items_left,
+                                                    "bytes_done", (json_int_t)progress.bytes_done, "seconds_left", left));
+    return json;
+}
+
+WAITS static json_t *plan_json(struct cloud *cloud, const struct plan *p)
+{
+    uint32_t     end = ring_device_end(p->ring) > builder_device_end(p->builder) ? ring_device_end(p->ring) : builder_device_end(p->builder);
+    uint32_t    *held = calloc(2 * (end + 1u), sizeof *held), *joining = held + end + 1;
+    json_t      *devices = json_array(), *json;
+    json_int_t   seconds = 0;
+    uint64_t     later = 0;
+    struct error why = { 0 };
+
+    if (!held)
+        return devices;   /* No object: the caller sees that something is missing. */
+    count_slots(p->ring, held, joining);
+    for (uint32_t id = 0; id < end; id++)
+        if (ring_device(p->ring, (uint16_t)id) || builder_device(p->builder, (uint16_t)id))
+            json_array_append_new(devices, device_json(cloud, p, (uint16_t)id, held[id], joining[id], &seconds));
+    free(held);
+    json = json_pack("{s:s, s:I, s:i, s:i, s:I, s:b, s:o}", "name", p->name, "epoch", (json_int_t)ring_epoch(p->ring), "replicas",
+                     (int)ring_replicas(p->ring), "partitions", (int)ring_partitions(p->ring), "moving", (json_int_t)ring_moving(p->ring),
+                     "draft", p->draft_revision != 0, "devices", devices);
+    if (ring_moving(p->ring))
+        json_object_set_new(json, "seconds_left", json_integer(seconds));
+    if (foresee(cloud, p, &later, &why) == 0)
+        json_object_set_new(json, "moves_later", json_integer((json_int_t)later));
+    else
+        json_object_set_new(json, "stuck", json_string(why.text));
+    return json;
+}
+
+WAITS int ring_call_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    struct plans *plans;
+    json_t       *rings = json_array();
+    int           rc = plans_read(cloud, request, &plans, err);
+
+    if (rc) {
+        json_decref(rings);
+        return rc;
+    }
+    for (uint32_t i = 0; i < plans->count; i++)
+        json_array_append_new(rings, plan_json(cloud, &plans->at[i]));
+    plans_free(plans);
+    *ret_answer = json_pack("{s:b, s:I, s:I, s:o}", "paused", cloud->moves_paused, "step", (json_int_t)cloud->moves_step, "bytes_s",
+                            (json_int_t)(cloud->moves_limit ? cloud->moves_limit : ROW_MOVE_BYTES_S), "rings", rings);
+    return *ret_answer ? 0 : -ENOMEM;
+}
+
+/* --- Changing. --- */
+
+struct change {
+    enum { CHANGE_ADD, CHANGE_REMOVE, CHANGE_WEIGHT } action;
+    const json_t *weight;
+    uint16_t      id[CLOUD_DEVICES_MAX];
+    uint32_t      count;
+};
+
+static int change_read(const struct cloud *cloud, const json_t *request, struct change *c, struct error *err)
+{
+    static const char *const actions[] = { [CHANGE_ADD] = "add", [CHANGE_REMOVE] = "remove", [CHANGE_WEIGHT] = "set-weight" };
+    const char   *action = json_string_value(json_object_get(request, "action"));
+    const json_t *devices = json_object_get(request, "devices"), *node = json_object_get(request, "node"), *id;
+    size_t        i;
+
+    c->action = CHANGE_ADD;
+    while (action && c->action <= CHANGE_WEIGHT && strcmp(actions[c->action], action) != 0)
+        c->action++;
+    c->weight = json_object_get(request, "weight");
+    c->count = 0;
+    if (!action || c->action > CHANGE_WEIGHT || (c->weight && !json_is_number(c->weight)) || (c->action == CHANGE_WEIGHT && !c->weight))
+        return error_set(err, -E_SYNTAX, "a change is add, remove, or set-weight with a weight");
+    json_array_foreach (devices, i, id) {
+        if (!json_is_integer(id) || json_integer_value(id) < 0 || json_integer_value(id) >= RING_DEVICES_MAX || c->count == CLOUD_DEVICES_MAX)
+            return error_set(err, -E_SYNTAX, "devices are up to %d ids below %d", CLOUD_DEVICES_MAX, RING_DEVICES_MAX);
+        c->id[c->count++] = (uint16_t)json_integer_value(id);
+    }
+    for (uint32_t d = 0; json_is_integer(node) && d < cloud->plan->device_count; d++)
+        if (cloud->plan->devices[d].node == json_integer_value(node) && c->count < CLOUD_DEVICES_MAX)
+            c->id[c->count++] = cloud->plan->devices[d].id;
+    return c->count ? 0 : error_set(err, -ENOENT, "the change names no device that this process knows");
+}
+
+static int add_one(struct cloud *cloud, struct builder *builder, const struct change *c, uint16_t id, struct error *err)
+{
+    const struct cloud_device *d = cloud_find_device(cloud, id);
+    const struct ring_device  *there = builder_device(builder, id);
+    struct ring_device         device;
+    char                       name[DEVICE_NAME_BYTES];
+
+    if (!d || cluster_left(cloud->plan, d->node))
+        return error_set(err, -ENODEV, "device %u belongs to no member of the cluster, as far as this process knows", id);
+    if (!cloud->directory.device_up(cloud->directory.ctx, id))
+        return error_set(err, -E_DEVICE, "device %u is not in service", id);
+    device = cloud_ring_device(d, name);
+    if (c->weight)
+        device.weight = json_number_value(c->weight);
+    if (there && there->weight == 0)   /* It was taken out before. */
+        return builder_set_weight(builder, id, device.weight, err);
+    return builder_add(builder, &device, NULL, err);
+}
+
+/* A device in service is emptied and stays known: disks may have journals there, which are found by the ring. */
+static int remove_one(struct cloud *cloud, struct builder *builder, uint16_t id, struct error *err)
+{
+    const struct ring_device *there = builder_device(builder, id);
+
+    if (!there || !cloud->directory.device_up(cloud->directory.ctx, id))
+        return builder_remove(builder, id, err);
+    if (there->weight == 0)
+        return error_set(err, -EEXIST, "device %u is to be empty already; it is struck off when it is not in service any more", id);
+    return builder_set_weight(builder, id, 0, err);
+}
+
+static int change_one(struct cloud *cloud, struct builder *builder, const struct change *c, uint16_t id, struct error *err)
+{
+    switch (c->action) {
+    case CHANGE_ADD: return add_one(cloud, builder, c, id, err);
+    case CHANGE_REMOVE: return remove_one(cloud, builder, id, err);
+    case CHANGE_WEIGHT: break;
+    }
+    return builder_set_weight(builder, id, json_number_value(c->weight), err);
+}
+
+/* In one ring. What a ring has, or lacks, already is passed over there: the last such reason is told when no ring changes at all. */
+static int change_plan(struct cloud *cloud, struct plan *p, const struct change *c, struct error *err)
+{
+    for (uint32_t i = 0; i < c->count; i++) {
+        int rc = change_one(cloud, p->builder, c, c->id[i], err);
+        if (rc && rc != -ENOENT && rc != -EEXIST)
+            return rc;
+        p->changed = p->changed || rc == 0;
+    }
+    return 0;
+}
+
+enum { SAVE_DRAFT, SAVE_APPLY, SAVE_DISCARD };
+
+/* These rings or none, and only if nobody else changed one of them meanwhile. */
+WAITS static int save_together(struct cloud *cloud, const struct plan *plan, uint32_t plans, int what, struct error *err)
+{
+    struct control_compare compare[2 * RINGS_MAX];
+    struct control_op      ops[2 * RINGS_MAX];
+    char                   draft[RINGS_MAX][KEY_MAX], builder[RINGS_MAX][KEY_MAX];
+    uint8_t               *data[RINGS_MAX] = { NULL };
+    uint32_t               compares = 0, count = 0;
+    int                    rc = 0;
+
+    for (uint32_t i = 0; i < plans && rc == 0; i++) {
+        const struct plan *p = &plan[i];
+        struct slice       draft_key = plan_key(draft[i], "draft", p), builder_key = plan_key(builder[i], "builder", p);
+        size_t             size = 0;
+
+        if (what == SAVE_DRAFT ? !p->changed : !p->draft_revision)
+            continue;
+        compare[compares++] = (struct control_compare) { .kind = CONTROL_IF_MOD_REVISION, .key = draft_key, .revision = p->draft_revision };
+        if (what == SAVE_APPLY)
+            compare[compares++] = (struct control_compare) { .kind = CONTROL_IF_MOD_REVISION, .key = builder_key, .revision = p->builder_revision };
+        if (what != SAVE_DRAFT)
+            ops[count++] = (struct control_op) { .kind = CONTROL_DELETE, .key = draft_key };
+        if (what == SAVE_DISCARD)
+            continue;
+        rc = builder_encode(p->builder, &data[i], &size, err);
+        ops[count++] = (struct control_op) { .kind = CONTROL_PUT, .key = what == SAVE_DRAFT ? draft_key : builder_key, .value = slice_of(data[i], size) };
+    }
+    if (rc == 0 && count) {
+        rc = control_txn(cloud->control, compare, compares, ops, count, NULL, NULL);
+        if (rc)
+            error_set(err, rc, "%s", rc == -E_CONDITION ? "the rings were just changed by somebody else; try again" : error_text(rc));
+    }
+    for (uint32_t i = 0; i < plans; i++)
+        free(data[i]);
+    return rc == -E_CONDITION ? -E_CONFLICT : rc;
+}
+
+/* Rings that are too large for one transaction are saved one by one. If that breaks off, the same call does the rest. */
+WAITS static int save(struct cloud *cloud, const struct plans *plans, int what, struct error *err)
+{
+    int rc = save_together(cloud, plans->at, plans->count, what, err);
+
+    if (rc != -E_LIMIT)
+        return rc;
+    rc = 0;
+    for (uint32_t i = 0; i < plans->count && rc == 0; i++)
+        rc = save_together(cloud, &plans->at[i], 1, what, err);
+    return rc;
+}
+
+WAITS int ring_call_change(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    struct change *c = malloc(sizeof *c);
+    struct plans  *plans = NULL;
+    bool           changed = false;
+    int            rc = c ? change_read(cloud, request, c, err) : -ENOMEM;
+
+    (void)ret_answer;
+    if (rc == 0)
+        rc = plans_read(cloud, request, &plans, err);
+    for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
+        rc = change_plan(cloud, &plans->at[i], c, err);
+        changed = changed || plans->at[i].changed;
+    }
+    if (rc == 0)
+        rc = changed ? save(cloud, plans, SAVE_DRAFT, err) : -E_CONFLICT;   /* 'err' says why. */
+    plans_free(plans);
+    free(c);
+    return rc;
+}
+
+WAITS int ring_call_grow(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    json_int_t    power = json_integer_value(json_object_get(request, "part_power"));
+    struct plans *plans = NULL;
+    int           rc;
+
+    (void)ret_answer;
+    if (power < 1 || power > RING_PART_POWER_MAX)
+        return error_set(err, -E_SYNTAX, "'part_power' is 1 to %d", RING_PART_POWER_MAX);
+    if (!cluster_all_have(cloud, NODE_RINGS_GROW))
+        return error_set(err, -E_CONFLICT, "a node has not answered yet, or runs a version whose rings can't grow");
+    rc = plans_read(cloud, request, &plans, err);
+    for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
+        struct plan *p = &plans->at[i];
+        uint8_t      most = cloud_part_power_max(ring_replicas(p->ring));
+
+        p->changed = power != builder_options(p->builder)->part_power;
+        rc = power > most ? error_set(err, -E_LIMIT, "ring %s fits the control store up to part power %u", p->name, most)
+                          : builder_set_part_power(p->builder, (uint8_t)power, err);
+    }
+    rc = rc ? rc : save(cloud, plans, SAVE_DRAFT, err);
+    plans_free(plans);
+    return rc;
+}
+
+WAITS int ring_call_apply(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    json_t       *list = json_array();
+    struct plans *plans = NULL;
+    int           rc = plans_read(cloud, request, &plans, err);
+
+    for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
+        uint64_t moves;
+        rc = foresee(cloud, &plans->at[i], &moves, err);
+        if (rc == 0)
+            json_array_append_new(list, json_pack("{s:s, s:I}", "name", plans->at[i].name, "moves", (json_int_t)moves));
+    }
+    if (rc == 0)
+        rc = save(cloud, plans, SAVE_APPLY, err);
+    plans_free(plans);
+    *ret_answer = json_pack("{s:o}", "rings", list);
+    return rc;
+}
+
+WAITS int ring_call_discard(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    struct plans *plans = NULL;
+    int           rc = plans_read(cloud, request, &plans, err);
+
+    (void)ret_answer;
+    if (rc == 0)
+        rc = save(cloud, plans, SAVE_DISCARD, err);
+    plans_free(plans);
+    return rc;
+}
+
+WAITS int ring_call_pace(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    static const struct { const char *name, *key; } wishes[] = { { "paused", STEWARD_PAUSED }, { "bytes_s", STEWARD_LIMIT }, { "step", STEWARD_STEP } };
+    enum { WISHES = sizeof wishes / sizeof wishes[0] };
+    struct control_op ops[WISHES];
+    uint32_t          count = 0;
+    char              text[WISHES][24];
+
+    (void)ret_answer;
+    for (int i = 0; i < WISHES; i++) {
+        const json_t *wish = json_object_get(request, wishes[i].name);
+        json_int_t    number = json_is_true(wish) + json_integer_value(wish);
+
+        if (!wish)
+            continue;
+        if (number < 0 || !(i == 0 ? json_is_boolean(wish) : json_is_integer(wish)))
+            return error_set(err, -E_SYNTAX, "'paused' is true or false, 'bytes_s' and 'step' are numbers");
+        snprintf(text[i], sizeof text[i], "%" JSON_INTEGER_FORMAT, number);
+        ops[count++] = (struct control_op) { .kind = number ? CONTROL_PUT : CONTROL_DELETE, .key = slice_str(wishes[i].key), .value = slice_str(text[i]) };
+    }
+    if (count == 0)
+        return error_set(err, -E_SYNTAX, "name 'paused', 'bytes_s' or 'step'");
+    int rc = control_txn(cloud->control, NULL, 0, ops, count, NULL, NULL);
+    return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
+}

@@ -1,0 +1,27 @@
+/* cmd/node/ring_calls.h - rings of a live cluster, as operators see and change them (operator.h).
+ *
+ * Changes are collected in "ring-draft/NAME" until they are applied: then they are what the steward makes true
+ * (control/steward.h). They concern every ring that can move, or the one that 'ring' names. */
+#ifndef CMD_RING_CALLS_H
+#define CMD_RING_CALLS_H
+
+#include <jansson.h>
+
+#include "base/error.h"
+
+struct cloud;
+
+/* GET /rings */
+WAITS int ring_call_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* POST /rings/change: action ("add", "remove", "set-weight"); devices (ids), or node: all of that node; weight. */
+WAITS int ring_call_change(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* POST /rings/grow: part_power. -E_LIMIT: such a ring would not fit the control store; -E_CONFLICT: not every node could follow. */
+WAITS int ring_call_grow(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* POST /rings/apply. Answers what moves first. */
+WAITS int ring_call_apply(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* POST /rings/discard: forgets changes that were not applied. */
+WAITS int ring_call_discard(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* POST /rings/pace: paused (bool), bytes_s (0: the default), step (of weights; 0: none); what is not given stays. */
+WAITS int ring_call_pace(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+
+#endif
