@@ -7,7 +7,7 @@ ifeq ($(origin CC),default)
 CC       = gcc
 endif
 SAN     ?=
-ROOMS    = base proto ring storage control identity proxy compute sim cmd
+ROOMS    = base proto ring storage control identity proxy compute tools/sim cmd
 
 DEPS     = libuv libprotobuf-c rocksdb libxxhash jansson openssl expat libargon2 libzstd liblz4 libarchive libvirt libvirt-qemu libmnl libnftables \
            libcurl liburing libpcre2-8 libseccomp
@@ -45,7 +45,7 @@ GEN_C    = $(PROTOS:proto/%.proto=$(B)/gen/proto/%.pb-c.c)
 GEN_H    = $(GEN_C:.c=.h)
 PAGES_C  = build/dashboard/files.c
 ROOM_C  := $(foreach r,$(filter-out cmd,$(ROOMS)),$(shell find $(r) -name '*.c' 2>/dev/null))
-CMD_C   := $(wildcard cmd/*.c)
+CMD_C   := $(wildcard cmd/*.c cmd/node/*.c)
 CMD_O    = $(CMD_C:%.c=$(B)/obj/%.o) $(PAGES_C:%.c=$(B)/obj/%.o)
 LIB_O    = $(ROOM_C:%.c=$(B)/obj/%.o) $(GEN_C:$(B)/gen/%.c=$(B)/obj/gen/%.o) $(LLHTTP_O)
 LIB      = $(B)/libringstack.a
@@ -208,6 +208,7 @@ lint:
 	$(Q)dashboard/check
 	$(Q)$(MAKE) --no-print-directory B=$(B)/clang CC=clang OPT=-O0 WERROR=1 -j$(J) lint-compile
 lint-compile: $(LIB) $(CMD_C:%.c=$(B)/obj/%.o)
+	$(Q)tools/layers.py $(B)
 print-cflags: $(GEN_H)
 	@echo -std=gnu17 $(CPPFLAGS_ALL)
 
@@ -231,7 +232,7 @@ $(B)/ringstack: $(CMD_O) $(LIB)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(CMD_O) $(LIB) $(LDLIBS)
 
 # Only files that know of mutants are compiled again. They come before the library, so the linker has no need of its sound ones.
-MUTANT_C := $(shell grep -l 'storage/mutant\.h' $(ROOM_C) $(CMD_C))
+MUTANT_C := $(shell grep -l 'storage/device/mutant\.h' $(ROOM_C) $(CMD_C))
 $(B)/mutants/ringstack: $(MUTANT_C:%.c=$(B)/obj/mutants/%.o) $(filter-out $(MUTANT_C:%.c=$(B)/obj/%.o),$(CMD_O)) $(LIB)
 	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 

@@ -1,0 +1,60 @@
+#!/usr/bin/python3
+"""The order of the source folders: code may include or call only its own folder and those listed before it.
+
+  tools/layers.py BUILD     checks the symbols of the object files in BUILD/obj; exit 1 on a finding
+
+tools/tidy checks the includes. Symbols are checked too, because a low header can declare a higher folder's function."""
+import os
+import subprocess
+import sys
+from collections.abc import Iterable, Iterator
+
+ORDER = '''
+    proto base base/http ring
+    storage/device storage/row storage/blob storage/disk_log storage/node storage/gc storage/repair
+    control identity identity/api
+    proxy/rest proxy/web proxy/object proxy/aws proxy/iam proxy/kms proxy/s3 proxy/swift
+    proxy/block/disk proxy/block/nbd proxy/block/backup proxy/block/api
+    compute/image compute/network compute/network/agent compute/placement
+    compute/server/hypervisor compute/server compute/server/guest_data compute/server/console compute/server/life
+    compute/server/api
+    tools/sim cmd/node cmd
+'''.split()
+RANK = {folder: rank for rank, folder in enumerate(ORDER)}
+ROOTS = list(dict.fromkeys(folder if folder.startswith('tools/') else folder.split('/')[0] for folder in ORDER))
+
+
+def may_use(user: str, used: str) -> bool:
+    """Takes the paths of two source files. A file in a folder without a rank may not be used."""
+    return RANK.get(os.path.dirname(used), len(ORDER)) <= RANK.get(os.path.dirname(user), -1)
+
+
+def sources() -> list[str]:
+    return sorted(os.path.join(folder, name) for root in ROOTS for folder, _, names in os.walk(root) for name in names
+                  if name.endswith('.c'))
+
+
+def symbols(build: str, files: Iterable[str]) -> Iterator[tuple[str, str, bool]]:
+    """Yields (source file, global symbol, whether that file defines it)."""
+    source_of = {f'{build}/obj/{file[:-2]}.o': file for file in files}
+    listing = subprocess.run(['nm', '--portability', '--print-file-name', '--extern-only', *source_of], check=True,
+                             stdout=subprocess.PIPE, text=True).stdout
+    for line in listing.splitlines():
+        path, name, kind = line.split()[:3]
+        yield source_of[path.rstrip(':')], name, kind != 'U'
+
+
+def main() -> int:
+    if len(sys.argv) != 2 or sys.argv[1].startswith('-'):
+        print(__doc__)
+        return 2
+    found = list(symbols(sys.argv[1], sources()))
+    home = {name: file for file, name, defined in found if defined}
+    findings = [f'{file}: layer: {name} is in {home[name]}, a higher folder' for file, name, defined in found
+                if not defined and name in home and not may_use(file, home[name])]
+    print(*findings, f'layers: {len(home)} symbols, {len(findings)} findings', sep='\n')
+    return 1 if findings else 0
+
+
+if __name__ == '__main__':
+    sys.exit(main())
