@@ -1,4 +1,4 @@
-/* proxy/iam/iam.c - AWS IAM as a table, and who may use it. docs/api-iam.md says what is there. */
+/* proxy/iam/iam.c - AWS IAM as a table, and who may use it. docs/api/iam.md says what is there. */
 #include "proxy/iam/iam.h"
 
 const struct iam_noun iam_nouns[IAM_KINDS] = {

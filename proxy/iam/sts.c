@@ -1,4 +1,4 @@
-/* proxy/iam/sts.c - AWS STS: temporary credentials. docs/api-iam.md says what is there. */
+/* proxy/iam/sts.c - AWS STS: temporary credentials. docs/api/iam.md says what is there. */
 #include "proxy/iam/sts.h"
 
 #include <strings.h>

@@ -2,7 +2,7 @@
  *
  * It shares its port with the Swift dialect: s3_claims() says whose a request is. A bucket is a container of the
  * account "AUTH_<project id>"; owners are projects, access keys are Keystone's EC2 credentials.
- * docs/api-s3.md says what is there. */
+ * docs/api/s3.md says what is there. */
 #ifndef PROXY_S3_S3_H
 #define PROXY_S3_S3_H
 

@@ -1,7 +1,7 @@
 /* storage/row/row.h - linearizable rows: the client's side.
  *
  * A row is a register (shard, name) -> RowValue on the replicas that an index
- * ring names for its shard. The protocol is that of docs/architecture.md ("Row
+ * ring names for its shard. The protocol is that of docs/design/architecture.md ("Row
  * protocol"), model-checked in tests/model/; storage/row/row_fsm.h has its pure
  * state machines, storage/row/row_store.h the replica.
  *

@@ -5,7 +5,7 @@
  * replicas. One from a newer epoch than was adopted here waits until this
  * replica has adopted it too. An epoch is adopted through the committer: what was
  * accepted under the older one is in the index before the first answer under the
- * new one. docs/row-protocol.md ("Moving") has the whole picture. */
+ * new one. docs/design/row-protocol.md ("Moving") has the whole picture. */
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "storage/device/mutant.h"

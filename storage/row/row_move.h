@@ -9,7 +9,7 @@
  *     -> each shard there goes once all who hold it now were seen to have its rows
  *
  * Both can be killed at any moment: the work begins anew and passes over what is done.
- * docs/row-protocol.md ("Moving"). */
+ * docs/design/row-protocol.md ("Moving"). */
 #ifndef STORAGE_ROW_MOVE_H
 #define STORAGE_ROW_MOVE_H
 

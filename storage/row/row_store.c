@@ -1,5 +1,5 @@
 /* storage/row/row_store.c - the replica of rows on one device: queue, committer,
- * reads. See row_store.h, docs/row-protocol.md and docs/formats/rows.md.
+ * reads. See row_store.h, docs/design/row-protocol.md and docs/formats/rows.md.
  *
  * The committer is the only task that changes the index. It takes what is
  * queued, judges it in order, makes the decided changes durable by one journal

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The volume service (Cinder v3): the rows of docs/api-volume.md, by plain HTTP and by the stock clients."""
+"""The volume service (Cinder v3): the rows of docs/api/volume.md, by plain HTTP and by the stock clients."""
 import json
 import os
 import subprocess

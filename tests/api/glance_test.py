@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The image service (Glance v2): the rows of docs/api-image.md, by plain HTTP and by the stock client."""
+"""The image service (Glance v2): the rows of docs/api/image.md, by plain HTTP and by the stock client."""
 import hashlib
 import http.client
 import json

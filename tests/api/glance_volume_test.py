@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Volumes from images and images from volumes: what docs/api-image.md and docs/api-volume.md say of them."""
+"""Volumes from images and images from volumes: what docs/api/image.md and docs/api/volume.md say of them."""
 import hashlib
 import os
 import subprocess

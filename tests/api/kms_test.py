@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The key management service, by boto3: the rows of docs/api-kms.md."""
+"""The key management service, by boto3: the rows of docs/api/kms.md."""
 import base64
 import concurrent.futures
 import json

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""NBD as stock clients see it: libnbd's tools and its Python module, qemu-img, qemu-io, fio's nbd engine (docs/api-nbd.md)."""
+"""NBD as stock clients see it: libnbd's tools and its Python module, qemu-img, qemu-io, fio's nbd engine (docs/api/nbd.md)."""
 import json
 import os
 import subprocess

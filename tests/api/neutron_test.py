@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The network service (Neutron v2.0): the rows of docs/api-network.md, by plain HTTP and by the stock client."""
+"""The network service (Neutron v2.0): the rows of docs/api/network.md, by plain HTTP and by the stock client."""
 import concurrent.futures
 import http.client
 import json
@@ -266,7 +266,7 @@ def test_names_and_macs(admin, demo):
 
 
 def test_limits(admin, demo):
-    """Each limit of docs/api-network.md, at it and past it."""
+    """Each limit of docs/api/network.md, at it and past it."""
     network = demo.make('network')
     subnets = [{'network_id': network['id'], 'ip_version': 4, 'cidr': '10.%d.0.0/24' % i} for i in range(33)]
     demo.ok(400, 'POST', '/v2.0/subnets', {'subnets': subnets[:25]})

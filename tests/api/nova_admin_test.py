@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The server service beside servers: flavors, key pairs, groups, aggregates, hosts, quotas; the rows of docs/api-server.md, by plain HTTP and by
+"""The server service beside servers: flavors, key pairs, groups, aggregates, hosts, quotas; the rows of docs/api/server.md, by plain HTTP and by
 the stock client."""
 import os
 import subprocess

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The server service (Nova v2.1): what needs no guest to run; the rows of docs/api-server.md, by plain HTTP and by the stock client."""
+"""The server service (Nova v2.1): what needs no guest to run; the rows of docs/api/server.md, by plain HTTP and by the stock client."""
 import base64
 import json
 import os

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The placement service: the rows of docs/api-placement.md, by plain HTTP and by the stock client."""
+"""The placement service: the rows of docs/api/placement.md, by plain HTTP and by the stock client."""
 import json
 import os
 import subprocess

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Buckets, listings, objects, copies and access through S3, by boto3 and by hand: the rows of docs/api-s3.md."""
+"""Buckets, listings, objects, copies and access through S3, by boto3 and by hand: the rows of docs/api/s3.md."""
 import base64
 import concurrent.futures
 import contextlib

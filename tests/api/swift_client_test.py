@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The stock `swift` client and curl against a cloud: what a newcomer pastes from docs/api-swift.md."""
+"""The stock `swift` client and curl against a cloud: what a newcomer pastes from docs/api/swift.md."""
 import filecmp
 import json
 import os

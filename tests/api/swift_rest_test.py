@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The Swift API by hand: every call of docs/api-swift.md, its limits and error answers, in both policies."""
+"""The Swift API by hand: every call of docs/api/swift.md, its limits and error answers, in both policies."""
 import hmac
 import http.client
 import io

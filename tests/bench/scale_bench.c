@@ -9,7 +9,7 @@
  *
  *   scale_bench [CYCLES]        (200000)
  *
- * Prints one JSON object a line; docs/scale.md says what they mean. The first two lines compare the method with plain counting, on
+ * Prints one JSON object a line; docs/design/scale.md says what they mean. The first two lines compare the method with plain counting, on
  * devices so bad that both can see losses. */
 #include <math.h>
 #include <stdio.h>
