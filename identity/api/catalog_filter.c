@@ -1,4 +1,4 @@
-/* identity/catalog_filter.c - /v3/OS-EP-FILTER: a project for which endpoints or groups of them were chosen sees only those in
+/* identity/api/catalog_filter.c - /v3/OS-EP-FILTER: a project for which endpoints or groups of them were chosen sees only those in
  * its catalogs. */
 #include "identity/resource.h"
 

@@ -1,4 +1,4 @@
-/* identity/project_tree.c - what is above and beneath a project, and its tags. */
+/* identity/api/project_tree.c - what is above and beneath a project, and its tags. */
 #include "identity/resource.h"
 
 /* --- The tree. --- */
