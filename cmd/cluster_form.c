@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/cli.h"
@@ -389,6 +390,22 @@ int cluster_run_init(int argc, char **argv)
 
 /* --- join --- */
 
+enum { JOIN_WAIT_S = 30 };
+
+/* The first node is started without waiting for it, so it may not be listening yet. */
+static int ask_authority(const struct join_token *token, struct tls *tls, json_t **ret_answer, struct error *err)
+{
+    for (int waited_s = 0; waited_s < JOIN_WAIT_S; waited_s++) {
+        int rc = operator_ask(token->address, tls, "GET", "/ca", NULL, ret_answer, err);
+        if (rc != -ECONNREFUSED)
+            return rc;
+        if (waited_s == 0)
+            fprintf(stderr, "waiting up to %d seconds for the node at %s\n", JOIN_WAIT_S, token->address);
+        nanosleep(&(struct timespec) { .tv_sec = 1 }, NULL);
+    }
+    return error_set(err, -ECONNREFUSED, "%s refuses connections; start the node that issued the token, and check its firewall", token->address);
+}
+
 /* The authority's certificate, believed because its fingerprint is in the token. What leads to it is not. */
 static int fetch_authority(const struct forming *f, const struct join_token *token, struct error *err)
 {
@@ -398,7 +415,7 @@ static int fetch_authority(const struct forming *f, const struct join_token *tok
 
     int rc = tls_new_client(&(struct tls_options) { 0 }, &anybody, err);
     if (rc == 0)
-        rc = operator_ask(token->address, anybody, "GET", "/ca", NULL, &answer, err);
+        rc = ask_authority(token, anybody, &answer, err);
     const char *cert = json_string_value(json_object_get(answer, "certificate"));
     if (rc == 0)
         rc = cert ? ca_fingerprint(cert, fingerprint, err) : error_set(err, -E_SYNTAX, "%s is no node of a cluster", token->address);
