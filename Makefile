@@ -58,7 +58,7 @@ FUZZ_C  := $(shell find tests/fuzz -name '*_fuzz.c' 2>/dev/null)
 REPLAY   = $(FUZZ_C:tests/%.c=$(B)/tests/%)
 FUZZER_B = $(B)/fuzz
 API     := $(sort $(wildcard tests/api/*_test.sh tests/api/*_test.py))
-PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py tests/tools/*_test.py))
+PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py) tests/tools/conformance_test.py)
 LONG    := $(sort $(wildcard tests/long/*_test.py))
 CLUSTER  = tests/cluster/load_test.py tests/cluster/cluster_test.py
 FAULTS   = $(B)/tests/cluster/faults.so
@@ -205,6 +205,7 @@ lint:
 	$(Q)tools/install-deps build lint dashboard
 	$(Q)tools/tidy
 	$(Q)tools/lint
+	$(Q)tests/tools/lint_test.py
 	$(Q)dashboard/check
 	$(Q)$(MAKE) --no-print-directory B=$(B)/clang CC=clang OPT=-O0 WERROR=1 -j$(J) lint-compile
 lint-compile: $(LIB) $(CMD_C:%.c=$(B)/obj/%.o)

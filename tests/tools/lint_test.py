@@ -1,0 +1,64 @@
+#!/usr/bin/python3
+"""Each check of `make lint` fails on an error planted in a new file."""
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+TOP = Path(__file__).resolve().parents[2]
+sys.path[:0] = [str(TOP / 'tests/api'), str(TOP / 'tools')]
+import layers   # noqa: E402
+from cloud import Report, check   # noqa: E402
+
+# Checker, file name, contents, and what the checker must say.
+PLANTED = [
+    ('clang-format', 'a.c', 'int  a ;\n', 'clang-format-violations'),
+    ('clang-tidy', 'b.c', 'int b(void)\n{\n    int *p = 0;\n    return *p;\n}\n', 'NullDereference'),
+    ('shellcheck', 'c.sh', '#!/bin/sh\nrm $1\n', 'SC2086'),
+    ('flake8', 'd.py', 'import os\n', 'F401'),
+    ('mypy', 'e.py', "count: int = ''\n", '[assignment]'),
+    ('eslint', 'f.ts', 'const unused = 1;\n', 'no-unused-vars'),
+]
+
+
+def run(*command, cwd=TOP):
+    return subprocess.run(command, cwd=cwd, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+
+def test_linters(report, folder):
+    for _, name, text, _ in PLANTED:
+        Path(folder, name).write_text(text)
+    result = run('tools/lint', *(os.path.relpath(Path(folder, row[1]), TOP) for row in PLANTED))
+    for checker, _, _, finding in PLANTED:
+        with report.test(f'lint: {checker} fails the run'):
+            check(result.returncode == 1 and finding in result.stdout, result.stdout)
+
+
+def test_folder_order(report, folder):
+    with report.test('lint: an include of a higher folder fails the run'):
+        Path(folder, 'storage/row').mkdir(parents=True)
+        Path(folder, 'storage/row/a.c').write_text('/* a */\n#include "storage/blob/blob.h"\n')
+        result = run(TOP / 'tools/tidy', 'storage/row/a.c', cwd=folder)
+        check(result.returncode == 1 and 'may not include' in result.stdout, result.stdout)
+    with report.test('lint: a call into a higher folder fails the run'):
+        for name, text in ('base/low', 'void up(void);\nvoid low(void) { up(); }\n'), ('ring/up', 'void up(void) {}\n'):
+            root = Path(folder, 'calls')
+            for parent in root, root / 'obj':
+                (parent / name).parent.mkdir(parents=True)
+            (root / f'{name}.c').write_text(text)
+            subprocess.run(['gcc', '-c', f'{name}.c', '-o', f'obj/{name}.o'], cwd=root, check=True)
+        result = run(layers.__file__, '.', cwd=root)
+        check(result.returncode == 1 and 'up is in ring/up.c' in result.stdout, result.stdout)
+
+
+def main():
+    report = Report()
+    (TOP / 'build').mkdir(exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=TOP / 'build') as folder:   # In the tree, where the linters' settings apply.
+        test_linters(report, folder)
+        test_folder_order(report, folder)
+    report.exit()
+
+
+main()
