@@ -11,7 +11,8 @@
 
 enum {
     BUILDER_HOURS_MAX = 24 * 365,   /* Of min_part_hours: a year between two moves. */
-    BUILDER_OVERLOAD_MAX = 100      /* A device never has to take 100 times its share. */
+    BUILDER_OVERLOAD_MAX = 100,
+    BUILDER_OVERLOAD_AUTO = BUILDER_OVERLOAD_MAX   /* As much as it takes: failure domains win over weights. */
 };
 
 struct builder;

@@ -9,6 +9,8 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "ring/builder.h"
+
 /* Sums of thousands of doubles near 2^27 err by less than this many slots. */
 static const double SNAP = 1e-5;
 /* The same for replicas of the average partition. */
@@ -228,6 +230,11 @@ int tiers_init(struct tiers *tiers, const struct ring_device *const *devices, ui
     }
     share_by_weight(tiers, sorted, count, replicas, b);
     tiers->tier[0].dispersed = replicas;
+    if (overload >= BUILDER_OVERLOAD_AUTO) {
+        tiers_disperse_within_limits(tiers);
+        choose_wanted(tiers, INFINITY);
+        goto out;
+    }
     for (uint32_t i = 0; i < tiers->level[TIER_DEVICE]; i++)
         disperse(tiers, &tiers->tier[i], b);
     choose_wanted(tiers, overload);

@@ -34,6 +34,7 @@ struct tiers {
     uint32_t    *leaf_of;          /* By device id: its leaf, or TIER_NONE. */
     uint32_t     leaf_end;         /* Places in 'leaf_of'. */
     double       overload_needed;  /* With which 'wanted' would be 'dispersed'. */
+    uint32_t     limit[TIER_LEVELS];   /* With BUILDER_OVERLOAD_AUTO: replicas of a partition in one tier of the level. */
 };
 
 /* Builds the tree and what its tiers should hold of 'replicas' in all. Fails
@@ -41,6 +42,8 @@ struct tiers {
 int  tiers_init(struct tiers *tiers, const struct ring_device *const *devices, uint32_t count,
                 double replicas, double overload, struct error *err);
 void tiers_done(struct tiers *tiers);
+/* Part of tiers_init(), in tier_limit.c: sets 'limit', and 'dispersed' below the root. */
+void tiers_disperse_within_limits(struct tiers *tiers);
 
 /* Rounds 'wanted' to slots: each tier gets its exact share rounded up or down,
  * the device farthest from its share is as near as can be, and what is left

@@ -1,0 +1,211 @@
+/* ring/tolerance.c - what a ring survives, and how much of its drives it can fill. */
+#include "ring/tolerance.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "ring/builder.h"
+#include "ring/tier.h"
+
+static uint32_t lower(uint32_t a, uint32_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint16_t future_device(const struct ring_set *set, unsigned slot)
+{
+    return set->joining[slot] != RING_NONE ? set->joining[slot] : set->device[slot];
+}
+
+/* A host goes by its name alone: a machine whose drives were put in several zones still fails as one. */
+static bool same_domain(const struct ring_device *a, const struct ring_device *b, enum ring_domain kind)
+{
+    switch (kind) {
+    case RING_REGION:
+        return a->region == b->region;
+    case RING_ZONE:
+        return a->region == b->region && a->zone == b->zone;
+    case RING_HOST:
+        return strcmp(a->host, b->host) == 0;
+    default:
+        return a->id == b->id;
+    }
+}
+
+/* The drives on which the surviving replicas of one partition depend. */
+struct holders {
+    const struct ring_device *device[2 * RING_SET_MAX];
+    uint8_t slot[2 * RING_SET_MAX];
+    unsigned count;
+    unsigned lost; /* Replicas. */
+};
+
+static bool is_up(const struct ring_drives *drives, uint16_t id)
+{
+    return id == RING_NONE || !drives || !drives->up || drives->up(drives->ctx, id);
+}
+
+static void find_holders(const struct ring *ring, uint32_t partition, const struct ring_drives *drives,
+                         struct holders *ret)
+{
+    struct ring_set set;
+
+    ring_lookup(ring, partition, &set);
+    ret->count = ret->lost = 0;
+    for (uint8_t slot = 0; slot < set.count; slot++) {
+        const uint16_t ids[] = {set.device[slot], set.joining[slot]};
+
+        if (!is_up(drives, ids[0]) || !is_up(drives, ids[1])) {
+            ret->lost++;
+            continue;
+        }
+        for (unsigned i = 0; i < 2 && ids[i] != RING_NONE; i++) {
+            ret->device[ret->count] = ring_device(ring, ids[i]);
+            ret->slot[ret->count++] = slot;
+        }
+    }
+}
+
+/* How many domains may fail, the fullest first, before more than 'spare' replicas are gone. */
+static uint32_t domains_tolerated(const struct holders *holders, enum ring_domain kind, unsigned spare)
+{
+    uint32_t slots[2 * RING_SET_MAX] = {0};   /* At a domain's first holder: a bit for each replica in it. */
+    uint32_t holding[RING_SET_MAX + 1] = {0}; /* Domains, by their number of replicas. */
+    uint32_t tolerated = 0;
+
+    for (unsigned i = 0; i < holders->count; i++) {
+        unsigned first = 0;
+
+        while (first < i && !same_domain(holders->device[first], holders->device[i], kind))
+            first++;
+        slots[first] |= UINT32_C(1) << holders->slot[i];
+    }
+    for (unsigned i = 0; i < holders->count; i++)
+        holding[__builtin_popcount(slots[i])]++;
+    for (unsigned replicas = RING_SET_MAX; replicas > 0; replicas--) {
+        for (; holding[replicas] > 0; holding[replicas]--) {
+            if (replicas > spare)
+                return tolerated;
+            spare -= replicas;
+            tolerated++;
+        }
+    }
+    return tolerated;
+}
+
+struct ring_tolerance ring_tolerance(const struct ring *ring, unsigned losses,
+                                     const struct ring_drives *drives)
+{
+    struct ring_tolerance result = {.domains = {losses, losses, losses, losses}};
+    struct holders holders;
+
+    for (uint32_t partition = 0; partition < ring_partitions(ring); partition++) {
+        find_holders(ring, partition, drives, &holders);
+        result.degraded += holders.lost > 0;
+        result.endangered += holders.lost > 0 && holders.lost == losses;
+        result.unavailable += holders.lost > losses;
+
+        unsigned spare = holders.lost < losses ? losses - holders.lost : 0;
+        for (enum ring_domain kind = RING_REGION; kind < RING_DOMAINS; kind++)
+            if (result.domains[kind] > 0)
+                result.domains[kind] = lower(result.domains[kind], domains_tolerated(&holders, kind, spare));
+    }
+    return result;
+}
+
+struct ring_tolerance ring_tolerance_both(struct ring_tolerance a, struct ring_tolerance b)
+{
+    for (enum ring_domain kind = RING_REGION; kind < RING_DOMAINS; kind++)
+        a.domains[kind] = lower(a.domains[kind], b.domains[kind]);
+    a.degraded += b.degraded;
+    a.endangered += b.endangered;
+    a.unavailable += b.unavailable;
+    return a;
+}
+
+int ring_capacity(const struct ring *ring, const struct ring_drives *drives, struct ring_capacity *ret)
+{
+    struct ring_capacity result = {.first_full = RING_NONE};
+    uint32_t *held = calloc(ring_device_end(ring) + 1u, sizeof *held);
+    double slot_bytes = 0; /* What each replica of a partition holds when the first drive is full. */
+    uint64_t slots = 0;
+
+    if (!held)
+        return -ENOMEM;
+    for (uint32_t partition = 0; partition < ring_partitions(ring); partition++) {
+        struct ring_set set;
+
+        ring_lookup(ring, partition, &set);
+        for (unsigned slot = 0; slot < set.count; slot++)
+            held[future_device(&set, slot)]++;
+    }
+    for (uint32_t id = 0; id < ring_device_end(ring); id++) {
+        const struct ring_device *device = ring_device(ring, (uint16_t)id);
+
+        if (!device || (device->weight == 0 && held[id] == 0))
+            continue;
+        uint64_t size = drives && drives->size_bytes ? drives->size_bytes(drives->ctx, device->id) : 0;
+        result.unknown += size == 0;
+        result.total_bytes += size;
+        if (size == 0 || held[id] == 0)
+            continue;
+        slots += held[id];
+        if (result.first_full == RING_NONE || (double)size / held[id] < slot_bytes) {
+            slot_bytes = (double)size / held[id];
+            result.first_full = device->id;
+        }
+    }
+    free(held);
+    result.usable_bytes = (uint64_t)round(slot_bytes * (double)slots);
+    if (result.usable_bytes > result.total_bytes)
+        result.usable_bytes = result.total_bytes;
+    result.unusable_bytes = result.total_bytes - result.usable_bytes;
+    *ret = result;
+    return 0;
+}
+
+static bool exceeds_limits(const struct tiers *tiers, const struct ring_set *set)
+{
+    for (int level = TIER_REGION; level < TIER_DEVICE; level++) {
+        uint32_t domain[RING_SET_MAX];
+
+        for (unsigned slot = 0; slot < set->count; slot++) {
+            uint32_t together = 1;
+
+            domain[slot] = tiers->tier[tier_leaf(tiers, future_device(set, slot))].above[level];
+            for (unsigned other = 0; other < slot; other++)
+                together += domain[other] == domain[slot];
+            if (together > tiers->limit[level])
+                return true;
+        }
+    }
+    return false;
+}
+
+int ring_undispersed(const struct ring *ring, uint32_t *ret_partitions)
+{
+    const struct ring_device **devices = calloc(ring_device_end(ring) + 1u, sizeof(struct ring_device *));
+    struct tiers tiers;
+    uint32_t count = 0;
+
+    if (!devices)
+        return -ENOMEM;
+    for (uint32_t id = 0; id < ring_device_end(ring); id++)
+        if (ring_device(ring, (uint16_t)id))
+            devices[count++] = ring_device(ring, (uint16_t)id);
+    int rc = tiers_init(&tiers, devices, count, ring_replicas(ring), BUILDER_OVERLOAD_AUTO, NULL);
+    free(devices);
+    if (rc)
+        return rc;
+
+    *ret_partitions = 0;
+    for (uint32_t partition = 0; partition < ring_partitions(ring); partition++) {
+        struct ring_set set;
+
+        ring_lookup(ring, partition, &set);
+        *ret_partitions += exceeds_limits(&tiers, &set);
+    }
+    tiers_done(&tiers);
+    return 0;
+}
