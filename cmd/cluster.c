@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "cmd/node/cluster.h"
 #include "cmd/cluster_form.h"
+#include "cmd/cluster_policies.h"
 #include "cmd/commands.h"
 #include "cmd/node/operator.h"
 
@@ -26,8 +27,7 @@ static const char *text_of(const json_t *object, const char *name)
 
 static json_int_t number_of(const json_t *object, const char *name) { return json_integer_value(json_object_get(object, name)); }
 
-/* "12.3 GiB" */
-static const char *size_text(char out[16], json_int_t bytes)
+const char *cluster_size_text(char out[16], json_int_t bytes)
 {
     static const char *const units[] = { "B", "KiB", "MiB", "GiB", "TiB", "PiB" };
     double                   n = (double)bytes;
@@ -68,8 +68,8 @@ static void print_devices(const json_t *devices)
     printf("\nDEVICE  NODE  ZONE  WEIGHT  SIZE        USED        STATE           PATH\n");
     json_array_foreach (devices, i, d) {
         printf("%-7" JSON_INTEGER_FORMAT " %-5" JSON_INTEGER_FORMAT " %-5" JSON_INTEGER_FORMAT " %-7g %-11s %-11s %-15s %s\n", number_of(d, "id"),
-               number_of(d, "node"), number_of(d, "zone"), json_real_value(json_object_get(d, "weight")), size_text(size, number_of(d, "size_bytes")),
-               size_text(used, number_of(d, "used_bytes")), text_of(d, "state"), text_of(d, "path"));
+               number_of(d, "node"), number_of(d, "zone"), json_real_value(json_object_get(d, "weight")), cluster_size_text(size, number_of(d, "size_bytes")),
+               cluster_size_text(used, number_of(d, "used_bytes")), text_of(d, "state"), text_of(d, "path"));
         if (text_of(d, "why")[0])
             printf("        %s\n", text_of(d, "why"));
     }
@@ -94,6 +94,7 @@ static void print_status(const json_t *status)
         printf("%-25s %-6" JSON_INTEGER_FORMAT " %-9" JSON_INTEGER_FORMAT " %-11" JSON_INTEGER_FORMAT " %-8" JSON_INTEGER_FORMAT " %" JSON_INTEGER_FORMAT "\n",
                text_of(ring, "name"), number_of(ring, "epoch"), number_of(ring, "replicas"), number_of(ring, "partitions"), number_of(ring, "devices"),
                number_of(ring, "moving"));
+    cluster_print_policies(json_object_get(status, "policies"));
 }
 
 static int run_status(int argc, char **argv)

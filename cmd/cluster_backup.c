@@ -336,9 +336,10 @@ static int newest_copy(char **drives, int count, char ret_path[ENV_PATH_MAX], st
 /* Operands are a file, or drives. */
 static int restore_command(int argc, char **argv, struct cli_command command, bool drives)
 {
-    struct restore     r = { .data = "data", .config = "/etc/ringstack/node.conf", .etcd.root = "/ringstack/" };
+    bool               installed = access("data", F_OK) != 0 && access(OPERATOR_INSTALLED, F_OK) == 0;
+    struct restore     r = { .data = installed ? OPERATOR_INSTALLED : "data", .config = "/etc/ringstack/node.conf", .etcd.root = "/ringstack/" };
     struct cli_option  options[] = {
-        { "data", CLI_STRING, "DIR", "data directory of the node with the control role (default: data)", &r.data, 0, 0 },
+        { "data", CLI_STRING, "DIR", "data directory of the node with the control role (default: data, or " OPERATOR_INSTALLED ")", &r.data, 0, 0 },
         { "replace", CLI_BOOL, NULL, "move an existing control store aside", &r.replace, 0, 0 },
         { "config", CLI_STRING, "FILE", "node configuration, if the cluster runs its own etcd (default: /etc/ringstack/node.conf)", &r.config, 0, 0 },
         { "etcd", CLI_STRING, "URLS", "restore into this external etcd instead of --data", &r.etcd.members, 0, 0 },

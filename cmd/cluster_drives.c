@@ -49,7 +49,9 @@ static int print_drives(const json_t *answer, const char *data, bool json)
         if (!json)
             printf("drive %d, %s: %s\n", id, path, why ? why : "in service");
     }
-    if (!json && !status)
+    if (!json && !status && !strcmp(data, "data"))
+        puts("to store data on a new drive:  ringstack ring add ID && ringstack ring apply");
+    else if (!json && !status)
         printf("to store data on a new drive:  ringstack ring add --data %s ID && ringstack ring apply --data %s\n", data, data);
     return status;
 }
@@ -57,11 +59,11 @@ static int print_drives(const json_t *answer, const char *data, bool json)
 int cluster_run_add_drive(int argc, char **argv)
 {
     const char        *data = "data";
-    uint64_t           weight = MEMBER_WEIGHT;
+    uint64_t           weight = UINT64_MAX;
     bool               json = false;
     struct cli_option  options[] = {
         { "data", CLI_STRING, "DIR", "data directory of this machine (default: data, or " OPERATOR_INSTALLED ")", &data, 0, 0 },
-        { "weight", CLI_U64, "N", "ring weight of each drive (default: 100)", &weight, 0, MEMBER_WEIGHT_MAX },
+        { "weight", CLI_U64, "N", "ring weight of each drive (default: in proportion to its size)", &weight, 0, MEMBER_WEIGHT_MAX },
         { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 },
         CLI_END
     };
@@ -75,7 +77,7 @@ int cluster_run_add_drive(int argc, char **argv)
         return status;
     json_t *paths = json_array();
     int     rc = read_paths(count, argv + 1, paths, &err);
-    json_t *request = json_pack("{s:o, s:I}", "paths", paths, "weight", (json_int_t)weight);
+    json_t *request = json_pack("{s:o, s:o*}", "paths", paths, "weight", weight == UINT64_MAX ? NULL : json_integer((json_int_t)weight));
     if (rc == 0)
         rc = operator_call(data, "POST", "/cluster/add-drive", request, &answer, &err);
     json_decref(request);

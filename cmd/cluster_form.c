@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -31,6 +32,7 @@
 
 #define DEFAULT_DATA OPERATOR_INSTALLED
 #define DEFAULT_CONFIG "/etc/ringstack/node.conf"
+#define BY_SIZE UINT64_MAX   /* No --weight was given. */
 enum { RPC_PORT = 6200, CONFIG_TEXT_MAX = 64 * 1024 };
 
 /* What both commands take. */
@@ -53,7 +55,7 @@ struct forming {
     { "listen", CLI_STRING, "ADDR", "listen address of the public APIs (default: the host of --address)", &(f)->listen, 0, 0 },                     \
     { "port-base", CLI_U64, "N", "use ports N (Keystone) to N+12 for the APIs (default: the well-known ports)", &(f)->port_base, 1, 65000 }, \
     { "drive", CLI_LIST, "PATH", "empty mount point of a drive; may be repeated", &(f)->drives, 0, 0 },                      \
-    { "weight", CLI_U64, "N", "ring weight of each drive (default: 100)", &(f)->weight, 0, 1000000 },                           \
+    { "weight", CLI_U64, "N", "ring weight of each drive (default: in proportion to its size)", &(f)->weight, 0, 1000000 },     \
     { "host", CLI_STRING, "NAME", "failure domain of the drives (default: the machine's address)", &(f)->host, 0, 0 },                   \
     { "region", CLI_U64, "N", "region of this machine (default: 1)", &(f)->region, 1, 65535 },                                           \
     { "zone", CLI_U64, "N", "failure zone of this machine, such as its rack (default: 1)", &(f)->zone, 1, 65535 },                \
@@ -321,7 +323,7 @@ static void next_port(const char *address, char ret[TOKEN_ADDRESS_MAX])
 
 int cluster_run_init(int argc, char **argv)
 {
-    static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = 100, .compute.reserved_memory_mib = CLOUD_RESERVE_AUTO };
+    static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = BY_SIZE, .compute.reserved_memory_mib = CLOUD_RESERVE_AUTO };
     struct seed           seed = { .policies = "replicated-3", .classes = "", .machines = 1, .etcd = "own", .settings = RS__CLUSTER_SETTINGS__INIT };
     uint64_t              mtu = 0;
     const char           *roles = "control storage proxy", *join_listen = NULL;
@@ -372,7 +374,8 @@ int cluster_run_init(int argc, char **argv)
     seed.host = f.host;
     seed.region = (uint32_t)f.region;
     seed.zone = (uint32_t)f.zone;
-    seed.weight = (uint32_t)f.weight;
+    seed.by_size = f.weight == BY_SIZE;
+    seed.weight = seed.by_size ? MEMBER_WEIGHT : (uint32_t)f.weight;
     seed.roles = f.roles;
     seed.compute_name = f.compute.enabled ? f.compute.name : "";
     seed.drives = f.drive_at;
@@ -430,12 +433,16 @@ static int fetch_authority(const struct forming *f, const struct join_token *tok
 
 static json_t *make_request(const struct forming *f, const struct join_token *token, const char *csr, const char *roles)
 {
-    json_t *drives = json_array();
+    json_t *drives = json_array(), *sizes = json_array();
 
-    for (uint32_t i = 0; i < f->drives.count; i++)
+    for (uint32_t i = 0; i < f->drives.count; i++) {
+        struct statvfs space;
         json_array_append_new(drives, json_string(f->drive[i]));
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:i, s:o, s:o*}", "token", token->secret, "request", csr, "address", f->own, "roles", roles, "host",
-                     f->host ? f->host : "", "region", (int)f->region, "zone", (int)f->zone, "weight", (int)f->weight, "drives", drives,
+        json_array_append_new(sizes, json_integer(statvfs(f->drive[i], &space) == 0 ? (json_int_t)(space.f_blocks * space.f_frsize) : 0));
+    }
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:o*, s:o, s:o, s:o*}", "token", token->secret, "request", csr, "address", f->own, "roles", roles, "host",
+                     f->host ? f->host : "", "region", (int)f->region, "zone", (int)f->zone, "weight",
+                     f->weight == BY_SIZE ? NULL : json_integer((json_int_t)f->weight), "drives", drives, "sizes", sizes,
                      "compute", compute_setup_request(&f->compute));
 }
 
@@ -463,7 +470,7 @@ static int ask_to_join(const struct forming *f, const struct join_token *token, 
 
 int cluster_run_join(int argc, char **argv)
 {
-    static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = 100, .compute.reserved_memory_mib = CLOUD_RESERVE_AUTO };
+    static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = BY_SIZE, .compute.reserved_memory_mib = CLOUD_RESERVE_AUTO };
     const char           *roles = "storage";
     struct cli_option     options[] = {
         FORMING_OPTIONS(&f),

@@ -43,6 +43,14 @@ bool ring_id(const char *text, uint16_t *ret_id)
     return true;
 }
 
+bool ring_overload(const char *text, double *ret_value)
+{
+    if (strcmp(text, "auto") != 0)
+        return ring_number(text, ret_value);
+    *ret_value = BUILDER_OVERLOAD_AUTO;
+    return true;
+}
+
 int ring_read_builder(const char *path, struct builder **ret_builder, struct error *err)
 {
     uint8_t *data;
@@ -119,8 +127,7 @@ static int ring_create(int argc, char **argv)
           RING_PART_POWER_MAX },
         { "replicas", CLI_STRING, "R", "replica count, or k+m for erasure coding; may be fractional (default: 3)", &replicas, 0, 0 },
         { "min-part-hours", CLI_U64, "H", "minimum hours between moves of a partition (default: 1)", &hours, 0, BUILDER_HOURS_MAX },
-        { "overload", CLI_STRING, "F", "extra share a device may take to improve dispersion; 0.1 is 10%", &overload,
-          0, 0 },
+        { "overload", CLI_STRING, "F", RING_OVERLOAD_HELP " (default: 0)", &overload, 0, 0 },
         { "hash-seed", CLI_U64, "N", "seed for hashing keys (default: random)", &hash_seed, 0, 0 },
         CLI_END
     };
@@ -139,8 +146,8 @@ static int ring_create(int argc, char **argv)
         return cli_usage(&command, "--part-power is required");
     if (!ring_number(replicas, &how.replicas))
         return cli_usage(&command, "--replicas takes a number, not '%s'", replicas);
-    if (!ring_number(overload, &how.overload))
-        return cli_usage(&command, "--overload takes a number, not '%s'", overload);
+    if (!ring_overload(overload, &how.overload))
+        return cli_usage(&command, "--overload takes a number or 'auto', not '%s'", overload);
     how.part_power = (uint8_t)part_power;
     how.min_part_hours = (uint32_t)hours;
     how.hash_seed = hash_seed;
@@ -266,18 +273,22 @@ static int ring_add(int argc, char **argv)
         { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 },
         CLI_END
     };
-    const struct cli_command command = { "ringstack ring add", "Add devices to a builder file. With --data, add them to a live cluster.",
-                                         "FILE", 1, 1, options };
+    const struct cli_command command = { "ringstack ring add", "Add devices to a builder file, by options or in swift-ring-builder's syntax: r1z2-10.0.0.1:6200/sdb1 100.",
+                                         "FILE [DEVICE WEIGHT]...", 1, 1 + 2 * RING_DEVICES_MAX, options };
     struct ring_device device = { .id = RING_NONE };
     struct ring_edit   edit;
     struct error       err;
     uint32_t           before = 0, after = 0;
-    int                status = cli_parse(&command, argc, argv, NULL), rc;
+    int                operands, status = cli_parse(&command, argc, argv, &operands), rc;
 
     if (status >= 0)
         return status;
-    if (!from && (!host || !name || !weight))
-        return cli_usage(&command, "give --host, --device and --weight, or --from; for a live cluster, give --data DIR");
+    if (operands % 2 == 0)
+        return cli_usage(&command, "each DEVICE needs a WEIGHT");
+    if (operands > 1 && (from || host || name || weight || id || port || node || region != 1 || zone != 1))
+        return cli_usage(&command, "describe devices either by operands or by options");
+    if (operands == 1 && !from && (!host || !name || !weight))
+        return cli_usage(&command, "give --host, --device and --weight, or DEVICE WEIGHT, or --from");
     if (from && (host || name || weight || id))
         return cli_usage(&command, "--from cannot be combined with --host, --device, --weight or --id");
     if (weight && !ring_number(weight, &device.weight))
@@ -293,7 +304,10 @@ static int ring_add(int argc, char **argv)
     rc = ring_edit_open(&edit, argv[1], &err);
     if (!rc) {
         before = builder_device_count(edit.builder);
-        rc = from ? add_json(edit.builder, from, &err) : builder_add(edit.builder, &device, &device.id, &err);
+        for (int i = 2; i < operands && !rc; i += 2)
+            rc = ring_add_swift(edit.builder, argv[i], argv[i + 1], &err);
+        if (operands == 1)
+            rc = from ? add_json(edit.builder, from, &err) : builder_add(edit.builder, &device, &device.id, &err);
         after = builder_device_count(edit.builder);
     }
     status = finish(&command, &edit, rc, &err);
@@ -360,7 +374,7 @@ static int ring_set(int argc, char **argv)
     uint64_t    part_power = 0;
     const struct cli_option options[] = {
         { "replicas", CLI_STRING, "R", "replica count, or k+m for erasure coding", &replicas, 0, 0 },
-        { "overload", CLI_STRING, "F", "extra share a device may take to improve dispersion; 0.1 is 10%", &overload, 0, 0 },
+        { "overload", CLI_STRING, "F", RING_OVERLOAD_HELP, &overload, 0, 0 },
         { "min-part-hours", CLI_STRING, "H", "minimum hours between moves of a partition", &hours, 0, 0 },
         { "part-power", CLI_U64, "N", "increase to 2^N partitions; cannot be undone", &part_power, 1, RING_PART_POWER_MAX },
         CLI_END
@@ -376,7 +390,7 @@ static int ring_set(int argc, char **argv)
         return status;
     if (!replicas && !overload && !hours && !part_power)
         return cli_usage(&command, "nothing to set; give --replicas, --overload, --min-part-hours or --part-power");
-    if ((replicas && !ring_number(replicas, &r)) || (overload && !ring_number(overload, &f)) ||
+    if ((replicas && !ring_number(replicas, &r)) || (overload && !ring_overload(overload, &f)) ||
         (hours && (!ring_number(hours, &h) || h < 0 || h > BUILDER_HOURS_MAX || h != floor(h))))
         return cli_usage(&command, "invalid or out-of-range number for --replicas, --overload or --min-part-hours");
     rc = ring_edit_open(&edit, argv[1], &err);
@@ -432,6 +446,15 @@ static void print_moves(const struct builder_moves *moves, const struct builder_
         printf("%llu partitions rest until min-part-hours are over\n", (unsigned long long)moves->resting);
 }
 
+/* Would giving failure domains priority change anything? Changes the builder's overload. */
+static bool weights_crowd_domains(struct builder *builder)
+{
+    struct builder_report report;
+
+    return builder_options(builder)->overload < BUILDER_OVERLOAD_AUTO && builder_set_overload(builder, BUILDER_OVERLOAD_AUTO, NULL) == 0 &&
+           builder_report(builder, &report, NULL) == 0 && report.dispersion > 0 && report.overload_needed > 0;
+}
+
 static double seconds_of(clockid_t clock)
 {
     struct timespec t;
@@ -484,10 +507,13 @@ static int ring_rebalance(int argc, char **argv)
         rc = ring_edit_save(&edit, &err);
     if (!rc && ring_path)
         rc = write_ring(edit.builder, ring_path, previous, epoch, &err);
+    bool crowded = !rc && !json && weights_crowd_domains(edit.builder);
     ring_edit_close(&edit);
     if (rc)
         return ring_failed(&command, &err);
     print_moves(&moves, &report, wall, cpu, json);
+    if (crowded)
+        printf("the weights put replicas in one failure domain; 'ring set FILE --overload auto' lets rebalances separate them\n");
     return 0;
 }
 
@@ -528,12 +554,15 @@ int cmd_ring(int argc, char **argv)
     for (size_t i = 0; i < COMMANDS; i++)
         fprintf(help ? stdout : stderr, "  %-12s %s\n", commands[i].name, commands[i].summary);
     fputs("\nusage: ringstack ring COMMAND [--data DIR] [OPTION]...\n"
-          "Change the rings of a live cluster. DIR is the data directory of the local node.\n\n"
+          "Change the rings of a live cluster. Without a FILE, a command acts on the cluster of the local node.\n\n"
           "  status       show the rings, rebalance progress and time left\n"
-          "  add          add devices to the rings (requires --data)\n"
-          "  set-weight   set device weights (requires --data)\n"
-          "  remove       drain devices or remove lost ones (requires --data)\n"
-          "  set          increase the partition count (requires --data)\n"
+          "  add          add devices to the rings\n"
+          "  set-weight   set device weights\n"
+          "  remove       drain devices or remove lost ones\n"
+          "  set          set the partition count or overload\n"
+          "  dispersion   show how replicas are spread over failure domains\n"
+          "  disperse     move apart replicas that share a failure domain\n"
+          "  lookup       show the devices for a partition, blob or shard\n"
           "  apply        apply staged changes and start the rebalance\n"
           "  discard      discard staged changes\n"
           "  pause        pause the rebalance\n"

@@ -1,6 +1,7 @@
 /* cmd/ring_live.c - `ringstack ring` on a live cluster: what it asks for and prints. The work is in ring_calls.c. */
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/config.h"
 #include "base/log.h"
@@ -14,8 +15,6 @@ struct live {
     const char *data, *ring;
     bool        json;
 };
-#define DATA_OPTION(l) { "data", CLI_STRING, "DIR", "data directory of the local node (default: data, or /var/lib/ringstack)", &(l).data, 0, 0 }
-#define LIVE_OPTIONS(l) DATA_OPTION(l), { "ring", CLI_STRING, "NAME", "select one ring (default: all)", &(l).ring, 0, 0 }
 
 /* Takes 'body'. Returns the exit status; '*ret_answer' is the caller's when that is 0. */
 static int ask(const struct cli_command *command, const struct live *l, const char *method, const char *path, json_t *body, json_t **ret_answer)
@@ -29,6 +28,10 @@ static int ask(const struct cli_command *command, const struct live *l, const ch
     json_decref(body);
     return rc ? ring_failed(command, &err) : 0;
 }
+
+/* For the next command that is suggested. */
+static const char *data_flag(const struct live *l) { return strcmp(l->data, "data") ? " --data " : ""; }
+static const char *data_value(const struct live *l) { return strcmp(l->data, "data") ? l->data : ""; }
 
 /* --- Looking. --- */
 
@@ -89,6 +92,11 @@ static void print_ring(const json_t *ring)
         printf("; STUCK: %s", stuck);
     else if (later)
         printf("; then %lld", (long long)later);
+    if (json_is_number(json_object_get(ring, "overload")))
+        printf("; overload %g", json_number_value(json_object_get(ring, "overload")));
+    if (number_of(ring, "undispersed_partitions"))
+        printf("\nWARNING: %lld partitions have more replicas in one failure domain than necessary; fix: ringstack ring disperse",
+               (long long)number_of(ring, "undispersed_partitions"));
     printf("\nDEVICE  NODE  ZONE  WEIGHT   WANTED   PARTITIONS  JOINING  PROGRESS\n");
     json_array_foreach (json_object_get(ring, "devices"), i, device)
         print_device(device);
@@ -97,7 +105,7 @@ static void print_ring(const json_t *ring)
 static int live_status(int argc, char **argv)
 {
     struct live              l = { .data = "data" };
-    const struct cli_option  options[] = { LIVE_OPTIONS(l), { "json", CLI_BOOL, NULL, "print JSON", &l.json, 0, 0 }, CLI_END };
+    const struct cli_option  options[] = { RING_LIVE_OPTIONS(l), { "json", CLI_BOOL, NULL, "print JSON", &l.json, 0, 0 }, CLI_END };
     const struct cli_command command = { "ringstack ring status", "Show the rings of a live cluster, rebalance progress and time left.", NULL, 0, 0, options };
     json_t                  *answer, *ring;
     size_t                   i;
@@ -131,7 +139,7 @@ static int draft(const struct cli_command *command, const struct live *l, const 
     int     status = ask(command, l, "POST", path, body, &answer);
 
     if (status == 0)
-        printf("noted; nothing moves before 'ringstack ring apply --data %s'\n", l->data);
+        printf("noted; nothing moves before 'ringstack ring apply%s%s'\n", data_flag(l), data_value(l));
     json_decref(answer);
     return status;
 }
@@ -144,7 +152,7 @@ static int change(int argc, char **argv, const char *name, const char *summary, 
     uint64_t                 node = 0;
     bool                     sets = !strcmp(action, "set-weight"), adds = !strcmp(action, "add");
     struct cli_option        options[] = {
-        LIVE_OPTIONS(l),
+        RING_LIVE_OPTIONS(l),
         { "node", CLI_U64, "N", "select all devices of node N", &node, 1, UINT32_MAX },
         { "weight", CLI_STRING, "W", "relative share of the data (default: each drive's configured weight)", &weight, 0, 0 },
         CLI_END
@@ -185,36 +193,66 @@ static int change(int argc, char **argv, const char *name, const char *summary, 
 
 static int live_add(int argc, char **argv)
 {
-    return change(argc, argv, "ringstack ring add --data DIR", "Add devices to the rings. Takes effect at 'ring apply'.", "[DEVICE]...", "add");
+    return change(argc, argv, "ringstack ring add", "Add devices to the rings of a live cluster. Takes effect at 'ring apply'.", "[DEVICE]...", "add");
 }
 
 static int live_remove(int argc, char **argv)
 {
-    return change(argc, argv, "ringstack ring remove --data DIR", "Drain devices, or remove lost ones and rebuild their data. Takes effect at 'ring apply'.", "[DEVICE]...", "remove");
+    return change(argc, argv, "ringstack ring remove", "Drain devices, or remove lost ones and rebuild their data. Takes effect at 'ring apply'.", "[DEVICE]...", "remove");
 }
 
 static int live_weight(int argc, char **argv)
 {
-    return change(argc, argv, "ringstack ring set-weight --data DIR", "Set device weights; 0 drains a device. Takes effect at 'ring apply'.", "[DEVICE]... WEIGHT", "set-weight");
+    return change(argc, argv, "ringstack ring set-weight", "Set device weights in a live cluster; 0 drains a device. Takes effect at 'ring apply'.", "[DEVICE]... WEIGHT", "set-weight");
 }
 
 static int live_set(int argc, char **argv)
 {
     struct live              l = { .data = "data" };
     uint64_t                 part_power = 0;
-    const struct cli_option  options[] = { LIVE_OPTIONS(l), { "part-power", CLI_U64, "N", "increase to 2^N partitions; cannot be undone", &part_power, 1, RING_PART_POWER_MAX }, CLI_END };
-    const struct cli_command command = { "ringstack ring set --data DIR", "Increase the partition count. Takes effect at 'ring apply'.", NULL, 0, 0, options };
+    const char              *overload = NULL;
+    const struct cli_option  options[] = {
+        RING_LIVE_OPTIONS(l),
+        { "part-power", CLI_U64, "N", "increase to 2^N partitions; cannot be undone", &part_power, 1, RING_PART_POWER_MAX },
+        { "overload", CLI_STRING, "F", RING_OVERLOAD_HELP " (the default)", &overload, 0, 0 },
+        CLI_END
+    };
+    const struct cli_command command = { "ringstack ring set", "Set a live cluster's partition count or overload. Takes effect at 'ring apply'.", NULL, 0, 0, options };
+    double                   value = 0;
     int                      status = cli_parse(&command, argc, argv, NULL);
 
     if (status >= 0)
         return status;
-    return part_power ? draft(&command, &l, "/rings/grow", json_pack("{s:i}", "part_power", (int)part_power)) : cli_usage(&command, "nothing to set; give --part-power");
+    if (!part_power && !overload)
+        return cli_usage(&command, "nothing to set; give --part-power or --overload");
+    if (overload && (!ring_overload(overload, &value) || value < 0 || value > BUILDER_OVERLOAD_MAX))
+        return cli_usage(&command, "--overload takes 'auto' or 0..%d, not '%s'", BUILDER_OVERLOAD_MAX, overload);
+    status = part_power ? draft(&command, &l, "/rings/grow", json_pack("{s:i}", "part_power", (int)part_power)) : 0;
+    return status || !overload ? status : draft(&command, &l, "/rings/overload", json_pack("{s:f}", "overload", value));
+}
+
+static int live_disperse(int argc, char **argv)
+{
+    struct live              l = { .data = "data" };
+    const struct cli_option  options[] = { RING_LIVE_OPTIONS(l), CLI_END };
+    const struct cli_command command = { "ringstack ring disperse", "Give failure domains priority over weights, and start moving replicas apart.", NULL, 0, 0, options };
+    json_t                  *answer;
+    int                      status = cli_parse(&command, argc, argv, NULL);
+
+    if (status >= 0 || (status = ask(&command, &l, "POST", "/rings/disperse", json_object(), &answer)))
+        return status;
+    if (json_is_true(json_object_get(answer, "paused")))
+        printf("the rebalance is paused; start it with 'ringstack ring resume%s%s'\n", data_flag(&l), data_value(&l));
+    else
+        printf("'ringstack ring status%s%s' shows the progress\n", data_flag(&l), data_value(&l));
+    json_decref(answer);
+    return 0;
 }
 
 static int live_apply(int argc, char **argv)
 {
     struct live              l = { .data = "data" };
-    const struct cli_option  options[] = { LIVE_OPTIONS(l), CLI_END };
+    const struct cli_option  options[] = { RING_LIVE_OPTIONS(l), CLI_END };
     const struct cli_command command = { "ringstack ring apply", "Apply staged ring changes and start the rebalance.", NULL, 0, 0, options };
     json_t                  *answer, *ring;
     size_t                   i;
@@ -226,7 +264,7 @@ static int live_apply(int argc, char **argv)
         return status;
     json_array_foreach (json_object_get(answer, "rings"), i, ring)
         printf("%s: %lld replicas move first\n", json_string_value(json_object_get(ring, "name")), (long long)number_of(ring, "moves"));
-    printf("'ringstack ring status --data %s' tells how far it is\n", l.data);
+    printf("'ringstack ring status%s%s' tells how far it is\n", data_flag(&l), data_value(&l));
     json_decref(answer);
     return 0;
 }
@@ -234,7 +272,7 @@ static int live_apply(int argc, char **argv)
 static int live_discard(int argc, char **argv)
 {
     struct live              l = { .data = "data" };
-    const struct cli_option  options[] = { LIVE_OPTIONS(l), CLI_END };
+    const struct cli_option  options[] = { RING_LIVE_OPTIONS(l), CLI_END };
     const struct cli_command command = { "ringstack ring discard", "Discard staged ring changes.", NULL, 0, 0, options };
     json_t                  *answer = NULL;
     int                      status = cli_parse(&command, argc, argv, NULL);
@@ -248,7 +286,7 @@ static int live_discard(int argc, char **argv)
 static int pace(int argc, char **argv, const char *name, const char *summary, bool paused)
 {
     struct live              l = { .data = "data" };
-    const struct cli_option  options[] = { DATA_OPTION(l), CLI_END };
+    const struct cli_option  options[] = { RING_DATA_OPTION(l), CLI_END };
     const struct cli_command command = { name, summary, NULL, 0, 0, options };
     json_t                  *answer = NULL;
     int                      status = cli_parse(&command, argc, argv, NULL);
@@ -265,7 +303,7 @@ static int live_resume(int argc, char **argv) { return pace(argc, argv, "ringsta
 static int set_number(int argc, char **argv, const char *name, const char *summary, const char *operand, const char *wish)
 {
     struct live              l = { .data = "data" };
-    const struct cli_option  options[] = { DATA_OPTION(l), CLI_END };
+    const struct cli_option  options[] = { RING_DATA_OPTION(l), CLI_END };
     const struct cli_command command = { name, summary, operand, 1, 1, options };
     json_t                  *answer = NULL;
     uint64_t                 number;
@@ -299,15 +337,48 @@ static const struct {
     { "pause", true, live_pause },        { "resume", true, live_resume }, { "limit", true, live_limit },
     { "show", false, live_status },       { "add", false, live_add },      { "remove", false, live_remove },
     { "set-weight", false, live_weight }, { "set", false, live_set },      { "rebalance", false, live_apply },
-    { "step", true, live_step },
+    { "step", true, live_step },          { "disperse", true, live_disperse },
+    { "dispersion", false, ring_live_dispersion }, { "lookup", false, ring_live_lookup },
 };
+
+static bool is_switch(const char *option)
+{
+    static const char *const switches[] = { "--json", "--assignments", "--ignore-min-part-hours" };
+
+    for (size_t i = 0; i < sizeof switches / sizeof switches[0]; i++)
+        if (strcmp(option, switches[i]) == 0)
+            return true;
+    return strncmp(option, "--no-", 5) == 0 || strcmp(option, "--") == 0 || strchr(option, '=');
+}
+
+/* Without --data, a command is for a file unless it has no operand, or its first is an id and no file has that name. */
+static bool is_for_cluster(int argc, char **argv)
+{
+    const char *first = NULL;
+    bool        help = false;
+    uint16_t    id;
+
+    for (int i = 1; i < argc; i++) {
+        if (strcmp(argv[i], "--data") == 0 || strncmp(argv[i], "--data=", 7) == 0)
+            return true;
+        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0)
+            help = true;
+        else if (strncmp(argv[i], "--", 2) == 0)
+            i += !is_switch(argv[i]);
+        else if (!first)
+            first = argv[i];
+    }
+    if (!first)
+        return !help || argc > 2;
+    bool blob = strlen(first) == 32 && strspn(first, "0123456789abcdef") == 32;
+    bool weight = strcmp(argv[0], "set-weight") == 0 && ring_number(first, &(double) { 0 });
+    return (ring_id(first, &id) || blob || weight) && access(first, F_OK) != 0;
+}
 
 int ring_live(int argc, char **argv)
 {
-    bool live = false;
+    bool live = is_for_cluster(argc, argv);
 
-    for (int i = 1; i < argc; i++)
-        live = live || strcmp(argv[i], "--data") == 0 || strncmp(argv[i], "--data=", 7) == 0;
     for (size_t i = 0; i < sizeof commands / sizeof commands[0] && argc > 0; i++)
         if (strcmp(argv[0], commands[i].name) == 0 && (live || commands[i].always)) {
             log_set_level(LOG_ERROR);

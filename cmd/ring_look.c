@@ -241,6 +241,15 @@ int ring_validate(int argc, char **argv)
     return rc ? ring_failed(&command, &err) : 0;
 }
 
+void ring_print_dispersion(const struct builder_report *r)
+{
+    printf("dispersion %.3f %% of replicas share a domain without need", r->dispersion);
+    if (r->overload_needed > 0 && r->dispersion > 0)
+        printf("; overload %.4f would allow 0", r->overload_needed);
+    printf("\npartitions with two replicas in one region %u, zone %u, host %u, device %u\n", r->same_region, r->same_zone,
+           r->same_host, r->same_device);
+}
+
 int ring_dispersion(int argc, char **argv)
 {
     bool                    json = false;
@@ -267,11 +276,7 @@ int ring_dispersion(int argc, char **argv)
                r.dispersion, r.overload_needed, r.same_region, r.same_zone, r.same_host, r.same_device);
         return 0;
     }
-    printf("dispersion %.3f %% of replicas share a domain without need", r.dispersion);
-    if (r.overload_needed > 0)
-        printf("; overload %.4f would allow 0", r.overload_needed);
-    printf("\npartitions with two replicas in one region %u, zone %u, host %u, device %u\n", r.same_region, r.same_zone,
-           r.same_host, r.same_device);
+    ring_print_dispersion(&r);
     return 0;
 }
 
@@ -299,14 +304,14 @@ static void print_slot(const struct look *look, const char *role, unsigned slot,
                d->region, d->zone, d->node);
 }
 
-static int print_set(const struct cli_command *command, const struct look *look, uint32_t partition,
-                     const uint16_t *handoff, unsigned handoffs, bool json)
+/* Prints it, or adds it to 'all' unless that is NULL. */
+static void describe_set(const struct look *look, uint32_t partition, const uint16_t *handoff, unsigned handoffs, json_t *all)
 {
     struct ring_set set;
     unsigned        count = look_set(look, partition, &set);
-    json_t         *all, *slots, *others;
+    json_t         *slots, *others;
 
-    if (!json) {
+    if (!all) {
         printf("partition %u\n", partition);
         for (unsigned r = 0; r < count; r++) {
             print_slot(look, "slot", r, set.device[r]);
@@ -315,9 +320,9 @@ static int print_set(const struct cli_command *command, const struct look *look,
         }
         for (unsigned i = 0; i < handoffs; i++)
             print_slot(look, "handoff", i, handoff[i]);
-        return 0;
+        return;
     }
-    all = json_pack("{s:I}", "partition", (json_int_t)partition);
+    json_object_set_new(all, "partition", json_integer(partition));
     slots = json_array();
     others = json_array();
     for (unsigned r = 0; r < count; r++) {
@@ -331,7 +336,23 @@ static int print_set(const struct cli_command *command, const struct look *look,
         json_array_append_new(others, device_json(look_device(look, handoff[i])));
     json_object_set_new(all, "slots", slots);
     json_object_set_new(all, "handoffs", others);
-    return print_json(command, all);
+}
+
+static int print_set(const struct cli_command *command, const struct look *look, uint32_t partition,
+                     const uint16_t *handoff, unsigned handoffs, bool json)
+{
+    json_t *all = json ? json_object() : NULL;
+
+    describe_set(look, partition, handoff, handoffs, all);
+    return json ? print_json(command, all) : 0;
+}
+
+void ring_describe_partition(struct ring *ring, uint32_t partition, unsigned handoffs, json_t *object)
+{
+    uint16_t handoff[RING_HANDOFF_MAX];
+
+    handoffs = find_handoffs(ring, partition, handoffs, handoff);
+    describe_set(&(struct look) { .ring = ring }, partition, handoff, handoffs, object);
 }
 
 int ring_find(int argc, char **argv)

@@ -85,6 +85,12 @@ WAITS int ring_progress_get(struct control *control, const char *ring, uint16_t 
 
 /* --- One ring. --- */
 
+void steward_default_overload(struct builder *builder)
+{
+    if (builder_options(builder)->overload == 0)
+        builder_set_overload(builder, BUILDER_OVERLOAD_AUTO, NULL);
+}
+
 struct work {
     struct steward      *s;
     const char          *name;
@@ -321,6 +327,8 @@ WAITS static int relocate(struct work *w, struct error *err)
         return -ENOENT;
     w->s->busy = true;
     rc = w->builder ? 0 : builder_of_ring(w->ring, &w->builder, err);   /* Replicas that share a machine now are parted by the next round. */
+    if (rc == 0)
+        steward_default_overload(w->builder);
     rc = rc ? rc : ring_relocate(w->ring, ring_epoch(w->ring) + 1, &now, &next, err);
     rc = rc ? rc : publish(w, next, err);
     ring_unref(next);

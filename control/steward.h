@@ -34,7 +34,13 @@ enum {
 #define STEWARD_LIMIT  "ring-steward/limit"
 #define STEWARD_STEP   "ring-steward/step"
 
+struct builder;
 struct ring_device;
+
+/* In a live builder, overload 0 means that nobody chose one: it becomes BUILDER_OVERLOAD_AUTO with the ring's next change, so an upgrade
+ * alone moves no data. An operator's 0 is stored as this, which has the same effect. */
+#define STEWARD_OVERLOAD_NONE 1e-15
+void steward_default_overload(struct builder *builder);
 
 struct steward_options {
     struct env     *env;

@@ -457,6 +457,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
     if ((rc = cloud_copy_start(cloud)) != 0)
         return error_set(err, rc, "no memory");
     cloud->operable = true;
+    cloud->operable_since = env_now(cloud->env);
     if ((rc = start_proxy(cloud, err)) != 0)
         return rc;
     return start_metrics(cloud, err);

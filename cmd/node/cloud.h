@@ -35,6 +35,7 @@ struct cloud_device {
     const char *path;    /* On its node. */
     bool        left;    /* Was struck off while this process ran, or another one has its place now. */
     uint32_t    slot;    /* 1 and the id of the first drive that had this place, which this one was given; 0: it is the first. */
+    uint64_t    size_bytes;   /* When it was added; 0: not recorded. */
 };
 /* 1 and the id of the first drive that had its place. */
 uint32_t cloud_slot(const struct cloud_device *device);
@@ -114,6 +115,8 @@ int cloud_add_class(struct cloud_plan *plan, const char *text, struct error *err
 /* "replicated-3 ec-4-2" with the default one, or NULL for the first; and "CLASS=POLICY ...". -E_SYNTAX, -E_LIMIT. */
 int cloud_set_policies(struct cloud_plan *plan, const char *names, const char *standard, struct error *err);
 int cloud_set_classes(struct cloud_plan *plan, const char *classes, struct error *err);
+/* Of the index ring that holds accounts and virtual disks. */
+uint8_t cloud_root_replicas(const struct cloud_plan *plan);
 
 /* Runs until SIGTERM or SIGINT; the exit status. Members that join are added to the plan. */
 int cloud_run(struct cloud_plan *plan);

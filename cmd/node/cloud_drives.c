@@ -80,17 +80,24 @@ WAITS static int record_drives(struct cloud *cloud, const struct new_member *all
     const char *paths[MEMBER_DRIVES_MAX];
     uint16_t id[MEMBER_DRIVES_MAX];
     struct new_member fresh = {.node = all->node, .drives = paths, .weight = all->weight};
+    uint64_t sizes[MEMBER_DRIVES_MAX], left;
     int rc = 0;
 
+    fresh.by_size = all->by_size;
+    fresh.weight_per_byte = cluster_weight_per_byte(cloud);
     for (uint32_t i = 0; i < all->drive_count && rc == 0; i++) {
+        if (env_space(cloud->env, all->drives[i], &left, &sizes[i]) != 0)
+            sizes[i] = 0;
         rc = check_place(cloud, all->drives[i], err);
         rc = rc ? rc : identify(cloud, all->drives[i], &id[i], err);
     }
     for (uint32_t i = 0; i < all->drive_count && rc == 0; i++)
-        if (id[i] == RING_NONE)
+        if (id[i] == RING_NONE) {
+            fresh.sizes[fresh.drive_count] = sizes[i];
             paths[fresh.drive_count++] = all->drives[i];
-        else
+        } else {
             rc = members_carry_drive(cloud->control, id[i], all->node.id, all->drives[i], err);
+        }
     return rc || fresh.drive_count == 0 ? rc : members_add(cloud->control, &fresh, err);
 }
 
@@ -100,6 +107,7 @@ int cluster_add_drive(struct cloud *cloud, const json_t *request, json_t **ret_a
     const json_t *list = json_object_get(request, "paths"), *weight = json_object_get(request, "weight");
     struct new_member member = {.node = RS__CLUSTER_NODE__INIT,
                                 .drives = paths,
+                                .by_size = !weight,
                                 .drive_count = (uint32_t)json_array_size(list),
                                 .weight = weight ? (uint32_t)json_integer_value(weight) : MEMBER_WEIGHT};
     int64_t deadline = env_now(cloud->env) + BRING_MS * NS_PER_MS;

@@ -7,7 +7,7 @@
 #include "control/steward.h"
 #include "storage/row/row_move.h"
 
-enum { JUDGE_MS = 1000, TELL_MS = 5000 };
+enum { JUDGE_MS = 1000, TELL_MS = 5000, HEAR_ALL_MS = 5000 };
 
 WAITS static int report(void *ctx, uint16_t device, uint32_t replicas, const struct row_progress *progress)
 {
@@ -42,11 +42,17 @@ static bool moves(void *ctx, const char *ring)
     return cloud_ring_moves(ring);
 }
 
+bool cloud_heard_all(const struct cloud *cloud)
+{
+    return cloud->operable && env_now(cloud->env) - cloud->operable_since > HEAR_ALL_MS * NS_PER_MS;
+}
+
+/* A drive that has not been heard yet keeps its voice. */
 static bool device_up(void *ctx, uint16_t device)
 {
     const struct cloud *cloud = ctx;
 
-    return cloud->directory.device_up(cloud->directory.ctx, device);
+    return !cloud_heard_all(cloud) || cloud->directory.device_up(cloud->directory.ctx, device);
 }
 
 static bool carried(void *ctx, struct ring_device *device)

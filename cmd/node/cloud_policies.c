@@ -30,6 +30,16 @@ int cloud_set_policies(struct cloud_plan *plan, const char *names, const char *s
     return error_set(err, -E_SYNTAX, "default-policy is not among policies");
 }
 
+uint8_t cloud_root_replicas(const struct cloud_plan *plan)
+{
+    uint8_t most = 0;
+
+    for (uint32_t i = 0; i < plan->policy_count; i++)
+        if (policy_row_replicas(&plan->policies[i]) > most)
+            most = policy_row_replicas(&plan->policies[i]);
+    return most;
+}
+
 int cloud_set_classes(struct cloud_plan *plan, const char *classes, struct error *err)
 {
     char copy[CONFIG_LINE_MAX], *rest = copy, *word;

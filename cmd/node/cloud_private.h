@@ -78,6 +78,7 @@ struct cloud {
     struct task           *judge;                         /* Looks whether blobs have followed; cloud_motion.c. */
     struct wait_group      motion;
     bool                   motion_ends;
+    int64_t                operable_since;                /* By env_now(). */
     bool                   moves_paused;                  /* By an operator... */
     uint64_t               moves_limit;                   /* ...who wants no more bytes a second copied to a device; 0: he said nothing. */
     uint64_t               moves_step;    /* Of weights, in one round; 0: all at once. */
@@ -171,12 +172,20 @@ void       cloud_compute_announce(const struct cloud *cloud);   /* How servers r
 int        cloud_motion_start(struct cloud *cloud, struct error *err);
 int        cloud_motion_add(struct cloud *cloud, uint32_t place);   /* A device that came later. */
 WAITS void cloud_motion_stop(struct cloud *cloud);
+bool       cloud_heard_all(const struct cloud *cloud);   /* Has every drive that is up had the time to tell this process? */
 bool       cloud_ring_moves(const char *name);   /* Can data follow when this ring changes? */
 
 /* cloud_rings.c: reads the rings from the control store, after the control role made those that are missing, and follows them. */
 WAITS int cloud_rings_load(struct cloud *cloud, struct error *err);
 void      cloud_rings_done(struct cloud *cloud);
 const struct ring *cloud_index_ring(void *cloud, uint8_t replicas);
+struct named_ring {
+    char         name[96];
+    struct ring *ring;     /* Borrowed until the next wait. */
+    uint8_t      losses;   /* Replicas that a partition can do without. */
+};
+/* The rings that are loaded, by number: object rings, then index rings. False behind the last. */
+bool cloud_ring_at(const struct cloud *cloud, uint32_t number, struct named_ring *ret);
 /* As rings list it; its name is made in 'name'. */
 enum { DEVICE_NAME_BYTES = 16 };
 struct ring_device cloud_ring_device(const struct cloud_device *device, char name[DEVICE_NAME_BYTES]);

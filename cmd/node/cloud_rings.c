@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "cmd/node/cloud_private.h"
 #include "ring/builder.h"
+#include "ring/tolerance.h"
 
 enum { RING_LOAD_TRIES_MS = 500, RING_NAME_BYTES = 96, RINGS_ARENA_BYTES = 32 * 1024 * 1024 };
 
@@ -60,7 +61,8 @@ static uint8_t part_power(const struct cloud_plan *plan, unsigned replicas)
 static int make_ring(const struct cloud_plan *plan, unsigned replicas, uint64_t seed, uint8_t **ret_data,
                      size_t *ret_size, struct error *err)
 {
-    struct builder_options   options = { .part_power = part_power(plan, replicas), .replicas = replicas, .hash_seed = seed };
+    struct builder_options   options = { .part_power = part_power(plan, replicas), .replicas = replicas, .hash_seed = seed,
+                                         .overload = BUILDER_OVERLOAD_AUTO };
     struct builder_rebalance how = { .seed = seed, .ignore_min_part_hours = true };
     struct builder          *builder = NULL;
     struct ring             *ring = NULL;
@@ -226,6 +228,17 @@ static bool has_index_ring(const struct cloud *cloud, uint8_t replicas)
     return false;
 }
 
+static void warn_undispersed(const struct cloud *cloud)
+{
+    struct named_ring named;
+    uint32_t          partitions;
+
+    for (uint32_t i = 0; cloud_ring_at(cloud, i, &named); i++)
+        if (ring_undispersed(named.ring, &partitions) == 0 && partitions > 0)
+            log_warn("ring.undispersed", "ring=%s partitions=%u why=\"too many replicas share a failure domain\" fix=\"ringstack ring disperse\"",
+                     named.name, partitions);
+}
+
 WAITS int cloud_rings_load(struct cloud *cloud, struct error *err)
 {
     static struct following following;
@@ -254,6 +267,7 @@ WAITS int cloud_rings_load(struct cloud *cloud, struct error *err)
         if (rc != 0)
             return rc;
     }
+    warn_undispersed(cloud);
     return cloud_follow(&following);
 }
 
@@ -265,6 +279,22 @@ void cloud_rings_done(struct cloud *cloud)
     for (uint32_t i = 0; i < POLICIES_MAX; i++)
         cloud->object_ring[i] = ring_unref(cloud->object_ring[i]);
     cloud->index_rings = 0;
+}
+
+bool cloud_ring_at(const struct cloud *cloud, uint32_t number, struct named_ring *ret)
+{
+    for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
+        if (!cloud->object_ring[i] || number-- > 0)
+            continue;
+        *ret = (struct named_ring) { .ring = cloud->object_ring[i], .losses = policy_losses(&cloud->plan->policies[i]) };
+        snprintf(ret->name, sizeof ret->name, "object-%s", cloud->plan->policies[i].name);
+        return true;
+    }
+    if (number >= cloud->index_rings)
+        return false;
+    *ret = (struct named_ring) { .ring = cloud->index_ring[number].ring, .losses = cloud->index_ring[number].replicas / 2 };
+    snprintf(ret->name, sizeof ret->name, "index-%u", cloud->index_ring[number].replicas);
+    return true;
 }
 
 const struct ring *cloud_index_ring(void *ctx, uint8_t replicas)

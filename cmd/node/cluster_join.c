@@ -187,6 +187,11 @@ static int read_joining(const json_t *request, struct joining *j, struct new_mem
         return rc;
     *ret = (struct new_member) { .node = RS__CLUSTER_NODE__INIT, .drives = j->drives, .drive_count = (uint32_t)json_array_size(drives),
                                  .weight = (uint32_t)j->weight };
+    ret->by_size = !json_object_get(request, "weight");
+    for (uint32_t i = 0; i < ret->drive_count; i++) {
+        json_int_t size = json_integer_value(json_array_get(json_object_get(request, "sizes"), i));
+        ret->sizes[i] = size > 0 ? (uint64_t)size : 0;
+    }
     ret->node.address = (char *)(uintptr_t)j->address;
     ret->node.host = (char *)(uintptr_t)j->host;
     ret->node.region = (uint32_t)j->region;
@@ -251,6 +256,7 @@ WAITS static int add_member(struct cloud *cloud, struct new_member *member, stru
 
     if (control && !cloud->plan->etcd_own)
         return error_set(err, -E_CONFLICT, "the control role has one machine here; 'cluster init --etcd own' makes a cluster where more have it");
+    member->weight_per_byte = cluster_weight_per_byte(cloud);
     int rc = members_add(cloud->control, member, err);
     if (rc == 0 && control && (rc = cluster_etcd_add(cloud, member->node.address, err)) != 0)
         members_remove(cloud->control, member->node.id, &why);

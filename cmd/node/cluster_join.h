@@ -23,7 +23,7 @@ int  join_token_parse(const char *text, struct join_token *ret, struct error *er
 /* What goes into configurations, certificates and logs: "HOST:PORT", "[::1]:PORT"; an absolute path. */
 bool member_address_good(const char *address);
 bool member_path_good(const char *path);
-enum { MEMBER_DRIVES_MAX = 100, MEMBER_WEIGHT = 100, MEMBER_WEIGHT_MAX = 1000000 };
+enum { MEMBER_WEIGHT = 100, MEMBER_WEIGHT_MAX = 1000000 };
 int  member_drives(const json_t *drives, const char *ret[MEMBER_DRIVES_MAX], struct error *err);   /* Borrowed. -E_SYNTAX, -E_LIMIT */
 /* "storage proxy" as NODE_STORAGE | NODE_PROXY. -E_SYNTAX */
 int  member_roles(const char *text, uint32_t *ret, struct error *err);

@@ -138,6 +138,7 @@ static int take_device(struct cloud *cloud, struct slice value, struct error *er
     plan->devices[place] = (struct cloud_device) {
         .id = (uint16_t)d->id, .node = d->node, .region = node ? node->region : first->region, .zone = node ? node->zone : first->zone,
         .weight = first ? first->weight : d->weight, .host = node ? node->host : first->host, .path = first ? first->path : d->path, .slot = d->slot,
+        .size_bytes = d->size_bytes,
     };
     plan->device_count += !carried;
     cloud->out[place][0] = '\0';   /* Of a drive that was carried: why its last machine missed it. */

@@ -14,6 +14,7 @@ enum {
     MEMBERS_TRIES = 16,             /* Of a transaction that somebody else was quicker than. */
     MEMBERS_ARENA = 16 * 1024 * 1024,
     MEMBER_KEY_MAX = 96,
+    MEMBER_DRIVES_MAX = 100,        /* That are added at once. */
     TOKEN_SECRET_BYTES = 16,
     TOKEN_TTL_S = 3600,             /* So long a join token is good, unless something else is asked for. */
     TOKEN_TTL_MAX_S = 7 * 24 * 3600
@@ -30,14 +31,21 @@ struct new_member {
     const char *const  *drives;     /* Paths. */
     uint32_t            drive_count;
     uint32_t            weight;
+    bool                by_size;    /* 'weight' is only for drives of unknown size. */
+    uint64_t            sizes[MEMBER_DRIVES_MAX];   /* In bytes; 0: unknown. */
+    double              weight_per_byte;            /* Of the cluster; 0: the largest of these drives gets MEMBER_WEIGHT. */
     bool                may_rename; /* A compute name that is taken gets the node's id appended, */
     char                renamed[MEMBER_KEY_MAX];   /* here; "": it was free. */
 };
+/* cluster_weights.c */
+uint32_t member_drive_weight(const struct new_member *member, uint32_t drive);
+uint32_t member_weight(double weight_per_byte, uint64_t size_bytes);
+double   cluster_weight_per_byte(const struct cloud *cloud);   /* 0: no drive's size is known. */
 /* Gives ids that were never used, for the node and its drives, and writes all of it at once. */
 WAITS int members_add(struct control *control, struct new_member *member, struct error *err);
 struct cloud_device;
 /* Another drive has the place of this one from now on. Its id was never used, and is not below 'from'. */
-WAITS int members_replace(struct control *control, const struct cloud_device *old, uint32_t from, struct error *err);
+WAITS int members_replace(struct cloud *cloud, const struct cloud_device *old, uint32_t from, struct error *err);
 /* The drive is in this node now, with all that it holds. */
 WAITS int members_carry_drive(struct control *control, uint16_t device, uint32_t node, const char *path, struct error *err);
 WAITS int members_settings(struct control *control, const Rs__ClusterSettings *settings, struct error *err);
@@ -55,7 +63,7 @@ WAITS int cluster_holds_nothing(struct cloud *cloud, uint16_t device, struct err
 WAITS int members_remove(struct control *control, uint32_t node, struct error *err);
 WAITS int members_remove_drive(struct control *control, uint16_t device, struct error *err);
 
-/* cloud_drives.c: POST /cluster/add-drive {"paths": [...], "weight": N}, at the node that has them: {"drives": [{"id", "path", "why"}]}, once
+/* cloud_drives.c: POST /cluster/add-drive {"paths": [...], "weight": N (default: by size)}, at the node that has them: {"drives": [{"id", "path", "why"}]}, once
  * they serve, or don't; /cluster/remove-drive {"drive": ID}. */
 WAITS int cluster_add_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 WAITS int cluster_remove_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);

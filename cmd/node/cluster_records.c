@@ -9,7 +9,7 @@
 #include "base/hex.h"
 #include "base/record.h"
 #include "base/text.h"
-#include "cmd/node/cloud.h"
+#include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_members.h"
 
 static int record_error(struct error *err, int rc) { return error_set(err, rc, "control store: %s", error_text(rc)); }
@@ -112,7 +112,8 @@ WAITS static int try_add(struct control *control, struct new_member *m, struct a
         device.id = census.device_next + i;
         device.node = m->node.id;
         device.path = (char *)(uintptr_t)m->drives[i];
-        device.weight = m->weight;
+        device.weight = member_drive_weight(m, i);
+        device.size_bytes = m->sizes[i];
         snprintf(key, sizeof key, "cluster/device/%u", device.id);
         rc = put(arena, key, &device.base, &missing[n], &ops[n]);
     }
@@ -128,8 +129,8 @@ int members_add(struct control *control, struct new_member *member, struct error
     struct arena arena;
     int          rc = -E_CONDITION;
 
-    if (member->drive_count > CONTROL_TXN_OPS_MAX - 1)
-        return error_set(err, -E_LIMIT, "more than %d drives at once", CONTROL_TXN_OPS_MAX - 1);
+    if (member->drive_count > MEMBER_DRIVES_MAX)
+        return error_set(err, -E_LIMIT, "more than %d drives at once", MEMBER_DRIVES_MAX);
     arena_init(&arena, MEMBERS_ARENA);
     for (int i = 0; i < MEMBERS_TRIES && rc == -E_CONDITION; i++) {
         arena_reset(&arena);
@@ -139,7 +140,7 @@ int members_add(struct control *control, struct new_member *member, struct error
     return rc == -E_CONDITION ? error_set(err, -E_OVERLOAD, "too many join at once; try again") : rc;
 }
 
-WAITS static int try_replace(struct control *control, const struct cloud_device *old, uint32_t from, struct arena *arena, struct error *err)
+WAITS static int try_replace(struct control *control, const struct cloud_device *old, uint32_t from, uint64_t size, struct arena *arena, struct error *err)
 {
     Rs__ClusterDevice      device = RS__CLUSTER_DEVICE__INIT;
     struct control_compare missing;
@@ -155,7 +156,8 @@ WAITS static int try_replace(struct control *control, const struct cloud_device 
     device.id = census.device_next > from ? census.device_next : from;
     device.node = old->node;
     device.path = (char *)(uintptr_t)old->path;
-    device.weight = (uint32_t)old->weight;
+    device.weight = size && old->size_bytes && old->weight > 0 ? member_weight(old->weight / (double)old->size_bytes, size) : (uint32_t)old->weight;
+    device.size_bytes = size;
     device.slot = cloud_slot(old);
     snprintf(key, sizeof key, "cluster/device/%u", device.id);
     rc = put(arena, key, &device.base, &missing, &ops[0]);
@@ -166,15 +168,18 @@ WAITS static int try_replace(struct control *control, const struct cloud_device 
     return rc == 0 || rc == -E_CONDITION ? rc : record_error(err, rc);
 }
 
-int members_replace(struct control *control, const struct cloud_device *old, uint32_t from, struct error *err)
+int members_replace(struct cloud *cloud, const struct cloud_device *old, uint32_t from, struct error *err)
 {
     struct arena arena;
+    uint64_t     left, size;
     int          rc = -E_CONDITION;
 
+    if (env_space(cloud->env, old->path, &left, &size) != 0)
+        size = 0;
     arena_init(&arena, MEMBERS_ARENA);
     for (int i = 0; i < MEMBERS_TRIES && rc == -E_CONDITION; i++) {
         arena_reset(&arena);
-        rc = try_replace(control, old, from, &arena, err);
+        rc = try_replace(cloud->control, old, from, size, &arena, err);
     }
     arena_done(&arena);
     return rc == -E_CONDITION ? error_set(err, -E_OVERLOAD, "too many change the drives at once; try again") : rc;

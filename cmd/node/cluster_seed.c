@@ -235,12 +235,19 @@ WAITS static int write_settings(struct seeding *s, const char *policies)
     return members_settings(s->control, &settings, s->err);
 }
 
-WAITS static int add_node(struct env *env, struct seeding *s)
+WAITS static int add_node(struct env *env, struct seeding *s, bool carried)
 {
     struct seed      *seed = s->seed;
     struct new_member member = { .node = RS__CLUSTER_NODE__INIT, .drives = seed->drives, .drive_count = seed->drive_count, .weight = seed->weight };
     char              host[TOKEN_ADDRESS_MAX];
+    uint64_t          left, carried_size;
 
+    member.by_size = seed->by_size;
+    for (uint32_t i = 0; i < seed->drive_count && i < MEMBER_DRIVES_MAX; i++)
+        if (env_space(env, seed->drives[i], &left, &member.sizes[i]) != 0)
+            member.sizes[i] = 0;
+    if (carried && env_space(env, seed->data, &left, &carried_size) == 0 && carried_size)
+        member.weight_per_byte = (double)MEMBER_WEIGHT / (double)carried_size;
     member_host(seed->address, host);
     member.node.address = (char *)(uintptr_t)seed->address;
     member.node.host = (char *)(uintptr_t)(seed->host ? seed->host : host);
@@ -275,7 +282,7 @@ WAITS static void fill(struct env *env, struct seeding *s)
         s->rc = s->rc ? store_error(s, s->rc) : 0;
     }
     if (s->rc == 0)
-        s->rc = add_node(env, s);   /* At last: from then on it is a cluster. */
+        s->rc = add_node(env, s, carried > 0);   /* At last: from then on it is a cluster. */
 }
 
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)

@@ -19,6 +19,7 @@ struct seed {
     uint32_t           region, zone, weight;
     const char *const *drives;
     uint32_t           drive_count;
+    bool               by_size;               /* Rather than 'weight'. */
     /* Filled. */
     uint64_t           cluster;
     uint32_t           node;

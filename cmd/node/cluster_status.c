@@ -4,27 +4,14 @@
 
 #include "base/counter.h"
 #include "cmd/node/cloud_private.h"
-
-/* A ring of this cloud, by number: object rings, then index rings. */
-struct named_ring {
-    char               name[96];
-    const struct ring *ring;
-};
+#include "cmd/node/ring_report.h"
 
 static uint32_t list_rings(const struct cloud *cloud, struct named_ring rings[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX])
 {
     uint32_t count = 0;
 
-    for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
-        if (!cloud->object_ring[i])
-            continue;
-        snprintf(rings[count].name, sizeof rings[count].name, "object-%s", cloud->plan->policies[i].name);
-        rings[count++].ring = cloud->object_ring[i];
-    }
-    for (uint32_t i = 0; i < cloud->index_rings; i++) {
-        snprintf(rings[count].name, sizeof rings[count].name, "index-%u", cloud->index_ring[i].replicas);
-        rings[count++].ring = cloud->index_ring[i].ring;
-    }
+    while (cloud_ring_at(cloud, count, &rings[count]))
+        count++;
     return count;
 }
 
@@ -139,6 +126,7 @@ int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
     snprintf(id, sizeof id, "%016" PRIx64, cloud->cluster_id);
     json_t *answer = json_pack("{s:s, s:I, s:o, s:o, s:o, s:o}", "cluster", id, "node", (json_int_t)plan->node_id, "control", control, "nodes",
                                nodes, "devices", devices, "rings", list);
+    rc |= json_object_set_new(answer, "policies", ring_report_policies(cloud));
     if (rc || !answer) {
         json_decref(answer);
         return error_set(err, -ENOMEM, "no memory");

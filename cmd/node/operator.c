@@ -13,6 +13,7 @@
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_join.h"
 #include "cmd/node/ring_calls.h"
+#include "cmd/node/ring_direct.h"
 #include "cmd/node/healing.h"
 #include "base/http/client.h"
 
@@ -30,6 +31,9 @@ static const struct operator_call calls[] = {
     { "GET", "/rings", ring_call_status, false },
     { "POST", "/rings/change", ring_call_change, false },
     { "POST", "/rings/grow", ring_call_grow, false },
+    { "GET", "/rings/files", ring_call_files, false },
+    { "POST", "/rings/overload", ring_call_overload, false },
+    { "POST", "/rings/disperse", ring_call_disperse, false },
     { "POST", "/rings/apply", ring_call_apply, false },
     { "POST", "/rings/discard", ring_call_discard, false },
     { "POST", "/rings/pace", ring_call_pace, false },
@@ -211,7 +215,8 @@ int operator_call(const char *data, const char *method, const char *path, const 
 {
     char socket[SOCKET_PATH_MAX], address[SOCKET_PATH_MAX + 8];
 
-    if (!strcmp(data, "data") && access("data/" SOCKET_NAME, F_OK) != 0 && access(OPERATOR_INSTALLED "/" SOCKET_NAME, F_OK) == 0)
+    /* Also where that can't be entered, or its node is stopped: the error then names the right place. */
+    if (!strcmp(data, "data") && access("data/" SOCKET_NAME, F_OK) != 0 && access(OPERATOR_INSTALLED, F_OK) == 0)
         data = OPERATOR_INSTALLED;
     if (socket_path(socket, data) != 0)
         return error_set(err, -ENAMETOOLONG, "%s: the name is too long for a unix socket", data);

@@ -58,7 +58,7 @@ int healing_replace(struct cloud *cloud, const json_t *request, json_t **ret_ans
     for (uint32_t i = 0; i < plan->device_count; i++)
         next = plan->devices[i].id >= next ? plan->devices[i].id + 1u : next;
     if (rc == 0)
-        rc = members_replace(cloud->control, d, next, err);
+        rc = members_replace(cloud, d, next, err);
     if (rc == 0) {
         log_info("device.replaced", "device=%u path=\"%s\"", d->id, d->path);
         *ret_answer = json_pack("{s:b}", "restart", cloud->device[place] != NULL);

@@ -5,12 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/base64.h"
 #include "cmd/node/cloud_private.h"
 #include "control/steward.h"
 #include "ring/builder.h"
+#include "ring/tolerance.h"
 #include "storage/row/row_move.h"
 
-enum { RINGS_MAX = POLICIES_MAX + CLOUD_INDEX_RINGS_MAX, KEY_MAX = STEWARD_NAME_MAX + 32 };
+enum { RINGS_MAX = POLICIES_MAX + CLOUD_INDEX_RINGS_MAX, KEY_MAX = STEWARD_NAME_MAX + 32, ASK_AGAIN_MS = 200 };
 
 /* --- Rings and what is wanted of them. --- */
 
@@ -110,8 +112,11 @@ static int foresee(const struct cloud *cloud, const struct plan *p, uint64_t *re
     struct ring             *settled = NULL;
     uint8_t                 *data;
     size_t                   size;
-    int                      rc = builder_encode(p->builder, &data, &size, err);
 
+    *ret_moves = 0;
+    if (!p->draft_revision && !p->builder_revision)   /* Without a builder the ring stays as it is. */
+        return 0;
+    int rc = builder_encode(p->builder, &data, &size, err);
     if (rc)
         return rc;
     rc = builder_parse(slice_of(data, size), &trial, err);
@@ -177,6 +182,15 @@ WAITS static json_t *device_json(struct cloud *cloud, const struct plan *p, uint
     return json;
 }
 
+static json_t *overload_json(const struct builder *builder)
+{
+    double overload = builder_options(builder)->overload;
+
+    if (overload == 0 || overload >= BUILDER_OVERLOAD_AUTO)
+        return json_string("auto");
+    return json_real(overload == STEWARD_OVERLOAD_NONE ? 0 : overload);
+}
+
 WAITS static json_t *plan_json(struct cloud *cloud, const struct plan *p)
 {
     uint32_t     end = ring_device_end(p->ring) > builder_device_end(p->builder) ? ring_device_end(p->ring) : builder_device_end(p->builder);
@@ -184,6 +198,7 @@ WAITS static json_t *plan_json(struct cloud *cloud, const struct plan *p)
     json_t      *devices = json_array(), *json;
     json_int_t   seconds = 0;
     uint64_t     later = 0;
+    uint32_t     undispersed;
     struct error why = { 0 };
 
     if (!held)
@@ -196,6 +211,9 @@ WAITS static json_t *plan_json(struct cloud *cloud, const struct plan *p)
     json = json_pack("{s:s, s:I, s:i, s:i, s:I, s:b, s:o}", "name", p->name, "epoch", (json_int_t)ring_epoch(p->ring), "replicas",
                      (int)ring_replicas(p->ring), "partitions", (int)ring_partitions(p->ring), "moving", (json_int_t)ring_moving(p->ring),
                      "draft", p->draft_revision != 0, "devices", devices);
+    json_object_set_new(json, "overload", overload_json(p->builder));
+    if (ring_undispersed(p->ring, &undispersed) == 0)
+        json_object_set_new(json, "undispersed_partitions", json_integer(undispersed));
     if (ring_moving(p->ring))
         json_object_set_new(json, "seconds_left", json_integer(seconds));
     if (foresee(cloud, p, &later, &why) == 0)
@@ -223,12 +241,49 @@ WAITS int ring_call_status(struct cloud *cloud, const json_t *request, json_t **
     return *ret_answer ? 0 : -ENOMEM;
 }
 
+static json_t *file_json(const struct named_ring *named)
+{
+    uint8_t *data;
+    size_t   size;
+
+    if (ring_encode(named->ring, &data, &size, NULL) != 0)
+        return NULL;
+    char   *text = malloc(2 * size);
+    json_t *json = NULL;
+    if (text) {
+        base64url_encode(text, data, size);
+        json = json_pack("{s:s, s:i, s:s}", "name", named->name, "losses", (int)named->losses, "file", text);
+    }
+    free(text);
+    free(data);
+    return json;
+}
+
+WAITS int ring_call_files(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    const char       *only = json_string_value(json_object_get(request, "ring"));
+    json_t           *rings = json_array();
+    struct named_ring named;
+    int               rc = 0;
+
+    for (uint32_t i = 0; rc == 0 && cloud_ring_at(cloud, i, &named); i++)
+        if ((!only || strcmp(only, named.name) == 0) && json_array_append_new(rings, file_json(&named)) != 0)
+            rc = error_set(err, -ENOMEM, "no memory");
+    if (rc == 0 && json_array_size(rings) == 0)
+        rc = error_set(err, -ENOENT, "there is no ring '%.64s'", only ? only : "");
+    if (rc == 0)
+        *ret_answer = json_pack("{s:O}", "rings", rings);
+    json_decref(rings);
+    return rc;
+}
+
 /* --- Changing. --- */
 
 struct change {
     enum { CHANGE_ADD, CHANGE_REMOVE, CHANGE_WEIGHT } action;
     const json_t *weight;
     uint16_t      id[CLOUD_DEVICES_MAX];
+    bool          lost[CLOUD_DEVICES_MAX];   /* For CHANGE_REMOVE: it can't be drained. */
     uint32_t      count;
 };
 
@@ -276,23 +331,50 @@ static int add_one(struct cloud *cloud, struct builder *builder, const struct ch
     return builder_add(builder, &device, NULL, err);
 }
 
+/* Does its node answer, but has yet to open the drive or to say why it can't? */
+static bool is_opening(const struct cloud *cloud, const struct cloud_device *d)
+{
+    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
+        if (cloud->plan->nodes[i].id == d->node)
+            return cloud->view[i].up && !cloud->view[i].ready && !cloud->out[d - cloud->plan->devices][0];
+    return false;
+}
+
+/* Silence counts only once this process has had time to hear from everybody. */
+WAITS static bool is_lost(struct cloud *cloud, uint16_t id)
+{
+    const struct cloud_device *d = cloud_find_device(cloud, id);
+
+    while (!cloud->directory.device_up(cloud->directory.ctx, id)) {
+        if (!d || d->left || d->node == cloud->plan->node_id)
+            return true;
+        if (cloud_heard_all(cloud))
+            return !is_opening(cloud, d);
+        if (task_sleep(ASK_AGAIN_MS * NS_PER_MS) != 0)
+            break;
+    }
+    return false;
+}
+
 /* A device in service is emptied and stays known: disks may have journals there, which are found by the ring. */
-static int remove_one(struct cloud *cloud, struct builder *builder, uint16_t id, struct error *err)
+static int remove_one(struct builder *builder, uint16_t id, bool lost, struct error *err)
 {
     const struct ring_device *there = builder_device(builder, id);
 
-    if (!there || !cloud->directory.device_up(cloud->directory.ctx, id))
+    if (!there || lost)
         return builder_remove(builder, id, err);
     if (there->weight == 0)
         return error_set(err, -EEXIST, "device %u is to be empty already; it is struck off when it is not in service any more", id);
     return builder_set_weight(builder, id, 0, err);
 }
 
-static int change_one(struct cloud *cloud, struct builder *builder, const struct change *c, uint16_t id, struct error *err)
+static int change_one(struct cloud *cloud, struct builder *builder, const struct change *c, uint32_t i, struct error *err)
 {
+    uint16_t id = c->id[i];
+
     switch (c->action) {
     case CHANGE_ADD: return add_one(cloud, builder, c, id, err);
-    case CHANGE_REMOVE: return remove_one(cloud, builder, id, err);
+    case CHANGE_REMOVE: return remove_one(builder, id, c->lost[i], err);
     case CHANGE_WEIGHT: break;
     }
     return builder_set_weight(builder, id, json_number_value(c->weight), err);
@@ -302,7 +384,7 @@ static int change_one(struct cloud *cloud, struct builder *builder, const struct
 static int change_plan(struct cloud *cloud, struct plan *p, const struct change *c, struct error *err)
 {
     for (uint32_t i = 0; i < c->count; i++) {
-        int rc = change_one(cloud, p->builder, c, c->id[i], err);
+        int rc = change_one(cloud, p->builder, c, i, err);
         if (rc && rc != -ENOENT && rc != -EEXIST)
             return rc;
         p->changed = p->changed || rc == 0;
@@ -336,6 +418,7 @@ WAITS static int save_together(struct cloud *cloud, const struct plan *plan, uin
             ops[count++] = (struct control_op) { .kind = CONTROL_DELETE, .key = draft_key };
         if (what == SAVE_DISCARD)
             continue;
+        steward_default_overload(p->builder);
         rc = builder_encode(p->builder, &data[i], &size, err);
         ops[count++] = (struct control_op) { .kind = CONTROL_PUT, .key = what == SAVE_DRAFT ? draft_key : builder_key, .value = slice_of(data[i], size) };
     }
@@ -370,6 +453,8 @@ WAITS int ring_call_change(struct cloud *cloud, const json_t *request, json_t **
     int            rc = c ? change_read(cloud, request, c, err) : -ENOMEM;
 
     (void)ret_answer;
+    for (uint32_t i = 0; rc == 0 && i < c->count; i++)
+        c->lost[i] = c->action == CHANGE_REMOVE && is_lost(cloud, c->id[i]);
     if (rc == 0)
         rc = plans_read(cloud, request, &plans, err);
     for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
@@ -404,6 +489,26 @@ WAITS int ring_call_grow(struct cloud *cloud, const json_t *request, json_t **re
                           : builder_set_part_power(p->builder, (uint8_t)power, err);
     }
     rc = rc ? rc : save(cloud, plans, SAVE_DRAFT, err);
+    plans_free(plans);
+    return rc;
+}
+
+WAITS int ring_call_overload(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    const json_t *overload = json_object_get(request, "overload");
+    struct plans *plans = NULL;
+
+    (void)ret_answer;
+    if (!json_is_number(overload))
+        return error_set(err, -E_SYNTAX, "'overload' is a number");
+    double value = json_number_value(overload) == 0 ? STEWARD_OVERLOAD_NONE : json_number_value(overload);
+    int    rc = plans_read(cloud, request, &plans, err);
+    for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
+        plans->at[i].changed = true;
+        rc = builder_set_overload(plans->at[i].builder, value, err);
+    }
+    if (rc == 0)
+        rc = save(cloud, plans, SAVE_DRAFT, err);
     plans_free(plans);
     return rc;
 }

@@ -13,10 +13,14 @@ struct cloud;
 
 /* GET /rings */
 WAITS int ring_call_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* GET /rings/files: each ring's name, the losses that a partition survives, and its file in base64url. */
+WAITS int ring_call_files(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 /* POST /rings/change: action ("add", "remove", "set-weight"); devices (ids), or node: all of that node; weight. */
 WAITS int ring_call_change(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 /* POST /rings/grow: part_power. -E_LIMIT: such a ring would not fit the control store; -E_CONFLICT: not every node could follow. */
 WAITS int ring_call_grow(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* POST /rings/overload: overload. */
+WAITS int ring_call_overload(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 /* POST /rings/apply. Answers what moves first. */
 WAITS int ring_call_apply(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 /* POST /rings/discard: forgets changes that were not applied. */

@@ -1,0 +1,78 @@
+/* cmd/cluster_policies.c - storage policies on the command line. */
+#include "cmd/cluster_policies.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum {
+    TOLERANCE_TEXT_MAX = 96,
+    UNUSABLE_NOTE_PERCENT = 5 /* Below that, it is mostly the rounding of partitions. */
+};
+
+static json_int_t number_of(const json_t *object, const char *name)
+{
+    return json_integer_value(json_object_get(object, name));
+}
+
+/* "2 drives or 1 host" */
+static const char *tolerance_text(char out[TOLERANCE_TEXT_MAX], const json_t *tolerance)
+{
+    static const char *const kinds[] = {"drives", "hosts", "zones", "regions"};
+    int length = 0;
+
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        int count = (int)number_of(tolerance, kinds[i]);
+
+        if (count > 0)
+            length += snprintf(out + length, (size_t)(TOLERANCE_TEXT_MAX - length), "%s%d %.*s",
+                               length ? " or " : "", count, (int)strlen(kinds[i]) - (count == 1), kinds[i]);
+    }
+    return length ? out : "no loss";
+}
+
+static void print_policy(const json_t *policy)
+{
+    const json_t *capacity = json_object_get(policy, "capacity");
+    const json_t *whole = json_object_get(policy, "tolerates"),
+                 *now = json_object_get(policy, "tolerates_now");
+    char data[16] = "unknown", unusable[16] = "unknown", text[TOLERANCE_TEXT_MAX];
+
+    if (json_is_object(capacity)) {
+        cluster_size_text(data, number_of(capacity, "data_bytes"));
+        cluster_size_text(unusable, number_of(capacity, "unusable_raw_bytes"));
+    }
+    printf("%-19s %-11s %-13s %s", json_string_value(json_object_get(policy, "name")), data, unusable,
+           tolerance_text(text, whole));
+    if (number_of(policy, "unavailable_partitions"))
+        printf("; now: SOME DATA IS UNAVAILABLE");
+    else if (!json_equal(whole, now))
+        printf("; now: %s", tolerance_text(text, now));
+    putchar('\n');
+}
+
+static void print_warnings(const json_t *policy)
+{
+    const char *name = json_string_value(json_object_get(policy, "name"));
+    const json_t *capacity = json_object_get(policy, "capacity");
+    json_int_t raw = number_of(capacity, "raw_bytes"), unusable = number_of(capacity, "unusable_raw_bytes");
+
+    if (number_of(policy, "undispersed_partitions"))
+        printf("WARNING: %s: %lld partitions have more replicas in one failure domain than necessary; "
+               "fix: ringstack ring disperse\n",
+               name, number_of(policy, "undispersed_partitions"));
+    if (raw > 0 && unusable >= raw / 100 * UNUSABLE_NOTE_PERCENT)
+        printf("note: %s: %.0f%% of the raw capacity is unusable, because drive %lld fills first; "
+               "even out the failure domains, and weight drives by size\n",
+               name, 100.0 * (double)unusable / (double)raw, number_of(capacity, "first_full_device"));
+}
+
+void cluster_print_policies(const json_t *policies)
+{
+    if (json_array_size(policies) == 0)
+        return;
+    printf("\nPOLICY              CAPACITY    UNUSABLE RAW  TOLERATES\n");
+    for (size_t i = 0; i < json_array_size(policies); i++)
+        print_policy(json_array_get(policies, i));
+    for (size_t i = 0; i < json_array_size(policies); i++)
+        print_warnings(json_array_get(policies, i));
+}

@@ -1,0 +1,13 @@
+/* cmd/cluster_policies.h - storage policies on the command line. */
+#ifndef CMD_CLUSTER_POLICIES_H
+#define CMD_CLUSTER_POLICIES_H
+
+#include <jansson.h>
+
+/* Prints the member "policies" of the cluster's status, with its warnings. Accepts NULL. */
+void cluster_print_policies(const json_t *policies);
+
+/* "12.3 GiB" */
+const char *cluster_size_text(char out[16], json_int_t bytes);
+
+#endif

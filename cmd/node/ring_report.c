@@ -1,0 +1,105 @@
+/* cmd/node/ring_report.c - what each storage policy of a live cluster survives and can hold. */
+#include "cmd/node/ring_report.h"
+
+#include "cmd/node/cloud_private.h"
+
+static bool drive_up(void *ctx, uint16_t id)
+{
+    const struct cloud *cloud = ctx;
+
+    return cloud->directory.device_up && cloud->directory.device_up(cloud->directory.ctx, id);
+}
+
+static uint64_t drive_size(void *ctx, uint16_t id)
+{
+    const struct cloud *cloud = ctx;
+    const struct cloud_device *device = cloud_find_device(cloud, id);
+
+    if (!device)
+        return 0;
+    ptrdiff_t place = device - cloud->plan->devices;
+    uint64_t size = cloud->device[place] ? cloud->device[place]->total_bytes : cloud->room[place].total_bytes;
+    return size ? size : device->size_bytes;
+}
+
+struct ring_drives cloud_ring_drives(const struct cloud *cloud)
+{
+    return (struct ring_drives){.ctx = (void *)cloud, .up = drive_up, .size_bytes = drive_size};
+}
+
+/* Its objects' metadata is on one index ring; accounts and virtual disks may be on another. */
+static unsigned index_rings_of(const struct cloud *cloud, const struct policy *policy,
+                               const struct ring *ret[2])
+{
+    ret[0] = cloud_index_ring((void *)cloud, policy_row_replicas(policy));
+    ret[1] = cloud_index_ring((void *)cloud, cloud_root_replicas(cloud->plan));
+    return ret[0] == ret[1] ? 1 : 2;
+}
+
+struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct policy *policy,
+                                       const struct ring_drives *drives)
+{
+    struct ring_tolerance all =
+        ring_tolerance(cloud->object_ring[policy->index], policy_losses(policy), drives);
+    const struct ring *index[2];
+    unsigned count = index_rings_of(cloud, policy, index);
+
+    for (unsigned i = 0; i < count; i++)
+        all = ring_tolerance_both(all, ring_tolerance(index[i], ring_replicas(index[i]) / 2, drives));
+    return all;
+}
+
+static json_int_t undispersed(const struct cloud *cloud, const struct policy *policy)
+{
+    const struct ring *rings[3] = {cloud->object_ring[policy->index]};
+    unsigned count = 1 + index_rings_of(cloud, policy, rings + 1);
+    json_int_t sum = 0;
+
+    for (unsigned i = 0; i < count; i++) {
+        uint32_t partitions;
+
+        if (ring_undispersed(rings[i], &partitions) == 0)
+            sum += partitions;
+    }
+    return sum;
+}
+
+static json_t *tolerance_json(struct ring_tolerance t)
+{
+    return json_pack("{s:i, s:i, s:i, s:i}", "drives", (int)t.domains[RING_DRIVE], "hosts",
+                     (int)t.domains[RING_HOST], "zones", (int)t.domains[RING_ZONE], "regions",
+                     (int)t.domains[RING_REGION]);
+}
+
+static json_t *capacity_json(const struct ring *ring, const struct policy *policy,
+                             const struct ring_drives *drives)
+{
+    struct ring_capacity capacity;
+
+    if (ring_capacity(ring, drives, &capacity) != 0 || capacity.unknown)
+        return json_null();
+    uint64_t data_bytes = capacity.usable_bytes / policy_fragments(policy) * policy->k;
+    return json_pack("{s:I, s:I, s:I, s:i}", "raw_bytes", (json_int_t)capacity.total_bytes,
+                     "unusable_raw_bytes", (json_int_t)capacity.unusable_bytes, "data_bytes",
+                     (json_int_t)data_bytes, "first_full_device", (int)capacity.first_full);
+}
+
+json_t *ring_report_policies(const struct cloud *cloud)
+{
+    struct ring_drives drives = cloud_ring_drives(cloud);
+    json_t *list = json_array();
+
+    for (uint32_t i = 0; cloud->operable && i < cloud->plan->policy_count; i++) {
+        const struct policy *policy = &cloud->plan->policies[i];
+        struct ring_tolerance now = policy_tolerance(cloud, policy, &drives);
+
+        json_array_append_new(
+            list,
+            json_pack("{s:s, s:b, s:o, s:o, s:I, s:I, s:o}", "name", policy->name, "default",
+                      policy->is_default, "tolerates", tolerance_json(policy_tolerance(cloud, policy, NULL)),
+                      "tolerates_now", tolerance_json(now), "unavailable_partitions",
+                      (json_int_t)now.unavailable, "undispersed_partitions", undispersed(cloud, policy),
+                      "capacity", capacity_json(cloud->object_ring[policy->index], policy, &drives)));
+    }
+    return list;
+}

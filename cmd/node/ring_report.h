@@ -1,0 +1,22 @@
+/* cmd/node/ring_report.h - what each storage policy of a live cluster survives and can hold, as this process sees it. */
+#ifndef CMD_RING_REPORT_H
+#define CMD_RING_REPORT_H
+
+#include <jansson.h>
+
+#include "ring/tolerance.h"
+
+struct cloud;
+struct policy;
+
+/* The state and size of every drive. Borrows 'cloud'. */
+struct ring_drives cloud_ring_drives(const struct cloud *cloud);
+
+/* Over all the rings that the policy's data needs, which must be loaded. 'drives' NULL: with all drives up. */
+struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct policy *policy,
+                                       const struct ring_drives *drives);
+
+/* The member "policies" of the cluster's status. */
+json_t *ring_report_policies(const struct cloud *cloud);
+
+#endif
