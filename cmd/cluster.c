@@ -9,6 +9,7 @@
 #include "cmd/node/cluster.h"
 #include "cmd/cluster_form.h"
 #include "cmd/cluster_policies.h"
+#include "cmd/cluster_rebuild.h"
 #include "cmd/commands.h"
 #include "cmd/node/operator.h"
 
@@ -95,6 +96,8 @@ static void print_status(const json_t *status)
                text_of(ring, "name"), number_of(ring, "epoch"), number_of(ring, "replicas"), number_of(ring, "partitions"), number_of(ring, "devices"),
                number_of(ring, "moving"));
     cluster_print_policies(json_object_get(status, "policies"));
+    putchar('\n');
+    cluster_print_rebuild(json_object_get(status, "rebuild"));
 }
 
 static int run_status(int argc, char **argv)
@@ -164,6 +167,8 @@ static const struct {
     { "add-drive", "add drives to this node", cluster_run_add_drive },
     { "remove-drive", "remove a drained drive", cluster_run_remove_drive },
     { "status", "show nodes, drives, rings and the control store", run_status },
+    { "maintenance", "suspend the automatic rebuild during planned downtime", cluster_run_maintenance },
+    { "auto-rebuild", "set when drives that stay down are rebuilt", cluster_run_auto_rebuild },
     { "backup", "back up the control store", cluster_run_backup },
     { "restore", "restore the control store from a backup", cluster_run_restore },
 };

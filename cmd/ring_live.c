@@ -57,6 +57,8 @@ static void print_device(const json_t *d)
 
     if (json_is_null(wanted))
         snprintf(text, sizeof text, "gone");
+    else if (json_is_true(json_object_get(d, "out")))
+        snprintf(text, sizeof text, "out");
     else if (json_number_value(wanted ? wanted : json_object_get(d, "weight")) == 0)
         snprintf(text, sizeof text, "%s", number_of(d, "partitions") ? "empties" : "empty");
     else if (wanted)

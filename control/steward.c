@@ -8,6 +8,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "base/record.h"
 #include "base/text.h"
 #include "proto/control.pb-c.h"
 #include "ring/builder.h"
@@ -22,7 +23,7 @@ enum { KEY_MAX = STEWARD_NAME_MAX + 32, KEEP_MS = 4000, ARENA_BYTES = 32 * 1024 
 /* A ring with which nothing is to be done before it or its builder changes. */
 struct idle {
     char     ring[STEWARD_NAME_MAX + 1];
-    uint64_t ring_revision, builder_revision;
+    uint64_t ring_revision, builder_revision, outage_revision;
 };
 
 struct steward {
@@ -83,6 +84,56 @@ WAITS int ring_progress_get(struct control *control, const char *ring, uint16_t 
     return rc;
 }
 
+/* --- Devices that are marked out. --- */
+
+static struct slice outage_key(char key[KEY_MAX], const char *ring)
+{
+    return slice_of(key, (size_t)snprintf(key, KEY_MAX, "ring-out/%.*s", STEWARD_NAME_MAX, ring));
+}
+
+WAITS int ring_outage_get(struct control *control, const char *ring, struct arena *arena, const Rs__RingOutage **ret_outage, uint64_t *ret_revision)
+{
+    static const Rs__RingOutage none = RS__RING_OUTAGE__INIT;
+    struct control_entry        entry;
+    char                        key[KEY_MAX];
+    int                         rc = control_get(control, outage_key(key, ring), arena, &entry);
+
+    if (rc && rc != -ENOENT)
+        return rc;
+    *ret_outage = rc ? &none : record_unpack(arena, &rs__ring_outage__descriptor, entry.value);
+    *ret_revision = rc ? 0 : entry.mod_revision;
+    return *ret_outage ? 0 : -E_CORRUPT;
+}
+
+WAITS int ring_outage_put(struct control *control, const char *ring, const Rs__RingOutage *outage, uint64_t revision)
+{
+    char                   key[KEY_MAX];
+    struct control_compare same = { .kind = CONTROL_IF_MOD_REVISION, .key = outage_key(key, ring), .revision = revision };
+    struct control_op      op = { .kind = CONTROL_DELETE, .key = same.key };
+    struct arena           arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    if (outage->n_out || outage->n_held_back)
+        op = (struct control_op) { .kind = CONTROL_PUT, .key = same.key, .value = record_pack(&arena, &outage->base) };
+    int rc = op.kind == CONTROL_PUT && !op.value.data ? -ENOMEM : control_txn(control, &same, 1, &op, 1, NULL, NULL);
+    arena_done(&arena);
+    return rc;
+}
+
+bool ring_outage_has(const Rs__RingOutage *outage, uint16_t device)
+{
+    for (size_t i = 0; i < outage->n_out; i++)
+        if (outage->out[i] == device)
+            return true;
+    return false;
+}
+
+void ring_outage_vacate(const Rs__RingOutage *outage, struct builder *builder)
+{
+    for (size_t i = 0; i < outage->n_out; i++)
+        builder_vacate(builder, (uint16_t)outage->out[i]);
+}
+
 /* --- One ring. --- */
 
 void steward_default_overload(struct builder *builder)
@@ -97,6 +148,8 @@ struct work {
     struct control_entry ring_entry, builder_entry;   /* builder_entry.mod_revision 0: there is none. */
     struct ring         *ring;
     struct builder      *builder;                     /* NULL then. */
+    const Rs__RingOutage *outage;
+    uint64_t             outage_revision;
 };
 
 /* Replaces the ring, if all that was judged by is as it was and this process still leads. */
@@ -151,7 +204,7 @@ static bool has_voice(const struct work *w, uint16_t id)
     const struct steward_options *o = &w->s->o;
     const struct ring_device     *wanted = w->builder ? builder_device(w->builder, id) : NULL;
 
-    return !w->builder || (wanted && (wanted->weight > 0 || !o->device_up || o->device_up(o->ctx, id)));
+    return !w->builder || (wanted && ((wanted->weight > 0 && !ring_outage_has(w->outage, id)) || !o->device_up || o->device_up(o->ctx, id)));
 }
 
 /* The weight of the next round: a step nearer to what is wanted. What a lost device held can't wait. */
@@ -165,6 +218,23 @@ static double weight_next(const struct work *w, const struct ring_device *wanted
     return wanted->weight > now ? now + step : now - step;
 }
 
+/* Are all devices back whose replicas this round rebuilds? They need only catch up, which is much less work. */
+static bool is_needless(const struct work *w, const uint8_t *member)
+{
+    bool returned = false;
+
+    for (uint32_t id = 0; w->builder && id < ring_device_end(w->ring); id++) {
+        const struct ring_device *wanted = builder_device(w->builder, (uint16_t)id);
+
+        if (!(member[id] & HOLDS) || ring_device(w->ring, (uint16_t)id)->weight > 0)
+            continue;
+        if (!wanted || wanted->weight == 0 || ring_outage_has(w->outage, (uint16_t)id))
+            return false;
+        returned = true;
+    }
+    return returned;
+}
+
 /* Is every device that joins whole? '*ret_unwanted': one of them has no place in the builder any more. */
 WAITS static int judge_joint(struct work *w, bool *ret_whole, bool *ret_unwanted)
 {
@@ -174,7 +244,7 @@ WAITS static int judge_joint(struct work *w, bool *ret_whole, bool *ret_unwanted
     int      rc = member ? 0 : -ENOMEM;
 
     *ret_whole = true;
-    *ret_unwanted = false;
+    *ret_unwanted = member && is_needless(w, member);
     for (uint32_t id = 0; rc == 0 && id < end; id++) {
         struct ring_progress      progress = { 0 };
         const struct ring_device *wanted = w->builder ? builder_device(w->builder, (uint16_t)id) : NULL;
@@ -249,6 +319,7 @@ static int plan_round(struct work *w, struct builder_moves *ret_moves, struct ri
             builder_set_weight(w->builder, id, weight_next(w, builder_device(w->builder, id)), NULL);
         }
     rc = builder_follow(w->builder, w->ring, err);
+    ring_outage_vacate(w->outage, w->builder);
     rc = rc ? rc : builder_rebalance(w->builder, &how, ret_moves, err);
     rc = rc ? rc : ring_make(w->builder, ring_epoch(w->ring) + 1, w->ring, ret_next, err);
     for (uint16_t id = 0; id < end; id++)
@@ -267,13 +338,15 @@ WAITS static int begin_joint(struct work *w, struct error *err)
     bool                 nothing;
     int                  rc;
 
-    if (!w->builder || (idle->ring_revision == w->ring_entry.mod_revision && idle->builder_revision == w->builder_entry.mod_revision))
+    if (!w->builder || (idle->ring_revision == w->ring_entry.mod_revision && idle->builder_revision == w->builder_entry.mod_revision &&
+                        idle->outage_revision == w->outage_revision))
         return 0;
     rc = plan_round(w, &moves, &next, err);
     nothing = rc == 0 && ring_moving(next) == 0 && ring_partitions(next) == ring_partitions(w->ring) && devices_equal(w->ring, next);
     /* Partitions that rest are looked at again; what can't be done waits until the operator wants something else. */
     if ((nothing && moves.resting == 0) || rc == -E_UNAVAILABLE || rc == -EINVAL) {
-        *idle = (struct idle) { .ring_revision = w->ring_entry.mod_revision, .builder_revision = w->builder_entry.mod_revision };
+        *idle = (struct idle) { .ring_revision = w->ring_entry.mod_revision, .builder_revision = w->builder_entry.mod_revision,
+                                .outage_revision = w->outage_revision };
         snprintf(idle->ring, sizeof idle->ring, "%s", w->name);
     }
     if (rc == 0 && !nothing) {
@@ -371,6 +444,8 @@ WAITS static void tend(struct steward *s, const struct control_entry *entry, boo
         else if (rc == -ENOENT)
             rc = 0;
     }
+    if (rc == 0)
+        rc = ring_outage_get(s->o.control, name, arena, &w.outage, &w.outage_revision);
     if (rc == 0)
         rc = advance(&w, paused, &err);
     if (rc && rc != -E_CONDITION && rc != -ECANCELED)

@@ -2,6 +2,7 @@
  *
  *   ring/NAME                    the ring that everybody follows
  *   ring-builder/NAME            the builder an operator wants it to be like; none: it stays as it is
+ *   ring-out/NAME                devices that stayed down: they get no partitions, whatever the builder says
  *   ring-progress/NAME/DEVICE    written by the devices that take partitions over, or by all
  *   ring-steward/paused          "1": no round is begun and nothing is copied
  *   ring-steward/limit           bytes a second that may be copied to one device, as a decimal number; none: the default
@@ -22,6 +23,7 @@
 #define CONTROL_STEWARD_H
 
 #include "control/store.h"
+#include "proto/control.pb-c.h"
 
 enum {
     STEWARD_LEASE_S = 15,
@@ -72,5 +74,13 @@ struct ring_progress {
 WAITS int ring_progress_put(struct control *control, const char *ring, uint16_t device, const struct ring_progress *progress);
 /* -ENOENT: it never said anything. */
 WAITS int ring_progress_get(struct control *control, const char *ring, uint16_t device, struct ring_progress *ret_progress);
+
+/* The record is in the arena. Where there is none, it is empty and its revision is 0. */
+WAITS int ring_outage_get(struct control *control, const char *ring, struct arena *arena, const Rs__RingOutage **ret_outage, uint64_t *ret_revision);
+/* -E_CONDITION: its revision is another by now. */
+WAITS int ring_outage_put(struct control *control, const char *ring, const Rs__RingOutage *outage, uint64_t revision);
+bool      ring_outage_has(const Rs__RingOutage *outage, uint16_t device);   /* Is it out? */
+/* After builder_follow(): the next rebalance places anew all that those devices hold. */
+void      ring_outage_vacate(const Rs__RingOutage *outage, struct builder *builder);
 
 #endif

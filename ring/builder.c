@@ -266,15 +266,23 @@ int builder_set_weight(struct builder *b, uint16_t id, double weight, struct err
     return 0;
 }
 
+void builder_vacate(struct builder *b, uint16_t id)
+{
+    if (!builder_device(b, id))
+        return;
+    b->devices[id].weight = 0;
+    for (size_t i = 0; i < (size_t)b->partitions * b->replicas; i++)
+        if (b->slots[i] == id)
+            b->slots[i] = RING_NONE;
+}
+
 int builder_remove(struct builder *b, uint16_t id, struct error *err)
 {
     if (!builder_device(b, id))
         return no_device(id, err);
+    builder_vacate(b, id);
     forget_device(&b->devices[id]);
     b->device_count--;
-    for (size_t i = 0; i < (size_t)b->partitions * b->replicas; i++)
-        if (b->slots[i] == id)
-            b->slots[i] = RING_NONE;
     return 0;
 }
 

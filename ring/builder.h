@@ -51,6 +51,9 @@ int builder_set_weight(struct builder *builder, uint16_t id, double weight, stru
  * of them, whatever min_part_hours says. Fails with -ENOENT. */
 int builder_remove(struct builder *builder, uint16_t id, struct error *err);
 
+/* The same for its replicas, but the device stays known, with weight 0. Does nothing if there is none. */
+void builder_vacate(struct builder *builder, uint16_t id);
+
 /* Any number for the fields that may change after creation; -EINVAL if out of bounds. */
 int builder_set_replicas(struct builder *builder, double replicas, struct error *err);
 int builder_set_overload(struct builder *builder, double overload, struct error *err);

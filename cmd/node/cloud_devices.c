@@ -342,6 +342,7 @@ WAITS bool cloud_device_ask(struct cloud *cloud, const struct cloud_device *d)
             up = status->state == DEVICE_IN_SERVICE;
             cloud->room[d - cloud->plan->devices].free_bytes = status->free_bytes;
             cloud->room[d - cloud->plan->devices].total_bytes = status->total_bytes;
+            cloud->room[d - cloud->plan->devices].blob_bytes = status->live_bytes;
         }
     }
     rpc_message_unref(reply);

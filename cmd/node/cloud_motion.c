@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "cmd/node/cloud_private.h"
+#include "cmd/node/rebuild.h"
 #include "control/steward.h"
 #include "storage/row/row_move.h"
 
@@ -177,6 +178,15 @@ WAITS static void judge_task(void *arg)
     wait_group_done(&cloud->motion);
 }
 
+static int spawn(struct cloud *cloud, const char *name, void (*task)(void *cloud))
+{
+    wait_group_add(&cloud->motion, 1);
+    int rc = env_spawn(cloud->env, name, task, cloud);
+    if (rc)
+        wait_group_done(&cloud->motion);
+    return rc;
+}
+
 int cloud_motion_start(struct cloud *cloud, struct error *err)
 {
     struct steward_options options = { .env = cloud->env, .control = cloud->control, .ctx = cloud, .moves = moves, .all_judge = all_judge,
@@ -192,12 +202,10 @@ int cloud_motion_start(struct cloud *cloud, struct error *err)
             rc = cloud_motion_add(cloud, i);
     if (rc == 0)
         rc = steward_start(&options, &cloud->steward);
-    if (rc == 0) {
-        wait_group_add(&cloud->motion, 1);
-        rc = env_spawn(cloud->env, "rings.judge", judge_task, cloud);
-        if (rc)
-            wait_group_done(&cloud->motion);
-    }
+    if (rc == 0)
+        rc = spawn(cloud, "rings.judge", judge_task);
+    if (rc == 0)
+        rc = spawn(cloud, "rings.rebuild", rebuild_task);
     return rc ? error_set(err, rc, "moving rings: %s", error_text(rc)) : 0;
 }
 
@@ -206,6 +214,8 @@ WAITS void cloud_motion_stop(struct cloud *cloud)
     cloud->motion_ends = true;
     if (cloud->judge)
         task_cancel(cloud->judge);
+    if (cloud->rebuilder)
+        task_cancel(cloud->rebuilder);
     wait_group_wait_shielded(&cloud->motion);
     cloud->steward = steward_stop(cloud->steward);
     for (uint32_t i = 0; i < cloud->plan->device_count; i++)

@@ -59,7 +59,7 @@ struct cloud {
     struct device          *device[CLOUD_DEVICES_MAX];   /* By place in the plan; NULL: elsewhere, or not opened. */
     bool                    up[65536];                   /* By device id: in service as far as known here. */
     struct {
-        uint64_t free_bytes, total_bytes;
+        uint64_t free_bytes, total_bytes, blob_bytes;
     }                       room[CLOUD_DEVICES_MAX];     /* Of devices elsewhere, by place in the plan. */
     char                    out[CLOUD_DEVICES_MAX][ERROR_TEXT_MAX];   /* Why a device is not in service; "": it is, or nobody said. */
     struct node_view        view[CLOUD_NODES_MAX];       /* By place in the plan. */
@@ -76,6 +76,7 @@ struct cloud {
     struct row_mover      *mover[CLOUD_DEVICES_MAX];      /* By place in the plan. */
     struct steward        *steward;
     struct task           *judge;                         /* Looks whether blobs have followed; cloud_motion.c. */
+    struct task           *rebuilder;                     /* rebuild.h */
     struct wait_group      motion;
     bool                   motion_ends;
     int64_t                operable_since;                /* By env_now(). */

@@ -34,8 +34,9 @@ struct node_view {
     char     version[NODE_VERSION_MAX];
     uint32_t features;               /* Bits, enum node_feature; of its last answer. */
 };
-enum node_feature { NODE_PIECES = 1 /* storage/row/row_pieces.h */, NODE_RINGS_GROW = 2 /* Their part power. */ };
-enum { NODE_FEATURES = NODE_PIECES | NODE_RINGS_GROW };
+enum node_feature { NODE_PIECES = 1 /* storage/row/row_pieces.h */, NODE_RINGS_GROW = 2 /* Their part power. */,
+                    NODE_MARKS_OUT = 32 /* rebuild.h */ };
+enum { NODE_FEATURES = NODE_PIECES | NODE_RINGS_GROW | NODE_MARKS_OUT };
 /* Does every node of the plan have the feature? One that has not answered since this process began may not. */
 bool cluster_all_have(const struct cloud *cloud, enum node_feature feature);
 
@@ -45,6 +46,7 @@ void cluster_nodes_init(struct cloud *cloud, struct rpc *rpc);
 WAITS bool cluster_ask_node(struct cloud *cloud, uint32_t place);
 struct cloud_plan;
 bool cluster_left(const struct cloud_plan *plan, uint32_t node);   /* Was it removed, while this process ran? */
+bool cluster_is_member(const struct cloud_plan *plan, uint32_t node);
 /* The same of this node itself. */
 struct node_view cluster_own_view(const struct cloud *cloud);
 void cluster_metrics(const struct cloud *cloud, struct text *text);

@@ -80,6 +80,14 @@ bool cluster_left(const struct cloud_plan *plan, uint32_t node)
     return false;
 }
 
+bool cluster_is_member(const struct cloud_plan *plan, uint32_t node)
+{
+    for (uint32_t i = 0; i < plan->node_count; i++)
+        if (plan->nodes[i].id == node)
+            return !cluster_left(plan, node);
+    return false;
+}
+
 static const Rs__ClusterNode *record_of(const struct cloud_plan *plan, uint32_t node)
 {
     for (uint32_t i = 0; i < plan->node_count; i++)

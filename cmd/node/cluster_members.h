@@ -62,6 +62,8 @@ WAITS int cluster_check_unused(struct cloud *cloud, uint32_t node, uint16_t devi
 WAITS int cluster_holds_nothing(struct cloud *cloud, uint16_t device, struct error *err);
 WAITS int members_remove(struct control *control, uint32_t node, struct error *err);
 WAITS int members_remove_drive(struct control *control, uint16_t device, struct error *err);
+/* Was it removed, by itself or with its node? The plan can't tell that from a drive that it has yet to hear of. */
+WAITS int members_drive_left(struct control *control, uint16_t device, bool *ret_left, struct error *err);
 
 /* cloud_drives.c: POST /cluster/add-drive {"paths": [...], "weight": N (default: by size)}, at the node that has them: {"drives": [{"id", "path", "why"}]}, once
  * they serve, or don't; /cluster/remove-drive {"drive": ID}. */

@@ -271,6 +271,21 @@ int members_carry_drive(struct control *control, uint16_t device, uint32_t node,
     return rc ? record_error(err, rc) : 0;
 }
 
+int members_drive_left(struct control *control, uint16_t device, bool *ret_left, struct error *err)
+{
+    struct control_entry entry;
+    struct arena         arena;
+    char                 key[MEMBER_KEY_MAX];
+
+    snprintf(key, sizeof key, "cluster/device/%u", device);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int                      rc = control_get(control, slice_str(key), &arena, &entry);
+    const Rs__ClusterDevice *d = rc ? NULL : record_unpack(&arena, &rs__cluster_device__descriptor, entry.value);
+    *ret_left = d && d->left;
+    arena_done(&arena);
+    return rc && rc != -ENOENT ? record_error(err, rc) : 0;
+}
+
 /* Until nobody changes the records at the same time. */
 WAITS static int again(struct control *control, uint32_t id, int (*attempt)(struct control *, uint32_t, struct arena *, struct error *), struct error *err)
 {

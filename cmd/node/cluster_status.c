@@ -4,6 +4,7 @@
 
 #include "base/counter.h"
 #include "cmd/node/cloud_private.h"
+#include "cmd/node/rebuild.h"
 #include "cmd/node/ring_report.h"
 
 static uint32_t list_rings(const struct cloud *cloud, struct named_ring rings[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX])
@@ -127,6 +128,9 @@ int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
     json_t *answer = json_pack("{s:s, s:I, s:o, s:o, s:o, s:o}", "cluster", id, "node", (json_int_t)plan->node_id, "control", control, "nodes",
                                nodes, "devices", devices, "rings", list);
     rc |= json_object_set_new(answer, "policies", ring_report_policies(cloud));
+    json_t *rebuild;
+    if (answer && cloud->operable && json_is_true(json_object_get(control, "up")) && rebuild_status(cloud, NULL, &rebuild, NULL) == 0)
+        rc |= json_object_set_new(answer, "rebuild", rebuild);
     if (rc || !answer) {
         json_decref(answer);
         return error_set(err, -ENOMEM, "no memory");

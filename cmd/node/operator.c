@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_join.h"
+#include "cmd/node/rebuild.h"
 #include "cmd/node/ring_calls.h"
 #include "cmd/node/ring_direct.h"
 #include "cmd/node/healing.h"
@@ -37,6 +38,9 @@ static const struct operator_call calls[] = {
     { "POST", "/rings/apply", ring_call_apply, false },
     { "POST", "/rings/discard", ring_call_discard, false },
     { "POST", "/rings/pace", ring_call_pace, false },
+    { "GET", "/rebuild", rebuild_status, false },
+    { "POST", "/rebuild/set", rebuild_set, false },
+    { "POST", "/rebuild/maintenance", rebuild_maintenance, false },
     { "GET", "/healing/status", healing_status, false },
     { "POST", "/healing/set", healing_set, false },
     { "POST", "/healing/replace", healing_replace, false },

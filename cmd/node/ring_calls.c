@@ -21,11 +21,13 @@ struct plan {
     struct ring    *ring;                          /* Referenced. */
     struct builder *builder;                       /* The draft, or what was applied last, or as the ring is. */
     uint64_t        draft_revision, builder_revision;   /* 0: there is none. */
+    const Rs__RingOutage *outage;                  /* In the arena of all plans. */
     bool            changed;
 };
 struct plans {
     struct plan at[RINGS_MAX];
     uint32_t    count;
+    struct arena arena;
 };
 
 static void plans_free(struct plans *plans)
@@ -34,6 +36,8 @@ static void plans_free(struct plans *plans)
         ring_unref(plans->at[i].ring);
         builder_free(plans->at[i].builder);
     }
+    if (plans)
+        arena_done(&plans->arena);
     free(plans);
 }
 
@@ -79,6 +83,8 @@ WAITS static int plans_read(struct cloud *cloud, const json_t *request, struct p
     struct plans *plans = calloc(1, sizeof *plans);
     int           rc = plans ? 0 : error_set(err, -ENOMEM, "no memory");
 
+    if (plans)
+        arena_init(&plans->arena, ARENA_LIMIT_DEFAULT);
     for (uint32_t i = 0; rc == 0 && i < cloud->index_rings; i++) {
         char replicas[8];
         snprintf(replicas, sizeof replicas, "%u", cloud->index_ring[i].replicas);
@@ -95,6 +101,8 @@ WAITS static int plans_read(struct cloud *cloud, const json_t *request, struct p
             rc = read_builder(cloud, p, "builder", &p->builder_revision, err);
         if (rc == 0 && !p->builder)
             rc = builder_of_ring(p->ring, &p->builder, err);
+        if (rc == 0)
+            rc = ring_outage_get(cloud->control, p->name, &plans->arena, &p->outage, &(uint64_t) { 0 });
     }
     if (rc)
         plans_free(plans);
@@ -125,6 +133,8 @@ static int foresee(const struct cloud *cloud, const struct plan *p, uint64_t *re
         rc = ring_settle(p->ring, ring_epoch(p->ring) + 1, NULL, &settled, err);
     if (rc == 0)
         rc = builder_follow(trial, settled, err);
+    if (rc == 0)
+        ring_outage_vacate(p->outage, trial);
     if (rc == 0)
         rc = builder_rebalance(trial, &how, &moves, err);
     if (rc == 0)
@@ -170,6 +180,8 @@ WAITS static json_t *device_json(struct cloud *cloud, const struct plan *p, uint
         json_object_set_new(json, "wanted_weight", json_null());   /* It is to leave. */
     else if (!now || wanted->weight != now->weight)
         json_object_set_new(json, "wanted_weight", json_real(wanted->weight));
+    if (wanted && ring_outage_has(p->outage, id))
+        json_object_set_new(json, "out", json_true());
     if (!joining)
         return json;
     if (ring_progress_get(cloud->control, p->name, id, &progress) != 0 || progress.epoch != ring_epoch(p->ring))

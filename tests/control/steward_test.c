@@ -233,6 +233,51 @@ static double round_with(struct fixture *f, uint64_t epoch, uint16_t id)
     return weight;
 }
 
+static void mark_out(struct fixture *f, uint32_t id)
+{
+    Rs__RingOutage        outage = RS__RING_OUTAGE__INIT;
+    const Rs__RingOutage *before;
+    struct arena          arena;
+    uint64_t              revision;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    assert_int_equal(ring_outage_get(f->control, "index-3", &arena, &before, &revision), 0);
+    arena_done(&arena);
+    outage.out = &id;
+    outage.n_out = id != RING_NONE;
+    assert_int_equal(ring_outage_put(f->control, "index-3", &outage, revision), 0);
+}
+
+static void rebuilds(struct fixture *f)
+{
+    struct ring *ring;
+
+    put_builder(f);
+    mark_out(f, 2);
+    ring = next_ring(f, 1);
+    assert_int_equal(ring_moving(ring), slots_of(ring, 2, false));
+    ring_unref(ring);
+
+    assert_int_equal(control_put(f->control, SLICE(STEWARD_PAUSED), SLICE("1"), NULL), 0);
+    mark_out(f, RING_NONE);   /* It returns before the round is over. */
+    ring = next_ring(f, 2);
+    assert_true(ring_moving(ring) == 0 && slots_of(ring, 2, false) == 24);
+    ring_unref(ring);
+
+    mark_out(f, 2);
+    assert_int_equal(control_delete(f->control, SLICE(STEWARD_PAUSED), NULL), 0);
+    assert_true(round_with(f, 4, 2) == 0);
+    ring = next_ring(f, 4);
+    assert_true(ring_device(ring, 2) && slots_of(ring, 2, false) == 0);
+    ring_unref(ring);
+
+    mark_out(f, RING_NONE);
+    assert_true(round_with(f, 6, 2) == 100);
+    ring = next_ring(f, 6);
+    assert_int_equal(slots_of(ring, 2, false), 24);
+    ring_unref(ring);
+}
+
 static void steps(struct fixture *f)
 {
     assert_int_equal(control_put(f->control, SLICE(STEWARD_STEP), SLICE("40"), NULL), 0);
@@ -297,6 +342,7 @@ static void steward__takes_back_what_cannot_be_done(void **state) { (void)state;
 static void steward__begins_nothing_while_paused(void **state) { (void)state; run(pauses); }
 
 static void steward__hears_all_where_all_judge(void **state) { (void)state; run(asks_all); }
+static void steward__rebuilds_a_device_that_is_out_and_takes_it_back(void **state) { (void)state; run(rebuilds); }
 static void steward__changes_weights_step_by_step(void **state) { (void)state; run(steps); }
 static void steward__follows_a_drive_to_another_machine(void **state) { (void)state; run(relocates); }
 
@@ -307,6 +353,7 @@ int main(void)
         cmocka_unit_test(steward__takes_back_what_cannot_be_done),
         cmocka_unit_test(steward__begins_nothing_while_paused),
         cmocka_unit_test(steward__hears_all_where_all_judge),
+        cmocka_unit_test(steward__rebuilds_a_device_that_is_out_and_takes_it_back),
         cmocka_unit_test(steward__changes_weights_step_by_step),
         cmocka_unit_test(steward__follows_a_drive_to_another_machine),
     };

@@ -1,0 +1,48 @@
+/* cmd/node/rebuild.h - drives that stay down are marked out, so that their data is rebuilt on the others.
+ *
+ *   in service -- down for the delay, not in maintenance --> out, in each ring that allows it (ring/outage.h)
+ *       ^                                                     |
+ *       '---------------- in service for a while -------------'
+ *
+ * Every storage node times the drives; the one that is the rebalance coordinator decides. A mark is a record
+ * beside the ring's builder (control/steward.h), so the weights that an operator chose stay as they are.
+ *
+ *   ring-rebuild/after              the delay in seconds, decimal; 0: never; none: the default
+ *   ring-rebuild/max-percent        of the drives that may be down, likewise
+ *   ring-rebuild/maintenance/NODE   its drives are not marked out; node 0: nobody's are */
+#ifndef CMD_REBUILD_H
+#define CMD_REBUILD_H
+
+#include <jansson.h>
+
+#include "cmd/node/cloud.h"
+
+struct cloud;
+
+enum {
+    REBUILD_AFTER_S = 600,
+    REBUILD_AFTER_MAX_S = 30 * 24 * 3600,
+    REBUILD_MAX_PERCENT = 40 /* Two of five machines, but not half of a cluster. */
+};
+
+struct rebuild_settings {
+    uint64_t after_s, max_percent;
+    uint32_t maintenance[CLOUD_NODES_MAX + 1]; /* Nodes; 0: all. */
+    uint32_t maintenance_count;
+};
+
+/* rebuild.c: runs as one of the tasks that cloud_motion_stop() waits for. */
+WAITS void rebuild_task(void *cloud);
+
+/* rebuild_calls.c */
+WAITS int rebuild_settings_read(struct cloud *cloud, struct rebuild_settings *ret);
+/* GET /rebuild: after_seconds, max_percent, maintenance (nodes), and rings: those with drives that are out, or
+ * held_back and why. */
+WAITS int rebuild_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* POST /rebuild/set: after_seconds, max_percent; what is not given stays. Answers as rebuild_status(). */
+WAITS int rebuild_set(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* POST /rebuild/maintenance: on (bool), node (default: the cluster; off then also ends that of each node). */
+WAITS int rebuild_maintenance(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                              struct error *err);
+
+#endif

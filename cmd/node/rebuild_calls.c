@@ -1,0 +1,147 @@
+/* cmd/node/rebuild_calls.c - settings and status of the automatic rebuild, and maintenance mode. */
+#include <stdio.h>
+
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/rebuild.h"
+#include "control/steward.h"
+
+#define KEY_PREFIX "ring-rebuild/"
+#define KEY_AFTER KEY_PREFIX "after"
+#define KEY_MAX_PERCENT KEY_PREFIX "max-percent"
+#define KEY_MAINTENANCE KEY_PREFIX "maintenance/"
+
+static int store_error(struct error *err, int rc)
+{
+    return error_set(err, rc, "control store: %s", error_text(rc));
+}
+
+static void take_setting(const struct cloud *cloud, const struct control_entry *entry,
+                         struct rebuild_settings *settings)
+{
+    uint64_t number;
+
+    if (!slice_u64(entry->value, &number))
+        return;
+    if (slice_equal(entry->key, SLICE(KEY_AFTER)))
+        settings->after_s = number;
+    if (slice_equal(entry->key, SLICE(KEY_MAX_PERCENT)))
+        settings->max_percent = number;
+    if (!slice_starts(entry->key, SLICE(KEY_MAINTENANCE)) || settings->maintenance_count > CLOUD_NODES_MAX)
+        return;
+    if (number == 0 || cluster_is_member(cloud->plan, (uint32_t)number))
+        settings->maintenance[settings->maintenance_count++] = (uint32_t)number;
+}
+
+int rebuild_settings_read(struct cloud *cloud, struct rebuild_settings *ret)
+{
+    struct control_entry *entries;
+    struct arena arena;
+    uint64_t revision;
+    uint32_t count;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = control_prefix(cloud->control, SLICE(KEY_PREFIX), &arena, &entries, &count, &revision);
+    if (rc == 0)
+        *ret = (struct rebuild_settings){.after_s = REBUILD_AFTER_S, .max_percent = REBUILD_MAX_PERCENT};
+    for (uint32_t i = 0; rc == 0 && i < count; i++)
+        take_setting(cloud, &entries[i], ret);
+    arena_done(&arena);
+    return rc;
+}
+
+static json_t *ids_json(const uint32_t *ids, size_t count)
+{
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < count; i++)
+        json_array_append_new(list, json_integer(ids[i]));
+    return list;
+}
+
+WAITS static int list_outages(struct cloud *cloud, json_t *list)
+{
+    struct named_ring named;
+    struct arena arena;
+    int rc = 0;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    for (uint32_t i = 0; rc == 0 && cloud_ring_at(cloud, i, &named); i++) {
+        const Rs__RingOutage *outage;
+        uint64_t revision;
+
+        rc = ring_outage_get(cloud->control, named.name, &arena, &outage, &revision);
+        if (rc == 0 && revision)
+            json_array_append_new(list, json_pack("{s:s, s:o, s:o, s:s}", "name", named.name, "out",
+                                                  ids_json(outage->out, outage->n_out), "held_back",
+                                                  ids_json(outage->held_back, outage->n_held_back), "why",
+                                                  outage->why));
+    }
+    arena_done(&arena);
+    return rc;
+}
+
+int rebuild_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    struct rebuild_settings settings;
+    json_t *rings = json_array();
+    int rc = rebuild_settings_read(cloud, &settings);
+
+    (void)request;
+    if (rc == 0)
+        rc = list_outages(cloud, rings);
+    if (rc == 0)
+        *ret_answer = json_pack("{s:I, s:I, s:o, s:O}", "after_seconds", (json_int_t)settings.after_s,
+                                "max_percent", (json_int_t)settings.max_percent, "maintenance",
+                                ids_json(settings.maintenance, settings.maintenance_count), "rings", rings);
+    json_decref(rings);
+    return rc ? store_error(err, rc) : 0;
+}
+
+int rebuild_set(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    static const struct {
+        const char *name, *key;
+        json_int_t max;
+    } settings[] = {{"after_seconds", KEY_AFTER, REBUILD_AFTER_MAX_S}, {"max_percent", KEY_MAX_PERCENT, 100}};
+    enum { SETTINGS = sizeof settings / sizeof settings[0] };
+    struct control_op ops[SETTINGS];
+    char text[SETTINGS][24];
+    uint32_t count = 0;
+
+    for (int i = 0; i < SETTINGS; i++) {
+        const json_t *value = json_object_get(request, settings[i].name);
+
+        if (!value)
+            continue;
+        if (!json_is_integer(value) || json_integer_value(value) < 0 ||
+            json_integer_value(value) > settings[i].max)
+            return error_set(err, -E_SYNTAX, "'%s' is 0 to %lld", settings[i].name, settings[i].max);
+        snprintf(text[i], sizeof text[i], "%lld", json_integer_value(value));
+        ops[count++] = (struct control_op){
+            .kind = CONTROL_PUT, .key = slice_str(settings[i].key), .value = slice_str(text[i])};
+    }
+    int rc = count ? control_txn(cloud->control, NULL, 0, ops, count, NULL, NULL) : 0;
+    return rc ? store_error(err, rc) : rebuild_status(cloud, request, ret_answer, err);
+}
+
+int rebuild_maintenance(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    const json_t *on = json_object_get(request, "on"), *named = json_object_get(request, "node");
+    json_int_t node = json_integer_value(named);
+    char key[sizeof KEY_MAINTENANCE + 24];
+
+    if (!json_is_boolean(on))
+        return error_set(err, -E_SYNTAX, "'on' is true or false");
+    if (named && (node < 1 || node > UINT32_MAX || !cluster_is_member(cloud->plan, (uint32_t)node)))
+        return error_set(err, -ENOENT, "there is no node %lld", node);
+    snprintf(key, sizeof key, KEY_MAINTENANCE "%lld", node);
+
+    struct control_op op = {.kind = CONTROL_DELETE, .key = slice_str(key)};
+    if (json_is_true(on))
+        op = (struct control_op){
+            .kind = CONTROL_PUT, .key = op.key, .value = slice_from(op.key, strlen(KEY_MAINTENANCE))};
+    else if (!named)
+        op = (struct control_op){.kind = CONTROL_DELETE_PREFIX, .key = SLICE(KEY_MAINTENANCE)};
+    int rc = control_txn(cloud->control, NULL, 0, &op, 1, NULL, NULL);
+    return rc ? store_error(err, rc) : rebuild_status(cloud, request, ret_answer, err);
+}
