@@ -417,13 +417,20 @@ WAITS static void checkpoint_task(void *arg)
     disk_task_ends(disk);
 }
 
+bool checkpoint_start(struct disk *disk)
+{
+    if (disk->checkpointing || disk->stopping || disk->failed)
+        return false;
+    disk->checkpointing = disk_task_begin(disk, "disk-checkpoint", checkpoint_task, disk) == 0;
+    return disk->checkpointing;
+}
+
 void checkpoint_if_due(struct disk *disk)
 {
     const struct disk_limits *limits = &disk->service->o.limits;
+    uint64_t                  fresh = disk->table.fresh_blocks;
 
-    if (disk->checkpointing || disk->stopping || disk->failed ||
-        (disk->indexes < limits->indexes && disk->map.now.bytes + disk->map.frozen.bytes < limits->delta_bytes &&
-         disk->table.fresh_blocks < limits->fresh_blocks))
-        return;
-    disk->checkpointing = disk_task_begin(disk, "disk-checkpoint", checkpoint_task, disk) == 0;
+    if (disk->indexes >= limits->indexes || disk->map.now.bytes + disk->map.frozen.bytes >= limits->delta_bytes ||
+        fresh >= limits->fresh_blocks || (fresh >= FRESH_BLOCKS_MIN && fresh >= disk->head.view.stored_blocks / 4))
+        checkpoint_start(disk);
 }

@@ -50,11 +50,15 @@ static uint32_t fullest(const struct victim *victims, uint32_t count)
     return worst;
 }
 
-/* The emptiest segments, as many as fill a new one; 0: there is not enough to win. '*ret_urgent': twice as much as is allowed. */
-static uint32_t choose(const struct disk *disk, struct victim *victims, bool *ret_urgent)
+struct garbage {
+    uint64_t dead, allowed;   /* Blocks. */
+};
+
+/* The emptiest segments, as many as fill a new one; 0: there is not enough to win. */
+static uint32_t choose(const struct disk *disk, bool settling, struct victim *victims, struct garbage *ret_garbage)
 {
     const struct table *t = &disk->table;
-    uint64_t            live = 0, dead = 0, allowed;
+    uint64_t            live = 0, dead = 0, allowed, least = disk->service->o.limits.dead_blocks;
     uint32_t            count = 0, worst = 0;
 
     for (uint32_t i = 0; i < t->count; i++) {
@@ -68,7 +72,7 @@ static uint32_t choose(const struct disk *disk, struct victim *victims, bool *re
                 continue;
             live += v.live;
             dead += v.blocks - v.live;
-            if (v.live > v.blocks * 3 / 4)
+            if (v.live > v.blocks * (settling ? 7 : 6) / 8)
                 continue;
             if (count < VICTIMS_MAX)
                 victims[count++] = v;
@@ -80,8 +84,11 @@ static uint32_t choose(const struct disk *disk, struct victim *victims, bool *re
                 worst = fullest(victims, count);
         }
     }
-    allowed = live / 2 > disk->service->o.limits.dead_blocks ? live / 2 : disk->service->o.limits.dead_blocks;
-    *ret_urgent = dead > 2 * allowed;
+    allowed = live / (settling ? 8 : 2);
+    least /= settling ? SETTLED_DEAD_PART : 1;
+    if (allowed < least)
+        allowed = least;
+    *ret_garbage = (struct garbage) { dead, allowed };
     if (dead <= allowed)
         return 0;
     qsort(victims, count, sizeof *victims, by_live);
@@ -178,7 +185,8 @@ WAITS static int turn(struct disk *disk, bool *ret_more, bool *ret_urgent, struc
 {
     struct victim *victims = malloc(VICTIMS_MAX * sizeof *victims);
     struct moves   m = { 0 };
-    uint32_t       count = victims ? choose(disk, victims, ret_urgent) : 0, i = 0;
+    struct garbage garbage = { 0 };
+    uint32_t       count = victims ? choose(disk, disk->settling.active, victims, &garbage) : 0, i = 0;
     int            rc = victims ? 0 : error_set(err, -ENOMEM, "no memory to clean a disk");
 
     for (; i < count && rc == 0 && (i == 0 || m.count + victims[i].live <= MOVES_MAX) && disk->cleared_count < CLEARED_MAX; i++) {
@@ -188,6 +196,7 @@ WAITS static int turn(struct disk *disk, bool *ret_more, bool *ret_urgent, struc
     }
     if (rc == 0)
         rc = moves_make(disk, &m, err);
+    *ret_urgent = garbage.dead > 2 * garbage.allowed || disk->state == DISK_CLOSING;
     *ret_more = rc == 0 && i > 0 && disk->cleared_count < CLEARED_MAX;
     free(m.move);
     free(victims);
@@ -228,9 +237,28 @@ void clean_if_due(struct disk *disk)
     /* While nothing can be released, clearing segments only makes more of them. */
     bool           idle = disk->cleaning || disk->stopping || holds_need_segments(disk);
     struct victim *victims = idle ? NULL : malloc(VICTIMS_MAX * sizeof *victims);
-    bool           urgent;
+    struct garbage garbage;
 
-    if (victims && choose(disk, victims, &urgent) > 0)
+    if (!victims)
+        return;
+    bool due = choose(disk, disk->settling.active, victims, &garbage) > 0;
+    /* Indexes and padding count as dead, so a small disk may never reach the tighter limit. */
+    if (disk->settling.active && (!due || garbage.dead >= disk->settling.dead_blocks))
+        disk->settling.active = due = false;
+    disk->settling.dead_blocks = garbage.dead;
+    if (due)
         disk->cleaning = disk_task_begin(disk, "disk-clean", clean_task, disk) == 0;
     free(victims);
+}
+
+bool clean_could_settle(const struct disk *disk)
+{
+    struct victim *victims = malloc(VICTIMS_MAX * sizeof *victims);
+    struct garbage garbage;
+
+    if (!victims)
+        return false;
+    choose(disk, true, victims, &garbage);
+    free(victims);
+    return garbage.dead + disk->table.fresh_blocks > garbage.allowed;   /* Each fresh block may have replaced one. */
 }

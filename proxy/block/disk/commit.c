@@ -226,6 +226,7 @@ WAITS void commit_task(void *arg)
 
         if (disk->failed)
             break;
+        int64_t settle_at = settle_if_due(disk);
         freeze_if_due(disk);
         if (!b)
             waitq_wake_all(&disk->committed_q);
@@ -238,6 +239,7 @@ WAITS void commit_task(void *arg)
             continue;
         }
         if (!b || holds_stop(disk, b, &until)) {
+            until = settle_at < until ? settle_at : until;
             if (waitq_wait(&disk->commit_q, until) == -ECANCELED)
                 disk_fail(disk, -ECANCELED, "cancelled");
             continue;

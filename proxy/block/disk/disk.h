@@ -27,6 +27,7 @@ struct disk_limits {
     uint32_t pending_bytes;                   /* In memory only; then writers wait. */
     uint32_t indexes, delta_bytes, fresh_blocks;   /* Since a checkpoint: indexes, memory of changes, blocks of segments; then the next one is due. */
     uint32_t dead_blocks;                     /* Dead space that is always allowed. */
+    uint32_t settle_ms;                       /* With few writes for so long, garbage is freed. */
     uint32_t nodes_bytes;                     /* Of the cache of maps. */
 };
 
@@ -77,6 +78,7 @@ WAITS int disk_info(struct disk_service *s, const struct disk_id *id, int64_t de
 WAITS int disk_stray(struct row_client *rows, const struct shard *shard, struct slice name, struct ballot ballot, int64_t deadline);
 
 /* --- When rings change. --- */
+void disk_service_stopping(struct disk_service *s);   /* From now on disks close without freeing garbage first. Accepts NULL. */
 void disk_rings_changed(struct disk_service *s);   /* Journals of open disks leave the devices that are to be empty. Accepts NULL. */
 /* May the journal of a disk on this device have something that is nowhere else? 'shard': the disk's id, and the widest index ring. */
 WAITS int disk_needs_journal(struct row_client *rows, const struct shard *shard, uint16_t device, int64_t deadline, bool *ret_needed);

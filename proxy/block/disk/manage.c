@@ -11,9 +11,13 @@ enum { SNAPSHOT_TRIES = 3 };
 
 static struct disk *find_open(struct disk_service *s, const struct disk_id *id)
 {
-    for (struct disk *d = s->disks; d; d = d->next)
-        if (memcmp(d->id.bytes, id->bytes, DISK_ID_BYTES) == 0 && !d->read_only && !d->failed && d->state == DISK_OPEN)
+    for (struct disk *d = s->disks; d; d = d->next) {
+        if (memcmp(d->id.bytes, id->bytes, DISK_ID_BYTES) != 0 || d->read_only || d->failed)
+            continue;
+        if (d->state == DISK_OPEN)
             return d;
+        d->wanted = d->state == DISK_CLOSING;
+    }
     return NULL;
 }
 

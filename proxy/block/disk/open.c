@@ -55,11 +55,13 @@ WAITS int index_find(struct disk *disk, uint64_t segment, struct passage *ret_in
     return 0;
 }
 
-static int index_apply(struct disk *disk, const struct passage *p, struct slice records, struct error *err)
+WAITS static int index_apply(struct disk *disk, const struct passage *p, struct slice records, struct error *err)
 {
     struct segment_about about = { .number = p->segment, .blocks = p->blocks, .packed = p->packed, .k = p->k };
     int                  rc = disk_apply(disk, records, p->seq);
 
+    if (rc == 0 && !table_group(&disk->table, p->segment / GROUP_SEGMENTS))
+        rc = group_recover(disk, p, err);
     if (rc == 0)
         rc = table_add_segment(&disk->table, &about, p->seq, SEGMENT_INDEXED);
     if (rc == 0)

@@ -31,6 +31,7 @@ enum {
     INDEXES_MAX = 192,                            /* Since a checkpoint: then the next one is due, ... */
     DELTA_BYTES = 24 * 1024 * 1024,               /* ... or after so much memory of changes, ... */
     FRESH_BLOCKS = 512 * 1024,                    /* ... or 2 GiB of new segments: what they replaced takes space until then. */
+    FRESH_BLOCKS_MIN = 32 * 1024,                 /* Of a smaller disk: a quarter of what it stores, but 128 MiB at least. */
     NODES_BYTES = 48 * 1024 * 1024,               /* Of maps, for all disks of a process. */
     HISTORY_BYTES_MAX = 8 * 1024 * 1024,          /* Records that are in no index yet; writers wait at half of it. */
     WINDOW_BLOCKS = 256,                          /* Of a read: how many are looked up at a time. */
@@ -41,7 +42,9 @@ enum {
     SNAPSHOTS_MAX = 1024,                         /* Of a disk, ... */
     CHILDREN_MAX = 4096,                          /* ... and clones of a snapshot: rows of 16 and 64 KiB. */
     CLEARED_MAX = 1024,                           /* Segments that are cleared between two checkpoints. */
-    DEAD_BLOCKS = 256 * 1024,                     /* 1 GiB: less dead space is not worth cleaning, nor is less than half of the live. */
+    DEAD_BLOCKS = 64 * 1024,                      /* 256 MiB: less dead space is not worth cleaning, nor is less than half of the live. */
+    SETTLED_DEAD_PART = 16,                       /* Of that, and an eighth of the live, is the limit once writes have calmed down. */
+    SETTLE_MS = 10 * 1000,
     STREAMS_MAX = 8,                              /* Of a disk, that are noticed. */
     CACHE_BYTES = 256 * 1024 * 1024,              /* Of blocks that were read, for all disks of a process. */
     ROW_RING_MAX = 9                              /* Replicas of the widest index ring that is looked for. */
@@ -155,6 +158,15 @@ struct disk_watch {
     void              *ctx;
 };
 
+/* See settle.c. */
+struct settling {
+    uint64_t period_blocks, changed_blocks;       /* Written or zeroed by clients: in this period, and since it last settled. */
+    uint64_t dead_blocks;                         /* After the last round of cleaning. */
+    int64_t  next_at;                             /* The period's end. */
+    bool     active;
+    bool     inherited_checked;                   /* The garbage that it was opened with. */
+};
+
 enum disk_state { DISK_OPENING, DISK_OPEN, DISK_CLOSING, DISK_CLOSED };
 
 struct disk {
@@ -201,6 +213,8 @@ struct disk {
     struct credit        checkpoint_lock;
     bool                 checkpointing;           /* By a task of its own. */
     bool                 cleaning;
+    struct settling      settling;
+    bool                 wanted;                  /* Somebody looked for it while it closes: it should hurry. */
     uint64_t             cleared[CLEARED_MAX];    /* Segments that were cleared since the last checkpoint. */
     uint32_t             cleared_count;
     struct pins         *pins;                    /* Segments that snapshots need, as far as they were looked at. */
@@ -237,6 +251,7 @@ struct disk_service {
     struct disk                *disks;
     uint32_t                    asked;            /* Calls of other processes being answered. */
     struct waitq                state_q;          /* One was opened or closed, or answered. */
+    bool                        stopping;
     struct nodes               *nodes;
     struct block_cache               *cache;            /* Of o.cache_bytes. */
     struct buf                 *zeros;            /* WINDOW_BLOCKS blocks. */
@@ -375,6 +390,7 @@ void      scribe_done(struct scribe *w);
 
 /* --- checkpoint.c --- */
 WAITS int disk_checkpoint(struct disk *disk, struct error *err);
+bool      checkpoint_start(struct disk *disk);    /* In the background. False: one is under way, or none can be. */
 void      checkpoint_if_due(struct disk *disk);
 
 /* --- release.c --- */
@@ -386,6 +402,14 @@ bool      base_has(const struct disk *disk, uint64_t segment);   /* It has a pie
 
 /* --- clean.c --- */
 void      clean_if_due(struct disk *disk);        /* After a checkpoint. */
+bool      clean_could_settle(const struct disk *disk);   /* May it have more garbage than a settled disk? */
+
+/* --- settle.c --- */
+int64_t    settle_if_due(struct disk *disk);      /* Returns when to call it again. */
+WAITS void settle_before_close(struct disk *disk);
+
+/* --- group_recover.c --- */
+WAITS int group_recover(struct disk *disk, const struct passage *index, struct error *err);   /* Adds the index's group to the table. */
 
 /* --- open.c --- */
 WAITS int view_load(struct disk *disk, const struct view *view, struct error *err);

@@ -31,6 +31,7 @@ static struct disk_limits limits_of(const struct disk_limits *given)
         .delta_bytes = given->delta_bytes ? given->delta_bytes : DELTA_BYTES,
         .fresh_blocks = given->fresh_blocks ? given->fresh_blocks : FRESH_BLOCKS,
         .dead_blocks = given->dead_blocks ? given->dead_blocks : DEAD_BLOCKS,
+        .settle_ms = given->settle_ms ? given->settle_ms : SETTLE_MS,
         .nodes_bytes = given->nodes_bytes ? given->nodes_bytes : NODES_BYTES,
     };
 }
@@ -64,6 +65,12 @@ int disk_service_new(const struct disk_service_options *options, struct disk_ser
     return error_set(err, -E_UNAVAILABLE, "virtual disks need an index ring");
 }
 
+void disk_service_stopping(struct disk_service *s)
+{
+    if (s)
+        s->stopping = true;
+}
+
 void disk_rings_changed(struct disk_service *s)
 {
     for (struct disk *disk = s ? s->disks : NULL; disk; disk = disk->next)
@@ -74,6 +81,7 @@ WAITS struct disk_service *disk_service_free(struct disk_service *s)
 {
     if (!s)
         return NULL;
+    s->stopping = true;
     manage_stop(s);
     for (struct disk *disk = s->disks; disk; disk = disk ? disk->next : s->disks)
         if (disk->before) {
@@ -242,6 +250,7 @@ WAITS int disk_open(struct disk_service *s, const struct disk_id *id, const stru
             if (rc)
                 return rc;
         } else {
+            disk->wanted = disk->state == DISK_CLOSING;
             rc = waitq_wait(&s->state_q, deadline);
             if (rc)
                 return error_set(err, rc, "the disk is being opened or closed: %s", error_text(rc));
@@ -281,10 +290,12 @@ static int let_go(void *ctx, bool exists, struct head *head, struct error *err)
 WAITS static void finish(struct disk *disk)
 {
     struct journals journals;
-    int64_t         deadline = env_now(disk->service->env) + CLOSE_MS * NS_PER_MS;
+    int64_t         deadline;
     char            name[2 * DISK_ID_BYTES + 1];
     int             rc = 0;
 
+    settle_before_close(disk);
+    deadline = env_now(disk->service->env) + CLOSE_MS * NS_PER_MS;
     stop_background(disk);
     while (disk->batch_first && !disk->failed && rc == 0)   /* Notes, at the most: writers hold the disk. */
         rc = waitq_wait(&disk->committed_q, deadline);

@@ -175,6 +175,8 @@ WAITS static int change(struct disk *disk, uint64_t offset, uint64_t size, struc
     uint32_t    head = (uint32_t)(offset % BLOCK_BYTES), n;
     int         rc;
 
+    disk->settling.period_blocks += span.end - first;
+    disk->settling.changed_blocks += span.end - first;
     span.exclusive = head || end % BLOCK_BYTES;
     if (span.exclusive)
         counter_inc(disk_writes_partial);

@@ -374,6 +374,39 @@ static void disk__cleaning_moves_what_lives(void **state)
     disk_cluster_run(cleaned);
 }
 
+/* Neither a checkpoint nor cleaning is due by the limits that hold under load. */
+static void settled(struct disk_cluster *f)
+{
+    struct model m;
+
+    disk_service_free(f->service);
+    f->limits = (struct disk_limits) { .draft_blocks = 256, .batch_blocks = 64, .dead_blocks = 2048, .settle_ms = 100 };
+    f->service = disk_cluster_service(f);
+    model_start(&m, f, 8 * MIB, 0);
+    for (int closes = 0; closes < 2; closes++) {
+        if (closes)
+            f->service->o.limits.settle_ms = 60000;
+        for (uint32_t at = 0; at < 8 * MIB; at += MIB)
+            model_write(&m, at, MIB);
+        for (int i = 0; i < 100; i++)
+            model_write(&m, rng_below(&m.rng, 128) * 65536, 65536);
+        if (closes)
+            disk_close(m.disk);
+        while (!closes && bytes_stored(f) > 3 * 11 * MIB && env_now(f->service->env) < f->soon)
+            task_sleep(10 * NS_PER_MS);
+        assert_in_range(bytes_stored(f), 3 * 7 * MIB, 3 * 11 * MIB);
+    }
+    model_open(&m);
+    model_check_all(&m);
+    model_end(&m);
+}
+
+static void disk__garbage_goes_when_it_rests_or_closes(void **state)
+{
+    (void)state;
+    disk_cluster_run(settled);
+}
+
 /* --- Devices that are lost. --- */
 
 static void change(struct model *m, int steps)
@@ -570,6 +603,63 @@ static void read_only(struct model *m, const struct disk_id *snapshot, uint8_t *
     model_write(m, 0, 4096);
 }
 
+/* Closes the only draft as early versions could: its index does not have the group's record. */
+static void index_without_group(struct disk *disk)
+{
+    struct draft       *draft = disk->draft_last;
+    struct text         text = { .limit = UINT32_MAX };
+    struct bytes_reader reader;
+    struct record       r;
+
+    index_begin(&text, NULL, 0);
+    bytes_reader_init(&reader, text_slice(&disk->history));
+    while (record_next(&reader, &r) == 1)
+        if (r.kind == RECORD_AT)
+            record_put_at(&text, r.first, (uint32_t)r.count, r.place, r.sums);
+    assert_int_equal(segment_close(disk, draft->number, draft->chunk, draft->blocks * BLOCK_BYTES, text_slice(&text), &draft->index), 0);
+    draft->index.seq = disk->seq;
+    draft->marks = disk->marks;
+    text_done(&text);
+    assert_int_equal(disk_pack(disk, false), 0);
+}
+
+static void early_index(struct disk_cluster *f)
+{
+    struct model   m, child;
+    struct disk_id snap = id_of(101);
+    int64_t        repaired = counter_value("disk_indexes_repaired");
+
+    model_start(&m, f, 4 * MIB, 1);
+    model_write(&m, 8192, 40960);
+    index_without_group(m.disk);
+    snapshot(&m, 101);
+    uint8_t *then = copy(&m);
+    disk_close(m.disk);
+    model_open(&m);
+    assert_int_equal(counter_value("disk_indexes_repaired"), repaired + 1);
+    model_check_all(&m);
+    read_only(&m, &snap, then);
+    clone(&m, 101, then, 102, &child);
+    check_counts(&child);
+    model_check_all(&child);
+    model_end(&child);
+
+    /* A checkpoint deletes what the table does not know under its right epoch, and makes the repair last. */
+    check_counts(&m);
+    disk_cluster_kill(f);
+    repaired = counter_value("disk_indexes_repaired");
+    model_open(&m);
+    assert_int_equal(counter_value("disk_indexes_repaired"), repaired);
+    model_check_all(&m);
+    model_end(&m);
+}
+
+static void disk__an_index_without_its_group_is_repaired(void **state)
+{
+    (void)state;
+    disk_cluster_run(early_index);
+}
+
 static void snapshots(struct disk_cluster *f)
 {
     struct model     m, one, two;
@@ -760,6 +850,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(disk__the_same_compressed),
         cmocka_unit_test(disk__what_was_overwritten_takes_no_space),
         cmocka_unit_test(disk__cleaning_moves_what_lives),
+        cmocka_unit_test(disk__garbage_goes_when_it_rests_or_closes),
+        cmocka_unit_test(disk__an_index_without_its_group_is_repaired),
         cmocka_unit_test(disk__goes_on_while_two_devices_are_lost),
         cmocka_unit_test(disk__has_three_journals_again_when_it_can),
         cmocka_unit_test(disk__journals_leave_a_device_that_is_to_be_empty),
