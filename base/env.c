@@ -4,6 +4,19 @@
 
 #include <string.h>
 
+#include "base/io_queue.h"
+
+/* The result of 'call', made in a slot of the drive's queue. */
+#define QUEUED(queue, io_class, call)                                                              \
+    __extension__({                                                                                \
+        struct io_ticket ticket_;                                                                  \
+        int              rc_ = io_queue_enter(queue, io_class, &ticket_);                          \
+        if (rc_ == 0) {                                                                            \
+            rc_ = (call);                                                                          \
+            io_queue_leave(&ticket_);                                                              \
+        }                                                                                          \
+        rc_;                                                                                       \
+    })
 
 static int check_path(const char *path)
 {
@@ -42,7 +55,15 @@ int env_open(struct env *env, const char *path, int flags, struct file **ret_fil
         return -ECANCELED;
     if (rc == 0 && (flags & FILE_READ_ONLY) && (flags & FILE_CREATE))
         rc = -EINVAL;
-    return rc ? rc : env->ops->open(env, path, flags, ret_file);
+    if (rc)
+        return rc;
+    struct io_queue *queue = io_queue_ref(io_queue_find(env, path));
+    rc = QUEUED(queue, IO_METADATA, env->ops->open(env, path, flags, ret_file));
+    if (rc)
+        io_queue_unref(queue);
+    else
+        (*ret_file)->queue = queue;
+    return rc;
 }
 
 int file_readv(struct file *file, const struct iovec *iov, int count, uint64_t offset, size_t *ret_size)
@@ -51,7 +72,7 @@ int file_readv(struct file *file, const struct iovec *iov, int count, uint64_t o
 
     if (file->env->dead)
         return -ECANCELED;
-    return rc ? rc : file->env->ops->read(file, iov, count, offset, ret_size);
+    return rc ? rc : QUEUED(file->queue, IO_DATA, file->env->ops->read(file, iov, count, offset, ret_size));
 }
 
 int file_read(struct file *file, void *data, size_t size, uint64_t offset, size_t *ret_size)
@@ -66,7 +87,7 @@ int file_writev(struct file *file, const struct iovec *iov, int count, uint64_t 
 
     if (file->env->dead)
         return -ECANCELED;
-    return rc ? rc : file->env->ops->write(file, iov, count, offset);
+    return rc ? rc : QUEUED(file->queue, IO_DATA, file->env->ops->write(file, iov, count, offset));
 }
 
 int file_write(struct file *file, const void *data, size_t size, uint64_t offset)
@@ -81,12 +102,12 @@ int file_write_sync(struct file *file, const struct iovec *iov, int count, uint6
 
     if (file->env->dead)
         return -ECANCELED;
-    return rc ? rc : file->env->ops->write_sync(file, iov, count, offset);
+    return rc ? rc : QUEUED(file->queue, IO_DATA, file->env->ops->write_sync(file, iov, count, offset));
 }
 
 int file_sync(struct file *file)
 {
-    return file->env->dead ? -ECANCELED : file->env->ops->sync(file);
+    return file->env->dead ? -ECANCELED : QUEUED(file->queue, IO_DATA, file->env->ops->sync(file));
 }
 
 int file_allocate(struct file *file, uint64_t offset, uint64_t size, bool zero)
@@ -95,26 +116,37 @@ int file_allocate(struct file *file, uint64_t offset, uint64_t size, bool zero)
         return -ECANCELED;
     if (size == 0 || offset > INT64_MAX || size > INT64_MAX - offset)
         return -EINVAL;
-    return file->env->ops->allocate(file, offset, size, zero);
+    return QUEUED(file->queue, IO_METADATA, file->env->ops->allocate(file, offset, size, zero));
+}
+
+int file_punch(struct file *file, uint64_t offset, uint64_t size)
+{
+    if (file->env->dead)
+        return -ECANCELED;
+    if (size == 0 || offset > INT64_MAX || size > INT64_MAX - offset)
+        return -EINVAL;
+    return QUEUED(file->queue, IO_METADATA, file->env->ops->punch(file, offset, size));
 }
 
 int file_truncate(struct file *file, uint64_t size)
 {
     if (file->env->dead)
         return -ECANCELED;
-    return size > INT64_MAX ? -EINVAL : file->env->ops->truncate(file, size);
+    return size > INT64_MAX ? -EINVAL : QUEUED(file->queue, IO_METADATA, file->env->ops->truncate(file, size));
 }
 
 int file_size(struct file *file, uint64_t *ret_size)
 {
-    return file->env->dead ? -ECANCELED : file->env->ops->size(file, ret_size);
+    return file->env->dead ? -ECANCELED : QUEUED(file->queue, IO_METADATA, file->env->ops->size(file, ret_size));
 }
 
 /* Closing frees the caller's resource, so a dead env does it too. */
 void file_close(struct file *file)
 {
-    if (file)
-        file->env->ops->close(file);
+    if (!file)
+        return;
+    io_queue_unref(file->queue);
+    file->env->ops->close(file);
 }
 
 int env_mkdir(struct env *env, const char *path)
@@ -123,7 +155,7 @@ int env_mkdir(struct env *env, const char *path)
 
     if (env->dead)
         return -ECANCELED;
-    return rc ? rc : env->ops->mkdir(env, path);
+    return rc ? rc : QUEUED(io_queue_find(env, path), IO_METADATA, env->ops->mkdir(env, path));
 }
 
 int env_rename(struct env *env, const char *from, const char *to)
@@ -134,7 +166,7 @@ int env_rename(struct env *env, const char *from, const char *to)
         rc = check_path(to);
     if (env->dead)
         return -ECANCELED;
-    return rc ? rc : env->ops->rename(env, from, to);
+    return rc ? rc : QUEUED(io_queue_find(env, from), IO_METADATA, env->ops->rename(env, from, to));
 }
 
 int env_unlink(struct env *env, const char *path)
@@ -143,7 +175,7 @@ int env_unlink(struct env *env, const char *path)
 
     if (env->dead)
         return -ECANCELED;
-    return rc ? rc : env->ops->unlink(env, path);
+    return rc ? rc : QUEUED(io_queue_find(env, path), IO_METADATA, env->ops->unlink(env, path));
 }
 
 int env_list(struct env *env, const char *path, struct env_entry **ret_entries, uint32_t *ret_count)
@@ -152,7 +184,7 @@ int env_list(struct env *env, const char *path, struct env_entry **ret_entries, 
 
     if (env->dead)
         return -ECANCELED;
-    return rc ? rc : env->ops->list(env, path, ret_entries, ret_count);
+    return rc ? rc : QUEUED(io_queue_find(env, path), IO_METADATA, env->ops->list(env, path, ret_entries, ret_count));
 }
 
 int env_sync_dir(struct env *env, const char *path)
@@ -161,7 +193,7 @@ int env_sync_dir(struct env *env, const char *path)
 
     if (env->dead)
         return -ECANCELED;
-    return rc ? rc : env->ops->sync_dir(env, path);
+    return rc ? rc : QUEUED(io_queue_find(env, path), IO_METADATA, env->ops->sync_dir(env, path));
 }
 
 int env_space(struct env *env, const char *path, uint64_t *ret_free, uint64_t *ret_total)
@@ -170,7 +202,7 @@ int env_space(struct env *env, const char *path, uint64_t *ret_free, uint64_t *r
 
     if (env->dead)
         return -ECANCELED;
-    return rc ? rc : env->ops->space(env, path, ret_free, ret_total);
+    return rc ? rc : QUEUED(io_queue_find(env, path), IO_METADATA, env->ops->space(env, path, ret_free, ret_total));
 }
 
 int env_spawn(struct env *env, const char *name, task_fn fn, void *arg)

@@ -19,6 +19,7 @@
 
 struct env;
 struct file;
+struct io_queue;
 
 #define NS_PER_US INT64_C(1000)
 #define NS_PER_MS INT64_C(1000000)
@@ -63,6 +64,7 @@ struct env_ops {
     WAITS int (*write_sync)(struct file *file, const struct iovec *iov, int count, uint64_t offset);
     WAITS int (*sync)(struct file *file);
     WAITS int (*allocate)(struct file *file, uint64_t offset, uint64_t size, bool zero);
+    WAITS int (*punch)(struct file *file, uint64_t offset, uint64_t size);
     WAITS int (*truncate)(struct file *file, uint64_t size);
     WAITS int (*size)(struct file *file, uint64_t *ret_size);
     void (*close)(struct file *file);
@@ -81,6 +83,8 @@ struct env {
     struct task_group     group;     /* Every task of this node. */
     uint32_t              node_id;   /* Unique in the cluster; part of ballots and ids. */
     bool                  dead;
+    struct io_queue      *queues;    /* One for each drive: base/io_queue.h. */
+    uint32_t              queue_count;
 };
 
 /* Monotonic, ns; for deadlines and durations. */
@@ -123,6 +127,9 @@ WAITS int file_sync(struct file *file);   /* fdatasync: what was written before 
 /* Reserves space so that writes inside need no metadata; with 'zero' they also
  * read as zeros and need no extent conversion at sync. Durable after file_sync(). */
 WAITS int file_allocate(struct file *file, uint64_t offset, uint64_t size, bool zero);
+/* Frees the space of a range, which reads as zeros afterwards; the size stays. Durable after
+ * file_sync(). -EOPNOTSUPP: the file system can't. */
+WAITS int file_punch(struct file *file, uint64_t offset, uint64_t size);
 WAITS int file_truncate(struct file *file, uint64_t size);
 WAITS int file_size(struct file *file, uint64_t *ret_size);
 void      file_close(struct file *file);   /* Accepts NULL. No operation may be in flight. */
@@ -137,7 +144,8 @@ WAITS int env_space(struct env *env, const char *path, uint64_t *ret_free, uint6
 
 /* Base of every file implementation. */
 struct file {
-    struct env *env;
+    struct env      *env;
+    struct io_queue *queue;   /* Set by env_open(); may be NULL. */
 };
 
 int env_spawn(struct env *env, const char *name, task_fn fn, void *arg);   /* Into env->group. */

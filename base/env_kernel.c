@@ -20,6 +20,7 @@
 #include "base/buf.h"
 #include "base/counter.h"
 #include "base/env_kernel_private.h"
+#include "base/io_queue.h"
 #include "base/log.h"
 
 COUNTER(work_overload, "Jobs refused because too many waited for a worker.");
@@ -91,6 +92,17 @@ static void kernel_random(struct env *env, void *bytes, size_t size)
 
 /* --- Workers --- */
 
+/* Threads are made on demand. With enough of them for every queue, a drive that hangs takes none from the others. */
+static void fit_threads(struct kernel *k)
+{
+    if (k->env.queue_count <= k->queues_served)
+        return;
+    k->queues_served = k->env.queue_count;
+    worker_pool_set_max(k->pool[WORK_IO], k->io_threads + k->queues_served * IO_QUEUE_DEPTH);
+    if (k->uring.fd >= 0)
+        uring_set_threads(&k->uring, k->io_threads + k->queues_served * IO_DATA_MAX);
+}
+
 struct work {
     struct worker_job job;    /* First. */
     struct kernel    *kernel;
@@ -111,6 +123,7 @@ WAITS static int work_run(struct kernel *k, enum work_kind kind, work_fn fn, voi
 {
     struct work work = { .job = { .fn = fn, .arg = arg, .done = work_done }, .kernel = k, .kind = kind };
 
+    fit_threads(k);
     wait_group_add(&work.finished, 1);
     k->jobs++;
     int rc = worker_pool_submit(k->pool[kind], &work.job);
@@ -166,12 +179,9 @@ int kernel_uring_move(struct env *env, bool write, bool sync, int fd, const stru
     struct kernel    *k = kernel_of(env);
     struct uring_call call = { .op = { .done = uring_call_done }, .kernel = k };
 
-    if (k->uring.fd < 0)
+    if (k->uring.fd < 0 || !credit_try(&k->uring_room, 1))   /* Drives that hang may hold all of it. */
         return -EAGAIN;
-    int rc = credit_take(&k->uring_room, 1, TASK_FOREVER);
-    if (rc != 0)
-        return rc;
-    rc = uring_queue(&k->uring, &call.op, write, sync, fd, iov, count, offset);
+    int rc = uring_queue(&k->uring, &call.op, write, sync, fd, iov, count, offset);
     if (rc != 0) {
         credit_give(&k->uring_room, 1);
         return rc;
@@ -211,6 +221,7 @@ static const struct env_ops kernel_ops = {
     .write_sync = kernel_file_write_sync,
     .sync = kernel_file_sync,
     .allocate = kernel_file_allocate,
+    .punch = kernel_file_punch,
     .truncate = kernel_file_truncate,
     .size = kernel_file_size,
     .close = kernel_file_close,
@@ -402,6 +413,7 @@ int kernel_new(const struct kernel_options *options, struct env **ret_env, struc
     long     cores = sysconf(_SC_NPROCESSORS_ONLN);
     uint32_t threads[2] = { [WORK_CPU] = options->cpu_threads ? options->cpu_threads : cores > 0 ? (uint32_t)cores : 1,
                             [WORK_IO] = options->io_threads ? options->io_threads : IO_THREADS_DEFAULT };
+    k->io_threads = threads[WORK_IO];
     k->pool[WORK_CPU] = worker_pool_new("cpu", threads[WORK_CPU], &k->done);
     k->pool[WORK_IO] = worker_pool_new("io", threads[WORK_IO], &k->done);
     k->env.sched = sched_new(sched_clock, NULL);

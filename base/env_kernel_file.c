@@ -39,7 +39,7 @@ static struct kernel_file *file_of(struct file *file)
 
 /* --- One operation of a file, as a job. --- */
 
-enum file_op { OP_READ, OP_WRITE, OP_WRITE_SYNC, OP_SYNC, OP_ALLOCATE, OP_ZERO, OP_TRUNCATE };
+enum file_op { OP_READ, OP_WRITE, OP_WRITE_SYNC, OP_SYNC, OP_ALLOCATE, OP_ZERO, OP_PUNCH, OP_TRUNCATE, OP_SIZE };
 
 struct file_job {
     enum file_op        op;
@@ -93,6 +93,8 @@ static int move_all(struct file_job *job)
     size_t       size = iov_bytes(job->iov, job->count);
     struct iovec rest[ENV_IOV_MAX];
 
+    if (job->op == OP_READ && job->done > 0 && at_end(job))
+        return 0;
     while (job->done < size) {
         const struct iovec *iov = job->iov;
         int                 count = job->count;
@@ -154,9 +156,18 @@ static int allocate_range(int fd, uint64_t offset, uint64_t size)
     return 0;
 }
 
+static int punch_range(int fd, uint64_t offset, uint64_t size)
+{
+    while (fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)size) != 0)
+        if (errno != EINTR)
+            return -errno;
+    return 0;
+}
+
 static void file_job_run(void *arg)
 {
     struct file_job *job = arg;
+    struct stat      st;
 
     switch (job->op) {
     case OP_READ:
@@ -173,6 +184,13 @@ static void file_job_run(void *arg)
         break;
     case OP_ZERO:
         job->rc = zero_range(job->fd, job->offset, job->size);
+        break;
+    case OP_PUNCH:
+        job->rc = punch_range(job->fd, job->offset, job->size);
+        break;
+    case OP_SIZE:
+        job->rc = fstat(job->fd, &st) == 0 ? 0 : -errno;
+        job->size = job->rc == 0 ? (uint64_t)st.st_size : 0;
         break;
     case OP_TRUNCATE:
         job->rc = ftruncate(job->fd, (off_t)job->size) == 0 ? 0 : -errno;
@@ -201,7 +219,8 @@ WAITS static int move_by_uring(struct file *file, struct file_job *job)
     if (rc < 0)
         return rc;
     job->done += (size_t)rc;
-    return (size_t)rc == left || (job->op == OP_READ && at_end(job)) ? 0 : -EAGAIN;
+    /* Even fstat() can block on a drive that hangs: there, a worker looks for the end. */
+    return (size_t)rc == left || (job->op == OP_READ && !file->queue && at_end(job)) ? 0 : -EAGAIN;
 }
 
 WAITS static int file_job(struct file *file, struct file_job *job)
@@ -336,7 +355,7 @@ static bool read_cached(struct kernel_file *file, struct file_job *job, size_t s
 {
     struct iovec rest[ENV_IOV_MAX];
 
-    if (file->o_direct || file->no_nowait || size > READ_INLINE_MAX)
+    if (file->o_direct || file->file.queue || file->no_nowait || size > READ_INLINE_MAX)
         return false;
     ssize_t n = preadv2(file->fd, job->iov, job->count, (off_t)job->offset, RWF_NOWAIT);
     if (n < 0) {
@@ -411,6 +430,11 @@ int kernel_file_allocate(struct file *file, uint64_t offset, uint64_t size, bool
     return rc;
 }
 
+int kernel_file_punch(struct file *file, uint64_t offset, uint64_t size)
+{
+    return file_job(file, &(struct file_job) { .op = OP_PUNCH, .offset = offset, .size = size });
+}
+
 int kernel_file_truncate(struct file *file, uint64_t size)
 {
     return file_job(file, &(struct file_job) { .op = OP_TRUNCATE, .size = size });
@@ -418,10 +442,10 @@ int kernel_file_truncate(struct file *file, uint64_t size)
 
 int kernel_file_size(struct file *file, uint64_t *ret_size)
 {
-    struct stat st;
+    struct file_job job = { .op = OP_SIZE };
+    int             rc = file_job(file, &job);
 
-    if (fstat(file_of(file)->fd, &st) != 0)
-        return -errno;
-    *ret_size = (uint64_t)st.st_size;
-    return 0;
+    if (rc == 0)
+        *ret_size = job.size;
+    return rc;
 }

@@ -35,6 +35,8 @@ struct kernel {
     struct worker_done  done;
     struct worker_pool *pool[2];        /* By enum work_kind. */
     struct credit       room[2];        /* Jobs that may be queued. */
+    uint32_t            io_threads;     /* For what is on no drive; each drive's queue adds its own. */
+    uint32_t            queues_served;  /* How many queues the thread limits allow for. */
     int                 root_fd;        /* Or AT_FDCWD. */
     bool                stopping;       /* kernel_stop() was called. */
     bool                cancelled;      /* And env.group was cancelled for it. */
@@ -69,6 +71,7 @@ WAITS int kernel_file_write(struct file *file, const struct iovec *iov, int coun
 WAITS int kernel_file_write_sync(struct file *file, const struct iovec *iov, int count, uint64_t offset);
 WAITS int kernel_file_sync(struct file *file);
 WAITS int kernel_file_allocate(struct file *file, uint64_t offset, uint64_t size, bool zero);
+WAITS int kernel_file_punch(struct file *file, uint64_t offset, uint64_t size);
 WAITS int kernel_file_truncate(struct file *file, uint64_t size);
 WAITS int kernel_file_size(struct file *file, uint64_t *ret_size);
 void kernel_file_close(struct file *file);

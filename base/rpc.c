@@ -89,7 +89,7 @@ static void serving_end(struct rpc *rpc, struct rpc_serving *serving, int code, 
 {
     if (code > 0 || code <= -E_END_)
         code = -EIO;   /* A handler's mistake must not look like success. */
-    if (rpc->env->dead) {
+    if (rpc->env->dead || serving->answered) {
         rpc_message_unref(reply);
     } else if (serving->local) {
         answer_local(rpc, serving, code, reply, text);
@@ -158,6 +158,7 @@ int rpc_serve(struct rpc *rpc, const struct rpc_request *request, struct rpc_mes
     serving->message = message;
     serving->call_id = call_id;
     serving->local = local;
+    serving->answered = false;
     if (!local)
         memcpy(serving->trace, trace, sizeof serving->trace);
     rc = env_spawn(rpc->env, rpc->methods[request->method].known ? rpc->methods[request->method].name : "rpc",
@@ -174,6 +175,20 @@ int rpc_serve(struct rpc *rpc, const struct rpc_request *request, struct rpc_mes
         serving->next->prev = serving;
     rpc->serving_first = serving;
     return 0;
+}
+
+void rpc_answer_early(struct rpc *rpc, bool (*match)(const void *arg, const struct rpc_request *request), const void *arg,
+                      int code, const char *text)
+{
+    for (struct rpc_serving *serving = rpc->serving_first; serving && !rpc->env->dead; serving = serving->next) {
+        if (serving->answered || !match(arg, &serving->request))
+            continue;
+        serving->answered = true;
+        if (serving->local)
+            answer_local(rpc, serving, code, NULL, text);
+        else
+            answer_remote(rpc, serving, code, NULL, text);
+    }
 }
 
 /* --- Frames that arrive --- */

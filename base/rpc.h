@@ -92,6 +92,10 @@ void rpc_register(struct rpc *rpc, uint16_t method, const char *name, const Prot
  * handlers that run have ended, so that what they use can go. Those that still run (long polls) after 'grace' are
  * cancelled. -ETIMEDOUT: some still run at the deadline. */
 WAITS int rpc_stop_serving(struct rpc *rpc, int64_t grace, int64_t deadline);
+/* Answers the matching calls with an error now, although their handlers go on: for handlers that are stuck. The code
+ * must tell the caller that the outcome is unknown. */
+void rpc_answer_early(struct rpc *rpc, bool (*match)(const void *arg, const struct rpc_request *request), const void *arg,
+                      int code, const char *text);
 
 /* --- Transport: what carries frames to other nodes. TCP in base/rpc_tcp.h, the
  * simulator's in sim/. The own node needs none. --- */

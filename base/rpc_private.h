@@ -87,6 +87,7 @@ struct rpc_serving {
     struct rpc_message *message;
     uint64_t            call_id;       /* Of the caller. */
     bool                local;
+    bool                answered;      /* By rpc_answer_early(). */
     char                trace[TASK_TRACE_MAX];
 };
 

@@ -23,7 +23,6 @@ static int ring_setup(struct io_uring *ring)
 
 int uring_init(struct uring *uring, int event_fd, uint32_t kernel_threads)
 {
-    uint32_t         workers[2] = { kernel_threads, 0 };   /* For files; 0 leaves the others as they are. */
     const uint32_t   needed = IORING_FEAT_NODROP | IORING_FEAT_SUBMIT_STABLE;
     struct io_uring *ring = calloc(1, sizeof *ring);
     int              rc = ring ? ring_setup(ring) : -ENOMEM;
@@ -41,9 +40,16 @@ int uring_init(struct uring *uring, int event_fd, uint32_t kernel_threads)
         uring_done(uring);
         return rc;
     }
-    /* Where the kernel does not know this, its own choice is good enough. */
-    io_uring_register_iowq_max_workers(ring, workers);
+    uring_set_threads(uring, kernel_threads);
     return 0;
+}
+
+void uring_set_threads(struct uring *uring, uint32_t kernel_threads)
+{
+    uint32_t workers[2] = { kernel_threads, 0 };   /* For files; 0 leaves the others as they are. */
+
+    /* Where the kernel does not know this, its own choice is good enough. */
+    io_uring_register_iowq_max_workers(uring->ring, workers);
 }
 
 void uring_done(struct uring *uring)

@@ -28,6 +28,7 @@ struct uring_op {
 
 /* 'event_fd' is signalled when there is something to reap. */
 int  uring_init(struct uring *uring, int event_fd, uint32_t kernel_threads);
+void uring_set_threads(struct uring *uring, uint32_t kernel_threads);
 void uring_done(struct uring *uring);   /* Nothing is in flight. */
 
 /* Queues one; the caller sees to it that no more than URING_IN_FLIGHT_MAX are in

@@ -19,6 +19,7 @@ struct worker {
     struct worker_job  *job;      /* What it was woken for; NULL: to end. */
     sem_t               wake;
     pthread_t           thread;
+    uint32_t            number;
 };
 
 struct worker_pool {
@@ -29,7 +30,7 @@ struct worker_pool {
     struct worker_job  *first, *last;
     struct worker      *idle;
     bool                ending;
-    struct worker       worker[];
+    struct worker      *worker[WORKER_THREADS_MAX];
 };
 
 /* --- Done jobs --- */
@@ -113,7 +114,7 @@ static void *worker_main(void *arg)
     struct worker_job *job;
     char               name[16];
 
-    snprintf(name, sizeof name, "%s-%u", worker->pool->name, (unsigned)(worker - worker->pool->worker) % 1000);
+    snprintf(name, sizeof name, "%s-%u", worker->pool->name, worker->number % 1000);
     pthread_setname_np(pthread_self(), name);
     while ((job = worker_next(worker))) {
         job->fn(job->arg);
@@ -124,13 +125,16 @@ static void *worker_main(void *arg)
 
 static int worker_start(struct worker_pool *pool)
 {
-    struct worker *worker = &pool->worker[pool->threads];
+    struct worker *worker = calloc(1, sizeof *worker);
     pthread_attr_t attr;
     sigset_t       all, before;
 
+    if (!worker || sem_init(&worker->wake, 0, 0) != 0) {
+        free(worker);
+        return -ENOMEM;
+    }
     worker->pool = pool;
-    if (sem_init(&worker->wake, 0, 0) != 0)
-        return -errno;
+    worker->number = pool->threads;
     pthread_attr_init(&attr);
     pthread_attr_setstacksize(&attr, WORKER_STACK_BYTES);
     /* Signals are the loop thread's. */
@@ -141,21 +145,25 @@ static int worker_start(struct worker_pool *pool)
     pthread_attr_destroy(&attr);
     if (rc != 0) {
         sem_destroy(&worker->wake);
+        free(worker);
         return -rc;
     }
-    pool->threads++;
+    pool->worker[pool->threads++] = worker;
     return 0;
+}
+
+void worker_pool_set_max(struct worker_pool *pool, uint32_t threads_max)
+{
+    pool->threads_max = threads_max < WORKER_THREADS_MAX ? threads_max : WORKER_THREADS_MAX;
 }
 
 struct worker_pool *worker_pool_new(const char *name, uint32_t threads_max, struct worker_done *done)
 {
-    if (threads_max > WORKER_THREADS_MAX)
-        threads_max = WORKER_THREADS_MAX;
-    struct worker_pool *pool = calloc(1, sizeof *pool + threads_max * sizeof pool->worker[0]);
+    struct worker_pool *pool = calloc(1, sizeof *pool);
     if (!pool)
         return NULL;
     pool->done = done;
-    pool->threads_max = threads_max;
+    worker_pool_set_max(pool, threads_max);
     snprintf(pool->name, sizeof pool->name, "%s", name);
     pthread_mutex_init(&pool->lock, NULL);
     return pool;
@@ -174,8 +182,9 @@ struct worker_pool *worker_pool_free(struct worker_pool *pool)
     }
     pthread_mutex_unlock(&pool->lock);
     for (uint32_t i = 0; i < pool->threads; i++) {
-        pthread_join(pool->worker[i].thread, NULL);
-        sem_destroy(&pool->worker[i].wake);
+        pthread_join(pool->worker[i]->thread, NULL);
+        sem_destroy(&pool->worker[i]->wake);
+        free(pool->worker[i]);
     }
     assert(!pool->first);
     pthread_mutex_destroy(&pool->lock);

@@ -13,7 +13,7 @@
 
 #include "base/error.h"
 
-enum { WORKER_THREADS_MAX = 256 };
+enum { WORKER_THREADS_MAX = 4096 };
 
 struct worker_job {
     struct worker_job *next;
@@ -40,6 +40,7 @@ struct worker_pool;
 
 /* Threads are made when there is work for them. */
 struct worker_pool *worker_pool_new(const char *name, uint32_t threads_max, struct worker_done *done);
+void worker_pool_set_max(struct worker_pool *pool, uint32_t threads_max);
 /* Runs what is queued, then ends the threads. Accepts NULL. */
 struct worker_pool *worker_pool_free(struct worker_pool *pool);
 /* Queues the job; the caller bounds how many. -EAGAIN: no thread could be made at all. */

@@ -6,7 +6,7 @@
  *   -> name the copies in the index -> ... -> flush the index -> unlink the source
  *
  * Killed anywhere, the source is still there and named, or the index durably names
- * the copies. A full disk ends the round; the source stays. So it does, for good, when
+ * the copies. It needs room outside the reserve; without that the source stays. So it does, for good, when
  * the index names a chunk in it that the walk did not find intact. */
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +21,11 @@ COUNTER(compact_volumes_kept, "Volumes that were not removed because a live chun
 COUNTER(compact_bytes, "Bytes of live chunks copied by compaction.");
 
 enum { MOVES_MAX = 256, SEAL_PART = 4 /* Of a volume's size: less is not worth a seal. */ };
+enum {
+    IDLE_TICKS = 2,           /* Without a write: then preallocated space is given back. */
+    RECLAIM_REST_TIMES = 8,   /* A pass's own time, before the next one; none when space is short. */
+    COMPACTIONS_A_TICK = 4    /* Then holes get their turn. */
+};
 
 struct move {
     struct chunk_id  id;
@@ -122,8 +127,7 @@ WAITS static int moves_commit(struct compaction *c)
     counter_add(compact_bytes, bytes);
     if (c->store->closing)
         return -ECANCELED;
-    if (!c->store->device->full)   /* When space is short nothing is more urgent. */
-        waitq_wait(&c->store->close_q, env_now(c->store->env) + (int64_t)(bytes * NS_PER_S / COMPACT_BYTES_PER_S));
+    waitq_wait(&c->store->close_q, env_now(c->store->env) + (int64_t)(bytes * NS_PER_S / COMPACT_BYTES_PER_S));
     return task_cancelled() || c->store->closing ? -ECANCELED : 0;
 }
 
@@ -147,6 +151,8 @@ WAITS static int copy(void *ctx, struct volume *source, uint64_t position, const
     m->from = position;
     m->bytes = volume_record_bytes(record);
     m->kind = kind_of(record);
+    if (c->store->device->full)
+        return -ENOSPC;
     rc = store_reserve(c->store, m->bytes, &m->to, &m->position);
     if (rc)
         return rc;
@@ -211,6 +217,9 @@ WAITS static int remove_source(struct compaction *c)
     counter_inc(compact_volumes);
     batch = kv_batch_new();
     rc = batch ? kv_batch_delete(batch, slice_of(key, sizeof key)) : -ENOMEM;
+    key[1] = 'h';
+    if (rc == 0)
+        rc = kv_batch_delete(batch, slice_of(key, sizeof key));
     if (rc == 0)
         rc = store_check(store, kv_write(store->device->kv, batch), "writing the index", NULL, 0);
     kv_batch_free(batch);
@@ -222,10 +231,21 @@ WAITS static int seal_if_dead(struct blob_store *store)
 {
     struct volume *v = store->active;
 
-    if (!v || store->rolling || v->position - VOLUME_ALIGN < store->volume_bytes / SEAL_PART ||
+    if (!v || store->rolling || store->device->exhausted || v->position - VOLUME_ALIGN < store->volume_bytes / SEAL_PART ||
         v->live * 2 >= v->position - VOLUME_ALIGN)
         return 0;
     return store_check(store, store_roll(store), "creating a volume", NULL, 0);
+}
+
+/* Less than half live; when space is short and holes can't be punched, less than nine tenths. */
+static bool worth_compacting(const struct blob_store *store, const struct volume *v)
+{
+    const struct device *device = store->device;
+    uint64_t             bytes = v->position - VOLUME_ALIGN;
+
+    if (v->live > 0 && (device->full || device->free_bytes < device->reserve_bytes + v->live))
+        return false;
+    return store->cannot_punch && device_space_short(device) ? v->live * 10 < bytes * 9 : v->live * 2 < bytes;
 }
 
 static struct volume *choose(const struct blob_store *store)
@@ -235,7 +255,7 @@ static struct volume *choose(const struct blob_store *store)
     for (uint32_t i = 0; i < store->volumes; i++) {
         struct volume *v = store->volume[i];
 
-        if (v == store->active || v->pins || v->failed || v->damaged || v->live * 2 >= v->position - VOLUME_ALIGN)
+        if (v == store->active || v->pins || v->failed || v->damaged || !worth_compacting(store, v))
             continue;
         if (!best || v->live < best->live)
             best = v;
@@ -243,15 +263,12 @@ static struct volume *choose(const struct blob_store *store)
     return best;
 }
 
-WAITS int blob_store_compact(struct blob_store *store, bool *ret_done)
+WAITS static int compact_one(struct blob_store *store, bool *ret_done)
 {
     struct volume     *source;
     struct compaction *c;
     int                rc;
 
-    *ret_done = false;
-    if (store->device->state == DEVICE_FAILED)
-        return 0;
     rc = seal_if_dead(store);
     source = rc ? NULL : choose(store);
     if (!source)
@@ -278,21 +295,63 @@ WAITS int blob_store_compact(struct blob_store *store, bool *ret_done)
     return rc == -E_CORRUPT ? 0 : rc;
 }
 
+WAITS int blob_store_compact(struct blob_store *store, bool *ret_done)
+{
+    *ret_done = false;
+    if (store->device->state == DEVICE_FAILED)
+        return 0;
+    int rc = credit_take(&store->space_lock, 1, TASK_FOREVER);
+    if (rc)
+        return rc;
+    rc = compact_one(store, ret_done);
+    credit_give(&store->space_lock, 1);
+    return rc;
+}
+
+struct maintenance {
+    uint64_t position;     /* Of the active volume at the last tick. */
+    uint32_t idle_ticks;
+    int64_t  reclaim_at;
+};
+
+WAITS static void trim_if_idle(struct blob_store *store, struct maintenance *m)
+{
+    struct volume *v = store->active;
+
+    if (!v)
+        return;
+    m->idle_ticks = v->position == m->position ? m->idle_ticks + 1 : 0;
+    m->position = v->position;
+    if (v->allocated > v->position && !store->rolling && (m->idle_ticks >= IDLE_TICKS || store->device->full))
+        store_trim(store);
+}
+
+WAITS static void reclaim_if_due(struct blob_store *store, struct maintenance *m)
+{
+    int64_t began = env_now(store->env);
+
+    if (!store_reclaim_due(store) || (began < m->reclaim_at && !device_space_short(store->device)))
+        return;
+    blob_store_reclaim(store);
+    m->reclaim_at = env_now(store->env) + RECLAIM_REST_TIMES * (env_now(store->env) - began);
+}
+
 WAITS void blob_store_maintain(void *arg)
 {
     struct blob_store *store = arg;
+    struct maintenance m = { 0 };
 
     while (!store->closing && !task_cancelled()) {
-        bool done = false;
+        bool done = true;
 
         waitq_wait(&store->close_q, env_now(store->env) + BLOB_TICK_MS * NS_PER_MS);
         if (store->closing || task_cancelled() || store->device->state != DEVICE_IN_SERVICE)
             continue;
         open_blobs_expire(store);
-        do
-            if (blob_store_compact(store, &done))
-                break;
-        while (done && !store->closing && !task_cancelled());
+        trim_if_idle(store, &m);
+        reclaim_if_due(store, &m);
+        for (int i = 0; i < COMPACTIONS_A_TICK && done && !store->closing && !task_cancelled(); i++)
+            blob_store_compact(store, &done);
     }
     store_task_ends(store);
 }

@@ -13,6 +13,8 @@ void blob_note_full(struct blob_client *client, uint16_t device)
 
 static bool is_full(const struct blob_client *client, uint16_t device)
 {
+    if (client->directory.device_full && client->directory.device_full(client->directory.ctx, device))
+        return true;
     return client->full[device % BLOB_FULL_SLOTS].device == device && client->full[device % BLOB_FULL_SLOTS].until > env_now(client->env);
 }
 

@@ -84,4 +84,17 @@ void     blob_note_full(struct blob_client *client, uint16_t device);
 void     blob_places_tell(struct blob_client *client, const struct blob_places *places, uint32_t fragments, const uint8_t id[BLOB_ID_BYTES],
                           uint64_t epoch, uint16_t method);
 
+/* --- blob_recopy.c --- */
+struct blob_recopy {
+    struct blob_client  *client;
+    const struct policy *policy;
+    struct shard         owner_shard;
+    struct slice         owner_name;
+    int64_t              deadline;
+    Rs__Extent          *extent;   /* Durable but for the fragment; this and 'places' get its new device. */
+    struct blob_places  *places;
+};
+/* Writes the fragment to a handoff device. -ENOSPC: none has room. */
+WAITS int blob_recopy(const struct blob_recopy *job, uint32_t fragment, struct error *err);
+
 #endif

@@ -148,6 +148,11 @@ WAITS static int load_live(struct blob_store *store)
         if (rc && rc != -ENOENT)
             return rc;
         store->volume[i]->live = get_u64le(value);
+        key[1] = 'h';
+        rc = get_bytes(store, slice_of(key, sizeof key), value, sizeof value);
+        if (rc && rc != -ENOENT)
+            return rc;
+        store->volume[i]->punched = rc ? 0 : get_u64le(value);
     }
     return 0;
 }
@@ -231,9 +236,13 @@ WAITS static int scan_volume(struct scan *scan, struct volume *v, uint64_t from,
                   (unsigned long long)walk.unreadable, (unsigned long long)lost);
     else if (walk.damaged)
         log_info("volume.torn", "path=\"%s\" records=%llu", v->path, (unsigned long long)walk.damaged);
-    if (is_last)
-        v->position = walk.end;
-    return 0;
+    if (!is_last)
+        return 0;
+    /* The end may lie before holes that were counted, and what follows it needs to be allocated again. */
+    v->position = walk.end;
+    v->punched = 0;
+    rc = volume_trim(v);
+    return rc ? error_set(err, rc, "volume %s can't be trimmed: %s", v->path, error_text(rc)) : 0;
 }
 
 static bool any_key(void *arg, struct slice key, struct slice value)
@@ -242,6 +251,48 @@ static bool any_key(void *arg, struct slice key, struct slice value)
     (void)value;
     *(bool *)arg = true;
     return false;
+}
+
+/* Everything before the checkpoint is in the index or dead, and nothing is behind the last record. */
+WAITS static int make_room(struct blob_store *store)
+{
+    struct volume_walk walk;
+    uint8_t            checkpoint[12] = { 0 };
+    int                rc = open_volumes(store, NULL);
+
+    if (rc || store->volumes == 0)
+        return rc;
+    rc = get_bytes(store, SLICE("Bc"), checkpoint, sizeof checkpoint);
+    if (rc && rc != -ENOENT)
+        return rc;
+    struct volume *last = store->volume[store->volumes - 1];
+    uint32_t       number = get_u32le(checkpoint);
+    uint64_t       position = get_u64le(checkpoint + 4);
+    rc = volume_scan(last, last->header.number == number ? position : 0, NULL, NULL, &walk);
+    if (rc)
+        return rc;
+    last->position = walk.end;
+    rc = volume_trim(last);
+    if (rc == 0)
+        rc = load_live(store);
+    return rc ? rc : store_punch_before(store, number, position);
+}
+
+WAITS void blob_store_make_room(struct device *device)
+{
+    struct blob_store *store = calloc(1, sizeof *store);
+
+    if (!store)
+        return;
+    store->device = device;
+    store->env = device->env;
+    int rc = (size_t)snprintf(store->dir, sizeof store->dir, "%s/volumes", device->path) < sizeof store->dir ? make_room(store)
+                                                                                                           : -ENAMETOOLONG;
+    log_info("device.making_room", "device=%u code=%s", device->id, error_name(rc));
+    for (uint32_t i = 0; i < store->volumes; i++)
+        volume_unref(store->volume[i]);
+    free(store->volume);
+    free(store);
 }
 
 WAITS int blob_store_scan(struct blob_store *store, struct error *err)

@@ -24,9 +24,9 @@ int store_check(struct blob_store *store, int rc, const char *what, const struct
     case 0: case -ENOENT: case -ENOMEM: case -EINVAL: case -E_LIMIT: case -E_OVERLOAD: case -ECANCELED:
     case -ETIMEDOUT: case -E_DEVICE:
         return rc;
-    case -ENOSPC:
+    case -ENOSPC: case -EDQUOT:
         store->device->full = true;   /* Until the next look at the free space. */
-        return rc;
+        return -ENOSPC;
     }
     if (rc == -E_CORRUPT)
         counter_inc(blob_reads_corrupt);
@@ -90,6 +90,12 @@ void store_volume_remove(struct blob_store *store, struct volume *volume)
         }
 }
 
+static void rolling_ends(struct blob_store *store)
+{
+    store->rolling = false;
+    waitq_wake_all(&store->roll_q);
+}
+
 WAITS int store_roll(struct blob_store *store)
 {
     struct volume_header header = { .bytes = store->volume_bytes };
@@ -100,7 +106,9 @@ WAITS int store_roll(struct blob_store *store)
     header.number = store->volumes ? store->volume[store->volumes - 1]->header.number + 1 : 1;
     memcpy(header.device, store->device->uuid, sizeof header.device);
     header.seed = env_random64(store->env);
-    rc = volume_create(store->env, store->dir, &header, &v);
+    rc = store->active && store->active->allocated > store->active->position ? volume_trim(store->active) : 0;
+    if (rc == 0)
+        rc = volume_create(store->env, store->dir, &header, &v);
     if (rc == 0) {
         rc = store_volume_add(store, v);
         if (rc == 0)
@@ -108,9 +116,33 @@ WAITS int store_roll(struct blob_store *store)
         else
             volume_unref(v);
     }
-    store->rolling = false;
-    waitq_wake_all(&store->roll_q);
+    rolling_ends(store);
     return rc;
+}
+
+WAITS int store_trim(struct blob_store *store)
+{
+    assert(store->active && !store->rolling);
+    store->rolling = true;
+    int rc = volume_trim(store->active);
+    rolling_ends(store);
+    return store_check(store, rc, "trimming a volume", NULL, 0);
+}
+
+/* Steps shrink with the free space, and never take the second half of the reserve. */
+WAITS static int extend_active(struct blob_store *store, uint32_t bytes)
+{
+    struct device *device = store->device;
+    int            rc = device_space_refresh(device);
+
+    if (rc)
+        return rc == -EMFILE || rc == -ENFILE ? -E_OVERLOAD : rc;
+    if (device->free_bytes < device->reserve_bytes / 2 + bytes)
+        return -ENOSPC;
+    uint64_t step = device->full ? 0 : (device->free_bytes - device->reserve_bytes / 2) / 8;
+    if (step > VOLUME_STEP_BYTES)
+        step = VOLUME_STEP_BYTES;
+    return volume_extend(store->active, step > bytes ? step : bytes);
 }
 
 WAITS int store_reserve(struct blob_store *store, uint32_t bytes, struct volume **ret_volume, uint64_t *ret_position)
@@ -127,21 +159,20 @@ WAITS int store_reserve(struct blob_store *store, uint32_t bytes, struct volume 
         }
         if (rc)
             return rc;
-        if (v) {
-            volume_ref(v);   /* It may be sealed, compacted and dropped while the space is reserved. */
-            v->pins++;
-            rc = volume_reserve(v, bytes, ret_position);
-            v->pins--;
-            if (rc == 0) {
-                *ret_volume = v;
-                return 0;
-            }
-            volume_unref(v);
-            if (rc != -E_LIMIT)
-                return store_check(store, rc, "reserving space", v, v->position);
-            if (v != store->active || store->rolling)
+        rc = v ? volume_reserve(v, bytes, ret_position) : -E_LIMIT;
+        if (rc == 0) {
+            *ret_volume = volume_ref(v);
+            return 0;
+        }
+        if (rc == -EAGAIN) {
+            store->rolling = true;
+            rc = extend_active(store, bytes);
+            rolling_ends(store);
+            if (rc == 0)
                 continue;
         }
+        if (rc != -E_LIMIT)
+            return store_check(store, rc, "reserving space", v, v->position);
         rc = store_roll(store);
         if (rc)
             return store_check(store, rc, "creating a volume", NULL, 0);
@@ -310,8 +341,8 @@ WAITS int blob_store_write(struct blob_store *store, const struct volume_record 
 
     if (rc == 0)
         rc = volume_record_check(record);
-    if (rc == 0 && store->device->full)
-        rc = -ENOSPC;
+    if (rc == 0 && store->device->full && !*open_slot(store, record->blob, record->fragment))
+        rc = -ENOSPC;   /* A fragment that was begun may finish in the reserve. */
     for (uint32_t i = 0; i < count; i++)
         bytes += parts[i].size;
     if (rc == 0 && bytes != record->length)
@@ -515,6 +546,7 @@ WAITS int blob_store_open(struct device *device, uint64_t volume_bytes, struct b
     store->env = device->env;
     store->volume_bytes = volume_bytes ? volume_bytes : UINT64_C(1) << 30;
     credit_init(&store->index_lock, 1, UINT32_MAX);
+    credit_init(&store->space_lock, 1, UINT32_MAX);
     n = snprintf(store->dir, sizeof store->dir, "%s/volumes", device->path);
     if (n < 0 || (size_t)n >= sizeof store->dir - 16)
         rc = error_set(err, -ENAMETOOLONG, "%s: path too long", device->path);

@@ -8,8 +8,8 @@
  * The index (device->kv) is not journaled: what it may lack after a crash is
  * found again by scanning the volumes from a checkpoint that is in every batch of
  * the index. OPEN chunks live in memory only; when their writer does not come
- * back they become dead space. Dead space is won back by compaction
- * (storage/blob/blob_compact.c).
+ * back they become dead space. Dead space is won back by punching holes
+ * (storage/blob/blob_reclaim.c) and by compaction (storage/blob/blob_compact.c).
  *
  * Every call answers -E_DEVICE when the device is out of service, and takes it
  * out of service on failed I/O. A chunk that can't be read, or whose checksum does
@@ -120,5 +120,9 @@ void blob_store_usage(const struct blob_store *store, struct blob_usage *ret_usa
 
 /* Compacts one volume now, if one deserves it; '*ret_done' tells. For the store's own task, and tests. */
 WAITS int blob_store_compact(struct blob_store *store, bool *ret_done);
+/* Punches holes where chunks were deleted. For the same callers. */
+WAITS int blob_store_reclaim(struct blob_store *store);
+/* Before the store is opened, with the index open read-only: frees what it can without writing anything. */
+WAITS void blob_store_make_room(struct device *device);
 
 #endif

@@ -42,9 +42,11 @@ struct blob_store {
     struct volume   **volume;            /* Sorted by number. */
     uint32_t          volumes, volumes_capacity;
     struct volume    *active;            /* NULL: none yet. */
-    bool              rolling;
+    bool              rolling;           /* The active volume is being replaced, extended or trimmed. */
     struct waitq      roll_q;
     struct credit     index_lock;        /* Read-then-write of index entries. */
+    struct credit     space_lock;        /* Compaction and hole punching exclude each other. */
+    bool              cannot_punch;      /* The file system does not support it. */
     struct open_blob *bucket[OPEN_BUCKETS];
     struct open_blob *open_first;
     uint32_t          open_count;
@@ -91,6 +93,8 @@ int            store_volume_add(struct blob_store *store, struct volume *volume)
 void           store_volume_remove(struct blob_store *store, struct volume *volume);   /* Gives it back. */
 /* Seals the active volume and begins a new one. Not while store->rolling. */
 WAITS int      store_roll(struct blob_store *store);
+/* Gives the active volume's preallocated space back. Not while store->rolling. */
+WAITS int      store_trim(struct blob_store *store);
 /* A place for a record, in the active volume or a new one. The volume is referenced for the caller. */
 WAITS int      store_reserve(struct blob_store *store, uint32_t bytes, struct volume **ret_volume,
                              uint64_t *ret_position);
@@ -100,6 +104,12 @@ int            store_check(struct blob_store *store, int rc, const char *what, c
 
 /* blob_quarantine.c: a chunk could not be read at this place, by 'rc'. Returns what the reader is to be told. */
 WAITS int store_rotten(struct blob_store *store, const struct chunk_id *id, const struct place *place, int rc);
+
+/* blob_reclaim.c */
+uint64_t  volume_dead_bytes(const struct volume *volume);   /* That still take space. */
+bool      store_reclaim_due(const struct blob_store *store);
+/* Punches the dead space before a checkpoint, without writing to the index. */
+WAITS int store_punch_before(struct blob_store *store, uint32_t number, uint64_t position);
 
 WAITS int blob_store_scan(struct blob_store *store, struct error *err);   /* blob_scan.c */
 WAITS void blob_store_maintain(void *arg);                                /* blob_compact.c: the store's task. */

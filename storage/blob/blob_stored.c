@@ -217,13 +217,11 @@ WAITS int blob_store_stat(struct blob_store *store, const uint8_t blob[16], stru
 void blob_store_usage(const struct blob_store *store, struct blob_usage *ret_usage)
 {
     struct blob_usage u = { .volumes = store->volumes, .open = store->open_count, .quarantined = store->quarantined };
-    uint64_t          used = 0;
 
     for (uint32_t i = 0; i < store->volumes; i++) {
         u.live_bytes += store->volume[i]->live;
-        used += store->volume[i]->position - VOLUME_ALIGN;
+        u.dead_bytes += volume_dead_bytes(store->volume[i]);
     }
-    u.dead_bytes = used > u.live_bytes ? used - u.live_bytes : 0;
     *ret_usage = u;
 }
 

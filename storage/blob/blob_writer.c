@@ -10,7 +10,7 @@
  * so that one blob of a large object syncs while the next one fills. A blob of one
  * segment is written and synced by the same call, and while that lasts its bytes are
  * still here: a fragment whose device fails, is full or leaves service goes to another
- * device. Of a longer blob it is lost. */
+ * device. Of a longer blob it is lost, or copied again at the end if its device was full. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -50,6 +50,7 @@ struct run {
     uint32_t       unsettled;       /* Of these. */
     uint32_t       alive;           /* Bit per fragment: all its calls so far went well. */
     uint32_t       deferred;        /* Bit per fragment: it belongs in another region, and gets there later. */
+    uint32_t       refused;         /* Bit per fragment: its device was full. */
     struct blob_places at;
     uint8_t        moves, moved[POLICY_FRAGMENTS_MAX];   /* In all; the number of each fragment's last one. */
     struct rpc_fan fan;             /* While SYNCING. */
@@ -143,6 +144,18 @@ static int place_mended(struct blob_writer *w, struct run *run)
     return run->alive ? 0 : give_up(w, -E_UNAVAILABLE, "the devices where the fragments belong are not in the ring");
 }
 
+/* Would it have more fragments if no device were full? Unlike an outage, that does not pass by itself, so an object is refused. A
+ * virtual disk goes on: its guest can't wait, and it must write to free space. */
+static bool short_of_space(const struct blob_writer *w, const struct run *run)
+{
+    uint32_t           fragments = shape_fragments(&w->shape);
+    int                placed = __builtin_popcount(run->alive);
+    struct blob_places places;
+
+    return !w->id_given && (uint32_t)placed < fragments &&
+           __builtin_popcount(blob_place(w->client, w->ring, run->id, fragments, BLOB_UP, &places)) > placed;
+}
+
 /* Full devices get nothing; slow ones neither, unless the blob would have fewer fragments then, or wait for another region. A blob that
  * its row names beforehand is looked for by the ring alone, so nothing of it is deferred. */
 static int place(struct blob_writer *w, struct run *run)
@@ -153,7 +166,7 @@ static int place(struct blob_writer *w, struct run *run)
     run->alive = blob_place(w->client, w->ring, run->id, fragments, defers ? BLOB_TAKES : BLOB_QUICK, &run->at);
     if ((uint32_t)__builtin_popcount(run->alive) < fragments)
         run->alive = blob_place(w->client, w->ring, run->id, fragments, BLOB_TAKES, &run->at);
-    if (enough(w, run->alive)) {
+    if (enough(w, run->alive) && !short_of_space(w, run)) {
         run->deferred = defers ? blob_place_near(w->client, &run->at) : 0;
         counter_add(blob_write_deferred, __builtin_popcount(run->deferred));
         return 0;
@@ -203,6 +216,7 @@ static int lose(struct blob_writer *w, struct run *run, uint32_t fragment, int c
     if (!(run->alive >> fragment & 1))
         return 0;
     run->alive &= ~(UINT32_C(1) << fragment);
+    run->refused |= (uint32_t)(code == -ENOSPC && !w->id_given) << fragment;
     counter_inc(blob_write_copies_lost);
     if (enough(w, run->alive))
         return 0;
@@ -612,6 +626,22 @@ static int make_extents(const struct blob_writer *w, struct arena *arena, Rs__Ex
     return 0;
 }
 
+WAITS static int recopy_refused(struct blob_writer *w, Rs__Extent **extents, struct error *err)
+{
+    struct blob_recopy job = { .client = w->client, .policy = &w->policy, .owner_name = slice_of(w->owner_name, w->owner_name_size),
+                               .deadline = w->deadline };
+    int                rc = 0;
+
+    memcpy(job.owner_shard.id, w->owner_shard, SHARD_ID_BYTES);
+    for (struct run *run = w->first; run && rc == 0; run = run->next) {
+        job.extent = *extents++;
+        job.places = &run->at;
+        for (uint32_t i = 0; i < run->at.count && rc == 0; i++)
+            rc = run->refused >> i & 1 ? blob_recopy(&job, i, err) : 0;
+    }
+    return rc;
+}
+
 WAITS int blob_writer_finish(struct blob_writer *w, struct arena *arena, Rs__Extent ***ret_extents, size_t *ret_count,
                              struct error *err)
 {
@@ -629,8 +659,9 @@ WAITS int blob_writer_finish(struct blob_writer *w, struct arena *arena, Rs__Ext
     rc = make_extents(w, arena, ret_extents, ret_count);
     if (rc)
         return error_set(err, rc, "no memory for the extents");
-    w->finished = true;
-    return 0;
+    rc = recopy_refused(w, *ret_extents, err);
+    w->finished = rc == 0;
+    return rc;
 }
 
 WAITS struct blob_writer *blob_writer_free(struct blob_writer *w)

@@ -127,45 +127,36 @@ WAITS int volume_unlink(struct volume *v, const char *dir)
 
 /* --- Writing. --- */
 
-WAITS static int extend(struct volume *v, uint64_t need)
+int volume_reserve(struct volume *v, uint32_t bytes, uint64_t *ret_position)
 {
-    uint64_t to = round_up(need, VOLUME_STEP_BYTES);
-    int      rc;
-
-    if (to > v->header.bytes)
-        to = v->header.bytes;
-    v->allocating = true;
-    rc = file_allocate(v->file, v->allocated, to - v->allocated, false);
-    if (rc == -ENOSPC && need < to) {   /* The last bytes of a drive are used too. */
-        to = need;
-        rc = file_allocate(v->file, v->allocated, to - v->allocated, false);
-    }
-    v->allocating = false;
-    if (rc == 0)
-        v->allocated = to;
-    waitq_wake_all(&v->allocate_q);
-    return rc;
-}
-
-WAITS int volume_reserve(struct volume *v, uint32_t bytes, uint64_t *ret_position)
-{
-    int rc = 0;
-
     assert(bytes % VOLUME_ALIGN == 0);
-    for (;;) {
-        if (v->failed)
-            return -E_DEVICE;
-        if (v->position + bytes > v->header.bytes)
-            return -E_LIMIT;
-        if (v->position + bytes <= v->allocated)
-            break;
-        rc = v->allocating ? waitq_wait(&v->allocate_q, TASK_FOREVER) : extend(v, v->position + bytes);
-        if (rc)
-            return rc;
-    }
+    if (v->failed)
+        return -E_DEVICE;
+    if (v->position + bytes > v->header.bytes)
+        return -E_LIMIT;
+    if (v->position + bytes > v->allocated)
+        return -EAGAIN;
     *ret_position = v->position;
     v->position += bytes;
     return 0;
+}
+
+WAITS int volume_extend(struct volume *v, uint64_t bytes)
+{
+    uint64_t to = round_up(v->position + bytes, VOLUME_ALIGN);
+
+    if (to > v->header.bytes)
+        to = v->header.bytes;
+    int rc = to > v->allocated ? file_allocate(v->file, v->allocated, to - v->allocated, false) : 0;
+    if (rc == 0 && to > v->allocated)
+        v->allocated = to;
+    return rc;
+}
+
+WAITS int volume_trim(struct volume *v)
+{
+    v->allocated = v->position;   /* First, so that no place is handed out behind it. */
+    return file_truncate(v->file, v->allocated);
 }
 
 /* What goes to the file: a header, the parts as they are where alignment allows, and copies where not. */
@@ -254,7 +245,7 @@ WAITS int volume_write(struct volume *v, uint64_t position, const struct volume_
     buf_unref(l.buf[0]);
     buf_unref(l.buf[1]);
     if (rc) {
-        v->failed = v->failed || (rc != -E_OVERLOAD && rc != -ECANCELED);
+        v->failed = v->failed || (rc != -E_OVERLOAD && rc != -ECANCELED && rc != -ENOSPC);
         return rc;
     }
     v->written++;

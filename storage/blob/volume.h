@@ -15,7 +15,7 @@
 #include "storage/blob/volume_format.h"
 
 enum {
-    VOLUME_STEP_BYTES = 64 * 1024 * 1024,   /* Reserved ahead. */
+    VOLUME_STEP_BYTES = 64 * 1024 * 1024,   /* Reserved ahead, at most. */
     VOLUME_UNREADABLE_MAX = 256,            /* Blocks of one volume that a walk passes over: 1 MiB. */
     VOLUME_PARTS_MAX = 32                   /* Of one payload. */
 };
@@ -31,9 +31,10 @@ struct volume {
     uint64_t             allocated;         /* Bytes of the file. */
     uint64_t             written, synced;   /* Writes that ended; of these, durable. */
     uint64_t             live;              /* Bytes of records that the index names. */
-    bool                 allocating, syncing, failed;
+    uint64_t             punched;           /* Bytes of holes before 'position'. */
+    bool                 syncing, failed;
     bool                 damaged;           /* Live chunks in it can't be read: it is never compacted. */
-    struct waitq         allocate_q, sync_q;
+    struct waitq         sync_q;
     char                 path[ENV_PATH_MAX];
 };
 
@@ -46,8 +47,11 @@ struct volume *volume_ref(struct volume *volume);
 struct volume *volume_unref(struct volume *volume);
 WAITS int volume_unlink(struct volume *volume, const char *dir);
 
-/* The place of a record. -E_LIMIT: the volume is full; -ENOSPC. */
-WAITS int volume_reserve(struct volume *volume, uint32_t bytes, uint64_t *ret_position);
+/* The place of a record. -E_LIMIT: the volume is full; -EAGAIN: it must be extended first. */
+int volume_reserve(struct volume *volume, uint32_t bytes, uint64_t *ret_position);
+/* Preallocates so many bytes behind the last record (-ENOSPC), or gives them back. One caller at a time for both. */
+WAITS int volume_extend(struct volume *volume, uint64_t bytes);
+WAITS int volume_trim(struct volume *volume);
 /* Writes the record at a reserved place; not durable yet. The payload's parts are borrowed. */
 WAITS int volume_write(struct volume *volume, uint64_t position, const struct volume_record *record,
                        const struct buf_part *parts, uint32_t count);

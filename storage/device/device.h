@@ -6,12 +6,21 @@
  *   DIR/index/         RocksDB without WAL             (storage/device/kv.h)
  *   DIR/volumes/       blobs, append-only              (storage/blob/volume.h)
  *   DIR/disks/         logs of virtual disks, if any   (storage/disk_log/disk_log.h)
+ *   DIR/ballast        space for emergencies           (storage/device/device_space.c)
  *
  *   STARTING -- replayed, scanned --> IN_SERVICE -- fault, or directory gone --> FAILED (final until restart)
+ *                                       ^   |
+ *                         answers again |   v  no answer for DEVICE_HANG_MS
+ *                                        HUNG
  *
  * A failed write, sync or checksum of the device's own structures, or the
  * disappearance of its directory, takes it out of service with one error line;
- * nothing is retried on dirty pages. */
+ * nothing is retried on dirty pages.
+ *
+ * As free space falls, writes stop in stages, so that deletes always have room:
+ *   below the reserve   'full': no new blobs, and no rows with inline data
+ *   below a half of it  blobs that were begun stop, too
+ *   below a quarter     'exhausted': only tombstones, and rows without data that other replicas have */
 #ifndef STORAGE_DEVICE_H
 #define STORAGE_DEVICE_H
 
@@ -23,8 +32,13 @@
 struct row_memory;
 struct row_rings;
 
-enum device_state { DEVICE_STARTING, DEVICE_IN_SERVICE, DEVICE_FAILED };
-enum { DEVICE_CHECK_MS = 1000 /* How often identity and free space are looked at. */ };
+enum device_state { DEVICE_STARTING, DEVICE_IN_SERVICE, DEVICE_FAILED, DEVICE_HUNG };
+enum {
+    DEVICE_CHECK_MS = 1000,     /* How often identity and free space are looked at. */
+    DEVICE_PROBE_MS = 5000,     /* How often a test write is made. */
+    DEVICE_HANG_MS = 10000,     /* A system call that takes longer takes the device out of service. */
+    DEVICE_WAITING_MAX = 1024   /* Operations that wait for its I/O queue; further requests get -E_OVERLOAD. */
+};
 
 struct device_options {
     uint16_t                 id;            /* As in the rings. */
@@ -38,7 +52,7 @@ struct device_options {
     uint64_t                 volume_bytes;  /* Size of a volume file; 0: 1 GiB. */
     struct row_memory       *row_memory;    /* Where hot rows are kept, shared by devices; NULL: its own, smaller. */
     struct row_rings        *rings;         /* Index rings whose epochs requests are held to; NULL: they are not. */
-    uint64_t                 reserve_bytes; /* Kept free for compaction and journal; 0: 256 MiB or 5%, the smaller. */
+    uint64_t                 reserve_bytes; /* Kept free for the index and the journals; 0: device_default_reserve(). */
 };
 
 struct row_store;
@@ -51,9 +65,14 @@ struct device {
     uint16_t           id;
     char               path[ENV_PATH_MAX];
     enum device_state  state;
-    char               failure[ERROR_TEXT_MAX];   /* Why it failed. */
+    char               failure[ERROR_TEXT_MAX];   /* Why it is out of service. */
     bool               full;                      /* Below the reserve: accepts answer -ENOSPC. */
-    uint64_t           free_bytes, total_bytes;
+    bool               exhausted;                 /* Below a quarter of it. */
+    uint64_t           free_bytes, total_bytes, reserve_bytes;
+    struct file       *ballast;                   /* NULL: there was no room for it yet. */
+    uint64_t           ballast_bytes;
+    struct io_queue   *queue;
+    struct rpc        *rpc;                       /* That serves it; borrowed, may be NULL. */
     struct kv         *kv;
     struct row_rings  *rings;                     /* Borrowed; may be NULL. */
     struct row_store  *rows;
@@ -75,6 +94,17 @@ WAITS struct device *device_close(struct device *device);   /* Flushes, so that 
 /* Takes the device out of service, once; 'why' goes to the log. */
 void device_fail(struct device *device, int code, const char *why);
 void device_update_gauges(struct device *device);   /* After a change of 'state' or 'free_bytes'. */
+
+/* --- Free space (device_space.c). --- */
+uint64_t  device_default_reserve(uint64_t total_bytes);   /* 5%, within 32 to 256 MiB; at most a quarter. */
+WAITS int device_space_refresh(struct device *device);    /* Updates 'free_bytes', 'full' and 'exhausted'. */
+WAITS int device_space_check(struct device *device);      /* That, and releases or restores the ballast. */
+WAITS int device_probe(struct device *device);            /* A small synced write. */
+/* Is it so near to full that every dead byte counts? */
+static inline bool device_space_short(const struct device *device)
+{
+    return device->full || device->free_bytes < 2 * device->reserve_bytes;
+}
 
 /* --- The storage role of a node: its devices, served over RPC (proto/storage.proto, storage/node/service.c). --- */
 struct storage_service;

@@ -10,12 +10,16 @@
  *
  * An I/O error or corruption that RocksDB reports is final for the index: it
  * refuses writes from then on, and the device leaves service. */
+#include <fcntl.h>
 #include <pthread.h>
 #include <rocksdb/c.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/counter.h"
+#include "base/io_queue.h"
 #include "storage/device/kv.h"
 
 COUNTER(kv_get_slow, "Index lookups that had to read from disk.");
@@ -29,11 +33,14 @@ enum {
     ARENA_BYTES = 256 * 1024,                /* A memtable grows by this: idle devices stay small. */
     OPEN_FILES_MAX = 512,                    /* Of a device: 8 GiB of rows. */
     BLOCK_BYTES = 4096,
+    OPEN_ROOM_BYTES = 256 * 1024,            /* For the log's header, the options and a new manifest. */
+    LOG_NOTHING = 6,                         /* rocksdb::NUM_INFO_LOG_LEVELS */
     READ_TIER_MEMORY = 1                     /* rocksdb::kBlockCacheTier */
 };
 
 struct rocks {
     struct kv                kv;
+    struct io_queue         *queue;     /* Of its drive; may be NULL. */
     rocksdb_t               *db;
     rocksdb_options_t       *options;
     rocksdb_readoptions_t   *read_memory, *read;
@@ -48,11 +55,23 @@ struct rocks {
 static struct {
     pthread_once_t   once;
     rocksdb_cache_t *cache;
+    rocksdb_env_t   *env;
 } shared = { .once = PTHREAD_ONCE_INIT };
 
 static void shared_init(void)
 {
     shared.cache = rocksdb_cache_create_lru(CACHE_BYTES);
+    shared.env = rocksdb_create_default_env();
+}
+
+/* Background threads are shared by all instances, and one on a drive that hangs keeps those it has: one that compacts,
+ * one that flushes, and one that deletes files. */
+static void fit_threads(uint32_t drives)
+{
+    if (rocksdb_env_get_low_priority_background_threads(shared.env) <= (int)drives)
+        rocksdb_env_set_low_priority_background_threads(shared.env, (int)drives + 1);
+    if (rocksdb_env_get_high_priority_background_threads(shared.env) <= 2 * (int)drives)
+        rocksdb_env_set_high_priority_background_threads(shared.env, 2 * (int)drives + 1);
 }
 
 /* RocksDB tells errors in words only; the prefixes are those of Status::ToString(). Frees 'text'. */
@@ -68,8 +87,10 @@ static int code_of(char *text, struct error *err)
         code = -E_CORRUPT;
     else if (strncmp(text, "NotFound", 8) == 0)
         code = -ENOENT;
-    else if (strstr(text, "No space left"))
+    else if (strstr(text, "No space left") || strstr(text, "quota exceeded"))
         code = -ENOSPC;
+    else if (strstr(text, "While lock file"))
+        code = -EBUSY;
     error_set(err, code, "index: %s", text);
     rocksdb_free(text);
     return code;
@@ -82,12 +103,34 @@ struct open_job {
     const char   *path;
     bool          read_only;
     char         *error;
+    int           rc;
 };
+
+/* RocksDB aborts the process when it can't write the header of its info log, and its C API can't turn that off. */
+static int check_writable(const char *directory)
+{
+    static const char zeros[BLOCK_BYTES];
+    char              path[ENV_PATH_MAX + 32];
+    int               rc = 0;
+
+    snprintf(path, sizeof path, "%s/write-test", directory);
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return errno == ENOENT ? 0 : -errno;   /* RocksDB makes the directory. */
+    for (size_t done = 0; done < OPEN_ROOM_BYTES && rc == 0; done += sizeof zeros)
+        rc = write(fd, zeros, sizeof zeros) < 0 ? -errno : 0;
+    close(fd);
+    unlink(path);
+    return rc == -EDQUOT ? -ENOSPC : rc;
+}
 
 static void open_work(void *arg)
 {
     struct open_job *job = arg;
 
+    job->rc = job->read_only ? 0 : check_writable(job->path);
+    if (job->rc)
+        return;
     job->rocks->db = job->read_only ? rocksdb_open_for_read_only(job->rocks->options, job->path, 0, &job->error)
                                     : rocksdb_open(job->rocks->options, job->path, &job->error);
 }
@@ -117,10 +160,12 @@ static rocksdb_options_t *options_new(const struct kv_options *o)
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.02);
     rocksdb_options_set_memtable_whole_key_filtering(options, 1);
     rocksdb_options_set_bytes_per_sync(options, 1024 * 1024);
-    rocksdb_options_set_info_log_level(options, 2);   /* Warnings. */
+    /* It would write warnings from the loop thread, and abort on a full drive. Errors reach us through its calls. */
+    rocksdb_options_set_info_log_level(options, LOG_NOTHING);
     rocksdb_options_set_keep_log_file_num(options, 2);
     rocksdb_options_set_max_log_file_size(options, 1024 * 1024);
     rocksdb_options_set_max_manifest_file_size(options, 4 * 1024 * 1024);
+    rocksdb_options_set_manifest_preallocation_size(options, 64 * 1024);   /* The default takes half of a drive's ballast. */
     rocksdb_options_set_stats_dump_period_sec(options, 0);
     rocksdb_options_set_stats_persist_period_sec(options, 0);
     rocksdb_options_set_skip_stats_update_on_db_open(options, 1);
@@ -145,6 +190,7 @@ static void rocks_free(struct rocks *r)
     rocksdb_readoptions_destroy(r->read);
     rocksdb_readoptions_destroy(r->read_memory);
     rocksdb_options_destroy(r->options);
+    io_queue_unref(r->queue);
     free(r);
 }
 
@@ -157,7 +203,9 @@ WAITS static int rocks_open(struct env *env, const char *path, const struct kv_o
 
     if (!r)
         return error_set(err, -ENOMEM, "no memory for an index");
+    r->queue = io_queue_ref(io_queue_find(env, path));
     r->options = options_new(o);
+    fit_threads(env->queue_count);
     r->read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_verify_checksums(r->read, 1);
     r->read_memory = rocksdb_readoptions_create();
@@ -170,7 +218,9 @@ WAITS static int rocks_open(struct env *env, const char *path, const struct kv_o
     rocksdb_writeoptions_set_no_slowdown(r->write_now, 1);
     r->batch = rocksdb_writebatch_create();
 
-    rc = env_work(env, WORK_IO, open_work, &job);
+    rc = io_queue_work(env, r->queue, open_work, &job);
+    if (rc == 0 && job.rc)
+        rc = error_set(err, job.rc, "%s can't be written: %s", path, error_text(job.rc));
     if (rc == 0)
         rc = code_of(job.error, err);
     if (rc) {
@@ -192,7 +242,7 @@ WAITS static void rocks_close(struct kv *kv)
 {
     struct rocks *r = (struct rocks *)kv;
 
-    if (env_work(kv->env, WORK_IO, close_work, r))
+    if (io_queue_work(kv->env, r->queue, close_work, r))
         close_work(r);   /* The pool is gone or full: better late than leaked. */
     rocks_free(r);
 }
@@ -257,7 +307,7 @@ WAITS static int rocks_get(struct kv *kv, struct slice key, struct arena *arena,
     rc = get_now(&job);
     if (rc == -EAGAIN) {
         counter_inc(kv_get_slow);
-        rc = env_work(kv->env, WORK_IO, get_work, &job);
+        rc = io_queue_work(kv->env, r->queue, get_work, &job);
         if (rc == 0)
             rc = code_of(job.error, NULL);
     }
@@ -334,7 +384,7 @@ WAITS static int rocks_scan(struct kv *kv, struct slice from, struct slice to, b
 
     rc = wait_slow(r);
     if (rc == 0)
-        rc = env_work(kv->env, WORK_IO, scan_work, &job);
+        rc = io_queue_work(kv->env, r->queue, scan_work, &job);
     return rc ? rc : code_of(job.error, NULL);
 }
 
@@ -375,7 +425,7 @@ WAITS static int rocks_scan_each(struct kv *kv, const struct slice *prefix, uint
     int                  rc = wait_slow(r);
 
     if (rc == 0)
-        rc = env_work(kv->env, WORK_IO, scan_each_work, &job);
+        rc = io_queue_work(kv->env, r->queue, scan_each_work, &job);
     return rc ? rc : code_of(job.error, NULL);
 }
 
@@ -416,7 +466,7 @@ WAITS static int rocks_write(struct kv *kv, struct kv_batch *batch)
     counter_inc(kv_write_slow);
     job.error = NULL;
     r->slow = true;
-    rc = env_work(kv->env, WORK_IO, write_work, &job);
+    rc = io_queue_work(kv->env, r->queue, write_work, &job);
     r->slow = false;
     waitq_wake_all(&r->slow_q);
     return rc ? rc : code_of(job.error, NULL);
@@ -440,7 +490,7 @@ WAITS static int rocks_flush(struct kv *kv)
 
     rc = wait_slow(r);
     if (rc == 0)
-        rc = env_work(kv->env, WORK_IO, flush_work, &job);
+        rc = io_queue_work(kv->env, r->queue, flush_work, &job);
     return rc ? rc : code_of(job.error, NULL);
 }
 

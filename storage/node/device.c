@@ -11,23 +11,20 @@
 #include <xxhash.h>
 
 #include "base/hex.h"
+#include "base/io_queue.h"
 #include "base/log.h"
 #include "storage/blob/blob_store.h"
 #include "storage/disk_log/disk_log.h"
+#include "storage/node/watchdog.h"
 #include "storage/row/row_store.h"
 
-enum {
-    IDENTITY_BYTES_MAX = 512,
-    RESERVE_BYTES = 256 * 1024 * 1024,
-    RESERVE_PART = 20                 /* Or a twentieth of the drive, when that is less. */
-};
+enum { IDENTITY_BYTES_MAX = 512 };
 
 struct device_private {
     char           identity[IDENTITY_BYTES_MAX];   /* What device.id must say. */
-    uint64_t       reserve_bytes;
-    bool           closing, watching;
+    bool           closing;
     struct waitq   close_q;
-    struct task   *closer;
+    struct wait_group tasks;
 };
 
 static struct device_private *private(const struct device *device)
@@ -190,36 +187,23 @@ WAITS static int identity_open(struct device *device, uint64_t cluster_id, struc
 
 /* --- Health. --- */
 
-WAITS static int look_at_space(struct device *device)
-{
-    struct device_private *p = private(device);
-    bool                   full;
-    int rc = env_space(device->env, device->path, &device->free_bytes, &device->total_bytes);
-
-    if (rc)
-        return rc;
-    /* A little more must be free again before it counts as not full, so that it does not flutter. */
-    full = device->free_bytes < p->reserve_bytes + (device->full ? p->reserve_bytes / 8 : 0);
-    if (full != device->full)
-        log_warn(full ? "device.full" : "device.not_full", "device=%u free_bytes=%llu reserve_bytes=%llu", device->id,
-                 (unsigned long long)device->free_bytes, (unsigned long long)p->reserve_bytes);
-    device->full = full;
-    device_update_gauges(device);
-    return 0;
-}
-
-WAITS static void look(struct device *device)
+WAITS static void look(struct device *device, bool probe)
 {
     struct device_private *p = private(device);
     char                   text[IDENTITY_BYTES_MAX];
+    const char            *what = "device.id can't be read";
     int                    rc = read_text(device->env, device->path, text);
 
     if (rc == 0 && strcmp(text, p->identity)) {
         device_fail(device, -E_CORRUPT, "device.id changed");
         return;
     }
-    if (rc == 0)
-        rc = look_at_space(device);
+    if (rc == 0) {
+        what = "its ballast file can't be written";
+        rc = device_space_check(device);
+    }
+    if (rc == 0 && probe)
+        rc = device_probe(device);
     switch (rc) {
     case 0: case -EMFILE: case -ENFILE: case -ENOMEM: case -E_OVERLOAD: case -ECANCELED:
         return;   /* Nothing, or not the device's fault. */
@@ -227,25 +211,82 @@ WAITS static void look(struct device *device)
         device_fail(device, rc, "its directory is gone");
         return;
     default:
-        device_fail(device, rc, "device.id can't be read");
+        device_fail(device, rc, what);
     }
+}
+
+static bool watched(const struct device *device)
+{
+    return !private(device)->closing && !task_cancelled() && device->state != DEVICE_FAILED;
+}
+
+WAITS static bool next_tick(struct device *device)
+{
+    return waitq_wait(&private(device)->close_q, env_now(device->env) + DEVICE_CHECK_MS * NS_PER_MS) == -ETIMEDOUT;
 }
 
 WAITS static void watch_task(void *arg)
 {
-    struct device         *device = arg;
-    struct device_private *p = private(device);
+    struct device *device = arg;
 
-    while (!p->closing && !task_cancelled() && device->state != DEVICE_FAILED) {
-        if (waitq_wait(&p->close_q, env_now(device->env) + DEVICE_CHECK_MS * NS_PER_MS) == -ETIMEDOUT)
-            look(device);
-    }
-    p->watching = false;
-    if (p->closer)
-        task_unpark(p->closer);
+    for (uint32_t tick = 1; watched(device); tick++)
+        if (next_tick(device))
+            look(device, tick % (DEVICE_PROBE_MS / DEVICE_CHECK_MS) == 0);
+    wait_group_done(&private(device)->tasks);
+}
+
+/* A task of its own, since the one above hangs with the drive. */
+WAITS static void watchdog_task(void *arg)
+{
+    struct device  *device = arg;
+    struct watchdog watchdog = { 0 };
+
+    while (watched(device))
+        if (next_tick(device))
+            watchdog_tick(&watchdog, device);
+    wait_group_done(&private(device)->tasks);
+}
+
+static int start_task(struct device *device, const char *name, task_fn fn)
+{
+    int rc = env_spawn(device->env, name, fn, device);
+
+    if (rc == 0)
+        wait_group_add(&private(device)->tasks, 1);
+    return rc;
 }
 
 /* --- Opening and closing. --- */
+
+/* Frees what can be freed without writing, for a drive that may lack the room to open its index. If that fails, so does
+ * the open that follows, and says why. */
+WAITS static void make_room(struct device *device, const struct device_options *o)
+{
+    char path[ENV_PATH_MAX + 16];
+
+    snprintf(path, sizeof path, "%s/index", device->path);
+    if (kv_open(o->backend ? o->backend : &kv_rocks, device->env, path, &(struct kv_options) { .read_only = true }, &device->kv, NULL))
+        return;
+    blob_store_make_room(device);
+    kv_close(device->kv);
+    device->kv = NULL;
+    device_space_refresh(device);
+}
+
+WAITS static int open_space(struct device *device, const struct device_options *o, struct error *err)
+{
+    int rc = env_space(device->env, device->path, &device->free_bytes, &device->total_bytes);
+
+    if (rc)
+        return error_set(err, rc, "%s: free space can't be learnt", device->path);
+    device->reserve_bytes = o->reserve_bytes ? o->reserve_bytes : device_default_reserve(device->total_bytes);
+    rc = device_space_check(device);
+    if (rc)
+        return error_set(err, rc, "%s can't be written: %s", device->path, error_text(rc));
+    if (device->exhausted)
+        make_room(device, o);
+    return 0;
+}
 
 WAITS static int open_parts(struct device *device, const struct device_options *o, struct error *err)
 {
@@ -291,27 +332,18 @@ WAITS int device_open(struct env *env, struct hlc *hlc, const struct device_opti
     device->private_ = p;
     memcpy(device->path, options->path, strlen(options->path) + 1);
 
-    rc = identity_open(device, options->cluster_id, err);
-    if (rc == 0) {
-        rc = env_space(env, device->path, &device->free_bytes, &device->total_bytes);
-        p->reserve_bytes = options->reserve_bytes ? options->reserve_bytes : RESERVE_BYTES;
-        if (!options->reserve_bytes && device->total_bytes / RESERVE_PART < p->reserve_bytes)
-            p->reserve_bytes = device->total_bytes / RESERVE_PART;
-        if (rc == 0)
-            rc = look_at_space(device);
-        if (rc)
-            error_set(err, rc, "%s: free space can't be learnt", device->path);
-    }
+    device->queue = io_queue_get(env, device->path);
+    rc = device->queue ? identity_open(device, options->cluster_id, err) : -ENOMEM;
+    if (rc == 0)
+        rc = open_space(device, options, err);
     if (rc == 0)
         rc = open_parts(device, options, err);
     if (rc == 0 && device->state == DEVICE_FAILED)
         rc = error_set(err, -E_DEVICE, "device %u failed at once: %s", device->id, device->failure);
-    if (rc == 0) {
-        p->watching = true;
-        rc = env_spawn(env, "device-watch", watch_task, device);
-        if (rc)
-            p->watching = false;
-    }
+    if (rc == 0)
+        rc = start_task(device, "device-watch", watch_task);
+    if (rc == 0)
+        rc = start_task(device, "device-watchdog", watchdog_task);
     if (rc) {
         if (err && !err->text[0])
             error_set(err, rc, "%s can't be opened: %s", device->path, error_text(rc));
@@ -333,14 +365,14 @@ WAITS struct device *device_close(struct device *device)
     p = private(device);
     p->closing = true;
     waitq_wake_all(&p->close_q);
-    p->closer = task_self();
-    while (p->watching)
-        task_park_shielded();
+    wait_group_wait_shielded(&p->tasks);
     device->disk_log = disk_log_free(device->disk_log);
     device->blobs = blob_store_close(device->blobs);
     if (device->rows)
         device->rows = row_store_close(device->rows);   /* Flushes the index. */
     kv_close(device->kv);
+    file_close(device->ballast);
+    io_queue_unref(device->queue);
     if (device->state == DEVICE_IN_SERVICE)
         device->state = DEVICE_STARTING;   /* Leaves the gauges. */
     device->free_bytes = 0;

@@ -1,5 +1,6 @@
 /* storage/node/row_service.c - the row methods of a node: requests are checked here,
  * judged by the row store of the device that they name. */
+#include "base/io_queue.h"
 #include "base/record.h"
 #include "proto/row.pb-c.h"
 #include "storage/device/mutant.h"
@@ -14,6 +15,8 @@ WAITS static int store_of(struct storage_service *service, uint32_t device_id, c
     struct shard_state state;
     int                rc = 0;
 
+    if (device && device->state == DEVICE_IN_SERVICE && io_queue_waiting(device->queue) >= DEVICE_WAITING_MAX)
+        return -E_OVERLOAD;
     if (!device || device->state != DEVICE_IN_SERVICE || !device->rows || !row_store_enter(device->rows))
         return -ENODEV;
     if (*replicas == 0 && device->rings) {   /* Programs before epochs did not say it. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/io_queue.h"
 #include "proto/blob.pb-c.h"
 #include "storage/blob/blob_store.h"
 #include "storage/disk_log/disk_log.h"
@@ -34,6 +35,7 @@ int storage_service_add(struct storage_service *service, struct device *device)
     if (service->count == SERVICE_DEVICES_MAX)
         return -E_LIMIT;
     service->device[service->count++] = device;
+    device->rpc = service->rpc;
     return 0;
 }
 
@@ -46,6 +48,8 @@ static int find(struct storage_service *service, uint32_t id, struct blob_store 
         return error_set(err, -E_DEVICE, "device %u is not here", id);
     if (device->state != DEVICE_IN_SERVICE)
         return error_set(err, -E_DEVICE, "device %u is out of service: %.200s", id, device->failure);
+    if (io_queue_waiting(device->queue) >= DEVICE_WAITING_MAX)
+        return error_set(err, -E_OVERLOAD, "too many operations wait for device %u", id);
     *ret_store = device->blobs;
     return 0;
 }

@@ -199,7 +199,7 @@ WAITS static void work_task(void *arg)
     struct row_mover *m = arg;
 
     m->task[0] = task_self();
-    while (!m->stopping && m->o.device->state == DEVICE_IN_SERVICE) {
+    while (!m->stopping && m->o.device->state != DEVICE_FAILED) {
         bool again = false;
 
         for (uint32_t r = 1; r <= RING_SET_MAX && !m->stopping; r++)
@@ -222,7 +222,7 @@ WAITS static void adopt_task(void *arg)
     uint64_t          seen = 0;
 
     m->task[1] = task_self();
-    while (!m->stopping && m->o.device->state == DEVICE_IN_SERVICE) {
+    while (!m->stopping && m->o.device->state != DEVICE_FAILED) {
         int64_t until = TASK_FOREVER;
 
         for (uint32_t r = 1; r <= RING_SET_MAX; r++) {

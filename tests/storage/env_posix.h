@@ -27,6 +27,7 @@ struct test_env {
     uint64_t   bad_from, bad_to;   /* Reads of direct files that touch these bytes fail with -EIO. */
     char       slow[16];           /* Reads of direct files with this in their name take two seconds; "": none do. */
     uint64_t   space_free;         /* 0: what the file system says. */
+    bool       no_punch;           /* Like a file system without holes. */
     uint64_t   syncs, writes;
     int64_t    ahead;              /* env_now() is so far ahead of the scheduler's clock, ns. */
 };
@@ -282,7 +283,17 @@ WAITS static int te_space(struct env *env, const char *path, uint64_t *ret_free,
     return 0;
 }
 
+WAITS static int te_punch(struct file *file, uint64_t offset, uint64_t size)
+{
+    int fd = ((struct test_file *)file)->fd;
+
+    if (test_env_of(file->env)->no_punch)
+        return -EOPNOTSUPP;
+    return fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)size) ? -errno : 0;
+}
+
 static const struct env_ops test_env_ops = {
+    .punch = te_punch,
     .now = te_now, .wall = te_wall, .random = te_random, .work = te_work, .open = te_open, .read = te_read,
     .write = te_write, .write_sync = te_write_sync, .sync = te_sync, .allocate = te_allocate,
     .truncate = te_truncate, .size = te_size, .close = te_close, .mkdir = te_mkdir, .rename = te_rename,

@@ -334,7 +334,7 @@ void cluster_heal(struct cluster *cluster)
         drive_set_capacity(node->disk, cluster->options.disk_bytes);
         if (node->life)
             node->life->env.faults = node->faults;
-        if (node->life && node->life->up && !in_service(node->life))
+        if (node->life && node->life->up && node->life->device->state == DEVICE_FAILED)
             cluster_kill(cluster, i, false);
         if (!node->life)
             cluster_start(cluster, i);
@@ -359,6 +359,7 @@ static void limits_shrink(struct cluster *cluster)
     l->indexes = (uint32_t)rng_between(rng, 1, 12);
     l->delta_bytes = 1024u << rng_below(rng, 8);
     l->nodes_bytes = 1024u << rng_below(rng, 8);
+    l->settle_ms = 256u << rng_below(rng, 6);
 }
 
 void cluster_init(struct cluster *cluster, uint64_t seed, const struct cluster_options *options, bool verbose)

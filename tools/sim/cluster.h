@@ -81,6 +81,7 @@ struct cluster_options {
     bool     objects;                 /* With blobs and the object service. */
     bool     disks;                   /* With virtual disks; needs 'objects'. */
     uint64_t disk_bytes;
+    bool     uneven;                  /* Until healing, drives are smaller, each of its own size and fill level. */
     uint64_t journal_segment_bytes;   /* Small: segments are recycled often. */
     uint32_t journal_segments;
     uint64_t volume_bytes;

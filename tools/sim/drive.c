@@ -279,6 +279,18 @@ int inode_allocate(struct drive *drive, struct inode *inode, uint64_t offset, ui
     return 0;
 }
 
+void inode_punch(struct drive *drive, struct inode *inode, uint64_t offset, uint64_t size)
+{
+    assert(offset % DRIVE_PAGE_BYTES == 0 && size % DRIVE_PAGE_BYTES == 0);
+    for (uint64_t i = offset / DRIVE_PAGE_BYTES; i < inode->count && i * DRIVE_PAGE_BYTES < offset + size; i++) {
+        struct page *page = &inode->pages[i];
+
+        page_drop(page->now, page->durable);
+        drive->used -= page->allocated ? DRIVE_PAGE_BYTES : 0;
+        *page = (struct page) { .durable = page->durable, .dirty = page->durable != NULL };
+    }
+}
+
 int inode_truncate(struct drive *drive, struct inode *inode, uint64_t size)
 {
     uint64_t kept = (size + DRIVE_PAGE_BYTES - 1) / DRIVE_PAGE_BYTES;
@@ -608,6 +620,10 @@ static void inode_power_cut(struct drive *drive, struct inode *inode)
         }
     }
     inode->durable_size = inode->size;
+    for (uint64_t i = (inode->size + DRIVE_PAGE_BYTES - 1) / DRIVE_PAGE_BYTES; i < inode->count; i++) {
+        drive->used -= inode->pages[i].allocated ? DRIVE_PAGE_BYTES : 0;   /* An allocation that was lost. */
+        inode->pages[i].allocated = false;
+    }
 }
 
 /* Names without their directory are gone. */
@@ -726,6 +742,16 @@ struct drive *drive_free(struct drive *drive)
 uint64_t drive_used(const struct drive *drive)
 {
     return drive->used;
+}
+
+uint64_t drive_used_by(const struct drive *drive, const char *part)
+{
+    uint64_t bytes = 0;
+
+    for (const struct name *n = drive->now; n; n = n->next)
+        for (uint32_t i = 0; n->inode && i < n->inode->count && strstr(n->path, part); i++)
+            bytes += n->inode->pages[i].allocated ? DRIVE_PAGE_BYTES : 0;
+    return bytes;
 }
 
 uint64_t drive_capacity(const struct drive *drive)

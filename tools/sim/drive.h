@@ -36,6 +36,7 @@ void     inode_sync_range(struct drive *drive, struct inode *inode, uint64_t off
  * drive, was dropped, or is still seen but will never be written. */
 void     inode_sync_failed(struct drive *drive, struct inode *inode);
 int      inode_allocate(struct drive *drive, struct inode *inode, uint64_t offset, uint64_t size);
+void     inode_punch(struct drive *drive, struct inode *inode, uint64_t offset, uint64_t size);   /* Whole pages. */
 int      inode_truncate(struct drive *drive, struct inode *inode, uint64_t size);
 uint64_t inode_size(const struct inode *inode);
 
@@ -52,6 +53,7 @@ bool drive_lose_sector(struct drive *drive, const char *part);
 bool drive_rot(struct drive *drive, const char *part);
 
 uint64_t drive_used(const struct drive *drive);
+uint64_t drive_used_by(const struct drive *drive, const char *part);   /* Files whose path contains it. */
 uint64_t drive_capacity(const struct drive *drive);
 void     drive_set_capacity(struct drive *drive, uint64_t bytes);
 

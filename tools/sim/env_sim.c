@@ -58,13 +58,27 @@ static WAITS int op_work(struct env *env, enum work_kind kind, work_fn fn, void 
 
 /* --- Files --- */
 
-static WAITS void delay(struct env_sim *e, uint64_t us_min, uint64_t us_max)
+WAITS void env_sim_await_drive(struct env_sim *e)
+{
+    while (e->sim->now < e->faults.hang_until && !e->env.dead)
+        sim_pause(e->sim, 100 * NS_PER_MS);
+}
+
+static WAITS void read_delay(struct env_sim *e, uint64_t us_min, uint64_t us_max)
 {
     uint64_t us = rng_between(&e->sim->rng, us_min, us_max);
 
     if (rng_chance(&e->sim->rng, e->faults.slow_ppm, 1000000))
         us += rng_below(&e->sim->rng, (uint64_t)e->faults.slow_ms_max * 1000 + 1);
     sim_pause(e->sim, (int64_t)us * NS_PER_US);
+    if (e->faults.reads_hang)
+        env_sim_await_drive(e);
+}
+
+static WAITS void delay(struct env_sim *e, uint64_t us_min, uint64_t us_max)
+{
+    read_delay(e, us_min, us_max);
+    env_sim_await_drive(e);
 }
 
 static struct file_sim *file_of(struct file *file)
@@ -79,7 +93,7 @@ static WAITS int op_open(struct env *env, const char *path, int flags, struct fi
     struct inode    *inode;
     int              rc;
 
-    delay(e, 1, 100);
+    read_delay(e, 1, 100);
     if (env->dead)
         return -ECANCELED;
     rc = drive_open(e->disk, path, flags, &inode);
@@ -88,7 +102,7 @@ static WAITS int op_open(struct env *env, const char *path, int flags, struct fi
         return rc;
     f = calloc(1, sizeof *f);
     assert(f);
-    *f = (struct file_sim) { .file = { env }, .inode = inode, .disk = e->disk };
+    *f = (struct file_sim) { .file = { .env = env }, .inode = inode, .disk = e->disk };
     *ret_file = &f->file;
     return 0;
 }
@@ -98,7 +112,7 @@ static WAITS int op_read(struct file *file, const struct iovec *iov, int count, 
     struct env_sim *e = sim_of(file->env);
     size_t          done = 0;
 
-    delay(e, 5, 300);
+    read_delay(e, 5, 300);
     if (file->env->dead)
         return -ECANCELED;
     for (int i = 0; i < count; i++) {
@@ -198,6 +212,17 @@ static WAITS int op_allocate(struct file *file, uint64_t offset, uint64_t size, 
     return inode_allocate(e->disk, file_of(file)->inode, offset, size);
 }
 
+static WAITS int op_punch(struct file *file, uint64_t offset, uint64_t size)
+{
+    struct env_sim *e = sim_of(file->env);
+
+    delay(e, 10, 500);
+    if (file->env->dead)
+        return -ECANCELED;
+    inode_punch(e->disk, file_of(file)->inode, offset, size);
+    return 0;
+}
+
 static WAITS int op_truncate(struct file *file, uint64_t size)
 {
     struct env_sim *e = sim_of(file->env);
@@ -274,7 +299,7 @@ static WAITS int op_space(struct env *env, const char *path, uint64_t *ret_free,
 static const struct env_ops ops = {
     .now = op_now, .wall = op_wall, .random = op_random, .work = op_work,
     .open = op_open, .read = op_read, .write = op_write, .write_sync = op_write_sync, .sync = op_sync,
-    .allocate = op_allocate, .truncate = op_truncate, .size = op_size, .close = op_close,
+    .allocate = op_allocate, .punch = op_punch, .truncate = op_truncate, .size = op_size, .close = op_close,
     .mkdir = op_mkdir, .rename = op_rename, .unlink = op_unlink, .list = op_list, .sync_dir = op_sync_dir,
     .space = op_space,
 };

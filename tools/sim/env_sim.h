@@ -15,6 +15,8 @@ struct disk_faults {
     uint32_t sync_fails_ppm;    /* A sync fails, see inode_sync_failed(). */
     uint32_t slow_ppm;          /* An operation takes up to slow_ms_max. */
     uint32_t slow_ms_max;
+    int64_t  hang_since, hang_until;   /* Virtual time. No change completes meanwhile, ... */
+    bool     reads_hang;               /* ... and perhaps no read either. */
 };
 
 struct env_sim {
@@ -32,6 +34,8 @@ struct env_sim {
 void env_sim_init(struct env_sim *env, struct sim *sim, struct drive *disk, uint32_t node_id);
 /* The process ends now; with 'power_cut' the disk forgets what was not synced. */
 void env_sim_kill(struct env_sim *env, bool power_cut);
+/* Waits while the drive hangs, or until the process ends. */
+WAITS void env_sim_await_drive(struct env_sim *env);
 static inline struct env_sim *env_sim_of(struct env *env) { return (struct env_sim *)env; }
 
 #endif

@@ -302,6 +302,7 @@ static WAITS int op_flush(struct kv *kv)
         return -ECANCELED;
     count = store->log_count;
     sim_pause(e->sim, (int64_t)rng_between(&e->sim->rng, 100, 5000) * NS_PER_US);
+    env_sim_await_drive(e);
     if (kv->env->dead)
         return -ECANCELED;
     /* Only one flush runs at a time, so the log only grew meanwhile. */

@@ -39,7 +39,8 @@ static const struct ring *index_ring(void *ctx, uint8_t replicas)
 void objects_start(struct life *life)
 {
     struct cluster               *cluster = life->node->cluster;
-    struct blob_directory         directory = { life, directory_policy, directory_ring, directory_device_up };
+    struct blob_directory         directory = { .ctx = life, .policy = directory_policy, .ring = directory_ring,
+                                                .device_up = directory_device_up };
     struct object_service_options options;
     struct error                  err;
 

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "tools/sim/drive_faults.h"
 #include "tools/sim/moves.h"
 #include "tools/sim/motion.h"
 
@@ -180,7 +181,7 @@ static void one_fault(struct run *run)
     uint32_t bit;
 
     do
-        bit = 1u << rng_below(run_rng(run), run->scenario->faults < FAULT_LOSS ? 10 : 12);
+        bit = 1u << rng_below(run_rng(run), run->scenario->faults < FAULT_LOSS ? 10 : run->scenario->faults < FAULT_HANG ? 12 : 13);
     while (!(run->scenario->faults & bit));
     switch (bit) {
     case FAULT_KILL:
@@ -209,6 +210,9 @@ static void one_fault(struct run *run)
         kill_node(run, run->weak, true);
         motion_lose_blobs(&run->cluster, run->weak);
         break;
+    case FAULT_HANG:
+        drives_hang_one(run);
+        break;
     case FAULT_RING:
         motion_steward(run);
         motion_change(run);
@@ -229,6 +233,8 @@ static void one_repair(struct run *run)
         memset(cluster->net.cut, 0, sizeof cluster->net.cut);
     if (!life)
         cluster_start(cluster, id);
+    else if (life->up && life->device->state == DEVICE_HUNG && rng_chance(run_rng(run), 7, 8))
+        return;   /* Mostly it is left to come back by itself. */
     else if ((life->up && life->device->state != DEVICE_IN_SERVICE) || life->broken)
         kill_node(run, id, rng_chance(run_rng(run), 1, 2));
 }
@@ -255,6 +261,7 @@ static void chaos(struct run *run)
     network_weather(run);
     while (!sim_failed(sim) && sim->now < end && run->steps_left > 0) {
         sim_run_until(sim, sim->now + (int64_t)rng_below(&sim->rng, 2 * calm_ms) * NS_PER_MS);
+        drives_check_hangs(run);
         if (rng_chance(&sim->rng, 1, 2))
             one_fault(run);
         else
@@ -496,6 +503,8 @@ void scenario_run(const struct scenario *scenario, uint64_t seed, uint32_t steps
     run->cluster.started = start_clients;
     run->cluster.started_arg = run;
     run->weak = random_node(run);
+    if (scenario->options.uneven)
+        drives_make_uneven(&run->cluster);
     for (uint32_t i = 1; i <= scenario->options.nodes; i++)
         cluster_start(&run->cluster, i);
     if (!wait_up(run, START_S))
@@ -526,6 +535,8 @@ void scenario_run(const struct scenario *scenario, uint64_t seed, uint32_t steps
         comes_to_zero(run, scenario->orphans, "blobs or rows that serve nothing");
     if (scenario->unwhole && cluster_up(&run->cluster) == scenario->options.nodes)
         comes_to_zero(run, scenario->unwhole, "fragments that are not where they belong");
+    if (scenario->options.uneven)
+        comes_to_zero(run, drives_wasting_space, "drives that keep the space of deleted blobs");
     if (!sim_failed(sim) && (scenario->orphans || scenario->unwhole))
         verify(run);   /* And nothing else went with it. */
     if (!sim_failed(sim))

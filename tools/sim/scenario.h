@@ -12,7 +12,8 @@ enum sim_fault {
     FAULT_ROT = 64,         /* Lost and rotten sectors of volume files, on one weak node. */
     FAULT_FULL = 128, FAULT_BREAK = 256, FAULT_BLACKOUT = 512,   /* Power cut of all nodes at once. */
     FAULT_LOSS = 1024,      /* All blobs of the weak node. */
-    FAULT_RING = 2048       /* A ring of a storage policy changes. */
+    FAULT_RING = 2048,      /* A ring of a storage policy changes. */
+    FAULT_HANG = 4096       /* A drive does not answer for up to a minute. */
 };
 
 struct run;

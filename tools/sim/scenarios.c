@@ -185,6 +185,13 @@ const struct scenario scenarios[] = {
         .verify = objects_verify, .free_workload = objects_free,
     },
     {
+        .name = "objects-drives", .summary = "objects on drives of random sizes and fill levels, which fill up and hang: deleted space returns",
+        .options = { OBJECT_NODES(7), .gc_ms = 250, .uneven = true },
+        .faults = FAULT_HANG | FAULT_FULL | FAULT_SLOW_DISK | FAULT_POWER | FAULT_KILL,
+        .calm = 4, .keys = 12, .clients = 1, .steps = 80, .think_ms = 8000, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .orphans = objects_orphans, .free_workload = objects_free,
+    },
+    {
         .name = "objects-orphans", .summary = "objects; writers die at any moment: what no row names goes, and nothing else",
         .options = OBJECTS, .faults = FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
         .keys = 6, .clients = 2, .steps = 80, .step = objects_step, .prepare = objects_prepare,
@@ -277,6 +284,12 @@ const struct scenario scenarios[] = {
         .options = DISKS(6),
         .faults = FAULT_SLOW_DISK,
         .calm = 3, .keys = DISKS_MAX, .clients = 2, .steps = 40, .step = disks_together_step, .prepare = disks_prepare,
+        .verify = disks_verify, .orphans = disks_leftovers, .free_workload = disks_free,
+    },
+    {
+        .name = "disks-hang", .summary = "virtual disks on drives that hang; kills, power cuts",
+        .options = DISKS(6), .faults = FAULT_HANG | FAULT_POWER | FAULT_KILL,
+        .calm = 5, .keys = DISKS_MAX, .clients = 1, .steps = 100, .think_ms = 3000, .step = disks_step, .prepare = disks_prepare,
         .verify = disks_verify, .orphans = disks_leftovers, .free_workload = disks_free,
     },
     {

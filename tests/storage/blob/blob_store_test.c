@@ -507,7 +507,10 @@ CASE(blob_store__full_disk_keeps_reading_and_its_sources)
     w->device->full = true;
     assert_int_equal(put(w, 99, 0, 1000, true), -ENOSPC);
     assert_int_equal(get(w, 25, 0, 0, 0, 400000), 0);
+    assert_int_equal(blob_store_compact(w->device->blobs, &done), 0);   /* It would take the reserve. */
+    assert_false(done);
     /* A write of the copies fails: nothing is lost, the source stays. */
+    w->device->full = false;
     count = volume_files(w);
     w->t->fail_write_after = 2;
     assert_int_not_equal(blob_store_compact(w->device->blobs, &done), 0);
@@ -519,6 +522,92 @@ CASE(blob_store__full_disk_keeps_reading_and_its_sources)
             assert_int_equal(get(w, i, 0, 0, 0, 400000), 0);
     w->device->full = false;
     assert_int_equal(put(w, 99, 0, 1000, true), 0);
+    device_close(w->device);
+}
+
+static uint64_t allocated_bytes(struct world *w)
+{
+    char        path[256];
+    struct stat st;
+    uint64_t    bytes = 0;
+
+    for (int number = 1; number < 100; number++) {
+        snprintf(path, sizeof path, "%s/volumes/%08d.vol", w->path, number);
+        bytes += stat(path, &st) == 0 ? (uint64_t)st.st_blocks * 512 : 0;
+    }
+    return bytes;
+}
+
+/* Every file stays three quarters live, which is too much for compaction. */
+WAITS static void delete_a_quarter(struct world *w)
+{
+    uint32_t chunks;
+
+    for (uint32_t i = 0; i < 40; i++)
+        assert_int_equal(put(w, i, 0, 400000, true), 0);
+    for (uint32_t i = 0; i < 40; i += 4)
+        assert_int_equal(blob_store_delete(w->device->blobs, id_of(i, 0, 0).blob, &chunks), 0);
+}
+
+WAITS static void check_the_rest(struct world *w)
+{
+    for (uint32_t i = 0; i < 40; i++)
+        assert_int_equal(get(w, i, 0, 0, 0, 400000), i % 4 ? 0 : -ENOENT);
+}
+
+CASE(blob_store__holes_return_space_on_a_full_drive)
+{
+    struct world     *w = arg;
+    struct blob_usage usage;
+
+    reopen(w);
+    assert_int_equal(put(w, 77, 0, 300000, false), 0);   /* Written, but not in the index yet. */
+    delete_a_quarter(w);
+    w->device->full = true;
+    uint64_t before = allocated_bytes(w);
+    assert_int_equal(blob_store_reclaim(w->device->blobs), 0);
+    assert_in_range(before - allocated_bytes(w), 10 * 400000, 10 * 410000);
+    assert_int_equal(put(w, 77, 1, 300000, true), 0);   /* What was begun may finish. */
+    blob_store_usage(w->device->blobs, &usage);
+    assert_int_equal(usage.dead_bytes, 0);
+    crash(w);
+    check_the_rest(w);
+    assert_int_equal(get(w, 77, 0, 0, 0, 300000), 0);
+    blob_store_usage(w->device->blobs, &usage);
+    assert_int_equal(usage.quarantined, 0);
+    device_close(w->device);
+}
+
+CASE(blob_store__a_drive_without_room_for_its_index_is_given_some)
+{
+    struct world *w = arg;
+
+    reopen(w);
+    delete_a_quarter(w);
+    w->device = device_close(w->device);
+    uint64_t before = allocated_bytes(w);
+    w->t->space_free = 1;
+    reopen(w);
+    assert_true(before - allocated_bytes(w) >= 10 * 400000);
+    check_the_rest(w);
+    device_close(w->device);
+}
+
+CASE(blob_store__without_holes_a_nearly_full_drive_compacts_more)
+{
+    struct world *w = arg;
+    bool          done = true;
+
+    reopen(w);
+    delete_a_quarter(w);
+    w->t->no_punch = true;
+    w->t->space_free = w->device->reserve_bytes * 3 / 2;
+    assert_int_equal(device_space_refresh(w->device), 0);
+    assert_int_equal(blob_store_reclaim(w->device->blobs), -EOPNOTSUPP);
+    assert_int_equal(w->device->state, DEVICE_IN_SERVICE);
+    assert_int_equal(blob_store_compact(w->device->blobs, &done), 0);
+    assert_true(done);
+    check_the_rest(w);
     device_close(w->device);
 }
 
@@ -588,6 +677,9 @@ int main(void)
         cmocka_unit_test(blob_store__deleted_space_comes_back),
         cmocka_unit_test(blob_store__a_dead_active_volume_is_sealed),
         cmocka_unit_test(blob_store__full_disk_keeps_reading_and_its_sources),
+        cmocka_unit_test(blob_store__holes_return_space_on_a_full_drive),
+        cmocka_unit_test(blob_store__a_drive_without_room_for_its_index_is_given_some),
+        cmocka_unit_test(blob_store__without_holes_a_nearly_full_drive_compacts_more),
         cmocka_unit_test(blob_store__limits),
         cmocka_unit_test(device__identity),
     };

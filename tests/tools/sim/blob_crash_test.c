@@ -87,6 +87,7 @@ static WAITS void make_room(struct story *s, struct device *device)
         s->deleted[blob] = true;
         blob_store_delete(device->blobs, id, &chunks);
     }
+    blob_store_reclaim(device->blobs);
     while (done && !s->env->env.dead && blob_store_compact(device->blobs, &done) == 0)
         s->compacted += done;
 }
