@@ -398,7 +398,7 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
     return rc ? rc : cloud_dashboard_start(cloud, err);
 }
 
-/* Every role of this process serves, and it knows enough working devices. */
+/* Every role of this process serves. */
 static bool is_ready(void *ctx)
 {
     const struct cloud *cloud = ctx;
@@ -497,6 +497,7 @@ WAITS static void stop(struct cloud *cloud)
     uint32_t drain_ms = cloud->plan->drain_ms ? cloud->plan->drain_ms : CLOUD_DRAIN_MS;
 
     cloud->stopping = true;
+    disk_service_stopping(cloud->disks);
     cloud_drain(cloud);
     int64_t deadline = env_now(cloud->env) + drain_ms * NS_PER_MS;
     operator_stop(cloud, deadline);
@@ -524,6 +525,7 @@ WAITS static void stop(struct cloud *cloud)
         http_server_stop(cloud->metrics, deadline);
     /* Background work and other nodes may call still: devices go only when no handler uses them. */
     int64_t now = env_now(cloud->env);
+    cloud_guard_stop(cloud);
     if (cloud->rpc && rpc_stop_serving(cloud->rpc, now + CLOUD_GRACE_MS * NS_PER_MS, now + CLOUD_STOP_MS * NS_PER_MS) != 0) {
         log_warn("cloud.stop_late", "why=\"calls are still being served; the next start replays\"");
         return;
@@ -585,6 +587,7 @@ static void on_signal(void *arg)
         return;
     if (cloud->stopping || !cloud->ready) {
         cloud->stopping = true;
+        cloud_guard_stop(cloud);
         kernel_stop(cloud->env);
         return;
     }

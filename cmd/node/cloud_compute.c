@@ -29,6 +29,8 @@ WAITS static uint64_t disk_gb(const struct cloud *cloud)
         struct stat st;
         uint64_t    free_bytes, total;
         uint32_t    k = 0;
+        if (plan->devices[i].node == plan->node_id && !cloud->device[i])   /* It may hang. */
+            continue;
         if (plan->devices[i].node != plan->node_id || stat(plan->devices[i].path, &st) != 0) {
             sum += DISK_GB_UNKNOWN;
             continue;
@@ -101,6 +103,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         .name = network.host, .directory = path_of(cloud, "servers"), .virt_type = plan->virt_type, .nbd_socket = path_of(cloud, "nbd.sock"),
         .migrate_ip = plan->tunnel_ip ? plan->tunnel_ip : network.tunnel_ip, .migrate_port = plan->migrate_port, .server_tls = cloud->rpc_server_tls, .client_tls = cloud->rpc_client_tls,
         .keep = plan->keep_guests, .disk_gb = disk_gb(cloud), .cpu_model = plan->cpu_model, .force_stop = &cloud->force_stop, .awaiting = on_awaiting,
+        .storage_ready = cloud_storage_seen, .ctx = cloud,
         .reserved_memory_mib = plan->reserved_memory_mib == CLOUD_RESERVE_AUTO ? NOVA_RESERVED_MEMORY_AUTO : (int64_t)plan->reserved_memory_mib,
         .netns = network.netns ? arena_printf(&cloud->arena, "/run/netns/%s", netns) : NULL,
     };

@@ -1,12 +1,9 @@
-/* cmd/node/cloud_devices.c - opens this node's devices and follows the state of all.
- *
- * Devices open side by side, so that a start takes as long as the slowest. */
+/* cmd/node/cloud_devices.c - puts this node's devices to work and follows the state of all. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/log.h"
-#include "base/uuid.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/healing.h"
 #include "proto/blob.pb-c.h"
@@ -16,14 +13,7 @@
 #define STATUS_FIRST_MS 100   /* While the cloud starts. */
 #define STATUS_WAIT_MS 2000
 #define PATIENCE_MS 5000      /* Of a proxy that starts, with devices that it could do without. */
-
-struct opening {
-    struct cloud      *cloud;
-    uint32_t           place;     /* In the plan. */
-    struct wait_group *group;
-};
-
-static void device_key(char key[32], uint16_t id) { snprintf(key, 32, "device/%u", id); }
+#define WAIT_MS_MAX 10000     /* And with those that some data needs. */
 
 bool cloud_is_device(struct env *env, const char *path)
 {
@@ -36,56 +26,6 @@ bool cloud_is_device(struct env *env, const char *path)
         return false;
     file_close(file);
     return true;
-}
-
-static void stays_out(struct cloud *cloud, uint32_t place, const char *why)
-{
-    const struct cloud_device *d = &cloud->plan->devices[place];
-
-    log_error("device.kept_out", "device=%u path=\"%s\" why=\"%s\"", d->id, d->path, why);
-    snprintf(cloud->out[place], sizeof cloud->out[place], "%s", why);
-}
-
-/* Opens one device unless it was known and is gone or another one now. */
-WAITS static void open_device(struct cloud *cloud, uint32_t place)
-{
-    const struct cloud_device *d = &cloud->plan->devices[place];
-    struct device_options      options = { .id = d->id, .path = d->path, .cluster_id = cloud->cluster_id,
-                                           .row_memory = &cloud->row_memory, .rings = cloud->rings };
-    struct control_entry       entry;
-    struct device             *device;
-    struct error               err = { 0 };
-    struct arena               arena;
-    char                       key[32];
-
-    device_key(key, d->id);
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = control_get(cloud->control, slice_str(key), &arena, &entry);
-    bool known = rc == 0;
-    if (rc != 0 && rc != -ENOENT) {
-        stays_out(cloud, place, error_text(rc));
-    } else if (known && !cloud_is_device(cloud->env, d->path)) {
-        stays_out(cloud, place, "the drive is missing or empty; it held data before; to give a new drive its place: ringstack repair replace");
-    } else if ((rc = device_open(cloud->env, &cloud->hlc, &options, &device, &err)) != 0) {
-        stays_out(cloud, place, err.text[0] ? err.text : error_text(rc));
-    } else if (known && (entry.value.size != UUID_BYTES || memcmp(entry.value.data, device->uuid, UUID_BYTES))) {
-        stays_out(cloud, place, "this is another drive than the one that served under this id");
-        device_close(device);
-    } else if (!known && (rc = control_put(cloud->control, slice_str(key), slice_of(device->uuid, UUID_BYTES), NULL)) != 0) {
-        stays_out(cloud, place, "its identity could not be recorded in the control store");
-        device_close(device);
-    } else {
-        cloud->device[place] = device;
-    }
-    arena_done(&arena);
-}
-
-WAITS static void open_task(void *arg)
-{
-    struct opening *opening = arg;
-
-    open_device(opening->cloud, opening->place);
-    wait_group_done(opening->group);
 }
 
 static const struct ring *gc_index_ring(void *ctx, uint32_t replicas)
@@ -171,54 +111,17 @@ static int start_background(struct cloud *cloud)
     return rc ? rc : start_mending(cloud);
 }
 
-/* Drives may have changed places within the machine: each is opened where its identity is. */
-WAITS static void find_drives(struct cloud *cloud)
-{
-    static const char *path[CLOUD_DEVICES_MAX];
-    static uint16_t    id[CLOUD_DEVICES_MAX];   /* What is there. */
-    struct cloud_plan *plan = cloud->growing;
-    uint64_t           cluster;
-
-    for (uint32_t i = 0; i < plan->device_count; i++) {
-        path[i] = plan->devices[i].path;
-        if (plan->devices[i].node != plan->node_id || device_identify(cloud->env, path[i], &cluster, &id[i]) != 0 || cluster != cloud->cluster_id)
-            id[i] = RING_NONE;
-    }
-    for (uint32_t i = 0; i < plan->device_count; i++)
-        for (uint32_t j = 0; j < plan->device_count; j++) {
-            struct cloud_device *d = &plan->devices[i];
-            if (d->node != plan->node_id || id[i] == d->id || id[j] != d->id)
-                continue;
-            log_info("device.moved", "device=%u path=\"%s\" before=\"%s\"", d->id, path[j], path[i]);
-            d->path = path[j];
-        }
-}
-
 WAITS int cloud_devices_open(struct cloud *cloud, struct error *err)
 {
-    static struct opening openings[CLOUD_DEVICES_MAX];
-    struct wait_group     group = { 0 };
-    uint32_t              mine = 0, open = 0;
+    uint32_t mine = 0, open = 0;
 
     if (!cloud->plan->storage)
         return 0;
-    find_drives(cloud);
-    for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
-        if (cloud->plan->devices[i].node != cloud->plan->node_id || cloud->plan->devices[i].left)
-            continue;
-        mine++;
-        openings[i] = (struct opening) { cloud, i, &group };
-        wait_group_add(&group, 1);
-        int rc = env_spawn(cloud->env, "device.open", open_task, &openings[i]);
-        if (rc != 0) {
-            wait_group_done(&group);
-            return error_set(err, rc, "device %u: %s", cloud->plan->devices[i].id, error_text(rc));
-        }
-    }
-    int rc = wait_group_wait(&group, TASK_FOREVER);
+    int rc = cloud_open_drives(cloud, err);
     if (rc != 0)
         return rc;
     for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
+        mine += cloud->plan->devices[i].node == cloud->plan->node_id && !cloud->plan->devices[i].left;
         if (!cloud->device[i])
             continue;
         rc = storage_service_add(cloud->service, cloud->device[i]);
@@ -227,15 +130,15 @@ WAITS int cloud_devices_open(struct cloud *cloud, struct error *err)
         open++;
     }
     log_info("cloud.devices", "open=%u of=%u", open, mine);
-    if (mine && !open)
-        return error_set(err, -E_DEVICE, "none of this node's %u devices can serve; see the log lines above", mine);
+    if (mine && !open)   /* The node's other roles go on, and the operator needs it to replace the drives. */
+        log_error("cloud.no_devices", "why=\"none of this node's %u devices can serve; see the log lines above\"", mine);
     rc = start_background(cloud);
     return rc == 0 ? cloud_motion_start(cloud, err) : error_set(err, rc, "background work of devices: %s", error_text(rc));
 }
 
 /* --- One that comes while others serve. --- */
 
-WAITS static int serve(struct cloud *cloud, uint32_t place)
+WAITS int cloud_devices_serve(struct cloud *cloud, uint32_t place)
 {
     struct device *device = cloud->device[place];
     int            rc = storage_service_add(cloud->service, device);
@@ -247,31 +150,6 @@ WAITS static int serve(struct cloud *cloud, uint32_t place)
     if (rc == 0)
         rc = scrub_add(cloud->scrub, device);
     return rc ? rc : cloud_motion_add(cloud, place);
-}
-
-WAITS static void bring_task(void *arg)
-{
-    struct opening *opening = arg;
-    struct cloud   *cloud = opening->cloud;
-
-    open_device(cloud, opening->place);
-    if (!cloud->device[opening->place])
-        return;
-    if (cloud->stopping) {   /* The others are being closed. */
-        cloud->device[opening->place] = device_close(cloud->device[opening->place]);
-        return;
-    }
-    int rc = serve(cloud, opening->place);
-    if (rc)
-        device_fail(cloud->device[opening->place], rc, "it can't serve before the process is started again");
-}
-
-int cloud_devices_bring(struct cloud *cloud, uint32_t place)
-{
-    static struct opening openings[CLOUD_DEVICES_MAX];
-
-    openings[place] = (struct opening) { .cloud = cloud, .place = place };
-    return env_spawn(cloud->env, "device.bring", bring_task, &openings[place]);
 }
 
 WAITS void cloud_devices_close(struct cloud *cloud)
@@ -318,9 +196,18 @@ static bool is_up(void *ctx, uint16_t id)
     return here ? here->state == DEVICE_IN_SERVICE : cloud->up[id];
 }
 
+static bool is_full(void *ctx, uint16_t id)
+{
+    const struct cloud  *cloud = ctx;
+    const struct device *here = cloud->service ? storage_service_device(cloud->service, id) : NULL;
+
+    return here ? here->full : cloud->full[id];
+}
+
 void cloud_directory_init(struct cloud *cloud)
 {
-    cloud->directory = (struct blob_directory) { .ctx = cloud, .policy = find_policy, .ring = find_ring, .device_up = is_up };
+    cloud->directory = (struct blob_directory) { .ctx = cloud, .policy = find_policy, .ring = find_ring, .device_up = is_up,
+                                                 .device_full = is_full };
 }
 
 WAITS bool cloud_device_ask(struct cloud *cloud, const struct cloud_device *d)
@@ -340,6 +227,7 @@ WAITS bool cloud_device_ask(struct cloud *cloud, const struct cloud_device *d)
         if (rc == 0 && reply && reply->head) {
             const Rs__DeviceStatusReply *status = (const Rs__DeviceStatusReply *)reply->head;
             up = status->state == DEVICE_IN_SERVICE;
+            cloud->full[d->id] = status->full;
             cloud->room[d - cloud->plan->devices].free_bytes = status->free_bytes;
             cloud->room[d - cloud->plan->devices].total_bytes = status->total_bytes;
             cloud->room[d - cloud->plan->devices].blob_bytes = status->live_bytes;
@@ -414,21 +302,37 @@ static bool rings_serve(struct cloud *cloud)
     return good;
 }
 
-/* At a start of the whole cluster all but a few come soon. Who is not there by then may be away for long: what is needed is enough. */
+bool cloud_storage_seen(void *ctx)
+{
+    struct cloud *cloud = ctx;
+
+    cloud->storage_seen = cloud->storage_seen || cloud->plan->node_count < 2 || rings_serve(cloud);
+    return cloud->storage_seen;
+}
+
+/* At a start of the whole cluster all but a few come soon. Who is not there by then may be away for long: what is needed is enough, and
+ * without that, the services that need no drives should not wait. */
 WAITS int cloud_devices_wait(struct cloud *cloud)
 {
     const struct cloud_plan *plan = cloud->plan;
     int64_t                  began = env_now(cloud->env), said = 0;
 
     for (;;) {
+        int64_t  waited = env_now(cloud->env) - began;
         uint32_t up = 0, members = 0;
         for (uint32_t i = 0; i < plan->device_count; i++) {
             const struct ring_device *d = ring_device(cloud->object_ring[0], plan->devices[i].id);
             members += d && d->weight > 0;
             up += d && d->weight > 0 && is_up(cloud, d->id);
         }
-        if (up + spare_devices(plan) >= members || (env_now(cloud->env) - began > PATIENCE_MS * NS_PER_MS && rings_serve(cloud)))
+        if (up + spare_devices(plan) >= members || (waited > PATIENCE_MS * NS_PER_MS && rings_serve(cloud))) {
+            cloud->storage_seen = true;
             return 0;
+        }
+        if (waited > WAIT_MS_MAX * NS_PER_MS) {
+            log_warn("cloud.too_few_devices", "in_service=%u of=%u why=\"requests that need the others get 503\"", up, members);
+            return 0;
+        }
         if (env_now(cloud->env) - said > 5 * NS_PER_S) {
             log_info("cloud.waiting", "for=devices in_service=%u of=%u", up, members);
             said = env_now(cloud->env);

@@ -58,6 +58,7 @@ struct cloud {
     struct row_memory       row_memory;                  /* Hot rows of all devices. */
     struct device          *device[CLOUD_DEVICES_MAX];   /* By place in the plan; NULL: elsewhere, or not opened. */
     bool                    up[65536];                   /* By device id: in service as far as known here. */
+    bool                    full[65536];                 /* Likewise: it takes no new data. */
     struct {
         uint64_t free_bytes, total_bytes, blob_bytes;
     }                       room[CLOUD_DEVICES_MAX];     /* Of devices elsewhere, by place in the plan. */
@@ -99,6 +100,7 @@ struct cloud {
     struct tls            *join_tls;
     pid_t                  etcd;          /* This node's member; 0: none. */
     bool                   operable;      /* Devices and rings are there. */
+    bool                   storage_seen;
     bool                   watching;      /* Other nodes are asked how they are. */
     uint32_t               machines;      /* The first rings wait for so many. */
     struct http_server    *dashboard;     /* Has a way to the others, so it is stopped first. */
@@ -201,18 +203,26 @@ struct following {
 };
 int cloud_follow(struct following *following);   /* Borrowed for ever. */
 
-/* cloud_devices.c: opens this node's devices, and watches those of the others. */
+/* cloud_open.c: opens this node's drives. Those that cannot be opened have a reason in 'out'. */
+WAITS int  cloud_open_drives(struct cloud *cloud, struct error *err);
+int        cloud_devices_bring(struct cloud *cloud, uint32_t place);   /* A drive that this node got while it serves. */
+
+/* cloud_hung.c: from now on the process exits if its stop waits for a drive that hangs. */
+void       cloud_guard_stop(struct cloud *cloud);
+
+/* cloud_devices.c: starts this node's devices, and watches those of the others. */
 WAITS int  cloud_devices_open(struct cloud *cloud, struct error *err);
 WAITS bool cloud_is_device(struct env *env, const char *path);   /* Has this directory a device's identity? */
 const struct cloud_device *cloud_find_device(const struct cloud *cloud, uint16_t id);   /* In the plan; NULL: none has that id. */
 /* Asks its node now whether it is in service. One that does not answer counts as down. */
 WAITS bool cloud_device_ask(struct cloud *cloud, const struct cloud_device *device);
 WAITS void cloud_devices_close(struct cloud *cloud);
-int        cloud_devices_bring(struct cloud *cloud, uint32_t place);   /* A drive that this node got while it serves. */
+WAITS int  cloud_devices_serve(struct cloud *cloud, uint32_t place);   /* One that was opened while the others serve. */
 int        cloud_devices_watch(struct cloud *cloud);
 int        cloud_devices_watch_node(struct cloud *cloud, uint32_t place);   /* One that came later. */
-/* Waits until so many devices are in service that every policy can be read; for a proxy whose storage is elsewhere. */
+/* Waits, for a while, until so many devices are in service that every policy can be read; for a proxy whose storage is elsewhere. */
 WAITS int  cloud_devices_wait(struct cloud *cloud);
+bool       cloud_storage_seen(void *cloud);   /* Has that been so since the process started? */
 void       cloud_directory_init(struct cloud *cloud);
 struct pace_view cloud_device_pace(const struct cloud *cloud, uint16_t device);   /* How quick it is; zeros: not known. */
 void       cloud_devices_metrics(void *cloud, struct text *text);   /* Of each device: where, in service, its room. */
@@ -226,6 +236,7 @@ void       cloud_is_ready(struct cloud *cloud);           /* Tells who waits for
 void       cloud_stop_takes_longer(void);                 /* Asks the service manager for more time. */
 WAITS bool cloud_succeeded(struct cloud *cloud);          /* May this process end, since there is a next one? */
 int        cloud_become_next(void);                       /* Returns only when it fails: an exit status. */
+int        cloud_spawn_next(void);                        /* The same as a new process, where exec() would block. */
 WAITS void cloud_drain(struct cloud *cloud);              /* Takes no new connections; waits as long as the notice lasts. */
 
 /* cloud_nbd.c */

@@ -251,6 +251,26 @@ int cloud_become_next(void)
     return 1;
 }
 
+int cloud_spawn_next(void)
+{
+    static struct program p;
+    pid_t                 pid;
+    char                  text[32];
+    int                   rc = program_find(&p);
+
+    if (rc == 0)
+        rc = -posix_spawn(&pid, p.path, NULL, NULL, p.argv, environ);
+    if (rc) {
+        fprintf(stderr, "ringstack: cannot start again: %s\n", error_text(rc));
+        return 1;
+    }
+    snprintf(text, sizeof text, "MAINPID=%ld", (long)pid);
+    tell_manager(text);
+    log_info("cloud.restart", "next=%ld", (long)pid);
+    log_flush();
+    return 0;
+}
+
 /* --- Ending. --- */
 
 WAITS void cloud_drain(struct cloud *cloud)

@@ -64,6 +64,7 @@ struct nova_host_options {
      * 'awaiting' gets a line for the operator about each of them, every ten seconds, and must not wait. Both may be NULL. */
     const atomic_bool    *force_stop;
     void                (*awaiting)(void *ctx, const char *line);
+    bool                (*storage_ready)(void *ctx);   /* Until then, guests that were running before are not started again. May be NULL. */
     void                 *ctx;
 };
 /* Borrows what 'options' point to. From now on servers may come here. -E_FORBIDDEN, -ENOENT: this machine can have none, and 'err' says why. */

@@ -137,6 +137,10 @@ int life_look(struct work *w)
     bool since_start = take_note(w->nova->life, w->s->id);
     if (!runs || state == GUEST_RUNNING || state == GUEST_PAUSED)
         return 0;
+    if (since_start && w->s->wants_power && w->nova->host.storage_ready && !w->nova->host.storage_ready(w->nova->host.ctx)) {
+        note(w->nova, w->s->id, true);
+        return error_set(w->err, -E_UNAVAILABLE, "too few drives are in service to start it again");
+    }
     if (since_start && w->s->wants_power) {
         log_info("server.starts_again", "server=%s", w->s->id);
         rc = life_guest_on(w);

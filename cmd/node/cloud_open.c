@@ -1,0 +1,239 @@
+/* cmd/node/cloud_open.c - opens this node's drives.
+ *
+ * Each has a task of its own, and the node starts without those that fail or hang. One that opens later
+ * joins the others then. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/io_queue.h"
+#include "base/log.h"
+#include "base/uuid.h"
+#include "cmd/node/cloud_private.h"
+
+enum {
+    START_WAIT_MS = 30000, /* For drives that are slow but answer. */
+    RETRY_MS = 5000,
+    POLL_MS = 5
+};
+
+/* By place in the plan. Static, because a task on a hung drive outlives the start. */
+static struct opening {
+    struct cloud *cloud;
+    uint32_t place;
+    const char *path;       /* As configured. */
+    struct io_queue *queue; /* Of that path, while the start waits for it. */
+    uint16_t found;         /* The drive that is mounted there, or RING_NONE. */
+    bool identifying, opening;
+    bool late; /* The other drives serve already. */
+} openings[CLOUD_DEVICES_MAX];
+
+static bool is_own(const struct cloud *cloud, uint32_t place)
+{
+    return cloud->plan->devices[place].node == cloud->plan->node_id;
+}
+
+static void keep_out(struct cloud *cloud, uint32_t place, const char *why)
+{
+    const struct cloud_device *d = &cloud->plan->devices[place];
+
+    if (strcmp(cloud->out[place], why) != 0)
+        log_error("device.kept_out", "device=%u path=\"%s\" why=\"%s\"", d->id, d->path, why);
+    snprintf(cloud->out[place], sizeof cloud->out[place], "%s", why);
+}
+
+/* --- One drive --- */
+
+WAITS static int check_identity(struct cloud *cloud, const struct device *device, struct slice key,
+                                const struct control_entry *known, struct error *err)
+{
+    struct slice uuid = slice_of(device->uuid, UUID_BYTES);
+
+    if (cloud->stopping) /* The others are being closed. */
+        return -ECANCELED;
+    if (known && !slice_equal(known->value, uuid))
+        return error_set(err, -E_CONFLICT, "this is another drive than the one that served under this id");
+    int rc = known ? 0 : control_put(cloud->control, key, uuid, NULL);
+    if (rc)
+        return error_set(err, rc, "its identity could not be recorded in the control store");
+    return cloud->stopping ? -ECANCELED : 0;
+}
+
+/* Opens a drive unless it was known and is gone or another one now. */
+WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *arena, struct error *err)
+{
+    const struct cloud_device *d = &cloud->plan->devices[place];
+    struct device_options options = {.id = d->id,
+                                     .path = d->path,
+                                     .cluster_id = cloud->cluster_id,
+                                     .row_memory = &cloud->row_memory,
+                                     .rings = cloud->rings};
+    struct control_entry entry;
+    struct device *device;
+    char key[32];
+
+    snprintf(key, sizeof key, "device/%u", d->id);
+    int rc = control_get(cloud->control, slice_str(key), arena, &entry);
+    bool known = rc == 0;
+    if (rc && rc != -ENOENT)
+        return rc;
+    if (known && !cloud_is_device(cloud->env, d->path))
+        return error_set(err, -ENOENT,
+                         "the drive is missing or empty; it held data before; to give a new drive its place: "
+                         "ringstack repair replace");
+    rc = device_open(cloud->env, &cloud->hlc, &options, &device, err);
+    if (rc)
+        return rc;
+    rc = check_identity(cloud, device, slice_str(key), known ? &entry : NULL, err);
+    if (rc || d->left) {
+        device_close(device);
+        return rc ? rc : -ECANCELED;
+    }
+    cloud->device[place] = device;
+    cloud->out[place][0] = '\0';
+    return 0;
+}
+
+/* Full, read-only, or locked by a predecessor that hangs on it: the contents are not in doubt. */
+static bool worth_retrying(int rc)
+{
+    return rc == -ENOSPC || rc == -EDQUOT || rc == -EROFS || rc == -EBUSY;
+}
+
+WAITS static void open_task(void *arg)
+{
+    struct opening *opening = arg;
+    struct cloud *cloud = opening->cloud;
+    uint32_t place = opening->place;
+    int rc;
+
+    do {
+        struct error err = {0};
+        struct arena arena;
+
+        arena_init(&arena, ARENA_LIMIT_DEFAULT);
+        rc = open_device(cloud, place, &arena, &err);
+        arena_done(&arena);
+        if (rc && rc != -ECANCELED)
+            keep_out(cloud, place, err.text[0] ? err.text : error_text(rc));
+        opening->opening = false;
+    } while (worth_retrying(rc) && task_sleep(RETRY_MS * NS_PER_MS) == 0 && !cloud->stopping &&
+             !cloud->plan->devices[place].left);
+    if (rc || !opening->late)
+        return;
+    log_info("device.opened", "device=%u", cloud->device[place]->id);
+    rc = cloud_devices_serve(cloud, place);
+    if (rc)
+        device_fail(cloud->device[place], rc, "it can't serve before the process is started again");
+}
+
+int cloud_devices_bring(struct cloud *cloud, uint32_t place)
+{
+    openings[place] = (struct opening){.cloud = cloud, .place = place, .late = true};
+    return env_spawn(cloud->env, "device.bring", open_task, &openings[place]);
+}
+
+/* --- All of them, at the start --- */
+
+/* Is it busy on a drive that still answers? */
+static bool worth_waiting(const struct opening *opening, bool opens)
+{
+    if (!(opens ? opening->opening : opening->identifying))
+        return false;
+    struct env *env = opening->cloud->env;
+    const struct io_queue *queue =
+        io_queue_find(env, opens ? opening->cloud->plan->devices[opening->place].path : opening->path);
+    return !queue || io_queue_oldest(queue, false) > env_now(env) - DEVICE_HANG_MS * NS_PER_MS;
+}
+
+WAITS static int await_drives(struct cloud *cloud, bool opens)
+{
+    int64_t deadline = env_now(cloud->env) + START_WAIT_MS * NS_PER_MS;
+
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
+        while (!openings[i].late && worth_waiting(&openings[i], opens) && env_now(cloud->env) < deadline) {
+            int rc = task_sleep(POLL_MS * NS_PER_MS);
+            if (rc)
+                return rc;
+        }
+    return 0;
+}
+
+WAITS static void identify_task(void *arg)
+{
+    struct opening *opening = arg;
+    uint64_t cluster;
+    uint16_t id;
+
+    if (device_identify(opening->cloud->env, opening->path, &cluster, &id) == 0 &&
+        cluster == opening->cloud->cluster_id)
+        opening->found = id;
+    opening->identifying = false;
+}
+
+/* Drives may have changed places within the machine: each is opened where its identity is. */
+static void follow_moves(struct cloud *cloud, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        struct cloud_device *d = &cloud->growing->devices[i];
+
+        if (!is_own(cloud, i) || openings[i].found == d->id)
+            continue;
+        for (uint32_t j = 0; j < count; j++) {
+            if (openings[j].found != d->id)
+                continue;
+            log_info("device.moved", "device=%u path=\"%s\" before=\"%s\"", d->id, openings[j].path,
+                     openings[i].path);
+            d->path = openings[j].path;
+        }
+    }
+}
+
+WAITS static int identify_all(struct cloud *cloud, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        struct opening *opening = &openings[i];
+
+        *opening = (struct opening){
+            .cloud = cloud, .place = i, .path = cloud->plan->devices[i].path, .found = RING_NONE};
+        if (!is_own(cloud, i))
+            continue;
+        opening->queue = io_queue_get(cloud->env, opening->path);
+        int rc = opening->queue ? env_spawn(cloud->env, "device.identify", identify_task, opening) : -ENOMEM;
+        if (rc)
+            return rc;
+        opening->identifying = true;
+    }
+    return await_drives(cloud, false);
+}
+
+WAITS static int open_all(struct cloud *cloud, uint32_t count)
+{
+    int rc = identify_all(cloud, count);
+
+    if (rc)
+        return rc;
+    follow_moves(cloud, count);
+    for (uint32_t i = 0; i < count; i++) {
+        if (!is_own(cloud, i) || cloud->plan->devices[i].left)
+            continue;
+        rc = env_spawn(cloud->env, "device.open", open_task, &openings[i]);
+        if (rc)
+            return rc;
+        openings[i].opening = true;
+    }
+    return await_drives(cloud, true);
+}
+
+WAITS int cloud_open_drives(struct cloud *cloud, struct error *err)
+{
+    uint32_t count = cloud->plan->device_count;
+    int rc = open_all(cloud, count);
+
+    for (uint32_t i = 0; i < count; i++) {
+        openings[i].late = true;
+        openings[i].queue = io_queue_unref(openings[i].queue);
+        if (rc == 0 && openings[i].opening)
+            keep_out(cloud, i, "it hangs or is slow to open; it will serve when it is open");
+    }
+    return rc ? error_set(err, rc, "the drives can't be opened: %s", error_text(rc)) : 0;
+}

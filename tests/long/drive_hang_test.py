@@ -1,0 +1,137 @@
+#!/usr/bin/env python3
+"""A frozen drive is out within 30 s and returns when thawed. Requests go on, and its node can stop and start."""
+import contextlib
+import itertools
+import os
+import re
+import select
+import signal
+import sys
+import threading
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), 'api'))
+from cloud import Cloud, Nodes, Report, check, payload, until   # noqa: E402
+from small_drives import (container, dev_drives, drives_up, node_drives, on_small_drives,   # noqa: E402
+                          private_mounts, put, run, verify)
+
+ALL = set(range(6))
+SIZE = 100000
+
+
+@contextlib.contextmanager
+def frozen(path):
+    run('fsfreeze', '--freeze', path)
+    try:
+        yield
+    finally:
+        run('fsfreeze', '--unfreeze', path)
+
+
+@contextlib.contextmanager
+def load(cloud, writers=16):
+    """Yields a list that gets (name, status) of each PUT."""
+    results, stop, numbers = [], threading.Event(), itertools.count()
+
+    def write():
+        client = cloud.client()
+        while not stop.wait(0.2):
+            name = '/c/load%d' % next(numbers)
+            try:
+                results.append((name, client.call('PUT', name, payload(name, SIZE))[0]))
+            except OSError as error:
+                results.append((name, repr(error)))
+    threads = [threading.Thread(target=write) for _ in range(writers)]
+    for thread in threads:
+        thread.start()
+    try:
+        yield results
+    finally:
+        stop.set()
+        for thread in threads:
+            thread.join()
+
+
+def state(pid):
+    with contextlib.suppress(FileNotFoundError), open('/proc/%d/stat' % pid) as stat:
+        return stat.read().rsplit(')', 1)[1].split()[0]
+    return 'Z'
+
+
+def under_load():
+    nodes = Nodes()
+    drives = node_drives(nodes)
+    with on_small_drives(nodes, drives[:1], 512, 'ext4'):
+        container(nodes, 'c', 'replicated-3')
+        with load(nodes) as results:
+            until('writes', lambda: len(results) > 50)
+            with frozen(drives[0]):
+                began = time.monotonic()
+                until('the drive is out', lambda: drives_up(nodes.base) == ALL - {0}, 30)
+                print('# out of service after %.1f s' % (time.monotonic() - began))
+                count = len(results)
+                until('writes go on', lambda: len(results) > count + 200, 30)
+                verify(nodes, [name for name, status in results if status == 201], SIZE)
+            until('the drive is back', lambda: drives_up(nodes.base) == ALL, 60)
+        failed = [status for _, status in results if status != 201]
+        check(not failed, '%d of %d PUTs failed: %s' % (len(failed), len(results), set(failed)))
+        nodes.processes[3].stop()   # So that the thawed drive is needed.
+        verify(nodes, [name for name, _ in results], SIZE)
+
+
+def stop_and_start():
+    cloud = Cloud()
+    drives = dev_drives(cloud)
+    with on_small_drives(cloud, drives[:1], 256, 'ext4'):
+        container(cloud, 'c', 'replicated-3')
+        old, new = (['/c/%s%d' % (prefix, i) for i in range(40)] for prefix in ('old', 'new'))
+        check(set(put(cloud, old, SIZE)) == {201})
+        first = cloud.process.process
+        with frozen(drives[0]):
+            until('an idle drive is out', lambda: drives_up(cloud.base) == ALL - {0}, 30)
+            first.terminate()
+            # The kernel keeps the process until the drive answers; closing its output is the last thing that it does.
+            check(select.select([first.stdout], [], [], 45)[0] and first.stdout.read() == b'', 'it does not end')
+            cloud.start()
+            check(drives_up(cloud.base) == ALL - {0})
+            verify(cloud, old, SIZE)
+            check(set(put(cloud, new, SIZE)) == {201})
+        check(first.wait(30) == 0)
+        until('the drive is back', lambda: drives_up(cloud.base) == ALL, 60)
+        verify(cloud, old + new, SIZE)
+
+
+def reload():
+    cloud = Cloud()
+    drives = dev_drives(cloud)
+    with on_small_drives(cloud, drives[:1], 256, 'ext4'):
+        container(cloud, 'c', 'replicated-3')
+        old = ['/c/old%d' % i for i in range(40)]
+        check(set(put(cloud, old, SIZE)) == {201})
+        first, successor = cloud.process.process, None
+
+        def successors():
+            return {int(pid) for pid in re.findall(r'event=cloud.restart .*next=(\d+)', cloud.log())} - {first.pid}
+        try:
+            with frozen(drives[0]):
+                first.send_signal(signal.SIGUSR2)
+                until('there is a successor', successors, 45)
+                successor, = successors()
+                verify(cloud, old, SIZE)
+            until('the drive is back', lambda: drives_up(cloud.base) == ALL, 60)
+        finally:
+            if successor:
+                os.kill(successor, signal.SIGTERM)
+                until('the successor ends', lambda: state(successor) == 'Z', 45)
+
+
+def main():
+    private_mounts()
+    report = Report()
+    for test in (under_load, stop_and_start, reload):
+        with report.test('drive_hang__' + test.__name__):
+            test()
+    report.exit()
+
+
+main()

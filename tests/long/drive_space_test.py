@@ -1,0 +1,152 @@
+#!/usr/bin/env python3
+"""Space returns: on full drives after even deletes, after a rebalance, and after a volume is overwritten."""
+import os
+import random
+import sys
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), 'api'))
+from cinder_test import Api   # noqa: E402
+from cloud import Cloud, Report, check, payload, until   # noqa: E402
+from nbd_client import Disk   # noqa: E402
+from small_drives import (MIB, command, container, data_file_bytes, dev_drives, each, fill,   # noqa: E402
+                          free_bytes, on_small_drives, private_mounts, put, verify)
+
+SIZE = 256 * 1024
+
+
+def fill_with_objects(cloud, prefix):
+    stored = []
+    for batch in range(1000):
+        names = ['/c/%s%d-%d' % (prefix, batch, i) for i in range(40)]
+        statuses = put(cloud, names, SIZE)
+        check(set(statuses) <= {201, 503, 507, 0}, statuses)   # 503: only some replicas of its row were full.
+        stored += [name for name, status in zip(names, statuses) if status == 201]
+        if 201 not in statuses:
+            return stored
+    raise AssertionError('the drives do not fill up')
+
+
+def delete_and_await_space(cloud, drives, stored, overhead):
+    """Deletes three of every five objects; returns the others."""
+    before = sum(map(data_file_bytes, drives))
+    gone = [name for i, name in enumerate(stored) if i % 5 < 3]
+    check(set(each(cloud, lambda client, name: client.call('DELETE', name)[0], gone)) == {204})
+    began, deleted = time.monotonic(), len(gone) * SIZE * overhead
+    until('80% of the deleted bytes return', lambda: before - sum(map(data_file_bytes, drives)) >= 0.8 * deleted, 600)
+    print('# 80%% of %d MiB returned after %.0f s' % (deleted / MIB, time.monotonic() - began))
+    return sorted(set(stored) - set(gone))
+
+
+def full_drives(policy, overhead, kind, to_the_last_byte):
+    cloud = Cloud()
+    drives = dev_drives(cloud)
+    with on_small_drives(cloud, drives, 192, kind):
+        container(cloud, 'c', policy)
+        stored = fill_with_objects(cloud, 'first')
+        check(min(map(free_bytes, drives)) > 8 * MIB, 'writers leave half of the reserve')
+        if to_the_last_byte:
+            cloud.process.kill()
+            for drive in drives:
+                fill(drive)
+            cloud.start()
+        kept = delete_and_await_space(cloud, drives, stored, overhead)
+        cloud.process.kill()
+        cloud.start()
+        verify(cloud, kept, SIZE)
+        check(len(fill_with_objects(cloud, 'second')) > len(stored) // 5, 'the space can be used again')
+
+
+def full_drives_replicated():
+    full_drives('replicated-3', 3, 'ext4', False)
+
+
+def no_byte_free_erasure_coded():
+    full_drives('ec-4-2', 1.5, 'tmpfs', True)
+
+
+def after_a_rebalance():
+    cloud = Cloud()
+    drives = dev_drives(cloud, 8)
+    with on_small_drives(cloud, drives, 192):
+        container(cloud, 'c', 'replicated-3')
+        stored = fill_with_objects(cloud, 'first')
+        before = sum(map(data_file_bytes, drives[:6]))
+        cloud.process.stop()
+        cloud.process.args += ['--drives', '8']
+        cloud.start()
+        command(cloud, 'ring', 'add', '6', '7')
+        command(cloud, 'ring', 'apply')
+        until('80% of the moved quarter is freed', lambda: sum(map(data_file_bytes, drives[:6])) < 0.8 * before, 600)
+        verify(cloud, delete_and_await_space(cloud, drives, stored, 3), SIZE)
+
+
+def volume_deleted_from_full_drives():
+    cloud = Cloud()
+    drives = dev_drives(cloud)
+    with on_small_drives(cloud, drives, 192):
+        api = Api(cloud)
+        volume = api.volume()['id']
+        with Disk(cloud.base + 9, volume) as disk:
+            for i in range(32):
+                disk.write(i * 4 * MIB, payload(i, 4 * MIB))
+        container(cloud, 'c', 'replicated-3')
+        fill_with_objects(cloud, 'rest')
+        before = sum(map(data_file_bytes, drives))
+        api.delete('/volumes/' + volume)
+        until('80% of it returns', lambda: before - sum(map(data_file_bytes, drives)) >= 0.8 * 3 * 128 * MIB, 600)
+
+
+def overwritten_volume(piece, shuffled, detach):
+    size = 512 * MIB
+    with Cloud('--policy', 'ec-4-2') as cloud:
+        def used():
+            return sum(os.stat(os.path.join(top, name)).st_blocks * 512
+                       for drive in dev_drives(cloud) for top, _, files in os.walk(drive) for name in files)
+
+        def at_rest():
+            try:
+                return used() <= 1.5 * size * 1.5
+            except FileNotFoundError:   # Compaction removed it meanwhile.
+                return False
+        volume, data, rng = Api(cloud).volume()['id'], payload(1, 2 * piece), random.Random(1)
+        latest = {}
+        with Disk(cloud.base + 9, volume) as disk:
+            for turn in range(6):
+                for i in range(size // piece):
+                    at = (rng.randrange(size // piece) if shuffled and turn else i) * piece
+                    latest[at] = rng.randrange(piece)
+                    disk.write(at, data[latest[at]:latest[at] + piece])
+            if not detach:
+                until('at most 1.5 times the ideal', at_rest, 600)
+        until('at most 1.5 times the ideal', at_rest, 600)
+        with Disk(cloud.base + 9, volume) as disk:
+            for at, start in latest.items():
+                check(disk.read(at, piece) == data[start:start + piece], 'the contents at %d' % at)
+        print('# %d MiB on the drives for an ideal of %d' % (used() / MIB, size * 1.5 / MIB))
+
+
+def volume_overwritten_in_order():
+    overwritten_volume(4 * MIB, False, True)
+
+
+def volume_overwritten_at_random():
+    overwritten_volume(128 * 1024, True, False)
+
+
+def volume_overwritten_at_random_and_detached():
+    overwritten_volume(128 * 1024, True, True)
+
+
+def main():
+    private_mounts()
+    report = Report()
+    for test in (full_drives_replicated, no_byte_free_erasure_coded, after_a_rebalance, volume_deleted_from_full_drives,
+                 volume_overwritten_in_order, volume_overwritten_at_random, volume_overwritten_at_random_and_detached):
+        if len(sys.argv) == 1 or test.__name__ in sys.argv:
+            with report.test('drive_space__' + test.__name__):
+                test()
+    report.exit()
+
+
+main()
