@@ -45,9 +45,10 @@ static void print_repair(const json_t *status)
     size_t        i;
     json_t       *node;
 
-    printf("repair: %s, each node writes up to %s%s\n\n", json_is_true(json_object_get(settings, "paused")) ? "PAUSED" : "on",
+    printf("repair: %s, each node writes up to %s%s%s\n\n", json_is_true(json_object_get(settings, "paused")) ? "PAUSED" : "on",
            number_of(settings, "bytes_per_s") < 0 ? "any rate" : size_text(rate, number_of(settings, "bytes_per_s")),
-           number_of(settings, "bytes_per_s") < 0 ? "" : "/s");
+           number_of(settings, "bytes_per_s") < 0 ? "" : "/s",
+           json_is_false(json_object_get(status, "degraded_writes")) ? "; degraded writes are off" : "");
     printf("NODE  STATE     LOOKED AT    TO LOOK AT   TO MEND   ENDANGERED  FAILED   WRITTEN     LEFT\n");
     json_array_foreach (json_object_get(status, "nodes"), i, node) {
         if (json_object_get(node, "error")) {
@@ -125,7 +126,7 @@ static int run(const char *what, const char *summary, int argc, char **argv, voi
         CLI_END
     };
     char               name[32];
-    struct cli_command command = { name, summary, repair ? "status|start|pause|resume|limit RATE|replace DEVICE" : "status|start|pause|resume|limit RATE", 0, 2, options };
+    struct cli_command command = { name, summary, repair ? "status|start|pause|resume|limit RATE|replace DEVICE|degraded-writes on|off" : "status|start|pause|resume|limit RATE", 0, 2, options };
     json_t            *body = json_pack("{s:s}", "what", what), *answer = NULL;
     struct error       err;
     json_int_t         rate, device = -1;
@@ -142,6 +143,10 @@ static int run(const char *what, const char *summary, int argc, char **argv, voi
         json_object_set_new(body, "device", json_integer(device));
     else if (!strcmp(verb, "replace") && repair)
         status = cli_usage(&command, "'replace' takes the id of the failed drive, from 'ringstack cluster status'");
+    else if (repair && !strcmp(verb, "degraded-writes") && operands == 2 && (!strcmp(argv[2], "on") || !strcmp(argv[2], "off")))
+        json_object_set_new(body, "strict_writes", json_boolean(!strcmp(argv[2], "off")));
+    else if (repair && !strcmp(verb, "degraded-writes"))
+        status = cli_usage(&command, "'degraded-writes' takes on or off");
     else if (operands == 2 || !strcmp(verb, "limit"))
         status = cli_usage(&command, "'limit' takes a rate in bytes per second, such as 50M, default%s", repair ? ", or none" : "");
     else if (!strcmp(verb, "start"))
@@ -182,7 +187,9 @@ int cmd_repair(int argc, char **argv)
                          "  start           scan for missing replicas and fragments now\n"
                          "  pause, resume   pause or resume on all nodes\n"
                          "  limit RATE      bytes per second per node, such as 200M, default (64M) or none; each blob counts an extra 96K\n"
-                         "  replace DEVICE  rebuild a failed drive of this node onto an empty drive mounted at the same path", argc, argv, print_repair);
+                         "  replace DEVICE  rebuild a failed drive of this node onto an empty drive mounted at the same path\n"
+                         "  degraded-writes on|off\n"
+                         "                  whether erasure-coded objects are written with fewer drives in service than fragments (default: on)", argc, argv, print_repair);
 }
 
 int cmd_scrub(int argc, char **argv)

@@ -62,6 +62,7 @@ static const struct {
     { "purge-early", MUTANT_PURGE_EARLY },
     { "read-one", MUTANT_READ_ONE },
     { "joint-write-old", MUTANT_JOINT_WRITE_OLD },
+    { "degraded-thin", MUTANT_DEGRADED_THIN },
     { "piece-blind", MUTANT_PIECE_BLIND },
     { "piece-open-early", MUTANT_PIECE_OPEN_EARLY },
     { "joint-read-old", MUTANT_JOINT_READ_OLD },

@@ -112,6 +112,32 @@ void healing_stop(struct cloud *cloud)
     wait_group_wait_shielded(&cloud->healing);
 }
 
+/* --- The write rule, which every process follows, with or without drives. --- */
+
+static void write_rule_anew(struct cloud *cloud)
+{
+    blob_client_strict(cloud->blobs, false);
+}
+
+static void take_write_rule(struct cloud *cloud, const struct control_entry *entry, bool deleted)
+{
+    if (!slice_equal(entry->key, SETTINGS_KEY))
+        return;
+    Rs__HealingSettings *s = deleted ? NULL : rs__healing_settings__unpack(NULL, entry->value.size, entry->value.data);
+    blob_client_strict(cloud->blobs, s && s->strict_writes);
+    if (s)
+        rs__healing_settings__free_unpacked(s, NULL);
+}
+
+int healing_follow_write_rule(struct cloud *cloud)
+{
+    static struct following following;
+
+    following = (struct following) { .cloud = cloud, .prefix = "healing", .anew = write_rule_anew, .take = take_write_rule };
+    blob_client_strict(cloud->blobs, true);   /* Until the store has said otherwise. */
+    return cloud_follow(&following);
+}
+
 /* A member of the request overrides what is set. */
 static bool take_member(const json_t *request, const char *name, protobuf_c_boolean *io_flag, uint64_t *io_number)
 {
@@ -147,6 +173,7 @@ int healing_set(struct cloud *cloud, const json_t *request, json_t **ret_answer,
             break;
         take_member(request, "paused", repair ? &s->repair_paused : &s->scrub_paused, NULL);
         take_member(request, "bytes_per_s", NULL, repair ? &s->repair_bytes_per_s : &s->scrub_bytes_per_s);
+        take_member(request, "strict_writes", &s->strict_writes, NULL);
         if (take_member(request, "start", &start, NULL) && start)
             ++*(repair ? &s->repair_start : &s->scrub_start);
         size_t   size = rs__healing_settings__get_packed_size(s);
@@ -283,7 +310,7 @@ int healing_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
     rpc_fan_close(&fan);
     rpc_message_unref(message);
     if (rc == 0)
-        *ret_answer = json_pack("{s:{s:b, s:I}, s:{s:b, s:I}, s:O}", "repair", "paused", s->repair_paused, "bytes_per_s",
+        *ret_answer = json_pack("{s:b, s:{s:b, s:I}, s:{s:b, s:I}, s:O}", "degraded_writes", !s->strict_writes, "repair", "paused", s->repair_paused, "bytes_per_s",
                                 s->repair_bytes_per_s == UINT64_MAX ? (json_int_t)-1
                                 : s->repair_bytes_per_s             ? (json_int_t)s->repair_bytes_per_s
                                                                     : (json_int_t)MEND_BYTES_PER_S,

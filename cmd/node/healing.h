@@ -13,6 +13,8 @@ struct cloud;
 
 /* Before the first call arrives: the RPC method by which nodes ask each other. */
 void       healing_init(struct cloud *cloud);
+/* Follows whether degraded writes are allowed, once this process has a blob client. */
+int        healing_follow_write_rule(struct cloud *cloud);
 /* Follows the settings, once this process has devices. */
 int        healing_start(struct cloud *cloud);
 WAITS void healing_stop(struct cloud *cloud);   /* Before what it steers goes; also when it was never started. */

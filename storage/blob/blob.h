@@ -5,6 +5,8 @@
  * out of service), and acknowledged when durable: every fragment of an
  * erasure-coded blob, a majority of the copies (all that can be reached) of a
  * replicated one; otherwise -E_UNAVAILABLE, and what was written is garbage.
+ * While devices are out, an erasure-coded blob is also acknowledged in a form that
+ * survives the loss of one more (blob_degraded.c), and repair completes it.
  * An object longer than BLOB_SIZE_MAX is a list of blobs.
  *
  * Layout. The bytes are cut into segments of k * unit. In each segment data
@@ -14,7 +16,7 @@
  * 64 KiB blocks and of the whole segment; all are verified on the way out.
  *
  * Where to look for fragment i: extent.devices[i], else ring primary i, else
- * the other devices in handoff order. Of an asynchronous policy the primary first. */
+ * the other devices in handoff order, else the ring's other primaries. Of an asynchronous policy the primary first. */
 #ifndef STORAGE_BLOB_H
 #define STORAGE_BLOB_H
 
@@ -47,6 +49,8 @@ struct blob_client *blob_client_free(struct blob_client *client);
 void blob_client_follow(struct blob_client *client, struct paces *paces);
 /* Where this process is: devices of the same region are read first, and take the writes of asynchronous policies. 0: all are equally near. */
 void blob_client_region(struct blob_client *client, uint32_t region);
+/* Strict: an erasure-coded blob needs a device of its own for every fragment. Not the default. */
+void blob_client_strict(struct blob_client *client, bool strict);
 
 /* --- Writing. 'owner': the row that will name it; recorded with each chunk, so that
  * garbage collection can ask that row. The writer is kept until the row's outcome is settled or given up: what no

@@ -36,6 +36,11 @@ void blob_client_region(struct blob_client *client, uint32_t region)
     client->region = region;
 }
 
+void blob_client_strict(struct blob_client *client, bool strict)
+{
+    client->strict = strict;
+}
+
 struct blob_client *blob_client_free(struct blob_client *client)
 {
     if (client)

@@ -75,6 +75,7 @@ uint32_t blob_place(const struct blob_client *client, const struct ring *ring, c
 
     ring_lookup(ring, partition, &set);
     ring_handoff_init(&p->walk, ring, partition);
+    p->failures = 0;
     for (p->count = 0; p->count < fragments; p->count++) {
         const struct ring_device *device = primary(client, ring, &set, p->count, demand);
 
@@ -82,6 +83,7 @@ uint32_t blob_place(const struct blob_client *client, const struct ring *ring, c
             device = usable(client, ring, set.device[spare++], demand);
         device = device ? device : handoff(client, p, &p->walk, demand);
         blob_place_at(p, p->count, device);
+        p->fragment[p->count] = (uint8_t)p->count;
         placed |= (uint32_t)(device != NULL) << p->count;
     }
     return placed;

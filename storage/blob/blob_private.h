@@ -27,6 +27,7 @@ struct blob_client {
     struct hlc            *hlc;
     struct blob_directory  directory;
     uint32_t               region;
+    bool                   strict;       /* No degraded writes. */
     uint64_t               life;         /* Random: tells this process from earlier ones of the node. */
     struct blob_alive     *alive;        /* All its writers. */
     struct paces          *paces;        /* Which devices are slow, and when a read is hedged. */
@@ -63,8 +64,12 @@ static inline bool blob_far(const struct blob_client *client, const struct ring_
 
 /* --- Where the fragments of a new blob go (blob_place.c). --- */
 
+/* Slot i holds fragment i. A degraded write may add slots behind them, for second copies. */
 struct blob_places {
     uint32_t            count;
+    uint8_t             fragment[POLICY_FRAGMENTS_MAX];
+    uint32_t            failures;
+    uint16_t            failed[POLICY_FRAGMENTS_MAX];   /* Devices that did not take a fragment. */
     uint16_t            device[POLICY_FRAGMENTS_MAX];   /* RING_NONE: nowhere. */
     uint32_t            node[POLICY_FRAGMENTS_MAX];
     struct ring_handoff walk;                           /* Where else they may go; borrows the ring. */
@@ -96,5 +101,14 @@ struct blob_recopy {
 };
 /* Writes the fragment to a handoff device. -ENOSPC: none has room. */
 WAITS int blob_recopy(const struct blob_recopy *job, uint32_t fragment, struct error *err);
+
+/* --- With too few devices for one fragment each (blob_degraded.c). 'alive' and 'placed' have a bit per slot. --- */
+
+/* Are k different fragments left, whichever one device is lost? */
+bool     blob_places_survive(const struct blob_places *places, uint32_t alive, uint32_t k);
+/* Moves a slot to the least crowded device that holds another one. False: there is none. */
+bool     blob_place_shared(const struct blob_client *client, struct blob_places *places, uint32_t alive, uint32_t slot);
+/* Places the fragments that blob_place() could not. Returns the slots in use. */
+uint32_t blob_place_degraded(const struct blob_client *client, struct blob_places *places, uint32_t placed, uint32_t k);
 
 #endif

@@ -108,12 +108,15 @@ static uint16_t place_of(const struct ring *ring, const struct segment_read *s, 
     for (uint32_t spare = fragments(s); spare < set.count; spare++)
         if (set.device[spare] != RING_NONE && set.device[spare] != hint && n-- == 0)
             return set.device[spare];
-    if (n >= HANDOFFS_TRIED)
-        return RING_NONE;
     ring_handoff_init(&walk, ring, partition);
-    for (uint32_t i = 0; i <= n; i++)
-        handoff = ring_handoff_next(&walk);
-    return handoff;
+    for (uint32_t i = 0; i < HANDOFFS_TRIED && (handoff = ring_handoff_next(&walk)) != RING_NONE; i++)
+        if (n-- == 0)
+            return handoff;
+    /* A degraded write may have left a second copy beside another fragment. */
+    for (uint32_t other = 0; s->shape.erasure && other < fragments(s) && other < set.count; other++)
+        if (other != fragment && set.device[other] != RING_NONE && set.device[other] != hint && n-- == 0)
+            return set.device[other];
+    return RING_NONE;
 }
 
 /* What is asked of a fragment: all of its chunk, or the part that is wanted. */

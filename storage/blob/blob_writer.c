@@ -26,6 +26,7 @@ COUNTER(blob_writes, "Blobs written and acknowledged.");
 COUNTER(blob_write_copies_lost, "Copies or fragments dropped from a blob while it was written.");
 COUNTER(blob_write_moves, "Fragments that went to another device since theirs did not take them.");
 COUNTER(blob_write_deferred, "Fragments written in this region that belong in another one, and get there later.");
+COUNTER(blob_writes_degraded, "Blobs acknowledged with less redundancy than their policy has, for repair to complete.");
 COUNTER(blob_writes_failed, "Blob writers that failed.");
 
 enum {
@@ -48,7 +49,8 @@ struct run {
     uint64_t       bytes;
     uint32_t       segments;        /* Sent. */
     uint32_t       unsettled;       /* Of these. */
-    uint32_t       alive;           /* Bit per fragment: all its calls so far went well. */
+    uint32_t       alive;           /* Bit per slot of 'at': all its calls so far went well. */
+    bool           degraded;        /* Fragments are missing, or share a device. */
     uint32_t       deferred;        /* Bit per fragment: it belongs in another region, and gets there later. */
     uint32_t       refused;         /* Bit per fragment: its device was full. */
     struct blob_places at;
@@ -84,6 +86,7 @@ struct blob_writer {
     struct error        why;
     uint8_t             given_id[BLOB_ID_BYTES];      /* For the first blob. */
     bool                id_given;
+    bool                strict;         /* As the client was when this began. */
     uint32_t            mends;          /* Bit per fragment to write, ...; 0: all, wherever there is room. */
     uint16_t            place[POLICY_FRAGMENTS_MAX];  /* ... and where. */
     struct run         *first, *last;   /* In order; 'last' may be filling. */
@@ -124,6 +127,17 @@ static bool enough(const struct blob_writer *w, uint32_t alive)
     return w->shape.erasure ? n == all : n > all / 2;
 }
 
+static bool may_degrade(const struct blob_writer *w)
+{
+    return w->shape.erasure && !w->mends && !w->strict;
+}
+
+/* A blob that its row names beforehand is fetched by the ring alone, which does not tell of shared devices. */
+static bool may_share(const struct blob_writer *w)
+{
+    return may_degrade(w) && !w->id_given;
+}
+
 static void make_id(struct blob_client *client, uint8_t id[BLOB_ID_BYTES])
 {
     /* Ordered by time, so that the index appends; unique by clock and node; random against two lives of a node. */
@@ -139,6 +153,7 @@ static int place_mended(struct blob_writer *w, struct run *run)
         const struct ring_device *device = w->mends >> i & 1 ? ring_device(w->ring, w->place[i]) : NULL;
 
         blob_place_at(&run->at, i, device);
+        run->at.fragment[i] = (uint8_t)i;
         run->alive |= (uint32_t)(device != NULL) << i;
     }
     return run->alive ? 0 : give_up(w, -E_UNAVAILABLE, "the devices where the fragments belong are not in the ring");
@@ -156,6 +171,26 @@ static bool short_of_space(const struct blob_writer *w, const struct run *run)
            __builtin_popcount(blob_place(w->client, w->ring, run->id, fragments, BLOB_UP, &places)) > placed;
 }
 
+/* Only devices that are out are made up for. A full one would leave the blob degraded for good. */
+static int place_degraded(struct blob_writer *w, struct run *run)
+{
+    uint32_t takers = (uint32_t)__builtin_popcount(run->alive);
+
+    run->alive = blob_place(w->client, w->ring, run->id, shape_fragments(&w->shape), BLOB_UP, &run->at);
+    bool full = (uint32_t)__builtin_popcount(run->alive) > takers, possible = enough(w, run->alive);
+    if (!possible && may_degrade(w) && (uint32_t)__builtin_popcount(run->alive) >= w->shape.k) {
+        if (may_share(w))
+            run->alive = blob_place_degraded(w->client, &run->at, run->alive, w->shape.k);
+        possible = blob_places_survive(&run->at, run->alive, w->shape.k);
+    }
+    if (!possible)
+        return give_up(w, -E_UNAVAILABLE, "too few devices are in service for this storage policy");
+    if (full)
+        return give_up(w, -ENOSPC, "too many devices are full for this storage policy");
+    run->degraded = true;
+    return 0;
+}
+
 /* Full devices get nothing; slow ones neither, unless the blob would have fewer fragments then, or wait for another region. A blob that
  * its row names beforehand is looked for by the ring alone, so nothing of it is deferred. */
 static int place(struct blob_writer *w, struct run *run)
@@ -167,13 +202,12 @@ static int place(struct blob_writer *w, struct run *run)
     if ((uint32_t)__builtin_popcount(run->alive) < fragments)
         run->alive = blob_place(w->client, w->ring, run->id, fragments, BLOB_TAKES, &run->at);
     if (enough(w, run->alive) && !short_of_space(w, run)) {
+        run->degraded = (uint32_t)__builtin_popcount(run->alive) < fragments;
         run->deferred = defers ? blob_place_near(w->client, &run->at) : 0;
         counter_add(blob_write_deferred, __builtin_popcount(run->deferred));
         return 0;
     }
-    run->alive = blob_place(w->client, w->ring, run->id, fragments, BLOB_UP, &run->at);
-    return enough(w, run->alive) ? give_up(w, -ENOSPC, "too many devices are full for this storage policy")
-                                 : give_up(w, -E_UNAVAILABLE, "too few devices are in service for this storage policy");
+    return place_degraded(w, run);
 }
 
 WAITS static int settle_one(struct blob_writer *w);
@@ -218,7 +252,8 @@ static int lose(struct blob_writer *w, struct run *run, uint32_t fragment, int c
     run->alive &= ~(UINT32_C(1) << fragment);
     run->refused |= (uint32_t)(code == -ENOSPC && !w->id_given) << fragment;
     counter_inc(blob_write_copies_lost);
-    if (enough(w, run->alive))
+    run->degraded = !w->mends;
+    if (may_degrade(w) ? code != -ENOSPC && blob_places_survive(&run->at, run->alive, w->shape.k) : enough(w, run->alive))
         return 0;
     snprintf(why, sizeof why, "device %u: %.180s", run->at.device[fragment], text[0] ? text : error_text(code));
     return give_up(w, code == -ENOSPC ? -ENOSPC : -E_UNAVAILABLE, why);
@@ -226,10 +261,23 @@ static int lose(struct blob_writer *w, struct run *run, uint32_t fragment, int c
 
 static struct rpc_message *chunk_message(struct blob_writer *w, struct run *run, const struct blob_segment *s, uint32_t i);
 
-/* Sends a fragment to the next handoff device. False: the blob is longer than this segment, or there is no other device. */
-static bool move(struct blob_writer *w, struct run *run, struct rpc_fan *fan, const struct blob_segment *s, uint32_t fragment)
+/* No handoff device is left for a fragment whose device failed by 'code': it goes beside another fragment, if that is safe. */
+static bool share(struct blob_writer *w, struct run *run, uint32_t fragment, int code)
 {
-    if (!s || run->moves == MOVES_MAX || w->failed || !blob_place_anew(w->client, &run->at, fragment))
+    struct blob_places at = run->at;
+
+    if (!may_share(w) || code == -ENOSPC || !blob_place_shared(w->client, &at, run->alive, fragment) ||
+        !blob_places_survive(&at, run->alive, w->shape.k))
+        return false;
+    run->at = at;
+    run->degraded = true;
+    return true;
+}
+
+/* Sends a fragment to the next handoff device. False: the blob is longer than this segment, or there is no other device. */
+static bool move(struct blob_writer *w, struct run *run, struct rpc_fan *fan, const struct blob_segment *s, uint32_t fragment, int code)
+{
+    if (!s || run->moves == MOVES_MAX || w->failed || !(blob_place_anew(w->client, &run->at, fragment) || share(w, run, fragment, code)))
         return false;
     run->moved[fragment] = ++run->moves;
     struct rpc_message *message = chunk_message(w, run, s, fragment);
@@ -267,7 +315,7 @@ WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan 
                 int64_t now = env_now(w->client->env);
                 pace_took(w->client->paces, run->at.device[i], PACE_BLOB_WRITE, now - durable_since, now);
             }
-            if (reply->code && move(w, run, fan, s, i))
+            if (reply->code && move(w, run, fan, s, i, reply->code))
                 continue;
             *asked &= ~(UINT32_C(1) << i);
             if (reply->code)
@@ -276,7 +324,7 @@ WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan 
         }
         last = last || rc == -ENOENT;
         for (uint32_t i = 0, silent = *asked; silent >> i; i++)
-            if ((silent >> i & 1) && (last || !d->device_up(d->ctx, run->at.device[i])) && !(!last && move(w, run, fan, s, i))) {
+            if ((silent >> i & 1) && (last || !d->device_up(d->ctx, run->at.device[i])) && !(!last && move(w, run, fan, s, i, -ETIMEDOUT))) {
                 *asked &= ~(UINT32_C(1) << i);
                 lose(w, run, i, -ETIMEDOUT, "no answer in time");
             }
@@ -307,7 +355,7 @@ static void sync_send(struct blob_writer *w, struct run *run)
     run->state = RUN_SYNCING;
     run->synced_at = env_now(w->client->env);
     rpc_fan_open(&run->fan, w->client->rpc, call_deadline(w));
-    for (uint32_t i = 0; i < shape_fragments(&w->shape); i++) {
+    for (uint32_t i = 0; i < run->at.count; i++) {
         struct rpc_message *message;
         Rs__BlobSync       *head;
         uint8_t            *id;
@@ -320,7 +368,7 @@ static void sync_send(struct blob_writer *w, struct run *run)
             rs__blob_sync__init(head);
             head->device = run->at.device[i];
             head->blob = (ProtobufCBinaryData) { BLOB_ID_BYTES, id };
-            head->fragment = i;
+            head->fragment = run->at.fragment[i];
             head->chunks = run->segments;
             message->head = &head->base;
             rpc_fan_send(&run->fan, i, run->at.node[i], METHOD_BLOB_SYNC, run->epoch, message);
@@ -335,8 +383,10 @@ static void run_stored(struct blob_writer *w, struct run *run)
 {
     run->state = RUN_STORED;
     w->runs_open--;
-    if (!w->failed)
-        counter_inc(blob_writes);
+    if (w->failed)
+        return;
+    counter_inc(blob_writes);
+    counter_add(blob_writes_degraded, run->degraded);
 }
 
 WAITS static int sync_wait(struct blob_writer *w, struct run *run)
@@ -381,7 +431,7 @@ WAITS static int settle_one(struct blob_writer *w)
 static struct rpc_message *chunk_message(struct blob_writer *w, struct run *run, const struct blob_segment *s, uint32_t i)
 {
     struct rpc_message *message = rpc_message_new();
-    uint32_t            from = s->erasure ? i : 0, blocks = chunk_blocks(s->chunk);
+    uint32_t            from = s->erasure ? run->at.fragment[i] : 0, blocks = chunk_blocks(s->chunk);
     uint8_t            *id;
     Rs__BlobWrite      *head = message_head(message, sizeof *head, run->id, &id);
     Rs__BlobChunk      *chunk = head ? arena_new(&message->arena, Rs__BlobChunk) : NULL;
@@ -397,7 +447,7 @@ static struct rpc_message *chunk_message(struct blob_writer *w, struct run *run,
     head->chunk = chunk;
     head->sync = s->sync;
     chunk->blob = (ProtobufCBinaryData) { BLOB_ID_BYTES, id };
-    chunk->fragment = i;
+    chunk->fragment = run->at.fragment[i];
     chunk->segment = s->number;
     chunk->segment_bytes = s->length;
     chunk->segment_checksum = s->checksum;
@@ -429,7 +479,7 @@ WAITS static void flight_launch(struct flight *f)
         blob_segment_encode(s);
     rpc_fan_open(&f->fan, w->client->rpc, call_deadline(w));
     f->sent_at = env_now(w->client->env);
-    for (uint32_t i = 0; i < shape_fragments(&w->shape) && !w->failed; i++) {
+    for (uint32_t i = 0; i < run->at.count && !w->failed; i++) {
         struct rpc_message *message;
 
         if (!(run->alive >> i & 1))
@@ -532,6 +582,7 @@ WAITS int blob_writer_new(struct blob_client *client, const struct policy *polic
         return error_set(err, -ENOMEM, "no memory for a writer");
     }
     w->client = client;
+    w->strict = client->strict;
     blob_alive_enter(client, &w->alive);
     w->policy = *policy;
     w->shape = (struct blob_shape) { policy->k, policy->m, policy_unit(policy), policy->erasure };

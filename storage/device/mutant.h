@@ -39,6 +39,7 @@ enum mutant {
     MUTANT_HASH_UNDATED,           /* Replicas are compared by their values, without ballots. */
     MUTANT_PIECE_BLIND,            /* Who does not know that a shard was divided is served where its rows were. */
     MUTANT_PIECE_OPEN_EARLY,       /* Rows that move to another piece are used there before all are copied. */
+    MUTANT_DEGRADED_THIN,          /* A degraded write is acknowledged though one more lost drive would lose it. */
     MUTANT_COUNT_
 };
 

@@ -25,8 +25,8 @@ struct policy {
 };
 
 static inline uint8_t policy_fragments(const struct policy *p) { return (uint8_t)(p->k + p->m); }
-/* Lost devices that it promises to survive: m of an erasure code, which is acknowledged when all its fragments are
- * durable; one less than a majority of R copies, since that majority is enough to acknowledge. */
+/* Lost devices that it promises to survive: m of an erasure code, once all its fragments are in their
+ * places; one less than a majority of R copies, since that majority is enough to acknowledge. */
 static inline uint8_t policy_losses(const struct policy *p) { return p->erasure ? p->m : (uint8_t)((p->m + 1) / 2); }
 /* Its containers' rows are on so many devices that a majority is left after that. */
 static inline uint8_t policy_row_replicas(const struct policy *p) { return (uint8_t)(2 * policy_losses(p) + 1); }

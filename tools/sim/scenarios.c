@@ -211,6 +211,13 @@ const struct scenario scenarios[] = {
         .verify = objects_verify, .orphans = objects_orphans, .unwhole = motion_unwhole, .free_workload = objects_free,
     },
     {
+        .name = "objects-degraded", .summary = "erasure-coded objects on as many devices as fragments; one loses all blobs while others are away",
+        .options = { OBJECT_NODES(6), .policies = { "ec-4-2" }, .gc_ms = 250 },
+        .faults = FAULT_LOSS | FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK,
+        .calm = 2, .keys = 8, .clients = 1, .steps = 100, .think_ms = 400, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .orphans = objects_orphans, .unwhole = motion_unwhole, .free_workload = objects_free,
+    },
+    {
         .name = "objects-single", .summary = "objects in one copy follow rings that nodes learn of late: no other copy hides one that is dropped too soon",
         .options = { OBJECT_NODES(4), .policies = { "replicated-1" }, .gc_ms = 50 },
         .faults = FAULT_RING | FAULT_SLOW_DISK | FAULT_BREAK,

@@ -144,6 +144,7 @@ static void midway_task(void *arg)
     int                 rc = 0;
 
     setup(w);
+    blob_client_strict(w->client, true);
     for (uint32_t lost = 0; lost <= 2; lost++) {
         assert_int_equal(blob_writer_new(w->client, &w->policy, &shard, slice_str("o"), soon(w), &writer, &err), 0);
         for (uint32_t i = 0; i < 24 && rc == 0; i++) {

@@ -218,6 +218,59 @@ static void handoff_task(void *arg)
 static void mend__handoffs_go_home_replicated(void **s) { (void)s; run("replicated-3", 5, handoff_task); }
 static void mend__handoffs_go_home_ec(void **s) { (void)s; run("ec-4-2", 8, handoff_task); }
 
+/* Too few devices for a fragment each. 'seen': the writer knows which are out. */
+static void write_degraded(struct fixture *f, uint32_t out, bool seen)
+{
+    struct world *w = &f->w;
+
+    f->count = 0;
+    for (uint32_t i = 0; i < out; i++) {
+        w->down[i] = seen;
+        w->device[i]->state = DEVICE_FAILED;
+    }
+    for (int i = 0; i < 6; i++)
+        store(f, 70000);
+    if (seen)
+        store(f, 3 * 1024 * 1024 + 5);
+    for (uint32_t lost = out; lost < w->devices; lost++) {
+        w->down[lost] = true;
+        read_all(f);
+        w->down[lost] = false;
+    }
+    for (uint32_t i = 0; i < out; i++) {
+        w->down[i] = false;
+        w->device[i]->state = DEVICE_IN_SERVICE;
+    }
+    mend_run(f->mend);
+    mend_run(f->mend);
+    check_places(f);
+    read_all(f);
+}
+
+static void degraded_task(void *arg)
+{
+    struct fixture *f = arg;
+    struct world   *w = &f->w;
+    struct stored   refused;
+
+    start(f);
+    for (uint32_t out = 1; out <= w->policy.m; out++)
+        write_degraded(f, out, true);
+    if (w->policy.m > 1)
+        write_degraded(f, 2, false);
+    for (uint32_t i = 0; i <= w->policy.m; i++)
+        w->down[i] = true;
+    assert_int_equal(put(w, 70000, 0, &refused.extent, &refused.count), -E_UNAVAILABLE);
+    memset(w->down, 0, sizeof w->down);
+    w->down[0] = true;
+    blob_client_strict(w->client, true);
+    assert_int_equal(put(w, 70000, 0, &refused.extent, &refused.count), -E_UNAVAILABLE);
+    finish(f);
+}
+static void mend__completes_degraded_writes_ec_4_2(void **s) { (void)s; run("ec-4-2", 6, degraded_task); }
+static void mend__completes_degraded_writes_ec_2_1(void **s) { (void)s; run("ec-2-1", 3, degraded_task); }
+static void mend__completes_degraded_writes_ec_5_3(void **s) { (void)s; run("ec-5-3", 8, degraded_task); }
+
 /* Each fragment is to move to the next device: 'joining' as a ring in motion, or all at once. */
 static struct ring *next_ring(struct world *w, uint64_t epoch, uint32_t from, uint32_t by, bool joining)
 {
@@ -345,6 +398,9 @@ int main(void)
         cmocka_unit_test(mend__nobody_waits_for_garbage_to_be_mended),
         cmocka_unit_test(mend__handoffs_go_home_replicated),
         cmocka_unit_test(mend__handoffs_go_home_ec),
+        cmocka_unit_test(mend__completes_degraded_writes_ec_4_2),
+        cmocka_unit_test(mend__completes_degraded_writes_ec_2_1),
+        cmocka_unit_test(mend__completes_degraded_writes_ec_5_3),
         cmocka_unit_test(mend__follows_a_moving_ring_replicated),
         cmocka_unit_test(mend__follows_a_moving_ring_ec),
         cmocka_unit_test(mend__follows_rings_that_jump_replicated),
