@@ -58,6 +58,12 @@ void row_client_follow(struct row_client *client, struct row_rings *rings)
     client->rings = rings;
 }
 
+void row_client_devices(struct row_client *client, bool (*device_up)(void *ctx, uint16_t device), void *ctx)
+{
+    client->device_up = device_up;
+    client->device_ctx = ctx;
+}
+
 uint32_t shard_partition(const struct shard *shard)
 {
     return ring_partition(shard->ring, slice_of(shard->id, SHARD_ID_BYTES));
@@ -77,6 +83,21 @@ void row_target_failed(struct row_target *target, uint8_t replica)
 
     client->bad[device % ROW_BAD_SLOTS].device = device;
     client->bad[device % ROW_BAD_SLOTS].until = env_now(client->env) + ROW_BAD_MS * NS_PER_MS;
+}
+
+uint32_t row_target_out(const struct row_target *target)
+{
+    const struct row_client *client = target->client;
+    uint32_t                 out = 0;
+
+    for (uint8_t i = 0; client->device_up && i < target->members.count; i++) {
+        uint16_t device = target->device[i];
+
+        if (client->bad[device % ROW_BAD_SLOTS].until && client->bad[device % ROW_BAD_SLOTS].device == device &&
+            !client->device_up(client->device_ctx, device))
+            out |= UINT32_C(1) << i;
+    }
+    return row_quorum(&target->members, ~out & ~target->skip) ? out : 0;
 }
 
 static void add_member(struct row_target *target, const struct ring *ring, uint16_t device)

@@ -30,6 +30,8 @@ struct row_client {
     uint64_t    random;
     struct row_pieces_cache *pieces;   /* Of shards that are in several places; NULL: none was met yet. */
     struct paces *paces;         /* Which devices are slow, and when a read is hedged. */
+    bool      (*device_up)(void *ctx, uint16_t device);   /* NULL: not known. */
+    void       *device_ctx;
     struct { uint16_t device; int64_t until; } bad[ROW_BAD_SLOTS];
 };
 
@@ -59,6 +61,9 @@ int row_target_init(struct row_target *target, struct row_client *client, const 
 /* After -E_EPOCH: waits for the newer ring and takes it. -E_UNAVAILABLE: none came in time. */
 WAITS int row_target_renew(struct row_target *target, int64_t deadline);
 void row_target_failed(struct row_target *target, uint8_t replica);   /* Ask it last for a while. */
+
+/* Bits: replicas that have failed a request and are known to be out of service; none if the others are no quorum. */
+uint32_t row_target_out(const struct row_target *target);
 
 /* A value on its way to replicas: packed once, shared by all messages. */
 struct row_proposal {

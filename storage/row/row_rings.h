@@ -37,6 +37,9 @@ struct row_rings *row_rings_free(struct row_rings *rings);    /* After all that 
  * next when it changes meanwhile. Borrowed; a client that follows nothing uses each shard's own for ever. */
 void row_client_follow(struct row_client *client, struct row_rings *rings);
 
+/* Tells the client which devices are in service, so that it sends no writes to those that are not. */
+void row_client_devices(struct row_client *client, bool (*device_up)(void *ctx, uint16_t device), void *ctx);
+
 /* References the ring. One that is not newer than what is known is ignored. -EINVAL: another shape; -ENOMEM. */
 int row_rings_set(struct row_rings *rings, struct ring *ring);
 /* Borrowed until the next wait; NULL: no such ring (yet). */

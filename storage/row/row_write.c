@@ -50,7 +50,11 @@ static int vote_result(const struct row_vote *vote, int refusal)
     switch (vote->fsm.now) {
     case ROW_VOTE_COMMITTED: return 0;
     case ROW_VOTE_OUTBID: return refusal == -E_STALE || refusal == -E_EPOCH ? refusal : -E_OUTBID;
-    case ROW_VOTE_REFUSED: return refusal ? refusal : vote->not_now ? -E_UNSURE : -E_UNAVAILABLE;   /* A duplicate may find the device back. */
+    case ROW_VOTE_REFUSED:
+        /* A duplicate may find the device back. After these two the caller would take another ballot. */
+        if (vote->not_now && (!refusal || refusal == -E_STALE || refusal == -E_EPOCH))
+            return -E_UNSURE;
+        return refusal ? refusal : -E_UNAVAILABLE;
     default: return -E_UNSURE;
     }
 }
@@ -61,7 +65,7 @@ WAITS int row_vote_collect(struct row_target *target, const struct row_proposal 
     const struct rpc_reply *reply;
     struct row_vote         vote;
     struct rpc_fan          fan;
-    uint32_t                repairs = 0;
+    uint32_t                repairs = 0, out = row_target_out(target);
     int64_t                 patience = deadline;
     int                     refusal = 0;
 
@@ -69,7 +73,7 @@ WAITS int row_vote_collect(struct row_target *target, const struct row_proposal 
     vote.asked &= ~target->skip;
     rpc_fan_open(&fan, target->client->rpc, deadline);
     for (uint8_t i = 0; i < target->members.count; i++)
-        if ((vote.asked & (UINT32_C(1) << i)) && !row_send_accept(&fan, target, i, proposal))
+        if ((vote.asked & (UINT32_C(1) << i)) && (out >> i & 1 || !row_send_accept(&fan, target, i, proposal)))
             vote_unsent(&vote, i);
     while (vote.fsm.now == ROW_VOTE_ASKING) {
         const Rs__RowAcceptReply *body;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "storage/row/row_rings.h"
 #include "tests/lib/row_cluster.h"
 
 static Rs__RowValue *make_value(struct arena *arena, const char *meta, size_t data)
@@ -396,6 +397,33 @@ static void configs(struct row_cluster *c, void *arg)
     assert_true(existed);
 }
 
+static bool in_service(void *ctx, uint16_t device)
+{
+    return ((struct row_cluster *)ctx)->device[device]->state == DEVICE_IN_SERVICE;
+}
+
+/* -E_STALE makes callers write again under another ballot: no replica may be left that could take the first. */
+static void stale_and_not_now(struct row_cluster *c, void *arg)
+{
+    struct ballot second;
+
+    (void)arg;
+    assert_int_equal(set_config(c, false, &c->shard.config), 0);
+    row_cluster_quiet(c);
+    row_cluster_down(row_cluster_holder(c, 0));
+    assert_int_equal(set_config(c, false, &second), 0);
+    assert_int_equal(put(c, "a", "one", 0), -E_UNSURE);
+    row_client_devices(c->client, in_service, c);   /* Now it is not sent there at all. */
+    assert_int_equal(put(c, "a", "one", 0), -E_STALE);
+    row_cluster_up(row_cluster_holder(c, 0));
+}
+
+static void row_client__takes_no_new_ballot_while_a_duplicate_could_be_accepted(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, stale_and_not_now, NULL);
+}
+
 static void row_client__requests_are_bound_by_the_configuration(void **state)
 {
     (void)state;
@@ -413,6 +441,7 @@ int main(void)
         cmocka_unit_test(row_update__writes_only_if_the_condition_holds),
         cmocka_unit_test(row_update__concurrent_increments_are_not_lost),
         cmocka_unit_test(row_store__keeps_everything_over_a_restart),
+        cmocka_unit_test(row_client__takes_no_new_ballot_while_a_duplicate_could_be_accepted),
         cmocka_unit_test(row_client__requests_are_bound_by_the_configuration),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
