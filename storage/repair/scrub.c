@@ -8,20 +8,23 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "storage/blob/blob_store.h"
+#include "storage/row/row_verify.h"
 
-COUNTER(scrub_bytes, "Bytes of blobs that were read to see whether they are still what they were.");
+COUNTER(scrub_bytes, "Bytes of blobs and rows that were read to see whether they are still what they were.");
+COUNTER(scrub_rows, "Metadata records that were verified.");
 COUNTER(scrub_rounds, "Devices that were read from beginning to end.");
 
 enum {
     NOTE_BYTES = 22 + 8 + 8,   /* The last chunk read; when the round began, ns since 1970; bytes read. */
     DONE = 1                   /* In the place of the last chunk's fragment and segment: the round is over. */
 };
-static const struct slice note_key = SLICE("Bs");
+static const struct slice note_key = SLICE("Bs"), rows_key = SLICE("Br");
 
 struct scrub_device {
     struct scrub   *scrub;
     struct device  *device;
     struct chunk_id last;       /* All zeros: from the start. */
+    struct row_key  row;        /* The next to verify. Rows come first; size 0: they are done. */
     bool            reading, known;
     int64_t         began;      /* By the wall clock, ns; 0: never. */
     uint64_t        bytes;      /* Of this round. */
@@ -44,7 +47,7 @@ WAITS static void load(struct scrub_device *d)
     struct arena arena;
     struct slice value;
 
-    arena_init(&arena, ARENA_BLOCK_BYTES);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
     if (kv_get(d->device->kv, note_key, &arena, &value) == 0 && value.size == NOTE_BYTES) {
         memcpy(d->last.blob, value.data, 16);
         d->last.fragment = value.data[16];
@@ -52,6 +55,10 @@ WAITS static void load(struct scrub_device *d)
         d->reading = value.data[21] != DONE;
         d->began = (int64_t)get_u64le(value.data + 22);
         d->bytes = get_u64le(value.data + 30);
+    }
+    if (d->reading && kv_get(d->device->kv, rows_key, &arena, &value) == 0 && value.size <= ROW_KEY_MAX) {
+        memcpy(d->row.bytes, value.data, value.size);
+        d->row.size = value.size;
     }
     arena_done(&arena);
     d->known = true;
@@ -68,7 +75,8 @@ WAITS static void note(struct scrub_device *d)
     value[21] = d->reading ? 0 : DONE;
     put_u64le(value + 22, (uint64_t)d->began);
     put_u64le(value + 30, d->bytes);
-    if (batch && kv_batch_put(batch, note_key, slice_of(value, sizeof value)) == 0)
+    if (batch && kv_batch_put(batch, note_key, slice_of(value, sizeof value)) == 0 &&
+        (d->row.size ? kv_batch_put(batch, rows_key, slice_of(d->row.bytes, d->row.size)) : kv_batch_delete(batch, rows_key)) == 0)
         kv_write(d->device->kv, batch);   /* Lost, it costs reading some again. */
     kv_batch_free(batch);
 }
@@ -78,6 +86,7 @@ WAITS static void note(struct scrub_device *d)
 static void begin(struct scrub_device *d)
 {
     memset(&d->last, 0, sizeof d->last);
+    row_verify_begin(&d->row);
     d->reading = true;
     d->began = env_wall(d->scrub->o.env);
     d->bytes = 0;
@@ -95,8 +104,23 @@ static uint64_t rate(const struct scrub_device *d)
     return limit && limit < even ? limit : even;
 }
 
+/* The share of the rows is not known beforehand, so they are read at the rate of the blobs, and a round takes that much longer. */
+WAITS static bool read_rows(struct scrub_device *d, bool hurry)
+{
+    struct row_verified done;
+    int                 rc = row_verify(d->device, &d->row, &done);
+
+    if (rc)
+        return false;
+    counter_add(scrub_rows, done.rows);
+    counter_add(scrub_bytes, done.bytes);
+    note(d);
+    d->next_at += (int64_t)((double)done.bytes * (double)NS_PER_S / (double)rate(d));
+    return hurry || task_sleep_until(d->next_at) == 0;
+}
+
 /* Reads the next chunks, unhurried or not. False: the device can't be read now, or the task shall end. */
-WAITS static bool read_some(struct scrub_device *d, bool hurry)
+WAITS static bool read_chunks(struct scrub_device *d, bool hurry)
 {
     struct env      *env = d->scrub->o.env;
     struct chunk_id *id = malloc(SCRUB_BATCH * sizeof *id);
@@ -127,6 +151,11 @@ WAITS static bool read_some(struct scrub_device *d, bool hurry)
     if (d->device->state == DEVICE_IN_SERVICE && !task_cancelled())
         note(d);
     return rc == 0;
+}
+
+WAITS static bool read_some(struct scrub_device *d, bool hurry)
+{
+    return d->row.size ? read_rows(d, hurry) : read_chunks(d, hurry);
 }
 
 static bool is_due(const struct scrub_device *d)

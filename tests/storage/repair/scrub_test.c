@@ -3,6 +3,7 @@
 
 #include "base/counter.h"
 #include "storage/repair/mend.h"
+#include "storage/row/row_record.h"
 #include "storage/repair/scrub.h"
 #include "tests/storage/blob/blob_world.h"
 
@@ -123,11 +124,75 @@ static void scrub__finds_rot_that_mending_heals_replicated(void **s) { (void)s; 
 static void scrub__finds_rot_that_mending_heals_ec(void **s) { (void)s; run("ec-4-2", 6, rot_task); }
 static void scrub__goes_on_after_a_restart(void **s) { (void)s; run("replicated-1", 1, restart_task); }
 
+/* --- Rows. --- */
+
+static void write_rows(struct world *w, const struct shard *shard, uint32_t count)
+{
+    struct row_client *rows = row_client_new(w->rpc, &w->hlc);
+    uint8_t            bytes[1000] = { 7 };
+    char               name[16];
+
+    for (uint32_t i = 0; i < count; i++) {
+        Rs__RowValue value = RS__ROW_VALUE__INIT;
+
+        value.meta = (ProtobufCBinaryData) { 10, bytes };
+        value.data = (ProtobufCBinaryData) { sizeof bytes, bytes };
+        value.tombstone = i % 10 == 0;
+        snprintf(name, sizeof name, "row-%03u", i);
+        assert_int_equal(row_write(rows, shard, slice_str(name), &value, soon(w), NULL, NULL, NULL), 0);
+    }
+    while (sched_tasks(w->t->env.sched) > w->tasks)   /* The slowest replica. */
+        task_sleep(NS_PER_MS);
+    row_client_free(rows);
+}
+
+/* Flips the last byte of a value in the index. */
+static void spoil(struct world *w, uint16_t device, enum row_key_kind kind, const struct shard *shard)
+{
+    struct kv_batch *batch = kv_batch_new();
+    struct row_key   key;
+    struct slice     name = row_key_make(&key, kind, shard->id, SLICE("row-131")), value;
+
+    assert_int_equal(kv_get(w->device[device]->kv, name, &w->arena, &value), 0);
+    ((uint8_t *)(uintptr_t)value.data)[value.size - 1] ^= 1;
+    assert_int_equal(kv_batch_put(batch, name, value), 0);
+    assert_int_equal(kv_write(w->device[device]->kv, batch), 0);
+    kv_batch_free(batch);
+}
+
+static void rows_task(void *arg)
+{
+    enum { ROWS = 150 };
+    struct world *w = arg;
+
+    setup(w);
+    struct shard  shard = { .id = { 9 }, .ring = w->ring };
+    struct scrub *scrub;
+    int64_t       before = counter_value("scrub_rows");
+
+    assert_int_equal(scrub_new(&(struct scrub_options) { .env = &w->t->env, .manual = true }, &scrub), 0);
+    for (uint32_t i = 0; i < w->devices; i++)
+        assert_int_equal(scrub_add(scrub, w->device[i]), 0);
+    write_rows(w, &shard, ROWS);
+    scrub_run(scrub);
+    assert_int_equal(counter_value("scrub_rows") - before, 3 * ROWS);
+    spoil(w, 0, ROW_KEY_DATA, &shard);
+    spoil(w, 1, ROW_KEY_HEAD, &shard);
+    scrub_run(scrub);
+    assert_int_equal(w->device[0]->state, DEVICE_FAILED);
+    assert_int_equal(w->device[1]->state, DEVICE_FAILED);
+    assert_int_equal(w->device[2]->state, DEVICE_IN_SERVICE);
+    scrub_free(scrub);
+    teardown(w);
+}
+static void scrub__finds_damaged_rows(void **s) { (void)s; run("replicated-3", 3, rows_task); }
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(scrub__finds_rot_that_mending_heals_replicated),
         cmocka_unit_test(scrub__finds_rot_that_mending_heals_ec),
+        cmocka_unit_test(scrub__finds_damaged_rows),
         cmocka_unit_test(scrub__goes_on_after_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,114 @@
+/* storage/row/row_verify.c - see storage/row/row_verify.h. */
+#include "storage/row/row_verify.h"
+
+enum { TRIES = 5 };
+
+struct batch {
+    struct arena arena;
+    struct slice inline_key[ROW_VERIFY_BATCH]; /* Of the heads that have inline data. */
+    uint32_t inlines;
+    struct row_verified done;
+    struct row_key next;
+    int error;
+};
+
+void row_verify_begin(struct row_key *ret_cursor)
+{
+    ret_cursor->bytes[0] = ROW_KEY_HEAD;
+    ret_cursor->size = 1;
+}
+
+static bool verify_head(void *arg, struct slice key, struct slice value)
+{
+    struct batch *batch = arg;
+    struct row_head head;
+
+    if (key.size < 1 + SHARD_ID_BYTES || key.size >= ROW_KEY_MAX)
+        batch->error = -E_CORRUPT;
+    else
+        batch->error = row_head_decode(key, value, &head);
+    if (batch->error)
+        return false;
+    if (!ballot_is_zero(head.accepted) && row_digest_of(head.meta, SLICE_NONE).meta != head.digest.meta)
+        batch->error = -E_CORRUPT;
+    if (head.data_size) {
+        batch->inline_key[batch->inlines] = arena_dup(&batch->arena, key);
+        if (!batch->inline_key[batch->inlines++].data)
+            batch->error = -ENOMEM;
+    }
+    batch->done.bytes += key.size + value.size + head.data_size;
+    memcpy(batch->next.bytes, key.data, key.size);
+    batch->next.bytes[key.size] = 0;
+    batch->next.size = key.size + 1;
+    return ++batch->done.rows < ROW_VERIFY_BATCH && !batch->error;
+}
+
+/* -EAGAIN: head and data do not match, as when a commit comes between the two lookups. */
+WAITS static int verify_data_once(struct kv *kv, struct slice key, struct arena *arena)
+{
+    struct row_key data_key;
+    struct row_head head;
+    struct slice bytes;
+    int rc = kv_get(kv, key, arena, &bytes);
+
+    if (rc)
+        return rc == -ENOENT ? 0 : rc;
+    rc = row_head_decode(key, bytes, &head);
+    if (rc || head.data_size == 0)
+        return rc;
+    rc = kv_get(kv, row_key_make(&data_key, ROW_KEY_DATA, key.data + 1, slice_from(key, 1 + SHARD_ID_BYTES)),
+                arena, &bytes);
+    if (rc && rc != -ENOENT)
+        return rc;
+    if (rc == 0 && bytes.size == head.data_size && row_digest_of(SLICE_NONE, bytes).data == head.digest.data)
+        return 0;
+
+    /* It is damage only if the head is still the same. */
+    struct ballot accepted = head.accepted;
+    rc = kv_get(kv, key, arena, &bytes);
+    if (rc == 0)
+        rc = row_head_decode(key, bytes, &head);
+    if (rc)
+        return rc == -ENOENT ? 0 : rc;
+    return ballot_compare(head.accepted, accepted) == 0 ? -EAGAIN : 0;
+}
+
+WAITS static int verify_data(struct kv *kv, struct slice key)
+{
+    for (int tries = 0; tries < TRIES; tries++) {
+        struct arena arena;
+
+        arena_init(&arena, ARENA_LIMIT_DEFAULT);
+        int rc = verify_data_once(kv, key, &arena);
+        arena_done(&arena);
+        if (rc != -EAGAIN)
+            return rc;
+    }
+    return -E_CORRUPT;
+}
+
+WAITS int row_verify(struct device *device, struct row_key *cursor, struct row_verified *ret_done)
+{
+    struct batch batch = {.error = 0};
+    uint8_t end = ROW_KEY_HEAD + 1;
+
+    if (device->state != DEVICE_IN_SERVICE)
+        return -E_DEVICE;
+    arena_init(&batch.arena, ARENA_LIMIT_DEFAULT);
+    int rc = kv_scan(device->kv, slice_of(cursor->bytes, cursor->size), slice_of(&end, 1), false, verify_head,
+                     &batch);
+    if (rc == 0)
+        rc = batch.error;
+    for (uint32_t i = 0; i < batch.inlines && rc == 0; i++)
+        rc = verify_data(device->kv, batch.inline_key[i]);
+    arena_done(&batch.arena);
+    if (rc == -E_CORRUPT || rc == -EIO || rc == -E_TOO_NEW)
+        device_fail(device, rc, "the scrub found a damaged row");
+    if (rc)
+        return rc;
+    *cursor = batch.next;
+    if (batch.done.rows < ROW_VERIFY_BATCH)
+        cursor->size = 0;
+    *ret_done = batch.done;
+    return 0;
+}

@@ -1,0 +1,20 @@
+/* storage/row/row_verify.h - verifies the checksums of a drive's rows, for the scrub. */
+#ifndef STORAGE_ROW_VERIFY_H
+#define STORAGE_ROW_VERIFY_H
+
+#include "storage/device/device.h"
+#include "storage/row/row_record.h"
+
+enum { ROW_VERIFY_BATCH = 64 }; /* Rows of one call: at most 1 MiB of inline data. */
+
+struct row_verified {
+    uint32_t rows;
+    uint64_t bytes;
+};
+
+void row_verify_begin(struct row_key *ret_cursor);
+/* Verifies the next rows in the index, bypassing the row cache, and moves the cursor on; its size is 0 after the last.
+ * Damage takes the drive out of service, as on a read: a replica that does not know what it accepted must not vote. */
+WAITS int row_verify(struct device *device, struct row_key *cursor, struct row_verified *ret_done);
+
+#endif
