@@ -356,33 +356,37 @@ WAITS static void expiry(struct gc *gc, struct gc_device *d)
 
 /* --- The task. --- */
 
-static void forget_rings(struct gc *gc)
+void gc_forget_rings(struct gc *gc)
 {
     for (uint32_t i = 0; i <= RING_SET_MAX; i++)
         gc->ring[i] = ring_unref(gc->ring[i]);
 }
 
+WAITS static void run_device(struct gc *gc)
+{
+    struct gc_device *d = &gc->device;
+
+    gc_forget_rings(gc);   /* They may have changed since the last round. */
+    if (d->device->state == DEVICE_IN_SERVICE)
+        expiry(gc, d);
+    if (d->device->state == DEVICE_IN_SERVICE)
+        garbage(gc, d);
+    if (d->device->state == DEVICE_IN_SERVICE)
+        gc_purge(gc, d);
+    if (d->device->state == DEVICE_IN_SERVICE)
+        gc_repair(gc, d);
+    if (d->device->state == DEVICE_IN_SERVICE)
+        gc_orphans(gc, d);
+    if (d->device->state == DEVICE_IN_SERVICE)
+        gc_strays(gc, d);
+    if (d->device->state == DEVICE_IN_SERVICE)
+        gc_pieces(gc, d);
+}
+
 WAITS void gc_run(struct gc *gc)
 {
-    forget_rings(gc);   /* They may have changed since the last round. */
-    for (uint32_t i = 0; i < gc->count && !gc->stopping; i++) {
-        struct gc_device *d = &gc->device[i];
-
-        if (d->device->state == DEVICE_IN_SERVICE)
-            expiry(gc, d);
-        if (d->device->state == DEVICE_IN_SERVICE)
-            garbage(gc, d);
-        if (d->device->state == DEVICE_IN_SERVICE)
-            gc_purge(gc, d);
-        if (d->device->state == DEVICE_IN_SERVICE)
-            gc_repair(gc, d);
-        if (d->device->state == DEVICE_IN_SERVICE)
-            gc_orphans(gc, d);
-        if (d->device->state == DEVICE_IN_SERVICE)
-            gc_strays(gc, d);
-        if (d->device->state == DEVICE_IN_SERVICE)
-            gc_pieces(gc, d);
-    }
+    for (uint32_t i = 0; i < gc->count; i++)
+        run_device(gc->of_device[i]);
 }
 
 WAITS static void gc_task(void *arg)
@@ -391,7 +395,7 @@ WAITS static void gc_task(void *arg)
 
     gc->task = task_self();
     while (!gc->stopping && task_park(env_now(gc->env) + GC_TICK_MS * NS_PER_MS) == -ETIMEDOUT)
-        gc_run(gc);
+        run_device(gc);
     gc->task = NULL;
     gc->running = false;
     if (gc->closer)
@@ -401,7 +405,6 @@ WAITS static void gc_task(void *arg)
 int gc_new(const struct gc_options *options, struct gc **ret_gc)
 {
     struct gc *gc = calloc(1, sizeof *gc);
-    int        rc = 0;
 
     if (!gc)
         return -ENOMEM;
@@ -416,37 +419,46 @@ int gc_new(const struct gc_options *options, struct gc **ret_gc)
     gc->o.stray_age_ms = options->stray_age_ms ? options->stray_age_ms : GC_STRAY_AGE_MS;
     gc->o.stray_pass_ms = options->stray_pass_ms ? options->stray_pass_ms : GC_STRAY_PASS_MS;
     gc->o.piece_step = options->piece_step ? options->piece_step : GC_PIECE_STEP;
-    if (!options->manual) {
-        gc->running = true;
-        rc = env_spawn(gc->env, "gc", gc_task, gc);
-    }
-    if (rc) {
-        free(gc);
-        return rc;
-    }
     *ret_gc = gc;
     return 0;
 }
 
 int gc_add(struct gc *gc, struct device *device)
 {
-    if (gc->count == GC_DEVICES_MAX)
-        return -E_LIMIT;
-    gc->device[gc->count++].device = device;
-    return 0;
+    struct gc *one;
+    int        rc = gc->count < GC_DEVICES_MAX ? gc_new(&gc->o, &one) : -E_LIMIT;
+
+    if (rc)
+        return rc;
+    one->device.device = device;
+    one->running = !gc->o.manual;
+    rc = one->running ? env_spawn(gc->env, "gc", gc_task, one) : 0;
+    if (rc)
+        free(one);
+    else
+        gc->of_device[gc->count++] = one;
+    return rc;
 }
 
 WAITS struct gc *gc_free(struct gc *gc)
 {
     if (!gc)
         return NULL;
-    gc->stopping = true;
-    gc->closer = task_self();
-    if (gc->task)
-        task_cancel(gc->task);   /* Whatever it waits for ends; everything it does is safe to stop. */
-    while (gc->running)
-        task_park_shielded();
-    forget_rings(gc);
+    for (uint32_t i = 0; i < gc->count; i++) {
+        struct gc *one = gc->of_device[i];
+
+        one->stopping = true;
+        one->closer = task_self();
+        if (one->task)
+            task_cancel(one->task);   /* Whatever it waits for ends; everything it does is safe to stop. */
+    }
+    for (uint32_t i = 0; i < gc->count; i++) {
+        while (gc->of_device[i]->running)
+            task_park_shielded();
+        gc_forget_rings(gc->of_device[i]);
+        free(gc->of_device[i]);
+    }
+    gc_forget_rings(gc);
     free(gc);
     return NULL;
 }

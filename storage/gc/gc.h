@@ -78,13 +78,16 @@ struct gc_options {
 };
 
 int  gc_new(const struct gc_options *options, struct gc **ret_gc);
-int  gc_add(struct gc *gc, struct device *device);   /* Borrowed; skipped while out of service. -E_LIMIT. */
-/* Ends the task before the devices are closed. Accepts NULL. */
+int  gc_add(struct gc *gc, struct device *device);   /* Borrowed; skipped while out of service. -E_LIMIT, or why its task can't start. */
+/* Ends the tasks before the devices are closed. Accepts NULL. */
 WAITS struct gc *gc_free(struct gc *gc);
 
 /* Does some row name this blob, whose chunks say that the owner was to? One replica that does is enough. -EAGAIN: none of those
  * that answered does, but others may. */
 WAITS int gc_blob_named(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named);
+
+/* The same by the newest value among the replicas that answer: one that missed a deletion does not count. */
+WAITS int gc_blob_current(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named);
 
 /* One round of everything that is due, on every device. */
 WAITS void gc_run(struct gc *gc);

@@ -109,6 +109,9 @@ struct search {
     struct arena *arena;
     uint64_t      state;    /* Hash of what the replicas hold: equal in two rounds when nothing moved. */
     bool          named;
+    bool          latest;   /* Of the row itself only the newest value counts: ... */
+    struct ballot newest;   /* ... this one so far, ... */
+    bool          newest_names;
     struct row_state config;   /* As the replicas have it that have any: those of a wrong ring mostly don't. */
     bool          divided, differ;   /* One of them has pieces; not all have the same. */
 };
@@ -134,7 +137,12 @@ static int saw_reply(struct search *s, const struct row_target *target, const st
     if (rc)
         return rc;
     search_saw(s, reply->tag & 0xff, target->name, state.ballot);
-    s->named = s->named || (state.exists && gc_names(state.value, s->blob));
+    if (!s->latest) {
+        s->named = s->named || (state.exists && gc_names(state.value, s->blob));
+    } else if (target->name.size && ballot_compare(state.ballot, s->newest) > 0) {
+        s->newest = state.ballot;
+        s->newest_names = state.exists && gc_names(state.value, s->blob);
+    }
     if (target->name.size == 0 && state.exists) {
         s->divided = s->divided || state.value->pieces;
         s->differ = s->differ || (s->config.exists && ballot_compare(state.ballot, s->config.ballot) != 0);
@@ -167,6 +175,7 @@ WAITS static int ask_replicas(struct search *s, struct row_target *target)
         rc = rc ? rc : one;
     }
     rpc_fan_close(&fan);
+    s->named = s->named || s->newest_names;
     return rc;
 }
 
@@ -334,7 +343,7 @@ WAITS static enum verdict row_verdict(struct search *s, const struct blob_owner 
 
         if ((i && i == likely) || !gc_shard(s->gc, owner->shard, replicas, &shard))
             continue;
-        struct ring *held = ring_ref(s->gc->ring[replicas]);   /* Mending asks beside gc_run(), which may let go of it meanwhile. */
+        struct ring *held = ring_ref(s->gc->ring[replicas]);   /* Another task that asks may let go of it meanwhile. */
         unsure = search_ring(s, &shard) || unsure;
         ring_unref(held);
         if (s->named)
@@ -343,15 +352,16 @@ WAITS static enum verdict row_verdict(struct search *s, const struct blob_owner 
     return unsure && !mutant(MUTANT_ORPHAN_PARTIAL) ? UNSURE : ORPHAN;
 }
 
-WAITS int gc_blob_named(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named)
+WAITS static int blob_named(struct gc *gc, const uint8_t *blob, const struct blob_owner *owner, bool latest, bool *ret_named)
 {
-    struct search s = { .gc = gc, .blob = slice_of(blob, BLOB_ID_BYTES), .name = owner->name };
+    struct search s = { .gc = gc, .blob = slice_of(blob, BLOB_ID_BYTES), .name = owner->name, .latest = latest };
     struct arena  arena;
     enum verdict  verdict = KEEP;
 
     if (owner->name.size > 0) {   /* Else nobody can tell, and it stays. */
         arena_init(&arena, ARENA_LIMIT_DEFAULT);
         s.arena = &arena;
+        gc_forget_rings(gc);
         verdict = row_verdict(&s, owner);
         arena_done(&arena);
     }
@@ -359,6 +369,16 @@ WAITS int gc_blob_named(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], const 
         return -EAGAIN;
     *ret_named = verdict == KEEP;
     return 0;
+}
+
+WAITS int gc_blob_named(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named)
+{
+    return blob_named(gc, blob, owner, false, ret_named);
+}
+
+WAITS int gc_blob_current(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named)
+{
+    return blob_named(gc, blob, owner, true, ret_named);
 }
 
 /* --- One blob, and the walk. --- */
@@ -398,6 +418,30 @@ static void id_after(uint8_t id[BLOB_ID_BYTES])
         ;
 }
 
+/* A walk over a large device takes longer than a process lives. */
+#define CURSOR_KEY SLICE("Bo")
+
+WAITS static void load_cursor(struct gc_device *d)
+{
+    struct arena arena;
+    struct slice value;
+
+    arena_init(&arena, ARENA_BLOCK_BYTES);
+    if (kv_get(d->device->kv, CURSOR_KEY, &arena, &value) == 0 && value.size == BLOB_ID_BYTES)
+        memcpy(d->orphan_next, value.data, BLOB_ID_BYTES);
+    arena_done(&arena);
+    d->orphan_loaded = true;
+}
+
+WAITS static void save_cursor(struct gc_device *d)
+{
+    struct kv_batch *batch = kv_batch_new();
+
+    if (batch && kv_batch_put(batch, CURSOR_KEY, slice_of(d->orphan_next, BLOB_ID_BYTES)) == 0)
+        kv_write(d->device->kv, batch);   /* Lost, it costs asking about some again. */
+    kv_batch_free(batch);
+}
+
 WAITS void gc_orphans(struct gc *gc, struct gc_device *d)
 {
     uint8_t  ids[GC_ORPHAN_BATCH][BLOB_ID_BYTES];
@@ -406,6 +450,8 @@ WAITS void gc_orphans(struct gc *gc, struct gc_device *d)
 
     if (!gc->o.blobs || now < d->orphan_at)
         return;
+    if (!d->orphan_loaded)
+        load_cursor(d);
     if (blob_store_walk(d->device->blobs, d->orphan_next, GC_ORPHAN_BATCH, ids, &count))
         return;
     gc->orphan_batch++;
@@ -418,12 +464,16 @@ WAITS void gc_orphans(struct gc *gc, struct gc_device *d)
         memcpy(d->orphan_next, ids[i], BLOB_ID_BYTES);
         id_after(d->orphan_next);
     }
-    if (count == GC_ORPHAN_BATCH || gc->stopping)
+    if (gc->stopping)
+        return;
+    if (count < GC_ORPHAN_BATCH)
+        memset(d->orphan_next, 0, sizeof d->orphan_next);
+    save_cursor(d);
+    if (count == GC_ORPHAN_BATCH)
         return;
     if (d->orphans)
         log_info("gc.orphans", "device=%u blobs_deleted=%u", d->device->id, d->orphans);
     d->orphans = 0;
-    memset(d->orphan_next, 0, sizeof d->orphan_next);
     d->orphan_at = now + (d->orphan_again ? gc->o.orphan_settle_ms : gc->o.orphan_pass_ms) * NS_PER_MS;
     d->orphan_again = false;
 }

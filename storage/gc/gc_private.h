@@ -31,6 +31,7 @@ struct gc_device {
     int64_t        garbage_at, orphan_at;       /* Not before. */
     uint8_t        orphan_next[BLOB_ID_BYTES];
     uint32_t       orphans;                     /* Deleted in this walk. */
+    bool           orphan_loaded;               /* 'orphan_next', from the index. */
     bool           orphan_again;                /* The next walk is due as soon as answers have settled. */
     int64_t        stray_at;
     struct row_key stray_next;                  /* Size 0: from the start. */
@@ -47,10 +48,12 @@ struct gc_writer {
 };
 enum { GC_WRITERS_MAX = 1024 };
 
+/* The one that gc_new() returns has no device itself. It has another for each, with its own task, so that a slow drive holds up no other. */
 struct gc {
     struct gc_options o;
     struct env       *env;
-    struct gc_device  device[GC_DEVICES_MAX];
+    struct gc_device  device;
+    struct gc        *of_device[GC_DEVICES_MAX];
     uint32_t          count;
     struct ring      *ring[RING_SET_MAX + 1];   /* By replicas: as this round met them first. */
     bool              running, stopping;
@@ -61,7 +64,8 @@ struct gc {
 
 static inline int64_t gc_deadline(const struct gc *gc) { return env_now(gc->env) + GC_CALL_MS * NS_PER_MS; }
 uint64_t gc_wall_ms(const struct gc *gc);
-/* The shard with its ring, which lasts until gc_run() begins anew; false: the ring is not known now. */
+void     gc_forget_rings(struct gc *gc);
+/* The shard with its ring, which lasts until gc_forget_rings(); false: the ring is not known now. */
 bool gc_shard(struct gc *gc, const uint8_t *id, uint32_t replicas, struct shard *ret_shard);
 /* As gc_shard(), for work on just these replicas. When the shard is in pieces, that goes by its configuration, and '*ret_division' tells which
  * rows are theirs: a reference; else NULL. 'fresh': the configuration is read, not remembered. */

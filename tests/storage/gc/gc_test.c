@@ -285,7 +285,8 @@ static void stuck(struct row_cluster *c, void *arg)
 
     (void)arg;
     setup(&f, c);
-    f.gc->o.expire = expire_some;
+    for (uint32_t i = 0; i < f.gc->count; i++)
+        f.gc->of_device[i]->o.expire = expire_some;
     expired = 0;
     for (uint32_t i = 0; i < GC_BATCH + 10; i++) {
         snprintf(name, sizeof name, "stuck-%03u", i);
