@@ -5,7 +5,9 @@
  * row, every row that a majority of the old members reports newer than it has, and
  * last the floor: a floor that came first would keep old rows out. All requests
  * carry the joint epoch. So whoever answered takes no write under an older one any
- * more, and what was acknowledged before is on one of the majority. */
+ * more, and what was acknowledged before is on one of the majority.
+ *
+ * Where a majority was declared lost, all the others stand in for it. Clients have no quorum there until the ring settles. */
 #include <stdlib.h>
 
 #include "base/bytes.h"
@@ -16,6 +18,8 @@
 COUNTER(row_fill_rows, "Rows copied to devices that take them over.");
 COUNTER(row_fill_slow, "Rows that a promise or a floor kept out of a joining device, so that they were settled anew.");
 
+COUNTER(row_fill_recovered, "Shards copied from a minority of their replicas, the others being lost.");
+
 enum { HOLD_TRIES = 10 };
 
 struct fill {
@@ -23,6 +27,7 @@ struct fill {
     struct row_view    *view;
     int64_t             began;
     struct row_progress progress;
+    bool                minority;   /* The shard at hand has lost its majority. */
 };
 
 static const uint8_t nowhere[SHARD_ID_BYTES];
@@ -164,10 +169,33 @@ static uint8_t newest(const struct row_walk *w, uint32_t members, uint8_t me)
     return holder;
 }
 
-static bool old_majority(const struct row_target *target, uint32_t got)
+static bool is_lost(const struct row_mover *m, uint16_t device)
+{
+    return m->o.lost && m->o.lost(m->o.ctx, device);
+}
+
+/* If the old members have no majority without the lost ones, takes those out of the target. */
+static bool leave_out_lost(const struct row_mover *m, struct row_target *target)
+{
+    uint32_t old = target->members.old, lost = 0;
+
+    for (uint8_t i = 0; i < target->members.count; i++)
+        lost |= (uint32_t)(old >> i & 1 && is_lost(m, target->device[i])) << i;
+    if (2 * __builtin_popcount(old & ~lost) > __builtin_popcount(old))
+        return false;
+    target->members.old &= ~lost;
+    target->members.new_ &= ~lost;
+    for (; lost; lost &= lost - 1)
+        target->device[__builtin_ctz(lost)] = RING_NONE;
+    return true;
+}
+
+static bool old_majority(const struct fill *f, const struct row_target *target, uint32_t got)
 {
     struct row_members old = { .count = target->members.count, .old = target->members.old, .new_ = target->members.old };
 
+    if (f->minority)
+        return (got & old.old) == old.old;
     return mutant(MUTANT_COPY_FROM_ONE) ? (got & old.old) != 0 : row_quorum(&old, got);
 }
 
@@ -177,7 +205,7 @@ WAITS static int copy_page(struct fill *f, struct row_walk *w, struct chunk *c, 
     struct slice name = SLICE_NONE;
     int          rc = row_walk_page(w, row_move_deadline(f->m));
 
-    if (rc == 0 && (!(w->got >> me & 1) || !old_majority(w->target, w->got)))
+    if (rc == 0 && (!(w->got >> me & 1) || !old_majority(f, w->target, w->got)))
         rc = -E_UNAVAILABLE;
     while (rc == 0 && (rc = row_walk_next(w, &members, &name)) == 0 && members) {
         uint8_t holder = newest(w, members, me);
@@ -207,7 +235,7 @@ WAITS static int read_floor(struct fill *f, struct row_target *target, struct ba
     for (uint8_t i = 0; i < target->members.count; i++)
         if (target->members.old >> i & 1)
             row_send_stats(&fan, target, i);
-    while (!old_majority(target, got) && rpc_fan_next(&fan, fan.deadline, &reply) == 0) {
+    while (!old_majority(f, target, got) && rpc_fan_next(&fan, fan.deadline, &reply) == 0) {
         const Rs__ShardStatsReply *r = reply->message ? (const Rs__ShardStatsReply *)reply->message->head : NULL;
 
         rc = reply->code == -E_EPOCH ? -E_EPOCH : rc;
@@ -217,7 +245,7 @@ WAITS static int read_floor(struct fill *f, struct row_target *target, struct ba
         *ret_floor = ballot_max(*ret_floor, (struct ballot) { r->floor_time, r->floor_node });
     }
     rpc_fan_close(&fan);
-    return rc ? rc : old_majority(target, got) ? 0 : -E_UNAVAILABLE;
+    return rc ? rc : old_majority(f, target, got) ? 0 : -E_UNAVAILABLE;
 }
 
 static uint8_t place_of(const struct row_target *target, uint16_t device)
@@ -244,9 +272,11 @@ WAITS static int fill_shard(struct fill *f, const uint8_t *id)
         rc = row_target_init(&target, f->m->o.rows, &shard, SLICE_NONE, NULL);
     if (rc == 0 && (target.epoch != f->view->epoch || (me = place_of(&target, f->m->o.device->id)) == ROW_REPLICAS_MAX))
         rc = -E_EPOCH;
+    f->minority = rc == 0 && leave_out_lost(f->m, &target);
+    more = !f->minority || target.members.old;   /* With no member left, it is a former one's leftover. */
     if (rc == 0)
         rc = read_floor(f, &target, &raise.ballot);
-    if (rc == 0)
+    if (rc == 0 && more)
         rc = hold(f, &target, SLICE_NONE);
     if (rc == 0) {
         c->target = &target;
@@ -264,6 +294,7 @@ WAITS static int fill_shard(struct fill *f, const uint8_t *id)
     free(w);
     free(c);
     f->progress.shards += rc == 0;
+    counter_add(row_fill_recovered, rc == 0 && f->minority);
     return rc;
 }
 
@@ -308,19 +339,21 @@ static int sources_find(struct sources *s, const struct row_view *view, uint16_t
 }
 
 /* Was a majority of the old members heard from, in each partition? What it holds is all that was acknowledged. */
-static bool sources_suffice(const struct sources *s, const struct row_view *view, uint16_t device)
+static bool sources_suffice(const struct row_mover *m, const struct sources *s, const struct row_view *view)
 {
     struct ring_set set;
 
     for (uint32_t p = 0; p < ring_partitions(view->ring); p++) {
-        uint32_t heard = 0;
+        uint32_t heard = 0, silent = 0;
 
-        if (!row_joins(view, p, device))
+        if (!row_joins(view, p, m->o.device->id))
             continue;
         ring_lookup(view->ring, p, &set);
-        for (uint8_t i = 0; i < set.count; i++)
+        for (uint8_t i = 0; i < set.count; i++) {
             heard += !s->at[s->place[set.device[i]]].lost;
-        if (2 * heard <= set.count && !mutant(MUTANT_COPY_FROM_ONE))
+            silent += s->at[s->place[set.device[i]]].lost && !is_lost(m, set.device[i]);
+        }
+        if (2 * heard <= set.count && silent && !mutant(MUTANT_COPY_FROM_ONE))
             return false;
     }
     return true;
@@ -432,7 +465,7 @@ WAITS int row_fill(struct row_mover *m, struct row_view *view)
 
     while (rc == 0 && more)
         rc = row_move_over(m, view) ? -E_EPOCH : fill_page(&f, &s, from, &more);
-    if (rc == 0 && !sources_suffice(&s, view, m->o.device->id))
+    if (rc == 0 && !sources_suffice(m, &s, view))
         rc = -E_UNAVAILABLE;
     free(s.place);
     free(s.at);

@@ -40,6 +40,9 @@ struct row_mover_options {
     WAITS int (*report)(void *ctx, uint16_t device, uint32_t replicas, const struct row_progress *progress);
     /* How many bytes may be copied to the device a second? 0: none, until that changes; adopting goes on. NULL: ROW_MOVE_BYTES_S. */
     uint64_t (*limit)(void *ctx);
+    /* Has an operator declared the device lost for good? A partition that has no majority without such devices is copied from all its
+     * other old members. NULL: none is. */
+    bool (*lost)(void *ctx, uint16_t device);
 };
 
 struct row_mover;

@@ -17,6 +17,7 @@ struct fixture {
     struct row_rings   *rings;
     struct row_mover   *mover[DEVICES];
     uint64_t            whole[DEVICES];
+    bool                lost[DEVICES];
     uint16_t            from, to;      /* Who holds the shard, and who does not. */
 };
 
@@ -30,10 +31,15 @@ static int report(void *ctx, uint16_t device, uint32_t replicas, const struct ro
     return 0;
 }
 
+static bool is_lost(void *ctx, uint16_t device)
+{
+    return ((struct fixture *)ctx)->lost[device];
+}
+
 static void start_movers(struct fixture *f)
 {
     for (uint32_t i = 0; i < DEVICES; i++) {
-        struct row_mover_options options = { .device = f->c->device[i], .rows = f->c->client, .ctx = f, .report = report };
+        struct row_mover_options options = { .device = f->c->device[i], .rows = f->c->client, .ctx = f, .report = report, .lost = is_lost };
 
         f->c->device[i]->rings = f->rings;
         assert_int_equal(row_mover_new(&options, &f->mover[i]), 0);
@@ -187,6 +193,43 @@ static void row_move__joining_device_gets_all_rows_and_leaving_one_drops_them(vo
     row_cluster_run(DEVICES, REPLICAS, moves, NULL);
 }
 
+/* The survivor missed the last write. */
+static void recovers(struct row_cluster *c, void *arg)
+{
+    struct device *survivor = row_cluster_holder(c, 0), *other = row_cluster_holder(c, 2);
+    struct fixture f;
+
+    (void)arg;
+    setup(&f, c);
+    for (uint32_t i = 0; i < ROWS; i++)
+        assert_int_equal(write_row(c, i, i + 1), 0);
+    assert_int_equal(write_row(c, 7, 0), 0);
+    WAIT_FOR(rows_on(&f, survivor->id) == ROWS - 1);
+    row_cluster_down(survivor);
+    assert_int_equal(write_row(c, 8, 1000), 0);
+    row_cluster_up(survivor);
+    row_cluster_down(c->device[f.from]);
+    row_cluster_down(other);
+
+    f.lost[f.from] = true;   /* The other one may come back, and has the write. */
+    publish(&f, joint(&f, f.from, f.to));
+    task_sleep(ROW_MOVE_RETRY_MS * NS_PER_MS / 2);
+    assert_int_equal(rows_on(&f, f.to), 0);
+    f.lost[other->id] = true;
+    WAIT_FOR(f.whole[f.to] == 2);
+    settle(&f);
+    for (uint32_t i = 0; i < ROWS; i++)
+        assert_int_equal(read_row(c, i), i == 7 ? 0 : i + 1);
+    assert_int_equal(write_row(c, 8, 2000), 0);
+    teardown(&f);
+}
+
+static void row_move__copies_from_a_minority_only_when_the_others_are_declared_lost(void **state)
+{
+    (void)state;
+    row_cluster_run(DEVICES, REPLICAS, recovers, NULL);
+}
+
 /* A client that does not know of the change counts the old replicas. */
 static void refuses(struct row_cluster *c, void *arg)
 {
@@ -323,6 +366,7 @@ static void row_move__shard_with_a_wrong_sum_is_forgotten(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(row_move__copies_from_a_minority_only_when_the_others_are_declared_lost),
         cmocka_unit_test(row_move__joining_device_gets_all_rows_and_leaving_one_drops_them),
         cmocka_unit_test(row_move__older_epoch_is_refused),
         cmocka_unit_test(row_move__epoch_survives_a_restart),
