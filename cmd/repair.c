@@ -8,6 +8,7 @@
 #include "base/cli.h"
 #include "cmd/commands.h"
 #include "cmd/node/operator.h"
+#include "cmd/repair_recover.h"
 
 static json_int_t number_of(const json_t *object, const char *name) { return json_integer_value(json_object_get(object, name)); }
 
@@ -38,29 +39,48 @@ static const char *span_text(char out[32], json_int_t s)
     return out;
 }
 
+static const char *state_of(const json_t *node)
+{
+    if (number_of(node, "blobs_lost") || number_of(node, "shards_unavailable"))
+        return "BLOCKED";
+    if (json_is_true(json_object_get(node, "walking")))
+        return "looking";
+    return number_of(node, "blobs_degraded") ? "waiting" : "resting";
+}
+
 static void print_repair(const json_t *status)
 {
     const json_t *settings = json_object_get(status, "repair");
+    json_int_t    unreadable = number_of(status, "partitions_unavailable");
+    bool          estimated = false;
     char          rate[16], bytes[16], left[32];
     size_t        i;
     json_t       *node;
 
-    printf("repair: %s, each node writes up to %s%s%s\n\n", json_is_true(json_object_get(settings, "paused")) ? "PAUSED" : "on",
+    printf("repair: %s, each %s writes up to %s%s%s\n\n", json_is_true(json_object_get(settings, "paused")) ? "PAUSED" : "on",
+           json_is_true(json_object_get(status, "limit_per_drive")) ? "drive" : "node",
            number_of(settings, "bytes_per_s") < 0 ? "any rate" : size_text(rate, number_of(settings, "bytes_per_s")),
            number_of(settings, "bytes_per_s") < 0 ? "" : "/s",
            json_is_false(json_object_get(status, "degraded_writes")) ? "; degraded writes are off" : "");
-    printf("NODE  STATE     LOOKED AT    TO LOOK AT   TO MEND   ENDANGERED  FAILED   WRITTEN     LEFT\n");
+    printf("NODE  STATE     LOOKED AT    TO LOOK AT   TO MEND   ENDANGERED  FAILED   WRITTEN     LEFT         DEGRADED  LOST      NO QUORUM\n");
     json_array_foreach (json_object_get(status, "nodes"), i, node) {
         if (json_object_get(node, "error")) {
             printf("%-5" JSON_INTEGER_FORMAT " %s\n", number_of(node, "node"), json_string_value(json_object_get(node, "error")));
             continue;
         }
         printf("%-5" JSON_INTEGER_FORMAT " %-9s %-12" JSON_INTEGER_FORMAT " %-12" JSON_INTEGER_FORMAT " %-9" JSON_INTEGER_FORMAT " %-11" JSON_INTEGER_FORMAT
-               " %-8" JSON_INTEGER_FORMAT " %-11s %s\n",
-               number_of(node, "node"), json_is_true(json_object_get(node, "walking")) ? "looking" : "resting", number_of(node, "fragments_looked"),
+               " %-8" JSON_INTEGER_FORMAT " %-11s %-12s %-9" JSON_INTEGER_FORMAT " %-9" JSON_INTEGER_FORMAT " %" JSON_INTEGER_FORMAT "\n",
+               number_of(node, "node"), state_of(node), number_of(node, "fragments_looked"),
                number_of(node, "fragments_left"), number_of(node, "blobs_queued"), number_of(node, "blobs_endangered"), number_of(node, "blobs_failed"),
-               size_text(bytes, number_of(node, "bytes_written")), span_text(left, number_of(node, "seconds_left")));
+               size_text(bytes, number_of(node, "bytes_written")), span_text(left, number_of(node, "seconds_left")),
+               number_of(node, "blobs_degraded"), number_of(node, "blobs_lost"), number_of(node, "objects_unavailable"));
+        unreadable += number_of(node, "blobs_lost");
+        estimated = estimated || json_is_true(json_object_get(node, "estimated"));
     }
+    if (estimated)
+        puts("\nDEGRADED, ENDANGERED and LOST are estimated from the rings.");
+    if (unreadable)
+        puts("\nSome data cannot be read from the drives in service. 'ringstack repair lost' lists it.");
 }
 
 static void print_scrub(const json_t *status)
@@ -119,24 +139,31 @@ static json_int_t parse_device(const char *text)
 static int run(const char *what, const char *summary, int argc, char **argv, void (*print)(const json_t *status))
 {
     const char        *data = "data";
-    bool               json = false, repair = !strcmp(what, "repair");
+    bool               json = false, yes = false, repair = !strcmp(what, "repair");
     struct cli_option  options[] = {
         { "data", CLI_STRING, "DIR", "data directory of the local node (default: data, or /var/lib/ringstack)", &data, 0, 0 },
         { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 },
+        { "yes", CLI_BOOL, NULL, "with 'recover': do not ask for confirmation", &yes, 0, 0 },
         CLI_END
     };
     char               name[32];
-    struct cli_command command = { name, summary, repair ? "status|start|pause|resume|limit RATE|replace DEVICE|degraded-writes on|off" : "status|start|pause|resume|limit RATE", 0, 2, options };
+    struct cli_command command = { name, summary, repair ? "status|start|pause|resume|limit RATE|replace DEVICE|lost|recover|degraded-writes on|off" : "status|start|pause|resume|limit RATE", 0, 2, options };
     json_t            *body = json_pack("{s:s}", "what", what), *answer = NULL;
     struct error       err;
     json_int_t         rate, device = -1;
     int                operands, rc;
 
+    if (!repair)
+        options[2] = options[3];   /* No --yes. */
     snprintf(name, sizeof name, "ringstack %s", what);
     int status = cli_parse(&command, argc, argv, &operands);
     const char *verb = status < 0 && operands > 0 ? argv[1] : "status";
     if (status >= 0)
         ;
+    else if (yes && strcmp(verb, "recover") != 0)
+        status = cli_usage(&command, "--yes goes with 'recover' only");
+    else if (repair && (!strcmp(verb, "lost") || !strcmp(verb, "recover")))
+        status = operands > 1 ? cli_usage(&command, "'%s' takes no argument", verb) : verb[0] == 'l' ? repair_lost(data, json) : repair_recover(data, json, yes);
     else if (operands == 2 && !strcmp(verb, "limit") && parse_rate(argv[2], repair, &rate) == 0)
         json_object_set_new(body, "bytes_per_s", json_integer(rate));
     else if (operands == 2 && repair && !strcmp(verb, "replace") && (device = parse_device(argv[2])) >= 0)
@@ -182,19 +209,21 @@ static int run(const char *what, const char *summary, int argc, char **argv, voi
 
 int cmd_repair(int argc, char **argv)
 {
-    return run("repair", "Show repair progress, pause or resume repair, set its rate limit, or replace a failed drive.\n\n"
+    return run("repair", "Show repair progress, pause or resume repair, set its rate limit, replace a failed drive, or recover lost metadata.\n\n"
                          "  status          show progress on every node (the default)\n"
                          "  start           scan for missing replicas and fragments now\n"
                          "  pause, resume   pause or resume on all nodes\n"
-                         "  limit RATE      bytes per second per node, such as 200M, default (64M) or none; each blob counts an extra 96K\n"
+                         "  limit RATE      bytes per second per node, such as 200M, default (64M per drive) or none; each blob counts an extra 96K\n"
                          "  replace DEVICE  rebuild a failed drive of this node onto an empty drive mounted at the same path\n"
+                         "  lost            list the objects and volumes that cannot be read\n"
+                         "  recover         rebuild metadata that has lost a majority of its replicas from those that are left\n"
                          "  degraded-writes on|off\n"
                          "                  whether erasure-coded objects are written with fewer drives in service than fragments (default: on)", argc, argv, print_repair);
 }
 
 int cmd_scrub(int argc, char **argv)
 {
-    return run("scrub", "Show or control the scrub, which verifies blob checksums to find bit rot.\n\n"
+    return run("scrub", "Show or control the scrub, which verifies the checksums of blobs and metadata to find bit rot.\n\n"
                         "  status          show progress on every drive (the default)\n"
                         "  start           start a new pass now\n"
                         "  pause, resume   pause or resume on all nodes\n"

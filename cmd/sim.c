@@ -63,6 +63,7 @@ static const struct {
     { "read-one", MUTANT_READ_ONE },
     { "joint-write-old", MUTANT_JOINT_WRITE_OLD },
     { "degraded-thin", MUTANT_DEGRADED_THIN },
+    { "backlog-forgets", MUTANT_BACKLOG_FORGETS },
     { "piece-blind", MUTANT_PIECE_BLIND },
     { "piece-open-early", MUTANT_PIECE_OPEN_EARLY },
     { "joint-read-old", MUTANT_JOINT_READ_OLD },

@@ -165,6 +165,7 @@ WAITS static int start_storage_clients(struct cloud *cloud, struct error *err)
     blob_client_follow(cloud->blobs, row_client_paces(cloud->rows));
     blob_client_region(cloud->blobs, own_region(cloud->plan));
     row_client_follow(cloud->rows, cloud->rings);
+    row_client_devices(cloud->rows, cloud->directory.device_up, cloud);
     if (healing_follow_write_rule(cloud))
         return error_set(err, -ENOMEM, "no memory");
     return cloud->watching ? 0 : cloud_devices_watch(cloud);

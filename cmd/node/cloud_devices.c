@@ -67,10 +67,16 @@ WAITS static int mend_named(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const 
     return gc_blob_named(((struct cloud *)ctx)->gc, blob, owner, ret_named);
 }
 
+WAITS static int mend_named_now(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named)
+{
+    return gc_blob_current(((struct cloud *)ctx)->gc, blob, owner, ret_named);
+}
+
 static int start_mending(struct cloud *cloud)
 {
     struct mend_options options = {
         .rpc = cloud->rpc, .blobs = cloud->blobs, .service = cloud->service, .directory = cloud->directory, .ctx = cloud, .named = mend_named,
+        .current = mend_named_now,
     };
     struct scrub_options reading = { .env = cloud->env };
     int                  rc = mend_new(&options, &cloud->mend);

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/rebuild.h"
+#include "cmd/node/recover.h"
 #include "control/steward.h"
 #include "storage/row/row_move.h"
 
@@ -100,7 +101,8 @@ static uint64_t bytes_s(void *ctx)
 
 int cloud_motion_add(struct cloud *cloud, uint32_t place)
 {
-    struct row_mover_options mover = { .device = cloud->device[place], .rows = cloud->rows, .ctx = cloud, .report = report, .limit = bytes_s };
+    struct row_mover_options mover = { .device = cloud->device[place], .rows = cloud->rows, .ctx = cloud, .report = report, .limit = bytes_s,
+                                       .lost = recover_is_lost };
 
     return row_mover_new(&mover, &cloud->mover[place]);
 }

@@ -28,6 +28,7 @@
 #include "storage/row/row.h"
 #include "storage/row/row_cache.h"
 #include "storage/row/row_rings.h"
+#include "storage/repair/quorum.h"
 #include "storage/repair/scrub.h"
 
 enum { CLOUD_INDEX_RINGS_MAX = 8 };
@@ -70,8 +71,10 @@ struct cloud {
     struct mend           *mend;                          /* ... fragments of blobs that are missing or misplaced; ... */
     struct scrub          *scrub;                         /* ... reading all of them. */
     struct wait_group      healing;                       /* What an operator says of the last two is followed: healing.h. */
-    struct task           *healing_task[2];
+    struct task           *healing_task[3];
+    struct quorum_loss     unavailable;                   /* As this node's devices counted last. */
     bool                   healing_ends, healing_known;
+    bool                   declared_lost[65536];          /* By device id: recover.h. */
     uint64_t               repair_start, scrub_start;
     int                    replace_said;                  /* Why a new drive is not in the rings, as it was logged. */
     struct row_mover      *mover[CLOUD_DEVICES_MAX];      /* By place in the plan. */

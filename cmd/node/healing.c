@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/counter.h"
 #include "base/log.h"
 #include "cmd/node/cloud_private.h"
+#include "cmd/node/recover.h"
 #include "proto/cluster.pb-c.h"
 
-enum { FOLLOW_RETRY_MS = 5000, HEALING_ASK_MS = 3000 };
+enum { FOLLOW_RETRY_MS = 5000, HEALING_ASK_MS = 3000, COUNT_MS = 2000 };
 #define SETTINGS_KEY SLICE("healing")
 
 /* --- Settings. --- */
@@ -29,7 +31,7 @@ WAITS static int read_settings(struct cloud *cloud, struct arena *arena, Rs__Hea
 static void apply(struct cloud *cloud, const Rs__HealingSettings *s)
 {
     mend_pause(cloud->mend, s->repair_paused);
-    mend_limit(cloud->mend, s->repair_bytes_per_s ? s->repair_bytes_per_s : (uint64_t)MEND_BYTES_PER_S);
+    mend_limit(cloud->mend, s->repair_bytes_per_s);
     scrub_pause(cloud->scrub, s->scrub_paused);
     scrub_limit(cloud->scrub, s->scrub_bytes_per_s);
     /* What was asked for before this process began is no news. */
@@ -71,16 +73,35 @@ WAITS static void follow(struct cloud *cloud)
     arena_done(&arena);
 }
 
-/* One task follows the settings, one brings in new drives. */
+GAUGE(repair_shards_unavailable, "Containers, accounts and volumes whose metadata has no majority of replicas in service.");
+GAUGE(repair_objects_unavailable, "Entries of these.");
+
+WAITS static void count_unavailable(struct cloud *cloud)
+{
+    struct quorum_loss total = { 0 };
+
+    for (uint32_t i = 0; i < cloud->plan->device_count && !cloud->healing_ends; i++)
+        if (cloud->device[i] && cloud->device[i]->state == DEVICE_IN_SERVICE)
+            quorum_count_shards(cloud->device[i], cloud->rings, &cloud->directory, &total);
+    cloud->unavailable = total;
+    gauge_set(repair_shards_unavailable, total.shards);
+    gauge_set(repair_objects_unavailable, total.entries);
+}
+
+/* One task follows the settings, one brings in new drives, one counts metadata without a majority. */
 WAITS static void healing_task(struct cloud *cloud, uint32_t which)
 {
     cloud->healing_task[which] = task_self();
     while (!cloud->healing_ends) {
         if (which == 0)
             follow(cloud);
-        else if (cloud->ready)
+        else if (cloud->ready && which == 1)
             replace_go_on(cloud);
-        if (task_sleep(FOLLOW_RETRY_MS * NS_PER_MS))
+        else if (cloud->ready)
+            count_unavailable(cloud);
+        if (cloud->ready && which == 1)
+            recover_tidy(cloud);
+        if (task_sleep((which == 2 ? COUNT_MS : FOLLOW_RETRY_MS) * NS_PER_MS))
             break;
     }
     cloud->healing_task[which] = NULL;
@@ -89,14 +110,15 @@ WAITS static void healing_task(struct cloud *cloud, uint32_t which)
 
 WAITS static void follow_task(void *arg) { healing_task(arg, 0); }
 WAITS static void replace_task(void *arg) { healing_task(arg, 1); }
+WAITS static void count_task(void *arg) { healing_task(arg, 2); }
 
 int healing_start(struct cloud *cloud)
 {
-    int rc = 0;
+    int rc = recover_follow(cloud);
 
-    for (int i = 0; i < 2 && rc == 0; i++) {
+    for (int i = 0; i < 3 && rc == 0; i++) {
         wait_group_add(&cloud->healing, 1);
-        rc = env_spawn(cloud->env, "healing", i ? replace_task : follow_task, cloud);
+        rc = env_spawn(cloud->env, "healing", i == 2 ? count_task : i ? replace_task : follow_task, cloud);
         if (rc)
             wait_group_done(&cloud->healing);
     }
@@ -106,7 +128,7 @@ int healing_start(struct cloud *cloud)
 void healing_stop(struct cloud *cloud)
 {
     cloud->healing_ends = true;
-    for (int i = 0; i < 2; i++)
+    for (int i = 0; i < 3; i++)
         if (cloud->healing_task[i])
             task_cancel(cloud->healing_task[i]);
     wait_group_wait_shielded(&cloud->healing);
@@ -215,6 +237,11 @@ WAITS static int handle_status(void *ctx, const struct rpc_request *request, str
     r->scrub_paused = scrub_paused(cloud->scrub);
     r->blobs_queued = mend.blobs_queued;
     r->blobs_endangered = mend.blobs_endangered;
+    r->blobs_degraded = mend.blobs_degraded;
+    r->blobs_lost = mend.blobs_lost;
+    r->estimated = mend.estimated;
+    r->shards_unavailable = cloud->unavailable.shards;
+    r->objects_unavailable = cloud->unavailable.entries;
     r->fragments_looked = mend.fragments_looked;
     r->fragments_left = mend.fragments_left;
     r->bytes_written = mend.bytes_written;
@@ -243,6 +270,7 @@ void healing_init(struct cloud *cloud)
 {
     rpc_register(cloud->rpc, METHOD_HEALING_STATUS, "healing-status", &rs__healing_status__descriptor, &rs__healing_status_reply__descriptor,
                  handle_status, cloud);
+    lost_init(cloud);
 }
 
 static json_t *scrub_json(const Rs__HealingStatusReply *r)
@@ -265,11 +293,13 @@ static json_t *node_json(uint32_t node, const struct rpc_reply *reply)
 
     if (!r)
         return json_pack("{s:I, s:s}", "node", (json_int_t)node, "error", reply->text[0] ? reply->text : error_text(reply->code));
-    return json_pack("{s:I, s:b, s:b, s:b, s:i, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "node", (json_int_t)node, "repair_paused", r->repair_paused, "scrub_paused", r->scrub_paused,
+    return json_pack("{s:I, s:b, s:b, s:b, s:i, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b, s:I, s:I, s:o}", "node", (json_int_t)node, "repair_paused", r->repair_paused, "scrub_paused", r->scrub_paused,
                      "walking", r->walking, "walks", (int)r->walks, "blobs_queued",
                      (json_int_t)r->blobs_queued, "blobs_endangered", (json_int_t)r->blobs_endangered, "fragments_looked",
                      (json_int_t)r->fragments_looked, "fragments_left", (json_int_t)r->fragments_left, "bytes_written", (json_int_t)r->bytes_written,
-                     "blobs_failed", (json_int_t)r->blobs_failed, "seconds_left", (json_int_t)r->seconds_left, "scrub", scrub_json(r));
+                     "blobs_failed", (json_int_t)r->blobs_failed, "seconds_left", (json_int_t)r->seconds_left, "blobs_degraded",
+                     (json_int_t)r->blobs_degraded, "blobs_lost", (json_int_t)r->blobs_lost, "estimated", r->estimated, "shards_unavailable",
+                     (json_int_t)r->shards_unavailable, "objects_unavailable", (json_int_t)r->objects_unavailable, "scrub", scrub_json(r));
 }
 
 static bool has_devices(const struct cloud_plan *plan, uint32_t node)
@@ -278,6 +308,16 @@ static bool has_devices(const struct cloud_plan *plan, uint32_t node)
         if (plan->devices[i].node == node)
             return true;
     return false;
+}
+
+/* Also those of which no replica is left to count its shards. */
+static uint32_t partitions_unavailable(const struct cloud *cloud)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < cloud->index_rings; i++)
+        count += quorum_count_partitions(cloud->index_ring[i].ring, &cloud->directory);
+    return count;
 }
 
 int healing_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
@@ -310,7 +350,8 @@ int healing_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
     rpc_fan_close(&fan);
     rpc_message_unref(message);
     if (rc == 0)
-        *ret_answer = json_pack("{s:b, s:{s:b, s:I}, s:{s:b, s:I}, s:O}", "degraded_writes", !s->strict_writes, "repair", "paused", s->repair_paused, "bytes_per_s",
+        *ret_answer = json_pack("{s:b, s:b, s:i, s:{s:b, s:I}, s:{s:b, s:I}, s:O}", "degraded_writes", !s->strict_writes, "limit_per_drive",
+                                s->repair_bytes_per_s == 0, "partitions_unavailable", (int)partitions_unavailable(cloud), "repair", "paused", s->repair_paused, "bytes_per_s",
                                 s->repair_bytes_per_s == UINT64_MAX ? (json_int_t)-1
                                 : s->repair_bytes_per_s             ? (json_int_t)s->repair_bytes_per_s
                                                                     : (json_int_t)MEND_BYTES_PER_S,

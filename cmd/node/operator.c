@@ -16,6 +16,7 @@
 #include "cmd/node/ring_calls.h"
 #include "cmd/node/ring_direct.h"
 #include "cmd/node/healing.h"
+#include "cmd/node/recover.h"
 #include "base/http/client.h"
 
 #define SOCKET_NAME "operator.sock"
@@ -44,6 +45,9 @@ static const struct operator_call calls[] = {
     { "GET", "/healing/status", healing_status, false },
     { "POST", "/healing/set", healing_set, false },
     { "POST", "/healing/replace", healing_replace, false },
+    { "GET", "/healing/recover", recover_plan, false },
+    { "POST", "/healing/recover", recover_begin, false },
+    { "POST", "/healing/lost", lost_list, false },
 };
 enum { CALLS = sizeof calls / sizeof calls[0] };
 

@@ -42,7 +42,8 @@ static bool has_failed(const struct blob_places *places, uint16_t device)
     return false;
 }
 
-bool blob_place_shared(const struct blob_client *client, struct blob_places *places, uint32_t alive, uint32_t slot)
+bool blob_place_shared(const struct blob_client *client, struct blob_places *places, uint32_t alive,
+                       uint32_t slot)
 {
     uint32_t best = 0, best_crowding = UINT32_MAX;
 
@@ -52,7 +53,8 @@ bool blob_place_shared(const struct blob_client *client, struct blob_places *pla
     for (uint32_t i = 0; i < places->count; i++) {
         uint16_t device = places->device[i];
 
-        if (!(alive >> i & 1) || has_failed(places, device) || !client->directory.device_up(client->directory.ctx, device))
+        if (!(alive >> i & 1) || has_failed(places, device) ||
+            !client->directory.device_up(client->directory.ctx, device))
             continue;
         if (crowding(places, alive, i) < best_crowding) {
             best = i;
@@ -66,14 +68,17 @@ bool blob_place_shared(const struct blob_client *client, struct blob_places *pla
     return true;
 }
 
-uint32_t blob_place_degraded(const struct blob_client *client, struct blob_places *places, uint32_t placed, uint32_t k)
+uint32_t blob_place_degraded(const struct blob_client *client, struct blob_places *places, uint32_t placed,
+                             uint32_t k)
 {
     uint32_t fragments = places->count, alive = placed;
 
     for (uint32_t f = 0; f < fragments; f++)
         if (!(placed >> f & 1) && blob_place_shared(client, places, alive, f))
             alive |= UINT32_C(1) << f;
-    for (uint32_t f = 0; f < fragments && places->count < POLICY_FRAGMENTS_MAX && !blob_places_survive(places, alive, k); f++) {
+    for (uint32_t f = 0;
+         f < fragments && places->count < POLICY_FRAGMENTS_MAX && !blob_places_survive(places, alive, k);
+         f++) {
         uint32_t copy = places->count;
 
         if (placed >> f & 1)

@@ -4,6 +4,7 @@
  * asynchronous policy uses that on purpose for what belongs in other regions, as Swift's write affinity does. */
 #include "base/record.h"
 #include "storage/blob/blob_private.h"
+#include "storage/device/device.h"
 
 void blob_note_full(struct blob_client *client, uint16_t device)
 {
@@ -118,10 +119,21 @@ bool blob_place_anew(const struct blob_client *client, struct blob_places *p, ui
     return device != NULL;
 }
 
+bool blob_places_home(const struct blob_places *p, const struct ring *ring, const uint8_t id[BLOB_ID_BYTES])
+{
+    struct ring_set set;
+
+    ring_lookup(ring, ring_partition(ring, slice_of(id, BLOB_ID_BYTES)), &set);
+    for (uint32_t i = 0; i < p->count; i++)
+        if (i >= set.count || p->device[i] != (set.joining[i] != RING_NONE ? set.joining[i] : set.device[i]))
+            return false;
+    return true;
+}
+
 /* --- Telling them, without waiting for an answer. --- */
 
 void blob_places_tell(struct blob_client *client, const struct blob_places *p, uint32_t fragments, const uint8_t id[BLOB_ID_BYTES], uint64_t epoch,
-                      uint16_t method)
+                      enum blob_news news)
 {
     struct rpc_fan fan;
 
@@ -134,8 +146,9 @@ void blob_places_tell(struct blob_client *client, const struct blob_places *p, u
         if (blob.data) {
             head->device = p->device[i];
             head->blob = pb_data(blob);
+            head->incomplete = news == BLOB_INCOMPLETE;
             message->head = &head->base;
-            rpc_fan_send(&fan, i, p->node[i], method, epoch, message);
+            rpc_fan_send(&fan, i, p->node[i], news == BLOB_ABANDONED ? METHOD_BLOB_DELETE : METHOD_BLOB_FORWARD, epoch, message);
         }
         rpc_message_unref(message);
     }

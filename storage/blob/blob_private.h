@@ -85,9 +85,12 @@ uint32_t blob_place_near(const struct blob_client *client, struct blob_places *p
 bool     blob_place_anew(const struct blob_client *client, struct blob_places *places, uint32_t fragment);
 void     blob_place_at(struct blob_places *places, uint32_t fragment, const struct ring_device *device);   /* NULL: nowhere. */
 void     blob_note_full(struct blob_client *client, uint16_t device);
-/* METHOD_BLOB_DELETE or METHOD_BLOB_FORWARD, to the devices of these fragments (bits). It may be lost. */
+/* Is each fragment on the device where the ring has it, or will? */
+bool     blob_places_home(const struct blob_places *places, const struct ring *ring, const uint8_t id[BLOB_ID_BYTES]);
+enum blob_news { BLOB_ABANDONED, BLOB_DEFERRED, BLOB_INCOMPLETE };
+/* To the devices of these fragments (bits). It may be lost. */
 void     blob_places_tell(struct blob_client *client, const struct blob_places *places, uint32_t fragments, const uint8_t id[BLOB_ID_BYTES],
-                          uint64_t epoch, uint16_t method);
+                          uint64_t epoch, enum blob_news news);
 
 /* --- blob_recopy.c --- */
 struct blob_recopy {

@@ -715,6 +715,14 @@ WAITS int blob_writer_finish(struct blob_writer *w, struct arena *arena, Rs__Ext
     return rc;
 }
 
+/* By the newest ring: a slow upload may have begun under another. */
+static bool is_home(const struct blob_writer *w, const struct run *run)
+{
+    const struct ring *ring = w->client->directory.ring(w->client->directory.ctx, w->policy.index);
+
+    return blob_places_home(&run->at, ring ? ring : w->ring, run->id);
+}
+
 WAITS struct blob_writer *blob_writer_free(struct blob_writer *w)
 {
     if (!w)
@@ -732,9 +740,11 @@ WAITS struct blob_writer *blob_writer_free(struct blob_writer *w)
         if (run->state == RUN_SYNCING)
             rpc_fan_close(&run->fan);
         if (!w->finished && run->segments > 0 && !w->mends)
-            blob_places_tell(w->client, &run->at, UINT32_MAX, run->id, run->epoch, METHOD_BLOB_DELETE);
+            blob_places_tell(w->client, &run->at, UINT32_MAX, run->id, run->epoch, BLOB_ABANDONED);
         if (w->finished && run->deferred)   /* Only now: what no row names yet is given to nobody. */
-            blob_places_tell(w->client, &run->at, run->deferred, run->id, run->epoch, METHOD_BLOB_FORWARD);
+            blob_places_tell(w->client, &run->at, run->deferred, run->id, run->epoch, BLOB_DEFERRED);
+        if (w->finished && !w->mends && (run->degraded || (!run->deferred && !is_home(w, run))))
+            blob_places_tell(w->client, &run->at, run->alive, run->id, run->epoch, BLOB_INCOMPLETE);
         free(run);
     }
     blob_stage_clear(&w->stage);

@@ -117,6 +117,7 @@ struct storage_service *storage_service_free(struct storage_service *service);
 enum storage_method {
     METHOD_ROW_READ = 1, METHOD_ROW_ACCEPT, METHOD_ROW_PREPARE, METHOD_ROW_RANGE, METHOD_ROW_PURGE,
     METHOD_SHARD_STATS, METHOD_ROW_SHARDS, METHOD_ROW_RESERVED_2,
+    METHOD_LOST_LIST = 12,           /* cmd/node/lost.c */
     METHOD_BLOB_WRITE = 16, METHOD_BLOB_SYNC, METHOD_BLOB_READ, METHOD_BLOB_DELETE, METHOD_BLOB_STAT,
     METHOD_BLOB_FLOOR, METHOD_BLOB_HAVE, METHOD_BLOB_FORWARD,
     METHOD_DEVICE_STATUS = 32, METHOD_NODE_STATUS, METHOD_HEALING_STATUS,   /* Not of devices: cmd/node/cluster_nodes.c, cmd/node/healing.c. */

@@ -40,6 +40,7 @@ enum mutant {
     MUTANT_PIECE_BLIND,            /* Who does not know that a shard was divided is served where its rows were. */
     MUTANT_PIECE_OPEN_EARLY,       /* Rows that move to another piece are used there before all are copied. */
     MUTANT_DEGRADED_THIN,          /* A degraded write is acknowledged though one more lost drive would lose it. */
+    MUTANT_BACKLOG_FORGETS,        /* Repair forgets a blob whose missing fragments are all on drives that are away. */
     MUTANT_COUNT_
 };
 

@@ -6,8 +6,9 @@
  *   misplaced   a fragment that is here but belongs elsewhere (it came while that device was away, or the ring changed) is
  *               written there, and dropped here once every fragment of the blob is proved to be in its place
  *
- * What is found waits in a queue, the blobs with the fewest fragments left first. The first device in service that holds a
- * fragment does the work; the others look again later, so that nobody's absence leaves a gap.
+ * What is found is kept in a backlog (mend_walk.c), and waits in the device's queue, the blobs with the fewest fragments left first.
+ * The first device in service that holds a fragment does the work; the others look again later, so that nobody's
+ * absence leaves a gap.
  *
  * Why nothing is lost or comes back: a blob id stands for the same bytes for ever, so that whoever writes a fragment writes the same
  * one. Only blobs that a row names are given away: what a writer has not finished, and garbage, stays where it is, and the little
@@ -24,14 +25,15 @@
 
 enum {
     MEND_BATCH = 512,                        /* Fragments looked at together. */
-    MEND_QUEUE_MAX = 16384,                  /* Blobs that wait; past it the least endangered are left to the next walk. */
-    MEND_WORKERS = 8,                        /* Blobs worked on at once, in one process, ... */
-    MEND_ROOM_BYTES = 96 * 1024 * 1024,      /* ... and what they may have in memory together: six large ones. */
-    MEND_BYTES_PER_S = 64 * 1024 * 1024,     /* The default limit of what is read and written anew, for one process. */
+    MEND_QUEUE_MAX = 8192,                   /* Blobs that wait at one device; its walk waits for room. */
+    MEND_WORKERS = 8,                        /* Blobs worked on at once by one device, ... */
+    MEND_ROOM_BYTES = 96 * 1024 * 1024,      /* ... and what all devices may decode in memory: six large ones. */
+    MEND_BYTES_PER_S = 64 * 1024 * 1024,     /* The default limit of what is read and written anew, for one device. */
     MEND_BLOB_COST_BYTES = 96 * 1024,        /* What each blob counts against it besides: its look-ups, syncs and proofs. */
     MEND_BLOBS_PER_S = 5000,                 /* Fragments that one device's walk looks at. */
-    MEND_PASS_MS = 30 * 60 * 1000,           /* Between two walks when nothing changes. */
-    MEND_AGAIN_MS = 30 * 1000,               /* After one that left something undone, or while a ring is moving. */
+    MEND_PASS_MS = 30 * 60 * 1000,           /* Between two scans when nothing changes, at least. */
+    MEND_AGAIN_MS = 30 * 1000,               /* After a walk that left something undone. Twice this between two catch-ups. */
+    MEND_SMALL_FRAGMENTS = 10000,            /* A device with fewer scans them all whenever another comes or goes: it takes 2 s. */
     MEND_LATER_MS = 30 * 1000,               /* How long the next device in order waits for the one before. */
     MEND_DEVICES_MAX = 256
 };
@@ -46,14 +48,16 @@ struct mend_options {
     void                  *ctx;
     /* Does some row name the blob? A negative code: it can't be told now. NULL: all are named. */
     WAITS int (*named)(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named);
-    uint64_t               bytes_per_s;      /* 0: the default; UINT64_MAX: no limit. */
-    uint32_t               pass_ms, again_ms, later_ms;   /* 0: the defaults. */
+    /* The same, by the newest value that any replica has: one that is behind does not make garbage count as lost. NULL: 'named'. */
+    WAITS int (*current)(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named);
+    uint64_t               bytes_per_s;      /* Of all devices together; 0: the default for each; UINT64_MAX: no limit. */
+    uint32_t               pass_ms, again_ms, later_ms, small_fragments;   /* 0: the defaults. */
     bool                   manual;           /* No tasks: mend_run() is called by hand (tests). */
 };
 
 /* Also registers METHOD_BLOB_HAVE, which other nodes ask, and METHOD_BLOB_FORWARD, by which writers spare a misplaced fragment the wait for a walk. */
 int  mend_new(const struct mend_options *options, struct mend **ret_mend);
-int  mend_add(struct mend *mend, struct device *device);   /* Borrowed; skipped while out of service. -E_LIMIT. */
+int  mend_add(struct mend *mend, struct device *device);   /* Borrowed; skipped while out of service. -E_LIMIT, or why a task can't start. */
 /* Ends the tasks before the devices are closed. Accepts NULL. */
 WAITS struct mend *mend_free(struct mend *mend);
 
@@ -62,7 +66,7 @@ WAITS void mend_run(struct mend *mend);
 
 void mend_pause(struct mend *mend, bool pause);
 void mend_start(struct mend *mend);                             /* A whole walk begins now. */
-void mend_limit(struct mend *mend, uint64_t bytes_per_s);       /* UINT64_MAX: none. */
+void mend_limit(struct mend *mend, uint64_t bytes_per_s);       /* As in mend_options. */
 
 struct mend_progress {
     uint64_t items_done, items_left;   /* Fragments looked at in the walks at hand; the rest is an estimate. */
@@ -73,12 +77,24 @@ struct mend_progress {
  * out of service have no voice: the others speak for what they hold. */
 bool mend_whole(struct mend *mend, uint16_t policy, uint64_t epoch, struct mend_progress *ret_progress);
 
+enum mend_fate {
+    MEND_FATE_READABLE,
+    MEND_FATE_UNAVAILABLE,   /* Not from the devices in service; those that are away may have enough. */
+    MEND_FATE_LOST,          /* Too few fragments, even if all devices come back. */
+    MEND_FATE_ABSENT         /* Likewise, and no fragment at all was found. */
+};
+/* Can these blobs be read? Up to MEND_BATCH. Of an extent without a size, any fragment counts as whole. */
+WAITS int mend_probe(struct mend *mend, const Rs__Extent *const *extents, uint32_t count, enum mend_fate *ret_fates);
+
 struct mend_status {
     bool     paused, walking;
-    uint32_t walks;                    /* That every device has done since the process started. */
-    uint64_t bytes_per_s;
+    uint32_t walks;                    /* Scans that every device has done since the process started. */
     uint64_t blobs_queued;             /* Waiting, or worked on. */
-    uint64_t blobs_endangered;         /* Of these, with no fragment to spare. */
+    /* Each blob is counted by one device of the cluster. */
+    uint64_t blobs_degraded;           /* Readable, with a fragment missing or out of place. */
+    uint64_t blobs_endangered;         /* Of these, unreadable after the loss of one more device. */
+    uint64_t blobs_lost;               /* Unreadable from the devices in service. */
+    bool     estimated;                /* The three come from the rings, not from looking at each blob. */
     uint64_t fragments_looked, fragments_left;   /* Of the walks at hand. */
     uint64_t bytes_written;
     uint64_t blobs_failed;             /* Of the last walks: could not be made whole. */

@@ -130,7 +130,7 @@ WAITS static int push(struct mend *mend, struct mend_device *d, const struct men
         record.owner_name = owner->name;
         bytes += part.size;
         message = chunk_message(device.id, &record, &part, look->end == 1);
-        rc = message ? mend_pace(mend, part.size) : -ENOMEM;
+        rc = message ? mend_pace(mend, d, part.size) : -ENOMEM;
         buf_unref(part.buf);
         if (rc == 0) {
             rpc_fan_send(&fan, id.segment, device.node, METHOD_BLOB_WRITE, look->epoch, message);
@@ -156,11 +156,23 @@ WAITS static int push(struct mend *mend, struct mend_device *d, const struct men
 
 /* --- Anew. --- */
 
-/* Bytes of the blob in its last segment, from any device that has a fragment. */
-WAITS static int last_segment(struct mend *mend, const struct mend_look *look, uint32_t *ret_bytes)
+/* Who has the fragment whole: its target, else another that was asked, else this device. RING_NONE: nobody. */
+static uint16_t holder_of(const struct mend_device *d, const struct mend_look *look, uint32_t fragment)
 {
-    uint32_t                  fragment = (uint32_t)__builtin_ctz(look->have);
-    const struct ring_device *device = device_of(mend, look, fragment);
+    if (look->have >> fragment & 1)
+        return look->target[fragment];
+    for (uint32_t slot = 0; slot < look->slots; slot++)
+        if (look->held[slot] >> fragment & 1)
+            return look->target[slot];
+    return look->here >> fragment & 1 ? d->device->id : RING_NONE;
+}
+
+/* Bytes of the blob in its last segment, from any device that has a fragment. */
+WAITS static int last_segment(struct mend *mend, const struct mend_device *d, const struct mend_look *look, uint32_t *ret_bytes)
+{
+    uint32_t                  fragment = (uint32_t)__builtin_ctz(look->have ? look->have : look->anywhere);
+    const struct ring        *ring = mend->o.directory.ring(mend->o.directory.ctx, look->policy);
+    const struct ring_device *device = ring ? ring_device(ring, holder_of(d, look, fragment)) : NULL;
     struct rpc_message       *message = rpc_message_new(), *reply = NULL;
     Rs__BlobRead             *head = message ? arena_new(&message->arena, Rs__BlobRead) : NULL;
     struct slice              blob = head ? arena_dup(&message->arena, slice_of(look->blob, 16)) : SLICE_NONE;
@@ -187,7 +199,7 @@ WAITS static int last_segment(struct mend *mend, const struct mend_look *look, u
 }
 
 /* Reads the blob and gives it to the writer. */
-WAITS static int pump(struct mend *mend, Rs__Extent *extent, uint32_t want, struct blob_writer *writer)
+WAITS static int pump(struct mend *mend, struct mend_device *d, Rs__Extent *extent, uint32_t want, struct blob_writer *writer)
 {
     struct blob_reader *reader;
     struct buf_part     part;
@@ -196,7 +208,7 @@ WAITS static int pump(struct mend *mend, Rs__Extent *extent, uint32_t want, stru
     if (rc)
         return rc;
     while ((rc = blob_read(reader, &part, NULL)) == 0 && part.size > 0) {
-        rc = mend_pace(mend, part.size * (uint64_t)__builtin_popcount(want) / extent->k);
+        rc = mend_pace(mend, d, part.size * (uint64_t)__builtin_popcount(want) / extent->k);
         if (rc == 0)
             rc = blob_write(writer, part.buf, part.offset, part.size, NULL);
         buf_unref(part.buf);
@@ -208,7 +220,7 @@ WAITS static int pump(struct mend *mend, Rs__Extent *extent, uint32_t want, stru
 }
 
 /* Computes the fragments in 'want'; '*ret_done': those that are durable now. */
-WAITS static int rebuild(struct mend *mend, const struct mend_device *d, const struct mend_look *look, const struct blob_owner *owner,
+WAITS static int rebuild(struct mend *mend, struct mend_device *d, const struct mend_look *look, const struct blob_owner *owner,
                          uint32_t want, uint32_t *ret_done)
 {
     const struct policy *known = mend->o.directory.policy(mend->o.directory.ctx, look->policy);
@@ -220,7 +232,7 @@ WAITS static int rebuild(struct mend *mend, const struct mend_device *d, const s
     struct arena         arena;
     size_t               count = 0;
     uint64_t             room;
-    int                  rc = known && look->have ? last_segment(mend, look, &last) : -EAGAIN;
+    int                  rc = known && look->anywhere ? last_segment(mend, d, look, &last) : -EAGAIN;
 
     if (rc)
         return rc;
@@ -236,7 +248,7 @@ WAITS static int rebuild(struct mend *mend, const struct mend_device *d, const s
     extent.devices = devices;
     extent.n_devices = look->fragments;
     for (uint32_t f = 0; f < look->fragments; f++)
-        devices[f] = look->have >> f & 1 ? look->target[f] : look->here >> f & 1 ? d->device->id : RING_NONE;
+        devices[f] = holder_of(d, look, f);
 
     room = extent.size * 2 < MEND_ROOM_BYTES / 2 ? extent.size * 2 : MEND_ROOM_BYTES / 2;
     rc = credit_take(&mend->room, room, blob_deadline(mend));
@@ -246,7 +258,7 @@ WAITS static int rebuild(struct mend *mend, const struct mend_device *d, const s
     rc = blob_writer_new(mend->o.blobs, &policy, &shard, owner->name, blob_deadline(mend), &writer, NULL);
     if (rc == 0) {
         blob_writer_mend(writer, look->blob, want, look->target);
-        rc = pump(mend, &extent, want, writer);
+        rc = pump(mend, d, &extent, want, writer);
     }
     if (rc == 0)
         rc = blob_writer_finish(writer, &arena, &written, &count, NULL);
@@ -290,7 +302,7 @@ WAITS static int mend_fragments(struct mend *mend, struct mend_device *d, const 
     }
     if (want && !look->kind.erasure)
         return -ENOENT;   /* What is here is not whole: others have to do it. */
-    if (want && (uint32_t)__builtin_popcount(look->have | look->here) < look->kind.k) {
+    if (want && (uint32_t)__builtin_popcount(look->anywhere) < look->kind.k) {
         counter_inc(mend_blobs_short);
         return rc ? rc : -E_GONE;
     }
@@ -305,16 +317,9 @@ WAITS static int mend_fragments(struct mend *mend, struct mend_device *d, const 
 WAITS int mend_look_again(struct mend *mend, struct mend_device *d, const uint8_t blob[16],
                           struct mend_look *ret_look)
 {
-    struct blob_held held[POLICY_FRAGMENTS_MAX + 2];
-    uint32_t         count = 0, n = 0;
-    bool             more;
-    int              rc = blob_store_survey(d->device->blobs, blob, POLICY_FRAGMENTS_MAX + 2, held, &count, &more);
+    int rc = mend_look_here(mend, d, blob, ret_look);
 
-    while (rc == 0 && n < count && memcmp(held[n].blob, blob, 16) == 0)
-        n++;
-    if (rc || n == 0)
-        return rc ? rc : -ENOENT;
-    return mend_look_init(mend, d, held, n, ret_look) ? mend_ask(mend, d, ret_look, 1) : -ENOENT;
+    return rc ? rc : mend_ask(mend, d, ret_look, 1);
 }
 
 /* Does a row name it? Fills 'ret_owner'. */
@@ -344,7 +349,23 @@ WAITS bool mend_needed(struct mend *mend, const struct mend_device *d, const uin
     return rc || named;
 }
 
-WAITS static int give(struct mend *mend, struct mend_device *d, const struct mend_look *look, bool late, bool *io_joins)
+WAITS bool mend_current(struct mend *mend, const struct mend_device *d, const uint8_t blob[16])
+{
+    struct blob_owner owner;
+    struct arena      arena;
+    bool              named = false;
+
+    if (!mend->o.current)
+        return mend_needed(mend, d, blob);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = blob_store_owner(d->device->blobs, blob, &arena, &owner);
+    if (rc == 0)
+        rc = mend->o.current(mend->o.ctx, blob, &owner, &named);
+    arena_done(&arena);
+    return rc == 0 && named;
+}
+
+WAITS static int give(struct mend *mend, struct mend_device *d, const struct mend_look *look, bool late, struct mend_outcome *outcome)
 {
     struct blob_owner owner;
     struct arena      arena;
@@ -355,12 +376,14 @@ WAITS static int give(struct mend *mend, struct mend_device *d, const struct men
     rc = find_owner(mend, d, look->blob, &arena, &owner, &named);
     if (rc == 0 && !named) {
         counter_inc(mend_blobs_unnamed);
-        *io_joins = false;   /* Nobody will miss it. */
+        outcome->joins = false;   /* Nobody will miss it. */
+        outcome->unneeded = true;
         rc = -ENOENT;
     } else if (rc == 0) {
         rc = mend_fragments(mend, d, look, &owner, late);
+        outcome->wrote = outcome->wrote || rc == 0;
         if (rc == -E_GONE) {   /* No ring can wait for it. */
-            *io_joins = false;
+            outcome->joins = false;
             rc = -ENOENT;
         }
     }
@@ -368,32 +391,35 @@ WAITS static int give(struct mend *mend, struct mend_device *d, const struct men
     return rc;
 }
 
-WAITS enum mend_verdict mend_blob(struct mend *mend, struct mend_device *d, const uint8_t blob[16], bool late, bool *ret_joins,
-                                  uint16_t *ret_policy)
+WAITS struct mend_outcome mend_blob(struct mend *mend, struct mend_device *d, const uint8_t blob[16], bool late)
 {
-    struct mend_look look;
-    int              rc = 0;
+    struct mend_outcome outcome = { 0 };
+    struct mend_look    look;
+    int                 rc = 0;
 
     for (int round = 0; rc == 0; round++) {
         uint32_t missing;
 
         rc = mend_look_again(mend, d, blob, &look);
+        outcome.unneeded = rc == -ENOENT;
         if (rc)
             break;
         missing = mend_all(&look) & ~look.have;
-        *ret_joins = missing & look.joins;
-        *ret_policy = look.policy;
+        outcome.joins = missing & look.joins;
+        outcome.policy = look.policy;
         if (missing == 0) {
             rc = look.strays ? mend_drop(mend, d, &look) : 0;
+            outcome.complete = rc == 0;
             break;
         }
         if ((missing & look.reach) == 0)
-            return MEND_FINE;   /* Until its device is back; the walk then finds it. */
-        rc = round < 2 ? give(mend, d, &look, late, ret_joins) : -EAGAIN;
+            return outcome;   /* It stays in the backlog until its device is back. */
+        rc = round < 2 ? give(mend, d, &look, late, &outcome) : -EAGAIN;
     }
     if (rc == 0 || rc == -ENOENT)   /* Gone meanwhile, or nothing that this device can do. */
-        return MEND_FINE;
+        return outcome;
     counter_inc(mend_blobs_failed);
     log_debug("mend.blob", "device=%u code=%s", d->device->id, error_name(rc));
-    return MEND_FAILED;
+    outcome.failed = true;
+    return outcome;
 }

@@ -72,26 +72,22 @@ WAITS static int answer(struct mend *mend, struct device *device, const Rs__Blob
     return 0;
 }
 
-static bool is_hinted(const struct mend *mend, uint16_t place, const uint8_t *blob)
+static struct mend_device *find_device(const struct mend *mend, uint32_t id)
 {
-    for (uint32_t i = 0; i < mend->hints; i++)
-        if (mend->hint[i].device == place && memcmp(mend->hint[i].blob, blob, 16) == 0)
-            return true;
-    return false;
+    for (uint32_t i = 0; i < mend->count; i++)
+        if (mend->device[i]->device->id == id)
+            return mend->device[i];
+    return NULL;
 }
 
 /* Another device has lost something of these blobs. */
-static void take_hints(struct mend *mend, const struct device *device, const Rs__BlobHave *head, const uint32_t *whole)
+WAITS static void take_hints(struct mend *mend, const struct device *device, const Rs__BlobHave *head, const uint32_t *whole)
 {
-    uint16_t place = 0;
+    struct mend_device *d = find_device(mend, device->id);
 
-    while (place < mend->count && mend->device[place].device != device)
-        place++;
-    for (uint32_t i = 0; place < mend->count && i < head->n_ends && mend->hints < MEND_HINTS_MAX; i++)
-        if (whole[i] && !is_hinted(mend, place, head->blobs.data + i * 16)) {
-            mend->hint[mend->hints].device = place;
-            memcpy(mend->hint[mend->hints++].blob, head->blobs.data + i * 16, 16);
-        }
+    for (uint32_t i = 0; d && i < head->n_ends; i++)
+        if (whole[i])
+            mend_note(mend, d, head->blobs.data + i * 16, 0);
 }
 
 WAITS static int have(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
@@ -150,12 +146,14 @@ WAITS static int handle_forward(void *ctx, const struct rpc_request *request, st
     (void)reply;
     if (!head || head->blob.len != BLOB_ID_BYTES)
         return error_set(err, -E_SYNTAX, "no blob is named");
-    for (uint32_t i = 0; i < mend->count && !mend->stopping; i++)
-        if (mend->device[i].device->id == head->device) {
-            mend_forward(mend, &mend->device[i], head->blob.data);
-            return 0;
-        }
-    return error_set(err, -E_DEVICE, "device %u is not here", head->device);
+    struct mend_device *d = mend->stopping ? NULL : find_device(mend, head->device);
+    if (!d)
+        return error_set(err, -E_DEVICE, "device %u is not here", head->device);
+    mend->serving++;
+    int rc = head->incomplete ? mend_note(mend, d, head->blob.data, mend_soon_ms(mend)) : mend_forward(mend, d, head->blob.data);
+    if (--mend->serving == 0 && mend->closer)
+        task_unpark(mend->closer);
+    return rc;
 }
 
 void mend_have_register(struct mend *mend, bool serve)

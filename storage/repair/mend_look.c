@@ -79,13 +79,16 @@ WAITS bool mend_look_init(struct mend *mend, struct mend_device *d, const struct
         return false;
     ring_lookup(ring, ring_partition(ring, slice_of(look.blob, 16)), &set);
     look.epoch = set.epoch;
-    for (uint32_t f = 0; f < look.fragments; f++) {
+    look.slots = set.count > look.fragments ? set.count : look.fragments;   /* A narrow blob may be on the ring's other places. */
+    for (uint32_t f = 0; f < look.slots; f++) {
         bool joins = f < set.count && set.joining[f] != RING_NONE;
 
         look.target[f] = f >= set.count ? (uint16_t)RING_NONE : joins ? set.joining[f] : set.device[f];
         look.joins |= (uint32_t)joins << f;
         look.moves |= (uint32_t)(joins && set.device[f] != RING_NONE && directory->device_up(directory->ctx, set.device[f])) << f;
     }
+    look.joins &= mend_all(&look);
+    look.leaving = look.moves &= mend_all(&look);
     for (uint32_t i = 0; i < count; i++)
         look.end = held[i].end > look.end ? held[i].end : look.end;
     for (uint32_t i = 0; i < count; i++) {
@@ -101,6 +104,20 @@ WAITS bool mend_look_init(struct mend *mend, struct mend_device *d, const struct
         look.moves = mend_all(&look);
     *ret_look = look;
     return true;
+}
+
+WAITS int mend_look_here(struct mend *mend, struct mend_device *d, const uint8_t blob[16], struct mend_look *ret_look)
+{
+    struct blob_held held[POLICY_FRAGMENTS_MAX + 2];
+    uint32_t         count = 0, n = 0;
+    bool             more;
+    int              rc = blob_store_survey(d->device->blobs, blob, POLICY_FRAGMENTS_MAX + 2, held, &count, &more);
+
+    if (rc)
+        return rc;
+    while (n < count && memcmp(held[n].blob, blob, 16) == 0)
+        n++;
+    return n && mend_look_init(mend, d, held, n, ret_look) ? 0 : -ENOENT;
 }
 
 uint32_t mend_rank(const struct mend_look *look, uint16_t device, uint32_t turn)
@@ -184,6 +201,17 @@ static void send(struct mend *mend, struct rpc_fan *fan, const struct mend_look 
     rpc_message_unref(message);
 }
 
+static void saw(struct mend_look *look, uint32_t slot, uint32_t whole, bool full)
+{
+    uint32_t bit = (UINT32_C(1) << slot) & mend_all(look);
+
+    look->held[slot] = whole & mend_all(look);
+    look->anywhere |= look->held[slot];
+    look->have |= whole & bit;
+    look->answered |= bit;
+    look->reach |= full ? 0 : bit;
+}
+
 static void take(struct mend_look *look, const struct question *q, uint32_t count, const struct rpc_reply *reply)
 {
     const Rs__BlobHaveReply *r = reply->message ? (const Rs__BlobHaveReply *)reply->message->head : NULL;
@@ -193,35 +221,30 @@ static void take(struct mend_look *look, const struct question *q, uint32_t coun
         return;
     for (uint32_t i = from; i < count && q[i].device == q[from].device; i++) {
         struct mend_look *l = &look[q[i].look];
-        uint32_t          bit = UINT32_C(1) << q[i].fragment;
 
         at += i > from && q[i].look != q[i - 1].look;
         if (at >= r->n_whole)
             return;
-        l->have |= r->whole[at] & bit;
-        l->reach |= r->full ? 0 : bit;
+        saw(l, q[i].fragment, r->whole[at], r->full);
     }
 }
 
-WAITS int mend_ask(struct mend *mend, const struct mend_device *d, struct mend_look *look, uint32_t count)
+/* Adds the questions for the slots of look[i] from 'first' on. */
+static uint32_t add_questions(const struct mend_device *d, struct mend_look *look, uint32_t i, uint32_t first, struct question *q, uint32_t n)
 {
-    struct question        *q = malloc((count * POLICY_FRAGMENTS_MAX + 1) * sizeof *q);
-    uint32_t                n = 0;
+    for (uint32_t slot = first; slot < look[i].slots; slot++)
+        if (d && look[i].target[slot] == d->device->id)
+            saw(&look[i], slot, look[i].here, d->device->full);
+        else if (look[i].target[slot] != RING_NONE)
+            q[n++] = (struct question) { look[i].target[slot], (uint16_t)i, (uint8_t)slot };
+    return n;
+}
+
+WAITS static void ask_questions(struct mend *mend, struct mend_look *look, struct question *q, uint32_t n)
+{
     struct rpc_fan          fan;
     const struct rpc_reply *reply;
 
-    if (!q)
-        return -ENOMEM;
-    for (uint32_t i = 0; i < count; i++) {
-        look[i].have = look[i].reach = 0;
-        for (uint32_t f = 0; f < look[i].fragments; f++)
-            if (look[i].target[f] == d->device->id) {
-                look[i].have |= look[i].here & UINT32_C(1) << f;
-                look[i].reach |= (uint32_t)!d->device->full << f;
-            } else if (look[i].target[f] != RING_NONE) {
-                q[n++] = (struct question) { look[i].target[f], (uint16_t)i, (uint8_t)f };
-            }
-    }
     qsort(q, n, sizeof *q, by_device);
     rpc_fan_open(&fan, mend->o.rpc, env_now(mend->env) + MEND_CALL_MS * NS_PER_MS);
     for (uint32_t from = 0, to; from < n; from = to) {
@@ -232,6 +255,50 @@ WAITS int mend_ask(struct mend *mend, const struct mend_device *d, struct mend_l
     while (rpc_fan_next(&fan, fan.deadline, &reply) == 0)
         take(look, q, n, reply);
     rpc_fan_close(&fan);
+}
+
+static void add_handoffs(const struct mend *mend, struct mend_look *look)
+{
+    const struct blob_directory *directory = &mend->o.directory;
+    const struct ring           *ring = directory->ring(directory->ctx, look->policy);
+    struct ring_handoff          walk;
+    uint32_t                     added = 0;
+    uint16_t                     id;
+
+    if (!ring)
+        return;
+    ring_handoff_init(&walk, ring, ring_partition(ring, slice_of(look->blob, 16)));
+    while (added < MEND_HANDOFFS_ASKED && look->slots < POLICY_FRAGMENTS_MAX && (id = ring_handoff_next(&walk)) != RING_NONE)
+        if (directory->device_up(directory->ctx, id)) {
+            look->target[look->slots++] = id;
+            added++;
+        }
+}
+
+WAITS int mend_ask(struct mend *mend, const struct mend_device *d, struct mend_look *look, uint32_t count)
+{
+    struct question *q = malloc((count * POLICY_FRAGMENTS_MAX + 1) * sizeof *q);
+    uint32_t         n = 0;
+
+    if (!q)
+        return -ENOMEM;
+    for (uint32_t i = 0; i < count; i++) {
+        look[i].anywhere = look[i].here & mend_all(&look[i]);
+        n = add_questions(d, look, i, 0, q, n);
+    }
+    ask_questions(mend, look, q, n);
+    n = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t asked = look[i].slots;
+
+        if (look[i].kind.erasure)   /* Who holds it out of place sends it. */
+            look[i].moves |= look[i].anywhere & ~look[i].have & ~look[i].here;
+        if (mend_health_of(&look[i], d ? d->device->id : RING_NONE) >= MEND_ENDANGERED)
+            add_handoffs(mend, &look[i]);
+        n = add_questions(d, look, i, asked, q, n);
+    }
+    if (n)
+        ask_questions(mend, look, q, n);
     free(q);
     return task_cancelled() ? -ECANCELED : 0;
 }

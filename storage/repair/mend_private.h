@@ -1,5 +1,5 @@
-/* storage/repair/mend_private.h - inside of mend: mend.c (life, queue, walks), mend_look.c (what is where), mend_blob.c (one blob's work),
- * mend_drop.c (dropping what is proved to be elsewhere, and the RPC method). */
+/* storage/repair/mend_private.h - inside of mend: mend.c (life, queues), mend_walk.c (finding work), mend_backlog.c (what is
+ * durable), mend_count.c (damage), mend_look.c (what is where), mend_blob.c (one blob's work), mend_drop.c (dropping, and the RPC methods). */
 #ifndef STORAGE_MEND_PRIVATE_H
 #define STORAGE_MEND_PRIVATE_H
 
@@ -10,44 +10,85 @@ enum {
     MEND_CALL_MS = 10000,
     MEND_BLOB_MS = 120000,       /* All of one blob. */
     MEND_LEVELS = 2 * POLICY_FRAGMENTS_MAX,   /* Fragments to spare; those that another device should do come behind. */
-    MEND_DROPPING_MAX = MEND_WORKERS
+    MEND_HANDOFFS_ASKED = 4,     /* About a blob that seems endangered or lost. */
+    MEND_DROPPING_MAX = 32 * MEND_WORKERS
 };
+
+enum mend_health { MEND_HEALTHY, MEND_DEGRADED, MEND_ENDANGERED, MEND_LOST, MEND_HEALTHS };
 
 struct mend_item {
     uint8_t  blob[16];
-    uint16_t device;             /* In mend->device. */
+    uint32_t walk;               /* The number of the one that found it, ... */
+    uint8_t  counted;            /* ... and as what that one counted it. */
     uint8_t  level;
     bool     forward;            /* Its writer asked for it. No walk waits for these: they never end. */
     uint32_t next;               /* In its list, by place and 1. */
     int64_t  at, due;            /* Looked at from 'at' on; done by this device, whoever else should, from 'due' on. */
 };
 
-struct mend_device {
-    struct device *device;
-    bool           walking;      /* A walk is at hand: until all that it found is done. */
-    bool           all;          /* This one looks at every blob, not only at those whose turn it is. */
-    bool           walked;       /* To its end. */
-    uint8_t        next[16];
-    uint32_t       turn;         /* Walks so far. */
-    uint32_t       queued;       /* Found by this walk and not yet done. */
-    uint64_t       looked, looked_bytes, looked_before;   /* Fragments; in the walk before. */
-    uint64_t       failed, failed_before;
-    uint32_t       tries;        /* Walks in a row that left something undone. */
-    bool           overflowed;   /* The queue was full. */
-    uint64_t       state;        /* Of rings and devices when it began. */
-    int64_t        at;           /* Not before, ... */
-    int64_t        owed_at;      /* ... or from then on, since something could not be forwarded; 0: all was. */
-    uint64_t       epoch[POLICIES_MAX];     /* Of the rings when it began. */
-    uint32_t       short_of[POLICIES_MAX];  /* Blobs without a joining fragment. */
-    uint64_t       whole[POLICIES_MAX];     /* Newest epoch under which a walk found all of them. */
+/* How far a device has looked; durable. */
+struct mend_cursor {
+    uint64_t rings;              /* Hash of the epochs under which the last scan began. */
+    bool     covered;            /* A scan of all blobs has ended under them. */
+    bool     scanning;           /* One is unfinished; it goes on at 'next', ... */
+    bool     all;                /* ... and looks at every blob, not only at those whose turn it is. */
+    uint8_t  next[16];
+    uint64_t since_ms;           /* Blobs from this time on are recent. */
+    uint64_t scan_due_ms;        /* By the wall clock, too. */
 };
 
-/* A blob to look at outside of a walk, because another device has lost a fragment. */
-struct mend_hint {
-    uint16_t device;             /* In mend->device. */
-    uint8_t  blob[16];
+enum mend_phase { MEND_SCAN, MEND_RECENT, MEND_BACKLOG };   /* A catch-up is the last two. */
+
+struct mend_walk {
+    uint32_t        number;
+    enum mend_phase phase;
+    bool            active;      /* Until all that it found is done. */
+    bool            walked;      /* To its end. */
+    bool            sees_all;    /* It meets every blob known to be incomplete. */
+    bool            patient;     /* What another device should do is not even queued. */
+    bool            urgent;      /* Only endangered blobs are. */
+    bool            repaired, unsettled;   /* Its counts are worth taking again: at once, or when writes in flight have ended. */
+    uint8_t         next[16], first_deferred[16];
+    int64_t         began;
+    uint64_t        since_ms;    /* The cursor's, once it has ended. */
+    uint64_t        looked, looked_bytes, failed, deferred;
+    uint64_t        tally[MEND_HEALTHS];
+    uint64_t        epoch[POLICIES_MAX];     /* Of the rings when it began. */
+    uint32_t        short_of[POLICIES_MAX];  /* Blobs without a joining fragment. */
 };
-enum { MEND_HINTS_MAX = 256 };
+
+struct mend_device {
+    struct mend       *mend;
+    struct device     *device;
+    struct task       *task[MEND_WORKERS + 1];
+
+    struct mend_cursor cursor;
+    struct mend_walk   walk;
+    bool               loaded;                 /* The cursor. */
+    bool               scan_wanted;
+    bool               small;                  /* See MEND_SMALL_FRAGMENTS. */
+    uint32_t           scans;                  /* Ended so far. */
+    uint64_t           scanned, scanned_bytes; /* By the earlier walks of an unfinished scan. */
+    uint64_t           drives, scan_drives;    /* Hash of which are in service: as seen last, and when the scan began. */
+    int64_t            catch_up_at, rested_at; /* The next one begins after both. */
+    uint8_t            deferred[16];           /* The first blob that is left to another device, ... */
+    int64_t            deferred_at;            /* ... and since when it is that one; 0: there is none. */
+    uint64_t           failed;
+    uint64_t           whole[POLICIES_MAX];    /* Newest epoch under which a walk found all joining fragments. */
+
+    uint64_t           counted[MEND_HEALTHS], estimate[MEND_HEALTHS];
+    uint64_t           dark;                   /* Estimated blobs of which no device in service has anything. */
+    bool               exact;                  /* All blobs were looked at since a device last came or went. */
+    uint64_t           sample_blobs[POLICIES_MAX], sample_bytes;
+
+    struct mend_item   item[MEND_QUEUE_MAX];
+    uint32_t           first[MEND_LEVELS], last[MEND_LEVELS], free_items;   /* By place and 1. */
+    uint32_t           queued, forwarding;     /* Found by walks, and asked for by writers; also while worked on. */
+    const struct mend_item *at_work[MEND_WORKERS];
+    struct waitq       work_q;
+    int64_t            pace_at;                /* At the default limit, nothing new is written before. */
+    int64_t            look_at;                /* Of the last blob in the queue that another device should do. */
+};
 
 struct mend_dropping {
     bool    used;
@@ -58,24 +99,18 @@ struct mend_dropping {
 struct mend {
     struct mend_options  o;
     struct env          *env;
-    struct mend_device   device[MEND_DEVICES_MAX];
+    struct mend_device  *device[MEND_DEVICES_MAX];
     uint32_t             count;
-    struct mend_item     item[MEND_QUEUE_MAX];
-    uint32_t             first[MEND_LEVELS], last[MEND_LEVELS], free_items;   /* By place and 1. */
     uint32_t             queued, working;
-    const struct mend_item *at_work[MEND_WORKERS];
     int64_t              busy_since;              /* When the queue was last empty, ... */
     uint64_t             busy_done;               /* ... and blobs done since. */
-    struct waitq         work_q, pace_q;
+    struct waitq         pace_q;
     struct credit        room;
-    int64_t              pace_at;                 /* Nothing new is written before. */
-    int64_t              look_at;                 /* Of the last blob in the queue that another device should do. */
+    int64_t              pace_at;                 /* Under a limit for the process, nothing new is written before. */
     uint64_t             bytes;
     bool                 paused, stopping;
     uint32_t             tasks, serving;
-    struct task         *task[MEND_WORKERS + 1], *closer;
-    struct mend_hint     hint[MEND_HINTS_MAX];
-    uint32_t             hints;
+    struct task         *closer;
     uint64_t             epoch[POLICIES_MAX];     /* Of the rings when they were last looked at, ... */
     uint64_t             epoch_ms[POLICIES_MAX];  /* ... and the wall clock when that was new. */
     uint64_t             seen[POLICIES_MAX];      /* Highest epoch in which somebody asked for a proof. */
@@ -90,13 +125,17 @@ struct mend_look {
     uint16_t          policy;                          /* Index. */
     uint64_t          epoch;
     uint32_t          fragments, end;
-    uint16_t          target[POLICY_FRAGMENTS_MAX];    /* Where each belongs: who joins, or who holds it. */
+    uint16_t          target[POLICY_FRAGMENTS_MAX];    /* Where each belongs: who joins, or who holds it. Behind them others that may have some, ... */
+    uint32_t          slots;                           /* ... so many in all, ... */
+    uint32_t          held[POLICY_FRAGMENTS_MAX];      /* ... and what each has whole. */
     uint32_t          joins;                           /* Bit per fragment. */
     uint32_t          moves;                           /* Those that another device has and will send: mostly the old one of these. */
+    uint32_t          leaving;                         /* Those that join elsewhere, and whose old device is in service. */
     uint32_t          here;                            /* Whole on this device, wherever they belong. */
     uint32_t          strays;                          /* Of all that is here of the blob: what belongs elsewhere. */
     uint32_t          have;                            /* Whole at their targets. */
-    uint32_t          reach;                           /* Targets that answered and take writes. */
+    uint32_t          anywhere;                        /* Whole here or on any that was asked. */
+    uint32_t          answered, reach;                 /* Targets that answered; those that also take writes. */
     bool              missed;                          /* Ask them to look as well. */
 };
 
@@ -108,26 +147,76 @@ static inline uint32_t mend_all(const struct mend_look *look)
 /* From what is here of one blob. False: the ring is not known, or the policy. */
 WAITS bool mend_look_init(struct mend *mend, struct mend_device *d, const struct blob_held *held, uint32_t count,
                           struct mend_look *ret_look);
-/* Asks the targets of all; fills 'have' and 'reach'. -ENOMEM. */
+/* The same by its id. -ENOENT: nothing of it is here, or nobody can tell where it belongs. */
+WAITS int  mend_look_here(struct mend *mend, struct mend_device *d, const uint8_t blob[16], struct mend_look *ret_look);
+/* Asks the targets of all, and fills in what they have. 'd' may be NULL: none is this device. -ENOMEM. */
 WAITS int  mend_ask(struct mend *mend, const struct mend_device *d, struct mend_look *look, uint32_t count);
 /* The device's place among those that hold a fragment, in the order of the ring from slot 'turn' on. */
 uint32_t   mend_rank(const struct mend_look *look, uint16_t device, uint32_t turn);
 
 /* --- One blob. --- */
 
-/* As it is now. -ENOENT: nothing of it is here, or nobody can tell where it belongs. */
+/* mend_look_here() and mend_ask(). */
 WAITS int mend_look_again(struct mend *mend, struct mend_device *d, const uint8_t blob[16], struct mend_look *ret_look);
 
-enum mend_verdict { MEND_FINE, MEND_FAILED };
-/* 'late': who should have done it had time. '*ret_joins': a fragment that joins is still missing. */
-WAITS enum mend_verdict mend_blob(struct mend *mend, struct mend_device *d, const uint8_t blob[16], bool late, bool *ret_joins,
-                                  uint16_t *ret_policy);
+struct mend_outcome {
+    bool     failed;     /* Worth another try. */
+    bool     wrote;
+    bool     complete;   /* Nothing is left to do. */
+    bool     unneeded;   /* No row names it, or it is gone. */
+    bool     joins;      /* A fragment that joins is still missing. */
+    uint16_t policy;
+};
+/* 'late': who should have done it had time. */
+WAITS struct mend_outcome mend_blob(struct mend *mend, struct mend_device *d, const uint8_t blob[16], bool late);
+/* Does the newest value of its row name the blob, for all that can be told? */
+WAITS bool mend_current(struct mend *mend, const struct mend_device *d, const uint8_t blob[16]);
 /* False: no row names the blob, so whoever should mend it won't. */
 WAITS bool mend_needed(struct mend *mend, const struct mend_device *d, const uint8_t blob[16]);
+/* Written since the ring began to move. */
+bool mend_is_young(const struct mend *mend, uint16_t policy, const uint8_t blob[16]);
+
+/* --- The queue. --- */
+
+bool mend_has_room(const struct mend_device *d);   /* For a batch. */
+/* 'rank': so many other devices should go first. */
+void mend_enqueue(struct mend *mend, struct mend_device *d, const struct mend_look *look, uint32_t rank, enum mend_health counted);
 /* A blob was just written here in place of a device of another region. */
-void mend_forward(struct mend *mend, struct mend_device *d, const uint8_t blob[16]);
+WAITS int mend_forward(struct mend *mend, struct mend_device *d, const uint8_t blob[16]);
+/* A blob is said to be incomplete: it goes into the backlog, for a catch-up within that time. */
+WAITS int mend_note(struct mend *mend, struct mend_device *d, const uint8_t blob[16], int64_t within_ms);
 /* Waits until so much more may be written. */
-WAITS int mend_pace(struct mend *mend, uint64_t bytes);
+WAITS int mend_pace(struct mend *mend, struct mend_device *d, uint64_t bytes);
+
+/* --- Walks. --- */
+
+/* A write in flight has ended by then. */
+static inline uint32_t mend_soon_ms(const struct mend *mend)
+{
+    return mend->o.again_ms / 6;
+}
+WAITS void mend_walk_some(struct mend *mend, struct mend_device *d);   /* One second's worth of whichever is due. */
+WAITS void mend_scan_begin(struct mend *mend, struct mend_device *d, bool all);
+WAITS int  mend_walk_batch(struct mend *mend, struct mend_device *d);
+WAITS void mend_walk_end(struct mend *mend, struct mend_device *d);
+void       mend_catch_up_within(struct mend *mend, struct mend_device *d, int64_t ms);
+
+/* --- The backlog and the cursor. --- */
+
+int        mend_backlog_put(struct kv_batch *batch, const uint8_t blob[16], bool listed);
+WAITS int  mend_backlog_set(struct mend_device *d, const uint8_t blob[16], bool listed);
+/* Up to MEND_BATCH, from this id on. */
+WAITS int  mend_backlog_list(struct mend_device *d, const uint8_t from[16], uint8_t (*ret_blobs)[16], uint32_t *ret_count);
+WAITS void mend_cursor_load(struct mend_device *d);
+WAITS void mend_cursor_save(struct mend_device *d);
+
+/* --- Counting. --- */
+
+enum mend_health mend_health_of(const struct mend_look *look, uint16_t self);
+bool mend_counts_it(const struct mend_look *look, uint16_t self);
+void mend_estimate(const struct mend *mend, struct mend_device *d);
+/* Fills in the counts of the status, and sets the gauges. */
+void mend_count(const struct mend *mend, struct mend_status *status);
 
 /* --- Dropping. --- */
 

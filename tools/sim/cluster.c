@@ -146,6 +146,10 @@ static void mend_begin(struct life *life)
 
     if (!life->gc || !cluster->options.objects)
         return;
+    if (cluster->options.no_scans) {
+        options.pass_ms = UINT32_MAX;
+        options.small_fragments = 1;
+    }
     if (mend_new(&options, &life->mend) < 0 || mend_add(life->mend, life->device) < 0)
         sim_fail(&cluster->sim, "node %u: mending does not start", life->node->id);
 }

@@ -88,6 +88,7 @@ struct cluster_options {
     uint32_t gc_ms;                   /* Background work runs with ages about this short; 0: it does not. */
     uint32_t moves_ms;                /* Mean pause between changes of the index ring; 0: it stays. */
     bool     grows;                   /* Rings that change get more partitions, too. */
+    bool     no_scans;                /* Repair scans only when a ring changes, as if devices were huge. */
     uint32_t scrub_s;                 /* Blobs are read once in this time; 0: they are not. */
     uint32_t piece_rows;              /* Shards with more rows are divided; 0: none are. */
     uint32_t piece_requests_s;        /* And those that are asked more often. */

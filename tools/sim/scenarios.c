@@ -218,6 +218,13 @@ const struct scenario scenarios[] = {
         .verify = objects_verify, .orphans = objects_orphans, .unwhole = motion_unwhole, .free_workload = objects_free,
     },
     {
+        .name = "objects-catch-up", .summary = "objects; devices come and go and rings change: the backlog alone completes every blob",
+        .options = { OBJECT_NODES(7), .gc_ms = 250, .no_scans = true },
+        .faults = FAULT_RING | FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK,
+        .calm = 4, .keys = 16, .clients = 1, .steps = 60, .think_ms = 2000, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .unwhole = motion_unwhole, .free_workload = objects_free,
+    },
+    {
         .name = "objects-single", .summary = "objects in one copy follow rings that nodes learn of late: no other copy hides one that is dropped too soon",
         .options = { OBJECT_NODES(4), .policies = { "replicated-1" }, .gc_ms = 50 },
         .faults = FAULT_RING | FAULT_SLOW_DISK | FAULT_BREAK,

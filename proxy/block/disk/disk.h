@@ -74,6 +74,11 @@ struct disk_info {
 };
 WAITS int disk_info(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct disk_info *ret_info, struct error *err);   /* -ENOENT. */
 
+/* Is this the name of a row of some disk? */
+bool disk_row(struct slice name);
+/* Data fragments of a segment that such a row names, which need not exist; 0: the extent is no segment of a group. */
+uint8_t disk_extent_k(struct slice name, const Rs__RowValue *value, const Rs__Extent *extent);
+
 /* Garbage collection found a row that has been the same for long (struct gc_options' 'stray'): erases it if it is one of a disk that is gone. */
 WAITS int disk_stray(struct row_client *rows, const struct shard *shard, struct slice name, struct ballot ballot, int64_t deadline);
 

@@ -74,6 +74,21 @@ int group_value(const struct group_about *group, const struct group *known, uint
     return 0;
 }
 
+bool disk_row(struct slice name)
+{
+    return slice_starts(name, SLICE("\0b"));
+}
+
+uint8_t disk_extent_k(struct slice name, const Rs__RowValue *value, const Rs__Extent *extent)
+{
+    enum { LAST_ID_BYTE = 35, K = 36 };   /* In a group record; see group_encode() and group_blob(). */
+
+    if (!slice_starts(name, SLICE("\0bs")) || value->meta.len != GROUP_BYTES || extent->blob.len != BLOB_ID_BYTES)
+        return 0;
+    uint8_t fewer = value->meta.data[LAST_ID_BYTE] ^ extent->blob.data[BLOB_ID_BYTES - 1];
+    return fewer < value->meta.data[K] ? value->meta.data[K] - fewer : 0;
+}
+
 WAITS static int name_once(struct disk *disk, const struct group_about *about)
 {
     Rs__RowValue *value;

@@ -6,6 +6,7 @@
 #include "tests/lib/test.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "ring/ring.h"
 #include "storage/blob/blob.h"
@@ -55,6 +56,8 @@ static void make_ring(struct world *w)
                                 .devices = devices, .device_count = w->devices, .device = table };
     struct error       err = { 0 };
 
+    if (w->devices == 0)
+        abort();
     for (uint16_t i = 0; i < w->devices; i++)
         devices[i] = (struct ring_device) { .id = i, .port = 1, .region = 1, .zone = 1, .node = 1, .weight = 1, .host = "h", .name = "d" };
     for (uint32_t p = 0; p < 16; p++)
@@ -143,7 +146,7 @@ WAITS static int put(struct world *w, uint64_t size, uint32_t piece, Rs__Extent 
     return rc;
 }
 
-WAITS static int get(struct world *w, Rs__Extent **extents, size_t count, uint64_t offset, uint64_t size)
+WAITS static inline int get(struct world *w, Rs__Extent **extents, size_t count, uint64_t offset, uint64_t size)
 {
     struct blob_reader *reader;
     struct error        err = { 0 };

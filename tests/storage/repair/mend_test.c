@@ -183,8 +183,10 @@ static void doubt_task(void *arg)
     store(f, 1000);
     devices = f->stored[0].extent[0]->devices;
     lose_all(f, (uint16_t)devices[2]);
-    f->mend->count = 0;   /* Only the second one walks. */
-    assert_int_equal(mend_add(f->mend, f->w.device[devices[1]]), 0);
+    struct mend_device *first = f->mend->device[0];
+    f->mend->device[0] = f->mend->device[devices[1]];
+    f->mend->device[devices[1]] = first;
+    f->mend->count = 1;   /* Only the second one walks. */
     f->mend->o.later_ms = 16000;
     f->unnamed = true;
     f->doubts = 1;
@@ -192,6 +194,7 @@ static void doubt_task(void *arg)
     mend_run(f->mend);
     assert_int_equal(f->doubts, 0);
     assert_true(env_now(f->mend->env) < began + f->mend->o.later_ms * NS_PER_MS);
+    f->mend->count = f->w.devices;
     finish(f);
 }
 static void mend__nobody_waits_for_garbage_to_be_mended(void **s) { (void)s; run("replicated-3", 3, doubt_task); }

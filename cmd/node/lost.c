@@ -1,0 +1,407 @@
+/* cmd/node/lost.c - which objects and volumes cannot be read. See recover.h.
+ *
+ * Each drive goes through its own rows. Where a shard has no quorum, every remaining replica reports all that it has. Elsewhere the
+ * first replica in service asks for the fragments of each blob that a row names. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/record.h"
+#include "base/uuid.h"
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/recover.h"
+#include "proto/cluster.pb-c.h"
+#include "proxy/object/service.h"
+#include "storage/gc/gc_private.h"
+
+enum {
+    ROWS_AT_ONCE = 256,
+    ENTRIES_MAX = 512, /* Of a page, about: one batch of rows may be added. */
+    PAGE_MS = 2000,    /* A page ends after the batch that passes this time. */
+    CALL_MS = 50000,
+    ARENA_BYTES = 256 * 1024 * 1024
+};
+
+struct page {
+    struct cloud *cloud;
+    struct device *device;
+    struct arena *reply_arena;
+    Rs__LostListReply *reply;
+    int64_t deadline;
+};
+
+/* Some rows of one shard. */
+struct batch {
+    struct arena arena;
+    struct shard root;                    /* The shard, or the one that it is a piece of. */
+    const Rs__ContainerConfig *container; /* NULL: it is an account, a directory of buckets or a disk. */
+    struct slice name[ROWS_AT_ONCE];
+    struct ballot ballot[ROWS_AT_ONCE];
+    enum mend_fate fate[ROWS_AT_ONCE]; /* The worst of its blobs. */
+    uint32_t rows;
+    const Rs__Extent *extent[MEND_BATCH]; /* Not probed yet, ... */
+    uint32_t row_of[MEND_BATCH];          /* ... and whose each is. */
+    uint32_t extents;
+};
+
+/* --- Entries. --- */
+
+static int add_entry(struct page *page, const struct batch *batch, struct slice row, const char *cause)
+{
+    Rs__LostEntry *entry = record_new(page->reply_arena, &rs__lost_entry__descriptor);
+    struct slice name = row;
+    const char *kind = "container";
+    uint8_t version[16];
+    char uuid[UUID_TEXT_MAX];
+
+    if (!entry)
+        return -ENOMEM;
+    if (batch->container) {
+        enum row_kind row_kind = name_parse(row, &name, version, NULL, NULL);
+
+        if (row_kind != ROW_OBJECT && row_kind != ROW_VERSION)
+            return 0;
+        kind = row_kind == ROW_OBJECT ? "object" : "version";
+        entry->account = pb_data(arena_dup(page->reply_arena, pb_slice(batch->container->account)));
+        entry->container = pb_data(arena_dup(page->reply_arena, pb_slice(batch->container->name)));
+    } else if (disk_row(row)) {
+        kind = "volume";
+        uuid_text(batch->root.id, uuid);
+        name = slice_str(uuid);
+    } else if (row_hidden(row)) {
+        return 0;
+    }
+    entry->kind = (char *)(uintptr_t)kind;
+    entry->cause = (char *)(uintptr_t)cause;
+    entry->name = pb_data(arena_dup(page->reply_arena, name));
+    if (!entry->name.data)
+        return -ENOMEM;
+    page->reply->entries[page->reply->n_entries++] = entry;
+    return 0;
+}
+
+/* --- Blobs. --- */
+
+WAITS static int probe(struct page *page, struct batch *batch)
+{
+    enum mend_fate fate[MEND_BATCH];
+    int rc = batch->extents ? mend_probe(page->cloud->mend, batch->extent, batch->extents, fate) : 0;
+
+    for (uint32_t i = 0; i < batch->extents && rc == 0; i++) {
+        uint32_t row = batch->row_of[i];
+
+        if (fate[i] == MEND_FATE_ABSENT && disk_row(batch->name[row]))
+            continue; /* A disk names its segments before it writes them. */
+        batch->fate[row] = fate[i] > batch->fate[row] ? fate[i] : batch->fate[row];
+    }
+    batch->extents = 0;
+    return rc;
+}
+
+WAITS static int add_blob(struct page *page, struct batch *batch, uint32_t row, const Rs__Extent *extent)
+{
+    batch->extent[batch->extents] = extent;
+    batch->row_of[batch->extents++] = row;
+    return batch->extents == MEND_BATCH ? probe(page, batch) : 0;
+}
+
+/* The parts of a multipart object. */
+WAITS static int add_parts(struct page *page, struct batch *batch, uint32_t row, const Rs__Extent *group)
+{
+    struct row_name prefix;
+    struct row_range range = {.uncounted = true, .limit = ROWS_AT_ONCE};
+    struct row_page parts = {.more = group->blob.len == UPLOAD_ID_BYTES};
+    int rc = 0;
+
+    if (parts.more)
+        range.prefix = name_parts(&prefix, group->blob.data, -1);
+    while (rc == 0 && parts.more) {
+        rc = row_list(page->cloud->rows, &batch->root, &range, page->deadline, &batch->arena, &parts, NULL);
+        for (uint32_t i = 0; rc == 0 && i < parts.count; i++) {
+            range.after = parts.entries[i].name;
+            for (size_t e = 0; rc == 0 && e < parts.entries[i].value->n_extents; e++)
+                rc = add_blob(page, batch, row, parts.entries[i].value->extents[e]);
+        }
+    }
+    if (rc != -E_UNAVAILABLE)
+        return rc;
+    batch->fate[row] = MEND_FATE_UNAVAILABLE; /* Their rows have no quorum. */
+    return 0;
+}
+
+WAITS static int add_extents(struct page *page, struct batch *batch, uint32_t row, struct slice meta)
+{
+    const Rs__RowValue *value = row_unpack(&rs__row_value__descriptor, meta, &batch->arena);
+    int rc = value ? 0 : -E_CORRUPT;
+
+    for (size_t i = 0; rc == 0 && i < value->n_extents; i++) {
+        Rs__Extent *extent = value->extents[i];
+
+        if (disk_row(batch->name[row])) {
+            const struct policy *policy =
+                page->cloud->directory.policy(page->cloud, (uint16_t)extent->policy);
+
+            extent->k = policy ? disk_extent_k(batch->name[row], value, extent) : 0;
+            extent->m = policy ? policy->m : 0;
+        }
+        if (extent->group)
+            rc = add_parts(page, batch, row, extent);
+        else if (extent->k)
+            rc = add_blob(page, batch, row, extent);
+    }
+    return rc;
+}
+
+/* This replica may have missed that the row was overwritten, and its blobs deleted. */
+WAITS static bool is_outdated(struct page *page, struct batch *batch, uint32_t row)
+{
+    struct row_state now;
+
+    return row_read(page->cloud->rows, &batch->root, batch->name[row], ROW_META, page->deadline,
+                    &batch->arena, &now, NULL) == 0 &&
+           ballot_compare(now.ballot, batch->ballot[row]) != 0;
+}
+
+/* --- Rows. --- */
+
+WAITS static void read_config(struct page *page, struct batch *batch)
+{
+    struct row_key key;
+    struct slice bytes, name = row_key_make(&key, ROW_KEY_HEAD, batch->root.id, SLICE_NONE);
+    struct row_head head;
+
+    if (kv_get(page->device->kv, name, &batch->arena, &bytes) || row_head_decode(name, bytes, &head))
+        return;
+    const Rs__RowValue *value = row_unpack(&rs__row_value__descriptor, head.meta, &batch->arena);
+    if (!value)
+        return;
+    if (value->pieces && value->pieces->root.len == SHARD_ID_BYTES)
+        memcpy(batch->root.id, value->pieces->root.data, SHARD_ID_BYTES);
+    const Rs__ContainerConfig *config =
+        row_unpack(&rs__container_config__descriptor, pb_slice(value->meta), &batch->arena);
+    batch->container = config && config->name.len ? config : NULL;
+}
+
+WAITS static int check_rows(struct page *page, struct batch *batch, const struct gc_entry *entries,
+                            uint32_t count, bool quorum)
+{
+    int rc = 0;
+
+    read_config(page, batch);
+    for (uint32_t i = 0; i < count && rc == 0; i++) {
+        struct slice name = slice_from(entries[i].key, 1 + SHARD_ID_BYTES);
+        struct row_head head;
+
+        rc = row_head_decode(entries[i].key, entries[i].value, &head);
+        if (rc || !name.data || name.size == 0 || !row_head_live(&head) ||
+            slice_starts(name, ROW_GROUP_PREFIX))
+            continue;
+        batch->name[batch->rows] = name;
+        batch->ballot[batch->rows++] = head.accepted;
+        if (quorum && head.flags & ROW_FLAG_EXTENTS)
+            rc = add_extents(page, batch, batch->rows - 1, head.meta);
+    }
+    if (rc == 0)
+        rc = probe(page, batch);
+    for (uint32_t row = 0; row < batch->rows && rc == 0; row++)
+        if (!quorum)
+            rc = add_entry(page, batch, batch->name[row], "no-quorum");
+        else if (batch->fate[row] != MEND_FATE_READABLE && !is_outdated(page, batch, row))
+            rc = add_entry(page, batch, batch->name[row],
+                           batch->fate[row] == MEND_FATE_UNAVAILABLE ? "unavailable" : "lost");
+    return rc;
+}
+
+/* Is the shard this drive's to check? Then references its ring. */
+WAITS static bool take_shard(struct page *page, struct batch *batch, bool *ret_quorum)
+{
+    struct cloud *cloud = page->cloud;
+    struct shard_record record;
+    struct ring_set set;
+    bool member = false;
+
+    if (gc_shard_record(page->device, batch->root.id, &record) ||
+        !row_rings_view(cloud->rings, record.replicas))
+        return false;
+    struct ring *ring = row_rings_view(cloud->rings, record.replicas)->ring;
+    ring_lookup(ring, ring_partition(ring, slice_of(batch->root.id, SHARD_ID_BYTES)), &set);
+    for (uint32_t i = 0; i < set.count; i++)
+        member = member || set.device[i] == page->device->id;
+    *ret_quorum = quorum_available(&set, &cloud->directory);
+    if (*ret_quorum ? quorum_speaker(&set, &cloud->directory) != page->device->id : !member)
+        return false;
+    batch->root.ring = ring_ref(ring);
+    return true;
+}
+
+/* Checks the next rows of one shard, and moves the cursor on; its size is 0 after the last. */
+WAITS static int check_batch(struct page *page, struct batch *batch, struct row_key *cursor)
+{
+    struct gc_entry *entries;
+    struct row_key shard_end;
+    uint32_t count;
+    uint8_t end = ROW_KEY_HEAD + 1;
+    bool quorum;
+    int rc = gc_entries(page->device, slice_of(cursor->bytes, cursor->size), slice_of(&end, 1), 1,
+                        &batch->arena, &entries, &count);
+
+    cursor->size = 0;
+    if (rc || count == 0)
+        return rc;
+    struct slice first = entries[0].key;
+    if (first.size < 1 + SHARD_ID_BYTES)
+        return -E_CORRUPT;
+    memcpy(batch->root.id, first.data + 1, SHARD_ID_BYTES);
+    struct slice to = row_key_after(&shard_end, slice_of(first.data, 1 + SHARD_ID_BYTES));
+    *cursor = shard_end;
+    if (!take_shard(page, batch, &quorum))
+        return 0;
+    rc = gc_entries(page->device, first, to, ROWS_AT_ONCE, &batch->arena, &entries, &count);
+    if (rc == 0)
+        rc = check_rows(page, batch, entries, count, quorum);
+    if (rc == 0 && count == ROWS_AT_ONCE) {
+        row_key_make(cursor, ROW_KEY_HEAD, first.data + 1,
+                     slice_from(entries[count - 1].key, 1 + SHARD_ID_BYTES));
+        cursor->bytes[cursor->size++] = 0;
+    }
+    ring_unref((struct ring *)(uintptr_t)batch->root.ring);
+    return rc;
+}
+
+WAITS static int fill_page(struct page *page, struct row_key *cursor)
+{
+    struct cloud *cloud = page->cloud;
+    struct batch *batch = malloc(sizeof *batch);
+    int64_t until = env_now(cloud->env) + PAGE_MS * NS_PER_MS;
+    int rc = batch ? 0 : -ENOMEM;
+
+    while (rc == 0 && cursor->size && page->reply->n_entries < ENTRIES_MAX && env_now(cloud->env) < until &&
+           !cloud->healing_ends) {
+        memset(batch, 0, sizeof *batch);
+        arena_init(&batch->arena, ARENA_BYTES);
+        rc = check_batch(page, batch, cursor);
+        arena_done(&batch->arena);
+    }
+    free(batch);
+    return rc;
+}
+
+WAITS static int handle_list(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
+                             struct error *err)
+{
+    struct cloud *cloud = ctx;
+    const Rs__LostList *head = (const Rs__LostList *)request->message->head;
+    struct page page = {.cloud = cloud, .reply_arena = &reply->arena, .deadline = request->deadline};
+    struct row_key cursor = {.bytes = {ROW_KEY_HEAD}, .size = 1};
+
+    if (!head || head->device >= RING_NONE || head->from.len > ROW_KEY_MAX ||
+        (head->from.len && head->from.data[0] != ROW_KEY_HEAD))
+        return error_set(err, -E_SYNTAX, "malformed request for lost objects");
+    page.device = cloud->mend && !cloud->healing_ends
+                      ? storage_service_device(cloud->service, (uint16_t)head->device)
+                      : NULL;
+    if (!page.device || page.device->state != DEVICE_IN_SERVICE)
+        return error_set(err, -E_DEVICE, "the drive is not in service");
+    page.reply = record_new(&reply->arena, &rs__lost_list_reply__descriptor);
+    if (!page.reply ||
+        !(page.reply->entries = arena_array(&reply->arena, Rs__LostEntry *, ENTRIES_MAX + ROWS_AT_ONCE)))
+        return -ENOMEM;
+    if (head->from.len) {
+        memcpy(cursor.bytes, head->from.data, head->from.len);
+        cursor.size = head->from.len;
+    }
+    wait_group_add(&cloud->healing, 1); /* The drives stay open. */
+    int rc = fill_page(&page, &cursor);
+    wait_group_done(&cloud->healing);
+    if (rc)
+        return rc;
+    page.reply->next = pb_data(arena_dup(&reply->arena, slice_of(cursor.bytes, cursor.size)));
+    reply->head = &page.reply->base;
+    return page.reply->next.len == cursor.size ? 0 : -ENOMEM;
+}
+
+void lost_init(struct cloud *cloud)
+{
+    rpc_register(cloud->rpc, METHOD_LOST_LIST, "lost-list", &rs__lost_list__descriptor,
+                 &rs__lost_list_reply__descriptor, handle_list, cloud);
+}
+
+/* --- For the operator. --- */
+
+static json_t *name_json(ProtobufCBinaryData bytes)
+{
+    json_t *text = json_stringn(bytes.len ? (const char *)bytes.data : "", bytes.len);
+
+    return text ? text : json_string("(not UTF-8)");
+}
+
+/* The drive in service with the lowest id from 'id' on. */
+static const struct cloud_device *device_from(const struct cloud *cloud, json_int_t id)
+{
+    const struct cloud_device *first = NULL;
+
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
+        const struct cloud_device *device = &cloud->plan->devices[i];
+
+        if (device->id >= id && (!first || device->id < first->id) &&
+            cloud->directory.device_up(cloud->directory.ctx, device->id))
+            first = device;
+    }
+    return first;
+}
+
+static json_t *page_json(const Rs__LostListReply *reply, uint16_t device)
+{
+    json_t *entries = json_array(), *from = json_array();
+
+    for (size_t i = 0; i < reply->n_entries; i++) {
+        const Rs__LostEntry *e = reply->entries[i];
+
+        json_array_append_new(entries, json_pack("{s:s, s:s, s:o, s:o, s:o}", "kind", e->kind, "cause",
+                                                 e->cause, "account", name_json(e->account), "container",
+                                                 name_json(e->container), "name", name_json(e->name)));
+    }
+    for (size_t i = 0; i < reply->next.len; i++)
+        json_array_append_new(from, json_integer(reply->next.data[i]));
+    return json_pack("{s:o, s:{s:i, s:o}}", "entries", entries, "next", "device",
+                     device + (reply->next.len == 0), "from", from);
+}
+
+WAITS int lost_list(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    json_int_t id = json_integer_value(json_object_get(request, "device"));
+    const json_t *from = json_object_get(request, "from");
+    const struct cloud_device *device = device_from(cloud, id);
+
+    if (json_array_size(from) && (!device || device->id != id))
+        return error_set(
+            err, -E_DEVICE,
+            "device %" JSON_INTEGER_FORMAT " went out of service meanwhile; run the command again", id);
+    if (!device)
+        return 0;
+    struct rpc_message *message = rpc_message_new(), *reply = NULL;
+    Rs__LostList *head = message ? record_new(&message->arena, &rs__lost_list__descriptor) : NULL;
+    struct error why = {0};
+    int rc = -ENOMEM;
+
+    if (head && (head->from.data = arena_alloc(&message->arena, json_array_size(from) + 1))) {
+        for (; head->from.len < json_array_size(from); head->from.len++)
+            head->from.data[head->from.len] =
+                (uint8_t)json_integer_value(json_array_get(from, head->from.len));
+        head->device = device->id;
+        message->head = &head->base;
+        rc = rpc_call(cloud->rpc, device->node, METHOD_LOST_LIST, 1, message,
+                      env_now(cloud->env) + CALL_MS * NS_PER_MS, &reply, &why);
+    }
+    if (rc == 0 && (!reply || !reply->head))
+        rc = -EPROTO;
+    if (rc == 0)
+        *ret_answer = page_json((const Rs__LostListReply *)reply->head, device->id);
+    else
+        error_set(err, rc, "device %u of node %u: %.160s", device->id, device->node,
+                  rc == -ENOSYS ? "upgrade that node first"
+                  : why.text[0] ? why.text
+                                : error_text(rc));
+    rpc_message_unref(message);
+    rpc_message_unref(reply);
+    return rc;
+}

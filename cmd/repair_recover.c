@@ -1,0 +1,263 @@
+/* cmd/repair_recover.c - see repair_recover.h. */
+#include "cmd/repair_recover.h"
+
+#include <poll.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cmd/node/operator.h"
+
+enum {
+    SHOWN_MAX = 20,   /* Entries that 'recover' shows before it asks. */
+    WAIT_S = 30 * 60, /* For the recovery, which goes on without the command. */
+    HINT_S = 60
+};
+
+static json_int_t number_of(const json_t *object, const char *name)
+{
+    return json_integer_value(json_object_get(object, name));
+}
+
+static const char *text_of(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+
+    return text ? text : "";
+}
+
+/* NULL: it failed, and that was said. */
+static json_t *call(const char *data, const char *method, const char *path, const json_t *body)
+{
+    json_t *answer = NULL;
+    struct error err = {0};
+
+    if (operator_call(data, method, path, body, &answer, &err) == 0)
+        return answer;
+    fprintf(stderr, "ringstack repair: %s\n", err.text);
+    return NULL;
+}
+
+/* --- What cannot be read. --- */
+
+/* Several replicas, or several rows of a volume, may report the same. */
+static void add_new(json_t *entries, json_t *seen, const json_t *page)
+{
+    size_t i;
+    json_t *entry;
+
+    json_array_foreach(json_object_get(page, "entries"), i, entry)
+    {
+        char *key = json_dumps(entry, JSON_COMPACT);
+
+        if (!key || !json_object_get(seen, key))
+            json_array_append(entries, entry);
+        if (key)
+            json_object_set_new(seen, key, json_true());
+        free(key);
+    }
+}
+
+static json_t *find_lost(const char *data)
+{
+    json_t *entries = json_array(), *seen = json_object(), *request = json_object();
+
+    while (request) {
+        json_t *page = call(data, "POST", "/healing/lost", request);
+
+        json_decref(request);
+        if (!page) {
+            json_decref(entries);
+            entries = NULL;
+            break;
+        }
+        add_new(entries, seen, page);
+        request = json_incref(json_object_get(page, "next"));
+        json_decref(page);
+    }
+    json_decref(seen);
+    return entries;
+}
+
+/* Names are the users': they must not steer the operator's terminal. */
+static void print_name(FILE *to, const char *name)
+{
+    for (const unsigned char *c = (const unsigned char *)name; *c; c++)
+        if (*c < ' ' || *c == 0x7f || *c == '\\')
+            fprintf(to, "\\x%02x", *c);
+        else
+            fputc(*c, to);
+}
+
+static void print_entries(FILE *to, const json_t *entries, size_t limit)
+{
+    if (json_array_size(entries))
+        fputs("CAUSE        KIND       NAME\n", to);
+    for (size_t i = 0; i < json_array_size(entries) && i < limit; i++) {
+        const json_t *entry = json_array_get(entries, i);
+
+        fprintf(to, "%-12s %-10s ", text_of(entry, "cause"), text_of(entry, "kind"));
+        if (*text_of(entry, "container")) {
+            print_name(to, text_of(entry, "account"));
+            fputc('/', to);
+            print_name(to, text_of(entry, "container"));
+            fputc('/', to);
+        }
+        print_name(to, text_of(entry, "name"));
+        fputc('\n', to);
+    }
+    if (json_array_size(entries) > limit)
+        fprintf(to, "... and %zu more; 'ringstack repair lost' lists them all.\n",
+                json_array_size(entries) - limit);
+}
+
+static void print_json(json_t *json)
+{
+    json_dumpf(json, stdout, JSON_INDENT(2));
+    putchar('\n');
+}
+
+int repair_lost(const char *data, bool json)
+{
+    json_t *plan = call(data, "GET", "/healing/recover", NULL), *entries = plan ? find_lost(data) : NULL;
+
+    if (!entries) {
+        json_decref(plan);
+        return 1;
+    }
+    json_int_t without = number_of(plan, "partitions") + number_of(plan, "partitions_waiting");
+    if (json) {
+        json_t *all = json_pack("{s:O, s:I}", "entries", entries, "partitions_unavailable", without);
+
+        print_json(all);
+        json_decref(all);
+    } else {
+        print_entries(stdout, entries, SIZE_MAX);
+        if (without)
+            printf("%" JSON_INTEGER_FORMAT
+                   " metadata partitions have no majority; see 'ringstack repair recover'. "
+                   "What has no replica in service cannot be listed.\n",
+                   without);
+        else if (json_array_size(entries) == 0)
+            puts("No unreadable objects or volumes were found.");
+    }
+    json_decref(entries);
+    json_decref(plan);
+    return 0;
+}
+
+/* --- Recovery. --- */
+
+static void print_ids(FILE *to, const json_t *ids)
+{
+    for (size_t i = 0; i < json_array_size(ids); i++)
+        fprintf(to, "%s%" JSON_INTEGER_FORMAT, i ? ", " : "", json_integer_value(json_array_get(ids, i)));
+}
+
+static void print_waiting(const json_t *plan)
+{
+    fprintf(stderr, "ringstack repair: %" JSON_INTEGER_FORMAT " metadata partitions wait for devices ",
+            number_of(plan, "partitions_waiting"));
+    print_ids(stderr, json_object_get(plan, "away"));
+    fputs(". Bring them back if you can. Otherwise give them up with 'ringstack repair replace' or "
+          "'ringstack ring remove' "
+          "and 'ring apply', then run this again\n",
+          stderr);
+}
+
+static void print_plan(FILE *to, const json_t *plan)
+{
+    fprintf(to, "%" JSON_INTEGER_FORMAT " metadata partitions have lost their majority with devices ",
+            number_of(plan, "partitions"));
+    print_ids(to, json_object_get(plan, "lost"));
+    fputs(".\nRecovery rebuilds them from the replicas that are left. These may be stale: a write that "
+          "reached only the lost\n"
+          "drives is lost for good, so an object can be missing or older, and a deleted one can return.\n",
+          to);
+    if (number_of(plan, "partitions_empty"))
+        fprintf(to,
+                "%" JSON_INTEGER_FORMAT " of the partitions have NO replica left. Their containers and "
+                "volumes will be gone, and cannot be listed.\n",
+                number_of(plan, "partitions_empty"));
+    fputc('\n', to);
+    print_entries(to, json_object_get(plan, "entries"), SHOWN_MAX);
+}
+
+static bool confirmed(FILE *to)
+{
+    char line[16];
+
+    fputs("\nIf one of these drives can still be brought back, do that instead. Type 'yes' to recover: ", to);
+    fflush(to);
+    if (!fgets(line, sizeof line, stdin))
+        return false;
+    line[strcspn(line, "\r\n")] = 0;
+    return !strcmp(line, "yes") || !strcmp(line, "y");
+}
+
+/* Until no partition is left that can be recovered. Returns the plan as it is then, or NULL. */
+static json_t *await_recovery(const char *data)
+{
+    for (int waited = 0; waited < WAIT_S; waited++) {
+        json_t *plan = call(data, "GET", "/healing/recover", NULL);
+
+        if (!plan || number_of(plan, "partitions") == 0)
+            return plan;
+        json_decref(plan);
+        if (waited == HINT_S)
+            fputs("Still copying; see 'ringstack ring status'. The new drives must be in service, on "
+                  "upgraded nodes. "
+                  "Recovery goes on if you interrupt this command.\n",
+                  stderr);
+        poll(NULL, 0, 1000);
+    }
+    fputs("ringstack repair: recovery has not ended yet and goes on; see 'ringstack ring status'\n", stderr);
+    return NULL;
+}
+
+/* Adds the affected entries to the plan. Returns the plan after the recovery, or NULL. */
+static json_t *recover(const char *data, json_t *plan, FILE *to, bool yes)
+{
+    json_t *entries = find_lost(data);
+
+    if (!entries)
+        return NULL;
+    json_object_set_new(plan, "entries", entries);
+    print_plan(to, plan);
+    if (!yes && !confirmed(to)) {
+        fputs("ringstack repair: not confirmed; nothing was changed\n", stderr);
+        return NULL;
+    }
+    fflush(to);
+    json_t *request = json_pack("{s:O}", "lost", json_object_get(plan, "lost"));
+    json_t *begun = call(data, "POST", "/healing/recover", request),
+           *after = begun ? await_recovery(data) : NULL;
+    json_decref(request);
+    json_decref(begun);
+    if (after)
+        fputs("\nThe metadata is recovered. Repair now restores redundancy; 'ringstack repair lost' lists "
+              "what stays unreadable.\n",
+              to);
+    return after;
+}
+
+int repair_recover(const char *data, bool json, bool yes)
+{
+    json_t *plan = call(data, "GET", "/healing/recover", NULL);
+    FILE *to = json ? stderr : stdout;
+
+    if (!plan)
+        return 1;
+    json_t *after = number_of(plan, "partitions") ? recover(data, plan, to, yes) : json_incref(plan);
+    int status = !after || number_of(after, "partitions_waiting");
+    if (after && status)
+        print_waiting(after);
+    else if (after == plan)
+        fputs("All metadata has a majority of its replicas: there is nothing to recover.\n", to);
+    if (json && after)
+        print_json(plan);
+    json_decref(after);
+    json_decref(plan);
+    return status;
+}
