@@ -164,6 +164,8 @@ static const struct {
     { "token", "create a join token", cluster_run_token },
     { "leave", "drain this node and remove it", cluster_run_leave },
     { "remove", "remove a lost node", run_remove },
+    { "set-roles", "change the roles of this node", cluster_run_set_roles },
+    { "add-policy", "add a storage policy", cluster_run_add_policy },
     { "add-drive", "add drives to this node", cluster_run_add_drive },
     { "remove-drive", "remove a drained drive", cluster_run_remove_drive },
     { "status", "show nodes, drives, rings and the control store", run_status },

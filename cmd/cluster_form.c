@@ -39,7 +39,8 @@ enum { RPC_PORT = 6200, CONFIG_TEXT_MAX = 64 * 1024 };
 struct forming {
     const char     *data, *config, *address, *listen, *host;
     uint64_t        port_base, region, zone, weight;
-    bool            json;
+    uint64_t        replace;                             /* Of join: the dead node; 0: none. */
+    bool            json, force;
     struct cli_list drives;
     struct compute_setup compute;
     char            roles[128];                          /* As given, and those that they imply. */
@@ -281,6 +282,8 @@ static int print(const struct forming *f, const struct membership *m, const char
     compute_setup_print(&f->compute);
     printf("node %u of cluster %016" PRIx64 ": %s\n\nstart it:  systemctl enable --now --no-block ringstack     (or: ringstack node --config %s)\n", m->node, m->cluster,
            f->config, f->config);
+    if (f->replace)
+        printf("the data of node %" PRIu64 " is then rebuilt here; 'ringstack ring status' shows the progress\n", f->replace);
     if (token)
         printf("add other machines, within an hour:\n           ringstack cluster join %s --drive PATH\n", token);
     return 0;
@@ -313,14 +316,6 @@ static int make_authority(const struct forming *f, uint8_t fingerprint[CA_FINGER
     return rc;
 }
 
-/* The same host, the next port. */
-static void next_port(const char *address, char ret[TOKEN_ADDRESS_MAX])
-{
-    const char *colon = strrchr(address, ':');
-
-    snprintf(ret, TOKEN_ADDRESS_MAX, "%.*s:%lu", (int)(colon - address), address, strtoul(colon + 1, NULL, 10) + 1);
-}
-
 int cluster_run_init(int argc, char **argv)
 {
     static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = BY_SIZE, .compute.reserved_memory_mib = CLOUD_RESERVE_AUTO };
@@ -334,7 +329,7 @@ int cluster_run_init(int argc, char **argv)
         { "external-cidr", CLI_STRING, "CIDR", "create the external network 'public' with this IPv4 subnet", &seed.settings.external_cidr, 0, 0 },
         { "external-gateway", CLI_STRING, "IP", "upstream router of the external subnet (default: its first address)", &seed.settings.external_gateway, 0, 0 },
         { "external-range", CLI_STRING, "FIRST-LAST", "addresses for floating IPs and routers (default: the rest of the external subnet)", &seed.settings.external_range, 0, 0 },
-        { "policies", CLI_STRING, "NAMES", "storage policies, separated by spaces; cannot be changed later (default: replicated-3)", &seed.policies, 0, 0 },
+        { "policies", CLI_STRING, "NAMES", "storage policies, separated by spaces (default: replicated-3)", &seed.policies, 0, 0 },
         { "default-policy", CLI_STRING, "NAME", "storage policy of new containers (default: the first)", &seed.standard, 0, 0 },
         { "s3-class", CLI_STRING, "CLASS=POLICY ...", "map S3 storage classes to storage policies", &seed.classes, 0, 0 },
         { "machines", CLI_U64, "N", "wait for N machines with drives before building the first rings (default: 1)", &seed.machines, 1, 256 },
@@ -366,7 +361,7 @@ int cluster_run_init(int argc, char **argv)
     seed.settings.physical_mtu = (uint32_t)mtu;
     if (check_options(&f, roles, NULL, &err) != 0 || compute_setup_settings(&f.compute, &seed.settings, &err) != 0 || prepare(&f, &err) != 0)
         return failed(&command, &err);
-    next_port(f.own, token.address);
+    member_join_address(f.own, token.address);
     if (join_listen)
         snprintf(token.address, sizeof token.address, "%s", join_listen);
     seed.data = f.data;
@@ -459,8 +454,12 @@ static int ask_to_join(const struct forming *f, const struct join_token *token, 
     if (rc == 0)
         rc = write_tls(f, "node-key.pem", key, err);
     json_t *request = rc == 0 ? make_request(f, token, csr, roles) : NULL;
+    if (f->replace) {
+        json_object_set_new(request, "replace", json_integer((json_int_t)f->replace));
+        json_object_set_new(request, "force", json_boolean(f->force));
+    }
     if (rc == 0)
-        rc = request ? operator_ask(token->address, tls, "POST", "/join", request, ret_answer, err) : error_set(err, -EINVAL, "an option is not UTF-8");
+        rc = request ? operator_ask(token->address, tls, "POST", f->replace ? "/replace" : "/join", request, ret_answer, err) : error_set(err, -EINVAL, "an option is not UTF-8");
     json_decref(request);
     free(key);
     free(csr);
@@ -468,13 +467,59 @@ static int ask_to_join(const struct forming *f, const struct join_token *token, 
     return rc;
 }
 
+/* What the options leave open is as it was on the node that is replaced. */
+static int inherit(struct forming *f, const struct join_token *token, const char **io_roles, struct error *err)
+{
+    static json_t *dead;   /* Its texts are borrowed for as long as the command runs. */
+    char           ca[ENV_PATH_MAX];
+    struct tls    *tls = NULL;
+
+    snprintf(ca, sizeof ca, "%.900s/tls/ca.pem", f->data);
+    int rc = tls_new_client(&(struct tls_options) { .ca_file = ca }, &tls, err);
+    if (rc)
+        return rc;
+    json_t *request = json_pack("{s:s, s:I}", "token", token->secret, "replace", (json_int_t)f->replace);
+    rc = operator_ask(token->address, tls, "POST", "/replace/describe", request, &dead, err);
+    json_decref(request);
+    tls_free(tls);
+    if (rc)
+        return rc == -ENOSYS ? error_set(err, rc, "the node at %s runs a version without --replace; upgrade it", token->address) : rc;
+    *io_roles = *io_roles ? *io_roles : json_string_value(json_object_get(dead, "roles"));
+    f->host = f->host ? f->host : json_string_value(json_object_get(dead, "host"));
+    f->region = f->region ? f->region : (uint64_t)json_integer_value(json_object_get(dead, "region"));
+    f->zone = f->zone ? f->zone : (uint64_t)json_integer_value(json_object_get(dead, "zone"));
+    return 0;
+}
+
+/* Up to the request. The options of a replacement can be checked only once the cluster has said what it inherits. */
+static int prepare_join(struct forming *f, const struct join_token *token, const char *roles, struct error *err)
+{
+    int rc = f->replace ? 0 : check_options(f, roles ? roles : "storage", token->address, err);
+
+    if (rc == 0)
+        rc = prepare(f, err);
+    if (rc == 0)
+        rc = fetch_authority(f, token, err);
+    if (rc == 0 && f->replace)
+        rc = inherit(f, token, &roles, err);
+    if (rc == 0 && f->replace)
+        rc = check_options(f, roles ? roles : "storage", token->address, err);
+    if (rc == 0 && f->replace && strstr(f->roles, "control") && !etcd_seat_possible())
+        rc = error_set(err, -ENOENT, "the control role needs etcd: install the package etcd-server");
+    f->region = f->region ? f->region : 1;
+    f->zone = f->zone ? f->zone : 1;
+    return rc;
+}
+
 int cluster_run_join(int argc, char **argv)
 {
-    static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = BY_SIZE, .compute.reserved_memory_mib = CLOUD_RESERVE_AUTO };
-    const char           *roles = "storage";
+    static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .weight = BY_SIZE, .compute.reserved_memory_mib = CLOUD_RESERVE_AUTO };
+    const char           *roles = NULL;
     struct cli_option     options[] = {
         FORMING_OPTIONS(&f),
         { "roles", CLI_STRING, "ROLES", "any of storage, proxy, compute and, if the cluster runs its own etcd, control (default: storage)", &roles, 0, 0 },
+        { "replace", CLI_U64, "NODE", "take the place of this dead node, by default with its roles and failure domains, and rebuild its data here", &f.replace, 1, UINT32_MAX },
+        { "force", CLI_BOOL, NULL, "with --replace: give up the dead node's drives even if some data is unavailable without them", &f.force, 0, 0 },
         CLI_END
     };
     struct cli_command command = { "ringstack cluster join", "Add this machine to a cluster, using a token from 'cluster init' or 'cluster token'.", "TOKEN", 1, 1, options };
@@ -489,8 +534,9 @@ int cluster_run_join(int argc, char **argv)
     int status = cli_parse(&command, argc, argv, NULL);
     if (status >= 0)
         return status;
-    if (join_token_parse(argv[1], &token, &err) != 0 || check_options(&f, roles, token.address, &err) != 0 || prepare(&f, &err) != 0 || fetch_authority(&f, &token, &err) != 0 ||
-        ask_to_join(&f, &token, f.roles, &answer, &err) != 0)
+    if (f.force && !f.replace)
+        return cli_usage(&command, "--force requires --replace");
+    if (join_token_parse(argv[1], &token, &err) != 0 || prepare_join(&f, &token, roles, &err) != 0 || ask_to_join(&f, &token, f.roles, &answer, &err) != 0)
         return failed(&command, &err);
     if (json_unpack(answer, "{s:s, s:I, s:s, s:I, s?s, s?s, s?s, s?s, s?s, s?s, s?b, s?s}", "cluster", &cluster, "node", &node, "certificate", &cert, "control_node", &control_node,
                     "control_address", &m.control_address, "etcd", &m.etcd, "etcd_root", &m.etcd_root, "etcd_ca", &m.etcd_ca,
@@ -504,7 +550,7 @@ int cluster_run_join(int argc, char **argv)
     m.node = (uint32_t)node;
     m.control_node = (uint32_t)control_node;
     if (ca_key) {   /* With the control role: others can join here, too. */
-        next_port(f.own, listen);
+        member_join_address(f.own, listen);
         m.join_listen = listen;
     }
     if ((ca_key && write_tls(&f, "ca-key.pem", ca_key, &err) != 0) || write_tls(&f, "node.pem", cert, &err) != 0 || write_config(&f, &m, &err) != 0)

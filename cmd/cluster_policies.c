@@ -4,6 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/cli.h"
+#include "cmd/node/operator.h"
+
 enum {
     TOLERANCE_TEXT_MAX = 96,
     UNUSABLE_NOTE_PERCENT = 5 /* Below that, it is mostly the rounding of partitions. */
@@ -75,4 +78,30 @@ void cluster_print_policies(const json_t *policies)
         print_policy(json_array_get(policies, i));
     for (size_t i = 0; i < json_array_size(policies); i++)
         print_warnings(json_array_get(policies, i));
+}
+
+int cluster_run_add_policy(int argc, char **argv)
+{
+    const char *data = "data";
+    const struct cli_option options[] = {
+        {"data", CLI_STRING, "DIR", "data directory of the local node (default: data, or " OPERATOR_INSTALLED ")", &data, 0, 0},
+        CLI_END};
+    const struct cli_command command = {"ringstack cluster add-policy",
+                                        "Add a storage policy, such as ec-4-2, to the running cluster. It cannot be removed again.",
+                                        "NAME", 1, 1, options};
+    struct error err = {0};
+    json_t *answer = NULL;
+    int status = cli_parse(&command, argc, argv, NULL);
+
+    if (status >= 0)
+        return status;
+    json_t *request = json_pack("{s:s}", "name", argv[1]);
+    int rc = operator_call(data, "POST", "/cluster/add-policy", request, &answer, &err);
+    json_decref(request);
+    json_decref(answer);
+    if (rc)
+        fprintf(stderr, "%s: %s\n", command.name, err.text);
+    else
+        printf("added %s; 'ringstack cluster status' shows what it tolerates\n", argv[1]);
+    return rc != 0;
 }

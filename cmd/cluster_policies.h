@@ -7,6 +7,8 @@
 /* Prints the member "policies" of the cluster's status, with its warnings. Accepts NULL. */
 void cluster_print_policies(const json_t *policies);
 
+int cluster_run_add_policy(int argc, char **argv);
+
 /* "12.3 GiB" */
 const char *cluster_size_text(char out[16], json_int_t bytes);
 

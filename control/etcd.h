@@ -56,6 +56,8 @@ enum etcd_repeat {
 /* A POST of 'body' (-E_LIMIT when that 'failed'). '*ret_answer' is the caller's. Codes of store.h. '*ret_repeated' (may be NULL):
  * an earlier try may have run. */
 WAITS int etcd_call(struct etcd *e, const char *path, const struct text *body, enum etcd_repeat repeat, json_t **ret_answer, bool *ret_repeated);
+/* One try with this member, for what concerns it alone. */
+WAITS int etcd_call_member(struct etcd *e, uint32_t member, const char *path, struct slice body, int64_t deadline, json_t **ret_answer);
 WAITS bool etcd_alive(struct etcd *e, uint32_t member);   /* Did this member answer lately, or does it now, as one of a majority? */
 /* A new connection to a member. */
 WAITS int  etcd_connect(struct etcd *e, uint32_t member, struct conn **ret_conn);

@@ -190,6 +190,13 @@ bool etcd_alive(struct etcd *e, uint32_t member)
     return !transient(rc);
 }
 
+int etcd_call_member(struct etcd *e, uint32_t member, const char *path, struct slice body, int64_t deadline, json_t **ret_answer)
+{
+    bool sent;
+
+    return exchange(e, member, path, body, deadline, ret_answer, &sent);
+}
+
 int etcd_call(struct etcd *e, const char *path, const struct text *body, enum etcd_repeat repeat, json_t **ret_answer, bool *ret_repeated)
 {
     int64_t  deadline = env_now(e->base.env) + CONTROL_CALL_MS * NS_PER_MS;

@@ -134,6 +134,16 @@ WAITS int control_etcd_add(struct control *control, const char *peer);
 WAITS int control_etcd_promote(struct control *control, uint64_t id);   /* When it has all changes. */
 WAITS int control_etcd_remove(struct control *control, uint64_t id);    /* When a majority is left. */
 
+/* Of the member at 'url', which must be one that is asked (-ENOENT). */
+struct control_etcd_space {
+    uint64_t member;
+    uint64_t file_bytes, used_bytes;
+    bool     alarm;   /* Some member went over its quota: nothing can be written. */
+};
+WAITS int control_etcd_space(struct control *control, const char *url, struct control_etcd_space *ret);
+WAITS int control_etcd_defragment(struct control *control, const char *url);   /* It serves nothing meanwhile. */
+WAITS int control_etcd_disarm(struct control *control, const char *url, uint64_t member);   /* Clears that member's alarm. */
+
 /* Waits for calls in flight; open watches answer -E_CLOSED afterwards. A served store is closed after its
  * transport was stopped: no call may arrive any more. Accepts NULL; returns NULL. */
 WAITS struct control *control_close(struct control *control);

@@ -330,7 +330,7 @@ static int start_disks(struct cloud *cloud, struct error *err)
 {
     struct disk_service_options options = {
         .env = cloud->env, .rpc = cloud->rpc, .hlc = &cloud->hlc, .rows = cloud->rows, .blobs = cloud->blobs,
-        .directory = cloud->directory, .index_ring = cloud_index_ring, .index_ring_ctx = cloud,
+        .directory = cloud->directory, .index_ring = cloud_first_index_ring, .index_ring_ctx = cloud,
         .cache_bytes = (uint64_t)cloud->plan->disk_cache_mib << 20,
     };
 
@@ -351,7 +351,7 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
     const struct cloud_plan      *plan = cloud->plan;
     struct object_service_options options = {
         .env = cloud->env, .rows = cloud->rows, .blobs = cloud->blobs, .directory = cloud->directory,
-        .policies = plan->policies, .policy_count = plan->policy_count,
+        .policies = plan->policies, .policy_count = plan->policy_count, .account_replicas = cloud_root_replicas(plan),
         .classes = plan->classes, .class_count = plan->class_count,
         .index_ring = cloud_index_ring, .index_ring_ctx = cloud,
     };
@@ -461,8 +461,11 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         return error_set(err, rc, "no memory");
     cloud->operable = true;
     cloud->operable_since = env_now(cloud->env);
+    if ((rc = cloud_policies_follow(cloud)) != 0)
+        return error_set(err, rc, "no memory");
     if ((rc = start_proxy(cloud, err)) != 0)
         return rc;
+    cloud_policies_offer(cloud);   /* Those that were added while the services started. */
     return start_metrics(cloud, err);
 }
 
@@ -534,6 +537,7 @@ WAITS static void stop(struct cloud *cloud)
         return;
     }
     cloud_devices_close(cloud);
+    cluster_defragment_stop();
     if (cloud->control)
         cloud->control = control_close(cloud->control);
     cluster_etcd_stop(cloud);

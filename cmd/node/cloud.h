@@ -66,6 +66,7 @@ struct cloud_plan {
     uint32_t             device_count;
     struct policy        policies[POLICIES_MAX];
     uint32_t             policy_count;
+    uint32_t             first_policies;  /* Those before POLICIES_ADDED; 0: all. */
     struct storage_class classes[STORAGE_CLASSES_MAX];   /* cloud_add_class() */
     uint32_t             class_count;
     const char          *listen;          /* Address of the public services. */
@@ -115,7 +116,10 @@ int cloud_add_class(struct cloud_plan *plan, const char *text, struct error *err
 /* "replicated-3 ec-4-2" with the default one, or NULL for the first; and "CLASS=POLICY ...". -E_SYNTAX, -E_LIMIT. */
 int cloud_set_policies(struct cloud_plan *plan, const char *names, const char *standard, struct error *err);
 int cloud_set_classes(struct cloud_plan *plan, const char *classes, struct error *err);
-/* Of the index ring that holds accounts and virtual disks. */
+/* In the list of policies, a word before those that came later. Accounts and virtual disks stay on the widest index ring of the first
+ * ones. Release 3adf6de would look for them on another, and refuses this word. */
+#define POLICIES_ADDED "+"
+/* Of that index ring. */
 uint8_t cloud_root_replicas(const struct cloud_plan *plan);
 
 /* Runs until SIGTERM or SIGINT; the exit status. Members that join are added to the plan. */

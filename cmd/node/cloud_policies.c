@@ -15,6 +15,10 @@ int cloud_set_policies(struct cloud_plan *plan, const char *names, const char *s
     while ((word = strsep(&rest, " ,")) != NULL) {
         if (!*word)
             continue;
+        if (!strcmp(word, POLICIES_ADDED) && plan->policy_count && !plan->first_policies) {
+            plan->first_policies = plan->policy_count;
+            continue;
+        }
         if (plan->policy_count >= POLICIES_MAX)
             return error_set(err, -E_LIMIT, "more than %d policies", POLICIES_MAX);
         struct policy *p = &plan->policies[plan->policy_count];
@@ -34,7 +38,7 @@ uint8_t cloud_root_replicas(const struct cloud_plan *plan)
 {
     uint8_t most = 0;
 
-    for (uint32_t i = 0; i < plan->policy_count; i++)
+    for (uint32_t i = 0; i < (plan->first_policies ? plan->first_policies : plan->policy_count); i++)
         if (policy_row_replicas(&plan->policies[i]) > most)
             most = policy_row_replicas(&plan->policies[i]);
     return most;

@@ -185,6 +185,19 @@ bool       cloud_ring_moves(const char *name);   /* Can data follow when this ri
 WAITS int cloud_rings_load(struct cloud *cloud, struct error *err);
 void      cloud_rings_done(struct cloud *cloud);
 const struct ring *cloud_index_ring(void *cloud, uint8_t replicas);
+const struct ring *cloud_first_index_ring(void *cloud, uint8_t replicas);   /* NULL also for one that came with an added policy. */
+/* Loads the rings of a policy that was added, and appends it to the plan. */
+WAITS int cloud_rings_add_policy(struct cloud *cloud, const struct policy *policy, struct error *err);
+struct builder;
+struct ring_recipe {
+    char     name[96];
+    unsigned replicas;
+    uint64_t seed;
+};
+struct ring_recipe cloud_ring_recipe(const struct policy *policy, bool index);
+/* The file of a new ring, to free(): of the devices of 'like', or with NULL of the plan's. */
+int cloud_ring_make(const struct cloud_plan *plan, const struct builder *like, const struct ring_recipe *recipe, uint8_t **ret_data,
+                    size_t *ret_size, struct error *err);
 struct named_ring {
     char         name[96];
     struct ring *ring;     /* Borrowed until the next wait. */
@@ -229,6 +242,10 @@ bool       cloud_storage_seen(void *cloud);   /* Has that been so since the proc
 void       cloud_directory_init(struct cloud *cloud);
 struct pace_view cloud_device_pace(const struct cloud *cloud, uint16_t device);   /* How quick it is; zeros: not known. */
 void       cloud_devices_metrics(void *cloud, struct text *text);   /* Of each device: where, in service, its room. */
+
+/* cluster_add_policy.c */
+int        cloud_policies_follow(struct cloud *cloud);
+void       cloud_policies_offer(struct cloud *cloud);   /* Tells the services that run how many there are. */
 
 /* cloud_copy.c: each drive has a copy of the records that lead to the data. */
 int        cloud_copy_start(struct cloud *cloud);

@@ -58,18 +58,40 @@ static uint8_t part_power(const struct cloud_plan *plan, unsigned replicas)
     return power < most ? power : most;
 }
 
-static int make_ring(const struct cloud_plan *plan, unsigned replicas, uint64_t seed, uint8_t **ret_data,
-                     size_t *ret_size, struct error *err)
+static int copy_devices(const struct builder *from, struct builder *to, struct error *err)
 {
-    struct builder_options   options = { .part_power = part_power(plan, replicas), .replicas = replicas, .hash_seed = seed,
+    int rc = 0;
+
+    for (uint32_t id = 0; id < builder_device_end(from) && rc == 0; id++)
+        if (builder_device(from, (uint16_t)id))
+            rc = builder_add(to, builder_device(from, (uint16_t)id), NULL, err);
+    return rc;
+}
+
+struct ring_recipe cloud_ring_recipe(const struct policy *policy, bool index)
+{
+    struct ring_recipe recipe = { .replicas = index ? policy_row_replicas(policy) : policy_fragments(policy) };
+
+    recipe.seed = index ? 1000u + recipe.replicas : 2000u + policy->index;
+    if (index)
+        snprintf(recipe.name, sizeof recipe.name, "index-%u", recipe.replicas);
+    else
+        snprintf(recipe.name, sizeof recipe.name, "object-%s", policy->name);
+    return recipe;
+}
+
+int cloud_ring_make(const struct cloud_plan *plan, const struct builder *like, const struct ring_recipe *recipe, uint8_t **ret_data,
+                    size_t *ret_size, struct error *err)
+{
+    struct builder_options   options = { .part_power = part_power(plan, recipe->replicas), .replicas = recipe->replicas, .hash_seed = recipe->seed,
                                          .overload = BUILDER_OVERLOAD_AUTO };
-    struct builder_rebalance how = { .seed = seed, .ignore_min_part_hours = true };
+    struct builder_rebalance how = { .seed = recipe->seed, .ignore_min_part_hours = true };
     struct builder          *builder = NULL;
     struct ring             *ring = NULL;
 
     int rc = builder_new(&options, &builder, err);
     if (rc == 0)
-        rc = add_devices(plan, builder, err);
+        rc = like ? copy_devices(like, builder, err) : add_devices(plan, builder, err);
     if (rc == 0)
         rc = builder_rebalance(builder, &how, NULL, err);
     if (rc == 0)
@@ -82,10 +104,10 @@ static int make_ring(const struct cloud_plan *plan, unsigned replicas, uint64_t 
 }
 
 /* Loads "ring/<name>"; makes it first on the control node. Elsewhere waits until it is there. */
-WAITS static int load_ring(struct cloud *cloud, const char *name, unsigned replicas, uint64_t seed,
-                           struct ring **ret_ring, struct error *err)
+WAITS static int load_ring(struct cloud *cloud, const struct ring_recipe *recipe, struct ring **ret_ring, struct error *err)
 {
-    char                 key_text[RING_NAME_BYTES];
+    const char          *name = recipe->name;
+    char                 key_text[RING_NAME_BYTES + 8];
     struct control_entry entry;
     struct arena         arena;
     int                  rc;
@@ -114,7 +136,7 @@ WAITS static int load_ring(struct cloud *cloud, const char *name, unsigned repli
             return error_set(err, rc, "ring %s: %s", name, error_text(rc));
         uint8_t *data;
         size_t   size;
-        rc = make_ring(cloud->plan, replicas, seed, &data, &size, err);
+        rc = cloud_ring_make(cloud->plan, NULL, recipe, &data, &size, err);
         if (rc != 0)
             return rc;
         struct control_compare missing = { .kind = CONTROL_IF_MISSING, .key = key };
@@ -123,7 +145,7 @@ WAITS static int load_ring(struct cloud *cloud, const char *name, unsigned repli
         free(data);
         if (rc != 0 && rc != -E_CONDITION)
             return error_set(err, rc, "ring %s: %s", name, error_text(rc));
-        log_info("cloud.ring_made", "ring=%s replicas=%u devices=%u", name, replicas, cloud->plan->device_count);
+        log_info("cloud.ring_made", "ring=%s replicas=%u devices=%u", name, recipe->replicas, cloud->plan->device_count);
     }
 }
 
@@ -239,36 +261,66 @@ static void warn_undispersed(const struct cloud *cloud)
                      named.name, partitions);
 }
 
+WAITS static int load_rings_of(struct cloud *cloud, const struct policy *p, struct error *err)
+{
+    struct ring_recipe index = cloud_ring_recipe(p, true), object = cloud_ring_recipe(p, false);
+
+    if (!has_index_ring(cloud, (uint8_t)index.replicas)) {
+        if (cloud->index_rings == CLOUD_INDEX_RINGS_MAX)
+            return error_set(err, -E_LIMIT, "policies of more than %d kinds of durability", CLOUD_INDEX_RINGS_MAX);
+        int rc = load_ring(cloud, &index, &cloud->index_ring[cloud->index_rings].ring, err);
+        if (rc == 0)
+            rc = row_rings_set(cloud->rings, cloud->index_ring[cloud->index_rings].ring);
+        if (rc != 0)
+            return rc;
+        cloud->index_ring[cloud->index_rings++].replicas = (uint8_t)index.replicas;
+    }
+    return load_ring(cloud, &object, &cloud->object_ring[p->index], err);
+}
+
 WAITS int cloud_rings_load(struct cloud *cloud, struct error *err)
 {
     static struct following following;
-    char                    name[RING_NAME_BYTES];
 
     following = (struct following) { .cloud = cloud, .prefix = "ring/", .take = take_ring };
     cloud->rings = row_rings_new();
     if (!cloud->rings)
         return error_set(err, -ENOMEM, "no memory");
     for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
-        const struct policy *p = &cloud->plan->policies[i];
-        uint8_t              replicas = policy_row_replicas(p);
-        if (!has_index_ring(cloud, replicas)) {
-            if (cloud->index_rings == CLOUD_INDEX_RINGS_MAX)
-                return error_set(err, -E_LIMIT, "policies of more than %d kinds of durability", CLOUD_INDEX_RINGS_MAX);
-            snprintf(name, sizeof name, "index-%u", replicas);
-            int rc = load_ring(cloud, name, replicas, 1000 + replicas, &cloud->index_ring[cloud->index_rings].ring, err);
-            if (rc == 0)
-                rc = row_rings_set(cloud->rings, cloud->index_ring[cloud->index_rings].ring);
-            if (rc != 0)
-                return rc;
-            cloud->index_ring[cloud->index_rings++].replicas = replicas;
-        }
-        snprintf(name, sizeof name, "object-%s", p->name);
-        int rc = load_ring(cloud, name, policy_fragments(p), 2000 + p->index, &cloud->object_ring[p->index], err);
+        int rc = load_rings_of(cloud, &cloud->plan->policies[i], err);
         if (rc != 0)
             return rc;
     }
     warn_undispersed(cloud);
     return cloud_follow(&following);
+}
+
+/* What changed between loading a ring and following it was passed over. */
+WAITS static int catch_up(struct cloud *cloud)
+{
+    struct control_entry *entries;
+    struct arena          arena;
+    uint64_t              revision;
+    uint32_t              count;
+
+    arena_init(&arena, RINGS_ARENA_BYTES);
+    int rc = control_prefix(cloud->control, SLICE("ring/"), &arena, &entries, &count, &revision);
+    for (uint32_t i = 0; rc == 0 && i < count; i++)
+        take_ring(cloud, &entries[i], false);
+    arena_done(&arena);
+    return rc;
+}
+
+WAITS int cloud_rings_add_policy(struct cloud *cloud, const struct policy *policy, struct error *err)
+{
+    int rc = load_rings_of(cloud, policy, err);
+
+    if (rc)
+        return rc;
+    cloud->growing->policies[cloud->growing->policy_count++] = *policy;
+    while (rc == 0 && !cloud->stopping && catch_up(cloud) != 0)
+        rc = task_sleep(RING_LOAD_TRIES_MS * NS_PER_MS);
+    return rc;
 }
 
 void cloud_rings_done(struct cloud *cloud)
@@ -295,6 +347,16 @@ bool cloud_ring_at(const struct cloud *cloud, uint32_t number, struct named_ring
     *ret = (struct named_ring) { .ring = cloud->index_ring[number].ring, .losses = cloud->index_ring[number].replicas / 2 };
     snprintf(ret->name, sizeof ret->name, "index-%u", cloud->index_ring[number].replicas);
     return true;
+}
+
+const struct ring *cloud_first_index_ring(void *ctx, uint8_t replicas)
+{
+    const struct cloud_plan *plan = ((const struct cloud *)ctx)->plan;
+
+    for (uint32_t i = 0; i < (plan->first_policies ? plan->first_policies : plan->policy_count); i++)
+        if (policy_row_replicas(&plan->policies[i]) == replicas)
+            return cloud_index_ring(ctx, replicas);
+    return NULL;
 }
 
 const struct ring *cloud_index_ring(void *ctx, uint8_t replicas)

@@ -178,7 +178,7 @@ static void add_arguments(struct launch *l, const char *directory)
     add(l, "--auto-compaction-mode=revision");
     add(l, "--auto-compaction-retention=%d", CONTROL_HISTORY_MAX);
     add(l, "--max-txn-ops=1024");
-    add(l, "--quota-backend-bytes=8589934592");
+    add(l, "--quota-backend-bytes=%llu", (unsigned long long)ETCD_QUOTA_BYTES);
     add(l, "--logger=zap");
     add(l, "--log-level=error");
 }
@@ -410,13 +410,22 @@ static void look(void *arg)
     l->runs = daemon_runs(l->pid, l->name);
 }
 
+/* Until the records are read, the configuration counts. */
+static bool has_seat(const struct cloud_plan *plan)
+{
+    for (uint32_t i = 0; i < plan->node_count; i++)
+        if (plan->nodes[i].id == plan->node_id && plan->nodes[i].record)
+            return !plan->nodes[i].record->left && (plan->nodes[i].record->roles & NODE_CONTROL);
+    return true;
+}
+
 WAITS static void tend_task(void *arg)
 {
     struct cloud    *cloud = arg;
     struct etcd_seat seat = seat_of(cloud);
     bool             votes = false;
 
-    while (task_sleep(LOOK_MS * NS_PER_MS) == 0 && !cloud->stopping && !cluster_left(cloud->plan, seat.node)) {
+    while (task_sleep(LOOK_MS * NS_PER_MS) == 0 && !cloud->stopping && has_seat(cloud->plan)) {
         struct look  l = { .pid = cloud->etcd };
         struct error err = { 0 };
         snprintf(l.name, sizeof l.name, "--name=node%u", seat.node);
@@ -448,6 +457,8 @@ int cluster_etcd_start(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = etcd_seat_start(cloud->env, &seat, initial, false, &cloud->etcd, err);
     free(initial);
+    if (rc == 0)
+        rc = cluster_defragment_start(cloud);
     return rc ? rc : env_spawn(cloud->env, "etcd.tend", tend_task, cloud);
 }
 

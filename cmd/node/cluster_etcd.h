@@ -11,6 +11,7 @@
 
 struct cloud;
 enum { ETCD_CLIENT_PORT = 2, ETCD_PEER_PORT = 3 };
+#define ETCD_QUOTA_BYTES (UINT64_C(8) << 30)
 
 /* "https://HOST:PORT" that many ports behind a node's address. */
 void cluster_etcd_url(const char *address, unsigned ports, char ret[CONTROL_ETCD_URL_MAX]);
@@ -25,6 +26,10 @@ WAITS void cluster_etcd_follow(struct cloud *cloud);                      /* The
 /* A node joins with the control role, or is to go. -E_CONFLICT: it is not possible now; the text says why. */
 WAITS int  cluster_etcd_add(struct cloud *cloud, const char *address, struct error *err);
 WAITS int  cluster_etcd_remove(struct cloud *cloud, const char *address, struct error *err);
+
+/* cluster_defragment.c. The second before the store is closed, also if the first was never called. */
+int        cluster_defragment_start(struct cloud *cloud);
+WAITS void cluster_defragment_stop(void);
 
 /* --- For `cluster init`: the first member, for as long as the command writes into it. --- */
 struct etcd_seat {

@@ -20,20 +20,9 @@ WAITS static int check_rows(const struct device *device, struct error *err)
     return any ? error_set(err, -EAGAIN, "device %u has rows that are not in their new places yet: try again soon", device->id) : 0;
 }
 
-/* The disks' rows are on the widest index ring. */
-static const struct ring *disks_ring(const struct cloud *cloud)
-{
-    const struct ring *widest = NULL;
-
-    for (uint32_t i = 0; i < cloud->index_rings; i++)
-        if (!widest || cloud->index_ring[i].replicas > ring_replicas(widest))
-            widest = cloud->index_ring[i].ring;
-    return widest;
-}
-
 WAITS static int check_journal(struct cloud *cloud, const struct device *device, const uint8_t *disk, struct error *err)
 {
-    struct ring *ring = ring_ref((struct ring *)(uintptr_t)disks_ring(cloud));
+    struct ring *ring = ring_ref((struct ring *)(uintptr_t)cloud_index_ring(cloud, cloud_root_replicas(cloud->plan)));
     struct shard shard = { .ring = ring };
     bool         needed = true;
 

@@ -14,6 +14,7 @@
 #include "cmd/node/cloud_host.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_etcd.h"
+#include "cmd/node/cluster_replace.h"
 #include "cmd/node/operator.h"
 #include "cmd/node/ring_file.h"
 #include "identity/token.h"
@@ -89,11 +90,29 @@ void member_host(const char *address, char ret[TOKEN_ADDRESS_MAX])
     snprintf(ret, TOKEN_ADDRESS_MAX, "%.*s", (int)size, address);
 }
 
+void member_join_address(const char *address, char ret[TOKEN_ADDRESS_MAX])
+{
+    const char *colon = strrchr(address, ':');
+
+    snprintf(ret, TOKEN_ADDRESS_MAX, "%.*s:%lu", (int)(colon - address), address, strtoul(colon + 1, NULL, 10) + 1);
+}
+
+static const struct { const char *name; uint32_t role; } roles[] = { { "control", NODE_CONTROL }, { "storage", NODE_STORAGE },
+                                                                     { "proxy", NODE_PROXY }, { "compute", NODE_COMPUTE } };
+enum { ROLES = sizeof roles / sizeof roles[0] };
+
+void member_roles_text(uint32_t bits, char ret[MEMBER_ROLES_TEXT_MAX])
+{
+    size_t n = 0;
+
+    ret[0] = '\0';
+    for (size_t i = 0; i < ROLES; i++)
+        if (bits & roles[i].role)
+            n += (size_t)snprintf(ret + n, MEMBER_ROLES_TEXT_MAX - n, "%s%s", n ? " " : "", roles[i].name);
+}
+
 int member_roles(const char *text, uint32_t *ret, struct error *err)
 {
-    static const struct { const char *name; uint32_t role; } roles[] = { { "control", NODE_CONTROL }, { "storage", NODE_STORAGE },
-                                                                         { "proxy", NODE_PROXY }, { "compute", NODE_COMPUTE } };
-    enum { ROLES = sizeof roles / sizeof roles[0] };
     uint32_t found = 0;
 
     for (const char *at = text + strspn(text, " "); *at; at += strspn(at, " ")) {
@@ -248,8 +267,8 @@ static int sign(const struct cloud *cloud, const struct joining *j, char **ret_c
     return rc;
 }
 
-/* With the control role it has a member of etcd, too. */
-WAITS static int add_member(struct cloud *cloud, struct new_member *member, struct error *err)
+/* With the control role it has a member of etcd, too. 'dead': the node whose place it takes, or 0. */
+WAITS static int add_member(struct cloud *cloud, struct new_member *member, uint32_t dead, bool force, struct error *err)
 {
     struct error why;
     bool         control = member->node.roles & NODE_CONTROL;
@@ -257,13 +276,15 @@ WAITS static int add_member(struct cloud *cloud, struct new_member *member, stru
     if (control && !cloud->plan->etcd_own)
         return error_set(err, -E_CONFLICT, "the control role has one machine here; 'cluster init --etcd own' makes a cluster where more have it");
     member->weight_per_byte = cluster_weight_per_byte(cloud);
-    int rc = members_add(cloud->control, member, err);
+    int rc = dead ? cluster_replace_begin(cloud, dead, member, force, err) : 0;
+    if (rc == 0)
+        rc = members_add(cloud->control, member, err);
     if (rc == 0 && control && (rc = cluster_etcd_add(cloud, member->node.address, err)) != 0)
         members_remove(cloud->control, member->node.id, &why);
-    return rc;
+    return rc || !dead ? rc : cluster_replace_finish(cloud, dead, member, err);
 }
 
-WAITS static int answer_join(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+WAITS static int admit(struct cloud *cloud, const json_t *request, uint32_t dead, json_t **ret_answer, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
     struct new_member        member;
@@ -286,14 +307,15 @@ WAITS static int answer_join(struct cloud *cloud, const json_t *request, json_t 
         member.node.host = host;
     member.node.joined_ms = (uint64_t)(env_wall(cloud->env) / NS_PER_MS);
     if (rc == 0)
-        rc = add_member(cloud, &member, err);
+        rc = add_member(cloud, &member, dead, json_is_true(json_object_get(request, "force")), err);
     if (rc == 0 && (member.node.roles & NODE_CONTROL))   /* So that others can join when this machine is lost. It could read all secrets anyway. */
         rc = read_tls(cloud, "ca-key.pem", &key, err);
     if (rc == 0) {
         bool own_files = plan->etcd.ca_file && strcmp(plan->etcd.ca_file, plan->rpc_ca) != 0;
+        uint32_t control_node = plan->etcd.members ? plan->node_id : plan->control_node;   /* With etcd the first node may be gone. */
         snprintf(id, sizeof id, "%016" PRIx64, cloud->cluster_id);
         *ret_answer = json_pack("{s:s, s:I, s:s, s:I, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:b, s:s*}", "cluster", id, "node", (json_int_t)member.node.id, "certificate", cert, "control_node",
-                                (json_int_t)plan->control_node, "control_address", cloud_node_address(plan, plan->control_node), "etcd", plan->etcd.members,
+                                (json_int_t)control_node, "control_address", cloud_node_address(plan, control_node), "etcd", plan->etcd.members,
                                 "etcd_root", plan->etcd.root, "etcd_ca", own_files ? plan->etcd.ca_file : NULL, "etcd_cert",
                                 own_files ? plan->etcd.cert_file : NULL, "etcd_key", own_files ? plan->etcd.key_file : NULL, "etcd_own", plan->etcd_own, "ca_key",
                                 key);
@@ -304,6 +326,60 @@ WAITS static int answer_join(struct cloud *cloud, const json_t *request, json_t 
     }
     free(key);
     free(cert);
+    return rc;
+}
+
+WAITS static int answer_join(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    return admit(cloud, request, 0, ret_answer, err);
+}
+
+WAITS static int check_token(struct cloud *cloud, const json_t *request, struct error *err)
+{
+    const char *secret = json_string_value(json_object_get(request, "token"));
+
+    return members_check_token(cloud->env, cloud->control, secret ? secret : "", err);
+}
+
+static int read_dead(const json_t *request, uint32_t *ret_node, struct error *err)
+{
+    json_int_t node = json_integer_value(json_object_get(request, "replace"));
+
+    *ret_node = (uint32_t)node;
+    return node > 0 && node <= UINT32_MAX ? 0 : error_set(err, -E_SYNTAX, "name the node to replace by its number");
+}
+
+WAITS static int answer_replace(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    uint32_t dead;
+    int      rc = read_dead(request, &dead, err);
+
+    return rc ? rc : admit(cloud, request, dead, ret_answer, err);
+}
+
+WAITS static int answer_describe(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    uint32_t dead;
+    int      rc = read_dead(request, &dead, err);
+
+    if (rc == 0)
+        rc = check_token(cloud, request, err);
+    return rc ? rc : cluster_replace_describe(cloud, dead, ret_answer, err);
+}
+
+/* The token's holder could have it as well by joining with the control role, and only where that is possible. */
+WAITS static int answer_authority(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    char *key = NULL;
+    int   rc = check_token(cloud, request, err);
+
+    if (rc == 0 && !cloud->plan->etcd_own)
+        rc = error_set(err, -E_CONFLICT, "the control role has one machine here");
+    if (rc == 0)
+        rc = read_tls(cloud, "ca-key.pem", &key, err);
+    if (rc == 0)
+        *ret_answer = json_pack("{s:s}", "ca_key", key);
+    free(key);
     return rc;
 }
 
@@ -335,7 +411,9 @@ int cluster_token(struct cloud *cloud, const json_t *request, json_t **ret_answe
 
 int cluster_join_start(struct cloud *cloud, struct error *err)
 {
-    static const struct operator_call calls[] = { { "GET", "/ca", answer_ca, true }, { "POST", "/join", answer_join, true } };
+    static const struct operator_call calls[] = { { "GET", "/ca", answer_ca, true }, { "POST", "/join", answer_join, true },
+                                                  { "POST", "/replace", answer_replace, true }, { "POST", "/replace/describe", answer_describe, true },
+                                                  { "POST", "/authority", answer_authority, true } };
     static struct operator_door       door;
     struct tls_options                tls = { .cert_file = cloud->plan->rpc_cert, .key_file = cloud->plan->rpc_key };
 

@@ -3,6 +3,8 @@
  * A node that has the cluster's authority (DATA/tls/ca-key.pem) and `join-listen` answers strangers there, over TLS:
  *   GET  /ca     the authority's certificate, for who can compare it with the fingerprint in his token
  *   POST /join   with the token's secret: a certificate, ids, and where the control store is; for the control role the authority's key
+ *   POST /replace/describe, /replace   with the secret and a dead node: what is inherited of it; as /join, in its place (cluster_replace.h)
+ *   POST /authority   with the secret: that key, for a member that gains the control role
  * The token is base64url of "ADDRESS/SECRET/FINGERPRINT". */
 #ifndef CMD_CLUSTER_JOIN_H
 #define CMD_CLUSTER_JOIN_H
@@ -27,6 +29,10 @@ enum { MEMBER_WEIGHT = 100, MEMBER_WEIGHT_MAX = 1000000 };
 int  member_drives(const json_t *drives, const char *ret[MEMBER_DRIVES_MAX], struct error *err);   /* Borrowed. -E_SYNTAX, -E_LIMIT */
 /* "storage proxy" as NODE_STORAGE | NODE_PROXY. -E_SYNTAX */
 int  member_roles(const char *text, uint32_t *ret, struct error *err);
+enum { MEMBER_ROLES_TEXT_MAX = 32 };
+void member_roles_text(uint32_t roles, char ret[MEMBER_ROLES_TEXT_MAX]);
+/* Where machines join by default: the same host, the next port. */
+void member_join_address(const char *address, char ret[TOKEN_ADDRESS_MAX]);
 /* The host of an address, without brackets. */
 void member_host(const char *address, char ret[TOKEN_ADDRESS_MAX]);
 

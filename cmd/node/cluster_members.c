@@ -21,7 +21,7 @@ static int take_settings(struct cloud *cloud, struct slice value, struct error *
 
     if (!s)
         return error_set(err, -E_CORRUPT, "the cluster's settings can't be read");
-    if (cloud->growing->policy_count)   /* Objects refer to policies by their place: what serves does not change them. */
+    if (cloud->growing->policy_count)   /* Those that are added later come with rings: cluster_add_policy.c. */
         return 0;
     cloud->machines = s->machines;
     cloud->settings = s;

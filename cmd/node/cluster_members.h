@@ -48,6 +48,9 @@ struct cloud_device;
 WAITS int members_replace(struct cloud *cloud, const struct cloud_device *old, uint32_t from, struct error *err);
 /* The drive is in this node now, with all that it holds. */
 WAITS int members_carry_drive(struct control *control, uint16_t device, uint32_t node, const char *path, struct error *err);
+/* A node's record, also of one that left, in the arena. 'ret_revision' may be NULL. -ENOENT. */
+WAITS int members_node(struct control *control, uint32_t node, struct arena *arena, Rs__ClusterNode **ret_record, uint64_t *ret_revision, struct error *err);
+WAITS int members_change_node(struct control *control, const Rs__ClusterNode *record, uint64_t revision, struct error *err);
 WAITS int members_settings(struct control *control, const Rs__ClusterSettings *settings, struct error *err);
 WAITS int members_token(struct env *env, struct control *control, uint32_t seconds, char ret_secret[2 * TOKEN_SECRET_BYTES + 1], struct error *err);
 WAITS int members_check_token(struct env *env, struct control *control, const char *secret, struct error *err);   /* -E_UNAUTHORIZED */
@@ -64,6 +67,11 @@ WAITS int members_remove(struct control *control, uint32_t node, struct error *e
 WAITS int members_remove_drive(struct control *control, uint16_t device, struct error *err);
 /* Was it removed, by itself or with its node? The plan can't tell that from a drive that it has yet to hear of. */
 WAITS int members_drive_left(struct control *control, uint16_t device, bool *ret_left, struct error *err);
+
+/* cluster_roles.c: POST /cluster/roles {"roles": "storage proxy", "check": true to change nothing}, at the node itself. */
+WAITS int cluster_set_roles(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* cluster_add_policy.c: POST /cluster/add-policy {"name": "ec-4-2"}. */
+WAITS int cluster_add_policy(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 
 /* cloud_drives.c: POST /cluster/add-drive {"paths": [...], "weight": N (default: by size)}, at the node that has them: {"drives": [{"id", "path", "why"}]}, once
  * they serve, or don't; /cluster/remove-drive {"drive": ID}. */

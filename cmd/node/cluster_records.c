@@ -89,8 +89,8 @@ WAITS static int try_add(struct control *control, struct new_member *m, struct a
     if (rc)
         return record_error(err, rc);
     if (id == 0 && census.there)
-        return error_set(err, -E_CONFLICT, "node %u is at %.60s already; if that machine was made anew, 'ringstack cluster remove %u' comes first", census.there,
-                         m->node.address, census.there);
+        return error_set(err, -E_CONFLICT, "node %u is at %.60s already; if that machine was made anew, join with --replace %u, or run "
+                         "'ringstack cluster remove %u' first", census.there, m->node.address, census.there, census.there);
     if (id == 0 && census.namesake && !m->may_rename)
         return error_set(err, -E_CONFLICT, "node %u already has the host name %.64s; choose another --host-name", census.namesake, m->node.compute_name);
     if (id == 0) {   /* With a node of its own: else only drives come to one that is there. */
@@ -271,6 +271,38 @@ int members_carry_drive(struct control *control, uint16_t device, uint32_t node,
     return rc ? record_error(err, rc) : 0;
 }
 
+int members_node(struct control *control, uint32_t node, struct arena *arena, Rs__ClusterNode **ret_record, uint64_t *ret_revision, struct error *err)
+{
+    struct control_entry entry;
+    char                 key[MEMBER_KEY_MAX];
+
+    snprintf(key, sizeof key, "cluster/node/%u", node);
+    int rc = control_get(control, slice_str(key), arena, &entry);
+    if (rc)
+        return rc == -ENOENT ? error_set(err, rc, "there is no node %u", node) : record_error(err, rc);
+    if (ret_revision)
+        *ret_revision = entry.mod_revision;
+    *ret_record = record_unpack(arena, &rs__cluster_node__descriptor, entry.value);
+    return *ret_record ? 0 : record_error(err, -E_CORRUPT);
+}
+
+int members_change_node(struct control *control, const Rs__ClusterNode *record, uint64_t revision, struct error *err)
+{
+    struct control_compare same;
+    struct control_op      op;
+    struct arena           arena;
+    char                   key[MEMBER_KEY_MAX];
+
+    snprintf(key, sizeof key, "cluster/node/%u", record->id);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = put(&arena, key, &record->base, &same, &op);
+    same = (struct control_compare) { .kind = CONTROL_IF_MOD_REVISION, .key = op.key, .revision = revision };
+    if (rc == 0)
+        rc = control_txn(control, &same, 1, &op, 1, NULL, NULL);
+    arena_done(&arena);
+    return rc ? record_error(err, rc) : 0;
+}
+
 int members_drive_left(struct control *control, uint16_t device, bool *ret_left, struct error *err)
 {
     struct control_entry entry;
@@ -286,14 +318,14 @@ int members_drive_left(struct control *control, uint16_t device, bool *ret_left,
     return rc && rc != -ENOENT ? record_error(err, rc) : 0;
 }
 
-/* Until nobody changes the records at the same time. */
+/* Until nobody changes the records at the same time, and the outcome is known: a member of etcd that was just removed may not answer. */
 WAITS static int again(struct control *control, uint32_t id, int (*attempt)(struct control *, uint32_t, struct arena *, struct error *), struct error *err)
 {
     struct arena arena;
     int          rc = -E_CONDITION;
 
     arena_init(&arena, MEMBERS_ARENA);
-    for (int i = 0; i < MEMBERS_TRIES && rc == -E_CONDITION; i++) {
+    for (int i = 0; i < MEMBERS_TRIES && (rc == -E_CONDITION || rc == -E_UNSURE); i++) {
         arena_reset(&arena);
         rc = attempt(control, id, &arena, err);
     }

@@ -27,6 +27,8 @@ static const struct operator_call calls[] = {
     { "GET", "/cluster/status", cluster_status, true },
     { "POST", "/cluster/token", cluster_token, true },
     { "POST", "/cluster/remove", cluster_remove, true },
+    { "POST", "/cluster/roles", cluster_set_roles, false },
+    { "POST", "/cluster/add-policy", cluster_add_policy, false },
     { "POST", "/cluster/add-drive", cluster_add_drive, false },
     { "POST", "/cluster/remove-drive", cluster_remove_drive, false },
     { "POST", "/cluster/backup", cluster_backup, true },

@@ -22,6 +22,7 @@ struct glance_options {
 WAITS int  glance_start(const struct glance_options *options, struct glance **ret_glance, struct error *err);
 /* After the last request. Accepts NULL; returns NULL. */
 WAITS struct glance *glance_stop(struct glance *glance);
+void glance_set_policy_count(struct glance *glance, uint32_t count);   /* Policies were appended. */
 /* For the volume service, until glance_stop(). */
 const struct cinder_images *glance_images(struct glance *glance);
 /* For who passes a client's request on to it: rest_ask(). */

@@ -117,6 +117,11 @@ int glance_start(const struct glance_options *options, struct glance **ret_glanc
     return rc;
 }
 
+void glance_set_policy_count(struct glance *g, uint32_t count)
+{
+    g->options.policy_count = count;
+}
+
 struct glance *glance_stop(struct glance *g)
 {
     if (g) {

@@ -72,6 +72,7 @@ WAITS int  nova_host_start(struct nova *nova, const struct nova_host_options *op
 WAITS void nova_host_stop(struct nova *nova);
 /* How servers run here: "KVM", "emulated, which is slow: REASON". NULL: this is no compute host. */
 const char *nova_host_accelerator(const struct nova *nova);
+uint32_t    nova_host_servers(const struct nova *nova);   /* That are on this host, or on their way to it. */
 
 /* --- What guests are told (guest_data/): over HTTP, and on a config drive. --- */
 /* For network_agent_options.metadata. */

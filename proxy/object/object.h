@@ -71,6 +71,7 @@ struct object_service_options {
     struct blob_directory directory;
     const struct policy *policies;       /* Borrowed for the service's life. */
     uint32_t             policy_count;
+    uint8_t              account_replicas;   /* Of the index ring of accounts; 0: the most that a policy asks for. */
     const struct storage_class *classes;    /* Borrowed as well. */
     uint32_t             class_count;
     /* The index ring of so many replicas (policy_row_replicas()); NULL when there is none. */
@@ -82,6 +83,7 @@ struct object_service_options {
 /* -EINVAL: no policies. -ENOMEM. */
 int object_service_new(const struct object_service_options *options, struct object_service **ret_service,
                        struct error *err);
+void object_service_set_policy_count(struct object_service *s, uint32_t count);   /* Policies were appended. */
 /* Accepts NULL. The tasks of env->group must have ended. */
 struct object_service *object_service_free(struct object_service *service);
 struct env *object_service_env(const struct object_service *service);

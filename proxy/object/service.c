@@ -17,11 +17,17 @@ int object_service_new(const struct object_service_options *options, struct obje
         return error_set(err, -ENOMEM, "out of memory");
     s->options = *options;
     md5_lanes_init(&s->md5, options->env);
-    for (uint32_t i = 0; i < options->policy_count; i++)
+    s->account_replicas = options->account_replicas;
+    for (uint32_t i = 0; i < options->policy_count && !options->account_replicas; i++)
         if (policy_row_replicas(&options->policies[i]) > s->account_replicas)
             s->account_replicas = policy_row_replicas(&options->policies[i]);
     *ret_service = s;
     return 0;
+}
+
+void object_service_set_policy_count(struct object_service *s, uint32_t count)
+{
+    s->options.policy_count = count;
 }
 
 struct object_service *object_service_free(struct object_service *s)

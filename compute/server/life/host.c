@@ -417,6 +417,15 @@ const char *nova_host_accelerator(const struct nova *nova)
     return nova->hypervisor ? nova->life->info.accelerator : NULL;
 }
 
+uint32_t nova_host_servers(const struct nova *nova)
+{
+    uint32_t count = 0;
+
+    for (const struct mirror_record *r = nova->rest.mirror.first[SERVER]; r && nova->host.name; r = r->after)
+        count += strcmp(SERVER_OF(r)->host, nova->host.name) == 0 || strcmp(SERVER_OF(r)->target_host, nova->host.name) == 0;
+    return count;
+}
+
 int nova_host_start(struct nova *nova, const struct nova_host_options *options, struct error *err)
 {
     struct agent_options work = { .mirror = &nova->rest.mirror, .name = "servers", .kind = SERVER, .wants = wants, .make = life_work, .ctx = nova };

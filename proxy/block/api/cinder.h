@@ -34,6 +34,7 @@ WAITS int cinder_names(void *cinder, struct arena *arena, struct slice **ret_nam
 void cinder_set_images(struct cinder *cinder, const struct cinder_images *images);
 /* Tells it of limits that change (QoS specs), until it is NULL. */
 void cinder_set_nbd(struct cinder *cinder, struct nbd_server *nbd);
+void cinder_set_policy_count(struct cinder *cinder, uint32_t count);   /* Policies were appended. */
 
 /* A volume grew: who uses it here has to connect anew to learn it. */
 void cinder_reconnect(struct cinder *cinder, const char *volume_id);

@@ -53,6 +53,11 @@ const char *cinder_type_name(const struct mirror *mirror, const char *id)
 
 /* --- What it asks for. --- */
 
+void cinder_set_policy_count(struct cinder *cinder, uint32_t count)
+{
+    cinder->options.policy_count = count;
+}
+
 static const struct policy *policy_of(const struct cinder *cinder, const char *name)
 {
     const struct policy *standard = NULL;

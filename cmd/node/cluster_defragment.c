@@ -1,0 +1,123 @@
+/* cmd/node/cluster_defragment.c - keeps the database of this node's etcd member near the size of its contents.
+ *
+ * Compaction frees pages but never shrinks the file, and etcd's quota counts the file. A member serves nothing
+ * while it is defragmented, so they take turns, and only while all the others answer. */
+#include "base/counter.h"
+#include "base/log.h"
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_etcd.h"
+#include "proto/cluster.pb-c.h"
+
+COUNTER(etcd_defragmented, "Times that this node defragmented its member of etcd.");
+
+#define LOCK_KEY "etcd-defragment"
+enum {
+    LOOK_MS = 10000,
+    FAILED_PAUSE_MS = 10 * 60 * 1000, /* As when its file system has no room for the copy. */
+    LOCK_S = 360,                     /* Longer than a defragmentation may take. */
+    FREE_BYTES_MIN = 32 << 20
+};
+
+static struct task *running;
+static struct wait_group ended;
+static bool stopping;
+
+static bool is_due(const struct control_etcd_space *space)
+{
+    uint64_t free_bytes = space->file_bytes > space->used_bytes ? space->file_bytes - space->used_bytes : 0;
+    bool near_quota = space->file_bytes > ETCD_QUOTA_BYTES / 4 * 3;
+
+    return space->used_bytes && free_bytes >= FREE_BYTES_MIN &&
+           free_bytes >= space->file_bytes / (near_quota ? 10 : 2);
+}
+
+WAITS static bool all_members_answer(struct cloud *cloud)
+{
+    for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
+        const Rs__ClusterNode *node = cloud->plan->nodes[i].record;
+        struct control_etcd_space space;
+        char url[CONTROL_ETCD_URL_MAX];
+
+        if (!node || node->left || !(node->roles & NODE_CONTROL))
+            continue;
+        cluster_etcd_url(node->address, ETCD_CLIENT_PORT, url);
+        if (control_etcd_space(cloud->control, url, &space) != 0)
+            return false;
+    }
+    return true;
+}
+
+WAITS static int defragment(struct cloud *cloud, const char *url, const struct control_etcd_space *space)
+{
+    int rc = control_etcd_defragment(cloud->control, url);
+
+    if (rc) {
+        log_warn("control.etcd_defragment_failed", "code=%s", error_name(rc));
+        return rc;
+    }
+    counter_inc(etcd_defragmented);
+    log_info("control.etcd_defragmented", "bytes_before=%llu bytes_used=%llu",
+             (unsigned long long)space->file_bytes, (unsigned long long)space->used_bytes);
+    return 0;
+}
+
+/* Not getting the turn is no failure. */
+WAITS static int defragment_in_turn(struct cloud *cloud, const char *url,
+                                    const struct control_etcd_space *space)
+{
+    struct control_compare is_free = {.kind = CONTROL_IF_MISSING, .key = SLICE(LOCK_KEY)};
+    struct control_op lock = {.kind = CONTROL_PUT, .key = SLICE(LOCK_KEY), .value = slice_str(url)};
+    int rc = 0;
+
+    if (!all_members_answer(cloud) || control_lease_grant(cloud->control, LOCK_S, &lock.lease) != 0)
+        return 0;
+    if (control_txn(cloud->control, &is_free, 1, &lock, 1, NULL, NULL) == 0)
+        rc = defragment(cloud, url, space);
+    control_lease_revoke(cloud->control, lock.lease);
+    return rc;
+}
+
+WAITS static int look(struct cloud *cloud, const char *url)
+{
+    struct control_etcd_space space;
+
+    if (control_etcd_space(cloud->control, url, &space) != 0)
+        return 0;
+    /* Over the quota nothing can be written, not even the lock, until the alarm is cleared. */
+    if (is_due(&space))
+        return space.alarm ? defragment(cloud, url, &space) : defragment_in_turn(cloud, url, &space);
+    if (space.alarm && space.file_bytes < ETCD_QUOTA_BYTES / 20 * 19)
+        control_etcd_disarm(cloud->control, url, space.member);
+    return 0;
+}
+
+WAITS static void defragment_task(void *arg)
+{
+    struct cloud *cloud = arg;
+    char url[CONTROL_ETCD_URL_MAX];
+    int64_t pause_ms = LOOK_MS;
+
+    cluster_etcd_url(cloud_node_address(cloud->plan, cloud->plan->node_id), ETCD_CLIENT_PORT, url);
+    running = task_self();
+    while (!stopping && task_sleep(pause_ms * NS_PER_MS) == 0)
+        pause_ms = look(cloud, url) == 0 ? LOOK_MS : FAILED_PAUSE_MS;
+    running = NULL;
+    wait_group_done(&ended);
+}
+
+int cluster_defragment_start(struct cloud *cloud)
+{
+    wait_group_add(&ended, 1);
+    int rc = env_spawn(cloud->env, "etcd.defragment", defragment_task, cloud);
+    if (rc)
+        wait_group_done(&ended);
+    return rc;
+}
+
+void cluster_defragment_stop(void)
+{
+    stopping = true;
+    if (running)
+        task_cancel(running);
+    wait_group_wait_shielded(&ended);
+}
