@@ -129,7 +129,7 @@ WAITS static int handle_have(void *ctx, const struct rpc_request *request, struc
     struct mend *mend = ctx;
     int          rc;
 
-    if (mend->stopping)
+    if (!mend || mend->stopping)
         return error_set(err, -E_UNAVAILABLE, "this process is ending");
     mend->serving++;
     rc = have(mend, request, reply, err);
@@ -146,7 +146,7 @@ WAITS static int handle_forward(void *ctx, const struct rpc_request *request, st
     (void)reply;
     if (!head || head->blob.len != BLOB_ID_BYTES)
         return error_set(err, -E_SYNTAX, "no blob is named");
-    struct mend_device *d = mend->stopping ? NULL : find_device(mend, head->device);
+    struct mend_device *d = !mend || mend->stopping ? NULL : find_device(mend, head->device);
     if (!d)
         return error_set(err, -E_DEVICE, "device %u is not here", head->device);
     mend->serving++;
@@ -156,11 +156,12 @@ WAITS static int handle_forward(void *ctx, const struct rpc_request *request, st
     return rc;
 }
 
+/* A method keeps its handler for as long as the RPC lives, so it is the context that goes. */
 void mend_have_register(struct mend *mend, bool serve)
 {
-    rpc_register(mend->o.rpc, METHOD_BLOB_FORWARD, "blob-forward", &rs__blob_delete__descriptor, NULL, serve ? handle_forward : NULL, mend);
+    rpc_register(mend->o.rpc, METHOD_BLOB_FORWARD, "blob-forward", &rs__blob_delete__descriptor, NULL, handle_forward, serve ? mend : NULL);
     rpc_register(mend->o.rpc, METHOD_BLOB_HAVE, "blob-have", &rs__blob_have__descriptor, &rs__blob_have_reply__descriptor,
-                 serve ? handle_have : NULL, mend);
+                 handle_have, serve ? mend : NULL);
 }
 
 /* --- Asking for the proof. --- */

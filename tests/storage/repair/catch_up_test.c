@@ -29,10 +29,11 @@ static void outage_task(void *arg)
     AWAIT(counter_value("mend_catch_ups") >= catch_ups + 2);
     assert_int_equal(outage_status(mend).blobs_lost, 0);
     mend_free(mend);
+    assert_int_equal(outage_write(w, 1), 1);   /* Its writer tells drives whose repair has ended. */
 
     outage_set(w, false);
     mend = outage_mend(w, options);
-    AWAIT(outage_repaired() == repaired + MISSED && !outage_status(mend).walking &&
+    AWAIT(outage_repaired() == repaired + MISSED + 1 && !outage_status(mend).walking &&
           outage_status(mend).blobs_degraded == 0);
     assert_true(counter_value("mend_blobs_checked") - checked < OLD);
     mend_free(mend);
