@@ -218,7 +218,14 @@ const struct scenario scenarios[] = {
         .verify = objects_verify, .orphans = objects_orphans, .unwhole = motion_unwhole, .free_workload = objects_free,
     },
     {
-        .name = "objects-catch-up", .summary = "objects; devices come and go and rings change: the backlog alone completes every blob",
+        .name = "objects-catch-up", .summary = "objects; devices come and go and never scan: the backlog alone completes every blob",
+        .options = { OBJECT_NODES(3), .gc_ms = 250, .no_scans = true },
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK,
+        .calm = 4, .keys = 16, .clients = 1, .steps = 60, .think_ms = 2000, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .unwhole = motion_unwhole, .free_workload = objects_free,
+    },
+    {
+        .name = "objects-catch-up-r", .summary = "the same with handoffs, erasure codes and rings that change",
         .options = { OBJECT_NODES(7), .gc_ms = 250, .no_scans = true },
         .faults = FAULT_RING | FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK,
         .calm = 4, .keys = 16, .clients = 1, .steps = 60, .think_ms = 2000, .step = objects_step, .prepare = objects_prepare,
