@@ -20,7 +20,8 @@
  *
  * Then the device forgets its part of the blob; the others find theirs in their own
  * walks. Whatever can't be proved now (a node is away, something moved) stays until
- * the next walk. */
+ * the next walk. On a large device most walks begin at the first such blob: nearly all
+ * orphans are young, and ids are in the order of time. */
 #include "storage/gc/gc_private.h"
 
 #include <stdlib.h>
@@ -38,7 +39,7 @@ COUNTER(gc_orphans_named, "Blobs looked at by the walk for orphans that a row na
 COUNTER(gc_orphans_unsure, "Blobs that no row seemed to name, kept because it could not be proved now.");
 COUNTER(gc_orphans_ownerless, "Blobs of early versions, kept because the chunk at hand does not tell their row.");
 
-enum { RANGE_LIMIT = 1000 };
+enum { RANGE_LIMIT = 1000, WALK_ALL_REST = 9 /* After a walk over all blobs, so many times as long as it took. */ };
 
 enum verdict { KEEP, UNSURE, ORPHAN };
 
@@ -383,7 +384,8 @@ WAITS int gc_blob_current(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], cons
 
 /* --- One blob, and the walk. --- */
 
-WAITS static void judge(struct gc *gc, struct gc_device *d, const uint8_t *id)
+/* False: it can't be told now. */
+WAITS static bool judge(struct gc *gc, struct gc_device *d, const uint8_t *id)
 {
     struct search     s = { .gc = gc, .blob = slice_of(id, BLOB_ID_BYTES) };
     struct blob_owner owner;
@@ -410,6 +412,7 @@ WAITS static void judge(struct gc *gc, struct gc_device *d, const uint8_t *id)
         }
     }
     arena_done(&arena);
+    return verdict != UNSURE || rc == -ENOENT || (rc == 0 && owner.name.size == 0);
 }
 
 static void id_after(uint8_t id[BLOB_ID_BYTES])
@@ -442,6 +445,24 @@ WAITS static void save_cursor(struct gc_device *d)
     kv_batch_free(batch);
 }
 
+static void end_walk(const struct gc *gc, struct gc_device *d, int64_t now)
+{
+    if (d->orphans)
+        log_info("gc.orphans", "device=%u blobs_deleted=%u", d->device->id, d->orphans);
+    if (!d->orphan_undecided)
+        memcpy(d->orphan_open, d->orphan_next, BLOB_ID_BYTES);
+    if (!d->orphan_partial)
+        d->orphan_all_at = now + (int64_t)d->orphan_batches * WALK_ALL_REST * GC_TICK_MS * NS_PER_MS;
+    d->orphan_at = now + (d->orphan_again ? gc->o.orphan_settle_ms : gc->o.orphan_pass_ms) * NS_PER_MS;
+    d->orphan_partial = d->orphan_at < d->orphan_all_at;
+    if (d->orphan_partial)
+        memcpy(d->orphan_next, d->orphan_open, BLOB_ID_BYTES);
+    else
+        memset(d->orphan_next, 0, BLOB_ID_BYTES);
+    d->orphans = d->orphan_batches = 0;
+    d->orphan_again = d->orphan_undecided = false;
+}
+
 WAITS void gc_orphans(struct gc *gc, struct gc_device *d)
 {
     uint8_t  ids[GC_ORPHAN_BATCH][BLOB_ID_BYTES];
@@ -459,21 +480,18 @@ WAITS void gc_orphans(struct gc *gc, struct gc_device *d)
         enum verdict verdict = writer_verdict(gc, ids[i]);
 
         d->orphan_again = d->orphan_again || verdict == UNSURE;
-        if (verdict == ORPHAN)
-            judge(gc, d, ids[i]);
+        if ((verdict != ORPHAN || !judge(gc, d, ids[i])) && !d->orphan_undecided) {
+            d->orphan_undecided = true;
+            memcpy(d->orphan_open, ids[i], BLOB_ID_BYTES);
+        }
         memcpy(d->orphan_next, ids[i], BLOB_ID_BYTES);
         id_after(d->orphan_next);
     }
     if (gc->stopping)
         return;
-    if (count < GC_ORPHAN_BATCH)
-        memset(d->orphan_next, 0, sizeof d->orphan_next);
-    save_cursor(d);
     if (count == GC_ORPHAN_BATCH)
-        return;
-    if (d->orphans)
-        log_info("gc.orphans", "device=%u blobs_deleted=%u", d->device->id, d->orphans);
-    d->orphans = 0;
-    d->orphan_at = now + (d->orphan_again ? gc->o.orphan_settle_ms : gc->o.orphan_pass_ms) * NS_PER_MS;
-    d->orphan_again = false;
+        d->orphan_batches++;
+    else
+        end_walk(gc, d, now);
+    save_cursor(d);
 }

@@ -31,6 +31,11 @@ struct gc_device {
     int64_t        garbage_at, orphan_at;       /* Not before. */
     uint8_t        orphan_next[BLOB_ID_BYTES];
     uint32_t       orphans;                     /* Deleted in this walk. */
+    bool           orphan_partial;              /* This walk began at 'orphan_open', ... */
+    uint8_t        orphan_open[BLOB_ID_BYTES];  /* ... the first blob that the walk before could not decide, or its end. */
+    bool           orphan_undecided;            /* This walk has met such a blob. */
+    uint32_t       orphan_batches;              /* Full ones, of this walk. */
+    int64_t        orphan_all_at;               /* From then on the next walk looks at all blobs. */
     bool           orphan_loaded;               /* 'orphan_next', from the index. */
     bool           orphan_again;                /* The next walk is due as soon as answers have settled. */
     int64_t        stray_at;

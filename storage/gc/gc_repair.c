@@ -2,7 +2,7 @@
  *
  * Every shard's hash over its rows is compared among the replicas now and then,
  * by the first of them that knows the shard. Where hashes differ, the shard is
- * walked at all replicas side by side, and each row that is not the same on all
+ * walked at all replicas side by side, by digests of its pages. In a page that differs, each row that is not the same on all
  * is repaired: its settled value goes to whoever lacks it, by the accept rule. */
 #include "storage/gc/gc_private.h"
 
@@ -88,7 +88,7 @@ WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_d
 {
     uint32_t     members;
     struct slice name = SLICE_NONE;
-    int          rc = row_walk_page(w, gc_deadline(gc));
+    int          rc = row_walk_differing_page(w, gc_deadline(gc));
 
     if (rc == 0 && __builtin_popcount(w->got) < 2)
         rc = -E_UNAVAILABLE;

@@ -1,6 +1,8 @@
 /* storage/node/row_service.c - the row methods of a node: requests are checked here,
  * judged by the row store of the device that they name. */
 #include "base/io_queue.h"
+#include <xxhash.h>
+
 #include "base/record.h"
 #include "proto/row.pb-c.h"
 #include "storage/device/mutant.h"
@@ -271,7 +273,10 @@ WAITS static int scan_into(struct row_store *store, const Rs__RowRangeRequest *q
         r->upto = (ProtobufCBinaryData) { .len = scan->upto_size, .data = scan->upto };
         r->upto_fold = scan->upto_fold;
         reply->head = &r->base;
-        if (scan->out_size)
+        r->digested = q->digest;
+        if (q->digest)
+            r->digest = XXH3_64bits(scan->out, scan->out_size);
+        else if (scan->out_size)
             rc = rpc_message_add(reply, buf, 0, (uint32_t)scan->out_size);
     }
     buf_unref(buf);

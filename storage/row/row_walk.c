@@ -1,6 +1,10 @@
 /* storage/row/row_walk.c - the rows of a shard, side by side as all its replicas have them. */
 #include "storage/row/row_walk.h"
 
+#include "base/counter.h"
+
+COUNTER(row_walk_pages_equal, "Pages of rows that were compared by their digests alone.");
+
 void row_walk_init(struct row_walk *walk, struct row_target *target)
 {
     memset(walk, 0, sizeof *walk);
@@ -16,6 +20,7 @@ static void ask(struct row_walk *w, uint8_t replica)
     if (q) {
         q->from = row_copy_bin(message, slice_of(w->from, w->from_size));
         q->limit = ROW_WALK_LIMIT;
+        q->digest = w->digests;
         rpc_fan_send(&w->fan, replica, t->node[replica], METHOD_ROW_RANGE, t->epoch, message);
     }
     rpc_message_unref(message);
@@ -28,6 +33,8 @@ static void take(struct row_walk *w, const struct rpc_reply *reply)
 
     if (reply->code || !r || reply->message->parts_count > 1)
         return;
+    w->differ = w->differ || !r->digested || (w->got && (r->digest != w->digest || r->more != w->more));
+    w->digest = r->digest;
     w->got |= UINT32_C(1) << reply->tag;
     w->bytes[reply->tag] = reply->message->parts_count ? buf_part_slice(&reply->message->parts[0]) : SLICE_NONE;
     upto = slice_of(r->upto.data, r->upto.len);
@@ -44,7 +51,7 @@ WAITS int row_walk_page(struct row_walk *w, int64_t deadline)
 
     rpc_fan_open(&w->fan, w->target->client->rpc, deadline);
     w->got = w->members = 0;
-    w->more = false;
+    w->more = w->differ = false;
     w->reach = SLICE_NONE;
     memset(w->has, 0, sizeof w->has);
     memset(w->at, 0, sizeof w->at);
@@ -59,6 +66,21 @@ WAITS int row_walk_page(struct row_walk *w, int64_t deadline)
             deadline = soon;
     }
     return rc;
+}
+
+WAITS int row_walk_differing_page(struct row_walk *w, int64_t deadline)
+{
+    int64_t began = env_now(w->target->client->env);
+
+    w->digests = true;
+    int rc = row_walk_page(w, deadline);
+    w->digests = false;
+    if (rc || !w->differ) {
+        counter_add(row_walk_pages_equal, rc == 0 && __builtin_popcount(w->got) > 1);
+        return rc;
+    }
+    rpc_fan_close(&w->fan);
+    return row_walk_page(w, env_now(w->target->client->env) + deadline - began);   /* A silent replica may have used up the time. */
 }
 
 int row_walk_next(struct row_walk *w, uint32_t *ret_members, struct slice *ret_name)

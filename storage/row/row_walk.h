@@ -33,11 +33,15 @@ struct row_walk {
     uint32_t               members;    /* Of the present name. */
     struct slice           reach;      /* Last name that all cover; data NULL: the end. */
     bool                   more;
+    bool                   digests, differ;   /* Only those are asked for; they do. */
+    uint64_t               digest;
 };
 
 void row_walk_init(struct row_walk *walk, struct row_target *target);
 /* Asks all replicas, and waits for the silent until the deadline unless there are enough. -E_EPOCH: one refused since the ring has changed. */
 WAITS int row_walk_page(struct row_walk *walk, int64_t deadline);
+/* As row_walk_page(), but a page that is the same on all who answer is not sent, and has no names. */
+WAITS int row_walk_differing_page(struct row_walk *walk, int64_t deadline);
 /* The next name and who has it; no members: the page is done. -E_CORRUPT. */
 int row_walk_next(struct row_walk *walk, uint32_t *ret_members, struct slice *ret_name);
 /* Ends the page, which is gone then, in the middle as well; is there another? */

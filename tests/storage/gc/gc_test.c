@@ -42,7 +42,7 @@ static bool device_up(void *ctx, uint16_t device)
     return ((struct fixture *)ctx)->c->device[device]->state == DEVICE_IN_SERVICE;
 }
 
-/* And a round of background work begins, which lets go of the old one. */
+/* And another task asks about a blob, which lets go of the old one. */
 static void change_ring(struct fixture *f)
 {
     struct ring *old = f->c->ring;
@@ -51,7 +51,7 @@ static void change_ring(struct fixture *f)
     assert_int_equal(ring_undo(old, ring_epoch(old) + 1, &f->c->ring, NULL), 0);
     f->c->shard.ring = f->c->ring;
     ring_unref(old);
-    gc_run(f->gc);
+    gc_forget_rings(f->gc);
 }
 
 static size_t heirs(void *ctx, struct slice name, uint8_t prefix[ROW_NAME_MAX])
@@ -201,6 +201,36 @@ static void gc__gives_a_replica_what_it_missed(void **state)
 {
     (void)state;
     row_cluster_run(3, 3, repair, NULL);
+}
+
+static void repair_large(struct row_cluster *c, void *arg)
+{
+    struct device *away = row_cluster_holder(c, 2);
+    struct fixture f;
+    char           name[16];
+
+    (void)arg;
+    setup(&f, c);
+    for (uint32_t i = 0; i < 2100; i++) {   /* Three pages. */
+        snprintf(name, sizeof name, "row-%04u", i);
+        assert_int_equal(put(c, name, "one", NULL, 0, 0), 0);
+    }
+    row_cluster_quiet(c);
+    row_cluster_down(away);
+    assert_int_equal(put(c, "row-1500", "two", NULL, 0, 0), 0);
+    row_cluster_quiet(c);
+    row_cluster_up(away);
+    int64_t equal = counter_value("row_walk_pages_equal"), repaired = counter_value("repair_rows");
+    later(&f, 2);
+    assert_int_equal(counter_value("repair_rows") - repaired, 1);
+    assert_int_equal(counter_value("row_walk_pages_equal") - equal, 2);
+    teardown(&f);
+}
+
+static void gc__sends_only_the_pages_that_differ(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, repair_large, NULL);
 }
 
 /* --- Purge. --- */
@@ -452,6 +482,41 @@ static void gc__deletes_a_blob_that_no_row_names_and_no_writer_holds(void **stat
     row_cluster_run(3, 3, orphan, NULL);
 }
 
+static void young_orphan(struct row_cluster *c, void *arg)
+{
+    Rs__Extent   **extents;
+    struct fixture f;
+    struct arena   arena;
+    char           name[16];
+
+    (void)arg;
+    setup_with(&f, c, 1);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    for (uint32_t i = 0; i < 4 * GC_ORPHAN_BATCH; i++) {
+        snprintf(name, sizeof name, "named-%u", i);
+        size_t count = write_blob(&f, &arena, name, &extents);
+        assert_int_equal(put(c, name, "one", extents, count, 0), 0);
+    }
+    int64_t named = counter_value("gc_orphans_named");
+    for (int i = 0; i < 100 && counter_value("gc_orphans_named") < named + 3 * 4 * GC_ORPHAN_BATCH; i++)
+        later(&f, 1);
+    later(&f, 10);
+    named = counter_value("gc_orphans_named");
+    write_blob(&f, &arena, "dead", &extents);
+    for (int i = 0; i < 100 && chunks(&f, extents) > 0; i++)
+        later(&f, 1);
+    assert_int_equal(chunks(&f, extents), 0);
+    assert_int_equal(counter_value("gc_orphans_named"), named);
+    arena_done(&arena);
+    teardown(&f);
+}
+
+static void gc__finds_a_young_orphan_without_asking_about_old_blobs(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, young_orphan, NULL);
+}
+
 /* A write of unknown outcome: one replica has it, and any later read may make it the value. */
 static void unsure(struct row_cluster *c, void *arg)
 {
@@ -514,6 +579,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(gc__a_search_outlives_the_ring_it_began_with),
         cmocka_unit_test(gc__gives_a_replica_what_it_missed),
+        cmocka_unit_test(gc__sends_only_the_pages_that_differ),
+        cmocka_unit_test(gc__finds_a_young_orphan_without_asking_about_old_blobs),
         cmocka_unit_test(gc__purges_a_tombstone_that_every_replica_holds),
         cmocka_unit_test(gc__expires_rows_whose_time_has_come),
         cmocka_unit_test(gc__passes_over_what_cannot_be_done_now),
