@@ -56,7 +56,7 @@ def form(site):
     token = re.search(r'cluster join (\S+)', first.run(INIT))[1]
     for host in others:
         host.run(f'TOKEN={token}\n{JOIN}')
-        await_log(host, 'has a vote')
+        await_log(host, 'has all changes, and a vote')
     for host in hosts.values():
         await_log(host, 'ringstack: ready')
     first.run(NETWORK)
