@@ -25,5 +25,11 @@ def check_guest(terminal, mtu):
     link = '/dev/disk/by-id/virtio-' + volume[:20]
     device = inside(terminal, 'udevadm wait --timeout=120 {0} && readlink -f {0}'.format(link))
     assert device in attachments, (device, attachments)
-    assert inside(terminal, 'echo on the volume | sudo dd of={0} conv=fsync status=none; sudo head -n 1 {0}'.format(
-        link)) == 'on the volume'
+    inside(terminal, 'echo on the volume | sudo dd of=%s conv=fsync' % link)
+    check_volume(terminal, device)
+
+
+def check_volume(terminal, device):
+    # sudo warns where DNS does not know the host name.
+    read = inside(terminal, 'sudo dd if=%s iflag=direct count=1 2>/dev/null | head -n 1' % device)
+    assert read == 'on the volume', read

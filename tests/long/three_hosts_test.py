@@ -14,7 +14,7 @@ sys.path[:0] = [str(TESTS / name) for name in ('api', 'cluster', 'docs', 'guest'
 import first_server   # noqa: E402
 import images   # noqa: E402
 import pages   # noqa: E402
-from cloud import TOP, Report, check   # noqa: E402
+from cloud import TOP, Report, check, until   # noqa: E402
 from hosts import enclose   # noqa: E402
 from network_lab import Machine, Site, sh   # noqa: E402
 from terminal import Terminal   # noqa: E402
@@ -114,16 +114,15 @@ def live_migrate(user, host):
     user.run(f'openstack --os-compute-api-version 2.30 server migrate --live-migration --host {host} --wait first')
     check(host_of(user, 'first') == host)
     check(first_server.inside(user, 'cat /proc/sys/kernel/random/boot_id') == boot_id, 'the guest was restarted')
-    check(first_server.inside(user, 'sudo dd if=/dev/vdb iflag=direct count=1 status=none | head -n 1')
-          == 'on the volume')
+    first_server.check_volume(user, '/dev/vdb')
 
 
 def evacuate(user, name, host):
     on_second(user, 'echo kept >note && sync && sudo efibootmgr --timeout 3')
     host.__exit__()   # Its process namespace ends, with the node, etcd, libvirt and QEMU.
     user.run(f'until openstack compute service list --host {name} -f value -c State | grep -q down; do sleep 5; done')
-    user.run('openstack server evacuate --wait second')
-    check(host_of(user, 'second') != name)
+    user.run('openstack server evacuate second')   # Its --wait crashes in Debian 12's client.
+    until('it runs elsewhere', lambda: host_of(user, 'second') != name and show(user, 'second', 'status') == 'ACTIVE')
     await_second(user)
     check(on_second(user, 'cat note; efibootmgr | grep Timeout') == 'kept\nTimeout: 3 seconds')
 
