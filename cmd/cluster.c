@@ -11,6 +11,7 @@
 #include "cmd/cluster_policies.h"
 #include "cmd/cluster_rebuild.h"
 #include "cmd/commands.h"
+#include "cmd/health.h"
 #include "cmd/node/operator.h"
 
 static int failed(const struct cli_command *command, const struct error *err)
@@ -88,6 +89,8 @@ static void print_status(const json_t *status)
                number_of(control, "revision"));
     else
         printf("control store: %s (%s), DOWN: %s\n", text_of(control, "kind"), text_of(control, "where"), text_of(control, "why"));
+    if (json_object_get(status, "health"))
+        health_print(json_object_get(status, "health"));
     print_nodes(json_object_get(status, "nodes"));
     print_devices(json_object_get(status, "devices"));
     printf("\nRING                      EPOCH  REPLICAS  PARTITIONS  DEVICES  MOVING\n");

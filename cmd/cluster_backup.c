@@ -179,6 +179,18 @@ static void print_summary(const char *word, const struct dump_summary *s)
            s->records, (double)s->bytes / MIB);
 }
 
+/* The backup is good even if this fails. A node of an older release does not know the call. */
+static void note_backup(const struct cli_command *command, const char *data)
+{
+    struct error err;
+    json_t      *answer = NULL;
+    int          rc = operator_call(data, "POST", "/cluster/backup-written", NULL, &answer, &err);
+
+    if (rc != 0 && rc != -ENOSYS)
+        fprintf(stderr, "%s: warning: 'ringstack health' will not know of this backup: %s\n", command->name, err.text);
+    json_decref(answer);
+}
+
 int cluster_run_backup(int argc, char **argv)
 {
     const char           *data = "data";
@@ -201,6 +213,8 @@ int cluster_run_backup(int argc, char **argv)
     if (rc)
         return failed(&command, &err);
     print_summary(verify ? "whole" : "written", &summary);
+    if (!verify)
+        note_backup(&command, data);
     return 0;
 }
 

@@ -84,11 +84,16 @@ int cluster_run_add_policy(int argc, char **argv)
 {
     const char *data = "data";
     const struct cli_option options[] = {
-        {"data", CLI_STRING, "DIR", "data directory of the local node (default: data, or " OPERATOR_INSTALLED ")", &data, 0, 0},
+        {"data", CLI_STRING, "DIR",
+         "data directory of the local node (default: data, or " OPERATOR_INSTALLED ")", &data, 0, 0},
         CLI_END};
-    const struct cli_command command = {"ringstack cluster add-policy",
-                                        "Add a storage policy, such as ec-4-2, to the running cluster. It cannot be removed again.",
-                                        "NAME", 1, 1, options};
+    const struct cli_command command = {
+        "ringstack cluster add-policy",
+        "Add a storage policy, such as ec-4-2, to the running cluster. It cannot be removed again.",
+        "NAME",
+        1,
+        1,
+        options};
     struct error err = {0};
     json_t *answer = NULL;
     int status = cli_parse(&command, argc, argv, NULL);

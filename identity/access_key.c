@@ -276,6 +276,15 @@ int identity_project(struct identity *identity, struct slice project_id, struct 
     return 0;
 }
 
+void identity_each_project(struct identity *identity, void (*visit)(void *arg, const struct identity_project *project), void *arg)
+{
+    struct identity_project project;
+
+    for (const struct mirror_record *r = identity->model.first[MODEL_PROJECT]; r; r = r->after)
+        if (identity_project(identity, slice_str(MIRROR_MESSAGE(r, Rs__IdentityProject)->id), &project) == 0)
+            visit(arg, &project);
+}
+
 int identity_project_of_email(struct identity *identity, struct slice email, struct identity_project *ret_project)
 {
     const char *found = NULL;

@@ -129,6 +129,8 @@ struct identity_project {
     bool        enabled;   /* And its domain is. */
 };
 int identity_project(struct identity *identity, struct slice project_id, struct identity_project *ret_project);
+/* 'visit' must not wait. */
+void identity_each_project(struct identity *identity, void (*visit)(void *arg, const struct identity_project *project), void *arg);
 /* The default project of the user with an e-mail address (compared without case), for grants by e-mail; looks at all
  * users. -ENOENT: nobody has it, or no default project; -E_CONFLICT: users with different default projects have. */
 int identity_project_of_email(struct identity *identity, struct slice email, struct identity_project *ret_project);

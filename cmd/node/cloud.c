@@ -19,6 +19,7 @@
 #include "cmd/node/cluster_join.h"
 #include "cmd/node/cluster_members.h"
 #include "cmd/node/healing.h"
+#include "cmd/node/health.h"
 #include "cmd/node/operator.h"
 #include "cmd/node/ring_file.h"
 #include "proxy/iam/web_keys.h"
@@ -415,6 +416,7 @@ static void more_metrics(void *ctx, struct text *text)
 
     cloud_devices_metrics(cloud, text);
     cluster_metrics(cloud, text);
+    health_metrics(cloud, text);
     if (cloud->network_agent)
         network_agent_metrics(cloud->network_agent, text);
 }
@@ -447,6 +449,8 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         return rc;
     if (!cloud->control && (rc = control_open_remote(cloud->rpc, cloud->plan->control_node, &cloud->control, err)) != 0)
         return rc;
+    if ((rc = health_start(cloud)) != 0)
+        return error_set(err, rc, "no memory");
     if ((rc = operator_start(cloud, err)) != 0)   /* What follows may wait long for machines and devices: one can ask what for. */
         return rc;
     if ((rc = cluster_join_start(cloud, err)) != 0 || (rc = cluster_members_load(cloud, err)) != 0)
@@ -509,6 +513,7 @@ WAITS static void stop(struct cloud *cloud)
     operator_stop(cloud, deadline);
     cluster_join_stop(cloud, deadline);
     cloud_dashboard_stop(cloud, deadline);
+    health_stop(cloud);
     if (cloud->swift)
         http_server_stop(cloud->swift, deadline);
     if (cloud->keystone)

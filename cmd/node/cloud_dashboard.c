@@ -2,6 +2,9 @@
 #include <stdio.h>
 
 #include "cmd/node/cloud_private.h"
+#include "cmd/node/health.h"
+#include "cmd/node/operator.h"
+#include "cmd/node/usage.h"
 #include "identity/policy.h"
 #include "proxy/web/web.h"
 
@@ -22,6 +25,12 @@ static bool is_admin(void *ctx, const struct http_request *rq)
 
 static struct web web;
 
+/* The operator's calls that an administrator's token may make too. */
+static const struct operator_call admin_calls[] = {
+    { "GET", "/health", health_call, true },
+    { "GET", "/usage", usage_call, false },
+};
+
 /* The page of a console's URL, at the console port. */
 void cloud_console_page(void *ctx, struct http_request *rq)
 {
@@ -32,14 +41,20 @@ void cloud_console_page(void *ctx, struct http_request *rq)
 int cloud_dashboard_start(struct cloud *cloud, struct error *err)
 {
     struct http_server_options options = { .name = "dashboard", .tls = cloud->tls, .access_log = true };
+    struct http_server_options admin = { .name = "cluster" };
+    static struct operator_door door;
 
+    door = (struct operator_door) { cloud, admin_calls, sizeof admin_calls / sizeof admin_calls[0] };
+    cloud->admin_api = http_server_new(cloud->env, &admin, operator_handle, &door);
+    if (!cloud->admin_api)
+        return error_set(err, -ENOMEM, "no memory");
     web = (struct web) {
         .files = web_files, .file_count = web_file_count, .admin = is_admin, .ctx = cloud,
         .services = {
             { "identity", &cloud->keystone, false }, { "object-store", &cloud->swift, false }, { "image", &cloud->images, false },
             { "volume", &cloud->volumes, false },    { "network", &cloud->networks, false },   { "compute", &cloud->servers, false },
             { "console", &cloud->consoles, false },
-            { "metrics", &cloud->metrics, true },
+            { "metrics", &cloud->metrics, true },    { "cluster", &cloud->admin_api, true },
         },
     };
     while (web.service_count < WEB_SERVICES_MAX && web.services[web.service_count].name)
@@ -52,6 +67,10 @@ void cloud_dashboard_stop(struct cloud *cloud, int64_t deadline)
     if (cloud->dashboard) {
         http_server_stop(cloud->dashboard, deadline);
         cloud->dashboard = http_server_free(cloud->dashboard);
+    }
+    if (cloud->admin_api) {
+        http_server_stop(cloud->admin_api, deadline);
+        cloud->admin_api = http_server_free(cloud->admin_api);
     }
 }
 

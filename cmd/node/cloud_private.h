@@ -65,6 +65,7 @@ struct cloud {
     }                       room[CLOUD_DEVICES_MAX];     /* Of devices elsewhere, by place in the plan. */
     char                    out[CLOUD_DEVICES_MAX][ERROR_TEXT_MAX];   /* Why a device is not in service; "": it is, or nobody said. */
     struct node_view        view[CLOUD_NODES_MAX];       /* By place in the plan. */
+    struct node_certificate certificate;                 /* As loaded at the start. */
     int64_t                 started_ms;                  /* By the wall clock. */
 
     struct gc             *gc;                            /* Background work of this node's devices: rows, garbage; ... */
@@ -99,6 +100,8 @@ struct cloud {
     struct kms            *kms;           /* Of the proxy. */
     struct http_server    *keystone, *swift, *metrics, *volumes, *images, *networks, *servers, *metadata, *consoles, *placements;
     struct http_server    *operator_;     /* operator.h */
+    struct http_server    *admin_api;     /* Reached through the dashboard's port. */
+    struct health         *health;
     struct http_server    *join;          /* cluster_join.c */
     struct tls            *join_tls;
     pid_t                  etcd;          /* This node's member; 0: none. */

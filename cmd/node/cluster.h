@@ -23,7 +23,14 @@ enum {
 };
 enum node_role { NODE_CONTROL = 1, NODE_STORAGE = 2, NODE_PROXY = 4, NODE_COMPUTE = 8 };
 
+/* The certificate in use that expires first. */
+struct node_certificate {
+    int64_t expires_s;               /* Since 1970; 0: there is none. */
+    char    file[128];
+};
+
 struct node_view {
+    struct node_certificate certificate;
     bool     up, ready;
     bool     clock_off;              /* And that was logged. */
     uint32_t roles;                  /* Bits; 0: it never answered, or is of a version that does not tell. */

@@ -2,6 +2,7 @@
 #include "cmd/node/cluster_ca.h"
 
 #include <arpa/inet.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/rand.h>
@@ -10,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 static int failed(struct error *err, const char *what)
 {
@@ -274,4 +276,17 @@ int ca_list(const char *signer_key, const char *signer, const char (*serials)[TL
         return failed(err, "a list of certificates that were called back");
     *ret_list = text;
     return 0;
+}
+
+int64_t ca_file_expiry(const char *path)
+{
+    BIO      *bio = BIO_new_file(path, "r");
+    X509     *cert = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
+    struct tm tm;
+    int64_t   expires_s = cert && ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) ? timegm(&tm) : 0;
+
+    X509_free(cert);
+    BIO_free(bio);
+    ERR_clear_error();
+    return expires_s;
 }

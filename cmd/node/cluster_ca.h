@@ -27,5 +27,7 @@ int ca_sign(const char *ca_key, const char *ca_cert, const char *request, const 
 int ca_list(const char *key, const char *cert, const char (*serials)[TLS_SERIAL_MAX], uint32_t count, char **ret_list, struct error *err);
 int ca_serial(const char *cert, char ret[TLS_SERIAL_MAX], struct error *err);   /* -E_SYNTAX */
 int ca_fingerprint(const char *cert, unsigned char ret[CA_FINGERPRINT_BYTES], struct error *err);   /* -E_SYNTAX */
+/* When the first certificate of a PEM file expires, in seconds since 1970; 0: it cannot be read. */
+int64_t ca_file_expiry(const char *path);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/version.h"
 #include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_ca.h"
 #include "proto/cluster.pb-c.h"
 
 enum { ASK_MS = 2000, OFFSET_ANSWERS = 16 /* So long the answer with the shortest way counts. */ };
@@ -57,6 +58,8 @@ WAITS static int handle_status(void *ctx, const struct rpc_request *request, str
     status->roles = own_roles(cloud->plan);
     status->started_ms = (uint64_t)cloud->started_ms;
     status->ready = cloud->ready && !cloud->stopping;
+    status->certificate_expires_s = cloud->certificate.expires_s;
+    status->certificate_file = cloud->certificate.file;
     status->features = NODE_FEATURES;
     if (!status->version || add_out(cloud, &reply->arena, status) != 0)
         return -ENOMEM;
@@ -67,7 +70,7 @@ WAITS static int handle_status(void *ctx, const struct rpc_request *request, str
 
 struct node_view cluster_own_view(const struct cloud *cloud)
 {
-    return (struct node_view) { .up = true, .ready = cloud->ready && !cloud->stopping, .roles = own_roles(cloud->plan),
+    return (struct node_view) { .certificate = cloud->certificate, .up = true, .ready = cloud->ready && !cloud->stopping, .roles = own_roles(cloud->plan),
                                 .since_ms = cloud->started_ms, .started_ms = cloud->started_ms, .version = RINGSTACK_VERSION };
 }
 
@@ -84,10 +87,27 @@ bool cluster_all_have(const struct cloud *cloud, enum node_feature feature)
     return all;
 }
 
+static struct node_certificate first_to_expire(const struct cloud_plan *plan)
+{
+    const char *files[] = { plan->rpc_cert, plan->rpc_ca, plan->tls_cert, plan->nbd_ca, plan->etcd.cert_file, plan->etcd.ca_file };
+    struct node_certificate first = { 0 };
+
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+        int64_t expires_s = files[i] ? ca_file_expiry(files[i]) : 0;
+        if (expires_s == 0 || (first.expires_s && first.expires_s <= expires_s))
+            continue;
+        first.expires_s = expires_s;
+        snprintf(first.file, sizeof first.file, "%s", files[i]);
+    }
+    return first;
+}
+
 void cluster_nodes_init(struct cloud *cloud, struct rpc *rpc)
 {
-    if (cloud->started_ms == 0)
+    if (cloud->started_ms == 0) {
         cloud->started_ms = env_wall(cloud->env) / NS_PER_MS;
+        cloud->certificate = first_to_expire(cloud->plan);
+    }
     rpc_register(rpc, METHOD_NODE_STATUS, "node-status", &rs__node_status__descriptor, &rs__node_status_reply__descriptor,
                  handle_status, cloud);
 }
@@ -128,6 +148,8 @@ static void take(struct cloud *cloud, uint32_t place, const Rs__NodeStatusReply 
     struct node_view *v = &cloud->view[place];
 
     snprintf(v->version, sizeof v->version, "%s", reply->version);
+    snprintf(v->certificate.file, sizeof v->certificate.file, "%s", reply->certificate_file);
+    v->certificate.expires_s = reply->certificate_expires_s;
     v->roles = reply->roles;
     v->features = reply->features;
     v->ready = reply->ready;

@@ -5,6 +5,7 @@
 #include "base/counter.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/rebuild.h"
+#include "cmd/node/health.h"
 #include "cmd/node/ring_report.h"
 
 static uint32_t list_rings(const struct cloud *cloud, struct named_ring rings[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX])
@@ -131,6 +132,7 @@ int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
     json_t *rebuild;
     if (answer && cloud->operable && json_is_true(json_object_get(control, "up")) && rebuild_status(cloud, NULL, &rebuild, NULL) == 0)
         rc |= json_object_set_new(answer, "rebuild", rebuild);
+    rc |= json_object_set_new(answer, "health", health_report(cloud));
     if (rc || !answer) {
         json_decref(answer);
         return error_set(err, -ENOMEM, "no memory");

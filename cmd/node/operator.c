@@ -17,6 +17,8 @@
 #include "cmd/node/ring_direct.h"
 #include "cmd/node/healing.h"
 #include "cmd/node/recover.h"
+#include "cmd/node/health.h"
+#include "cmd/node/usage.h"
 #include "base/http/client.h"
 
 #define SOCKET_NAME "operator.sock"
@@ -32,6 +34,9 @@ static const struct operator_call calls[] = {
     { "POST", "/cluster/add-drive", cluster_add_drive, false },
     { "POST", "/cluster/remove-drive", cluster_remove_drive, false },
     { "POST", "/cluster/backup", cluster_backup, true },
+    { "POST", "/cluster/backup-written", health_note_backup, true },
+    { "GET", "/health", health_call, true },
+    { "GET", "/usage", usage_call, false },
     { "GET", "/rings", ring_call_status, false },
     { "POST", "/rings/change", ring_call_change, false },
     { "POST", "/rings/grow", ring_call_grow, false },

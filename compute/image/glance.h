@@ -27,6 +27,7 @@ void glance_set_policy_count(struct glance *glance, uint32_t count);   /* Polici
 const struct cinder_images *glance_images(struct glance *glance);
 /* For who passes a client's request on to it: rest_ask(). */
 struct rest *glance_rest(struct glance *glance);
+void glance_usage(const struct glance *glance, const char *project, int64_t *ret_images, int64_t *ret_mib);
 WAITS void glance_handle(void *glance, struct http_request *rq);   /* An http_handler. */
 
 /* Its tables, for who lists what services do. */

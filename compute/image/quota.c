@@ -29,6 +29,12 @@ static int64_t used(const struct glance *g, const char *project, enum glance_quo
     return quota == GLANCE_ROOM || quota == GLANCE_STAGING ? glance_mib(sum) : sum;
 }
 
+void glance_usage(const struct glance *g, const char *project, int64_t *ret_images, int64_t *ret_mib)
+{
+    *ret_images = used(g, project, GLANCE_IMAGES);
+    *ret_mib = used(g, project, GLANCE_ROOM);
+}
+
 static int64_t limit_of(const struct glance *g, const char *project, enum glance_quota quota)
 {
     return identity_limit(g->options.identity, "glance", project, names[quota]);

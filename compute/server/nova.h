@@ -35,6 +35,7 @@ struct nova_options {
 };
 WAITS int  nova_start(const struct nova_options *options, struct nova **ret_nova, struct error *err);
 WAITS struct nova *nova_stop(struct nova *nova);     /* After the last request. Accepts NULL; returns NULL. */
+struct rest *nova_rest(struct nova *nova);
 WAITS void nova_handle(void *nova, struct http_request *rq);   /* An http_handler. */
 const struct rest_api *nova_api(void);
 /* For the NBD server: servers' own disks, by their ids. -ENOENT: it is none. */

@@ -47,3 +47,5 @@ const struct rest_need *nova_claim(struct rest_call *call, const char *project, 
 
     return failed || mirror_get(call->mirror, REST_QUOTAS, own) == NULL ? failed : rest_claim(call, own, needs, count);
 }
+
+struct rest *nova_rest(struct nova *nova) { return &nova->rest; }

@@ -56,6 +56,17 @@ int64_t rest_used(struct rest_call *call, const char *project, const char *quota
     return call->rest->api->used(call, project, quota);
 }
 
+int64_t rest_usage(struct rest *rest, const char *project, const char *quota)
+{
+    struct arena     arena;
+    struct rest_call call = { .rest = rest, .ctx = rest->ctx, .arena = &arena, .mirror = &rest->mirror };
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int64_t used = rest_used(&call, project, quota);
+    arena_done(&arena);
+    return used;
+}
+
 void rest_gate(struct rest_call *call, const char *name)
 {
     const struct mirror_record *gate = mirror_get(call->mirror, REST_GATE, name);

@@ -340,6 +340,7 @@ void    rest_gate(struct rest_call *call, const char *name);
 void    rest_pass(struct rest_call *call, const char *name);
 int64_t rest_limit(struct rest_call *call, const char *project, const char *quota);   /* -1: none. */
 int64_t rest_used(struct rest_call *call, const char *project, const char *quota);
+int64_t rest_usage(struct rest *rest, const char *project, const char *quota);   /* The same, outside of a request. */
 /* Puts the limits that the body sets into the project's record; what it does not name stays. 400; 'check_usage': also below what is used. */
 int     rest_quota_store(struct rest_call *call, const char *project, bool check_usage);
 /* os-quota-sets and os-quota-class-sets, as Nova and Cinder have them. The first is an answer with all of a project's (NULL: the defaults). A

@@ -1,0 +1,178 @@
+/* cmd/node/health.c - see health.h. */
+#include "cmd/node/health.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_etcd.h"
+#include "cmd/node/healing.h"
+#include "cmd/node/health_checks.h"
+#include "cmd/node/rebuild.h"
+#include "proto/cluster.pb-c.h"
+
+#define BACKUP_KEY SLICE("backup-time") /* Seconds since 1970, in decimal. */
+
+/* With the time-outs of its calls, this keeps the verdict less than 30 s old. */
+enum { GATHER_EVERY_MS = 5000 };
+
+struct health {
+    struct health_facts facts;
+    struct task *task;
+    struct wait_group running;
+    bool stopping;
+};
+
+WAITS static int read_backup_time(struct cloud *cloud, int64_t *ret_s)
+{
+    struct control_entry entry;
+    struct arena arena;
+    uint64_t seconds = 0;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = control_get(cloud->control, BACKUP_KEY, &arena, &entry);
+    if (rc == 0)
+        slice_u64(entry.value, &seconds);
+    arena_done(&arena);
+    if (rc != 0 && rc != -ENOENT)
+        return rc;
+    *ret_s = (int64_t)seconds;
+    return 0;
+}
+
+/* The largest file among the members of the managed etcd that are up. */
+WAITS static uint64_t etcd_bytes(struct cloud *cloud)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; cloud->plan->etcd_own && i < cloud->plan->node_count; i++) {
+        const Rs__ClusterNode *node = cloud->plan->nodes[i].record;
+        struct control_etcd_space space;
+        char url[CONTROL_ETCD_URL_MAX];
+        if (!node || node->left || !(node->roles & NODE_CONTROL) ||
+            !(cloud->view[i].up || node->id == cloud->plan->node_id))
+            continue;
+        cluster_etcd_url(node->address, ETCD_CLIENT_PORT, url);
+        if (control_etcd_space(cloud->control, url, &space) == 0 && space.file_bytes > bytes)
+            bytes = space.file_bytes;
+    }
+    return bytes;
+}
+
+static void replace_facts(struct health *health, struct health_facts facts)
+{
+    json_decref(health->facts.repair);
+    json_decref(health->facts.rebuild);
+    health->facts = facts;
+}
+
+WAITS static void gather(struct cloud *cloud)
+{
+    struct health_facts facts = {0};
+    struct error err;
+
+    facts.control_code = read_backup_time(cloud, &facts.backup_s);
+    facts.backup_known = facts.control_code == 0;
+    /* These need the control store too, and would each wait for it. What fails stays unknown. */
+    if (facts.control_code == 0 && cloud->operable) {
+        facts.etcd_bytes = etcd_bytes(cloud);
+        healing_status(cloud, NULL, &facts.repair, &err);
+        rebuild_status(cloud, NULL, &facts.rebuild, &err);
+    }
+    if (facts.control_code != -ECANCELED)
+        replace_facts(cloud->health, facts);
+}
+
+WAITS static void gather_task(void *arg)
+{
+    struct cloud *cloud = arg;
+    struct health *health = cloud->health;
+
+    health->task = task_self();
+    while (!health->stopping && task_sleep(GATHER_EVERY_MS * NS_PER_MS) == 0)
+        gather(cloud);
+    health->task = NULL;
+    wait_group_done(&health->running);
+}
+
+int health_start(struct cloud *cloud)
+{
+    static struct health health;
+
+    cloud->health = &health;
+    wait_group_add(&health.running, 1);
+    int rc = env_spawn(cloud->env, "health", gather_task, cloud);
+    if (rc != 0)
+        wait_group_done(&health.running);
+    return rc;
+}
+
+void health_stop(struct cloud *cloud)
+{
+    struct health *health = cloud->health;
+
+    if (!health)
+        return;
+    health->stopping = true;
+    if (health->task)
+        task_cancel(health->task);
+    wait_group_wait_shielded(&health->running);
+    replace_facts(health, (struct health_facts){0});
+}
+
+json_t *health_report(struct cloud *cloud)
+{
+    json_t *errors = json_array(), *warnings = json_array(), *report = NULL;
+    struct health_verdict verdict = {.findings = {[HEALTH_WARN] = warnings, [HEALTH_ERROR] = errors}};
+
+    health_judge(cloud, &cloud->health->facts, &verdict);
+    if (json_array_extend(errors, warnings) == 0)
+        report = json_pack("{s:s, s:O}", "status", health_level_names[verdict.level], "checks", errors);
+    json_decref(errors);
+    json_decref(warnings);
+    return report;
+}
+
+void health_metrics(struct cloud *cloud, struct text *text)
+{
+    struct health_verdict verdict = {0};
+
+    health_judge(cloud, &cloud->health->facts, &verdict);
+    text_lit(text,
+             "# HELP ringstack_health_status The verdict of 'ringstack health': 0 OK, 1 WARN, 2 ERROR.\n"
+             "# TYPE ringstack_health_status gauge\n"
+             "ringstack_health_status ");
+    text_number(text, verdict.level);
+    text_lit(text, "\n# HELP ringstack_health_check The result of one health check: 0 OK, 1 WARN, 2 ERROR.\n"
+                   "# TYPE ringstack_health_check gauge\n");
+    for (int check = 0; check < HEALTH_CHECK_COUNT; check++) {
+        text_lit(text, "ringstack_health_check{check=\"");
+        text_add(text, slice_str(health_check_names[check]));
+        text_lit(text, "\"} ");
+        text_number(text, verdict.by_check[check]);
+        text_lit(text, "\n");
+    }
+}
+
+int health_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    (void)request;
+    gather(cloud);
+    *ret_answer = health_report(cloud);
+    return *ret_answer ? 0 : error_set(err, -ENOMEM, "no memory");
+}
+
+int health_note_backup(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    int64_t now_s = env_wall(cloud->env) / NS_PER_S;
+    char text[24];
+
+    (void)request;
+    (void)ret_answer;
+    snprintf(text, sizeof text, "%lld", (long long)now_s);
+    int rc = control_put(cloud->control, BACKUP_KEY, slice_str(text), NULL);
+    if (rc != 0)
+        return error_set(err, rc, "the control store: %s", error_text(rc));
+    cloud->health->facts.backup_s = now_s;
+    return 0;
+}

@@ -1,0 +1,363 @@
+/* cmd/node/health_checks.c - see health_checks.h. */
+#include "cmd/node/health_checks.h"
+
+#include <assert.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_etcd.h"
+#include "cmd/node/ring_report.h"
+#include "proto/cluster.pb-c.h"
+
+enum {
+    DAY_S = 24 * 3600,
+    NEARLY_FULL_PERCENT = 85,
+    CERTIFICATE_WARN_DAYS = 30,
+    ETCD_WARN_PERCENT = 80,
+    ETCD_ERROR_PERCENT = 95,
+    SCRUB_OVERDUE_DAYS = SCRUB_PERIOD_S / DAY_S + 7,
+    BACKUP_OVERDUE_DAYS = 7,
+    CAUSE_MAX = 1024
+};
+
+const char *const health_check_names[HEALTH_CHECK_COUNT] = {
+    [CHECK_STARTING] = "starting",
+    [CHECK_CONTROL_STORE_DOWN] = "control_store_down",
+    [CHECK_DATA_UNAVAILABLE] = "data_unavailable",
+    [CHECK_DATA_ENDANGERED] = "data_endangered",
+    [CHECK_DATA_DEGRADED] = "data_degraded",
+    [CHECK_NODE_DOWN] = "node_down",
+    [CHECK_DRIVE_DOWN] = "drive_down",
+    [CHECK_DRIVE_FULL] = "drive_full",
+    [CHECK_DRIVE_NEARLY_FULL] = "drive_nearly_full",
+    [CHECK_DISPERSION] = "dispersion",
+    [CHECK_REPAIR_PAUSED] = "repair_paused",
+    [CHECK_REBUILD_HELD_BACK] = "rebuild_held_back",
+    [CHECK_MAINTENANCE] = "maintenance",
+    [CHECK_SINGLE_CONTROL_NODE] = "single_control_node",
+    [CHECK_SINGLE_PROXY] = "single_proxy",
+    [CHECK_CLOCK_SKEW] = "clock_skew",
+    [CHECK_CERTIFICATE_EXPIRY] = "certificate_expiry",
+    [CHECK_ETCD_QUOTA] = "etcd_quota",
+    [CHECK_SCRUB_OVERDUE] = "scrub_overdue",
+    [CHECK_BACKUP_OVERDUE] = "backup_overdue",
+};
+const char *const health_level_names[HEALTH_ERROR + 1] = {"OK", "WARN", "ERROR"};
+
+struct judging {
+    struct cloud *cloud;
+    const struct cloud_plan *plan;
+    const struct health_facts *facts;
+    struct health_verdict *verdict;
+    int64_t now_s;
+};
+
+__attribute__((format(printf, 5, 6))) static void found(const struct judging *j, enum health_check check,
+                                                        enum health_level level, const char *fix,
+                                                        const char *format, ...)
+{
+    struct health_verdict *v = j->verdict;
+    char cause[CAUSE_MAX];
+    va_list args;
+
+    assert(level != HEALTH_OK);
+    if (level > v->by_check[check])
+        v->by_check[check] = level;
+    if (level > v->level)
+        v->level = level;
+    if (!v->findings[level])
+        return;
+    va_start(args, format);
+    vsnprintf(cause, sizeof cause, format, args);
+    va_end(args);
+    /* A path need not be UTF-8, and the finding must not get lost over it. */
+    json_t *text = json_string(cause);
+    json_array_append_new(v->findings[level],
+                          json_pack("{s:s, s:s, s:o, s:s}", "name", health_check_names[check], "status",
+                                    health_level_names[level], "cause",
+                                    text ? text : json_string("see 'ringstack cluster status'"), "fix", fix));
+}
+
+static int64_t number(const json_t *object, const char *name)
+{
+    return json_integer_value(json_object_get(object, name));
+}
+
+static struct node_view view_of(const struct judging *j, uint32_t place)
+{
+    return j->plan->nodes[place].id == j->plan->node_id ? cluster_own_view(j->cloud) : j->cloud->view[place];
+}
+
+/* --- Data --- */
+
+static void check_policy(const struct judging *j, const struct policy *policy)
+{
+    const struct ring *objects = j->cloud->object_ring[policy->index];
+    const struct ring *index = cloud_index_ring(j->cloud, policy_row_replicas(policy));
+    struct ring_drives drives = cloud_ring_drives(j->cloud);
+    uint32_t undispersed = 0, undispersed_rows = 0;
+
+    if (!objects || !index)
+        return;
+    struct ring_tolerance t = policy_tolerance(j->cloud, policy, &drives);
+    if (t.unavailable)
+        found(
+            j, CHECK_DATA_UNAVAILABLE, HEALTH_ERROR,
+            "bring back the nodes and drives that are down; if they are lost for good, replace them and run "
+            "'ringstack repair recover'",
+            "policy %s: %u partitions have too few drives in service to be read", policy->name,
+            t.unavailable);
+    else if (t.endangered)
+        found(j, CHECK_DATA_ENDANGERED, HEALTH_WARN,
+              "bring back or replace what is down, and stop no other node",
+              "policy %s: %u partitions become unreadable if one more drive fails", policy->name,
+              t.endangered);
+    if (t.degraded)
+        found(j, CHECK_DATA_DEGRADED, HEALTH_WARN,
+              "bring back or replace what is down; 'ringstack ring status' shows a rebuild's progress",
+              "policy %s: %u partitions have a replica on a drive that is down", policy->name, t.degraded);
+    if (ring_undispersed(objects, &undispersed) == 0 && ring_undispersed(index, &undispersed_rows) == 0 &&
+        undispersed + undispersed_rows > 0)
+        found(j, CHECK_DISPERSION, HEALTH_WARN, "ringstack ring disperse",
+              "policy %s: %u partitions have more replicas on one machine, zone or region than necessary",
+              policy->name, undispersed + undispersed_rows);
+}
+
+static void check_repair(const struct judging *j)
+{
+    const json_t *status = j->facts->repair, *node;
+    int64_t degraded = 0, endangered = 0, unreadable = 0;
+    size_t i;
+
+    json_array_foreach(json_object_get(status, "nodes"), i, node)
+    {
+        degraded += number(node, "blobs_degraded");
+        endangered += number(node, "blobs_endangered");
+        unreadable += number(node, "blobs_lost");
+    }
+    if (unreadable)
+        found(j, CHECK_DATA_UNAVAILABLE, HEALTH_ERROR,
+              "bring back what is down; 'ringstack repair lost' lists what is affected",
+              "%lld blobs have too few fragments in service to be read", (long long)unreadable);
+    if (endangered)
+        found(j, CHECK_DATA_ENDANGERED, HEALTH_WARN,
+              "stop no node; 'ringstack repair limit none' speeds repair up",
+              "%lld blobs have no fragment to spare", (long long)endangered);
+    if (degraded)
+        found(j, CHECK_DATA_DEGRADED, HEALTH_WARN,
+              "bring back what is down; 'ringstack repair status' shows the progress",
+              "%lld blobs have a fragment missing or out of place", (long long)degraded);
+    if (json_is_true(json_object_get(json_object_get(status, "repair"), "paused")))
+        found(j, CHECK_REPAIR_PAUSED, HEALTH_WARN, "ringstack repair resume",
+              "repair is paused, so missing replicas and fragments are not rebuilt");
+}
+
+static void check_rebuild(const struct judging *j)
+{
+    const json_t *ring;
+    size_t i;
+
+    json_array_foreach(json_object_get(j->facts->rebuild, "rings"), i, ring)
+    {
+        if (json_array_size(json_object_get(ring, "held_back")))
+            found(j, CHECK_REBUILD_HELD_BACK, HEALTH_WARN, "bring back or replace what is down",
+                  "ring %s is not being rebuilt: %s", json_string_value(json_object_get(ring, "name")),
+                  json_string_value(json_object_get(ring, "why")));
+    }
+    if (json_array_size(json_object_get(j->facts->rebuild, "maintenance")))
+        found(j, CHECK_MAINTENANCE, HEALTH_WARN, "ringstack cluster maintenance off",
+              "maintenance mode is on, so drives that stay down may not be rebuilt");
+}
+
+static void check_scrub(const struct judging *j)
+{
+    const json_t *status = j->facts->repair, *node, *drive;
+    bool paused = json_is_true(json_object_get(json_object_get(status, "scrub"), "paused"));
+    size_t i, k;
+
+    json_array_foreach(json_object_get(status, "nodes"), i, node)
+    {
+        json_array_foreach(json_object_get(node, "scrub"), k, drive)
+        {
+            int64_t began_s = number(drive, "round_began"), days = (j->now_s - began_s) / DAY_S;
+            if (began_s && days >= SCRUB_OVERDUE_DAYS)
+                found(j, CHECK_SCRUB_OVERDUE, HEALTH_WARN,
+                      paused ? "ringstack scrub resume" : "ringstack scrub limit default",
+                      "the last scrub of drive %lld began %lld days ago", (long long)number(drive, "device"),
+                      (long long)days);
+        }
+    }
+}
+
+/* --- Machines and drives --- */
+
+static void check_space(const struct judging *j, uint32_t place)
+{
+    const struct cloud_device *d = &j->plan->devices[place];
+    const struct device *here = j->cloud->device[place];
+    uint64_t size = here ? here->total_bytes : j->cloud->room[place].total_bytes;
+    uint64_t left = here ? here->free_bytes : j->cloud->room[place].free_bytes;
+    const char *fix = "delete data, or add a drive with 'ringstack cluster add-drive PATH'";
+
+    if (size == 0)
+        return;
+    unsigned percent = (unsigned)(100.0 * (double)(size - left) / (double)size);
+    if (left < device_default_reserve(size))
+        found(j, CHECK_DRIVE_FULL, HEALTH_ERROR, fix, "drive %u (%s on node %u) is full and takes no writes",
+              d->id, d->path, d->node);
+    else if (percent >= NEARLY_FULL_PERCENT)
+        found(j, CHECK_DRIVE_NEARLY_FULL, HEALTH_WARN, fix, "drive %u (%s on node %u) is %u%% full", d->id,
+              d->path, d->node, percent);
+}
+
+static void check_drives_of(const struct judging *j, uint32_t node)
+{
+    const struct blob_directory *directory = &j->cloud->directory;
+    char fix[192];
+
+    for (uint32_t i = 0; i < j->plan->device_count; i++) {
+        const struct cloud_device *d = &j->plan->devices[i];
+        const struct device *here = j->cloud->device[i];
+        if (d->node != node || d->left)
+            continue;
+        if (directory->device_up(directory->ctx, d->id)) {
+            check_space(j, i);
+            continue;
+        }
+        const char *why = here && here->failure[0] ? here->failure : j->cloud->out[i];
+        snprintf(fix, sizeof fix,
+                 "mount an empty drive at its path, then run 'ringstack repair replace %u' on node %u", d->id,
+                 node);
+        found(j, CHECK_DRIVE_DOWN, HEALTH_WARN, *why ? fix : "wait for its node to open it",
+              "drive %u (%s on node %u) is out of service%s%s", d->id, d->path, node, *why ? ": " : "", why);
+    }
+}
+
+static void check_certificate(const struct judging *j, uint32_t node, const struct node_view *view)
+{
+    const char *fix = "replace the file, then run 'systemctl reload ringstack' on that node";
+    int64_t left_s = view->certificate.expires_s - j->now_s;
+
+    if (view->certificate.expires_s == 0 || left_s > (int64_t)CERTIFICATE_WARN_DAYS * DAY_S)
+        return;
+    if (left_s <= 0)
+        found(j, CHECK_CERTIFICATE_EXPIRY, HEALTH_ERROR, fix, "certificate %s on node %u has expired",
+              view->certificate.file, node);
+    else
+        found(j, CHECK_CERTIFICATE_EXPIRY, HEALTH_WARN, fix, "certificate %s on node %u expires in %lld days",
+              view->certificate.file, node, (long long)(left_s / DAY_S));
+}
+
+static void check_node(const struct judging *j, uint32_t place)
+{
+    const struct cloud_node *node = &j->plan->nodes[place];
+    struct node_view view = view_of(j, place);
+    char fix[192];
+
+    if (!view.up) {
+        snprintf(fix, sizeof fix,
+                 "run 'systemctl start ringstack' there; if it is lost for good, run 'ringstack cluster join "
+                 "TOKEN "
+                 "--replace %u' on a new machine",
+                 node->id);
+        found(j, CHECK_NODE_DOWN, HEALTH_WARN, fix, "node %u (%s) does not answer", node->id, node->address);
+        return;
+    }
+    check_drives_of(j, node->id);
+    check_certificate(j, node->id, &view);
+    if (view.clock_off) {
+        int64_t offset_ms = llabs(view.offset_ns) / NS_PER_MS;
+        found(j, CHECK_CLOCK_SKEW, offset_ms >= HLC_AHEAD_MAX_MS ? HEALTH_ERROR : HEALTH_WARN,
+              "run 'timedatectl set-ntp true' on both", "the clocks of nodes %u and %u are %lld ms apart",
+              j->plan->node_id, node->id, (long long)offset_ms);
+    }
+}
+
+/* A cloud on one machine is what its owner chose, so only larger ones are told of single points of failure. */
+static void check_roles(const struct judging *j)
+{
+    uint32_t nodes = 0, controls = 0, proxies = 0;
+
+    for (uint32_t i = 0; i < j->plan->node_count; i++) {
+        const struct cloud_node *node = &j->plan->nodes[i];
+        uint32_t roles = node->record ? node->record->roles : view_of(j, i).roles;
+        if (cluster_left(j->plan, node->id))
+            continue;
+        nodes++;
+        controls += (roles & NODE_CONTROL) != 0;
+        proxies += (roles & NODE_PROXY) != 0;
+    }
+    if (nodes < 2)
+        return;
+    if (!j->plan->etcd.members)
+        found(j, CHECK_SINGLE_CONTROL_NODE, HEALTH_WARN,
+              "run 'ringstack cluster backup FILE' nightly; only a cluster on etcd survives that node's loss",
+              "the control store is on node %u alone", j->plan->control_node);
+    else if (j->plan->etcd_own && controls < 3)
+        found(j, CHECK_SINGLE_CONTROL_NODE, HEALTH_WARN, "ringstack cluster join TOKEN --roles control",
+              "the control store is on %u node%s, and needs 3 to survive the loss of one", controls,
+              controls == 1 ? "" : "s");
+    if (proxies == 1)
+        found(j, CHECK_SINGLE_PROXY, HEALTH_WARN, "ringstack cluster join TOKEN --roles proxy",
+              "only one node serves the APIs");
+}
+
+/* --- The control store --- */
+
+/* The earliest time at which the cluster is known to have existed. */
+static int64_t existed_s(const struct judging *j)
+{
+    int64_t ms = j->cloud->started_ms;
+
+    for (uint32_t i = 0; i < j->plan->node_count; i++) {
+        const Rs__ClusterNode *record = j->plan->nodes[i].record;
+        if (record && record->joined_ms && (int64_t)record->joined_ms < ms)
+            ms = (int64_t)record->joined_ms;
+    }
+    return ms / 1000;
+}
+
+static void check_control_store(const struct judging *j)
+{
+    const struct health_facts *facts = j->facts;
+    unsigned percent = (unsigned)(facts->etcd_bytes * 100 / ETCD_QUOTA_BYTES);
+    int64_t days = (j->now_s - (facts->backup_s ? facts->backup_s : existed_s(j))) / DAY_S;
+
+    if (facts->control_code)
+        found(j, CHECK_CONTROL_STORE_DOWN, HEALTH_ERROR,
+              "bring back a majority of the control nodes, or run 'ringstack cluster restore FILE'",
+              "the control store does not answer (%s), so users, volumes, servers and rings cannot change",
+              error_text(facts->control_code));
+    if (percent >= ETCD_WARN_PERCENT)
+        found(j, CHECK_ETCD_QUOTA, percent >= ETCD_ERROR_PERCENT ? HEALTH_ERROR : HEALTH_WARN,
+              "delete unused servers, volumes, snapshots and ports", "etcd's database uses %u%% of its quota",
+              percent);
+    if (facts->backup_known && days >= BACKUP_OVERDUE_DAYS)
+        found(j, CHECK_BACKUP_OVERDUE, HEALTH_WARN, "ringstack cluster backup FILE",
+              "the control store has not been backed up for %lld days", (long long)days);
+}
+
+void health_judge(struct cloud *cloud, const struct health_facts *facts, struct health_verdict *verdict)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    struct judging j = {cloud, plan, facts, verdict, env_wall(cloud->env) / NS_PER_S};
+
+    check_control_store(&j);
+    if (!cloud->operable) {
+        found(&j, CHECK_STARTING, HEALTH_ERROR, "'journalctl -u ringstack' shows what it is waiting for",
+              "node %u has not finished starting: it needs the control store and the first rings",
+              plan->node_id);
+        return;
+    }
+    for (uint32_t i = 0; i < plan->policy_count; i++)
+        check_policy(&j, &plan->policies[i]);
+    check_repair(&j);
+    check_rebuild(&j);
+    for (uint32_t i = 0; i < plan->node_count; i++)
+        if (!cluster_left(plan, plan->nodes[i].id))
+            check_node(&j, i);
+    check_roles(&j);
+    check_scrub(&j);
+}

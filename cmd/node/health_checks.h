@@ -1,0 +1,54 @@
+/* cmd/node/health_checks.h - the checks behind the health verdict. They do no I/O. */
+#ifndef CMD_HEALTH_CHECKS_H
+#define CMD_HEALTH_CHECKS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "cmd/node/health.h"
+
+/* What was last learned by calls. All zeros: nothing is known to be wrong. */
+struct health_facts {
+    int control_code;         /* Of the last read of the control store. */
+    bool backup_known;        /* The next member has been read. */
+    int64_t backup_s;         /* Time of the last backup, since 1970; 0: none. */
+    uint64_t etcd_bytes;      /* Size of the managed etcd's database. */
+    json_t *repair, *rebuild; /* The answers of healing_status() and rebuild_status(); NULL: unknown. */
+};
+
+enum health_check {
+    CHECK_STARTING,
+    CHECK_CONTROL_STORE_DOWN,
+    CHECK_DATA_UNAVAILABLE,
+    CHECK_DATA_ENDANGERED,
+    CHECK_DATA_DEGRADED,
+    CHECK_NODE_DOWN,
+    CHECK_DRIVE_DOWN,
+    CHECK_DRIVE_FULL,
+    CHECK_DRIVE_NEARLY_FULL,
+    CHECK_DISPERSION,
+    CHECK_REPAIR_PAUSED,
+    CHECK_REBUILD_HELD_BACK,
+    CHECK_MAINTENANCE,
+    CHECK_SINGLE_CONTROL_NODE,
+    CHECK_SINGLE_PROXY,
+    CHECK_CLOCK_SKEW,
+    CHECK_CERTIFICATE_EXPIRY,
+    CHECK_ETCD_QUOTA,
+    CHECK_SCRUB_OVERDUE,
+    CHECK_BACKUP_OVERDUE,
+    HEALTH_CHECK_COUNT
+};
+/* An interface: scripts and alert rules select by them. */
+extern const char *const health_check_names[HEALTH_CHECK_COUNT];
+extern const char *const health_level_names[HEALTH_ERROR + 1];
+
+struct health_verdict {
+    enum health_level level;
+    enum health_level by_check[HEALTH_CHECK_COUNT];
+    json_t *findings[HEALTH_ERROR + 1]; /* Arrays, by level, that the caller provides; NULL: not wanted. */
+};
+
+void health_judge(struct cloud *cloud, const struct health_facts *facts, struct health_verdict *verdict);
+
+#endif

@@ -1,0 +1,14 @@
+/* cmd/node/usage.h - what each project stores and runs. */
+#ifndef CMD_USAGE_H
+#define CMD_USAGE_H
+
+#include <jansson.h>
+
+#include "base/error.h"
+
+struct cloud;
+
+/* A call of operator.h: {"projects": [{"id", "name", "domain", "objects", ...}]}. Needs the proxy role. */
+WAITS int usage_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+
+#endif

@@ -1,0 +1,39 @@
+#!/usr/bin/python3
+"""The alert rules fire as they should, and they and the Grafana board use valid queries on metrics that exist."""
+import json
+import re
+import subprocess
+import sys
+import tempfile
+import urllib.request
+from pathlib import Path
+
+TOP = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(TOP / 'tests/api'))
+from cloud import Cloud, Report, check   # noqa: E402
+
+SHIPPED = TOP / 'tools/monitoring'
+
+
+def promtool(*args):
+    done = subprocess.run(['promtool', *args], capture_output=True, text=True)
+    check(done.returncode == 0, done.stdout + done.stderr)
+
+
+report = Report()
+with report.test('monitoring: each alert fires on its fault only'):
+    promtool('test', 'rules', TOP / 'tests/tools/monitoring/alerts_test.yml')
+with report.test("monitoring: the board's queries parse"), tempfile.NamedTemporaryFile('w') as rules:
+    panels = json.loads((SHIPPED / 'grafana.json').read_text())['panels']
+    queries = [target['expr'].replace('$__rate_interval', '1m') for panel in panels for target in panel['targets']]
+    json.dump({'groups': [{'name': 'board', 'rules': [{'record': f'q{i}', 'expr': q} for i, q in enumerate(queries)]}]},
+              rules)
+    rules.flush()
+    promtool('check', 'rules', rules.name)
+with report.test('monitoring: every metric that is queried exists'), Cloud('--no-compute') as cloud:
+    cloud.client().call('PUT', '/box')
+    with urllib.request.urlopen(f'http://127.0.0.1:{cloud.base + 12}/metrics') as answer:
+        served = set(re.findall(r'^ringstack_\w+', answer.read().decode(), re.M))
+    queried = {name for path in SHIPPED.iterdir() for name in re.findall(r'ringstack_\w+', path.read_text())}
+    check(queried and queried <= served, queried - served)
+report.exit()
