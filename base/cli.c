@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/config.h"
+#include "base/typed.h"
 
 static void print_help(const struct cli_command *command)
 {
@@ -65,7 +66,7 @@ static int set_value(const struct cli_command *command, const struct cli_option 
         return -1;
     case CLI_U64:
     case CLI_SIZE:
-        if (!(o->kind == CLI_SIZE ? config_parse_size(text, &v) : config_parse_u64(text, &v)))
+        if (!(o->kind == CLI_SIZE ? typed_size(text, &v) : config_parse_u64(text, &v)))
             return cli_usage(command, "--%s wants a number, not '%s'", o->name, text);
         if (v < o->min || (o->max && v > o->max))
             return cli_usage(command, "--%s must be from %llu to %llu", o->name, (unsigned long long)o->min,

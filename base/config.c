@@ -6,8 +6,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/log.h"
+#include "base/typed.h"
+
 struct config_key {
-    char    *name, *value;   /* Inside config->text. */
+    char    *name, *raw;     /* Inside config->text. */
+    char    *value;          /* Owned: 'raw' without its comment and quotes. */
     uint32_t line;
     bool     known;
 };
@@ -85,6 +89,38 @@ static char *trim(char *s)
     return s;
 }
 
+/* Cuts off a comment, which follows a blank. */
+static char *uncomment(char *s)
+{
+    for (char *c = s; *c; c++)
+        if ((c[0] == ' ' || c[0] == '\t') && (c[1] == '#' || c[1] == ';')) {
+            *c = 0;
+            break;
+        }
+    return trim(s);
+}
+
+/* What follows the '=' as a value, to free(). Quotes count only around all of it. */
+static char *value_of(const char *raw)
+{
+    char *copy = strdup(raw);
+
+    if (!copy)
+        return NULL;
+    for (char *c = copy; (c = strstr(c, "\u00a0")) != NULL; memmove(c + 1, c + 2, strlen(c + 1)))
+        *c = ' ';   /* A no-break space, pasted from a web page. */
+    char *value = copy + strspn(copy, " \t");
+    char *quote = *value == '"' || *value == '\'' ? strchr(value + 1, *value) : NULL;
+    const char *behind = quote ? quote + 1 + strspn(quote + 1, " \t") : NULL;
+    if (behind && (*behind == 0 || *behind == '#' || *behind == ';')) {
+        *quote = 0;
+        value++;
+    } else {
+        value = uncomment(copy);
+    }
+    return memmove(copy, value, strlen(value) + 1);
+}
+
 static bool is_name(const char *s)
 {
     size_t n = strspn(s, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.");
@@ -135,8 +171,11 @@ static int parse_key(struct config *config, char *line, uint32_t number, struct 
             return complain(config, number, -E_SYNTAX, err, "this key is in the section already");
     if (!grow((void **)&(*section)->keys, (*section)->count, &(*section)->capacity, sizeof(struct config_key)))
         return complain(config, number, -ENOMEM, err, "out of memory");
+    char *value = value_of(equals + 1);
+    if (!value)
+        return complain(config, number, -ENOMEM, err, "out of memory");
     (*section)->keys[(*section)->count++] =
-        (struct config_key) { .name = name, .value = trim(equals + 1), .line = number };
+        (struct config_key) { .name = name, .raw = trim(equals + 1), .value = value, .line = number };
     return 0;
 }
 
@@ -158,7 +197,7 @@ static int parse_lines(struct config *config, struct error *err)
             *next++ = 0;
         line = trim(line);
         if (*line == '[')
-            rc = parse_header(config, line, number, &section, err);
+            rc = parse_header(config, uncomment(line), number, &section, err);
         else if (*line && *line != '#' && *line != ';')
             rc = parse_key(config, line, number, &section, err);
         if (rc < 0)
@@ -170,24 +209,21 @@ static int parse_lines(struct config *config, struct error *err)
 int config_parse(struct slice text, const char *file_name, struct config **ret_config, struct error *err)
 {
     struct config *config;
+    struct error   why;
     int            rc;
 
     if (text.size > CONFIG_FILE_MAX)
         return error_set(err, -E_LIMIT, "%s: longer than %d bytes", file_name, CONFIG_FILE_MAX);
-    if (text.size > 0 && memchr(text.data, 0, text.size))
-        return error_set(err, -E_SYNTAX, "%s: has a NUL byte", file_name);
     config = calloc(1, sizeof *config);
     if (!config)
         return error_set(err, -ENOMEM, "%s: out of memory", file_name);
     config->file_name = strdup(file_name);
-    config->text = calloc(1, text.size + 1);
-    if (!config->file_name || !config->text) {
+    if (!config->file_name)
         rc = error_set(err, -ENOMEM, "%s: out of memory", file_name);
-    } else {
-        if (text.size > 0)
-            memcpy(config->text, text.data, text.size);
+    else if ((rc = typed_text(text, &config->text, &why)) < 0)
+        error_set(err, rc, "%s: %s", file_name, why.text);
+    else
         rc = parse_lines(config, err);
-    }
     if (rc < 0) {
         config_free(config);
         return rc;
@@ -229,6 +265,8 @@ struct config *config_free(struct config *config)
     if (!config)
         return NULL;
     for (uint32_t i = 0; i < config->count; i++) {
+        for (uint32_t k = 0; k < config->sections[i]->count; k++)
+            free(config->sections[i]->keys[k].value);
         free(config->sections[i]->keys);
         free(config->sections[i]);
     }
@@ -300,6 +338,19 @@ int config_string(struct config_section *section, const char *key, const char *f
     return 0;
 }
 
+int config_path(struct config_section *section, const char *key, const char *fallback, const char **ret_value,
+                struct error *err)
+{
+    const struct config_key *found = find_key(section, key);
+
+    if (!found || !strcmp(found->raw, found->value) || access(found->raw, F_OK) != 0)
+        return config_string(section, key, fallback, ret_value, err);
+    log_warn("config.literal_path", "file=\"%s\" line=%u why=\"a file is named like the whole value, with its comment or quotes, and is used\"",
+             section->config->file_name, found->line);
+    *ret_value = found->raw;
+    return 0;
+}
+
 bool config_parse_u64(const char *text, uint64_t *ret_value)
 {
     uint64_t v = 0;
@@ -315,28 +366,6 @@ bool config_parse_u64(const char *text, uint64_t *ret_value)
     return true;
 }
 
-bool config_parse_size(const char *text, uint64_t *ret_value)
-{
-    static const char units[] = "KMGT";
-    char              digits[24];
-    size_t            size = strlen(text);
-    const char       *unit = size > 0 ? strchr(units, text[size - 1]) : NULL;
-    uint64_t          v;
-
-    if (unit)
-        size--;
-    if (size == 0 || size >= sizeof digits)
-        return false;
-    memcpy(digits, text, size);
-    digits[size] = 0;
-    if (!config_parse_u64(digits, &v))
-        return false;
-    if (unit && __builtin_mul_overflow(v, UINT64_C(1) << (10 * (unit - units + 1)), &v))
-        return false;
-    *ret_value = v;
-    return true;
-}
-
 static int number(struct config_section *section, const char *key, uint64_t fallback, uint64_t min, uint64_t max,
                   bool (*parse)(const char *, uint64_t *), uint64_t *ret_value, struct error *err)
 {
@@ -348,8 +377,8 @@ static int number(struct config_section *section, const char *key, uint64_t fall
         return 0;
     }
     if (!parse(found->value, &v))
-        return error_set(err, -E_SYNTAX, "%s:%u: '%s' is not a number", section->config->file_name, found->line,
-                         key);
+        return error_set(err, -E_SYNTAX, "%s:%u: '%s' is not a number that can be used: '%.60s'; write digits only",
+                         section->config->file_name, found->line, key, found->value);
     if (v < min || v > max)
         return error_set(err, -E_LIMIT, "%s:%u: '%s' must be from %llu to %llu", section->config->file_name,
                          found->line, key, (unsigned long long)min, (unsigned long long)max);
@@ -360,13 +389,13 @@ static int number(struct config_section *section, const char *key, uint64_t fall
 int config_u64(struct config_section *section, const char *key, uint64_t fallback, uint64_t min, uint64_t max,
                uint64_t *ret_value, struct error *err)
 {
-    return number(section, key, fallback, min, max, config_parse_u64, ret_value, err);
+    return number(section, key, fallback, min, max, typed_integer, ret_value, err);
 }
 
 int config_size(struct config_section *section, const char *key, uint64_t fallback, uint64_t min, uint64_t max,
                 uint64_t *ret_value, struct error *err)
 {
-    return number(section, key, fallback, min, max, config_parse_size, ret_value, err);
+    return number(section, key, fallback, min, max, typed_size, ret_value, err);
 }
 
 int config_bool(struct config_section *section, const char *key, bool fallback, bool *ret_value, struct error *err)
@@ -375,11 +404,7 @@ int config_bool(struct config_section *section, const char *key, bool fallback, 
 
     if (!found)
         *ret_value = fallback;
-    else if (!strcmp(found->value, "yes") || !strcmp(found->value, "true") || !strcmp(found->value, "on"))
-        *ret_value = true;
-    else if (!strcmp(found->value, "no") || !strcmp(found->value, "false") || !strcmp(found->value, "off"))
-        *ret_value = false;
-    else
+    else if (!typed_bool(found->value, ret_value))
         return error_set(err, -E_SYNTAX, "%s:%u: '%s' must be yes or no", section->config->file_name, found->line,
                          key);
     return 0;

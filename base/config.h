@@ -1,8 +1,8 @@
 /* base/config.h - configuration files: INI with typed values.
  *
- *   # comment (also ';'), on lines of its own
+ *   # comment (also ';'), at the start of a line or after a blank
  *   [device d1]          a section: kind, and optionally a name; kinds may repeat
- *   path = /srv/d1       keys: letters, digits, '-', '_', '.'; value to the end of line
+ *   path = /srv/d1       keys: letters, digits, '-', '_', '.'; the value may be in quotes
  *
  * A caller asks for every key that it knows; config_unknown() then reports what
  * nobody asked for, so that a typing error never passes silently. Errors name
@@ -48,17 +48,19 @@ void                   config_section_known(struct config_section *section);   /
  * -E_LIMIT. Strings belong to the config. */
 int config_string(struct config_section *section, const char *key, const char *fallback, const char **ret_value,
                   struct error *err);
+/* Older releases took a comment for a part of the value. Where a file of that name exists, that is the one. */
+int config_path(struct config_section *section, const char *key, const char *fallback, const char **ret_value,
+                struct error *err);
 int config_u64(struct config_section *section, const char *key, uint64_t fallback, uint64_t min, uint64_t max,
                uint64_t *ret_value, struct error *err);
 int config_size(struct config_section *section, const char *key, uint64_t fallback, uint64_t min, uint64_t max,
-                uint64_t *ret_value, struct error *err);   /* With K, M, G or T: powers of 1024. */
+                uint64_t *ret_value, struct error *err);   /* Numbers are as base/typed.h says. */
 int config_bool(struct config_section *section, const char *key, bool fallback, bool *ret_value, struct error *err);
 
 /* -E_SYNTAX names the first section or key that was never asked for. */
 int config_unknown(const struct config *config, struct error *err);
 
-/* "12", "64K", "1G": also for command lines. False: malformed or over 64 bits. */
+/* Digits only: for ids and command lines. False: malformed or over 64 bits. */
 bool config_parse_u64(const char *text, uint64_t *ret_value);
-bool config_parse_size(const char *text, uint64_t *ret_value);
 
 #endif

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/config.h"
+#include "base/typed.h"
 #include "base/env_kernel.h"
 #include "base/log.h"
 #include "base/rng.h"
@@ -445,7 +446,7 @@ static bool parse_size(const char *text, uint64_t *ret)
     for (; text[i] && i < sizeof upper - 1; i++)
         upper[i] = (char)toupper((unsigned char)text[i]);
     upper[i] = '\0';
-    return text[i] == '\0' && config_parse_size(upper, ret) && *ret <= BENCH_SIZE_MAX;
+    return text[i] == '\0' && typed_size(upper, ret) && *ret <= BENCH_SIZE_MAX;
 }
 
 /* What the table of options cannot say. */

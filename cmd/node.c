@@ -7,6 +7,7 @@
 
 #include "base/cli.h"
 #include "base/config.h"
+#include "base/typed.h"
 #include "base/log.h"
 #include "cmd/node/cloud.h"
 #include "cmd/node/cloud_data.h"
@@ -91,7 +92,7 @@ static int parse_device(struct cloud_plan *plan, struct config_section *s, struc
     TRY(config_u64(s, "region", 1, 1, 65535, &region, err));
     TRY(config_u64(s, "zone", 1, 1, 65535, &zone, err));
     TRY(config_u64(s, "weight", 100, 0, 1000000, &weight, err));
-    TRY(config_string(s, "path", NULL, &d->path, err));
+    TRY(config_path(s, "path", NULL, &d->path, err));
     TRY(config_string(s, "host", NULL, &d->host, err));
     if (!d->path)
         return error_set(err, -E_SYNTAX, "device %llu has no path", (unsigned long long)id);
@@ -135,6 +136,28 @@ static int parse_hosts(struct cloud_plan *plan, const char *names, struct error 
     return 0;
 }
 
+enum { PASSWORD_FILE_MAX = 64 * 1024 };
+
+/* The file's first line, for the life of the process. */
+static int read_password(const char *path, const char **ret_password, struct error *err)
+{
+    FILE        *file = fopen(path, "re");
+    struct error why;
+    char        *text;
+
+    if (!file)
+        return error_set(err, -EIO, "cannot read %s: %s", path, strerror(errno));
+    int rc = typed_read(file, PASSWORD_FILE_MAX, &text, &why);
+    fclose(file);
+    if (rc != 0)
+        return error_set(err, rc, "cannot read %s: %s", path, why.text);
+    *ret_password = text;
+    if (!*text)
+        return error_set(err, -EIO, "%s is empty", path);
+    text[strcspn(text, "\n")] = 0;
+    return 0;
+}
+
 static int parse_self(struct cloud_plan *plan, struct config *config, struct error *err)
 {
     struct config_section *self = config_find(config, "self", "");
@@ -146,13 +169,13 @@ static int parse_self(struct cloud_plan *plan, struct config *config, struct err
     TRY(config_u64(self, "node", 0, 1, UINT32_MAX, &id, err));
     TRY(config_string(self, "roles", "", &roles, err));
     TRY(parse_roles(plan, roles, err));
-    TRY(config_string(self, "data", NULL, &plan->data, err));
+    TRY(config_path(self, "data", NULL, &plan->data, err));
     TRY(config_string(self, "listen", "127.0.0.1", &plan->listen, err));
     TRY(config_u64(self, "port-base", 0, 0, 65000, &port, err));
-    TRY(config_string(self, "tls-cert", NULL, &plan->tls_cert, err));
-    TRY(config_string(self, "policy-file", NULL, &plan->policy_file, err));
+    TRY(config_path(self, "tls-cert", NULL, &plan->tls_cert, err));
+    TRY(config_path(self, "policy-file", NULL, &plan->policy_file, err));
     TRY(config_string(self, "password-rules", NULL, &plan->password_rules, err));
-    TRY(config_string(self, "tls-key", NULL, &plan->tls_key, err));
+    TRY(config_path(self, "tls-key", NULL, &plan->tls_key, err));
     TRY(config_bool(self, "access-log", true, &plan->access_log, err));
     TRY(config_u64(self, "s3-day", 86400, 1, 86400, &lifecycle_day, err));
     plan->s3_day_s = (uint32_t)lifecycle_day;
@@ -168,32 +191,22 @@ static int parse_self(struct cloud_plan *plan, struct config *config, struct err
     TRY(config_string(self, "s3-host", "", &s3_hosts, err));
     TRY(parse_hosts(plan, s3_hosts, err));
     TRY(config_string(self, "image-source", NULL, &plan->image_sources, err));
-    TRY(config_string(self, "admin-password-file", NULL, &password_file, err));
+    TRY(config_path(self, "admin-password-file", NULL, &password_file, err));
     TRY(config_string(self, "join-listen", NULL, &plan->join_listen, err));
     if (!plan->data)
         return error_set(err, -E_SYNTAX, "[self] has no data directory");
     TRY(config_u64(self, "disk-cache", CLOUD_DISK_CACHE_MIB, 1, CLOUD_DISK_CACHE_MIB_MAX, &disk_cache, err));
     plan->disk_cache_mib = (uint32_t)disk_cache;
     TRY(config_string(self, "nbd-listen", NULL, &plan->nbd_listen, err));
-    TRY(config_string(self, "nbd-ca", NULL, &plan->nbd_ca, err));
+    TRY(config_path(self, "nbd-ca", NULL, &plan->nbd_ca, err));
     if (!plan->tls_cert != !plan->tls_key)
         return error_set(err, -E_SYNTAX, "tls-cert and tls-key must be given together");
     if (plan->nbd_ca && !plan->tls_cert)
         return error_set(err, -E_SYNTAX, "nbd-ca needs tls-cert and tls-key");
     plan->node_id = (uint32_t)id;
     plan->port_base = (uint16_t)port;
-    if (password_file) {
-        static char line[1024];
-        FILE       *file = fopen(password_file, "re");
-        if (!file || !fgets(line, sizeof line, file)) {
-            if (file)
-                fclose(file);
-            return error_set(err, -EIO, "cannot read %s", password_file);
-        }
-        fclose(file);
-        line[strcspn(line, "\r\n")] = 0;
-        plan->admin_password = line;
-    }
+    if (password_file)
+        TRY(read_password(password_file, &plan->admin_password, err));
     return 0;
 }
 
@@ -227,9 +240,9 @@ static int parse_tls(struct cloud_plan *plan, struct config *config, struct erro
 
     if (!tls)
         return 0;
-    TRY(config_string(tls, "ca", NULL, &plan->rpc_ca, err));
-    TRY(config_string(tls, "cert", NULL, &plan->rpc_cert, err));
-    TRY(config_string(tls, "key", NULL, &plan->rpc_key, err));
+    TRY(config_path(tls, "ca", NULL, &plan->rpc_ca, err));
+    TRY(config_path(tls, "cert", NULL, &plan->rpc_cert, err));
+    TRY(config_path(tls, "key", NULL, &plan->rpc_key, err));
     if (!plan->rpc_ca || !plan->rpc_cert || !plan->rpc_key)
         return error_set(err, -E_SYNTAX, "[tls] needs ca, cert and key");
     return 0;
@@ -244,9 +257,9 @@ static int parse_etcd(struct cloud_plan *plan, struct config *config, struct err
         return 0;
     TRY(config_string(etcd, "members", NULL, &plan->etcd.members, err));
     TRY(config_string(etcd, "root", "/ringstack/", &plan->etcd.root, err));
-    TRY(config_string(etcd, "ca", plan->rpc_ca, &plan->etcd.ca_file, err));
-    TRY(config_string(etcd, "cert", plan->rpc_cert, &plan->etcd.cert_file, err));
-    TRY(config_string(etcd, "key", plan->rpc_key, &plan->etcd.key_file, err));
+    TRY(config_path(etcd, "ca", plan->rpc_ca, &plan->etcd.ca_file, err));
+    TRY(config_path(etcd, "cert", plan->rpc_cert, &plan->etcd.cert_file, err));
+    TRY(config_path(etcd, "key", plan->rpc_key, &plan->etcd.key_file, err));
     TRY(config_bool(etcd, "own", false, &plan->etcd_own, err));
     if (plan->etcd_own && (!plan->stored || !plan->rpc_ca))
         return error_set(err, -E_SYNTAX, "[etcd] own needs stored members and [tls]");

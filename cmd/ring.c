@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/typed.h"
 #include "cmd/commands.h"
 #include "cmd/node/ring_file.h"
 #include "cmd/ring_private.h"
@@ -175,9 +176,12 @@ static int json_u64(const json_t *object, const char *key, uint64_t missing, uin
         *ret_value = missing;
         return 0;
     }
-    if (!json_is_integer(value) || json_integer_value(value) < 0 || (uint64_t)json_integer_value(value) > high)
+    double number = json_number_value(value);
+    bool   whole = json_is_number(value) && number >= 0 && number <= (double)high && number == (double)(uint64_t)number;
+    if (whole)
+        *ret_value = (uint64_t)number;
+    else if (!json_is_string(value) || !typed_integer(json_string_value(value), ret_value) || *ret_value > high)
         return error_set(err, -EINVAL, "\"%s\" must be 0..%llu", key, (unsigned long long)high);
-    *ret_value = (uint64_t)json_integer_value(value);
     return 0;
 }
 
@@ -202,42 +206,32 @@ static int add_json_device(struct builder *builder, const json_t *object, struct
         rc = json_u64(object, "node", 0, UINT32_MAX, &node, err);
     if (rc)
         return rc;
-    if (!json_is_number(weight))
+    device.weight = json_number_value(weight);
+    if (!json_is_number(weight) && !(json_is_string(weight) && typed_real(json_string_value(weight), &device.weight)))
         return error_set(err, -EINVAL, "\"weight\" must be a number");
     device.id = (uint16_t)id;
     device.region = (uint32_t)region;
     device.zone = (uint32_t)zone;
     device.port = (uint16_t)port;
     device.node = (uint32_t)node;
-    device.weight = json_number_value(weight);
     device.host = host ? host : json_string_value(json_object_get(object, "ip"));
     device.name = json_string_value(json_object_get(object, "device"));
     return builder_add(builder, &device, NULL, err);
 }
 
 /* JSON values one after another: devices, or arrays of them. */
-static int add_json(struct builder *builder, const char *path, struct error *err)
+static int add_json_text(struct builder *builder, const char *path, const char *text, struct error *err)
 {
-    FILE    *in = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
-    uint64_t count = 0;
-    int      rc = 0;
+    const char *end = text + strlen(text);
+    uint64_t    count = 0;
+    int         rc = 0;
 
-    if (!in)
-        return error_set(err, -errno, "cannot open %s: %s", path, strerror(errno));
-    while (!rc) {
+    while (!rc && *(text += strspn(text, " \t\n"))) {
         json_error_t trouble;
-        json_t      *value;
-        int          c;
-        while ((c = getc(in)) != EOF && strchr(" \t\r\n", c))
-            ;
-        if (c == EOF)
-            break;
-        ungetc(c, in);
-        value = json_loadf(in, JSON_DISABLE_EOF_CHECK | JSON_REJECT_DUPLICATES, &trouble);
-        if (!value) {
-            rc = error_set(err, -E_SYNTAX, "%s, after %llu devices: %s", path, (unsigned long long)count, trouble.text);
-            break;
-        }
+        json_t      *value = json_loadb(text, (size_t)(end - text), JSON_DISABLE_EOF_CHECK | JSON_REJECT_DUPLICATES, &trouble);
+        if (!value)
+            return error_set(err, -E_SYNTAX, "%s, after %llu devices: %s", path, (unsigned long long)count, trouble.text);
+        text += trouble.position;
         for (size_t i = 0; !rc && i < (json_is_array(value) ? json_array_size(value) : 1); i++) {
             struct error why;
             rc = add_json_device(builder, json_is_array(value) ? json_array_get(value, i) : value, &why);
@@ -247,10 +241,27 @@ static int add_json(struct builder *builder, const char *path, struct error *err
         }
         json_decref(value);
     }
-    if (in != stdin)
-        fclose(in);
     if (!rc && !count)
         rc = error_set(err, -EINVAL, "%s has no devices", path);
+    return rc;
+}
+
+static int add_json(struct builder *builder, const char *path, struct error *err)
+{
+    enum { DEVICES_FILE_MAX = 1024 * RING_DEVICES_MAX };
+    FILE        *in = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    struct error why;
+    char        *text;
+
+    if (!in)
+        return error_set(err, -errno, "cannot open %s: %s", path, strerror(errno));
+    int rc = typed_read(in, DEVICES_FILE_MAX, &text, &why);
+    if (in != stdin)
+        fclose(in);
+    if (rc)
+        return error_set(err, rc, "%s: %.200s", path, why.text);
+    rc = add_json_text(builder, path, text, err);
+    free(text);
     return rc;
 }
 

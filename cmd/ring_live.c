@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/config.h"
+#include "base/typed.h"
 #include "base/log.h"
 #include "cmd/commands.h"
 #include "cmd/node/operator.h"
@@ -313,7 +314,7 @@ static int set_number(int argc, char **argv, const char *name, const char *summa
 
     if (status >= 0)
         return status;
-    if (!config_parse_size(argv[1], &number) || number > INT64_MAX)
+    if (!typed_size(argv[1], &number) || number > INT64_MAX)
         return cli_usage(&command, "'%s' is not a valid number; examples: 25, 20M", argv[1]);
     status = ask(&command, &l, "POST", "/rings/pace", json_pack("{s:I}", wish, (json_int_t)number), &answer);
     json_decref(answer);

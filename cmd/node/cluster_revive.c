@@ -27,7 +27,7 @@ static int read_node(struct config *config, const char *data, struct revived *re
     if (rc == 0)
         rc = config_u64(self, "node", 0, 1, UINT32_MAX, &id, err);
     if (rc == 0)
-        rc = config_string(self, "data", "", &own, err);
+        rc = config_path(self, "data", "", &own, err);
     snprintf(name, sizeof name, "%u", (uint32_t)id);
     node = config_find(config, "node", name);
     if (rc == 0)
@@ -35,11 +35,11 @@ static int read_node(struct config *config, const char *data, struct revived *re
     if (rc == 0)
         rc = config_string(etcd, "root", NULL, &ret->etcd.root, err);
     if (rc == 0)
-        rc = config_string(tls, "ca", NULL, &ret->etcd.ca_file, err);
+        rc = config_path(tls, "ca", NULL, &ret->etcd.ca_file, err);
     if (rc == 0)
-        rc = config_string(tls, "cert", NULL, &ret->etcd.cert_file, err);
+        rc = config_path(tls, "cert", NULL, &ret->etcd.cert_file, err);
     if (rc == 0)
-        rc = config_string(tls, "key", NULL, &ret->etcd.key_file, err);
+        rc = config_path(tls, "key", NULL, &ret->etcd.key_file, err);
     struct stat a, b;
     if (rc == 0 && (!address || !member_address_good(address) || stat(own, &a) != 0 || stat(data, &b) != 0 || a.st_ino != b.st_ino || a.st_dev != b.st_dev))
         rc = error_set(err, -E_SYNTAX, "the configuration is not that of the node with the data directory %.150s", data);

@@ -205,6 +205,8 @@ WAITS static int delete_line(struct bulk *b, struct lines *l)
     struct arena   arena;
     int            rc = 0;
 
+    if (l->count == 0 && slice_starts(text, SLICE("\xef\xbb\xbf")))   /* A byte order mark. */
+        text = slice_from(text, 3);
     if (text.size == 0 && !l->long_)
         return 0;
     l->count++;
@@ -241,7 +243,7 @@ WAITS static int delete_bytes(struct bulk *b, struct lines *l, struct slice byte
     int rc = 0;
 
     for (size_t i = 0; i < bytes.size && rc == 0 && b->status == 0; i++) {
-        if (bytes.data[i] != '\n') {
+        if (bytes.data[i] != '\n' && bytes.data[i] != '\r') {
             if (l->size < sizeof l->line)
                 l->line[l->size++] = bytes.data[i];
             else

@@ -483,6 +483,11 @@ def test_bulk(cloud, c, policy):
         check(answer['Response Status'] == '400 Bad Request', answer)
         answer = json.loads(status(bulk(c, ['']), 200)[2])
         check(answer['Response Body'] == 'Invalid bulk delete.', answer)
+    with report.test(policy + ': bulk delete takes a byte order mark and any line ends'):
+        for name in 'abc':
+            status(c.call('PUT', box + '/' + name, b'x'), 201)
+        answer = json.loads(status(bulk(c, ['\ufeff{0}/a\r{0}/b\r\n{0}/c\r'.format(box)]), 200)[2])
+        check(answer['Number Deleted'] == 3 and not answer['Errors'], answer)
     with report.test(policy + ': bulk delete stops at its limit'):
         answer = json.loads(status(bulk(c, ['/none/%d' % i for i in range(10000)]), 200)[2])
         check(answer['Number Not Found'] == 10000 and answer['Response Status'] == '200 OK', answer)

@@ -1,5 +1,6 @@
 /* tests/base/config_test.c - configuration files and command lines. */
 #include "base/config.h"
+#include "base/typed.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -91,9 +92,9 @@ static void config__values_out_of_range_or_malformed(void **state)
     assert_int_equal(v, 5);
     assert_true(b);
     config_free(c);
-    assert_false(config_parse_size("20000000T", &v));
-    assert_false(config_parse_size("K", &v));
-    assert_false(config_parse_size("", &v));
+    assert_false(typed_size("20000000T", &v));
+    assert_false(typed_size("K", &v));
+    assert_false(typed_size("", &v));
 }
 
 static void config__limits(void **state)

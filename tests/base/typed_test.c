@@ -1,0 +1,122 @@
+/* tests/base/typed_test.c - files, numbers and booleans as people write them. */
+#include "base/typed.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/config.h"
+#include "tests/lib/test.h"
+
+#define COUNT(array) (sizeof(array) / sizeof(array)[0])
+
+static void text__any_encoding_and_line_end(void **state)
+{
+    const struct slice files[] = {
+        SLICE("\xc3\xa4\nz\n"),
+        SLICE("\xef\xbb\xbf\xc3\xa4\r\nz\r\n"),
+        SLICE("\xc3\xa4\rz\r"),
+        SLICE("\xff\xfe\xe4\0\r\0\n\0z\0\n\0"),
+        SLICE("\xfe\xff\0\xe4\0\n\0z\0\r"),
+    };
+    char *text;
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(files); i++) {
+        assert_int_equal(typed_text(files[i], &text, NULL), 0);
+        assert_string_equal(text, "\xc3\xa4\nz\n");
+        free(text);
+    }
+    assert_int_equal(typed_text(SLICE("z\0z\0"), &text, NULL), -E_SYNTAX);
+    assert_int_equal(typed_text(SLICE("\xff\xfez"), &text, NULL), -E_SYNTAX);
+}
+
+static void numbers__spellings(void **state)
+{
+    const char *const millions[] = {"1000000",     "+1000000",     "1,000,000",          "1_000_000",
+                                    "1 000 000",   "1.000.000",    "1'000'000",          "1e6",
+                                    "1.0E+06",     "1000000.0",    "01000000",           "1.000e6",
+                                    "1,000,000.0", "1.000.000,00", "1\u00a0000\u00a0000"};
+    const char *const refused[] = {"",   "-1", "1.000", "1,5", "1,00,0", "1,000_000", "1,000,00",
+                                   "1.", "e3", "1e",    "1 2", "0x10",   "1e20",      "18446744073709551616"};
+    uint64_t integer;
+    double real;
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(millions); i++) {
+        assert_true(typed_integer(millions[i], &integer) && integer == 1000000);
+        assert_true(typed_real(millions[i], &real) && real == 1e6);
+    }
+    for (size_t i = 0; i < COUNT(refused); i++)
+        assert_false(typed_integer(refused[i], &integer));
+    assert_true(typed_integer("18446744073709551615", &integer) && integer == UINT64_MAX);
+    assert_true(typed_real("100,5", &real) && real == 100.5);
+    assert_true(typed_real("0,125", &real) && real == 0.125);
+}
+
+static void sizes__spellings(void **state)
+{
+    const char *const sizes[] = {"1536M", "1536 MiB", "1536mb", "1.5G", "1,5 GB", "1,536Mi", "1610612736 B"};
+    const char *const refused[] = {"M", "1X", "1iB", "1.5", "1.000M", "1MBs", "20000000T"};
+    uint64_t bytes;
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(sizes); i++)
+        assert_true(typed_size(sizes[i], &bytes) && bytes == UINT64_C(1536) << 20);
+    for (size_t i = 0; i < COUNT(refused); i++)
+        assert_false(typed_size(refused[i], &bytes));
+}
+
+static void config__comments_quotes_and_letter_case(void **state)
+{
+    static const char *const strings[][2] = {
+        {"a", "x y"}, {"b", "x#y;z"}, {"c", "x # y"}, {"d", ""}, {"e", "'x' y"}};
+    struct config *config;
+    const char *text;
+    uint64_t number;
+    bool flag;
+
+    (void)state;
+    assert_int_equal(
+        config_parse(SLICE("\xef\xbb\xbf[s] # one\ra =\u00a0x y\t; two\rb = x#y;z\rc = \"x # y\" # three\r"
+                           "d = # none\re = 'x' y\rn = 4,000 # GB\rf = TRUE\r"),
+                     "t", &config, NULL),
+        0);
+    struct config_section *section = config_find(config, "s", "");
+    for (size_t i = 0; i < COUNT(strings); i++) {
+        assert_int_equal(config_string(section, strings[i][0], NULL, &text, NULL), 0);
+        assert_string_equal(text, strings[i][1]);
+    }
+    assert_true(config_u64(section, "n", 0, 0, 9999, &number, NULL) == 0 && number == 4000);
+    assert_true(config_bool(section, "f", false, &flag, NULL) == 0 && flag);
+    config_free(config);
+}
+
+static void config__a_path_named_with_its_comment_is_still_found(void **state)
+{
+    char directory[] = "/tmp/ringstack-test  # XXXXXX", line[64];
+    struct config *config;
+    const char *path;
+
+    (void)state;
+    assert_non_null(mkdtemp(directory));
+    snprintf(line, sizeof line, "path = %s\n", directory);
+    assert_int_equal(config_parse(slice_str(line), "t", &config, NULL), 0);
+    assert_int_equal(config_path(config_find(config, "", ""), "path", NULL, &path, NULL), 0);
+    assert_int_equal(rmdir(directory), 0);
+    assert_string_equal(path, directory);
+    assert_int_equal(config_path(config_find(config, "", ""), "path", NULL, &path, NULL), 0);
+    assert_string_equal(path, "/tmp/ringstack-test");
+    config_free(config);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(text__any_encoding_and_line_end),
+        cmocka_unit_test(numbers__spellings),
+        cmocka_unit_test(sizes__spellings),
+        cmocka_unit_test(config__comments_quotes_and_letter_case),
+        cmocka_unit_test(config__a_path_named_with_its_comment_is_still_found),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
