@@ -10,7 +10,7 @@ SAN     ?=
 ROOMS    = base proto ring storage control identity proxy compute tools/sim cmd
 
 DEPS     = libuv libprotobuf-c rocksdb libxxhash jansson openssl expat libargon2 libzstd liblz4 libarchive libvirt libvirt-qemu libmnl libnftables \
-           libcurl liburing libpcre2-8 libseccomp
+           libcurl liburing libpcre2-8 libseccomp yaml-0.1
 # Debian 13 ships llhttp as a library, Debian 12 only as sources.
 LLHTTP  ?= /usr/share/llhttp
 LLHTTP_INC ?= /usr/share/include/llhttp

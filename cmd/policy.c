@@ -5,15 +5,11 @@
 #include <string.h>
 
 #include "base/cli.h"
+#include "base/text.h"
 #include "cmd/commands.h"
+#include "cmd/node/cloud_actions.h"
 #include "cmd/node/ring_file.h"
-#include "compute/image/glance.h"
-#include "compute/network/neutron.h"
-#include "compute/server/nova.h"
-#include "compute/placement/placement.h"
-#include "identity/policy.h"
-#include "proxy/block/api/cinder.h"
-#include "proxy/rest/rest.h"
+#include "proxy/rest/authorize.h"
 
 static int read_set(const char *name, const char *path, struct policy_set **ret_set)
 {
@@ -23,44 +19,13 @@ static int read_set(const char *name, const char *path, struct policy_set **ret_
     int          rc = path ? ring_file_read(path, &data, &size, &err) : 0;
 
     if (rc == 0)
-        rc = policy_set_new(slice_of(data, size), ret_set, &err);
+        rc = policy_set_new(slice_of(data, size), cloud_declare_actions, ret_set, &err);
     free(data);
     if (rc)
         fprintf(stderr, "%s: %s%s%s\n", name, path ? path : "", path ? ": " : "", err.text);
+    for (uint32_t i = 0; rc == 0 && policy_warning_at(*ret_set, i); i++)
+        fprintf(stderr, "%s: warning: %s\n", name, policy_warning_at(*ret_set, i));
     return rc;
-}
-
-/* The i-th route of all services but Keystone, whose actions are in the set; NULL behind the last. */
-static const struct rest_route *route_at(uint32_t i)
-{
-    const struct rest_api *const apis[] = { cinder_api(), glance_api(), neutron_api(), nova_api(), placement_api() };
-
-    for (size_t k = 0; k < sizeof apis / sizeof apis[0]; k++) {
-        uint32_t count = 0;
-        while (rest_route_at(apis[k], count))
-            count++;
-        if (i < count)
-            return rest_route_at(apis[k], i);
-        i -= count;
-    }
-    return NULL;
-}
-
-/* What is asked when no rule of the set has the action's name. POLICY_BASES: there is no such action. */
-static enum policy_rule usual_of(const struct policy_set *set, const char *action)
-{
-    const struct rest_route *route;
-    const char              *name, *text;
-
-    for (uint32_t i = 0; (route = route_at(i)) != NULL; i++) {
-        if (strcmp(route->name, action) == 0)
-            return route->rule;
-    }
-    for (uint32_t i = 0; (name = policy_rule_at(set, i, &text)) != NULL; i++) {
-        if (strcmp(name, action) == 0)
-            return POLICY_NOBODY;
-    }
-    return POLICY_BASES;
 }
 
 static void print_line(void *arg, int depth, const char *text, bool result)
@@ -77,10 +42,31 @@ static void add_role(struct identity_context *who, const char *role)
         return;
     memcpy(who->roles[who->role_count++], role, size + 1);
     /* As on a new cloud. */
-    if (strcmp(role, "admin") == 0)
+    if (strcmp(role, "admin") == 0 || strcmp(role, "manager") == 0)
         add_role(who, "member");
     if (strcmp(role, "member") == 0)
         add_role(who, "reader");
+}
+
+static bool explain_rule(const struct policy_set *set, const char *name, const struct identity_context *who, const struct policy_target *target)
+{
+    printf("%s = %s\n", name, policy_rule_text(set, name));
+    return policy_explain_rule(set, name, who, target, print_line, NULL);
+}
+
+static bool explain(const struct policy_set *set, const char *action, const struct identity_context *who, const struct policy_target *target)
+{
+    for (uint32_t k = 0; cloud_api_at(k); k++) {
+        const struct rest_route *route = rest_route_named(cloud_api_at(k), action);
+        const char              *name;
+        if (route == NULL)
+            continue;
+        for (uint32_t i = 0; (name = rest_deciding_rule(cloud_api_at(k), route, set, i)) != NULL; i++)
+            if (!explain_rule(set, name, who, target))
+                return false;
+        return true;
+    }
+    return explain_rule(set, action, who, target);
 }
 
 static int check(int argc, char **argv)
@@ -113,28 +99,34 @@ static int check(int argc, char **argv)
         add_role(&who, roles.value[i]);
     if (read_set(command.name, file, &set))
         return 1;
-    enum policy_rule usual = usual_of(set, argv[1]);
-    if (usual == POLICY_BASES) {
+    if (!policy_knows(set, argv[1])) {
         fprintf(stderr, "%s: there is no action '%s'; see ringstack policy list\n", command.name, argv[1]);
         policy_set_free(set);
         return 1;
     }
-    const struct policy_target target = { owner, thing_project };
-    const char *name, *text = NULL;
-    for (uint32_t i = 0; (name = policy_rule_at(set, i, &text)) != NULL && strcmp(name, argv[1]) != 0;)
-        i++;
-    printf("%s = %s%s\n", argv[1], name ? "" : "rule:", name ? text : policy_base_name(usual));
-    bool may = policy_explain(set, argv[1], usual, &who, &target, print_line, NULL);
+    const struct policy_target target = { .user_id = owner, .project_id = thing_project };
+    bool                       may = explain(set, argv[1], &who, &target);
     printf("%s\n", may ? "allowed" : "refused");
     policy_set_free(set);
     return may ? 0 : 1;
+}
+
+/* JSON's strings are YAML's too. */
+static void print_rule(const char *name, const char *text)
+{
+    struct text line = { .limit = 8 * (POLICY_TEXT_MAX + IDENTITY_NAME_MAX) };
+
+    text_json(&line, slice_str(name));
+    text_lit(&line, ": ");
+    text_json(&line, slice_str(text));
+    printf("%.*s\n", SLICE_ARG(text_slice(&line)));
+    text_done(&line);
 }
 
 static int list(int argc, char **argv)
 {
     const char              *file = NULL, *name, *text;
     struct policy_set       *set;
-    const struct rest_route *route;
     struct cli_option        options[] = {
         { "file", CLI_STRING, "FILE", "policy file, YAML or JSON (default: built-in rules only)", &file, 0, 0 }, CLI_END
     };
@@ -148,16 +140,8 @@ static int list(int argc, char **argv)
     if (read_set(command.name, file, &set))
         return 1;
     for (uint32_t i = 0; (name = policy_rule_at(set, i, &text)) != NULL; i++)
-        printf("\"%s\": \"%s\"\n", name, text);
-    for (uint32_t i = 0; (route = route_at(i)) != NULL; i++) {
-        bool again = false;   /* Several routes of one action; or the file has it. */
-        for (uint32_t k = 0; k < i; k++)
-            again |= strcmp(route_at(k)->name, route->name) == 0;
-        for (uint32_t k = 0; !again && (name = policy_rule_at(set, k, &text)) != NULL; k++)
-            again |= strcmp(name, route->name) == 0;
-        if (!again)
-            printf("\"%s\": \"rule:%s\"\n", route->name, policy_base_name(route->rule));
-    }
+        if (text)
+            print_rule(name, text);
     policy_set_free(set);
     return 0;
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "identity/api_target.h"
 #include "identity/policy.h"
 #include "identity/private.h"
 
@@ -31,14 +32,28 @@ static bool is_secret(const char *action)
            strcmp(action, "identity:delete_access_rule") == 0 || strcmp(action, "identity:authorize_request_token") == 0;
 }
 
+bool api_is_admin(struct identity *identity, const struct identity_context *who)
+{
+    return policy_allows(identity->policy, "admin_required", POLICY_ADMIN, who, NULL);
+}
+
 bool api_permitted(struct identity *identity, struct http_request *rq, const struct identity_context *who,
                    const char *owner)
 {
+    return api_may_create(identity, rq, who, owner, NULL);
+}
+
+bool api_may_create(struct identity *identity, struct http_request *rq, const struct identity_context *who, const char *owner,
+                    const ProtobufCMessage *record)
+{
+    const struct api_target    named = { identity, rq, who, record };
+    const struct policy_target target = { .user_id = owner, .attribute = api_target_attribute, .ctx = &named };
+
     if (who->delegated && is_secret(rq->action)) {
         reply_error(identity, rq, 403, "What was delegated to you does not include %s.", rq->action);
         return false;
     }
-    if (policy_allows(identity->policy, rq->action, POLICY_NOBODY, who, &(struct policy_target) { .user_id = owner }))
+    if (policy_allows(identity->policy, rq->action, POLICY_NOBODY, who, &target))
         return true;
     reply_error(identity, rq, 403, "You are not authorized to perform the requested action: %s.", rq->action);
     return false;

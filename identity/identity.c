@@ -104,9 +104,11 @@ int identity_new(struct env *env, struct control *control, const struct identity
         rc = error_set(err, -ENOMEM, "out of memory");
         goto fail;
     }
-    rc = policy_set_new(options->policy, &identity->policy, err);
+    rc = policy_set_new(options->policy, options->actions, &identity->policy, err);
     if (rc)
         goto fail;
+    for (uint32_t i = 0; policy_warning_at(identity->policy, i); i++)
+        log_warn("identity.policy", "why=\"%s\"", policy_warning_at(identity->policy, i));
     rc = mirror_load(&identity->model);
     if (rc) {
         error_set(err, rc, "cannot read identity from the control store: %s", error_text(rc));
@@ -115,6 +117,8 @@ int identity_new(struct env *env, struct control *control, const struct identity
     rc = setup_first(identity, options, arena, ret_admin_password, ret_demo_password, err);
     if (rc == 0)
         rc = setup_credential_key(identity, err);
+    if (rc == 0)
+        rc = setup_manager_role(identity, err);
     if (rc)
         goto fail;
     setup_load_keys(identity);

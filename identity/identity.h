@@ -55,6 +55,9 @@ struct identity_context {
     char     audit_id[32], parent_audit_id[32];   /* Parent: of the first token of a chain, or "". */
 };
 
+struct policy_set;
+typedef int (*policy_declare_fn)(struct policy_set *set, struct error *err);
+
 struct identity_options {
     const char *admin_password;   /* Used when the admin is first created; NULL: random. */
     const char *demo_password;    /* Likewise. */
@@ -62,6 +65,7 @@ struct identity_options {
     uint16_t    port_base;        /* 0: the contract's default ports. */
     bool        tls;
     struct slice policy;          /* An operator's rules, as in a policy file: policy.h. Empty: none. */
+    policy_declare_fn actions;    /* Of the other services; NULL: there are none. */
     const char *password_rules;   /* "failures=6 lock=1800 history=5"; NULL: none. rules.c */
     bool        weak_passwords;   /* Tests only: hashing costs nothing. */
 };

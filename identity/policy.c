@@ -4,13 +4,13 @@
  * Keystone's classic policy; grant it accordingly. */
 #include "identity/policy.h"
 
-#include <stddef.h>
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
 #include "base/json.h"
-#include "identity/policy_parse.h"
+#include "identity/policy_match.h"
 
 /* --- What comes with the program. --- */
 
@@ -26,7 +26,55 @@ static const struct {
     [POLICY_ADMIN] = { "admin_required", "role:admin" },
     [POLICY_NOBODY] = { "nobody", "!" },
 };
-static const char owner_text[] = "user_id:%(user_id)s";
+
+/* For other rules to name: ours, then those that OpenStack's services define in their code. api_target.h has the attributes. */
+static const struct {
+    const char *name, *text;
+} helpers[] = {
+    { "owner", "user_id:%(user_id)s or project_id:%(owning_project_id)s" },
+    { "manager", "role:manager and True:%(target.builtin_manager)s" },
+    { "domain_manager", "rule:manager and domain_id:%(target.domain_id)s" },
+    { "project_manager", "rule:manager and project_id:%(target.project.id)s and project_domain_id:%(target.domain_id)s and False:%(target.inherited)s" },
+    { "admin_api", "is_admin:True" },
+    { "admin_only", "is_admin:True" },
+    { "regular_user", "@" },
+    { "service_role", "role:service" },
+    { "token_subject", "user_id:%(target.token.user_id)s" },
+    { "admin_or_token_subject", "rule:admin_required or rule:token_subject" },
+    { "service_admin_or_token_subject", "rule:service_or_admin or rule:token_subject" },
+    { "project_member_api", "role:member and project_id:%(project_id)s" },
+    { "project_reader_api", "role:reader and project_id:%(project_id)s" },
+    { "project_member_or_admin", "rule:project_member_api or is_admin:True" },
+    { "project_reader_or_admin", "rule:project_reader_api or is_admin:True" },
+    { "xena_system_admin_or_project_member", "rule:project_member_or_admin" },
+    { "xena_system_admin_or_project_reader", "rule:project_reader_or_admin" },
+    { "metadef_default", "@" },
+    { "metadef_admin", "is_admin:True" },
+    { "context_is_advsvc", "role:advsvc" },
+    { "network_owner", "tenant_id:%(network:tenant_id)s" },
+    { "admin_or_network_owner", "is_admin:True or rule:network_owner" },
+    { "admin_owner_or_network_owner", "rule:owner or rule:admin_or_network_owner" },
+    { "network_device", "field:port:device_owner=~^network:" },
+    { "shared", "field:networks:shared=True" },
+    { "external", "field:networks:router:external=True" },
+};
+
+/* Who may do these of Keystone's actions besides those whom the next table names. */
+static const struct {
+    const char *rule, *actions;
+} managed[] = {
+    { "rule:domain_manager",
+      "list_users get_user list_groups get_group list_users_in_group check_user_in_group list_projects get_project list_project_tags "
+      "get_project_tag list_domains get_domain" },
+    { "rule:domain_manager and True:%(target.confined)s",
+      "create_user update_user delete_user list_user_projects list_groups_for_user create_group update_group delete_group "
+      "add_user_to_group remove_user_from_group create_project update_project delete_project update_project_tags "
+      "delete_project_tags create_project_tag delete_project_tag" },
+    { "rule:domain_manager or rule:project_manager", "list_grants check_grant list_role_assignments" },
+    { "(rule:domain_manager or rule:project_manager) and True:%(target.confined)s", "create_grant revoke_grant" },
+    { "rule:domain_manager or rule:manager and project_domain_id:%(target.domain_id)s", "list_roles" },
+    { "rule:domain_manager or rule:manager and None:%(target.role.domain_id)s", "get_role" },
+};
 
 /* Keystone's actions, without "identity:". */
 static const struct {
@@ -72,6 +120,10 @@ static const struct {
 struct rule {
     const char *name, *text;
     int32_t     root;      /* Node; -1: not compiled yet. */
+    bool        given;     /* By the operator. */
+    bool        asked;     /* By the program, or by a rule that is. */
+    bool        declared;  /* By a service, which passes its default with each question. */
+    bool        unlisted;
 };
 
 struct policy_set {
@@ -81,6 +133,9 @@ struct policy_set {
     struct rule        *rule;       /* Those of 'bases' first. */
     uint32_t            rules;
     uint16_t           *slot;       /* By hash of the name: index + 1; a power of two, at most half full. */
+    bool                has_given;
+    const char         *warning[POLICY_RULES_MAX];
+    uint32_t            warnings;
 };
 
 enum { SLOTS = 2 * POLICY_RULES_MAX, SET_BYTES_MAX = 16 * 1024 * 1024 };
@@ -100,48 +155,104 @@ static const struct rule *find(const struct policy_set *set, const char *name)
     return index ? &set->rule[index - 1] : NULL;
 }
 
-/* Adds a rule, or replaces its text. */
-static int put_rule(struct policy_set *set, struct slice name, struct slice text, bool given, struct error *err)
+/* Adds a rule, or replaces its text. '*ret_rule' may be NULL. */
+static int put_rule(struct policy_set *set, struct slice name, struct slice text, struct rule **ret_rule, struct error *err)
 {
     uint32_t at = slot_of(set, name);
 
     if (name.size == 0 || name.size > IDENTITY_NAME_MAX || text.size > POLICY_TEXT_MAX || (!set->slot[at] && set->rules == POLICY_RULES_MAX))
         return error_set(err, -E_LIMIT, "rule '%.*s': a set has up to %d rules of up to %d bytes", (int)(name.size < 64 ? name.size : 64),
                          (const char *)name.data, POLICY_RULES_MAX, POLICY_TEXT_MAX);
-    if (given && !set->slot[at] && slice_starts(name, SLICE("identity:")))
-        return error_set(err, -E_SYNTAX, "there is no action '%.*s'", SLICE_ARG(name));
+    if (memchr(name.data, '\0', name.size) || (text.size && memchr(text.data, '\0', text.size)))
+        return error_set(err, -E_SYNTAX, "a rule has a NUL character");
     const char *copy = arena_str(&set->arena, text.size ? text : SLICE("")), *key = arena_str(&set->arena, name);
     if (copy == NULL || key == NULL)
         return error_set(err, -ENOMEM, "out of memory");
     if (!set->slot[at])
         set->slot[at] = (uint16_t)++set->rules;
-    set->rule[set->slot[at] - 1] = (struct rule) { key, copy, -1 };
+    struct rule *rule = &set->rule[set->slot[at] - 1];
+    rule->name = key;
+    rule->text = copy;
+    rule->root = -1;
+    if (ret_rule)
+        *ret_rule = rule;
     return 0;
 }
 
 static int put_given(void *arg, struct slice name, struct slice text, struct error *err)
 {
-    return put_rule(arg, name, text, true, err);
+    struct policy_set *set = arg;
+    struct rule       *rule;
+    int                rc = put_rule(set, name, text, &rule, err);
+
+    if (rc == 0)
+        rule->given = set->has_given = true;
+    return rc;
+}
+
+int policy_declare(struct policy_set *set, const char *action, enum policy_rule usual, bool listed, struct error *err)
+{
+    uint16_t     index = set->slot[slot_of(set, slice_str(action))];
+    struct rule *rule;
+    char         text[64];
+
+    if (index) {
+        set->rule[index - 1].unlisted &= !listed;
+        return 0;
+    }
+    snprintf(text, sizeof text, "rule:%s", bases[usual].name);
+    int rc = put_rule(set, slice_str(action), slice_str(text), &rule, err);
+    if (rc == 0) {
+        rule->asked = rule->declared = true;
+        rule->unlisted = !listed;
+    }
+    return rc;
+}
+
+/* Lets those whom 'rule' allows do each of Keystone's 'actions', besides whoever may already. */
+static int allow_keystone(struct policy_set *set, const char *rule, const char *actions, struct error *err)
+{
+    while (*actions) {
+        int                size = (int)strcspn(actions, " ");
+        const char        *name = arena_printf(&set->arena, "identity:%.*s", size, actions);
+        const struct rule *old = name ? find(set, name) : NULL;
+        const char        *text = old ? arena_printf(&set->arena, "%s or %s", old->text, rule) : rule;
+        struct rule       *added;
+        int rc = name && text ? put_rule(set, slice_str(name), slice_str(text), &added, err) : error_set(err, -ENOMEM, "out of memory");
+        if (rc)
+            return rc;
+        added->asked = true;
+        actions += size + (actions[size] == ' ');
+    }
+    return 0;
 }
 
 static int put_own(struct policy_set *set, struct error *err)
 {
-    int rc = 0;
+    char text[64];
+    int  rc = 0;
 
-    for (int i = 0; i < POLICY_BASES && rc == 0; i++)
-        rc = put_rule(set, slice_str(bases[i].name), slice_str(bases[i].text), false, err);
-    if (rc == 0)
-        rc = put_rule(set, SLICE("owner"), slice_str(owner_text), false, err);
-    for (size_t i = 0; i < sizeof keystone / sizeof keystone[0]; i++) {
-        const char *word = keystone[i].actions, *text = arena_printf(&set->arena, "rule:%s", bases[keystone[i].rule].name);
-        while (rc == 0 && text && *word) {
-            int         size = (int)strcspn(word, " ");
-            const char *name = arena_printf(&set->arena, "identity:%.*s", size, word);
-            rc = name ? put_rule(set, slice_str(name), slice_str(text), false, err) : -ENOMEM;
-            word += size + (word[size] == ' ');
-        }
+    for (int i = 0; i < POLICY_BASES && rc == 0; i++) {
+        rc = put_rule(set, slice_str(bases[i].name), slice_str(bases[i].text), NULL, err);
+        set->rule[i].asked = true;
     }
+    if (rc == 0)
+        rc = policy_declare(set, "context_is_admin", POLICY_ADMIN, true, err);
+    for (size_t i = 0; i < sizeof helpers / sizeof helpers[0] && rc == 0; i++)
+        rc = put_rule(set, slice_str(helpers[i].name), slice_str(helpers[i].text), NULL, err);
+    for (size_t i = 0; i < sizeof keystone / sizeof keystone[0] && rc == 0; i++) {
+        snprintf(text, sizeof text, "rule:%s", bases[keystone[i].rule].name);
+        rc = allow_keystone(set, text, keystone[i].actions, err);
+    }
+    for (size_t i = 0; i < sizeof managed / sizeof managed[0] && rc == 0; i++)
+        rc = allow_keystone(set, managed[i].rule, managed[i].actions, err);
     return rc;
+}
+
+static void warn(struct policy_set *set, const char *sentence)
+{
+    if (sentence && set->warnings < POLICY_RULES_MAX)
+        set->warning[set->warnings++] = sentence;
 }
 
 /* Each rule once; one that is met while it is being compiled is part of a circle. */
@@ -164,12 +275,17 @@ static int compile(struct policy_set *set, uint32_t index, int depth, struct err
         return error_set(err, rc, "rule '%s': %.180s", rule->name, why);
     }
     for (uint32_t i = first, end = set->nodes; i < end; i++) {
-        if (set->node[i].kind != POLICY_RULE)
-            continue;
-        uint16_t other = set->slot[slot_of(set, slice_str(set->node[i].text))];
+        struct policy_node *node = &set->node[i];
+        uint16_t            other = node->kind == POLICY_RULE ? set->slot[slot_of(set, slice_str(node->text))] : 0;
+        node->any_case &= rule->given;   /* Role names differ by case here, so "Admin" must not pass a built-in rule. */
+        if (node->kind == POLICY_RULE && other == 0)
+            node->kind = POLICY_UNKNOWN;
+        if (node->kind == POLICY_UNKNOWN)
+            warn(set, arena_printf(&set->arena, "rule '%s': '%s' names something unknown, and never holds", rule->name, node->source));
         if (other == 0)
-            return error_set(err, -E_SYNTAX, "rule '%s' names '%.100s', which there is not", rule->name, set->node[i].text);
-        set->node[i].left = other - 1;
+            continue;
+        node->left = other - 1;
+        set->rule[other - 1].asked |= rule->asked;
         rc = compile(set, other - 1u, depth + 1, err);
         if (rc)
             return rc;
@@ -178,7 +294,7 @@ static int compile(struct policy_set *set, uint32_t index, int depth, struct err
     return 0;
 }
 
-int policy_set_new(struct slice file, struct policy_set **ret_set, struct error *err)
+int policy_set_new(struct slice file, policy_declare_fn declare, struct policy_set **ret_set, struct error *err)
 {
     struct policy_set *set = calloc(1, sizeof *set);
 
@@ -188,6 +304,8 @@ int policy_set_new(struct slice file, struct policy_set **ret_set, struct error 
     set->rule = arena_array(&set->arena, struct rule, POLICY_RULES_MAX);
     set->slot = arena_array(&set->arena, uint16_t, SLOTS);
     int rc = set->rule && set->slot ? put_own(set, err) : error_set(err, -ENOMEM, "out of memory");
+    if (rc == 0 && declare)
+        rc = declare(set, err);
     if (rc == 0 && file.size)
         rc = policy_read_file(file, put_given, set, err);
     /* A node stands for a word or more of a text. */
@@ -197,8 +315,14 @@ int policy_set_new(struct slice file, struct policy_set **ret_set, struct error 
         set->node = arena_array(&set->arena, struct policy_node, set->nodes_max);
         rc = set->node ? 0 : error_set(err, -ENOMEM, "out of memory");
     }
+    /* Those that are asked come first, and mark all that they name. */
     for (uint32_t i = 0; i < set->rules && rc == 0; i++)
+        rc = set->rule[i].asked ? compile(set, i, 0, err) : 0;
+    for (uint32_t i = 0; i < set->rules && rc == 0; i++) {
+        if (set->rule[i].given && !set->rule[i].asked)
+            warn(set, arena_printf(&set->arena, "rule '%s' governs nothing: it is no action, and no action's rule names it", set->rule[i].name));
         rc = compile(set, i, 0, err);
+    }
     if (rc)
         policy_set_free(set);
     else
@@ -233,21 +357,6 @@ static bool tell(const struct asking *a, int depth, const char *text, bool resul
     return result;
 }
 
-/* A side of a comparison; NULL: there is no such thing now. */
-static const char *side(const struct asking *a, uint8_t of, uint16_t where, const char *text)
-{
-    if (of == POLICY_LITERAL)
-        return text;
-    if (of == POLICY_OF_TARGET) {
-        const char *value = a->target ? *(const char *const *)((const char *)a->target + where) : NULL;
-        return value && value[0] ? value : NULL;
-    }
-    if (where == offsetof(struct identity_context, system))
-        return a->who->system ? "all" : NULL;
-    const char *value = (const char *)a->who + where;
-    return value[0] ? value : NULL;
-}
-
 static bool holds(const struct asking *a, uint32_t at, int depth)
 {
     const struct policy_node *n = &a->set->node[at];
@@ -256,14 +365,12 @@ static bool holds(const struct asking *a, uint32_t at, int depth)
     switch (n->kind) {
     case POLICY_TRUE: return tell(a, depth, "@", true);
     case POLICY_FALSE: return tell(a, depth, "!", false);
-    case POLICY_ROLE: return tell(a, depth, n->source, identity_has_role(a->who, n->text));
+    case POLICY_UNKNOWN: return tell(a, depth, n->source, false);
     case POLICY_RULE:
         result = holds(a, (uint32_t)a->set->rule[n->left].root, depth + 1);
         return tell(a, depth, n->source, result);
-    case POLICY_MATCH: {
-        const char *creds = side(a, n->of_left, n->left, n->text), *thing = side(a, n->of_right, n->right, n->text);
-        return tell(a, depth, n->source, creds && thing && strcmp(creds, thing) == 0);
-    }
+    case POLICY_ROLE: case POLICY_TOKEN: case POLICY_LITERAL: case POLICY_FIELD:
+        return tell(a, depth, n->source, policy_matches(n, a->who, a->target));
     case POLICY_NOT: return tell(a, depth, "not", !holds(a, n->left, depth + 1));
     case POLICY_AND: return tell(a, depth, "and", holds(a, n->left, depth + 1) && holds(a, n->right, depth + 1));
     case POLICY_OR: return tell(a, depth, "or", holds(a, n->left, depth + 1) || holds(a, n->right, depth + 1));
@@ -271,32 +378,58 @@ static bool holds(const struct asking *a, uint32_t at, int depth)
     return false;
 }
 
-bool policy_explain(const struct policy_set *set, const char *action, enum policy_rule usual, const struct identity_context *who,
-                    const struct policy_target *target, policy_line_fn line, void *arg)
+bool policy_explain_rule(const struct policy_set *set, const char *name, const struct identity_context *who, const struct policy_target *target,
+                         policy_line_fn line, void *arg)
 {
     const struct asking a = { set, who, target, line, arg };
-    const struct rule  *rule = find(set, action);
 
-    if (rule == NULL)
-        rule = &set->rule[usual];
-    return holds(&a, (uint32_t)rule->root, 0);
+    assert(policy_knows(set, name));
+    return holds(&a, (uint32_t)find(set, name)->root, 0);
 }
 
 bool policy_allows(const struct policy_set *set, const char *action, enum policy_rule usual, const struct identity_context *who,
                    const struct policy_target *target)
 {
-    return policy_explain(set, action, usual, who, target, NULL, NULL);
+    const struct asking a = { set, who, target, NULL, NULL };
+    const struct rule  *rule = find(set, action);
+
+    if (rule == NULL || (rule->declared && !rule->given))
+        rule = &set->rule[usual];
+    return holds(&a, (uint32_t)rule->root, 0);
 }
 
 const char *policy_rule_at(const struct policy_set *set, uint32_t i, const char **ret_text)
 {
     if (i >= set->rules)
         return NULL;
-    *ret_text = set->rule[i].text;
+    *ret_text = set->rule[i].unlisted && !set->rule[i].given ? NULL : set->rule[i].text;
     return set->rule[i].name;
 }
 
-const char *policy_base_name(enum policy_rule rule)
+bool policy_knows(const struct policy_set *set, const char *name)
 {
-    return bases[rule].name;
+    return find(set, name) != NULL;
+}
+
+const char *policy_rule_text(const struct policy_set *set, const char *name)
+{
+    assert(policy_knows(set, name));
+    return find(set, name)->text;
+}
+
+bool policy_is_given(const struct policy_set *set, const char *name)
+{
+    const struct rule *rule = set->has_given ? find(set, name) : NULL;
+
+    return rule && rule->given;
+}
+
+bool policy_has_given(const struct policy_set *set)
+{
+    return set->has_given;
+}
+
+const char *policy_warning_at(const struct policy_set *set, uint32_t i)
+{
+    return i < set->warnings ? set->warning[i] : NULL;
 }

@@ -3,7 +3,8 @@
  * A rule is a text in the syntax of oslo.policy:
  *
  *     role:NAME                    the token has the role
- *     user_id:%(user_id)s          what the token says is what the thing says; also with a literal on one side
+ *     user_id:%(user_id)s          what the token says is what the thing says; also with a literal on either side
+ *     field:networks:shared=True   the thing has this value
  *     rule:NAME                    another rule
  *     @ !                          always, never
  *     not A, A and B, A or B, (A)
@@ -16,9 +17,11 @@
 
 #include "identity/identity.h"
 
+struct ProtobufCMessage;
+
 enum {
     POLICY_FILE_MAX = 1024 * 1024,   /* Bytes. */
-    POLICY_RULES_MAX = 4096,
+    POLICY_RULES_MAX = 8192,
     POLICY_TEXT_MAX = 2048,          /* Of one rule. */
     POLICY_DEPTH_MAX = 32            /* Of brackets, and of rules that name rules. */
 };
@@ -39,25 +42,38 @@ enum policy_rule {
 /* Whose the thing is; NULL or "": nobody's, and then no token's. */
 struct policy_target {
     const char *user_id, *project_id;
+    /* Whatever else a rule asks of it: "" is None, NULL that it has no such attribute. The function may be NULL. */
+    const char *(*attribute)(const void *ctx, struct slice name);
+    const void *ctx;
 };
+/* A text or boolean field as such an attribute. */
+const char *policy_record_attribute(const struct ProtobufCMessage *record, const char *name);
 
 struct policy_set;
 
-/* 'file': an operator's rules, as JSON, or as YAML with one "name": "rule" a line; empty: none. -E_SYNTAX, -E_LIMIT, -ENOMEM;
- * also -E_SYNTAX: an action of Keystone that there is not, a rule that nobody defines, or a circle of them. */
-int                policy_set_new(struct slice file, struct policy_set **ret_set, struct error *err);
+/* 'file': an operator's rules, as YAML or JSON; empty: none. 'declare' (may be NULL) calls policy_declare() for the actions of other
+ * services than Keystone. -E_SYNTAX: also a circle of rules; -E_LIMIT, -ENOMEM. */
+int                policy_set_new(struct slice file, policy_declare_fn declare, struct policy_set **ret_set, struct error *err);
 struct policy_set *policy_set_free(struct policy_set *set);
+
+/* Something asks for this action. 'listed': among policy_rule_at(), also if the operator has no rule for it. */
+int  policy_declare(struct policy_set *set, const char *action, enum policy_rule usual, bool listed, struct error *err);
+bool policy_knows(const struct policy_set *set, const char *name);
+bool policy_is_given(const struct policy_set *set, const char *name);   /* By the operator's file. */
+bool policy_has_given(const struct policy_set *set);
+/* What in the file has no effect, or can never hold: the i-th sentence; NULL behind the last. */
+const char *policy_warning_at(const struct policy_set *set, uint32_t i);
 
 /* By the action's rule; by 'usual' when the set has none for it. */
 bool policy_allows(const struct policy_set *set, const char *action, enum policy_rule usual, const struct identity_context *who,
                    const struct policy_target *target);
-/* The same, telling on the way what was asked ('depth' deep) and what came of it. */
+/* By a rule that the set knows, telling on the way what was asked ('depth' deep) and what came of it. */
 typedef void (*policy_line_fn)(void *arg, int depth, const char *text, bool result);
-bool policy_explain(const struct policy_set *set, const char *action, enum policy_rule usual, const struct identity_context *who,
-                    const struct policy_target *target, policy_line_fn line, void *arg);
-/* The i-th rule of the set and its text; NULL behind the last. */
+bool policy_explain_rule(const struct policy_set *set, const char *name, const struct identity_context *who, const struct policy_target *target,
+                         policy_line_fn line, void *arg);
+/* The i-th rule of the set and its text, which is NULL if it is not listed; NULL behind the last. */
 const char *policy_rule_at(const struct policy_set *set, uint32_t i, const char **ret_text);
-const char *policy_base_name(enum policy_rule rule);
+const char *policy_rule_text(const struct policy_set *set, const char *name);   /* Of a name that it knows. */
 
 /* What a running cloud goes by. */
 const struct policy_set *identity_policy(const struct identity *identity);

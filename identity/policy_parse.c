@@ -1,11 +1,12 @@
 /* identity/policy_parse.c - see policy_parse.h. */
 #include "identity/policy_parse.h"
 
-#include <stddef.h>
 #include <strings.h>
 
 #include "base/json.h"
-#include "identity/policy.h"
+#include "base/regex.h"
+#include "base/text.h"
+#include "identity/policy_match.h"
 
 /* --- One rule: words, of which brackets are cut off. --- */
 
@@ -17,32 +18,6 @@ struct parser {
     int                 depth;
     struct error       *err;
 };
-
-/* What rules may ask of a token and of a thing. */
-static const struct attribute {
-    const char *name;
-    uint16_t    offset;
-} of_token[] = {
-    { "user_id", offsetof(struct identity_context, user_id) }, { "user_domain_id", offsetof(struct identity_context, user_domain_id) },
-    { "project_id", offsetof(struct identity_context, project_id) }, { "tenant_id", offsetof(struct identity_context, project_id) },
-    { "project_domain_id", offsetof(struct identity_context, project_domain_id) },
-    { "domain_id", offsetof(struct identity_context, domain_id) }, { "system_scope", offsetof(struct identity_context, system) },
-}, of_target[] = {
-    { "user_id", offsetof(struct policy_target, user_id) }, { "target.user.id", offsetof(struct policy_target, user_id) },
-    { "target.user_id", offsetof(struct policy_target, user_id) }, { "target.credential.user_id", offsetof(struct policy_target, user_id) },
-    { "target.token.user_id", offsetof(struct policy_target, user_id) },
-    { "project_id", offsetof(struct policy_target, project_id) }, { "tenant_id", offsetof(struct policy_target, project_id) },
-    { "target.project.id", offsetof(struct policy_target, project_id) },
-};
-
-static const struct attribute *attribute(const struct attribute *table, size_t count, struct slice name)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (slice_equal(slice_str(table[i].name), name))
-            return &table[i];
-    }
-    return NULL;
-}
 
 uint32_t policy_nodes_max(const char *text)
 {
@@ -83,32 +58,74 @@ static bool take_word(struct parser *p, const char *word)
     return true;
 }
 
-/* KIND:MATCH, where either side may be a literal: 'text', True, ... */
-static int parse_match(struct parser *p, struct slice kind, struct slice match, struct policy_node node)
+/* What Python reads as a literal, as it prints it; data NULL: it is none. */
+static struct slice literal_of(struct slice kind)
 {
-    const struct attribute *token = attribute(of_token, sizeof of_token / sizeof of_token[0], kind), *target = NULL;
-    struct slice            literal = SLICE_NONE;
+    uint64_t number;
 
-    if (match.size > 4 && slice_starts(match, SLICE("%(")) && match.data[match.size - 1] == 's' && match.data[match.size - 2] == ')') {
-        target = attribute(of_target, sizeof of_target / sizeof of_target[0], slice_of(match.data + 2, match.size - 4));
-        if (target == NULL)
-            return error_set(p->err, -E_SYNTAX, "things have no '%.*s' here", SLICE_ARG(match));
-        node.of_right = POLICY_OF_TARGET;
-        node.right = target->offset;
+    if (kind.size >= 2 && (kind.data[0] == '\'' || kind.data[0] == '"') && kind.data[kind.size - 1] == kind.data[0])
+        return slice_of(kind.data + 1, kind.size - 2);
+    bool word = slice_equal(kind, SLICE("True")) || slice_equal(kind, SLICE("False")) || slice_equal(kind, SLICE("None"));
+    return word || slice_u64(kind, &number) ? kind : SLICE_NONE;
+}
+
+/* field:RESOURCE:NAME=VALUE */
+static int parse_field(struct parser *p, struct policy_node node)
+{
+    const char *colon = strchr(node.text, ':'), *equals = colon ? strchr(colon, '=') : NULL;
+
+    if (!equals)
+        return error_set(p->err, -E_SYNTAX, "'%s' is not field:RESOURCE:NAME=VALUE", node.source);
+    node.kind = POLICY_FIELD;
+    node.literal = arena_str(p->arena, slice_of(colon + 1, (size_t)(equals - colon) - 1));
+    node.text = equals + 1;
+    if (!node.literal)
+        return error_set(p->err, -ENOMEM, "out of memory");
+    if (node.text[0] == '~' && !regex_compile(p->arena, slice_str(node.text + 1)))
+        return error_set(p->err, -E_SYNTAX, "'%s' is no regular expression", node.text + 1);
+    return add(p, node);
+}
+
+/* In OpenStack's services, is_admin is what the rule context_is_admin says. */
+static int parse_is_admin(struct parser *p, struct policy_node node)
+{
+    bool yes = strcmp(node.text, "True") == 0, no = strcmp(node.text, "False") == 0;
+
+    node.kind = yes || no ? POLICY_RULE : POLICY_FALSE;
+    node.text = "context_is_admin";
+    int rule = add(p, node);
+    return rule >= 0 && no ? add(p, (struct policy_node) { .kind = POLICY_NOT, .left = (uint32_t)rule }) : rule;
+}
+
+/* KIND:MATCH; the node has MATCH as its text. */
+static int parse_match(struct parser *p, struct slice kind, struct policy_node node)
+{
+    if (slice_equal(kind, SLICE("http")) || slice_equal(kind, SLICE("https")))
+        return error_set(p->err, -E_SYNTAX, "checks by an HTTP server are not supported");
+    if (slice_equal(kind, SLICE("field")))
+        return parse_field(p, node);
+    if (slice_equal(kind, SLICE("is_admin")))
+        return parse_is_admin(p, node);
+    if (!policy_pattern_valid(slice_str(node.text)))
+        return error_set(p->err, -E_SYNTAX, "'%s' has a %% that is neither %%%% nor %%(NAME)s", node.source);
+
+    /* Keystone calls every project the admin project unless one is configured. */
+    bool         everybody = slice_equal(kind, SLICE("is_admin_project")) || slice_equal(kind, SLICE("token.is_admin_project"));
+    struct slice literal = everybody ? SLICE("True") : literal_of(kind);
+    int          attribute = policy_token_attribute(kind);
+    node.any_case = slice_equal(kind, SLICE("role"));
+    if (node.any_case || slice_equal(kind, SLICE("roles")) || slice_equal(kind, SLICE("token.roles.name"))) {
+        node.kind = POLICY_ROLE;
+    } else if (literal.data) {
+        node.kind = POLICY_LITERAL;
+        node.literal = arena_str(p->arena, literal);
+        if (!node.literal)
+            return error_set(p->err, -ENOMEM, "out of memory");
     } else {
-        literal = match;
+        node.kind = attribute < 0 ? POLICY_UNKNOWN : POLICY_TOKEN;
+        node.left = (uint32_t)attribute;
     }
-    if (token) {
-        node.of_left = POLICY_OF_TOKEN;
-        node.left = token->offset;
-    } else if (kind.size >= 2 && (kind.data[0] == '\'' || kind.data[0] == '"') && kind.data[kind.size - 1] == kind.data[0] && target) {
-        literal = slice_of(kind.data + 1, kind.size - 2);
-    } else {
-        return error_set(p->err, -E_SYNTAX, "tokens have no '%.*s' here", SLICE_ARG(kind));
-    }
-    node.kind = POLICY_MATCH;
-    node.text = literal.data ? arena_str(p->arena, literal) : "";
-    return node.text ? add(p, node) : error_set(p->err, -ENOMEM, "out of memory");
+    return add(p, node);
 }
 
 static int parse_check(struct parser *p)
@@ -133,11 +150,11 @@ static int parse_check(struct parser *p)
         colon = quote && quote + 2 < end && quote[1] == ':' ? quote + 1 : colon;
     }
     struct slice kind = slice_of(word.data, (size_t)(colon - word.data)), match = slice_of(colon + 1, (size_t)(end - colon) - 1);
-    if (!slice_equal(kind, SLICE("role")) && !slice_equal(kind, SLICE("rule")))
-        return parse_match(p, kind, match, node);
-    node.kind = kind.data[1] == 'o' ? POLICY_ROLE : POLICY_RULE;
+    node.kind = POLICY_RULE;
     node.text = arena_str(p->arena, match);
-    return node.text ? add(p, node) : error_set(p->err, -ENOMEM, "out of memory");
+    if (node.text == NULL)
+        return error_set(p->err, -ENOMEM, "out of memory");
+    return slice_equal(kind, SLICE("rule")) ? add(p, node) : parse_match(p, kind, node);
 }
 
 static int parse_or(struct parser *p);
@@ -258,13 +275,11 @@ static int read_json(struct slice file, policy_rule_fn each, void *arg, struct e
     return rc;
 }
 
-int policy_read_file(struct slice file, policy_rule_fn each, void *arg, struct error *err)
+int policy_read_lines(struct slice file, policy_rule_fn each, void *arg, struct error *err)
 {
     struct slice name, text;
     int          rc = 0;
 
-    if (file.size > POLICY_FILE_MAX || (file.size && memchr(file.data, '\0', file.size)))
-        return error_set(err, -E_LIMIT, "a policy file is a text of up to %d bytes", POLICY_FILE_MAX);
     if (trim(file).size && trim(file).data[0] == '{')
         return read_json(file, each, arg, err);
     for (uint32_t number = 1; file.size && rc == 0; number++) {

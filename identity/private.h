@@ -83,6 +83,7 @@ WAITS int setup_rotate_keys(struct identity *identity);   /* When it is time. */
 WAITS int setup_forget_revoked(struct identity *identity);
 void      setup_load_keys(struct identity *identity);     /* From the model into the ring. */
 WAITS int setup_credential_key(struct identity *identity, struct error *err);   /* Makes it when there is none. */
+WAITS int setup_manager_role(struct identity *identity, struct error *err);   /* Unless a role has that name. */
 void      identity_new_id(struct identity *identity, char ret_id[IDENTITY_ID_MAX]);
 
 /* --- check.c --- */
@@ -397,6 +398,10 @@ WAITS int remove_orphans(struct identity *identity);
 WAITS bool api_authenticated(struct identity *identity, struct http_request *rq, struct identity_context *ret_who);
 WAITS bool api_permitted(struct identity *identity, struct http_request *rq, const struct identity_context *who,
                          const char *owner);
+/* The same for a record that the request is about to create. */
+WAITS bool api_may_create(struct identity *identity, struct http_request *rq, const struct identity_context *who, const char *owner,
+                          const ProtobufCMessage *record);
+bool api_is_admin(struct identity *identity, const struct identity_context *who);   /* By the rule admin_required. */
 WAITS bool api_allowed(struct identity *identity, struct http_request *rq, const char *owner,
                        struct identity_context *ret_who);   /* Both. */
 /* A path parameter as text of the arena; "" when it cannot be an id. */

@@ -69,9 +69,21 @@ void resource_missing(struct identity *identity, struct http_request *rq, const 
     reply_error(identity, rq, 404, "Could not find %s: %s.", member, id);
 }
 
+/* The domain to which lists and new records of a domain-scoped token are limited; NULL: they are not. */
+static const char *limited_to(const struct resource *r, struct identity *identity, const struct identity_context *who)
+{
+    bool in_domains = r->kind == MODEL_USER || r->kind == MODEL_GROUP || r->kind == MODEL_PROJECT || r->kind == MODEL_DOMAIN;
+
+    return in_domains && who->domain_id[0] && !api_is_admin(identity, who) ? who->domain_id : NULL;
+}
+
 static bool matches(const struct resource *r, struct identity *identity, const struct http_request *rq,
                     const struct identity_context *who, const ProtobufCMessage *record)
 {
+    const char *domain = limited_to(r, identity, who);
+
+    if (domain && strcmp(domain, record_text(record, r->kind == MODEL_DOMAIN ? "id" : "domain_id")) != 0)
+        return false;
     for (uint32_t i = 0; i < r->field_count; i++) {
         const struct field *f = &r->fields[i];
         bool                is_bool = false;
@@ -321,9 +333,11 @@ WAITS static bool judge(struct change *c)
         reply_error(c->identity, c->rq, 403, "Cannot update %s %s: it is immutable.", r->member, c->id);
         return false;
     }
+    const char *domain = limited_to(r, c->identity, c->who);
+    if (c->old == NULL && domain && record_text(c->record, "domain_id")[0] == '\0')
+        set_text(c->record, "domain_id", domain);
     /* Whose it will be is known only now. */
-    if (c->old == NULL && r->owner_creates &&
-        !api_permitted(c->identity, c->rq, c->who, owner_of(r, c->identity, c->who, c->record)))
+    if (c->old == NULL && !api_may_create(c->identity, c->rq, c->who, r->owner_creates ? owner_of(r, c->identity, c->who, c->record) : NULL, c->record))
         return false;
     return r->accept == NULL || r->accept(c);
 }

@@ -8,6 +8,7 @@
 
 #include "base/hex.h"
 #include "base/log.h"
+#include "identity/api_target.h"
 #include "identity/private.h"
 
 enum { PASSWORD_LENGTH = 24, KEY_KEEP_S = IAM_SESSION_MAX_S + 2 * TOKEN_KEY_SETTLE_S };
@@ -281,6 +282,35 @@ WAITS static int fill_first(struct first *f, const char *admin_password, const c
 
     int rc = add_account(f, "admin", f->admin_role, admin_password, true);
     return rc ? rc : add_account(f, "demo", f->member_role, demo_password, false);
+}
+
+int setup_manager_role(struct identity *identity, struct error *err)
+{
+    const char      *member = model_id_of_name(&identity->model, "role", "", "member");
+    char            *implies[1] = { (char *)member };
+    Rs__IdentityRole role = RS__IDENTITY_ROLE__INIT;
+    struct arena     arena;
+
+    if (model_role(&identity->model, MANAGER_ROLE_ID) || model_id_of_name(&identity->model, "role", "", "manager"))
+        return 0;
+    role.id = MANAGER_ROLE_ID;
+    role.name = "manager";
+    role.implies = implies;
+    role.n_implies = member != NULL;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    struct txn *w = arena_new(&arena, struct txn);
+    int         rc = -ENOMEM;
+    if (w) {
+        txn_begin(w, &identity->model, &arena);
+        txn_put(w, &role.base, "role/%s", role.id);
+        api_put_name(w, role.id, "role", "", role.name);
+        rc = w->rc ? w->rc : control_txn(identity->control, w->compare, w->compares, w->op, w->ops, NULL, NULL);
+    }
+    arena_done(&arena);
+    if (rc != 0 && rc != -E_CONDITION)   /* The second: another process was first. */
+        return error_set(err, rc, "cannot create the role manager: %s", error_text(rc));
+    rc = mirror_load(&identity->model);   /* Nobody follows the store yet. */
+    return rc ? error_set(err, rc, "cannot read identity from the control store: %s", error_text(rc)) : 0;
 }
 
 int setup_first(struct identity *identity, const struct identity_options *options, struct arena *arena,

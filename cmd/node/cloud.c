@@ -12,6 +12,7 @@
 #include "base/heir.h"
 #include "base/log.h"
 #include "base/rpc_tcp.h"
+#include "cmd/node/cloud_actions.h"
 #include "cmd/node/cloud_aws.h"
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_private.h"
@@ -195,7 +196,7 @@ WAITS static int start_identity(struct cloud *cloud, struct error *err)
             return rc;
     }
     struct identity_options options = {
-        .policy = slice_of(rules, rules_size), .password_rules = plan->password_rules,
+        .policy = slice_of(rules, rules_size), .actions = cloud_declare_actions, .password_rules = plan->password_rules,
         .admin_password = cloud->admin_password ? cloud->admin_password : plan->admin_password,
         .demo_password = cloud->demo_password,
         .public_host = plan->listen, .port_base = plan->port_base, .tls = plan->tls_cert != NULL,

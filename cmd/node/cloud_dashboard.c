@@ -1,6 +1,7 @@
 /* cmd/node/cloud_dashboard.c - the dashboard of a process with the proxy role: web pages, and a way from there to the services. */
 #include <stdio.h>
 
+#include "cmd/node/cloud_actions.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/health.h"
 #include "cmd/node/operator.h"
@@ -20,7 +21,7 @@ static bool is_admin(void *ctx, const struct http_request *rq)
     struct policy_target    nothing = { 0 };
 
     return identity_check_request(cloud->identity, rq, http_header(rq, "X-Auth-Token"), &who) == 0 &&
-           policy_allows(identity_policy(cloud->identity), "dashboard:metrics", POLICY_ADMIN, &who, &nothing);
+           policy_allows(identity_policy(cloud->identity), ACTION_CLUSTER_STATUS, POLICY_ADMIN, &who, &nothing);
 }
 
 static struct web web;

@@ -203,9 +203,12 @@ static int may_set(struct rest_call *call, const Rs__GlanceImage *image, const c
 {
     bool queued = image->status[0] == '\0' || glance_status_is(image, "queued importing");
 
-    if (strcmp(name, "visibility") == 0 && strcmp(json_string_value(value), "public") == 0 && !call->admin &&
+    if (strcmp(name, "visibility") == 0 && strcmp(json_string_value(value), "public") == 0 && !rest_privileged(call, "publicize_image") &&
         strcmp(image->visibility, "public") != 0)
         return rest_fail(call, 403, "You are not authorized to complete publicize_image action.");
+    if (strcmp(name, "visibility") == 0 && strcmp(json_string_value(value), "community") == 0 && strcmp(image->visibility, "community") != 0 &&
+        !rest_may(call, "communitize_image", POLICY_ANYBODY))
+        return rest_fail(call, 403, "You are not authorized to complete communitize_image action.");
     if (strcmp(name, "owner") == 0 && !call->admin && (!json_is_string(value) || strcmp(json_string_value(value), image->owner) != 0))
         return rest_fail(call, 403, "Owner can't be updated by non admin.");
     if (!queued && (strcmp(name, "disk_format") == 0 || strcmp(name, "container_format") == 0))

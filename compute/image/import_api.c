@@ -57,7 +57,7 @@ static int judge(struct rest_call *call, const Rs__GlanceImage *image, const Rs_
 
     if (image->import && !image->import->over)
         return rest_fail(call, 409, "Image has active task");
-    if (copies && !call->admin)
+    if (copies && !rest_privileged(call, "copy_image"))
         return rest_fail(call, 403, "You are not authorized to complete copy_image action.");
     if (copies && strcmp(image->status, "active") != 0)
         return rest_fail(call, 409, "Only images with status active can be targeted for copying");

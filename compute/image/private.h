@@ -132,4 +132,6 @@ HANDLER(glance_info_usage);          /* quota.c */
 HANDLER(glance_info_stores);         /* service.c */
 WAITS int glance_discover(struct rest_call *call, bool top);
 
+extern const struct rest_alias glance_aliases[];   /* aliases.c */
+
 #endif

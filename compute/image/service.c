@@ -46,9 +46,17 @@ static const struct mirror_kind kinds[GLANCE_KINDS] = {
 /* Resources with tables of their own. */
 static const struct rest_routes *const more_routes[] = { &glance_import_routes, &glance_metadef_routes, NULL };
 
+static const struct rest_privilege privileges[] = {
+    { "publicize_image", POLICY_ADMIN },
+    { "communitize_image", POLICY_ANYBODY },
+    { "copy_image", POLICY_ADMIN },
+    { 0 }
+};
+
 static const struct rest_api api = {
     .name = "glance", .records = "glance/", .path = "/v2", .major = 2, .routes = routes, .route_count = REST_COUNT(routes), .kinds = kinds,
     .kind_count = GLANCE_KINDS, .more_routes = more_routes, .discover = glance_discover, .fault = glance_fault,
+    .owner_field = "owner", .aliases = glance_aliases, .privileges = privileges,
 };
 
 /* --- What there is. --- */

@@ -151,10 +151,18 @@ static const struct rest_routes *const more_routes[] = {
     &neutron_router_routes, &neutron_floating_routes, &neutron_forwarding_routes, &neutron_qos_routes, &neutron_topology_routes, &neutron_meter_routes, NULL,
 };
 
+static const struct rest_privilege privileges[] = {
+    { "create_rbac_policy:target_tenant", POLICY_ADMIN },
+    { "create_floatingip:floating_ip_address", POLICY_ADMIN },
+    { "update_router:external_gateway_info:enable_snat", POLICY_ADMIN },
+    { 0 }
+};
+
 const struct rest_api neutron_rest_api = {
     .name = "neutron", .records = "neutron/", .path = "/v2.0", .major = 2, .many = true, .picks = true, .short_times = true, .suffixes = true,
     .routes = routes, .route_count = REST_COUNT(routes), .more_routes = more_routes, .kinds = neutron_kinds, .kind_count = NEUTRON_KINDS,
     .quotas = quotas, .quota_count = REST_COUNT(quotas), .used = used, .discover = discover, .fault = fault, .sees = neutron_sees,
+    .field_rules = true, .privileges = privileges,
 };
 
 const struct rest_api *neutron_api(void) { return &neutron_rest_api; }

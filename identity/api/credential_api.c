@@ -36,7 +36,7 @@ static bool listed(struct identity *identity, const struct http_request *rq, con
     const char *user_id = ((const Rs__IdentityCredential *)record)->user_id;
 
     /* Keys of IAM's users are for IAM's API. */
-    return strcmp(user_id, who->user_id) == 0 || (identity_has_role(who, "admin") && iam_get(identity, user_id) == NULL);
+    return strcmp(user_id, who->user_id) == 0 || (api_is_admin(identity, who) && iam_get(identity, user_id) == NULL);
 }
 
 static const char *owner(struct identity *identity, const struct identity_context *who, const ProtobufCMessage *record)

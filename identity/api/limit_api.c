@@ -170,7 +170,7 @@ static const char *limit_owner(struct identity *identity, const struct identity_
 static bool limit_listed(struct identity *identity, const struct http_request *rq, const struct identity_context *who, const ProtobufCMessage *record)
 {
     (void)rq;
-    return identity_has_role(who, "admin") || limit_owner(identity, who, record);
+    return api_is_admin(identity, who) || limit_owner(identity, who, record);
 }
 
 WAITS static bool accept_limit(struct change *c)

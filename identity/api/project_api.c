@@ -98,6 +98,10 @@ WAITS static bool project_accept(struct change *c)
                     "\", or left out.");
         return false;
     }
+    if (project->iam_arns[0] && !api_is_admin(c->identity, c->who)) {
+        reply_error(c->identity, c->rq, 403, "Only an administrator may set 'iam_arns'.");
+        return false;
+    }
     return place_project(c);
 }
 

@@ -72,7 +72,7 @@ static void add_project(struct identity *identity, const struct identity_context
                         json_t *array)
 {
     if (!api_list_full(array) &&
-        (identity_has_role(who, "admin") || roles_any(identity, GRANT_PROJECT, project->id, who->user_id)))
+        (api_is_admin(identity, who) || roles_any(identity, GRANT_PROJECT, project->id, who->user_id)))
         json_array_append_new(array, json_pack("{s:o}", "project", project_json(identity, project)));
 }
 

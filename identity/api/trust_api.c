@@ -69,7 +69,7 @@ WAITS static const Rs__IdentityTrust *of_path(struct identity *identity, struct 
     const Rs__IdentityTrust *trust = model_trust(identity, id);
     bool own = trust && (strcmp(trust->trustor_user_id, who.user_id) == 0 || (look && strcmp(trust->trustee_user_id, who.user_id) == 0));
     /* To others all ids look alike. */
-    if (trust == NULL || !(own || identity_has_role(&who, "admin"))) {
+    if (trust == NULL || !(own || api_is_admin(identity, &who))) {
         resource_missing(identity, rq, "trust", id);
         return NULL;
     }

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "proxy/rest/rest.h"
+#include "proxy/rest/authorize.h"
 
 static size_t characters(struct slice text)
 {
@@ -171,8 +172,9 @@ static int check_field(struct rest_call *call, const struct rest_field *f, const
     bool yes;
 
     /* What changes nothing may be said by everybody: clients send "shared": false. */
-    if ((f->flags & REST_ADMIN) && !call->admin && !says_nothing(value))
-        return rest_fail(call, 403, "Only an admin may set %s.", f->name);
+    bool admins_only = f->flags & REST_ADMIN;
+    if (!(admins_only && says_nothing(value)) && rest_authorize_field(call, f->name, admins_only))
+        return call->status;
     if (json_is_null(value) && f->kind != REST_ANY)
         return f->flags & REST_NULL ? 0 : refuse(call, f->name, value, "None is not allowed");
     switch (f->kind) {

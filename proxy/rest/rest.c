@@ -7,6 +7,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "proxy/rest/authorize.h"
 
 COUNTER(rest_repeated, "Requests that were judged again, because what they had seen was changed meanwhile.");
 
@@ -123,15 +124,6 @@ WAITS static void reply(struct rest_call *call)
 }
 
 /* --- Who asks. --- */
-
-/* Things of other projects are not found (rest_find()), so that the thing's project is the token's. Whose it is among the
- * project's users is not asked: a rule by user_id lets nobody in. */
-bool rest_may(const struct rest_call *call, const char *action, enum policy_rule usual)
-{
-    const struct policy_target target = { .project_id = call->who.project_id };
-
-    return policy_allows(identity_policy(call->rest->identity), action, usual, &call->who, &target);
-}
 
 static int authenticate(struct rest_call *call)
 {
@@ -302,9 +294,11 @@ static int check_items(struct rest_call *call)
 {
     if (json_array_size(call->items) == 0 || json_array_size(call->items) > REST_MANY_MAX)
         return rest_fail(call, 400, "One request makes 1 to %d things.", REST_MANY_MAX);
-    for (size_t i = 0; i < json_array_size(call->items); i++)
-        if (rest_check(call, call->route->body, item_at(call, i), call->route->member))
+    for (size_t i = 0; i < json_array_size(call->items); i++) {
+        call->body = item_at(call, i);
+        if (rest_authorize(call) || rest_check(call, call->route->body, call->body, call->route->member))
             return call->status;
+    }
     return 0;
 }
 
@@ -506,9 +500,7 @@ int rest_ask_as(struct rest *rest, struct rest_call *caller, const char *method,
     if (mark)
         http_form_parse(&rq->arena, slice_from(all, rq->raw_path.size + 1), HTTP_QUERY_MAX, &rq->query, &rq->query_count);
     if (split(call, &path) == 0 && find_route(call, &path) == 0) {
-        if (!rest_may(call, call->route->name, call->route->rule))
-            rest_fail(call, 403, "Policy doesn't allow %s to be performed.", call->route->name);
-        else if (check_body(call) == 0)
+        if (rest_authorize(call) == 0 && check_body(call) == 0)
             run(call);
     }
     if (call->status)
@@ -541,9 +533,14 @@ WAITS static int serve(struct rest_call *call)
     if ((!old && rest_version_read(call)) || authenticate(call) || enter(call, &path) || find_route(call, &path) ||
         (api->strict && rest_strict_accept(call)))
         return call->status;
-    if (!rest_may(call, call->route->name, call->route->rule))
-        return rest_fail(call, 403, "Policy doesn't allow %s to be performed.", call->route->name);
-    return check_body(call) ? call->status : run(call);
+    /* An operator's rule may ask what the body says. */
+    bool has_body = call->route->member || call->route->body;
+    if (has_body && policy_has_given(identity_policy(call->rest->identity)) && read_body(call))
+        return call->status;
+    bool itemized = call->root && call->route->member && call->route->body && many_items(call);   /* check_items() asks for each. */
+    if ((!itemized && rest_authorize(call)) || check_body(call))
+        return call->status;
+    return run(call);
 }
 
 void rest_handle(void *ctx, struct http_request *rq)

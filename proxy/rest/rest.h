@@ -113,6 +113,17 @@ struct rest_routes {
 };
 
 /* --- A service. --- */
+/* The original service's name for the action of routes, where that is not ours. */
+struct rest_alias {
+    const char *action;
+    const char *path_end;                /* Only of routes whose path ends so; NULL: of all. */
+    const char *name;
+};
+/* An action that a handler asks for. */
+struct rest_privilege {
+    const char      *name;
+    enum policy_rule usual;
+};
 struct rest_quota {
     const char *name;                    /* "gigabytes" */
     int64_t     standard;                /* -1: none. */
@@ -142,6 +153,10 @@ struct rest_api {
     uint16_t                  like_filters;    /* and ?name~=part. */
     bool                      strict;    /* Told apart are 405 (other methods of a path), 406 (Accept without JSON) and 415 (no type of the body). */
     bool                      nova_lists;      /* ?limit=0 is the most there is, an unknown ?marker is 400, and admins' filters are judged as others'. */
+    bool                      field_rules;     /* Setting a field has a policy action of its own: "create_network:shared". */
+    const char               *owner_field;     /* What its records call the project that they belong to; NULL: "project_id". */
+    const struct rest_alias  *aliases;         /* Ended by a NULL name; NULL: there are none. */
+    const struct rest_privilege *privileges;   /* Likewise. */
     const struct rest_route  *routes;
     uint32_t                  route_count;
     const struct rest_routes *const *more_routes;   /* Ended by NULL; NULL: there are none. */
@@ -239,6 +254,8 @@ int  rest_fail(struct rest_call *call, int status, const char *format, ...) PRIN
 int  rest_fail_as(struct rest_call *call, int status, const char *type, const char *format, ...) PRINTF_LIKE(4, 5);
 /* May the caller do this as well? For what a request does beside its route's action; the operator may have a rule for it. */
 bool rest_may(const struct rest_call *call, const char *action, enum policy_rule usual);
+/* The same for what only admins may do unless the operator has a rule for it. List the action in the service's 'privileges'. */
+bool rest_privileged(const struct rest_call *call, const char *action);
 /* The body of the answer; takes the reference. Returns 0. A handler that gives none answers without a body. */
 int  rest_answer(struct rest_call *call, json_t *answer);
 /* {"name": value} */

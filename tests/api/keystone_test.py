@@ -196,9 +196,9 @@ def test_policy(cloud):
         finally:
             second.stop()
         with open(rules, 'a') as f:
-            f.write('"x": "rule:missing"\n')
+            f.write('"x": "role:a or"\n')
         p = subprocess.run([PROGRAM] + args, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60)
-        check(p.returncode == 1 and b"'missing'" in p.stdout, p.stdout.decode()[-500:])
+        check(p.returncode == 1 and b"rule 'x'" in p.stdout, p.stdout.decode()[-500:])
 
 
 def main():

@@ -129,7 +129,7 @@ static void implied__roles_are_data(struct ks *f)
     assert_int_equal(STATUS("PUT", "/v3/roles/%s/implies/%s", a, own), 403);
     assert_int_equal(STATUS("PUT", "/v3/roles/%s/implies/%s", a, ks_id(f, "roles", "admin")), 403);
     struct ks_answer all = ks_as(f, f->token, "GET", "/v3/role_inferences", NULL);
-    assert_int_equal(json_array_size(ks_at(all.json, "role_inferences")), 5);   /* Three here; admin and member. */
+    assert_int_equal(json_array_size(ks_at(all.json, "role_inferences")), 6);   /* Three here; admin, manager and member. */
     json_decref(all.json);
     all = ks_as(f, f->token, "GET", "/v3/roles?domain_id=default", NULL);
     assert_int_equal(json_array_size(ks_at(all.json, "roles")), 1);

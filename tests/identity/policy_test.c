@@ -102,9 +102,9 @@ static void policy__syntax(void **state)
         struct policy_set *own;
         struct error       err;
         snprintf(file, sizeof file, "# mine\n\nhelper: 'not role:s'  # a comment\r\n\"x:y\": \"%s\"\n", cases[i].text);
-        if (policy_set_new(slice_str(file), &own, &err))
+        if (policy_set_new(slice_str(file), NULL, &own, &err))
             fail_msg("%s: %s", cases[i].text, err.text);
-        if (policy_allows(own, "x:y", POLICY_NOBODY, &who, &(struct policy_target) { "u", "q" }) != cases[i].holds)
+        if (policy_allows(own, "x:y", POLICY_NOBODY, &who, &(struct policy_target) { .user_id = "u", .project_id = "q" }) != cases[i].holds)
             fail_msg("%s", cases[i].text);
         policy_set_free(own);
     }
@@ -116,7 +116,7 @@ static void policy__an_operators_file_replaces_rules(void **state)
     struct policy_set      *own;
 
     (void)state;
-    assert_int_equal(policy_set_new(SLICE("{\"identity:list_users\": \"role:reader\", \"admin_required\": \"role:boss\"}"), &own, NULL), 0);
+    assert_int_equal(policy_set_new(SLICE("{\"identity:list_users\": \"role:reader\", \"admin_required\": \"role:boss\"}"), NULL, &own, NULL), 0);
     assert_true(policy_allows(own, "identity:list_users", POLICY_NOBODY, &reader, NULL));
     assert_false(policy_allows(own, "identity:list_users", POLICY_NOBODY, &admin, NULL));
     assert_false(policy_allows(own, "identity:list_roles", POLICY_NOBODY, &admin, NULL));   /* By the rule that all others name. */
@@ -128,8 +128,8 @@ static void policy__what_is_no_rule_is_refused(void **state)
 {
     static const char *const files[] = {
         "a: role", "a: role:", "a: :b", "a: (role:b", "a: role:b)", "a: role:b and", "a: role:b role:c", "a: and role:b", "a: ()",
-        "a: rule:missing", "a: rule:a", "a: rule:b\nb: not rule:a", "a: is_admin:1", "a: user_id:%(size)s", "identity:no_such: '@'",
-        "a", "a 'b'", "\"a: b", "a: 'b' c", "{", "{\"a\": 1}", "{\"a\": [[\"role:b\"]]}", "[]",
+        "a: rule:a", "a: rule:b\nb: not rule:a", "a: http://server/check", "a: user_id:%d", "a: field:shared", "a: \"@\\0\"",
+        "a", "a 'b'", "\"a: b", "a: 'b' c", "{", "{\"a\": 1}", "{\"a\": [[[\"role:b\"]]]}", "[]",
     };
     char         deep[POLICY_TEXT_MAX + 64];
     struct error err;
@@ -138,21 +138,21 @@ static void policy__what_is_no_rule_is_refused(void **state)
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
         struct policy_set *own = NULL;
         err.text[0] = '\0';
-        if (policy_set_new(slice_str(files[i]), &own, &err) != -E_SYNTAX || own || err.text[0] == '\0')
+        if (policy_set_new(slice_str(files[i]), NULL, &own, &err) != -E_SYNTAX || own || err.text[0] == '\0')
             fail_msg("%s", files[i]);
     }
     for (int depth = POLICY_DEPTH_MAX - 1; depth <= POLICY_DEPTH_MAX; depth++) {   /* The check itself is one more. */
         struct policy_set *own = NULL;
         int n = snprintf(deep, sizeof deep, "a: %.*s@%.*s", depth, "((((((((((((((((((((((((((((((((((((((((", depth,
                          "))))))))))))))))))))))))))))))))))))))))");
-        assert_int_equal(policy_set_new(slice_of(deep, (size_t)n), &own, &err), depth < POLICY_DEPTH_MAX ? 0 : -E_SYNTAX);
+        assert_int_equal(policy_set_new(slice_of(deep, (size_t)n), NULL, &own, &err), depth < POLICY_DEPTH_MAX ? 0 : -E_SYNTAX);
         policy_set_free(own);
     }
     for (int more = 0; more < 2; more++) {
         struct policy_set *own = NULL;
         memset(deep, 'x', sizeof deep);
         memcpy(deep, "a: role:", 8);
-        assert_int_equal(policy_set_new(slice_of(deep, 3 + POLICY_TEXT_MAX + (size_t)more), &own, &err), more ? -E_LIMIT : 0);
+        assert_int_equal(policy_set_new(slice_of(deep, 3 + POLICY_TEXT_MAX + (size_t)more), NULL, &own, &err), more ? -E_LIMIT : 0);
         policy_set_free(own);
     }
 }
@@ -189,7 +189,7 @@ int main(void)
     };
     struct error err;
 
-    if (policy_set_new(SLICE_NONE, &set, &err)) {
+    if (policy_set_new(SLICE_NONE, NULL, &set, &err)) {
         fprintf(stderr, "%s\n", err.text);
         return 1;
     }

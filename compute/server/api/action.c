@@ -54,7 +54,7 @@ static int unlock(struct rest_call *call)
 
     if (server_begin(call, ACT_UNLOCK, &edit))
         return call->status;
-    if (strcmp(edit.server->locked_by, "admin") == 0 && !call->admin)
+    if (strcmp(edit.server->locked_by, "admin") == 0 && !rest_privileged(call, "os_compute_api:os-lock-server:unlock:unlock_override"))
         return rest_fail(call, 403, "Policy doesn't allow os_compute_api:os-lock-server:unlock:unlock_override to be performed.");
     edit.server->locked = false;
     edit.server->locked_by = edit.server->locked_reason = "";
@@ -299,7 +299,7 @@ static int unshelve(struct rest_call *call)
     const json_t      *zone = call->version >= 77 ? json_object_get(call->body, "availability_zone") : NULL;
     struct server_edit edit;
 
-    if (host[0] && !call->admin)
+    if (host[0] && !rest_privileged(call, "os_compute_api:os-shelve:unshelve_to_host"))
         return rest_fail(call, 403, "Policy doesn't allow os_compute_api:os-shelve:unshelve_to_host to be performed.");
     if (server_begin(call, ACT_UNSHELVE, &edit))
         return call->status;

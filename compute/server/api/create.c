@@ -244,7 +244,7 @@ static int read_place(struct rest_call *call, Rs__NovaServer *s)
 
     if (colon) {
         char *last = strrchr(colon, ':');
-        if (!call->admin)
+        if (!rest_privileged(call, "os_compute_api:servers:create:forced_host"))
             return rest_fail(call, 403, "Policy doesn't allow os_compute_api:servers:create:forced_host to be performed.");
         if (host[0] || node[0])
             return rest_fail(call, 400, "One mechanism with host and/or hypervisor_hostname and another mechanism with zone:host:node are mutually exclusive.");
@@ -252,7 +252,7 @@ static int read_place(struct rest_call *call, Rs__NovaServer *s)
         if (last != colon)
             *last = '\0';
         host = colon + 1 < last || last == colon ? colon + 1 : last + 1;
-    } else if ((host[0] || node[0]) && !call->admin) {
+    } else if ((host[0] || node[0]) && !rest_privileged(call, "compute:servers:create:requested_destination")) {
         return rest_fail(call, 403, "Policy doesn't allow compute:servers:create:requested_destination to be performed.");
     }
     if (node[0] && host[0] && strcmp(node, host) != 0)

@@ -105,8 +105,9 @@ static int read_scope(struct rest_call *call, struct asked *a, bool *ret_all_pro
     *ret_all_projects = all.data != NULL;
     if (all.size && !rest_bool_parse(all, ret_all_projects))
         return rest_fail(call, 400, "Invalid value for all_tenants.");
-    if (*ret_all_projects && !call->admin)
-        return rest_fail(call, 403, "Policy doesn't allow os_compute_api:servers:%s:get_all_tenants to be performed.", detail ? "detail" : "index");
+    const char *action = detail ? "os_compute_api:servers:detail:get_all_tenants" : "os_compute_api:servers:index:get_all_tenants";
+    if (*ret_all_projects && !(call->admin && rest_privileged(call, action)))
+        return rest_fail(call, 403, "Policy doesn't allow %s to be performed.", action);
     if (read_time(call, "changes-since", &a->since) || (call->version >= 66 && read_time(call, "changes-before", &a->before)))
         return call->status;
     if (a->before && a->before < a->since)

@@ -99,11 +99,29 @@ static const struct rest_routes *const more_routes[] = {
 };
 
 /* Microversions: raise 'newest' only when every call here does what it should in it. */
+static const struct rest_alias aliases[] = {
+    { "os_compute_api:compute:server:topology:index", NULL, "compute:server:topology:index" }, { NULL, NULL, NULL }
+};
+
+static const struct rest_privilege privileges[] = {
+    { "os_compute_api:servers:create:forced_host", POLICY_ADMIN },
+    { "compute:servers:create:requested_destination", POLICY_ADMIN },
+    { "os_compute_api:servers:create:zero_disk_flavor", POLICY_ADMIN },
+    { "os_compute_api:os-lock-server:unlock:unlock_override", POLICY_ADMIN },
+    { "os_compute_api:os-shelve:unshelve_to_host", POLICY_ADMIN },
+    { "os_compute_api:os-extended-server-attributes", POLICY_ADMIN },
+    { "os_compute_api:servers:show:host_status", POLICY_ADMIN },
+    { "os_compute_api:servers:index:get_all_tenants", POLICY_ADMIN },
+    { "os_compute_api:servers:detail:get_all_tenants", POLICY_ADMIN },
+    { 0 }
+};
+
 static const struct rest_api api = {
     .name = "nova", .type = "compute", .records = "nova/", .path = "/v2.1", .old_path = "/v2", .old_header = "X-OpenStack-Nova-API-Version",
     .major = 2, .oldest = 1, .newest = 96, .project_in_path = true, .routes = routes, .route_count = REST_COUNT(routes),
     .more_routes = more_routes, .kinds = nova_kinds, .kind_count = NOVA_KINDS, .quotas = nova_quotas, .quota_count = NOVA_QUOTAS,
     .used = nova_used, .discover = discover, .nova_lists = true, .strict_filters = 75,
+    .aliases = aliases, .privileges = privileges,
 };
 
 const struct rest_api *nova_api(void)

@@ -71,7 +71,7 @@ int server_check_image(struct rest_call *call, const struct cinder_image *image,
         return 0;
     }
     if (flavor->disk == 0)   /* As large as the image: that costs a host more than its flavor says. */
-        return call->admin ? 0 : rest_fail(call, 403, "Only volume-backed servers are allowed for flavors with zero disk.");
+        return rest_privileged(call, "os_compute_api:servers:create:zero_disk_flavor") ? 0 : rest_fail(call, 403, "Only volume-backed servers are allowed for flavors with zero disk.");
     if (bytes > flavor->disk * GIB_BYTES)
         return rest_fail(call, 400, "Flavor's disk is too small for requested image. Flavor disk is %lld bytes, image is %lld bytes.",
                          (long long)(flavor->disk * GIB_BYTES), (long long)bytes);

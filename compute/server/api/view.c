@@ -195,13 +195,13 @@ static void add_more(struct rest_call *call, json_t *object, const Rs__NovaServe
     json_t *groups = groups_json(call, s);
     if (groups)
         SET("security_groups", groups);
-    if (call->admin)
+    if (rest_privileged(call, "os_compute_api:os-extended-server-attributes"))
         add_admin(call, object, s, user_data);
     SET("OS-EXT-STS:task_state", text_or_null(s->task_state));
     SET("OS-EXT-STS:vm_state", json_string(s->vm_state));
     SET("OS-EXT-STS:power_state", json_integer((json_int_t)s->power_state));
     SET("os-extended-volumes:volumes_attached", volumes_json(call, s));
-    if (call->version >= 16 && call->admin)
+    if (call->version >= 16 && rest_privileged(call, "os_compute_api:servers:show:host_status"))
         SET("host_status", json_string(host_status(call, s)));
 }
 

@@ -154,7 +154,7 @@ WAITS static int upload(struct rest_call *call)
                          force ? " or in-use" : "", v->status);
     if (disk[0] && strcmp(disk, "raw") != 0)
         return rest_fail(call, 501, "Volumes become images of the format raw only.");
-    if (strcmp(visibility, "public") == 0 && !call->admin)
+    if (strcmp(visibility, "public") == 0 && !rest_privileged(call, "volume_extension:volume_actions:upload_public"))
         return rest_fail(call, 403, "Policy doesn't allow volume_extension:volume_actions:upload_public to be performed.");
     if (!cinder->images->room(cinder->images->ctx, v->project_id))
         return rest_fail(call, 413, "Image quota exceeded.");

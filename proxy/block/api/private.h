@@ -208,4 +208,6 @@ struct cinder_resource {
 extern const struct cinder_resource cinder_volume_resource, cinder_snapshot_resource, cinder_backup_resource, cinder_attachment_resource,
     cinder_message_resource, cinder_group_resource, cinder_group_snapshot_resource;
 
+extern const struct rest_alias cinder_aliases[];   /* aliases.c */
+
 #endif

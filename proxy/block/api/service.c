@@ -264,11 +264,17 @@ static const struct rest_routes *const more_routes[] = {
     &cinder_group_type_routes, &cinder_group_routes, &cinder_group_snapshot_routes, &cinder_image_routes, NULL,
 };
 
+static const struct rest_privilege privileges[] = {
+    { "volume_extension:volume_actions:upload_public", POLICY_ADMIN },
+    { 0 }
+};
+
 static const struct rest_api api = {
     .name = "cinder", .type = "volume", .records = "cinder/", .path = "/v3", .major = 3, .newest = 68, .project_in_path = true,
     .strict_filters = 31, .like_filters = 34, .counted_lists = 45, .routes = routes, .route_count = REST_COUNT(routes),
     .more_routes = more_routes, .kinds = kinds, .kind_count = CINDER_KINDS, .quotas = quotas, .quota_count = REST_COUNT(quotas),
     .used = used, .more_quotas = more_quotas, .discover = cinder_discover,
+    .aliases = cinder_aliases, .privileges = privileges,
 };
 
 const struct rest_api *cinder_api(void)

@@ -400,7 +400,7 @@ int cinder_volume_delete(struct rest_call *call)
     rest_bool_parse(http_query(call->rq, "cascade"), &cascade);
     if (call->version >= 23)
         rest_bool_parse(http_query(call->rq, "force"), &force);
-    if (force && !call->admin)
+    if (force && !rest_privileged(call, "volume:force_delete"))
         return rest_fail(call, 403, "Policy doesn't allow volume:force_delete to be performed.");
     return delete(call, force, cascade);
 }

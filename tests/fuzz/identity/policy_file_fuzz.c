@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct identity_context    who = { .user_id = "u", .role_count = 1, .roles = { "member" } };
-    const struct policy_target target = { "u", "p" };
+    const struct policy_target target = { .user_id = "u", .project_id = "p" };
     struct policy_set         *set;
     struct error               err;
     const char                *text;
@@ -20,7 +20,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     if (size)
         memcpy(copy, data, size);
-    int rc = policy_set_new(slice_of(copy, size), &set, &err);
+    int rc = policy_set_new(slice_of(copy, size), NULL, &set, &err);
     free(copy);
     if (rc) {
         assert(rc == -E_SYNTAX || rc == -E_LIMIT || rc == -ENOMEM);

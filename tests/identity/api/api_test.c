@@ -423,8 +423,8 @@ static void list__is_cut_at_its_limit(struct ks *f)
     uint8_t          packed[256];
     char             id[32], key[64];
 
-    /* Five roles are there; straight into the model, since only the listing matters. */
-    for (int i = 5; i < LIST_MAX + 1; i++) {
+    /* Six roles are there; straight into the model, since only the listing matters. */
+    for (int i = 6; i < LIST_MAX + 1; i++) {
         snprintf(id, sizeof id, "r%d", i);
         snprintf(key, sizeof key, "identity/role/%s", id);
         role.id = role.name = id;

@@ -1,0 +1,26 @@
+/* cmd/node/cloud_actions.c - see cloud_actions.h. */
+#include "cmd/node/cloud_actions.h"
+
+#include "compute/image/glance.h"
+#include "compute/network/neutron.h"
+#include "compute/placement/placement.h"
+#include "compute/server/nova.h"
+#include "proxy/block/api/cinder.h"
+#include "proxy/rest/authorize.h"
+
+const struct rest_api *cloud_api_at(uint32_t i)
+{
+    const struct rest_api *const apis[] = {cinder_api(), glance_api(), neutron_api(), nova_api(),
+                                           placement_api()};
+
+    return i < REST_COUNT(apis) ? apis[i] : NULL;
+}
+
+int cloud_declare_actions(struct policy_set *set, struct error *err)
+{
+    int rc = policy_declare(set, ACTION_CLUSTER_STATUS, POLICY_ADMIN, true, err);
+
+    for (uint32_t i = 0; rc == 0 && cloud_api_at(i); i++)
+        rc = rest_declare_actions(cloud_api_at(i), set, err);
+    return rc;
+}
