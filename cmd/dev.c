@@ -129,6 +129,7 @@ int cmd_dev(int argc, char **argv)
         { "s3-log-time", CLI_U64, "SECONDS", "delivery interval of S3 access logs (default: 300)", &log_time, 1, 3600 },
         { "s3-host", CLI_LIST, "NAME", "domain for virtual-hosted S3 requests (BUCKET.NAME); may be repeated", &s3_hosts, 0, 0 },
         { "s3-class", CLI_LIST, "CLASS=POLICY", "map an S3 storage class to a storage policy; may be repeated", &s3_classes, 0, 0 },
+        { "oidc-source", CLI_STRING, "HOST:PORT ...", "OIDC providers that may be contacted at a loopback address, or at a private one without TLS", &plan.oidc_sources, 0, 0 },
         { "image-source", CLI_STRING, "HOST:PORT ...", "private addresses that image import may download from", &plan.image_sources, 0, 0 },
         { "compute", CLI_BOOL, NULL, "run servers on this machine if possible (default: yes; --no-compute)", &compute, 0, 0 },
         { "private-network", CLI_BOOL, NULL, "give a new cloud the network 'private' and a router (default: yes; --no-private-network)", &plan.private_network, 0, 0 },

@@ -190,6 +190,7 @@ static int parse_self(struct cloud_plan *plan, struct config *config, struct err
     plan->drain_notice_ms = (uint32_t)notice * 1000;
     TRY(config_string(self, "s3-host", "", &s3_hosts, err));
     TRY(parse_hosts(plan, s3_hosts, err));
+    TRY(config_string(self, "oidc-source", NULL, &plan->oidc_sources, err));
     TRY(config_string(self, "image-source", NULL, &plan->image_sources, err));
     TRY(config_path(self, "admin-password-file", NULL, &password_file, err));
     TRY(config_string(self, "join-listen", NULL, &plan->join_listen, err));

@@ -182,3 +182,16 @@ int http_fetch(struct env *env, const char *url, const struct http_fetch *fetch,
     free(next);
     return rc;
 }
+
+bool http_fetch_listed(const char *origins, const char *origin)
+{
+    size_t size = strlen(origin);
+
+    while (origins && *origins) {
+        size_t n = strcspn(origins, " ,");
+        if (n == size && strncasecmp(origins, origin, n) == 0)
+            return true;
+        origins += n + (origins[n] != '\0');
+    }
+    return false;
+}

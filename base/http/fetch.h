@@ -25,5 +25,7 @@ struct http_fetch {
 /* 0: the whole body of a 200 was taken. -EINVAL: bad URL; -E_FORBIDDEN: refused by the guard; -ETIMEDOUT;
  * -E_UNAVAILABLE: any other failure. Errors name only the origin: a query may hold a signature. */
 WAITS int http_fetch(struct env *env, const char *url, const struct http_fetch *fetch, struct error *err);
+/* For guards: is 'origin' in an operator's list "host:port host:port"? 'origins' may be NULL. */
+bool http_fetch_listed(const char *origins, const char *origin);
 
 #endif

@@ -316,7 +316,7 @@ WAITS static int listen_objects(struct cloud *cloud, struct error *err)
     if (s3_ready(&dialects.s3) != 0)
         return error_set(err, -ENOMEM, "out of memory");
     dialects.aws = (struct aws) { .services = aws_services, .region = dialects.s3.region, .compiled = dialects.s3.compiled,
-                                  .identity = cloud->identity, .kms = cloud->kms };
+                                  .identity = cloud->identity, .kms = cloud->kms, .oidc_sources = cloud->plan->oidc_sources };
     dialects.cloud = cloud;
     cloud->s3 = &dialects.s3;
     cloud->aws = &dialects.aws;

@@ -87,6 +87,7 @@ struct cloud_plan {
     uint32_t             s3_host_count;
     uint32_t             s3_day_s;        /* Length of a day of lifecycle rules; 0: a real one. */
     const char          *image_sources;   /* "HOST:PORT ...": where images may be downloaded from besides the Internet; NULL: nowhere. */
+    const char          *oidc_sources;    /* Likewise, of OpenID providers. */
     /* Of the compute role; NULL: the name that it joined with; the node's address; see compute/network/agent/agent.h. */
     const char          *host_name, *tunnel_ip, *physical_networks;
     uint16_t             migrate_port;    /* For guests that come from other hosts; 0: any. */

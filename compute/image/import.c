@@ -168,26 +168,13 @@ WAITS static int take(void *ctx, struct slice bytes, struct error *err)
 }
 
 /* Is it one of the words? Names of hosts have no case. */
-static bool is_named(const char *words, const char *word)
-{
-    size_t size = strlen(word);
-
-    while (words && *words) {
-        size_t n = strcspn(words, " ,");
-        if (n == size && strncasecmp(words, word, n) == 0)
-            return true;
-        words += n + (words[n] != '\0');
-    }
-    return false;
-}
-
 /* Only the Internet, by its usual ports, and what the operator named. */
 static bool allowed(void *ctx, const char *origin, const char *address, bool global)
 {
     const struct glance_options *o = &((struct step *)ctx)->glance->options;
     const char                  *port = strrchr(address, ':');
 
-    return is_named(o->sources, origin) || (global && (strcmp(port, ":80") == 0 || strcmp(port, ":443") == 0));
+    return http_fetch_listed(o->sources, origin) || (global && (strcmp(port, ":80") == 0 || strcmp(port, ":443") == 0));
 }
 
 WAITS static int download(struct step *s)

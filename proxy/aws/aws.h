@@ -18,6 +18,7 @@ struct aws {
     struct compiled *compiled;   /* The policy cache; borrowed. */
     struct identity *identity;
     struct kms      *kms;
+    const char      *oidc_sources;   /* For web_keys_new(). */
     struct web_keys *web_keys;   /* web_keys.h; made when it is needed, freed by the owner of this struct. */
 };
 

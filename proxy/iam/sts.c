@@ -252,8 +252,8 @@ static int read_session(struct aws_call *c, struct sts_role *r)
     return inherit_tags(c, &r->session);
 }
 
-/* The trust policy decides. Whom it names himself needs no policy of his own, at home or from another account, but none may deny
- * it; when it names his account, his own policies have to allow it. His boundary and the policies of his session hold, unless
+/* The trust policy decides. Whom it names himself needs no policy of his own at home, but none may deny
+ * it; when it names his account, or the role is another account's, his own policies have to allow it. His boundary and the policies of his session hold, unless
  * he is named where he is at home; a session is more than its role. */
 static bool may(struct aws_call *c, struct sts_role *r, const char *action)
 {
@@ -265,9 +265,11 @@ static bool may(struct aws_call *c, struct sts_role *r, const char *action)
 
     if (sts_trust(c, r, action, SLICE_NONE, &grant) != POLICY_ALLOW || own.verdict == POLICY_DENY)
         return false;
-    if (own.verdict == POLICY_ALLOW || (grant == GRANT_SELF && strcmp(r->role->account, c->who->project_id) == 0))
+    if (own.verdict == POLICY_ALLOW)
         return true;
-    return grant > GRANT_ACCOUNT && !own.limited;
+    if (strcmp(r->role->account, c->who->project_id) != 0)
+        return false;
+    return grant == GRANT_SELF || (grant > GRANT_ACCOUNT && !own.limited);
 }
 
 WAITS static int assume_role(struct aws_call *c)

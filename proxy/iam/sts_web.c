@@ -224,7 +224,7 @@ int sts_assume_role_with_web_identity(struct aws_call *c)
     struct web w = { .c = c, .role = arena_new(c->arena, struct sts_role) };
     int        rc = w.role ? sts_role_read(c, w.role) : -ENOMEM;
 
-    if (rc == 0 && !c->aws->web_keys && !(c->aws->web_keys = web_keys_new()))
+    if (rc == 0 && !c->aws->web_keys && !(c->aws->web_keys = web_keys_new(c->aws->oidc_sources)))
         rc = -ENOMEM;
     if (rc == 0)
         rc = assume(&w);

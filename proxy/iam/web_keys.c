@@ -20,13 +20,18 @@ struct provider {
 };
 
 struct web_keys {
+    const char     *sources;
     struct provider provider[WEB_KEYS_MAX];
     uint64_t        clock;
 };
 
-struct web_keys *web_keys_new(void)
+struct web_keys *web_keys_new(const char *sources)
 {
-    return calloc(1, sizeof(struct web_keys));
+    struct web_keys *keys = calloc(1, sizeof *keys);
+
+    if (keys)
+        keys->sources = sources;
+    return keys;
 }
 
 static void forget(struct provider *p)
@@ -63,36 +68,51 @@ static struct provider *find(struct web_keys *keys, const char *issuer)
     return oldest && oldest->issuer ? oldest : NULL;
 }
 
-/* Providers may be on private networks, but not at link-local addresses, where metadata services hand out secrets. */
+struct download {
+    const char *sources;
+    bool        tls;
+    struct text body;
+};
+
+/* RFC 1918 and unique local addresses. */
+static bool is_private(const char *address)
+{
+    unsigned long second = strncmp(address, "172.", 4) == 0 ? strtoul(address + 4, NULL, 10) : 0;
+
+    return strncmp(address, "10.", 3) == 0 || strncmp(address, "192.168.", 8) == 0 || (second >= 16 && second <= 31) ||
+           (strncmp(address, "[fd", 3) == 0 && strcspn(address, ":") == 5);
+}
+
+/* A tenant chose the URL. An internal service gets no request unless it proves by a certificate that it is that provider. */
 static bool allowed(void *ctx, const char *origin, const char *address, bool global)
 {
-    (void)ctx;
-    (void)origin;
-    return global || (strncmp(address, "169.254.", 8) != 0 && strncmp(address, "[fe80:", 6) != 0 && strncmp(address, "[::ffff:169.254.", 16) != 0);
+    const struct download *d = ctx;
+
+    return global || http_fetch_listed(d->sources, origin) || (d->tls && is_private(address));
 }
 
 static int collect(void *ctx, struct slice bytes, struct error *err)
 {
-    struct text *body = ctx;
+    struct text *body = &((struct download *)ctx)->body;
 
     text_add(body, bytes);
     return body->failed ? error_set(err, -E_LIMIT, "the document is larger than %d bytes", WEB_KEYS_BYTES_MAX) : 0;
 }
 
-WAITS static int get_json(struct env *env, const char *url, int64_t deadline, json_t **ret, struct error *err)
+WAITS static int get_json(struct env *env, const char *sources, const char *url, int64_t deadline, json_t **ret, struct error *err)
 {
-    struct text       body = { .limit = WEB_KEYS_BYTES_MAX };
-    struct http_fetch fetch = { .allowed = allowed, .take = collect, .ctx = &body, .deadline = deadline };
+    struct download   d = { sources, strncmp(url, "https://", 8) == 0, { .limit = WEB_KEYS_BYTES_MAX } };
+    struct http_fetch fetch = { .allowed = allowed, .take = collect, .ctx = &d, .deadline = deadline };
     int               rc = http_fetch(env, url, &fetch, err);
 
     *ret = NULL;
-    if (rc == 0 && json_parse(text_slice(&body), WEB_KEYS_BYTES_MAX, ret, NULL))
+    if (rc == 0 && json_parse(text_slice(&d.body), WEB_KEYS_BYTES_MAX, ret, NULL))
         rc = error_set(err, -E_UNAVAILABLE, "%s has no JSON", url);
-    text_done(&body);
+    text_done(&d.body);
     return rc;
 }
 
-WAITS static int ask(struct env *env, const char *issuer, json_t **ret_set, struct error *err)
+WAITS static int ask(struct env *env, const char *sources, const char *issuer, json_t **ret_set, struct error *err)
 {
     int64_t     deadline = env_now(env) + WEB_KEYS_TIMEOUT_MS * NS_PER_MS;
     char        url[HTTP_FETCH_URL_MAX + 1];
@@ -103,12 +123,12 @@ WAITS static int ask(struct env *env, const char *issuer, json_t **ret_set, stru
     size -= size && issuer[size - 1] == '/';
     if (snprintf(url, sizeof url, "%.*s/.well-known/openid-configuration", size, issuer) >= (int)sizeof url)
         return -EINVAL;
-    rc = get_json(env, url, deadline, &about, err);
+    rc = get_json(env, sources, url, deadline, &about, err);
     where = json_string_value(json_object_get(about, "jwks_uri"));
     if (rc == 0 && (!where || strlen(where) > HTTP_FETCH_URL_MAX))
         rc = error_set(err, -E_UNAVAILABLE, "%s names no jwks_uri", url);
     if (rc == 0)
-        rc = get_json(env, where, deadline, ret_set, err);
+        rc = get_json(env, sources, where, deadline, ret_set, err);
     json_decref(about);
     return rc;
 }
@@ -137,7 +157,7 @@ int web_keys_get(struct web_keys *keys, struct env *env, const char *issuer, boo
     if (stale && (p->asked_ns == 0 || now - p->asked_ns > WEB_KEYS_RETRY_S * NS_PER_S)) {
         p->asking = true;
         p->asked_ns = now;
-        rc = ask(env, issuer, &set, err);
+        rc = ask(env, keys->sources, issuer, &set, err);
         p->asking = false;
         if (rc == 0) {
             json_decref(p->set);

@@ -20,7 +20,8 @@ enum {
 };
 
 struct web_keys;
-struct web_keys *web_keys_new(void);                     /* NULL: no memory. */
+/* 'sources' (borrowed; may be NULL): "HOST:PORT ..." of providers that may be asked whatever their address. NULL: no memory. */
+struct web_keys *web_keys_new(const char *sources);
 struct web_keys *web_keys_free(struct web_keys *keys);   /* Accepts NULL; returns NULL. No task may be waiting. */
 
 /* The set of an issuer ("https://host/path"): a new reference. 'again': what is kept did not have the key; ask, unless that was done

@@ -50,7 +50,15 @@ int access_account(struct call *c, bool write)
     return c->known ? 403 : 401;
 }
 
-static bool listed(const struct identity_context *who, struct slice acl)
+static bool in_default_domain(struct call *c, struct slice account)
+{
+    struct identity_project project;
+
+    return slice_starts(account, reseller_prefix) && identity_project(c->swift->identity, slice_from(account, reseller_prefix.size), &project) == 0 &&
+           strcmp(project.domain_id, "default") == 0;
+}
+
+static bool listed(const struct identity_context *who, struct slice account, struct slice acl, bool by_name)
 {
     struct slice   roles[IDENTITY_ROLES_MAX];
     struct acl_who w = { 0 };
@@ -62,12 +70,14 @@ static bool listed(const struct identity_context *who, struct slice acl)
     w.project_id = slice_str(who->project_id);
     w.project_name = slice_str(who->project_name);
     /* Names say nothing outside of the Default domain: another domain may have the same. */
-    if (strcmp(who->user_domain_id, "default") != 0)
+    if (!by_name || strcmp(who->user_domain_id, "default") != 0)
         w.user_name = SLICE_NONE;
-    if (strcmp(who->project_domain_id, "default") != 0)
+    if (!by_name || strcmp(who->project_domain_id, "default") != 0)
         w.project_name = SLICE_NONE;
     w.roles = roles;
-    w.role_count = who->role_count <= IDENTITY_ROLES_MAX ? who->role_count : IDENTITY_ROLES_MAX;
+    /* A role counts on the account's own project only: everybody is a member of some project. */
+    if (slice_starts(account, reseller_prefix) && slice_equal(slice_from(account, reseller_prefix.size), w.project_id))
+        w.role_count = who->role_count <= IDENTITY_ROLES_MAX ? who->role_count : IDENTITY_ROLES_MAX;
     for (uint32_t i = 0; i < w.role_count; i++)
         roles[i] = slice_str(who->roles[i]);
     return acl_user(acl, &w);
@@ -95,7 +105,7 @@ int access_container(struct call *c, const struct container *container, struct s
         if (kind != ACCESS_OBJECT_WRITE && acl_referrer(acl, http_header(c->rq, "Referer")) &&
             (kind == ACCESS_OBJECT_READ || acl_listings(acl)))
             return 0;
-        if (listed(who, acl))
+        if (listed(who, account.size ? account : c->account, acl, in_default_domain(c, account.size ? account : c->account)))
             return 0;
     }
     return c->known ? 403 : 401;

@@ -89,6 +89,17 @@ def test_file(cloud, admin):
         check(len(warnings) == 1 and 'no_such_action' in warnings[0], warnings)
 
 
+def test_swift_acl(admin):
+    with report.test("swift: an ACL admits no namesake, nor a role held elsewhere"):
+        domain = admin.make('domain', 'other')
+        project = admin.make('project', 'owners', domain_id=domain)
+        owner = admin.member_with('member', 'project', project, 'owner', domain).at(1)
+        namesake = admin.member_with('member', 'project', admin.make('project', 'guests'), 'guest')
+        for entry, status in ('guests:guest', 403), ('*:guest', 403), ('member', 403), (f'*:{namesake.user}', 204):
+            owner.raw('PUT', f'/v1/AUTH_{project}/box', headers={'X-Container-Read': entry})
+            check(namesake.at(1).raw('HEAD', f'/v1/AUTH_{project}/box')[0] == status, entry)
+
+
 def test_managers(cloud, admin):
     domain = admin.make('domain', 'lab')
     boss = admin.member_with('manager', 'domain', domain, 'boss', domain)
@@ -153,5 +164,6 @@ with tempfile.NamedTemporaryFile('w') as rules:
     with Cloud('--no-compute', '--policy-file', rules.name) as running:
         test_file(running, Keystone(running))
 with Cloud('--no-compute') as running:
+    test_swift_acl(Keystone(running))
     test_managers(running, Keystone(running))
 report.exit()

@@ -10,7 +10,7 @@ import boto3
 import botocore.client
 
 import oidc
-from cloud import Cloud, Report, check
+from cloud import Cloud, Report, check, free_base
 from iam_test import S3_FULL, S3_READ, Account, policy, service
 from s3_client import clients, fails, new_bucket
 
@@ -140,6 +140,9 @@ def test_who_may_assume(a, b):
     fails('AccessDenied', far.assume_role, **args)
     args['RoleArn'] = role(a, 'open', trust({'AWS': far_arn}, StringEquals={'sts:ExternalId': 'secret'}))['Arn']
     fails('AccessDenied', far.assume_role, **args)
+    fails('AccessDenied', far.assume_role, ExternalId='secret', **args)   # Across accounts, both must allow it.
+    b.put('x', policy('sts:AssumeRole'))
+    fails('AccessDenied', far.assume_role, **args)
     far.assume_role(ExternalId='secret', **args)
     # What limits a session or a user does not end with the next role, unless that names him himself at home.
     free = role(a, 'free', trust({'AWS': arn}))
@@ -189,7 +192,7 @@ def test_tags_of_sessions(a, b):
 
 
 def test_web_identity(a, b):
-    provider = oidc.Provider()
+    provider = oidc.Provider(PORT)
     try:
         arn = a.iam.create_open_id_connect_provider(Url=provider.url, ClientIDList=['app'],
                                                     ThumbprintList=[provider.keys[0].thumbprint])['OpenIDConnectProviderArn']
@@ -227,7 +230,7 @@ def test_web_identity(a, b):
 
 
 def test_tags_of_web_identities(a, b):
-    provider = oidc.Provider(path='')
+    provider = oidc.Provider(PORT + 1, path='')
     provider.keys = [oidc.Key('e', elliptic=True)]
     try:
         arn = a.iam.create_open_id_connect_provider(Url=provider.url, ThumbprintList=[provider.keys[0].thumbprint])['OpenIDConnectProviderArn']
@@ -247,10 +250,23 @@ def test_tags_of_web_identities(a, b):
         provider.close()
 
 
-TESTS = [test_web_identity, test_tags_of_web_identities, test_caller_identity, test_session_token, test_role_of_a_user, test_who_may_assume, test_tags_of_sessions]
+def test_unlisted_loopback_provider_is_not_contacted(a, b):
+    provider = oidc.Provider()
+    try:
+        arn = a.iam.create_open_id_connect_provider(Url=provider.url, ThumbprintList=[provider.keys[0].thumbprint])['OpenIDConnectProviderArn']
+        made = role(a, 'inside', trust({'Federated': arn}, 'sts:AssumeRoleWithWebIdentity'))
+        fails('IDPCommunicationError', service(a.cloud, 'sts', 'x', 'x').assume_role_with_web_identity, WebIdentityToken=provider.token(),
+              RoleArn=made['Arn'], RoleSessionName='me')
+        check(provider.asked == 0, provider.asked)
+    finally:
+        provider.close()
+
+
+PORT = free_base()
+TESTS = [test_web_identity, test_unlisted_loopback_provider_is_not_contacted, test_tags_of_web_identities, test_caller_identity, test_session_token, test_role_of_a_user, test_who_may_assume, test_tags_of_sessions]
 
 if __name__ == '__main__':
-    with Cloud() as cloud:
+    with Cloud('--oidc-source', 'localhost:%d localhost:%d' % (PORT, PORT + 1)) as cloud:
         admin, demo, _ = clients(cloud)
         accounts = Account(cloud, demo), Account(cloud, admin)
         for test in TESTS:

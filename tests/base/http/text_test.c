@@ -58,6 +58,7 @@ static void quote__round_trips_every_byte(void **state)
 static void logs__have_no_signatures_of_urls(void **state)
 {
     static const char *const targets[][2] = {
+        { "/v1/a/c/o?temp_url_sig=ab12&temp_url_expires=9", "/v1/a/c/o?temp_url_sig=XXXX&temp_url_expires=9" },
         { "/b/k?X-Amz-Signature=secret&x=1", "/b/k?X-Amz-Signature=XXXX&x=1" },
         { "/b/k?x=1&x-amz-signature=secret", "/b/k?x=1&x-amz-signature=XXXX" },
         { "/b/k?AWSAccessKeyId=a&Signature=secret%3D&Expires=1", "/b/k?AWSAccessKeyId=a&Signature=XXXX&Expires=1" },

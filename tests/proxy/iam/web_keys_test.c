@@ -51,10 +51,10 @@ static void body(struct env *env, void *arg)
     struct error    err = { 0 };
 
     f->env = env;
-    f->keys = web_keys_new();
     f->server = http_server_new(env, &(struct http_server_options) { .name = "idp" }, provide, f);
     assert_int_equal(http_server_listen(f->server, "127.0.0.1:0", &err), 0);
     snprintf(f->issuer, sizeof f->issuer, "http://127.0.0.1:%u", http_server_port(f->server));
+    f->keys = web_keys_new(f->issuer + strlen("http://"));
     wait_group_add(&f->finished, ALL);
     for (int i = 0; i < ALL; i++)
         assert_int_equal(env_spawn(env, "get", get, f), 0);
