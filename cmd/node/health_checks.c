@@ -9,6 +9,7 @@
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_etcd.h"
 #include "cmd/node/ring_report.h"
+#include "identity/policy.h"
 #include "proto/cluster.pb-c.h"
 
 enum {
@@ -43,6 +44,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_ETCD_QUOTA] = "etcd_quota",
     [CHECK_SCRUB_OVERDUE] = "scrub_overdue",
     [CHECK_BACKUP_OVERDUE] = "backup_overdue",
+    [CHECK_POLICY_FILE] = "policy_file",
 };
 const char *const health_level_names[HEALTH_ERROR + 1] = {"OK", "WARN", "ERROR"};
 
@@ -339,6 +341,21 @@ static void check_control_store(const struct judging *j)
               "the control store has not been backed up for %lld days", (long long)days);
 }
 
+/* One finding, since a file from another cloud has hundreds of such names. */
+static void check_policy_file(const struct judging *j)
+{
+    const struct policy_set *set = j->cloud->identity ? identity_policy(j->cloud->identity) : NULL;
+    uint32_t count = 0;
+
+    while (set && policy_warning_at(set, count))
+        count++;
+    if (count)
+        found(j, CHECK_POLICY_FILE, HEALTH_WARN,
+              "correct the file and reload; 'ringstack policy list --file FILE' prints every warning",
+              "%s has %u warning%s, first: %s", j->plan->policy_file, count, count == 1 ? "" : "s",
+              policy_warning_at(set, 0));
+}
+
 void health_judge(struct cloud *cloud, const struct health_facts *facts, struct health_verdict *verdict)
 {
     const struct cloud_plan *plan = cloud->plan;
@@ -360,4 +377,5 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
             check_node(&j, i);
     check_roles(&j);
     check_scrub(&j);
+    check_policy_file(&j);
 }

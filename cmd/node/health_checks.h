@@ -37,6 +37,7 @@ enum health_check {
     CHECK_ETCD_QUOTA,
     CHECK_SCRUB_OVERDUE,
     CHECK_BACKUP_OVERDUE,
+    CHECK_POLICY_FILE,
     HEALTH_CHECK_COUNT
 };
 /* An interface: scripts and alert rules select by them. */

@@ -21,7 +21,8 @@ CHECKS = ['@', '!', 'role:keeper', 'role:KEEPER', 'role:other', 'roles:keeper', 
           'system_scope:all', 'is_admin_project:True', 'rule:admin_api', 'rule:admin_or_owner', 'rule:absent']
 FILES = ['\ufeffx: role:keeper\n', 'x: role:keeper\r\n', 'x: >-\n  role:admin or\n  role:keeper\n',
          'x: |\n  role:admin\n  OR role:keeper\n', 'x: role:admin\n  or role:keeper  # wrapped\n',
-         '---\nh: &h role:keeper\nx: *h\n...\n', '{x: "role:keeper"}', 'x: "\\u0072ole:keeper"', "x: '''u'':%(user_id)s'",
+         '---\nh: &h role:keeper\nx: *h\n...\n', '{x: "role:keeper"}', 'x: "\\u0072ole:keeper"',
+         "x: '''u'':%(user_id)s'",
          'x: role:other\nx: role:keeper\n', 'x:\n', 'x: ""', 'x: []', 'x: [[]]', 'x: [role:admin, role:keeper]',
          'x:\n- [role:keeper, role:other]\n- [role:admin]\n', '{\n\t"x": [["role:keeper", "project_id:p"]]\n}']
 report = Report()
@@ -52,7 +53,8 @@ def expression(chance, depth):
     if depth == 0:
         return chance.choice(CHECKS)
     left, right = expression(chance, depth - 1), expression(chance, chance.randrange(depth))
-    return chance.choice(['{} and {}', '{} OR {}', '({} or {})', 'not {} and {}', 'Not ({} AND {})']).format(left, right)
+    form = chance.choice(['{} and {}', '{} OR {}', '({} or {})', 'not {} and {}', 'Not ({} AND {})'])
+    return form.format(left, right)
 
 
 with report.test('policy: each kind of check'):

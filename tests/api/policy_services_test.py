@@ -87,6 +87,8 @@ def test_file(cloud, admin):
     with report.test('policy: only the name that governs nothing is a warning'):
         warnings = [line for line in cloud.log().splitlines() if 'event=identity.policy' in line]
         check(len(warnings) == 1 and 'no_such_action' in warnings[0], warnings)
+        checks = {c['name']: c['cause'] for c in admin.at(11).ok(200, 'GET', '/api/cluster/health')['checks']}
+        check('no_such_action' in checks['policy_file'], checks)
 
 
 def test_swift_acl(admin):
@@ -132,7 +134,8 @@ def test_managers(cloud, admin):
             boss.ok(403, method, '/v3/' + path, body)
         check(boss.call('POST', '/v3/projects', {'project': {'name': 'x', 'parent_id': outside}})[0] == 400)
     with report.test('manager: cannot take over a user or group that has more'):
-        for grant in (f'projects/{project}/groups/{group}/roles/{root}', f'projects/{outside}/users/{user}/roles/{member}'):
+        for grant in (f'projects/{project}/groups/{group}/roles/{root}',
+                      f'projects/{outside}/users/{user}/roles/{member}'):
             admin.ok(204, 'PUT', '/v3/' + grant)
             boss.ok(403, 'PATCH', '/v3/users/' + user, {'user': {'password': 'mine'}})
             if 'groups' in grant:

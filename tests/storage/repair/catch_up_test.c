@@ -29,7 +29,7 @@ static void outage_task(void *arg)
     AWAIT(counter_value("mend_catch_ups") >= catch_ups + 2);
     assert_int_equal(outage_status(mend).blobs_lost, 0);
     mend_free(mend);
-    assert_int_equal(outage_write(w, 1), 1);   /* Its writer tells drives whose repair has ended. */
+    assert_int_equal(outage_write(w, 1), 1); /* Its writer tells drives whose repair has ended. */
 
     outage_set(w, false);
     mend = outage_mend(w, options);
