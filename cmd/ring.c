@@ -573,7 +573,7 @@ int cmd_ring(int argc, char **argv)
           "  set          set the partition count or overload\n"
           "  dispersion   show how replicas are spread over failure domains\n"
           "  disperse     move apart replicas that share a failure domain\n"
-          "  lookup       show the devices for a partition, blob or shard\n"
+          "  lookup       show the devices for an object or partition\n"
           "  apply        apply staged changes and start the rebalance\n"
           "  discard      discard staged changes\n"
           "  pause        pause the rebalance\n"

@@ -237,12 +237,13 @@ static int live_set(int argc, char **argv)
 static int live_disperse(int argc, char **argv)
 {
     struct live              l = { .data = "data" };
-    const struct cli_option  options[] = { RING_LIVE_OPTIONS(l), CLI_END };
+    bool                     force = false;
+    const struct cli_option  options[] = { RING_LIVE_OPTIONS(l), { "force", CLI_BOOL, NULL, "start even if a drive would be more than 90% full", &force, 0, 0 }, CLI_END };
     const struct cli_command command = { "ringstack ring disperse", "Give failure domains priority over weights, and start moving replicas apart.", NULL, 0, 0, options };
     json_t                  *answer;
     int                      status = cli_parse(&command, argc, argv, NULL);
 
-    if (status >= 0 || (status = ask(&command, &l, "POST", "/rings/disperse", json_object(), &answer)))
+    if (status >= 0 || (status = ask(&command, &l, "POST", "/rings/disperse", json_pack("{s:b}", "force", force), &answer)))
         return status;
     if (json_is_true(json_object_get(answer, "paused")))
         printf("the rebalance is paused; start it with 'ringstack ring resume%s%s'\n", data_flag(&l), data_value(&l));
@@ -265,8 +266,12 @@ static int live_apply(int argc, char **argv)
         return status;
     if ((status = ask(&command, &l, "POST", "/rings/apply", json_object(), &answer)))
         return status;
-    json_array_foreach (json_object_get(answer, "rings"), i, ring)
-        printf("%s: %lld replicas move first\n", json_string_value(json_object_get(ring, "name")), (long long)number_of(ring, "moves"));
+    json_array_foreach (json_object_get(answer, "rings"), i, ring) {
+        const char *name = json_string_value(json_object_get(ring, "name")), *warning = json_string_value(json_object_get(ring, "warning"));
+        printf("%s: %lld replicas move first\n", name, (long long)number_of(ring, "moves"));
+        if (warning)
+            fprintf(stderr, "WARNING: %s: %s; add drives to its failure domain, or apply the opposite change\n", name, warning);
+    }
     printf("'ringstack ring status%s%s' tells how far it is\n", data_flag(&l), data_value(&l));
     json_decref(answer);
     return 0;
@@ -354,28 +359,30 @@ static bool is_switch(const char *option)
     return strncmp(option, "--no-", 5) == 0 || strcmp(option, "--") == 0 || strchr(option, '=');
 }
 
-/* Without --data, a command is for a file unless it has no operand, or its first is an id and no file has that name. */
+/* Without --data, a command is for a file unless it has no operand, or its first is an id or a key and no file has that name. */
 static bool is_for_cluster(int argc, char **argv)
 {
     const char *first = NULL;
-    bool        help = false;
+    bool        help = false, partition = false;
+    int         operands = 0;
     uint16_t    id;
 
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], "--data") == 0 || strncmp(argv[i], "--data=", 7) == 0)
             return true;
+        partition = partition || strncmp(argv[i], "--partition", 11) == 0;
         if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0)
             help = true;
         else if (strncmp(argv[i], "--", 2) == 0)
             i += !is_switch(argv[i]);
-        else if (!first)
+        else if (operands++ == 0)
             first = argv[i];
     }
     if (!first)
         return !help || argc > 2;
-    bool blob = strlen(first) == 32 && strspn(first, "0123456789abcdef") == 32;
+    bool key = strcmp(argv[0], "lookup") == 0 && operands == 1 && !partition;
     bool weight = strcmp(argv[0], "set-weight") == 0 && ring_number(first, &(double) { 0 });
-    return (ring_id(first, &id) || blob || weight) && access(first, F_OK) != 0;
+    return (ring_id(first, &id) || key || weight) && access(first, F_OK) != 0;
 }
 
 int ring_live(int argc, char **argv)

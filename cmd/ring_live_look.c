@@ -13,7 +13,7 @@
 enum { ID_BYTES = 16 /* Of a blob or a shard: what live rings hash. */ };
 
 struct query {
-    const char *data, *ring, *key;
+    const char *data, *ring, *key, *object;
     uint64_t partition, handoffs;
     bool json;
 };
@@ -35,31 +35,63 @@ static int decode_ring(const json_t *file, struct ring **ret_ring, struct error 
     return rc;
 }
 
-static int visit_rings(const struct cli_command *command, const struct query *query, ring_visitor visit)
+static const json_t *find_ring(const json_t *rings, const json_t *name)
 {
-    json_t *request = json_pack("{s:s*}", "ring", query->ring), *answer = NULL;
-    struct error err = {0};
-    int rc = operator_call(query->data, "GET", "/rings/files", request, &answer, &err);
-    const json_t *rings = json_object_get(answer, "rings");
+    for (size_t i = 0; i < json_array_size(rings); i++)
+        if (json_equal(json_object_get(json_array_get(rings, i), "name"), name))
+            return json_array_get(rings, i);
+    return NULL;
+}
 
-    for (size_t i = 0; rc == 0 && i < json_array_size(rings); i++) {
-        json_t *object = json_array_get(rings, i);
+/* 'entries' name rings, and may be 'files' itself. Those of rings that were not asked for are dropped. */
+static int visit_entries(const struct query *query, json_t *entries, const json_t *files, ring_visitor visit,
+                         struct error *err)
+{
+    for (size_t i = 0; i < json_array_size(entries);) {
+        json_t *entry = json_array_get(entries, i), *name = json_object_get(entry, "name");
+        const json_t *file = json_object_get(find_ring(files, name), "file");
         struct ring *ring = NULL;
 
-        rc = decode_ring(json_object_get(object, "file"), &ring, &err);
-        json_object_del(object, "file");
+        if (!file) {
+            json_array_remove(entries, i);
+            continue;
+        }
+        int rc = decode_ring(file, &ring, err);
+        json_object_del(entry, "file");
         if (rc == 0 && !query->json)
-            printf("%s%s: ", i ? "\n" : "", json_string_value(json_object_get(object, "name")));
+            printf("%s%s: ", i ? "\n" : "", json_string_value(name));
         if (rc == 0)
-            rc = visit(query, ring, object, &err);
+            rc = visit(query, ring, entry, err);
         ring_unref(ring);
+        if (rc)
+            return rc;
+        i++;
     }
+    return 0;
+}
+
+static int visit_rings(const struct cli_command *command, const struct query *query, ring_visitor visit)
+{
+    json_t *request = json_pack("{s:s*, s:s*}", "ring", query->ring, "object", query->object);
+    json_t *files = NULL, *located = NULL;
+    struct error err = {0};
+    int rc = operator_call(query->data, "GET", "/rings/files", request, &files, &err);
+
+    if (rc == 0 && query->object)
+        rc = operator_call(query->data, "GET", "/rings/locate", request, &located, &err);
+    json_t *answer = located ? located : files;
+    if (rc == 0)
+        rc = visit_entries(query, json_object_get(answer, "rings"), json_object_get(files, "rings"), visit,
+                           &err);
     if (rc == 0 && query->json) {
         json_dumpf(answer, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(12));
         putchar('\n');
+    } else if (rc == 0 && json_is_true(json_object_get(answer, "partial"))) {
+        puts("\nthe object has parts whose blobs are not listed");
     }
     json_decref(request);
-    json_decref(answer);
+    json_decref(files);
+    json_decref(located);
     return rc ? ring_failed(command, &err) : 0;
 }
 
@@ -127,11 +159,15 @@ int ring_live_dispersion(int argc, char **argv)
 
 static int show_partition(const struct query *query, struct ring *ring, json_t *object, struct error *err)
 {
+    const char *key = query->object ? json_string_value(json_object_get(object, "id")) : query->key;
     uint64_t partition = query->partition;
     uint8_t id[ID_BYTES];
 
-    if (query->key && hex_decode_lower(id, sizeof id, slice_str(query->key)))
-        partition = ring_partition(ring, slice_of(id, sizeof id));
+    if (key)
+        partition = ring_partition(ring, hex_decode(id, sizeof id, slice_str(key)) ? slice_of(id, sizeof id)
+                                                                                   : slice_str(key));
+    if (query->object && !query->json)
+        printf("%s %s, ", json_string_value(json_object_get(object, "what")), key);
     if (partition >= ring_partitions(ring))
         return error_set(err, -EINVAL, "partitions are 0..%u", ring_partitions(ring) - 1);
     ring_describe_partition(ring, (uint32_t)partition, (unsigned)query->handoffs,
@@ -144,7 +180,7 @@ int ring_live_lookup(int argc, char **argv)
     struct query query = {.data = "data", .partition = UINT64_MAX, .handoffs = 3};
     const struct cli_option options[] = {
         RING_LIVE_OPTIONS(query),
-        {"partition", CLI_U64, "N", "look up this partition instead of an id", &query.partition, 0,
+        {"partition", CLI_U64, "N", "look up this partition instead of a key", &query.partition, 0,
          UINT32_MAX},
         {"handoffs", CLI_U64, "N", "number of handoff devices to list (default: 3)", &query.handoffs, 0,
          RING_HANDOFF_MAX},
@@ -152,8 +188,9 @@ int ring_live_lookup(int argc, char **argv)
         CLI_END};
     const struct cli_command command = {
         "ringstack ring lookup",
-        "Show a live cluster's devices for a partition, or for the id of a blob or shard.",
-        "[ID]",
+        "Show a live cluster's devices for a partition, an object (ACCOUNT/CONTAINER/OBJECT), or the "
+        "hexadecimal id of a blob or shard.",
+        "[KEY]",
         0,
         1,
         options};
@@ -163,11 +200,13 @@ int ring_live_lookup(int argc, char **argv)
     if (status >= 0)
         return status;
     if ((query.partition == UINT64_MAX) == (operands == 0))
-        return cli_usage(&command, "give either ID or --partition N");
-    query.key = operands ? argv[1] : NULL;
-    if (query.key && !hex_decode_lower(id, sizeof id, slice_str(query.key)))
-        return cli_usage(&command,
-                         "'%s' is not an id of 32 hexadecimal digits; data is not placed by its name",
-                         query.key);
+        return cli_usage(&command, "give either KEY or --partition N");
+    if (operands && strchr(argv[1], '/'))
+        query.object = argv[1] + (argv[1][0] == '/');
+    else if (operands)
+        query.key = argv[1];
+    if (query.key && !hex_decode(id, sizeof id, slice_str(query.key)))
+        fprintf(stderr, "note: '%s' is hashed as it is; to find an object, give ACCOUNT/CONTAINER/OBJECT\n",
+                query.key);
     return visit_rings(&command, &query, show_partition);
 }

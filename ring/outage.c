@@ -69,14 +69,14 @@ static int check_domains(const struct outage *outage, const struct ring *before,
     return 0;
 }
 
-static void add_slots(const struct ring *ring, int32_t sign, int32_t *slots)
+static void add_slots(const struct ring *ring, int32_t each, int32_t *slots)
 {
     for (uint32_t partition = 0; partition < ring_partitions(ring); partition++) {
         struct ring_set set;
 
         ring_lookup(ring, partition, &set);
         for (unsigned i = 0; i < set.count; i++)
-            slots[set.device[i]] += sign;
+            slots[set.device[i]] += each;
     }
 }
 
@@ -93,7 +93,7 @@ static int check_space(const struct outage *outage, const struct ring *before, c
 
     if (!freed)
         return error_set(err, -ENOMEM, "no memory for %u drives", end);
-    add_slots(before, 1, freed);
+    add_slots(before, 1 << (ring_part_power(after) - ring_part_power(before)), freed);
     for (uint32_t id = 0; id < end; id++) {
         if (!outage->drives[id].up || freed[id] == 0)
             continue;
@@ -140,5 +140,16 @@ int outage_check(const struct outage *outage, struct builder *trial, struct erro
     if (rc == 0)
         rc = check_rebuild(outage, before, trial, err);
     ring_unref(before);
+    return rc;
+}
+
+int outage_check_space(const struct outage *outage, struct builder *trial, struct error *err)
+{
+    struct ring *after = NULL;
+    int rc = run_trial(outage, outage->ring, trial, &after, err);
+
+    if (rc == 0)
+        rc = check_space(outage, outage->ring, after, err);
+    ring_unref(after);
     return rc;
 }

@@ -26,5 +26,7 @@ struct outage {
  * too many drives are down, data cannot be read, too few drives or failure domains remain, or space is short.
  * Also -ENOMEM, and -EINVAL if the builder is not the ring's. */
 int outage_check(const struct outage *outage, struct builder *trial, struct error *err);
+/* Only whether the drives have room for what 'trial' wants, for a change that an operator asks for. */
+int outage_check_space(const struct outage *outage, struct builder *trial, struct error *err);
 
 #endif

@@ -41,6 +41,7 @@ static const struct operator_call calls[] = {
     { "POST", "/rings/change", ring_call_change, false },
     { "POST", "/rings/grow", ring_call_grow, false },
     { "GET", "/rings/files", ring_call_files, false },
+    { "GET", "/rings/locate", ring_call_locate, false },
     { "POST", "/rings/overload", ring_call_overload, false },
     { "POST", "/rings/disperse", ring_call_disperse, false },
     { "POST", "/rings/apply", ring_call_apply, false },

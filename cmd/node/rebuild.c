@@ -8,6 +8,7 @@
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_members.h"
 #include "cmd/node/ring_direct.h"
+#include "cmd/node/ring_report.h"
 #include "control/steward.h"
 #include "ring/outage.h"
 
@@ -16,9 +17,8 @@ COUNTER(rebuild_marked_in, "Drives given their place in a ring again after they 
 
 enum {
     TICK_MS = 1000,
-    REVIEW_MS = 30000,         /* Between reviews while no drive changes state: space may have been freed. */
-    RETURN_S = 60,             /* In service for so long, or for the delay if that is shorter: it is back. */
-    SAME_FREE_BYTES = 64 << 20 /* Two looks at one busy file system differ by less. */
+    REVIEW_MS = 30000, /* Between reviews while no drive changes state: space may have been freed. */
+    RETURN_S = 60      /* In service for so long, or for the delay if that is shorter: it is back. */
 };
 
 enum drive_state { DRIVE_STEADY, DRIVE_RETURNING, DRIVE_DOWN, DRIVE_OVERDUE };
@@ -91,34 +91,6 @@ static enum drive_state state_by_id(const struct watcher *w, uint16_t id)
 
 /* --- Whether a ring allows it. --- */
 
-/* As in `ringstack dev`. What is used of such a file system is not all the drive's. */
-static bool shares_file_system(const struct cloud *cloud, uint32_t place)
-{
-    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
-        if (i != place && cloud->room[i].total_bytes == cloud->room[place].total_bytes &&
-            llabs((long long)(cloud->room[i].free_bytes - cloud->room[place].free_bytes)) < SAME_FREE_BYTES)
-            return true;
-    return false;
-}
-
-WAITS static void survey_drives(const struct watcher *w, struct outage_drive *ret)
-{
-    struct cloud *cloud = w->cloud;
-
-    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
-        if (cloud->device[i] && w->drive[i].up) /* Other nodes' drives are asked every second. */
-            cloud_device_ask(cloud, &cloud->plan->devices[i]);
-    for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
-        struct outage_drive *drive = &ret[cloud->plan->devices[i].id];
-
-        drive->up = w->drive[i].up;
-        drive->size_bytes = cloud->room[i].total_bytes;
-        drive->free_bytes = cloud->room[i].free_bytes;
-        drive->stored_bytes =
-            shares_file_system(cloud, i) ? cloud->room[i].blob_bytes : drive->size_bytes - drive->free_bytes;
-    }
-}
-
 /* An older coordinator would move the data back to the drives that are down. */
 static int check_versions(const struct cloud *cloud, struct error *err)
 {
@@ -143,12 +115,11 @@ struct review {
 
 WAITS static int check_ring(const struct watcher *w, struct review *r, struct error *err)
 {
-    struct outage_drive *drives = calloc(RING_DEVICES_MAX, sizeof *drives);
+    struct outage_drive *drives = cloud_survey_drives(w->cloud);
     struct outage outage = {r->named->ring, r->named->losses, (unsigned)w->settings.max_percent, drives};
 
     if (!drives)
         return error_set(err, -ENOMEM, "no memory");
-    survey_drives(w, drives);
     for (uint32_t i = 0; i < r->kept + r->overdue; i++)
         drives[r->out[i]].out = true;
     steward_default_overload(r->builder);

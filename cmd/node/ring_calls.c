@@ -7,6 +7,7 @@
 
 #include "base/base64.h"
 #include "cmd/node/cloud_private.h"
+#include "cmd/node/ring_report.h"
 #include "control/steward.h"
 #include "ring/builder.h"
 #include "ring/tolerance.h"
@@ -539,6 +540,13 @@ WAITS int ring_call_apply(struct cloud *cloud, const json_t *request, json_t **r
     }
     if (rc == 0)
         rc = save(cloud, plans, SAVE_APPLY, err);
+    for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {   /* Only a warning: a lost drive must go even so. */
+        struct plan *p = &plans->at[i];
+        struct error why;
+        ring_outage_vacate(p->outage, p->builder);
+        if (p->draft_revision && cloud_check_space(cloud, p->ring, p->builder, &why) == -E_CONFLICT)
+            json_object_set_new(json_array_get(list, i), "warning", json_string(why.text));
+    }
     plans_free(plans);
     *ret_answer = json_pack("{s:o}", "rings", list);
     return rc;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cmd/node/cloud_private.h"
+#include "cmd/node/ring_report.h"
 #include "control/steward.h"
 
 enum { KEY_MAX = STEWARD_NAME_MAX + 32, TRIES_MAX = 8 /* The coordinator writes builders too. */ };
@@ -130,6 +131,8 @@ WAITS static int check_one(struct cloud *cloud, const struct ring_direct *change
         rc = edit(change, trial, &why);
     if (rc == 0)
         rc = builder_rebalance(trial, &(struct builder_rebalance){0}, NULL, &why);
+    if (rc == 0 && change->needs_space && cloud_check_space(cloud, named->ring, trial, &why) == -E_CONFLICT)
+        rc = -ENOSPC;
     builder_free(trial);
     return rc ? error_set(err, rc, "ring %.80s: %.160s", named->name, why.text) : 0;
 }
@@ -174,10 +177,14 @@ static int disperse(void *ctx, struct builder *builder, struct error *err)
 int ring_call_disperse(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     struct ring_direct change = {.ring = json_string_value(json_object_get(request, "ring")),
-                                 .edit = disperse};
-    int rc = ring_direct_apply(cloud, &change, err);
+                                 .edit = disperse,
+                                 .needs_space = !json_is_true(json_object_get(request, "force"))};
+    struct error why = {0};
+    int rc = ring_direct_apply(cloud, &change, &why);
 
-    if (rc == 0)
-        *ret_answer = json_pack("{s:b}", "paused", cloud->moves_paused);
-    return rc;
+    if (rc)
+        return error_set(err, rc, "%.180s%s", why.text,
+                         rc == -ENOSPC ? "; add drives to its machine, or give --force" : "");
+    *ret_answer = json_pack("{s:b}", "paused", cloud->moves_paused);
+    return 0;
 }

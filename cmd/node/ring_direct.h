@@ -15,6 +15,7 @@ struct ring_direct {
     /* Must be idempotent: it is repeated after a conflict, and by an operator after a failure. */
     int (*edit)(void *ctx, struct builder *builder, struct error *err);
     void *ctx;
+    bool needs_space; /* -ENOSPC if a drive would be too full. */
 };
 
 /* Could every ring be rebalanced after the edit? Changes nothing. */
@@ -26,7 +27,7 @@ WAITS int ring_direct_apply(struct cloud *cloud, const struct ring_direct *chang
 WAITS int ring_applied_builder(struct cloud *cloud, const char *name, const struct ring *ring,
                                struct builder **ret_builder, struct error *err);
 
-/* POST /rings/disperse: gives failure domains priority over weights. */
+/* POST /rings/disperse: gives failure domains priority over weights; with "force" also if space is short. */
 WAITS int ring_call_disperse(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                              struct error *err);
 

@@ -1,7 +1,11 @@
 /* cmd/node/ring_report.c - what each storage policy of a live cluster survives and can hold. */
 #include "cmd/node/ring_report.h"
 
+#include <stdlib.h>
+
 #include "cmd/node/cloud_private.h"
+
+enum { SAME_FREE_BYTES = 64 << 20 /* Two looks at one busy file system differ by less. */ };
 
 static bool drive_up(void *ctx, uint16_t id)
 {
@@ -25,6 +29,47 @@ static uint64_t drive_size(void *ctx, uint16_t id)
 struct ring_drives cloud_ring_drives(const struct cloud *cloud)
 {
     return (struct ring_drives){.ctx = (void *)cloud, .up = drive_up, .size_bytes = drive_size};
+}
+
+/* As in `ringstack dev`. What is used of such a file system is not all the drive's. */
+static bool shares_file_system(const struct cloud *cloud, uint32_t place)
+{
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
+        if (i != place && cloud->room[i].total_bytes == cloud->room[place].total_bytes &&
+            llabs((long long)(cloud->room[i].free_bytes - cloud->room[place].free_bytes)) < SAME_FREE_BYTES)
+            return true;
+    return false;
+}
+
+struct outage_drive *cloud_survey_drives(struct cloud *cloud)
+{
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++) /* Other nodes' drives are asked every second. */
+        if (cloud->device[i] && drive_up(cloud, cloud->plan->devices[i].id))
+            cloud_device_ask(cloud, &cloud->plan->devices[i]);
+
+    struct outage_drive *drives = calloc(RING_DEVICES_MAX, sizeof *drives);
+    for (uint32_t i = 0; drives && i < cloud->plan->device_count; i++) {
+        uint16_t id = cloud->plan->devices[i].id;
+        uint64_t size = cloud->room[i].total_bytes, left = cloud->room[i].free_bytes;
+
+        drives[id] = (struct outage_drive){
+            .up = drive_up(cloud, id),
+            .size_bytes = size,
+            .free_bytes = left,
+            .stored_bytes = shares_file_system(cloud, i) ? cloud->room[i].blob_bytes : size - left};
+    }
+    return drives;
+}
+
+int cloud_check_space(struct cloud *cloud, const struct ring *ring, struct builder *trial, struct error *err)
+{
+    struct outage_drive *drives = cloud_survey_drives(cloud);
+
+    if (!drives)
+        return error_set(err, -ENOMEM, "no memory");
+    int rc = outage_check_space(&(struct outage){.ring = ring, .drives = drives}, trial, err);
+    free(drives);
+    return rc;
 }
 
 /* Its objects' metadata is on one index ring; accounts and virtual disks may be on another. */

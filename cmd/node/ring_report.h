@@ -4,6 +4,8 @@
 
 #include <jansson.h>
 
+#include "base/error.h"
+#include "ring/outage.h"
 #include "ring/tolerance.h"
 
 struct cloud;
@@ -11,6 +13,12 @@ struct policy;
 
 /* The state and size of every drive. Borrows 'cloud'. */
 struct ring_drives cloud_ring_drives(const struct cloud *cloud);
+
+/* The same with their fill, by id, to free(). NULL without memory. */
+WAITS struct outage_drive *cloud_survey_drives(struct cloud *cloud);
+/* As outage_check_space(), with the drives as they are now. */
+WAITS int cloud_check_space(struct cloud *cloud, const struct ring *ring, struct builder *trial,
+                            struct error *err);
 
 /* Over all the rings that the policy's data needs, which must be loaded. 'drives' NULL: with all drives up. */
 struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct policy *policy,

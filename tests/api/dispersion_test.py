@@ -59,6 +59,25 @@ def test_without_data_option(a):
     check('partitions are 0..' in on(a, 'ring', 'lookup', '--partition', '99999', status=1), 'out of range')
 
 
+def has_bytes(folder, sample):
+    for name in os.listdir(folder):
+        with open(os.path.join(folder, name), 'rb') as f:
+            if sample in f.read(16 * MIB):
+                return True
+    return False
+
+
+def test_object_lookup(lab, a):
+    account = lab.client(a).path.split('/')[-1]
+    metadata, data = json.loads(installed(a, 'ring', 'lookup', account + '/replicated-3/o1', '--json'))['rings']
+    check((metadata['name'], data['name']) == ('index-3', 'object-replicated-3'), (metadata, data))
+    sample = lab.objects['/replicated-3/o1'][100:132]
+    holders = [drive['id'] for drive in a.status()['devices'][:7] if has_bytes(drive['path'] + '/volumes', sample)]
+    check(holders == sorted(slot['id'] for slot in data['slots']), (holders, data))
+    check(on(a, 'ring', 'lookup', account + '/ec-4-2/o0').count(': metadata ') == 1, 'a small object')
+    check('no such object' in on(a, 'ring', 'lookup', account + '/ec-4-2/none', status=1))
+
+
 def main():
     report = Report()
     with Lab() as lab:
@@ -87,6 +106,16 @@ def main():
             check(tolerated_hosts(a) == [0, 0], policies(a))
             for args in (['cluster', 'status'], ['ring', 'status'], ['ring', 'dispersion']):
                 check('fix: ringstack ring disperse' in on(a, *args), args)
+            filler = a.drives[0] + '/filler'
+            with open(filler, 'wb') as f:
+                os.posix_fallocate(f.fileno(), 0, 900 * MIB)
+            until(lambda: a.status()['devices'][0]['used_bytes'] > 900 * MIB, 'the drive is nearly full')
+            check('drive 0 would be more than 90% full' in on(a, 'ring', 'disperse', status=1))
+            on(a, 'ring', 'disperse', '--force', '--ring', 'index-3')
+            on(a, 'ring', 'set', '--overload', 'auto', '--ring', 'index-5')
+            check('WARNING: index-5: drive 0 would be' in on(a, 'ring', 'apply'))
+            os.remove(filler)
+            until(lambda: a.status()['devices'][0]['used_bytes'] < 500 * MIB, 'it has room again')
             on(a, 'ring', 'disperse')
             settle(a)
             check(tolerated_hosts(a) == [1, 1] and 'WARNING' not in on(a, 'cluster', 'status'), policies(a))
@@ -98,6 +127,7 @@ def main():
         with report.test('dispersion__everything_is_read_without_the_largest_machine'):
             for policy in policies(a):
                 lab.write(a, policy, 100)
+            test_object_lookup(lab, a)
             c.process.kill()
             until(lambda: all(p['tolerates_now']['drives'] == 0 for p in policies(a).values()), 'status follows')
             check(not any(p['unavailable_partitions'] for p in policies(a).values()), policies(a))

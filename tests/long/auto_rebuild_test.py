@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Goal: the data of a machine that stays down is rebuilt, and the machine gets its share again when it returns.
 Method: four machines of two drives, with a short delay. Redundancy is proved by losing a second machine."""
+import json
 import os
 import sys
 import time
@@ -15,6 +16,10 @@ AFTER_S = 3
 
 def outages(machine, key):
     return [ring[key] for ring in machine.status()['rebuild']['rings']]
+
+
+def repair_nodes(machine):
+    return json.loads(on(machine, 'repair', 'status', '--json'))['nodes']
 
 
 def down_since(machine, node):
@@ -35,6 +40,18 @@ def main():
             check('off' in on(a, 'cluster', 'auto-rebuild', '--after', 'never'))
             on(b, 'cluster', 'auto-rebuild', '--after', str(AFTER_S))
             check('no node 9' in on(a, 'cluster', 'maintenance', 'on', '--node', '9', status=1))
+        with report.test('auto_rebuild__is_cancelled_when_the_machine_returns'):
+            on(a, 'repair', 'pause')
+            d.process.kill()
+            until(lambda: rings(a)['object-ec-4-2']['moving'] and rings(a)['object-replicated-3']['moving'], 'it began')
+            for policy in policies(a):
+                lab.write(a, policy, 20, 'meanwhile')
+            wait(start(d))
+            settle(a)
+            check(held(a, 4) == held(a, 1), 'the round was taken back')
+            lab.read_all(a)
+            on(a, 'repair', 'resume')
+            eventually(lambda: not any(n['blobs_degraded'] or n['blobs_queued'] for n in repair_nodes(a)), 'repair')
         with report.test('auto_rebuild__not_during_maintenance'):
             on(a, 'cluster', 'maintenance', 'on', '--node', '4')
             d.process.kill()
