@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "compute/network/group.h"
+#include "compute/network/ip.h"
 
 enum { GROUP_RULES_MAX = 1000 };   /* A group is one record: these stay well below CONTROL_VALUE_MAX. */
 
@@ -31,7 +32,11 @@ static json_t *show_rule(struct rest_call *call, const ProtobufCMessage *record)
 {
     const Rs__NeutronRule *rule = (const void *)record;
     json_t                *object = rest_show(call, rule_fields, REST_COUNT(rule_fields), record, false);
+    char                   text[PREFIX_TEXT_MAX];
+    struct prefix          prefix;
 
+    if (prefix_parse(rule->remote_ip_prefix, &prefix, NULL))
+        json_object_set_new(object, "normalized_cidr", json_string(prefix_text(prefix, text)));
     if (!rule->has_min)
         json_object_set_new(object, "port_range_min", json_null());
     if (!rule->has_max)
@@ -224,42 +229,36 @@ static int rule_get(struct rest_call *call)
     return r ? rest_answer_one(call, "security_group_rule", show_rule(call, &SECURITY_GROUP_OF(r)->rules[at]->base)) : call->status;
 }
 
-/* A group that is being changed: perhaps by an earlier rule of this very request, which has put it into the transaction. */
-struct change {
+/* A group that gets rules. It is copied and stored once, however many the request has. */
+struct draft {
     Rs__NeutronSecurityGroup   *group;
     const struct mirror_record *record;
-    struct control_op          *put;
+    struct draft               *next;
 };
 
-static int change_begin(struct rest_call *call, const char *id, struct change *change)
+/* With room for all rules of the request. NULL: the call failed. */
+static Rs__NeutronSecurityGroup *draft_group(struct rest_call *call, const char *id)
 {
-    Rs__NeutronSecurityGroup *group;
-    uint32_t                  at = 0;
+    for (struct draft *d = call->drafts; d; d = d->next)
+        if (strcmp(d->group->id, id) == 0)
+            return d->group;
 
-    *change = (struct change) { .group = neutron_change(call, SECURITY_GROUP, id, "Security group", &change->record) };
-    if (change->group == NULL)
-        return call->status;
-    change->record = mirror_get(call->mirror, SECURITY_GROUP, id);
-    while ((group = rest_pending(call, SECURITY_GROUP, &at)) != NULL) {
-        if (strcmp(group->id, id) == 0) {
-            change->group = group;
-            change->put = &call->txn->op[at - 1];
-        }
-    }
-    return call->status;
-}
-
-static void change_end(struct rest_call *call, struct change *change)
-{
-    if (change->put == NULL) {
-        neutron_save(call, change->record, &change->group->base);
-        return;
-    }
-    struct slice packed = record_pack(call->arena, &change->group->base);
-    if (packed.data)
-        change->put->value = packed;
-    else
+    const struct mirror_record *record;
+    Rs__NeutronSecurityGroup   *group = neutron_change(call, SECURITY_GROUP, id, "Security group", &record);
+    if (group == NULL)
+        return NULL;
+    struct draft     *draft = arena_new(call->arena, struct draft);
+    Rs__NeutronRule **rules = arena_array(call->arena, Rs__NeutronRule *, group->n_rules + json_array_size(call->items) + 1);
+    if (draft == NULL || rules == NULL) {
         rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return NULL;
+    }
+    for (size_t i = 0; i < group->n_rules; i++)
+        rules[i] = group->rules[i];
+    group->rules = rules;
+    *draft = (struct draft) { group, mirror_get(call->mirror, SECURITY_GROUP, id), call->drafts };
+    call->drafts = draft;
+    return group;
 }
 
 /* "protocol" comes as a name, a number, or a number as text. */
@@ -294,30 +293,28 @@ static int check_rule(struct rest_call *call, Rs__NeutronRule *rule, const Rs__N
 
 static int rule_create(struct rest_call *call)
 {
-    Rs__NeutronRule  *rule = arena_new(call->arena, Rs__NeutronRule), **rules;
-    struct change     change;
+    Rs__NeutronRule          *rule = arena_new(call->arena, Rs__NeutronRule);
+    Rs__NeutronSecurityGroup *group = draft_group(call, rest_text(call, "security_group_id"));
 
     if (rule == NULL)
         return -ENOMEM;
     rs__neutron_rule__init(rule);
-    if (change_begin(call, rest_text(call, "security_group_id"), &change) || neutron_new(call, &rule->base, "security_group_rule"))
+    /* The request's earlier rules are in no record yet, so they are claimed with this one. */
+    if (group == NULL || neutron_new(call, &rule->base, NULL) || neutron_claim(call, rule->project_id, "security_group_rule", call->item + 1))
         return call->status;
     rule->protocol = protocol_of(call);
     rule->has_min = rest_has(call, "port_range_min");
     rule->has_max = rest_has(call, "port_range_max");
-    if (check_rule(call, rule, change.group))
+    if (check_rule(call, rule, group))
         return call->status;
     if (rule->remote_group_id[0])
         rest_pass(call, rule->remote_group_id);
     if (rule->remote_address_group_id[0])
         rest_pass(call, rule->remote_address_group_id);
-    rules = arena_array(call->arena, Rs__NeutronRule *, change.group->n_rules + 1);
-    if (rules == NULL)
-        return -ENOMEM;
-    memcpy(rules, change.group->rules, change.group->n_rules * sizeof *rules);
-    rules[change.group->n_rules++] = rule;
-    change.group->rules = rules;
-    change_end(call, &change);
+    group->rules[group->n_rules++] = rule;
+    bool last = call->item + 1 >= json_array_size(call->items);
+    for (struct draft *d = call->drafts; last && d; d = d->next)
+        neutron_save(call, d->record, &d->group->base);
     return rest_answer_one(call, "security_group_rule", show_rule(call, &rule->base));
 }
 

@@ -117,6 +117,9 @@ static const char *check_remote(struct arena *arena, Rs__NeutronRule *rule)
         return say(arena, "Invalid CIDR %.64s given as IP prefix.", prefix);
     if ((p.first.version == 4) != (strcmp(rule->ethertype, "IPv4") == 0))
         return say(arena, "Conflicting value ethertype %s for CIDR %.64s", rule->ethertype, prefix);
+    /* Neutron keeps host bits, and Terraform would replace a rule that comes back changed. */
+    snprintf(text, sizeof text, "%.*s", (int)strcspn(prefix, "/"), prefix);
+    ip_parse(text, &p.first);
     rule->remote_ip_prefix = arena_str(arena, slice_str(prefix_text(p, text)));
     return rule->remote_ip_prefix ? NULL : "There is no memory for the rule.";
 }
@@ -131,11 +134,18 @@ const char *rule_check(struct arena *arena, Rs__NeutronRule *rule)
     return wrong ? wrong : check_remote(arena, rule);
 }
 
+static bool same_prefix(const char *a, const char *b)
+{
+    struct prefix x, y;
+
+    return strcmp(a, b) == 0 || (prefix_parse(a, &x, NULL) && prefix_parse(b, &y, NULL) && x.bits == y.bits && prefixes_overlap(x, y));
+}
+
 bool rule_same(const Rs__NeutronRule *a, const Rs__NeutronRule *b)
 {
     return strcmp(a->direction, b->direction) == 0 && strcmp(a->ethertype, b->ethertype) == 0 &&
            rule_protocol(a->protocol) == rule_protocol(b->protocol) &&
            a->has_min == b->has_min && a->has_max == b->has_max && a->port_min == b->port_min && a->port_max == b->port_max &&
-           strcmp(a->remote_ip_prefix, b->remote_ip_prefix) == 0 && strcmp(a->remote_group_id, b->remote_group_id) == 0 &&
+           same_prefix(a->remote_ip_prefix, b->remote_ip_prefix) && strcmp(a->remote_group_id, b->remote_group_id) == 0 &&
            strcmp(a->remote_address_group_id, b->remote_address_group_id) == 0;
 }

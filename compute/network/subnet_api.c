@@ -89,15 +89,10 @@ static int get(struct rest_call *call)
 static int choose_prefix(struct rest_call *call, Rs__NeutronSubnet *subnet, struct prefix *ret)
 {
     const char   *text = rest_text(call, "cidr");
-    char          shown[PREFIX_TEXT_MAX];
     struct prefix wanted = { .bits = -1 };
-    bool          clean = true;
 
-    if (text[0] && !prefix_parse(text, &wanted, &clean))
+    if (text[0] && !prefix_parse(text, &wanted, NULL))
         return rest_fail_as(call, 400, "InvalidInput", "Invalid input for cidr. Reason: '%.60s' is not a valid IP subnet.", text);
-    if (!clean)
-        return rest_fail_as(call, 400, "InvalidInput", "Invalid input for cidr. Reason: '%s' isn't a recognized IP subnet cidr, '%s' is recommended.", text,
-                            prefix_text(wanted, shown));
     if (text[0] && wanted.first.version != subnet->ip_version)
         return rest_fail_as(call, 400, "InvalidInput", "Invalid input for operation: cidr '%s' does not match the ip_version '%lld'.", text,
                             (long long)subnet->ip_version);

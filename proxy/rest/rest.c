@@ -42,6 +42,9 @@ static int fail_code(struct rest_call *call, int code)
 {
     int status = code == -E_CONDITION ? 409 : error_http(code);
 
+    if (code == -E_LIMIT && call->txn && call->txn->rc == -E_LIMIT)
+        return rest_fail(call, 413, "The request changes more records than one transaction of the control store holds (%d). Split it.",
+                         CONTROL_TXN_OPS_MAX);
     if (status == 500)
         log_error("rest.failed", "service=%s action=%s error=%s", call->rest->api->name, call->route ? call->route->name : "-",
                   error_name(code));
@@ -202,7 +205,8 @@ WAITS static int read_body(struct rest_call *call)
 
     if (call->root)   /* Another service's: rest_ask(). */
         return 0;
-    int rc = http_body_all(call->rq, REST_BODY_MAX, &body);
+    size_t limit = call->rest->api->many ? REST_MANY_BODY_MAX : REST_BODY_MAX;
+    int    rc = http_body_all(call->rq, limit, &body);
     if (rc)
         return rc == -E_LIMIT ? rest_fail(call, 413, "Request is too large.") : fail_code(call, rc);
     if (call->rest->api->strict && rest_strict_type(call, type, body))
@@ -210,7 +214,7 @@ WAITS static int read_body(struct rest_call *call)
     if (body.size && type.size && !slice_starts(type, SLICE("application/json")))
         return rest_fail(call, 415, "Unsupported Content-Type");
     bool any = call->route && call->route->body && call->route->body->any;
-    if (json_parse(body, REST_BODY_MAX, &call->root, &err) || (!json_is_object(call->root) && !any))
+    if (json_parse(body, limit, &call->root, &err) || (!json_is_object(call->root) && !any))
         return rest_fail(call, 400, "Malformed request body");
     return 0;
 }
@@ -294,6 +298,7 @@ static int check_items(struct rest_call *call)
 {
     if (json_array_size(call->items) == 0 || json_array_size(call->items) > REST_MANY_MAX)
         return rest_fail(call, 400, "One request makes 1 to %d things.", REST_MANY_MAX);
+    call->arena->limit = REST_MANY_ARENA_MAX;
     for (size_t i = 0; i < json_array_size(call->items); i++) {
         call->body = item_at(call, i);
         if (rest_authorize(call) || rest_check(call, call->route->body, call->body, call->route->member))
@@ -335,8 +340,8 @@ WAITS static int call_handler(struct rest_call *call)
         return call->route->handler(call);
     json_t *all = json_array();
     int     rc = 0;
-    for (size_t i = 0; rc == 0 && i < json_array_size(call->items); i++) {
-        call->body = item_at(call, i);
+    for (call->item = 0; rc == 0 && call->txn->rc == 0 && call->item < json_array_size(call->items); call->item++) {
+        call->body = item_at(call, call->item);
         rc = call->route->handler(call);
         if (rc == 0)
             rc = call->status;
@@ -382,6 +387,7 @@ WAITS static int judge(struct rest_call *call)
     call->answer = NULL;
     call->headers = 0;
     call->turn = NULL;
+    call->drafts = NULL;
     call->code = call->route->status ? call->route->status : 200;
     txn_begin(call->txn, call->mirror, call->arena);
     int rc = call_handler(call);

@@ -38,7 +38,8 @@ enum {
     REST_TEXTS_MAX = 128,          /* In one array. */
     REST_TURNS = 64,               /* Gates share them by the hash of their name. */
     REST_TURN_MS = 10000,          /* To wait for one's turn. */
-    REST_MANY_MAX = 24,            /* Things that one request makes (rest_api.many): they are one transaction. */
+    REST_MANY_MAX = 1000,          /* Things that one request makes (rest_api.many); they must also fit one transaction. */
+    REST_MANY_BODY_MAX = 1024 * 1024, REST_MANY_ARENA_MAX = 16 * 1024 * 1024,   /* Bytes of such a service's bodies, and of such a request. */
     REST_HEADERS_MAX = 8,          /* That a handler gives an answer. */
     REST_PATH_MAX = 1024
 };
@@ -137,6 +138,7 @@ enum { REST_QUOTAS, REST_GATE, REST_KINDS };
 struct rest_api {
     const char               *name;      /* "cinder" */
     const char               *type;      /* "volume": in OpenStack-API-Version. NULL: it has no microversions. */
+    const char               *other_types;   /* Words that clients put there instead; NULL: none. */
     const char               *records;   /* Prefix in the control store: "volume/" */
     const char               *path;      /* "/v3"; "": none. */
     const char               *old_path;  /* "/v2": the same, always in the oldest microversion. NULL: none. */
@@ -218,6 +220,8 @@ struct rest_call {
     struct credit           *turn;       /* Of the first gate that the handler passes; NULL: it passed none. */
     bool                     has_turn;   /* It, or whoever asks it from the same service (rest_ask()) and waits for it. */
     const json_t            *items;      /* Of a request that makes many; 'body' is one of them. NULL: it makes one. */
+    uint32_t                 item;       /* Which one; else 0. */
+    void                    *drafts;     /* The handler's own, from one item to the next; NULL at the first. */
     int                      status;     /* Of a failure, by rest_fail(); */
     char                     message[REST_MESSAGE_MAX];   /* so is this. */
     const struct rest_inside *inside;    /* Whoever asks is another service of this cloud; NULL: a client. */

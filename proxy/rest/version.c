@@ -50,7 +50,8 @@ int rest_version_read(struct rest_call *call)
             continue;
         while (header.value.size) {
             struct slice one = next_word(&header.value, ",");
-            if (slice_equal(next_word(&one, " \t"), slice_str(call->rest->api->type)))
+            struct slice service = next_word(&one, " \t");
+            if (slice_equal(service, slice_str(call->rest->api->type)) || rest_is_word(call->rest->api->other_types, service))
                 return choose(call, next_word(&one, " \t"));
         }
     }

@@ -87,6 +87,9 @@ def test_versions(admin, demo):
     check(admin.ok(200, 'GET', admin.base + '/v3/')['versions'][0]['id'] == 'v3.0')
     admin.ok(200, 'GET', '/volumes', version=newest)
     check(admin.headers['OpenStack-API-Version'] == 'volume ' + newest and admin.headers['x-openstack-request-id'].startswith('req-'))
+    for service in 'volumev3', 'block-storage':
+        admin.ok(200, 'GET', '/volumes', headers={'OpenStack-API-Version': service + ' 3.42'})
+        check(admin.headers['OpenStack-API-Version'] == 'volume 3.42', service)
     fault(admin.ok(406, 'GET', '/volumes', version='3.999'), 'computeFault')
     check(admin.ok(200, 'GET', admin.base + '/v3/volumes') == {'volumes': []})   # The project need not be in the path.
     fault(demo.ok(400, 'GET', demo.base + '/v3/%s/volumes' % admin.project), 'badRequest', 'Malformed request url')

@@ -64,7 +64,8 @@ def test_rules(admin, demo):
     check(group['name'] == 'web' and len(group['security_group_rules']) == 2 and group['project_id'] == demo.project, group)
     new = lambda status=201, **f: demo.make('security_group_rule', status, **{'security_group_id': group['id'], 'direction': 'ingress', **f})
     rule = new(protocol='TCP', port_range_min=80, port_range_max='80', remote_ip_prefix='10.1.2.3/8', description='http')
-    check((rule['protocol'], rule['port_range_min'], rule['port_range_max'], rule['remote_ip_prefix'], rule['ethertype']) == ('tcp', 80, 80, '10.0.0.0/8', 'IPv4'), rule)
+    check((rule['protocol'], rule['port_range_min'], rule['port_range_max'], rule['remote_ip_prefix'], rule['ethertype']) == ('tcp', 80, 80, '10.1.2.3/8', 'IPv4'), rule)
+    check(rule['normalized_cidr'] == '10.0.0.0/8', rule)
     check(demo.one('security_group_rule', rule['id']) == rule and rule in demo.one('security_group', group['id'])['security_group_rules'], 'shown alike')
     same = new(409, protocol=6, port_range_min=80, port_range_max=80, remote_ip_prefix='10.0.0.0/8')
     check(same['type'] == 'SecurityGroupRuleExists' and rule['id'] in same['message'], same)
@@ -182,6 +183,29 @@ def test_policies(admin, demo):
     new(demo, 403, object_type='security_group', object_id=mine['id'], target_tenant='*')
     demo.drop('security_group', mine)
     admin.drop('security_group', group)
+
+
+def test_many_rules(admin, demo):
+    groups = [demo.make('security_group', name='many')['id'] for _ in range(2)]
+    quota = '/v2.0/quotas/' + demo.project
+
+    def add(status, ports):
+        rules = [{'security_group_id': groups[port % 8 == 0], 'direction': 'ingress', 'protocol': 'tcp', 'port_range_min': port, 'port_range_max': port,
+                  'remote_ip_prefix': '10.0.0.0/8'} for port in ports]
+        return demo.ok(status, 'POST', '/v2.0/security-group-rules', {'security_group_rules': rules})
+
+    def counts():
+        return [len(demo.one('security_group', group)['security_group_rules']) - 2 for group in groups]
+    check('OverQuota' in str(add(409, range(1, 101))) and counts() == [0, 0])
+    admin.ok(200, 'PUT', quota, {'quota': {'security_group_rule': -1}})
+    check([r['port_range_min'] for r in add(201, range(1, 1001))['security_group_rules']] == list(range(1, 1001)))
+    add(201, range(1001, 1025))
+    add(409, [2000, 2001, 2000])
+    check('at most 1000' in str(add(409, range(3000, 3200))) and counts() == [896, 128], counts())
+    add(400, range(4000, 5001))
+    for group in groups:
+        demo.drop('security_group', {'id': group})
+    admin.ok(204, 'DELETE', quota)
 
 
 def main():

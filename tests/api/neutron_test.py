@@ -101,7 +101,7 @@ def test_subnets(admin, demo):
     for cidr in '10.1.0.0/24', '10.0.0.0/8', '10.1.0.128/25':
         error = demo.make('subnet', status=400, network_id=network['id'], ip_version=4, cidr=cidr)
         check('overlaps with another subnet' in error['message'], error)
-    for wrong in ({'cidr': '10.2.0.1/24'}, {'cidr': '10.2.0.0/33'}, {'cidr': '2001:db8::/64'}, {'cidr': '10.2.0.0/31'}, {},
+    for wrong in ({'cidr': '10.2.0.0/33'}, {'cidr': '2001:db8::/64'}, {'cidr': '10.2.0.0/31'}, {},
                   {'cidr': '10.2.0.0/24', 'gateway_ip': '10.2.0.255'}, {'cidr': '10.2.0.0/24', 'ipv6_ra_mode': 'slaac'},
                   {'cidr': '10.2.0.0/24', 'allocation_pools': [{'start': '10.2.0.9', 'end': '10.3.0.9'}]},
                   {'cidr': '10.2.0.0/24', 'dns_nameservers': ['x']}, {'cidr': '10.2.0.0/24', 'dns_nameservers': ['1.1.1.%d' % i for i in range(6)]}):
@@ -269,9 +269,13 @@ def test_limits(admin, demo):
     """Each limit of docs/api/network.md, at it and past it."""
     network = demo.make('network')
     subnets = [{'network_id': network['id'], 'ip_version': 4, 'cidr': '10.%d.0.0/24' % i} for i in range(33)]
-    demo.ok(400, 'POST', '/v2.0/subnets', {'subnets': subnets[:25]})
-    demo.ok(201, 'POST', '/v2.0/subnets', {'subnets': subnets[:24]})
-    demo.ok(201, 'POST', '/v2.0/subnets', {'subnets': subnets[24:32]})
+    subnets[0]['cidr'] = '10.0.0.7/24'   # Host bits are cleared.
+    demo.ok(409, 'POST', '/v2.0/subnets', {'subnets': subnets})
+    demo.ok(201, 'POST', '/v2.0/subnets', {'subnets': subnets[:32]})
+    before = len(admin.get('networks')['networks'])
+    admin.ok(200, 'PUT', '/v2.0/quotas/' + admin.project, {'quota': {'network': -1}})
+    check('transaction' in str(admin.ok(413, 'POST', '/v2.0/networks', {'networks': [{}] * 1000})) and len(admin.get('networks')['networks']) == before)
+    admin.ok(204, 'DELETE', '/v2.0/quotas/' + admin.project)
     demo.ok(409, 'POST', '/v2.0/subnets', {'subnets': subnets[32:]})
     first = demo.get('subnets?cidr=10.0.0.0/24')['subnets'][0]
     many = {'fixed_ips': ([{'subnet_id': first['id']}] * 17, 16), 'allowed_address_pairs': ([{'ip_address': '10.9.0.%d' % i} for i in range(65)], 64),

@@ -270,7 +270,7 @@ static const struct rest_privilege privileges[] = {
 };
 
 static const struct rest_api api = {
-    .name = "cinder", .type = "volume", .records = "cinder/", .path = "/v3", .major = 3, .newest = 68, .project_in_path = true,
+    .name = "cinder", .type = "volume", .other_types = "volumev3 block-storage", .records = "cinder/", .path = "/v3", .major = 3, .newest = 68, .project_in_path = true,
     .strict_filters = 31, .like_filters = 34, .counted_lists = 45, .routes = routes, .route_count = REST_COUNT(routes),
     .more_routes = more_routes, .kinds = kinds, .kind_count = CINDER_KINDS, .quotas = quotas, .quota_count = REST_COUNT(quotas),
     .used = used, .more_quotas = more_quotas, .discover = cinder_discover,

@@ -69,7 +69,7 @@ static void texts__get_their_one_form(void **state)
     r.remote_ip_prefix = "2001:DB8::1/64";
     assert_null(rule_check(&arena, &r));
     assert_string_equal(r.protocol, "ipv6-icmp");
-    assert_string_equal(r.remote_ip_prefix, "2001:db8::/64");
+    assert_string_equal(r.remote_ip_prefix, "2001:db8::1/64");
     v4.remote_ip_prefix = "10.0.0.1";
     assert_null(rule_check(&arena, &v4));
     assert_string_equal(v4.remote_ip_prefix, "10.0.0.1/32");
