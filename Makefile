@@ -58,7 +58,7 @@ FUZZ_C  := $(shell find tests/fuzz -name '*_fuzz.c' 2>/dev/null)
 REPLAY   = $(FUZZ_C:tests/%.c=$(B)/tests/%)
 FUZZER_B = $(B)/fuzz
 API     := $(sort $(wildcard tests/api/*_test.sh tests/api/*_test.py))
-PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py) tests/tools/monitoring_test.py)
+PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py) tests/tools/conformance_test.py tests/tools/monitoring_test.py)
 LONG    := $(sort $(wildcard tests/long/*_test.py))
 CLUSTER  = tests/cluster/load_test.py tests/cluster/cluster_test.py
 FAULTS   = $(B)/tests/cluster/faults.so
