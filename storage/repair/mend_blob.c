@@ -280,12 +280,17 @@ WAITS static int rebuild(struct mend *mend, struct mend_device *d, const struct 
 
 /* --- Both. --- */
 
+static uint32_t to_write(const struct mend_look *look, bool late)
+{
+    return mend_all(look) & ~look->have & look->reach & ~(late ? 0 : look->moves & ~look->here);
+}
+
 /* Writes what is missing and can be written now; 0 when all of that is durable. What another device is about to send is left to it
  * unless it had time. -ENOENT: there is nothing to do for this device. */
 WAITS static int mend_fragments(struct mend *mend, struct mend_device *d, const struct mend_look *look,
                                 const struct blob_owner *owner, bool late)
 {
-    uint32_t want = mend_all(look) & ~look->have & look->reach & ~(late ? 0 : look->moves & ~look->here), done = 0;
+    uint32_t want = to_write(look, late), done = 0;
     int      rc = want ? 0 : -ENOENT;
 
     for (uint8_t f = 0; f < look->fragments; f++) {
@@ -415,6 +420,11 @@ WAITS struct mend_outcome mend_blob(struct mend *mend, struct mend_device *d, co
         if ((missing & look.reach) == 0)
             return outcome;   /* It stays in the backlog until its device is back. */
         rc = round < 2 ? give(mend, d, &look, late, &outcome) : -EAGAIN;
+        if (rc == 0 && !look.strays && missing == to_write(&look, late)) {   /* All are durable: no need to ask again. */
+            outcome.joins = false;
+            outcome.complete = true;
+            break;
+        }
     }
     if (rc == 0 || rc == -ENOENT)   /* Gone meanwhile, or nothing that this device can do. */
         return outcome;

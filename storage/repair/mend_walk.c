@@ -136,6 +136,8 @@ WAITS static void judge(struct mend *mend, struct mend_device *d, const struct m
 
         rank = mend_rank(look, d->device->id, turn) + !(todo & ~look->moves);
     }
+    if (possible && rank && health == MEND_LOST)
+        return; /* Nobody can rebuild it, so there is nobody to watch, and no ring waits for it. */
     if (possible && rank && walk->patient) {
         if (walk->deferred++ == 0)
             memcpy(walk->first_deferred, look->blob, BLOB_ID_BYTES);
