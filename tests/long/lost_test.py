@@ -1,0 +1,78 @@
+#!/usr/bin/python3
+"""Goal: after a loss that no recovery can undo, `repair lost` names exactly what cannot be read.
+Method: one process with six drives. ec-4-2 holds a container in several shards, a multipart object, a noncurrent
+version and a volume. Three drives are replaced: two replicas of most rows are left, and three fragments of blobs."""
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '../api'))
+from cinder_test import Api  # noqa: E402
+from cloud import Cloud, Report, check, counter, lose, payload, until  # noqa: E402
+from durability import ask, command, fill, fill_volume, read_back, totals  # noqa: E402
+from s3_client import clients  # noqa: E402
+
+OBJECTS = 700
+
+
+def fill_bucket(cloud):
+    s3, where = clients(cloud)[0], {'Bucket': 'versions', 'Key': 'parts'}
+    s3.create_bucket(Bucket='versions')
+    s3.put_bucket_versioning(Bucket='versions', VersioningConfiguration={'Status': 'Enabled'})
+    s3.put_object(Bucket='versions', Key='old', Body=payload(1, 70000))
+    s3.put_object(Bucket='versions', Key='old', Body=b'small')
+    where['UploadId'] = s3.create_multipart_upload(**where)['UploadId']
+    etag = s3.upload_part(PartNumber=1, Body=payload(2, 70000), **where)['ETag']
+    s3.complete_multipart_upload(MultipartUpload={'Parts': [{'PartNumber': 1, 'ETag': etag}]}, **where)
+
+
+def listed(cloud):
+    return {(e['cause'], e['kind'], e['container'], e['name']) for e in ask(cloud.data, 'repair', 'lost')['entries']}
+
+
+def replace(cloud, drives):
+    cloud.process.stop()
+    for drive in drives:
+        lose('%s/drive%d' % (cloud.data, drive + 1))
+        os.mkdir('%s/drive%d' % (cloud.data, drive + 1))
+    cloud.process.start()
+    for drive in drives:
+        command(cloud.data, 'repair', 'replace', str(drive))
+
+
+def settled(cloud, drives):
+    rings = ask(cloud.data, 'ring', 'status')['rings']
+    return all(not ring['moving'] and not drives & {d['id'] for d in ring['devices']} for ring in rings)
+
+
+def main():
+    report = Report()
+    with Cloud('--no-compute', '--policy', 'ec-4-2', '--shard-rows', '200') as cloud:
+        sums = fill(cloud.client(), 'c', 'ec-4-2', OBJECTS, [100, 20000])
+        small = {name: sums[name] for name in list(sums)[::2]}
+        fill_bucket(cloud)
+        volume = Api(cloud).volume()['id']
+        fill_volume(cloud, volume)
+        until('the container is split', lambda: counter(cloud, 'gc_pieces_split') >= 2)
+        with report.test('lost__nothing_is_listed_while_all_is_readable'):
+            check(listed(cloud) == set(), listed(cloud))
+        with report.test('lost__lists_exactly_what_is_gone'):
+            replace(cloud, [0, 2, 4])
+            command(cloud.data, 'repair', 'recover', '--yes')
+            until('the rings settle', lambda: settled(cloud, {0, 2, 4}))
+            client = cloud.client()
+            read_back(client, 'c', small)
+            check(client.listing('c') == sorted(sums), 'the listing')
+            want = {('lost', 'object', 'c', name) for name in sums if name not in small}
+            want |= {('lost', 'object', 'versions', 'parts'), ('lost', 'version', 'versions', 'old'),
+                     ('lost', 'volume', '', volume)}
+            check(listed(cloud) == want, listed(cloud) ^ want)
+            until('they are counted', lambda: totals(cloud.data)['blobs_lost'] >= len(want), 30)
+        with report.test('lost__deleting_them_clears_the_list'):
+            for name in set(sums) - set(small):
+                check(client.call('DELETE', '/c/' + name)[0] == 204, 'DELETE ' + name)
+            check(not [entry for entry in listed(cloud) if entry[2] == 'c'], 'still listed')
+            until('they are not counted', lambda: totals(cloud.data)['blobs_lost'] < 20)
+    report.exit()
+
+
+main()
