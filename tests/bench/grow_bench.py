@@ -52,6 +52,7 @@ def run(policy):
         c.process.args[c.process.args.index('--drives') + 1] = '12'
         c.process.start()
         before = [reads(c, 2) for _ in range(SECS // 2 + 1)][1:]      # The first one warms up.
+        subprocess.run([cloud.PROGRAM, 'repair', 'limit', '64M', '--data', c.data], check=True)
         ring(c, 'add', '10', '11')
         moved, began, during = cloud.counter(c, 'mend_bytes'), time.monotonic(), []
         ring(c, 'apply')

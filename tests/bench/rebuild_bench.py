@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """How long the rebuild takes after one of four machines is lost, at the default limits. See docs/design/scale.md.
 
-    tests/bench/rebuild_bench.py [POLICY]      OBJECTS (30000) of 64 KiB; replicated-3 when none is named
+    tests/bench/rebuild_bench.py [POLICY]      OBJECTS (30000) of SIZE (64k); replicated-3 when none is named
 
 Each machine is a process with two drives. One is killed and removed from the rings. Prints one JSON line, and fails
 if redundancy is not full within 90 s."""
@@ -19,13 +19,13 @@ import cloud   # noqa: E402
 import members   # noqa: E402
 from durability import ask, command, in_service, totals   # noqa: E402
 
-OBJECTS, LIMIT_S = int(os.environ.get('OBJECTS', '30000')), 90
+OBJECTS, SIZE, LIMIT_S = int(os.environ.get('OBJECTS', '30000')), os.environ.get('SIZE', '64k'), 90
 
 
 def load(machine, *words):
     url = 'http://127.0.0.1:%d/auth/v1.0' % (machine.base + 1)
     subprocess.run([cloud.PROGRAM, 'bench', '--auth-url', url, '--user', 'admin:admin', '--key', machine.password(),
-                    '--container', 'c', '--size', '64k', '--concurrency', '32', '--json', *words],
+                    '--container', 'c', '--size', SIZE, '--concurrency', '32', '--json', *words],
                    stdout=subprocess.DEVNULL, check=True)
 
 
@@ -37,8 +37,11 @@ def cpu_s(machines):
     return ticks / os.sysconf('SC_CLK_TCK')
 
 
-def work(machines, *counters):
-    return sum(cloud.counter(types.SimpleNamespace(base=m.base), name) for m in machines for name in counters)
+def work(machines):
+    def total(*names):
+        return sum(cloud.counter(types.SimpleNamespace(base=m.base), name) for m in machines for name in names)
+    return {'cpu_s': cpu_s(machines), 'fragments': total('mend_fragments_copied', 'mend_fragments_rebuilt'),
+            'mib': total('mend_bytes') >> 20, 'checked': total('mend_blobs_checked')}
 
 
 def rebuilt(data, lost):
@@ -58,17 +61,18 @@ def measure(machines, policy):
     for each in started:
         members.wait(each)
     load(first, '--op', 'put', '--count', str(OBJECTS))
+    scans = totals(first.data)['walks']
+    command(first.data, 'repair', 'start')   # Fragments that avoided a slow drive go home first.
+    cloud.until('repair rests', lambda: (t := totals(first.data))['walks'] >= scans + 4 and not t['walking'])
     lost = [d['id'] for d in first.status()['devices'] if d['node'] == node]
     machines[3].process.kill()
     cloud.until('its drives are out', lambda: in_service(first.data) == 6)
     command(first.data, 'ring', 'remove', *map(str, lost))
-    began, cpu, checked = time.monotonic(), cpu_s(left), work(left, 'mend_blobs_checked')
+    began, before = time.monotonic(), work(left)
     command(first.data, 'ring', 'apply')
     cloud.until('redundancy is full', lambda: rebuilt(first.data, lost), 1800)
-    result = {'policy': policy, 'objects': OBJECTS, 'seconds': round(time.monotonic() - began, 1),
-              'cpu_s': round(cpu_s(left) - cpu, 1),
-              'fragments': work(left, 'mend_fragments_copied', 'mend_fragments_rebuilt'),
-              'mib': work(left, 'mend_bytes') >> 20, 'checked': work(left, 'mend_blobs_checked') - checked}
+    result = {'policy': policy, 'objects': OBJECTS, 'size': SIZE, 'seconds': round(time.monotonic() - began, 1),
+              **{name: round(value - before[name], 1) for name, value in work(left).items()}}
     print(json.dumps(result), flush=True)
     load(first, '--op', 'get', '--objects', str(OBJECTS), '--sequential', '--verify')
     return result['seconds']

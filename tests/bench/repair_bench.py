@@ -3,7 +3,7 @@
 
     tests/bench/repair_bench.py [POLICY...]      MIB (3072) of objects; replicated-3 and ec-4-2 when none is named
 
-Two drives of a cloud are replaced one after the other: the first at the default limit, while 4 KiB objects are read, the second as fast as it
+Two drives of a cloud are replaced one after the other: the first at 64 MiB/s, while 4 KiB objects are read, the second as fast as it
 goes. Prints one JSON line a policy, with what one stream writes to the same disk. Figures of docs/performance.md."""
 import json
 import os
@@ -80,7 +80,7 @@ def measure(policy):
         result = {'policy': policy, 'disk_mib_s': disk(c)}
         get = ['get', '--objects', str(SMALL), '--secs', str(SECS), '--concurrency', '8']
         result['alone'] = load(c, 'small', *get)
-        replace(c, 2, 'default')
+        replace(c, 2, '64M')
         result['healing'] = load(c, 'small', *get)
         result['limited'] = filled(c)
         replace(c, 3, 'none')

@@ -7,7 +7,7 @@
  * Markovian systems", Management Science 40(3), 1994). One run is a cycle from "all whole" to "all whole again" or to a loss; the mean time
  * to a loss is the mean length of a cycle through the chance of a loss in it.
  *
- *   scale_bench [CYCLES]        (200000)
+ *   scale_bench [CYCLES [MB_S]]        (200000; 50: what each device gives to a rebuild, in MB/s)
  *
  * Prints one JSON object a line; docs/design/scale.md says what they mean. The first two lines compare the method with plain counting, on
  * devices so bad that both can see losses. */
@@ -346,12 +346,13 @@ static void compare(uint32_t cycles)
 int main(int argc, char **argv)
 {
     static const struct shape shapes[] = { { "replicated-3", 3, 2 }, { "ec-4-2", 6, 2 }, { "ec-8-3", 11, 3 } };
-    static const struct plan  plans[] = {
-        /* 16 TB devices, 70 of 100 full, 50 MB/s of each for repair, 15 minutes until a device counts as lost. */
-        { 12, 1, 10, 11.2e12, 50e6, 900, 0.015, 0.001 },
-        { 100, 10, 13, 11.2e12, 50e6, 900, 0.015, 0.001 },
-        { 1000, 20, 16, 11.2e12, 50e6, 900, 0.015, 0.001 },
-        { 10000, 20, 20, 11.2e12, 50e6, 900, 0.015, 0.001 },
+    double                    rate = (argc > 2 ? strtod(argv[2], NULL) : 50) * 1e6;
+    const struct plan         plans[] = {
+        /* 16 TB devices, 70 of 100 full, 10 minutes until a device is marked out. */
+        { 12, 1, 10, 11.2e12, rate, 600, 0.015, 0.001 },
+        { 100, 10, 13, 11.2e12, rate, 600, 0.015, 0.001 },
+        { 1000, 20, 16, 11.2e12, rate, 600, 0.015, 0.001 },
+        { 10000, 20, 20, 11.2e12, rate, 600, 0.015, 0.001 },
     };
     uint32_t cycles = argc > 1 ? (uint32_t)strtoul(argv[1], NULL, 10) : 200000;
 
