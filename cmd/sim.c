@@ -48,7 +48,7 @@ static const char *const marks[] = {
     "disk_segments_failed", "disk_segments_released", "disk_segments_cleared", "disk_blocks_not_moved", "disk_writes_waited",
     "disk_writes_partial", "disk_writes_direct", "disk_writes_direct_failed", "disk_snapshots_kept", "sim_disk_takeovers",
     "sim_disk_fenced", "sim_disk_stale", "sim_disk_snapshots", "sim_disk_clones", "sim_disk_reverts", "sim_disk_flattened",
-    "sim_disk_stills", "sim_sectors_spoiled", "sim_syncs_failed", "sim_devices_lost", "sim_partitions", "sim_blackouts",
+    "sim_disk_stills", "sim_sectors_spoiled", "sim_syncs_failed", "sim_devices_lost", "sim_partitions", "sim_outages_readable", "sim_outages_unreadable", "sim_blackouts",
 };
 enum { MARKS = sizeof marks / sizeof marks[0] };
 

@@ -14,6 +14,7 @@
 #include "tools/sim/moves.h"
 #include "tools/sim/motion.h"
 #include "tools/sim/objects.h"
+#include "tools/sim/outage.h"
 #include "storage/gc/gc.h"
 #include "storage/repair/mend.h"
 #include "storage/row/row_record.h"
@@ -26,7 +27,8 @@
 static struct ring *make_ring(struct cluster *cluster, uint32_t replicas, uint8_t part_power, uint64_t seed,
                               struct builder **ret_builder)
 {
-    struct builder_options options = { .part_power = part_power, .replicas = replicas, .hash_seed = seed };
+    struct builder_options options = { .part_power = part_power, .replicas = replicas, .hash_seed = seed,
+                                       .overload = cluster->options.shaped ? BUILDER_OVERLOAD_AUTO : 0 };
     struct builder        *builder;
     struct ring           *ring;
     struct error           err;
@@ -38,7 +40,12 @@ static struct ring *make_ring(struct cluster *cluster, uint32_t replicas, uint8_
             .id = (uint16_t)i, .port = 1, .region = cluster_region(cluster, i), .zone = i, .node = i, .weight = 100, .host = host, .name = "d",
         };
 
-        snprintf(host, sizeof host, "n%u", i);
+        snprintf(host, sizeof host, "n%u", cluster->options.shaped ? cluster->node[i].machine : i);
+        if (cluster->options.shaped) {
+            device.zone = 1;
+            device.port = (uint16_t)i;
+            device.weight = cluster->node[i].weight;
+        }
         rc = builder_add(builder, &device, NULL, &err);
     }
     if (rc == 0)
@@ -375,6 +382,8 @@ void cluster_init(struct cluster *cluster, uint64_t seed, const struct cluster_o
     cluster->sim.verbose = verbose;
     net_sim_init(&cluster->net, &cluster->sim);
     task_group_init(&cluster->group, cluster->sim.sched);
+    if (options->shaped)
+        outage_draw_shape(cluster);
     cluster->index3 = make_ring(cluster, 3, 4, 33, NULL);
     if (options->nodes >= 5)
         cluster->index5 = make_ring(cluster, 5, 4, 55, NULL);

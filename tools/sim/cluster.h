@@ -70,6 +70,7 @@ struct cluster_node {
     int64_t         wall_ahead, drift_ppm;
     struct disk_faults faults;
     uint32_t        lives;
+    uint32_t        machine, weight;   /* In a cluster of random shape; else 0. */
 };
 
 struct cluster_options {
@@ -82,6 +83,7 @@ struct cluster_options {
     bool     disks;                   /* With virtual disks; needs 'objects'. */
     uint64_t disk_bytes;
     bool     uneven;                  /* Until healing, drives are smaller, each of its own size and fill level. */
+    bool     shaped;                  /* Drives are in machines of random sizes, and an outage ends the run: tools/sim/outage.h. */
     uint64_t journal_segment_bytes;   /* Small: segments are recycled often. */
     uint32_t journal_segments;
     uint64_t volume_bytes;

@@ -17,6 +17,7 @@
 #include "tools/sim/drive_faults.h"
 #include "tools/sim/moves.h"
 #include "tools/sim/motion.h"
+#include "tools/sim/outage.h"
 
 COUNTER(sim_sectors_spoiled, "Simulator: sectors of volume files lost or rotted.");
 COUNTER(sim_devices_lost, "Simulator: devices that could not be opened again after damage.");
@@ -537,6 +538,10 @@ void scenario_run(const struct scenario *scenario, uint64_t seed, uint32_t steps
         comes_to_zero(run, scenario->unwhole, "fragments that are not where they belong");
     if (scenario->options.uneven)
         comes_to_zero(run, drives_wasting_space, "drives that keep the space of deleted blobs");
+    if (!sim_failed(sim) && scenario->options.shaped)
+        outage_judge_reads(run);
+    if (!sim_failed(sim) && scenario->options.shaped && !wait_up(run, START_S))
+        sim_fail(sim, "liveness: not all nodes came back after an outage");
     if (!sim_failed(sim) && (scenario->orphans || scenario->unwhole))
         verify(run);   /* And nothing else went with it. */
     if (!sim_failed(sim))

@@ -192,6 +192,12 @@ const struct scenario scenarios[] = {
         .verify = objects_verify, .orphans = objects_orphans, .free_workload = objects_free,
     },
     {
+        .name = "objects-outage", .summary = "objects on machines of random sizes; the health verdict agrees with what can be read during an outage",
+        .options = { OBJECT_NODES(8), .gc_ms = 250, .shaped = true }, .faults = FAULT_KILL | FAULT_POWER | FAULT_HANG,
+        .calm = 4, .keys = 12, .clients = 1, .steps = 40, .think_ms = 2000, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .unwhole = motion_unwhole, .free_workload = objects_free,
+    },
+    {
         .name = "objects-orphans", .summary = "objects; writers die at any moment: what no row names goes, and nothing else",
         .options = OBJECTS, .faults = FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
         .keys = 6, .clients = 2, .steps = 80, .step = objects_step, .prepare = objects_prepare,
