@@ -69,6 +69,8 @@ WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *
                                      .rings = cloud->rings};
     struct control_entry entry;
     struct device *device;
+    uint64_t cluster;
+    uint16_t id;
     char key[32];
 
     snprintf(key, sizeof key, "device/%u", d->id);
@@ -76,7 +78,10 @@ WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *
     bool known = rc == 0;
     if (rc && rc != -ENOENT)
         return rc;
-    if (known && !cloud_is_device(cloud->env, d->path))
+    rc = known ? device_identify(cloud->env, d->path, &cluster, &id) : 0;
+    if (rc && rc != -ENOENT)
+        return error_set(err, rc, "its device.id can't be read: %s", error_text(rc));
+    if (rc)
         return error_set(err, -ENOENT,
                          "the drive is missing or empty; it held data before; to give a new drive its place: "
                          "ringstack repair replace");

@@ -23,7 +23,7 @@ COUNTER(compact_bytes, "Bytes of live chunks copied by compaction.");
 enum { MOVES_MAX = 256, SEAL_PART = 4 /* Of a volume's size: less is not worth a seal. */ };
 enum {
     IDLE_TICKS = 2,           /* Without a write: then preallocated space is given back. */
-    RECLAIM_REST_TIMES = 8,   /* A pass's own time, before the next one; none when space is short. */
+    RECLAIM_REST_TIMES = 8,   /* A pass's own time, before the next one; once when space is short. */
     COMPACTIONS_A_TICK = 4    /* Then holes get their turn. */
 };
 
@@ -311,7 +311,7 @@ WAITS int blob_store_compact(struct blob_store *store, bool *ret_done)
 struct maintenance {
     uint64_t position;     /* Of the active volume at the last tick. */
     uint32_t idle_ticks;
-    int64_t  reclaim_at;
+    int64_t  reclaim_ended, reclaim_took;
 };
 
 WAITS static void trim_if_idle(struct blob_store *store, struct maintenance *m)
@@ -330,10 +330,12 @@ WAITS static void reclaim_if_due(struct blob_store *store, struct maintenance *m
 {
     int64_t began = env_now(store->env);
 
-    if (!store_reclaim_due(store) || (began < m->reclaim_at && !device_space_short(store->device)))
+    if (began < m->reclaim_ended + m->reclaim_took * (device_space_short(store->device) ? 1 : RECLAIM_REST_TIMES) ||
+        !store_reclaim_due(store))
         return;
     blob_store_reclaim(store);
-    m->reclaim_at = env_now(store->env) + RECLAIM_REST_TIMES * (env_now(store->env) - began);
+    m->reclaim_ended = env_now(store->env);
+    m->reclaim_took = m->reclaim_ended - began;
 }
 
 WAITS void blob_store_maintain(void *arg)

@@ -69,6 +69,7 @@ struct device {
     bool               full;                      /* Below the reserve: accepts answer -ENOSPC. */
     bool               exhausted;                 /* Below a quarter of it. */
     uint64_t           free_bytes, total_bytes, reserve_bytes;
+    int64_t            short_until;               /* See device_space_short(). */
     struct file       *ballast;                   /* NULL: there was no room for it yet. */
     uint64_t           ballast_bytes;
     struct io_queue   *queue;
@@ -99,11 +100,12 @@ void device_update_gauges(struct device *device);   /* After a change of 'state'
 uint64_t  device_default_reserve(uint64_t total_bytes);   /* 5%, within 32 to 256 MiB; at most a quarter. */
 WAITS int device_space_refresh(struct device *device);    /* Updates 'free_bytes', 'full' and 'exhausted'. */
 WAITS int device_space_check(struct device *device);      /* That, and releases or restores the ballast. */
+void      device_space_used(struct device *device, uint64_t bytes);   /* Counts a write until the next refresh. */
 WAITS int device_probe(struct device *device);            /* A small synced write. */
-/* Is it so near to full that every dead byte counts? */
+/* Is it nearly full, or was it lately? Then every dead byte counts. */
 static inline bool device_space_short(const struct device *device)
 {
-    return device->full || device->free_bytes < 2 * device->reserve_bytes;
+    return device->full || env_now(device->env) < device->short_until;
 }
 
 /* --- The storage role of a node: its devices, served over RPC (proto/storage.proto, storage/node/service.c). --- */

@@ -13,7 +13,9 @@
 enum {
     RESERVE_BYTES_MAX = 256 * 1024 * 1024,
     RESERVE_BYTES_MIN = 32 * 1024 * 1024, /* An index flush and a journal segment. */
-    BALLAST_BYTES_MAX = 8 * 1024 * 1024
+    BALLAST_BYTES_MAX = 8 * 1024 * 1024,
+    SHORT_PART = 20,  /* Space is short below this fraction of the drive, or twice the reserve, ... */
+    SHORT_S = 15 * 60 /* ... and for a while after, so that a wave of deletes is reclaimed to its end. */
 };
 
 static uint64_t min_u64(uint64_t a, uint64_t b)
@@ -28,13 +30,10 @@ uint64_t device_default_reserve(uint64_t total_bytes)
     return total_bytes / 20 < least ? least : min_u64(total_bytes / 20, RESERVE_BYTES_MAX);
 }
 
-WAITS int device_space_refresh(struct device *device)
+static void judge_space(struct device *device)
 {
     uint64_t reserve = device->reserve_bytes;
-    int rc = env_space(device->env, device->path, &device->free_bytes, &device->total_bytes);
 
-    if (rc)
-        return rc;
     /* Hysteresis, so that the state does not flap. */
     bool full = device->free_bytes < reserve + (device->full ? reserve / 8 : 0);
     if (full != device->full)
@@ -42,8 +41,25 @@ WAITS int device_space_refresh(struct device *device)
                  device->id, (unsigned long long)device->free_bytes, (unsigned long long)reserve);
     device->full = full;
     device->exhausted = device->free_bytes < reserve / 4;
+    if (device->free_bytes < 2 * reserve || device->free_bytes < device->total_bytes / SHORT_PART)
+        device->short_until = env_now(device->env) + SHORT_S * NS_PER_S;
     device_update_gauges(device);
-    return 0;
+}
+
+WAITS int device_space_refresh(struct device *device)
+{
+    int rc = env_space(device->env, device->path, &device->free_bytes, &device->total_bytes);
+
+    if (rc == 0)
+        judge_space(device);
+    return rc;
+}
+
+void device_space_used(struct device *device, uint64_t bytes)
+{
+    device->free_bytes -= min_u64(bytes, device->free_bytes);
+    if (device->free_bytes < device->reserve_bytes)
+        judge_space(device);
 }
 
 WAITS static int ballast_open(struct device *device)

@@ -80,3 +80,8 @@ WAITS int kv_flush(struct kv *kv)
 {
     return kv->backend->flush(kv);
 }
+
+WAITS int kv_reclaim(struct kv *kv)
+{
+    return kv->backend->reclaim ? kv->backend->reclaim(kv) : 0;
+}

@@ -21,7 +21,7 @@ struct kv;
 struct kv_batch;
 
 struct kv_options {
-    size_t write_buffer_bytes;   /* Memtable; 0: the default (16 MiB). */
+    size_t write_buffer_bytes;   /* Memtable; 0: the default (16 MiB). Compactions need about 16 times as much free space. */
     bool   read_only;            /* For inspection: nothing is created, locked or written. */
 };
 
@@ -40,6 +40,7 @@ struct kv_backend {
     WAITS int (*flush)(struct kv *kv);
     /* May be NULL: then scan() is called for each. */
     WAITS int (*scan_each)(struct kv *kv, const struct slice *prefix, uint32_t count, kv_visit visit, void *arg);
+    WAITS int (*reclaim)(struct kv *kv);   /* May be NULL. */
 };
 struct kv {
     const struct kv_backend *backend;
@@ -64,6 +65,8 @@ WAITS int kv_scan(struct kv *kv, struct slice from, struct slice to, bool revers
 enum { KV_PREFIX_MAX = 64 };
 WAITS int kv_scan_each(struct kv *kv, const struct slice *prefix, uint32_t count, kv_visit visit, void *arg);
 WAITS int kv_flush(struct kv *kv);
+/* Frees the space of deleted keys now, if there are enough of them; otherwise that waits for later writes. May take minutes. */
+WAITS int kv_reclaim(struct kv *kv);
 
 /* Batches: one representation for all backends, so that the simulator and tests can look inside. */
 struct kv_batch *kv_batch_new(void);

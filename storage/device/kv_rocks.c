@@ -9,7 +9,7 @@
  * it must be absolute, or relative to the process's current directory.
  *
  * An I/O error or corruption that RocksDB reports is final for the index: it
- * refuses writes from then on, and the device leaves service. */
+ * refuses writes from then on, and the device leaves service. A lack of space may pass. */
 #include <fcntl.h>
 #include <pthread.h>
 #include <rocksdb/c.h>
@@ -28,11 +28,14 @@ COUNTER(kv_write_slow, "Index writes that RocksDB wanted to delay.");
 enum {
     CACHE_BYTES = 96 * 1024 * 1024,          /* Of the whole process. */
     WRITE_BUFFER_BYTES = 16 * 1024 * 1024,
-    LEVEL_BYTES = 128 * 1024 * 1024,         /* Of the first sorted level: as much as what comes down at once. */
+    LEVEL_BUFFERS = 8,                       /* Size of the first sorted level: as much as what comes down at once. */
+    COMPACTION_BUFFERS = 12,                 /* Input of one compaction, which needs as much free space. */
+    RECLAIM_PART = 64,                       /* Of all entries: fewer deletions are not worth a compaction. */
     LEVEL0_FILES = 6,                        /* Flushed files that a compaction waits for. */
     ARENA_BYTES = 256 * 1024,                /* A memtable grows by this: idle devices stay small. */
     OPEN_FILES_MAX = 512,                    /* Of a device: 8 GiB of rows. */
     BLOCK_BYTES = 4096,
+    NO_ROOM_TRIES = 12,                      /* A second apart. */
     OPEN_ROOM_BYTES = 256 * 1024,            /* For the log's header, the options and a new manifest. */
     LOG_NOTHING = 6,                         /* rocksdb::NUM_INFO_LOG_LEVELS */
     READ_TIER_MEMORY = 1                     /* rocksdb::kBlockCacheTier */
@@ -48,6 +51,7 @@ struct rocks {
     rocksdb_writebatch_t    *batch;     /* Reused; belongs to the write that runs now. */
     bool                     slow;      /* A write is on a worker. */
     struct waitq             slow_q;
+    uint64_t                 deletions_kept;   /* By the last kv_reclaim(). */
 };
 
 /* --- What every instance shares. --- */
@@ -153,7 +157,8 @@ static rocksdb_options_t *options_new(const struct kv_options *o)
     rocksdb_options_set_max_open_files(options, OPEN_FILES_MAX);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
     rocksdb_options_set_target_file_size_base(options, buffer);
-    rocksdb_options_set_max_bytes_for_level_base(options, LEVEL_BYTES);
+    rocksdb_options_set_max_bytes_for_level_base(options, LEVEL_BUFFERS * buffer);
+    rocksdb_options_set_max_compaction_bytes(options, COMPACTION_BUFFERS * buffer);
     rocksdb_options_set_level0_file_num_compaction_trigger(options, LEVEL0_FILES);
     rocksdb_options_set_compression_per_level(options, compression, sizeof compression / sizeof compression[0]);
     /* Most lookups of a writer are for rows that are new: a filter saves it the search in the memtable. */
@@ -438,6 +443,21 @@ static void write_work(void *arg)
     rocksdb_write(job->rocks->db, job->rocks->write, job->rocks->batch, &job->error);
 }
 
+/* After a flush without room, RocksDB refuses writes until it finds room again, for which it looks every five seconds. A
+ * compaction that failed gives its output back, and the drive its ballast, so that is worth waiting for. */
+WAITS static int write_with_room(struct rocks *r)
+{
+    for (int tries = 1;; tries++) {
+        struct get_job job = { .rocks = r };
+        int            rc = io_queue_work(r->kv.env, r->queue, write_work, &job);
+
+        if (rc == 0)
+            rc = code_of(job.error, NULL);
+        if (rc != -ENOSPC || tries == NO_ROOM_TRIES || task_sleep(NS_PER_S))
+            return rc;
+    }
+}
+
 WAITS static int rocks_write(struct kv *kv, struct kv_batch *batch)
 {
     struct rocks  *r = (struct rocks *)kv;
@@ -460,16 +480,15 @@ WAITS static int rocks_write(struct kv *kv, struct kv_batch *batch)
     }
     rocksdb_write(r->db, r->write_now, r->batch, &job.error);
     rc = code_of(job.error, NULL);
-    if (rc != -EAGAIN)
+    if (rc != -EAGAIN && rc != -ENOSPC)
         return rc;
 
     counter_inc(kv_write_slow);
-    job.error = NULL;
     r->slow = true;
-    rc = io_queue_work(kv->env, r->queue, write_work, &job);
+    rc = write_with_room(r);
     r->slow = false;
     waitq_wake_all(&r->slow_q);
-    return rc ? rc : code_of(job.error, NULL);
+    return rc;
 }
 
 static void flush_work(void *arg)
@@ -494,6 +513,54 @@ WAITS static int rocks_flush(struct kv *kv)
     return rc ? rc : code_of(job.error, NULL);
 }
 
+/* --- Reclaiming. --- */
+
+static uint64_t number_after(const char *text, const char *label)
+{
+    const char *at = text ? strstr(text, label) : NULL;
+
+    return at ? strtoull(at + strlen(label), NULL, 10) : 0;
+}
+
+static void count_entries(struct rocks *r, uint64_t *ret_entries, uint64_t *ret_deletions)
+{
+    char    *tables = rocksdb_property_value(r->db, "rocksdb.aggregated-table-properties");
+    uint64_t entries = 0, deletions = 0;
+
+    rocksdb_property_int(r->db, "rocksdb.num-entries-active-mem-table", &entries);
+    rocksdb_property_int(r->db, "rocksdb.num-deletes-active-mem-table", &deletions);
+    *ret_entries = entries + number_after(tables, "# entries=");
+    *ret_deletions = deletions + number_after(tables, "# deletions=");
+    rocksdb_free(tables);
+}
+
+static void reclaim_work(void *arg)
+{
+    struct rocks *r = arg;
+    uint64_t      entries, deletions;
+
+    count_entries(r, &entries, &deletions);
+    if (deletions < r->deletions_kept)
+        r->deletions_kept = deletions;
+    if (deletions - r->deletions_kept <= entries / RECLAIM_PART)
+        return;
+    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
+    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
+    rocksdb_compact_range_opt(r->db, options, NULL, 0, NULL, 0);   /* An error shows in the next write. */
+    rocksdb_compactoptions_destroy(options);
+    /* A file that overlaps no other is moved down with its deletions; those made meanwhile count next time. */
+    char *tables = rocksdb_property_value(r->db, "rocksdb.aggregated-table-properties-at-level6");
+    r->deletions_kept = number_after(tables, "# deletions=");
+    rocksdb_free(tables);
+}
+
+WAITS static int rocks_reclaim(struct kv *kv)
+{
+    struct rocks *r = (struct rocks *)kv;
+
+    return io_queue_work(kv->env, r->queue, reclaim_work, r);
+}
+
 const struct kv_backend kv_rocks = {
     .name = "rocksdb",
     .open = rocks_open,
@@ -503,4 +570,5 @@ const struct kv_backend kv_rocks = {
     .scan = rocks_scan,
     .scan_each = rocks_scan_each,
     .flush = rocks_flush,
+    .reclaim = rocks_reclaim,
 };

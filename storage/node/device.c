@@ -18,7 +18,12 @@
 #include "storage/node/watchdog.h"
 #include "storage/row/row_store.h"
 
-enum { IDENTITY_BYTES_MAX = 512 };
+enum {
+    IDENTITY_BYTES_MAX = 512,
+    INDEX_BUFFER_PART = 512,   /* Of the drive's size. */
+    INDEX_BUFFER_MIN = 1024 * 1024,
+    INDEX_BUFFER_MAX = 16 * 1024 * 1024
+};
 
 struct device_private {
     char           identity[IDENTITY_BYTES_MAX];   /* What device.id must say. */
@@ -247,6 +252,24 @@ WAITS static void watchdog_task(void *arg)
     wait_group_done(&private(device)->tasks);
 }
 
+/* Small objects live in the index, which would free their space only after more writes: a full drive gets none. */
+WAITS static void reclaim_task(void *arg)
+{
+    struct device *device = arg;
+    int64_t        rest = 0;
+
+    while (watched(device)) {
+        int64_t until = env_now(device->env) + BLOB_TICK_MS * NS_PER_MS + rest;
+
+        if (waitq_wait(&private(device)->close_q, until) != -ETIMEDOUT)
+            continue;
+        if (device->state == DEVICE_IN_SERVICE && device_space_short(device))
+            kv_reclaim(device->kv);
+        rest = env_now(device->env) - until;
+    }
+    wait_group_done(&private(device)->tasks);
+}
+
 static int start_task(struct device *device, const char *name, task_fn fn)
 {
     int rc = env_spawn(device->env, name, fn, device);
@@ -288,6 +311,14 @@ WAITS static int open_space(struct device *device, const struct device_options *
     return 0;
 }
 
+/* The index's own work must fit into the reserve, which is smaller on a small drive. */
+static size_t index_buffer_bytes(const struct device *device)
+{
+    uint64_t bytes = device->total_bytes / INDEX_BUFFER_PART;
+
+    return bytes < INDEX_BUFFER_MIN ? INDEX_BUFFER_MIN : bytes > INDEX_BUFFER_MAX ? INDEX_BUFFER_MAX : bytes;
+}
+
 WAITS static int open_parts(struct device *device, const struct device_options *o, struct error *err)
 {
     char                   path[ENV_PATH_MAX + 16];
@@ -295,12 +326,13 @@ WAITS static int open_parts(struct device *device, const struct device_options *
                                        .segments = o->journal_segments };
     struct journal_options disks = { .path = path, .segment_bytes = o->disk_segment_bytes,
                                      .segments = o->disk_segments };
+    struct kv_options      index = { .write_buffer_bytes = index_buffer_bytes(device) };
     int                    rc;
 
     snprintf(path, sizeof path, "%s/index", device->path);
     rc = env_mkdir(device->env, path);
     if (rc == 0)
-        rc = kv_open(o->backend ? o->backend : &kv_rocks, device->env, path, NULL, &device->kv, err);
+        rc = kv_open(o->backend ? o->backend : &kv_rocks, device->env, path, &index, &device->kv, err);
     if (rc)
         return rc;
     snprintf(path, sizeof path, "%s/journal", device->path);
@@ -344,6 +376,8 @@ WAITS int device_open(struct env *env, struct hlc *hlc, const struct device_opti
         rc = start_task(device, "device-watch", watch_task);
     if (rc == 0)
         rc = start_task(device, "device-watchdog", watchdog_task);
+    if (rc == 0)
+        rc = start_task(device, "device-reclaim", reclaim_task);
     if (rc) {
         if (err && !err->text[0])
             error_set(err, rc, "%s can't be opened: %s", device->path, error_text(rc));

@@ -527,7 +527,7 @@ WAITS static void flush_task(void *arg)
 
     if (rc == 0)
         journal_trim(store->journal, lsn);
-    else
+    else if (rc != -ENOSPC)   /* The journal keeps it, and the next commit tries again. */
         store_fail(store, rc, "the index could not be flushed");
     store->flushing = false;
     if (store->closer)
@@ -570,6 +570,7 @@ WAITS static void commit_batch(struct commit *c)
         return;
     }
     counter_inc(row_commits);
+    device_space_used(store->device, c->bytes);
     answer_all(c, 0);
     flush_maybe(store);
 }

@@ -11,9 +11,9 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), 'api'))
-from cloud import Cloud, Nodes, Report, check, payload, until   # noqa: E402
-from small_drives import (container, dev_drives, drives_up, node_drives, on_small_drives,   # noqa: E402
-                          private_mounts, put, run, verify)
+from cloud import Cloud, Nodes, Report, check, counter, payload, until   # noqa: E402
+from small_drives import (command, container, dev_drives, drives_up, mounted, node_drives,   # noqa: E402
+                          on_small_drives, private_mounts, put, run, verify)
 
 ALL = set(range(6))
 SIZE = 100000
@@ -79,6 +79,29 @@ def under_load():
         verify(nodes, [name for name, _ in results], SIZE)
 
 
+def block_device_hangs():
+    """The drive's image is on the frozen file system, so the hang is below the drive's own, and reads wait too."""
+    cloud = Cloud()
+    with mounted([cloud.dir + '/below'], 400, 'ext4') as (below,):
+        os.makedirs(cloud.data)
+        os.symlink(below + '/image', dev_drives(cloud)[0] + '.img')
+        with on_small_drives(cloud, dev_drives(cloud)[:1], 256, 'ext4'):
+            container(cloud, 'c', 'replicated-3')
+            old = ['/c/old%d' % i for i in range(100)]
+            check(set(put(cloud, old, SIZE)) == {201})
+            with load(cloud) as results, frozen(below):
+                command(cloud, 'scrub', 'start')
+                verify(cloud, old, SIZE)
+                until('the drive is out', lambda: drives_up(cloud.base) == ALL - {0}, 30)
+                count, expired = len(results), counter(cloud, 'gc_expired')
+                for i in range(20):
+                    check(cloud.client().call('PUT', '/c/brief%d' % i, b'x', {'X-Delete-After': '1'})[0] == 201)
+                until('writes go on', lambda: len(results) > count + 200, 30)
+                until('background work goes on', lambda: counter(cloud, 'gc_expired') > expired, 100)
+            check({status for _, status in results} == {201})
+            until('the drive is back', lambda: drives_up(cloud.base) == ALL, 60)
+
+
 def stop_and_start():
     cloud = Cloud()
     drives = dev_drives(cloud)
@@ -128,9 +151,10 @@ def reload():
 def main():
     private_mounts()
     report = Report()
-    for test in (under_load, stop_and_start, reload):
-        with report.test('drive_hang__' + test.__name__):
-            test()
+    for test in (under_load, block_device_hangs, stop_and_start, reload):
+        if len(sys.argv) == 1 or test.__name__ in sys.argv:
+            with report.test('drive_hang__' + test.__name__):
+                test()
     report.exit()
 
 

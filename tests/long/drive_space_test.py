@@ -4,6 +4,7 @@ import os
 import random
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), 'api'))
 from cinder_test import Api   # noqa: E402
@@ -63,6 +64,49 @@ def full_drives_replicated():
 
 def no_byte_free_erasure_coded():
     full_drives('ec-4-2', 1.5, 'tmpfs', True)
+
+
+def full_of_small_objects():
+    cloud, size, stored = Cloud('--drives', '3'), 16000, []
+    drives = dev_drives(cloud, 3)
+    with on_small_drives(cloud, drives, 160):
+        container(cloud, 'c', 'replicated-3')
+        empty = sum(map(free_bytes, drives))
+        refused, rng = 0, random.Random(1)
+        while refused < 3:   # The index takes and returns space as it compacts itself.
+            names = ['/c/%016x' % rng.getrandbits(64) for _ in range(500)]
+            statuses = put(cloud, names, size)
+            stored += [name for name, status in zip(names, statuses) if status == 201]
+            refused += 507 in statuses
+        gone = [name for i, name in enumerate(stored) if i % 5 < 3]
+        check(set(each(cloud, lambda client, name: client.call('DELETE', name)[0], gone)) == {204})
+        began, journals = time.monotonic(), 3 * 16 * MIB
+        allowed = (len(stored) - 0.8 * len(gone)) * size * 3 + journals
+        until('80% of the deleted bytes return', lambda: empty - sum(map(free_bytes, drives)) <= allowed, 600)
+        print('# 80%% of %d MiB returned after %.0f s' % (len(gone) * size * 3 / MIB, time.monotonic() - began))
+        check('device.failed' not in cloud.log())
+        verify(cloud, sorted(set(stored) - set(gone)), size)
+
+
+def filled_by_another_program():
+    cloud = Cloud('--drives', '3')
+    drives = dev_drives(cloud, 3)
+    with on_small_drives(cloud, drives, 160):
+        container(cloud, 'c', 'replicated-3')
+        stored = []
+        for turn in range(3):
+            names = ['/c/%d-%d' % (turn, i) for i in range(600)]
+            with ThreadPoolExecutor(1) as pool:
+                writing = pool.submit(put, cloud, names, 16000)
+                while not wait([writing], 0.02).done:
+                    fill(drives[0])
+            check(set(writing.result()) == {201})
+            stored += names
+            os.unlink(drives[0] + '/filler')
+        check('device.failed' not in cloud.log())
+        cloud.process.kill()
+        cloud.start()
+        verify(cloud, stored, 16000)
 
 
 def after_a_rebalance():
@@ -141,8 +185,9 @@ def volume_overwritten_at_random_and_detached():
 def main():
     private_mounts()
     report = Report()
-    for test in (full_drives_replicated, no_byte_free_erasure_coded, after_a_rebalance, volume_deleted_from_full_drives,
-                 volume_overwritten_in_order, volume_overwritten_at_random, volume_overwritten_at_random_and_detached):
+    for test in (full_drives_replicated, no_byte_free_erasure_coded, full_of_small_objects, filled_by_another_program,
+                 after_a_rebalance, volume_deleted_from_full_drives, volume_overwritten_in_order,
+                 volume_overwritten_at_random, volume_overwritten_at_random_and_detached):
         if len(sys.argv) == 1 or test.__name__ in sys.argv:
             with report.test('drive_space__' + test.__name__):
                 test()

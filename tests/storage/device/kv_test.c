@@ -259,6 +259,47 @@ static void run(void (*fn)(void *))
     test_env_free(w.t);
 }
 
+static uint64_t index_bytes(struct world *w)
+{
+    struct env_entry *entries;
+    uint32_t          count;
+    uint64_t          bytes = 0;
+
+    assert_int_equal(env_list(&w->t->env, w->path, &entries, &count), 0);
+    for (uint32_t i = 0; i < count; i++)
+        bytes += entries[i].size;
+    free(entries);
+    return bytes;
+}
+
+/* Without further writes, and although the deletions were made before a restart. */
+static void reclaim_task(void *arg)
+{
+    struct world *w = arg;
+    char          key[16];
+    uint8_t       value[4000];
+
+    setup(w);
+    for (int deletes = 0; deletes < 2; deletes++) {
+        for (int i = 0; i < 1000; i++) {
+            snprintf(key, sizeof key, "%d", i);
+            env_random(&w->t->env, value, sizeof value);
+            if (!deletes)
+                assert_int_equal(kv_batch_put(w->batch, slice_str(key), slice_of(value, sizeof value)), 0);
+            else if (i % 5 < 3)
+                assert_int_equal(kv_batch_delete(w->batch, slice_str(key)), 0);
+        }
+        assert_int_equal(kv_write(w->kv, w->batch), 0);
+        assert_int_equal(kv_flush(w->kv), 0);
+    }
+    teardown(w);
+    setup(w);
+    assert_true(index_bytes(w) > 1000 * sizeof value);
+    assert_int_equal(kv_reclaim(w->kv), 0);
+    teardown(w);   /* Files are removed in the background. */
+    assert_in_range(index_bytes(w), 400 * sizeof value, 500 * sizeof value);
+}
+
 #define CASE(name)                     \
     static void kv__##name(void **s)   \
     {                                  \
@@ -272,6 +313,7 @@ CASE(many_files)
 CASE(empty)
 CASE(limits)
 CASE(damage)
+CASE(reclaim)
 
 int main(void)
 {
@@ -283,6 +325,7 @@ int main(void)
         cmocka_unit_test(kv__empty),
         cmocka_unit_test(kv__limits),
         cmocka_unit_test(kv__damage),
+        cmocka_unit_test(kv__reclaim),
     };
 
     return cmocka_run_group_tests_name("kv", tests, NULL, NULL);
