@@ -173,11 +173,11 @@ static void uring_call_done(struct uring_op *op)
     wait_group_done(&call->finished);
 }
 
-int kernel_uring_move(struct env *env, bool write, bool sync, int fd, const struct iovec *iov, int count,
+int kernel_uring_move(struct file *file, bool write, bool sync, int fd, const struct iovec *iov, int count,
                       uint64_t offset)
 {
-    struct kernel    *k = kernel_of(env);
-    struct uring_call call = { .op = { .done = uring_call_done }, .kernel = k };
+    struct kernel    *k = kernel_of(file->env);
+    struct uring_call call = { .op = { .done = uring_call_done, .may_hang = file->queue != NULL }, .kernel = k };
 
     if (k->uring.fd < 0 || !credit_try(&k->uring_room, 1))   /* Drives that hang may hold all of it. */
         return -EAGAIN;

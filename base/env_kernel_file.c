@@ -212,7 +212,7 @@ WAITS static int move_by_uring(struct file *file, struct file_job *job)
     }
     if (left == 0 || left > UINT32_MAX / 2)
         return -EAGAIN;
-    int rc = kernel_uring_move(file->env, job->op != OP_READ, job->op == OP_WRITE_SYNC, job->fd, iov, count,
+    int rc = kernel_uring_move(file, job->op != OP_READ, job->op == OP_WRITE_SYNC, job->fd, iov, count,
                                job->offset + job->done);
     if (rc == -EINTR || rc == -EOPNOTSUPP)
         return -EAGAIN;

@@ -61,7 +61,7 @@ WAITS int kernel_work_queued(struct env *env, enum work_kind kind, work_fn fn, v
 
 /* Moves bytes by io_uring. Bytes moved (maybe fewer than asked for), or negative
  * errno; -EAGAIN: do it another way. */
-WAITS int kernel_uring_move(struct env *env, bool write, bool sync, int fd, const struct iovec *iov, int count,
+WAITS int kernel_uring_move(struct file *file, bool write, bool sync, int fd, const struct iovec *iov, int count,
                             uint64_t offset);
 
 /* File operations: env_kernel_file.c. */

@@ -85,6 +85,8 @@ int uring_queue(struct uring *uring, struct uring_op *op, bool write, bool sync,
     else
         io_uring_prep_rw(write ? IORING_OP_WRITEV : IORING_OP_READV, sqe, fd, iov, (unsigned)count, offset);
     sqe->rw_flags = sync ? RWF_DSYNC : 0;
+    if (op->may_hang)
+        io_uring_sqe_set_flags(sqe, IOSQE_ASYNC);
     io_uring_sqe_set_data(sqe, op);
     return 0;
 }

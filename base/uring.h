@@ -24,6 +24,9 @@ struct uring {
 struct uring_op {
     void (*done)(struct uring_op *op);
     int    result;   /* Bytes, or negative errno. */
+    /* Start it on a kernel thread. Even a non-blocking attempt on this one can wait for the file system's journal or
+     * metadata (ext4 does, to update a file's times), and would stop the loop with a drive that hangs. */
+    bool may_hang;
 };
 
 /* 'event_fd' is signalled when there is something to reap. */
