@@ -84,7 +84,7 @@ static uint32_t choose(const struct disk *disk, bool settling, struct victim *vi
                 worst = fullest(victims, count);
         }
     }
-    allowed = live / (settling ? 8 : 2);
+    allowed = live / (settling ? SETTLED_DEAD_PART : 2);
     least /= settling ? SETTLED_DEAD_PART : 1;
     if (allowed < least)
         allowed = least;

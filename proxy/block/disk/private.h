@@ -43,7 +43,7 @@ enum {
     CHILDREN_MAX = 4096,                          /* ... and clones of a snapshot: rows of 16 and 64 KiB. */
     CLEARED_MAX = 1024,                           /* Segments that are cleared between two checkpoints. */
     DEAD_BLOCKS = 64 * 1024,                      /* 256 MiB: less dead space is not worth cleaning, nor is less than half of the live. */
-    SETTLED_DEAD_PART = 16,                       /* Of that, and an eighth of the live, is the limit once writes have calmed down. */
+    SETTLED_DEAD_PART = 16,                       /* This fraction of that, and of the live, is the limit once writes have calmed down. */
     SETTLE_MS = 10 * 1000,
     STREAMS_MAX = 8,                              /* Of a disk, that are noticed. */
     CACHE_BYTES = 256 * 1024 * 1024,              /* Of blocks that were read, for all disks of a process. */
