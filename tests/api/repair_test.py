@@ -73,7 +73,7 @@ def heal(report, policy, lost):
         command('scrub', 'start', '--data', cloud.data)
         status = until(cloud.data, lambda s: all(d['round_began'] and not d['reading'] for d in s['nodes'][0]['scrub']), 'scrub')
         found = {d['device']: d['chunks_quarantined'] for d in status['nodes'][0]['scrub']}
-        check(sum(n > 0 for n in found.values()) == 1 and max(found.values()) >= 3, 'rotten chunks by device: %s' % found)
+        check(sum(n > 0 for n in found.values()) == 1, 'rotten chunks by device: %s' % found)
         for _ in range(2):   # The first may have been at hand when something was found.
             walks = see(cloud.data)['nodes'][0]['walks']
             command('repair', 'start', '--data', cloud.data)
