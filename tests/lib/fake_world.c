@@ -23,11 +23,10 @@ static void boot(void *arg)
     struct process          *p = arg;
     struct env              *env = &p->env.env;
     struct error             err = { 0 };
-    char                     directory[64];
-    struct nova_host_options host = { .name = p->host, .directory = directory, .virt_type = "qemu", .nbd_socket = "nbd", .migrate_ip = "10.0.0.1",
+    struct nova_host_options host = { .name = p->host, .directory = p->directory, .virt_type = "qemu", .nbd_socket = "nbd", .migrate_ip = "10.0.0.1",
                                               .disk_gb = 1000, .keep = true };
 
-    snprintf(directory, sizeof directory, "srv/%s", p->host);
+    snprintf(p->directory, sizeof p->directory, "srv/%s", p->host);
     p->nova.options = (struct nova_options) { .env = env, .policies = &policy, .policy_count = 1 };
     if (p->control == NULL) {
         p->owns = true;

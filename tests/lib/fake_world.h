@@ -16,7 +16,7 @@ struct process {
     struct control *control;             /* Its own, or that of the first one. */
     bool            owns;
     struct nova     nova;
-    char            host[32];
+    char            host[32], directory[64];
 };
 struct world {
     struct sim        sim;
