@@ -390,13 +390,16 @@ int cluster_run_init(int argc, char **argv)
 
 enum { JOIN_WAIT_S = 30 };
 
-/* The first node is started without waiting for it, so it may not be listening yet. */
+/* The first node is started without waiting for it, so it may not be listening yet, or not have read the cluster's settings. */
 static int ask_authority(const struct join_token *token, struct tls *tls, json_t **ret_answer, struct error *err)
 {
     for (int waited_s = 0; waited_s < JOIN_WAIT_S; waited_s++) {
         int rc = operator_ask(token->address, tls, "GET", "/ca", NULL, ret_answer, err);
-        if (rc != -ECONNREFUSED)
+        bool starting = rc == 0 && json_is_true(json_object_get(*ret_answer, "starting")) && waited_s + 1 < JOIN_WAIT_S;
+        if (rc != -ECONNREFUSED && !starting)
             return rc;
+        json_decref(*ret_answer);
+        *ret_answer = NULL;
         if (waited_s == 0)
             fprintf(stderr, "waiting up to %d seconds for the node at %s\n", JOIN_WAIT_S, token->address);
         nanosleep(&(struct timespec) { .tv_sec = 1 }, NULL);

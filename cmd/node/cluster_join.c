@@ -158,7 +158,7 @@ WAITS static int answer_ca(struct cloud *cloud, const json_t *request, json_t **
     (void)request;
     if (rc)
         return rc;
-    *ret_answer = json_pack("{s:s}", "certificate", cert);
+    *ret_answer = json_pack("{s:s, s:b}", "certificate", cert, "starting", cloud->settings == NULL);
     free(cert);
     return 0;
 }
