@@ -21,7 +21,7 @@ LLHTTP_O = $(addprefix $(B)/obj/llhttp/,llhttp.o api.o http.o)
 LLHTTP_CFLAGS = -I$(LLHTTP_INC)
 endif
 
-OPT     ?= -O2
+OPT     ?= $(if $(SAN),-O1,-O2)
 # A newer compiler's new warning must not stop a user's build, so only CI sets WERROR.
 WARN     = -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wvla $(if $(WERROR),-Werror)
 # Debian's hardening flags (dpkg-buildflags, hardening=+all). FORTIFY needs optimisation, and hides calls from the sanitizers.
@@ -35,7 +35,8 @@ CFLAGS   = -std=gnu17 $(OPT) -g -fno-omit-frame-pointer -fno-strict-aliasing -pt
 LDLIBS   = $(PKG_LIBS) -lisal -lboost_context -lcrypt -lm -pthread -lstdc++
 comma   := ,
 ifneq ($(SAN),)
-SANFLAGS = -fsanitize=$(SAN) -fno-sanitize-recover=all
+# Line numbers are all that a report needs. At -O1 the compiler knows too little of ranges to judge truncation.
+SANFLAGS = -fsanitize=$(SAN) -fno-sanitize-recover=all -g1 -Wno-format-truncation
 B       := $(B)/san-$(subst $(comma),-,$(SAN))
 endif
 LDFLAGS  = -pie -Wl,-z,relro,-z,now,-z,noexecstack $(SANFLAGS) $(EXTRA_LDFLAGS)

@@ -9,4 +9,11 @@
 
 #include <cmocka.h>
 
+/* Sanitizers make a seed several times slower, and look for other bugs than those that need many seeds. */
+#ifdef __SANITIZE_ADDRESS__
+#define TEST_SEEDS(count) (((count) + 5) / 6)
+#else
+#define TEST_SEEDS(count) (count)
+#endif
+
 #endif

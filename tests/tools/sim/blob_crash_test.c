@@ -12,7 +12,7 @@
 #include "storage/blob/blob_store.h"
 #include "tests/lib/test.h"
 
-enum { SEEDS = 300, LIVES = 4, BLOBS_MAX = 400, SIZE = 3000,
+enum { SEEDS = TEST_SEEDS(300), LIVES = 4, BLOBS_MAX = 400, SIZE = 3000,
        SCAN_FROM_US = 12000, SCAN_TO_US = 18000 /* After so long a start is at the volumes. */ };
 
 struct story {

@@ -12,7 +12,7 @@
 #include "storage/disk_log/disk_log.h"
 #include "tests/lib/test.h"
 
-enum { SEEDS = 300, LIVES = 8, DISKS = 4, BATCH_MAX = 9000, PAGES = 16 };
+enum { SEEDS = TEST_SEEDS(300), LIVES = 8, DISKS = 4, BATCH_MAX = 9000, PAGES = 16 };
 
 struct model {
     struct story *story;

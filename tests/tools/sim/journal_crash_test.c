@@ -12,7 +12,7 @@
 #include "storage/device/journal.h"
 #include "tests/lib/test.h"
 
-enum { SEEDS = 400, LIVES = 8, RECORD_MAX = 6000 };
+enum { SEEDS = TEST_SEEDS(400), LIVES = 8, RECORD_MAX = 6000 };
 
 struct story {
     struct sim      sim;

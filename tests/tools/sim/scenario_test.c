@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "tests/lib/test.h"
 
-enum { SEEDS = 6 };
+enum { SEEDS = TEST_SEEDS(6) };
 
 static void drop_line(void *arg, enum log_level level, const char *line)
 {
