@@ -48,6 +48,7 @@ struct row_target {
     bool                moved;                      /* A replica refused since the ring has changed. */
     bool                stale;                      /* ... or since the shard's configuration has. */
     bool                placed;                     /* Just these replicas are meant: see storage/row/row_pieces.h. */
+    bool                lift;                       /* A value that a quorum holds gets the new ballot all the same. */
     const struct shard *asked;                      /* Of row_target_find(): what it was asked for, ... */
     struct shard       *place;                      /* ... and where it may write what it found. */
     uint32_t            replicas;                   /* Of the ring. */

@@ -317,7 +317,7 @@ WAITS static int propose_once(struct row_target *target, row_decide decide, void
     if (rc)
         return rc;
     *ret_before = before;
-    if (d.again && (!value || row_quorum(&target->members, prepare.holders))) {
+    if (d.again && (!value || (!target->lift && row_quorum(&target->members, prepare.holders)))) {
         row_proposal_done(&d.proposal);   /* What was judged is on a quorum. */
         if (ret_after)
             *ret_after = before;
@@ -439,7 +439,9 @@ WAITS int row_repair(struct row_target *target, uint64_t lift_before_ms, int64_t
         rc = rc ? rc : worst;
         if (outbid && !(value.flags & ROW_FLAG_COPY) && hlc_ms(state.ballot.time) < lift_before_ms) {
             struct row_state before;
+            target->lift = true;
             rc = row_propose(target, NULL, NULL, state.ballot, deadline, &arena, &before, &state, NULL);
+            target->lift = false;
         }
     }
     row_proposal_done(&value);

@@ -203,6 +203,36 @@ static void gc__gives_a_replica_what_it_missed(void **state)
     row_cluster_run(3, 3, repair, NULL);
 }
 
+/* The last replica refuses the rows that it missed, since they are below its floor, and the two that have them answer first. */
+static void repair_below_floor(struct row_cluster *c, void *arg)
+{
+    struct device *away = row_cluster_holder(c, 2);
+    struct fixture f;
+    char           name[16];
+
+    (void)arg;
+    setup(&f, c);
+    row_cluster_down(away);
+    for (int i = 0; i < 30; i++) {
+        snprintf(name, sizeof name, "k%02d", i);
+        assert_int_equal(put(c, name, "one", NULL, 0, 0), 0);
+    }
+    row_cluster_quiet(c);
+    row_cluster_up(away);
+    assert_int_equal(erase(c, "gone"), 0);
+    later(&f, 1);
+    int64_t differ = counter_value("repair_shards_differ");
+    later(&f, 1);
+    assert_int_equal(counter_value("repair_shards_differ"), differ);
+    teardown(&f);
+}
+
+static void gc__repairs_the_slowest_replica_in_one_round(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, repair_below_floor, NULL);
+}
+
 static void repair_large(struct row_cluster *c, void *arg)
 {
     struct device *away = row_cluster_holder(c, 2);
@@ -579,6 +609,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(gc__a_search_outlives_the_ring_it_began_with),
         cmocka_unit_test(gc__gives_a_replica_what_it_missed),
+        cmocka_unit_test(gc__repairs_the_slowest_replica_in_one_round),
         cmocka_unit_test(gc__sends_only_the_pages_that_differ),
         cmocka_unit_test(gc__finds_a_young_orphan_without_asking_about_old_blobs),
         cmocka_unit_test(gc__purges_a_tombstone_that_every_replica_holds),
