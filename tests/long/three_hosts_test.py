@@ -121,7 +121,8 @@ def evacuate(user, name, host):
     on_second(user, 'echo kept >note && sync && sudo efibootmgr --timeout 3')
     host.__exit__()   # Its process namespace ends, with the node, etcd, libvirt and QEMU.
     user.run(f'until openstack compute service list --host {name} -f value -c State | grep -q down; do sleep 5; done')
-    user.run('openstack server evacuate second')   # Its --wait crashes in Debian 12's client.
+    # Debian 12's client crashes while it prints the answer.
+    user.run('openstack server evacuate second 2>error || grep TupleWithMeta error')
     until('it runs elsewhere', lambda: host_of(user, 'second') != name and show(user, 'second', 'status') == 'ACTIVE')
     await_second(user)
     check(on_second(user, 'cat note; efibootmgr | grep Timeout') == 'kept\nTimeout: 3 seconds')
