@@ -118,14 +118,22 @@ def live_migrate(user, host):
 
 
 def evacuate(user, name, host):
-    on_second(user, 'echo kept >note && sync && sudo efibootmgr --timeout 3')
+    def saves():
+        return host.run('grep -c server.firmware_saved log')
+
+    variable = '/sys/firmware/efi/efivars/Note-0b0c3f5e-6a41-4f6b-9d0e-2f1c7a5d8e90'
+    before = saves()
+    # The first four bytes are its attributes: non-volatile, and visible at boot and run time.
+    on_second(user, rf"echo disk >note && sync && printf '\7\0\0\0firmware' | sudo tee {variable} >/dev/null")
+    until('the variable is saved', lambda: saves() != before)
     host.__exit__()   # Its process namespace ends, with the node, etcd, libvirt and QEMU.
     user.run(f'until openstack compute service list --host {name} -f value -c State | grep -q down; do sleep 5; done')
     # Debian 12's client crashes while it prints the answer.
     user.run('openstack server evacuate second 2>error || grep TupleWithMeta error')
     until('it runs elsewhere', lambda: host_of(user, 'second') != name and show(user, 'second', 'status') == 'ACTIVE')
     await_second(user)
-    check(on_second(user, 'cat note; efibootmgr | grep Timeout') == 'kept\nTimeout: 3 seconds')
+    kept = on_second(user, f'cat note; cat {variable} | tail -c 8; echo')
+    check(kept == 'disk\nfirmware', kept)
 
 
 def drill(report, site):
