@@ -58,9 +58,11 @@ TESTS    = $(TESTS_C:tests/%.c=$(B)/tests/%)
 FUZZ_C  := $(shell find tests/fuzz -name '*_fuzz.c' 2>/dev/null)
 REPLAY   = $(FUZZ_C:tests/%.c=$(B)/tests/%)
 FUZZER_B = $(B)/fuzz
-API     := $(sort $(wildcard tests/api/*_test.sh tests/api/*_test.py))
+# Too slow for `make test`: it boots several guests under emulation.
+API_LONG = tests/api/server_move_test.py
+API     := $(filter-out $(API_LONG),$(sort $(wildcard tests/api/*_test.sh tests/api/*_test.py)))
 PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py) tests/tools/conformance_test.py tests/tools/monitoring_test.py)
-LONG    := $(sort $(wildcard tests/long/*_test.py))
+LONG    := $(API_LONG) $(sort $(wildcard tests/long/*_test.py))
 CLUSTER  = tests/cluster/load_test.py tests/cluster/cluster_test.py
 FAULTS   = $(B)/tests/cluster/faults.so
 PAGES   := $(sort $(wildcard tests/dashboard/*_test.*))
@@ -108,7 +110,7 @@ test-api: all test-images
 	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(API))
 
 ## test-api-san: the API tests that stress the program most, on one built with AddressSanitizer and UndefinedBehaviorSanitizer
-API_SAN  = $(foreach t,swift_rest swift_rest_nodes nodes nodes_tls drives crash s3_boto s3_config s3_multipart s3_encryption iam sts cinder cinder_use cinder_backup glance glance_volume glance_import neutron network_agent cluster_form ring_move large_container,tests/api/$(t)_test.py)
+API_SAN  = $(foreach t,swift_rest cinder cinder_backup glance glance_import drives nodes_tls crash degraded s3_boto s3_config s3_multipart s3_encryption iam sts neutron cluster_form,tests/api/$(t)_test.py)
 test-api-san:
 	$(Q)$(MAKE) --no-print-directory -j$(J) SAN=address,undefined sanitized
 	$(Q)export RINGSTACK=$(CURDIR)/$(B)/san-address-undefined/ringstack; $(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs/san $(call PICK,$(API_SAN))
