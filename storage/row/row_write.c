@@ -439,7 +439,7 @@ WAITS int row_repair(struct row_target *target, uint64_t lift_before_ms, int64_t
         rc = rc ? rc : worst;
         if (outbid && !(value.flags & ROW_FLAG_COPY) && hlc_ms(state.ballot.time) < lift_before_ms) {
             struct row_state before;
-            target->lift = true;
+            target->lift = target->name.size > 0;   /* A configuration's new ballot would make every client stale. */
             rc = row_propose(target, NULL, NULL, state.ballot, deadline, &arena, &before, &state, NULL);
             target->lift = false;
         }
