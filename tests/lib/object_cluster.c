@@ -123,6 +123,7 @@ WAITS struct container *object_cluster_open(struct object_cluster *f, const char
 {
     struct container *c = NULL;
 
+    row_cluster_quiet(f->rows);   /* A configuration that some replicas still lack may get a new ballot, which makes 'c' stale. */
     assert_int_equal(container_open(f->service, account, slice_str(name), true, f->soon, &c, NULL), 0);
     return c;
 }
