@@ -151,7 +151,7 @@ int row_target_init(struct row_target *target, struct row_client *client, const 
     target->replicas = ring_replicas(ring);
     target->joining = target->skip = 0;
     target->mark = 0;
-    target->moved = target->stale = false;
+    target->moved = target->stale = target->lift = false;
     target->placed = true;
     target->asked = NULL;
     target->place = NULL;
