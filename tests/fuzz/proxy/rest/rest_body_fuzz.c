@@ -16,6 +16,8 @@ static const struct rest_field fields[] = {
     { .name = "w", REST_TEXT, 0, .words = "rw ro" },
 };
 static const struct rest_object object = { REST_TABLE(fields) };
+static const struct rest_api api = { .name = "fuzz" };
+static struct rest rest = { .api = &api };
 
 /* What passes the table can be taken by its accessors. */
 static void check_body(struct slice text)
@@ -26,6 +28,7 @@ static void check_body(struct slice text)
     assert(call);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     call->arena = &arena;
+    call->rest = &rest;
     if (json_parse(text, REST_BODY_MAX, &call->root, NULL) == 0) {
         call->body = call->root;
         if (rest_check(call, &object, call->body, "thing") == 0) {
