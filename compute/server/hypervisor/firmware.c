@@ -2,6 +2,7 @@
  * variables and swtpm its TPM. Guests' processes own those directories, so no link in them is followed. */
 #include <fcntl.h>
 #include <linux/openat2.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
