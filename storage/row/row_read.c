@@ -268,11 +268,6 @@ WAITS static int settle(struct reading *r, enum row_want want, int64_t deadline,
                      ret_state, err);
     if (rc == 0 && ret_value)
         rc = -EAGAIN;   /* A new ballot: the bytes are read again. */
-    if (rc == -E_UNSURE) {   /* Of the same value, so the reader need not care; the configuration may have changed under it. */
-        if (err)
-            err->code = 0;
-        rc = -EAGAIN;
-    }
     return rc;
 }
 
