@@ -1,4 +1,4 @@
-/* control/mirror.c - see mirror.h. A hash table by key, a list of each kind, and lists by owner. */
+/* control/mirror.c - see mirror.h. A hash table by key, and a list of each kind. */
 #include "control/mirror.h"
 
 #include <assert.h>
@@ -8,15 +8,9 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "control/index.h"
 
 COUNTER(mirror_reloads, "Times that a copy of the control store's records was read again because history was gone.");
-
-/* How many records of a kind a project has. */
-struct mirror_tally {
-    struct mirror_tally *next;
-    uint64_t             hash;      /* Of kind and project: 64 bits that meet would be a wonder. */
-    uint32_t             count;
-};
 
 enum { BUCKETS_FIRST = 256, RETRY_MS = 500 };
 
@@ -27,9 +21,8 @@ int mirror_init(struct mirror *m, struct env *env, struct control *control, cons
     *m = (struct mirror) { .env = env, .control = control, .prefix = prefix, .kinds = kinds, .kind_count = kind_count,
                            .buckets = BUCKETS_FIRST };
     m->bucket = calloc(m->buckets, sizeof *m->bucket);
-    m->owned = calloc(MIRROR_OWNER_SLOTS, sizeof *m->owned);
-    m->tally = calloc(MIRROR_TALLY_SLOTS, sizeof *m->tally);
-    return m->bucket && m->owned && m->tally ? 0 : -ENOMEM;
+    m->indexes = indexes_new();
+    return m->bucket && m->indexes ? 0 : -ENOMEM;
 }
 
 static void message_free(const struct mirror_kind *kind, ProtobufCMessage *message)
@@ -47,6 +40,8 @@ static void record_free(const struct mirror *m, struct mirror_record *record)
 
 void mirror_done(struct mirror *m)
 {
+    indexes_free(m->indexes);
+    m->indexes = NULL;
     for (int kind = 0; kind < m->kind_count; kind++) {
         while (m->first[kind]) {
             struct mirror_record *record = m->first[kind];
@@ -54,18 +49,8 @@ void mirror_done(struct mirror *m)
             record_free(m, record);
         }
     }
-    for (int i = 0; m->tally && i < MIRROR_TALLY_SLOTS; i++) {
-        while (m->tally[i]) {
-            struct mirror_tally *tally = m->tally[i];
-            m->tally[i] = tally->next;
-            free(tally);
-        }
-    }
     free(m->bucket);
-    free(m->owned);
-    free(m->tally);
-    m->bucket = m->owned = NULL;
-    m->tally = NULL;
+    m->bucket = NULL;
 }
 
 /* --- The table. --- */
@@ -124,87 +109,6 @@ static void unlink_kind(struct mirror *m, struct mirror_record *record)
         m->last[record->kind] = record->before;
 }
 
-static const char *owner_of(const struct mirror *m, const struct mirror_record *record)
-{
-    const char *field = m->kinds[record->kind].owner;
-
-    return field ? record_text(record->message, field) : NULL;
-}
-
-/* Each kind has its own, so that the subnets of a network are not looked for among its ports. */
-static struct mirror_record **owner_slot(const struct mirror *m, int kind, const char *owner)
-{
-    return &m->owned[XXH3_64bits_withSeed(owner, strlen(owner), (uint64_t)kind) & (MIRROR_OWNER_SLOTS - 1)];
-}
-
-/* --- How many of a kind a project has. --- */
-
-static struct mirror_tally **find_tally(const struct mirror *m, int kind, const char *project)
-{
-    uint64_t              hash = XXH3_64bits_withSeed(project, strlen(project), (uint64_t)kind);
-    struct mirror_tally **at = &m->tally[hash & (MIRROR_TALLY_SLOTS - 1)];
-
-    while (*at && (*at)->hash != hash)
-        at = &(*at)->next;
-    return at;
-}
-
-uint32_t mirror_count(const struct mirror *m, int kind, const char *project)
-{
-    struct mirror_tally *tally = *find_tally(m, kind, project);
-    return tally ? tally->count : 0;
-}
-
-static int count_in(struct mirror *m, int kind, const ProtobufCMessage *message)
-{
-    const char           *project = record_text(message, "project_id");
-    struct mirror_tally **at = project[0] ? find_tally(m, kind, project) : NULL;
-
-    if (at && *at == NULL) {
-        *at = calloc(1, sizeof **at);
-        if (*at == NULL)
-            return -ENOMEM;
-        (*at)->hash = XXH3_64bits_withSeed(project, strlen(project), (uint64_t)kind);
-    }
-    if (at)
-        (*at)->count++;
-    return 0;
-}
-
-static void count_out(struct mirror *m, int kind, const ProtobufCMessage *message)
-{
-    const char           *project = record_text(message, "project_id");
-    struct mirror_tally **at = project[0] ? find_tally(m, kind, project) : NULL, *tally = at ? *at : NULL;
-
-    if (tally && --tally->count == 0) {
-        *at = tally->next;
-        free(tally);
-    }
-}
-
-static void link_owner(struct mirror *m, struct mirror_record *record)
-{
-    const char *owner = owner_of(m, record);
-
-    if (owner == NULL)
-        return;
-    record->at_owned = owner_slot(m, record->kind, owner);
-    record->next_owned = *record->at_owned;
-    if (record->next_owned)
-        record->next_owned->at_owned = &record->next_owned;
-    *record->at_owned = record;
-}
-
-static void unlink_owner(struct mirror_record *record)
-{
-    if (record->at_owned == NULL)
-        return;
-    *record->at_owned = record->next_owned;
-    if (record->next_owned)
-        record->next_owned->at_owned = record->at_owned;
-    record->at_owned = NULL;
-}
-
 static int kind_of(const struct mirror *m, struct slice key)
 {
     for (int kind = 0; kind < m->kind_count; kind++) {
@@ -220,8 +124,7 @@ static void remove_at(struct mirror *m, struct mirror_record **at)
 
     *at = record->next;
     unlink_kind(m, record);
-    unlink_owner(record);
-    count_out(m, record->kind, record->message);
+    indexes_remove(m->indexes, record);
     m->count--;
     record_free(m, record);
 }
@@ -231,10 +134,8 @@ static int insert(struct mirror *m, struct slice key, int kind, uint64_t hash, P
 {
     struct mirror_record *record = calloc(1, sizeof *record + key.size + 1);
 
-    if (record == NULL || count_in(m, kind, message)) {
-        free(record);
+    if (record == NULL)
         return -ENOMEM;
-    }
     memcpy(record->key, key.data, key.size);
     record->kind = kind;
     record->hash = hash;
@@ -247,7 +148,7 @@ static int insert(struct mirror *m, struct slice key, int kind, uint64_t hash, P
     record->next = m->bucket[hash & (m->buckets - 1)];
     m->bucket[hash & (m->buckets - 1)] = record;
     link_kind(m, record);
-    link_owner(m, record);
+    indexes_insert(m->indexes, record);
     m->count++;
     return 0;
 }
@@ -256,13 +157,10 @@ static int insert(struct mirror *m, struct slice key, int kind, uint64_t hash, P
 static int replace(struct mirror *m, struct mirror_record *record, ProtobufCMessage *message,
                    const struct control_entry *entry)
 {
-    if (count_in(m, record->kind, message))
-        return -ENOMEM;
-    count_out(m, record->kind, record->message);
-    unlink_owner(record);
+    indexes_remove(m->indexes, record);
     message_free(&m->kinds[record->kind], record->message);
     record->message = message;
-    link_owner(m, record);
+    indexes_insert(m->indexes, record);
     record->size = (uint32_t)entry->value.size;
     record->create_revision = entry->create_revision;
     record->mod_revision = entry->mod_revision;
@@ -497,8 +395,12 @@ const struct mirror_record *mirror_get(const struct mirror *m, int kind, const c
 const struct mirror_record *mirror_owned(const struct mirror *m, int kind, const char *owner,
                                          const struct mirror_record *record)
 {
-    record = record ? record->next_owned : *owner_slot(m, kind, owner);
-    while (record && (record->kind != kind || strcmp(owner_of(m, record), owner) != 0))
-        record = record->next_owned;
-    return record;
+    const char *field = m->kinds[kind].owner;
+
+    return field ? mirror_by(m, kind, field, owner, record) : NULL;
+}
+
+uint32_t mirror_count(const struct mirror *m, int kind, const char *project)
+{
+    return project[0] ? mirror_count_by(m, kind, "project_id", project) : 0;
 }

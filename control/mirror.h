@@ -12,11 +12,9 @@
 #include "control/store.h"
 
 enum {
-    MIRROR_KINDS_MAX = 32,
-    MIRROR_RECORDS_MAX = 500000,      /* Past it nothing is created any more. */
+    MIRROR_KINDS_MAX = 64,
+    MIRROR_RECORDS_MAX = 2000000,     /* Past it nothing is created any more. */
     MIRROR_KEY_MAX = 512,             /* Bytes of a key, without the prefix. */
-    MIRROR_OWNER_SLOTS = 4096,        /* A power of two. */
-    MIRROR_TALLY_SLOTS = 1024,        /* Likewise. */
     MIRROR_WAIT_MS = 5000             /* For a change of one's own to come back by watch. */
 };
 
@@ -31,7 +29,7 @@ struct mirror_kind {
 struct mirror_record {
     struct mirror_record *next;           /* In its bucket. */
     struct mirror_record *before, *after; /* Of its kind. */
-    struct mirror_record *next_owned, **at_owned;   /* In the list of its owner's slot; at_owned NULL: nobody's. */
+    struct index_entry   *entries;        /* Its places in indexes (control/index.h). */
     int                   kind;
     uint32_t              size;           /* Bytes of it in the store. */
     uint64_t              hash;
@@ -57,8 +55,7 @@ struct mirror {
     struct mirror_record    **bucket;
     uint32_t                  buckets, count;
     struct mirror_record     *first[MIRROR_KINDS_MAX], *last[MIRROR_KINDS_MAX];   /* In the order in which they came here. */
-    struct mirror_record    **owned;         /* MIRROR_OWNER_SLOTS lists, by hash of the owner's id. */
-    struct mirror_tally     **tally;         /* For mirror_count(). */
+    struct indexes           *indexes;
     uint64_t                  revision;      /* Everything up to it is in. */
     uint64_t                  generation;    /* Grows with each change: what was derived before is stale. */
     struct mirror_listener   *listeners;     /* They live as long as the mirror, or are taken off. */
@@ -83,7 +80,7 @@ int        mirror_apply(struct mirror *mirror, const struct control_entry *entry
 /* NULL when there is none, or the kind differs. */
 const struct mirror_record *mirror_find(const struct mirror *mirror, int kind, const char *key);
 const struct mirror_record *mirror_get(const struct mirror *mirror, int kind, const char *id);   /* "PREFIX" of the kind + id. */
-/* The next record of a kind that belongs to 'owner' behind 'record'; NULL: the first. Without order. */
+/* The next record of a kind that belongs to 'owner' behind 'record'; NULL: the first. In order of ID. */
 const struct mirror_record *mirror_owned(const struct mirror *mirror, int kind, const char *owner,
                                          const struct mirror_record *record);
 /* How many records of a kind have this "project_id", without looking at them. */

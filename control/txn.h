@@ -10,7 +10,7 @@
 #ifndef CONTROL_TXN_H
 #define CONTROL_TXN_H
 
-#include "control/mirror.h"
+#include "control/index.h"
 
 struct txn {
     struct mirror         *mirror;

@@ -116,37 +116,30 @@ static json_t *list_table(const struct resource *r, struct identity *identity, c
     return kept;
 }
 
-static int by_key(const void *a, const void *b)
+/* Only records of that name, if the client asks for one. */
+static struct index_query query_of(const struct resource *r, struct http_request *rq)
 {
-    const struct mirror_record *const *left = a, *const *right = b;
-    return strcmp((*left)->key, (*right)->key);
+    struct index_query query = { .kind = r->kind };
+    struct slice       name = http_query(rq, "name");
+
+    for (uint32_t i = 0; name.data && i < r->field_count; i++)
+        if ((r->fields[i].flags & FIELD_FILTER) && strcmp(r->fields[i].name, "name") == 0 && (query.value = arena_str(&rq->arena, name)))
+            query.field = "name";
+    return query;
 }
 
 /* A page: what comes after 'marker' (an id) in the order of ids, at most 'limit'. */
-static json_t *list_page(const struct resource *r, struct identity *identity, const struct http_request *rq,
+static json_t *list_page(const struct resource *r, struct identity *identity, struct http_request *rq,
                          const struct identity_context *who, uint32_t limit, const char *marker)
 {
-    size_t                      count = 0, capacity = 0, prefix = strlen(prefix_of(r, identity));
-    const struct mirror_record **found = NULL;
+    size_t                      prefix = strlen(prefix_of(r, identity));
+    struct index_query          query = query_of(r, rq);
+    const struct mirror_record *o = mirror_get(&identity->model, r->kind, marker);
     json_t                     *array = json_array();
 
-    for (const struct mirror_record *o = identity->model.first[r->kind]; o; o = o->after) {
-        if (strcmp(o->key + prefix, marker) <= 0 || !matches(r, identity, rq, who, o->message))
-            continue;
-        if (count == capacity) {
-            capacity = capacity ? capacity * 2 : 256;
-            const struct mirror_record **more = reallocarray(found, capacity, sizeof(struct mirror_record *));
-            if (more == NULL)
-                break;   /* A shorter page; its marker leads on. */
-            found = more;
-        }
-        found[count++] = o;
-    }
-    if (count)
-        qsort(found, count, sizeof(struct mirror_record *), by_key);
-    for (size_t i = 0; i < count && i < limit; i++)
-        json_array_append_new(array, resource_json(r, identity, found[i]->message));
-    free(found);
+    while (json_array_size(array) < limit && (o = index_next(&identity->model, &query, o)) != NULL)
+        if (strcmp(o->key + prefix, marker) > 0 && matches(r, identity, rq, who, o->message))
+            json_array_append_new(array, resource_json(r, identity, o->message));
     return array;
 }
 
@@ -168,8 +161,10 @@ void resource_list(const struct resource *r, struct identity *identity, struct h
         limit = limit && limit < LIST_MAX ? limit : LIST_MAX;
         array = list_page(r, identity, rq, &who, limit, after ? after : "");
     } else {
+        struct index_query query = query_of(r, rq);
         array = r->all ? list_table(r, identity, rq) : json_array();
-        for (const struct mirror_record *o = identity->model.first[r->kind]; o && !api_list_full(array); o = o->after) {
+        for (const struct mirror_record *o = query.field ? index_next(&identity->model, &query, NULL) : identity->model.first[r->kind];
+             o && !api_list_full(array); o = query.field ? index_next(&identity->model, &query, o) : o->after) {
             if (matches(r, identity, rq, &who, o->message))
                 json_array_append_new(array, resource_json(r, identity, o->message));
         }

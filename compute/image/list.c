@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "compute/image/private.h"
+#include "proxy/rest/scan.h"
 
 enum { FILTERS_MAX = 64, SORTS_MAX = 8, WORDS_MAX = 64 };
 
@@ -33,9 +34,9 @@ struct page {
     const char             *member_status;   /* NULL: any. */
     bool                    hidden;
     uint64_t                limit;
-    const Rs__GlanceImage  *marker;
-    const Rs__GlanceImage **found;
-    size_t                  size, capacity;
+    const struct mirror_record *marker;
+    struct rest_scan        scan;
+    struct rest_found       found;
 };
 
 static struct slice until(struct slice *text, char c)
@@ -67,6 +68,7 @@ static void add_sort(struct page *p, const char *name, bool down)
 {
     const ProtobufCFieldDescriptor *d = protobuf_c_message_descriptor_get_field_by_name(&rs__glance_image__descriptor, name);
     p->sort[p->sorts++] = (struct sort) { .offset = (ptrdiff_t)d->offset, .type = d->type, .down = down };
+    rest_scan_sort(&p->scan, d, down);
 }
 
 static int read_sort_key(struct page *p, struct slice key, struct slice way)
@@ -225,7 +227,7 @@ static int read_query(struct page *p)
         const struct mirror_record *record = glance_find(call, rest_str(call, arena_str(call->arena, marker)));
         if (record == NULL)
             return rest_fail(call, 400, "Marker image could not be found.");
-        p->marker = IMAGE_OF(record);
+        p->marker = record;
     }
     return 0;
 }
@@ -315,28 +317,37 @@ static int by_sort(const void *a, const void *b, void *page)
     return compare(page, *(const Rs__GlanceImage *const *)a, *(const Rs__GlanceImage *const *)b);
 }
 
+static bool consider(void *page, const struct mirror_record *record)
+{
+    const struct page     *p = page;
+    const Rs__GlanceImage *image = IMAGE_OF(record);
+    bool                   good = listed(p, image) && (p->marker == NULL || compare(p, image, IMAGE_OF(p->marker)) > 0);
+
+    for (uint32_t i = 0; good && i < p->filters; i++)
+        good = fits(&p->filter[i], image);
+    return good;
+}
+
 static int collect(struct page *p)
 {
-    for (const struct mirror_record *r = p->call->mirror->first[IMAGE]; r; r = r->after) {
-        const Rs__GlanceImage *image = IMAGE_OF(r);
-        bool                   good = listed(p, image) && (p->marker == NULL || compare(p, image, p->marker) > 0);
-        for (uint32_t i = 0; good && i < p->filters; i++)
-            good = fits(&p->filter[i], image);
-        if (!good)
-            continue;
-        if (p->size == p->capacity) {
-            size_t capacity = p->capacity ? p->capacity * 2 : 256;
-            void  *more = reallocarray(p->found, capacity, sizeof *p->found);
-            if (more == NULL)
-                return -ENOMEM;
-            p->found = more;
-            p->capacity = capacity;
-        }
-        p->found[p->size++] = image;
+    struct rest_call *call = p->call;
+    struct rest_scan *scan = &p->scan;
+
+    rest_scan_start(scan, call, IMAGE);
+    for (const struct filter *f = p->filter; f < p->filter + p->filters; f++)
+        if (f->how == EQUAL)
+            rest_scan_narrow(scan, rest_str(call, arena_str(call->arena, f->name)), f->text);
+    if (!call->admin) {
+        rest_scan_add(scan, "owner", slice_str(call->project));
+        rest_scan_add(scan, "members.project_id", slice_str(call->project));
+        rest_scan_add(scan, "visibility", SLICE("public"));
+        if (p->visibility.size)
+            rest_scan_add(scan, "visibility", SLICE("community"));
+        rest_scan_offer(scan);
     }
-    if (p->size)
-        qsort_r(p->found, p->size, sizeof *p->found, by_sort, p);
-    return 0;
+    int rc = rest_scan_run(scan, p->marker, (size_t)p->limit, consider, p, &p->found);
+    rest_found_sort(&p->found, by_sort, p);
+    return rc;
 }
 
 /* --- The answer. --- */
@@ -366,18 +377,18 @@ int glance_image_list(struct rest_call *call)
     p->call = call;
     int rc = read_query(p) ?: collect(p);
     if (rc) {
-        free(p->found);
+        free(p->found.message);
         return rc;
     }
     json_t *images = json_array(), *answer = json_object();
-    size_t  count = p->size < p->limit ? p->size : (size_t)p->limit;
+    size_t  count = p->found.count < p->limit ? p->found.count : (size_t)p->limit;
     for (size_t i = 0; i < count; i++)
-        json_array_append_new(images, glance_image_json(call, p->found[i]));
+        json_array_append_new(images, glance_image_json(call, (const Rs__GlanceImage *)p->found.message[i]));
     json_object_set_new(answer, "images", images);
     json_object_set_new(answer, "first", json_string(link_to(call, NULL)));
     json_object_set_new(answer, "schema", json_string("/v2/schemas/images"));
     if (count && count == p->limit)
-        json_object_set_new(answer, "next", json_string(link_to(call, p->found[count - 1]->id)));
-    free(p->found);
+        json_object_set_new(answer, "next", json_string(link_to(call, record_text(p->found.message[count - 1], "id"))));
+    free(p->found.message);
     return rest_answer(call, answer);
 }

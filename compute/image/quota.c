@@ -19,13 +19,19 @@ static int64_t count(const Rs__GlanceImage *i, enum glance_quota quota)
     }
 }
 
+static void count_image(const ProtobufCMessage *record, struct mirror_adder *adder)
+{
+    const Rs__GlanceImage *image = (const Rs__GlanceImage *)record;
+
+    for (enum glance_quota q = 0; q < GLANCE_QUOTAS; q++)
+        mirror_add(adder, count(image, q), "%s %s", names[q], image->owner);
+}
+
 static int64_t used(const struct glance *g, const char *project, enum glance_quota quota)
 {
-    const struct mirror_record *r = NULL;
-    int64_t                     sum = 0;
+    static const struct mirror_counter usage = { IMAGE, count_image };
+    int64_t                            sum = mirror_sum(&g->rest.mirror, &usage, "%s %s", names[quota], project);
 
-    while ((r = mirror_owned(&g->rest.mirror, IMAGE, project, r)) != NULL)
-        sum += count(IMAGE_OF(r), quota);
     return quota == GLANCE_ROOM || quota == GLANCE_STAGING ? glance_mib(sum) : sum;
 }
 

@@ -1,5 +1,6 @@
 /* compute/network/access.c - who sees what. Networks may be shared or external, and then others see them, and what belongs to them. */
 #include "compute/network/private.h"
+#include "proxy/rest/scan.h"
 
 bool neutron_may_use(const struct rest_call *call, const Rs__NeutronNetwork *network, const char *project)
 {
@@ -35,4 +36,22 @@ bool neutron_sees(const struct rest_call *call, const struct mirror_record *reco
     case SUBNET: return (network = network_of(call, record->message)) && neutron_may_use(call, network, call->project);
     default: return neutron_granted(call->mirror, record_text(record->message, "id"), ACCESS_SHARED, call->project);
     }
+}
+
+/* The same rules as a cover. */
+void neutron_scope(struct rest_call *call, struct rest_scan *scan)
+{
+    int         kind = scan->query.kind;
+    bool        in_network = kind == PORT || kind == SUBNET;
+    const char *targets[] = { call->project, "*" };
+
+    if (4 * (uint64_t)mirror_count(call->mirror, kind, call->project) >= scan->best.cost)
+        return;   /* Its own are so many that a page fills up quickly anyway. */
+    bool useful = rest_scan_add(scan, "project_id", slice_str(call->project));
+    for (const struct mirror_record *r = NULL; useful && in_network && (r = mirror_owned(call->mirror, NETWORK, call->project, r));)
+        useful = rest_scan_add(scan, "network_id", slice_str(NETWORK_OF(r)->id));
+    for (int i = 0; i < 2 && kind != PORT; i++)
+        for (const struct mirror_record *r = NULL; useful && (r = mirror_by(call->mirror, RBAC, "target_project", targets[i], r));)
+            useful = rest_scan_add(scan, in_network ? "network_id" : "id", slice_str(RBAC_OF(r)->object_id));
+    rest_scan_offer(scan);
 }

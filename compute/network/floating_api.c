@@ -105,7 +105,7 @@ static const Rs__NeutronFixedIp *choose_ip(struct rest_call *call, const Rs__Neu
 
 static int check_only(struct rest_call *call, const Rs__NeutronFloatingIp *floating, const Rs__NeutronPort *port, const char *ip)
 {
-    for (const struct mirror_record *r = call->mirror->first[FLOATING_IP]; r; r = r->after) {
+    MIRROR_EACH_BY(r, call->mirror, FLOATING_IP, "port_id", port->id) {
         const Rs__NeutronFloatingIp *other = FLOATING_IP_OF(r);
         if (strcmp(other->id, floating->id) != 0 && strcmp(other->port_id, port->id) == 0 && strcmp(other->fixed_ip, ip) == 0 &&
             strcmp(other->network_id, floating->network_id) == 0)
@@ -140,11 +140,7 @@ int floating_find_end(struct rest_call *call, const Rs__NeutronFloatingIp *float
 
 static bool has_forwardings(struct rest_call *call, const char *port_id)
 {
-    for (const struct mirror_record *r = call->mirror->first[FLOATING_IP]; r; r = r->after)
-        for (size_t i = 0; i < FLOATING_IP_OF(r)->n_forwardings; i++)
-            if (strcmp(FLOATING_IP_OF(r)->forwardings[i]->port_id, port_id) == 0)
-                return true;
-    return false;
+    return mirror_count_by(call->mirror, FLOATING_IP, "forwardings.port_id", port_id) > 0;
 }
 
 /* By the body's port_id and fixed_ip_address. */

@@ -117,11 +117,7 @@ static int group_create(struct rest_call *call)
 
 static bool is_used(const struct rest_call *call, const char *id)
 {
-    for (const struct mirror_record *r = call->mirror->first[PORT]; r; r = r->after)
-        for (size_t i = 0; i < PORT_OF(r)->n_security_groups; i++)
-            if (strcmp(PORT_OF(r)->security_groups[i], id) == 0)
-                return true;
-    return false;
+    return mirror_count_by(call->mirror, PORT, "security_groups", id) > 0;
 }
 
 static int fail_used(struct rest_call *call, const char *id)
@@ -154,7 +150,7 @@ static int group_update(struct rest_call *call)
 /* Rules of other groups that let its members in end with it. */
 static void forget_members(struct rest_call *call, const char *id)
 {
-    for (const struct mirror_record *r = call->mirror->first[SECURITY_GROUP]; r; r = r->after) {
+    MIRROR_EACH_BY(r, call->mirror, SECURITY_GROUP, "rules.remote_group_id", id) {
         const Rs__NeutronSecurityGroup *other = SECURITY_GROUP_OF(r);
         Rs__NeutronSecurityGroup       *copy = NULL;
         size_t                          kept = 0;
@@ -195,7 +191,16 @@ static int group_delete(struct rest_call *call)
 
 static int each_rule(struct rest_call *call, int (*take)(void *arg, const ProtobufCMessage *message), void *arg)
 {
-    for (const struct mirror_record *r = call->mirror->first[SECURITY_GROUP]; r; r = r->after)
+    struct index_query groups = { .kind = SECURITY_GROUP };
+    uint32_t           named = 0;
+
+    for (uint32_t i = 0; i < call->rq->query_count; i++)
+        named += slice_equal(call->rq->query[i].name, SLICE("security_group_id"));
+    if (named == 1) {
+        groups.field = "id";
+        groups.value = rest_str(call, arena_str(call->arena, http_query(call->rq, "security_group_id")));
+    }
+    for (const struct mirror_record *r = NULL; (r = index_next(call->mirror, &groups, r)) != NULL;)
         for (size_t i = 0; i < SECURITY_GROUP_OF(r)->n_rules && rest_sees(call, r); i++)
             if (take(arg, &SECURITY_GROUP_OF(r)->rules[i]->base))
                 return call->status;
@@ -213,7 +218,7 @@ WAITS static int rule_list(struct rest_call *call)
 /* The group that has the rule, and where in it. */
 static const struct mirror_record *find_rule(struct rest_call *call, const char *id, size_t *ret_at)
 {
-    for (const struct mirror_record *r = call->mirror->first[SECURITY_GROUP]; r; r = r->after)
+    MIRROR_EACH_BY(r, call->mirror, SECURITY_GROUP, "rules.id", id)
         for (*ret_at = 0; *ret_at < SECURITY_GROUP_OF(r)->n_rules; ++*ret_at)
             if (strcmp(SECURITY_GROUP_OF(r)->rules[*ret_at]->id, id) == 0 && rest_sees(call, r))
                 return r;

@@ -50,11 +50,9 @@ const char *host_for_router(const struct mirror *mirror, const Rs__NeutronRouter
     uint32_t    least = UINT32_MAX;
 
     for (const struct mirror_record *r = mirror->first[NETWORK_HOST]; r; r = r->after) {
-        uint32_t count = 0;
         if (!may_carry(mirror, NETWORK_HOST_OF(r), router))
             continue;
-        for (const struct mirror_record *other = mirror->first[ROUTER]; other; other = other->after)
-            count += strcmp(ROUTER_OF(other)->host, NETWORK_HOST_OF(r)->name) == 0;
+        uint32_t count = mirror_count_by(mirror, ROUTER, "host", NETWORK_HOST_OF(r)->name);
         if (count < least) {
             least = count;
             best = NETWORK_HOST_OF(r)->name;

@@ -17,10 +17,8 @@ static const Rs__NeutronSecurityGroup *find_group(const struct mirror *mirror, c
 
     if (r && (strcmp(SECURITY_GROUP_OF(r)->project_id, project) == 0 || neutron_granted(mirror, name, ACCESS_SHARED, project)))
         return SECURITY_GROUP_OF(r);
-    for (r = NULL; (r = mirror_owned(mirror, SECURITY_GROUP, project, r)) != NULL;)
-        if (strcmp(SECURITY_GROUP_OF(r)->name, name) == 0)
-            return SECURITY_GROUP_OF(r);
-    return NULL;
+    r = mirror_by_both(mirror, SECURITY_GROUP, "project_id", project, "name", name, NULL);
+    return r ? SECURITY_GROUP_OF(r) : NULL;
 }
 
 bool neutron_group_check(struct neutron *n, const char *project, const char *name)

@@ -23,8 +23,8 @@ static const char *floating_of(const struct mirror *mirror, const Rs__NeutronPor
 {
     const struct mirror_record *r = NULL;
 
-    while ((r = mirror_owned(mirror, FLOATING_IP, port->project_id, r)) != NULL)
-        if (strcmp(FLOATING_IP_OF(r)->port_id, port->id) == 0 && strcmp(FLOATING_IP_OF(r)->fixed_ip, ip) == 0)
+    while ((r = mirror_by(mirror, FLOATING_IP, "port_id", port->id, r)) != NULL)
+        if (strcmp(FLOATING_IP_OF(r)->fixed_ip, ip) == 0)
             return FLOATING_IP_OF(r)->address;
     return NULL;
 }
@@ -99,8 +99,7 @@ const char *neutron_nic_next(struct neutron *n, const char *server_id, const cha
     const struct mirror        *mirror = &n->rest.mirror;
     const struct mirror_record *r = after ? mirror_get(mirror, PORT, after) : NULL;
 
-    for (r = after ? r ? r->after : NULL : mirror->first[PORT]; r; r = r->after)
-        if (strcmp(PORT_OF(r)->device_id, server_id) == 0)
-            return PORT_OF(r)->id;
+    if ((r || !after) && (r = mirror_by(mirror, PORT, "device_id", server_id, r)) != NULL)
+        return PORT_OF(r)->id;
     return NULL;
 }

@@ -67,9 +67,9 @@ static bool is_touched(const Rs__NeutronFloatingIp *floating, const Rs__NeutronP
     return leads_nowhere(floating->port_id, floating->fixed_ip, port, now);
 }
 
-void port_unlink(struct rest_call *call, const Rs__NeutronPort *port, const Rs__NeutronPort *now)
+static void unlink_by(struct rest_call *call, const char *field, const Rs__NeutronPort *port, const Rs__NeutronPort *now)
 {
-    for (const struct mirror_record *r = call->mirror->first[FLOATING_IP]; r; r = r->after) {
+    MIRROR_EACH_BY(r, call->mirror, FLOATING_IP, field, port->id) {
         Rs__NeutronFloatingIp *floating = is_touched(FLOATING_IP_OF(r), port, now) ? rest_copy(call, r) : NULL;
         if (floating == NULL)
             continue;
@@ -80,18 +80,20 @@ void port_unlink(struct rest_call *call, const Rs__NeutronPort *port, const Rs__
     }
 }
 
+/* A floating IP has either a port or forwardings. */
+void port_unlink(struct rest_call *call, const Rs__NeutronPort *port, const Rs__NeutronPort *now)
+{
+    unlink_by(call, "port_id", port, now);
+    unlink_by(call, "forwardings.port_id", port, now);
+}
+
 /* --- What ports have without having asked for it. --- */
 
 static bool has_dhcp(const Rs__NeutronSubnet *subnet) { return subnet->ip_version == 4 && subnet->enable_dhcp; }
 
 static const struct mirror_record *dhcp_port_of(struct rest_call *call, const char *network_id)
 {
-    const struct mirror_record *r = NULL;
-
-    while ((r = mirror_owned(call->mirror, PORT, network_id, r)) != NULL)
-        if (port_is_dhcp(PORT_OF(r)))
-            return r;
-    return NULL;
+    return mirror_by_both(call->mirror, PORT, "network_id", network_id, "device_owner", "network:dhcp", NULL);
 }
 
 /* 'now': a subnet that this call is changing; NULL: none. */
@@ -119,14 +121,18 @@ static int need_dhcp(struct rest_call *call, const char *network_id, const Rs__N
 
 int port_need_dhcp(struct rest_call *call, const char *network_id) { return need_dhcp(call, network_id, NULL); }
 
+static void count_bound(const ProtobufCMessage *record, struct mirror_adder *adder)
+{
+    const Rs__NeutronPort *port = (const Rs__NeutronPort *)record;
+
+    mirror_add(adder, port->host[0] != '\0', "%s", port->network_id);
+}
+
 bool port_any_bound(const struct mirror *mirror, const char *network_id)
 {
-    const struct mirror_record *r = NULL;
+    static const struct mirror_counter bound = { PORT, count_bound };
 
-    while ((r = mirror_owned(mirror, PORT, network_id, r)) != NULL)
-        if (PORT_OF(r)->host[0])
-            return true;
-    return false;
+    return mirror_sum(mirror, &bound, "%s", network_id) > 0;
 }
 
 static bool is_in(const Rs__NeutronPort *port, const Rs__NeutronSubnet *subnet)

@@ -108,6 +108,7 @@ void neutron_give(struct rest_call *call, const char *format, ...) PRINTF_LIKE(2
 /* May the caller change it: as its project, that of its network, or as an admin? */
 bool neutron_owns(const struct rest_call *call, const struct mirror_record *record);
 bool neutron_sees(const struct rest_call *call, const struct mirror_record *record);
+void neutron_scope(struct rest_call *call, struct rest_scan *scan);
 /* May projects use the network for their ports: their own, and shared ones? */
 bool neutron_may_use(const struct rest_call *call, const Rs__NeutronNetwork *network, const char *project);
 

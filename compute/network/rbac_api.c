@@ -40,8 +40,8 @@ static int list(struct rest_call *call)
 
 static const struct mirror_record *find(struct rest_call *call, const char *id)
 {
-    for (const struct mirror_record *r = call->mirror->first[RBAC]; r; r = r->after)
-        if (strcmp(RBAC_OF(r)->id, id) == 0 && rest_sees(call, r))
+    MIRROR_EACH_BY(r, call->mirror, RBAC, "id", id)
+        if (rest_sees(call, r))
             return r;
     rest_fail_as(call, 404, "RbacPolicyNotFound", "RBAC policy with id %.100s not found", id);
     return NULL;

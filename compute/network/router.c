@@ -3,8 +3,8 @@
 
 const struct mirror_record *router_port(const struct mirror *mirror, const char *router_id, const struct mirror_record *port)
 {
-    for (port = port ? port->after : mirror->first[PORT]; port; port = port->after)
-        if (strcmp(PORT_OF(port)->device_id, router_id) == 0 && port_is_router(PORT_OF(port)))
+    while ((port = mirror_by(mirror, PORT, "device_id", router_id, port)) != NULL)
+        if (port_is_router(PORT_OF(port)))
             return port;
     return NULL;
 }
@@ -67,8 +67,8 @@ int router_check_free(struct rest_call *call, const Rs__NeutronRouter *router, c
     if (subnet && !prefix_parse(subnet->cidr, &prefix, NULL))
         return 0;
     rest_gate(call, router->id);
-    for (const struct mirror_record *r = call->mirror->first[FLOATING_IP]; r; r = r->after) {
-        if (strcmp(FLOATING_IP_OF(r)->router_id, router->id) != 0 || !needs(FLOATING_IP_OF(r), subnet ? &prefix : NULL))
+    MIRROR_EACH_BY(r, call->mirror, FLOATING_IP, "router_id", router->id) {
+        if (!needs(FLOATING_IP_OF(r), subnet ? &prefix : NULL))
             continue;
         if (subnet)
             return rest_fail_as(call, 409, "RouterInterfaceInUseByFloatingIP", "Router interface for subnet %s on router %s cannot be deleted, as it is "
@@ -103,7 +103,7 @@ const struct mirror_record *router_between(struct rest_call *call, const Rs__Neu
     const struct mirror_record *r = NULL, *router, *found = NULL;
     const Rs__NeutronSubnet    *subnet = subnet_of(call, subnet_id);
 
-    while (subnet && (r = mirror_owned(call->mirror, PORT, port->network_id, r)) != NULL) {
+    while (subnet && (r = mirror_by_both(call->mirror, PORT, "network_id", port->network_id, "device_owner", ROUTER_INTERFACE, r)) != NULL) {
         const Rs__NeutronPort *by = PORT_OF(r);
         if (strcmp(by->device_owner, ROUTER_INTERFACE) != 0 || (router = mirror_get(call->mirror, ROUTER, by->device_id)) == NULL ||
             strcmp(ROUTER_OF(router)->gateway_network_id, outside) != 0)

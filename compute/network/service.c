@@ -17,16 +17,22 @@ static const struct { const char *quota; int kind; } counted[] = {
     { "security_group", SECURITY_GROUP }, { "rbac_policy", RBAC },
 };
 
+static void count_group(const ProtobufCMessage *record, struct mirror_adder *adder)
+{
+    const Rs__NeutronSecurityGroup *group = (const Rs__NeutronSecurityGroup *)record;
+
+    mirror_add(adder, (int64_t)group->n_rules, "%s", group->project_id);
+}
+
 /* Rules that this request adds are in groups that it has put into the transaction. */
 static int64_t count_rules(struct rest_call *call, const char *project)
 {
+    static const struct mirror_counter rules = { SECURITY_GROUP, count_group };
     const Rs__NeutronSecurityGroup *pending;
     const struct mirror_record     *record = NULL;
-    int64_t                         count = 0;
+    int64_t                         count = mirror_sum(call->mirror, &rules, "%s", project);
     uint32_t                        at = 0;
 
-    while ((record = mirror_owned(call->mirror, SECURITY_GROUP, project, record)) != NULL)
-        count += (int64_t)SECURITY_GROUP_OF(record)->n_rules;
     while (call->items && (pending = rest_pending(call, SECURITY_GROUP, &at)) != NULL) {
         record = mirror_get(call->mirror, SECURITY_GROUP, pending->id);
         if (strcmp(pending->project_id, project) == 0)
@@ -161,7 +167,7 @@ static const struct rest_privilege privileges[] = {
 const struct rest_api neutron_rest_api = {
     .name = "neutron", .records = "neutron/", .path = "/v2.0", .major = 2, .many = true, .picks = true, .short_times = true, .suffixes = true,
     .routes = routes, .route_count = REST_COUNT(routes), .more_routes = more_routes, .kinds = neutron_kinds, .kind_count = NEUTRON_KINDS,
-    .quotas = quotas, .quota_count = REST_COUNT(quotas), .used = used, .discover = discover, .fault = fault, .sees = neutron_sees,
+    .quotas = quotas, .quota_count = REST_COUNT(quotas), .used = used, .discover = discover, .fault = fault, .sees = neutron_sees, .scope = neutron_scope,
     .field_rules = true, .privileges = privileges,
 };
 

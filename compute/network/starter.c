@@ -149,11 +149,9 @@ int64_t starter_count(const struct mirror *mirror, int kind, const char *project
         return 0;
     if (kind != SUBNET && kind != PORT)
         return kind == NETWORK || (kind == ROUTER && mirror_get(mirror, ROUTER, claim->owner));
-    for (r = NULL; (r = mirror_owned(mirror, kind, claim->holder, r)) != NULL;)
-        if (kind == SUBNET ? strcmp(SUBNET_OF(r)->name, SUBNET_NAME) == 0
-                           : strcmp(PORT_OF(r)->device_id, claim->owner) == 0)
-            return 1;
-    return 0;
+    if (kind == SUBNET)
+        return mirror_by_both(mirror, SUBNET, "network_id", claim->holder, "name", SUBNET_NAME, NULL) != NULL;
+    return mirror_by_both(mirror, PORT, "network_id", claim->holder, "device_id", claim->owner, NULL) != NULL;
 }
 
 void starter_yield_name(struct rest_call *call, const char *new_name)

@@ -46,7 +46,7 @@ static int provider_allocations(struct rest_call *call)
     if (record == NULL)
         return call->status;
     all = json_object();
-    for (const struct mirror_record *r = call->mirror->first[CONSUMER]; r; r = r->after) {
+    MIRROR_EACH_BY(r, call->mirror, CONSUMER, "taken.provider_id", call->param[0]) {
         const Rs__PlacementConsumer *c = CONSUMER_OF(r);
         for (size_t i = 0; i < c->n_taken; i++) {
             if (strcmp(c->taken[i]->provider_id, call->param[0]) != 0)

@@ -34,10 +34,7 @@ bool host_is_up(const struct rest_call *call, const Rs__NovaHost *host)
 
 const struct mirror_record *host_server(const struct mirror *mirror, const char *host, const struct mirror_record *after)
 {
-    after = after ? after->after : mirror->first[SERVER];
-    while (after && strcmp(SERVER_OF(after)->host, host) != 0)
-        after = after->after;
-    return after;
+    return mirror_by(mirror, SERVER, "host", host, after);
 }
 
 void host_use(const struct rest_call *call, const Rs__NovaHost *host, struct host_use *ret)

@@ -14,30 +14,35 @@ static int64_t amount(const Rs__NovaServer *s, const Rs__NovaFlavorCopy *f, cons
     return f == NULL ? 0 : strcmp(quota, "cores") == 0 ? f->vcpus : strcmp(quota, "ram") == 0 ? f->ram : strcmp(quota, "disk") == 0 ? server_disk(s, f) : 1;
 }
 
-/* 'project' may be "PROJECT/USER": then what this user has there. */
+static void count_server(const ProtobufCMessage *record, struct mirror_adder *adder)
+{
+    static const char *const quotas[] = { "instances", "cores", "ram", "disk" };
+    const Rs__NovaServer    *s = (const Rs__NovaServer *)record;
+
+    if (strcmp(s->vm_state, "soft-delete") == 0 || s->flavor == NULL)
+        return;
+    for (uint32_t i = 0; i < REST_COUNT(quotas); i++) {
+        int64_t now = amount(s, s->flavor, quotas[i]), other = amount(s, s->new_flavor ? s->new_flavor : s->old_flavor, quotas[i]);
+        int64_t larger = now > other ? now : other;   /* During a resize the larger one counts. */
+        mirror_add(adder, larger, "%s %s", quotas[i], s->project_id);
+        mirror_add(adder, larger, "%s %s/%s", quotas[i], s->project_id, s->user_id);
+    }
+}
+
+static void count_group(const ProtobufCMessage *record, struct mirror_adder *adder)
+{
+    mirror_add(adder, 1, "%s", record_text(record, "project_id"));
+    mirror_add(adder, 1, "%s/%s", record_text(record, "project_id"), record_text(record, "user_id"));
+}
+
+/* 'project' may be "PROJECT/USER": then what this user has there. 0 for limits of one request, of one thing, or of a user (key_pairs). */
 int64_t nova_used(struct rest_call *call, const char *project, const char *quota)
 {
-    const char                 *slash = strchr(project, '/'), *user = slash ? slash + 1 : NULL;
-    const struct mirror_record *r = NULL;
-    int64_t                     sum = 0;
+    static const struct mirror_counter servers = { SERVER, count_server }, groups = { SERVER_GROUP, count_group };
 
-    if (user)
-        project = rest_str(call, arena_str(call->arena, slice_of(project, (size_t)(slash - project))));
-    if (strcmp(quota, "server_groups") == 0) {
-        while ((r = mirror_owned(call->mirror, SERVER_GROUP, project, r)) != NULL)
-            sum += user == NULL || strcmp(SERVER_GROUP_OF(r)->user_id, user) == 0;
-        return sum;
-    }
-    if (strcmp(quota, "instances") != 0 && strcmp(quota, "cores") != 0 && strcmp(quota, "ram") != 0 && strcmp(quota, "disk") != 0)
-        return 0;   /* Limits of one request, of one thing, or of a user (key_pairs). */
-    while ((r = mirror_owned(call->mirror, SERVER, project, r)) != NULL) {
-        const Rs__NovaServer *s = SERVER_OF(r);
-        if (strcmp(s->vm_state, "soft-delete") == 0 || s->flavor == NULL || (user && strcmp(s->user_id, user) != 0))
-            continue;
-        int64_t now = amount(s, s->flavor, quota), other = amount(s, s->new_flavor ? s->new_flavor : s->old_flavor, quota);
-        sum += now > other ? now : other;   /* During a resize the larger one counts. */
-    }
-    return sum;
+    if (strcmp(quota, "server_groups") == 0)
+        return mirror_sum(call->mirror, &groups, "%s", project);
+    return mirror_sum(call->mirror, &servers, "%s %s", quota, project);
 }
 
 const struct rest_need *nova_claim(struct rest_call *call, const char *project, const char *user, const struct rest_need *needs, uint32_t count)

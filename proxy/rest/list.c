@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "proxy/rest/rest.h"
+#include "proxy/rest/scan.h"
 
 enum { FILTERS_MAX = 32, SORTS_MAX = 8 };
 
@@ -35,9 +35,10 @@ struct page {
     uint32_t                sorts;
     uint32_t                limit, offset;
     bool                    all, none, count;   /* Of all projects; nothing fits; the total is asked for. */
-    const ProtobufCMessage *marker;
-    const ProtobufCMessage **found;
-    size_t                  size, capacity, total;
+    const struct mirror_record *marker;
+    struct rest_scan        scan;
+    struct rest_found       found;
+    size_t                  total;
 };
 
 /* --- {'name': 'value'}: a dictionary as Python writes it, or JSON. --- */
@@ -142,6 +143,7 @@ static bool add_sort(struct page *p, const char *name, bool down)
     if (d == NULL || d->label == PROTOBUF_C_LABEL_REPEATED || p->sorts == SORTS_MAX)
         return false;
     p->sort[p->sorts++] = (struct sort) { .offset = (ptrdiff_t)d->offset, .type = d->type, .down = down };
+    rest_scan_sort(&p->scan, d, down);
     return true;
 }
 
@@ -297,7 +299,7 @@ static int read_query(struct page *p)
         record = rest_find(call, gone ? p->list->also : p->list->kind, id, "Marker");
         if (record == NULL)
             return call->status = call->rest->api->nova_lists ? 400 : call->status;
-        p->marker = record->message;
+        p->marker = record;
     }
     return 0;
 }
@@ -370,42 +372,40 @@ static int by_sort(const void *a, const void *b, void *page)
     return compare(page, *(const ProtobufCMessage *const *)a, *(const ProtobufCMessage *const *)b);
 }
 
-static int consider(struct page *p, const ProtobufCMessage *record)
+static const char *owner_field(const struct page *p, int kind)
 {
+    return p->all ? NULL : p->call->mirror->kinds[kind].owner;
+}
+
+static bool consider(void *page, const struct mirror_record *record)
+{
+    struct page *p = page;
+    const char  *owner = owner_field(p, record->kind);
+
+    if (owner && strcmp(record_text(record->message, owner), p->call->project) != 0)
+        return false;
     for (uint32_t i = 0; i < p->filters; i++)
-        if (!fits(&p->filter[i], record))
-            return 0;
-    if (p->list->listed && !p->list->listed(p->call, record))
-        return 0;
+        if (!fits(&p->filter[i], record->message))
+            return false;
+    if (p->list->listed && !p->list->listed(p->call, record->message))
+        return false;
     p->total++;
-    if (p->marker && compare(p, record, p->marker) <= 0)
-        return 0;
-    if (p->size == p->capacity) {
-        size_t capacity = p->capacity ? p->capacity * 2 : 256;
-        void  *more = reallocarray(p->found, capacity, sizeof *p->found);
-        if (more == NULL)
-            return rest_fail(p->call, 503, "%s", error_text(-ENOMEM));
-        p->found = more;
-        p->capacity = capacity;
-    }
-    p->found[p->size++] = record;
-    return 0;
+    return p->marker == NULL || compare(p, record->message, p->marker->message) > 0;
 }
 
 static int collect_kind(struct page *p, int kind)
 {
-    const struct mirror        *m = p->call->mirror;
-    const struct mirror_record *record = NULL;
-    int                         rc = 0;
+    const char *owner = owner_field(p, kind);
 
-    if (m->kinds[kind].owner && !p->all) {
-        while (rc == 0 && (record = mirror_owned(m, kind, p->call->project, record)) != NULL)
-            rc = consider(p, record->message);
-    } else {
-        for (record = m->first[kind]; rc == 0 && record; record = record->after)
-            rc = consider(p, record->message);
-    }
-    return rc;
+    rest_scan_start(&p->scan, p->call, kind);
+    if (owner)
+        rest_scan_narrow(&p->scan, owner, slice_str(p->call->project));
+    for (const struct filter *f = p->filter; f < p->filter + p->filters; f++)
+        if (f->how == EQUAL && (f->field->kind == REST_TEXT || f->field->kind == REST_UUID))
+            rest_scan_narrow(&p->scan, f->field->at ? f->field->at : f->field->name, f->text);
+    if (p->list->narrow)
+        p->list->narrow(p->call, &p->scan);
+    return rest_scan_run(&p->scan, p->marker, p->count ? SIZE_MAX : p->offset + (size_t)p->limit, consider, p, &p->found);
 }
 
 static int collect(struct page *p)
@@ -415,8 +415,7 @@ static int collect(struct page *p)
     int rc = collect_kind(p, p->list->kind);
     if (rc == 0 && p->list->also)
         rc = collect_kind(p, p->list->also);
-    if (p->size)
-        qsort_r(p->found, p->size, sizeof *p->found, by_sort, p);
+    rest_found_sort(&p->found, by_sort, p);
     return rc;
 }
 
@@ -446,20 +445,20 @@ int rest_list(struct rest_call *call, const struct rest_list *list)
     p->call = call;
     p->list = list;
     if (read_query(p) || collect(p)) {
-        free(p->found);
+        free(p->found.message);
         return call->status;
     }
     json_t *array = json_array(), *answer = json_object();
     size_t  end = p->offset + (size_t)p->limit;
-    for (size_t i = p->offset; i < p->size && i < end; i++)
-        json_array_append_new(array, list->show(call, p->found[i]));
+    for (size_t i = p->offset; i < p->found.count && i < end; i++)
+        json_array_append_new(array, list->show(call, p->found.message[i]));
     json_object_set_new(answer, list->collection, array);
     if (p->count)
         json_object_set_new(answer, "count", json_integer((json_int_t)p->total));
     if (json_array_size(array) && json_array_size(array) == p->limit) {
         const char *links = rest_str(call, arena_printf(call->arena, "%s_links", list->collection));
-        json_object_set_new(answer, links, json_pack("[{s:s, s:s}]", "rel", "next", "href", rest_next_page(call, list->path, record_text(p->found[end - 1], "id"))));
+        json_object_set_new(answer, links, json_pack("[{s:s, s:s}]", "rel", "next", "href", rest_next_page(call, list->path, record_text(p->found.message[end - 1], "id"))));
     }
-    free(p->found);
+    free(p->found.message);
     return rest_answer(call, answer);
 }

@@ -93,6 +93,7 @@ struct rest_object {
 
 /* --- Routes. --- */
 struct rest_call;
+struct rest_scan;
 typedef WAITS int (*rest_handler)(struct rest_call *call);
 
 struct rest_route {
@@ -174,6 +175,8 @@ struct rest_api {
     WAITS int (*discover)(struct rest_call *call, bool top);
     /* Does the caller, who is no admin, see the record at all? Not given: if it is of the token's project, or nobody's. */
     bool (*sees)(const struct rest_call *call, const struct mirror_record *record);
+    /* For rest_select(): offers a cover (scan.h) of what sees() allows. NULL: all records are looked at. */
+    void (*scope)(struct rest_call *call, struct rest_scan *scan);
     /* The body of an error, by call->status and call->message, in the arena; NULL: no memory. Not given: as Nova and Cinder have it. */
     const char *(*fault)(struct rest_call *call, const char **ret_type);
 };
@@ -332,6 +335,7 @@ struct rest_list {
      * caller sees to take() until that fails, and returns call->status. NULL: the records of 'kind'. */
     int (*each)(struct rest_call *call, int (*take)(void *arg, const ProtobufCMessage *message), void *arg);
     const ProtobufCMessageDescriptor *type;
+    void (*narrow)(struct rest_call *call, struct rest_scan *scan);   /* Offers covers (scan.h) for what listed() and fits() check. */
 };
 int rest_list(struct rest_call *call, const struct rest_list *list);
 /* Where the next page is: this request's query, from 'last' on. For lists that are no rest_list(). */

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "proxy/rest/rest.h"
+#include "proxy/rest/scan.h"
 
 enum { FILTERS_MAX = 32, SORTS_MAX = 8 };
 
@@ -32,8 +32,9 @@ struct select {
     bool                     limited, reverse;   /* A limit was asked for; the page before the marker. */
     int64_t                  since;              /* Changed at this time or later. */
     const ProtobufCMessage  *marker;
-    const ProtobufCMessage **found;
-    size_t                   size, capacity;
+    const struct mirror_record *marker_record;   /* NULL when the list has each(). */
+    struct rest_scan         scan;
+    struct rest_found        found;
 };
 
 /* --- Tags. --- */
@@ -134,6 +135,7 @@ static bool add_sort(struct select *s, const char *name, bool down)
     if (d == NULL || d->label == PROTOBUF_C_LABEL_REPEATED || s->sorts == SORTS_MAX)
         return false;
     s->sort[s->sorts++] = (struct sort) { .offset = (ptrdiff_t)d->offset, .type = d->type, .down = down };
+    rest_scan_sort(&s->scan, d, down);
     return true;
 }
 
@@ -193,6 +195,7 @@ static int read_page(struct select *s)
         if (record == NULL)
             return call->status;
         s->marker = record->message;
+        s->marker_record = record;
     }
     return 0;
 }
@@ -291,79 +294,48 @@ static int by_sort(const void *a, const void *b, void *select)
     return compare(select, *(const ProtobufCMessage *const *)a, *(const ProtobufCMessage *const *)b);
 }
 
+static bool on_page(const struct select *s, const ProtobufCMessage *m)
+{
+    if (s->marker && (s->reverse ? compare(s, m, s->marker) >= 0 : compare(s, m, s->marker) <= 0))
+        return false;
+    return fits(s, m);
+}
+
 static int take(void *select, const ProtobufCMessage *m)
 {
-    struct select    *s = select;
-    struct rest_call *call = s->call;
+    struct select *s = select;
 
-    if (!fits(s, m))
-        return 0;
-    if (s->marker && (s->reverse ? compare(s, m, s->marker) >= 0 : compare(s, m, s->marker) <= 0))
-        return 0;
-    if (s->size == s->capacity) {
-        size_t capacity = s->capacity ? s->capacity * 2 : 256;
-        void  *more = reallocarray(s->found, capacity, sizeof *s->found);
-        if (more == NULL)
-            return rest_fail(call, 503, "%s", error_text(-ENOMEM));
-        s->found = more;
-        s->capacity = capacity;
-    }
-    s->found[s->size++] = m;
-    return 0;
+    return on_page(s, m) ? rest_found_add(s->call, &s->found, m) : 0;
 }
 
-static int consider(struct select *s, const struct mirror_record *record)
+static bool consider(void *select, const struct mirror_record *record)
 {
-    return rest_sees(s->call, record) ? take(s, record->message) : 0;
-}
+    const struct select *s = select;
 
-/* Has the value come before, so that its records are in already? */
-static bool repeated(const struct select *s, const struct filter *f, uint32_t k)
-{
-    for (uint32_t i = 0; i < k; i++)
-        if (slice_equal(s->value[f->first + i], s->value[f->first + k]))
-            return true;
-    return false;
-}
-
-/* Clients ask for what has an id, or belongs to something, far more often than for everything: then only those are looked at. */
-static int collect_by(struct select *s, const struct filter *f, bool by_id)
-{
-    const struct mirror        *m = s->call->mirror;
-    const struct mirror_record *record = NULL;
-    int                         rc = 0;
-
-    for (uint32_t k = 0; k < f->count && rc == 0; k++) {
-        const char *value = rest_str(s->call, arena_str(s->call->arena, s->value[f->first + k]));
-        if (repeated(s, f, k))
-            continue;
-        if (by_id) {
-            record = mirror_get(m, s->list->kind, value);
-            rc = record ? consider(s, record) : 0;
-            continue;
-        }
-        for (record = NULL; rc == 0 && (record = mirror_owned(m, s->list->kind, value, record)) != NULL;)
-            rc = consider(s, record);
-    }
-    return rc;
+    return rest_sees(s->call, record) && on_page(s, record->message);
 }
 
 static int collect(struct select *s)
 {
-    const struct mirror *m = s->call->mirror;
+    struct rest_call *call = s->call;
 
     if (s->kind == NULL)
-        return s->list->each(s->call, take, s);
-    for (uint32_t i = 0; i < s->filters; i++) {
-        const char *name = s->filter[i].field->at ? s->filter[i].field->at : s->filter[i].field->name;
-        bool        by_id = strcmp(name, "id") == 0;
-        if (by_id || (s->kind->owner && strcmp(name, s->kind->owner) == 0))
-            return collect_by(s, &s->filter[i], by_id);
+        return s->list->each(call, take, s);
+    s->scan.query.descending ^= s->reverse;
+    rest_scan_start(&s->scan, call, s->list->kind);
+    for (const struct filter *f = s->filter; f < s->filter + s->filters; f++) {
+        const char *name = f->field->at ? f->field->at : f->field->name;
+        if (f->field->kind == REST_ANY || !rest_scan_is_text(&s->scan, name))
+            continue;
+        for (uint32_t k = 0; k < f->count; k++)
+            rest_scan_add(&s->scan, name, s->value[f->first + k]);
+        rest_scan_offer(&s->scan);
     }
-    for (const struct mirror_record *record = m->first[s->list->kind]; record; record = record->after)
-        if (consider(s, record))
-            return s->call->status;
-    return 0;
+    if (s->list->narrow)
+        s->list->narrow(call, &s->scan);
+    if (!call->admin && call->rest->api->scope)
+        call->rest->api->scope(call, &s->scan);
+    return rest_scan_run(&s->scan, s->marker_record, (size_t)s->limit + 1, consider, s, &s->found);   /* One more shows that there is a next page. */
 }
 
 /* --- The answer. --- */
@@ -394,9 +366,9 @@ static json_t *links_of(struct select *s, size_t first, size_t count)
     bool    full = count == s->limit;
 
     if (count && (full || s->reverse))
-        json_array_append_new(links, link_to(s, "next", s->found[first + count - 1], false));
+        json_array_append_new(links, link_to(s, "next", s->found.message[first + count - 1], false));
     if (full || !s->reverse)
-        json_array_append_new(links, link_to(s, "previous", count ? s->found[first] : NULL, true));
+        json_array_append_new(links, link_to(s, "previous", count ? s->found.message[first] : NULL, true));
     return links;
 }
 
@@ -410,18 +382,17 @@ int rest_select(struct rest_call *call, const struct rest_list *list)
     s->list = list;
     s->kind = list->each ? NULL : &call->mirror->kinds[list->kind];
     if (read_query(s) || collect(s)) {
-        free(s->found);
+        free(s->found.message);
         return call->status;
     }
-    if (s->size)
-        qsort_r(s->found, s->size, sizeof *s->found, by_sort, s);
-    size_t  count = s->size < s->limit ? s->size : s->limit, first = s->reverse ? s->size - count : 0;
+    rest_found_sort(&s->found, by_sort, s);
+    size_t  count = s->found.count < s->limit ? s->found.count : s->limit, first = s->reverse ? s->found.count - count : 0;
     json_t *array = json_array(), *answer = json_object();
     for (size_t i = first; i < first + count; i++)
-        json_array_append_new(array, list->show(call, s->found[i]));
+        json_array_append_new(array, list->show(call, s->found.message[i]));
     json_object_set_new(answer, list->collection, array);
-    if (s->limited || count < s->size)
+    if (s->limited || count < s->found.count)
         json_object_set_new(answer, rest_str(call, arena_printf(call->arena, "%s_links", list->collection)), links_of(s, first, count));
-    free(s->found);
+    free(s->found.message);
     return rest_answer(call, answer);
 }

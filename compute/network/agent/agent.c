@@ -15,6 +15,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "compute/network/agent/interest.h"
 #include "compute/network/agent/private.h"
 #include "compute/network/agent/server.h"
 #include "compute/network/agent/space.h"
@@ -83,8 +84,10 @@ WAITS static int round_once(struct network_agent *a)
     if (++a->rounds % DRAW_ROUNDS == 0)
         for (struct made *m = a->maker.made; m; m = m->next)
             m->drawn = false;
+    a->interest = &job.want->interest;
     int rc = env_work(a->env, WORK_IO, maker_run, &job);
     if (rc) {
+        a->interest = NULL;
         want_free(job.want);
         return rc;
     }
@@ -136,8 +139,12 @@ WAITS static void run(void *arg)
 
 static void on_change(void *ctx, const char *key)
 {
-    (void)key;
-    event_set(&((struct network_agent *)ctx)->news);
+    struct network_agent *a = ctx;
+
+    if (key && a->interest && !interest_concerns(a->interest, a->mirror, a->options.host, key))
+        return;
+    a->concerned = a->mirror->generation;
+    event_set(&a->news);
 }
 
 /* --- What others ask for. --- */
@@ -153,7 +160,7 @@ static const struct want_port *port_of(const struct network_agent *a, const char
 
 int network_agent_tap(struct network_agent *a, const char *port_id, int64_t deadline, struct network_tap *ret, struct error *err)
 {
-    uint64_t now = a->mirror->generation;   /* What the caller knows must have been looked at. */
+    uint64_t now = a->concerned;   /* What the caller knows must have been looked at. */
 
     for (;;) {
         const struct want_port *port = a->generation >= now ? port_of(a, port_id) : NULL;

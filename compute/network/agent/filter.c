@@ -13,7 +13,7 @@
 #include <stdio.h>
 
 #include "compute/network/agent/nat.h"
-#include "compute/network/agent/want.h"
+#include "compute/network/agent/interest.h"
 #include "compute/network/rule.h"
 
 #define MARK_REPLY "0x10000"
@@ -72,14 +72,6 @@ static void put_element(struct text *out, const char *text, int version)
         put_prefix(out, prefix);
 }
 
-static bool in_group(const Rs__NeutronPort *port, const char *group)
-{
-    for (size_t i = 0; i < port->n_security_groups; i++)
-        if (strcmp(port->security_groups[i], group) == 0)
-            return true;
-    return false;
-}
-
 static void begin_set(struct text *out, char kind, int version, const char *id)
 {
     want_text(out, " set %c%d-%.36s {\n  type %s\n  flags interval\n  auto-merge\n  elements = { ", kind, version, id,
@@ -98,10 +90,10 @@ static void put_members(struct want_draft *d, const char *group, int version)
     struct text *out = &d->main->rules;
 
     begin_set(out, 'm', version, group);
-    for (uint32_t i = 0; i < d->port_count; i++) {
-        const Rs__NeutronPort *port = d->ports[i];
-        if (!in_group(port, group))
-            continue;
+    interest_add(d, group);
+    MIRROR_EACH_BY(member, d->options->mirror, PORT, "security_groups", group) {
+        const Rs__NeutronPort *port = PORT_OF(member);
+        interest_add(d, port->id);
         for (size_t k = 0; k < port->n_fixed_ips; k++)
             put_element(out, port->fixed_ips[k]->ip, version);
         for (size_t k = 0; k < port->n_address_pairs; k++)

@@ -33,9 +33,8 @@ static const char *asks(const struct door *door, struct ip ip)
 
     if (door->type == WANT_DHCP)
         return port_at(mirror, door->id, ip);
-    for (const struct mirror_record *r = mirror->first[PORT]; r; r = r->after) {
-        const char *port = strcmp(PORT_OF(r)->device_id, door->id) == 0 && want_is_router_port(PORT_OF(r)) ?
-                               port_at(mirror, PORT_OF(r)->network_id, ip) : NULL;
+    MIRROR_EACH_BY(r, mirror, PORT, "device_id", door->id) {
+        const char *port = want_is_router_port(PORT_OF(r)) ? port_at(mirror, PORT_OF(r)->network_id, ip) : NULL;
         if (port)
             return port;
     }

@@ -12,6 +12,8 @@ struct network_agent {
     struct maker                 maker;
     struct want                 *want;      /* Of the last round; NULL: there was none. */
     uint64_t                     generation;   /* Of the mirror, then. */
+    const struct interest       *interest;  /* Of the newest round, finished or not; NULL: every change counts. */
+    uint64_t                     concerned; /* The generation of the last change that counted. */
     uint32_t                     rounds;
     int64_t                      spent;     /* On the loop, in the last round; nanoseconds. */
     int64_t                      alive;     /* When the last sign of life was given; 0: none yet. */

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "compute/network/agent/want.h"
+#include "compute/network/agent/interest.h"
 
 struct router {
     const Rs__NeutronRouter      *router;
@@ -16,25 +16,18 @@ struct router {
     struct text                   inside;     /* "10.0.0.0/24, ..." */
 };
 
-static int by_id(const void *a, const void *b)
-{
-    return strcmp((*(const Rs__NeutronFloatingIp *const *)a)->id, (*(const Rs__NeutronFloatingIp *const *)b)->id);
-}
-
 static bool read_floating(struct want_draft *d, struct router *r)
 {
-    const struct mirror_record *first = d->options->mirror->first[FLOATING_IP];
-    uint32_t                    count = 0;
+    const struct mirror *mirror = d->options->mirror;
 
-    for (const struct mirror_record *f = first; f; f = f->after)
-        count += strcmp(FLOATING_IP_OF(f)->router_id, r->router->id) == 0;
-    r->floating = arena_array(d->arena, const Rs__NeutronFloatingIp *, count + 1);
-    for (const struct mirror_record *f = first; f && r->floating; f = f->after)
-        if (strcmp(FLOATING_IP_OF(f)->router_id, r->router->id) == 0)
-            r->floating[r->floating_count++] = FLOATING_IP_OF(f);
-    if (r->floating)
-        qsort(r->floating, count, sizeof r->floating[0], by_id);
-    return r->floating != NULL;
+    r->floating = arena_array(d->arena, const Rs__NeutronFloatingIp *, mirror_count_by(mirror, FLOATING_IP, "router_id", r->router->id) + 1);
+    if (r->floating == NULL)
+        return false;
+    MIRROR_EACH_BY(f, mirror, FLOATING_IP, "router_id", r->router->id) {
+        r->floating[r->floating_count++] = FLOATING_IP_OF(f);
+        interest_add(d, FLOATING_IP_OF(f)->id);
+    }
+    return true;
 }
 
 /* --- Links. --- */
@@ -192,28 +185,9 @@ static void want_router(struct want_draft *d, const Rs__NeutronRouter *router)
     text_done(&r.inside);
 }
 
-static int by_router(const void *a, const void *b)
-{
-    return strcmp((*(const Rs__NeutronRouter *const *)a)->id, (*(const Rs__NeutronRouter *const *)b)->id);
-}
-
 void want_routers(struct want_draft *d)
 {
-    const Rs__NeutronRouter **routers;
-    uint32_t                  count = 0;
-
-    for (const struct mirror_record *r = d->options->mirror->first[ROUTER]; r; r = r->after)
-        count += strcmp(ROUTER_OF(r)->host, d->options->host) == 0;
-    routers = arena_array(d->arena, const Rs__NeutronRouter *, count + 1);
-    if (routers == NULL) {
-        d->failed = true;
-        return;
-    }
-    count = 0;
-    for (const struct mirror_record *r = d->options->mirror->first[ROUTER]; r; r = r->after)
-        if (strcmp(ROUTER_OF(r)->host, d->options->host) == 0 && ROUTER_OF(r)->admin_state_up)
-            routers[count++] = ROUTER_OF(r);
-    qsort(routers, count, sizeof routers[0], by_router);
-    for (uint32_t i = 0; i < count; i++)
-        want_router(d, routers[i]);
+    MIRROR_EACH_BY(r, d->options->mirror, ROUTER, "host", d->options->host)
+        if (ROUTER_OF(r)->admin_state_up)
+            want_router(d, ROUTER_OF(r));
 }

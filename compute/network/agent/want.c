@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "compute/network/agent/interest.h"
 #include "compute/network/agent/nat.h"
 
 /* --- Pieces. --- */
@@ -166,21 +167,9 @@ bool want_port_here(const struct want_draft *d, const Rs__NeutronPort *port)
 
 /* --- The records, in an order that does not change with the history of the mirror. --- */
 
-static int by_network_and_id(const void *a, const void *b)
-{
-    const Rs__NeutronPort *p = *(const Rs__NeutronPort *const *)a, *q = *(const Rs__NeutronPort *const *)b;
-    int                    order = strcmp(p->network_id, q->network_id);
-    return order ? order : strcmp(p->id, q->id);
-}
-
 static int by_network(const void *a, const void *b)
 {
     return strcmp(((const struct want_net *)a)->network->id, ((const struct want_net *)b)->network->id);
-}
-
-static int by_id(const void *a, const void *b)
-{
-    return strcmp((*(const Rs__NeutronSubnet *const *)a)->id, (*(const Rs__NeutronSubnet *const *)b)->id);
 }
 
 struct want_net *want_net_of(const struct want_draft *d, const char *network_id)
@@ -206,69 +195,94 @@ const Rs__NeutronSubnet *want_subnet_of(const struct want_draft *d, const char *
     return record ? SUBNET_OF(record) : NULL;
 }
 
-static uint32_t count_of(const struct mirror *mirror, int kind)
-{
-    uint32_t count = 0;
-    for (const struct mirror_record *r = mirror->first[kind]; r; r = r->after)
-        count++;
-    return count;
-}
-
 static bool read_subnets(struct want_draft *d, struct want_net *net)
 {
-    const struct mirror        *mirror = d->options->mirror;
-    const struct mirror_record *r = NULL;
-    uint32_t                    count = 0;
+    const struct mirror *mirror = d->options->mirror;
 
-    while ((r = mirror_owned(mirror, SUBNET, net->network->id, r)))
-        count++;
-    net->subnets = arena_array(d->arena, const Rs__NeutronSubnet *, count + 1);
+    net->subnets = arena_array(d->arena, const Rs__NeutronSubnet *, mirror_count_by(mirror, SUBNET, "network_id", net->network->id) + 1);
     if (net->subnets == NULL)
         return false;
-    while ((r = mirror_owned(mirror, SUBNET, net->network->id, r)))
+    MIRROR_EACH_BY(r, mirror, SUBNET, "network_id", net->network->id) {
         net->subnets[net->subnet_count++] = SUBNET_OF(r);
-    qsort(net->subnets, count, sizeof net->subnets[0], by_id);
+        interest_add(d, SUBNET_OF(r)->id);
+    }
     return true;
 }
 
-/* Is a port on this host, or comes here? */
-static bool needs_any(const struct want_draft *d)
+static void read_ports(struct want_draft *d, struct want_net *net)
 {
-    for (const struct mirror_record *r = d->options->mirror->first[PORT]; r; r = r->after)
-        if (want_port_here(d, PORT_OF(r)))
-            return true;
-    return false;
+    const struct mirror *mirror = d->options->mirror;
+
+    net->ports = &d->ports[d->port_count];
+    MIRROR_EACH_BY(r, mirror, PORT, "network_id", net->network->id) {
+        const Rs__NeutronPort *port = PORT_OF(r);
+        bool                   here = want_port_here(d, port);
+        d->ports[d->port_count++] = port;
+        net->port_count++;
+        net->remote = net->remote || (!here && mirror_get(mirror, NETWORK_HOST, want_port_host(d, port)));
+        net->guests |= here && !want_is_router_port(port);
+        interest_add(d, port->id);
+        if (want_is_router_port(port))
+            interest_add(d, port->device_id);
+        for (size_t i = 0; here && i < port->n_security_groups; i++)
+            interest_add(d, port->security_groups[i]);
+    }
+}
+
+/* Adds the network of each such port that is here, perhaps once more. */
+static void add_networks(struct want_draft *d, const char *field, const char *value)
+{
+    MIRROR_EACH_BY(r, d->options->mirror, PORT, field, value) {
+        const struct mirror_record *network = mirror_get(d->options->mirror, NETWORK, PORT_OF(r)->network_id);
+        interest_add(d, PORT_OF(r)->network_id);
+        if (network && want_port_here(d, PORT_OF(r)))
+            d->nets[d->net_count++] = (struct want_net) { .network = NETWORK_OF(network), .here = true };
+    }
+}
+
+/* Only networks with a port on this host are read: the others cost it nothing. */
+static bool read_networks(struct want_draft *d)
+{
+    const struct mirror *mirror = d->options->mirror;
+    const char          *host = d->options->host;
+    uint32_t             most = mirror_count_by(mirror, PORT, "host", host) + mirror_count_by(mirror, PORT, "migrating_to", host), kept = 0;
+
+    MIRROR_EACH_BY(r, mirror, ROUTER, "host", host)
+        most += mirror_count_by(mirror, PORT, "device_id", ROUTER_OF(r)->id);
+    d->nets = arena_array(d->arena, struct want_net, most + 1);
+    if (d->nets == NULL)
+        return false;
+    add_networks(d, "host", host);
+    add_networks(d, "migrating_to", host);
+    MIRROR_EACH_BY(r, mirror, ROUTER, "host", host) {
+        interest_add(d, ROUTER_OF(r)->id);
+        add_networks(d, "device_id", ROUTER_OF(r)->id);
+    }
+    qsort(d->nets, d->net_count, sizeof d->nets[0], by_network);
+    for (uint32_t i = 0; i < d->net_count; i++)
+        if (kept == 0 || d->nets[i].network != d->nets[kept - 1].network)
+            d->nets[kept++] = d->nets[i];
+    d->net_count = kept;
+    return true;
 }
 
 static bool read_records(struct want_draft *d)
 {
     const struct mirror *mirror = d->options->mirror;
-    uint32_t             at = 0;
+    uint32_t             ports = 0;
 
-    if (!needs_any(d))
-        return true;   /* Whatever happens to the networks of others costs this host next to nothing. */
-    d->nets = arena_array(d->arena, struct want_net, count_of(mirror, NETWORK) + 1);
-    d->ports = arena_array(d->arena, const Rs__NeutronPort *, count_of(mirror, PORT) + 1);
-    if (d->nets == NULL || d->ports == NULL)
+    for (const struct mirror_record *r = mirror->first[NETWORK_HOST]; r; r = r->after)
+        interest_add_host(d, NETWORK_HOST_OF(r));
+    if (!read_networks(d))
         return false;
-    for (const struct mirror_record *r = mirror->first[NETWORK]; r; r = r->after)
-        d->nets[d->net_count++].network = NETWORK_OF(r);
-    for (const struct mirror_record *r = mirror->first[PORT]; r; r = r->after)
-        d->ports[d->port_count++] = PORT_OF(r);
-    qsort(d->nets, d->net_count, sizeof d->nets[0], by_network);
-    qsort(d->ports, d->port_count, sizeof d->ports[0], by_network_and_id);
+    for (uint32_t i = 0; i < d->net_count; i++)
+        ports += mirror_count_by(mirror, PORT, "network_id", d->nets[i].network->id);
+    d->ports = arena_array(d->arena, const Rs__NeutronPort *, ports + 1);
+    if (d->ports == NULL)
+        return false;
     for (uint32_t i = 0; i < d->net_count; i++) {
-        struct want_net *net = &d->nets[i];
-        while (at < d->port_count && strcmp(d->ports[at]->network_id, net->network->id) < 0)
-            at++;
-        for (net->ports = &d->ports[at]; at < d->port_count && strcmp(d->ports[at]->network_id, net->network->id) == 0; at++) {
-            bool here = want_port_here(d, d->ports[at]);
-            net->port_count++;
-            net->here |= here;
-            net->remote = net->remote || (!here && mirror_get(mirror, NETWORK_HOST, want_port_host(d, d->ports[at])));
-            net->guests |= here && !want_is_router_port(d->ports[at]);
-        }
-        if (net->here && !read_subnets(d, net))
+        read_ports(d, &d->nets[i]);
+        if (!read_subnets(d, &d->nets[i]))
             return false;
     }
     return true;
@@ -550,6 +564,7 @@ struct want *want_new(const struct want_options *options)
             want_forward_dns(&d, s);
     want_routers(&d);
     want_filters(&d);
+    interest_finish(&d);
     return finish(&d) ? want : want_free(want);
 }
 
@@ -564,6 +579,7 @@ struct want *want_free(struct want *want)
         text_done(&s->options);
         text_done(&s->names);
     }
+    free(want->interest.hash);
     arena_done(&want->arena);
     free(want);
     return NULL;

@@ -100,7 +100,13 @@ struct want_port {
     bool               coming;              /* The other host says what its status is. */
 };
 
+struct interest {                           /* See interest.h. */
+    uint64_t *hash;
+    size_t    count, capacity;
+};
+
 struct want {
+    struct interest    interest;
     struct arena       arena;
     struct want_space *spaces, **last_space;   /* The main one first; NULL: nothing is wanted. */
     struct want_port  *ports, **last_port;
@@ -134,9 +140,9 @@ struct want_draft {
     struct want               *want;
     struct arena              *arena;
     struct want_space         *main, *outer;   /* outer: the machine's, or NULL. */
-    struct want_net           *nets;        /* Sorted by id; all of them. */
+    struct want_net           *nets;        /* Those with a port on this host, sorted by id. */
     uint32_t                   net_count;
-    const Rs__NeutronPort    **ports;       /* All, sorted by network and id. */
+    const Rs__NeutronPort    **ports;       /* Of those networks, sorted by network and id. */
     uint32_t                   port_count;
     struct ip                  resolver;    /* The DNS forwarder of nat.h; version 0: none. */
     bool                       failed;      /* No memory. */

@@ -74,7 +74,7 @@ static int volume_show(struct rest_call *call)
 /* Whose is it? A volume that only one may have is nobody else's. */
 static int check_volume(struct rest_call *call, const Rs__NovaServer *s, const struct cinder_volume *v)
 {
-    for (const struct mirror_record *r = call->mirror->first[SERVER]; r; r = r->after) {
+    MIRROR_EACH_BY(r, call->mirror, SERVER, "disks.volume_id", v->id) {
         if (disk_of(SERVER_OF(r), v->id) == NULL)
             continue;
         if (!v->multiattach)

@@ -287,8 +287,7 @@ static int read_hints(struct rest_call *call, Rs__NovaServer *s, int64_t count)
     record = uuid_parse(slice_str(id), NULL) ? mirror_get(call->mirror, SERVER_GROUP, id) : NULL;
     if (record == NULL || (strcmp(SERVER_GROUP_OF(record)->project_id, call->project) != 0 && !call->admin))
         return rest_fail(call, 400, "Instance group %.100s could not be found.", id);
-    for (const struct mirror_record *r = call->mirror->first[SERVER]; r; r = r->after)
-        members += strcmp(SERVER_OF(r)->group_id, id) == 0;
+    members += mirror_count_by(call->mirror, SERVER, "group_id", id);
     if (most >= 0 && members + count > most)
         return rest_fail(call, 403, "Quota exceeded, too many servers in group");
     s->group_id = rest_str(call, id);

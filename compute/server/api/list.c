@@ -6,6 +6,7 @@
 
 #include "base/regex.h"
 #include "base/text.h"
+#include "proxy/rest/scan.h"
 
 enum how { LIKE /* A regular expression. */, EXACT, FLAG, NUMBER, STATUS, FLAVOR_ID, ADDRESS };
 struct filter {
@@ -202,6 +203,18 @@ static bool listed(struct rest_call *call, const ProtobufCMessage *record)
     return call->version < 26 || rest_tags_fit(call, s->tags, s->n_tags);
 }
 
+static void narrow(struct rest_call *call, struct rest_scan *scan)
+{
+    const struct asked *a = call->state;
+
+    for (const struct filter *f = filters; f < filters + REST_COUNT(filters); f++) {
+        for (uint32_t i = 0; i < a->count && f->how == EXACT; i++)
+            if (a->one[i].filter == f)
+                rest_scan_add(scan, f->field, a->one[i].text);
+        rest_scan_offer(scan);
+    }
+}
+
 /* --- Answers. --- */
 
 static json_t *show_brief(struct rest_call *call, const ProtobufCMessage *record)
@@ -226,7 +239,7 @@ static int list(struct rest_call *call, const char *path, json_t *(*show)(struct
         return call->status;
     none |= slice_equal(http_query(call->rq, "limit"), SLICE("0"));   /* Other lists take it for the most there is. */
     const struct rest_list l = { .kind = SERVER, .also = a->gone || a->all ? GONE : 0, .collection = "servers", .path = path, .fields = sort_fields,
-                                 .field_count = REST_COUNT(sort_fields), .listed = listed, .show = show, .ignored = KNOWN };
+                                 .field_count = REST_COUNT(sort_fields), .listed = listed, .show = show, .ignored = KNOWN, .narrow = narrow };
     int rc = none ? rest_answer(call, json_pack("{s:[]}", "servers")) : rest_list(call, &l);
     for (uint32_t i = 0; i < a->count; i++)
         if (a->one[i].pattern && regex_exhausted(a->one[i].pattern))

@@ -36,7 +36,7 @@ void life_volume_changed(void *ctx, const char *key)
 
     if (key == NULL || strncmp(key, "volume/", 7) != 0 || nova->host.name == NULL)
         return;
-    for (const struct mirror_record *r = nova->rest.mirror.first[SERVER]; r; r = r->after)
+    MIRROR_EACH_BY(r, &nova->rest.mirror, SERVER, "disks.volume_id", key + 7)
         if (strcmp(SERVER_OF(r)->host, nova->host.name) == 0 && has_grown(nova, SERVER_OF(r), key + 7))
             life_note(nova, SERVER_OF(r)->id);
 }

@@ -202,8 +202,8 @@ WAITS static int look_round(struct nova *nova, struct error *err)
 
 static void note_all(struct nova *nova)
 {
-    for (const struct mirror_record *r = nova->rest.mirror.first[SERVER]; r; r = r->after)
-        if (strcmp(SERVER_OF(r)->host, nova->host.name) == 0 && SERVER_OF(r)->wants_power)
+    MIRROR_EACH_BY(r, &nova->rest.mirror, SERVER, "host", nova->host.name)
+        if (SERVER_OF(r)->wants_power)
             note(nova, SERVER_OF(r)->id, true);
 }
 

@@ -25,10 +25,7 @@ const struct cinder_resource cinder_backup_resource = { "backup", fields, REST_C
 
 bool backup_has_children(const struct mirror *mirror, const Rs__CinderBackup *backup)
 {
-    for (const struct mirror_record *r = mirror->first[BACKUP]; r; r = r->after)
-        if (strcmp(BACKUP_OF(r)->parent_id, backup->id) == 0)
-            return true;
-    return false;
+    return mirror_count_by(mirror, BACKUP, "parent_id", backup->id) > 0;
 }
 
 json_t *backup_json(struct rest_call *call, const Rs__CinderBackup *backup, bool brief)

@@ -35,38 +35,56 @@ static bool quota_is(const char *quota, const char *name, const char **ret_type)
     return is;
 }
 
-/* Of what has no types. */
-static int64_t count_records(struct rest_call *call, int kind, const char *project, bool size)
+/* Keys are "QUOTA PROJECT TYPE_ID"; without a type, of all types. */
+static void count_typed(struct mirror_adder *adder, const char *quota, const char *project, const char *type_id, int64_t size)
 {
-    const struct mirror_record *r = NULL;
-    int64_t                     sum = 0;
+    for (int typed = 0; typed <= (type_id[0] != '\0'); typed++) {
+        mirror_add(adder, 1, "%s %s %s", quota, project, typed ? type_id : "");
+        mirror_add(adder, size, "gigabytes %s %s", project, typed ? type_id : "");
+    }
+}
 
-    while ((r = mirror_owned(call->mirror, kind, project, r)) != NULL)
-        sum += size ? *(const int64_t *)record_field(r->message, "size", NULL) : 1;
-    return sum;
+static void count_volume(const ProtobufCMessage *record, struct mirror_adder *adder)
+{
+    const Rs__CinderVolume *v = (const Rs__CinderVolume *)record;
+
+    count_typed(adder, "volumes", v->project_id, v->type_id, v->new_size > v->size ? v->new_size : v->size);
+}
+
+static void count_snapshot(const ProtobufCMessage *record, struct mirror_adder *adder)
+{
+    const Rs__CinderSnapshot *s = (const Rs__CinderSnapshot *)record;
+
+    count_typed(adder, "snapshots", s->project_id, s->type_id, s->size);
+}
+
+static void count_backup(const ProtobufCMessage *record, struct mirror_adder *adder)
+{
+    const Rs__CinderBackup *b = (const Rs__CinderBackup *)record;
+
+    mirror_add(adder, b->size, "%s", b->project_id);
 }
 
 static int64_t used(struct rest_call *call, const char *project, const char *quota)
 {
-    const struct mirror_record *r = NULL;
-    const char                 *type;
-    int64_t                     sum = 0;
-    bool                        size = quota_is(quota, "gigabytes", &type), volumes = size || quota_is(quota, "volumes", &type),
-                                snapshots = size || (!volumes && quota_is(quota, "snapshots", &type));
+    static const struct mirror_counter volumes = { VOLUME, count_volume }, snapshots = { SNAPSHOT, count_snapshot }, backups = { BACKUP, count_backup };
+    static const char *const           typed[] = { "volumes", "snapshots", "gigabytes" };
+    const char                        *name;
 
-    if (strcmp(quota, "backups") == 0 || strcmp(quota, "backup_gigabytes") == 0)
-        return count_records(call, BACKUP, project, quota[6] != 's');
-    if (strcmp(quota, "groups") == 0)
-        return count_records(call, GROUP, project, false);
-    while (volumes && (r = mirror_owned(call->mirror, VOLUME, project, r)) != NULL) {
-        const Rs__CinderVolume *v = VOLUME_OF(r);
-        if (type == NULL || strcmp(cinder_type_name(call->mirror, v->type_id), type) == 0)
-            sum += !size ? 1 : v->new_size > v->size ? v->new_size : v->size;
+    if (strcmp(quota, "backup_gigabytes") == 0)
+        return mirror_sum(call->mirror, &backups, "%s", project);
+    if (strcmp(quota, "backups") == 0 || strcmp(quota, "groups") == 0)
+        return mirror_count(call->mirror, quota[0] == 'b' ? BACKUP : GROUP, project);
+    for (uint32_t i = 0; i < REST_COUNT(typed); i++) {
+        if (!quota_is(quota, typed[i], &name))
+            continue;
+        const struct mirror_record *type = name ? mirror_by(call->mirror, TYPE, "name", name, NULL) : NULL;
+        const char                 *id = type ? TYPE_OF(type)->id : "";
+        if (name && type == NULL)
+            return 0;
+        return mirror_sum(call->mirror, &volumes, "%s %s %s", typed[i], project, id) + mirror_sum(call->mirror, &snapshots, "%s %s %s", typed[i], project, id);
     }
-    for (r = NULL; snapshots && (r = mirror_owned(call->mirror, SNAPSHOT, project, r)) != NULL;)
-        if (type == NULL || strcmp(cinder_type_name(call->mirror, SNAPSHOT_OF(r)->type_id), type) == 0)
-            sum += size ? SNAPSHOT_OF(r)->size : 1;
-    return sum;
+    return 0;
 }
 
 static void more_quotas(struct rest_call *call, void (*add)(void *arg, const char *quota), void *arg)

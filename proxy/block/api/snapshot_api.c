@@ -22,11 +22,7 @@ const struct cinder_resource cinder_snapshot_resource = { "snapshot", fields, RE
 
 const struct mirror_record *cinder_snapshot_of(const struct mirror *mirror, const char *volume_id, const struct mirror_record *after)
 {
-    const struct mirror_record *r = after ? after->after : mirror->first[SNAPSHOT];
-
-    while (r && strcmp(SNAPSHOT_OF(r)->volume_id, volume_id) != 0)
-        r = r->after;
-    return r;
+    return mirror_by(mirror, SNAPSHOT, "volume_id", volume_id, after);
 }
 
 static json_t *snapshot_json(struct rest_call *call, const Rs__CinderSnapshot *snapshot, enum view view)

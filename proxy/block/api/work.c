@@ -162,14 +162,20 @@ WAITS int cinder_disk_create(struct cinder *cinder, const Rs__CinderVolume *v, i
     return disk_create(cinder->options.disks, &id, &shape, deadline, err);
 }
 
+static void count_source(const ProtobufCMessage *record, struct mirror_adder *adder)
+{
+    const Rs__CinderVolume *v = (const Rs__CinderVolume *)record;
+
+    mirror_add(adder, v->job == RS__CINDER_JOB__CINDER_CREATE, "%s", v->source_volid);
+    mirror_add(adder, v->job == RS__CINDER_JOB__CINDER_CREATE, "%s", v->snapshot_id);
+}
+
 /* Is a volume just being made from this volume or snapshot? */
 bool cinder_is_source(const struct mirror *mirror, const char *id)
 {
-    for (const struct mirror_record *r = mirror->first[VOLUME]; r; r = r->after)
-        if (VOLUME_OF(r)->job == RS__CINDER_JOB__CINDER_CREATE &&
-            (strcmp(VOLUME_OF(r)->source_volid, id) == 0 || strcmp(VOLUME_OF(r)->snapshot_id, id) == 0))
-            return true;
-    return false;
+    static const struct mirror_counter sources = { VOLUME, count_source };
+
+    return mirror_sum(mirror, &sources, "%s", id) > 0;
 }
 
 /* --- Volumes. --- */
