@@ -64,6 +64,7 @@ API     := $(filter-out $(API_LONG),$(sort $(wildcard tests/api/*_test.sh tests/
 PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py) tests/tools/conformance_test.py tests/tools/monitoring_test.py)
 LONG    := $(API_LONG) $(sort $(wildcard tests/long/*_test.py))
 CLUSTER  = tests/cluster/load_test.py tests/cluster/cluster_test.py
+ROUTES   = $(B)/tests/api/routes
 FAULTS   = $(B)/tests/cluster/faults.so
 PAGES   := $(sort $(wildcard tests/dashboard/*_test.*))
 WEB     := $(sort $(wildcard tests/web/*_test.py))
@@ -106,7 +107,7 @@ test-unit:
 	$(Q)$(MAKE) --no-print-directory -j$(J) build/guest/guest.qcow2 programs
 	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(TESTS) $(PAGES) $(REPLAY))
 
-test-api: all test-images
+test-api: all test-images $(ROUTES)
 	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(API))
 
 ## test-api-san: the API tests that stress the program most, on one built with AddressSanitizer and UndefinedBehaviorSanitizer
@@ -158,7 +159,7 @@ build/guest/guest.qcow2: tests/guest/build-guest $(wildcard tests/guest/files/*)
 	$(Q)tools/install-deps guest
 	$(Q)mkdir -p $(@D) && $(SUDO) tests/guest/build-guest --both $(@D)
 
-programs: $(call PICK,$(TESTS) $(REPLAY)) $(FAULTS)
+programs: $(call PICK,$(TESTS) $(REPLAY)) $(FAULTS) $(ROUTES)
 
 deps-build:
 	$(Q)tools/install-deps build run
@@ -275,6 +276,7 @@ $(TESTLIB): $(TESTLIB_O)
 
 # Doubles of what the rest needs for real are only in the tests that name them.
 $(B)/tests/compute/server/life_test $(B)/tests/compute/server/life_kill_test: $(B)/obj/tests/lib/fake_host.o $(B)/obj/tests/lib/fake_world.o
+$(ROUTES): $(B)/obj/cmd/node/cloud_actions.o
 $(B)/tests/%: $(B)/obj/tests/%.o $(TESTLIB) $(LIB)
 	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(TESTLIB) $(LIB) $(LDLIBS) -lcmocka
 

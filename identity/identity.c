@@ -141,6 +141,11 @@ const struct policy_set *identity_policy(const struct identity *identity)
     return identity->policy;
 }
 
+bool identity_may(const struct identity *identity, const struct identity_context *who, const char *action)
+{
+    return policy_allows(identity->policy, action, POLICY_NOBODY, who, &(struct policy_target) { 0 });
+}
+
 struct identity *identity_free(struct identity *identity)
 {
     if (identity) {

@@ -86,6 +86,8 @@ int identity_check_request(struct identity *identity, const struct http_request 
 const struct identity_context *identity_of_request(struct identity *identity, const struct http_request *rq,
                                                    bool *ret_present);
 bool identity_has_role(const struct identity_context *who, const char *role);
+/* By the policy, for an action that has no target: "object_store:write". */
+bool identity_may(const struct identity *identity, const struct identity_context *who, const char *action);
 
 /* Password check by argon2id in a worker; the same time for unknown users. -E_UNAUTHORIZED; -E_OVERLOAD. Issues a
  * token scoped to the project (id or name in the domain; both NULL: the user's default project, else unscoped). */
@@ -150,6 +152,7 @@ void identity_url(struct identity *identity, const char *service, char *out, siz
 int64_t identity_limit(const struct identity *identity, const char *service, const char *project_id, const char *resource);
 /* The Keystone v3 API: handler of its HTTP server; and GET /auth/v1.0 of the Swift dialect. */
 WAITS void keystone_handle(void *ctx /* struct identity */, struct http_request *rq);
+const struct http_route *keystone_route_at(uint32_t i);   /* NULL behind the last. */
 WAITS void identity_auth_v1(struct identity *identity, struct http_request *rq);   /* X-Auth-User "project:user" or "user". */
 
 #endif

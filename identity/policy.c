@@ -59,6 +59,19 @@ static const struct {
     { "external", "field:networks:router:external=True" },
 };
 
+/* The APIs without actions of their own here: what a role allows on the token's own project. See identity_may(). */
+static const struct {
+    const char *name, *text;
+} coarse[] = {
+    { "object_store:write", "role:member or role:admin" },
+    { "object_store:read", "rule:object_store:write or role:reader" },
+    { "object_store:reseller", "role:ResellerAdmin or (role:admin and project_name:admin and project_domain_id:default)" },
+    { "iam:write", "role:member or role:admin" },
+    { "iam:read", "rule:iam:write or role:reader" },
+    { "kms:write", "role:member or role:admin" },
+    { "kms:read", "rule:kms:write or role:reader" },
+};
+
 /* Who may do these of Keystone's actions besides those whom the next table names. */
 static const struct {
     const char *rule, *actions;
@@ -240,6 +253,12 @@ static int put_own(struct policy_set *set, struct error *err)
         rc = policy_declare(set, "context_is_admin", POLICY_ADMIN, true, err);
     for (size_t i = 0; i < sizeof helpers / sizeof helpers[0] && rc == 0; i++)
         rc = put_rule(set, slice_str(helpers[i].name), slice_str(helpers[i].text), NULL, err);
+    for (size_t i = 0; i < sizeof coarse / sizeof coarse[0] && rc == 0; i++) {
+        struct rule *rule;
+        rc = put_rule(set, slice_str(coarse[i].name), slice_str(coarse[i].text), &rule, err);
+        if (rc == 0)
+            rule->asked = true;
+    }
     for (size_t i = 0; i < sizeof keystone / sizeof keystone[0] && rc == 0; i++) {
         snprintf(text, sizeof text, "rule:%s", bases[keystone[i].rule].name);
         rc = allow_keystone(set, text, keystone[i].actions, err);

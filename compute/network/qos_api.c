@@ -65,15 +65,9 @@ static int get(struct rest_call *call)
 
 /* --- Policies. --- */
 
-/* Limits are the operator's, also those that belong to a project. */
 static Rs__NeutronQosPolicy *change(struct rest_call *call, const char *id, const struct mirror_record **ret_record)
 {
-    Rs__NeutronQosPolicy *policy = neutron_change(call, QOS_POLICY, id, "Qos policy", ret_record);
-
-    if (policy == NULL || rest_may(call, call->route->name, POLICY_ADMIN))
-        return policy;
-    rest_fail_as(call, 403, "PolicyNotAuthorized", "%s is disallowed by policy", call->route->name);
-    return NULL;
+    return neutron_change(call, QOS_POLICY, id, "Qos policy", ret_record);
 }
 
 static int check_default(struct rest_call *call, const Rs__NeutronQosPolicy *policy)
@@ -92,8 +86,6 @@ static int create(struct rest_call *call)
     Rs__NeutronQosPolicy policy = RS__NEUTRON_QOS_POLICY__INIT;
     bool                 shared = rest_bool(call, "shared", false);
 
-    if (!rest_may(call, call->route->name, POLICY_ADMIN))   /* Only now: a bad body is told to everybody. */
-        return rest_fail_as(call, 403, "PolicyNotAuthorized", "%s is disallowed by policy", call->route->name);
     if (neutron_new(call, &policy.base, NULL) || check_default(call, &policy))
         return call->status;
     if (shared)
@@ -208,8 +200,8 @@ static int read_path(struct rest_call *call, const char **ret_policy, const char
     if (!is_alias(call))
         return 0;
     *ret_rule = call->param[0];
-    for (const struct mirror_record *r = call->mirror->first[QOS_POLICY]; r; r = r->after) {
-        if (find_rule(QOS_POLICY_OF(r), *ret_rule) < QOS_POLICY_OF(r)->n_rules) {
+    MIRROR_EACH_BY(r, call->mirror, QOS_POLICY, "rules.id", *ret_rule) {
+        if (rest_sees(call, r)) {
             *ret_policy = QOS_POLICY_OF(r)->id;
             return 0;
         }
@@ -365,18 +357,18 @@ static const struct rest_object rule_update_body = { REST_TABLE(rule_update_fiel
 #define ALIAS "/qos/alias_" TYPE "_rules/{rule}"
 static const struct rest_route routes[] = {
     { "get_policy", "GET", "/qos/policies", POLICY_READER, list, .status = 200 },
-    { "create_policy", "POST", "/qos/policies", POLICY_MEMBER, create, 201, "policy", &create_body, 0, 0 },
+    { "create_policy", "POST", "/qos/policies", POLICY_ADMIN, create, 201, "policy", &create_body, 0, 0 },
     { "get_policy", "GET", "/qos/policies/{id}", POLICY_READER, get, .status = 200 },
-    { "update_policy", "PUT", "/qos/policies/{id}", POLICY_MEMBER, update, 200, "policy", &update_body, 0, 0 },
-    { "delete_policy", "DELETE", "/qos/policies/{id}", POLICY_MEMBER, delete, .status = 204 },
+    { "update_policy", "PUT", "/qos/policies/{id}", POLICY_ADMIN, update, 200, "policy", &update_body, 0, 0 },
+    { "delete_policy", "DELETE", "/qos/policies/{id}", POLICY_ADMIN, delete, .status = 204 },
     { "get_policy_bandwidth_limit_rule", "GET", RULES, POLICY_READER, rule_list, .status = 200 },
     { "create_policy_bandwidth_limit_rule", "POST", RULES, POLICY_ADMIN, rule_create, 201, TYPE "_rule", &rule_create_body, 0, 0 },
     { "get_policy_bandwidth_limit_rule", "GET", RULES "/{rule}", POLICY_READER, rule_get, .status = 200 },
-    { "update_policy_bandwidth_limit_rule", "PUT", RULES "/{rule}", POLICY_MEMBER, rule_update, 200, TYPE "_rule", &rule_update_body, 0, 0 },
-    { "delete_policy_bandwidth_limit_rule", "DELETE", RULES "/{rule}", POLICY_MEMBER, rule_delete, .status = 204 },
+    { "update_policy_bandwidth_limit_rule", "PUT", RULES "/{rule}", POLICY_ADMIN, rule_update, 200, TYPE "_rule", &rule_update_body, 0, 0 },
+    { "delete_policy_bandwidth_limit_rule", "DELETE", RULES "/{rule}", POLICY_ADMIN, rule_delete, .status = 204 },
     { "get_alias_bandwidth_limit_rule", "GET", ALIAS, POLICY_READER, rule_get, .status = 200 },
-    { "update_alias_bandwidth_limit_rule", "PUT", ALIAS, POLICY_MEMBER, rule_update, 200, "alias_" TYPE "_rule", &rule_update_body, 0, 0 },
-    { "delete_alias_bandwidth_limit_rule", "DELETE", ALIAS, POLICY_MEMBER, rule_delete, .status = 204 },
+    { "update_alias_bandwidth_limit_rule", "PUT", ALIAS, POLICY_ADMIN, rule_update, 200, "alias_" TYPE "_rule", &rule_update_body, 0, 0 },
+    { "delete_alias_bandwidth_limit_rule", "DELETE", ALIAS, POLICY_ADMIN, rule_delete, .status = 204 },
     { "get_rule_type", "GET", "/qos/rule-types", POLICY_READER, types, .status = 200 },
     { "get_rule_type", "GET", "/qos/rule-types/{type}", POLICY_ADMIN, type_get, .status = 200 },
 };

@@ -114,6 +114,11 @@ static const struct http_route routes[] = {
     DOMAIN_CONFIG_ROUTES("/v3/domains/{domain_id}/config/{group}/{option}"),
 };
 
+const struct http_route *keystone_route_at(uint32_t i)
+{
+    return i < sizeof routes / sizeof routes[0] ? &routes[i] : NULL;
+}
+
 WAITS static void fail(void *ctx, struct http_request *rq, int status, const char *why)
 {
     reply_error(ctx, rq, status, "%s", why);

@@ -252,11 +252,15 @@ struct rights rights_of(const struct asker *asker, const struct policy_request *
 
 /* --- Other services. --- */
 
-bool rights_by_role(const struct identity_context *who, const char *operation)
+/* 'action': "iam:GetUser". */
+static bool by_role(const struct asker *asker, const char *action)
 {
-    bool reads = strncmp(operation, "Get", 3) == 0 || strncmp(operation, "List", 4) == 0;
+    const char *operation = strchr(action, ':') + 1;
+    bool        reads = strncmp(operation, "Get", 3) == 0 || strncmp(operation, "List", 4) == 0;
 
-    return identity_has_role(who, "member") || identity_has_role(who, "admin") || (reads && identity_has_role(who, "reader"));
+    if (strncmp(action, "kms:", 4) == 0)
+        return identity_may(asker->identity, asker->who, reads ? "kms:read" : "kms:write");
+    return identity_may(asker->identity, asker->who, reads ? "iam:read" : "iam:write");
 }
 
 /* The question to 'policy', or to the requester's own when it is NULL. */
@@ -297,7 +301,7 @@ struct rights rights_for(const struct asker *asker, const char *action, struct s
 enum policy_verdict rights_say(const struct asker *asker, const char *action, struct slice arn, const struct policy_keys *more)
 {
     if (!by_policies(asker->who))
-        return rights_by_role(asker->who, strchr(action, ':') + 1) ? POLICY_ALLOW : POLICY_NONE;
+        return by_role(asker, action) ? POLICY_ALLOW : POLICY_NONE;
     return rights_for(asker, action, arn, more).verdict;
 }
 

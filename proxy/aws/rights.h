@@ -55,7 +55,5 @@ struct rights rights_for(const struct asker *asker, const char *action, struct s
  * of somebody unknown. */
 enum policy_verdict rights_trust(const struct asker *asker, struct slice document, const char *action, struct slice arn,
                                  const struct policy_keys *more, struct slice provider, enum policy_grant *ret_grant);
-/* Whether Keystone's roles let somebody read ("Get...", "List...") or do anything. */
-bool rights_by_role(const struct identity_context *who, const char *operation);
 
 #endif

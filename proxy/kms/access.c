@@ -141,10 +141,9 @@ static struct rights by_iam(const struct kms_caller *caller, enum kms_action act
 
 /* --- Judging. --- */
 
-static bool member(const struct identity_context *who, enum kms_action action)
+static bool member(const struct kms_caller *caller, enum kms_action action)
 {
-    return identity_has_role(who, "member") || identity_has_role(who, "admin") ||
-           (actions[action].reader && identity_has_role(who, "reader"));
+    return caller->rules && policy_allows(caller->rules, actions[action].reader ? "kms:read" : "kms:write", POLICY_NOBODY, caller->who, &(struct policy_target) { 0 });
 }
 
 static bool granted(const Rs__KmsKey *key, const struct identity_context *who, enum kms_action action, struct slice context)
@@ -172,7 +171,7 @@ int kms_allowed(const struct kms_caller *caller, const struct kms_key *key, enum
     if (record->managed && !caller->s3 && action != KMS_DO_DESCRIBE_KEY && action != KMS_DO_READ)
         return error_set(err, KMS_ACCESS_DENIED, "This key belongs to S3, which alone uses and changes it.");
     own = strcmp(who->project_id, record->project) == 0;
-    if (own && who->principal == IDENTITY_KEYSTONE && member(who, action))
+    if (own && who->principal == IDENTITY_KEYSTONE && member(caller, action))
         return 0;
     if (who->principal != IDENTITY_KEYSTONE) {
         struct rights rights = by_iam(caller, action, key->arn, context);
@@ -192,7 +191,7 @@ int kms_allowed_at_home(const struct kms_caller *caller, enum kms_action action,
     bool                           may = who && who->project_id[0];
 
     if (may)
-        may = who->principal == IDENTITY_KEYSTONE ? member(who, action)
+        may = who->principal == IDENTITY_KEYSTONE ? member(caller, action)
                                                   : by_iam(caller, action, arn, SLICE_NONE).verdict == POLICY_ALLOW;
     return may ? 0 : kms_fail(err, KMS_ACCESS_DENIED);
 }

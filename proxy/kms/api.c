@@ -247,7 +247,7 @@ static int call(struct aws_call *c)
     k->kms = c->aws->kms;
     k->arena = c->arena;
     k->asker = (struct asker) { .identity = c->aws->identity, .compiled = c->aws->compiled, .rq = c->rq, .who = c->who };
-    k->caller = (struct kms_caller) { .who = c->who, .asker = &k->asker, .operation = c->op->name };
+    k->caller = (struct kms_caller) { .rules = identity_policy(c->aws->identity), .who = c->who, .asker = &k->asker, .operation = c->op->name };
     k->project = slice_str(c->who->project_id);
     k->err = &c->err;
     k->out.limit = AWS_REPLY_MAX;

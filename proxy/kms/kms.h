@@ -14,7 +14,7 @@
 #ifndef PROXY_KMS_KMS_H
 #define PROXY_KMS_KMS_H
 
-#include "identity/identity.h"
+#include "identity/policy.h"
 #include "proto/kms.pb-c.h"
 #include "proxy/kms/code.h"
 #include "proxy/object/crypt_keys.h"
@@ -72,6 +72,7 @@ enum kms_action {                    /* Numbers are stored, in grants. */
 
 struct asker;                        /* proxy/aws/rights.h */
 struct kms_caller {
+    const struct policy_set       *rules;      /* identity_policy(): what roles allow. NULL: nothing. */
     const struct identity_context *who;        /* NULL: anonymous, who may nothing. */
     bool                           s3;         /* S3 asks for him. */
     const struct asker            *asker;      /* For policies of IAM's principals; NULL: they may nothing. */

@@ -133,6 +133,10 @@ int rest_authorize(struct rest_call *call)
          i++)
         if (!rest_may(call, name, call->route->rule))
             return refuse(call, name);
+    /* Such a token would own all that belongs to no project, such as the gateway ports of routers. */
+    if (!call->admin && !call->project[0] &&
+        (call->route->rule == POLICY_READER || call->route->rule == POLICY_MEMBER))
+        return rest_fail(call, 403, "This request needs a token that is scoped to a project.");
     return 0;
 }
 

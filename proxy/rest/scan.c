@@ -1,3 +1,4 @@
+/* Chooses among covers by the size of their index groups, and walks the chosen one. */
 #include "proxy/rest/scan.h"
 
 #include <stdlib.h>

@@ -49,7 +49,7 @@ static bool in_project(const struct s3_call *c, struct slice project)
 /* Whoever IAM's policies did not stop before may do what he asks for. */
 static bool writes(const struct s3_call *c)
 {
-    return by_policies(c->who) || identity_has_role(c->who, "member") || identity_has_role(c->who, "admin");
+    return by_policies(c->who) || identity_may(c->s3->identity, c->who, "object_store:write");
 }
 
 /* Get..., List...: what a reader may do. */
@@ -61,7 +61,7 @@ static bool only_reads(enum s3_action action)
 
 static bool acts_for(const struct s3_call *c, struct slice project, enum s3_action action)
 {
-    return in_project(c, project) && (writes(c) || (only_reads(action) && identity_has_role(c->who, "reader")));
+    return in_project(c, project) && (writes(c) || (only_reads(action) && identity_may(c->s3->identity, c->who, "object_store:read")));
 }
 
 /* --- What the bucket's configuration says. --- */
@@ -420,7 +420,7 @@ bool s3_account_allowed(struct s3_call *c, enum s3_action action)
     bool           tags;
 
     if (!by_policies(c->who))
-        return rights_by_role(c->who, s3_action_name(action));
+        return identity_may(c->s3->identity, c->who, only_reads(action) ? "object_store:read" : "object_store:write");
     return policies_say(c, NULL, &need, NULL, &tags) == POLICY_NONE;
 }
 

@@ -42,7 +42,7 @@ static int kms_failed(struct s3_call *c, int rc)
 static struct kms_caller caller_of(const struct s3_call *c, struct asker *asker)
 {
     *asker = s3_asker(c);
-    return (struct kms_caller) { .who = c->who, .s3 = true, .asker = asker };
+    return (struct kms_caller) { .rules = identity_policy(c->s3->identity), .who = c->who, .s3 = true, .asker = asker };
 }
 
 int s3_encryption_open(struct s3_call *c, const struct container *container, struct object *object, struct arena *arena)

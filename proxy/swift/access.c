@@ -1,8 +1,7 @@
 /* proxy/swift/access.c - the one place of this dialect that says who may do what.
  *
- * The role "admin" or "member" on a project gives all of its account
- * AUTH_<project id>, "reader" its reading. The role "admin" on the project named
- * "admin" of the Default domain is the reseller: all accounts. Others go by the container's lists.
+ * The policy's object_store:write gives all of the account AUTH_<project id> of the token, object_store:read its reading, and
+ * object_store:reseller all accounts. Others go by the container's lists.
  * Who may not learns nothing about existence: 401 without a valid token, else 403. */
 #include <strings.h>
 
@@ -25,19 +24,17 @@ static const struct identity_context *look(struct call *c, struct slice account)
         c->rq->project = arena_dup(&c->rq->arena, slice_str(who->project_id));
     }
     if (who->project_id[0]) {
-        bool admin = identity_has_role(who, "admin");
         bool own = slice_starts(account, reseller_prefix) &&
                    slice_equal(slice_from(account, reseller_prefix.size), slice_str(who->project_id));
-        c->reseller = identity_has_role(who, "ResellerAdmin") ||
-                      (admin && strcmp(who->project_name, "admin") == 0 && strcmp(who->project_domain_id, "default") == 0);
-        c->owner = c->reseller || (own && (admin || identity_has_role(who, "member")));
+        c->reseller = identity_may(c->swift->identity, who, "object_store:reseller");
+        c->owner = c->reseller || (own && identity_may(c->swift->identity, who, "object_store:write"));
     }
     return who;
 }
 
-static bool reads_own(const struct identity_context *who, struct slice account)
+static bool reads_own(const struct call *c, const struct identity_context *who, struct slice account)
 {
-    return who && who->project_id[0] && identity_has_role(who, "reader") && slice_starts(account, reseller_prefix) &&
+    return who && who->project_id[0] && identity_may(c->swift->identity, who, "object_store:read") && slice_starts(account, reseller_prefix) &&
            slice_equal(slice_from(account, reseller_prefix.size), slice_str(who->project_id));
 }
 
@@ -45,7 +42,7 @@ int access_account(struct call *c, bool write)
 {
     const struct identity_context *who = look(c, c->account);
 
-    if (c->owner || (!write && reads_own(who, c->account)))
+    if (c->owner || (!write && reads_own(c, who, c->account)))
         return 0;
     return c->known ? 403 : 401;
 }
@@ -95,7 +92,7 @@ int access_container(struct call *c, const struct container *container, struct s
     }
     if (c->owner || tempurl_allows(c, container, account, kind))
         return 0;
-    if ((kind == ACCESS_OBJECT_READ || kind == ACCESS_LISTING) && reads_own(who, account.size ? account : c->account))
+    if ((kind == ACCESS_OBJECT_READ || kind == ACCESS_LISTING) && reads_own(c, who, account.size ? account : c->account))
         return 0;
     if (container && kind == ACCESS_OBJECT_WRITE)
         acl = slice_of(container->config->write_acl.data, container->config->write_acl.len);

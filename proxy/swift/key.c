@@ -12,7 +12,7 @@ static struct kms_caller requester(struct call *c, struct arena *arena)
 
     if (copy)
         *copy = *who;
-    return (struct kms_caller) { .who = copy, .s3 = true };
+    return (struct kms_caller) { .rules = identity_policy(c->swift->identity), .who = copy, .s3 = true };
 }
 
 static int failed(struct call *c, int rc)

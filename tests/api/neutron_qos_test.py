@@ -42,7 +42,7 @@ def test_policies(admin, demo):
     changed = admin.ok(200, 'PUT', alias, {'alias_bandwidth_limit_rule': {'max_kbps': 2000}})['alias_bandwidth_limit_rule']
     check(changed['max_kbps'] == 2000 and changed['max_burst_kbps'] == 100, changed)
     check(admin.ok(200, 'PUT', '/v2.0/qos/policies/' + policy['id'], {'policy': {'shared': True}})['policy']['shared'] is True)
-    demo.ok(404, 'PUT', '/v2.0/qos/policies/' + policy['id'], {'policy': {'name': 'x'}})
+    demo.ok(403, 'PUT', '/v2.0/qos/policies/' + policy['id'], {'policy': {'name': 'x'}})
     check(demo.get('qos/rule-types')['rule_types'] == [{'type': 'bandwidth_limit'}] and admin.get('qos/rule-types/bandwidth_limit')['rule_type']['drivers'])
 
     network = demo.make('network', qos_policy_id=policy['id'])

@@ -39,7 +39,8 @@ def test_neutron(admin, members):
         path = '/v2.0/' + kind
         everything = root.ok(200, 'GET', path)[kind]
         for api in [root, *apis]:
-            seen = sorted((t for t in everything if api.call('GET', f'{path}/{t["id"]}')[0] == 200), key=lambda t: t['id'])
+            seen = [t for t in everything if api.call('GET', f'{path}/{t["id"]}')[0] == 200]
+            seen.sort(key=lambda t: t['id'])
             ids = [t['id'] for t in seen]
             check(ids and walk(api, path, kind, '') == ids, kind)
             check(walk(api, path, kind, 'sort_key=id&sort_dir=desc') == ids[::-1], kind)

@@ -17,6 +17,7 @@ create_port:mac_address: "!"
 create_network:shared: role:member
 create_subnet: rule:admin_or_network_owner
 delete_metadef_tag: "!"
+object_store:write: role:member and not role:guest
 no_such_action: "@"
 '''
 report = Report()
@@ -33,6 +34,12 @@ def test_file(cloud, admin):
         ann.at(3).ok(403, 'POST', '/v3/snapshots', {'snapshot': {'volume_id': volume}})
         for kind, status in ('tags', 403), ('objects', 404):
             check(admin.at(2).raw('DELETE', f'/v2/metadefs/namespaces/n/{kind}/x')[0] == status, kind)
+    with report.test('policy: it governs the object store too'):
+        guest = admin.member_with('member', 'project', project, 'guest')
+        admin.ok(204, 'PUT', f'/v3/projects/{project}/users/{guest.user}/roles/{admin.make("role", "guest")}')
+        guest = Keystone(cloud, guest.user, {'project': {'id': project}})
+        for who, method, status in (guest, 'PUT', 403), (ann, 'PUT', 201), (guest, 'HEAD', 204):
+            check(who.at(1).raw(method, f'/v1/AUTH_{project}/box')[0] == status, (method, status))
     with report.test("policy: a rule sees the resource's own user"):
         for who, status in (bob, 403), (ann, 200):
             who.at(3).ok(status, 'PUT', '/v3/volumes/' + volume, {'volume': {'name': 'new'}})

@@ -30,12 +30,13 @@ class Subject:
         admin = Keystone(cloud)
         project = admin.make('project', 'team')
         self.api = admin.member_with('member', 'project', project, 'ann').at(rank)
-        admin.at(3).ok(200, 'PUT', '/v3/os-quota-sets/' + project, {'quota_set': {'volumes': 10**6, 'gigabytes': 10**6}})
-        admin.at(4).ok(200, 'PUT', '/v2.0/quotas/' + project, {'quota': {'port': 10**6, 'network': 10**6}})
+        admin.at(3).ok(200, 'PUT', '/v3/os-quota-sets/' + project, {'quota_set': {'volumes': -1, 'gigabytes': -1}})
+        admin.at(4).ok(200, 'PUT', '/v2.0/quotas/' + project, {'quota': {'port': -1, 'network': -1}})
         self.fields = {'size': 1} if kind == 'volumes' else {}
         if kind == 'ports':
             self.fields = {'network_id': self.api.ok(201, 'POST', '/v2.0/networks', {'network': {}})['network']['id']}
-            self.api.ok(201, 'POST', '/v2.0/subnets', {'subnet': {'cidr': '10.0.0.0/8', 'ip_version': 4, **self.fields}})
+            subnet = {'cidr': '10.0.0.0/8', 'ip_version': 4, **self.fields}
+            self.api.ok(201, 'POST', '/v2.0/subnets', {'subnet': subnet})
         with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
             list(pool.map(self.fill, range(WRITERS)))
         self.settle()
@@ -65,7 +66,8 @@ class Subject:
 
     def settle(self):
         if self.kind == 'volumes':
-            until('volumes are made', lambda: not self.api.ok(200, 'GET', self.path + '?status=creating&limit=1')['volumes'], 1800)
+            path = self.path + '?status=creating&limit=1'
+            until('volumes are made', lambda: not self.api.ok(200, 'GET', path)['volumes'], 1800)
 
     def cost_ms(self, operation):
         clock = (~self.cloud.process.process.pid << 3) | 2   # What clock_getcpuclockid() returns.
@@ -74,7 +76,8 @@ class Subject:
             self.send(self.creation('new') for _ in range(CALLS))
             self.settle()
         else:
-            queries = [f'name=n{i * self.count // CALLS}' if operation == 'lookup' else 'limit=20' for i in range(CALLS)]
+            queries = [f'name=n{i * self.count // CALLS}' if operation == 'lookup' else 'limit=20'
+                       for i in range(CALLS)]
             last = self.send(('GET', f'{self.path}?{query}', None) for query in queries * 3)
             check(len(last[self.kind]) == (1 if operation == 'lookup' else 20), last)
         return (time.clock_gettime(clock) - before) * 1000 / (CALLS if operation == 'create' else 3 * CALLS)

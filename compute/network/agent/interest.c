@@ -1,3 +1,4 @@
+/* Collects the IDs that a host's state rests on, and matches changed records against them. */
 #include "compute/network/agent/interest.h"
 
 #include <stdlib.h>

@@ -61,7 +61,11 @@ static void run_task(struct env *env, void *arg)
     f.kms = another(&f);
     f.member.who = somebody(&f, PROJECT, "ann");
     f.stranger.who = somebody(&f, "other", "bob");
+    struct policy_set *rules;
+    assert_int_equal(policy_set_new(SLICE_NONE, NULL, &rules, &(struct error) { 0 }), 0);
+    f.member.rules = f.stranger.rules = rules;
     ((void (*)(struct fixture *))arg)(&f);
+    policy_set_free(rules);
     kms_free(f.kms);
     arena_done(&f.arena);
     crypt_keys_close(f.keys);
