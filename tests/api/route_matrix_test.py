@@ -25,7 +25,8 @@ OPERATORS = re.compile(r'/(os-hosts|os-services|os-hypervisors|os-aggregates|os-
 # Parameters that name something of the whole cloud, or a part of the resource before them.
 SHARED = {'metadata': 'key', 'tags': 'tag', **dict.fromkeys(
     'types extra_specs extensions group_types schemas metadefs stores namespaces objects properties resource_types '
-    'rule-types flavors os-extra_specs ips os-volume_attachments os-interface regions registered_limits implies'.split(), 'x')}
+    'rule-types flavors os-extra_specs ips os-volume_attachments os-interface regions '
+    'registered_limits implies'.split(), 'x')}
 # Resources that this test cannot make; other tests cover them (cinder_test.py, keystone_test.py).
 ABSENT = {'messages', 'authorize', 'access_tokens'}
 SELF_SERVICE = re.compile(r'os-keypairs|application_cred|access_rules|/v3/credentials|trusts|OS-OAUTH1|auth/tokens')

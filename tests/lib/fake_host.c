@@ -331,6 +331,13 @@ int guest_migrate(struct hypervisor *h, const char *id, const char *target_uri, 
     DONE();
 }
 
+int guest_has_left(struct hypervisor *h, const char *id, bool *ret, struct error *err)
+{
+    (void)err;
+    *ret = guest_of(h, id) == NULL;
+    return 0;
+}
+
 int guest_get_progress(struct hypervisor *h, const char *id, struct guest_progress *ret, struct error *err)
 {
     (void)h, (void)id;

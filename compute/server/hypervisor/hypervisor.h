@@ -153,6 +153,8 @@ WAITS int guest_migrate(struct hypervisor *h, const char *id, const char *target
 /* While it goes, on the source: how much of its memory is over, in bytes. -ENOENT: it does not move. */
 struct guest_progress { uint64_t total, done, left; };
 WAITS int guest_get_progress(struct hypervisor *h, const char *id, struct guest_progress *ret, struct error *err);
+/* Of a guest that does not run here: is it known to have ended by a migration that succeeded? */
+WAITS int guest_has_left(struct hypervisor *h, const char *id, bool *ret, struct error *err);
 enum guest_haste { GUEST_STAY, GUEST_GO };   /* It stays here: guest_migrate() fails. It stops at once, until the rest is over. */
 WAITS int guest_hurry(struct hypervisor *h, const char *id, enum guest_haste haste, struct error *err);
 

@@ -78,6 +78,21 @@ int guest_migrate(struct hypervisor *h, const char *id, const char *target_uri, 
     return rc && env_now(h->options.env) >= deadline ? -ETIMEDOUT : rc;
 }
 
+static int has_left(struct hypervisor *h, virConnectPtr c, virDomainPtr domain, void *arg, struct error *err)
+{
+    int              reason = 0;
+    enum guest_state state = guest_state_of(domain, &reason);
+
+    (void)h, (void)c, (void)err;
+    *(bool *)arg = state == GUEST_NONE || (state == GUEST_OFF && reason == VIR_DOMAIN_SHUTOFF_MIGRATED);
+    return 0;
+}
+
+int guest_has_left(struct hypervisor *h, const char *id, bool *ret, struct error *err)
+{
+    return guest_call(h, id, 0, has_left, ret, err);
+}
+
 /* --- While it goes. --- */
 
 static int look(struct hypervisor *h, virConnectPtr c, virDomainPtr domain, void *arg, struct error *err)

@@ -186,21 +186,36 @@ int life_migrate_failed(struct work *w, int rc)
     return life_end(w, rc, stayed, NULL);
 }
 
-WAITS static int send(struct work *w)
+/* Where an earlier process left off, the target's copy is good only if the guest is known to have ended by that migration. After a power loss it
+ * is not known: the guest may have run on here and written to its disks, and the copy's memory would corrupt them. */
+WAITS static int transfer(struct work *w, enum guest_state state, bool left)
 {
     const Rs__NovaHost *target = find_host(w, w->s->target_host);
     const char         *uri = target && target->migrate_uri[0] ? arena_str(w->arena, slice_str(target->migrate_uri)) : NULL;
-    int64_t             deadline = env_now(w->nova->options.env) + MIGRATE_S * NS_PER_S;
-    enum guest_state    state;
+
+    if (left)
+        return 0;
+    if (state != GUEST_RUNNING && state != GUEST_PAUSED)
+        return error_set(w->err, -EIO, "The server stopped during its migration.");
+    if (uri == NULL)
+        return error_set(w->err, -ENOSYS, "The host %s takes no guests that run.", w->s->target_host);
+    return life_send_guest(w, uri, env_now(w->nova->options.env) + MIGRATE_S * NS_PER_S);
+}
+
+WAITS static int send(struct work *w)
+{
+    enum guest_state state;
+    bool             left = false;
 
     int rc = guest_get_state(w->nova->hypervisor, w->s->id, &state, w->err);
-    if (rc == 0 && (state == GUEST_RUNNING || state == GUEST_PAUSED)) {   /* Else it went before this process ended. */
-        rc = uri ? life_send_guest(w, uri, deadline)
-                 : error_set(w->err, -ENOSYS, "The host %s takes no guests that run.", w->s->target_host);
-        if (rc && rc != -ECANCELED) {   /* Else the next process looks where it is. */
-            rc = life_migrate_failed(w, rc);   /* Not again and again: whoever wants it can ask again. */
-            return rc ? rc : -E_STALE;
-        }
+    if (rc == 0)
+        rc = guest_has_left(w->nova->hypervisor, w->s->id, &left, w->err);
+    if (rc)
+        return rc;
+    rc = transfer(w, state, left);
+    if (rc && rc != -ECANCELED) {   /* Else the next process looks where it is. */
+        rc = life_migrate_failed(w, rc);   /* Not again and again: whoever wants it can ask again. */
+        return rc ? rc : -E_STALE;
     }
     if (rc == 0)
         rc = life_guest_gone(w);

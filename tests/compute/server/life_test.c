@@ -208,6 +208,30 @@ static void moves__as_admins_want(void **state)
     close_world();
 }
 
+static void moves__not_after_the_source_lost_power(void **state)
+{
+    (void)state;
+    prepare();
+    fake.slow = true;
+    request(create, (struct request) { .id = SERVER_ID(1) });
+    settle(SERVER_ID(1));
+    world.second = start("host2", world.process->control);
+    request(wish, (struct request) { .id = SERVER_ID(1), .job = (Rs__NovaJob)RS__NOVA_WISH__NOVA_GO_ON });
+    request(ask, (struct request) { .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_MIGRATE_LIVE, .edit = moves });
+    sim_run_until(&world.sim, world.sim.now + 10 * NS_PER_S);
+    fake.move = FAKE_STAYS;
+    fake.kill(fake.ctx);
+    fake_find(FAKE_GUEST, SERVER_ID(1))->state = GUEST_OFF;
+    settle(SERVER_ID(1));
+    sim_run_until(&world.sim, world.sim.now + 10 * NS_PER_S);
+    assert_string_equal(host_of(SERVER_ID(1)), "host1");
+    assert_string_equal(migration()->status, "error");
+    assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
+    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 2);
+    assert_int_equal(used_by("host2"), 0);
+    close_world();
+}
+
 static void build__another_host_tries(void **state)
 {
     static const char *const ids[] = { SERVER_ID(1), SERVER_ID(2), SERVER_ID(3), SERVER_ID(4) };
@@ -469,6 +493,7 @@ int main(void)
         cmocka_unit_test(build__runs_with_all_that_it_has),
         cmocka_unit_test(rebuild__fills_the_volume_it_boots_from),
         cmocka_unit_test(shelve__what_cannot_come_back_stays),
+        cmocka_unit_test(moves__not_after_the_source_lost_power),
         cmocka_unit_test(build__another_host_tries),
         cmocka_unit_test(moves__between_hosts),
         cmocka_unit_test(moves__as_admins_want),
