@@ -50,6 +50,8 @@ struct control {
     bool                      closing;
     uint32_t                  users;    /* Calls in flight; close() waits for them. */
     struct task              *closer;
+    bool                    (*allows_large)(void *ctx);   /* control_gate_large() */
+    void                     *allows_large_ctx;
 };
 
 struct control_watch {

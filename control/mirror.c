@@ -9,6 +9,7 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "control/index.h"
+#include "control/large_txn.h"
 
 COUNTER(mirror_reloads, "Times that a copy of the control store's records was read again because history was gone.");
 
@@ -227,6 +228,118 @@ static struct slice range_end(const struct mirror *m, char out[CONTROL_KEY_MAX])
     return slice_of(out, size);
 }
 
+/* Changes that came while the prefix was locked by a large transaction. */
+struct held_change {
+    struct held_change   *next;
+    struct control_change change;
+};
+struct held {
+    struct arena        arena;
+    struct held_change *first, **end;
+    uint64_t            lock_revision;   /* 0: it is not locked. */
+};
+
+static bool key_starts(const struct mirror *m, struct slice key, struct slice name)
+{
+    return slice_starts(key, slice_str(m->prefix)) && slice_starts(slice_from(key, strlen(m->prefix)), name);
+}
+
+static int hold(struct held *held, const struct control_change *change)
+{
+    struct held_change *copy = arena_new(&held->arena, struct held_change);
+
+    if (copy == NULL)
+        return -ENOMEM;
+    copy->change = *change;
+    copy->change.entry.key = arena_dup(&held->arena, change->entry.key);
+    copy->change.entry.value = arena_dup(&held->arena, change->entry.value);
+    *held->end = copy;
+    held->end = &copy->next;
+    return copy->change.entry.key.data && copy->change.entry.value.data ? 0 : -ENOMEM;
+}
+
+/* Does not wait, so no other task sees a part of them. */
+static int release(struct mirror *m, struct held *held)
+{
+    int rc = 0;
+
+    for (struct held_change *h = held->first; h && rc == 0; h = h->next)
+        rc = mirror_apply(m, &h->change.entry, h->change.deleted);
+    arena_reset(&held->arena);
+    held->first = NULL;
+    held->end = &held->first;
+    m->held_steps = 0;
+    return rc;
+}
+
+static int take_change(struct mirror *m, struct held *held, const struct control_change *change)
+{
+    int rc = 0;
+
+    if (key_starts(m, change->entry.key, SLICE(LARGE_TXN_LOCK))) {
+        held->lock_revision = change->deleted ? 0 : change->revision;
+        m->held_steps++;
+    } else if (!key_starts(m, change->entry.key, SLICE(LARGE_TXN_KEYS))) {
+        rc = m->held_steps ? hold(held, change) : mirror_apply(m, &change->entry, change->deleted);
+    }
+    if (rc || !change->last || held->lock_revision)
+        return rc;
+    if (m->held_steps && (rc = release(m, held)) != 0)
+        return rc;
+    m->revision = change->revision;
+    waitq_wake_all(&m->moved);
+    return 0;
+}
+
+/* Until the revision 'until' is in. 'lock_revision' is that of the lock at m->revision; 0: there was none. */
+WAITS static int follow_until(struct mirror *m, uint64_t lock_revision, uint64_t until)
+{
+    struct control_watch *watch;
+    struct control_change change;
+    struct held           held = { .end = &held.first, .lock_revision = lock_revision };
+    int                   rc = control_watch(m->control, slice_str(m->prefix), m->revision, &watch);
+
+    if (rc)
+        return rc;
+    arena_init(&held.arena, 4 * (size_t)LARGE_TXN_BYTES_MAX);
+    m->held_steps = lock_revision != 0;
+    while (rc == 0 && m->revision < until) {
+        rc = control_watch_next(watch, held.lock_revision ? env_now(m->env) + LARGE_TXN_STALL_MS * NS_PER_MS : TASK_FOREVER, &change);
+        if (rc == 0) {
+            rc = take_change(m, &held, &change);
+        } else if (rc == -ETIMEDOUT && held.lock_revision) {
+            rc = large_txn_recover(m->control, m->prefix, held.lock_revision);
+            if (rc != -E_CORRUPT && rc != -E_TOO_NEW)
+                rc = 0;   /* The next try, or another process, may get through. */
+        }
+    }
+    m->held_steps = 0;
+    arena_done(&held.arena);
+    control_watch_free(watch);
+    return rc;
+}
+
+/* What was read may have a part of a large change: one that was under way at the first page, or that began before the last. */
+WAITS static int complete_load(struct mirror *m, uint64_t lock_revision, bool paged)
+{
+    uint64_t             until = lock_revision ? m->revision + 1 : 0;
+    char                 key[CONTROL_KEY_MAX];
+    struct control_entry lock;
+    struct arena         arena;
+
+    if (paged) {
+        snprintf(key, sizeof key, "%s" LARGE_TXN_LOCK, m->prefix);
+        arena_init(&arena, ARENA_LIMIT_DEFAULT);
+        int rc = control_get(m->control, slice_str(key), &arena, &lock);
+        arena_done(&arena);
+        if (rc && rc != -ENOENT)
+            return rc;
+        if (rc == 0 && lock.mod_revision > until)
+            until = lock.mod_revision;
+    }
+    return until ? follow_until(m, lock_revision, until) : 0;
+}
+
 int mirror_load(struct mirror *m)
 {
     struct arena          arena;
@@ -234,7 +347,7 @@ int mirror_load(struct mirror *m)
     struct slice          from = slice_str(m->prefix), to = range_end(m, end);
     struct control_entry *entries;
     uint32_t              count;
-    uint64_t              revision, first = 0;
+    uint64_t              revision = 0, first = 0, lock_revision = 0;
     bool                  more = true;
     uint8_t               next[CONTROL_KEY_MAX + 1];
     int                   rc = 0;
@@ -244,6 +357,8 @@ int mirror_load(struct mirror *m)
     while (more && rc == 0) {
         arena_init(&arena, ARENA_LIMIT_DEFAULT);
         rc = control_range(m->control, from, to, 0, &arena, &entries, &count, &more, &revision);
+        if (rc == 0 && first == 0 && count && key_starts(m, entries[0].key, SLICE(LARGE_TXN_LOCK)))
+            lock_revision = entries[0].mod_revision;
         if (rc == 0 && first == 0)
             first = revision;
         for (uint32_t i = 0; rc == 0 && i < count; i++)
@@ -256,9 +371,10 @@ int mirror_load(struct mirror *m)
         }
         arena_done(&arena);
     }
-    if (rc == 0)
-        m->revision = first;
-    return rc;
+    if (rc)
+        return rc;
+    m->revision = first;
+    return complete_load(m, lock_revision, revision != first);
 }
 
 /* History is gone: another copy is read, and takes this one's place. */
@@ -276,6 +392,7 @@ WAITS static int reload(struct mirror *m)
     counter_inc(mirror_reloads);
     fresh.generation = m->generation + 1;
     fresh.moved = m->moved;
+    fresh.flights = m->flights;
     fresh.listeners = m->listeners;
     mirror_done(m);
     *m = fresh;
@@ -285,31 +402,10 @@ WAITS static int reload(struct mirror *m)
     return 0;
 }
 
-WAITS static int follow_once(struct mirror *m)
-{
-    struct control_watch *watch;
-    struct control_change change;
-    int                   rc = control_watch(m->control, slice_str(m->prefix), m->revision, &watch);
-
-    if (rc)
-        return rc;
-    while ((rc = control_watch_next(watch, TASK_FOREVER, &change)) == 0) {
-        rc = mirror_apply(m, &change.entry, change.deleted);
-        if (rc)
-            break;
-        if (change.last) {
-            m->revision = change.revision;
-            waitq_wake_all(&m->moved);
-        }
-    }
-    control_watch_free(watch);
-    return rc;
-}
-
 void mirror_follow(struct mirror *m)
 {
     for (;;) {
-        int rc = follow_once(m);
+        int rc = follow_until(m, 0, UINT64_MAX);
         if (rc == -ECANCELED || rc == -E_CLOSED)
             return;
         log_warn("mirror.follow", "prefix=%s error=%s note=\"reading all again\"", m->prefix, error_name(rc));
@@ -336,13 +432,25 @@ void mirror_unlisten(struct mirror *m, struct mirror_listener *listener)
         *at = listener->next;
 }
 
+/* A large change that makes progress is waited for beyond the deadline. */
+WAITS static int await_move(struct mirror *m, int64_t *io_deadline)
+{
+    uint32_t steps = m->held_steps;
+    int      rc = waitq_wait(&m->moved, *io_deadline);
+
+    if (rc != -ETIMEDOUT || m->held_steps == steps)
+        return rc;
+    *io_deadline = env_now(m->env) + MIRROR_WAIT_MS * NS_PER_MS;
+    return 0;
+}
+
 int mirror_wait(struct mirror *m, uint64_t revision)
 {
     int64_t deadline = env_now(m->env) + MIRROR_WAIT_MS * NS_PER_MS;
     int     rc = 0;
 
     while (rc == 0 && m->revision < revision)
-        rc = waitq_wait(&m->moved, deadline);
+        rc = await_move(m, &deadline);
     return rc;
 }
 
@@ -361,7 +469,7 @@ int mirror_refresh(struct mirror *m, struct slice key)
         return mirror_wait(m, revision);
     if (rc == -ENOENT)   /* What it was deleted by is not known; only that it will go. */
         for (rc = 0; rc == 0 && *find(m, slice_from(key, strlen(m->prefix)), &hash);)
-            rc = waitq_wait(&m->moved, deadline);
+            rc = await_move(m, &deadline);
     return rc;
 }
 
@@ -390,6 +498,14 @@ const struct mirror_record *mirror_get(const struct mirror *m, int kind, const c
     char key[MIRROR_KEY_MAX];
 
     return id[0] && mirror_key(key, "%s%s", m->kinds[kind].prefix, id) == 0 ? mirror_find(m, kind, key) : NULL;
+}
+
+uint64_t mirror_revision_of(const struct mirror *m, struct slice key)
+{
+    uint64_t                    hash;
+    const struct mirror_record *record = slice_starts(key, slice_str(m->prefix)) ? *find(m, slice_from(key, strlen(m->prefix)), &hash) : NULL;
+
+    return record ? record->mod_revision : 0;
 }
 
 const struct mirror_record *mirror_owned(const struct mirror *m, int kind, const char *owner,

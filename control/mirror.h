@@ -60,6 +60,8 @@ struct mirror {
     uint64_t                  generation;    /* Grows with each change: what was derived before is stale. */
     struct mirror_listener   *listeners;     /* They live as long as the mirror, or are taken off. */
     struct waitq              moved;         /* 'revision' grew. */
+    uint32_t                  held_steps;    /* Seen of a large change that is held back until it is whole (large_txn.h); 0: there is none. */
+    struct txn_flight        *flights;       /* Transactions that are being committed. */
 };
 
 /* Borrows 'prefix' and 'kinds'. -ENOMEM. */
@@ -80,6 +82,8 @@ int        mirror_apply(struct mirror *mirror, const struct control_entry *entry
 /* NULL when there is none, or the kind differs. */
 const struct mirror_record *mirror_find(const struct mirror *mirror, int kind, const char *key);
 const struct mirror_record *mirror_get(const struct mirror *mirror, int kind, const char *id);   /* "PREFIX" of the kind + id. */
+/* mod_revision of the record with this key, which has the prefix; 0: there is none. */
+uint64_t mirror_revision_of(const struct mirror *mirror, struct slice key);
 /* The next record of a kind that belongs to 'owner' behind 'record'; NULL: the first. In order of ID. */
 const struct mirror_record *mirror_owned(const struct mirror *mirror, int kind, const char *owner,
                                          const struct mirror_record *record);

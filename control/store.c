@@ -124,13 +124,13 @@ static int prefix_once(struct control *control, struct slice prefix, struct slic
         uint32_t              n;
         bool                  more;
         uint64_t              at;
-        /* The embedded store reads all at once: only a wire needs pages. */
+        /* Only a wire limits the bytes of a page. */
         int rc = control->ops->range(control, from, end, CONTROL_RANGE_MAX, SIZE_MAX, arena, &page, &n, &more, &at);
         if (rc)
             return rc;
         if (all != NULL && at != revision)
             return -EAGAIN;
-        if (count + n > CONTROL_RANGE_MAX || (more && count + n == CONTROL_RANGE_MAX))
+        if (count + n > CONTROL_PREFIX_MAX)
             return -E_LIMIT;
         if (all == NULL) {
             all = page;

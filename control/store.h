@@ -24,6 +24,7 @@ enum {
     CONTROL_DELETE_MAX = 512,           /* Keys that one prefix delete may meet; a transaction changes at most
                                            CONTROL_DELETE_MAX + CONTROL_TXN_OPS_MAX keys. */
     CONTROL_RANGE_MAX = 10000,
+    CONTROL_PREFIX_MAX = 200000,        /* Keys of control_prefix(). */
     CONTROL_RANGE_BYTES_MAX = 768 * 1024, /* A range answers fewer entries (ret_more) past it; one always fits. */
     CONTROL_HISTORY_MAX = 10000,        /* Revisions kept for watches; before that: -E_COMPACTED. */
     CONTROL_HISTORY_BYTES_MAX = 64 * 1024 * 1024, /* And bytes of them. */
@@ -63,8 +64,9 @@ WAITS int control_get(struct control *control, struct slice key, struct arena *a
 WAITS int control_range(struct control *control, struct slice from, struct slice to, uint32_t limit,
                         struct arena *arena, struct control_entry **ret_entries, uint32_t *ret_count, bool *ret_more,
                         uint64_t *ret_revision);
-/* All keys with the prefix in one snapshot, whatever their size. -E_LIMIT past CONTROL_RANGE_MAX; -ENOMEM when the
- * arena is full; -E_OVERLOAD when a remote store changed too often between the pages. */
+/* All keys with the prefix in one snapshot, whatever their size. -E_LIMIT past CONTROL_PREFIX_MAX; -ENOMEM when the
+ * arena is full; -E_OVERLOAD when the store changed too often between the pages, of which there are several
+ * over RPC and past CONTROL_RANGE_MAX. */
 WAITS int control_prefix(struct control *control, struct slice prefix, struct arena *arena,
                          struct control_entry **ret_entries, uint32_t *ret_count, uint64_t *ret_revision);
 /* All compares hold: all ops are applied at one revision, durably; later ops see earlier ones. Otherwise

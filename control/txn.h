@@ -5,20 +5,36 @@
  *     txn_put(txn, &volume->base, "volume/%s", id);
  *     rc = txn_commit(txn);        -- -E_CONDITION: read the mirror again, and begin anew
  *
- * Keys are formatted behind the mirror's prefix. Errors are kept until the end. 'struct txn' is too large for a task's stack to
- * hold many: it belongs into the arena. Calls in the scheduler's thread. */
+ * Keys are formatted behind the mirror's prefix. Errors are kept until the end. A change is atomic at any size up to the limits of
+ * large_txn.h, and raises its arena's limit as it grows. Calls in the scheduler's thread. */
 #ifndef CONTROL_TXN_H
 #define CONTROL_TXN_H
 
 #include "control/index.h"
+#include "control/large_txn.h"
+
+enum {
+    TXN_TRIES_MAX = 256,                       /* For loops that begin anew after -E_CONDITION. */
+    TXN_ARENA_MAX = 512 * 1024 * 1024          /* No arena's limit is raised beyond it. */
+};
+
+/* Finds conditions or operations by key: open addressing, twice as many slots as there is room for items. */
+struct txn_index {
+    struct txn_slot *slot;
+    uint32_t         room;
+};
 
 struct txn {
-    struct mirror         *mirror;
-    struct arena          *arena;        /* Of all slices. */
-    struct control_compare compare[CONTROL_TXN_COMPARES_MAX];
-    struct control_op      op[CONTROL_TXN_OPS_MAX];
-    uint32_t               compares, ops;
-    int                    rc;           /* The first error. */
+    struct mirror          *mirror;
+    struct mirror          *also;         /* Another one whose records it changes, too; NULL: none. */
+    struct arena           *arena;        /* Of all slices and arrays. */
+    struct control_compare *compare;
+    struct control_op      *op;
+    uint32_t                compares, ops;
+    struct txn_index        compare_index, op_index;
+    size_t                  bytes;        /* Keys and values of the operations. */
+    int                     rc;           /* The first error. */
+    const char             *limit;        /* With -E_LIMIT: a sentence for the user that names the limit. */
 };
 
 void txn_begin(struct txn *txn, struct mirror *mirror, struct arena *arena);
@@ -29,6 +45,8 @@ void txn_require_same(struct txn *txn, const struct mirror_record *record);
 void txn_put(struct txn *txn, const ProtobufCMessage *message, const char *format, ...) PRINTF_LIKE(3, 4);
 /* 'kind': CONTROL_DELETE or CONTROL_DELETE_PREFIX. */
 void txn_drop(struct txn *txn, int kind, const char *format, ...) PRINTF_LIKE(3, 4);
+/* A key outside of the mirror's prefix, which is borrowed. */
+void txn_drop_foreign(struct txn *txn, struct slice key);
 /* Both in one: what replaces a record, or (NULL) deletes it, if it is as the mirror has it. */
 void txn_replace(struct txn *txn, const struct mirror_record *record, const ProtobufCMessage *message);
 /* For several changes of one record in one transaction. The record as this transaction leaves it so far: what it has put, or else the
@@ -40,9 +58,11 @@ void txn_set(struct txn *txn, int kind, const char *id, const ProtobufCMessage *
 /* Has it this condition, or puts it this record, already? */
 bool txn_has(const struct txn *txn, int kind, const char *format, ...) PRINTF_LIKE(3, 4);
 bool txn_puts(const struct txn *txn, const char *format, ...) PRINTF_LIKE(2, 3);
+bool txn_writes(const struct txn *txn, struct slice key);   /* Puts or deletes this key, which has the prefix. */
 
-/* Waits until the mirror has the change. -E_CONDITION: something was changed meanwhile; the mirror has that then. -E_OVERLOAD: there
- * are MIRROR_RECORDS_MAX. -E_UNSURE: it may have been committed, or still be. */
+/* Queues behind this process's other changes of the same records, and waits until the mirror has the change.
+ * -E_CONDITION: something was changed meanwhile; the mirror has that then. -E_OVERLOAD: there are MIRROR_RECORDS_MAX, or the queue
+ * did not move. -E_UNSURE: it may have been committed, or still be. */
 WAITS int txn_commit(struct txn *txn);
 
 #endif

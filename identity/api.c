@@ -8,7 +8,7 @@
 #include "identity/policy.h"
 #include "identity/private.h"
 
-enum { EDIT_TRIES = 8 };   /* When others change the same record. */
+enum { EDIT_TRIES = TXN_TRIES_MAX };   /* When others change the same record. */
 
 bool api_authenticated(struct identity *identity, struct http_request *rq, struct identity_context *ret_who)
 {
@@ -78,13 +78,22 @@ const char *api_param(struct http_request *rq, const struct http_params *params,
 
 const json_t *api_body(struct identity *identity, struct http_request *rq, const char *name, json_t **ret_root)
 {
+    return api_body_up_to(identity, rq, name, BODY_MAX, ret_root);
+}
+
+const json_t *api_body_up_to(struct identity *identity, struct http_request *rq, const char *name, size_t limit, json_t **ret_root)
+{
     struct slice body;
     struct error err;
     json_t      *root;
 
-    int rc = http_body_all(rq, BODY_MAX, &body);
+    int rc = http_body_all(rq, limit, &body);
+    if (rc == -E_LIMIT) {
+        reply_error(identity, rq, 413, "Request is too large. A body has at most %zu bytes.", limit);
+        return NULL;
+    }
     if (rc == 0) {
-        rc = json_parse(body, BODY_MAX, &root, &err);
+        rc = json_parse(body, limit, &root, &err);
         if (rc) {
             reply_error(identity, rq, 400, "%s.", err.text);
             return NULL;

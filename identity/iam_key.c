@@ -119,17 +119,20 @@ static const struct mirror_record *find_key(struct identity *identity, const cha
 int iam_key_activate(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
                      struct slice access, bool active)
 {
-    const struct mirror_record *object = find_key(identity, user_id, account, access);
-    struct txn          *w = arena_new(arena, struct txn);
+    int rc = -E_CONDITION;
 
-    if (object == NULL || w == NULL)
-        return object ? -ENOMEM : -ENOENT;
-    Rs__IdentityCredential record = *MIRROR_MESSAGE(object, Rs__IdentityCredential);
-    record.inactive = !active;
-    txn_begin(w, &identity->model, arena);
-    txn_require(w, CONTROL_IF_MOD_REVISION, object->mod_revision, "%s", object->key);
-    txn_put(w, &record.base, "%s", object->key);
-    int rc = txn_commit(w);
+    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
+        const struct mirror_record *object = find_key(identity, user_id, account, access);
+        struct txn                  w;
+
+        if (object == NULL)
+            return -ENOENT;
+        Rs__IdentityCredential record = *MIRROR_MESSAGE(object, Rs__IdentityCredential);
+        record.inactive = !active;
+        txn_begin(&w, &identity->model, arena);
+        txn_replace(&w, object, &record.base);
+        rc = txn_commit(&w);
+    }
     return rc == -E_CONDITION ? -E_CONFLICT : rc;
 }
 

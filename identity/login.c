@@ -331,35 +331,39 @@ const char *identity_user_id(struct identity *identity, const char *name)
     return model_id_of_name(&identity->model, "user", DOMAIN_DEFAULT, name);
 }
 
+WAITS static int store_password(struct identity *identity, const char *key, char *hash)
+{
+    const struct mirror_record *object = mirror_find(&identity->model, MODEL_USER, key);
+    struct arena                arena;
+    struct txn                  w;
+
+    if (object == NULL)
+        return -ENOENT;
+    Rs__IdentityUser user = *MIRROR_MESSAGE(object, Rs__IdentityUser);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    txn_begin(&w, &identity->model, &arena);
+    int rc = rules_keep(identity, &arena, &user, user.password_hash);
+    user.password_hash = hash;
+    user.tokens_after_us = env_wall(identity->env) / NS_PER_US;
+    txn_replace(&w, object, &user.base);
+    if (rc == 0)
+        rc = txn_commit(&w);
+    arena_done(&arena);
+    return rc;
+}
+
 int identity_set_password(struct identity *identity, const char *user_id, struct slice password)
 {
-    char              hash[PASSWORD_HASH_MAX], key[MIRROR_KEY_MAX];
-    struct txn *w;
-    struct arena      arena;
+    char hash[PASSWORD_HASH_MAX], key[MIRROR_KEY_MAX];
 
     if (password.size == 0 || password.size > IDENTITY_PASSWORD_MAX || mirror_key(key, "user/%s", user_id))
         return -E_LIMIT;
     int rc = password_hash(identity->guard, password, hash);
     if (rc)
         return rc;
-    const struct mirror_record *object = mirror_find(&identity->model, MODEL_USER, key);
-    if (object == NULL)
-        return -ENOENT;
-    w = malloc(sizeof *w);
-    if (w == NULL)
-        return -ENOMEM;
-    Rs__IdentityUser user = *MIRROR_MESSAGE(object, Rs__IdentityUser);
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    txn_begin(w, &identity->model, &arena);
-    rc = rules_keep(identity, &arena, &user, user.password_hash);
-    user.password_hash = hash;
-    user.tokens_after_us = env_wall(identity->env) / NS_PER_US;
-    txn_require(w, CONTROL_IF_MOD_REVISION, object->mod_revision, "%s", key);
-    txn_put(w, &user.base, "%s", key);
-    if (rc == 0)
-        rc = txn_commit(w);
+    rc = -E_CONDITION;
+    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++)
+        rc = store_password(identity, key, hash);
     explicit_bzero(hash, sizeof hash);
-    arena_done(&arena);
-    free(w);
     return rc;
 }

@@ -408,6 +408,7 @@ WAITS bool api_allowed(struct identity *identity, struct http_request *rq, const
 const char *api_param(struct http_request *rq, const struct http_params *params, uint32_t index);
 /* The body's member 'name' (NULL: the body itself), an object; NULL: answered already. '*ret_root' is to be decref'ed. */
 WAITS const json_t *api_body(struct identity *identity, struct http_request *rq, const char *name, json_t **ret_root);
+WAITS const json_t *api_body_up_to(struct identity *identity, struct http_request *rq, const char *name, size_t limit, json_t **ret_root);
 /* Query filters: absent, or equal. */
 bool api_matches(const struct http_request *rq, const char *name, const char *value);
 bool api_matches_bool(const struct http_request *rq, const char *name, bool value);

@@ -351,13 +351,13 @@ static void write(struct change *c, struct txn *w)
         r->write(c, w);
 }
 
-/* Checks the change, stores it, and answers. */
-WAITS static void finish(struct change *c)
+/* Checks the change, stores it, and answers. False: somebody else changed the record meanwhile, and nothing was answered. */
+WAITS static bool finish(struct change *c)
 {
     const struct resource *r = c->resource;
 
     if (!judge(c))
-        return;
+        return true;
     struct txn *w = arena_new(&c->rq->arena, struct txn);
     int         rc = -ENOMEM;
     if (w) {
@@ -365,17 +365,21 @@ WAITS static void finish(struct change *c)
         write(c, w);
         rc = txn_commit(w);
     }
+    const struct mirror_record *now = c->old ? find(r, c->identity, c->id) : NULL;
+    if (rc == -E_CONDITION && c->old && (now == NULL || now->mod_revision != c->revision))
+        return false;
     if (rc == -E_CONDITION && r->named)
         reply_error(c->identity, c->rq, 409, "Conflict occurred attempting to store %s - Duplicate entry found with "
                     "name %s, or it was changed meanwhile.", r->member, record_text(c->record, "name"));
     else if (rc)
         reply_code(c->identity, c->rq, rc, r->member);
     if (rc)
-        return;
+        return true;
     json_t *object = resource_json(r, c->identity, c->record);
     if (c->old == NULL && r->created)
         r->created(c->identity, c->record, object);
     api_reply_one(c->identity, c->rq, c->old ? 200 : 201, r->member, object);
+    return true;
 }
 
 /* One of many, into the transaction. New reference; NULL: answered. */
@@ -411,7 +415,9 @@ void resource_create_many(const struct resource *r, struct identity *identity, s
     json_t                 *root, *all = json_array(), *one;
     size_t                  i = 0;
 
-    if (!api_authenticated(identity, rq, &who) || !api_permitted(identity, rq, &who, NULL) || api_body(identity, rq, NULL, &root) == NULL) {
+    rq->arena.limit = RESOURCE_MANY_ARENA_MAX;
+    if (!api_authenticated(identity, rq, &who) || !api_permitted(identity, rq, &who, NULL) ||
+        api_body_up_to(identity, rq, NULL, RESOURCE_MANY_BODY_MAX, &root) == NULL) {
         json_decref(all);
         return;
     }
@@ -468,6 +474,25 @@ void resource_create_as(const struct resource *r, const struct resource *(*made)
     json_decref(root);
 }
 
+/* Applies the body to the record as it is now. False: see finish(). */
+WAITS static bool update_once(struct change *c)
+{
+    const struct resource      *r = c->resource;
+    const struct mirror_record *object = find(r, c->identity, c->id);
+
+    if (object == NULL) {
+        resource_missing(c->identity, c->rq, r->member, c->id);
+        return true;
+    }
+    c->revision = object->mod_revision;
+    c->record = record_copy(&c->rq->arena, object->message);
+    c->old = record_copy(&c->rq->arena, object->message);
+    if (c->record && c->old)
+        return finish(c);
+    reply_code(c->identity, c->rq, -ENOMEM, r->member);
+    return true;
+}
+
 void resource_update(const struct resource *r, struct identity *identity, struct http_request *rq,
                      const struct http_params *params)
 {
@@ -487,18 +512,11 @@ void resource_update(const struct resource *r, struct identity *identity, struct
     c.body = api_body(identity, rq, r->member, &root);
     if (c.body == NULL)
         return;
-    object = find(r, identity, id);   /* Reading the body waited. */
-    if (object == NULL) {
-        resource_missing(identity, rq, r->member, id);
-    } else {
-        c.revision = object->mod_revision;
-        c.record = record_copy(&rq->arena, object->message);
-        c.old = record_copy(&rq->arena, object->message);
-        if (c.record && c.old)
-            finish(&c);
-        else
-            reply_code(identity, rq, -ENOMEM, r->member);
-    }
+    bool answered = false;
+    for (int tries = 0; !answered && tries < TXN_TRIES_MAX; tries++)
+        answered = update_once(&c);
+    if (!answered)
+        reply_code(identity, rq, -E_OVERLOAD, r->member);
     json_decref(root);
 }
 
@@ -519,7 +537,9 @@ void resource_delete(const struct resource *r, struct identity *identity, struct
         reply_error(identity, rq, 403, "Cannot delete %s %s: it is immutable.", r->member, id);
         return;
     }
-    int rc = r->remove(identity, id);
+    int rc = -E_CONDITION;
+    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++)
+        rc = r->remove(identity, id);
     if (rc == -ENOENT)
         resource_missing(identity, rq, r->member, id);
     else if (rc == -E_FORBIDDEN && r->refusal)

@@ -94,7 +94,7 @@ WAITS void resource_get(const struct resource *r, struct identity *identity, str
                         const struct http_params *params);
 WAITS void resource_create(const struct resource *r, struct identity *identity, struct http_request *rq);
 /* {"projects": [...]}: all of them or none, up to RESOURCE_MANY_MAX. */
-enum { RESOURCE_MANY_MAX = 32 };
+enum { RESOURCE_MANY_MAX = 1000, RESOURCE_MANY_BODY_MAX = 1024 * 1024, RESOURCE_MANY_ARENA_MAX = 32 * 1024 * 1024 };
 WAITS void resource_create_many(const struct resource *r, struct identity *identity, struct http_request *rq);
 /* One, when the body says of which resource it is. */
 WAITS void resource_create_as(const struct resource *r, const struct resource *(*made)(const json_t *body),

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "identity/resource.h"
 
-enum { FAILURES_MAX = 1000, LOCK_S = 1800, LOCK_S_MAX = 7 * 86400, TRIES = 8 /* When others fail at the same moment. */ };
+enum { FAILURES_MAX = 1000, LOCK_S = 1800, LOCK_S_MAX = 7 * 86400, TRIES = TXN_TRIES_MAX /* When others fail at the same moment. */ };
 
 int rules_parse(const char *text, struct password_rules *ret, struct error *err)
 {

@@ -456,6 +456,8 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         return rc;
     if ((rc = cluster_join_start(cloud, err)) != 0 || (rc = cluster_members_load(cloud, err)) != 0)
         return rc;
+    if ((rc = cluster_large_start(cloud)) != 0)
+        return error_set(err, rc, "no memory");
     if ((rc = cloud_rings_load(cloud, err)) != 0)
         return rc;
     if ((rc = start_storage_clients(cloud, err)) != 0)

@@ -64,6 +64,7 @@ struct cloud {
         uint64_t free_bytes, total_bytes, blob_bytes;
     }                       room[CLOUD_DEVICES_MAX];     /* Of devices elsewhere, by place in the plan. */
     char                    out[CLOUD_DEVICES_MAX][ERROR_TEXT_MAX];   /* Why a device is not in service; "": it is, or nobody said. */
+    bool                    all_upgraded;                /* Every node was seen with NODE_LARGE_CHANGES, by any process. */
     struct node_view        view[CLOUD_NODES_MAX];       /* By place in the plan. */
     struct node_certificate certificate;                 /* As loaded at the start. */
     int64_t                 started_ms;                  /* By the wall clock. */

@@ -42,10 +42,13 @@ struct node_view {
     uint32_t features;               /* Bits, enum node_feature; of its last answer. */
 };
 enum node_feature { NODE_PIECES = 1 /* storage/row/row_pieces.h */, NODE_RINGS_GROW = 2 /* Their part power. */,
-                    NODE_MARKS_OUT = 32 /* rebuild.h */, NODE_ADDS_POLICIES = 64 };
-enum { NODE_FEATURES = NODE_PIECES | NODE_RINGS_GROW | NODE_MARKS_OUT | NODE_ADDS_POLICIES };
+                    NODE_MARKS_OUT = 32 /* rebuild.h */, NODE_ADDS_POLICIES = 64,
+                    NODE_LARGE_CHANGES = 16384 /* control/large_txn.h */ };
+enum { NODE_FEATURES = NODE_PIECES | NODE_RINGS_GROW | NODE_MARKS_OUT | NODE_ADDS_POLICIES | NODE_LARGE_CHANGES };
 /* Does every node of the plan have the feature? One that has not answered since this process began may not. */
 bool cluster_all_have(const struct cloud *cloud, enum node_feature feature);
+/* Once the members are known: allows large changes of the control store when all of them understand those. */
+int cluster_large_start(struct cloud *cloud);
 
 /* Before calls may come in: this node tells others about itself. */
 void cluster_nodes_init(struct cloud *cloud, struct rpc *rpc);

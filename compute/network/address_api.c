@@ -269,11 +269,11 @@ static int scope_delete(struct rest_call *call)
 
 /* --- Routes. --- */
 
-static const struct rest_field  group_create_fields[] = { NEUTRON_NEW, NEUTRON_NAMED, { .name = "addresses", REST_TEXTS, 0, .at = "-" } };
+static const struct rest_field  group_create_fields[] = { NEUTRON_NEW, NEUTRON_NAMED, { .name = "addresses", REST_TEXTS, REST_LONG, .at = "-" } };
 static const struct rest_object group_create_body = { REST_TABLE(group_create_fields) };
 static const struct rest_field  group_update_fields[] = { NEUTRON_NAMED };
 static const struct rest_object group_update_body = { REST_TABLE(group_update_fields) };
-static const struct rest_field  addresses_fields[] = { { .name = "addresses", REST_TEXTS, REST_REQUIRED } };
+static const struct rest_field  addresses_fields[] = { { .name = "addresses", REST_TEXTS, REST_REQUIRED | REST_LONG } };
 static const struct rest_object addresses_body = { REST_TABLE(addresses_fields) };
 static const struct rest_field  scope_create_fields[] = {
     NEUTRON_NEW, { .name = "name", REST_TEXT, 0 }, { .name = "ip_version", REST_NUMBER, REST_REQUIRED }, { .name = "shared", REST_BOOL, REST_ADMIN },

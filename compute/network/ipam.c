@@ -300,21 +300,19 @@ static int take_all(struct taker *t, const struct ip_want *wants, uint32_t count
 
 int port_address(struct rest_call *call, Rs__NeutronPort *port, const struct ip_want *wants, uint32_t count)
 {
-    struct taker *t = arena_new(call->arena, struct taker);
+    struct taker taker = { 0 }, *t = &taker;
 
-    if (t == NULL)
-        return no_memory(call);
-    if (count > PORT_IPS_MAX)
+    if (count > PORT_IPS_MAX && !port_is_dhcp(port))
         return rest_fail_as(call, 400, "InvalidInput", "Invalid input for operation: Exceeded maximum amount of fixed ips per port.");
     t->call = call;
     t->port = port;
     t->old = *port;
-    t->room = PORT_IPS_MAX + NEUTRON_SUBNETS_MAX;
+    subnets_of(call->mirror, port->network_id, &t->subnets);
+    t->room = PORT_IPS_MAX + t->subnets.count;
     port->n_fixed_ips = 0;
     port->fixed_ips = arena_array(call->arena, Rs__NeutronFixedIp *, t->room);
     if (port->fixed_ips == NULL)
         return no_memory(call);
-    subnets_of(call->mirror, port->network_id, &t->subnets);
     if (!txn_has(call->txn, CONTROL_IF_EXISTS, "network/%s", port->network_id))
         txn_require(call->txn, CONTROL_IF_EXISTS, 0, "network/%s", port->network_id);
     rest_pass(call, port->network_id);
@@ -327,11 +325,9 @@ int port_address(struct rest_call *call, Rs__NeutronPort *port, const struct ip_
 
 int port_join(struct rest_call *call, Rs__NeutronPort *port, const Rs__NeutronSubnet *subnet)
 {
-    struct taker *t = arena_new(call->arena, struct taker);
-    char          text[IP_TEXT_MAX];
+    struct taker taker = { 0 }, *t = &taker;
+    char         text[IP_TEXT_MAX];
 
-    if (t == NULL)
-        return no_memory(call);
     t->call = call;
     t->port = port;
     t->room = (uint32_t)port->n_fixed_ips + 1;

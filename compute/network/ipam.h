@@ -62,8 +62,8 @@ bool port_any_bound(const struct mirror *mirror, const char *network_id);   /* I
 /* A network that a guest is on has a port for its DHCP server (the same on each host): it comes with this call, unless it is there. */
 int port_need_dhcp(struct rest_call *call, const char *network_id);
 /* Ports that are there already get what a new subnet gives them: an address that they make up, or one for the DHCP server. And what a subnet that goes
- * gave them is taken away; 409 when somebody else has an address there. Both for at most 'max' ports: else 409. */
-int port_follow_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet, uint32_t max);
-int port_leave_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet, uint32_t max);
+ * gave them is taken away; 409 when somebody else has an address there. */
+int port_follow_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet);
+int port_leave_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet);
 
 #endif

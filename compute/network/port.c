@@ -143,11 +143,27 @@ static bool is_in(const Rs__NeutronPort *port, const Rs__NeutronSubnet *subnet)
     return false;
 }
 
-int port_follow_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet, uint32_t max)
+/* A port may join several subnets in one request. */
+static int join(struct rest_call *call, const struct mirror_record *record, const Rs__NeutronSubnet *subnet)
+{
+    bool             again = txn_puts(call->txn, "%s", record->key);
+    Rs__NeutronPort *port = txn_edit(call->txn, PORT, PORT_OF(record)->id);
+
+    if (port == NULL)
+        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+    if (port_join(call, port, subnet))
+        return call->status;
+    if (again)
+        txn_set(call->txn, PORT, port->id, &port->base);
+    else
+        neutron_save(call, record, &port->base);
+    return 0;
+}
+
+int port_follow_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet)
 {
     const struct mirror_record *r = NULL;
     bool                        own = subnet_is_auto(subnet);
-    uint32_t                    count = 0;
 
     if (!own && !has_dhcp(subnet))
         return 0;
@@ -159,12 +175,8 @@ int port_follow_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet, 
             continue;
         if (is_in(PORT_OF(r), subnet))
             continue;
-        if (count++ == max)
-            return rest_fail_as(call, 409, "NetworkInUse", "More than %u ports would get an address: make this subnet before them.", max);
-        Rs__NeutronPort *port = rest_copy(call, r);
-        if (port == NULL || port_join(call, port, subnet))
+        if (join(call, r, subnet))
             return call->status;
-        neutron_save(call, r, &port->base);
     }
     return 0;
 }
@@ -188,10 +200,9 @@ static int leave(struct rest_call *call, const struct mirror_record *record, con
     return 0;
 }
 
-int port_leave_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet, uint32_t max)
+int port_leave_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet)
 {
     const struct mirror_record *claim = NULL;
-    uint32_t                    count = 0;
 
     while ((claim = mirror_owned(call->mirror, CLAIM, subnet->id, claim)) != NULL) {
         const struct mirror_record *port = mirror_get(call->mirror, PORT, CLAIM_OF(claim)->holder);
@@ -200,8 +211,6 @@ int port_leave_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet, u
         if (!port_is_dhcp(PORT_OF(port)) && (!subnet_is_auto(subnet) || port_is_router(PORT_OF(port))))
             return rest_fail_as(call, 409, "SubnetInUse",
                                 "Unable to complete operation on subnet %s: One or more ports have an IP allocation from this subnet.", subnet->id);
-        if (count++ == max)
-            return rest_fail_as(call, 409, "SubnetInUse", "Unable to complete operation on subnet %s: more than %u ports have an address there.", subnet->id, max);
         if (leave(call, port, subnet->id))
             return call->status;
     }

@@ -33,7 +33,7 @@ enum {
     NEUTRON_VXLAN_BYTES = 50,       /* What tunnels take of the physical MTU, */
     NEUTRON_VXLAN6_BYTES = 70,      /* and over IPv6. */
     NEUTRON_METERS_MAX = 32,        /* Metering labels of one project; and shared ones. */
-    NEUTRON_SUBNETS_MAX = 32,       /* Of one network: it is deleted with them in one transaction. */
+    NEUTRON_SUBNETS_MAX = 1000,     /* Of one network. */
     NEUTRON_POOL_SUBNETS_MAX = 16384,   /* Of one subnet pool. */
 };
 

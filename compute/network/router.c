@@ -232,6 +232,8 @@ int router_read_routes(struct rest_call *call, const json_t *array, Rs__NeutronR
 
     if (array && !json_is_null(array) && !json_is_array(array))
         return fail_routes(call, "Invalid input for routes: it is not a list.");
+    if (size > ROUTER_ROUTES_MAX)
+        return rest_fail_as(call, 400, "RoutesExhausted", "The number of routes exceeds the maximum %d.", ROUTER_ROUTES_MAX);
     for (size_t i = 0; routes && i < size; i++) {
         const char       *to = json_string_value(json_object_get(json_array_get(array, i), "destination"));
         const char       *by = json_string_value(json_object_get(json_array_get(array, i), "nexthop"));

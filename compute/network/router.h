@@ -13,7 +13,7 @@
 
 enum {
     ROUTER_LINKS_MAX = 256,      /* Addresses of one router. */
-    ROUTER_ROUTES_MAX = 30
+    ROUTER_ROUTES_MAX = 4000     /* A router is one record: these stay below CONTROL_VALUE_MAX. */
 };
 struct router_links {
     struct route_link link[ROUTER_LINKS_MAX];

@@ -1,8 +1,6 @@
 /* compute/network/subnet_api.c - /subnets. */
 #include "compute/network/subnet.h"
 
-enum { PORTS_AT_ONCE = 40 };   /* Whose addresses one change of a subnet may add or take away: it is one transaction. */
-
 static const struct rest_field fields[] = {
     NEUTRON_FIELDS,
     { .name = "name", REST_TEXT, REST_FILTER | REST_SORT },
@@ -170,7 +168,7 @@ static int create(struct rest_call *call)
         return call->status;
     neutron_bump(call, NETWORK, subnet.network_id);   /* Of two requests that change a network's subnets, one is judged again. */
     txn_put(call->txn, &subnet.base, "subnet/%s", subnet.id);
-    return port_follow_subnet(call, &subnet, PORTS_AT_ONCE) ? call->status : rest_answer_one(call, "subnet", show(call, &subnet.base));
+    return port_follow_subnet(call, &subnet) ? call->status : rest_answer_one(call, "subnet", show(call, &subnet.base));
 }
 
 /* --- Changes. --- */
@@ -202,7 +200,7 @@ static int update(struct rest_call *call)
     rest_fill(call, call->route->body, &subnet->base);
     if (subnet_check_modes(call, subnet, prefix) || subnet_read(call, subnet, prefix, false) || check_old_gateway(call, SUBNET_OF(record), subnet))
         return call->status;
-    if (subnet->enable_dhcp && !SUBNET_OF(record)->enable_dhcp && port_follow_subnet(call, subnet, PORTS_AT_ONCE))
+    if (subnet->enable_dhcp && !SUBNET_OF(record)->enable_dhcp && port_follow_subnet(call, subnet))
         return call->status;
     neutron_save(call, record, &subnet->base);
     return rest_answer_one(call, "subnet", show(call, &subnet->base));
@@ -216,7 +214,7 @@ static int delete(struct rest_call *call)
     if (subnet == NULL)
         return call->status;
     rest_gate(call, subnet->network_id);   /* Whoever took an address meanwhile has passed it. */
-    if (port_leave_subnet(call, subnet, PORTS_AT_ONCE))
+    if (port_leave_subnet(call, subnet))
         return call->status;
     neutron_bump(call, NETWORK, subnet->network_id);
     txn_replace(call->txn, record, NULL);

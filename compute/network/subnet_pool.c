@@ -27,13 +27,13 @@ static const struct rest_field fields[] = {
 
 static const struct rest_field create_fields[] = {
     NEUTRON_NEW, CHANGEABLE,
-    { .name = "prefixes", REST_TEXTS, REST_REQUIRED, .at = "-" },
+    { .name = "prefixes", REST_TEXTS, REST_REQUIRED | REST_LONG, .at = "-" },
     { .name = "shared", REST_BOOL, REST_ADMIN },
 };
 static const struct rest_object create_body = { REST_TABLE(create_fields) };
-static const struct rest_field  update_fields[] = { CHANGEABLE, { .name = "prefixes", REST_TEXTS, 0, .at = "-" } };
+static const struct rest_field  update_fields[] = { CHANGEABLE, { .name = "prefixes", REST_TEXTS, REST_LONG, .at = "-" } };
 static const struct rest_object update_body = { REST_TABLE(update_fields) };
-static const struct rest_field  prefix_fields[] = { { .name = "prefixes", REST_TEXTS, REST_REQUIRED, .at = "-" } };
+static const struct rest_field  prefix_fields[] = { { .name = "prefixes", REST_TEXTS, REST_REQUIRED | REST_LONG, .at = "-" } };
 static const struct rest_object prefix_body = { REST_TABLE(prefix_fields) };
 
 /* --- Out. --- */
@@ -362,12 +362,17 @@ static int64_t cost(struct prefix prefix)
 
 static int check_quota(struct rest_call *call, const Rs__NeutronSubnetPool *pool, const char *project, struct prefix wanted)
 {
-    int64_t       used = cost(wanted);
-    struct prefix prefix;
+    const Rs__NeutronSubnet *pending;
+    int64_t                  used = cost(wanted);
+    struct prefix            prefix;
+    uint32_t                 at = 0;
 
     for (const struct mirror_record *r = call->mirror->first[SUBNET]; r; r = r->after)
         if (strcmp(SUBNET_OF(r)->subnetpool_id, pool->id) == 0 && strcmp(SUBNET_OF(r)->project_id, project) == 0 &&
             prefix_parse(SUBNET_OF(r)->cidr, &prefix, NULL))
+            used += cost(prefix);
+    while (call->items && pool->default_quota >= 0 && (pending = rest_pending(call, SUBNET, &at)) != NULL)
+        if (strcmp(pending->subnetpool_id, pool->id) == 0 && strcmp(pending->project_id, project) == 0 && prefix_parse(pending->cidr, &prefix, NULL))
             used += cost(prefix);
     if (pool->default_quota >= 0 && used > pool->default_quota)
         return rest_fail_as(call, 409, "SubnetPoolQuotaExceeded", "Per-tenant subnet pool prefix quota exceeded.");
@@ -378,10 +383,13 @@ int subnet_pool_take(struct rest_call *call, const Rs__NeutronSubnet *subnet, co
 {
     const struct mirror_record  *record = rest_find(call, SUBNET_POOL, subnet->subnetpool_id, "Subnet pool");
     const Rs__NeutronSubnetPool *pool = record ? SUBNET_POOL_OF(record) : NULL;
-    struct prefix                set[POOL_PREFIXES_MAX], *used = arena_array(call->arena, struct prefix, NEUTRON_POOL_SUBNETS_MAX);
+    struct prefix                set[POOL_PREFIXES_MAX];
 
     if (pool == NULL)
         return call->status;
+    /* The subnets of a bulk request share it. */
+    struct prefix *used = call->drafts ? call->drafts : arena_array(call->arena, struct prefix, NEUTRON_POOL_SUBNETS_MAX);
+    call->drafts = used;
     if (used == NULL)
         return -ENOMEM;
     if (pool->ip_version != subnet->ip_version || (wanted->bits >= 0 && bits >= 0))

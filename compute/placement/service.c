@@ -83,7 +83,7 @@ static const struct rest_routes *const routes[] = {
 };
 static const struct rest_api api = {
     .name = "placement", .type = "placement", .records = "nova/", .path = "", .major = 1, .newest = 39, .strict = true, .more_routes = routes,
-    .kinds = kinds, .kind_count = PLACEMENT_KINDS, .discover = discover, .fault = fault,
+    .kinds = kinds, .kind_count = PLACEMENT_KINDS, .large_bodies = true, .discover = discover, .fault = fault,
 };
 
 const struct rest_api *placement_api(void)

@@ -9,7 +9,7 @@
 #include "compute/server/state.h"
 
 enum {
-    SERVERS_AT_ONCE = 20,            /* That one request makes: they are one transaction. */
+    SERVERS_AT_ONCE = 1000,          /* That one request makes. */
     SERVER_DISKS_MAX = 26,           /* "/dev/vda" to "/dev/vdz". */
     SERVER_NICS_MAX = 16,
     SERVER_SHUTDOWN_S_MAX = 3600,    /* Of the image property "os_shutdown_timeout". */

@@ -157,7 +157,9 @@ WAITS static void answer_change(struct identity *identity, struct http_request *
 
     if (!read_path(identity, rq, params, &n))
         return;
-    int rc = change_filter(identity, &rq->arena, &n, add);
+    int rc = -E_CONDITION;
+    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX && model_project(&identity->model, n.project); tries++)
+        rc = change_filter(identity, &rq->arena, &n, add);
     if (rc == -ENOENT)
         reply_error(identity, rq, 404, "Project %s is not limited to %s.", n.project, n.thing);
     else if (rc)

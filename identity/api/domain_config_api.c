@@ -167,10 +167,9 @@ static void merge(json_t *config, const json_t *from)
 
 /* PUT replaces it, PATCH changes all, a group or an option of it. */
 WAITS static void change(struct identity *identity, struct http_request *rq, const char *domain, const char *group,
-                         const char *name, json_t *config)
+                         const char *name, bool made)
 {
     json_t       *root, *given;
-    bool          made = config == NULL;
     const json_t *body = api_body(identity, rq, "config", &root);
 
     if (body == NULL)
@@ -181,9 +180,15 @@ WAITS static void change(struct identity *identity, struct http_request *rq, con
         (name[0] && (json_object_size(body) != 1 || json_object_get(body, name) == NULL))) {
         reply_error(identity, rq, 403, "Invalid domain specific configuration: not in the group, or no such option.");
     } else {
-        json_t *all = made ? json_object() : json_incref(config);
-        merge(all, given);
-        int rc = store(identity, &rq->arena, domain, all);
+        json_t *all = NULL;
+        int     rc = -E_CONDITION;
+        for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
+            json_decref(all);
+            all = made ? NULL : config_of(identity, domain);
+            all = all ? all : json_object();
+            merge(all, given);
+            rc = store(identity, &rq->arena, domain, all);
+        }
         if (rc)
             reply_code(identity, rq, rc, "domain configuration");
         else
@@ -199,7 +204,7 @@ HANDLER(domain_config_put)
     const char *domain = domain_of(ctx, rq, params);
 
     if (domain)
-        change(ctx, rq, domain, "", "", NULL);
+        change(ctx, rq, domain, "", "", true);
 }
 
 HANDLER(domain_config_patch)
@@ -208,31 +213,41 @@ HANDLER(domain_config_patch)
     json_t     *config = domain ? config_of(ctx, domain) : NULL, *there = config ? part(config, group, name) : NULL;
 
     if (there)
-        change(ctx, rq, domain, group, name, config);
+        change(ctx, rq, domain, group, name, false);
     else if (domain)
         reply_error(ctx, rq, 404, "Could not find domain configuration.");
     json_decref(there);
     json_decref(config);
 }
 
+/* -ENOENT: it has no such part. */
+WAITS static int drop_part(struct identity *identity, struct arena *arena, const char *domain, const char *group, const char *name)
+{
+    json_t *config = config_of(identity, domain), *there = config ? part(config, group, name) : NULL;
+
+    if (there && name[0])
+        json_object_del(json_object_get(config, group), name);
+    else if (there && group[0])
+        json_object_del(config, group);
+    int rc = there ? store(identity, arena, domain, group[0] ? config : NULL) : -ENOENT;
+    json_decref(there);
+    json_decref(config);
+    return rc;
+}
+
 HANDLER(domain_config_delete)
 {
     const char *domain = domain_of(ctx, rq, params), *group = api_param(rq, params, 1), *name = api_param(rq, params, 2);
-    json_t     *config = domain ? config_of(ctx, domain) : NULL, *there = config ? part(config, group, name) : NULL;
+    int         rc = -E_CONDITION;
 
-    if (there) {
-        if (name[0])
-            json_object_del(json_object_get(config, group), name);
-        else if (group[0])
-            json_object_del(config, group);
-        int rc = store(ctx, &rq->arena, domain, group[0] ? config : NULL);
-        if (rc)
-            reply_code(ctx, rq, rc, "domain configuration");
-        else
-            reply_none(rq);
-    } else if (domain) {
+    if (domain == NULL)
+        return;
+    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++)
+        rc = drop_part(ctx, &rq->arena, domain, group, name);
+    if (rc == -ENOENT)
         reply_error(ctx, rq, 404, "Could not find domain configuration.");
-    }
-    json_decref(there);
-    json_decref(config);
+    else if (rc)
+        reply_code(ctx, rq, rc, "domain configuration");
+    else
+        reply_none(rq);
 }

@@ -2,7 +2,7 @@
  * system. */
 #include "identity/resource.h"
 
-enum { GRANT_TRIES = 8 };   /* When others change the same grant. */
+enum { GRANT_TRIES = TXN_TRIES_MAX };   /* When others change the same grant. */
 
 struct grant {
     char        kind;              /* enum grant_kind */

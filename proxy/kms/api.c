@@ -2,6 +2,7 @@
 #include "proxy/kms/api.h"
 
 #include <stdio.h>
+#include <xxhash.h>
 
 #include "base/base64.h"
 
@@ -218,20 +219,42 @@ WAITS static int prepare(struct kms_call *k, const struct operation *op)
     return rc ? rc : check_state(k, op->state);
 }
 
+WAITS static int attempt(struct kms_call *k, const struct operation *op)
+{
+    k->out.size = 0;
+    text_lit(&k->out, "{");
+    int rc = prepare(k, op);
+    return rc ? rc : op->fn(k);
+}
+
+/* After a conflict: the writers of this process go one by one, so only other processes can come between. */
+WAITS static int attempt_in_turn(struct kms_call *k, const struct operation *op)
+{
+    struct env    *env = k->kms->options.env;
+    struct credit *turn = &k->kms->turn[XXH3_64bits(k->project.data, k->project.size) % KMS_TURNS];
+
+    int rc = credit_take(turn, 1, env_now(env) + KMS_TURN_MS * NS_PER_MS);
+    if (rc)
+        return kms_trouble(k->err, -E_OVERLOAD, "the key cannot be changed");
+    rc = attempt(k, op);
+    for (int i = 0; i < KMS_ATTEMPTS_MAX && rc == -E_CONDITION; i++) {
+        if (task_sleep((int64_t)(env_random64(env) % (KMS_PAUSE_MS * NS_PER_MS))))
+            break;
+        k->arena->limit = k->arena->used + ARENA_LIMIT_DEFAULT;   /* Each attempt reads the key anew. */
+        rc = attempt(k, op);
+    }
+    credit_give(turn, 1);
+    return rc;
+}
+
 WAITS static int run(struct kms_call *k, const struct operation *op)
 {
-    int rc = -E_CONDITION;
-
     for (int i = 0; i < NEEDS_MAX; i++)
         if (op->needs[i] != NO && !kms_given(k, op->needs[i]))
             return error_set(k->err, KMS_VALIDATION, "%s is missing.", kms_field_name(op->needs[i]));
-    for (int attempt = 0; attempt < KMS_ATTEMPTS_MAX && rc == -E_CONDITION; attempt++) {
-        k->out.size = 0;
-        text_lit(&k->out, "{");
-        rc = prepare(k, op);
-        if (rc == 0)
-            rc = op->fn(k);
-    }
+    int rc = attempt(k, op);
+    if (rc == -E_CONDITION)
+        rc = attempt_in_turn(k, op);
     text_lit(&k->out, "}");
     return rc == 0 && k->out.failed ? error_set(k->err, -ENOMEM, "out of memory") : rc;
 }

@@ -14,7 +14,10 @@ enum {
     KMS_PATH_MAX = 512,
     KMS_CACHE_SLOTS = 512,
     KMS_CACHED_BYTES_MAX = 16 * 1024,    /* Longer records (of many grants) are read each time. */
-    KMS_ATTEMPTS_MAX = 16,               /* At a record that others change, too. */
+    KMS_ATTEMPTS_MAX = 256,              /* At a record that others change, too. */
+    KMS_TURNS = 16,                      /* Queues of requests that met such a change; projects share them. */
+    KMS_TURN_WAITING_MAX = 2048, KMS_TURN_MS = 60000,
+    KMS_PAUSE_MS = 20,                   /* At most, between attempts: lets other processes through. */
     KMS_DAY_S = 24 * 3600,
     KMS_MANAGED_ROTATION_DAYS = 365
 };
@@ -30,6 +33,7 @@ struct kms_slot {
 struct kms {
     struct kms_options options;
     struct kms_slot    slots[KMS_CACHE_SLOTS];
+    struct credit      turn[KMS_TURNS];
 };
 
 static inline int64_t kms_now_s(const struct kms *kms) { return env_wall(kms->options.env) / NS_PER_S; }

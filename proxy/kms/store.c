@@ -50,8 +50,11 @@ struct kms *kms_new(const struct kms_options *options)
 {
     struct kms *kms = calloc(1, sizeof *kms);
 
-    if (kms)
-        kms->options = *options;
+    if (kms == NULL)
+        return NULL;
+    kms->options = *options;
+    for (int i = 0; i < KMS_TURNS; i++)
+        credit_init(&kms->turn[i], 1, KMS_TURN_WAITING_MAX);
     return kms;
 }
 

@@ -159,8 +159,9 @@ static int check_texts(struct rest_call *call, const struct rest_field *f, const
 {
     if (!json_is_array(value))
         return refuse(call, f->name, value, "It is not of type 'array'");
-    if (json_array_size(value) > REST_TEXTS_MAX)
-        return refuse(call, f->name, value, "It has more than %d members", REST_TEXTS_MAX);
+    int most = f->flags & REST_LONG ? REST_MANY_MAX : REST_TEXTS_MAX;
+    if (json_array_size(value) > (size_t)most)
+        return refuse(call, f->name, value, "It has more than %d members", most);
     for (size_t i = 0; i < json_array_size(value); i++)
         if (check_text(call, f, json_array_get(value, i)))
             return call->status;

@@ -59,16 +59,41 @@ int64_t rest_now_us(const struct rest_call *call)
     return env_wall(call->rest->env) / NS_PER_US;
 }
 
-void *rest_pending(struct rest_call *call, int kind, uint32_t *at)
+/* Each item of a request looks at all earlier ones, so they are unpacked once. */
+struct rest_unpacked {
+    const uint8_t    *value;
+    ProtobufCMessage *message;
+};
+
+static const void *unpacked(struct rest_call *call, int kind, uint32_t at)
 {
-    const struct mirror *m = call->mirror;
-    struct txn          *txn = call->txn;
-    size_t               skip = strlen(m->prefix);
+    const struct control_op *op = &call->txn->op[at];
+
+    if (at >= call->unpacked_room) {
+        struct rest_unpacked *more = checked(call, arena_array(call->arena, struct rest_unpacked, 2 * (size_t)call->txn->ops));
+        if (more == NULL)
+            return NULL;
+        if (call->unpacked_room)
+            memcpy(more, call->unpacked, call->unpacked_room * sizeof *more);
+        call->unpacked = more;
+        call->unpacked_room = 2 * call->txn->ops;
+    }
+    struct rest_unpacked *u = &call->unpacked[at];
+    if (u->value != op->value.data || u->message == NULL)
+        *u = (struct rest_unpacked) { op->value.data, record_unpack(call->arena, call->mirror->kinds[kind].type, op->value) };
+    return checked(call, u->message);
+}
+
+const void *rest_pending(struct rest_call *call, int kind, uint32_t *at)
+{
+    const struct txn *txn = call->txn;
+    const char       *prefix = call->mirror->kinds[kind].prefix;
+    const size_t      skip = strlen(call->mirror->prefix), size = strlen(prefix);
 
     while (*at < txn->ops) {
         const struct control_op *op = &txn->op[(*at)++];
-        if (op->kind == CONTROL_PUT && op->key.size > skip && slice_starts(slice_from(op->key, skip), slice_str(m->kinds[kind].prefix)))
-            return checked(call, record_unpack(call->arena, m->kinds[kind].type, op->value));
+        if (op->kind == CONTROL_PUT && op->key.size >= skip + size && memcmp(op->key.data + skip, prefix, size) == 0)
+            return unpacked(call, kind, *at - 1);
     }
     return NULL;
 }

@@ -40,15 +40,14 @@ int rest_fail_as(struct rest_call *call, int status, const char *type, const cha
 
 static int fail_code(struct rest_call *call, int code)
 {
-    int status = code == -E_CONDITION ? 409 : error_http(code);
+    int status = code == -E_CONDITION ? 503 : error_http(code);
 
-    if (code == -E_LIMIT && call->txn && call->txn->rc == -E_LIMIT)
-        return rest_fail(call, 413, "The request changes more records than one transaction of the control store holds (%d). Split it.",
-                         CONTROL_TXN_OPS_MAX);
+    if (code == -E_LIMIT && call->txn && call->txn->limit)
+        return rest_fail(call, 413, "%s", call->txn->limit);
     if (status == 500)
         log_error("rest.failed", "service=%s action=%s error=%s", call->rest->api->name, call->route ? call->route->name : "-",
                   error_name(code));
-    return rest_fail(call, status, "%s", status == 409 ? "It is being changed by others all the time." : error_text(code));
+    return rest_fail(call, status, "%s", code == -E_CONDITION ? "It is being changed by others all the time." : error_text(code));
 }
 
 int rest_answer(struct rest_call *call, json_t *answer)
@@ -205,10 +204,12 @@ WAITS static int read_body(struct rest_call *call)
 
     if (call->root)   /* Another service's: rest_ask(). */
         return 0;
-    size_t limit = call->rest->api->many ? REST_MANY_BODY_MAX : REST_BODY_MAX;
+    size_t limit = call->rest->api->many || call->rest->api->large_bodies ? REST_MANY_BODY_MAX : REST_BODY_MAX;
     int    rc = http_body_all(call->rq, limit, &body);
     if (rc)
-        return rc == -E_LIMIT ? rest_fail(call, 413, "Request is too large.") : fail_code(call, rc);
+        return rc == -E_LIMIT ? rest_fail(call, 413, "Request is too large. A body has at most %zu bytes.", limit) : fail_code(call, rc);
+    if (body.size > REST_BODY_MAX)
+        call->arena->limit = REST_MANY_ARENA_MAX;
     if (call->rest->api->strict && rest_strict_type(call, type, body))
         return call->status;
     if (body.size && type.size && !slice_starts(type, SLICE("application/json")))
@@ -417,18 +418,21 @@ WAITS static int take_turn(struct rest_call *call, struct credit **turn)
 WAITS static int handle(struct rest_call *call)
 {
     struct credit *turn = NULL;
+    int64_t        deadline = env_now(call->rest->env) + REST_TURN_MS * NS_PER_MS;
     int            rc = -E_CONDITION;
 
     call->txn = arena_new(call->arena, struct txn);
     if (call->txn == NULL)
         return -ENOMEM;
     for (int try = 0; try < REST_TRIES_MAX && rc == -E_CONDITION; try++) {
+        if (try > 1 && env_now(call->rest->env) > deadline)
+            break;
         if (try > 0)
             counter_inc(rest_repeated);
         rc = judge(call);
         if (rc == 0)
             rc = take_turn(call, &turn);
-        if (rc == 0 && call->txn->ops)
+        if (rc == 0 && (call->txn->ops || call->txn->rc))
             rc = txn_commit(call->txn);
     }
     if (turn)

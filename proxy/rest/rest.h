@@ -32,14 +32,14 @@ enum {
     REST_BODY_MAX = 114688,        /* Bytes, as Nova's and Cinder's. */
     REST_MESSAGE_MAX = 512,
     REST_PAGE_MAX = 1000,          /* Entries of a list; more come by its next link. */
-    REST_TRIES_MAX = 16,           /* Runs of a handler whose records others change, too. */
+    REST_TRIES_MAX = TXN_TRIES_MAX,   /* Runs of a handler whose records others change, too. */
     REST_TEXT_MAX = 255,           /* Characters, when a field says nothing else. */
     REST_PAIRS_MAX = 128,          /* Of one record. */
-    REST_TEXTS_MAX = 128,          /* In one array. */
+    REST_TEXTS_MAX = 128,          /* In one array, unless it is REST_LONG. */
     REST_TURNS = 64,               /* Gates share them by the hash of their name. */
-    REST_TURN_MS = 10000,          /* To wait for one's turn. */
-    REST_MANY_MAX = 1000,          /* Things that one request makes (rest_api.many); they must also fit one transaction. */
-    REST_MANY_BODY_MAX = 1024 * 1024, REST_MANY_ARENA_MAX = 16 * 1024 * 1024,   /* Bytes of such a service's bodies, and of such a request. */
+    REST_TURN_MS = 60000,          /* To wait for one's turn. */
+    REST_MANY_MAX = 1000,          /* Things that one request makes (rest_api.many). */
+    REST_MANY_BODY_MAX = 1024 * 1024, REST_MANY_ARENA_MAX = 64 * 1024 * 1024,   /* Bytes of such a service's bodies, and of such a request. */
     REST_HEADERS_MAX = 8,          /* That a handler gives an answer. */
     REST_PATH_MAX = 1024
 };
@@ -63,6 +63,7 @@ enum rest_flag {
     REST_FILTER_ADMIN = 8,   /* for admins. */
     REST_SORT = 16,
     REST_BRIEF = 32,    /* In lists without details, too. */
+    REST_LONG = 4096,   /* REST_TEXTS: up to REST_MANY_MAX of them. */
     REST_HIDDEN = 64,   /* Not in answers: a filter or sort key only. */
     REST_ADMIN = 128    /* Only admins see it; in bodies: only they may set it, others get 403. */
 };
@@ -148,6 +149,7 @@ struct rest_api {
     uint16_t                  oldest;    /* 1: they begin with 2.1. Who names none gets it. */
     bool                      project_in_path; /* May be there: "/v3/PROJECT/volumes". */
     bool                      many;            /* POST /things takes {"things": [...]} as well as {"thing": ...}: the handler is called for each. */
+    bool                      large_bodies;    /* As large as those of 'many'. */
     bool                      picks;           /* ?fields=id&fields=name: an answer has only these members. */
     bool                      short_times;     /* "2026-01-31T12:00:00Z" */
     bool                      suffixes;        /* Paths may end with ".json". */
@@ -224,6 +226,8 @@ struct rest_call {
     bool                     has_turn;   /* It, or whoever asks it from the same service (rest_ask()) and waits for it. */
     const json_t            *items;      /* Of a request that makes many; 'body' is one of them. NULL: it makes one. */
     uint32_t                 item;       /* Which one; else 0. */
+    struct rest_unpacked    *unpacked;   /* For rest_pending(), by operation. */
+    uint32_t                 unpacked_room;
     void                    *drafts;     /* The handler's own, from one item to the next; NULL at the first. */
     int                      status;     /* Of a failure, by rest_fail(); */
     char                     message[REST_MESSAGE_MAX];   /* so is this. */
@@ -299,7 +303,7 @@ json_t *rest_time_of(const struct rest_call *call, int64_t us);   /* As the serv
 /* The texts of a "repeated string" field; NULL and 0 when there is none of this name. */
 char  **rest_texts(const ProtobufCMessage *record, const char *name, size_t *ret_count);
 /* Records that this call's transaction puts, after the '*at'-th (0 first); NULL behind the last. For a request that makes many. */
-void   *rest_pending(struct rest_call *call, int kind, uint32_t *at);
+const void *rest_pending(struct rest_call *call, int kind, uint32_t *at);
 /* "http://host:8776" + path of the service + project as the client had it + '/' + what is formatted; in the arena. */
 const char *rest_url(struct rest_call *call, const char *format, ...) PRINTF_LIKE(2, 3);
 const char *rest_host_url(struct rest_call *call);   /* "http://host:8776" */

@@ -270,13 +270,7 @@ def test_limits(admin, demo):
     network = demo.make('network')
     subnets = [{'network_id': network['id'], 'ip_version': 4, 'cidr': '10.%d.0.0/24' % i} for i in range(33)]
     subnets[0]['cidr'] = '10.0.0.7/24'   # Host bits are cleared.
-    demo.ok(409, 'POST', '/v2.0/subnets', {'subnets': subnets})
-    demo.ok(201, 'POST', '/v2.0/subnets', {'subnets': subnets[:32]})
-    before = len(admin.get('networks')['networks'])
-    admin.ok(200, 'PUT', '/v2.0/quotas/' + admin.project, {'quota': {'network': -1}})
-    check('transaction' in str(admin.ok(413, 'POST', '/v2.0/networks', {'networks': [{}] * 1000})) and len(admin.get('networks')['networks']) == before)
-    admin.ok(204, 'DELETE', '/v2.0/quotas/' + admin.project)
-    demo.ok(409, 'POST', '/v2.0/subnets', {'subnets': subnets[32:]})
+    demo.ok(201, 'POST', '/v2.0/subnets', {'subnets': subnets})
     first = demo.get('subnets?cidr=10.0.0.0/24')['subnets'][0]
     many = {'fixed_ips': ([{'subnet_id': first['id']}] * 17, 16), 'allowed_address_pairs': ([{'ip_address': '10.9.0.%d' % i} for i in range(65)], 64),
             'extra_dhcp_opts': ([{'opt_name': str(i), 'opt_value': 'x'} for i in range(65)], 64)}
@@ -293,7 +287,7 @@ def test_limits(admin, demo):
     demo.ok(200, 'PUT', path, {'tags': [str(i) for i in range(128)]})
     demo.ok(400, 'PUT', path + '/more')
     prefixes = ['10.%d.0.0/24' % i for i in range(128)]
-    demo.make('subnetpool', status=400, name='p', prefixes=prefixes + ['11.0.0.0/24'])
+    demo.make('subnetpool', status=400, name='p', prefixes=['11.%d.%d.0/24' % divmod(2 * i, 256) for i in range(257)])
     demo.drop('subnetpool', demo.make('subnetpool', name='p', prefixes=prefixes))
     demo.drop('network', network)
 

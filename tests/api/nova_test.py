@@ -149,7 +149,7 @@ def test_creation(admin, demo, disk):
                             ({'name': 'n' * 256}, 'too long'), ({'name': 5}, "'string'"), ({'key_name': 'no'}, 'key_name'), ({'user_data': 'x'}, 'base 64'),
                             ({'metadata': {'k' * 256: 'v'}}, 'characters'), ({'metadata': {'a/b': 'v'}}, 'a/b'), ({'accessIPv4': '1.2.3'}, 'ipv4'), ({'moon': 1}, 'moon'),
                             ({'networks': [{'uuid': gone}]}, gone), ({'networks': [{'port': gone}]}, gone), ({'networks': [{'uuid': 'x'}]}, 'uuid'), ({'networks': 5}, 'networks'),
-                            ({'security_groups': [{'name': 'no'}]}, 'Security group no'), ({'min_count': 3, 'max_count': 2}, 'min_count'), ({'min_count': 21}, '20'),
+                            ({'security_groups': [{'name': 'no'}]}, 'Security group no'), ({'min_count': 3, 'max_count': 2}, 'min_count'), ({'min_count': 1001}, '1000'),
                             ({'personality': [{'path': '/a', 'contents': '???'}]}, 'base64'), ({'availability_zone': 'a:b:c:d'}, '')):
             answer = server(admin, dict(ok, **body), 400)
             fault(answer, 'badRequest', words)

@@ -198,10 +198,6 @@ static void txn__keeps_its_first_error(struct fixture *f)
     txn_put(t, &record.base, "thing/%s", name);
     txn_put(t, &record.base, "thing/ok");
     assert_int_equal(txn_commit(t), -E_LIMIT);
-    t = txn(f);
-    for (int i = 0; i <= CONTROL_TXN_OPS_MAX; i++)
-        txn_put(t, &record.base, "thing/%d", i);
-    assert_int_equal(txn_commit(t), -E_LIMIT);
     assert_int_equal(f->mirror.count, 0);
 }
 

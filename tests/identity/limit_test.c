@@ -129,8 +129,10 @@ static void limit__many_are_made_at_once(struct ks *f)
     a = ks_as(f, f->token, "POST", "/v3/services", "{\"service\":{\"name\":\"dns\",\"type\":\"dns\"}}");
     service = PATH("%s", ks_text(a.json, "service.id"));
     json_decref(a.json);
+    char *many = arena_alloc(&f->arena, 200 * (RESOURCE_MANY_MAX + 1)), *end = many;
+    list = many;
     for (int k = 0; k <= RESOURCE_MANY_MAX; k++) {
-        list = PATH("%s%s{\"service_id\":\"%s\",\"resource_name\":\"r%d\",\"default_limit\":1}", k ? list : "", k ? "," : "", service, k);
+        end += sprintf(end, "%s{\"service_id\":\"%s\",\"resource_name\":\"r%d\",\"default_limit\":1}", k ? "," : "", service, k);
         if (k == RESOURCE_MANY_MAX - 1)
             assert_int_equal(ADMIN("POST", "/v3/registered_limits", PATH("{\"registered_limits\":[%s]}", list)), 201);
     }

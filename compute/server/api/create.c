@@ -420,6 +420,8 @@ int server_create(struct rest_call *call)
     common.image_id = rest_str(call, id);
     if (count_them(call, &common, &count) || check_many(call, count) || read_hints(call, &common, count))
         return call->status;
+    if (count > 1 && call->arena->limit < REST_MANY_ARENA_MAX)
+        call->arena->limit = REST_MANY_ARENA_MAX;
     for (int64_t i = 0; i < count; i++) {
         Rs__NovaServer server;
         if (make_one(call, &common, id[0] ? &image : NULL, i, count, &server))

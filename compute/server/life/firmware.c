@@ -175,9 +175,7 @@ int life_firmware_drop(struct txn *txn, const char *server_id)
 
     if (key == NULL)
         return -ENOMEM;
-    if (txn->ops == CONTROL_TXN_OPS_MAX)
-        return -E_LIMIT;
-    txn->op[txn->ops++] = (struct control_op){.kind = CONTROL_DELETE, .key = slice_str(key)};
+    txn_drop_foreign(txn, slice_str(key));
     return 0;
 }
 

@@ -5,7 +5,7 @@
 #include "proto/cinder_group.pb-c.h"
 #include "proxy/block/api/private.h"
 
-enum { GROUP_VOLUMES_MAX = 100 };            /* They change in one transaction. */
+enum { GROUP_VOLUMES_MAX = 1000 };
 
 #define GROUP_OF(record) MIRROR_MESSAGE(record, Rs__CinderGroup)
 #define GROUP_TYPE_OF(record) MIRROR_MESSAGE(record, Rs__CinderGroupType)

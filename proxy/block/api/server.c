@@ -156,31 +156,9 @@ int cinder_attach(struct cinder *cinder, const struct cinder_attach *want, struc
     return rest_inside(&cinder->rest, &inside, attach, err);
 }
 
-/* txn_commit() for records of two mirrors; the conditions from 'first' on are about 'other'. */
-WAITS static int commit_both(struct txn *txn, struct mirror *other, uint32_t first)
-{
-    uint64_t revision;
-    uint32_t failed = 0;
-
-    if (txn->rc)
-        return txn->rc;
-    if (txn->mirror->count >= MIRROR_RECORDS_MAX || other->count >= MIRROR_RECORDS_MAX)
-        return -E_OVERLOAD;
-    int rc = control_txn(other->control, txn->compare, txn->compares, txn->op, txn->ops, &revision, &failed);
-    if (rc == -E_CONDITION) {
-        int behind = mirror_refresh(failed < first ? txn->mirror : other, txn->compare[failed].key);
-        return behind ? behind : rc;
-    }
-    if (rc)
-        return rc;
-    txn_begin(txn, txn->mirror, txn->arena);
-    return mirror_wait(txn->mirror, revision) || mirror_wait(other, revision) ? -E_UNSURE : 0;
-}
-
 int cinder_attach_with(struct cinder *cinder, struct rest_call *call, const struct cinder_attach *wants, uint32_t count)
 {
     struct mirror *theirs = call->txn->mirror, *ours = &cinder->rest.mirror;
-    uint32_t       first = call->txn->compares;
 
     if (call->status)
         return call->status;
@@ -198,7 +176,11 @@ int cinder_attach_with(struct cinder *cinder, struct rest_call *call, const stru
         if (rc)
             return rc;
     }
-    return commit_both(call->txn, ours, first);
+    call->txn->also = ours;
+    int rc = txn_commit(call->txn);
+    if (rc == 0)
+        txn_begin(call->txn, theirs, call->arena);
+    return rc;
 }
 
 static int detach(struct rest_call *call)

@@ -28,6 +28,8 @@ static void finish_volume(Rs__CinderVolume *v, const struct result *r)
     v->job = RS__CINDER_JOB__CINDER_NOTHING;
 }
 
+enum { SNAPSHOTS_AT_ONCE = 100 };
+
 /* Snapshots that a volume takes along, or that one was reverted to. */
 static int finish_snapshots(struct txn *txn, const Rs__CinderVolume *volume, const struct result *result, struct arena *arena)
 {
@@ -35,7 +37,7 @@ static int finish_snapshots(struct txn *txn, const Rs__CinderVolume *volume, con
 
     while ((r = cinder_snapshot_of(txn->mirror, volume->id, r)) != NULL) {
         if (result->gone) {
-            if (txn->ops >= CONTROL_TXN_OPS_MAX - 2)
+            if (txn->ops >= SNAPSHOTS_AT_ONCE)
                 return -EAGAIN;   /* More of them next time; the volume stays till then. */
             txn_replace(txn, r, NULL);
         } else if (SNAPSHOT_OF(r)->job == RS__CINDER_JOB__CINDER_NOTHING && cinder_status_is(SNAPSHOT_OF(r)->status, "restoring deleting")) {
@@ -83,8 +85,10 @@ WAITS static int report(struct cinder *cinder, struct agent *agent, const char *
         if (more == 0)
             txn_replace(txn, record, result->gone ? NULL : copy);
         rc = more && more != -EAGAIN ? more : txn_commit(txn);
-        if (rc == 0 && more)
+        if (rc == 0 && more) {
             rc = -E_CONDITION;
+            tries = 0;
+        }
     }
     return rc;
 }

@@ -1,0 +1,58 @@
+/* cmd/node/cluster_large.c - decides when large transactions and values may be written.
+ *
+ * Release 3adf6de ignores the lock of a large transaction and cannot read a value in pieces. A node that
+ * is down may be such a one, unless the store says that all nodes were seen upgraded before. */
+#include "cmd/node/cloud_private.h"
+#include "control/large_txn.h"
+
+#define UPGRADED_KEY "cluster/large-changes"
+
+enum { LOOK_MS = 1000 };
+
+static bool allows_large(void *ctx)
+{
+    const struct cloud *cloud = ctx;
+    const struct cloud_plan *plan = cloud->plan;
+
+    if (!cloud->all_upgraded)
+        return cluster_all_have(cloud, NODE_LARGE_CHANGES);
+    for (uint32_t i = 0; i < plan->node_count; i++) {
+        const uint32_t features = cloud->view[i].features;
+        if (features && !(features & NODE_LARGE_CHANGES) && !cluster_left(plan, plan->nodes[i].id))
+            return false;
+    }
+    return true;
+}
+
+WAITS static int look(struct cloud *cloud)
+{
+    struct control_entry entry;
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = control_get(cloud->control, SLICE(UPGRADED_KEY), &arena, &entry);
+    arena_done(&arena);
+    if (rc == -ENOENT && cluster_all_have(cloud, NODE_LARGE_CHANGES))
+        return control_put(cloud->control, SLICE(UPGRADED_KEY), SLICE("1"), NULL);
+    return rc;
+}
+
+WAITS static void await_upgrade(void *arg)
+{
+    struct cloud *cloud = arg;
+
+    while (!cloud->stopping) {
+        if (cloud->plan->node_count > 1 && look(cloud) == 0) {
+            cloud->all_upgraded = true;
+            return;
+        }
+        if (task_sleep(LOOK_MS * NS_PER_MS))
+            return;
+    }
+}
+
+int cluster_large_start(struct cloud *cloud)
+{
+    control_gate_large(cloud->control, allows_large, cloud);
+    return env_spawn(cloud->env, "upgraded", await_upgrade, cloud);
+}

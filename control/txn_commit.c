@@ -1,0 +1,149 @@
+/* control/txn_commit.c - txn_commit(): the queue of writers that want the same records, then the store.
+ *
+ * A transaction waits while another one of this process is in flight that writes a record it depends on.
+ * Waiters wake in order, and a caller does not wait between -E_CONDITION and its next txn_commit(). So the
+ * first waiter is in flight again before the second one looks, and each is redone about once. */
+#include "control/txn.h"
+
+enum {
+    YIELD_ONE_IN = 8, /* Writers of a queue that leave a gap for other processes, */
+    YIELD_MIN_MS = 5, /* of twice the time of a commit, within these bounds. */
+    YIELD_MAX_MS = 200
+};
+
+/* On the stack of a task that is in txn_commit(). */
+struct txn_flight {
+    struct txn_flight *next, **at;
+    const struct txn *txn;
+    struct waitq landed;
+};
+
+static struct mirror *mirror_of(const struct txn *txn, struct slice key)
+{
+    return txn->also && slice_starts(key, slice_str(txn->also->prefix)) ? txn->also : txn->mirror;
+}
+
+static struct txn_flight *flight_ahead(const struct txn *txn)
+{
+    for (struct txn_flight *flight = txn->mirror->flights; flight; flight = flight->next)
+        for (uint32_t i = 0; i < txn->compares; i++)
+            if (txn->compare[i].kind != CONTROL_IF_EXISTS && txn_writes(flight->txn, txn->compare[i].key))
+                return flight;
+    return NULL;
+}
+
+/* Revisions only grow, so a mirror that is behind never says this wrongly. */
+static bool is_outdated(const struct txn *txn, const struct control_compare *compare)
+{
+    if (compare->kind != CONTROL_IF_MOD_REVISION || compare->revision == 0)
+        return false;
+    return mirror_revision_of(mirror_of(txn, compare->key), compare->key) > compare->revision;
+}
+
+/* '*ret_commit_ns' is how long the last one ahead took; -1 when there was none. */
+WAITS static int await_turn(const struct txn *txn, int64_t *ret_commit_ns)
+{
+    struct mirror *mirror = txn->mirror;
+    const int64_t deadline = env_now(mirror->env) + LARGE_TXN_WAIT_MS * NS_PER_MS;
+
+    *ret_commit_ns = -1;
+    for (;;) {
+        struct txn_flight *ahead = flight_ahead(txn);
+        const int64_t began = env_now(mirror->env);
+
+        if (ahead == NULL && !mirror->held_steps)
+            return 0;
+        int rc = waitq_wait(ahead ? &ahead->landed : &mirror->moved, deadline);
+        if (rc)
+            return rc == -ETIMEDOUT ? -E_OVERLOAD : rc;
+        *ret_commit_ns = env_now(mirror->env) - began;
+    }
+}
+
+/* A queue that never runs empty would starve the same queue of a process that is farther from the store. */
+WAITS static int yield_sometimes(struct env *env, int64_t commit_ns)
+{
+    if (env_random64(env) % YIELD_ONE_IN != 0)
+        return 0;
+    int64_t gap = 2 * commit_ns + YIELD_MIN_MS * NS_PER_MS;
+    return task_sleep(gap < YIELD_MAX_MS * NS_PER_MS ? gap : YIELD_MAX_MS * NS_PER_MS);
+}
+
+WAITS static int send_to_store(struct txn *txn)
+{
+    const struct large_txn large = {
+        .scope = {txn->mirror->prefix, txn->also ? txn->also->prefix : NULL},
+        .scopes = txn->also ? 2 : 1,
+        .compares = txn->compare,
+        .compare_count = txn->compares,
+        .ops = txn->op,
+        .op_count = txn->ops,
+    };
+    uint64_t revision = 0;
+    uint32_t failed = 0;
+
+    int rc = large_txn_commit(txn->mirror->control, &large, &revision, &failed);
+    if (rc == -E_TOO_NEW) {
+        txn->limit = "The request changes more than one transaction of the control store holds (128 records, "
+                     "768 KiB). That is possible once every node of the cluster has been upgraded.";
+        return -E_LIMIT;
+    }
+    if (rc == -E_CONDITION) {
+        const struct control_compare *compare = &txn->compare[failed];
+        int behind =
+            is_outdated(txn, compare) ? 0 : mirror_refresh(mirror_of(txn, compare->key), compare->key);
+        return behind ? behind : rc;
+    }
+    if (rc)
+        return rc;
+    if (mirror_wait(txn->mirror, revision) || (txn->also && mirror_wait(txn->also, revision)))
+        return -E_UNSURE;
+    return 0;
+}
+
+WAITS static int fly(struct txn *txn, int64_t commit_ns)
+{
+    for (uint32_t i = 0; commit_ns >= 0 && i < txn->compares; i++) {
+        if (!is_outdated(txn, &txn->compare[i]))
+            continue;
+        int rc = yield_sometimes(txn->mirror->env, commit_ns);
+        return rc ? rc : -E_CONDITION;
+    }
+    return send_to_store(txn);
+}
+
+static bool creates(const struct txn *txn)
+{
+    return txn->ops && txn->op[0].kind == CONTROL_PUT && txn->compares &&
+           txn->compare[0].kind == CONTROL_IF_MISSING;
+}
+
+static bool is_full(const struct mirror *mirror)
+{
+    return mirror->count >= MIRROR_RECORDS_MAX;
+}
+
+int txn_commit(struct txn *txn)
+{
+    struct mirror *mirror = txn->mirror;
+    int64_t commit_ns;
+
+    if (txn->rc)
+        return txn->rc;
+    if (txn->also ? is_full(mirror) || is_full(txn->also) : is_full(mirror) && creates(txn))
+        return -E_OVERLOAD;
+    int rc = await_turn(txn, &commit_ns);
+    if (rc)
+        return rc;
+
+    struct txn_flight flight = {.next = mirror->flights, .at = &mirror->flights, .txn = txn};
+    if (flight.next)
+        flight.next->at = &flight.next;
+    *flight.at = &flight;
+    rc = fly(txn, commit_ns);
+    *flight.at = flight.next;
+    if (flight.next)
+        flight.next->at = flight.at;
+    waitq_wake_all(&flight.landed);
+    return rc;
+}
