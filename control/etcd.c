@@ -272,6 +272,7 @@ WAITS static void etcd_close(struct control *control)
 
 static const struct control_ops etcd_ops = {
     .get = etcd_get,
+    .recheck = etcd_recheck,
     .range = etcd_range,
     .txn = etcd_txn,
     .watch = etcd_watch,

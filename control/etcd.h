@@ -14,6 +14,7 @@
 enum {
     ETCD_IDLE_MAX = 8,                      /* Connections kept for the next call. */
     ETCD_TRY_MS = 3000,                     /* To connect to a member; and to read from it, before another one is asked. */
+    ETCD_RECHECK_MS = 600,                  /* To accept a connection, when a machine is known to have died. */
     ETCD_RETRY_MS = 100,                    /* Between two rounds. */
     ETCD_QUIET_MS = 10000,                  /* Nothing on a watch for so long: does its member live, and know a leader? */
     ETCD_ANSWER_MAX = 64 * 1024 * 1024      /* Bytes of JSON. */
@@ -30,6 +31,7 @@ struct etcd_member {
 struct etcd_busy {
     struct etcd_busy *next, **at;
     struct conn      *conn;
+    uint32_t          member;
 };
 
 struct etcd {
@@ -59,6 +61,7 @@ WAITS int etcd_call(struct etcd *e, const char *path, const struct text *body, e
 /* One try with this member, for what concerns it alone. */
 WAITS int etcd_call_member(struct etcd *e, uint32_t member, const char *path, struct slice body, int64_t deadline, json_t **ret_answer);
 WAITS bool etcd_alive(struct etcd *e, uint32_t member);   /* Did this member answer lately, or does it now, as one of a majority? */
+WAITS void etcd_recheck(struct control *control);
 /* A new connection to a member. */
 WAITS int  etcd_connect(struct etcd *e, uint32_t member, struct conn **ret_conn);
 WAITS int  etcd_send(struct etcd *e, struct conn *conn, uint32_t member, const char *path, struct slice body, int64_t deadline);
@@ -86,6 +89,7 @@ int      etcd_read_failed(const struct etcd *e, const json_t *answer, const stru
 int       etcd_watch(struct control *control, struct slice prefix, uint64_t after, struct control_watch **ret_watch);
 WAITS int etcd_watch_next(struct control_watch *watch, int64_t deadline, struct control_change *ret_change);
 void      etcd_watch_free(struct control_watch *watch);
+void      etcd_watch_leave(struct etcd *e, uint32_t member);   /* Its watches go on with another. */
 void      etcd_watch_close_all(struct etcd *e, bool last);   /* First wakes those who wait, at last lets go of the store. */
 /* The store's revision now, by a majority. */
 WAITS int etcd_revision(struct etcd *e, uint64_t *ret_revision);

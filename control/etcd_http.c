@@ -118,6 +118,7 @@ WAITS static int exchange(struct etcd *e, uint32_t member, const char *path, str
     rc = buffer ? 0 : -ENOMEM;
     http_answer_begin(&answer, &arena, ETCD_ANSWER_MAX);
     etcd_begin(e, &busy, conn);
+    busy.member = member;
     if (rc == 0) {
         *ret_sent = true;
         rc = etcd_send(e, conn, member, path, body, deadline);
@@ -188,6 +189,29 @@ bool etcd_alive(struct etcd *e, uint32_t member)
     json_decref(answer);
     note(e, member, rc);
     return !transient(rc);
+}
+
+/* Only its kernel is asked: during an election a sound member answers no call either. */
+void etcd_recheck(struct control *control)
+{
+    struct etcd *e = (struct etcd *)control;
+
+    for (uint32_t member = 0; member < e->members && e->members > 1 && !control->closing; member++) {
+        const struct http_url *url = &e->member[member].url;
+        struct conn           *conn = NULL;
+        int rc = http_connect(control->env, url->address, NULL, url->host, env_now(control->env) + ETCD_RECHECK_MS * NS_PER_MS, &conn);
+        if (rc == 0)
+            conn_free(conn);
+        if (!transient(rc))
+            continue;
+        note(e, member, rc);
+        if (e->preferred == member)
+            e->preferred = (member + 1) % e->members;
+        for (struct etcd_busy *b = e->busy; b; b = b->next)
+            if (b->member == member)
+                conn_shutdown(b->conn);
+        etcd_watch_leave(e, member);
+    }
 }
 
 int etcd_call_member(struct etcd *e, uint32_t member, const char *path, struct slice body, int64_t deadline, json_t **ret_answer)

@@ -80,6 +80,15 @@ void etcd_watch_free(struct control_watch *watch)
     free(w);
 }
 
+void etcd_watch_leave(struct etcd *e, uint32_t member)
+{
+    for (struct control_watch *watch = e->watches; watch; watch = watch->next) {
+        struct etcd_watch *w = (struct etcd_watch *)watch;
+        if (w->member == member && w->conn)
+            conn_shutdown(w->conn);
+    }
+}
+
 void etcd_watch_close_all(struct etcd *e, bool last)
 {
     for (struct control_watch *watch = e->watches, *next; watch; watch = next) {

@@ -41,6 +41,7 @@ struct control_ops {
     WAITS int (*lease_grant)(struct control *control, uint32_t ttl_s, uint64_t *ret_lease);
     WAITS int (*lease_keep)(struct control *control, uint64_t lease);
     WAITS int (*lease_revoke)(struct control *control, uint64_t lease);
+    WAITS void (*recheck)(struct control *control);   /* May be NULL. */
     WAITS void (*close)(struct control *control);
 };
 

@@ -258,6 +258,14 @@ int control_lease_grant(struct control *control, uint32_t ttl_s, uint64_t *ret_l
     return rc;
 }
 
+void control_recheck(struct control *control)
+{
+    if (!control->ops->recheck || control_enter(control))
+        return;
+    control->ops->recheck(control);
+    control_leave(control);
+}
+
 int control_lease_keep(struct control *control, uint64_t lease)
 {
     int rc = control_enter(control);

@@ -98,6 +98,9 @@ WAITS int control_lease_grant(struct control *control, uint32_t ttl_s, uint64_t 
 WAITS int control_lease_keep(struct control *control, uint64_t lease);    /* -ENOENT: it expired. */
 WAITS int control_lease_revoke(struct control *control, uint64_t lease);  /* -ENOENT. */
 
+/* A hint that some machine has just died: leaves members that do not answer now, rather than after the time-outs of calls and watches. */
+WAITS void control_recheck(struct control *control);
+
 /* --- Backends. --- */
 struct kv_backend;
 struct rpc;

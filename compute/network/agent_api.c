@@ -30,7 +30,7 @@ static bool derive(struct rest_call *call, const Rs__NeutronHost *host, const st
     ret->topic = (char *)(uintptr_t)type->topic;
     ret->host = host->name;
     ret->zone = type->zoned ? host->zone : "";
-    ret->alive = host_alive(host, rest_now_us(call));
+    ret->alive = host_alive(host, rest_now_us(call)) && !host_unreachable(call->mirror, host);
     ret->disabled = host->disabled || (said && said->disabled);
     ret->admin_state_up = !ret->disabled;
     ret->description = said ? said->description : "";
@@ -219,8 +219,11 @@ static int router_agents(struct rest_call *call)
 
     if (router == NULL)
         return call->status;
-    if (host)
-        json_array_append_new(array, shown(call, NETWORK_HOST_OF(host), HOST_L3));
+    if (host) {
+        json_t *agent = shown(call, NETWORK_HOST_OF(host), HOST_L3);
+        json_object_set_new(agent, "ha_state", ROUTER_OF(router)->ha ? json_string("active") : json_null());
+        json_array_append_new(array, agent);
+    }
     return rest_answer_one(call, "agents", array);
 }
 

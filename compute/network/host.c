@@ -9,6 +9,29 @@ bool host_alive(const Rs__NeutronHost *host, int64_t now_us)
     return now_us - host->seen_at < NETWORK_DEAD_S * (int64_t)1000000;
 }
 
+bool host_unreachable(const struct mirror *mirror, const Rs__NeutronHost *host)
+{
+    int64_t  now_us = env_wall(mirror->env) / NS_PER_US;
+    uint32_t witnesses = 0, hosts = 0;
+
+    MIRROR_EACH_BY(r, mirror, NETWORK_HOST, "unreachable", host->name)
+        witnesses += host_alive(NETWORK_HOST_OF(r), now_us);
+    for (const struct mirror_record *r = mirror->first[NETWORK_HOST]; r && witnesses; r = r->after)
+        hosts += host_alive(NETWORK_HOST_OF(r), now_us);
+    return host->probes && witnesses && 2 * witnesses >= hosts;
+}
+
+/* After a start, or an outage of the control store, nobody is dead before hosts had time for a sign of life: else the first one that comes back
+ * would carry everything. */
+bool host_failed(const struct neutron *neutron, const Rs__NeutronHost *host, bool ha)
+{
+    const struct mirror *mirror = &neutron->rest.mirror;
+
+    if (ha && host_unreachable(mirror, host))
+        return true;
+    return env_now(mirror->env) - neutron->since >= NETWORK_DEAD_S * NS_PER_S && !host_alive(host, env_wall(mirror->env) / NS_PER_US);
+}
+
 const Rs__NeutronAgent *host_agent(const Rs__NeutronHost *host, const char *type)
 {
     for (size_t i = 0; i < host->n_agents; i++)
@@ -37,7 +60,7 @@ static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, 
 {
     const Rs__NeutronAgent *agent = host_agent(host, HOST_L3);
 
-    if (!host_alive(host, env_wall(mirror->env) / NS_PER_US) || host->disabled || (agent && agent->disabled))
+    if (!host_alive(host, env_wall(mirror->env) / NS_PER_US) || host->disabled || (agent && agent->disabled) || host_unreachable(mirror, host))
         return false;
     if (router->n_availability_zone_hints && !has(router->availability_zone_hints, router->n_availability_zone_hints, host->zone))
         return false;
@@ -63,7 +86,6 @@ const char *host_for_router(const struct mirror *mirror, const Rs__NeutronRouter
 
 /* --- The agent. --- */
 
-/* After a start nobody is dead before hosts had time for a sign of life: else the first one that comes back would carry everything. */
 static bool wants(void *ctx, const struct mirror_record *record)
 {
     const struct neutron       *neutron = ctx;
@@ -75,7 +97,7 @@ static bool wants(void *ctx, const struct mirror_record *record)
         return !router->parked && !starter_router_idle(mirror, router->id);
     if (!host_reaches(mirror, NETWORK_HOST_OF(host), router->gateway_network_id) && host_for_router(mirror, router)[0])
         return true;
-    return env_now(mirror->env) - neutron->since >= NETWORK_DEAD_S * NS_PER_S && !host_alive(NETWORK_HOST_OF(host), env_wall(mirror->env) / NS_PER_US);
+    return host_failed(neutron, NETWORK_HOST_OF(host), router->ha);
 }
 
 WAITS static int make(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
@@ -97,9 +119,30 @@ WAITS static int make(void *ctx, const char *key, uint32_t tries, struct arena *
     log_info("router.host", "router=%s host=%s was=%s", router->id, host, router->host[0] ? router->host : "-");
     router->host = arena_str(arena, slice_str(host));
     txn_begin(txn, mirror, arena);
-    agent_fence(neutron->routers, txn);
     txn_replace(txn, record, &router->base);
-    return router->host ? txn_commit(txn) : -ENOMEM;
+    int rc = router->host ? txn_commit(txn) : -ENOMEM;
+    return rc == -E_CONDITION ? 0 : rc;   /* Another proxy was quicker. */
+}
+
+static void look_at_host(struct neutron *neutron, const char *host)
+{
+    MIRROR_EACH_BY(r, &neutron->rest.mirror, ROUTER, "host", host)
+        agent_look_at(neutron->routers, r->key);
+}
+
+static void heard_of(struct neutron *neutron, const Rs__NeutronHost *host)
+{
+    enum { GAP_S = NETWORK_ALIVE_S + 5 };
+    const struct mirror *mirror = &neutron->rest.mirror;
+    int64_t              now = env_now(mirror->env);
+
+    if (now - neutron->heartbeat > GAP_S * NS_PER_S)
+        neutron->since = now;
+    neutron->heartbeat = now;
+    look_at_host(neutron, "");
+    for (const struct mirror_record *r = mirror->first[NETWORK_HOST]; r; r = r->after)
+        if (NETWORK_HOST_OF(r) == host || host_failed(neutron, NETWORK_HOST_OF(r), true))
+            look_at_host(neutron, NETWORK_HOST_OF(r)->name);
 }
 
 /* Hosts give signs of life by their records; when one's stay out, another's make the agent look. */
@@ -108,7 +151,10 @@ static void changed(void *ctx, const char *key)
     struct neutron *neutron = ctx;
     const char     *prefix = neutron_kinds[NETWORK_HOST].prefix;
 
-    if (key == NULL || strncmp(key, prefix, strlen(prefix)) == 0)
+    const struct mirror_record *host = key ? mirror_find(&neutron->rest.mirror, NETWORK_HOST, key) : NULL;
+    if (host)
+        heard_of(neutron, NETWORK_HOST_OF(host));
+    else if (key == NULL || strncmp(key, prefix, strlen(prefix)) == 0)
         agent_look(neutron->routers);
     const struct mirror_record *starter = mirror_get(&neutron->rest.mirror, ROUTER, starter_router(&neutron->rest.mirror));
     if (starter && ROUTER_OF(starter)->host[0] == '\0')   /* This change may be its first guest. */
@@ -118,12 +164,12 @@ static void changed(void *ctx, const char *key)
 int host_work_start(struct neutron *neutron, struct error *err)
 {
     struct mirror             *mirror = &neutron->rest.mirror;
-    const struct agent_options options = { .mirror = mirror, .name = "routers", .kind = ROUTER, .alone = true, .wants = wants, .make = make, .ctx = neutron };
+    const struct agent_options options = { .mirror = mirror, .name = "routers", .kind = ROUTER, .wants = wants, .make = make, .ctx = neutron };
     int                        rc = agent_start(&options, &neutron->routers);
 
     if (rc)
         return error_set(err, rc, "no agent for routers: %s", error_text(rc));
-    neutron->since = env_now(mirror->env);
+    neutron->since = neutron->heartbeat = env_now(mirror->env);
     neutron->listener = (struct mirror_listener) { .changed = changed, .ctx = neutron };
     mirror_listen(mirror, &neutron->listener);
     return 0;

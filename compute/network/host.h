@@ -4,20 +4,27 @@
 
 #include "compute/network/private.h"
 
-enum { NETWORK_DEAD_S = 75 };   /* Without a heartbeat for so long, a host loses its routers. */
+enum {
+    NETWORK_ALIVE_S = 30,   /* Between heartbeats. */
+    NETWORK_DEAD_S = 75     /* Without one for so long, a host loses its routers. */
+};
 
 #define HOST_L3 "L3 agent"
 #define HOST_DHCP "DHCP agent"
 #define HOST_L2 "Linux bridge agent"
 
 bool host_alive(const Rs__NeutronHost *host, int64_t now_us);
+/* At least half of the live hosts cannot reach it, and it is one that fences itself. */
+bool host_unreachable(const struct mirror *mirror, const Rs__NeutronHost *host);
+/* Must what it carries move to another? 'ha': also when it is unreachable. */
+bool host_failed(const struct neutron *neutron, const Rs__NeutronHost *host, bool ha);
 /* What admins said of one of its agents; NULL: nothing. */
 const Rs__NeutronAgent *host_agent(const Rs__NeutronHost *host, const char *type);
 bool host_reaches(const struct mirror *mirror, const Rs__NeutronHost *host, const char *network_id);   /* Its physical network, if it has one. */
 /* Of those that live, take new ones, are in the router's zones and reach its external network, the host with the fewest routers; "" when there is none. */
 const char *host_for_router(const struct mirror *mirror, const Rs__NeutronRouter *router);
 
-/* Gives routers a host, and another one when theirs is dead: in one process at a time. */
+/* Gives routers a host, and another one when theirs has failed. Every proxy does, so that a failover waits for no lock. */
 WAITS int  host_work_start(struct neutron *neutron, struct error *err);
 WAITS void host_work_stop(struct neutron *neutron);
 

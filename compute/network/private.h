@@ -44,7 +44,8 @@ struct neutron {
     struct rest            rest;
     struct agent          *routers;      /* Gives them hosts (host.c). */
     struct mirror_listener listener;     /* Of host.c; */
-    int64_t                since;        /* so is this: the start, by env_now(). */
+    int64_t                since;        /* so is this: since when heartbeats have come without a gap, by env_now(); */
+    int64_t                heartbeat;    /* and the last one. */
 };
 static inline struct neutron *neutron_of(const struct rest_call *call) { return call->ctx; }
 

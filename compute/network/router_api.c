@@ -8,6 +8,7 @@ static const struct rest_field fields[] = {
     NEUTRON_FIELDS,
     { .name = "name", REST_TEXT, REST_FILTER | REST_SORT }, { .name = "admin_state_up", REST_BOOL, REST_FILTER | REST_SORT },
     { .name = "status", REST_TEXT, REST_FILTER | REST_SORT }, { .name = "availability_zone_hints", REST_TEXTS, REST_FILTER },
+    { .name = "ha", REST_BOOL, REST_ADMIN | REST_FILTER_ADMIN },
 };
 
 static json_t *gateway_info(const Rs__NeutronRouter *router, const Rs__NeutronPort *port)
@@ -59,8 +60,8 @@ static int get(struct rest_call *call)
 
 static int check_kind(struct rest_call *call)
 {
-    if (rest_bool(call, "distributed", false) || rest_bool(call, "ha", false))
-        return rest_fail_as(call, 501, "HTTPNotImplemented", "Routers are on one host: there are no distributed ones, and no standby.");
+    if (rest_bool(call, "distributed", false))
+        return rest_fail_as(call, 501, "HTTPNotImplemented", "Routers are on one host: there are no distributed ones.");
     return 0;
 }
 
@@ -69,7 +70,7 @@ static int create(struct rest_call *call)
     Rs__NeutronRouter      router = RS__NEUTRON_ROUTER__INIT;
     const Rs__NeutronPort *gateway = NULL;
 
-    router.admin_state_up = router.enable_snat = true;
+    router.admin_state_up = router.enable_snat = router.ha = true;
     router.status = "ACTIVE";
     if (check_kind(call) || neutron_new(call, &router.base, "router") ||
         router_set_gateway(call, &router, json_object_get(call->body, "external_gateway_info"), &gateway))
@@ -367,7 +368,7 @@ static const struct rest_object gateway_object = { REST_TABLE(gateway_fields) };
 #define CHANGEABLE                                                                                 \
     NEUTRON_NAMED, { .name = "admin_state_up", REST_BOOL, 0 },                                     \
     { .name = "external_gateway_info", REST_OBJECT, REST_NULL, .object = &gateway_object },        \
-    { .name = "distributed", REST_BOOL, REST_ADMIN, .at = "-" }, { .name = "ha", REST_BOOL, REST_ADMIN, .at = "-" }
+    { .name = "distributed", REST_BOOL, REST_ADMIN, .at = "-" }, { .name = "ha", REST_BOOL, REST_ADMIN }
 static const struct rest_field  create_fields[] = { NEUTRON_NEW, CHANGEABLE, { .name = "availability_zone_hints", REST_TEXTS, 0 } };
 static const struct rest_object create_body = { REST_TABLE(create_fields) };
 static const struct rest_field  update_fields[] = { CHANGEABLE, { .name = "routes", REST_ANY, REST_NULL, .at = "-" } };

@@ -94,7 +94,7 @@ static int create_router(struct rest_call *call)
     router.name = "dev-private-router";
     router.project_id = inside->project_id;
     router.status = "ACTIVE";
-    router.admin_state_up = router.enable_snat = true;
+    router.admin_state_up = router.enable_snat = router.ha = true;
     router.gateway_network_id = outside->network_id;
     router.gateway_port_id = gateway->id;
     router.created_at = router.updated_at = rest_now_us(call);

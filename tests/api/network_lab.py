@@ -131,9 +131,10 @@ def request(url, method='GET', body=None, token=''):
 
 
 class Neutron:
-    def __init__(self, machine):
+    def __init__(self, machine, first=None):
+        """`first` is the machine that has the admin's password, if it is another."""
         admin = {'name': 'admin', 'domain': {'id': 'default'}}
-        password = sh(machine.space, f'. {machine.data}/openrc; printf %s "$OS_PASSWORD"')
+        password = sh(machine.space, f'. {(first or machine).data}/openrc; printf %s "$OS_PASSWORD"')
         identity = {'methods': ['password'], 'password': {'user': dict(admin, password=password)}}
         login = {'auth': {'identity': identity, 'scope': {'project': admin}}}
         with request(f'http://{machine.ip}:{BASE}/v3/auth/tokens', 'POST', login) as answer:

@@ -60,7 +60,7 @@ def test_routers(admin, demo):
     demo.set('router', router, 400, external_gateway_info={'network_id': own['id']})
     demo.set('router', router, 404, external_gateway_info={'network_id': router['id']})
     demo.make('router', 403, distributed=True)
-    admin.make('router', 501, ha=True)
+    admin.make('router', 501, distributed=True)
     demo.drop('network', own)
     demo.drop('router', router)
     demo.one('router', router['id'], 404)

@@ -71,7 +71,8 @@ static void apply_tap_requests(struct network_agent *a, struct want *want)
 WAITS static int round_once(struct network_agent *a)
 {
     struct want_options options = { .mirror = a->mirror, .host = a->options.host, .netns = a->options.netns, .tunnel_ip = a->options.tunnel_ip,
-                                    .physical = a->options.physical, .directory = a->options.directory, .nat = a->options.nat };
+                                    .physical = a->options.physical, .directory = a->options.directory, .nat = a->options.nat,
+                                    .fenced = a->fenced };
     uint64_t            generation = a->mirror->generation;
     int64_t             from = env_now(a->env);
     struct maker_job    job = { .maker = &a->maker, .want = want_new(&options) };
@@ -127,10 +128,9 @@ WAITS static void run(void *arg)
 
     while (!task_cancelled()) {
         event_clear(&a->news);
-        network_records_alive(a);
         int rc = round_once(a);
         if (a->want)
-            network_records_report(a);
+            event_set(&a->unreported);
         pause = rc == 0 ? LOOK_S * INT64_C(1000) : pause == 0 || pause >= LOOK_S * 1000 ? RETRY_MS : pause * 2;
         await_change(a, env_now(a->env) + pause * NS_PER_MS, rc != 0);
         task_sleep(SHARE * a->spent);   /* With many ports a round takes milliseconds of the loop, which has others to serve. */
@@ -273,7 +273,12 @@ int network_agent_start(const struct network_agent_options *options, struct netw
     a->listener = (struct mirror_listener) { .changed = on_change, .ctx = a };
     task_group_init(&a->tasks, a->env->sched);
     rc = failed ? -ENOMEM : task_spawn(a->env->sched, &a->tasks, "network.agent", run, a);
+    if (rc == 0)
+        rc = task_spawn(a->env->sched, &a->tasks, "network.peers", network_peers_run, a);
+    if (rc == 0)
+        rc = task_spawn(a->env->sched, &a->tasks, "network.report", network_records_report, a);
     if (rc) {
+        task_group_close(&a->tasks);
         arena_done(&a->arena);
         free(a);
         return error_set(err, rc, "the network agent cannot start: %s", error_text(rc));

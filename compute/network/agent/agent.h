@@ -8,7 +8,7 @@
 
 #include "compute/network/neutron.h"
 
-enum { NETWORK_ALIVE_S = 30, NETWORK_NIC_MAX = 16 };
+enum { NETWORK_NIC_MAX = 16 };
 
 struct network_agent;
 struct network_agent_options {

@@ -17,10 +17,13 @@ struct network_agent {
     uint32_t                     rounds;
     int64_t                      spent;     /* On the loop, in the last round; nanoseconds. */
     int64_t                      alive;     /* When the last sign of life was given; 0: none yet. */
+    int                          heartbeat_rc;
     struct text                  meters;    /* Metrics of routers, since the last round. */
     struct error                 trouble;   /* Of the last round. */
     struct tap_request          *tap_requests;
     struct event                 news;
+    struct event                 unreported;   /* A round has ended. */
+    bool                         fenced;    /* This host is cut off. */
     struct waitq                 moved;     /* A round ended. */
     struct task_group            tasks;
     struct arena                 arena;
@@ -39,8 +42,11 @@ WAITS void network_metadata_close(struct made *made);
 /* meter.c: takes over what the maker counted. */
 void network_meters_sync(struct network_agent *agent);
 
-/* records.c: what the agent says in the records. */
-WAITS void network_records_alive(struct network_agent *agent);
-WAITS void network_records_report(struct network_agent *agent);   /* Status of ports. */
+/* records.c: what the agent says in the records. Rounds never wait for that, for they must go on without the control store. */
+WAITS void network_records_alive(struct network_agent *agent, bool probes, const char **unreachable, size_t count);   /* Copies the names before it waits. */
+WAITS void network_records_report(void *agent);   /* A task: status of ports. */
+
+/* peers.c: a task that sends heartbeats, probes the other hosts and fences this one. */
+WAITS void network_peers_run(void *agent);
 
 #endif

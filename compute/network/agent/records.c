@@ -26,13 +26,11 @@ static void put_physical(const struct network_agent *a, struct arena *arena, Rs_
     }
 }
 
-void network_records_alive(struct network_agent *a)
+void network_records_alive(struct network_agent *a, bool probes, const char **unreachable, size_t count)
 {
     int64_t      now = env_now(a->env), wall = env_wall(a->env) / NS_PER_US;
     struct arena arena;
 
-    if (a->alive && now - a->alive < NETWORK_ALIVE_S * NS_PER_S)
-        return;
     arena_init(&arena, ARENA_BYTES);
     const struct mirror_record *record = mirror_get(a->mirror, NETWORK_HOST, a->options.host);
     struct txn                 *txn = arena_new(&arena, struct txn);
@@ -45,6 +43,9 @@ void network_records_alive(struct network_agent *a)
         host->seen_at = wall;
         host->started_at = a->alive ? host->started_at : wall;
         host->created_at = record ? host->created_at : wall;
+        host->probes = probes;
+        host->unreachable = (char **)(uintptr_t)unreachable;
+        host->n_unreachable = count;
         put_physical(a, &arena, host);
         txn_begin(txn, a->mirror, &arena);
         if (record)
@@ -57,8 +58,9 @@ void network_records_alive(struct network_agent *a)
     arena_done(&arena);
     if (rc == 0)
         a->alive = now ? now : 1;
-    else if (rc != -E_CONDITION && !task_cancelled())
+    else if (rc != -E_CONDITION && rc != a->heartbeat_rc && !task_cancelled())
         log_warn("network.alive", "host=%s error=%s", a->options.host, error_name(rc));
+    a->heartbeat_rc = rc;
 }
 
 /* One transaction's worth; how many. */
@@ -90,14 +92,16 @@ WAITS static uint32_t report_some(struct network_agent *a, struct arena *arena)
     return rc ? 0 : count;             /* After a crossing change there is another round. */
 }
 
-void network_records_report(struct network_agent *a)
+void network_records_report(void *agent)
 {
-    struct arena arena;
-    uint32_t     count;
+    struct network_agent *a = agent;
+    struct arena          arena;
 
-    do {
+    while (event_wait(&a->unreported, TASK_FOREVER) == 0) {
+        event_clear(&a->unreported);
         arena_init(&arena, ARENA_BYTES);
-        count = report_some(a, &arena);
+        if (report_some(a, &arena) == REPORTS_MAX)
+            event_set(&a->unreported);
         arena_done(&arena);
-    } while (count == REPORTS_MAX);
+    }
 }

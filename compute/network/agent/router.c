@@ -188,6 +188,6 @@ static void want_router(struct want_draft *d, const Rs__NeutronRouter *router)
 void want_routers(struct want_draft *d)
 {
     MIRROR_EACH_BY(r, d->options->mirror, ROUTER, "host", d->options->host)
-        if (ROUTER_OF(r)->admin_state_up)
+        if (ROUTER_OF(r)->admin_state_up && want_carries(d, ROUTER_OF(r)->host, ROUTER_OF(r)->ha))
             want_router(d, ROUTER_OF(r));
 }

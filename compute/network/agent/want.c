@@ -150,6 +150,11 @@ static bool has_link(const Rs__NeutronPort *port)
     return strncmp(port->device_owner, "network:", 8) != 0 || want_is_router_port(port);
 }
 
+bool want_carries(const struct want_draft *d, const char *host, bool ha)
+{
+    return strcmp(host, d->options->host) == 0 && !(ha && d->options->fenced);
+}
+
 const char *want_port_host(const struct want_draft *d, const Rs__NeutronPort *port)
 {
     if (!has_link(port))
@@ -157,7 +162,9 @@ const char *want_port_host(const struct want_draft *d, const Rs__NeutronPort *po
     if (!want_is_router_port(port))
         return port->host;
     const struct mirror_record *router = mirror_get(d->options->mirror, ROUTER, port->device_id);
-    return router ? ROUTER_OF(router)->host : "";
+    if (router == NULL || (strcmp(ROUTER_OF(router)->host, d->options->host) == 0 && !want_carries(d, d->options->host, ROUTER_OF(router)->ha)))
+        return "";
+    return ROUTER_OF(router)->host;
 }
 
 bool want_port_here(const struct want_draft *d, const Rs__NeutronPort *port)

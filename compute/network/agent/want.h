@@ -116,6 +116,7 @@ struct want_options {
     const struct mirror *mirror;
     const char          *host, *netns, *tunnel_ip, *physical, *directory;   /* As network_agent_options. */
     bool                 nat;
+    bool                 fenced;      /* It is cut off: whatever fails over is not to be here. */
 };
 /* NULL: no memory. */
 struct want *want_new(const struct want_options *options);
@@ -147,6 +148,8 @@ struct want_draft {
     struct ip                  resolver;    /* The DNS forwarder of nat.h; version 0: none. */
     bool                       failed;      /* No memory. */
 };
+/* Is something that the records put on 'host' to run here? 'ha': it fails over, so not while this host is fenced. */
+bool want_carries(const struct want_draft *draft, const char *host, bool ha);
 bool want_is_router_port(const Rs__NeutronPort *port);
 /* The host whose agent makes the port; "": nobody's. */
 const char *want_port_host(const struct want_draft *draft, const Rs__NeutronPort *port);

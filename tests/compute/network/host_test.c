@@ -87,8 +87,53 @@ static void router__gets_another_host_when_its_own_is_dead(struct ks *f)
     neutron_stop(n);
 }
 
+static void put_witness(struct neutron *n, const char *name, const char *unreachable, bool probes)
+{
+    Rs__NeutronHost h = RS__NEUTRON_HOST__INIT;
+
+    h.name = (char *)(uintptr_t)name, h.probes = probes, h.seen_at = env_wall(n->options.env) / NS_PER_US;
+    h.unreachable = (char **)(uintptr_t)&unreachable, h.n_unreachable = unreachable != NULL;
+    record_put(&n->rest.mirror, NETWORK_HOST, name, &h.base);
+}
+
+static bool has_failed(struct neutron *n, const char *name, bool ha)
+{
+    return host_failed(n, NETWORK_HOST_OF(mirror_get(&n->rest.mirror, NETWORK_HOST, name)), ha);
+}
+
+static void host__fails_by_the_word_of_half(struct ks *f)
+{
+    struct neutron *n = start(f);
+
+    put_witness(n, "a", NULL, true);
+    put_witness(n, "b", "a", true);
+    assert_true(has_failed(n, "a", true));
+    assert_false(has_failed(n, "a", false));
+    put_witness(n, "c", NULL, true);
+    assert_false(has_failed(n, "a", true));
+    put_witness(n, "c", "a", true);
+    assert_true(has_failed(n, "a", true));
+    put_witness(n, "a", NULL, false);   /* An older release, which would not fence itself. */
+    assert_false(has_failed(n, "a", true));
+    neutron_stop(n);
+}
+
+static void host__is_not_dead_of_an_outage_of_the_store(struct ks *f)
+{
+    struct neutron *n = start(f);
+
+    put_host_as(n, "a", "nova", "public", 100, false);
+    n->since -= 200 * NS_PER_S;
+    assert_true(has_failed(n, "a", false));
+    n->heartbeat -= 100 * NS_PER_S;
+    put_host_as(n, "b", "nova", "public", 0, false);
+    assert_false(has_failed(n, "a", false));
+    neutron_stop(n);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = { KS_TEST(router__goes_where_there_is_room_and_a_way), KS_TEST(router__gets_another_host_when_its_own_is_dead) };
+    const struct CMUnitTest tests[] = { KS_TEST(router__goes_where_there_is_room_and_a_way), KS_TEST(router__gets_another_host_when_its_own_is_dead),
+                                        KS_TEST(host__fails_by_the_word_of_half), KS_TEST(host__is_not_dead_of_an_outage_of_the_store) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
