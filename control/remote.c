@@ -50,7 +50,7 @@ WAITS static int call(struct remote *r, int method, struct rpc_message *message,
     if (rc == -ETIMEDOUT && r->base.closing)
         rc = -E_CLOSED;
     if (rc == 0) {
-        rc = reply->code;
+        rc = reply->code == -ECANCELED && !task_cancelled() ? -E_CLOSED : reply->code;   /* The server is stopping, not this task. */
         *ret_sent = reply->sent;
         if (reply->message)
             *ret_reply = rpc_message_ref(reply->message);

@@ -287,7 +287,7 @@ WAITS static int on_watch(void *ctx, const struct rpc_request *request, struct r
     control_leave(control);
     if (rc)
         head->n_commits = 0;
-    return rc;
+    return rc == -ECANCELED ? -E_CLOSED : rc;   /* A client of release 3adf6de would stop watching for good. */
 }
 
 void control_serve(struct control *control, struct rpc *rpc)
