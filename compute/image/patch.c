@@ -29,7 +29,7 @@ WAITS static int read_body(struct rest_call *call, bool *ret_old)
         return 0;   /* The handler is run again. */
     int rc = http_body_all(call->rq, REST_BODY_MAX, &body);
     if (rc)
-        return rc == -E_LIMIT ? rest_fail(call, 413, "Request is too large.") : rc;
+        return rc == -E_LIMIT ? rest_fail(call, 413, "Request is too large. A body has at most %d bytes.", REST_BODY_MAX) : rc;
     if (json_parse(body, REST_BODY_MAX, &call->root, &err))
         return rest_fail(call, 400, "Malformed JSON in request body.");
     if (!json_is_array(call->root))

@@ -162,6 +162,8 @@ WAITS static void answer_change(struct identity *identity, struct http_request *
         rc = change_filter(identity, &rq->arena, &n, add);
     if (rc == -ENOENT)
         reply_error(identity, rq, 404, "Project %s is not limited to %s.", n.project, n.thing);
+    else if (rc == -E_LIMIT)
+        reply_error(identity, rq, 413, "A project is limited to at most %d endpoints, and as many groups of them.", FILTERS_MAX);
     else if (rc)
         reply_code(identity, rq, rc, "endpoint filter");
     else

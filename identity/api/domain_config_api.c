@@ -189,7 +189,9 @@ WAITS static void change(struct identity *identity, struct http_request *rq, con
             merge(all, given);
             rc = store(identity, &rq->arena, domain, all);
         }
-        if (rc)
+        if (rc == -E_LIMIT)
+            reply_error(identity, rq, 413, "A domain configuration has at most %d bytes.", CONFIG_MAX);
+        else if (rc)
             reply_code(identity, rq, rc, "domain configuration");
         else
             reply_json(rq, made ? 201 : 200, json_pack("{s:O}", "config", all));

@@ -119,6 +119,8 @@ WAITS static void answer_grant(void *ctx, struct http_request *rq, const struct 
         rc = change_grant(identity, rq, &g, add);
     if (rc == -ENOENT) {
         reply_error(identity, rq, 404, "Could not find role assignment with role: %s.", g.role);
+    } else if (rc == -E_LIMIT) {
+        reply_error(identity, rq, 413, "A user or group has at most %d roles on one project or domain.", IDENTITY_ROLES_MAX);
     } else if (rc) {
         reply_code(identity, rq, rc, "role assignment");
     } else {

@@ -163,6 +163,8 @@ WAITS static void change_rule(struct identity *identity, struct http_request *rq
     int rc = api_edit(identity, &rq->arena, MODEL_ROLE, id, edit_rule, &rule);
     if (rc == -ENOENT)
         reply_error(identity, rq, 404, "%s does not imply %s.", id, rule.implied);
+    else if (rc == -E_LIMIT)
+        reply_error(identity, rq, 413, "A role implies at most %d others.", IDENTITY_ROLES_MAX);
     else if (rc)
         reply_code(identity, rq, rc, "role");
     else if (!add)

@@ -297,6 +297,14 @@ def router(lab, subnet, a1, a2, servers):
         outside.stdout.readline()
         read = ('python3', '-c', 'import socket\nprint(socket.create_connection(("%s",8099),5).recv(99).decode())' % gateway)
         check(a1(*read).stdout.strip() == own, 'SNAT to the router')
+    with report.test('a_thousand_routes'):
+        def installed():
+            space, = (name for name in spaces() if router['id'] in name)
+            return run('ip', '-n', space, 'route').stdout.count('via %s ' % a2.ip)
+        routes = [{'destination': '11.%d.%d.0/24' % divmod(i, 256), 'nexthop': a2.ip} for i in range(1000)]
+        for count in 1000, 0:
+            lab.put('routers/' + router['id'], {'router': {'routes': routes[:count]}})
+            check(until(lambda: installed() == count), '%d of %d routes' % (installed(), count))
     with report.test('floating_ip'):
         lab.make('security_group_rule', security_group_id=default, direction='ingress', protocol='tcp', port_range_min=80, port_range_max=80)
         floating = lab.make('floatingip', floating_network_id=external['id'], port_id=a2.port['id'])

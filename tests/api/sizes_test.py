@@ -1,10 +1,13 @@
 #!/usr/bin/python3
 """Only quotas bound a request, and parallel updates queue. Two proxies; the second reaches the store by RPC."""
 import concurrent.futures
+import json
 import os
 import sys
-import time
 import uuid
+
+import boto3
+import botocore.config
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from cloud import Report, check, until  # noqa: E402
@@ -174,6 +177,23 @@ def test_parallel_updates(one, two):
             until('every update', lambda: set(keys) <= set(read()), 10)
 
 
+def test_parallel_aws_updates(one, two):
+    access, secret = uuid.uuid4().hex, uuid.uuid4().hex
+    one.identity(201, 'POST', 'credentials', {'credential': {
+        'type': 'ec2', 'user_id': one.api.user, 'project_id': one.api.project,
+        'blob': json.dumps({'access': access, 'secret': secret})}})
+    once = botocore.config.Config(retries={'total_max_attempts': 1}, max_pool_connections=WRITERS)
+    kms, iam = ([boto3.client(name, 'RegionOne', endpoint_url='http://127.0.0.1:%d' % (p.base + 1), config=once,
+                              aws_access_key_id=access, aws_secret_access_key=secret) for p in (one, two)]
+                for name in ('kms', 'iam'))
+    key = kms[0].create_key()['KeyMetadata']['KeyId']
+    iam[1].create_user(UserName='busy')
+    parallel(kms, lambda c, i: c.tag_resource(KeyId=key, Tags=[{'TagKey': 'k%d' % i, 'TagValue': 'v'}]))
+    check(len(kms[0].list_resource_tags(KeyId=key)['Tags']) == WRITERS)
+    parallel(iam, lambda c, i: c.tag_user(UserName='busy', Tags=[{'Key': 'k%d' % i, 'Value': 'v'}]))
+    until('every tag', lambda: len(iam[0].list_user_tags(UserName='busy')['Tags']) == WRITERS, 10)
+
+
 def test_servers(one, two):
     flavor = one.api.ok(200, 'POST', '/flavors', {'flavor': {'name': 'least', 'ram': 64, 'vcpus': 1, 'disk': 1}})
     server = {'name': 'many', 'flavorRef': flavor['flavor']['id'], 'imageRef': image(one.api), 'min_count': 500,
@@ -196,10 +216,13 @@ def run(tests):
         one, two = (Proxy(base) for base in cloud.bases)
         lift_quotas(one)
         for test in tests:
-            began = time.monotonic()
             with report.test('sizes: ' + test.__name__[5:].replace('_', ' ')):
                 test(one, two)
-            print('# %.1f s' % (time.monotonic() - began))
+        with report.test('sizes: a proxy follows the store across its restart'):
+            cloud.processes[0].stop()
+            cloud.processes[0].start()
+            path = '/v2.0/networks/' + one.make('network')['id']
+            until('the second proxy', lambda: two.api.call('GET', path, service='network')[0] == 200, 30)
     report.exit()
 
 

@@ -30,6 +30,7 @@ enum cinder_kind { VOLUME = REST_KINDS, SNAPSHOT, TYPE, QOS, DEFAULT_TYPE, SERVI
 
 enum {
     CINDER_SIZE_MAX = 65536,                 /* GiB: what a disk can have. */
+    CINDER_SNAPSHOTS_MAX = 1024,             /* Likewise. */
     CINDER_JOB_MS = 60 * 1000,               /* One attempt at a disk. */
     CINDER_TRIES_MAX = 8,                    /* Then the volume is in error; about two minutes. */
     CINDER_BUSY_TRIES = 4                    /* At a disk that somebody has open: about four seconds. */

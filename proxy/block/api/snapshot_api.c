@@ -74,6 +74,8 @@ static int may_snapshot(struct rest_call *call, const Rs__CinderVolume *volume)
     if (!cinder_status_is(volume->status, allowed))
         return rest_fail(call, 400, "Invalid volume: Volume %s status must be %s, but current status is: %s.", volume->id,
                          force || late ? "available, in-use" : "available", volume->status);
+    if (mirror_count_by(call->mirror, SNAPSHOT, "volume_id", volume->id) >= CINDER_SNAPSHOTS_MAX)
+        return rest_fail(call, 413, "A volume has at most %d snapshots.", CINDER_SNAPSHOTS_MAX);
     return 0;
 }
 
