@@ -152,21 +152,37 @@ static int add_entries(struct text *text, uint32_t *number, uint64_t *records, s
     return 0;
 }
 
+/* Page by page: a busy store never stands still for as long as large rings take to read. */
 WAITS static int add_prefix(struct control *control, const char *prefix, const char *without, struct text *text, uint32_t *number, uint64_t *records,
                             uint64_t *ret_revision)
 {
-    struct arena          arena;
-    struct control_entry *entries;
-    uint32_t              count, kept = 0;
+    uint8_t      next[CONTROL_KEY_MAX + 1];
+    struct slice from = slice_str(prefix), end;
+    bool         more = true;
+    int          rc = 0;
 
-    arena_init(&arena, 4 * text->limit);
-    int rc = control_prefix(control, slice_str(prefix), &arena, &entries, &count, ret_revision);
-    for (uint32_t i = 0; rc == 0 && i < count; i++)
-        if (!slice_starts(entries[i].key, slice_str(without)))
-            entries[kept++] = entries[i];
-    if (rc == 0)
-        rc = add_entries(text, number, records, &arena, entries, kept);
-    arena_done(&arena);
+    while (rc == 0 && more && !text->failed) {
+        struct control_entry *entries;
+        struct arena          arena;
+        uint32_t              count = 0, kept = 0;
+
+        arena_init(&arena, DUMP_ARENA);
+        rc = control_prefix_end(&arena, slice_str(prefix), &end);
+        if (rc == 0)
+            rc = control_range(control, from, end, 0, &arena, &entries, &count, &more, ret_revision);
+        if (rc == 0 && count) {
+            struct slice last = entries[count - 1].key;
+            memcpy(next, last.data, last.size);
+            next[last.size] = 0;
+            from = slice_of(next, last.size + 1);
+        }
+        for (uint32_t i = 0; rc == 0 && i < count; i++)
+            if (!slice_starts(entries[i].key, slice_str(without)))
+                entries[kept++] = entries[i];
+        if (rc == 0)
+            rc = add_entries(text, number, records, &arena, entries, kept);
+        arena_done(&arena);
+    }
     return rc;
 }
 

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/record.h"
 #include "base/text.h"
+#include "control/large_value.h"
 #include "proto/control.pb-c.h"
 #include "ring/builder.h"
 
@@ -18,12 +19,19 @@ COUNTER(steward_settled, "Rings published in which they have taken over.");
 COUNTER(steward_undone, "Rings published that take such a change back.");
 
 #define LEADER "ring-steward/leader"
-enum { KEY_MAX = STEWARD_NAME_MAX + 32, KEEP_MS = 4000, ARENA_BYTES = 32 * 1024 * 1024 };
+enum { KEY_MAX = STEWARD_NAME_MAX + 32, KEEP_MS = 4000, ARENA_BYTES = 32 * 1024 * 1024, SMALL_PART_POWER = 14 };
 
 /* A ring with which nothing is to be done before it or its builder changes. */
 struct idle {
     char     ring[STEWARD_NAME_MAX + 1];
     uint64_t ring_revision, builder_revision, outage_revision;
+};
+
+/* A ring as it was last read: large ones are not fetched at every tick. */
+struct known {
+    char         name[STEWARD_NAME_MAX + 1];
+    uint64_t     revision;
+    struct ring *ring;
 };
 
 struct steward {
@@ -33,6 +41,7 @@ struct steward {
     uint64_t               step;           /* Of weights; 0: none. */
     struct idle            idle[STEWARD_RINGS_MAX];
     uint32_t               idles;
+    struct known           known[STEWARD_RINGS_MAX];
     bool                   running, stopping, busy;
     struct task           *task, *closer;
 };
@@ -142,6 +151,31 @@ void steward_default_overload(struct builder *builder)
         builder_set_overload(builder, BUILDER_OVERLOAD_AUTO, NULL);
 }
 
+struct rebalancing {
+    struct builder                 *builder;
+    const struct builder_rebalance *how;
+    struct builder_moves           *moves;
+    struct error                   *err;
+    int                             rc;
+};
+
+static void rebalance_now(void *arg)
+{
+    struct rebalancing *r = arg;
+    r->rc = builder_rebalance(r->builder, r->how, r->moves, r->err);
+}
+
+WAITS int steward_rebalance(struct env *env, struct builder *builder, const struct builder_rebalance *how, struct builder_moves *ret_moves,
+                            struct error *err)
+{
+    struct rebalancing r = { builder, how, ret_moves, err, 0 };
+
+    if (builder_options(builder)->part_power <= SMALL_PART_POWER)
+        return builder_rebalance(builder, how, ret_moves, err);
+    int rc = env_work(env, WORK_IO, rebalance_now, &r);   /* Not WORK_CPU: checksums of requests would wait behind it. */
+    return rc ? error_set(err, rc, "cannot rebalance: %s", error_text(rc)) : r.rc;
+}
+
 struct work {
     struct steward      *s;
     const char          *name;
@@ -170,7 +204,7 @@ WAITS static int publish(struct work *w, const struct ring *next, struct error *
     if (rc == 0) {
         put[0].value = slice_of(data, size);
         put[1].value = slice_of(plan, plan_size);
-        rc = control_txn(w->s->o.control, compare, w->builder ? 3 : 2, put, w->builder ? 2 : 1, NULL, NULL);
+        rc = large_value_txn(w->s->o.control, compare, w->builder ? 3 : 2, put, w->builder ? 2 : 1, true);
     }
     free(data);
     free(plan);
@@ -304,7 +338,7 @@ static struct idle *idle_of(struct steward *s, const char *name)
 }
 
 /* The ring of the next round. The builder keeps the weights that are wanted in the end. */
-static int plan_round(struct work *w, struct builder_moves *ret_moves, struct ring **ret_next, struct error *err)
+WAITS static int plan_round(struct work *w, struct builder_moves *ret_moves, struct ring **ret_next, struct error *err)
 {
     struct builder_rebalance how = { .now = (uint64_t)(env_wall(w->s->o.env) / NS_PER_S), .seed = ring_epoch(w->ring) };
     uint32_t                 end = builder_device_end(w->builder);
@@ -320,13 +354,21 @@ static int plan_round(struct work *w, struct builder_moves *ret_moves, struct ri
         }
     rc = builder_follow(w->builder, w->ring, err);
     ring_outage_vacate(w->outage, w->builder);
-    rc = rc ? rc : builder_rebalance(w->builder, &how, ret_moves, err);
+    rc = rc ? rc : steward_rebalance(w->s->o.env, w->builder, &how, ret_moves, err);
     rc = rc ? rc : ring_make(w->builder, ring_epoch(w->ring) + 1, w->ring, ret_next, err);
     for (uint16_t id = 0; id < end; id++)
         if (builder_device(w->builder, id))
             builder_set_weight(w->builder, id, wanted[id], NULL);
     free(wanted);
     return rc;
+}
+
+static bool is_idle(const struct work *w)
+{
+    const struct idle *idle = idle_of(w->s, w->name);
+
+    return idle->ring_revision == w->ring_entry.mod_revision && idle->builder_revision == w->builder_entry.mod_revision &&
+           idle->outage_revision == w->outage_revision;
 }
 
 /* What the builder wants more than the ring has: published, or remembered to be nothing. */
@@ -338,8 +380,7 @@ WAITS static int begin_joint(struct work *w, struct error *err)
     bool                 nothing;
     int                  rc;
 
-    if (!w->builder || (idle->ring_revision == w->ring_entry.mod_revision && idle->builder_revision == w->builder_entry.mod_revision &&
-                        idle->outage_revision == w->outage_revision))
+    if (!w->builder || is_idle(w))
         return 0;
     rc = plan_round(w, &moves, &next, err);
     nothing = rc == 0 && ring_moving(next) == 0 && ring_partitions(next) == ring_partitions(w->ring) && devices_equal(w->ring, next);
@@ -420,10 +461,63 @@ WAITS static int advance(struct work *w, bool paused, struct error *err)
     return ring_moving(w->ring) ? end_joint(w, err) : paused ? 0 : begin_joint(w, err);
 }
 
-WAITS static void tend(struct steward *s, const struct control_entry *entry, bool paused, struct arena *arena)
+WAITS static int read_ring(struct work *w, struct arena *arena, struct error *err)
+{
+    struct known *k = w->s->known;
+
+    while (k < &w->s->known[STEWARD_RINGS_MAX - 1] && k->ring && strcmp(k->name, w->name) != 0)
+        k++;
+    if (k->ring && strcmp(k->name, w->name) == 0 && k->revision == w->ring_entry.mod_revision) {
+        w->ring = ring_ref(k->ring);
+        return 0;
+    }
+    int rc = large_value_resolve(w->s->o.control, arena, &w->ring_entry);
+    if (rc == 0)
+        rc = ring_parse(w->ring_entry.value, &w->ring, err);
+    if (rc)
+        return rc;
+    ring_unref(k->ring);
+    *k = (struct known) { .revision = w->ring_entry.mod_revision, .ring = ring_ref(w->ring) };
+    snprintf(k->name, sizeof k->name, "%s", w->name);
+    return 0;
+}
+
+/* Known without the builder's content. */
+static bool has_nothing_to_do(const struct work *w)
+{
+    struct ring_device now;
+
+    for (uint32_t id = 0; id < ring_device_end(w->ring); id++)
+        if (was_carried(w, ring_device(w->ring, (uint16_t)id), &now))
+            return false;
+    return ring_moving(w->ring) == 0 && is_idle(w);
+}
+
+WAITS static int read_and_advance(struct work *w, bool paused, struct arena *arena, struct error *err)
+{
+    struct control *control = w->s->o.control;
+
+    int rc = read_ring(w, arena, err);
+    if (rc)
+        return rc;
+    rc = control_get(control, w->builder_entry.key, arena, &w->builder_entry);
+    if (rc == 0 || rc == -ENOENT)
+        rc = ring_outage_get(control, w->name, arena, &w->outage, &w->outage_revision);
+    if (rc || has_nothing_to_do(w))
+        return rc;
+    if (w->builder_entry.mod_revision) {
+        rc = large_value_resolve(control, arena, &w->builder_entry);
+        if (rc == 0)
+            rc = builder_parse(w->builder_entry.value, &w->builder, err);
+    }
+    return rc ? rc : advance(w, paused, err);
+}
+
+WAITS static void tend(struct steward *s, const struct control_entry *entry, bool paused)
 {
     struct work  w = { .s = s, .ring_entry = *entry };
     struct error err = { 0 };
+    struct arena arena;
     char         name[STEWARD_NAME_MAX + 1], key[KEY_MAX];
     struct slice rest = slice_from(entry->key, strlen("ring/"));
     int          rc;
@@ -436,18 +530,9 @@ WAITS static void tend(struct steward *s, const struct control_entry *entry, boo
         return;
     snprintf(key, sizeof key, "ring-builder/%s", name);
     w.builder_entry.key = slice_str(key);
-    rc = ring_parse(entry->value, &w.ring, &err);
-    if (rc == 0) {
-        rc = control_get(s->o.control, slice_str(key), arena, &w.builder_entry);
-        if (rc == 0)
-            rc = builder_parse(w.builder_entry.value, &w.builder, &err);
-        else if (rc == -ENOENT)
-            rc = 0;
-    }
-    if (rc == 0)
-        rc = ring_outage_get(s->o.control, name, arena, &w.outage, &w.outage_revision);
-    if (rc == 0)
-        rc = advance(&w, paused, &err);
+    arena_init(&arena, ARENA_BYTES);
+    rc = read_and_advance(&w, paused, &arena, &err);
+    arena_done(&arena);
     if (rc && rc != -E_CONDITION && rc != -ECANCELED)
         log_warn("steward.stuck", "ring=%s code=%s why=\"%s\"", name, error_name(rc), err.text[0] ? err.text : error_text(rc));
     ring_unref(w.ring);
@@ -478,7 +563,7 @@ WAITS static void turn(struct steward *s)
     rc = rc ? rc : read_wish(s, SLICE(STEWARD_STEP), &arena, &s->step);
     rc = rc ? rc : control_prefix(s->o.control, SLICE("ring/"), &arena, &entries, &count, &revision);
     for (uint32_t i = 0; rc == 0 && i < count && !s->stopping; i++)
-        tend(s, &entries[i], paused, &arena);
+        tend(s, &entries[i], paused);
     arena_done(&arena);
 }
 
@@ -534,6 +619,24 @@ WAITS static void keep_lock(struct steward *s)
         s->fence = 0;
 }
 
+WAITS static void keeper_task(void *arg)
+{
+    while (task_sleep(KEEP_MS * NS_PER_MS) == 0)
+        keep_lock(arg);
+}
+
+/* A turn with large rings may outlast the lease. */
+WAITS static void turn_with_lock(struct steward *s)
+{
+    struct task_group keeper;
+
+    task_group_init(&keeper, s->o.env->sched);
+    if (task_spawn(s->o.env->sched, &keeper, "steward.keep", keeper_task, s) != 0)
+        return;
+    turn(s);
+    task_group_close(&keeper);
+}
+
 WAITS static void steward_task(void *arg)
 {
     struct steward *s = arg;
@@ -544,7 +647,7 @@ WAITS static void steward_task(void *arg)
         if (s->fence)
             keep_lock(s);
         if (s->fence || take_lock(s) == 0)
-            turn(s);
+            turn_with_lock(s);
         pause = s->o.tick_ms ? s->o.tick_ms : s->fence && s->busy ? STEWARD_TICK_MS : KEEP_MS;
     } while (!s->stopping && task_sleep(pause * NS_PER_MS) == 0);
     s->task = NULL;
@@ -588,6 +691,8 @@ WAITS struct steward *steward_stop(struct steward *s)
         task_park_shielded();
     if (s->fence)
         control_lease_revoke(s->o.control, s->lease);
+    for (int i = 0; i < STEWARD_RINGS_MAX; i++)
+        ring_unref(s->known[i].ring);
     free(s);
     return NULL;
 }

@@ -2,6 +2,7 @@
  *
  *   ring/NAME                    the ring that everybody follows
  *   ring-builder/NAME            the builder an operator wants it to be like; none: it stays as it is
+ *   ring-piece/...               the pieces of those that are too large for one value (large_value.h)
  *   ring-out/NAME                devices that stayed down: they get no partitions, whatever the builder says
  *   ring-progress/NAME/DEVICE    written by the devices that take partitions over, or by all
  *   ring-steward/paused          "1": no round is begun and nothing is copied
@@ -37,12 +38,17 @@ enum {
 #define STEWARD_STEP   "ring-steward/step"
 
 struct builder;
+struct builder_moves;
+struct builder_rebalance;
 struct ring_device;
 
 /* In a live builder, overload 0 means that nobody chose one: it becomes BUILDER_OVERLOAD_AUTO with the ring's next change, so an upgrade
  * alone moves no data. An operator's 0 is stored as this, which has the same effect. */
 #define STEWARD_OVERLOAD_NONE 1e-15
 void steward_default_overload(struct builder *builder);
+/* builder_rebalance(); on a worker thread when the ring is so large that it would hold up the process. */
+WAITS int steward_rebalance(struct env *env, struct builder *builder, const struct builder_rebalance *how, struct builder_moves *ret_moves,
+                            struct error *err);
 
 struct steward_options {
     struct env     *env;

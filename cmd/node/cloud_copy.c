@@ -10,11 +10,12 @@
 #include "base/version.h"
 #include "cmd/node/cloud_private.h"
 #include "control/dump.h"
+#include "control/large_value.h"
 
 enum {
     LOOK_MS = 1000,                 /* How often the rings are looked at, which costs nothing, ... */
     LOOKS = 300,                    /* ...and after how many looks everything is read. */
-    COPY_BYTES_MAX = 64 * 1024 * 1024
+    COPY_BYTES_MAX = 512 * 1024 * 1024
 };
 
 /* Grows with each change of a ring. */
@@ -61,13 +62,43 @@ static bool is_own(const struct cloud *cloud, uint32_t place)
     return device && !device->failure[0];
 }
 
+/* The revision at which a ring last changed. */
+WAITS static int rings_revision(struct cloud *cloud, uint64_t *ret)
+{
+    struct control_entry *rings;
+    struct arena          arena;
+    uint64_t              revision;
+    uint32_t              count = 0;
+
+    arena_init(&arena, COPY_BYTES_MAX);
+    int rc = control_prefix(cloud->control, SLICE("ring/"), &arena, &rings, &count, &revision);
+    *ret = 0;
+    for (uint32_t i = 0; rc == 0 && i < count; i++)
+        *ret = rings[i].mod_revision > *ret ? rings[i].mod_revision : *ret;
+    arena_done(&arena);
+    return rc;
+}
+
+/* -EAGAIN: a ring changed meanwhile, so its manifest and its pieces may not belong together. */
+WAITS static int read_copy(struct cloud *cloud, struct text *text, uint64_t *ret_digest)
+{
+    static const char *const prefixes[] = { "cluster/", "device/", "ring/", (LARGE_VALUE_PIECES "ring/"), NULL };
+    uint64_t                 before, after;
+
+    int rc = rings_revision(cloud, &before);
+    if (rc == 0)
+        rc = dump_prefixes(cloud->control, prefixes, "cluster/token/", cloud->cluster_id, RINGSTACK_VERSION, text, ret_digest);
+    if (rc == 0)
+        rc = rings_revision(cloud, &after);
+    return rc == 0 && before != after ? -EAGAIN : rc;
+}
+
 /* Writes it where it is not yet as it should be. */
 WAITS static void copy(struct cloud *cloud, uint64_t written[CLOUD_DEVICES_MAX])
 {
-    static const char *const prefixes[] = { "cluster/", "device/", "ring/", NULL };
-    struct text              text = { .limit = COPY_BYTES_MAX };
-    uint64_t                 digest;
-    int                      rc = dump_prefixes(cloud->control, prefixes, "cluster/token/", cloud->cluster_id, RINGSTACK_VERSION, &text, &digest);
+    struct text text = { .limit = COPY_BYTES_MAX };
+    uint64_t    digest = 0;
+    int         rc = read_copy(cloud, &text, &digest);
 
     for (uint32_t i = 0; rc == 0 && i < cloud->plan->device_count; i++) {
         if (written[i] == digest || !is_own(cloud, i))
@@ -78,7 +109,7 @@ WAITS static void copy(struct cloud *cloud, uint64_t written[CLOUD_DEVICES_MAX])
         else if (failed != -ENODEV && failed != -ECANCELED)
             log_warn("cloud.copy", "device=%u code=%s", cloud->plan->devices[i].id, error_name(failed));
     }
-    if (rc && rc != -ECANCELED && rc != -E_CLOSED)
+    if (rc && rc != -EAGAIN && rc != -ECANCELED && rc != -E_CLOSED)
         log_info("cloud.copy", "why=\"the control store can't be read\" code=%s", error_name(rc));
     text_done(&text);
 }

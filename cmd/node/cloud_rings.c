@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "cmd/node/cloud_private.h"
+#include "control/large_value.h"
 #include "ring/builder.h"
 #include "ring/tolerance.h"
 
@@ -37,7 +38,7 @@ static int add_devices(const struct cloud_plan *plan, struct builder *builder, s
     return 0;
 }
 
-/* The steward writes a ring and its builder in one transaction. Both have two bytes for each replica, and the devices; the builder has four more for
+/* The steward writes a ring and its builder in one transaction, whole if they fit. Both have two bytes for each replica, and the devices; the builder has four more for
  * each partition, the ring six for each that moves (docs/formats/ring.md). */
 uint8_t cloud_part_power_max(unsigned replicas)
 {
@@ -116,7 +117,7 @@ WAITS static int load_ring(struct cloud *cloud, const struct ring_recipe *recipe
     struct slice key = slice_str(key_text);
     for (;;) {
         arena_init(&arena, ARENA_LIMIT_DEFAULT);
-        rc = control_get(cloud->control, key, &arena, &entry);
+        rc = large_value_get(cloud->control, key, &arena, &entry);
         if (rc == 0) {
             rc = ring_parse(entry.value, ret_ring, err);
             arena_done(&arena);
@@ -199,6 +200,22 @@ static void take_ring(struct cloud *cloud, const struct control_entry *entry, bo
     ring_unref(ring);
 }
 
+/* A ring may be stored in pieces. One that was deleted meanwhile comes by the watch. */
+WAITS static int take_whole(struct cloud *cloud, void (*take)(struct cloud *cloud, const struct control_entry *entry, bool deleted),
+                            struct control_entry entry, bool deleted)
+{
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = large_value_resolve(cloud->control, &arena, &entry);
+    if (rc == 0)
+        take(cloud, &entry, deleted);
+    else if (rc == -E_CORRUPT || rc == -E_TOO_NEW)
+        log_error("cloud.ring_refused", "key=\"%.*s\" code=%s", SLICE_ARG(entry.key), error_name(rc));
+    arena_done(&arena);
+    return rc == -ENOENT || rc == -E_CORRUPT || rc == -E_TOO_NEW ? 0 : rc;
+}
+
 /* All records as they are, then each change, until the store can't be followed any more. */
 WAITS static int follow(const struct following *f)
 {
@@ -215,12 +232,12 @@ WAITS static int follow(const struct following *f)
     if (rc == 0 && f->anew)
         f->anew(f->cloud);
     for (uint32_t i = 0; rc == 0 && i < count; i++)
-        f->take(f->cloud, &entries[i], false);
+        rc = take_whole(f->cloud, f->take, entries[i], false);
     arena_done(&arena);
     if (rc == 0)
         rc = control_watch(f->cloud->control, slice_str(f->prefix), revision, &watch);
     while (rc == 0 && (rc = control_watch_next(watch, TASK_FOREVER, &change)) == 0)
-        f->take(f->cloud, &change.entry, change.deleted);
+        rc = take_whole(f->cloud, f->take, change.entry, change.deleted);
     control_watch_free(watch);
     return rc;
 }
@@ -306,7 +323,7 @@ WAITS static int catch_up(struct cloud *cloud)
     arena_init(&arena, RINGS_ARENA_BYTES);
     int rc = control_prefix(cloud->control, SLICE("ring/"), &arena, &entries, &count, &revision);
     for (uint32_t i = 0; rc == 0 && i < count; i++)
-        take_ring(cloud, &entries[i], false);
+        rc = take_whole(cloud, take_ring, entries[i], false);
     arena_done(&arena);
     return rc;
 }

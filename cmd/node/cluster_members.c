@@ -10,6 +10,7 @@
 #include "base/rpc_tcp.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_etcd.h"
+#include "control/large_value.h"
 
 enum { SAY_EVERY_MS = 10000, AGAIN_MS = 1000 };
 
@@ -197,13 +198,17 @@ static bool is_meant(const struct cloud_device *d, uint32_t node, uint16_t devic
 
 static bool ring_uses(const struct cloud_plan *plan, const struct ring *ring, uint32_t node, uint16_t device)
 {
+    uint8_t meant[(UINT16_MAX + 1) / 8] = { 0 };
+
+    for (uint32_t d = 0; d < plan->device_count; d++)
+        if (is_meant(&plan->devices[d], node, device))
+            meant[plan->devices[d].id / 8] |= (uint8_t)(1u << plan->devices[d].id % 8);
     for (uint32_t p = 0; p < ring_partitions(ring); p++) {
         struct ring_set set;
         ring_lookup(ring, p, &set);
         for (uint8_t i = 0; i < set.count; i++)
-            for (uint32_t d = 0; d < plan->device_count; d++)
-                if (is_meant(&plan->devices[d], node, device) && (plan->devices[d].id == set.device[i] || plan->devices[d].id == set.joining[i]))
-                    return true;
+            if ((meant[set.device[i] / 8] >> set.device[i] % 8 | meant[set.joining[i] / 8] >> set.joining[i] % 8) & 1)
+                return true;
     }
     return false;
 }
@@ -222,7 +227,8 @@ int cluster_check_unused(struct cloud *cloud, uint32_t node, uint16_t device, st
         error_set(err, rc, "control store: %s", error_text(rc));
     for (uint32_t i = 0; i < count && rc == 0 && !used; i++) {
         struct ring *ring;
-        rc = ring_parse(rings[i].value, &ring, err);
+        rc = large_value_resolve(cloud->control, &arena, &rings[i]);
+        rc = rc ? error_set(err, rc, "control store: %s", error_text(rc)) : ring_parse(rings[i].value, &ring, err);
         if (rc == 0) {
             used = ring_uses(cloud->plan, ring, node, device);
             ring_unref(ring);

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "cmd/node/cloud_private.h"
+#include "control/large_value.h"
 #include "control/steward.h"
 #include "ring/builder.h"
 
@@ -91,7 +92,7 @@ WAITS static int find_given_up(struct cloud *cloud, const struct ring *ring, str
 
     snprintf(key, sizeof key, "ring-builder/index-%u", ring_replicas(ring));
     arena_init(&arena, BUILDER_ARENA_BYTES);
-    int rc = control_get(cloud->control, slice_str(key), &arena, &entry);
+    int rc = large_value_get(cloud->control, slice_str(key), &arena, &entry);
     if (rc == 0)
         rc = builder_parse(entry.value, &builder, err);
     else if (rc != -ENOENT)

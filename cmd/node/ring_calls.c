@@ -8,6 +8,8 @@
 #include "base/base64.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/ring_report.h"
+#include "control/large_txn.h"
+#include "control/large_value.h"
 #include "control/steward.h"
 #include "ring/builder.h"
 #include "ring/tolerance.h"
@@ -65,7 +67,7 @@ WAITS static int read_builder(struct cloud *cloud, struct plan *p, const char *k
     char                 key[KEY_MAX];
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = control_get(cloud->control, plan_key(key, kind, p), &arena, &entry);
+    int rc = large_value_get(cloud->control, plan_key(key, kind, p), &arena, &entry);
     if (rc == 0) {
         *ret_revision = entry.mod_revision;
         if (!p->builder)
@@ -113,7 +115,7 @@ WAITS static int plans_read(struct cloud *cloud, const json_t *request, struct p
 }
 
 /* What the steward will do next, behind what moves now. Fails where he would be stuck. */
-static int foresee(const struct cloud *cloud, const struct plan *p, uint64_t *ret_moves, struct error *err)
+WAITS static int foresee(const struct cloud *cloud, const struct plan *p, uint64_t *ret_moves, struct error *err)
 {
     struct builder_rebalance how = { .now = (uint64_t)(env_wall(cloud->env) / NS_PER_S), .seed = ring_epoch(p->ring) };
     struct builder_moves     moves;
@@ -137,7 +139,7 @@ static int foresee(const struct cloud *cloud, const struct plan *p, uint64_t *re
     if (rc == 0)
         ring_outage_vacate(p->outage, trial);
     if (rc == 0)
-        rc = builder_rebalance(trial, &how, &moves, err);
+        rc = steward_rebalance(cloud->env, trial, &how, &moves, err);
     if (rc == 0)
         *ret_moves = moves.moved + moves.placed;
     ring_unref(settled);
@@ -436,7 +438,7 @@ WAITS static int save_together(struct cloud *cloud, const struct plan *plan, uin
         ops[count++] = (struct control_op) { .kind = CONTROL_PUT, .key = what == SAVE_DRAFT ? draft_key : builder_key, .value = slice_of(data[i], size) };
     }
     if (rc == 0 && count) {
-        rc = control_txn(cloud->control, compare, compares, ops, count, NULL, NULL);
+        rc = large_value_txn(cloud->control, compare, compares, ops, count, plans == 1);
         if (rc)
             error_set(err, rc, "%s", rc == -E_CONDITION ? "the rings were just changed by somebody else; try again" : error_text(rc));
     }
@@ -495,10 +497,12 @@ WAITS int ring_call_grow(struct cloud *cloud, const json_t *request, json_t **re
     rc = plans_read(cloud, request, &plans, err);
     for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
         struct plan *p = &plans->at[i];
-        uint8_t      most = cloud_part_power_max(ring_replicas(p->ring));
+        bool         large = control_allows_large(cloud->control);
+        uint8_t      most = large ? CLOUD_PART_POWER_MAX : cloud_part_power_max(ring_replicas(p->ring));
 
         p->changed = power != builder_options(p->builder)->part_power;
-        rc = power > most ? error_set(err, -E_LIMIT, "ring %s fits the control store up to part power %u", p->name, most)
+        rc = power > most ? error_set(err, -E_LIMIT, "ring %s fits the control store up to part power %u%s", p->name, most,
+                                      large ? "" : " until every node is upgraded")
                           : builder_set_part_power(p->builder, (uint8_t)power, err);
     }
     rc = rc ? rc : save(cloud, plans, SAVE_DRAFT, err);

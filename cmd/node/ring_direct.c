@@ -6,6 +6,7 @@
 
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/ring_report.h"
+#include "control/large_value.h"
 #include "control/steward.h"
 
 enum { KEY_MAX = STEWARD_NAME_MAX + 32, TRIES_MAX = 8 /* The coordinator writes builders too. */ };
@@ -31,7 +32,7 @@ WAITS static int read_stored(struct cloud *cloud, const char *kind, const char *
 
     snprintf(ret->key, sizeof ret->key, "ring-%s/%s", kind, name);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = control_get(cloud->control, slice_str(ret->key), &arena, &entry);
+    int rc = large_value_get(cloud->control, slice_str(ret->key), &arena, &entry);
     if (rc == 0) {
         ret->revision = entry.mod_revision;
         rc = builder_parse(entry.value, &ret->builder, err);
@@ -96,7 +97,7 @@ WAITS static int save_edited(struct cloud *cloud, const struct ring_direct *chan
         puts[count++] =
             (struct control_op){.kind = CONTROL_PUT, .key = key, .value = slice_of(both[i].bytes, size)};
     }
-    int rc = control_txn(cloud->control, same, 2, puts, count, NULL, NULL);
+    int rc = large_value_txn(cloud->control, same, 2, puts, count, true);
     return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
 }
 

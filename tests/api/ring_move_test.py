@@ -174,10 +174,10 @@ def main():
             until('it goes on', lambda: settled(cloud, gone=4, there=7))
         with report.test('ring_move__more_partitions_under_load'):
             check('only grow' in ring(cloud, 'set', '--part-power', '9', status=1), 'fewer')
-            check('up to part power 14' in ring(cloud, 'set', '--part-power', '15', status=1), 'too many')
+            check('up to part power 20' in ring(cloud, 'set', '--part-power', '21', status=1), 'too many')
             with Load(cloud, containers='cd') as more:
                 ring(cloud, 'set', '--part-power', '14')
-                ring(cloud, 'remove', '7')      # At the limit, every partition of ec-4-2 moves.
+                ring(cloud, 'remove', '7')      # Every partition of ec-4-2 moves.
                 ring(cloud, 'add', '4')
                 ring(cloud, 'apply')
                 until('they have grown', lambda: all(r['partitions'] == 2 ** 14 for r in rings(cloud)) and settled(cloud, gone=7, there=4))

@@ -1,11 +1,9 @@
 /* tests/control/large_txn_test.c - large transactions are all or nothing, wherever their process dies.
  *
- * On the embedded store, the same over RPC, and an etcd with its default limits. A process "dies" through
- * a store that passes so many transactions on and then fails every call. */
+ * On the embedded store, the same over RPC, and an etcd with its default limits. */
 #include <stdio.h>
 
 #include "base/log.h"
-#include "control/internal.h"
 #include "control/txn.h"
 #include "proto/identity.pb-c.h"
 #include "tests/lib/control_face.h"
@@ -14,62 +12,6 @@
 enum { THING, KINDS };
 static const struct mirror_kind kinds[KINDS] = {
     [THING] = {"thing/", &rs__identity_role__descriptor, NULL, NULL}};
-
-/* --- A process that dies. --- */
-
-struct mortal {
-    struct control base, *store;
-    int txns_left;
-    bool last_arrives; /* The transaction during which it dies takes effect. */
-    bool dead;
-    void (*between)(struct mortal *mortal); /* Runs before each transaction. */
-    void *ctx;
-};
-
-static int mortal_get(struct control *control, struct slice key, struct arena *arena,
-                      struct control_entry *ret)
-{
-    struct mortal *m = (struct mortal *)control;
-    return m->dead ? -E_CLOSED : control_get(m->store, key, arena, ret);
-}
-
-static int mortal_range(struct control *control, struct slice from, struct slice to, uint32_t limit,
-                        size_t bytes_max, struct arena *arena, struct control_entry **ret,
-                        uint32_t *ret_count, bool *ret_more, uint64_t *ret_revision)
-{
-    struct mortal *m = (struct mortal *)control;
-
-    (void)bytes_max;
-    return m->dead ? -E_CLOSED
-                   : control_range(m->store, from, to, limit, arena, ret, ret_count, ret_more, ret_revision);
-}
-
-static int mortal_txn(struct control *control, const struct control_compare *compares, uint32_t compare_count,
-                      const struct control_op *ops, uint32_t op_count, uint64_t *ret_revision,
-                      uint32_t *ret_failed, bool *ret_changed)
-{
-    struct mortal *m = (struct mortal *)control;
-
-    *ret_changed = false;
-    if (m->dead)
-        return -E_CLOSED;
-    if (m->between)
-        m->between(m);
-    m->dead = m->txns_left-- == 0;
-    if (m->dead && !m->last_arrives)
-        return -E_UNSURE;
-    int rc = control_txn(m->store, compares, compare_count, ops, op_count, ret_revision, ret_failed);
-    return m->dead ? -E_UNSURE : rc;
-}
-
-static struct mortal mortal_of(struct control_face *f, int txns, bool last_arrives)
-{
-    static const struct control_ops ops = {.get = mortal_get, .range = mortal_range, .txn = mortal_txn};
-    return (struct mortal){.base = {.ops = &ops, .env = f->env},
-                           .store = f->control,
-                           .txns_left = txns,
-                           .last_arrives = last_arrives};
-}
 
 /* --- Records and mirrors. --- */
 

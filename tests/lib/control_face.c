@@ -57,3 +57,50 @@ void control_face_run(void **state)
         skip();
     assert_int_equal(kernel_main(&options, run_task, *state), 0);
 }
+
+/* --- A process that dies. --- */
+
+static int mortal_get(struct control *control, struct slice key, struct arena *arena,
+                      struct control_entry *ret)
+{
+    struct mortal *m = (struct mortal *)control;
+    return m->dead ? -E_CLOSED : control_get(m->store, key, arena, ret);
+}
+
+static int mortal_range(struct control *control, struct slice from, struct slice to, uint32_t limit,
+                        size_t bytes_max, struct arena *arena, struct control_entry **ret,
+                        uint32_t *ret_count, bool *ret_more, uint64_t *ret_revision)
+{
+    struct mortal *m = (struct mortal *)control;
+
+    (void)bytes_max;
+    return m->dead ? -E_CLOSED
+                   : control_range(m->store, from, to, limit, arena, ret, ret_count, ret_more, ret_revision);
+}
+
+static int mortal_txn(struct control *control, const struct control_compare *compares, uint32_t compare_count,
+                      const struct control_op *ops, uint32_t op_count, uint64_t *ret_revision,
+                      uint32_t *ret_failed, bool *ret_changed)
+{
+    struct mortal *m = (struct mortal *)control;
+
+    *ret_changed = false;
+    if (m->dead)
+        return -E_CLOSED;
+    if (m->between)
+        m->between(m);
+    m->dead = m->txns_left-- == 0;
+    if (m->dead && !m->last_arrives)
+        return -E_UNSURE;
+    int rc = control_txn(m->store, compares, compare_count, ops, op_count, ret_revision, ret_failed);
+    return m->dead ? -E_UNSURE : rc;
+}
+
+struct mortal mortal_of(struct control_face *f, int txns, bool last_arrives)
+{
+    static const struct control_ops ops = {.get = mortal_get, .range = mortal_range, .txn = mortal_txn};
+    return (struct mortal){.base = {.ops = &ops, .env = f->env},
+                           .store = f->control,
+                           .txns_left = txns,
+                           .last_arrives = last_arrives};
+}
