@@ -41,6 +41,9 @@ B       := $(B)/san-$(subst $(comma),-,$(SAN))
 endif
 LDFLAGS  = -pie -Wl,-z,relro,-z,now,-z,noexecstack $(SANFLAGS) $(EXTRA_LDFLAGS)
 
+# There are hundreds of test programs, and lld links each in a third of the time.
+TEST_LD  = $(if $(shell command -v ld.lld),-fuse-ld=lld)
+
 PROTOS   = $(wildcard proto/*.proto)
 GEN_C    = $(PROTOS:proto/%.proto=$(B)/gen/proto/%.pb-c.c)
 GEN_H    = $(GEN_C:.c=.h)
@@ -269,7 +272,7 @@ $(B)/obj/%.o: %.c | $(GEN_H)
 
 # A fuzz target is linked with libFuzzer when FUZZING is set, else with a main() that replays files.
 $(B)/tests/fuzz/%: $(B)/obj/tests/fuzz/%.o $(B)/obj/tests/lib/replay_main.o $(LIB)
-	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) $(if $(FUZZING),-fsanitize=fuzzer) -o $@ $< $(if $(FUZZING),,$(B)/obj/tests/lib/replay_main.o) $(LIB) $(LDLIBS)
+	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) $(TEST_LD) $(if $(FUZZING),-fsanitize=fuzzer) -o $@ $< $(if $(FUZZING),,$(B)/obj/tests/lib/replay_main.o) $(LIB) $(LDLIBS)
 
 $(TESTLIB): $(TESTLIB_O)
 	$(Q)rm -f $@ && ar rcs $@ $(TESTLIB_O)
@@ -278,7 +281,7 @@ $(TESTLIB): $(TESTLIB_O)
 $(B)/tests/compute/server/life_test $(B)/tests/compute/server/life_kill_test: $(B)/obj/tests/lib/fake_host.o $(B)/obj/tests/lib/fake_world.o
 $(ROUTES): $(B)/obj/cmd/node/cloud_actions.o
 $(B)/tests/%: $(B)/obj/tests/%.o $(TESTLIB) $(LIB)
-	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(filter %.o,$^) $(TESTLIB) $(LIB) $(LDLIBS) -lcmocka
+	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) $(TEST_LD) -o $@ $(filter %.o,$^) $(TESTLIB) $(LIB) $(LDLIBS) -lcmocka
 
 $(FAULTS): tests/cluster/faults.c
 	$(Q)mkdir -p $(@D) && $(CC) -std=gnu17 -O2 $(WARN) -D_GNU_SOURCE -shared -fPIC -o $@ $< -ldl

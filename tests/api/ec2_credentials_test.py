@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Access keys: the stock `openstack` client makes, shows and deletes them; keystoneclient's own signer is believed by
 /v3/ec2tokens; s3.env holds a key of the admin that survives restarts."""
 import base64
@@ -13,6 +13,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+import stock
 from cloud import Cloud, PASSWORD, Report, check
 
 # Debian's packages are seen only by Debian's interpreter.
@@ -33,14 +34,13 @@ class OpenStack:
         self.env['LC_ALL'] = 'C.UTF-8'
 
     def run(self, *args, want=0):
-        p = subprocess.run(['openstack', *args], env=self.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=120)
+        p = stock.openstack(args, self.env)
         check((p.returncode == 0) == (want == 0), '%s: exit %d\n%s\n%s' % (args, p.returncode, p.stdout.decode(),
                                                                           p.stderr.decode()))
         return p.stdout.decode() + p.stderr.decode()
 
     def json(self, *args):
-        p = subprocess.run(['openstack', *args, '-f', 'json'], env=self.env, stdout=subprocess.PIPE,
-                           stderr=subprocess.PIPE, timeout=120)
+        p = stock.openstack([*args, '-f', 'json'], self.env)
         check(p.returncode == 0, '%s: exit %d\n%s' % (args, p.returncode, p.stderr.decode()))
         return json.loads(p.stdout)
 

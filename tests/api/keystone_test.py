@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Keystone v3 with the stock `openstack` client: groups, nested projects, inherited and implied roles, the system, application
 credentials, trusts, the catalog; a policy file; and how long the calls take that Tempest's dynamic credentials are made of."""
 import http.client
@@ -9,6 +9,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+import stock
 from cloud import Cloud, PROGRAM, Process, Report, check, free_base
 
 report = Report()
@@ -32,7 +33,7 @@ class OpenStack:
                 self.env[name] = value
 
     def run(self, *args, want=0):
-        p = subprocess.run(['openstack', *args], env=self.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=120)
+        p = stock.openstack(args, self.env)
         check((p.returncode == 0) == (want == 0), '%s: exit %d\n%s\n%s' % (args, p.returncode, p.stdout.decode(), p.stderr.decode()))
         return p.stdout.decode()
 
