@@ -251,6 +251,22 @@ void image_sink_filled(struct image_sink *s, size_t n)
     s->size += n;
 }
 
+int image_sink_write(struct image_sink *s, struct slice bytes, struct error *err)
+{
+    while (bytes.size) {
+        uint8_t *data;
+        size_t   room;
+        int      rc = image_sink_room(s, &data, &room, err);
+        if (rc)
+            return rc;
+        room = room < bytes.size ? room : bytes.size;
+        memcpy(data, bytes.data, room);
+        image_sink_filled(s, room);
+        bytes = slice_from(bytes, room);
+    }
+    return 0;
+}
+
 int image_sink_end(struct image_sink *s, struct image_sums *ret_sums, struct error *err)
 {
     struct image_sums sums = { .size = s->size };

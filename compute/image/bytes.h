@@ -28,6 +28,7 @@ int image_sink_new(struct env *env, struct disk_service *disks, const struct dis
 /* Where the next bytes go. Then 'n' of them were filled. */
 WAITS int image_sink_room(struct image_sink *sink, uint8_t **ret_data, size_t *ret_capacity, struct error *err);
 void      image_sink_filled(struct image_sink *sink, size_t n);
+WAITS int image_sink_write(struct image_sink *sink, struct slice bytes, struct error *err);   /* Both in one. */
 /* Everything is durable, and the snapshot made. */
 WAITS int image_sink_end(struct image_sink *sink, struct image_sums *ret_sums, struct error *err);
 /* Accepts NULL; returns NULL. The disk stays, also when it was never finished: it is the caller's to delete. */

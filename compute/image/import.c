@@ -150,21 +150,10 @@ WAITS static int take(void *ctx, struct slice bytes, struct error *err)
 {
     struct step *s = ctx;
 
-    while (bytes.size) {
-        uint8_t *data;
-        size_t   room;
-        int      rc = image_sink_room(s->sink, &data, &room, err);
-        if (rc)
-            return rc;
-        room = room < bytes.size ? room : bytes.size;
-        memcpy(data, bytes.data, room);
-        image_sink_filled(s->sink, room);
-        bytes = slice_from(bytes, room);
-        s->sums.size += room;
-        if (s->sums.size > GLANCE_SIZE_MAX)
-            return error_set(err, -E_LIMIT, "an image has up to %llu bytes", (unsigned long long)GLANCE_SIZE_MAX);
-    }
-    return 0;
+    s->sums.size += bytes.size;
+    if (s->sums.size > GLANCE_SIZE_MAX)
+        return error_set(err, -E_LIMIT, "an image has up to %llu bytes", (unsigned long long)GLANCE_SIZE_MAX);
+    return image_sink_write(s->sink, bytes, err);
 }
 
 /* Is it one of the words? Names of hosts have no case. */

@@ -61,6 +61,8 @@ static int judge(struct rest_call *call, const Rs__GlanceImage *image, const Rs_
         return rest_fail(call, 403, "You are not authorized to complete copy_image action.");
     if (copies && strcmp(image->status, "active") != 0)
         return rest_fail(call, 409, "Only images with status active can be targeted for copying");
+    if (copies && rest_pair(image->properties, image->n_properties, IMAGE_KEY_PROPERTY))
+        return rest_fail(call, 409, "An image of an encrypted volume cannot be copied to another store");
     if (direct && (strcmp(image->status, "uploading") != 0 || image->staged == NULL))
         return rest_fail(call, 409, "Image needs to be staged before 'glance-direct' method can be used");
     if (!copies && !direct && strcmp(image->status, "queued") != 0)

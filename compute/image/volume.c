@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "compute/image/private.h"
+#include "compute/image/qcow2.h"
 
 enum { VIEW_WAIT_MS = 3000 };
 
@@ -69,7 +70,7 @@ WAITS static int create(void *ctx, const struct cinder_upload *u)
     struct glance  *g = ctx;
     Rs__GlanceImage image = RS__GLANCE_IMAGE__INIT;
     struct arena    arena;
-    char            id[UUID_TEXT_MAX];
+    char            id[UUID_TEXT_MAX], view[UUID_TEXT_MAX];
     int             rc = -ENOMEM;
 
     if (mirror_get(&g->rest.mirror, IMAGE, u->id))
@@ -83,7 +84,7 @@ WAITS static int create(void *ctx, const struct cinder_upload *u)
     image.visibility = (char *)(uintptr_t)u->visibility;
     image.protected_ = u->guarded;
     image.status = "saving";
-    image.disk_format = "raw";
+    image.disk_format = u->qcow2 ? "qcow2" : "raw";
     image.container_format = (char *)(uintptr_t)u->container_format;
     image.min_disk = u->min_disk;
     image.min_ram = u->min_ram;
@@ -91,7 +92,11 @@ WAITS static int create(void *ctx, const struct cinder_upload *u)
     image.n_properties = u->properties.count;
     image.created_at = image.updated_at = env_wall(g->options.env) / NS_PER_US;
     image.incoming = glance_copy_new(&arena, u->policy, id);   /* Without a writer: it is the volume's agent, wherever that is. */
-    if (txn && image.incoming) {
+    if (u->qcow2) {
+        uuid_new(g->options.env, view);
+        image.view = glance_copy_new(&arena, u->policy, view);
+    }
+    if (txn && image.incoming && (image.view || !u->qcow2)) {
         txn_begin(txn, &g->rest.mirror, &arena);
         txn_require(txn, CONTROL_IF_MISSING, 0, "image/%s", u->id);
         txn_put(txn, &image.base, "image/%s", u->id);
@@ -101,8 +106,15 @@ WAITS static int create(void *ctx, const struct cinder_upload *u)
     return rc == -E_CONDITION ? 0 : rc;
 }
 
+struct filled {
+    uint64_t          disk_size;
+    struct image_sums sums;      /* Of a converted image. */
+};
+
 static int activate(void *ctx, struct txn *txn, Rs__GlanceImage *image)
 {
+    struct filled *f = ctx;
+
     if (image->incoming == NULL)
         return -EALREADY;
     image->copies = arena_new(txn->arena, Rs__GlanceCopy *);
@@ -111,7 +123,13 @@ static int activate(void *ctx, struct txn *txn, Rs__GlanceImage *image)
     image->copies[0] = image->incoming;
     image->n_copies = 1;
     image->incoming = NULL;
-    image->size = image->virtual_size = *(const int64_t *)ctx;
+    image->size = image->virtual_size = (int64_t)f->disk_size;
+    if (image->view) {
+        image->viewed = true;
+        image->size = (int64_t)f->sums.size;
+        image->checksum = f->sums.checksum;
+        image->hash = f->sums.hash;
+    }
     image->status = "active";
     return 0;
 }
@@ -140,6 +158,28 @@ WAITS static int clone(struct glance *g, const struct disk_id *volume, const str
     return rc && rc != -ENOENT ? rc : disk_snapshot(disks, id, id, 1, deadline, err);
 }
 
+/* Writes the clone 'from' as qcow2 into the disk 'to'. */
+WAITS static int convert(struct glance *g, const struct disk_id *from, const struct disk_id *to, uint16_t policy, int64_t deadline,
+                         struct image_sums *ret_sums, struct error *err)
+{
+    struct image_sink *sink = NULL;
+    struct disk       *disk = NULL;
+    int                rc = disk_delete(g->options.disks, to, deadline, err);   /* What an earlier attempt has left. */
+
+    if (rc == 0)
+        rc = disk_open(g->options.disks, from, from, DISK_READ_ONLY, deadline, &disk, err);
+    if (rc == 0)
+        rc = image_sink_new(g->options.env, g->options.disks, to, policy, 0, &sink);
+    if (rc == 0)
+        rc = qcow2_write(disk, sink, GLANCE_SIZE_MAX, err);
+    if (rc == 0)
+        rc = image_sink_end(sink, ret_sums, err);
+    image_sink_free(sink);
+    disk_close(disk);
+    return rc;
+}
+
+/* The clone of the volume is a raw image's bytes, or the disk inside a qcow2 image. */
 WAITS static int fill(void *ctx, const char *id, const struct disk_id *volume, int64_t deadline, struct error *err)
 {
     struct glance              *g = ctx;
@@ -147,21 +187,24 @@ WAITS static int fill(void *ctx, const char *id, const struct disk_id *volume, i
     const Rs__GlanceCopy       *copy = record ? IMAGE_OF(record)->incoming : NULL;
     const struct policy        *policy = copy ? glance_store(g, slice_str(copy->store)) : NULL;
     struct arena                arena;
-    uint64_t                    size = 0;
+    struct filled               filled = { 0 };
 
     if (copy == NULL)   /* Deleted, or done before. */
         return 0;
     if (policy == NULL)
         return error_set(err, -EINVAL, "there is no store '%s'", copy->store);
-    struct disk_id target = glance_disk_of(copy->disk);
-    int            rc = clone(g, volume, &target, policy->index, deadline, &size, err);
+    bool           converts = IMAGE_OF(record)->view != NULL;
+    struct disk_id target = glance_disk_of(copy->disk), inside = converts ? glance_disk_of(IMAGE_OF(record)->view->disk) : target;
+    int            rc = clone(g, volume, &inside, policy->index, deadline, &filled.disk_size, err);
+    if (rc == 0 && converts)
+        rc = convert(g, &inside, &target, policy->index, deadline, &filled.sums, err);
     if (rc)
         return rc;
-    int64_t bytes = (int64_t)size;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    rc = glance_change(g, id, activate, &bytes, &arena);
-    if (rc == -ENOENT)   /* The image went before its disk came. */
-        rc = disk_delete(g->options.disks, &target, deadline, err);
+    rc = glance_change(g, id, activate, &filled, &arena);
+    deadline = env_now(g->options.env) + GLANCE_CALL_MS * NS_PER_MS;
+    if (rc == -ENOENT)   /* The image went before its disks came. */
+        rc = disk_delete(g->options.disks, &target, deadline, err) ?: disk_delete(g->options.disks, &inside, deadline, err);
     arena_done(&arena);
     return rc == -EALREADY ? 0 : rc;
 }
@@ -171,7 +214,8 @@ static int give_up(void *ctx, struct txn *txn, Rs__GlanceImage *image)
     struct glance *g = ctx;
 
     glance_trash(txn, g->options.env, image->incoming, "");
-    image->incoming = NULL;
+    glance_trash(txn, g->options.env, image->view, "");
+    image->incoming = image->view = NULL;
     image->status = "killed";
     return 0;
 }

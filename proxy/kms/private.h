@@ -75,6 +75,9 @@ WAITS int kms_key_create(struct kms *kms, const Rs__KmsKey *model, struct slice 
 /* --- Materials (seal.c). --- */
 /* One more, in 'key' only. -ENOMEM. */
 int kms_material_add(struct kms *kms, Rs__KmsKey *key, bool on_demand, struct arena *arena);
+/* A service's key, by its "alias/NAME"; created on first use. */
+WAITS int kms_managed_key(struct kms *kms, struct slice project, const char *alias, const char *description, struct arena *arena,
+                          struct kms_key *ret_key, struct error *err);
 
 /* --- Principals (access.c): "ID", "arn:aws:iam::PROJECT:root", ":user/NAME", ":role/NAME". --- */
 bool kms_principal_valid(struct slice principal);

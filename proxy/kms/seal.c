@@ -9,6 +9,7 @@
 
 enum { BLOB_FORMAT = 1, HEAD_MAX = 1 + 4 + 2 + IDENTITY_ID_MAX + 2 + KMS_ID_TEXT };
 #define MATERIAL_CONTEXT "kms material"
+#define S3_KEY_DESCRIPTION "Default key that protects S3 objects when no other key is named"
 
 /* --- Materials. --- */
 
@@ -213,24 +214,23 @@ int kms_open(struct kms *kms, const struct kms_key *key, struct slice context, s
 
 /* --- Data keys of services. --- */
 
-/* The project's own key for S3, which is made when it is first wanted. */
-WAITS static int s3_key(struct kms *kms, struct slice project, struct arena *arena, struct kms_key *ret_key,
-                        struct error *err)
+int kms_managed_key(struct kms *kms, struct slice project, const char *alias, const char *description, struct arena *arena,
+                    struct kms_key *ret_key, struct error *err)
 {
     Rs__KmsKey model = RS__KMS_KEY__INIT;
     int        rc = -E_CONDITION;
 
     model.project = arena_str(arena, project);
     model.managed = true;
-    model.description = (char *)(uintptr_t)"Default key that protects S3 objects when no other key is named";
+    model.description = (char *)(uintptr_t)description;
     model.rotation_days = KMS_MANAGED_ROTATION_DAYS;
     model.next_rotation_s = kms_now_s(kms) + KMS_MANAGED_ROTATION_DAYS * (int64_t)KMS_DAY_S;
     if (!model.project)
         return error_set(err, -ENOMEM, "out of memory");
     for (int attempt = 0; attempt < KMS_ATTEMPTS_MAX && rc == -E_CONDITION; attempt++) {
-        rc = kms_find(kms, project, SLICE("alias/" KMS_S3_ALIAS), attempt > 0, arena, ret_key, err);
+        rc = kms_find(kms, project, slice_str(alias), attempt > 0, arena, ret_key, err);
         if (rc == KMS_NOT_FOUND)   /* -E_CONDITION: another request was first. */
-            rc = kms_key_create(kms, &model, SLICE(KMS_S3_ALIAS), arena, ret_key, err);
+            rc = kms_key_create(kms, &model, slice_str(alias + strlen("alias/")), arena, ret_key, err);
     }
     return rc;
 }
@@ -241,7 +241,7 @@ int kms_data_key_new(struct kms *kms, const struct kms_caller *caller, struct sl
     struct kms_key key;
     int            rc = !caller->who ? kms_fail(err, KMS_ACCESS_DENIED)
                         : name.size  ? kms_find(kms, project, name, false, arena, &key, err)
-                                     : s3_key(kms, project, arena, &key, err);
+                                     : kms_managed_key(kms, project, "alias/" KMS_S3_ALIAS, S3_KEY_DESCRIPTION, arena, &key, err);
 
     if (rc == 0)
         rc = kms_allowed(caller, &key, KMS_DO_GENERATE_DATA_KEY, context, err);

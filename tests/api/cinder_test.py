@@ -258,7 +258,7 @@ def test_types(admin, demo):
     check(admin.ok(200, 'GET', '/volumes/' + v['id'])['volume']['os-vol-host-attr:host'].endswith('#ec-4-2'))
     fault(admin.ok(400, 'DELETE', path), 'badRequest', 'in use')
     admin.ok(400, 'POST', path + '/extra_specs', {'extra_specs': {'a:b': 'c'}})
-    fault(demo.action('/volumes/' + v['id'], 'os-retype', {'new_type': '__DEFAULT__'}, 501), 'notImplemented')
+    fault(demo.action('/volumes/' + v['id'], 'os-retype', {'new_type': '__DEFAULT__'}, 400), 'badRequest', 'on-demand')
     twin = admin.ok(200, 'POST', '/types', {'volume_type': {'name': 'twin', 'extra_specs': {'ringstack:storage_policy': 'ec-4-2', 'ringstack:compression': '<is> True'}}})['volume_type']
     demo.action('/volumes/' + v['id'], 'os-retype', {'new_type': 'twin', 'migration_policy': 'never'})
     check(demo.until('/volumes/' + v['id'], 'available')['volume_type'] == 'twin')

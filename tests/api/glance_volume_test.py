@@ -148,7 +148,7 @@ def test_upload(cloud, images, volumes):
     for _ in range(1021):
         whole.update(bytes(MIB))
     check(image['checksum'] == whole.hexdigest(), image)
-    volumes.action('/volumes/' + copy['id'], 'os-volume_upload_image', {'image_name': 'x', 'disk_format': 'qcow2'}, status=501)
+    volumes.action('/volumes/' + copy['id'], 'os-volume_upload_image', {'image_name': 'x', 'disk_format': 'vhdx'}, status=501)
     volumes.action('/volumes/' + copy['id'], 'os-volume_upload_image', {'image_name': 'x', 'visibility': 'public'}, status=403, version='3.1')
 
 

@@ -23,7 +23,7 @@ OPERATORS = re.compile(r'/(os-hosts|os-services|os-hypervisors|os-aggregates|os-
                        r'os-quota-class-sets|diagnostics|OS-EP-FILTER|consumers|'
                        r'v3/(policies|services|endpoints|system))')
 # Parameters that name something of the whole cloud, or a part of the resource before them.
-SHARED = {'metadata': 'key', 'tags': 'tag', **dict.fromkeys(
+SHARED = {'metadata': 'key', 'tags': 'tag', 'encryption': 'encryption_key_id', **dict.fromkeys(
     'types extra_specs extensions group_types schemas metadefs stores namespaces objects properties resource_types '
     'rule-types flavors os-extra_specs ips os-volume_attachments os-interface regions '
     'registered_limits implies'.split(), 'x')}

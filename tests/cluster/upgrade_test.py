@@ -3,30 +3,13 @@
 Method: a cluster of an older version, built from git, under the load that knows what it may be told; the program file is replaced, and each
 process renews itself (SIGUSR2). Half-way both versions are there for a while, among storage hosts as well as proxies.
   upgrade_test.py [COMMIT]   (default: the last one but one)"""
-import os
-import shutil
 import subprocess
 import sys
 import time
 
-from hosts import PROGRAM, PROXIES, TOP, Cluster, Report, check, enclose, missing
+from hosts import PROGRAM, PROXIES, TOP, Cluster, Report, enclose, missing
 from load import Load
-
-
-def build(commit):
-    """The path of that version's program; built once."""
-    into = os.path.join(TOP, 'build/older', commit)
-    program = into + '/bin/ringstack'
-    if not os.path.exists(program):
-        shutil.rmtree(into, ignore_errors=True)
-        os.makedirs(into)
-        subprocess.run('git archive %s | tar -x -C %s' % (commit, into), shell=True, check=True, cwd=TOP)
-        shutil.copytree(TOP + '/build/dashboard', into + '/build/dashboard')     # Any will do.
-        made = subprocess.run(['make', '-j2', 'all'], cwd=into, capture_output=True, text=True,
-                              env={k: v for k, v in os.environ.items() if k not in ('B', 'T', 'MAKEFLAGS', 'MFLAGS', 'MAKELEVEL', 'SAN')})
-        check(os.path.exists(program), made.stderr[-2000:])
-        shutil.rmtree(into + '/build')
-    return program
+from older import build
 
 
 def main():

@@ -73,7 +73,7 @@ struct sim_still {
     uint64_t        size_min, size_max;
 };
 
-enum job_kind { JOB_CREATE, JOB_CLONE, JOB_SNAPSHOT, JOB_FORGET /* A snapshot. */, JOB_DELETE, JOB_REVERT, JOB_RESIZE, JOB_FLATTEN };
+enum job_kind { JOB_CREATE, JOB_CLONE, JOB_SNAPSHOT, JOB_FORGET /* A snapshot. */, JOB_DELETE, JOB_REVERT, JOB_RESIZE, JOB_FLATTEN, JOB_MIGRATE };
 struct job {
     enum job_kind kind;
     bool          done, running;

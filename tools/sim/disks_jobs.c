@@ -171,6 +171,19 @@ WAITS static int flatten(struct run *run, struct life *life, struct job *j, int6
     return 0;
 }
 
+/* Each attempt has a target of its own, so migrations also follow ones that were cut short. */
+WAITS static int migrate(struct run *run, struct life *life, struct job *j, int64_t deadline, struct error *err)
+{
+    struct sim_disk      *d = &disks_of(run)->disk[j->disk[0]];
+    struct disk_migration to = { .policy = (uint16_t)rng_below(run_rng(run), run->cluster.policies) };
+
+    (void)deadline;
+    to.compress = rng_below(run_rng(run), 2);
+    int rc = disk_migrate(life->disks, &d->id, &to, err);
+    d->jobs -= rc == 0;
+    return rc;
+}
+
 static const struct {
     const char *name;
     WAITS int (*run)(struct run *run, struct life *life, struct job *job, int64_t deadline, struct error *err);
@@ -178,7 +191,7 @@ static const struct {
 } kinds[] = {
     [JOB_CREATE] = { "create", create, false }, [JOB_CLONE] = { "clone", create, false }, [JOB_SNAPSHOT] = { "snapshot", snapshot, false },
     [JOB_FORGET] = { "forget", forget, false }, [JOB_DELETE] = { "delete", delete_disk, true }, [JOB_REVERT] = { "revert", revert, true },
-    [JOB_RESIZE] = { "resize", resize, false }, [JOB_FLATTEN] = { "flatten", flatten, false },
+    [JOB_RESIZE] = { "resize", resize, false }, [JOB_FLATTEN] = { "flatten", flatten, false }, [JOB_MIGRATE] = { "migrate", migrate, false },
 };
 
 WAITS static int job_run(struct run *run, struct life *life, struct job *j)
@@ -317,6 +330,10 @@ static struct job *job_make(struct run *run)
 
     if (w->job_count >= JOBS_MAX - DISKS_MAX || !d)   /* All are deleted in the end. */
         return NULL;
+    if (run->scenario->migrates && d->jobs == 0 && rng_below(run_rng(run), 3) == 0) {
+        d->jobs++;
+        return job_new(w, JOB_MIGRATE, (uint32_t)disk);
+    }
     switch (rng_below(run_rng(run), 13)) {
     case 12:
         if (!d->clone)

@@ -26,6 +26,7 @@ struct scenario {
     uint32_t    think_ms;         /* Longest pause of a client between two operations; 0: 20. */
     uint32_t    calm;             /* Pauses between faults are longer by so many powers of two. */
     bool        deletes;          /* Rows: every third operation is a delete. */
+    bool        migrates;         /* Disks: a third of the jobs are migrations. */
     uint32_t    steps;            /* Operations, unless the caller wants another number. */
     /* A client's operation, in a task; ends what it began in the history unless the outcome is unknown. */
     WAITS void (*step)(struct run *run, struct life *life, uint32_t client);

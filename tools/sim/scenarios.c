@@ -307,6 +307,13 @@ const struct scenario scenarios[] = {
         .verify = disks_verify, .orphans = disks_leftovers, .free_workload = disks_free,
     },
     {
+        .name = "disks-migrate", .summary = "as disks, while they change their storage policy and compression", .migrates = true,
+        .options = DISKS(6),
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .calm = 3, .keys = DISKS_MAX, .clients = 2, .steps = 150, .step = disks_step, .prepare = disks_prepare,
+        .verify = disks_verify, .orphans = disks_leftovers, .free_workload = disks_free,
+    },
+    {
         .name = "disks-together", .summary = "virtual disks whose snapshots are of one moment, while writes go from disk to disk",
         .options = DISKS(6),
         .faults = FAULT_SLOW_DISK,

@@ -70,6 +70,8 @@ int server_check_image(struct rest_call *call, const struct cinder_image *image,
                              "%lld bytes.", (long long)(root->size * GIB_BYTES), (long long)(image->min_disk * GIB_BYTES));
         return 0;
     }
+    if (rest_pair(image->properties.pair, image->properties.count, IMAGE_KEY_PROPERTY))
+        return rest_fail(call, 400, "Image %s is unacceptable: Direct booting of an image uploaded from an encrypted volume is unsupported.", image->id);
     if (flavor->disk == 0)   /* As large as the image: that costs a host more than its flavor says. */
         return rest_privileged(call, "os_compute_api:servers:create:zero_disk_flavor") ? 0 : rest_fail(call, 403, "Only volume-backed servers are allowed for flavors with zero disk.");
     if (bytes > flavor->disk * GIB_BYTES)

@@ -172,6 +172,7 @@ static int create(struct rest_call *call)
     backup.description = rest_text(call, "description");
     backup.volume_id = volume->id;
     backup.size = volume->size;
+    backup.type_id = cinder_volume_encrypted(volume) ? volume->type_id : "";
     backup.availability_zone = CINDER_ZONE;
     backup.account = rest_str(call, arena_printf(call->arena, "AUTH_%s", call->project));
     backup.container = container[0] ? container : parent ? rest_str(call, BACKUP_OF(parent)->container) : BACKUP_CONTAINER;
@@ -248,16 +249,18 @@ static int reset(struct rest_call *call)
 /* --- Restoring. --- */
 
 /* Into the backup's record: the agent will fill the volume. */
-static int begin_restore(struct rest_call *call, const struct mirror_record *record, const char *volume_id, bool new_volume)
+static int begin_restore(struct rest_call *call, const struct mirror_record *record, const Rs__CinderVolume *volume, bool new_volume)
 {
     Rs__CinderBackup *backup = rest_copy(call, record);
 
     if (backup == NULL)
         return call->status;
+    if (backup->wrapped_key.len && !cinder_volume_encrypted(volume))
+        return rest_fail(call, 400, "Invalid backup: The backup is encrypted, so it needs a volume of an encrypted type.");
     backup->status = "restoring";
     backup->job = RS__CINDER_BACKUP_JOB__BACKUP_RESTORE;
     backup->done_bytes = 0;
-    backup->restore_volume_id = rest_str(call, volume_id);
+    backup->restore_volume_id = rest_str(call, volume->id);
     backup->restore_new = new_volume;
     backup->request_id = rest_str(call, call->rq->trace);
     return put(call, record, backup);
@@ -279,29 +282,24 @@ const struct mirror_record *cinder_backup_source(struct rest_call *call, const c
 
 int cinder_backup_fill(struct rest_call *call, const struct mirror_record *backup, const Rs__CinderVolume *volume)
 {
-    return begin_restore(call, backup, volume->id, true);
+    return begin_restore(call, backup, volume, true);
 }
 
-/* A volume of the default type, as large as the backup. */
+/* A volume as large as the backup, of the default type or of the encrypted type that was saved. */
 static int new_volume(struct rest_call *call, const Rs__CinderBackup *backup, Rs__CinderVolume *volume)
 {
-    const struct mirror_record *type = cinder_type_find(call, "");
+    const struct mirror_record *type = cinder_type_find(call, mirror_get(call->mirror, TYPE, backup->type_id) ? backup->type_id : "");
     const char                 *name = rest_text(call, "name");
-    bool                        compress;
 
     if (type == NULL || cinder_quota_claim(call, call->project, TYPE_OF(type)->id, 1, 0, backup->size))
         return call->status;
-    const struct policy *policy = cinder_type_place(cinder_of(call), TYPE_OF(type), &compress);
     volume->id = rest_new_id(call);
     volume->project_id = rest_str(call, call->project);
     volume->user_id = rest_str(call, call->who.user_id);
     volume->name = rest_str(call, name[0] ? name : arena_printf(call->arena, "restore_backup_%s", backup->id));
     volume->description = "auto-created_from_restore_from_backup";
     volume->size = backup->size;
-    volume->type_id = rest_str(call, TYPE_OF(type)->id);
-    volume->policy = rest_str(call, policy ? policy->name : "");
-    volume->compress = policy && compress;
-    volume->multiattach = cinder_type_multiattach(TYPE_OF(type));
+    cinder_type_apply(call, type, volume);
     volume->availability_zone = CINDER_ZONE;
     volume->status = "restoring-backup";
     volume->created_at = rest_now_us(call);
@@ -331,7 +329,7 @@ static int restore(struct rest_call *call)
         volume->status = "restoring-backup";
         cinder_volume_put(call, r, volume);
     }
-    if (begin_restore(call, record, volume->id, id[0] == '\0'))
+    if (begin_restore(call, record, volume, id[0] == '\0'))
         return call->status;
     return rest_answer_one(call, "restore", json_pack("{s:s, s:s, s:s}", "backup_id", BACKUP_OF(record)->id, "volume_id", volume->id,
                                                       "volume_name", volume->name));

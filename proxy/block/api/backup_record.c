@@ -12,7 +12,8 @@
 #define SERVICE "cinder.backup.drivers.ringstack"   /* Clients look at the beginning. */
 
 /* Texts of the record that are exported by their own names. */
-static const char *const texts[] = { "id", "name", "description", "volume_id", "snapshot_id", "parent_id", "account", "container", "prefix" };
+static const char *const texts[] = { "id", "name", "description", "volume_id", "snapshot_id", "parent_id", "account", "container", "prefix",
+                                     "type_id" };
 enum { TEXTS = sizeof texts / sizeof texts[0], TEXT_MAX = 1024 };
 
 int backup_export(struct rest_call *call)
@@ -29,6 +30,11 @@ int backup_export(struct rest_call *call)
     for (int i = 0; i < TEXTS; i++)
         json_object_set_new(object, texts[i], json_string(record_text(record->message, texts[i])));
     json_object_set_new(object, "metadata", rest_pairs_json(b->metadata, b->n_metadata));
+    if (b->wrapped_key.len && b->wrapped_key.len <= DISK_WRAPPED_KEY_MAX) {
+        char key[BASE64_SIZE(DISK_WRAPPED_KEY_MAX)];
+        base64_encode(key, b->wrapped_key.data, b->wrapped_key.len);
+        json_object_set_new(object, "wrapped_key", json_string(key));
+    }
     char   *text = json_dumps(object, JSON_COMPACT);
     size_t  size = text ? strlen(text) : 0;
     char   *code = arena_alloc(call->arena, BASE64_SIZE(size));
@@ -76,6 +82,10 @@ static int read_record(struct rest_call *call, const json_t *object, Rs__CinderB
     if (time_parse(json_text(object, "data_timestamp", &bad), &time))
         b->data_timestamp = (int64_t)time;
     b->size = json_integer_value(size);
+    struct slice key = json_text(object, "wrapped_key", &bad);
+    b->wrapped_key.data = arena_alloc(call->arena, DISK_WRAPPED_KEY_MAX);
+    if (key.size && (!b->wrapped_key.data || base64_decode(b->wrapped_key.data, DISK_WRAPPED_KEY_MAX, key, &b->wrapped_key.len)))
+        return rest_fail(call, 400, "Invalid input received: Provided backup record has a damaged key");
     return 0;
 }
 

@@ -27,6 +27,7 @@ struct job {
     struct backup_progress        progress;
     int64_t                       said;
     struct slice                  about;     /* Of a restored volume. */
+    struct disk_info              disk;      /* Of a saved one. */
 };
 
 static struct backups tools(const struct job *j)
@@ -136,7 +137,9 @@ WAITS static int save(struct job *j, struct error *err)
         r.since = parent->basis[0] ? &since : NULL;
     }
     memcpy(r.id, own.bytes, UUID_BYTES);
-    int rc = b->snapshot_id[0] ? 0 : disk_snapshot(disks, &disk, &own, 1, soon(j), err);
+    int rc = disk_info(disks, &disk, soon(j), &j->disk, err);
+    if (rc == 0 && b->snapshot_id[0] == '\0')
+        rc = disk_snapshot(disks, &disk, &own, 1, soon(j), err);
     if (rc == 0)
         rc = backup_make(&t, &r, &j->progress, err);
     if (rc)
@@ -169,7 +172,7 @@ WAITS static int restore(struct job *j, struct error *err)
     if (rc)
         return rc;
     j->about = info.about;
-    return backup_restore(&t, &place, &disk, &watch, err);
+    return backup_restore(&t, &place, slice_of(b->wrapped_key.data, b->wrapped_key.len), &disk, &watch, err);
 }
 
 /* An imported record may name objects that another one has, too. */
@@ -311,6 +314,8 @@ static void settle(struct job *j, Rs__CinderBackup *b, int result, const struct 
 {
     bool made = b->job == RS__CINDER_BACKUP_JOB__BACKUP_CREATE, imported = b->job == RS__CINDER_BACKUP_JOB__BACKUP_IMPORT;
 
+    if (result == 0 && made)
+        b->wrapped_key = (ProtobufCBinaryData) { j->disk.key.size, j->disk.key.bytes };
     if (result == 0 && (made || imported)) {
         b->object_count = j->progress.objects;
         b->stored_bytes = (int64_t)j->progress.stored_bytes;

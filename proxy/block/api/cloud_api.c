@@ -3,6 +3,7 @@
  * All proxies are one volume service: there is one host, and a pool for each storage policy. */
 #include <stdio.h>
 
+#include "control/large_txn.h"
 #include "proxy/block/api/private.h"
 
 #define UPDATED "2026-01-01T00:00:00Z"
@@ -35,10 +36,12 @@ static const struct {
     { "TypesManage", "os-types-manage", "Types manage support.", "2011-08-24T00:00:00+00:00" },
     { "UsedLimits", "os-used-limits", "Provide data on limited resources that are being used.", "2013-10-03T00:00:00+00:00" },
     { "VolumeActions", "os-volume-actions", "Enable volume actions.", "2012-05-31T00:00:00+00:00" },
+    { "VolumeEncryptionMetadata", "os-volume-encryption-metadata", "Encryption settings of volumes.", "2013-07-10T00:00:00+00:00" },
     { "VolumeHostAttribute", "os-vol-host-attr", "Expose host as an attribute of a volume.", "2011-11-03T00:00:00+00:00" },
     { "VolumeTenantAttribute", "os-vol-tenant-attr", "Expose the internal project_id as an attribute of a volume.", "2011-11-03T00:00:00+00:00" },
     { "VolumeTransfer", "os-volume-transfer", "Volume transfer management support.", "2013-05-29T00:00:00+00:00" },
     { "VolumeTypeAccess", "os-volume-type-access", "Volume type access support.", "2014-06-26T00:00:00Z" },
+    { "VolumeTypeEncryption", "encryption", "Encrypted volume types.", "2013-07-01T00:00:00+00:00" },
 };
 
 static json_t *extension_json(size_t i)
@@ -148,6 +151,13 @@ bool cinder_service_takes_volumes(const struct mirror *mirror)
 int cinder_service_check_backup(struct rest_call *call)
 {
     return said_of(call->mirror, "cinder-backup")->disabled ? rest_fail(call, 503, "Service cinder-backup could not be found.") : 0;
+}
+
+int cinder_service_check_upgraded(struct rest_call *call, const char *what)
+{
+    if (control_allows_large(cinder_of(call)->options.control))   /* It came with the same release. */
+        return 0;
+    return rest_fail(call, 409, "%s is not possible until all nodes are upgraded.", what);
 }
 
 int cinder_service_check_frozen(struct rest_call *call)

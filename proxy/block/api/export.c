@@ -100,7 +100,8 @@ int cinder_find(void *ctx, struct slice name, struct nbd_export *ret, struct err
         return error_set(err, -ENOENT, "there is no volume %s", id);
     const Rs__CinderVolume *v = VOLUME_OF(record);
     bool                    busy = v->job != RS__CINDER_JOB__CINDER_NOTHING && v->job != RS__CINDER_JOB__CINDER_EXTEND &&
-                                       v->job != RS__CINDER_JOB__CINDER_UPLOAD;
+                                       v->job != RS__CINDER_JOB__CINDER_UPLOAD && v->job != RS__CINDER_JOB__CINDER_UPLOAD_QCOW2 &&
+                                       v->job != RS__CINDER_JOB__CINDER_RETYPE;
     if (busy || cinder_status_is(v->status, "creating deleting error error_deleting restoring-backup"))
         return error_set(err, -EBUSY, "volume %s is %s", id, v->status);
     *ret = (struct nbd_export) { .disk = cinder_disk_of(id), .read_only = strcmp(v->readonly, "True") == 0 || cinder_attached_read_only(&cinder->rest.mirror, v),

@@ -1,6 +1,7 @@
 /* proxy/block/api/image_api.c - volumes and images: what a volume from an image knows of it, and images from volumes. */
 #include <stdio.h>
 
+#include "base/text.h"
 #include "proxy/block/api/private.h"
 
 #define GIB_OF(bytes) (((bytes) + (int64_t)GIB - 1) / (int64_t)GIB)
@@ -65,6 +66,13 @@ int cinder_image_source(struct rest_call *call, const char *name, int64_t size, 
     return describe(call, &image, ret_metadata);
 }
 
+int cinder_image_check_encryption(struct rest_call *call, const Rs__CinderVolume *v)
+{
+    if (cinder_volume_encrypted(v) || rest_pair(v->image_metadata, v->n_image_metadata, IMAGE_KEY_PROPERTY) == NULL)
+        return 0;
+    return rest_fail(call, 400, "Invalid input received: Image %s is encrypted, so it needs a volume of an encrypted type.", v->image_id);
+}
+
 /* --- What a volume knows of its image. --- */
 
 static int answer_metadata(struct rest_call *call, const Rs__CinderVolume *v)
@@ -114,8 +122,8 @@ static json_t *upload_json(const struct rest_call *call, const Rs__CinderVolume 
     const struct mirror_record *type = mirror_get(call->mirror, TYPE, v->type_id);
     json_t                     *object = json_pack("{s:s, s:o, s:s, s:s, s:I, s:s, s:s, s:s, s:s}", "id", v->id, "updated_at", rest_time(v->updated_at),
                                                    "status", v->status, "display_description", v->description, "size", (json_int_t)v->size,
-                                                   "image_id", u->image_id, "container_format", u->container_format, "disk_format", "raw",
-                                                   "image_name", u->name);
+                                                   "image_id", u->image_id, "container_format", u->container_format, "disk_format",
+                                                   v->job == RS__CINDER_JOB__CINDER_UPLOAD_QCOW2 ? "qcow2" : "raw", "image_name", u->name);
 
     json_object_set_new(object, "volume_type", type ? json_pack("{s:s, s:s, s:b}", "id", TYPE_OF(type)->id, "name", TYPE_OF(type)->name,
                                                                 "is_public", TYPE_OF(type)->is_public) : json_null());
@@ -126,12 +134,38 @@ static json_t *upload_json(const struct rest_call *call, const Rs__CinderVolume 
     return object;
 }
 
+/* What describe() added, and what holds only for the bytes of the volume's own image. */
+static bool stays_with_volume(const char *name)
+{
+    return rest_is_word("image_id image_name checksum disk_format container_format size min_disk min_ram signature_verified", slice_str(name)) ||
+           strncmp(name, "img_signature", 13) == 0 || strncmp(name, "os_glance", 9) == 0 || strncmp(name, "cinder_encryption_key_", 22) == 0;
+}
+
+static int64_t metadata_number(const Rs__CinderVolume *v, const char *name)
+{
+    const char *text = rest_pair(v->image_metadata, v->n_image_metadata, name);
+    uint64_t    n;
+
+    return text && slice_u64(slice_str(text), &n) && n <= INT32_MAX ? (int64_t)n : 0;
+}
+
 /* For the agent, and for a request whose client looks for the image at once. */
 WAITS int cinder_image_create(struct cinder *cinder, const Rs__CinderVolume *v)
 {
-    const Rs__CinderUpload    *u = v->upload;
-    const struct cinder_upload upload = { .id = u->image_id, .project = v->project_id, .name = u->name, .container_format = u->container_format,
-                                          .visibility = u->visibility, .guarded = u->guarded, .policy = v->policy };
+    const Rs__CinderUpload *u = v->upload;
+    Rs__RestPair           *properties[REST_PAIRS_MAX], key = RS__REST_PAIR__INIT;
+    struct cinder_upload    upload = { .id = u->image_id, .project = v->project_id, .name = u->name, .container_format = u->container_format,
+                                       .visibility = u->visibility, .guarded = u->guarded, .policy = cinder_volume_policy(v),
+                                       .qcow2 = v->job == RS__CINDER_JOB__CINDER_UPLOAD_QCOW2, .min_disk = metadata_number(v, "min_disk"),
+                                       .min_ram = metadata_number(v, "min_ram"), .properties = { properties, 0 } };
+
+    key.name = IMAGE_KEY_PROPERTY;
+    key.value = v->id;
+    if (cinder_volume_encrypted(v))
+        properties[upload.properties.count++] = &key;
+    for (size_t i = 0; i < v->n_image_metadata && upload.properties.count < REST_PAIRS_MAX; i++)
+        if (!stays_with_volume(v->image_metadata[i]->name))
+            properties[upload.properties.count++] = v->image_metadata[i];
     return cinder->images->create(cinder->images->ctx, &upload);
 }
 
@@ -152,8 +186,13 @@ WAITS static int upload(struct rest_call *call)
     if (!cinder_status_is(v->status, force ? "available in-use" : "available"))
         return rest_fail(call, 400, "Invalid volume: Volume %s status must be available%s, but current status is: %s.", v->id,
                          force ? " or in-use" : "", v->status);
-    if (disk[0] && strcmp(disk, "raw") != 0)
-        return rest_fail(call, 501, "Volumes become images of the format raw only.");
+    bool qcow2 = strcmp(disk, "qcow2") == 0;
+    if (disk[0] && strcmp(disk, "raw") != 0 && !qcow2)
+        return rest_fail(call, 501, "A volume cannot be uploaded as %s. Use raw or qcow2.", disk);
+    if (qcow2 && cinder_service_check_upgraded(call, "An upload as qcow2"))
+        return call->status;
+    if (cinder_volume_encrypted(v) && (qcow2 || (container[0] && strcmp(container, "bare") != 0)))
+        return rest_fail(call, 400, "An encrypted volume uploaded as an image must use 'raw' disk_format and 'bare' container_format.");
     if (strcmp(visibility, "public") == 0 && !rest_privileged(call, "volume_extension:volume_actions:upload_public"))
         return rest_fail(call, 403, "Policy doesn't allow volume_extension:volume_actions:upload_public to be performed.");
     if (!cinder->images->room(cinder->images->ctx, v->project_id))
@@ -166,7 +205,7 @@ WAITS static int upload(struct rest_call *call)
     u->guarded = rest_bool(call, "protected", false);
     v->previous_status = v->status;
     v->status = "uploading";
-    v->job = RS__CINDER_JOB__CINDER_UPLOAD;
+    v->job = qcow2 ? RS__CINDER_JOB__CINDER_UPLOAD_QCOW2 : RS__CINDER_JOB__CINDER_UPLOAD;
     v->upload = u;
     v->request_id = rest_str(call, call->rq->trace);
     cinder_volume_put(call, record, v);

@@ -7,6 +7,8 @@
 #include "proxy/block/disk/disk.h"
 #include "proxy/rest/rest.h"
 
+#define IMAGE_KEY_PROPERTY "cinder_encryption_key_id"   /* Marks an image that was uploaded from an encrypted volume. */
+
 struct cinder_image {                    /* All in the call's arena. */
     const char       *id, *name, *status, *disk_format, *container_format, *checksum;
     int64_t           size, virtual_size, min_disk, min_ram;   /* Bytes; 0: not known. GiB; MiB. */
@@ -16,6 +18,7 @@ struct cinder_image {                    /* All in the call's arena. */
 struct cinder_upload {                   /* An image to be. */
     const char       *id, *project, *name, *container_format, *visibility;
     bool              guarded;
+    bool              qcow2;             /* Otherwise raw. */
     const char       *policy;            /* Of the volume's disk. */
     int64_t           min_disk, min_ram; /* GiB, MiB. */
     struct rest_pairs properties;

@@ -57,7 +57,7 @@ static const struct { const char *number, *text; } actions[] = {
     [MESSAGE_CREATE] = { "008", "create volume from backend storage" }, [MESSAGE_SNAPSHOT_CREATE] = { "009", "create snapshot" },
     [MESSAGE_SNAPSHOT_DELETE] = { "010", "delete snapshot" }, [MESSAGE_BACKUP_CREATE] = { "013", "create backup" },
     [MESSAGE_BACKUP_DELETE] = { "014", "delete backup" }, [MESSAGE_BACKUP_RESTORE] = { "015", "restore backup" },
-    [MESSAGE_UPLOAD] = { "003", "copy volume to image" },
+    [MESSAGE_UPLOAD] = { "003", "copy volume to image" }, [MESSAGE_RETYPE] = { "999", "retype volume" },
 };
 static const struct { const char *number, *text; } details[] = {
     [DETAIL_UNKNOWN] = { "001", "An unknown error occurred." },

@@ -27,6 +27,8 @@ enum cinder_kind { VOLUME = REST_KINDS, SNAPSHOT, TYPE, QOS, DEFAULT_TYPE, SERVI
 #define CINDER_VENDOR "Ringstack"
 #define CINDER_BACKEND "ringstack"
 #define CINDER_PROTOCOL "nbd"
+#define CINDER_SPEC_ENCRYPTED "capabilities:ringstack_encrypted"   /* See encryption_api.c. */
+#define CINDER_NO_COMPRESSION "Invalid input received: encrypted data cannot be compressed, so a type cannot have both."
 
 enum {
     CINDER_SIZE_MAX = 65536,                 /* GiB: what a disk can have. */
@@ -39,7 +41,7 @@ enum {
 struct cinder {
     struct cinder_options options;
     struct rest           rest;
-    struct agent         *volumes, *snapshots, *backups, *groups, *group_snapshots;
+    struct agent         *volumes, *copies, *snapshots, *backups, *groups, *group_snapshots;
     struct credit         movers;            /* Backups that move data now. */
     struct nbd_server    *nbd;
     const struct cinder_images *images;      /* NULL: there is no image service yet. */
@@ -72,7 +74,23 @@ const char *cinder_type_name(const struct mirror *mirror, const char *id);   /* 
 const struct policy *cinder_type_place(const struct cinder *cinder, const Rs__CinderType *type, bool *ret_compress);
 bool cinder_type_multiattach(const Rs__CinderType *type);   /* May its volumes have several attachments? */
 /* Extra specs that this service reads itself, are they possible? Fails with 400. */
-int cinder_type_check_specs(struct rest_call *call, const json_t *specs);
+int cinder_type_check_specs(struct rest_call *call, const Rs__CinderType *type, const json_t *specs);
+/* Sets all that a new volume gets from its type. */
+void cinder_type_apply(struct rest_call *call, const struct mirror_record *type, Rs__CinderVolume *volume);
+bool cinder_type_in_use(const struct mirror *mirror, const char *type_id);
+const struct policy *cinder_policy_named(const struct cinder *cinder, const char *name);   /* NULL: there is none. */
+
+/* --- Encryption (encryption_api.c). --- */
+bool        cinder_volume_encrypted(const Rs__CinderVolume *volume);
+const char *cinder_volume_policy(const Rs__CinderVolume *volume);   /* Its name; use this, not the field. */
+char       *cinder_stored_policy(struct arena *arena, const char *policy, bool encrypted);   /* The field. NULL: no memory. */
+/* Fails with 400 if the volume's image metadata is of an encrypted image, and the volume is not encrypted (image_api.c). */
+int         cinder_image_check_encryption(struct rest_call *call, const Rs__CinderVolume *volume);
+extern const struct rest_routes cinder_encryption_routes;
+
+/* --- Retyping (retype.c). --- */
+WAITS int cinder_retype_work(struct cinder *cinder, const Rs__CinderVolume *volume, bool undo, struct error *err);   /* 'undo': moves the data back. */
+void      cinder_retype_end(Rs__CinderVolume *volume, bool done);
 
 struct disk_id cinder_disk_of(const char *id);   /* A volume's disk, a snapshot's snapshot. */
 
@@ -128,7 +146,7 @@ HANDLER(cinder_volume_delete);
 HANDLER(cinder_volume_extend);
 HANDLER(cinder_volume_readonly);
 HANDLER(cinder_volume_bootable);
-HANDLER(cinder_volume_retype);
+HANDLER(cinder_volume_retype);       /* retype.c */
 HANDLER(cinder_volume_reset);
 HANDLER(cinder_volume_reimage);      /* reimage.c */
 HANDLER(cinder_volume_force_delete);
@@ -159,7 +177,6 @@ HANDLER(cinder_type_delete);
 HANDLER(cinder_type_access);
 HANDLER(cinder_type_access_add);
 HANDLER(cinder_type_access_remove);
-HANDLER(cinder_type_encryption);
 HANDLER(cinder_specs_list);
 HANDLER(cinder_specs_add);
 HANDLER(cinder_specs_get);
@@ -198,6 +215,8 @@ WAITS int cinder_discover(struct rest_call *call, bool top);
 /* Does an admin let new volumes be made, and volumes be changed? The second fails with 400. */
 bool cinder_service_takes_volumes(const struct mirror *mirror);
 int  cinder_service_check_frozen(struct rest_call *call);
+/* Fails with 409 while nodes of release 3adf6de, which cannot do 'what', may be in the cluster. */
+int  cinder_service_check_upgraded(struct rest_call *call, const char *what);
 int  cinder_service_check_backup(struct rest_call *call);   /* Fails with 503. */
 
 /* What lists can be filtered by, for those who ask (/resource_filters). */

@@ -28,7 +28,7 @@ int cinder_volume_reimage(struct rest_call *call)
     v->image_id = rest_str(call, image_id);
     SET_PAIRS(v, image_metadata, metadata);
     v->bootable = true;
-    return cinder_volume_put(call, record, v);
+    return cinder_image_check_encryption(call, v) ?: cinder_volume_put(call, record, v);
 }
 
 WAITS static int begin(struct cinder *cinder, const struct cinder_volume_want *want, struct error *err)
@@ -122,7 +122,7 @@ int cinder_reimage_work(struct cinder *cinder, const Rs__CinderVolume *v, int64_
     struct disk_id       id = cinder_disk_of(v->id), image;
     struct disk         *from = NULL, *to = NULL;
     struct arena         arena;
-    int                  rc = cinder->images ? cinder->images->disk(cinder->images->ctx, v->image_id, v->policy, &image, err) : -EAGAIN;
+    int                  rc = cinder->images ? cinder->images->disk(cinder->images->ctx, v->image_id, cinder_volume_policy(v), &image, err) : -EAGAIN;
 
     if (rc)
         return rc;

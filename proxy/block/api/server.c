@@ -15,7 +15,7 @@ int cinder_volume_get(struct cinder *cinder, const char *id, struct arena *arena
         return record ? -ENOMEM : -ENOENT;
     *ret = (struct cinder_volume) {
         .id = v->id, .project = v->project_id, .name = v->name, .status = v->status, .type_id = v->type_id, .image_id = v->image_id,
-        .policy = v->policy, .size = v->size,
+        .policy = cinder_volume_policy(v), .size = v->size,
         .bootable = v->bootable, .multiattach = v->multiattach, .read_only = strcmp(v->readonly, "True") == 0,
         .image_metadata = PAIRS(v, image_metadata), .attachments = (uint32_t)v->n_attachments,
     };

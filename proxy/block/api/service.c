@@ -216,7 +216,6 @@ static const struct rest_route routes[] = {
     { "type:get_access", "GET", "/types/{id}/os-volume-type-access", POLICY_ADMIN, cinder_type_access, .status = 200 },
     { "type:add_access", "POST", "/types/{id}/action", POLICY_ADMIN, cinder_type_access_add, 202, "addProjectAccess", &access_body, 0, 0 },
     { "type:remove_access", "POST", "/types/{id}/action", POLICY_ADMIN, cinder_type_access_remove, 202, "removeProjectAccess", &access_body, 0, 0 },
-    { "type:get_encryption", "GET", "/types/{id}/encryption", POLICY_ADMIN, cinder_type_encryption, .status = 200 },
     { "type:get_extra_specs", "GET", "/types/{id}/extra_specs", POLICY_READER, cinder_specs_list, .status = 200 },
     { "type:create_extra_specs", "POST", "/types/{id}/extra_specs", POLICY_ADMIN, cinder_specs_add, 200, "extra_specs", &pairs_body, 0, 0 },
     { "type:get_extra_specs", "GET", "/types/{id}/extra_specs/{key}", POLICY_READER, cinder_specs_get, .status = 200 },
@@ -279,7 +278,8 @@ static const struct mirror_kind kinds[CINDER_KINDS] = {
 /* Resources with tables of their own. */
 static const struct rest_routes *const more_routes[] = {
     &cinder_attachment_routes, &cinder_attach_routes, &cinder_transfer_routes, &cinder_message_routes, &cinder_backup_routes,
-    &cinder_group_type_routes, &cinder_group_routes, &cinder_group_snapshot_routes, &cinder_image_routes, NULL,
+    &cinder_group_type_routes, &cinder_group_routes, &cinder_group_snapshot_routes, &cinder_image_routes,
+    &cinder_encryption_routes, NULL,
 };
 
 static const struct rest_privilege privileges[] = {

@@ -58,7 +58,7 @@ void cinder_set_policy_count(struct cinder *cinder, uint32_t count)
     cinder->options.policy_count = count;
 }
 
-static const struct policy *policy_of(const struct cinder *cinder, const char *name)
+const struct policy *cinder_policy_named(const struct cinder *cinder, const char *name)
 {
     const struct policy *standard = NULL;
 
@@ -83,6 +83,8 @@ static bool pool_has(const char *name, const char *wanted)
         { "volume_backend_name", CINDER_BACKEND }, { "vendor_name", CINDER_VENDOR }, { "storage_protocol", CINDER_PROTOCOL },
     };
 
+    if (strcmp(name, CINDER_SPEC_ENCRYPTED) == 0)
+        return true;
     if (strncmp(name, "capabilities:", 13) == 0)
         name += 13;
     else if (strchr(name, ':'))
@@ -108,7 +110,7 @@ const struct policy *cinder_type_place(const struct cinder *cinder, const Rs__Ci
     for (size_t i = 0; i < type->n_extra_specs; i++)
         if (!pool_has(type->extra_specs[i]->name, type->extra_specs[i]->value))
             return NULL;
-    return policy_of(cinder, policy);
+    return cinder_policy_named(cinder, policy);
 }
 
 bool cinder_type_multiattach(const Rs__CinderType *type)
@@ -119,15 +121,33 @@ bool cinder_type_multiattach(const Rs__CinderType *type)
     return spec && read_bool(spec, &yes) && yes;
 }
 
-int cinder_type_check_specs(struct rest_call *call, const json_t *specs)
+void cinder_type_apply(struct rest_call *call, const struct mirror_record *record, Rs__CinderVolume *volume)
+{
+    const Rs__CinderType *type = TYPE_OF(record);
+    bool                  compress;
+    const struct policy  *policy = cinder_type_place(cinder_of(call), type, &compress);
+
+    txn_require_same(call->txn, record);
+    volume->type_id = rest_str(call, type->id);
+    /* No policy: the agent finds no place for it. */
+    volume->policy = rest_str(call, cinder_stored_policy(call->arena, policy ? policy->name : "", type->encryption != NULL));
+    volume->compress = policy && compress;
+    volume->multiattach = cinder_type_multiattach(type);
+}
+
+int cinder_type_check_specs(struct rest_call *call, const Rs__CinderType *type, const json_t *specs)
 {
     const char *policy = json_string_value(json_object_get(specs, SPEC_POLICY));
     const char *compress = json_string_value(json_object_get(specs, SPEC_COMPRESS));
-    bool        yes;
+    bool        yes = false;
 
-    if (policy && policy_of(cinder_of(call), policy) == NULL)
+    if (policy && cinder_policy_named(cinder_of(call), policy) == NULL)
         return rest_fail(call, 400, "Invalid input received: " SPEC_POLICY ": there is no storage policy '%s'.", policy);
     if (compress && !read_bool(compress, &yes))
         return rest_fail(call, 400, "Invalid input received: " SPEC_COMPRESS " is True or False, not '%s'.", compress);
+    if (compress && yes && type->encryption)
+        return rest_fail(call, 400, CINDER_NO_COMPRESSION);
+    if (json_object_get(specs, CINDER_SPEC_ENCRYPTED))
+        return rest_fail(call, 400, "Invalid input received: " CINDER_SPEC_ENCRYPTED " is reserved.");
     return 0;
 }

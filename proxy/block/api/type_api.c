@@ -22,6 +22,7 @@ static json_t *specs_json(struct rest_call *call, const Rs__CinderType *type)
     static const char *const visible[] = { "RESKEY:availability_zones", "multiattach", "replication_enabled" };
     json_t *all = rest_pairs_json(type->extra_specs, type->n_extra_specs), *some;
 
+    json_object_del(all, CINDER_SPEC_ENCRYPTED);
     if (call->admin)
         return all;
     some = json_object();
@@ -115,7 +116,7 @@ int cinder_type_create(struct rest_call *call)
     type.description = rest_text(call, "description");
     type.is_public = rest_bool(call, "os-volume-type-access:is_public", true);
     type.created_at = rest_now_us(call);
-    if (take_name(call, &type) || cinder_type_check_specs(call, json_object_get(call->body, "extra_specs")) ||
+    if (take_name(call, &type) || cinder_type_check_specs(call, &type, json_object_get(call->body, "extra_specs")) ||
         rest_pairs_merge(call, (struct rest_pairs) { 0 }, json_object_get(call->body, "extra_specs"), &specs))
         return call->status;
     SET_PAIRS(&type, extra_specs, specs);
@@ -148,10 +149,10 @@ int cinder_type_update(struct rest_call *call)
     return rest_answer_one(call, "volume_type", type_json(call, type, CHANGED));
 }
 
-static bool is_used(const struct mirror *mirror, const char *type_id)
+bool cinder_type_in_use(const struct mirror *mirror, const char *type_id)
 {
     for (const struct mirror_record *r = mirror->first[VOLUME]; r; r = r->after)
-        if (strcmp(VOLUME_OF(r)->type_id, type_id) == 0)
+        if (strcmp(VOLUME_OF(r)->type_id, type_id) == 0 || (VOLUME_OF(r)->retype && strcmp(VOLUME_OF(r)->retype->old_type_id, type_id) == 0))
             return true;
     return false;
 }
@@ -170,16 +171,10 @@ int cinder_type_delete(struct rest_call *call)
         kept = strcmp(MIRROR_MESSAGE(r, Rs__CinderDefaultType)->type_id, type->id) == 0;
     if (kept)
         return rest_fail(call, 400, "The volume type %s is a default volume type and cannot be deleted.", type->id);
-    if (is_used(call->mirror, type->id))
+    if (cinder_type_in_use(call->mirror, type->id))
         return rest_fail(call, 400, "Target volume type is still in use.");
     txn_replace(call->txn, record, NULL);
     return 0;
-}
-
-/* No type encrypts. */
-int cinder_type_encryption(struct rest_call *call)
-{
-    return cinder_type_find(call, call->param[0]) ? rest_answer(call, json_object()) : call->status;
 }
 
 /* --- Who may use it. --- */
@@ -263,9 +258,9 @@ static int merge_specs(struct rest_call *call)
 
     if (type == NULL)
         return call->status;
-    if (is_used(call->mirror, type->id))
+    if (cinder_type_in_use(call->mirror, type->id))
         return rest_fail(call, 400, "Volume Type is currently in use.");
-    if (cinder_type_check_specs(call, call->body) || rest_pairs_merge(call, PAIRS(type, extra_specs), call->body, &specs))
+    if (cinder_type_check_specs(call, type, call->body) || rest_pairs_merge(call, PAIRS(type, extra_specs), call->body, &specs))
         return call->status;
     SET_PAIRS(type, extra_specs, specs);
     return type_put(call, record, type);
@@ -293,9 +288,9 @@ int cinder_specs_delete(struct rest_call *call)
 
     if (type == NULL)
         return call->status;
-    if (is_used(call->mirror, type->id))
+    if (cinder_type_in_use(call->mirror, type->id))
         return rest_fail(call, 400, "Volume Type is currently in use.");
-    int rc = rest_pairs_drop(call, PAIRS(type, extra_specs), call->param[1], &specs);
+    int rc = strcmp(call->param[1], CINDER_SPEC_ENCRYPTED) == 0 ? -ENOENT : rest_pairs_drop(call, PAIRS(type, extra_specs), call->param[1], &specs);
     if (rc == -ENOENT)
         return rest_fail(call, 404, "Volume Type %s has no extra specs with key %s.", type->id, call->param[1]);
     SET_PAIRS(type, extra_specs, specs);

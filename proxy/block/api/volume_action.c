@@ -57,34 +57,6 @@ int cinder_volume_bootable(struct rest_call *call)
     return cinder_volume_put(call, record, volume);
 }
 
-/* Between types that store alike. Moving data to another storage policy is not built. */
-int cinder_volume_retype(struct rest_call *call)
-{
-    const struct mirror_record *record, *type;
-    Rs__CinderVolume           *volume = cinder_volume_copy(call, &record);
-    const char                 *wanted = rest_text(call, "new_type");
-    bool                        compress;
-
-    if (volume == NULL)
-        return call->status;
-    type = wanted[0] ? cinder_type_find(call, wanted) : NULL;
-    if (type == NULL)
-        return rest_fail(call, wanted[0] ? 404 : 400, "Volume type %s could not be found.", wanted);
-    if (!cinder_status_is(volume->status, "available in-use") || strcmp(volume->type_id, TYPE_OF(type)->id) == 0)
-        return rest_fail(call, 400, "Invalid volume: Retype needs volume to be in available or in-use state, not be part of an active migration "
-                         "or a consistency group, requested type has to be different that the one from the volume, and for in-use volumes "
-                         "front-end qos specs cannot change.");
-    const struct policy *policy = cinder_type_place(cinder_of(call), TYPE_OF(type), &compress);
-    if (policy == NULL || strcmp(policy->name, volume->policy) != 0 || compress != volume->compress)
-        return rest_fail(call, 501, "This volume is stored as '%s'%s; moving its data for another type is not supported yet.", volume->policy,
-                         volume->compress ? ", compressed" : "");
-    if (cinder_quota_claim(call, volume->project_id, TYPE_OF(type)->id, 0, 0, 0))
-        return call->status;
-    txn_require_same(call->txn, type);
-    volume->type_id = rest_str(call, TYPE_OF(type)->id);
-    return cinder_volume_put(call, record, volume);
-}
-
 /* Only the word changes, as an admin says who knows better; what was to be done about the volume is left. */
 int cinder_volume_reset(struct rest_call *call)
 {
@@ -100,7 +72,10 @@ int cinder_volume_reset(struct rest_call *call)
         cinder_volume_detach(call, volume);
     if (strcmp(status, "in-use") == 0 && volume->n_attachments == 0)
         return rest_fail(call, 400, "Cannot reset-state to in-use because volume does not have any attachments.");
+    if (rest_has(call, "migration_status"))
+        volume->migration_status = strcmp(rest_text(call, "migration_status"), "none") == 0 ? "" : rest_text(call, "migration_status");
     if (status[0]) {
+        cinder_retype_end(volume, false);
         volume->status = status;
         volume->job = RS__CINDER_JOB__CINDER_NOTHING;
     }

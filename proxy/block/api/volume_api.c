@@ -21,7 +21,7 @@ static const struct rest_field fields[] = {
     { .name = "multiattach", REST_BOOL, 0 },
     { .name = "replication_status", REST_TEXT, 0 },
     { .name = "consistencygroup_id", REST_TEXT, 0 },
-    { .name = "migration_status", REST_TEXT, REST_ADMIN },
+    { .name = "migration_status", REST_TEXT, REST_NULL | REST_ADMIN },
     { .name = "project_id", REST_TEXT, REST_HIDDEN | REST_FILTER_ADMIN },
     { .name = "display_name", REST_TEXT, REST_HIDDEN | REST_FILTER | REST_SORT, .at = "name" },   /* Its name of old. */
     { .name = "group_id", REST_TEXT, REST_NULL | REST_FILTER, .since = 13, .filtered = 10 },
@@ -44,14 +44,19 @@ json_t *cinder_links_json(struct rest_call *call, const char *collection, const 
 json_t *cinder_volume_json(struct rest_call *call, const Rs__CinderVolume *volume, enum view view)
 {
     json_t     *object = rest_show(call, fields, REST_COUNT(fields), &volume->base, view == VIEW_BRIEF);
-    const char *type = cinder_type_name(call->mirror, volume->type_id);
+    const char *type_id = volume->retype ? volume->retype->old_type_id : volume->type_id;
+    const char *type = cinder_type_name(call->mirror, type_id);
 
     json_object_set_new(object, "links", cinder_links_json(call, "volumes", volume->id));
     if (view == VIEW_BRIEF)
         return object;
     json_object_set_new(object, "bootable", json_string(volume->bootable ? "true" : "false"));
     json_object_set_new(object, "volume_type", type[0] ? json_string(type) : json_null());
-    json_object_set_new(object, "encrypted", json_false());
+    json_object_set_new(object, "encrypted", json_boolean(cinder_volume_encrypted(volume)));
+    if (call->version >= 63)
+        json_object_set_new(object, "volume_type_id", json_string(type_id));
+    if (call->version >= 64 && cinder_volume_encrypted(volume))
+        json_object_set_new(object, "encryption_key_id", json_string(volume->id));
     json_object_set_new(object, "attachments", cinder_attachments_json(call, volume));
     if (volume->readonly[0])
         json_object_set_new(json_object_get(object, "metadata"), "readonly", json_string(volume->readonly));
@@ -65,9 +70,9 @@ json_t *cinder_volume_json(struct rest_call *call, const Rs__CinderVolume *volum
         json_object_set_new(object, "volume_image_metadata", rest_pairs_json(volume->image_metadata, volume->n_image_metadata));
     json_object_set_new(object, "os-vol-tenant-attr:tenant_id", json_string(volume->project_id));
     if (call->admin) {
-        const char *host = rest_str(call, arena_printf(call->arena, CINDER_HOST "#%s", volume->policy));
-        json_object_set_new(object, "os-vol-host-attr:host", volume->policy[0] ? json_string(host) : json_null());
-        json_object_set_new(object, "os-vol-mig-status-attr:migstat", json_null());
+        const char *host = rest_str(call, arena_printf(call->arena, CINDER_HOST "#%s", cinder_volume_policy(volume)));
+        json_object_set_new(object, "os-vol-host-attr:host", cinder_volume_policy(volume)[0] ? json_string(host) : json_null());
+        json_object_set_new(object, "os-vol-mig-status-attr:migstat", volume->migration_status[0] ? json_string(volume->migration_status) : json_null());
         json_object_set_new(object, "os-vol-mig-status-attr:name_id", json_null());
     }
     return object;
@@ -157,7 +162,7 @@ int cinder_volume_summary(struct rest_call *call)
 struct source {
     int64_t     size;
     const char *type_id, *what;
-    bool        bootable;
+    bool        bootable, encrypted;
     const struct mirror_record *backup;
     const char *image;
     struct rest_pairs image_metadata;    /* Of the image, or that the source has from its own. */
@@ -178,7 +183,8 @@ static int read_source(struct rest_call *call, struct source *ret)
         if (strcmp(s->status, "available") != 0)
             return rest_fail(call, 400, "Invalid snapshot: Originating snapshot status must be one of 'available' values");
         txn_require_same(call->txn, record);
-        *ret = (struct source) { .size = s->size, .type_id = s->type_id, .what = "the snapshot", .bootable = of && VOLUME_OF(of)->bootable };
+        *ret = (struct source) { .size = s->size, .type_id = s->type_id, .what = "the snapshot", .bootable = of && VOLUME_OF(of)->bootable,
+                                 .encrypted = of && cinder_volume_encrypted(VOLUME_OF(of)) };
         if (of)
             ret->image_metadata = PAIRS(VOLUME_OF(of), image_metadata);
     } else if (volume[0]) {
@@ -190,7 +196,7 @@ static int read_source(struct rest_call *call, struct source *ret)
             return rest_fail(call, 400, "Invalid volume: Originating source volume status must be one of 'available, in-use' values");
         txn_require_same(call->txn, record);
         *ret = (struct source) { .size = v->size, .type_id = v->type_id, .what = "original volume", .bootable = v->bootable,
-                                 .image_metadata = PAIRS(v, image_metadata) };
+                                 .encrypted = cinder_volume_encrypted(v), .image_metadata = PAIRS(v, image_metadata) };
     } else if (backup[0]) {
         ret->backup = cinder_backup_source(call, backup, &ret->size);
         ret->what = "the backup";
@@ -237,11 +243,10 @@ static int choose_type(struct rest_call *call, const struct source *source, Rs__
             return rest_fail(call, 400, "Invalid input received: Invalid volume_type provided: %s (requested type is not compatible; either "
                              "match source volume, or omit type argument).", TYPE_OF(record)->id);
     }
-    txn_require_same(call->txn, record);
-    volume->type_id = rest_str(call, TYPE_OF(record)->id);
-    volume->policy = rest_str(call, policy ? policy->name : "");   /* None: the agent finds no place for it. */
-    volume->compress = policy && compress;
-    volume->multiattach = cinder_type_multiattach(TYPE_OF(record));
+    if (source->type_id && source->encrypted != (TYPE_OF(record)->encryption != NULL))
+        return rest_fail(call, 400, "Invalid input received: Invalid volume_type provided: %s (a clone is encrypted exactly if its source is).",
+                         TYPE_OF(record)->id);
+    cinder_type_apply(call, record, volume);
     return 0;
 }
 
@@ -295,7 +300,8 @@ int cinder_volume_create(struct rest_call *call)
     volume.job = source.backup ? RS__CINDER_JOB__CINDER_NOTHING : RS__CINDER_JOB__CINDER_CREATE;
     volume.request_id = rest_str(call, call->rq->trace);
     volume.created_at = rest_now_us(call);
-    if (join_group(call, &volume) || (source.backup && cinder_backup_fill(call, source.backup, &volume)))
+    if ((source.image && cinder_image_check_encryption(call, &volume)) || join_group(call, &volume) ||
+        (source.backup && cinder_backup_fill(call, source.backup, &volume)))
         return call->status;
     txn_require(call->txn, CONTROL_IF_MISSING, 0, "volume/%s", volume.id);
     txn_put(call->txn, &volume.base, "volume/%s", volume.id);
@@ -312,6 +318,11 @@ Rs__CinderVolume *cinder_volume_copy(struct rest_call *call, const struct mirror
 
 int cinder_volume_put(struct rest_call *call, const struct mirror_record *record, Rs__CinderVolume *volume)
 {
+    /* A server that is deleted detaches its volumes at any time. That status applies after the retype. */
+    if (volume->job == RS__CINDER_JOB__CINDER_RETYPE && strcmp(volume->status, "retyping") != 0) {
+        volume->previous_status = volume->status;
+        volume->status = "retyping";
+    }
     volume->updated_at = rest_now_us(call);
     txn_replace(call->txn, record, &volume->base);
     return 0;

@@ -21,6 +21,7 @@ static void finish_volume(Rs__CinderVolume *v, const struct result *r)
 {
     if (v->job == RS__CINDER_JOB__CINDER_EXTEND && r->status == NULL)
         v->size = v->new_size;
+    cinder_retype_end(v, v->job == RS__CINDER_JOB__CINDER_RETYPE && r->why == NULL);
     v->status = r->status ? r->status : v->previous_status;
     v->previous_status = v->revert_to = "";
     v->new_size = 0;
@@ -130,20 +131,12 @@ WAITS static int clone_volume(struct cinder *cinder, const Rs__CinderVolume *v, 
     return rc == -ENOENT ? 0 : rc;
 }
 
-static const struct policy *policy_named(const struct cinder *cinder, const char *name)
-{
-    for (uint32_t i = 0; i < cinder->options.policy_count; i++)
-        if (strcmp(cinder->options.policies[i].name, name) == 0)
-            return &cinder->options.policies[i];
-    return NULL;
-}
-
 WAITS int cinder_disk_create(struct cinder *cinder, const Rs__CinderVolume *v, int64_t deadline, struct error *err)
 {
-    const struct policy        *policy = policy_named(cinder, v->policy);
+    const struct policy        *policy = cinder_policy_named(cinder, cinder_volume_policy(v));
     const struct mirror_record *snapshot = mirror_get(&cinder->rest.mirror, SNAPSHOT, v->snapshot_id);
     struct disk_id              id = cinder_disk_of(v->id), parent, from;
-    struct disk_shape           shape = { .size = (uint64_t)v->size * GIB, .compress = v->compress };
+    struct disk_shape           shape = { .size = (uint64_t)v->size * GIB, .compress = v->compress, .encrypt = cinder_volume_encrypted(v) };
 
     if (policy == NULL || !cinder_service_takes_volumes(&cinder->rest.mirror))
         return error_set(err, -EINVAL, "no pool takes a volume of this type");
@@ -157,6 +150,8 @@ WAITS int cinder_disk_create(struct cinder *cinder, const Rs__CinderVolume *v, i
         from = cinder_disk_of(v->snapshot_id);
         shape.parent = &parent;
         shape.snapshot = &from;
+    } else if (v->image_id[0] && shape.encrypt) {   /* A clone would share the image's blocks and key. */
+        return disk_create(cinder->options.disks, &id, &shape, deadline, err) ?: cinder_reimage_work(cinder, v, deadline, err);
     } else if (v->image_id[0]) {
         int rc = cinder->images ? cinder->images->disk(cinder->images->ctx, v->image_id, v->policy, &parent, err) : -EAGAIN;
         if (rc)
@@ -205,6 +200,8 @@ WAITS static int do_volume(struct cinder *cinder, const Rs__CinderVolume *v, str
     case RS__CINDER_JOB__CINDER_CREATE: return cinder_disk_create(cinder, v, deadline, err);
     case RS__CINDER_JOB__CINDER_EXTEND: return disk_resize(disks, &id, (uint64_t)v->new_size * GIB, deadline, err);
     case RS__CINDER_JOB__CINDER_REVERT: return disk_revert(disks, &id, &snapshot, deadline, err);
+    case RS__CINDER_JOB__CINDER_RETYPE: return cinder_retype_work(cinder, v, false, err);
+    case RS__CINDER_JOB__CINDER_UPLOAD_QCOW2:
     case RS__CINDER_JOB__CINDER_UPLOAD: return upload(cinder, v, deadline, err);
     case RS__CINDER_JOB__CINDER_REIMAGE: return cinder_reimage_work(cinder, v, deadline, err);
     default:
@@ -215,9 +212,15 @@ WAITS static int do_volume(struct cinder *cinder, const Rs__CinderVolume *v, str
     }
 }
 
-WAITS static int make_volume(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+/* Jobs that take as long as the volume is large have an agent of their own, so that they hold up no others. */
+static bool copies_data(const Rs__CinderVolume *v)
 {
-    /* Cinder has no messages about the last two. */
+    return v->job == RS__CINDER_JOB__CINDER_RETYPE || v->job == RS__CINDER_JOB__CINDER_UPLOAD_QCOW2 ||
+           (v->job == RS__CINDER_JOB__CINDER_CREATE && v->image_id[0] && cinder_volume_encrypted(v));
+}
+
+WAITS static int run_job(struct cinder *cinder, bool copier, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+{
     static const struct { char *good, *bad; enum message_action action; enum message_detail detail; } words[] = {
         [RS__CINDER_JOB__CINDER_CREATE] = { "available", "error", MESSAGE_CREATE, DETAIL_CREATE },
         [RS__CINDER_JOB__CINDER_EXTEND] = { NULL, "error_extending", MESSAGE_EXTEND, DETAIL_EXTEND },
@@ -225,19 +228,24 @@ WAITS static int make_volume(void *ctx, const char *key, uint32_t tries, struct 
         [RS__CINDER_JOB__CINDER_REVERT] = { NULL, "error", MESSAGE_NONE, DETAIL_UNKNOWN },
         [RS__CINDER_JOB__CINDER_UPLOAD] = { NULL, NULL, MESSAGE_UPLOAD, DETAIL_UPLOAD },
         [RS__CINDER_JOB__CINDER_REIMAGE] = { NULL, "error", MESSAGE_NONE, DETAIL_UNKNOWN },
+        [RS__CINDER_JOB__CINDER_RETYPE] = { NULL, NULL, MESSAGE_RETYPE, DETAIL_UNKNOWN },
+        [RS__CINDER_JOB__CINDER_UPLOAD_QCOW2] = { NULL, NULL, MESSAGE_UPLOAD, DETAIL_UPLOAD },
     };
-    struct cinder              *cinder = ctx;
     const struct mirror_record *record = mirror_find(&cinder->rest.mirror, VOLUME, key);
     const Rs__CinderVolume     *v = record ? record_copy(arena, record->message) : NULL;
 
     if (v == NULL || v->job == RS__CINDER_JOB__CINDER_NOTHING || (size_t)v->job >= sizeof words / sizeof words[0])
         return record && v == NULL ? -ENOMEM : 0;
+    if (copies_data(v) != copier)   /* Its job changed while it was queued. */
+        return 0;
     int rc = do_volume(cinder, v, err);
     if (rc && (rc == -ECANCELED || rc == -EAGAIN || (cinder_may_pass(rc) && tries < (rc == -EBUSY ? CINDER_BUSY_TRIES : CINDER_TRIES_MAX))))
         return rc;
     if (rc)
         log_warn("volume.failed", "volume=%s job=%d error=%s why=\"%s\"", v->id, (int)v->job, error_name(rc), err->text);
-    if (rc && v->job == RS__CINDER_JOB__CINDER_UPLOAD && v->upload)
+    if (rc && v->job == RS__CINDER_JOB__CINDER_RETYPE && cinder_retype_work(cinder, v, true, err))
+        log_warn("volume.retype_not_undone", "volume=%s why=\"%s\"", v->id, err->text);
+    if (rc && words[v->job].action == MESSAGE_UPLOAD && v->upload)
         cinder->images->kill(cinder->images->ctx, v->upload->image_id);
     struct cinder_message why = { v->project_id, v->request_id, "VOLUME", v->id, words[v->job].action, words[v->job].detail };
     if (v->job == RS__CINDER_JOB__CINDER_CREATE && rc == -EINVAL) {
@@ -245,15 +253,31 @@ WAITS static int make_volume(void *ctx, const char *key, uint32_t tries, struct 
         why.detail = DETAIL_NO_BACKEND;
     }
     /* Somebody has it open, without an attachment: it stays. */
-    struct result result = { .status = rc == -EBUSY ? "available" : rc ? words[v->job].bad : words[v->job].good,
+    struct result result = { .status = rc == -EBUSY && !copier ? "available" : rc ? words[v->job].bad : words[v->job].good,
                              .gone = rc == 0 && v->job == RS__CINDER_JOB__CINDER_DELETE, .why = rc && why.action != MESSAGE_NONE ? &why : NULL };
-    return report(cinder, cinder->volumes, key, v->job, &result, arena);
+    return report(cinder, copier ? cinder->copies : cinder->volumes, key, v->job, &result, arena);
+}
+
+WAITS static int make_volume(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+{
+    return run_job(ctx, false, key, tries, arena, err);
+}
+
+WAITS static int make_copy(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+{
+    return run_job(ctx, true, key, tries, arena, err);
+}
+
+static bool copy_wants(void *ctx, const struct mirror_record *record)
+{
+    (void)ctx;
+    return copies_data(VOLUME_OF(record));
 }
 
 static bool volume_wants(void *ctx, const struct mirror_record *record)
 {
     (void)ctx;
-    return VOLUME_OF(record)->job != RS__CINDER_JOB__CINDER_NOTHING;
+    return VOLUME_OF(record)->job != RS__CINDER_JOB__CINDER_NOTHING && !copies_data(VOLUME_OF(record));
 }
 
 /* --- Snapshots. --- */
@@ -301,15 +325,18 @@ int cinder_work_start(struct cinder *cinder, struct error *err)
 {
     struct agent_options volumes = { .mirror = &cinder->rest.mirror, .name = "volumes", .kind = VOLUME, .alone = true,
                                      .wants = volume_wants, .make = make_volume, .ctx = cinder };
-    struct agent_options snapshots = volumes;
+    struct agent_options snapshots = volumes, copies = volumes;
 
+    copies.name = "volume-copies";
+    copies.wants = copy_wants;
+    copies.make = make_copy;
     snapshots.name = "snapshots";
     snapshots.kind = SNAPSHOT;
     snapshots.wants = snapshot_wants;
     snapshots.make = make_snapshot;
     int rc = agent_start(&volumes, &cinder->volumes);
     if (rc == 0)
-        rc = agent_start(&snapshots, &cinder->snapshots);
+        rc = agent_start(&snapshots, &cinder->snapshots) ?: agent_start(&copies, &cinder->copies);
     if (rc == 0)
         return cinder_backups_start(cinder, err) ?: cinder_groups_start(cinder, err);
     return rc ? error_set(err, rc, "the agents of volumes cannot start: %s", error_text(rc)) : 0;
@@ -318,6 +345,7 @@ int cinder_work_start(struct cinder *cinder, struct error *err)
 void cinder_work_stop(struct cinder *cinder)
 {
     cinder->volumes = agent_stop(cinder->volumes);
+    cinder->copies = agent_stop(cinder->copies);
     cinder->snapshots = agent_stop(cinder->snapshots);
     cinder->backups = agent_stop(cinder->backups);
     cinder->groups = agent_stop(cinder->groups);

@@ -62,8 +62,9 @@ struct backup_info {
 WAITS int backup_look(const struct backups *b, const struct backup_place *place, struct arena *arena, struct backup_info *ret_info,
                       struct error *err);
 
-/* Onto the beginning of a disk that is at least as large, and that nobody else may have open. -EINVAL: it is smaller. */
-WAITS int backup_restore(const struct backups *b, const struct backup_place *place, const struct disk_id *disk,
+/* Onto the beginning of a disk that is at least as large, and that nobody else may have open. -EINVAL: it is smaller.
+ * The backup of an encrypted disk needs that disk's wrapped key, and an encrypted disk to restore to; otherwise -EINVAL. */
+WAITS int backup_restore(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
                          const struct backup_watch *watch, struct error *err);
 /* Reads everything that a restore would. -E_CORRUPT, -ENOENT. */
 WAITS int backup_verify(const struct backups *b, const struct backup_place *place, const struct backup_watch *watch, struct error *err);

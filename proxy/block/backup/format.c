@@ -7,7 +7,7 @@
 #include "base/hex.h"
 #include "base/text.h"
 
-enum { FORMAT_VERSION = 1, FOOTER_HASHED = 48, FOOTER_HASH_BYTES = 16, SHA256_BYTES = 32, SHA256_HEX = 64 };
+enum { FORMAT_VERSION = 1, ENCRYPTED_VERSION = 2, FOOTER_HASHED = 48, FOOTER_HASH_BYTES = 16, SHA256_BYTES = 32, SHA256_HEX = 64 };
 #define FORMAT_NAME "ringstack-backup"
 static const uint8_t magic[8] = { 'R', 'S', 'B', 'A', 'C', 'K', 'U', 'P' };
 
@@ -151,7 +151,7 @@ int manifest_encode(const struct manifest *m, struct arena *arena, struct slice 
     if (m->about.size > BACKUP_ABOUT_MAX)
         return error_set(err, -E_LIMIT, "a backup keeps up to %d bytes about its volume", BACKUP_ABOUT_MAX);
     text_lit(&t, "{\"format\": \"" FORMAT_NAME "\"");
-    put_number(&t, "version", FORMAT_VERSION);
+    put_number(&t, "version", m->encrypted ? ENCRYPTED_VERSION : FORMAT_VERSION);
     put_number(&t, "size", m->size);
     text_lit(&t, ", \"time\": \"");
     text_iso_time(&t, m->time_us);
@@ -298,10 +298,11 @@ int manifest_decode(struct slice text, struct arena *arena, struct manifest *ret
         return rc == -ENOMEM ? rc : -E_CORRUPT;
     if (!slice_equal(json_text(root, "format", &bad), SLICE(FORMAT_NAME)) || !read_number(root, "version", INT32_MAX, &version))
         rc = error_set(err, -E_CORRUPT, "it is no manifest of a backup");
-    else if (version != FORMAT_VERSION)
+    else if (version != FORMAT_VERSION && version != ENCRYPTED_VERSION)
         rc = error_set(err, -E_TOO_NEW, "the backup has format %llu", (unsigned long long)version);
     else if ((rc = read_all(root, arena, ret)) != 0)
         rc = error_set(err, rc, "the backup's manifest can't be read: %s", error_text(rc));
+    ret->encrypted = version == ENCRYPTED_VERSION;
     json_decref(root);
     return rc;
 }

@@ -54,6 +54,7 @@ struct backup_link {
 };
 struct manifest {
     uint64_t            size;            /* Of the disk, bytes. */
+    bool                encrypted;       /* Chunks hold the disk's ciphertext. */
     uint64_t            time_us;         /* Of its bytes, since 1970. */
     struct backup_link *chain;           /* The full backup first, this one last. */
     uint32_t            chain_count;

@@ -190,7 +190,7 @@ WAITS static int read_batch(struct mind *m, uint32_t first, uint32_t count, stru
     b->failed = false;
     for (uint32_t i = 0; i < count; i++)
         b->old[i] = old_entry(m, first + i);
-    rc = disk_read(k->disk, offset, (uint32_t)size, &m->reading, &parts, &b->part_count, err);
+    rc = disk_read_stored(k->disk, offset, (uint32_t)size, &m->reading, &parts, &b->part_count, err);
     if (rc)
         return rc;
     b->parts = parts;
@@ -385,6 +385,7 @@ WAITS static int prepare(struct making *k, struct arena *arena, struct error *er
     if (rc)
         return rc;
     k->own.size = k->team.progress.size = disk_size(k->disk);
+    k->own.encrypted = disk_encrypted(k->disk);
     k->own.time_us = r->time_us;
     k->own.about = r->about;
     k->own.part_count = k->team.parts = backup_parts(k->own.size);

@@ -16,6 +16,7 @@ struct restoring {
     const struct backup_place *place;
     struct disk               *disk;         /* NULL: nothing is written. */
     struct manifest            manifest;
+    struct disk_key            key;          /* Of an encrypted backup. */
 };
 
 /* --- Chunks, on a worker. --- */
@@ -47,6 +48,20 @@ static void unpack(void *arg)
             memcmp(digest, b->entry[i].hash, BACKUP_HASH_BYTES) != 0)
             b->bad = i + 1;
     }
+}
+
+struct decryption {
+    const struct disk_key *key;
+    uint64_t               offset;
+    const struct buf_part *part;
+    int                    rc;
+};
+
+static void decrypt(void *arg)
+{
+    struct decryption *d = arg;
+
+    d->rc = disk_decrypt(d->key, d->offset, d->part->buf->data, d->part->size);
 }
 
 /* --- One part. --- */
@@ -119,6 +134,10 @@ WAITS static int restore_batch(struct mind *m, struct error *err)
         part.size = (uint32_t)left;
     if (rc == 0)
         counter_add(backup_restored_bytes, part.size);
+    if (rc == 0 && k->disk && k->manifest.encrypted) {
+        struct decryption d = { &k->key, offset, &part, 0 };
+        rc = env_work(k->team.b->env, WORK_CPU, decrypt, &d) ?: d.rc;
+    }
     if (rc == 0 && k->disk)
         rc = disk_write(k->disk, offset, &part, 1, err);
     buf_unref(buf);
@@ -198,7 +217,18 @@ static void *mind_new(struct team *team)
 
 /* --- The whole. --- */
 
-WAITS static int restore(const struct backups *b, const struct backup_place *place, const struct disk_id *disk,
+WAITS static int unlock(struct restoring *k, struct slice wrapped_key, struct error *err)
+{
+    if (k->manifest.encrypted != (wrapped_key.size > 0))
+        return error_set(err, -EINVAL, "the backup's record and its manifest disagree on whether it is encrypted");
+    if (!k->manifest.encrypted)
+        return 0;
+    if (!disk_encrypted(k->disk))
+        return error_set(err, -EINVAL, "an encrypted backup needs an encrypted volume");
+    return disk_key_unwrap(k->team.b->disks, wrapped_key, &k->key, err);
+}
+
+WAITS static int restore(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
                          const struct backup_watch *watch, struct error *err)
 {
     struct restoring *k = calloc(1, sizeof *k);
@@ -215,6 +245,8 @@ WAITS static int restore(const struct backups *b, const struct backup_place *pla
         rc = disk_open(b->disks, disk, NULL, 0, soon(b, BACKUP_CALL_MS), &k->disk, err);
     if (rc == 0 && disk && disk_size(k->disk) < k->manifest.size)
         rc = error_set(err, -EINVAL, "the disk is smaller than the backup");
+    if (rc == 0 && disk)
+        rc = unlock(k, wrapped_key, err);
     k->team.parts = k->manifest.part_count;
     k->team.progress = (struct backup_progress) { k->manifest.size, 0, k->manifest.objects, k->manifest.stored_bytes };
     if (rc == 0)
@@ -222,17 +254,18 @@ WAITS static int restore(const struct backups *b, const struct backup_place *pla
     if (k->disk)
         disk_close(k->disk);
     arena_done(&arena);
+    explicit_bzero(&k->key, sizeof k->key);
     free(k);
     return rc;
 }
 
-WAITS int backup_restore(const struct backups *b, const struct backup_place *place, const struct disk_id *disk,
+WAITS int backup_restore(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
                          const struct backup_watch *watch, struct error *err)
 {
-    return restore(b, place, disk, watch, err);
+    return restore(b, place, wrapped_key, disk, watch, err);
 }
 
 WAITS int backup_verify(const struct backups *b, const struct backup_place *place, const struct backup_watch *watch, struct error *err)
 {
-    return restore(b, place, NULL, watch, err);
+    return restore(b, place, SLICE_NONE, NULL, watch, err);
 }

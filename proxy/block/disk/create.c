@@ -8,12 +8,13 @@ struct create {
     const struct disk_shape *shape;
     struct view              view;      /* To begin with. */
     uint64_t                 epoch;
+    struct disk_wrapped_key  key;
 };
 
 static bool same(const struct head *head, const struct disk_shape *shape)
 {
     return !head->dying && head->view.size >= shape->size && head->policy == shape->policy && head->compress == shape->compress &&
-           (head->forming || head->cloned == (shape->parent != NULL));
+           (head->key.size || !shape->encrypt) && (head->forming || head->cloned == (shape->parent != NULL));
 }
 
 static int create_head(void *ctx, bool exists, struct head *head, struct error *err)
@@ -24,7 +25,7 @@ static int create_head(void *ctx, bool exists, struct head *head, struct error *
     if (exists)
         return same(head, shape) ? -EALREADY : error_set(err, -EEXIST, "there is a disk with this id");
     *head = (struct head) { .epoch = c->epoch, .policy = shape->policy, .compress = shape->compress, .view = c->view,
-                            .next_group = c->view.next_group, .own_group = c->view.next_group };
+                            .next_group = c->view.next_group, .own_group = c->view.next_group, .key = c->key };
     head->view.size = shape->size;
     if (shape->parent) {
         head->forming = head->cloned = true;
@@ -45,7 +46,7 @@ static int formed(void *ctx, bool exists, struct head *head, struct error *err)
     return 0;
 }
 
-WAITS static int read_parent(struct disk_service *s, const struct disk_shape *shape, int64_t deadline, struct view *ret_view,
+WAITS static int read_parent(struct disk_service *s, const struct disk_shape *shape, int64_t deadline, struct create *create,
                              struct error *err)
 {
     struct head  head = { 0 };
@@ -58,9 +59,12 @@ WAITS static int read_parent(struct disk_service *s, const struct disk_shape *sh
     if (rc == 0 && snapshot_at(&head, shape->snapshot) < 0)
         rc = error_set(err, -ENOENT, "there is no such snapshot");
     if (rc == 0)
-        rc = snapshot_read(s, &shard, shape->snapshot, deadline, ret_view, NULL, err);
-    if (rc == 0 && shape->size < ret_view->size)
+        rc = snapshot_read(s, &shard, shape->snapshot, deadline, &create->view, NULL, err);
+    if (rc == 0 && shape->size < create->view.size)
         rc = error_set(err, -EINVAL, "a clone can't be smaller than its snapshot");
+    if (rc == 0 && shape->encrypt && head.key.size == 0)
+        rc = error_set(err, -EINVAL, "a clone of an unencrypted disk can't be encrypted");
+    create->key = head.key;
     head_done(&head);
     disk_shard_drop(&shard);
     return rc;
@@ -79,7 +83,9 @@ WAITS int disk_create(struct disk_service *s, const struct disk_id *id, const st
     if (!s->o.directory.policy(s->o.directory.ctx, shape->policy))
         return error_set(err, -EINVAL, "there is no storage policy %u", shape->policy);
     if (shape->parent)
-        rc = read_parent(s, shape, deadline, &create.view, err);
+        rc = read_parent(s, shape, deadline, &create, err);
+    else if (shape->encrypt)
+        rc = disk_key_create(s, &create.key, err);
     if (rc == 0)
         rc = disk_shard(s, id, &shard, err);
     if (rc)

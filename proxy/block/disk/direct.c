@@ -88,14 +88,14 @@ WAITS static int store_packed(struct direct *d, struct segment_about *about, str
 WAITS static int store(struct direct *d, struct segment_about *ret_about, struct error *err)
 {
     struct disk_service *s = d->disk->service;
-    uint8_t              k = segment_k(d->disk);
-    uint32_t             blocks = segment_round(d->count, k);
-    int                  rc;
+    uint64_t             number;
+    int                  rc = segment_begin(d->disk, &number);
 
-    *ret_about = (struct segment_about) { .blocks = (uint16_t)blocks, .k = k };
-    rc = segment_begin(d->disk, &ret_about->number);
     if (rc)
         return error_set(err, rc, "no memory for a segment");
+    uint8_t  k = segment_k(d->disk, number);
+    uint32_t blocks = segment_round(d->count, k);
+    *ret_about = (struct segment_about) { .number = number, .blocks = (uint16_t)blocks, .k = k };
     if (env_work(s->env, WORK_CPU, sum_work, d))
         sum_work(d);
     rc = d->disk->head.compress ? store_packed(d, ret_about, err) : -E_LIMIT;

@@ -7,6 +7,7 @@
 #ifndef PROXY_BLOCK_DISK_H
 #define PROXY_BLOCK_DISK_H
 
+#include "proxy/block/disk/cipher.h"
 #include "storage/blob/blob.h"
 #include "storage/disk_log/disk_log.h"
 
@@ -32,6 +33,7 @@ struct disk_limits {
 };
 
 struct disk_service;
+struct kms;
 struct disk_service_options {
     struct env         *env;
     struct rpc         *rpc;
@@ -43,6 +45,7 @@ struct disk_service_options {
     void               *index_ring_ctx;
     uint64_t            cache_bytes;          /* Read cache of the process; 0: 256 MiB. */
     struct disk_limits  limits;
+    struct kms         *kms;                  /* NULL: encrypted disks cannot be created, read or written here. */
 };
 int disk_service_new(const struct disk_service_options *options, struct disk_service **ret_service, struct error *err);
 WAITS struct disk_service *disk_service_free(struct disk_service *service);   /* Closes what is open. */
@@ -55,6 +58,7 @@ struct disk_shape {
     uint64_t            size;       /* Bytes, a multiple of DISK_SECTOR. */
     uint16_t            policy;     /* Index of the storage policy of its segments. */
     bool                compress;
+    bool                encrypt;    /* With a new key. A clone always has its parent's key; -EINVAL if this is set and there is none. */
     const struct disk_id *parent, *snapshot;   /* A clone of that snapshot; both NULL: empty. 'size' at least the snapshot's. */
 };
 WAITS int disk_create(struct disk_service *s, const struct disk_id *id, const struct disk_shape *shape, int64_t deadline, struct error *err);
@@ -65,12 +69,23 @@ WAITS int disk_snapshot(struct disk_service *s, const struct disk_id *ids, const
 WAITS int disk_snapshot_delete(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int64_t deadline, struct error *err);
 WAITS int disk_revert(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int64_t deadline, struct error *err);   /* -EBUSY: open. */
 WAITS int disk_flatten(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err);
+struct disk_migration {
+    uint16_t policy;
+    bool     compress;
+    bool   (*wanted)(void *ctx);    /* Asked about once a second; may be NULL. */
+    void    *ctx;
+};
+/* Rewrites the disk's data, but not its snapshots', while it is in use. -E_GONE: no longer wanted. -EAGAIN: its writer changed; call again. */
+WAITS int disk_migrate(struct disk_service *s, const struct disk_id *id, const struct disk_migration *migration, struct error *err);
+/* The caller wipes the key. -E_FORBIDDEN: this process has no key service, or the key is another cluster's. */
+WAITS int disk_key_unwrap(struct disk_service *s, struct slice wrapped, struct disk_key *ret_key, struct error *err);
 struct disk_info {
     uint64_t size, stored_bytes;    /* Stored: live bytes in its own segments, before copies or parity. */
     uint64_t epoch;
     uint32_t owner;                 /* Node that has it open; 0: nobody. */
     uint32_t snapshots;
     bool     cloned;                /* Still reads from a parent. */
+    struct disk_wrapped_key key;
 };
 WAITS int disk_info(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct disk_info *ret_info, struct error *err);   /* -ENOENT. */
 
@@ -95,12 +110,15 @@ enum disk_open_flags { DISK_READ_ONLY = 1 };
 WAITS int disk_open(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags, int64_t deadline, struct disk **ret_disk, struct error *err);
 WAITS struct disk *disk_close(struct disk *disk);   /* The last one packs and writes a checkpoint, so that the next open is quick. NULL. */
 uint64_t disk_size(const struct disk *disk);
+bool     disk_encrypted(const struct disk *disk);
 /* Called on the loop thread when the size changed (0), or the disk was taken away (-E_FENCED) or can't go on. One for each 'ctx';
  * 'changed' NULL: no more. Must be ended before the disk is closed. */
 void disk_watch(struct disk *disk, void (*changed)(void *ctx, int rc), void *ctx);
 
 /* Into 'parts' (referenced for the caller, to unref): as many as needed, zeros as parts of one shared buffer. */
 WAITS int disk_read(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena, struct buf_part **ret_parts, uint32_t *ret_count, struct error *err);
+/* The same without decryption. */
+WAITS int disk_read_stored(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena, struct buf_part **ret_parts, uint32_t *ret_count, struct error *err);
 /* Durable on return. References the buffers; they must not change afterwards. */
 WAITS int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *parts, uint32_t count, struct error *err);
 WAITS int disk_zero(struct disk *disk, uint64_t offset, uint64_t size, bool keep_allocated, struct error *err);   /* Trim and write-zeroes: reads as zeros. */

@@ -2,8 +2,6 @@
  *
  * By flattening, or because all of it was written anew: when neither its map nor one of its snapshots names a segment of an
  * ancestor, the parent's snapshot is told, and may go. */
-#include <stdlib.h>
-
 #include "base/log.h"
 #include "proxy/block/disk/private.h"
 
@@ -58,55 +56,15 @@ WAITS int parent_leave(struct disk *disk, struct error *err)
 
 /* --- Copying what is the parent's. --- */
 
-WAITS static int look(struct disk *disk, uint64_t leaf, struct moves *m, struct error *err)
-{
-    uint64_t places[WINDOW_BLOCKS], ref;
-    uint32_t sums[WINDOW_BLOCKS];
-    int      rc = map_ref(disk, leaf, true, &ref, err);
-
-    if (rc == 0 && place_stored(ref) && foreign(disk, node_ref_segment(ref)))
-        rc = delta_touch(&disk->map.now, leaf);
-    for (uint32_t at = 0; at < NODE_SPOTS && rc == 0; at += WINDOW_BLOCKS) {
-        rc = map_look(disk, leaf * NODE_SPOTS + at, WINDOW_BLOCKS, places, sums, err);
-        for (uint32_t i = 0; i < WINDOW_BLOCKS && rc == 0; i++)
-            if (place_stored(places[i]) && foreign(disk, place_segment(places[i])))
-                rc = moves_add(m, leaf * NODE_SPOTS + at + i, places[i], sums[i]);
-    }
-    return rc;
-}
-
-/* One new segment's worth, from '*io_leaf' on. */
-WAITS static int copy_some(struct disk *disk, uint64_t *io_leaf, uint64_t leaves, struct error *err)
-{
-    struct moves m = { 0 };
-    int          rc = credit_take(&disk->checkpoint_lock, 1, TASK_FOREVER);
-
-    if (rc)
-        return rc;
-    for (; *io_leaf < leaves && m.count + NODE_SPOTS <= MOVES_MAX && rc == 0; ++*io_leaf) {
-        uint64_t hole = map_hole(&disk->map, *io_leaf * NODE_SPOTS);
-
-        if (hole)
-            *io_leaf += hole / NODE_SPOTS - 1;
-        else
-            rc = look(disk, *io_leaf, &m, err);
-    }
-    if (rc == 0)
-        rc = moves_make(disk, &m, err);
-    free(m.move);
-    credit_give(&disk->checkpoint_lock, 1);
-    return rc;
-}
-
 WAITS int flatten(struct disk *disk, int64_t deadline, struct error *err)
 {
-    uint64_t leaf = 0, leaves = (disk->head.view.size + NODE_SPOTS * BLOCK_BYTES - 1) / (NODE_SPOTS * BLOCK_BYTES);
+    uint64_t leaf = 0, leaves = map_leaves(disk->head.view.size);
     int      rc = 0;
 
     if (!disk->head.cloned)
         return 0;
     while (leaf < leaves && rc == 0) {
-        rc = env_now(disk->service->env) < deadline ? copy_some(disk, &leaf, leaves, err)
+        rc = env_now(disk->service->env) < deadline ? moves_rewrite(disk, foreign, &leaf, leaves, err)
                                                      : error_set(err, -ETIMEDOUT, "a part of the disk was copied; call again");
     }
     if (rc == 0)

@@ -166,7 +166,8 @@ static int group_begin(struct disk *disk)
 
 int segment_begin(struct disk *disk, uint64_t *ret_number)
 {
-    int rc = disk->next_segment % GROUP_SEGMENTS == 0 ? group_begin(disk) : 0;
+    bool full = disk->next_segment % GROUP_SEGMENTS == 0;
+    int  rc = full || group_outdated(disk, disk->next_segment / GROUP_SEGMENTS) ? group_begin(disk) : 0;
 
     if (rc == 0)
         *ret_number = disk->next_segment++;

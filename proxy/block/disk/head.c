@@ -128,10 +128,14 @@ Rs__DiskView *view_out(const struct view *view, struct arena *arena)
 static int head_in(const Rs__DiskHead *m, struct head *ret_head)
 {
     struct head h = { 0 };
-    int         rc = m ? view_in(m->view, &h.view) : -E_CORRUPT;
+    int         rc = m ? view_in(m->wrapped_key.len ? m->encrypted_view : m->view, &h.view) : -E_CORRUPT;
 
-    if (rc || m->n_journals > LOG_COPIES || m->policy > UINT16_MAX)
+    if (rc || m->n_journals > LOG_COPIES || m->policy > UINT16_MAX || m->wrapped_key.len > sizeof h.key.bytes)
         return -E_CORRUPT;
+    h.key.size = (uint32_t)m->wrapped_key.len;
+    if (h.key.size)
+        memcpy(h.key.bytes, m->wrapped_key.data, h.key.size);
+    h.rewrite_below = m->rewrite_below;
     h.epoch = m->epoch;
     h.change = m->change;
     h.owner = m->owner;
@@ -183,6 +187,12 @@ static int head_out(const struct head *h, struct arena *arena, Rs__RowValue **re
     m->snapshots = arena_array(arena, ProtobufCBinaryData, h->snapshot_count + 1);
     if (!m->view || !m->journals || !m->snapshots)
         return -ENOMEM;
+    m->rewrite_below = h->rewrite_below;
+    if (h->key.size) {
+        m->wrapped_key = (ProtobufCBinaryData) { h->key.size, (uint8_t *)(uintptr_t)h->key.bytes };
+        m->encrypted_view = m->view;
+        m->view = NULL;
+    }
     for (uint32_t i = 0; i < h->journals; i++)
         m->journals[m->n_journals++] = h->journal[i];
     if (h->cloned) {

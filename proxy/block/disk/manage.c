@@ -60,6 +60,8 @@ WAITS static int answer(struct disk *disk, struct ask *ask, int64_t deadline, st
         return disk_keep(disk, ask->hold, &ask->snapshot, ask->moment, deadline, err);
     case RS__DISK_ASK__WHAT__FLATTEN:
         return flatten(disk, deadline, err);
+    case RS__DISK_ASK__WHAT__MIGRATE:
+        return migrate_step(disk, ask, deadline, err);
     default:
         return error_set(err, -ENOSYS, "this version does not know that call");
     }
@@ -72,7 +74,8 @@ WAITS static int handle(void *ctx, const struct rpc_request *request, struct rpc
     struct disk_service *s = ctx;
     const Rs__DiskAsk   *q = (const Rs__DiskAsk *)request->message->head;
     Rs__DiskTold        *told = arena_new(&reply->arena, Rs__DiskTold);
-    struct ask           ask = { .what = q->what, .size = q->size, .hold = q->hold, .moment = q->moment };
+    struct ask           ask = { .what = q->what, .size = q->size, .hold = q->hold, .moment = q->moment,
+                                 .policy = (uint16_t)q->policy, .compress = q->compress, .leaf = q->leaf };
     struct disk_id       id;
     struct disk         *disk;
     int                  rc;
@@ -93,6 +96,7 @@ WAITS static int handle(void *ctx, const struct rpc_request *request, struct rpc
     waitq_wake_all(&s->state_q);
     rs__disk_told__init(told);
     told->hold = ask.hold;
+    told->leaf = ask.leaf;
     reply->head = &told->base;
     return rc;
 }
@@ -128,11 +132,16 @@ WAITS static int ask_node(struct disk_service *s, uint32_t node, const struct di
         q->size = ask->size;
         q->hold = ask->hold;
         q->moment = ask->moment;
+        q->policy = ask->policy;
+        q->compress = ask->compress;
+        q->leaf = ask->leaf;
         message->head = &q->base;
         rc = rpc_call(s->o.rpc, node, METHOD_DISK_ASK, 0, message, deadline, &reply, err);
     }
-    if (rc == 0 && reply && reply->head)
+    if (rc == 0 && reply && reply->head) {
         ask->hold = ((const Rs__DiskTold *)reply->head)->hold;
+        ask->leaf = ((const Rs__DiskTold *)reply->head)->leaf;
+    }
     rpc_message_unref(message);
     rpc_message_unref(reply);
     return rc;
@@ -235,7 +244,7 @@ WAITS int disk_info(struct disk_service *s, const struct disk_id *id, int64_t de
     if (rc == 0)
         *ret_info = (struct disk_info) { .size = head.view.size, .stored_bytes = head.view.stored_blocks * BLOCK_BYTES,
                                          .epoch = head.epoch, .owner = head.owner, .snapshots = head.snapshot_count,
-                                         .cloned = head.cloned };
+                                         .cloned = head.cloned, .key = head.key };
     head_done(&head);
     disk_shard_drop(&shard);
     return rc;

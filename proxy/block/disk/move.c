@@ -1,4 +1,4 @@
-/* proxy/block/disk/move.c - blocks that are given another place: what the cleaner and flattening do.
+/* proxy/block/disk/move.c - blocks that are given another place: what the cleaner, flattening and migration do.
  *
  * They are copied into a new segment first. Whether a block is still where it was copied from is decided when the batch with its
  * new place is the next to be committed: then nothing else is on its way, and what changed since is in the map's changes. So no
@@ -226,5 +226,50 @@ WAITS int moves_make(struct disk *disk, struct moves *m, struct error *err)
     m->count = kept;
     for (uint32_t at = 0; at < m->count && rc == 0; at += MOVES_MAX)
         rc = blocks_move(disk, m->move + at, m->count - at < MOVES_MAX ? m->count - at : MOVES_MAX, err);
+    return rc;
+}
+
+/* --- Rewriting a whole disk. --- */
+
+WAITS static int find_unwanted(struct disk *disk, segment_test unwanted, uint64_t leaf, struct moves *m, struct error *err)
+{
+    uint64_t places[WINDOW_BLOCKS], ref;
+    uint32_t sums[WINDOW_BLOCKS];
+    int      rc = map_ref(disk, leaf, true, &ref, err);
+
+    if (rc == 0 && place_stored(ref) && unwanted(disk, node_ref_segment(ref)))
+        rc = delta_touch(&disk->map.now, leaf);
+    if (rc == 0 && leaf % NODE_SPOTS == 0)   /* The inner node is rewritten with any of its leaves. */
+        rc = map_ref(disk, leaf / NODE_SPOTS, false, &ref, err);
+    if (rc == 0 && place_stored(ref) && unwanted(disk, node_ref_segment(ref)))
+        rc = delta_touch(&disk->map.now, leaf);
+    for (uint32_t at = 0; at < NODE_SPOTS && rc == 0; at += WINDOW_BLOCKS) {
+        rc = map_look(disk, leaf * NODE_SPOTS + at, WINDOW_BLOCKS, places, sums, err);
+        for (uint32_t i = 0; i < WINDOW_BLOCKS && rc == 0; i++)
+            if (place_stored(places[i]) && unwanted(disk, place_segment(places[i])))
+                rc = moves_add(m, leaf * NODE_SPOTS + at + i, places[i], sums[i]);
+    }
+    return rc;
+}
+
+WAITS int moves_rewrite(struct disk *disk, segment_test unwanted, uint64_t *io_leaf, uint64_t leaves, struct error *err)
+{
+    struct moves m = { 0 };
+    int          rc = credit_take(&disk->checkpoint_lock, 1, TASK_FOREVER);
+
+    if (rc)
+        return rc;
+    for (; *io_leaf < leaves && m.count + NODE_SPOTS <= MOVES_MAX && rc == 0; ++*io_leaf) {
+        uint64_t hole = map_hole(&disk->map, *io_leaf * NODE_SPOTS);
+
+        if (hole)
+            *io_leaf += hole / NODE_SPOTS - 1;
+        else
+            rc = find_unwanted(disk, unwanted, *io_leaf, &m, err);
+    }
+    if (rc == 0)
+        rc = moves_make(disk, &m, err);
+    free(m.move);
+    credit_give(&disk->checkpoint_lock, 1);
     return rc;
 }

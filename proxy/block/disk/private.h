@@ -70,6 +70,8 @@ struct head {
     struct disk_id  parent, parent_snapshot;
     struct disk_id *snapshots;                    /* malloc()ed. */
     uint32_t        snapshot_count;
+    uint64_t        rewrite_below;                /* See group_outdated(). */
+    struct disk_wrapped_key key;
 };
 
 /* --- The map: where each block is. --- */
@@ -183,6 +185,9 @@ struct disk {
     struct credit        inflight;                /* Requests. */
     struct disk_watch   *watches;
     struct disk         *before;                  /* The snapshot that it was compared with last; NULL: none. */
+
+    struct disk_key      key;                     /* Valid once 'unlocked'. */
+    bool                 unlocked;
 
     struct map           map;
     struct table         table;
@@ -338,7 +343,8 @@ void      chunks_free(struct buf **chunk);
 void      chunks_put(struct buf *const *chunk, uint32_t offset, struct slice bytes);
 void      chunks_zero(struct buf *const *chunk, uint32_t from, uint32_t to);
 /* Data fragments for a segment to be written now: fewer than the policy says when devices are missing, so that as many may be lost. */
-uint8_t   segment_k(const struct disk *disk);
+uint8_t   segment_k(const struct disk *disk, uint64_t segment);
+uint16_t  segment_policy(const struct disk *disk, uint64_t segment);   /* Its group's, which differs from the head's in a migration. */
 uint32_t  segment_round(uint32_t blocks, uint8_t k);                 /* How many the blob must have. */
 uint32_t  chunk_parts(struct buf *const *chunk, uint32_t bytes, struct buf_part ret_parts[DRAFT_CHUNKS]);   /* Borrowed. */
 /* Index, padding and tail behind the data. '*ret_index' has everything but 'seq' and 'packed'. -ENOMEM. */
@@ -363,6 +369,28 @@ enum { MOVES_MAX = DRAFT_BLOCKS };
 int       moves_add(struct moves *moves, uint64_t block, uint64_t place, uint32_t sum);   /* -ENOMEM. */
 /* Into new segments; those that were written meanwhile stay. The checkpoint lock is held. */
 WAITS int moves_make(struct disk *disk, struct moves *moves, struct error *err);
+
+/* Moves one new segment's worth of the blocks in segments that 'unwanted' picks, from leaf '*io_leaf' on. Takes the checkpoint lock. */
+typedef bool (*segment_test)(const struct disk *disk, uint64_t segment);
+WAITS int moves_rewrite(struct disk *disk, segment_test unwanted, uint64_t *io_leaf, uint64_t leaves, struct error *err);
+static inline uint64_t map_leaves(uint64_t size) { return (size + NODE_SPOTS * BLOCK_BYTES - 1) / (NODE_SPOTS * BLOCK_BYTES); }
+
+/* --- migrate.c --- */
+#define MIGRATION_DONE UINT64_MAX                 /* As a leaf. */
+struct ask;
+bool      group_outdated(const struct disk *disk, uint64_t number);   /* It is not stored as the head asks. */
+WAITS int migrate_step(struct disk *disk, struct ask *ask, int64_t deadline, struct error *err);
+
+/* --- encrypted.c --- */
+struct ciphered {
+    struct buf_part parts[DISK_REQUEST_MAX / BUF_SIZE_MAX];
+    uint32_t        count;
+};
+WAITS int disk_key_create(struct disk_service *s, struct disk_wrapped_key *ret_key, struct error *err);
+/* An encrypted or decrypted copy of 'size' bytes of 'parts', to be released by ciphered_done(). */
+WAITS int disk_cipher(struct disk *disk, bool encrypt, uint64_t offset, const struct buf_part *parts, uint32_t size, struct ciphered *ret_data,
+                      struct error *err);
+void      ciphered_done(struct ciphered *data);
 
 /* --- flatten.c --- */
 WAITS int flatten(struct disk *disk, int64_t deadline, struct error *err);
@@ -457,6 +485,9 @@ struct ask {
     Rs__DiskAsk__What what;
     uint64_t          size, hold, moment;
     struct disk_id    snapshot;
+    uint16_t          policy;
+    bool              compress;
+    uint64_t          leaf;
 };
 void       manage_register(struct disk_service *s);
 WAITS void manage_stop(struct disk_service *s);

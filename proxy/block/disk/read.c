@@ -139,8 +139,8 @@ int disk_range_check(const struct disk *disk, uint64_t offset, uint64_t size, st
     return 0;
 }
 
-WAITS int disk_read(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena, struct buf_part **ret_parts,
-                    uint32_t *ret_count, struct error *err)
+WAITS int disk_read_stored(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena, struct buf_part **ret_parts,
+                           uint32_t *ret_count, struct error *err)
 {
     uint64_t first = offset / BLOCK_BYTES, end = (offset + size + BLOCK_BYTES - 1) / BLOCK_BYTES;
     int      rc = disk_range_check(disk, offset, size, err);

@@ -15,9 +15,11 @@ static int begin(struct scribe *w)
 {
     int rc = segment_begin(w->disk, &w->about.number);
 
+    if (rc)
+        return rc;
     w->about.blocks = SEGMENT_BLOCKS;   /* Until it is known. */
-    w->about.k = segment_k(w->disk);
-    return rc ? rc : table_add_segment(&w->disk->table, &w->about, 0, SEGMENT_MAP);
+    w->about.k = segment_k(w->disk, w->about.number);
+    return table_add_segment(&w->disk->table, &w->about, 0, SEGMENT_MAP);
 }
 
 static uint32_t blocks_for(const struct scribe *w, uint32_t more)
@@ -73,7 +75,7 @@ WAITS int scribe_put(struct scribe *w, struct slice bytes, struct passage *ret_a
         rc = begin(w);
     if (rc)
         return error_set(err, rc, "the map of a disk can't be written: %s", error_text(rc));
-    *ret_at = (struct passage) { .segment = w->about.number, .policy = w->disk->head.policy, .k = w->about.k, .offset = w->used,
+    *ret_at = (struct passage) { .segment = w->about.number, .policy = segment_policy(w->disk, w->about.number), .k = w->about.k, .offset = w->used,
                                  .size = (uint32_t)bytes.size, .checksum = XXH3_64bits(bytes.data, bytes.size) };
     group_blob(&table_group(&w->disk->table, w->about.number / GROUP_SEGMENTS)->about, w->about.number, w->about.k,
                ret_at->blob);

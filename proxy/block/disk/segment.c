@@ -55,11 +55,16 @@ uint32_t chunk_parts(struct buf *const *chunk, uint32_t bytes, struct buf_part r
 
 /* --- Completing one. --- */
 
-uint8_t segment_k(const struct disk *disk)
+uint16_t segment_policy(const struct disk *disk, uint64_t segment)
+{
+    return table_group(&disk->table, segment / GROUP_SEGMENTS)->about.policy;
+}
+
+uint8_t segment_k(const struct disk *disk, uint64_t segment)
 {
     const struct blob_directory *d = &disk->service->o.directory;
-    const struct policy         *policy = d->policy(d->ctx, disk->head.policy);
-    const struct ring           *ring = d->ring(d->ctx, disk->head.policy);
+    const struct policy         *policy = d->policy(d->ctx, segment_policy(disk, segment));
+    const struct ring           *ring = d->ring(d->ctx, segment_policy(disk, segment));
     uint32_t                     up = 0;
 
     if (!policy || !ring || !policy->erasure)
@@ -82,7 +87,7 @@ int segment_fit(const struct disk *disk, struct buf **chunk, struct passage *p)
     uint32_t used = p->offset + p->size + INDEX_TAIL_BYTES, blocks;
     uint8_t  tail[INDEX_TAIL_BYTES];
 
-    p->k = segment_k(disk);
+    p->k = segment_k(disk, p->segment);
     blocks = segment_round((used + BLOCK_BYTES - 1) / BLOCK_BYTES, p->k);
     if (blocks > SEGMENT_BLOCKS || chunks_grow(chunk, blocks))
         return -ENOMEM;
@@ -97,7 +102,7 @@ int segment_fit(const struct disk *disk, struct buf **chunk, struct passage *p)
 int segment_close(const struct disk *disk, uint64_t number, struct buf **chunk, uint32_t bytes, struct slice index,
                   struct passage *ret_index)
 {
-    struct passage p = { .segment = number, .policy = disk->head.policy, .offset = bytes, .size = (uint32_t)index.size,
+    struct passage p = { .segment = number, .policy = segment_policy(disk, number), .offset = bytes, .size = (uint32_t)index.size,
                          .checksum = XXH3_64bits(index.data, index.size) };
     int            rc = chunks_grow(chunk, (p.offset + p.size + BLOCK_BYTES - 1) / BLOCK_BYTES);
 
@@ -117,7 +122,7 @@ WAITS int segment_store(struct disk *disk, const struct segment_about *about, co
 {
     struct disk_service *s = disk->service;
     const struct group  *group = table_group(&disk->table, about->number / GROUP_SEGMENTS);
-    const struct policy *known = s->o.directory.policy(s->o.directory.ctx, disk->head.policy);
+    const struct policy *known = s->o.directory.policy(s->o.directory.ctx, group->about.policy);
     struct policy        policy;
     struct blob_writer  *writer = NULL;
     uint8_t              row[GROUP_ROW_BYTES], id[BLOB_ID_BYTES];

@@ -173,6 +173,7 @@ static void disk_free(struct disk *disk)
     free(disk->base);
     head_done(&disk->head);
     disk_shard_drop(&disk->shard);
+    explicit_bzero(&disk->key, sizeof disk->key);
     free(disk);
 }
 

@@ -224,17 +224,24 @@ WAITS static int write_whole(struct disk *disk, uint64_t first, uint64_t count, 
 
 WAITS int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *parts, uint32_t count, struct error *err)
 {
-    struct cursor data = { .part = parts };
-    uint64_t      size = 0;
-    int           rc;
+    struct ciphered encrypted;
+    struct cursor   data = { .part = parts };
+    uint64_t        size = 0;
+    int             rc;
 
+    encrypted.count = 0;
     for (uint32_t i = 0; i < count; i++)
         size += parts[i].size;
     rc = check_write(disk, offset, size, err);
     if (rc == 0 && size > DISK_REQUEST_MAX)
         rc = error_set(err, -E_LIMIT, "more than %d bytes in one write", DISK_REQUEST_MAX);
+    if (rc == 0 && disk_encrypted(disk)) {
+        rc = disk_cipher(disk, true, offset, parts, (uint32_t)size, &encrypted, err);
+        data.part = encrypted.parts;
+    }
     if (rc == 0)
         rc = change(disk, offset, size, &data, write_whole, NULL, err);
+    ciphered_done(&encrypted);
     if (rc)
         return rc;
     counter_inc(disk_writes);

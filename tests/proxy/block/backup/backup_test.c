@@ -175,7 +175,7 @@ static void check(struct fixture *x, int n)
     fill(x, 0, MIB, false);
     fill(x, disk_size(was) - MIB, MIB, false);
     x->open = mine;
-    if (backup_restore(&x->b, &place, &target, NULL, &err))
+    if (backup_restore(&x->b, &place, SLICE_NONE, &target, NULL, &err))
         fail_msg("restore %d: %s", n, err.text);
     compare(x, was, is);
     disk_close(is);
@@ -338,7 +338,7 @@ static void damaged(struct disk_cluster *f)
         assert_int_equal(backup_verify(&x.b, &place, NULL, NULL), 0);
     }
     assert_int_equal(disk_create(f->service, &small, &shape, f->soon, NULL), 0);
-    assert_int_equal(backup_restore(&x.b, &place, &small, NULL, NULL), -EINVAL);
+    assert_int_equal(backup_restore(&x.b, &place, SLICE_NONE, &small, NULL, NULL), -EINVAL);
     end(&x);
 }
 

@@ -660,6 +660,37 @@ static void disk__an_index_without_its_group_is_repaired(void **state)
     disk_cluster_run(early_index);
 }
 
+static void migrations(struct disk_cluster *f)
+{
+    struct model m, child;
+
+    model_start(&m, f, 6 * MIB, 0);
+    change(&m, 40);
+    snapshot(&m, 101);
+    clone(&m, 101, copy(&m), 11, &child);
+    for (int step = 1; step <= 4; step++) {
+        struct disk_migration to = { .policy = (step + 1) / 2 % 2, .compress = step / 2 % 2 };
+        change(&child, 20);
+        assert_int_equal(disk_migrate(f->service, &child.id, &to, NULL), 0);
+        assert_false(child.disk->head.cloned);
+        for (uint32_t g = 0; g < child.disk->table.count; g++) {
+            const struct group *group = child.disk->table.group[g];
+            bool                outdated = group->about.policy != to.policy || group->about.number < child.disk->head.rewrite_below;
+            for (uint32_t i = 0; outdated && i < GROUP_SEGMENTS; i++)   /* The parent's stay in the table. */
+                assert_true(group->about.number < child.disk->head.own_group ? !group->segment[i].live : group->segment[i].state == SEGMENT_NONE);
+        }
+        model_check_all(&child);
+    }
+    model_end(&child);
+    model_end(&m);
+}
+
+static void migration__leaves_nothing_under_the_old_policy(void **state)
+{
+    (void)state;
+    disk_cluster_run(migrations);
+}
+
 static void snapshots(struct disk_cluster *f)
 {
     struct model     m, one, two;
@@ -856,6 +887,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(disk__has_three_journals_again_when_it_can),
         cmocka_unit_test(disk__journals_leave_a_device_that_is_to_be_empty),
         cmocka_unit_test(snapshot__is_what_was_there_for_clones_and_reverts),
+        cmocka_unit_test(migration__leaves_nothing_under_the_old_policy),
         cmocka_unit_test(clone__of_an_empty_disk_is_flattened),
         cmocka_unit_test(clone__keeps_its_parent_for_a_snapshot_on_its_way),
         cmocka_unit_test(disk__grows_while_it_is_open),
