@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/typed.h"
 #include "base/cli.h"
 #include "base/config.h"
 #include "base/text.h"
@@ -148,10 +149,15 @@ static int rewrite_config(const struct change *c, struct error *err)
 
     if (!file)
         return error_set(err, -errno, "%.150s: %s", c->config, strerror(errno));
-    while (fgets(line, sizeof line, file))
-        edit_line(c, line, &text);
-    bool failed = ferror(file) || text.failed;
+    char *all = NULL;
+    bool failed = typed_read(file, CONFIG_FILE_MAX, &all, NULL) != 0;
     fclose(file);
+    for (const char *at = failed ? "" : all; *at; at += strlen(line)) {
+        snprintf(line, sizeof line, "%.*s", (int)strcspn(at, "\n") + 1, at);
+        edit_line(c, line, &text);
+    }
+    free(all);
+    failed |= text.failed;
     int rc = failed ? error_set(err, -EIO, "cannot read %.150s", c->config)
                     : ring_file_write(c->config, text_slice(&text), false, err);
     text_done(&text);
