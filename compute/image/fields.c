@@ -161,7 +161,7 @@ static int set_tags(struct rest_call *call, Rs__GlanceImage *image, const json_t
         return -ENOMEM;
     json_array_foreach (value, i, tag) {
         bool known = false;
-        if (!json_is_string(tag) || json_string_length(tag) > REST_TEXT_MAX || strlen(json_string_value(tag)) != json_string_length(tag))
+        if (!json_is_string(tag) || rest_characters(slice_str(json_string_value(tag))) > REST_TEXT_MAX || strlen(json_string_value(tag)) != json_string_length(tag))
             return rest_fail(call, 400, "Provided object does not match schema 'image': a tag is a text of up to %d characters", REST_TEXT_MAX);
         for (size_t k = 0; k < count; k++)
             known |= strcmp(tags[k], json_string_value(tag)) == 0;
@@ -176,7 +176,7 @@ static int set_tags(struct rest_call *call, Rs__GlanceImage *image, const json_t
 static int set_property(struct rest_call *call, Rs__GlanceImage *image, const char *name, const json_t *value)
 {
     struct rest_pairs pairs;
-    size_t            bytes = 0, size = strlen(name);
+    size_t            bytes = 0, size = rest_characters(slice_str(name));
 
     if (size == 0 || size > REST_TEXT_MAX)
         return rest_fail(call, 400, "Custom property should not be greater than %d characters.", REST_TEXT_MAX);
@@ -231,7 +231,7 @@ int glance_set(struct rest_call *call, Rs__GlanceImage *image, const char *name,
         case REST_BOOL: *(protobuf_c_boolean *)at = rest_bool(call, name, false); break;
         case REST_NUMBER: *(int64_t *)at = rest_number(call, name, 0); break;
         case REST_ANY: set_tags(call, image, value); break;
-        default: *(char **)at = rest_text(call, name); break;
+        default: *(char **)at = rest_str(call, json_is_string(value) ? json_string_value(value) : ""); break;
         }
     }
     call->body = before;

@@ -22,7 +22,7 @@
 enum glance_kind { IMAGE = REST_KINDS, TRASH, TASK, METADEF, GLANCE_KINDS };
 
 enum {
-    GLANCE_VALUE_MAX = 16 * 1024,        /* Bytes of a property. */
+    GLANCE_VALUE_MAX = 65535,            /* Bytes of a property, as in Glance's database. */
     GLANCE_PROPERTIES_BYTES_MAX = 256 * 1024,
     GLANCE_TAGS_MAX = 128, GLANCE_MEMBERS_MAX = 128,   /* Glance's defaults. */
     GLANCE_CALL_MS = 60 * 1000,          /* One call about a disk. */

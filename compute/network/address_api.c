@@ -269,7 +269,7 @@ static int scope_delete(struct rest_call *call)
 
 /* --- Routes. --- */
 
-static const struct rest_field  group_create_fields[] = { NEUTRON_NEW, NEUTRON_NAMED, { .name = "addresses", REST_TEXTS, REST_LONG, .at = "-" } };
+static const struct rest_field  group_create_fields[] = { NEUTRON_NEW, NEUTRON_NAMED, { .name = "addresses", REST_TEXTS, REST_LONG | REST_NULL, .at = "-" } };
 static const struct rest_object group_create_body = { REST_TABLE(group_create_fields) };
 static const struct rest_field  group_update_fields[] = { NEUTRON_NAMED };
 static const struct rest_object group_update_body = { REST_TABLE(group_update_fields) };

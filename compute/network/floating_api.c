@@ -258,7 +258,7 @@ static const struct rest_field create_fields[] = {
     NEUTRON_NEW, { .name = "floating_network_id", REST_TEXT, REST_REQUIRED, 1, 36, .at = "network_id" }, { .name = "subnet_id", REST_UUID, REST_NULL, .at = "-" },
     { .name = "floating_ip_address", REST_TEXT, REST_NULL, .at = "-" }, { .name = "port_id", REST_UUID, REST_NULL, .at = "-" },
     { .name = "fixed_ip_address", REST_TEXT, REST_NULL, .at = "-" }, { .name = "description", REST_TEXT, REST_NULL },
-    { .name = "dns_name", REST_TEXT, 0, 0, 63 }, { .name = "dns_domain", REST_TEXT, 0 },
+    { .name = "dns_name", REST_TEXT, REST_LOWER, 0, 63 }, { .name = "dns_domain", REST_TEXT, REST_LOWER },
 };
 static const struct rest_object create_body = { REST_TABLE(create_fields) };
 static const struct rest_field  update_fields[] = {

@@ -166,7 +166,7 @@ static int delete(struct rest_call *call)
 /* --- Routes. --- */
 
 #define CHANGEABLE(needed)                                                                         \
-    { .name = "protocol", REST_TEXT, needed, .words = "tcp udp" }, { .name = "external_port", REST_NUMBER, needed, 1, 65535 }, \
+    { .name = "protocol", REST_TEXT, (needed) | REST_LOWER, .words = "tcp udp" }, { .name = "external_port", REST_NUMBER, needed, 1, 65535 }, \
     { .name = "internal_port", REST_NUMBER, needed, 1, 65535 }, { .name = "internal_port_id", REST_UUID, needed, .at = "-" }, \
     { .name = "internal_ip_address", REST_TEXT, 0, .at = "-" }, { .name = "description", REST_TEXT, 0 }
 static const struct rest_field  create_fields[] = { NEUTRON_NEW, CHANGEABLE(REST_REQUIRED) };

@@ -3,8 +3,8 @@
 
 #include <arpa/inet.h>
 #include <stdio.h>
+#include <stdlib.h>
 
-#include "base/hex.h"
 #include "base/text.h"
 
 static int width(int version) { return version == 4 ? 32 : 128; }
@@ -39,6 +39,19 @@ char *ip_text(struct ip address, char out[IP_TEXT_MAX])
     return out;
 }
 
+/* "24", or "255.255.255.0". */
+static bool length_parse(const char *text, int version, uint64_t *ret_bits)
+{
+    struct ip mask;
+
+    if (!ip_parse(text, &mask))
+        return strlen(text) <= 3 && slice_u64(slice_str(text), ret_bits) && *ret_bits <= (uint64_t)width(version);
+    for (*ret_bits = 0; mask.version == version && *ret_bits <= (uint64_t)width(version); ++*ret_bits)
+        if (mask.number == (host_bits(version, 0) & ~host_bits(version, (int)*ret_bits)))
+            return true;
+    return false;
+}
+
 bool prefix_parse(const char *text, struct prefix *ret, bool *ret_clean)
 {
     const char    *slash = strchr(text, '/');
@@ -47,11 +60,11 @@ bool prefix_parse(const char *text, struct prefix *ret, bool *ret_clean)
     struct ip address;
     uint64_t       bits;
 
-    if (size == 0 || size >= sizeof copy || strlen(slash) > 4)
+    if (size == 0 || size >= sizeof copy)
         return false;
     memcpy(copy, text, size);
     copy[size] = '\0';
-    if (!ip_parse(copy, &address) || !slice_u64(slice_str(slash + 1), &bits) || bits > (uint64_t)width(address.version))
+    if (!ip_parse(copy, &address) || !length_parse(slash + 1, address.version, &bits))
         return false;
     unsigned __int128 rest = host_bits(address.version, (int)bits);
     if (ret_clean)
@@ -67,6 +80,17 @@ char *prefix_text(struct prefix prefix, char out[PREFIX_TEXT_MAX])
 
     snprintf(out, PREFIX_TEXT_MAX, "%s/%d", ip_text(prefix.first, text), prefix.bits);
     return out;
+}
+
+char *prefix_spelling(const char *text, char out[PREFIX_TEXT_MAX])
+{
+    struct prefix prefix;
+
+    if (!prefix_parse(text, &prefix, NULL))
+        return NULL;
+    snprintf(out, PREFIX_TEXT_MAX, "%.*s", (int)strcspn(text, "/"), text);
+    ip_parse(out, &prefix.first);
+    return prefix_text(prefix, out);
 }
 
 struct ip prefix_last(struct prefix prefix)
@@ -85,14 +109,26 @@ bool prefixes_overlap(struct prefix a, struct prefix b)
     return prefix_has(a, b.first) || prefix_has(b, a.first);
 }
 
+/* "fa:16:3e:00:00:01", "fa-16-3e-0-0-1", "fa16.3e00.0001", "fa163e-000001" or "fa163e000001". */
 static bool mac_bytes(const char *text, uint8_t out[6])
 {
-    if (strlen(text) != MAC_TEXT_MAX - 1)
+    size_t   groups = 1;
+    uint64_t number = 0;
+
+    for (const char *c = text; *c; c++)
+        groups += *c == ':' || *c == '-' || *c == '.';
+    if (groups > 3 && groups != 6)
         return false;
-    for (int i = 0; i < 6; i++, text += 3) {
-        if (!hex_decode(&out[i], 1, slice_of(text, 2)) || (i < 5 && text[2] != ':' && text[2] != '-'))
+    size_t most = 12 / groups, least = groups < 3 ? most : 1;
+    for (size_t i = 0; i < groups; i++) {
+        size_t digits = strspn(text, "0123456789abcdefABCDEF");
+        if (digits < least || digits > most || strcspn(text, groups == 3 ? ":-." : ":-") != digits)
             return false;
+        number = number << (4 * most) | strtoull(text, NULL, 16);
+        text += digits + (text[digits] != '\0');
     }
+    for (int i = 6; i-- > 0; number >>= 8)
+        out[i] = (uint8_t)number;
     return true;
 }
 

@@ -31,7 +31,7 @@ static const struct rest_field fields[] = {
     { .name = "shared", REST_BOOL, REST_ADMIN },                                                   \
     { .name = "router:external", REST_BOOL, REST_ADMIN, .at = "external" },                        \
     { .name = "is_default", REST_BOOL, REST_ADMIN },                                               \
-    { .name = "dns_domain", REST_TEXT, 0 },                                                        \
+    { .name = "dns_domain", REST_TEXT, REST_LOWER },                                               \
     { .name = "port_security_enabled", REST_BOOL, 0, .at = "port_security" },                      \
     { .name = "qos_policy_id", REST_UUID, REST_NULL }
 
@@ -43,7 +43,12 @@ static const struct rest_field create_fields[] = {
     { .name = "provider:segmentation_id", REST_NUMBER, REST_ADMIN | REST_NULL, 1, VNI_MAX, .at = "segmentation_id" },
 };
 static const struct rest_object create_body = { REST_TABLE(create_fields) };
-static const struct rest_field  update_fields[] = { CHANGEABLE };
+static const struct rest_field  update_fields[] = {
+    CHANGEABLE,
+    { .name = "provider:network_type", REST_TEXT, REST_ADMIN, .at = "type" },
+    { .name = "provider:physical_network", REST_TEXT, REST_ADMIN | REST_NULL, .at = "physical_network" },
+    { .name = "provider:segmentation_id", REST_NUMBER, REST_ADMIN | REST_NULL, .at = "segmentation_id" },
+};
 static const struct rest_object update_body = { REST_TABLE(update_fields) };
 
 /* With everybody, or with the caller's project. What everybody has is in the record, which may be just changing. */
@@ -234,6 +239,9 @@ static int update(struct rest_call *call)
     if (network == NULL)
         return call->status;
     rest_fill(call, call->route->body, &network->base);
+    if (strcmp(network->type, NETWORK_OF(record)->type) != 0 || network->segmentation_id != NETWORK_OF(record)->segmentation_id ||
+        strcmp(network->physical_network, NETWORK_OF(record)->physical_network) != 0)
+        return rest_fail_as(call, 400, "InvalidInput", "Invalid input for operation: the provider attributes of a network cannot be changed.");
     if ((network->mtu != NETWORK_OF(record)->mtu && check_mtu(call, network)) ||
         neutron_use_qos(call, NETWORK_OF(record)->qos_policy_id, network->qos_policy_id))
         return call->status;

@@ -30,7 +30,7 @@ static const struct rest_field fields[] = {
     { .name = "allowed_address_pairs", REST_ANY, 0 },                                              \
     { .name = "extra_dhcp_opts", REST_ANY, 0 },                                                    \
     { .name = "port_security_enabled", REST_BOOL, 0, .at = "port_security" },                      \
-    { .name = "dns_name", REST_TEXT, 0, 0, 63 },                                                   \
+    { .name = "dns_name", REST_TEXT, REST_LOWER, 0, 63 },                                                   \
     { .name = "qos_policy_id", REST_UUID, REST_NULL },                                             \
     { .name = "binding:host_id", REST_TEXT, REST_ADMIN | REST_NULL, .at = "host" },                \
     { .name = "binding:profile", REST_OBJECT, REST_ADMIN | REST_NULL },                            \

@@ -29,7 +29,7 @@ int port_read_ips(struct rest_call *call, const struct ip_want **ret, uint32_t *
         return no_memory(call);
     for (size_t i = 0; i < count; i++) {
         const json_t *entry = json_array_get(array, i), *subnet = json_object_get(entry, "subnet_id"), *ip = json_object_get(entry, "ip_address");
-        if (!json_is_object(entry) || json_object_size(entry) != (size_t)(subnet != NULL) + (ip != NULL) || json_object_size(entry) == 0)
+        if (subnet == NULL && ip == NULL)
             return invalid(call, "fixed_ips", "each has a subnet_id, an ip_address, or both");
         wants[i] = (struct ip_want) { .subnet_id = text_in(entry, "subnet_id"), .ip = text_in(entry, "ip_address") };
         for (size_t k = 0; k < i; k++)
@@ -46,15 +46,14 @@ static int read_pair(struct rest_call *call, const json_t *entry, const char *ow
     const char   *ip = text_in(entry, "ip_address"), *mac = text_in(entry, "mac_address");
     char          text[PREFIX_TEXT_MAX], shown[MAC_TEXT_MAX];
     struct ip     address;
-    struct prefix prefix;
 
     rs__neutron_address_pair__init(pair);
     if (!json_is_object(entry) || json_object_size(entry) > 3)
         return invalid(call, "allowed_address_pairs", "each has an ip_address and perhaps a mac_address");
     if (ip_parse(ip, &address))
         pair->ip = rest_str(call, ip_text(address, text));
-    else if (prefix_parse(ip, &prefix, NULL))
-        pair->ip = rest_str(call, prefix_text(prefix, text));
+    else if (prefix_spelling(ip, text))
+        pair->ip = rest_str(call, text);
     else
         return invalid(call, "allowed_address_pairs", "an ip_address is not valid");
     if (mac[0] && !mac_parse(mac, shown))
@@ -154,9 +153,8 @@ static int set_groups(struct rest_call *call, Rs__NeutronPort *port, const json_
             return call->status;
         while (k < count && strcmp(groups[k], id) != 0)
             k++;
-        if (k < count)
-            return invalid(call, "security_groups", "a group is there twice");
-        groups[count++] = rest_str(call, id);
+        if (k == count)
+            groups[count++] = rest_str(call, id);
     }
     port->security_groups = groups;
     port->n_security_groups = count;

@@ -346,7 +346,7 @@ static const struct rest_object create_body = { REST_TABLE(create_fields) };
 static const struct rest_field  update_fields[] = { CHANGEABLE };
 static const struct rest_object update_body = { REST_TABLE(update_fields) };
 #define RULE(needed)                                                                               \
-    { .name = "max_kbps", REST_NUMBER, needed, 1, INT32_MAX }, { .name = "max_burst_kbps", REST_NUMBER, 0, 0, INT32_MAX }, \
+    { .name = "max_kbps", REST_NUMBER, needed, 0, INT32_MAX }, { .name = "max_burst_kbps", REST_NUMBER, 0, 0, INT32_MAX }, \
     { .name = "direction", REST_TEXT, 0, .words = "egress ingress" }
 static const struct rest_field  rule_create_fields[] = { NEUTRON_NEW, RULE(REST_REQUIRED) };
 static const struct rest_object rule_create_body = { REST_TABLE(rule_create_fields) };

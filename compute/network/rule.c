@@ -12,7 +12,8 @@ static const struct protocol {
     int         number;
     bool        v6;               /* Has no meaning in IPv4. */
 } protocols[] = {
-    { "any", RULE_ANY, false }, { "ah", 51, false }, { "dccp", RULE_DCCP, false }, { "egp", 8, false }, { "esp", 50, false }, { "gre", 47, false },
+    { "any", RULE_ANY, false }, { "ip", RULE_ANY, false },
+    { "ah", 51, false }, { "dccp", RULE_DCCP, false }, { "egp", 8, false }, { "esp", 50, false }, { "gre", 47, false },
     { "icmp", RULE_ICMP, false }, { "igmp", 2, false }, { "ipip", 4, false }, { "ospf", 89, false }, { "pgm", 113, false }, { "rsvp", 46, false },
     { "sctp", RULE_SCTP, false }, { "tcp", RULE_TCP, false }, { "udp", RULE_UDP, false }, { "udplite", RULE_UDPLITE, false }, { "vrrp", 112, false },
     { "ipv6-encap", 41, true }, { "ipv6-frag", 44, true }, { "ipv6-icmp", RULE_ICMPV6, true }, { "icmpv6", RULE_ICMPV6, true },
@@ -69,6 +70,9 @@ static const char *check_protocol(struct arena *arena, Rs__NeutronRule *rule, in
     if (!v4 && (strcmp(rule->protocol, "icmp") == 0 || strcmp(rule->protocol, "icmpv6") == 0)) {
         rule->protocol = "ipv6-icmp";
         number = RULE_ICMPV6;
+    } else if (!v4 && number == RULE_ICMP) {
+        rule->protocol = "58";
+        number = RULE_ICMPV6;
     }
     *ret_number = number;
     return NULL;
@@ -118,9 +122,7 @@ static const char *check_remote(struct arena *arena, Rs__NeutronRule *rule)
     if ((p.first.version == 4) != (strcmp(rule->ethertype, "IPv4") == 0))
         return say(arena, "Conflicting value ethertype %s for CIDR %.64s", rule->ethertype, prefix);
     /* Neutron keeps host bits, and Terraform would replace a rule that comes back changed. */
-    snprintf(text, sizeof text, "%.*s", (int)strcspn(prefix, "/"), prefix);
-    ip_parse(text, &p.first);
-    rule->remote_ip_prefix = arena_str(arena, slice_str(prefix_text(p, text)));
+    rule->remote_ip_prefix = arena_str(arena, slice_str(prefix_spelling(prefix, text) ?: prefix_text(p, text)));
     return rule->remote_ip_prefix ? NULL : "There is no memory for the rule.";
 }
 

@@ -42,7 +42,7 @@ static int read_gateway(struct rest_call *call, Rs__NeutronSubnet *subnet, struc
         gateway.number += prefix.first.number != prefix_last(prefix).number;
     else if (!ip_parse(text, &gateway) || gateway.version != prefix.first.version)
         return invalid(call, "gateway_ip", text, "is not a valid IP address of the subnet's version");
-    if (is_edge(prefix, gateway))
+    if (gateway.version == 4 && is_edge(prefix, gateway))   /* In IPv6 the first address is the routers' anycast address. */
         return rest_fail_as(call, 400, "InvalidInput", "Invalid input for operation: Gateway is not valid on subnet.");
     subnet->gateway_ip = rest_str(call, ip_text(gateway, shown));
     return 0;

@@ -171,5 +171,12 @@ static const struct rest_route routes[] = {
     { "get_tags", "GET", "/{collection}/{id}/tags/{tag}", POLICY_READER, check, .status = 204 },
     { "update_tags", "PUT", "/{collection}/{id}/tags/{tag}", POLICY_MEMBER, add, .status = 201 },
     { "delete_tags", "DELETE", "/{collection}/{id}/tags/{tag}", POLICY_MEMBER, take_off, .status = 204 },
+    /* Gophercloud finds a QoS policy's tags below the policy's own path. */
+    { "get_tags", "GET", "/qos/{collection}/{id}/tags", POLICY_READER, list, .status = 200 },
+    { "update_tags", "PUT", "/qos/{collection}/{id}/tags", POLICY_MEMBER, replace, 200, NULL, &tags_body, 0, 0 },
+    { "delete_tags", "DELETE", "/qos/{collection}/{id}/tags", POLICY_MEMBER, clear, .status = 204 },
+    { "get_tags", "GET", "/qos/{collection}/{id}/tags/{tag}", POLICY_READER, check, .status = 204 },
+    { "update_tags", "PUT", "/qos/{collection}/{id}/tags/{tag}", POLICY_MEMBER, add, .status = 201 },
+    { "delete_tags", "DELETE", "/qos/{collection}/{id}/tags/{tag}", POLICY_MEMBER, take_off, .status = 204 },
 };
 const struct rest_routes neutron_tag_routes = { routes, REST_COUNT(routes) };

@@ -6,7 +6,7 @@
 #include "proxy/rest/rest.h"
 #include "proxy/rest/authorize.h"
 
-static size_t characters(struct slice text)
+size_t rest_characters(struct slice text)
 {
     size_t count = 0;
 
@@ -20,18 +20,23 @@ static struct slice text_of(const json_t *value)
     return json_is_string(value) ? slice_of(json_string_value(value), json_string_length(value)) : SLICE_NONE;
 }
 
-/* "-12" */
+/* -12, "-12", " +12 " or -12.0 */
 static bool number_of(const json_t *value, int64_t *ret)
 {
-    struct slice text = text_of(value);
+    struct slice text = slice_trim(text_of(value));
+    double       real = json_real_value(value);
     uint64_t     n;
 
+    if (json_is_real(value) && real > -1e15 && real < 1e15) {
+        *ret = (int64_t)real;
+        return !((double)*ret < real) && !((double)*ret > real);
+    }
     if (json_is_integer(value)) {
         *ret = json_integer_value(value);
         return true;
     }
     bool minus = text.size && text.data[0] == '-';
-    if (!slice_u64(minus ? slice_from(text, 1) : text, &n) || n > INT64_MAX)
+    if (!slice_u64(minus || slice_starts(text, SLICE("+")) ? slice_from(text, 1) : text, &n) || n > INT64_MAX)
         return false;
     *ret = minus ? -(int64_t)n : (int64_t)n;
     return true;
@@ -62,7 +67,11 @@ static bool bool_of(const json_t *value, bool *ret)
         *ret = json_is_true(value);
         return true;
     }
-    return rest_bool_parse(text_of(value), ret);
+    if (json_is_integer(value) && (json_integer_value(value) == 0 || json_integer_value(value) == 1)) {
+        *ret = json_integer_value(value);
+        return true;
+    }
+    return rest_bool_parse(slice_trim(text_of(value)), ret);
 }
 
 /* --- Checking. --- */
@@ -92,10 +101,37 @@ bool rest_is_word(const char *words, struct slice text)
     return false;
 }
 
-static int check_text(struct rest_call *call, const struct rest_field *f, const json_t *value)
+/* In the body itself, so that handlers see only this form. */
+static void lower(struct rest_call *call, const json_t *value)
 {
     struct slice text = text_of(value);
-    size_t       size = characters(slice_trim(text));
+    char        *copy = text.size ? arena_alloc(call->arena, text.size) : NULL;
+
+    for (size_t i = 0; copy && i < text.size; i++)
+        copy[i] = (char)(text.data[i] >= 'A' && text.data[i] <= 'Z' ? text.data[i] | 0x20 : text.data[i]);
+    if (copy)
+        json_string_setn((json_t *)(uintptr_t)value, copy, text.size);
+}
+
+static void numbers_to_texts(const json_t *value)
+{
+    json_t *object = (json_t *)(uintptr_t)value;
+
+    for (void *at = json_object_iter(object); at; at = json_object_iter_next(object, at)) {
+        char *text = json_is_number(json_object_iter_value(at)) ? json_dumps(json_object_iter_value(at), JSON_ENCODE_ANY) : NULL;
+        if (text)
+            json_object_iter_set_new(object, at, json_string(text));
+        free(text);
+    }
+}
+
+static int check_text(struct rest_call *call, const struct rest_field *f, const json_t *value)
+{
+    if (f->flags & REST_LOWER)
+        lower(call, value);
+
+    struct slice text = text_of(value);
+    size_t       size = rest_characters(slice_trim(text));
 
     if (!json_is_string(value))
         return refuse(call, f->name, value, "It is not of type 'string'");
@@ -138,12 +174,12 @@ static int check_pairs(struct rest_call *call, const struct rest_field *f, const
     if (json_object_size(value) > PAIRS_MAX)
         return refuse(call, f->name, value, "It has more than %d members", PAIRS_MAX);
     json_object_foreach ((json_t *)(uintptr_t)value, name, text) {
-        size_t size = characters(slice_str(name));
+        size_t size = rest_characters(slice_str(name));
         if (size == 0 || size > REST_TEXT_MAX)
             return refuse(call, f->name, value, "A name has 1 to %d characters", REST_TEXT_MAX);
         if (json_is_null(text) && (f->flags & REST_NULL))
             continue;
-        if (!json_is_string(text) || characters(text_of(text)) > REST_TEXT_MAX || strlen(json_string_value(text)) != json_string_length(text))
+        if (!json_is_string(text) || rest_characters(text_of(text)) > REST_TEXT_MAX || strlen(json_string_value(text)) != json_string_length(text))
             return refuse(call, name, text, "It is not a text of up to %d characters", REST_TEXT_MAX);
     }
     return 0;
@@ -207,10 +243,12 @@ int rest_check(struct rest_call *call, const struct rest_object *object, const j
     const char *member;
     json_t     *inner;
 
-    if (object->any)
+    if (object->any || (object->null && json_is_null(value)))
         return 0;
     if (!json_is_object(value))
         return refuse(call, name, value, "It is not of type 'object'");
+    if (object->numbers)
+        numbers_to_texts(value);
     if (object->pairs)
         return check_pairs(call, &(struct rest_field) { .name = name ? name : "body" }, value);
     json_object_foreach ((json_t *)(uintptr_t)value, member, inner) {

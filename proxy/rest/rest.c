@@ -212,7 +212,8 @@ WAITS static int read_body(struct rest_call *call)
         call->arena->limit = REST_MANY_ARENA_MAX;
     if (call->rest->api->strict && rest_strict_type(call, type, body))
         return call->status;
-    if (body.size && type.size && !slice_starts(type, SLICE("application/json")))
+    bool vendor = slice_starts(type, SLICE("application/vnd.openstack.compute+json")) || slice_starts(type, SLICE("application/vnd.openstack.volume+json"));
+    if (body.size && type.size && !vendor && !slice_starts(type, SLICE("application/json")))
         return rest_fail(call, 415, "Unsupported Content-Type");
     bool any = call->route && call->route->body && call->route->body->any;
     if (json_parse(body, limit, &call->root, &err) || (!json_is_object(call->root) && !any))

@@ -65,7 +65,8 @@ enum rest_flag {
     REST_BRIEF = 32,    /* In lists without details, too. */
     REST_LONG = 4096,   /* REST_TEXTS: up to REST_MANY_MAX of them. */
     REST_HIDDEN = 64,   /* Not in answers: a filter or sort key only. */
-    REST_ADMIN = 128    /* Only admins see it; in bodies: only they may set it, others get 403. */
+    REST_ADMIN = 128,   /* Only admins see it; in bodies: only they may set it, others get 403. */
+    REST_LOWER = 512    /* In bodies: a text is converted to lower case. */
 };
 struct rest_object;
 struct rest_field {
@@ -86,6 +87,8 @@ struct rest_object {
     bool                     open;       /* Lets members through that the table does not have, */
     uint16_t                 closed;     /* until this microversion; 0: for ever. */
     bool                     pairs;      /* Instead of a table: any names, and texts as values. */
+    bool                     numbers;    /* With 'pairs': numbers, too, which become texts. */
+    bool                     null;       /* Null may stand for an empty object. */
     bool                     any;        /* Not even an object: the handler looks. */
     const char              *beside;     /* What may stand beside the object in the body, "one other"; NULL: nothing. */
 };
@@ -282,6 +285,7 @@ bool        rest_has(const struct rest_call *call, const char *name);  /* And is
 /* Texts, numbers, booleans and arrays of texts go from the body into the record's fields ('at', or the same name), where it has any. */
 void        rest_fill(struct rest_call *call, const struct rest_object *object, ProtobufCMessage *record);
 bool        rest_is_word(const char *words, struct slice text);        /* Is it one of these, which blanks part? 'words' may be NULL. */
+size_t      rest_characters(struct slice text);                        /* Of UTF-8. */
 /* A boolean as clients write it: "True", "1", "off". False: it is none. */
 bool        rest_bool_parse(struct slice text, bool *ret);
 

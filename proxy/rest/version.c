@@ -1,5 +1,6 @@
 /* proxy/rest/version.c - microversions, and the document that says which there are. */
 #include <stdio.h>
+#include <strings.h>
 
 #include "base/text.h"
 #include "proxy/rest/rest.h"
@@ -51,7 +52,8 @@ int rest_version_read(struct rest_call *call)
         while (header.value.size) {
             struct slice one = next_word(&header.value, ",");
             struct slice service = next_word(&one, " \t");
-            if (slice_equal(service, slice_str(call->rest->api->type)) || rest_is_word(call->rest->api->other_types, service))
+            bool own = service.size == strlen(call->rest->api->type) && strncasecmp((const char *)service.data, call->rest->api->type, service.size) == 0;
+            if (own || rest_is_word(call->rest->api->other_types, service))
                 return choose(call, next_word(&one, " \t"));
         }
     }

@@ -115,7 +115,7 @@ def test_create(admin, demo):
     check(demo.ok(201, 'POST', '/v2/images', {'id': mine})['id'] == mine)
     demo.ok(409, 'POST', '/v2/images', {'id': mine})
     for body in ({'disk_format': 'wrong'}, {'container_format': 'wrong'}, {'id': 'x'}, {'tags': 'a'}, {'tags': [1]}, {'any': 1}, {'min_disk': -1},
-                 {'name': 'x' * 256}, {'visibility': 'secret'}, {'x' * 256: 'y'}, {'any': 'x' * 16385}, []):
+                 {'name': 'x' * 256}, {'visibility': 'secret'}, {'x' * 256: 'y'}, {'any': 'x' * 65536}, []):
         demo.ok(400, 'POST', '/v2/images', body)
     for body in ({'status': 'active'}, {'os_glance_x': 'y'}, {'deleted': 'x'}, {'owner': admin.project}, {'visibility': 'public'}, {'checksum': 'x'},
                  {'locations': []}):

@@ -33,7 +33,7 @@ def test_policies(admin, demo):
     demo.get('qos/policies/' + policy['id'], 404)
     rule = admin.rule(policy, max_kbps=1000, max_burst_kbps=100)
     check(rule['direction'] == 'egress' and admin.rule(policy, 409, max_kbps=5)['type'] == 'QoSRulesConflict', rule)
-    admin.rule(policy, 400, max_kbps=0, direction='ingress')
+    admin.rule(policy, 400, max_kbps=-1, direction='ingress')
     shown = admin.get('qos/policies/' + policy['id'])['policy']
     check(shown['rules'] == [dict(rule, type='bandwidth_limit', qos_policy_id=policy['id'])] and shown['shared'] is False, shown)
     path = 'qos/policies/%s/bandwidth_limit_rules' % policy['id']

@@ -108,11 +108,9 @@ static int choose_device(struct rest_call *call, const Rs__NovaServer *s, Rs__No
     const char *wanted = rest_text(call, "device");
     struct machine machine;
 
-    if (wanted[0] && (strncmp(wanted, "/dev/", 5) != 0 || strlen(wanted) > 15 || strspn(wanted + 5, "abcdefghijklmnopqrstuvwxyz") != strlen(wanted + 5)))
+    /* As with Nova's libvirt driver, the name is only checked: the disk gets the next free one. */
+    if (wanted[0] && (strncmp(wanted, "/dev/", 5) != 0 || strlen(wanted) > 15 || strspn(wanted + 5, "abcdefghijklmnopqrstuvwxyz0123456789") != strlen(wanted + 5)))
         return rest_fail(call, 400, "The supplied device path (%.100s) is invalid.", wanted);
-    for (size_t i = 0; wanted[0] && i < s->n_disks; i++)
-        if (s->disks[i] != disk && strcmp(s->disks[i]->device, wanted) == 0)
-            return rest_fail(call, 409, "The supplied device path (%s) is in use.", wanted);
     if (s->n_disks >= SERVER_DISKS_MAX)
         return rest_fail(call, 403, "The maximum allowed number of disk devices (%d) to attach to a single instance has been exceeded.", SERVER_DISKS_MAX);
     machine_of(s, s->flavor, &machine, NULL);   /* It was checked when the server got it. */

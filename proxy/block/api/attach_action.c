@@ -137,9 +137,9 @@ static int initialize(struct rest_call *call)
 
 BODY(attach_body, { .name = "instance_uuid", REST_UUID, 0 }, { .name = "mountpoint", REST_TEXT, REST_REQUIRED, 1, 255 },
      { .name = "host_name", REST_TEXT, 0 }, { .name = "mode", REST_TEXT, 0, .words = "rw ro" });
-BODY(initialize_body, { .name = "connector", REST_OBJECT, REST_REQUIRED });
+BODY(initialize_body, { .name = "connector", REST_ANY, REST_REQUIRED });
 BODY(terminate_body, { .name = "connector", REST_ANY, REST_REQUIRED | REST_NULL });
-BODY(force_body, { .name = "attachment_id", REST_UUID, REST_NULL }, { .name = "connector", REST_OBJECT, REST_NULL });
+BODY(force_body, { .name = "attachment_id", REST_UUID, REST_NULL }, { .name = "connector", REST_ANY, REST_NULL });
 
 #define ACTION "POST", "/volumes/{id}/action"
 static const struct rest_route routes[] = {

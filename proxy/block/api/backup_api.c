@@ -347,8 +347,9 @@ BODY(create_body, { .name = "volume_id", REST_UUID, REST_REQUIRED }, { .name = "
      { .name = "metadata", REST_PAIRS, REST_NULL, .since = 43 }, { .name = "availability_zone", REST_TEXT, REST_NULL, .since = 51 });
 BODY(update_body, { .name = "name", REST_TEXT, REST_NULL }, { .name = "description", REST_TEXT, REST_NULL },
      { .name = "metadata", REST_PAIRS, 0, .since = 43 });
-BODY(restore_body, { .name = "name", REST_TEXT, REST_NULL }, { .name = "volume_id", REST_UUID, REST_NULL });
-BODY(reset_body, { .name = "status", REST_TEXT, REST_REQUIRED, .words = "available error" });
+static const struct rest_field  restore_fields[] = { { .name = "name", REST_TEXT, REST_NULL }, { .name = "volume_id", REST_UUID, REST_NULL } };
+static const struct rest_object restore_body = { REST_TABLE(restore_fields), .null = true };
+BODY(reset_body, { .name = "status", REST_TEXT, REST_REQUIRED | REST_LOWER, .words = "available error" });
 BODY(import_body, { .name = "backup_service", REST_TEXT, REST_REQUIRED, 1, 255 },
      { .name = "backup_url", REST_TEXT, REST_REQUIRED, 1, REST_BODY_MAX });
 

@@ -450,7 +450,7 @@ BODY(from_body, { .name = "name", REST_TEXT, REST_NULL }, { .name = "description
 BODY(update_body, { .name = "name", REST_TEXT, REST_NULL }, { .name = "description", REST_TEXT, REST_NULL },
      { .name = "add_volumes", REST_TEXT, REST_NULL, 0, 40 * GROUP_VOLUMES_MAX }, { .name = "remove_volumes", REST_TEXT, REST_NULL, 0, 40 * GROUP_VOLUMES_MAX });
 BODY(delete_body, { .name = "delete-volumes", REST_BOOL, 0 });
-BODY(reset_body, { .name = "status", REST_TEXT, REST_REQUIRED, .words = "error available creating deleting deleted updating in-use error_deleting" });
+BODY(reset_body, { .name = "status", REST_TEXT, REST_REQUIRED | REST_LOWER, .words = "error available creating deleting deleted updating in-use error_deleting" });
 
 static const struct rest_route routes[] = {
     { "group:get_all", "GET", "/groups", POLICY_READER, list, .since = 13 },

@@ -170,7 +170,7 @@ static const struct rest_field create_fields[] = {
 };
 static const struct rest_object create_body = { REST_TABLE(create_fields) };
 static const struct rest_field  reset_fields[] = {
-    { .name = "status", REST_TEXT, REST_REQUIRED, .words = "error available creating deleting deleted updating error_deleting" },
+    { .name = "status", REST_TEXT, REST_REQUIRED | REST_LOWER, .words = "error available creating deleting deleted updating error_deleting" },
 };
 static const struct rest_object reset_body = { REST_TABLE(reset_fields) };
 

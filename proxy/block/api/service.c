@@ -148,20 +148,20 @@ BODY(retype_body, { .name = "new_type", REST_TEXT, REST_REQUIRED },
 BODY(revert_body, { .name = "snapshot_id", REST_TEXT, REST_NULL });
 BODY(reimage_body, { .name = "image_id", REST_UUID, REST_REQUIRED }, { .name = "reimage_reserved", REST_BOOL, 0 });
 BODY(volume_reset_body,
-     { .name = "status", REST_TEXT, REST_NULL, .words = "available creating deleting error error_deleting error_extending error_managing "
+     { .name = "status", REST_TEXT, REST_NULL | REST_LOWER, .words = "available creating deleting error error_deleting error_extending error_managing "
                                                         "error_restoring in-use attaching detaching maintenance reserved awaiting-transfer "
                                                         "backing-up restoring-backup uploading downloading extending retyping" },
-     { .name = "attach_status", REST_TEXT, REST_NULL, .words = "attached detached" },
-     { .name = "migration_status", REST_TEXT, REST_NULL, .words = "migrating error success completing none starting" });
+     { .name = "attach_status", REST_TEXT, REST_NULL | REST_LOWER, .words = "attached detached" },
+     { .name = "migration_status", REST_TEXT, REST_NULL | REST_LOWER, .words = "migrating error success completing none starting" });
 BODY(snapshot_body, { .name = "volume_id", REST_UUID, REST_REQUIRED | REST_NULL }, { .name = "name", REST_TEXT, REST_NULL },
      { .name = "display_name", REST_TEXT, REST_NULL },
      { .name = "description", REST_TEXT, REST_NULL }, { .name = "force", REST_BOOL, REST_NULL }, { .name = "metadata", REST_PAIRS, REST_NULL });
 BODY(snapshot_update_body, { .name = "name", REST_TEXT, REST_NULL }, { .name = "description", REST_TEXT, REST_NULL },
      { .name = "display_name", REST_TEXT, REST_NULL }, { .name = "display_description", REST_TEXT, REST_NULL });
 BODY(snapshot_reset_body,
-     { .name = "status", REST_TEXT, REST_REQUIRED, .words = "available backing-up creating deleted deleting error error_deleting restoring" });
+     { .name = "status", REST_TEXT, REST_REQUIRED | REST_LOWER, .words = "available backing-up creating deleted deleting error error_deleting restoring" });
 BODY(snapshot_status_body, { .name = "status", REST_TEXT, REST_REQUIRED }, { .name = "progress", REST_TEXT, REST_NULL });
-static const struct rest_object pairs_body = { .pairs = true };
+static const struct rest_object pairs_body = { .pairs = true }, qos_body = { .pairs = true, .numbers = true };
 BODY(type_body, { .name = "name", REST_TEXT, REST_REQUIRED, 1, 255 }, { .name = "description", REST_TEXT, REST_NULL },
      { .name = "extra_specs", REST_PAIRS, REST_NULL }, { .name = "os-volume-type-access:is_public", REST_BOOL, 0 });
 BODY(type_update_body, { .name = "name", REST_TEXT, REST_NULL }, { .name = "description", REST_TEXT, REST_NULL },
@@ -226,9 +226,9 @@ static const struct rest_route routes[] = {
     { "default_type:set", "PUT", "/default-types/{project}", POLICY_ADMIN, cinder_default_type_put, 200, "default_type", &default_type_body, 62, 0 },
     { "default_type:unset", "DELETE", "/default-types/{project}", POLICY_ADMIN, cinder_default_type_delete, .status = 204, .since = 62 },
     { "qos:get_all", "GET", "/qos-specs", POLICY_ADMIN, cinder_qos_list, .status = 200 },
-    { "qos:create", "POST", "/qos-specs", POLICY_ADMIN, cinder_qos_create, 200, "qos_specs", &pairs_body, 0, 0 },
+    { "qos:create", "POST", "/qos-specs", POLICY_ADMIN, cinder_qos_create, 200, "qos_specs", &qos_body, 0, 0 },
     { "qos:get", "GET", "/qos-specs/{id}", POLICY_ADMIN, cinder_qos_show, .status = 200 },
-    { "qos:update", "PUT", "/qos-specs/{id}", POLICY_ADMIN, cinder_qos_update, 200, "qos_specs", &pairs_body, 0, 0 },
+    { "qos:update", "PUT", "/qos-specs/{id}", POLICY_ADMIN, cinder_qos_update, 200, "qos_specs", &qos_body, 0, 0 },
     { "qos:delete", "DELETE", "/qos-specs/{id}", POLICY_ADMIN, cinder_qos_delete, .status = 202 },
     { "qos:delete_keys", "PUT", "/qos-specs/{id}/delete_keys", POLICY_ADMIN, cinder_qos_delete_keys, 202, "keys", NULL, 0, 0 },
     { "qos:get_associations", "GET", "/qos-specs/{id}/associations", POLICY_ADMIN, cinder_qos_associations, .status = 200 },

@@ -226,10 +226,22 @@ static int read_size(struct rest_call *call, const struct source *source, int64_
     return 0;
 }
 
+static bool type_exists(const struct mirror *mirror, const char *name)
+{
+    for (const struct mirror_record *r = mirror->first[TYPE]; r; r = r->after)
+        if (strcmp(TYPE_OF(r)->name, name) == 0)
+            return true;
+    return false;
+}
+
 /* A clone shares its source's data, so it is stored as that is. */
 static int choose_type(struct rest_call *call, const struct source *source, Rs__CinderVolume *volume)
 {
+    const char                 *hint = source->image ? rest_pair(source->image_metadata.pair, source->image_metadata.count, "cinder_img_volume_type") : NULL;
     const char                 *wanted = rest_text(call, "volume_type");
+
+    if (wanted[0] == '\0' && hint && type_exists(call->mirror, hint))
+        wanted = hint;
     const struct mirror_record *record = wanted[0] || !source->type_id ? cinder_type_find(call, wanted) : mirror_get(call->mirror, TYPE, source->type_id);
     const struct cinder        *cinder = cinder_of(call);
     bool                        compress, same;
