@@ -227,3 +227,25 @@ bool typed_bool(const char *text, bool *ret)
     }
     return false;
 }
+
+static char *string_end(char *at)
+{
+    for (at++; *at && *at != '"'; at++)
+        at += at[0] == '\\' && at[1];
+    return at + (*at != '\0');
+}
+
+void typed_json(char *text)
+{
+    char *comma = NULL; /* The last token, if it is one. */
+
+    while (*text) {
+        if (*text == '#' || strncmp(text, "//", 2) == 0)
+            memset(text, ' ', strcspn(text, "\n"));
+        if (comma && (*text == ']' || *text == '}'))
+            *comma = ' ';
+        if (!strchr(" \t\n", *text))
+            comma = *text == ',' ? text : NULL;
+        text = *text == '"' ? string_end(text) : text + 1;
+    }
+}

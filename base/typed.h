@@ -16,6 +16,8 @@
 int typed_text(struct slice file, char **ret_text, struct error *err);
 /* The same for what is left of a stream. Also -EIO, and -E_LIMIT past 'size_max' bytes. */
 int typed_read(FILE *file, size_t size_max, char **ret_text, struct error *err);
+/* Turns JSON as people write it into JSON, in place: "#" and "//" comments and trailing commas become spaces. */
+void typed_json(char *text);
 
 /* Non-negative numbers: "1000", "+1000", "1,000", "1_000", "1 000", "1.000.000", "1e3", "1000.0", "0,5". */
 bool typed_real(const char *text, double *ret);

@@ -260,6 +260,7 @@ static int add_json(struct builder *builder, const char *path, struct error *err
         fclose(in);
     if (rc)
         return error_set(err, rc, "%s: %.200s", path, why.text);
+    typed_json(text);
     rc = add_json_text(builder, path, text, err);
     free(text);
     return rc;

@@ -25,4 +25,10 @@ for encoding in 'utf-8', 'utf-8-sig', 'utf-16':
         ring('add', builder, '--from', '-', input=text.encode(encoding), check=True)
         shown = json.loads(ring('show', builder, '--json', check=True).stdout)['devices']
         check([(d['zone'], d['port'], d['weight']) for d in shown] == [(2, 6200, 100.5), (3, 6200, 4000)], shown)
+with report.test('ring add: comments and trailing commas'), tempfile.TemporaryDirectory() as top:
+    builder = top + '/builder'
+    ring('create', builder, '--part-power', '8', check=True)
+    text = '// rack "one"\n[{"ip": "10.0.0.1", "port": 1, "device": "a#//,]", "weight": 1,},  # top slot\n]'
+    ring('add', builder, '--from', '-', input=text.encode(), check=True)
+    check(b'"a#//,]"' in ring('show', builder, '--json', check=True).stdout)
 report.exit()
