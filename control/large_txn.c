@@ -451,21 +451,37 @@ static int check(const struct large_txn *txn)
     return bytes > LARGE_TXN_BYTES_MAX ? -E_LIMIT : 0;
 }
 
+/* The caller frees the arena, also after an error. */
+static int work_begin(struct work *w, struct control *control, const struct large_txn *txn)
+{
+    *w = (struct work){.control = control, .lock = RS__LARGE_TXN_LOCK__INIT};
+    w->lock.format = LOCK_FORMAT;
+    w->lock.scopes = (char **)(uintptr_t)txn->scope;
+    w->lock.n_scopes = txn->scopes;
+    arena_init(&w->arena, WORK_ARENA_BYTES);
+    if (txn->reservation) {
+        assert(txn->scopes == 1);
+        w->stored = slice_of(txn->reservation->lock, txn->reservation->size);
+        txn->reservation->size = 0;
+    }
+    return name_keys(w);
+}
+
 /* -EAGAIN: a scope is locked, or this change was rolled back as stalled. */
 WAITS static int commit_once(struct control *control, const struct large_txn *txn, uint64_t *ret_revision,
                              uint32_t *ret_failed)
 {
-    struct work w = {.control = control, .lock = RS__LARGE_TXN_LOCK__INIT};
+    struct work w;
 
-    w.lock.format = LOCK_FORMAT;
-    w.lock.scopes = (char **)(uintptr_t)txn->scope;
-    w.lock.n_scopes = txn->scopes;
-    arena_init(&w.arena, WORK_ARENA_BYTES);
-    int rc = name_keys(&w);
-    if (rc == 0)
+    int rc = work_begin(&w, control, txn);
+    if (rc == 0 && w.stored.size) {
+        rc = commit_staged(&w, txn, ret_revision, ret_failed);
+    } else if (rc == 0) {
         rc = commit_plain(&w, txn, ret_revision, ret_failed);
-    if (rc == -E_LIMIT)
-        rc = control_allows_large(control) ? commit_staged(&w, txn, ret_revision, ret_failed) : -E_TOO_NEW;
+        if (rc == -E_LIMIT)
+            rc =
+                control_allows_large(control) ? commit_staged(&w, txn, ret_revision, ret_failed) : -E_TOO_NEW;
+    }
     arena_done(&w.arena);
     return rc;
 }
@@ -486,4 +502,56 @@ int large_txn_commit(struct control *control, const struct large_txn *txn, uint6
             rc = await_unlocked(control, txn->scope[i], deadline);
     }
     return rc;
+}
+
+/* --- Reservations: staging changes without a log. --- */
+
+WAITS static int reserve_once(struct control *control, const char *scope, struct large_reservation *ret,
+                              uint64_t *ret_revision)
+{
+    const struct large_txn txn = {.scope = {scope}, .scopes = 1};
+    struct work w;
+    struct step s;
+
+    int rc = work_begin(&w, control, &txn);
+    if (rc == 0) {
+        w.lock.id = env_random64(control->env);
+        step_begin(&w, &s);
+        rc = step_advance(&w, &s);
+    }
+    if (rc == 0) {
+        assert(w.stored.size > 0 && w.stored.size <= sizeof ret->lock);
+        memcpy(ret->lock, w.stored.data, w.stored.size);
+        ret->size = w.stored.size;
+        *ret_revision = s.revision;
+    }
+    arena_done(&w.arena);
+    return rc;
+}
+
+int large_txn_reserve(struct control *control, const char *scope, struct large_reservation *ret,
+                      uint64_t *ret_revision)
+{
+    const int64_t deadline = env_now(control->env) + LARGE_TXN_WAIT_MS * NS_PER_MS;
+    int rc = control_allows_large(control) ? 0 : -E_TOO_NEW;
+
+    while (rc == 0) {
+        rc = reserve_once(control, scope, ret, ret_revision);
+        if (rc != -EAGAIN)
+            return rc;
+        rc = await_unlocked(control, scope, deadline);
+    }
+    return rc;
+}
+
+void large_txn_release(struct control *control, const char *scope, struct large_reservation *reservation)
+{
+    const struct large_txn txn = {.scope = {scope}, .scopes = 1, .reservation = reservation};
+    struct work w;
+
+    if (reservation->size == 0)
+        return;
+    if (work_begin(&w, control, &txn) == 0)
+        unlock(&w); /* If that fails, the lock stalls and is removed then. */
+    arena_done(&w.arena);
 }

@@ -29,6 +29,12 @@ enum {
 #define LARGE_TXN_KEYS "!txn/"
 #define LARGE_TXN_LOCK LARGE_TXN_KEYS "lock"
 
+/* A lock that was taken ahead of its change. */
+struct large_reservation {
+    uint8_t lock[128];
+    size_t size; /* 0: none is held. */
+};
+
 struct large_txn {
     const char *scope[LARGE_TXN_SCOPES_MAX];
     uint32_t scopes;
@@ -36,6 +42,7 @@ struct large_txn {
     uint32_t compare_count;
     const struct control_op *ops; /* Without leases. */
     uint32_t op_count;
+    struct large_reservation *reservation; /* Of its only scope, which the commit uses up; or NULL. */
 };
 
 /* As control_txn(), and a prefix delete may meet any number of keys. After 0 the change is durable, and
@@ -43,6 +50,14 @@ struct large_txn {
  * allowed yet. -E_OVERLOAD: a scope stayed locked. */
 WAITS int large_txn_commit(struct control *control, const struct large_txn *txn, uint64_t *ret_revision,
                            uint32_t *ret_failed);
+
+/* Locks the scope at '*ret_revision', so that a change can be computed while nobody else writes. It lasts
+ * for LARGE_TXN_STALL_MS at least. */
+WAITS int large_txn_reserve(struct control *control, const char *scope, struct large_reservation *ret,
+                            uint64_t *ret_revision);
+/* Does nothing when it was used up. */
+WAITS void large_txn_release(struct control *control, const char *scope,
+                             struct large_reservation *reservation);
 
 /* Ends the change that locks the scope, if its lock is still of this revision. */
 WAITS int large_txn_recover(struct control *control, const char *scope, uint64_t lock_revision);

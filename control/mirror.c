@@ -278,7 +278,10 @@ static int take_change(struct mirror *m, struct held *held, const struct control
 
     if (key_starts(m, change->entry.key, SLICE(LARGE_TXN_LOCK))) {
         held->lock_revision = change->deleted ? 0 : change->revision;
-        m->held_steps++;
+        if (m->held_steps++ == 0) {
+            m->held_since = change->revision;
+            waitq_wake_all(&m->moved);
+        }
     } else if (!key_starts(m, change->entry.key, SLICE(LARGE_TXN_KEYS))) {
         rc = m->held_steps ? hold(held, change) : mirror_apply(m, &change->entry, change->deleted);
     }
@@ -438,7 +441,7 @@ WAITS static int await_move(struct mirror *m, int64_t *io_deadline)
     uint32_t steps = m->held_steps;
     int      rc = waitq_wait(&m->moved, *io_deadline);
 
-    if (rc != -ETIMEDOUT || m->held_steps == steps)
+    if (rc == -ECANCELED || m->held_steps == steps)
         return rc;
     *io_deadline = env_now(m->env) + MIRROR_WAIT_MS * NS_PER_MS;
     return 0;

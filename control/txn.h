@@ -33,6 +33,7 @@ struct txn {
     uint32_t                compares, ops;
     struct txn_index        compare_index, op_index;
     size_t                  bytes;        /* Keys and values of the operations. */
+    struct large_reservation *reservation;   /* From txn_reserve(), set after txn_begin(); NULL: none. */
     int                     rc;           /* The first error. */
     const char             *limit;        /* With -E_LIMIT: a sentence for the user that names the limit. */
 };
@@ -64,5 +65,10 @@ bool txn_writes(const struct txn *txn, struct slice key);   /* Puts or deletes t
  * -E_CONDITION: something was changed meanwhile; the mirror has that then. -E_OVERLOAD: there are MIRROR_RECORDS_MAX, or the queue
  * did not move. -E_UNSURE: it may have been committed, or still be. */
 WAITS int txn_commit(struct txn *txn);
+
+/* For a change that keeps losing, as a large one does against a stream of small ones from another process. Stops the other writers, and
+ * waits until the mirror is current. Compute and commit the change at once, then call large_txn_release(). Without the reservation,
+ * which can fail, it is only another try. */
+WAITS void txn_reserve(struct mirror *mirror, struct large_reservation *ret);
 
 #endif

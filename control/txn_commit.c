@@ -23,6 +23,11 @@ static struct mirror *mirror_of(const struct txn *txn, struct slice key)
     return txn->also && slice_starts(key, slice_str(txn->also->prefix)) ? txn->also : txn->mirror;
 }
 
+static bool is_reserved(const struct txn *txn)
+{
+    return txn->reservation && txn->reservation->size && !txn->also;
+}
+
 static struct txn_flight *flight_ahead(const struct txn *txn)
 {
     for (struct txn_flight *flight = txn->mirror->flights; flight; flight = flight->next)
@@ -51,7 +56,7 @@ WAITS static int await_turn(const struct txn *txn, int64_t *ret_commit_ns)
         struct txn_flight *ahead = flight_ahead(txn);
         const int64_t began = env_now(mirror->env);
 
-        if (ahead == NULL && !mirror->held_steps)
+        if (is_reserved(txn) || (ahead == NULL && !mirror->held_steps))
             return 0;
         int rc = waitq_wait(ahead ? &ahead->landed : &mirror->moved, deadline);
         if (rc)
@@ -78,6 +83,7 @@ WAITS static int send_to_store(struct txn *txn)
         .compare_count = txn->compares,
         .ops = txn->op,
         .op_count = txn->ops,
+        .reservation = is_reserved(txn) ? txn->reservation : NULL,
     };
     uint64_t revision = 0;
     uint32_t failed = 0;
@@ -146,4 +152,15 @@ int txn_commit(struct txn *txn)
         flight.next->at = flight.at;
     waitq_wake_all(&flight.landed);
     return rc;
+}
+
+void txn_reserve(struct mirror *mirror, struct large_reservation *ret)
+{
+    uint64_t revision = 0;
+
+    ret->size = 0;
+    int rc = large_txn_reserve(mirror->control, mirror->prefix, ret, &revision);
+    const int64_t deadline = env_now(mirror->env) + LARGE_TXN_STALL_MS * NS_PER_MS;
+    while (rc == 0 && mirror->held_since < revision && mirror->revision < revision)
+        rc = waitq_wait(&mirror->moved, deadline);
 }

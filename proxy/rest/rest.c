@@ -415,6 +415,25 @@ WAITS static int take_turn(struct rest_call *call, struct credit **turn)
     return judge(call);
 }
 
+/* A large change that has lost twice would go on losing to small ones, which take less time to judge. */
+WAITS static int attempt(struct rest_call *call, int try, struct credit **turn)
+{
+    struct large_reservation reservation = { .size = 0 };
+    struct mirror           *mirror = call->mirror;
+
+    if (try >= 2 && call->txn->ops > CONTROL_TXN_OPS_MAX)
+        txn_reserve(mirror, &reservation);
+    int rc = judge(call);
+    if (rc == 0)
+        rc = take_turn(call, turn);
+    call->txn->reservation = &reservation;
+    if (rc == 0 && (call->txn->ops || call->txn->rc))
+        rc = txn_commit(call->txn);
+    call->txn->reservation = NULL;
+    large_txn_release(mirror->control, mirror->prefix, &reservation);
+    return rc;
+}
+
 /* 0, the status of a failure that was said, or a code of ours. */
 WAITS static int handle(struct rest_call *call)
 {
@@ -430,11 +449,7 @@ WAITS static int handle(struct rest_call *call)
             break;
         if (try > 0)
             counter_inc(rest_repeated);
-        rc = judge(call);
-        if (rc == 0)
-            rc = take_turn(call, &turn);
-        if (rc == 0 && (call->txn->ops || call->txn->rc))
-            rc = txn_commit(call->txn);
+        rc = attempt(call, try, &turn);
     }
     if (turn)
         credit_give(turn, 1);

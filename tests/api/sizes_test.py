@@ -82,6 +82,17 @@ def test_bulk_is_all_or_nothing(one, two):
     check(len(two.net(200, 'GET', last)['port']['fixed_ips']) == 1)
 
 
+def test_bulk_is_not_starved(one, two):
+    def keep_creating(bulk):
+        while not bulk.done():
+            one.make('network')
+
+    with concurrent.futures.ThreadPoolExecutor(5) as pool:
+        bulk = pool.submit(two.bulk, 'networks', [{}] * MANY)
+        list(pool.map(keep_creating, [bulk] * 4))
+    bulk.result()
+
+
 def test_bulk_of_each_kind(one, two):
     one.bulk('networks', [{}] * MANY)
     one.bulk('routers', [{}] * MANY)

@@ -57,7 +57,7 @@ static void put_things(struct txn *txn, const char *group, int count)
 static int commit_through(struct control *control, const struct txn *txn, const char *also)
 {
     const struct large_txn large = {
-        {txn->mirror->prefix, also}, also ? 2 : 1, txn->compare, txn->compares, txn->op, txn->ops};
+        {txn->mirror->prefix, also}, also ? 2 : 1, txn->compare, txn->compares, txn->op, txn->ops, NULL};
     uint64_t revision;
     uint32_t failed;
 
@@ -323,6 +323,30 @@ static void writers__large_and_small_lose_no_update(struct control_face *f)
     race(f, 2, 200);
 }
 
+static void reservation__is_used_released_or_lost(struct control_face *f)
+{
+    struct large_reservation reservation;
+    struct copy copy;
+    struct txn txn;
+
+    copy_open(f, &copy, "test/");
+    txn_reserve(&copy.mirror, &reservation);
+    assert_true(lock_revision(f, "test/") != 0);
+    large_txn_release(f->control, "test/", &reservation);
+    assert_int_equal(lock_revision(f, "test/"), 0);
+    for (int lost = 0; lost < 2; lost++) {
+        txn_reserve(&copy.mirror, &reservation);
+        if (lost)
+            assert_int_equal(large_txn_recover(f->control, "test/", lock_revision(f, "test/")), 0);
+        txn_begin(&txn, &copy.mirror, &f->arena);
+        txn.reservation = &reservation;
+        put_things(&txn, lost ? "lost" : "used", 200);
+        assert_int_equal(txn_commit(&txn), 0);
+        assert_int_equal(count_keys(f, "test/"), 200 * (lost + 1));
+    }
+    copy_close(&copy);
+}
+
 /* --- Limits. --- */
 
 static bool never(void *ctx)
@@ -365,6 +389,7 @@ int main(void)
         CONTROL_FACE_TEST(condition__that_fails_late_changes_nothing, CONTROL_FACE_EMBEDDED),
         CONTROL_FACE_TEST(writers__of_one_process_queue, CONTROL_FACE_EMBEDDED),
         CONTROL_FACE_TESTS(writers__large_and_small_lose_no_update),
+        CONTROL_FACE_TEST(reservation__is_used_released_or_lost, CONTROL_FACE_EMBEDDED),
         CONTROL_FACE_TEST(limits__are_named, CONTROL_FACE_EMBEDDED),
     };
 

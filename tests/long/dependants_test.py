@@ -64,7 +64,8 @@ def test_identity(one, two):
 
 def test_image_members(one, two):
     path = '/v2/images/' + image(one.api, visibility='shared')
-    parallel([one], lambda p, i: p.api.ok(200, 'POST', path + '/members', {'member': '%032x' % i}, service='image'), 128)
+    members = path + '/members'
+    parallel([one], lambda p, i: p.api.ok(200, 'POST', members, {'member': '%032x' % i}, service='image'), 128)
     one.api.ok(204, 'DELETE', path, service='image')
 
 
