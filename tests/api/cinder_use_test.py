@@ -230,9 +230,8 @@ def test_limits(cloud, admin, demo):
     gt = admin.ok(202, 'POST', '/group_types', {'group_type': {'name': 'large'}}, version='3.11')['group_type']
     g = demo.ok(202, 'POST', '/groups', {'group': {'name': 'g', 'group_type': 'large', 'volume_types': [t['id']]}}, version='3.13')['group']
     join = lambda code: demo.ok(code, 'POST', '/volumes', {'volume': {'size': 1, 'volume_type': 'crowd', 'group_id': g['id']}}, version='3.13')
-    for v in [join(202)['volume'] for _ in range(100)]:
+    for v in [join(202)['volume'] for _ in range(130)]:   # More than one store transaction holds.
         demo.until('/volumes/' + v['id'], 'available')
-    fault(join(400), 'badRequest', 'may have no more')
     s = demo.ok(202, 'POST', '/group_snapshots', {'group_snapshot': {'group_id': g['id'], 'name': 's'}}, version='3.14')['group_snapshot']
     wait(demo, '/group_snapshots/' + s['id'], 'available')
     copy = demo.ok(202, 'POST', '/groups/action', {'create-from-src': {'source_group_id': g['id'], 'name': 'copy'}}, version='3.14')['group']

@@ -21,13 +21,14 @@ def test_volume_group(one, two):
         until(path, lambda: call(200, 'GET', path)[member]['status'] != 'creating', 600)
         check(call(200, 'GET', path)[member]['status'] == 'available', path)
 
-    count, kind = 300, call(200, 'GET', 'types/default')['volume_type']['id']
+    count, kind = MANY, call(200, 'GET', 'types/default')['volume_type']['id']
     group_type = call(202, 'POST', 'group_types', {'group_type': {'name': 'large'}})['group_type']['id']
     group = call(202, 'POST', 'groups', {'group': {'group_type': group_type, 'volume_types': [kind]}})['group']['id']
     await_available('groups/' + group, 'group')
     volume = {'volume': {'size': 1, 'volume_type': kind, 'group_id': group}}
     parallel([one], lambda p, i: call(202, 'POST', 'volumes', volume), count)
     until('the volumes', lambda: len(call(200, 'GET', 'volumes?status=available')['volumes']) == count)
+    check('1000 volumes' in str(call(400, 'POST', 'volumes', volume)))
     made = call(202, 'POST', 'group_snapshots', {'group_snapshot': {'group_id': group}})
     snapshot = 'group_snapshots/' + made['group_snapshot']['id']
     await_available(snapshot, 'group_snapshot')
