@@ -109,7 +109,8 @@ def test_encryption_api(lab):
     ):
         fault(api.ok(400, 'POST', path, {'encryption': {**LUKS, **wrong}}), 'badRequest', word)
     fault(api.ok(400, 'POST', path, {'encryption': {'provider': 'luks'}}), 'badRequest', 'control_location')
-    check(api.ok(200, 'POST', path, {'encryption': {**LUKS, 'key_size': '256'}}) == {'encryption': LUKS})
+    created = api.ok(200, 'POST', path, {'encryption': {**LUKS, 'key_size': '256'}})['encryption']
+    check(created.pop('encryption_id') and created == {**LUKS, 'volume_type_id': path.split('/')[2]}, created)
     api.ok(400, 'POST', path, {'encryption': LUKS})
     api.ok(200, 'PUT', path + '/provider', {'encryption': {'key_size': 512}})
     check(api.ok(200, 'GET', path).items() >= {**LUKS, 'key_size': 512}.items())

@@ -153,6 +153,9 @@ static int apply_body(struct rest_call *call, const struct mirror_record *record
     json_t *echo = json_deep_copy(call->body);
     if (rest_has(call, "key_size"))
         json_object_set_new(echo, "key_size", json_integer(e->key_size));
+    if (TYPE_OF(record)->encryption == NULL)
+        json_object_update_new(echo,
+                               json_pack("{s:s, s:s}", "volume_type_id", type->id, "encryption_id", e->id));
     return rest_answer_one(call, "encryption", echo);
 }
 
