@@ -355,6 +355,12 @@ static const struct rest_object rule_update_body = { REST_TABLE(rule_update_fiel
 
 #define RULES "/qos/policies/{id}/" TYPE "_rules"
 #define ALIAS "/qos/alias_" TYPE "_rules/{rule}"
+/* A 404 would read as if the policy were missing. */
+static int refuse_rule_type(struct rest_call *call)
+{
+    return rest_fail_as(call, 501, "HTTPNotImplemented", "QoS has only bandwidth_limit_rules, no %s.", strrchr(call->route->path, '/') + 1);
+}
+
 static const struct rest_route routes[] = {
     { "get_policy", "GET", "/qos/policies", POLICY_READER, list, .status = 200 },
     { "create_policy", "POST", "/qos/policies", POLICY_ADMIN, create, 201, "policy", &create_body, 0, 0 },
@@ -366,6 +372,8 @@ static const struct rest_route routes[] = {
     { "get_policy_bandwidth_limit_rule", "GET", RULES "/{rule}", POLICY_READER, rule_get, .status = 200 },
     { "update_policy_bandwidth_limit_rule", "PUT", RULES "/{rule}", POLICY_ADMIN, rule_update, 200, TYPE "_rule", &rule_update_body, 0, 0 },
     { "delete_policy_bandwidth_limit_rule", "DELETE", RULES "/{rule}", POLICY_ADMIN, rule_delete, .status = 204 },
+    { "create_policy_dscp_marking_rule", "POST", "/qos/policies/{id}/dscp_marking_rules", POLICY_ADMIN, refuse_rule_type, .status = 201 },
+    { "create_policy_minimum_bandwidth_rule", "POST", "/qos/policies/{id}/minimum_bandwidth_rules", POLICY_ADMIN, refuse_rule_type, .status = 201 },
     { "get_alias_bandwidth_limit_rule", "GET", ALIAS, POLICY_READER, rule_get, .status = 200 },
     { "update_alias_bandwidth_limit_rule", "PUT", ALIAS, POLICY_ADMIN, rule_update, 200, "alias_" TYPE "_rule", &rule_update_body, 0, 0 },
     { "delete_alias_bandwidth_limit_rule", "DELETE", ALIAS, POLICY_ADMIN, rule_delete, .status = 204 },
