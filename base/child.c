@@ -9,6 +9,8 @@
 #include <pthread.h>
 #include <seccomp.h>
 #include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -27,7 +29,40 @@ struct job {
     int                 rc;
 };
 
+enum { SOCKET_FD = 3, NOBODY = 65534 };
+
+bool child_user_exists(uint32_t uid)
+{
+    FILE *map = fopen("/proc/self/uid_map", "re");
+    char  line[128], *at;
+    bool  found = !map;   /* A kernel without user namespaces. */
+
+    while (!found && fgets(line, sizeof line, map)) {
+        unsigned long first = strtoul(line, &at, 10);
+
+        strtoul(at, &at, 10);
+        found = uid >= first && uid - first < strtoul(at, NULL, 10);
+    }
+    if (map)
+        fclose(map);
+    return found;
+}
+
 /* --- In the child. --- */
+
+/* The socket's directory is closed to other users, so the child reaches it by a descriptor. */
+static bool lend_socket(const char *path, uid_t user)
+{
+    int fd = open(path, O_PATH);
+
+    return fd >= 0 && (user == 0 || fchownat(fd, "", user, user, AT_EMPTY_PATH) == 0) && dup2(fd, SOCKET_FD) == SOCKET_FD;
+}
+
+/* Not by libc, which would signal threads that this process does not have. */
+static bool become_user(uid_t user)
+{
+    return syscall(SYS_setgroups, 0, NULL) == 0 && syscall(SYS_setresgid, user, user, user) == 0 && syscall(SYS_setresuid, user, user, user) == 0;
+}
 
 /* Files: programs and libraries, to read. A kernel without Landlock lets the child read what this process may: then it is the other
  * measures, and that nothing tells it to, that protect them. */
@@ -58,7 +93,7 @@ static void limit(int what, uint64_t value)
         _exit(NOT_STARTED);
 }
 
-static void become(const struct child *child, const struct sock_fprog *filter, int output, pid_t parent)
+static void become(const struct child *child, const struct sock_fprog *filter, int output, pid_t parent, uid_t user)
 {
     char *const env[] = { "PATH=/usr/bin:/bin", "LC_ALL=C", NULL };
     sigset_t    none;
@@ -67,9 +102,11 @@ static void become(const struct child *child, const struct sock_fprog *filter, i
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
     signal(SIGPIPE, SIG_DFL);
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() != parent || null < 0 || dup2(null, 0) < 0 || dup2(output, 1) < 0 || dup2(output, 2) < 0 || close_range(3, ~0U, 0) != 0 ||
-        prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
+    if (null < 0 || dup2(null, 0) < 0 || dup2(output, 1) < 0 || dup2(output, 2) < 0 || close_range(3, ~0U, 0) != 0 ||
+        (child->socket && !lend_socket(child->socket, user)) || (user && !become_user(user)))
+        _exit(NOT_STARTED);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);   /* A change of the user would clear it. */
+    if (getppid() != parent || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
         _exit(NOT_STARTED);
     limit(RLIMIT_AS, child->memory_max);
     limit(RLIMIT_CPU, child->cpu_s_max);
@@ -167,6 +204,7 @@ static void run(void *arg)
     struct job *job = arg;
     int         fd[2];
     pid_t       self = getpid();
+    uid_t       user = geteuid() != 0 ? 0 : child_user_exists(CHILD_USER) ? CHILD_USER : NOBODY;
     struct sock_filter code[FILTER_MAX];
     struct sock_fprog  filter = { .filter = code };
 
@@ -179,7 +217,7 @@ static void run(void *arg)
     }
     pid_t pid = fork();
     if (pid == 0)
-        become(job->child, &filter, fd[1], self);
+        become(job->child, &filter, fd[1], self, user);
     close(fd[1]);
     if (pid < 0) {
         job->rc = -errno;

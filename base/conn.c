@@ -485,14 +485,25 @@ void conn_peer(const struct conn *conn, char *ret_text, size_t capacity)
     address_format(&conn->peer, ret_text, capacity);
 }
 
-bool conn_is_own(const struct conn *conn)
+bool conn_peer_process(const struct conn *conn, pid_t *ret_pid, uid_t *ret_uid)
 {
     struct ucred who;
     socklen_t    size = sizeof who;
 
     /* Other sockets succeed, too, and have nobody. */
-    return conn->peer.ss_family == AF_UNIX && getsockopt(conn->pfd.fd, SOL_SOCKET, SO_PEERCRED, &who, &size) == 0 && who.pid > 0 &&
-           (who.uid == 0 || who.uid == geteuid());
+    if (conn->peer.ss_family != AF_UNIX || getsockopt(conn->pfd.fd, SOL_SOCKET, SO_PEERCRED, &who, &size) != 0 || who.pid <= 0)
+        return false;
+    *ret_pid = who.pid;
+    *ret_uid = who.uid;
+    return true;
+}
+
+bool conn_is_own(const struct conn *conn)
+{
+    pid_t pid;
+    uid_t uid;
+
+    return conn_peer_process(conn, &pid, &uid) && (uid == 0 || uid == geteuid());
 }
 
 bool conn_is_tls(const struct conn *conn)

@@ -7,6 +7,7 @@
 #define BASE_CONN_H
 
 #include "base/env.h"
+#include <sys/types.h>
 
 struct conn;
 struct listener;
@@ -15,14 +16,12 @@ struct tls;   /* A server's or client's TLS settings; shared by connections. */
 struct tls_options {
     const char *cert_file, *key_file;   /* PEM. */
     const char *ca_file;                /* When set, the peer must show a certificate of this CA. */
+    bool        members;                /* Its purpose and expiry are left to the caller, who looks at conn_peer_certificate(). */
 };
-/* TLS 1.2 and 1.3 only. */
+/* TLS 1.2 and 1.3 only. Files that change are read again before the next handshake; while they are unusable, the old ones serve. */
 int         tls_new_server(const struct tls_options *options, struct tls **ret_tls, struct error *err);
 int         tls_new_client(const struct tls_options *options, struct tls **ret_tls, struct error *err);
-/* From now on nobody is believed who shows the certificate with this serial number (hexadecimal); connections that are there stay. Only where a
- * CA is asked for. -E_LIMIT: more than TLS_REFUSED_MAX; -EINVAL; -ENOMEM. */
-enum { TLS_REFUSED_MAX = 256, TLS_SERIAL_BYTES = 20, TLS_SERIAL_MAX = 2 * TLS_SERIAL_BYTES + 1 };
-int         tls_refuse(struct tls *tls, const char *serial);
+enum { TLS_SERIAL_BYTES = 20, TLS_SERIAL_MAX = 2 * TLS_SERIAL_BYTES + 1 };   /* Of a serial number; in hexadecimal. */
 struct tls *tls_free(struct tls *tls);
 
 enum { CONN_ADDRESS_MAX = 64, LISTEN_BACKLOG = 1024 };
@@ -55,8 +54,12 @@ bool      conn_peer_closed(struct conn *conn);   /* A cheap look: has the peer e
 void      conn_peer(const struct conn *conn, char *ret_text, size_t capacity);   /* "ADDR:PORT"; "unix" */
 bool      conn_is_tls(const struct conn *conn);
 bool      conn_is_own(const struct conn *conn);   /* By a unix socket, from a process of this one's user or of root. */
+bool      conn_peer_process(const struct conn *conn, pid_t *ret_pid, uid_t *ret_uid);   /* False: no unix socket. */
+struct x509_st *conn_peer_certificate(const struct conn *conn);   /* Borrowed; NULL: it showed none. */
 /* "TLSv1.3" and the cipher suite's name in OpenSSL; NULL without TLS. Theirs for ever. */
 void      conn_tls_names(const struct conn *conn, const char **ret_version, const char **ret_cipher);
+/* Copies bytes both ways until both sides have ended or one fails. 'patience': for one write, in ns; 0: for ever. */
+WAITS void conn_splice(struct env *env, struct conn *a, struct conn *b, int64_t patience);
 void      conn_end(struct conn *conn);           /* Ends our side after what was written; reading goes on. */
 void      conn_shutdown(struct conn *conn);      /* Makes waits on it fail; from any task. */
 struct conn *conn_free(struct conn *conn);       /* Closes. Accepts NULL. No task may be waiting on it. */

@@ -12,16 +12,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <xxhash.h>
 
 #include "base/conn_private.h"
+#include "base/log.h"
 
 enum { RECORD_BYTES = 16384 };   /* The most that one record carries. */
 
 struct tls {
     SSL_CTX *ctx;
     bool     server;
-    char   (*refused)[TLS_SERIAL_MAX];   /* Handshakes on other threads read it: it only grows, and in its place. */
-    atomic_uint refused_count;
+    struct tls_options options;          /* Its texts are owned. */
+    uint64_t stamp;                      /* Of the files, when they were last tried. */
 };
 
 /* --- Settings --- */
@@ -51,97 +54,112 @@ static int choose_alpn(SSL *ssl, const unsigned char **out, unsigned char *out_s
     return SSL_TLSEXT_ERR_OK;
 }
 
-/* --- Certificates that were called back. --- */
-
-static bool is_refused(const struct tls *tls, const X509 *cert)
-{
-    uint32_t count = atomic_load(&tls->refused_count);
-    BIGNUM  *number = count ? ASN1_INTEGER_to_BN(X509_get0_serialNumber(cert), NULL) : NULL;
-    char    *serial = number ? BN_bn2hex(number) : NULL;
-    bool     found = count && !serial;   /* In doubt: yes. */
-
-    for (uint32_t i = 0; i < count && serial; i++)
-        found |= !strcasecmp(tls->refused[i], serial);
-    OPENSSL_free(serial);
-    BN_free(number);
-    return found;
-}
-
 static int judge(int good, X509_STORE_CTX *store)
 {
     const SSL        *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     const struct tls *tls = SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl));
+    int               fault = X509_STORE_CTX_get_error(store);
 
-    if (!good || X509_STORE_CTX_get_error_depth(store) > 0 || !is_refused(tls, X509_STORE_CTX_get_current_cert(store)))
-        return good;
-    X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REVOKED);
-    return 0;
+    return good || (tls->options.members && X509_STORE_CTX_get_error_depth(store) == 0 &&
+                    (fault == X509_V_ERR_INVALID_PURPOSE || fault == X509_V_ERR_CERT_HAS_EXPIRED));
 }
 
-int tls_refuse(struct tls *tls, const char *serial)
+static int load_files(struct tls *tls, SSL_CTX *ctx, struct error *err)
 {
-    uint32_t count = atomic_load(&tls->refused_count);
+    const struct tls_options *o = &tls->options;
 
-    if (strlen(serial) >= TLS_SERIAL_MAX || strspn(serial, "0123456789abcdefABCDEF") != strlen(serial))
-        return -EINVAL;
-    for (uint32_t i = 0; i < count; i++)
-        if (!strcasecmp(tls->refused[i], serial))
-            return 0;
-    if (count == TLS_REFUSED_MAX)
-        return -E_LIMIT;
-    if (!tls->refused && !(tls->refused = calloc(TLS_REFUSED_MAX, sizeof *tls->refused)))
-        return -ENOMEM;
-    snprintf(tls->refused[count], TLS_SERIAL_MAX, "%s", serial);
-    atomic_store(&tls->refused_count, count + 1);
-    return 0;
-}
-
-static int load_files(struct tls *tls, const struct tls_options *o, struct error *err)
-{
-    if (o->cert_file && SSL_CTX_use_certificate_chain_file(tls->ctx, o->cert_file) != 1)
+    if (o->cert_file && SSL_CTX_use_certificate_chain_file(ctx, o->cert_file) != 1)
         return tls_fail(err, -EINVAL, "cannot use the certificate", o->cert_file);
-    if (o->key_file && SSL_CTX_use_PrivateKey_file(tls->ctx, o->key_file, SSL_FILETYPE_PEM) != 1)
+    if (o->key_file && SSL_CTX_use_PrivateKey_file(ctx, o->key_file, SSL_FILETYPE_PEM) != 1)
         return tls_fail(err, -EINVAL, "cannot use the key", o->key_file);
-    if (o->key_file && SSL_CTX_check_private_key(tls->ctx) != 1)
+    if (o->key_file && SSL_CTX_check_private_key(ctx) != 1)
         return tls_fail(err, -EINVAL, "the key does not belong to the certificate: key", o->key_file);
     if (o->ca_file) {
-        if (SSL_CTX_load_verify_locations(tls->ctx, o->ca_file, NULL) != 1)
+        if (SSL_CTX_load_verify_locations(ctx, o->ca_file, NULL) != 1)
             return tls_fail(err, -EINVAL, "cannot use the CA file", o->ca_file);
-        SSL_CTX_set_verify(tls->ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, judge);
-        SSL_CTX_set_app_data(tls->ctx, tls);
-        SSL_CTX_set_session_cache_mode(tls->ctx, SSL_SESS_CACHE_OFF);   /* Who resumes a session is not judged again. */
-        SSL_CTX_set_options(tls->ctx, SSL_OP_NO_TICKET);
-        SSL_CTX_set_num_tickets(tls->ctx, 0);
+        SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, judge);
+        SSL_CTX_set_app_data(ctx, tls);
+        SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);   /* Who resumes a session is not judged again. */
+        SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET);
+        SSL_CTX_set_num_tickets(ctx, 0);
     }
     return 0;
+}
+
+static int make_context(struct tls *tls, SSL_CTX **ret_ctx, struct error *err)
+{
+    static const unsigned char session_context[] = "ringstack";
+    SSL_CTX                   *ctx = SSL_CTX_new(tls->server ? TLS_server_method() : TLS_client_method());
+
+    if (!ctx)
+        return tls_fail(err, -ENOMEM, "cannot set TLS up", NULL);
+    SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
+    SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE);
+    SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
+    SSL_CTX_set_read_ahead(ctx, 1);   /* Header and body of a record by one read. */
+    SSL_CTX_set_session_id_context(ctx, session_context, sizeof session_context - 1);
+    if (tls->server)
+        SSL_CTX_set_alpn_select_cb(ctx, choose_alpn, NULL);
+    int rc = load_files(tls, ctx, err);
+    if (rc) {
+        SSL_CTX_free(ctx);
+        return rc;
+    }
+    *ret_ctx = ctx;
+    return 0;
+}
+
+static uint64_t stamp_files(const struct tls_options *o)
+{
+    const char *files[] = { o->cert_file, o->key_file, o->ca_file };
+    uint64_t    stamp = 0;
+    struct stat st;
+
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++)
+        if (files[i] && stat(files[i], &st) == 0)
+            stamp = XXH64(&st.st_ctim, sizeof st.st_ctim, stamp + st.st_ino + (uint64_t)st.st_size);
+    return stamp;
+}
+
+/* Connections keep a reference to the context that they began with. */
+static void reload_if_changed(struct tls *tls)
+{
+    uint64_t     stamp = stamp_files(&tls->options);
+    SSL_CTX     *ctx = NULL;
+    struct error err;
+
+    if (stamp == tls->stamp)
+        return;
+    tls->stamp = stamp;
+    if (make_context(tls, &ctx, &err) != 0) {
+        log_warn("tls.reload_failed", "why=\"%s\" means=\"the previous certificate stays in use\"", err.text);
+        return;
+    }
+    SSL_CTX_free(tls->ctx);
+    tls->ctx = ctx;
+    log_info("tls.reloaded", "file=\"%s\"", tls->options.cert_file ? tls->options.cert_file : tls->options.ca_file);
+}
+
+static bool keep_name(const char **name)
+{
+    return !*name || (*name = strdup(*name)) != NULL;
 }
 
 static int tls_new(const struct tls_options *options, bool server, struct tls **ret_tls, struct error *err)
 {
-    static const unsigned char session_context[] = "ringstack";
-    struct tls                *tls = calloc(1, sizeof *tls);
-
+    if (server && (!options->cert_file || !options->key_file))
+        return error_set(err, -EINVAL, "a TLS server needs a certificate and a key");
+    struct tls *tls = calloc(1, sizeof *tls);
     if (!tls)
         return error_set(err, -ENOMEM, "no memory for TLS settings");
-    if (server && (!options->cert_file || !options->key_file)) {
-        free(tls);
-        return error_set(err, -EINVAL, "a TLS server needs a certificate and a key");
-    }
     tls->server = server;
-    tls->ctx = SSL_CTX_new(server ? TLS_server_method() : TLS_client_method());
-    int rc = tls->ctx ? 0 : tls_fail(err, -ENOMEM, "cannot set TLS up", NULL);
-    if (rc == 0) {
-        SSL_CTX_set_min_proto_version(tls->ctx, TLS1_2_VERSION);
-        SSL_CTX_set_options(tls->ctx,
-                            SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE);
-        SSL_CTX_set_mode(tls->ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
-                                       SSL_MODE_RELEASE_BUFFERS);
-        SSL_CTX_set_read_ahead(tls->ctx, 1);   /* Header and body of a record by one read. */
-        SSL_CTX_set_session_id_context(tls->ctx, session_context, sizeof session_context - 1);
-        if (server)
-            SSL_CTX_set_alpn_select_cb(tls->ctx, choose_alpn, NULL);
-        rc = load_files(tls, options, err);
-    }
+    tls->options = *options;
+    tls->stamp = stamp_files(options);
+
+    bool kept = keep_name(&tls->options.cert_file);
+    kept &= keep_name(&tls->options.key_file);
+    kept &= keep_name(&tls->options.ca_file);
+    int rc = kept ? make_context(tls, &tls->ctx, err) : error_set(err, -ENOMEM, "no memory for TLS settings");
     if (rc != 0) {
         tls_free(tls);
         return rc;
@@ -164,7 +182,9 @@ struct tls *tls_free(struct tls *tls)
 {
     if (tls) {
         SSL_CTX_free(tls->ctx);
-        free(tls->refused);
+        free((char *)tls->options.cert_file);
+        free((char *)tls->options.key_file);
+        free((char *)tls->options.ca_file);
         free(tls);
     }
     return NULL;
@@ -243,6 +263,7 @@ int conn_start_tls(struct conn *conn, struct tls *tls, const char *name, int64_t
     assert(!conn->ssl);
     if (conn->pfd.closed)
         return -E_CLOSED;
+    reload_if_changed(tls);
     struct tls_call call = { .ssl = SSL_new(tls->ctx) };
     if (!call.ssl || SSL_set_fd(call.ssl, conn->pfd.fd) != 1) {
         SSL_free(call.ssl);
@@ -371,6 +392,11 @@ bool conn_tls_peer_closed(struct conn *conn)
         return false;
     call_note(&call, n);
     return call.error != SSL_ERROR_WANT_READ && call.error != SSL_ERROR_WANT_WRITE;
+}
+
+struct x509_st *conn_peer_certificate(const struct conn *conn)
+{
+    return conn->ssl ? SSL_get0_peer_certificate(conn->ssl) : NULL;
 }
 
 void conn_tls_end(struct conn *conn)

@@ -117,9 +117,11 @@ static void serve(void *arg)
         rc = -ETIMEDOUT;   /* Nobody waits any more. */
     else if (!method->handler)
         rc = -ENOSYS;
-    else if (!(reply = rpc_message_new()))
+    else if (rpc->guard && !serving->local)
+        rc = rpc->guard(rpc->guard_ctx, &serving->request, &err);
+    if (rc == 0 && !(reply = rpc_message_new()))
         rc = -ENOMEM;
-    else
+    if (rc == 0)
         rc = method->handler(method->ctx, &serving->request, reply, &err);
     /* As after unpacking: a caller on the own node sees a head of defaults too. */
     if (reply && !reply->head && method->reply) {
@@ -154,6 +156,7 @@ int rpc_serve(struct rpc *rpc, const struct rpc_request *request, struct rpc_mes
     }
     serving->request = *request;
     serving->request.rpc = rpc;
+    serving->request.roles = RPC_ROLES_ALL;
     serving->request.message = message;
     serving->message = message;
     serving->call_id = call_id;
@@ -193,13 +196,14 @@ void rpc_answer_early(struct rpc *rpc, bool (*match)(const void *arg, const stru
 
 /* --- Frames that arrive --- */
 
-static int deliver_request(struct rpc *rpc, const struct rpc_header *header, struct slice head,
+static int deliver_request(struct rpc *rpc, const struct rpc_header *header, const struct rpc_credential *credential, struct slice head,
                            const struct buf_part *payload, uint32_t payload_count)
 {
     const ProtobufCMessageDescriptor *type = rpc->methods[header->method].request;
     bool                              known = rpc->methods[header->method].handler != NULL;
     struct rpc_message               *message = NULL;
     struct rpc_request                request = {
+        .credential = *credential,
         .from = header->from, .method = header->method, .epoch = header->epoch,
         .deadline = header->left_ms == RPC_LEFT_FOREVER ? TASK_FOREVER
                                                         : env_now(rpc->env) + header->left_ms * NS_PER_MS,
@@ -250,6 +254,14 @@ static int deliver_reply(struct rpc *rpc, const struct rpc_header *header, struc
 int rpc_deliver(struct rpc *rpc, uint32_t from, struct slice head, const struct buf_part *payload,
                 uint32_t payload_count, uint64_t tail)
 {
+    static const struct rpc_credential none;
+
+    return rpc_deliver_as(rpc, from, &none, head, payload, payload_count, tail);
+}
+
+int rpc_deliver_as(struct rpc *rpc, uint32_t from, const struct rpc_credential *credential, struct slice head,
+                   const struct buf_part *payload, uint32_t payload_count, uint64_t tail)
+{
     struct rpc_header header;
     struct slice      text, packed;
     int               rc = rpc_frame_unpack(head, payload, payload_count, tail, &header, &text, &packed);
@@ -263,7 +275,7 @@ int rpc_deliver(struct rpc *rpc, uint32_t from, struct slice head, const struct 
     }
     if (rpc->env->dead || header.kind == RPC_PING)
         return 0;
-    return header.kind == RPC_REQUEST ? deliver_request(rpc, &header, packed, payload, payload_count)
+    return header.kind == RPC_REQUEST ? deliver_request(rpc, &header, credential, packed, payload, payload_count)
                                       : deliver_reply(rpc, &header, text, packed, payload, payload_count);
 }
 
@@ -368,6 +380,12 @@ WAITS int rpc_stop_serving(struct rpc *rpc, int64_t grace, int64_t deadline)
         if (serving->task)
             task_cancel(serving->task);
     return wait_idle(rpc, deadline);
+}
+
+void rpc_set_guard(struct rpc *rpc, rpc_guard guard, void *ctx)
+{
+    rpc->guard = guard;
+    rpc->guard_ctx = ctx;
 }
 
 void rpc_set_transport(struct rpc *rpc, const struct rpc_transport *transport)

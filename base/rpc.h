@@ -63,6 +63,17 @@ int rpc_message_add(struct rpc_message *message, struct buf *buf, uint32_t offse
 /* Copies small bytes into a buffer of the message's own. */
 int rpc_message_add_bytes(struct rpc_message *message, struct slice bytes);
 
+/* What the certificate of a connection says; all zeros without one. */
+enum { RPC_SERIAL_MAX = 41 };
+struct rpc_credential {
+    uint32_t node;                     /* 0: it names none. */
+    uint32_t roles;
+    bool     expired;
+    char     serial[RPC_SERIAL_MAX];   /* Hexadecimal. */
+};
+
+#define RPC_ROLES_ALL UINT32_MAX
+
 /* A call as its handler sees it. */
 struct rpc_request {
     struct rpc               *rpc;
@@ -71,6 +82,8 @@ struct rpc_request {
     uint64_t                  epoch;
     int64_t                   deadline;   /* Of this env's clock. */
     const struct rpc_message *message;    /* Head is of the registered request type; borrowed for the call. */
+    struct rpc_credential     credential;
+    uint32_t                  roles;      /* As the guard found them; RPC_ROLES_ALL without one, and for the own node. */
 };
 
 /* Runs as a task of its own, with the caller's trace id. Fills 'reply' (its
@@ -87,6 +100,10 @@ struct rpc *rpc_free(struct rpc *rpc);   /* After the tasks of env->group ended.
  * replies can be unpacked (called, it answers -ENOSYS); a handler may be added later. */
 void rpc_register(struct rpc *rpc, uint16_t method, const char *name, const ProtobufCMessageDescriptor *request,
                   const ProtobufCMessageDescriptor *reply, rpc_handler handler, void *ctx);
+
+/* Judges each call of another node before its handler runs, and sets request->roles. Not 0: the call's error. Must not wait. */
+typedef int (*rpc_guard)(void *ctx, struct rpc_request *request, struct error *err);
+void rpc_set_guard(struct rpc *rpc, rpc_guard guard, void *ctx);
 
 /* From now on every call to this node, also its own, is refused (-E_UNAVAILABLE, certainly not run); waits until the
  * handlers that run have ended, so that what they use can go. Those that still run (long polls) after 'grace' are
@@ -116,6 +133,8 @@ void rpc_set_transport(struct rpc *rpc, const struct rpc_transport *transport);
  * connection), -E_TOO_NEW. 'payload' is borrowed: the parts are referenced. */
 int rpc_deliver(struct rpc *rpc, uint32_t from, struct slice head, const struct buf_part *payload,
                 uint32_t payload_count, uint64_t tail);
+int rpc_deliver_as(struct rpc *rpc, uint32_t from, const struct rpc_credential *credential, struct slice head,
+                   const struct buf_part *payload, uint32_t payload_count, uint64_t tail);
 enum { RPC_FRAME_HEADER_BYTES = 128 };
 /* What follows a frame header: for transports that read streams. -E_CORRUPT, -E_TOO_NEW, -E_LIMIT. */
 int rpc_frame_sizes(struct slice header, size_t *ret_head, size_t *ret_payload);

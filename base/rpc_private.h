@@ -109,6 +109,8 @@ struct rpc {
     uint32_t             node;
     uint64_t             cluster_id;
     struct rpc_transport transport;
+    rpc_guard            guard;
+    void                *guard_ctx;
     struct rpc_method    methods[RPC_METHOD_MAX];
     struct rpc_slot     *slots;
     uint32_t             slots_count, slot_free;   /* slots_count: none is free. */

@@ -23,6 +23,8 @@ COUNTER(rpc_tcp_overload, "Frames refused because too many wait to be written to
 
 enum {
     HELLO_BYTES = 64,
+    HELLO_KIND_AT = 32,            /* 0, or HELLO_STREAM and then a tag. */
+    HELLO_STREAM = 1,
     VERSION = 1,
     READ_BYTES = 64 * 1024,        /* Read at once; more goes straight to where it belongs. */
     SCRATCH_KEEP = 256 * 1024      /* A larger head's memory is given back. */
@@ -41,6 +43,7 @@ struct out_frame {
 struct link {
     struct rpc_tcp   *tcp;
     struct conn      *conn;
+    struct rpc_credential credential;
     uint32_t          node;
     uint32_t          refs;
     bool              closed;
@@ -71,7 +74,7 @@ struct rpc_tcp {
     struct rpc       *rpc;
     struct env       *env;
     uint64_t          cluster_id;
-    struct tls       *server_tls, *client_tls;
+    struct rpc_tcp_options options;
     struct listener  *listener;     /* Freed by the task that accepts. */
     uint16_t          port;
     struct tcp_peer **peers;        /* By node id. */
@@ -434,7 +437,7 @@ static WAITS int read_frame(struct link *link)
     if (rc == 0)
         rc = read_exact(link, tail, sizeof tail);
     if (rc == 0 && !link->tcp->closed)
-        rc = rpc_deliver(link->tcp->rpc, link->node, slice_of(link->scratch, sizeof header + head_size), parts,
+        rc = rpc_deliver_as(link->tcp->rpc, link->node, &link->credential, slice_of(link->scratch, sizeof header + head_size), parts,
                          count, get_u64le(tail));
     for (uint32_t i = 0; i < count; i++)
         buf_unref(parts[i].buf);
@@ -442,7 +445,7 @@ static WAITS int read_frame(struct link *link)
 }
 
 /* Serves an established link until it breaks; takes over the conn. */
-static WAITS int link_run(struct tcp_peer *peer, struct conn *conn, bool made)
+static WAITS int link_run(struct tcp_peer *peer, struct conn *conn, const struct rpc_credential *credential, bool made)
 {
     struct rpc_tcp *tcp = peer->tcp;
     struct link    *link = link_new(tcp, conn, peer->node), **place = made ? &peer->made : &peer->accepted;
@@ -452,6 +455,7 @@ static WAITS int link_run(struct tcp_peer *peer, struct conn *conn, bool made)
         conn_free(conn);
         return -ENOMEM;
     }
+    link->credential = *credential;
     rc = spawn(tcp, "rpc-write", writer_task, link);
     if (rc < 0) {
         link_unref(link);
@@ -480,7 +484,16 @@ static WAITS int link_run(struct tcp_peer *peer, struct conn *conn, bool made)
 
 /* --- Hello --- */
 
-static WAITS int hello_write(struct rpc_tcp *tcp, struct conn *conn, uint32_t expected, int64_t deadline)
+/* What the other side has said and shown. */
+struct hello {
+    uint32_t              node;
+    bool                  stream;
+    uint8_t               tag[RPC_STREAM_TAG_BYTES];
+    struct rpc_credential credential;
+};
+
+/* 'tag' NULL: for frames. */
+static WAITS int hello_write(struct rpc_tcp *tcp, struct conn *conn, uint32_t expected, const uint8_t *tag, int64_t deadline)
 {
     uint8_t             bytes[HELLO_BYTES] = { 0 };
     struct bytes_writer w;
@@ -493,11 +506,15 @@ static WAITS int hello_write(struct rpc_tcp *tcp, struct conn *conn, uint32_t ex
     bytes_put_u64le(&w, tcp->cluster_id);
     bytes_put_u32le(&w, rpc_node(tcp->rpc));
     bytes_put_u32le(&w, expected);
+    if (tag) {
+        bytes_put_u32le(&w, HELLO_STREAM);
+        bytes_put(&w, tag, RPC_STREAM_TAG_BYTES);
+    }
     put_u64le(bytes + HELLO_BYTES - 8, XXH3_64bits(bytes, HELLO_BYTES - 8));
     return conn_write(conn, &iov, 1, deadline);
 }
 
-static WAITS int hello_read(struct rpc_tcp *tcp, struct conn *conn, int64_t deadline, uint32_t *ret_node)
+static WAITS int hello_read(struct rpc_tcp *tcp, struct conn *conn, int64_t deadline, struct hello *ret)
 {
     uint8_t  bytes[HELLO_BYTES];
     size_t   have = 0, n;
@@ -522,29 +539,31 @@ static WAITS int hello_read(struct rpc_tcp *tcp, struct conn *conn, int64_t dead
     if (get_u64le(bytes + 16) != tcp->cluster_id || node == rpc_node(tcp->rpc) ||
         (expected != 0 && expected != rpc_node(tcp->rpc)))
         return -E_FORBIDDEN;
-    *ret_node = node;
-    return 0;
+    *ret = (struct hello) { .node = node, .stream = get_u32le(bytes + HELLO_KIND_AT) == HELLO_STREAM };
+    memcpy(ret->tag, bytes + HELLO_KIND_AT + 4, sizeof ret->tag);
+    if (tcp->closed || (ret->stream && !tcp->options.stream))
+        return -E_UNAVAILABLE;
+    return tcp->options.admit ? tcp->options.admit(tcp->options.ctx, conn, node, &ret->credential) : 0;
 }
 
 /* --- Connecting and accepting --- */
 
-static WAITS int peer_connect(struct tcp_peer *peer, struct conn **ret_conn, struct error *err)
+static WAITS int peer_connect(struct tcp_peer *peer, const uint8_t *tag, struct hello *hello, struct conn **ret_conn, struct error *err)
 {
     struct rpc_tcp *tcp = peer->tcp;
     int64_t         deadline = in_ms(tcp, RPC_TCP_CONNECT_MS);
     struct conn    *conn = NULL;
-    uint32_t        node = 0;
     int             rc = conn_connect(tcp->env, peer->address, deadline, &conn, err);
 
     if (rc < 0)
         return rc;
-    if (tcp->client_tls)
-        rc = conn_start_tls(conn, tcp->client_tls, NULL, deadline);
+    if (tcp->options.client_tls)
+        rc = conn_start_tls(conn, tcp->options.client_tls, NULL, deadline);
     if (rc == 0)
-        rc = hello_write(tcp, conn, peer->node, deadline);
+        rc = hello_write(tcp, conn, peer->node, tag, deadline);
     if (rc == 0)
-        rc = hello_read(tcp, conn, deadline, &node);
-    if (rc == 0 && node != peer->node)
+        rc = hello_read(tcp, conn, deadline, hello);
+    if (rc == 0 && hello->node != peer->node)
         rc = -E_FORBIDDEN;
     if (rc < 0) {
         conn_free(conn);
@@ -565,13 +584,14 @@ static WAITS void connect_task(void *arg)
     task_set_trace("");
     while (!task_cancelled()) {
         struct conn *conn = NULL;
+        struct hello hello;
         struct error err;
         int64_t      wait;
 
-        if (peer_connect(peer, &conn, &err) == 0) {
+        if (peer_connect(peer, NULL, &hello, &conn, &err) == 0) {
             peer->complained = false;
             backoff = RPC_TCP_BACKOFF_MIN_MS;
-            link_run(peer, conn, true);
+            link_run(peer, conn, &hello.credential, true);
         } else if (!peer->complained && !task_cancelled()) {
             peer->complained = true;   /* Once; it is tried again all the time. */
             log_warn("rpc.unreachable", "node=%u address=%s why=\"%s\"", peer->node, peer->address, err.text);
@@ -596,23 +616,25 @@ static WAITS void accepted_task(void *arg)
     int64_t          deadline = in_ms(tcp, RPC_TCP_CONNECT_MS);
     struct tcp_peer *peer = NULL;
     struct tcp_task  self;
-    uint32_t         node = 0;
+    struct hello     hello = { 0 };
     int              rc = 0;
 
     free(arg);
     task_enter(tcp, &self);
     task_set_trace("");
-    if (tcp->server_tls)
-        rc = conn_start_tls(a.conn, tcp->server_tls, NULL, deadline);
+    if (tcp->options.server_tls)
+        rc = conn_start_tls(a.conn, tcp->options.server_tls, NULL, deadline);
     if (rc == 0)
-        rc = hello_read(tcp, a.conn, deadline, &node);
+        rc = hello_read(tcp, a.conn, deadline, &hello);
     if (rc == 0)
-        rc = hello_write(tcp, a.conn, node, deadline);
-    if (rc == 0)
-        rc = peer_get(tcp, node, &peer);
+        rc = hello_write(tcp, a.conn, hello.node, NULL, deadline);
+    if (rc == 0 && !hello.stream)
+        rc = peer_get(tcp, hello.node, &peer);
     tcp->greeting--;
-    if (rc == 0) {
-        link_run(peer, a.conn, false);
+    if (rc == 0 && hello.stream) {
+        tcp->options.stream(tcp->options.ctx, a.conn, hello.node, &hello.credential, hello.tag);
+    } else if (rc == 0) {
+        link_run(peer, a.conn, &hello.credential, false);
     } else {
         char from[CONN_ADDRESS_MAX];
 
@@ -662,7 +684,7 @@ int rpc_tcp_new(struct rpc *rpc, uint64_t cluster_id, const struct rpc_tcp_optio
         return error_set(err, -ENOMEM, "out of memory");
     *tcp = (struct rpc_tcp) {
         .rpc = rpc, .env = rpc_env(rpc), .cluster_id = cluster_id, .refs = 1,
-        .server_tls = options->server_tls, .client_tls = options->client_tls,
+        .options = *options,
     };
     if (options->listen) {
         rc = listener_new(tcp->env, options->listen, &tcp->listener, err);
@@ -712,6 +734,16 @@ bool rpc_tcp_connected(const struct rpc_tcp *tcp, uint32_t node)
     const struct tcp_peer *peer = peer_find(tcp, node);
 
     return peer && (peer->made || peer->accepted);
+}
+
+int rpc_tcp_stream(struct rpc_tcp *tcp, uint32_t node, const uint8_t tag[RPC_STREAM_TAG_BYTES], struct conn **ret_conn, struct error *err)
+{
+    struct tcp_peer *peer = peer_find(tcp, node);
+    struct hello     hello;
+
+    if (!peer || !peer->has_address)
+        return error_set(err, -E_UNAVAILABLE, "the address of node %u is not known", node);
+    return peer_connect(peer, tag, &hello, ret_conn, err);
 }
 
 struct rpc_tcp *rpc_tcp_close(struct rpc_tcp *tcp)

@@ -26,9 +26,18 @@ enum {
 
 struct rpc_tcp;
 
+/* A stream is a connection that leaves RPC after the hello. Its tag says what it is for. */
+enum { RPC_STREAM_TAG_BYTES = 16 };
+
 struct rpc_tcp_options {
     const char *listen;                  /* "ADDR:PORT"; NULL: only outgoing connections. */
     struct tls *server_tls, *client_tls; /* Borrowed; NULL: plain TCP. */
+    /* May the peer, which says that it is 'node', have this connection? NULL: anybody may. Must not wait. */
+    int (*admit)(void *ctx, struct conn *conn, uint32_t node, struct rpc_credential *ret);
+    /* Takes the connection of a stream over. NULL: streams are refused. Must not wait. */
+    void (*stream)(void *ctx, struct conn *conn, uint32_t node, const struct rpc_credential *credential,
+                   const uint8_t tag[RPC_STREAM_TAG_BYTES]);
+    void *ctx;
 };
 
 /* Sets itself as the transport of 'rpc' and starts listening. */
@@ -38,6 +47,10 @@ uint16_t rpc_tcp_port(const struct rpc_tcp *tcp);   /* 0 when it does not listen
 /* From now on connects to the node, "IP:PORT". -EEXIST, -E_LIMIT, -ENOMEM, -ECANCELED. */
 int rpc_tcp_add_peer(struct rpc_tcp *tcp, uint32_t node, const char *address);
 bool rpc_tcp_connected(const struct rpc_tcp *tcp, uint32_t node);
+/* Only to a peer that is known to take streams. The connection is the caller's. */
+WAITS int rpc_tcp_stream(struct rpc_tcp *tcp, uint32_t node, const uint8_t tag[RPC_STREAM_TAG_BYTES], struct conn **ret_conn,
+                         struct error *err);
+
 /* Ends connections and tasks; the rpc has no transport afterwards. Before rpc_free(). Accepts NULL. */
 struct rpc_tcp *rpc_tcp_close(struct rpc_tcp *tcp);
 

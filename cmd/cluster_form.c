@@ -43,7 +43,7 @@ struct forming {
     bool            json, force;
     struct cli_list drives;
     struct compute_setup compute;
-    char            roles[128];                          /* As given, and those that they imply. */
+    char            roles[128];                          /* As given, or inherited. */
     char            drive[CLI_LIST_MAX][ENV_PATH_MAX];   /* As absolute paths. */
     const char     *drive_at[CLI_LIST_MAX];
     char            own[TOKEN_ADDRESS_MAX];              /* 'address', or one that was found. */
@@ -178,7 +178,7 @@ static int check_options(struct forming *f, const char *roles, const char *towar
     if (rc || (rc = find_address(f, towards, err)) != 0)
         return rc;
     f->compute.enabled = bits & NODE_COMPUTE;
-    if ((size_t)snprintf(f->roles, sizeof f->roles, "%s%s", roles, f->compute.enabled && !(bits & NODE_PROXY) ? " proxy" : "") >= sizeof f->roles)
+    if ((size_t)snprintf(f->roles, sizeof f->roles, "%s", roles) >= sizeof f->roles)
         return error_set(err, -E_SYNTAX, "--roles is too long");
     return compute_setup_check(&f->compute, f->own, towards == NULL, err);
 }
@@ -285,7 +285,7 @@ static int print(const struct forming *f, const struct membership *m, const char
     if (f->replace)
         printf("the data of node %" PRIu64 " is then rebuilt here; 'ringstack ring status' shows the progress\n", f->replace);
     if (token)
-        printf("add other machines, within an hour:\n           ringstack cluster join %s --drive PATH\n", token);
+        printf("add other machines, within an hour (this token grants every role; see 'cluster token --roles'):\n           ringstack cluster join %s --drive PATH\n", token);
     return 0;
 }
 
@@ -296,15 +296,18 @@ static int make_authority(const struct forming *f, uint8_t fingerprint[CA_FINGER
     char *ca_key = NULL, *ca = NULL, *key = NULL, *request = NULL, *cert = NULL, host[TOKEN_ADDRESS_MAX];
 
     member_host(f->own, host);
-    int rc = ca_make("ringstack cluster", &ca_key, &ca, err);
+    struct ca_subject subject = { .address = host, .node = 1, .usage = CA_CLIENT_AND_SERVER, .lifetime_s = CA_LIFETIME_S, .serial = serial };
+    int               rc = member_roles(f->roles, &subject.roles, err);
+    if (rc == 0)
+        rc = ca_new_serial(serial, err);
+    if (rc == 0)
+        rc = ca_make("ringstack cluster", &ca_key, &ca, err);
     if (rc == 0)
         rc = ca_request(host, &key, &request, err);
     if (rc == 0)
-        rc = ca_sign(ca_key, ca, request, host, host, &cert, err);
+        rc = ca_sign(ca_key, ca, request, &subject, &cert, err);
     if (rc == 0)
         rc = ca_fingerprint(ca, fingerprint, err);
-    if (rc == 0)
-        rc = ca_serial(cert, serial, err);
     const char *const files[][2] = { { "ca-key.pem", ca_key }, { "ca.pem", ca }, { "node-key.pem", key }, { "node.pem", cert } };
     for (int i = 0; i < 4 && rc == 0; i++)
         rc = write_tls(f, files[i][0], files[i][1], err);
@@ -321,6 +324,7 @@ int cluster_run_init(int argc, char **argv)
     static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = BY_SIZE, .compute.reserved_memory_mib = CLOUD_RESERVE_AUTO };
     struct seed           seed = { .policies = "replicated-3", .classes = "", .machines = 1, .etcd = "own", .settings = RS__CLUSTER_SETTINGS__INIT };
     uint64_t              mtu = 0;
+    bool                  https = false;
     const char           *roles = "control storage proxy", *join_listen = NULL;
     struct cli_option     options[] = {
         FORMING_OPTIONS(&f),
@@ -333,6 +337,7 @@ int cluster_run_init(int argc, char **argv)
         { "default-policy", CLI_STRING, "NAME", "storage policy of new containers (default: the first)", &seed.standard, 0, 0 },
         { "s3-class", CLI_STRING, "CLASS=POLICY ...", "map S3 storage classes to storage policies", &seed.classes, 0, 0 },
         { "machines", CLI_U64, "N", "wait for N machines with drives before building the first rings (default: 1)", &seed.machines, 1, 256 },
+        { "https", CLI_BOOL, NULL, "serve all public APIs over HTTPS, with certificates from the cluster's CA unless a node has tls-cert", &https, 0, 0 },
         { "join-listen", CLI_STRING, "HOST:PORT", "listen address for join requests (default: the port after that of --address)", &join_listen, 0, 0 },
         { "etcd", CLI_STRING, "URL ...", "control store: URLs of an external etcd, 'own' (control nodes run etcd) or 'none' (embedded, not replicated) (default: own)", &seed.etcd, 0, 0 },
         { "etcd-ca", CLI_STRING, "FILE", "CA certificate for an external etcd (PEM); the three files need the same paths on every node", &seed.tls.ca_file, 0, 0 },
@@ -359,6 +364,7 @@ int cluster_run_init(int argc, char **argv)
     if (join_listen && !member_address_good(join_listen))
         return cli_usage(&command, "--join-listen %s is not HOST:PORT", join_listen);
     seed.settings.physical_mtu = (uint32_t)mtu;
+    seed.settings.https = https;
     if (check_options(&f, roles, NULL, &err) != 0 || compute_setup_settings(&f.compute, &seed.settings, &err) != 0 || prepare(&f, &err) != 0)
         return failed(&command, &err);
     member_join_address(f.own, token.address);
@@ -438,7 +444,7 @@ static json_t *make_request(const struct forming *f, const struct join_token *to
         json_array_append_new(drives, json_string(f->drive[i]));
         json_array_append_new(sizes, json_integer(statvfs(f->drive[i], &space) == 0 ? (json_int_t)(space.f_blocks * space.f_frsize) : 0));
     }
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:o*, s:o, s:o, s:o*}", "token", token->secret, "request", csr, "address", f->own, "roles", roles, "host",
+    return json_pack("{s:b, s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:o*, s:o, s:o, s:o*}", "named", 1, "token", token->secret, "request", csr, "address", f->own, "roles", roles, "host",
                      f->host ? f->host : "", "region", (int)f->region, "zone", (int)f->zone, "weight",
                      f->weight == BY_SIZE ? NULL : json_integer((json_int_t)f->weight), "drives", drives, "sizes", sizes,
                      "compute", compute_setup_request(&f->compute));
@@ -570,8 +576,10 @@ int cluster_run_token(int argc, char **argv)
     const char        *data = "data";
     bool               json = false;
     uint64_t           seconds = TOKEN_TTL_S;
+    const char        *roles = NULL;
     struct cli_option  options[] = {
         { "data", CLI_STRING, "DIR", "data directory of a node with the control role (default: data, or " DEFAULT_DATA ")", &data, 0, 0 },
+        { "roles", CLI_STRING, "ROLES", "roles that the token grants: any of control, storage, proxy and compute (default: all)", &roles, 0, 0 },
         { "seconds", CLI_U64, "N", "lifetime of the token in seconds (default: 3600)", &seconds, 1, TOKEN_TTL_MAX_S },
         { "json", CLI_BOOL, NULL, "print JSON", &json, 0, 0 },
         CLI_END
@@ -583,9 +591,13 @@ int cluster_run_token(int argc, char **argv)
     int status = cli_parse(&command, argc, argv, NULL);
     if (status >= 0)
         return status;
-    json_t *request = json_pack("{s:I}", "seconds", (json_int_t)seconds);
+    json_t *request = json_pack("{s:I, s:s*}", "seconds", (json_int_t)seconds, "roles", roles);
     int     rc = operator_call(data, "POST", "/cluster/token", request, &answer, &err);
     json_decref(request);
+    if (rc == 0 && roles && !json_object_get(answer, "roles")) {
+        json_decref(answer);
+        rc = error_set(&err, -ENOSYS, "the running node is of a version without --roles; restart it");
+    }
     if (rc != 0)
         return failed(&command, &err);
     if (json)

@@ -32,7 +32,11 @@ struct change {
 
 static int ask_node(const struct change *c, bool check, json_t **ret_answer, struct error *err)
 {
-    json_t *request = json_pack("{s:s, s:b}", "roles", c->roles, "check", check);
+    struct join_token token;
+
+    if (c->token && join_token_parse(c->token, &token, err) != 0)
+        return -E_SYNTAX;
+    json_t *request = json_pack("{s:s, s:b, s:s*}", "roles", c->roles, "check", check, "token", c->token ? token.secret : NULL);
     int rc = operator_call(c->data, "POST", "/cluster/roles", request, ret_answer, err);
 
     json_decref(request);
@@ -222,7 +226,7 @@ int cluster_run_set_roles(int argc, char **argv)
          &c.config, 0, 0},
         {"data", CLI_STRING, "DIR", "data directory of this machine (default: as in the configuration)",
          &c.data, 0, 0},
-        {"token", CLI_STRING, "TOKEN", "join token, which is needed to gain the control role", &c.token, 0,
+        {"token", CLI_STRING, "TOKEN", "join token that grants the roles to gain; a control node needs none", &c.token, 0,
          0},
         CLI_END};
     const struct cli_command command = {"ringstack cluster set-roles",
@@ -246,7 +250,7 @@ int cluster_run_set_roles(int argc, char **argv)
             return cli_usage(&command, "%s", err.text);
         roles |= some;
     }
-    member_roles_text(roles & NODE_COMPUTE ? roles | NODE_PROXY : roles, c.roles);
+    member_roles_text(roles, c.roles);
     c.control = roles & NODE_CONTROL;
     status = config_load(c.config, &config, &err) || read_config(&c, config, &err) || change_roles(&c, &err);
     if (status)

@@ -13,6 +13,7 @@
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_host.h"
 #include "cmd/commands.h"
+#include "cmd/node/cluster_ca.h"
 #include "proxy/s3/log_work.h"
 
 #define TRY(call)                                                                                  \
@@ -40,12 +41,12 @@ static int parse_roles(struct cloud_plan *plan, const char *text, struct error *
         else if (!strcmp(word, "proxy"))
             plan->proxy = true;
         else if (!strcmp(word, "compute"))
-            plan->compute = plan->proxy = true;   /* Servers use the disks of the proxy. */
+            plan->compute = true;   /* And perhaps a proxy: certificates_load(). */
         else
             return error_set(err, -E_SYNTAX, "roles: unknown role '%s'; use control, storage, proxy or compute", word);
     }
-    if (!plan->control && !plan->storage && !plan->proxy)
-        return error_set(err, -E_SYNTAX, "roles: name at least one of control, storage, proxy");
+    if (!plan->control && !plan->storage && !plan->proxy && !plan->compute)
+        return error_set(err, -E_SYNTAX, "roles: name at least one of control, storage, proxy, compute");
     return 0;
 }
 
@@ -211,6 +212,18 @@ static int parse_self(struct cloud_plan *plan, struct config *config, struct err
     return 0;
 }
 
+static int parse_nbd_access(struct cloud_plan *plan, struct config *config, struct error *err)
+{
+    struct config_section *self = config_find(config, "self", "");
+    const char            *given;
+    bool                   wanted;
+
+    TRY(config_string(self, "nbd-credentials", NULL, &given, err));
+    TRY(config_bool(self, "nbd-credentials", false, &wanted, err));
+    plan->nbd_access = !given ? NBD_AS_CLUSTER : wanted ? NBD_CREDENTIALS : NBD_OPEN;
+    return 0;
+}
+
 static int parse_compute(struct cloud_plan *plan, struct config *config, struct error *err)
 {
     struct config_section *self = config_find(config, "self", "");
@@ -320,8 +333,12 @@ static int parse_plan(struct cloud_plan *plan, struct config *config, struct err
     TRY(parse_common(plan, cluster, err));
     TRY(parse_self(plan, config, err));
     TRY(parse_compute(plan, config, err));
+    TRY(parse_nbd_access(plan, config, err));
     TRY(parse_tls(plan, config, err));
     TRY(parse_etcd(plan, config, err));
+    /* With an operator's etcd one node has the CA's key, and the cluster has to outlive it. */
+    TRY(config_u64(config_find(config, "tls", ""), "lifetime", plan->etcd.members && !plan->etcd_own ? CA_DAYS * 24 * 3600 : CA_LIFETIME_S, 10,
+                   CA_DAYS * 24 * 3600, &plan->certificate_lifetime_s, err));
     if (!plan->etcd.members && plan->control != (plan->node_id == plan->control_node))
         return error_set(err, -E_SYNTAX, "the control role belongs to node %u (control-node), and to it alone", plan->control_node);
     for (uint32_t i = 0; i < plan->node_count; i++)

@@ -373,7 +373,6 @@ WAITS static void embedded_close(struct control *control)
     /* The next start then has nothing to replay. A failure only means that it has. */
     if ((e->failure == 0 || e->failure == -E_CLOSED) && kv_flush(e->kv) == 0)
         journal_trim(e->journal, e->lsn);
-    control_service_free(e->service);
     free_store(e);
 }
 

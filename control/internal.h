@@ -53,6 +53,7 @@ struct control {
     struct task              *closer;
     bool                    (*allows_large)(void *ctx);   /* control_gate_large() */
     void                     *allows_large_ctx;
+    struct control_service   *service;  /* NULL: it is not served to other nodes. */
 };
 
 struct control_watch {
@@ -185,7 +186,6 @@ struct embedded {
     struct slice    replay;         /* Pieces of a commit that is not complete yet. */
     size_t          replay_capacity;
     uint32_t        tasks;          /* Committer and lease task, while they run. */
-    struct control_service *service;
 };
 
 /* commit.c */
@@ -239,8 +239,6 @@ void embedded_task_ended(struct embedded *e);
 /* service.c */
 struct control_service *control_service_free(struct control_service *service);
 
-enum control_method { CONTROL_METHOD_STATUS, CONTROL_METHOD_RANGE, CONTROL_METHOD_TXN, CONTROL_METHOD_LEASE_GRANT,
-                      CONTROL_METHOD_LEASE_KEEP, CONTROL_METHOD_LEASE_REVOKE, CONTROL_METHOD_WATCH };
 enum { CONTROL_WATCH_WAIT_MS = 20000,               /* A long poll waits at most so long. */
        CONTROL_WATCH_REPLY_BYTES = 64 * 1024 };     /* And adds no revision past this; with it a head still fits. */
 

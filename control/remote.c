@@ -7,15 +7,19 @@
 #include <stdlib.h>
 
 #include "base/rpc.h"
+#include "base/record.h"
+#include "control/guard.h"
 #include "control/internal.h"
 #include "storage/device/device.h"
 
-enum { RETRY_MS = 100, WATCH_GRACE_MS = 5000, CLOSE_TICK_MS = 500 };
+enum { RETRY_MS = 100, WATCH_GRACE_MS = 5000, CLOSE_TICK_MS = 500, LEASE_TRIES = 3 };
 
 struct remote {
     struct control base;
     struct rpc    *rpc;
     uint32_t       node;
+    control_chooser choose;       /* NULL: 'node' is the only one. */
+    void          *choose_ctx;
     uint64_t       client, sequence;
     uint64_t       incarnation;   /* Of the server, as last heard; 0: not yet. */
     struct control_watch *watches;
@@ -30,6 +34,28 @@ struct remote_watch {
 
 /* --- Calls. --- */
 
+static bool transient(int rc)
+{
+    return rc == -ETIMEDOUT || rc == -E_CLOSED || rc == -E_UNAVAILABLE || rc == -E_OVERLOAD || rc == -ECONNRESET;
+}
+
+static void choose_node(struct remote *r, bool failed)
+{
+    uint32_t node = r->choose ? r->choose(r->choose_ctx, r->node, failed) : r->node;
+
+    if (node != r->node)
+        r->incarnation = 0;
+    r->node = node;
+}
+
+static void note_incarnation(struct remote *r, const struct rpc_message *reply)
+{
+    const uint64_t *incarnation = reply && reply->head ? record_field(reply->head, "incarnation", NULL) : NULL;
+
+    if (incarnation)
+        r->incarnation = *incarnation;
+}
+
 /* One call. The reply, if there is one, is the caller's to unref, also with an error. '*ret_sent': it may have run. */
 WAITS static int call(struct remote *r, int method, struct rpc_message *message, int64_t deadline,
                       struct rpc_message **ret_reply, bool *ret_sent)
@@ -39,6 +65,9 @@ WAITS static int call(struct remote *r, int method, struct rpc_message *message,
 
     *ret_reply = NULL;
     *ret_sent = true;
+    if (method != CONTROL_METHOD_TXN)   /* That is meant for the incarnation of the node chosen before. */
+        choose_node(r, false);
+    uint32_t node = r->node;
     rpc_fan_open(&fan, r->rpc, deadline);
     rpc_fan_send(&fan, 0, r->node, (uint16_t)(METHOD_CONTROL_FIRST + method), 0, message);
     int rc;
@@ -46,6 +75,9 @@ WAITS static int call(struct remote *r, int method, struct rpc_message *message,
         /* A long poll must not hold up a store that is being closed. */
         int64_t tick = env_now(r->base.env) + CLOSE_TICK_MS * NS_PER_MS;
         rc = rpc_fan_next(&fan, tick < deadline ? tick : deadline, &reply);
+        /* Nor wait for a node that has lost power while others serve. */
+        if (rc == -ETIMEDOUT && method != CONTROL_METHOD_TXN && r->choose && r->choose(r->choose_ctx, node, false) != node)
+            break;
     } while (rc == -ETIMEDOUT && !r->base.closing && env_now(r->base.env) < deadline);
     if (rc == -ETIMEDOUT && r->base.closing)
         rc = -E_CLOSED;
@@ -56,12 +88,11 @@ WAITS static int call(struct remote *r, int method, struct rpc_message *message,
             *ret_reply = rpc_message_ref(reply->message);
     }
     rpc_fan_close(&fan);
+    if (node == r->node && rc == 0)
+        note_incarnation(r, *ret_reply);
+    if (node == r->node && transient(rc) && rc != -E_OVERLOAD)
+        choose_node(r, true);
     return rc;
-}
-
-static bool transient(int rc)
-{
-    return rc == -ETIMEDOUT || rc == -E_CLOSED || rc == -E_UNAVAILABLE || rc == -E_OVERLOAD || rc == -ECONNRESET;
 }
 
 /* Repeats a call that changes nothing until it is answered or time is up. */
@@ -133,7 +164,6 @@ WAITS static int remote_get(struct control *control, struct slice key, struct ar
     if (rc == 0) {
         const Rs__ControlRangeReply *head = (const Rs__ControlRangeReply *)reply->head;
         struct control_entry         entry;
-        r->incarnation = head->incarnation;
         rc = head->n_entries == 1 ? copy_entry(arena, head->entries[0], &entry) : -E_CORRUPT;
         if (rc == 0)
             *ret_entry = entry;
@@ -168,7 +198,6 @@ WAITS static int remote_range(struct control *control, struct slice from, struct
     for (size_t i = 0; i < head->n_entries && rc == 0; i++)
         rc = copy_entry(arena, head->entries[i], &entries[i]);
     if (rc == 0) {
-        r->incarnation = head->incarnation;
         *ret_entries = entries;
         *ret_count = (uint32_t)head->n_entries;
         *ret_more = head->more;
@@ -187,8 +216,6 @@ WAITS static int learn_incarnation(struct remote *r)
     if (rq == NULL)
         return -ENOMEM;
     int rc = call_again(r, CONTROL_METHOD_STATUS, rq, &reply);
-    if (rc == 0)
-        r->incarnation = ((const Rs__ControlStatusReply *)reply->head)->incarnation;
     rpc_message_unref(rq);
     rpc_message_unref(reply);
     return rc;
@@ -232,31 +259,44 @@ static int change_outcome(int rc, bool sent)
     return rc == -E_OVERLOAD ? rc : -E_UNAVAILABLE;
 }
 
+/* Where several nodes serve the store, one that never got the transaction is left for the next. */
+WAITS static int send_txn(struct remote *r, struct rpc_message *rq, Rs__ControlTxnRequest *head, struct rpc_message **ret_reply)
+{
+    int64_t deadline = env_now(r->base.env) + CONTROL_CALL_MS * NS_PER_MS;
+    bool    sent;
+
+    for (;;) {
+        choose_node(r, false);
+        int rc = r->incarnation ? 0 : learn_incarnation(r);
+        if (rc)
+            return rc;
+        head->client = r->client;
+        head->sequence = ++r->sequence;
+        head->incarnation = r->incarnation;
+        rc = call(r, CONTROL_METHOD_TXN, rq, env_now(r->base.env) + CONTROL_CALL_MS * NS_PER_MS, ret_reply, &sent);
+        if (rc == 0 && *ret_reply == NULL)
+            rc = -E_CORRUPT;
+        /* A restarted server refused it; but an earlier copy of the frame may have reached the run before. */
+        if (rc == -E_STALE)
+            r->incarnation = 0;
+        if (sent || !r->choose || rc != -E_UNAVAILABLE || env_now(r->base.env) >= deadline || task_sleep(RETRY_MS * NS_PER_MS) != 0)
+            return change_outcome(rc, sent);
+        *ret_reply = rpc_message_unref(*ret_reply);
+    }
+}
+
 WAITS static int remote_txn(struct control *control, const struct control_compare *compares, uint32_t compare_count,
                             const struct control_op *ops, uint32_t op_count, uint64_t *ret_revision,
                             uint32_t *ret_failed, bool *ret_changed)
 {
     struct remote      *r = (struct remote *)control;
     struct rpc_message *reply = NULL;
-    bool                sent = false;
     MESSAGE(rq, Rs__ControlTxnRequest, RS__CONTROL_TXN_REQUEST__INIT);
 
     (void)ret_changed;
     int rc = write_txn(rq, rq_head, compares, compare_count, ops, op_count);
-    if (rc == 0 && r->incarnation == 0)
-        rc = learn_incarnation(r);
-    if (rc == 0) {
-        rq_head->client = r->client;
-        rq_head->sequence = ++r->sequence;
-        rq_head->incarnation = r->incarnation;
-        rc = call(r, CONTROL_METHOD_TXN, rq, env_now(r->base.env) + CONTROL_CALL_MS * NS_PER_MS, &reply, &sent);
-        if (rc == 0 && reply == NULL)
-            rc = -E_CORRUPT;
-        /* A restarted server refused it; but an earlier copy of the frame may have reached the run before. */
-        if (rc == -E_STALE)
-            r->incarnation = 0;
-        rc = change_outcome(rc, sent);
-    }
+    if (rc == 0)
+        rc = send_txn(r, rq, rq_head, &reply);
     if (reply && reply->head) {
         const Rs__ControlTxnReply *head = (const Rs__ControlTxnReply *)reply->head;
         *ret_revision = head->revision;
@@ -275,7 +315,10 @@ WAITS static int lease_call(struct remote *r, int method, uint32_t ttl_s, uint64
 
     rq_head->ttl_s = ttl_s;
     rq_head->lease = *io_lease;
-    int rc = call(r, method, rq, env_now(r->base.env) + CONTROL_CALL_MS * NS_PER_MS, &reply, &sent);
+    int rc, tries = r->choose ? LEASE_TRIES : 1;
+    do
+        rc = call(r, method, rq, env_now(r->base.env) + CONTROL_CALL_MS * NS_PER_MS, &reply, &sent);
+    while (!sent && !reply && --tries > 0);
     if (rc == 0 && (reply == NULL || reply->head == NULL))
         rc = -E_CORRUPT;
     rc = change_outcome(rc, sent);
@@ -405,9 +448,7 @@ WAITS static int poll_once(struct remote *r, struct remote_watch *w, int64_t dea
     w->commit = w->change = 0;
     if (rc == 0 && (w->reply == NULL || w->reply->head == NULL))
         rc = -E_CORRUPT;
-    if (rc == 0)
-        r->incarnation = ((const Rs__ControlWatchReply *)w->reply->head)->incarnation;
-    else
+    if (rc)
         w->reply = rpc_message_unref(w->reply);
     return rc;
 }
@@ -494,4 +535,12 @@ int control_open_remote(struct rpc *rpc, uint32_t node, struct control **ret_con
                  &rs__control_watch_reply__descriptor, NULL, NULL);
     *ret_control = &r->base;
     return 0;
+}
+
+void control_set_chooser(struct control *control, control_chooser choose, void *ctx)
+{
+    struct remote *r = (struct remote *)control;
+
+    r->choose = choose;
+    r->choose_ctx = ctx;
 }

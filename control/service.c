@@ -1,4 +1,4 @@
-/* control/service.c - serves the embedded store to other nodes.
+/* control/service.c - serves a store to other nodes: the embedded one, or etcd to nodes that may not ask it themselves.
  *
  * A network may deliver a request twice, late, or after this process restarted.
  * Reads and lease calls bear that. A transaction carries its client's identity
@@ -9,6 +9,7 @@
 
 #include "base/counter.h"
 #include "base/rpc.h"
+#include "control/guard.h"
 #include "control/internal.h"
 #include "storage/device/device.h"
 
@@ -18,7 +19,9 @@ enum {
     /* How many transactions are remembered. A duplicate older than all of them would run again: at 4000
      * transactions a second that is 16 s late, past the deadline of any call. */
     SEEN_MAX = 65536,
-    SEEN_BUCKETS = 16384          /* A power of two. */
+    SEEN_BUCKETS = 16384,         /* A power of two. */
+    PARKED_MAX = CONTROL_WATCHES_MAX / 4,
+    PARKED_MS = 5000
 };
 
 /* A transaction that ran, or runs. */
@@ -33,8 +36,20 @@ struct seen {
     uint32_t     waiters;
 };
 
+/* A watch of etcd is a connection. Between two long polls it waits here for the next one. */
+struct parked {
+    struct control_watch *watch;
+    uint32_t              node;
+    int64_t               since;
+};
+
 struct control_service {
-    struct embedded *e;
+    struct control  *control;
+    const struct control_guard *guard;  /* NULL: everybody may do everything. */
+    uint64_t         incarnation;
+    bool             embedded;
+    struct parked    parked[PARKED_MAX];
+    uint32_t         parked_count;
     struct seen     *bucket[SEEN_BUCKETS];
     struct seen     *ring[SEEN_MAX];    /* In order of arrival. */
     uint64_t         arrived, forgotten;
@@ -96,9 +111,74 @@ struct control_service *control_service_free(struct control_service *service)
     if (service) {
         for (; service->forgotten < service->arrived; service->forgotten++)
             free(service->ring[service->forgotten % SEEN_MAX]);
+        for (uint32_t i = 0; i < service->parked_count; i++)
+            control_watch_free(service->parked[i].watch);
         free(service);
     }
     return NULL;
+}
+
+/* --- Watches between polls. --- */
+
+/* Also lets go of those that nobody came back for. NULL: there is none. */
+static struct control_watch *unpark(struct control_service *service, uint32_t node, struct slice prefix, uint64_t after)
+{
+    int64_t               stale = env_now(service->control->env) - PARKED_MS * NS_PER_MS;
+    struct control_watch *found = NULL;
+    uint32_t              kept = 0;
+
+    for (uint32_t i = 0; i < service->parked_count; i++) {
+        struct parked p = service->parked[i];
+
+        if (!found && p.node == node && p.watch->position == after && slice_equal(p.watch->prefix, prefix))
+            found = p.watch;
+        else if (p.since < stale)
+            control_watch_free(p.watch);
+        else
+            service->parked[kept++] = p;
+    }
+    service->parked_count = kept;
+    return found;
+}
+
+static void park(struct control_service *service, uint32_t node, struct control_watch *watch)
+{
+    if (service->embedded || service->parked_count == PARKED_MAX)
+        control_watch_free(watch);
+    else
+        service->parked[service->parked_count++] = (struct parked) { watch, node, env_now(service->control->env) };
+}
+
+/* --- The guard. --- */
+
+static int check_read(const struct control_service *service, const struct rpc_request *request, struct slice from, struct slice to,
+                      struct error *err)
+{
+    return service->guard ? service->guard->may_read(service->guard->ctx, request, from, to, err) : 0;
+}
+
+static int check_prefix(const struct control_service *service, const struct rpc_request *request, struct slice prefix, struct arena *arena,
+                        struct error *err)
+{
+    struct slice end;
+    int          rc = control_prefix_end(arena, prefix, &end);
+
+    return rc ? rc : check_read(service, request, prefix, end, err);
+}
+
+WAITS static int view(const struct control_service *service, const struct rpc_request *request, ProtobufCBinaryData key, ProtobufCBinaryData *io_value,
+                struct arena *arena)
+{
+    struct slice value = record_of_bin(*io_value);
+    int          rc = service->guard ? service->guard->view(service->guard->ctx, request, record_of_bin(key), &value, arena) : 0;
+
+    *io_value = record_bin(value);
+    return rc;
+}
+
+static uint64_t known_revision(const struct control_service *service)
+{
+    return service->embedded ? ((const struct embedded *)service->control)->revision : 0;
 }
 
 /* --- Handlers. Heads of replies live in the reply's arena. --- */
@@ -122,26 +202,29 @@ WAITS static int on_status(void *ctx, const struct rpc_request *request, struct 
     (void)err;
     if (head == NULL)
         return -ENOMEM;
-    head->incarnation = service->e->incarnation;
-    head->revision = service->e->revision;
+    head->incarnation = service->incarnation;
+    head->revision = known_revision(service);
     return 0;
 }
 
 WAITS static int on_range(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
 {
     struct control_service          *service = ctx;
-    struct control                  *control = &service->e->base;
+    struct control                  *control = service->control;
     const Rs__ControlRangeRequest   *rq = (const Rs__ControlRangeRequest *)request->message->head;
     Rs__ControlRangeReply           *head = REPLY_HEAD(reply, Rs__ControlRangeReply, RS__CONTROL_RANGE_REPLY__INIT);
     struct control_entry            *entries, one;
     uint32_t                         count = 0;
     bool                             more = false;
-    uint64_t                         revision = service->e->revision;
+    uint64_t                         revision = known_revision(service);
     int                              rc;
 
-    (void)err;
     if (head == NULL)
         return -ENOMEM;
+    rc = rq->single ? check_prefix(service, request, record_of_bin(rq->from), &reply->arena, err)
+                    : check_read(service, request, record_of_bin(rq->from), record_of_bin(rq->to), err);
+    if (rc)
+        return rc;
     if (rq->single) {
         rc = control_get(control, record_of_bin(rq->from), &reply->arena, &one);
         entries = &one;
@@ -152,10 +235,15 @@ WAITS static int on_range(void *ctx, const struct rpc_request *request, struct r
     }
     if (rc)
         return rc;
-    head->incarnation = service->e->incarnation;
+    head->incarnation = service->incarnation;
     head->more = more;
     head->revision = revision;
-    return message_of_range(&reply->arena, head, entries, count);
+    rc = message_of_range(&reply->arena, head, entries, count);
+    for (size_t i = 0; rc == 0 && i < head->n_entries; i++)
+        rc = view(service, request, head->entries[i]->key, &head->entries[i]->value, &reply->arena);
+    if (rc)
+        head->n_entries = 0;
+    return rc;
 }
 
 /* Translates what a peer sent; control_txn() checks it. Reads are of the request's message, which is lent. */
@@ -164,7 +252,7 @@ static int read_txn(const Rs__ControlTxnRequest *rq, struct arena *arena, struct
 {
     if (rq->n_compares > CONTROL_TXN_COMPARES_MAX || rq->n_ops > CONTROL_TXN_OPS_MAX)
         return -E_LIMIT;
-    struct control_compare *compares = arena_array(arena, struct control_compare, rq->n_compares + 1);
+    struct control_compare *compares = arena_array(arena, struct control_compare, rq->n_compares + rq->n_ops + 1);
     struct control_op      *ops = arena_array(arena, struct control_op, rq->n_ops + 1);
     if (compares == NULL || ops == NULL)
         return -ENOMEM;
@@ -187,10 +275,24 @@ static int read_txn(const Rs__ControlTxnRequest *rq, struct arena *arena, struct
     return 0;
 }
 
-/* Runs it, or waits for the run that its duplicate is. */
-WAITS static int run_once(struct control_service *service, const Rs__ControlTxnRequest *rq, struct arena *arena,
-                          struct seen **ret_seen)
+WAITS static int run_guarded(struct control_service *service, const struct rpc_request *request, struct guarded_txn *txn, struct arena *arena,
+                             uint64_t *ret_revision, struct error *err)
 {
+    uint32_t asked = txn->compare_count;
+    int      rc = control_check_txn(txn->compares, asked, txn->ops, txn->op_count);
+
+    if (rc == 0 && service->guard)
+        rc = service->guard->may_write(service->guard->ctx, request, txn, arena, err);
+    if (rc == 0)
+        rc = control_txn(service->control, txn->compares, txn->compare_count, txn->ops, txn->op_count, ret_revision, &txn->failed);
+    return rc == -E_CONDITION && txn->failed >= asked ? -E_OVERLOAD : rc;   /* The guard's own compare: the caller may try again. */
+}
+
+/* Runs it, or waits for the run that its duplicate is. */
+WAITS static int run_once(struct control_service *service, const struct rpc_request *request, struct arena *arena, struct seen **ret_seen,
+                          struct error *err)
+{
+    const Rs__ControlTxnRequest *rq = (const Rs__ControlTxnRequest *)request->message->head;
     struct control_compare *compares;
     struct control_op      *ops;
     struct seen            *s = find_seen(service, rq->client, rq->sequence);
@@ -209,8 +311,9 @@ WAITS static int run_once(struct control_service *service, const Rs__ControlTxnR
         rc = add_seen(service, rq->client, rq->sequence, &s);
     if (rc)
         return rc;
-    s->code = control_txn(&service->e->base, compares, (uint32_t)rq->n_compares, ops, (uint32_t)rq->n_ops,
-                          &s->revision, &s->failed);
+    struct guarded_txn txn = { compares, ops, (uint32_t)rq->n_compares, (uint32_t)rq->n_ops, 0 };
+    s->code = run_guarded(service, request, &txn, arena, &s->revision, err);
+    s->failed = txn.failed;
     s->ended = true;
     event_set(&s->done);
     *ret_seen = s;
@@ -226,25 +329,25 @@ WAITS static int on_txn(void *ctx, const struct rpc_request *request, struct rpc
 
     if (head == NULL)
         return -ENOMEM;
-    head->incarnation = service->e->incarnation;
-    if (rq->incarnation != service->e->incarnation)
+    head->incarnation = service->incarnation;
+    if (rq->incarnation != service->incarnation)
         return error_set(err, -E_STALE, "the control store restarted since the transaction was made");
-    int rc = control_enter(&service->e->base);   /* The table lives as long as the store. */
+    int rc = control_enter(service->control);   /* The table lives as long as the store. */
     if (rc)
         return rc;
-    rc = run_once(service, rq, &reply->arena, &s);
+    rc = run_once(service, request, &reply->arena, &s, err);
     if (s) {
         head->revision = s->revision;
         head->failed = s->failed;
     }
-    control_leave(&service->e->base);
+    control_leave(service->control);
     return rc;
 }
 
 WAITS static int on_lease(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
 {
     struct control_service         *service = ctx;
-    struct control                 *control = &service->e->base;
+    struct control                 *control = service->control;
     const Rs__ControlLeaseRequest  *rq = (const Rs__ControlLeaseRequest *)request->message->head;
     Rs__ControlLeaseReply          *head = REPLY_HEAD(reply, Rs__ControlLeaseReply, RS__CONTROL_LEASE_REPLY__INIT);
 
@@ -263,43 +366,52 @@ WAITS static int on_lease(void *ctx, const struct rpc_request *request, struct r
 WAITS static int on_watch(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
 {
     struct control_service         *service = ctx;
-    struct control                 *control = &service->e->base;
+    struct control                 *control = service->control;
     const Rs__ControlWatchRequest  *rq = (const Rs__ControlWatchRequest *)request->message->head;
     Rs__ControlWatchReply          *head = REPLY_HEAD(reply, Rs__ControlWatchReply, RS__CONTROL_WATCH_REPLY__INIT);
     struct control_watch           *watch;
     uint32_t                        wait_ms = rq->wait_ms;
 
-    (void)err;
     if (head == NULL)
         return -ENOMEM;
-    head->incarnation = service->e->incarnation;
+    head->incarnation = service->incarnation;
     head->through = rq->after;
     if (wait_ms > CONTROL_WATCH_WAIT_MS)
         wait_ms = CONTROL_WATCH_WAIT_MS;
-    int rc = control_enter(control);
+    int rc = check_prefix(service, request, record_of_bin(rq->prefix), &reply->arena, err);
+    if (rc == 0)
+        rc = control_enter(control);
     if (rc)
         return rc;
-    rc = control_watch(control, record_of_bin(rq->prefix), rq->after, &watch);
-    if (rc == 0) {
+    watch = unpark(service, request->from, record_of_bin(rq->prefix), rq->after);
+    if (!watch)
+        rc = control_watch(control, record_of_bin(rq->prefix), rq->after, &watch);
+    if (rc == 0)
         rc = message_of_watch(&reply->arena, head, watch, env_now(control->env) + wait_ms * NS_PER_MS);
+    if (rc == 0)
+        park(service, request->from, watch);
+    else
         control_watch_free(watch);
-    }
     control_leave(control);
+    for (size_t i = 0; rc == 0 && i < head->n_commits; i++)
+        for (size_t k = 0; rc == 0 && k < head->commits[i]->n_changes; k++)
+            rc = view(service, request, head->commits[i]->changes[k]->key, &head->commits[i]->changes[k]->value, &reply->arena);
     if (rc)
         head->n_commits = 0;
     return rc == -ECANCELED ? -E_CLOSED : rc;   /* A client of release 3adf6de would stop watching for good. */
 }
 
-void control_serve(struct control *control, struct rpc *rpc)
+static void serve(struct control *control, struct rpc *rpc, bool embedded, uint64_t incarnation)
 {
-    struct embedded        *e = (struct embedded *)control;
-    struct control_service *service = e->service ? e->service : calloc(1, sizeof *service);
+    struct control_service *service = control->service ? control->service : calloc(1, sizeof *service);
     uint16_t                m = METHOD_CONTROL_FIRST;
 
     if (service == NULL)
         abort();   /* At start, before anything is served. */
-    service->e = e;
-    e->service = service;
+    service->control = control;
+    service->embedded = embedded;
+    service->incarnation = incarnation;
+    control->service = service;
     rpc_register(rpc, m + CONTROL_METHOD_STATUS, "control.status", NULL, &rs__control_status_reply__descriptor,
                  on_status, service);
     rpc_register(rpc, m + CONTROL_METHOD_RANGE, "control.range", &rs__control_range_request__descriptor,
@@ -314,4 +426,19 @@ void control_serve(struct control *control, struct rpc *rpc)
                  &rs__control_lease_request__descriptor, &rs__control_lease_reply__descriptor, on_lease, service);
     rpc_register(rpc, m + CONTROL_METHOD_WATCH, "control.watch", &rs__control_watch_request__descriptor,
                  &rs__control_watch_reply__descriptor, on_watch, service);
+}
+
+void control_serve(struct control *control, struct rpc *rpc)
+{
+    serve(control, rpc, true, ((struct embedded *)control)->incarnation);
+}
+
+void control_serve_etcd(struct control *control, struct rpc *rpc)
+{
+    serve(control, rpc, false, env_random64(control->env) | 1);
+}
+
+void control_set_guard(struct control *control, const struct control_guard *guard)
+{
+    control->service->guard = guard;
 }

@@ -288,7 +288,10 @@ int control_lease_revoke(struct control *control, uint64_t lease)
 
 struct control *control_close(struct control *control)
 {
-    if (control)
-        control->ops->close(control);
+    if (!control)
+        return NULL;
+    struct control_service *service = control->service;
+    control->ops->close(control);
+    control_service_free(service);
     return NULL;
 }

@@ -12,6 +12,7 @@
 #include "base/heir.h"
 #include "base/log.h"
 #include "base/rpc_tcp.h"
+#include "cmd/node/certificates.h"
 #include "cmd/node/cloud_actions.h"
 #include "cmd/node/cloud_aws.h"
 #include "cmd/node/cloud_data.h"
@@ -23,6 +24,8 @@
 #include "cmd/node/health.h"
 #include "cmd/node/operator.h"
 #include "cmd/node/ring_file.h"
+#include "cmd/node/access.h"
+#include "control/guard.h"
 #include "proxy/iam/web_keys.h"
 #include "base/http/metrics.h"
 #include "proxy/s3/lifecycle_work.h"
@@ -79,9 +82,14 @@ WAITS static int start_control(struct cloud *cloud, struct error *err)
     char path[ENV_PATH_MAX];
 
     if (cloud->plan->etcd.members) {
-        int rc = cluster_etcd_recall(cloud, err);
-        if (rc == 0)
-            rc = control_open_etcd(cloud->env, &cloud->plan->etcd, &cloud->control, err);
+        bool gateway = gateway_needed(cloud->plan);
+        int  rc = cluster_etcd_recall(cloud, err);
+
+        if (rc == 0 && gateway)
+            rc = gateway_recall(cloud, err);
+        if (rc == 0 && !(gateway && cloud->credential.node))
+            rc = control_open_etcd(cloud->env, &cloud->plan->etcd, &cloud->etcd_store, err);
+        cloud->control = gateway ? NULL : cloud->etcd_store;
         return rc ? rc : cluster_etcd_start(cloud, err);
     }
     if (!cloud->plan->control)
@@ -99,8 +107,14 @@ WAITS static int start_rpc(struct cloud *cloud, struct error *err)
     cloud->rpc = rpc_new(cloud->env, cloud->cluster_id);
     if (!cloud->rpc)
         return error_set(err, -ENOMEM, "no memory");
-    if (plan->control && !plan->etcd.members)
+    if (plan->control && !plan->etcd.members) {
         control_serve(cloud->control, cloud->rpc);
+        access_guard_store(cloud, cloud->control);
+    } else if (plan->etcd_own && cloud->etcd_store) {
+        control_serve_etcd(cloud->etcd_store, cloud->rpc);
+        access_guard_store(cloud, cloud->etcd_store);
+    }
+    certificates_serve(cloud);
     cluster_nodes_init(cloud, cloud->rpc);
     healing_init(cloud);
     return 0;
@@ -109,7 +123,8 @@ WAITS static int start_rpc(struct cloud *cloud, struct error *err)
 static int load_rpc_tls(struct cloud *cloud, struct error *err)
 {
     struct tls_options options = { .cert_file = cloud->plan->rpc_cert, .key_file = cloud->plan->rpc_key,
-                                   .ca_file = cloud->plan->rpc_ca };
+                                   .ca_file = cloud->plan->rpc_ca,
+                                   .members = cloud->plan->stored };
     int                rc = tls_new_server(&options, &cloud->rpc_server_tls, err);
 
     return rc == 0 ? tls_new_client(&options, &cloud->rpc_client_tls, err) : rc;
@@ -131,6 +146,7 @@ WAITS static int start_network(struct cloud *cloud, struct error *err)
     const char *listen = cloud->env->node_id == plan->node_id ? cloud_node_address(plan, plan->node_id) : NULL;
     struct rpc_tcp_options options = { .listen = listen, .server_tls = cloud->rpc_server_tls,
                                        .client_tls = cloud->rpc_client_tls };
+    access_guard(cloud, cloud->rpc, &options);
     rc = rpc_tcp_new(cloud->rpc, cloud->cluster_id, &options, &cloud->tcp, err);
     if (rc != 0)
         return rc;
@@ -435,7 +451,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
 {
     int rc;
 
-    if ((rc = start_control(cloud, err)) != 0)
+    if ((rc = certificates_load(cloud, err)) != 0 || (rc = start_control(cloud, err)) != 0)
         return rc;
     if (!cloud->plan->control || cloud->plan->stored)   /* Not everybody may be up whom it takes to read the store. */
         cloud->cluster_id = cloud->plan->cluster_id;
@@ -448,9 +464,11 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         return error_set(err, rc, "no memory");
     if ((rc = start_network(cloud, err)) != 0)
         return rc;
+    if (gateway_needed(cloud->plan) && (rc = gateway_open(cloud, err)) != 0)
+        return rc;
     if (!cloud->control && (rc = control_open_remote(cloud->rpc, cloud->plan->control_node, &cloud->control, err)) != 0)
         return rc;
-    if ((rc = health_start(cloud)) != 0)
+    if ((rc = health_start(cloud)) != 0 || (rc = certificates_follow(cloud)) != 0)
         return error_set(err, rc, "no memory");
     if ((rc = operator_start(cloud, err)) != 0)   /* What follows may wait long for machines and devices: one can ask what for. */
         return rc;
@@ -470,7 +488,9 @@ WAITS static int start(struct cloud *cloud, struct error *err)
     cloud->operable_since = env_now(cloud->env);
     if ((rc = cloud_policies_follow(cloud)) != 0)
         return error_set(err, rc, "no memory");
-    if ((rc = start_proxy(cloud, err)) != 0)
+    if ((rc = certificates_public(cloud, err)) != 0 || (rc = start_proxy(cloud, err)) != 0)
+        return rc;
+    if (cloud->plan->compute && !cloud->plan->proxy && (rc = cloud_hypervisor_start(cloud, err)) != 0)
         return rc;
     cloud_policies_offer(cloud);   /* Those that were added while the services started. */
     return start_metrics(cloud, err);
@@ -494,7 +514,7 @@ static void announce(const struct cloud *cloud)
     if (plan->proxy)
         cloud_dashboard_announce(cloud);
     printf("metrics    http://%s:%u/metrics\n", plan->listen, cloud_port(plan, RANK_METRICS));
-    if (plan->proxy)
+    if (plan->proxy || plan->compute)
         cloud_compute_announce(cloud);
     if (plan->credentials) {
         printf("credentials: %s/openrc (admin), %s/openrc-demo (demo), %s/clouds.yaml, %s/s3.env\n", plan->data, plan->data,
@@ -526,6 +546,7 @@ WAITS static void stop(struct cloud *cloud)
     int64_t guests_began = env_now(cloud->env);
     cloud_compute_stop(cloud);   /* Guests use all that follows. */
     deadline += env_now(cloud->env) - guests_began;   /* They have time-outs of their own. */
+    cloud_hypervisor_stop(cloud);
     cloud_servers_stop(cloud, deadline);
     cloud_placement_stop(cloud, deadline);
     if (cloud->cinder)
@@ -546,8 +567,10 @@ WAITS static void stop(struct cloud *cloud)
     }
     cloud_devices_close(cloud);
     cluster_defragment_stop();
-    if (cloud->control)
-        cloud->control = control_close(cloud->control);
+    if (cloud->etcd_store == cloud->control)
+        cloud->etcd_store = NULL;
+    cloud->control = control_close(cloud->control);
+    cloud->etcd_store = control_close(cloud->etcd_store);
     cluster_etcd_stop(cloud);
 }
 

@@ -74,8 +74,10 @@ struct cloud_plan {
     const char          *tls_cert, *tls_key;             /* Of the public services. */
     const char          *nbd_listen;      /* Address of NBD; NULL: with 'nbd_ca' that of the others, without it this machine's. */
     const char          *nbd_ca;          /* NBD clients over TCP show a certificate of this CA. NULL: anybody. */
+    enum { NBD_AS_CLUSTER, NBD_CREDENTIALS, NBD_OPEN } nbd_access;   /* Over TCP without 'nbd_ca'. */
     uint32_t             disk_cache_mib;  /* Of blocks read from virtual disks. */
     const char          *rpc_ca, *rpc_cert, *rpc_key;    /* Between nodes: both sides show a certificate of this CA. NULL: plain TCP. */
+    uint64_t             certificate_lifetime_s;         /* Of those that this node issues. */
     const char          *admin_password;
     const char          *policy_file;     /* An operator's rules, identity/policy.h; NULL: none. */
     const char          *password_rules;  /* "failures=6 lock=1800 history=5"; NULL: none. */

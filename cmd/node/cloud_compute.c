@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "cmd/node/access.h"
 #include "cmd/node/cloud_host.h"
 #include "cmd/node/cloud_private.h"
 
@@ -52,7 +53,7 @@ static const char *path_of(struct cloud *cloud, const char *name)
     return realpath(cloud->plan->data, data) ? arena_printf(&cloud->arena, "%s/%s", data, name) : NULL;
 }
 
-static const char *host_name(struct cloud *cloud)
+const char *cloud_host_name(struct cloud *cloud)
 {
     const struct cloud_plan *plan = cloud->plan;
 
@@ -95,7 +96,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
     const struct cloud_plan     *plan = cloud->plan;
     const char                  *netns = plan->netns ? plan->netns : arena_printf(&cloud->arena, "rs-%08x", (uint32_t)cloud->cluster_id + plan->node_id - 1);
     struct network_agent_options network = {
-        .env = cloud->env, .neutron = cloud->neutron, .host = host_name(cloud), .directory = path_of(cloud, "network"), .netns = netns && netns[0] ? netns : NULL,
+        .env = cloud->env, .neutron = cloud->neutron, .host = cloud_host_name(cloud), .directory = path_of(cloud, "network"), .netns = netns && netns[0] ? netns : NULL,
         .tunnel_ip = cloud->tunnel_ip[0] ? cloud->tunnel_ip : NULL, .nat = plan->nat, .keep = plan->keep_guests, .metadata = nova_metadata,
         .ctx = cloud->nova,
     };
@@ -103,7 +104,8 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         .name = network.host, .directory = path_of(cloud, "servers"), .virt_type = plan->virt_type, .nbd_socket = path_of(cloud, "nbd.sock"),
         .migrate_ip = plan->tunnel_ip ? plan->tunnel_ip : network.tunnel_ip, .migrate_port = plan->migrate_port, .server_tls = cloud->rpc_server_tls, .client_tls = cloud->rpc_client_tls,
         .keep = plan->keep_guests, .disk_gb = disk_gb(cloud), .cpu_model = plan->cpu_model, .force_stop = &cloud->force_stop, .awaiting = on_awaiting,
-        .storage_ready = cloud_storage_seen, .ctx = cloud,
+        .storage_ready = cloud_storage_seen, .peer_is = access_peer_is,
+        .reconnect = cloud_hypervisor_reconnect, .ctx = cloud,
         .reserved_memory_mib = plan->reserved_memory_mib == CLOUD_RESERVE_AUTO ? NOVA_RESERVED_MEMORY_AUTO : (int64_t)plan->reserved_memory_mib,
         .netns = network.netns ? arena_printf(&cloud->arena, "/run/netns/%s", netns) : NULL,
     };

@@ -6,10 +6,9 @@
 
 enum { SECRET_BYTES = 32 };
 
-/* One for the cloud, made by whoever needs it first; the operator finds it in DATA/metadata.secret. */
-WAITS int cloud_metadata_secret(struct cloud *cloud, struct error *err)
+WAITS int cloud_secret(struct cloud *cloud, const char *name, const char **ret, struct error *err)
 {
-    struct slice           key = SLICE("cloud/metadata-secret");
+    struct slice           key = slice_str(name);
     struct control_compare missing = { .kind = CONTROL_IF_MISSING, .key = key };
     struct control_entry   entry;
     char                   text[2 * SECRET_BYTES + 1];
@@ -24,9 +23,17 @@ WAITS int cloud_metadata_secret(struct cloud *cloud, struct error *err)
             rc = control_get(cloud->control, key, &cloud->arena, &entry);
     }
     if (rc != 0)
-        return error_set(err, rc, "the secret of the metadata service: %s", error_text(rc));
-    cloud->metadata_secret = arena_str(&cloud->arena, entry.value);
-    return cloud_write_file(cloud, "metadata.secret", cloud->metadata_secret, err);
+        return error_set(err, rc, "control store: %s: %s", name, error_text(rc));
+    *ret = arena_str(&cloud->arena, entry.value);
+    return *ret ? 0 : error_set(err, -ENOMEM, "no memory");
+}
+
+/* The operator finds it in DATA/metadata.secret. */
+WAITS int cloud_metadata_secret(struct cloud *cloud, struct error *err)
+{
+    int rc = cloud_secret(cloud, "cloud/metadata-secret", &cloud->metadata_secret, err);
+
+    return rc ? rc : cloud_write_file(cloud, "metadata.secret", cloud->metadata_secret, err);
 }
 
 int cloud_consoles_start(struct cloud *cloud, struct error *err)

@@ -84,6 +84,14 @@ static const char *yaml_quote(struct arena *arena, const char *text)
     return out;
 }
 
+/* The line that makes a client trust the cluster's own CA, where that has signed for the public APIs. */
+static const char *trust_line(struct cloud *cloud, const char *start, const char *(*quote)(struct arena *, const char *))
+{
+    const char *line = cloud->public_ca ? arena_printf(&cloud->arena, "%s%s\n", start, quote(&cloud->arena, cloud->public_ca)) : NULL;
+
+    return line ? line : "";
+}
+
 WAITS static int write_user(struct cloud *cloud, const char *file, const char *user, const char *project,
                             const char *password, const char *url, struct error *err)
 {
@@ -93,8 +101,8 @@ WAITS static int write_user(struct cloud *cloud, const char *file, const char *u
                                               "export OS_AUTH_URL=%s\nexport OS_IDENTITY_API_VERSION=3\n"
                                               "export OS_USERNAME=%s\nexport OS_PASSWORD=%s\nexport OS_PROJECT_NAME=%s\n"
                                               "export OS_USER_DOMAIN_NAME=Default\nexport OS_PROJECT_DOMAIN_NAME=Default\n"
-                                              "export OS_REGION_NAME=RegionOne\nexport OS_AUTH_TYPE=password\n",
-                                      user, file, url, user, shell_quote(a, password), project);
+                                              "export OS_REGION_NAME=RegionOne\nexport OS_AUTH_TYPE=password\n%s",
+                                      user, file, url, user, shell_quote(a, password), project, trust_line(cloud, "export OS_CACERT=", shell_quote));
 
     return text ? cloud_write_file(cloud, file, text, err) : error_set(err, -ENOMEM, "no memory");
 }
@@ -155,15 +163,16 @@ static char *random_password(struct cloud *cloud)
 WAITS static int write_clouds(struct cloud *cloud, const char *url, struct error *err)
 {
     struct arena *a = &cloud->arena;
+    const char   *ca = trust_line(cloud, "    cacert: ", yaml_quote);
     char         *text = arena_printf(a,
                                       "clouds:\n"
-                                              "  ringstack:\n    region_name: RegionOne\n    identity_api_version: 3\n    auth:\n"
+                                              "  ringstack:\n    region_name: RegionOne\n    identity_api_version: 3\n%s    auth:\n"
                                               "      auth_url: %s\n      username: admin\n      password: %s\n      project_name: admin\n"
                                               "      user_domain_name: Default\n      project_domain_name: Default\n"
-                                              "  ringstack-demo:\n    region_name: RegionOne\n    identity_api_version: 3\n    auth:\n"
+                                              "  ringstack-demo:\n    region_name: RegionOne\n    identity_api_version: 3\n%s    auth:\n"
                                               "      auth_url: %s\n      username: demo\n      password: %s\n      project_name: demo\n"
                                               "      user_domain_name: Default\n      project_domain_name: Default\n",
-                                      url, yaml_quote(a, cloud->admin_password), url, yaml_quote(a, cloud->demo_password));
+                                      ca, url, yaml_quote(a, cloud->admin_password), ca, url, yaml_quote(a, cloud->demo_password));
 
     return text ? cloud_write_file(cloud, "clouds.yaml", text, err) : error_set(err, -ENOMEM, "no memory");
 }
@@ -280,9 +289,9 @@ WAITS static int write_s3_env(struct cloud *cloud, struct slice access, struct s
     const char *text = arena_printf(a,
                                     "# S3 access of the admin of this Ringstack cloud:  . s3.env\n"
                                     "export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n"
-                                    "export AWS_ENDPOINT_URL=%s://%s%s%s:%u\nexport AWS_DEFAULT_REGION=RegionOne\n",
+                                    "export AWS_ENDPOINT_URL=%s://%s%s%s:%u\nexport AWS_DEFAULT_REGION=RegionOne\n%s",
                                     shell_word(a, access), shell_word(a, secret), plan->tls_cert ? "https" : "http",
-                                    v6 ? "[" : "", plan->listen, v6 ? "]" : "", cloud_port(plan, RANK_OBJECT));
+                                    v6 ? "[" : "", plan->listen, v6 ? "]" : "", cloud_port(plan, RANK_OBJECT), trust_line(cloud, "export AWS_CA_BUNDLE=", shell_quote));
 
     return text ? cloud_write_file(cloud, "s3.env", text, err) : error_set(err, -ENOMEM, "no memory");
 }

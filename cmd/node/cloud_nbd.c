@@ -1,13 +1,16 @@
 /* cmd/node/cloud_nbd.c - the NBD server of a proxy: where it listens, and who may come in.
  *
- * Whoever reaches the TCP port and knows a disk's id has the disk. So without a CA for its clients the port is open to this machine
- * only; with one, clients must show a certificate of it, and the port is where the other services are. */
+ * Over TCP a client shows a certificate of 'nbd-ca', or a credential in the export's name, or in older clouds nothing. Without a CA the port
+ * is therefore open to this machine only, unless the operator says otherwise. A guest gets the disks of its own server and no others. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/un.h>
 
 #include "base/log.h"
+#include "cmd/node/access.h"
 #include "cmd/node/cloud_private.h"
+
+enum { LOOK_MS = 50 };
 
 static int load_tls(struct cloud *cloud, struct nbd_options *options, struct error *err)
 {
@@ -23,15 +26,84 @@ static int load_tls(struct cloud *cloud, struct nbd_options *options, struct err
     return rc;
 }
 
-/* Volumes, and servers' own disks. */
-WAITS static int find(void *ctx, struct slice name, struct nbd_export *ret, struct error *err)
+bool cloud_nbd_credentials(const struct cloud *cloud)
 {
-    struct cloud *cloud = ctx;
-    int           rc = cinder_find(cloud->cinder, name, ret, err);
+    if (cloud->plan->nbd_access != NBD_AS_CLUSTER)
+        return cloud->plan->nbd_access == NBD_CREDENTIALS;
+    return cloud->settings && cloud->settings->nbd_credentials && !cloud->plan->nbd_ca;
+}
 
-    if (rc == -ENOENT && cloud->nova)
-        rc = nova_find_disk(cloud->nova, name, ret, err);
+int cloud_nbd_guest(struct cloud *cloud, const struct conn *conn, char ret_server[UUID_TEXT_MAX], struct error *err)
+{
+    int64_t deadline = env_now(cloud->env) + NBD_HANDSHAKE_MS * NS_PER_MS;
+    pid_t   pid;
+    uid_t   uid;
+
+    /* Guests that outlived the last process come back before the hypervisor has started. */
+    while (cloud->plan->compute && !cloud->ready && !nova_host_accelerator(cloud->nova) && env_now(cloud->env) < deadline)
+        if (task_sleep(LOOK_MS * NS_PER_MS) != 0)
+            return -ECANCELED;
+    if (!conn_peer_process(conn, &pid, &uid) || nova_guest_of_process(cloud->nova, pid, uid, ret_server) != 0)
+        return error_set(err, -EACCES, "this socket is for the node's own user and for its guests");
+    return 0;
+}
+
+/* Volumes, and servers' own disks. */
+WAITS static int find_disk(struct cloud *cloud, struct slice id, struct nbd_export *ret, struct error *err)
+{
+    int rc = cinder_find(cloud->cinder, id, ret, err);
+
+    return rc == -ENOENT && cloud->nova ? nova_find_disk(cloud->nova, id, ret, err) : rc;
+}
+
+WAITS static int find_for_guest(struct cloud *cloud, const struct nbd_client *client, struct slice id, struct nbd_export *ret, struct error *err)
+{
+    const Rs__ClusterNode *host = client->way == NBD_BY_HOST ? access_caller(cloud, client->node) : NULL;
+    char                   server[UUID_TEXT_MAX];
+    bool                   late = false;
+    int                    rc = 0;
+
+    if (!cloud->nova || (client->way == NBD_BY_HOST && (!host || host->left)))
+        return -EACCES;
+    if (host)
+        uuid_text(client->server, server);
+    else
+        rc = cloud_nbd_guest(cloud, client->conn, server, err);
+    if (rc == 0)
+        rc = nova_guest_disk(cloud->nova, host ? host->compute_name : cloud_host_name(cloud), server, id, &late, err);
+    if (rc == 0)
+        rc = find_disk(cloud, id, ret, err);
+    ret->late = late;
+    return rc;
+}
+
+WAITS static int find(void *ctx, const struct nbd_client *client, struct slice name, struct nbd_export *ret, struct error *err)
+{
+    struct cloud  *cloud = ctx;
+    const uint8_t *mark = name.size ? memchr(name.data, NBD_CREDENTIAL_MARK, name.size) : NULL;
+    struct slice   id = mark ? slice_of(name.data, (size_t)(mark - name.data)) : name;
+
+    if (client->way == NBD_BY_HOST || (client->way == NBD_BY_SOCKET && !conn_is_own(client->conn)))
+        return find_for_guest(cloud, client, id, ret, err);
+    if (client->way == NBD_BY_TCP && cloud_nbd_credentials(cloud) &&
+        !(mark && cinder_credential_holds(cloud->cinder, id, slice_from(name, id.size + 1))))
+        return error_set(err, -EACCES, "use the export name from the volume's connection info, which has a credential");
+    int rc = find_disk(cloud, id, ret, err);
     return rc == 0 && cloud->nova ? nova_disk_turn(cloud->nova, ret, err) : rc;
+}
+
+void cloud_nbd_stream(void *ctx, struct conn *conn, uint32_t node, const struct rpc_credential *credential, const uint8_t tag[16])
+{
+    struct cloud     *cloud = ctx;
+    struct nbd_client client = { .way = NBD_BY_HOST, .node = node };
+    uint32_t          roles = 0;
+
+    memcpy(client.server, tag, sizeof client.server);
+    if (cloud->nbd && !cloud->stopping && cloud->plan->stored && !credential->expired &&
+        access_roles(cloud, node, credential, &roles, NULL) == 0 && (roles & NODE_COMPUTE))
+        nbd_adopt(cloud->nbd, conn, &client);
+    else
+        conn_free(conn);
 }
 
 WAITS static int names(void *ctx, struct arena *arena, struct slice **ret_names, uint32_t *ret_count)
@@ -43,7 +115,7 @@ int cloud_nbd_start(struct cloud *cloud, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
     const char              *listen = plan->nbd_listen ? plan->nbd_listen : plan->nbd_ca ? plan->listen : "127.0.0.1";
-    struct nbd_options       options = { .env = cloud->env, .disks = cloud->disks, .find = find, .list = names, .ctx = cloud };
+    struct nbd_options       options = { .env = cloud->env, .disks = cloud->disks, .find_for = find, .list = names, .ctx = cloud };
     char                     tcp[CONN_ADDRESS_MAX], path[sizeof((struct sockaddr_un *)0)->sun_path];
 
     int rc = load_tls(cloud, &options, err);

@@ -1,4 +1,4 @@
-/* cmd/node/cloud_networks.c - the network service of a process with the proxy role. */
+/* cmd/node/cloud_networks.c - the network service of a proxy; on other compute hosts only its records. */
 #include <arpa/inet.h>
 #include <ifaddrs.h>
 
@@ -76,9 +76,11 @@ int cloud_networks_start(struct cloud *cloud, struct error *err)
 
     if (rc == 0)
         rc = apply_settings(cloud, &options, err);
+    if (!cloud->plan->proxy)
+        options = (struct neutron_options) { .env = cloud->env, .control = cloud->control, .records_only = true };
     if (rc == 0)
         rc = neutron_start(&options, &cloud->neutron, err);
-    return rc ? rc : cloud_listen(cloud, &cloud->networks, &server, neutron_handle, cloud->neutron, RANK_NETWORK, err);
+    return rc || !cloud->plan->proxy ? rc : cloud_listen(cloud, &cloud->networks, &server, neutron_handle, cloud->neutron, RANK_NETWORK, err);
 }
 
 void cloud_networks_stop(struct cloud *cloud, int64_t deadline)

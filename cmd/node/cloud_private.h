@@ -7,6 +7,7 @@
 #include "base/hlc.h"
 #include "base/rpc.h"
 #include "base/text.h"
+#include "base/uuid.h"
 #include "cmd/node/cloud.h"
 #include "cmd/node/cluster.h"
 #include "compute/image/glance.h"
@@ -42,6 +43,12 @@ struct cloud {
     uint64_t                 cluster_id;
     struct rpc              *rpc;
     struct control          *control;
+    struct control          *etcd_store;     /* The same, if it is etcd and asked directly; or what gateway.c serves to this node itself. */
+    const struct Rs__ClusterNode *members[CLOUD_NODES_MAX + 1];   /* By id: access.h. */
+    bool                     members_known;  /* They were read. */
+    struct rpc_credential    credential;     /* Of this node's certificate. */
+    uint32_t                 next_roles;     /* That it has at its next start. */
+    const char              *public_ca;      /* The cluster's CA file, if that has signed the certificate of the public APIs. */
     struct rpc_tcp          *tcp;            /* NULL in a cloud of one process. */
     struct rpc              *seat;           /* Of a proxy's successor: answers who calls the node. cloud_restart.c */
     struct rpc_tcp          *seat_tcp;
@@ -66,7 +73,7 @@ struct cloud {
     char                    out[CLOUD_DEVICES_MAX][ERROR_TEXT_MAX];   /* Why a device is not in service; "": it is, or nobody said. */
     bool                    all_upgraded;                /* Every node was seen with NODE_LARGE_CHANGES, by any process. */
     struct node_view        view[CLOUD_NODES_MAX];       /* By place in the plan. */
-    struct node_certificate certificate;                 /* As loaded at the start. */
+    struct node_certificate certificate;                 /* The first to expire. */
     int64_t                 started_ms;                  /* By the wall clock. */
 
     struct gc             *gc;                            /* Background work of this node's devices: rows, garbage; ... */
@@ -168,6 +175,8 @@ WAITS void cloud_dashboard_stop(struct cloud *cloud, int64_t deadline);
 WAITS void cloud_console_page(void *ctx, struct http_request *rq);
 void       cloud_dashboard_announce(const struct cloud *cloud);   /* Where it is, or that it was not built. */
 
+/* One for the cloud under this key, made by whoever needs it first. */
+WAITS int  cloud_secret(struct cloud *cloud, const char *key, const char **ret, struct error *err);
 /* cloud_consoles.c: the first before cloud_servers_start(), the others after and before it. */
 WAITS int  cloud_metadata_secret(struct cloud *cloud, struct error *err);
 WAITS int  cloud_consoles_start(struct cloud *cloud, struct error *err);
@@ -255,7 +264,15 @@ void       cloud_policies_offer(struct cloud *cloud);   /* Tells the services th
 /* cloud_copy.c: each drive has a copy of the records that lead to the data. */
 int        cloud_copy_start(struct cloud *cloud);
 
+/* gateway.c */
+bool       gateway_needed(const struct cloud_plan *plan);
+int        gateway_recall(struct cloud *cloud, struct error *err);   /* Adds the control nodes of last time to the plan, ... */
+WAITS void gateway_keep(struct cloud *cloud);                        /* ... which this has written down. */
+int        gateway_open(struct cloud *cloud, struct error *err);
+bool       gateway_is_one(const struct cloud *cloud, uint32_t place);   /* Is it another node, with the control role? */
+
 /* cloud_restart.c */
+uint32_t   cloud_node_of(uint32_t rpc_id);
 uint32_t   cloud_rpc_id(const struct cloud_plan *plan);   /* The id under which this process calls others; at its start. */
 void       cloud_is_ready(struct cloud *cloud);           /* Tells who waits for it: the process before, the service manager. */
 void       cloud_stop_takes_longer(void);                 /* Asks the service manager for more time. */
@@ -266,6 +283,17 @@ WAITS void cloud_drain(struct cloud *cloud);              /* Takes no new connec
 
 /* cloud_nbd.c */
 WAITS int cloud_nbd_start(struct cloud *cloud, struct error *err);
+bool      cloud_nbd_credentials(const struct cloud *cloud);   /* Do clients over TCP need them? */
+/* For rpc_tcp_options.stream: the disks of a guest on a compute host that is no proxy. The tag is its server's id. */
+void      cloud_nbd_stream(void *cloud, struct conn *conn, uint32_t node, const struct rpc_credential *credential, const uint8_t tag[16]);
+/* The server whose guest made this connection to nbd.sock. -EACCES: it is no guest. */
+WAITS int cloud_nbd_guest(struct cloud *cloud, const struct conn *conn, char ret_server[UUID_TEXT_MAX], struct error *err);
+
+/* cloud_hypervisor.c: a compute host that is no proxy. */
+WAITS int  cloud_hypervisor_start(struct cloud *cloud, struct error *err);
+WAITS void cloud_hypervisor_stop(struct cloud *cloud);
+void       cloud_hypervisor_reconnect(void *cloud, const char *server_id);
+const char *cloud_host_name(struct cloud *cloud);
 
 /* cloud_credentials.c: passwords of a fresh cloud, kept in openrc, openrc-demo and clouds.yaml, mode 0600. The first
  * sets admin_password and demo_password unless users were made before; the second marks that they were. */

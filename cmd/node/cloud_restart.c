@@ -22,6 +22,7 @@
 #include "base/log.h"
 #include "base/rpc_tcp.h"
 #include "cmd/node/cloud_private.h"
+#include "cmd/node/access.h"
 
 #define TWIN_VARIABLE  "RINGSTACK_TWIN"    /* The id to call under. */
 #define READY_VARIABLE "RINGSTACK_READY"   /* The descriptor on which the one before waits for a byte. */
@@ -37,6 +38,11 @@ extern char **environ;
 
 static int   ready_fd = -1;
 static pid_t before;   /* The process that started this one as its successor; 0: none. */
+
+uint32_t cloud_node_of(uint32_t rpc_id)
+{
+    return rpc_id < TWIN_FIRST ? rpc_id : (rpc_id - TWIN_FIRST) / 2;
+}
 
 uint32_t cloud_rpc_id(const struct cloud_plan *plan)
 {
@@ -98,6 +104,7 @@ WAITS static void seat_task(void *arg)
         return;
     cluster_nodes_init(cloud, cloud->seat);
     blob_floor_serve(cloud->blobs, cloud->seat);
+    access_guard(cloud, cloud->seat, &options);
     if (rpc_tcp_new(cloud->seat, cloud->cluster_id, &options, &cloud->seat_tcp, &err) != 0)
         log_warn("cloud.seat", "why=\"%s\"", err.text);
 }

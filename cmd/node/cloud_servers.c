@@ -1,4 +1,5 @@
 /* cmd/node/cloud_servers.c - the server service of a process with the proxy role. */
+#include "cmd/node/access.h"
 #include "cmd/node/cloud_private.h"
 
 int cloud_servers_start(struct cloud *cloud, struct error *err)
@@ -8,6 +9,7 @@ int cloud_servers_start(struct cloud *cloud, struct error *err)
         .env = cloud->env, .control = cloud->control, .rpc = cloud->rpc, .identity = cloud->identity, .neutron = cloud->neutron, .cinder = cloud->cinder,
         .glance = cloud->glance, .disks = cloud->disks, .policies = cloud->plan->policies, .policy_count = cloud->plan->policy_count,
         .console_port = cloud_port(cloud->plan, RANK_CONSOLE), .tls = cloud->tls != NULL, .client_tls = cloud->rpc_client_tls, .console_page = cloud_console_page,
+        .host_of = access_host_of, .ctx = cloud,
     };
     int rc = cloud_metadata_secret(cloud, err);
 

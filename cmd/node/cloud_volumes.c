@@ -18,7 +18,9 @@ int cloud_volumes_start(struct cloud *cloud, struct error *err)
         .policies = cloud->plan->policies, .policy_count = cloud->plan->policy_count,
         .objects = cloud->objects, .nbd_host = nbd_host(cloud->plan), .nbd_port = cloud_port(cloud->plan, RANK_NBD),
     };
-    int rc = cinder_start(&options, &cloud->cinder, err);
+    int rc = cloud_nbd_credentials(cloud) ? cloud_secret(cloud, "cloud/nbd-secret", &options.nbd_secret, err) : 0;
+    if (rc == 0)
+        rc = cinder_start(&options, &cloud->cinder, err);
 
     return rc ? rc : cloud_listen(cloud, &cloud->volumes, &server, cinder_handle, cloud->cinder, RANK_VOLUME, err);
 }

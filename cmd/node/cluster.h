@@ -43,8 +43,8 @@ struct node_view {
 };
 enum node_feature { NODE_PIECES = 1 /* storage/row/row_pieces.h */, NODE_RINGS_GROW = 2 /* Their part power. */,
                     NODE_MARKS_OUT = 32 /* rebuild.h */, NODE_ADDS_POLICIES = 64,
-                    NODE_LARGE_CHANGES = 16384 /* control/large_txn.h */ };
-enum { NODE_FEATURES = NODE_PIECES | NODE_RINGS_GROW | NODE_MARKS_OUT | NODE_ADDS_POLICIES | NODE_LARGE_CHANGES };
+                    NODE_NAMES_ROLES = 1024 /* access.h */, NODE_LARGE_CHANGES = 16384 /* control/large_txn.h */ };
+enum { NODE_FEATURES = NODE_PIECES | NODE_RINGS_GROW | NODE_MARKS_OUT | NODE_ADDS_POLICIES | NODE_NAMES_ROLES | NODE_LARGE_CHANGES };
 /* Does every node of the plan have the feature? One that has not answered since this process began may not. */
 bool cluster_all_have(const struct cloud *cloud, enum node_feature feature);
 /* Once the members are known: allows large changes of the control store when all of them understand those. */
@@ -57,6 +57,8 @@ WAITS bool cluster_ask_node(struct cloud *cloud, uint32_t place);
 struct cloud_plan;
 bool cluster_left(const struct cloud_plan *plan, uint32_t node);   /* Was it removed, while this process ran? */
 bool cluster_is_member(const struct cloud_plan *plan, uint32_t node);
+uint32_t cluster_own_roles(const struct cloud_plan *plan);
+void     cluster_note_expiry(struct cloud *cloud);   /* Reads the certificates again. */
 /* The same of this node itself. */
 struct node_view cluster_own_view(const struct cloud *cloud);
 void cluster_metrics(const struct cloud *cloud, struct text *text);

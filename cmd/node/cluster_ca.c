@@ -1,5 +1,8 @@
 /* cmd/node/cluster_ca.c - see cluster_ca.h. OpenSSL does the work. */
 #include "cmd/node/cluster_ca.h"
+#include "base/text.h"
+#include "cmd/node/cluster.h"
+#include "cmd/node/cluster_join.h"
 
 #include <arpa/inet.h>
 #include <openssl/err.h>
@@ -12,6 +15,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+
+enum { BACKDATE_S = 24 * 3600 };   /* For clocks that are behind. */
 
 static int failed(struct error *err, const char *what)
 {
@@ -95,14 +100,26 @@ static bool add_extension(X509 *cert, X509 *issuer, int kind, const char *value)
     return good;
 }
 
-/* What all certificates have: a serial number by chance, times, a name and a key. Begins a day ago, for clocks that are behind. */
-static X509 *begin_cert(const char *name, EVP_PKEY *key)
+int ca_new_serial(char ret[TLS_SERIAL_MAX], struct error *err)
 {
-    unsigned char serial[16];
-    X509         *cert = X509_new();
-    BIGNUM       *number = RAND_bytes(serial, sizeof serial) == 1 ? BN_bin2bn(serial, sizeof serial - 1, NULL) : NULL;
-    bool          good = cert && number && X509_set_version(cert, 2) == 1 && BN_to_ASN1_INTEGER(number, X509_get_serialNumber(cert)) &&
-                X509_gmtime_adj(X509_getm_notBefore(cert), -24 * 3600L) && X509_gmtime_adj(X509_getm_notAfter(cert), CA_DAYS * 24 * 3600L) &&
+    unsigned char bytes[15];
+    BIGNUM       *number = RAND_bytes(bytes, sizeof bytes) == 1 ? BN_bin2bn(bytes, sizeof bytes, NULL) : NULL;
+    char         *text = number ? BN_bn2hex(number) : NULL;
+    int           rc = text ? 0 : failed(err, "a serial number");
+
+    snprintf(ret, TLS_SERIAL_MAX, "%s", text ? text : "");
+    OPENSSL_free(text);
+    BN_free(number);
+    return rc;
+}
+
+/* What all certificates have: a serial number, times, a name and a key. */
+static X509 *begin_cert(const char *name, EVP_PKEY *key, const char *serial, int64_t lifetime_s)
+{
+    X509   *cert = X509_new();
+    BIGNUM *number = NULL;
+    bool    good = cert && BN_hex2bn(&number, serial) && X509_set_version(cert, 2) == 1 && BN_to_ASN1_INTEGER(number, X509_get_serialNumber(cert)) &&
+                X509_gmtime_adj(X509_getm_notBefore(cert), -BACKDATE_S) && X509_gmtime_adj(X509_getm_notAfter(cert), lifetime_s) &&
                 set_name(X509_get_subject_name(cert), name) && X509_set_pubkey(cert, key) == 1;
 
     BN_free(number);
@@ -115,7 +132,8 @@ static X509 *begin_cert(const char *name, EVP_PKEY *key)
 int ca_make(const char *name, char **ret_key, char **ret_cert, struct error *err)
 {
     EVP_PKEY *key = EVP_EC_gen("P-256");
-    X509     *cert = key ? begin_cert(name, key) : NULL;
+    char      serial[TLS_SERIAL_MAX];
+    X509     *cert = key && ca_new_serial(serial, err) == 0 ? begin_cert(name, key, serial, CA_DAYS * 24 * 3600L) : NULL;
     char     *key_pem = NULL, *cert_pem = NULL;
 
     if (cert && X509_set_issuer_name(cert, X509_get_subject_name(cert)) == 1 &&
@@ -137,29 +155,40 @@ int ca_make(const char *name, char **ret_key, char **ret_cert, struct error *err
     return 0;
 }
 
-int ca_request(const char *name, char **ret_key, char **ret_request, struct error *err)
+int ca_request_again(const char *name, const char *key_pem, char **ret_request, struct error *err)
 {
-    EVP_PKEY *key = EVP_EC_gen("P-256");
+    EVP_PKEY *key = read_key(key_pem);
     X509_REQ *request = X509_REQ_new();
-    char     *key_pem = NULL, *text = NULL;
+    char     *text = NULL;
 
     if (key && request && set_name(X509_REQ_get_subject_name(request), name) && X509_REQ_set_pubkey(request, key) == 1 &&
         X509_REQ_sign(request, key, EVP_sha256()) > 0) {
         BIO *bio = BIO_new(BIO_s_mem());
+
         if (bio)
             PEM_write_bio_X509_REQ(bio, request);
         text = take_text(bio);
-        key_pem = key_text(key);
     }
     X509_REQ_free(request);
     EVP_PKEY_free(key);
-    if (!key_pem || !text) {
-        free(key_pem);
-        free(text);
+    if (!text)
         return failed(err, "a request for a certificate");
+    *ret_request = text;
+    return 0;
+}
+
+int ca_request(const char *name, char **ret_key, char **ret_request, struct error *err)
+{
+    EVP_PKEY *key = EVP_EC_gen("P-256");
+    char     *key_pem = key ? key_text(key) : NULL;
+    int       rc = key_pem ? ca_request_again(name, key_pem, ret_request, err) : failed(err, "a key");
+
+    EVP_PKEY_free(key);
+    if (rc) {
+        free(key_pem);
+        return rc;
     }
     *ret_key = key_pem;
-    *ret_request = text;
     return 0;
 }
 
@@ -176,22 +205,55 @@ static bool alternative_name(const char *address, char out[300])
     return true;
 }
 
-int ca_sign(const char *ca_key, const char *ca_cert, const char *request_text, const char *name, const char *address, char **ret_cert, struct error *err)
+static bool add_unit(X509 *cert, const char *text)
 {
+    return X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), "OU", MBSTRING_UTF8, (const unsigned char *)text, -1, -1, 0) == 1;
+}
+
+static bool add_units(X509 *cert, const struct ca_subject *subject)
+{
+    char unit[MEMBER_ROLES_TEXT_MAX + 8], role[MEMBER_ROLES_TEXT_MAX];
+
+    snprintf(unit, sizeof unit, "node:%u", subject->node);
+    bool good = subject->node == 0 || add_unit(cert, unit);
+    for (uint32_t bit = NODE_CONTROL; good && subject->node && bit <= NODE_COMPUTE; bit <<= 1) {
+        member_roles_text(bit, role);
+        snprintf(unit, sizeof unit, "role:%s", role);
+        good = !(subject->roles & bit) || add_unit(cert, unit);
+    }
+    return good;
+}
+
+static int alternative_names(const struct ca_subject *subject, char out[600], struct error *err)
+{
+    const char *bad = alternative_name(subject->address, out) ? NULL : subject->address;
+
+    if (!bad && subject->other_address && strcmp(subject->other_address, subject->address) != 0) {
+        size_t size = strlen(out);
+
+        out[size] = ',';
+        bad = alternative_name(subject->other_address, out + size + 1) ? NULL : subject->other_address;
+    }
+    return bad ? error_set(err, -E_SYNTAX, "'%.100s' is neither an address nor a host name", bad) : 0;
+}
+
+int ca_sign(const char *ca_key, const char *ca_cert, const char *request_text, const struct ca_subject *subject, char **ret_cert, struct error *err)
+{
+    /* A certificate without any extended key usage would be good for all. ipsecEndSystem is one that no TLS peer looks for. */
+    static const char *const usages[] = { [CA_CLIENT_AND_SERVER] = "serverAuth,clientAuth", [CA_MEMBER] = "ipsecEndSystem", [CA_SERVER] = "serverAuth" };
     X509_REQ *request = read_request(request_text);
     EVP_PKEY *theirs = request ? X509_REQ_get_pubkey(request) : NULL, *key = read_key(ca_key);
     X509     *issuer = read_cert(ca_cert), *cert = NULL;
-    char      names[300], *text = NULL;
-    int       rc = 0;
+    char      names[600], *text = NULL;
+    int       rc = alternative_names(subject, names, err);
 
     if (!theirs || X509_REQ_verify(request, theirs) != 1)
         rc = error_set(err, -E_SYNTAX, "that is no request for a certificate, or its maker has not the key");
-    else if (!alternative_name(address, names))
-        rc = error_set(err, -E_SYNTAX, "'%.100s' is neither an address nor a host name", address);
-    else if (key && issuer && (cert = begin_cert(name, theirs)) != NULL && X509_set_issuer_name(cert, X509_get_subject_name(issuer)) == 1 &&
+    else if (rc == 0 && key && issuer && (cert = begin_cert(subject->address, theirs, subject->serial, subject->lifetime_s)) != NULL &&
+             add_units(cert, subject) && X509_set_issuer_name(cert, X509_get_subject_name(issuer)) == 1 &&
              add_extension(cert, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
              add_extension(cert, issuer, NID_key_usage, "critical,digitalSignature") &&
-             add_extension(cert, issuer, NID_ext_key_usage, "serverAuth,clientAuth") &&
+             add_extension(cert, issuer, NID_ext_key_usage, usages[subject->usage]) &&
              add_extension(cert, issuer, NID_authority_key_identifier, "keyid") && add_extension(cert, issuer, NID_subject_alt_name, names) &&
              X509_sign(cert, key, EVP_sha256()) > 0)
         text = cert_text(cert);
@@ -218,19 +280,49 @@ int ca_fingerprint(const char *text, unsigned char ret[CA_FINGERPRINT_BYTES], st
     return good ? 0 : error_set(err, -E_SYNTAX, "that is no certificate");
 }
 
-int ca_serial(const char *text, char ret[TLS_SERIAL_MAX], struct error *err)
+static bool read_serial(const X509 *cert, char ret[RPC_SERIAL_MAX])
 {
-    X509   *cert = read_cert(text);
-    BIGNUM *number = cert ? ASN1_INTEGER_to_BN(X509_get0_serialNumber(cert), NULL) : NULL;
+    BIGNUM *number = ASN1_INTEGER_to_BN(X509_get0_serialNumber(cert), NULL);
     char   *serial = number ? BN_bn2hex(number) : NULL;
-    bool    good = serial && strlen(serial) < TLS_SERIAL_MAX;
+    bool    good = serial && strlen(serial) < RPC_SERIAL_MAX;
 
     if (good)
         memcpy(ret, serial, strlen(serial) + 1);
     OPENSSL_free(serial);
     BN_free(number);
-    X509_free(cert);
-    return good ? 0 : error_set(err, -E_SYNTAX, "that is no certificate");
+    return good;
+}
+
+/* Other units are an operator's. A role that this version does not know grants nothing. */
+static bool read_unit(struct slice unit, struct rpc_credential *credential)
+{
+    char     role[MEMBER_ROLES_TEXT_MAX];
+    uint64_t node;
+    uint32_t bits;
+
+    if (slice_starts(unit, SLICE("node:"))) {
+        if (credential->node || !slice_u64(slice_from(unit, strlen("node:")), &node) || node == 0 || node > UINT32_MAX)
+            return false;
+        credential->node = (uint32_t)node;
+    } else if (slice_starts(unit, SLICE("role:"))) {
+        snprintf(role, sizeof role, "%.*s", SLICE_ARG(slice_from(unit, strlen("role:"))));
+        credential->roles |= member_roles(role, &bits, NULL) == 0 ? bits : 0;
+    }
+    return true;
+}
+
+bool ca_credential(X509 *cert, struct rpc_credential *ret)
+{
+    const X509_NAME *name = X509_get_subject_name(cert);
+
+    *ret = (struct rpc_credential) { .expired = X509_cmp_current_time(X509_get0_notAfter(cert)) <= 0 };
+    for (int at = -1; (at = X509_NAME_get_index_by_NID(name, NID_organizationalUnitName, at)) >= 0;) {
+        const ASN1_STRING *unit = X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at));
+
+        if (!read_unit(slice_of(ASN1_STRING_get0_data(unit), (size_t)ASN1_STRING_length(unit)), ret))
+            return false;
+    }
+    return read_serial(cert, ret->serial);
 }
 
 static bool add_revoked(X509_CRL *list, const char *serial, ASN1_TIME *since)
@@ -278,15 +370,35 @@ int ca_list(const char *signer_key, const char *signer, const char (*serials)[TL
     return 0;
 }
 
-int64_t ca_file_expiry(const char *path)
+static int64_t seconds_of(const ASN1_TIME *time)
 {
-    BIO      *bio = BIO_new_file(path, "r");
-    X509     *cert = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
     struct tm tm;
-    int64_t   expires_s = cert && ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) ? timegm(&tm) : 0;
 
+    return ASN1_TIME_to_tm(time, &tm) ? timegm(&tm) : 0;
+}
+
+bool ca_file_facts(const char *path, const char *address, struct ca_facts *ret)
+{
+    BIO  *bio = BIO_new_file(path, "r");
+    X509 *cert = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
+
+    *ret = (struct ca_facts) { 0 };
+    bool good = cert && ca_credential(cert, &ret->credential);
+    if (cert) {
+        ret->issued_s = seconds_of(X509_get0_notBefore(cert)) + BACKDATE_S;
+        ret->expires_s = seconds_of(X509_get0_notAfter(cert));
+        ret->covers = address && (X509_check_ip_asc(cert, address, 0) == 1 || X509_check_host(cert, address, 0, 0, NULL) == 1);
+    }
     X509_free(cert);
     BIO_free(bio);
     ERR_clear_error();
-    return expires_s;
+    return good;
+}
+
+int64_t ca_file_expiry(const char *path)
+{
+    struct ca_facts facts;
+
+    ca_file_facts(path, NULL, &facts);
+    return facts.expires_s;
 }

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 #include "base/daemon.h"
 #include "base/log.h"
@@ -17,6 +18,7 @@
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_join.h"
 #include "cmd/node/ring_file.h"
+#include "cmd/node/access.h"
 
 #define PROGRAM "/usr/bin/etcd"
 #define KEPT_NAME "etcd-members"
@@ -29,20 +31,31 @@ void cluster_etcd_url(const char *address, unsigned ports, char ret[CONTROL_ETCD
     snprintf(ret, CONTROL_ETCD_URL_MAX, "https://%.*s:%lu", (int)(colon - address), address, strtoul(colon + 1, NULL, 10) + ports);
 }
 
-/* --- Certificates of nodes that left. --- */
+/* --- Certificates that etcd would accept, of nodes that left or have no control role. --- */
 
-static char     refused[TLS_REFUSED_MAX][TLS_SERIAL_MAX];
-static uint32_t refused_count, refused_written;
+enum { REFUSED_MAX = CLOUD_NODES_MAX * 10 };   /* A record has up to that many. */
 
-int cluster_etcd_refuse(const char *serial)
+struct listing {
+    const char  *data;
+    char         serials[REFUSED_MAX][TLS_SERIAL_MAX];
+    uint32_t     count;
+    struct error err;
+    int          rc;
+};
+
+static void list_serial(struct listing *l, const char *serial)
 {
-    for (uint32_t i = 0; i < refused_count; i++)
-        if (!strcmp(refused[i], serial))
-            return 0;
-    if (refused_count == TLS_REFUSED_MAX || strlen(serial) >= TLS_SERIAL_MAX)
-        return -E_LIMIT;
-    snprintf(refused[refused_count++], TLS_SERIAL_MAX, "%s", serial);
-    return 0;
+    if (serial[0] && l->count < REFUSED_MAX)
+        snprintf(l->serials[l->count++], TLS_SERIAL_MAX, "%s", serial);
+}
+
+static void list_node(struct listing *l, const Rs__ClusterNode *record)
+{
+    if (!record || (!record->left && (!record->named || (record->roles & NODE_CONTROL))))
+        return;
+    list_serial(l, record->named ? record->first_serial : record->serial);
+    for (size_t i = 0; i < record->n_etcd_serials; i++)
+        list_serial(l, record->etcd_serials[i]);
 }
 
 static int read_pem(const char *data, const char *name, char **ret, struct error *err)
@@ -61,7 +74,7 @@ static int read_pem(const char *data, const char *name, char **ret, struct error
 }
 
 /* etcd reads it at each handshake, and wants one. It looks at the numbers alone, so the node signs it itself. */
-static int write_list(const char *data, uint32_t count, struct error *err)
+static int write_list(const char *data, char (*refused)[TLS_SERIAL_MAX], uint32_t count, struct error *err)
 {
     char  path[ENV_PATH_MAX + 32], *key = NULL, *cert = NULL, *list = NULL;
     int   rc = read_pem(data, "node-key.pem", &key, err);
@@ -79,16 +92,29 @@ static int write_list(const char *data, uint32_t count, struct error *err)
     return rc;
 }
 
-struct listing {
-    const char  *data;
-    uint32_t     count;
-    struct error err;
-    int          rc;
-};
 static void list_job(void *arg)
 {
     struct listing *l = arg;
-    l->rc = write_list(l->data, l->count, &l->err);
+    l->rc = write_list(l->data, l->serials, l->count, &l->err);
+}
+
+WAITS static void update_list(struct cloud *cloud)
+{
+    static uint64_t written;
+    struct listing *l = calloc(1, sizeof *l);
+
+    for (uint32_t id = 1; l && id <= CLOUD_NODES_MAX; id++)
+        if (id != cloud->plan->node_id)
+            list_node(l, access_record(cloud, id));
+    uint64_t digest = l ? XXH3_64bits(l->serials, l->count * sizeof *l->serials) : 0;
+    if (l && digest != written) {
+        l->data = cloud->plan->data;
+        if (env_work(cloud->env, WORK_IO, list_job, l) == 0 && l->rc == 0)
+            written = digest;
+        else
+            log_error("control.etcd", "why=\"%s\" means=\"it still believes who left\"", l->err.text);
+    }
+    free(l);
 }
 
 /* --- The program. --- */
@@ -119,7 +145,7 @@ static void add(struct launch *l, const char *format, ...)
 }
 
 /* It reads nothing outside of its directory, so the certificates are copied there. */
-static int copy_certificates(const struct launch *l, const char *directory)
+static int copy_certificates(const char *node_data, struct error *err)
 {
     static const char *const names[] = { "ca.pem", "node.pem", "node-key.pem" };
     char                     path[ENV_PATH_MAX + 32];
@@ -128,15 +154,21 @@ static int copy_certificates(const struct launch *l, const char *directory)
     int                      rc = 0;
 
     for (int i = 0; i < 3 && rc == 0; i++) {
-        snprintf(path, sizeof path, "%s/tls/%s", l->seat->data, names[i]);
-        rc = ring_file_read(path, &data, &size, l->err);
+        snprintf(path, sizeof path, "%s/tls/%s", node_data, names[i]);
+        rc = ring_file_read(path, &data, &size, err);
         if (rc)
             break;
-        snprintf(path, sizeof path, "%s/%s", directory, names[i]);
-        rc = ring_file_write_secret(path, slice_of(data, size), l->err);
+        snprintf(path, sizeof path, "%s/etcd/%s", node_data, names[i]);
+        rc = ring_file_write_secret(path, slice_of(data, size), err);
         free(data);
     }
     return rc;
+}
+
+/* etcd reads its certificate at each handshake. */
+int cluster_etcd_renew(struct cloud *cloud, struct error *err)
+{
+    return copy_certificates(cloud->plan->data, err);
 }
 
 /* Where to listen: etcd wants an address, not a name. */
@@ -202,10 +234,10 @@ static void launch(void *arg)
     }
     add_arguments(l, directory);
     if (l->rc == 0)
-        l->rc = copy_certificates(l, directory);
+        l->rc = copy_certificates(l->seat->data, l->err);
     snprintf(list, sizeof list, "%s/refused.pem", directory);
     if (l->rc == 0 && access(list, F_OK) != 0)
-        l->rc = write_list(l->seat->data, 0, l->err);
+        l->rc = write_list(l->seat->data, NULL, 0, l->err);
     if (l->rc == 0)
         l->rc = daemon_start(&daemon, &l->pid, l->err);
 }
@@ -268,19 +300,15 @@ void cluster_etcd_follow(struct cloud *cloud)
 
     if (!plan->etcd_own)
         return;
-    if (plan->control && refused_written != refused_count) {
-        struct listing l = { .data = plan->data, .count = refused_count };
-        if (env_work(cloud->env, WORK_IO, list_job, &l) == 0 && l.rc == 0)
-            refused_written = l.count;
-        else
-            log_error("control.etcd", "why=\"%s\" means=\"it still believes who left\"", l.err.text);
-    }
+    if (plan->control)
+        update_list(cloud);
+    gateway_keep(cloud);
     for (uint32_t i = 0; i < plan->node_count; i++) {
         const Rs__ClusterNode *record = plan->nodes[i].record;
         if (!record || record->left || !(record->roles & NODE_CONTROL))
             continue;
         cluster_etcd_url(record->address, ETCD_CLIENT_PORT, url);
-        if (!control_etcd_know(cloud->control, url))
+        if (cloud->etcd_store && !control_etcd_know(cloud->etcd_store, url))
             log_warn("control.etcd", "member=%s why=\"not an address, or too many members\"", url);
         n += n < sizeof list ? (size_t)snprintf(list + n, sizeof list - n, "%s%s", n ? " " : "", url) : 0;
     }
@@ -474,7 +502,7 @@ int cluster_etcd_add(struct cloud *cloud, const char *address, struct error *err
 {
     char peer[CONTROL_ETCD_URL_MAX];
 
-    if (!cloud->plan->etcd_own)
+    if (!cloud->plan->etcd_own || !cloud->plan->control)
         return error_set(err, -E_CONFLICT, "this cluster's control store has no members of its own on other machines: 'cluster init --etcd own' makes such a one");
     cluster_etcd_url(address, ETCD_PEER_PORT, peer);
     int rc = control_etcd_add(cloud->control, peer);
@@ -485,7 +513,10 @@ int cluster_etcd_remove(struct cloud *cloud, const char *address, struct error *
 {
     struct control_etcd_member member;
     uint32_t                   voters;
-    int                        rc = find_member(cloud, address, &member, &voters);
+
+    if (!cloud->plan->control)
+        return error_set(err, -E_FORBIDDEN, "this node may not change the members of etcd");
+    int rc = find_member(cloud, address, &member, &voters);
 
     if (rc == -ENOENT)
         return 0;

@@ -1,7 +1,7 @@
 /* cmd/node/cluster_etcd.h - members of etcd that nodes with the control role run themselves, so that the control store survives a lost machine.
  *
- * A node's member has its files in DATA/etcd and listens behind the ports of the node: RPC + 2 for clients, RPC + 3 for the others. All show
- * certificates of the cluster's authority. Everybody learns from the nodes' records whom to ask, and keeps it in DATA/etcd-members. */
+ * A node's member has its files in DATA/etcd and listens behind the ports of the node: RPC + 2 for clients, RPC + 3 for the others. It accepts
+ * only the certificates of control nodes; the others go through those (gateway.c). Everybody learns from the nodes' records whom to ask, and keeps it in DATA/etcd-members. */
 #ifndef CMD_CLUSTER_ETCD_H
 #define CMD_CLUSTER_ETCD_H
 
@@ -21,7 +21,7 @@ void cluster_etcd_url(const char *address, unsigned ports, char ret[CONTROL_ETCD
 int        cluster_etcd_recall(struct cloud *cloud, struct error *err);
 WAITS int  cluster_etcd_start(struct cloud *cloud, struct error *err);    /* After that; on other nodes than those of the control role nothing. */
 WAITS void cluster_etcd_stop(struct cloud *cloud);                        /* After the store was closed. */
-int        cluster_etcd_refuse(const char *serial);                       /* The certificate of a node that left; follow() tells etcd. */
+int        cluster_etcd_renew(struct cloud *cloud, struct error *err);    /* This node has a new certificate. */
 WAITS void cluster_etcd_follow(struct cloud *cloud);                      /* The nodes' records changed. */
 /* A node joins with the control role, or is to go. -E_CONFLICT: it is not possible now; the text says why. */
 WAITS int  cluster_etcd_add(struct cloud *cloud, const char *address, struct error *err);

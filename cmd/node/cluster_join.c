@@ -11,12 +11,14 @@
 #include "base/hex.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "cmd/node/certificates.h"
 #include "cmd/node/cloud_host.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_etcd.h"
 #include "cmd/node/cluster_replace.h"
 #include "cmd/node/operator.h"
 #include "cmd/node/ring_file.h"
+#include "cmd/node/access.h"
 #include "identity/token.h"
 
 enum { PLACE_MAX = 65535 };
@@ -115,8 +117,8 @@ int member_roles(const char *text, uint32_t *ret, struct error *err)
 {
     uint32_t found = 0;
 
-    for (const char *at = text + strspn(text, " "); *at; at += strspn(at, " ")) {
-        size_t size = strcspn(at, " "), i = 0;
+    for (const char *at = text + strspn(text, " "); *at; at += strspn(at, " ,")) {
+        size_t size = strcspn(at, " ,"), i = 0;
         while (i < ROLES && (strlen(roles[i].name) != size || strncmp(at, roles[i].name, size)))
             i++;
         if (i == ROLES)
@@ -130,30 +132,10 @@ int member_roles(const char *text, uint32_t *ret, struct error *err)
 
 /* --- The service. --- */
 
-/* A file of the authority as a text, to free(). */
-static int read_tls(const struct cloud *cloud, const char *name, char **ret, struct error *err)
-{
-    char     path[ENV_PATH_MAX];
-    uint8_t *data;
-    size_t   size;
-
-    snprintf(path, sizeof path, "%s/tls/%s", cloud->plan->data, name);
-    int   rc = ring_file_read(path, &data, &size, err);
-    char *text = rc == 0 && size < CA_PEM_MAX ? malloc(size + 1) : NULL;
-    if (text) {
-        memcpy(text, data, size);
-        text[size] = '\0';
-        *ret = text;
-    }
-    if (rc == 0)
-        free(data);
-    return rc ? rc : text ? 0 : error_set(err, -E_LIMIT, "%s is too large", path);
-}
-
 WAITS static int answer_ca(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     char *cert;
-    int   rc = read_tls(cloud, "ca.pem", &cert, err);
+    int   rc = certificates_read(cloud->plan, "ca.pem", &cert, err);
 
     (void)request;
     if (rc)
@@ -252,19 +234,23 @@ static json_t *compute_defaults(const struct cloud *cloud, const struct new_memb
                      "cpu_model", cloud->settings->cpu_model);
 }
 
-static int sign(const struct cloud *cloud, const struct joining *j, char **ret_cert, struct error *err)
+/* While some node runs release 3adf6de, a new one gets a certificate that it can verify. */
+static int choose_naming(const struct cloud *cloud, Rs__ClusterNode *node, struct error *err)
 {
-    char  host[TOKEN_ADDRESS_MAX], *key = NULL, *ca = NULL;
-    int   rc = read_tls(cloud, "ca-key.pem", &key, err);
+    if (!cloud->members_known)
+        return error_set(err, -E_UNAVAILABLE, "this node is still starting; try again");
+    node->named = access_may_name(cloud);
+    node->etcd_serials = &node->serial;
+    node->n_etcd_serials = node->named && (node->roles & NODE_CONTROL);
+    return 0;
+}
 
-    member_host(j->address, host);
-    if (rc == 0)
-        rc = read_tls(cloud, "ca.pem", &ca, err);
-    if (rc == 0)
-        rc = ca_sign(key, ca, j->csr, host, host, ret_cert, err);
-    free(key);
-    free(ca);
-    return rc;
+/* Whoever replaces a node removes it, so the token has to grant that node's roles too. */
+WAITS static int check_grant(struct cloud *cloud, const char *secret, uint32_t wanted, uint32_t dead, struct error *err)
+{
+    const Rs__ClusterNode *replaced = access_record(cloud, dead);
+
+    return members_check_token(cloud->env, cloud->control, secret, wanted | (replaced ? replaced->roles : 0), err);
 }
 
 /* With the control role it has a member of etcd, too. 'dead': the node whose place it takes, or 0. */
@@ -289,27 +275,35 @@ WAITS static int admit(struct cloud *cloud, const json_t *request, uint32_t dead
     const struct cloud_plan *plan = cloud->plan;
     struct new_member        member;
     struct joining           j;
-    char                     host[TOKEN_ADDRESS_MAX], serial[TLS_SERIAL_MAX], id[17], *cert, *key = NULL;
+    char                     host[TOKEN_ADDRESS_MAX], serial[TLS_SERIAL_MAX], id[17], *cert = NULL, *key = NULL;
     int                      rc = read_joining(request, &j, &member, err);
 
     if (rc == 0)
-        rc = members_check_token(cloud->env, cloud->control, j.token, err);
+        rc = check_grant(cloud, j.token, member.node.roles, dead, err);
+    if (rc == 0)
+        rc = choose_naming(cloud, &member.node, err);
     if (rc == 0)
         rc = read_compute(cloud, request, &member, err);
+    member.node.serial = serial;
     if (rc == 0)
-        rc = sign(cloud, &j, &cert, err);
+        rc = ca_new_serial(serial, err);
+    if (rc == 0)   /* A trial: the node has no id yet, and gets none with a bad request. */
+        rc = certificates_sign(plan, &member.node, j.csr, &cert, err);
+    free(cert);
+    cert = NULL;
     if (rc)
         return rc;
-    rc = ca_serial(cert, serial, err);
-    member.node.serial = serial;
+    if (member.node.named && !json_is_true(json_object_get(request, "named")))
+        return error_set(err, -E_CONFLICT, "this cluster's certificates name roles, which that version of ringstack cannot use; upgrade it first");
     member_host(j.address, host);
     if (!*j.host)
         member.node.host = host;
     member.node.joined_ms = (uint64_t)(env_wall(cloud->env) / NS_PER_MS);
+    rc = add_member(cloud, &member, dead, json_is_true(json_object_get(request, "force")), err);
     if (rc == 0)
-        rc = add_member(cloud, &member, dead, json_is_true(json_object_get(request, "force")), err);
+        rc = certificates_sign(plan, &member.node, j.csr, &cert, err);
     if (rc == 0 && (member.node.roles & NODE_CONTROL))   /* So that others can join when this machine is lost. It could read all secrets anyway. */
-        rc = read_tls(cloud, "ca-key.pem", &key, err);
+        rc = certificates_read(cloud->plan, "ca-key.pem", &key, err);
     if (rc == 0) {
         bool own_files = plan->etcd.ca_file && strcmp(plan->etcd.ca_file, plan->rpc_ca) != 0;
         uint32_t control_node = plan->etcd.members ? plan->node_id : plan->control_node;   /* With etcd the first node may be gone. */
@@ -334,11 +328,11 @@ WAITS static int answer_join(struct cloud *cloud, const json_t *request, json_t 
     return admit(cloud, request, 0, ret_answer, err);
 }
 
-WAITS static int check_token(struct cloud *cloud, const json_t *request, struct error *err)
+WAITS static int check_token(struct cloud *cloud, const json_t *request, uint32_t wanted, struct error *err)
 {
     const char *secret = json_string_value(json_object_get(request, "token"));
 
-    return members_check_token(cloud->env, cloud->control, secret ? secret : "", err);
+    return members_check_token(cloud->env, cloud->control, secret ? secret : "", wanted, err);
 }
 
 static int read_dead(const json_t *request, uint32_t *ret_node, struct error *err)
@@ -363,7 +357,7 @@ WAITS static int answer_describe(struct cloud *cloud, const json_t *request, jso
     int      rc = read_dead(request, &dead, err);
 
     if (rc == 0)
-        rc = check_token(cloud, request, err);
+        rc = check_token(cloud, request, 0, err);
     return rc ? rc : cluster_replace_describe(cloud, dead, ret_answer, err);
 }
 
@@ -371,12 +365,12 @@ WAITS static int answer_describe(struct cloud *cloud, const json_t *request, jso
 WAITS static int answer_authority(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     char *key = NULL;
-    int   rc = check_token(cloud, request, err);
+    int   rc = check_token(cloud, request, NODE_CONTROL, err);
 
     if (rc == 0 && !cloud->plan->etcd_own)
         rc = error_set(err, -E_CONFLICT, "the control role has one machine here");
     if (rc == 0)
-        rc = read_tls(cloud, "ca-key.pem", &key, err);
+        rc = certificates_read(cloud->plan, "ca-key.pem", &key, err);
     if (rc == 0)
         *ret_answer = json_pack("{s:s}", "ca_key", key);
     free(key);
@@ -389,23 +383,31 @@ int cluster_token(struct cloud *cloud, const json_t *request, json_t **ret_answe
     char              text[TOKEN_TEXT_BYTES], *cert;
     const json_t     *asked = json_object_get(request, "seconds");
     json_int_t        seconds = asked ? json_integer_value(asked) : TOKEN_TTL_S;
+    const char       *granted = json_string_value(json_object_get(request, "roles"));
+    uint32_t          bits = NODE_ANY;
+    char              names[MEMBER_ROLES_TEXT_MAX];
 
     if (!cloud->join)
         return error_set(err, -E_CONFLICT, "machines don't join at this node: ask one with the control role");
     if (seconds < 1 || seconds > TOKEN_TTL_MAX_S)
         return error_set(err, -E_LIMIT, "a token is good for 1 to %d seconds", TOKEN_TTL_MAX_S);
-    int rc = read_tls(cloud, "ca.pem", &cert, err);
+    int rc = granted ? member_roles(granted, &bits, err) : 0;
+    if (rc == 0 && bits != NODE_ANY && !access_may_name(cloud))
+        rc = error_set(err, -E_CONFLICT, "a token can be limited to roles only once every node is upgraded");
+    if (rc == 0)
+        rc = certificates_read(cloud->plan, "ca.pem", &cert, err);
     if (rc)
         return rc;
     rc = ca_fingerprint(cert, token.fingerprint, err);
     free(cert);
     if (rc == 0)
-        rc = members_token(cloud->env, cloud->control, (uint32_t)seconds, token.secret, err);
+        rc = members_token(cloud->env, cloud->control, (uint32_t)seconds, bits, token.secret, err);
     if (rc)
         return rc;
     snprintf(token.address, sizeof token.address, "%s", cloud->plan->join_listen);
     join_token_text(&token, text);
-    *ret_answer = json_pack("{s:s, s:I}", "token", text, "seconds", seconds);
+    member_roles_text(bits, names);
+    *ret_answer = json_pack("{s:s, s:I, s:s}", "token", text, "seconds", seconds, "roles", names);
     return 0;
 }
 

@@ -39,7 +39,7 @@ void member_host(const char *address, char ret[TOKEN_ADDRESS_MAX]);
 WAITS int  cluster_join_start(struct cloud *cloud, struct error *err);   /* Does nothing without 'join-listen'. */
 WAITS void cluster_join_stop(struct cloud *cloud, int64_t deadline);
 
-/* POST /cluster/token {"seconds": N}: {"token": ...}, for the next machines. */
+/* POST /cluster/token {"seconds": N, "roles": "storage"}: {"token": ...}, for the next machines. */
 WAITS int cluster_token(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 
 #endif

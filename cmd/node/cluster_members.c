@@ -10,6 +10,7 @@
 #include "base/rpc_tcp.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_etcd.h"
+#include "cmd/node/access.h"
 #include "control/large_value.h"
 
 enum { SAY_EVERY_MS = 10000, AGAIN_MS = 1000 };
@@ -30,18 +31,6 @@ static int take_settings(struct cloud *cloud, struct slice value, struct error *
     return rc ? rc : cloud_set_classes(cloud->growing, s->s3_classes, err);
 }
 
-/* Whoever has its key from now on is no member, on any way into the cluster. */
-static int shut_out(struct cloud *cloud, const Rs__ClusterNode *n, struct error *err)
-{
-    int rc = n->serial[0] && cloud->rpc_server_tls ? tls_refuse(cloud->rpc_server_tls, n->serial) : 0;
-
-    if (rc == 0 && n->serial[0] && cloud->rpc_client_tls)
-        rc = tls_refuse(cloud->rpc_client_tls, n->serial);
-    if (rc == 0 && n->serial[0])
-        rc = cluster_etcd_refuse(n->serial);
-    return rc ? error_set(err, rc, "the certificate of node %u, which has left, can't be refused: %s", n->id, error_text(rc)) : 0;
-}
-
 static int take_node(struct cloud *cloud, struct slice value, struct error *err)
 {
     struct cloud_plan     *plan = cloud->growing;
@@ -50,9 +39,7 @@ static int take_node(struct cloud *cloud, struct slice value, struct error *err)
 
     if (!n || n->id == 0)
         return error_set(err, -E_CORRUPT, "the record of a node can't be read");
-    int rc = n->left && n->id != plan->node_id ? shut_out(cloud, n, err) : 0;
-    if (rc)
-        return rc;
+    access_note(cloud, n);
     while (place < plan->node_count && plan->nodes[place].id != n->id)
         place++;
     if (place == CLOUD_NODES_MAX)
@@ -65,7 +52,7 @@ static int take_node(struct cloud *cloud, struct slice value, struct error *err)
         return 0;
     plan->nodes[place].id = n->id;
     plan->nodes[place].address = n->address;
-    rc = n->id == plan->node_id || !cloud->tcp ? 0 : rpc_tcp_add_peer(cloud->tcp, n->id, n->address);
+    int rc = n->id == plan->node_id || !cloud->tcp ? 0 : rpc_tcp_add_peer(cloud->tcp, n->id, n->address);
     if (rc && rc != -EEXIST)
         return error_set(err, rc, "node %u at %s: %s", n->id, n->address, error_text(rc));
     plan->node_count++;
@@ -183,6 +170,7 @@ WAITS static int read_all(struct cloud *cloud, uint64_t *ret_revision, struct er
             if (slice_starts(entries[i].key, SLICE("cluster/device/")) == drives)
                 rc = take(cloud, &entries[i], err);
     arena_done(&arena);
+    cloud->members_known |= rc == 0;
     if (rc == 0)
         cluster_etcd_follow(cloud);
     return rc;
@@ -267,7 +255,8 @@ int cluster_remove(struct cloud *cloud, const json_t *request, json_t **ret_answ
     else if (rc == 0 && answers(cloud, (uint32_t)node))
         rc = error_set(err, -E_CONFLICT, "node %u is in service: 'ringstack cluster leave' there looks whether it may go", (uint32_t)node);
     const char *address = cloud_node_address(cloud->plan, (uint32_t)node);
-    if (rc == 0 && address && cloud->plan->etcd_own)
+    const Rs__ClusterNode *record = record_of(cloud->plan, (uint32_t)node);
+    if (rc == 0 && address && cloud->plan->etcd_own && (cloud->plan->control || !record || (record->roles & NODE_CONTROL)))
         rc = cluster_etcd_remove(cloud, address, err);
     return rc ? rc : members_remove(cloud->control, (uint32_t)node, err);
 }
@@ -289,9 +278,14 @@ WAITS static int follow(struct cloud *cloud)
     while ((rc = control_watch_next(watch, TASK_FOREVER, &change)) == 0) {
         if (change.deleted)
             continue;
+        uint32_t known = cloud->plan->node_count;
+        bool     of_node = slice_starts(change.entry.key, SLICE("cluster/node/"));
+
         rc = take(cloud, &change.entry, &err);
-        if (rc == 0 && slice_starts(change.entry.key, SLICE("cluster/node/")))   /* Its drives may have come before it. */
+        if (rc == 0 && cloud->plan->node_count > known)   /* Its drives may have come before it. */
             rc = read_all(cloud, &revision, &err);
+        else if (rc == 0 && of_node)
+            cluster_etcd_follow(cloud);
         if (rc)
             log_error("cloud.member_refused", "why=\"%s\"", err.text);
     }

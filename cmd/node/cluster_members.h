@@ -52,8 +52,9 @@ WAITS int members_carry_drive(struct control *control, uint16_t device, uint32_t
 WAITS int members_node(struct control *control, uint32_t node, struct arena *arena, Rs__ClusterNode **ret_record, uint64_t *ret_revision, struct error *err);
 WAITS int members_change_node(struct control *control, const Rs__ClusterNode *record, uint64_t revision, struct error *err);
 WAITS int members_settings(struct control *control, const Rs__ClusterSettings *settings, struct error *err);
-WAITS int members_token(struct env *env, struct control *control, uint32_t seconds, char ret_secret[2 * TOKEN_SECRET_BYTES + 1], struct error *err);
-WAITS int members_check_token(struct env *env, struct control *control, const char *secret, struct error *err);   /* -E_UNAUTHORIZED */
+/* 'roles': that it grants, and that are wanted of it. */
+WAITS int members_token(struct env *env, struct control *control, uint32_t seconds, uint32_t roles, char ret_secret[2 * TOKEN_SECRET_BYTES + 1], struct error *err);
+WAITS int members_check_token(struct env *env, struct control *control, const char *secret, uint32_t roles, struct error *err);   /* -E_UNAUTHORIZED */
 
 /* POST /cluster/remove {"node": N}, without it the one that is asked: a machine that holds nothing of the rings is no member any more.
  * -EBUSY: it does; -EAGAIN: it may soon be gone; -E_CONFLICT: it never can. */
@@ -68,7 +69,7 @@ WAITS int members_remove_drive(struct control *control, uint16_t device, struct 
 /* Was it removed, by itself or with its node? The plan can't tell that from a drive that it has yet to hear of. */
 WAITS int members_drive_left(struct control *control, uint16_t device, bool *ret_left, struct error *err);
 
-/* cluster_roles.c: POST /cluster/roles {"roles": "storage proxy", "check": true to change nothing}, at the node itself. */
+/* cluster_roles.c: POST /cluster/roles {"roles": "storage proxy", "token": for roles that it gains, "check": true to change nothing}, at the node itself. */
 WAITS int cluster_set_roles(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 /* cluster_add_policy.c: POST /cluster/add-policy {"name": "ec-4-2"}. */
 WAITS int cluster_add_policy(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);

@@ -12,7 +12,7 @@
 
 enum { ASK_MS = 2000, OFFSET_ANSWERS = 16 /* So long the answer with the shortest way counts. */ };
 
-static uint32_t own_roles(const struct cloud_plan *plan)
+uint32_t cluster_own_roles(const struct cloud_plan *plan)
 {
     return (plan->control ? NODE_CONTROL : 0) | (plan->storage ? NODE_STORAGE : 0) | (plan->proxy ? NODE_PROXY : 0) |
            (plan->compute ? NODE_COMPUTE : 0);
@@ -55,7 +55,7 @@ WAITS static int handle_status(void *ctx, const struct rpc_request *request, str
         return -ENOMEM;
     rs__node_status_reply__init(status);
     status->version = arena_str(&reply->arena, SLICE(RINGSTACK_VERSION));
-    status->roles = own_roles(cloud->plan);
+    status->roles = cluster_own_roles(cloud->plan);
     status->started_ms = (uint64_t)cloud->started_ms;
     status->ready = cloud->ready && !cloud->stopping;
     status->certificate_expires_s = cloud->certificate.expires_s;
@@ -70,7 +70,7 @@ WAITS static int handle_status(void *ctx, const struct rpc_request *request, str
 
 struct node_view cluster_own_view(const struct cloud *cloud)
 {
-    return (struct node_view) { .certificate = cloud->certificate, .up = true, .ready = cloud->ready && !cloud->stopping, .roles = own_roles(cloud->plan),
+    return (struct node_view) { .certificate = cloud->certificate, .up = true, .ready = cloud->ready && !cloud->stopping, .roles = cluster_own_roles(cloud->plan),
                                 .since_ms = cloud->started_ms, .started_ms = cloud->started_ms, .version = RINGSTACK_VERSION };
 }
 
@@ -102,11 +102,16 @@ static struct node_certificate first_to_expire(const struct cloud_plan *plan)
     return first;
 }
 
+void cluster_note_expiry(struct cloud *cloud)
+{
+    cloud->certificate = first_to_expire(cloud->plan);
+}
+
 void cluster_nodes_init(struct cloud *cloud, struct rpc *rpc)
 {
     if (cloud->started_ms == 0) {
         cloud->started_ms = env_wall(cloud->env) / NS_PER_MS;
-        cloud->certificate = first_to_expire(cloud->plan);
+        cluster_note_expiry(cloud);
     }
     rpc_register(rpc, METHOD_NODE_STATUS, "node-status", &rs__node_status__descriptor, &rs__node_status_reply__descriptor,
                  handle_status, cloud);

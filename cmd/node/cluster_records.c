@@ -10,6 +10,7 @@
 #include "base/record.h"
 #include "base/text.h"
 #include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_join.h"
 #include "cmd/node/cluster_members.h"
 
 static int record_error(struct error *err, int rc) { return error_set(err, rc, "control store: %s", error_text(rc)); }
@@ -363,7 +364,7 @@ static void token_key(const char *secret, char key[MEMBER_KEY_MAX])
     hex_encode(key + n, hash, sizeof hash);
 }
 
-int members_token(struct env *env, struct control *control, uint32_t seconds, char ret_secret[2 * TOKEN_SECRET_BYTES + 1], struct error *err)
+int members_token(struct env *env, struct control *control, uint32_t seconds, uint32_t roles, char ret_secret[2 * TOKEN_SECRET_BYTES + 1], struct error *err)
 {
     Rs__ClusterToken token = RS__CLUSTER_TOKEN__INIT;
     uint8_t          bytes[TOKEN_SECRET_BYTES];
@@ -372,11 +373,12 @@ int members_token(struct env *env, struct control *control, uint32_t seconds, ch
     env_random(env, bytes, sizeof bytes);
     hex_encode(ret_secret, bytes, sizeof bytes);
     token.expires_ms = (uint64_t)(env_wall(env) / NS_PER_MS) + seconds * 1000ull;
+    token.roles = roles;
     token_key(ret_secret, key);
     return put_record(control, key, &token.base, err);
 }
 
-int members_check_token(struct env *env, struct control *control, const char *secret, struct error *err)
+int members_check_token(struct env *env, struct control *control, const char *secret, uint32_t roles, struct error *err)
 {
     struct control_entry entry;
     struct arena         arena;
@@ -387,10 +389,16 @@ int members_check_token(struct env *env, struct control *control, const char *se
     int                     rc = control_get(control, slice_str(key), &arena, &entry);
     const Rs__ClusterToken *token = rc == 0 ? record_unpack(&arena, &rs__cluster_token__descriptor, entry.value) : NULL;
     bool                    good = token && token->expires_ms > (uint64_t)(env_wall(env) / NS_PER_MS);
+    uint32_t                lacking = good && token->roles ? roles & ~token->roles : 0;
+    char                    names[MEMBER_ROLES_TEXT_MAX];
+
     if (token && !good)
         control_delete(control, slice_str(key), NULL);
     arena_done(&arena);
     if (rc && rc != -ENOENT)
         return record_error(err, rc);
+    member_roles_text(lacking, names);
+    if (lacking)
+        return error_set(err, -E_UNAUTHORIZED, "this token does not grant '%s'; get one that does by: ringstack cluster token --roles", names);
     return good ? 0 : error_set(err, -E_UNAUTHORIZED, "this token is not known, or too old; get another one by: ringstack cluster token");
 }

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "cmd/node/cloud_host.h"
+#include "cmd/node/certificates.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_etcd.h"
 #include "cmd/node/cluster_join.h"
@@ -67,7 +68,7 @@ static int change_record(const struct cloud *cloud, Rs__ClusterNode *record, uin
     return rc;
 }
 
-WAITS static int set_roles(struct cloud *cloud, uint32_t roles, bool check_only, struct arena *arena,
+WAITS static int set_roles(struct cloud *cloud, uint32_t roles, const char *token, bool check_only, struct arena *arena,
                            json_t **ret_answer, struct error *err)
 {
     char name[HOST_WORD_MAX + 1] = "";
@@ -83,7 +84,10 @@ WAITS static int set_roles(struct cloud *cloud, uint32_t roles, bool check_only,
     if (rc == 0 && !check_only && had_control && !(roles & NODE_CONTROL))
         rc = cluster_etcd_remove(cloud, record->address, err);
     if (rc == 0 && !check_only)
-        rc = members_change_node(cloud->control, record, revision, err);
+        rc = record->named ? certificates_change(cloud, roles, token, name, err)
+                           : members_change_node(cloud->control, record, revision, err);
+    if (rc == 0 && !check_only)
+        cloud->next_roles = roles;
     if (rc == 0 && !check_only && own_etcd && !(roles & NODE_CONTROL))
         cluster_etcd_stop(cloud);
     if (rc == 0)
@@ -108,7 +112,7 @@ int cluster_set_roles(struct cloud *cloud, const json_t *request, json_t **ret_a
     rc = -E_UNSURE;
     for (int tries = 0; tries < MEMBERS_TRIES && (rc == -E_UNSURE || rc == -E_CONDITION); tries++)
         rc =
-            set_roles(cloud, roles, json_is_true(json_object_get(request, "check")), &arena, ret_answer, err);
+            set_roles(cloud, roles, json_string_value(json_object_get(request, "token")), json_is_true(json_object_get(request, "check")), &arena, ret_answer, err);
     arena_done(&arena);
     return rc;
 }

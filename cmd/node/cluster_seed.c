@@ -253,6 +253,9 @@ WAITS static int add_node(struct env *env, struct seeding *s, bool carried)
     member.node.host = (char *)(uintptr_t)(seed->host ? seed->host : host);
     member.node.compute_name = (char *)(uintptr_t)seed->compute_name;
     member.node.serial = seed->serial;
+    member.node.named = true;
+    member.node.etcd_serials = &member.node.serial;
+    member.node.n_etcd_serials = 1;
     member.node.region = seed->region;
     member.node.zone = seed->zone;
     member.node.joined_ms = (uint64_t)(env_wall(env) / NS_PER_MS);
@@ -271,12 +274,13 @@ WAITS static void fill(struct env *env, struct seeding *s)
     s->rc = find_cluster(env, s);
     if (s->rc == 0)
         s->rc = carry_policies(s, policies);
+    s->seed->settings.nbd_credentials = s->rc == 0 && !policies[0];   /* Clients of a cloud that was here before go on as they did. */
     if (s->rc == 0)
         s->rc = write_settings(s, policies[0] ? policies : s->seed->policies);
     if (s->rc == 0)
         s->rc = carry_drives(s, &carried);
     if (s->rc == 0)
-        s->rc = members_token(env, s->control, TOKEN_TTL_S, s->secret, s->err);
+        s->rc = members_token(env, s->control, TOKEN_TTL_S, 0, s->secret, s->err);
     if (s->rc == 0 && strstr(s->seed->roles, "proxy")) {   /* Its data directory gets the first passwords. */
         s->rc = control_put(s->control, slice_str(CREDENTIALS_NODE), SLICE("1"), NULL);
         s->rc = s->rc ? store_error(s, s->rc) : 0;

@@ -45,7 +45,7 @@ WAITS static uint64_t etcd_bytes(struct cloud *cloud)
 {
     uint64_t bytes = 0;
 
-    for (uint32_t i = 0; cloud->plan->etcd_own && i < cloud->plan->node_count; i++) {
+    for (uint32_t i = 0; cloud->plan->etcd_own && cloud->plan->control && i < cloud->plan->node_count; i++) {
         const Rs__ClusterNode *node = cloud->plan->nodes[i].record;
         struct control_etcd_space space;
         char url[CONTROL_ETCD_URL_MAX];

@@ -118,6 +118,8 @@ WAITS static void run(struct cloud *cloud, const struct operator_call *call, str
     }
     if (rc == 0 && !result && !(result = json_object()))
         rc = -ENOMEM;
+    if (rc == -E_FORBIDDEN && cloud->credential.node && !cloud->plan->control)
+        error_set(&err, rc, "this node's roles do not allow that; run the command on a control node");
     if (rc)
         answer_error(rq, error_http(rc), rc, err.text[0] ? err.text : error_text(rc));
     else

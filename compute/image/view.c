@@ -109,30 +109,17 @@ static void end(struct glance *g, struct conversion *c)
 
 /* --- qemu-img. --- */
 
-/* "key=value,...": a comma in a value is written twice. */
-static char *quoted(struct arena *arena, const char *text)
-{
-    char *out = arena_alloc(arena, 2 * strlen(text) + 1), *to = out;
-
-    for (; out && *text; text++) {
-        *to++ = *text;
-        if (*text == ',')
-            *to++ = ',';
-    }
-    return out;
-}
-
 WAITS static int convert(struct glance *g, const struct conversion *c, const char *driver, struct arena *arena, struct error *err)
 {
     json_t *source = json_pack("{s:s, s:{s:s, s:{s:s, s:s}, s:s}}", "driver", driver, "file", "driver", "nbd", "server", "type", "unix", "path",
-                               g->socket, "export", c->from);
+                               CHILD_SOCKET, "export", c->from);
     if (strcmp(driver, "qcow2") == 0 || strcmp(driver, "vmdk") == 0)
         json_object_set_new(source, "backing", json_null());
-    char       *text = json_dumps(source, JSON_COMPACT), *path = quoted(arena, g->socket);
+    char       *text = json_dumps(source, JSON_COMPACT);
     const char *from = text ? arena_printf(arena, "json:%s", text) : NULL;
-    const char *to = path ? arena_printf(arena, "driver=raw,file.driver=nbd,file.server.type=unix,file.server.path=%s,file.export=%s", path, c->to) : NULL;
+    const char *to = arena_printf(arena, "driver=raw,file.driver=nbd,file.server.type=unix,file.server.path=" CHILD_SOCKET ",file.export=%s", c->to);
     const char *const  argv[] = { QEMU_IMG, "convert", "-n", "--target-is-zero", "-W", "--target-image-opts", from, to, NULL };
-    const struct child child = { .argv = argv, .memory_max = VIEW_MEMORY_MAX, .cpu_s_max = VIEW_CPU_S_MAX, .stop = &g->stopping };
+    const struct child child = { .argv = argv, .socket = g->socket, .memory_max = VIEW_MEMORY_MAX, .cpu_s_max = VIEW_CPU_S_MAX, .stop = &g->stopping };
     struct child_end  *ended = arena_new(arena, struct child_end);
     int                rc = from && to && ended ? 0 : -ENOMEM;
 

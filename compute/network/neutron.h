@@ -21,6 +21,7 @@ struct neutron_options {
     uint32_t         external_mtu;     /* Of "public"; 0: the physical MTU. */
     uint32_t         physical_mtu;     /* 0: NEUTRON_MTU. */
     bool             ipv6_tunnels;     /* Their headers are longer. */
+    bool             records_only;     /* For the agent of a host that is no proxy: it answers no requests and has no identity. */
     bool             starter;          /* With "public" come the network "private" and a router: starter.h. */
 };
 WAITS int  neutron_start(const struct neutron_options *options, struct neutron **ret_neutron, struct error *err);
@@ -75,6 +76,8 @@ struct neutron_nic {                    /* All in the arena. */
 };
 /* How a port is now, for a server's "addresses", its metadata and its network_data.json. -ENOENT. Must not wait. */
 int neutron_nic_get(struct neutron *neutron, const char *port_id, struct arena *arena, struct neutron_nic *ret);
+/* Is a router on the port's network, and on that host? */
+bool neutron_nic_routed_by(struct neutron *neutron, const char *port_id, const char *host);
 /* The next port of a server behind 'after' (its id); NULL: the first; returns NULL at the end. */
 const char *neutron_nic_next(struct neutron *neutron, const char *server_id, const char *after);
 /* Was told when a port's record changed; for servers that wait for one to be ACTIVE. Must not wait. */

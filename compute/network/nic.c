@@ -273,3 +273,18 @@ int neutron_nic_leave(struct neutron *n, const char *port_id, const char *server
 
     return rest_inside(&n->rest, &inside, leave, err);
 }
+
+bool neutron_nic_routed_by(struct neutron *n, const char *port_id, const char *host)
+{
+    const struct mirror        *mirror = &n->rest.mirror;
+    const struct mirror_record *port = mirror_get(mirror, PORT, port_id), *other = NULL;
+
+    while (port && (other = mirror_owned(mirror, PORT, PORT_OF(port)->network_id, other)) != NULL) {
+        bool                        inside = strncmp(PORT_OF(other)->device_owner, "network:router_interface", 24) == 0;
+        const struct mirror_record *router = inside ? mirror_get(mirror, ROUTER, PORT_OF(other)->device_id) : NULL;
+
+        if (router && strcmp(ROUTER_OF(router)->host, host) == 0)
+            return true;
+    }
+    return false;
+}

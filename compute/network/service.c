@@ -185,9 +185,9 @@ int neutron_start(const struct neutron_options *options, struct neutron **ret_ne
     int rc = rest_start(&n->rest, &neutron_rest_api, options->env, options->control, options->identity, n, err);
     if (rc == 0 && options->external)
         rc = neutron_first_network(n, err);
-    if (rc == 0)
+    if (rc == 0 && !options->records_only)
         rc = starter_finish(n, err);
-    if (rc == 0)
+    if (rc == 0 && !options->records_only)
         rc = host_work_start(n, err);
     if (rc)
         neutron_stop(n);

@@ -5,8 +5,10 @@
 #define COMPUTE_SERVER_NOVA_H
 
 #include <stdatomic.h>
+#include <sys/types.h>
 
 #include "compute/image/glance.h"
+#include "base/uuid.h"
 #include "compute/network/neutron.h"
 #include "proxy/block/api/cinder.h"
 
@@ -32,6 +34,11 @@ struct nova_options {
     /* Answers a request for the page around a console, which is the dashboard's; NULL: 404, and WebSockets alone. */
     WAITS void         (*console_page)(void *ctx, struct http_request *rq);
     void                *console_page_ctx;
+    /* Not NULL: this is a compute host and no proxy. It has no identity, volumes, images and disks, and asks the node that this names; 0: none is up. */
+    uint32_t           (*proxy_for)(void *ctx, const char *server_id);
+    /* The name of the compute host that calls under this id; NULL: it is none. May be NULL. */
+    const char        *(*host_of)(void *ctx, uint32_t rpc_id);
+    void                *ctx;
 };
 WAITS int  nova_start(const struct nova_options *options, struct nova **ret_nova, struct error *err);
 WAITS struct nova *nova_stop(struct nova *nova);     /* After the last request. Accepts NULL; returns NULL. */
@@ -43,6 +50,11 @@ WAITS int nova_find_disk(void *nova, struct slice name, struct nbd_export *ret, 
 /* May this process have the disk or volume of the export now? -EBUSY: its server is on another host. -E_UNAVAILABLE, ...: that cannot be known now.
  * Sets 'late' for one whose guest is just migrating to this host. */
 WAITS int nova_disk_turn(struct nova *nova, struct nbd_export *export, struct error *err);
+
+/* May the guest of this server have the disk, on that host? -EACCES; errors and '*ret_late' as above. */
+WAITS int nova_guest_disk(struct nova *nova, const char *host, const char *server_id, struct slice disk_id, bool *ret_late, struct error *err);
+/* -ENOENT: the process is no guest of this host. Accepts NULL. */
+WAITS int nova_guest_of_process(struct nova *nova, pid_t pid, uid_t user, char ret_server[UUID_TEXT_MAX]);
 
 /* --- This host (life/host.c). --- */
 struct network_agent;
@@ -66,6 +78,9 @@ struct nova_host_options {
     const atomic_bool    *force_stop;
     void                (*awaiting)(void *ctx, const char *line);
     bool                (*storage_ready)(void *ctx);   /* Until then, guests that were running before are not started again. May be NULL. */
+    /* Is the other end a proxy, or else the compute host of that name, which may be NULL? May be NULL: every member is. */
+    bool                (*peer_is)(void *ctx, const struct conn *peer, const char *host);
+    void                (*reconnect)(void *ctx, const char *server_id);   /* With 'proxy_for': ends its guest's connections to disks. */
     void                 *ctx;
 };
 /* Borrows what 'options' point to. From now on servers may come here. -E_FORBIDDEN, -ENOENT: this machine can have none, and 'err' says why. */

@@ -70,6 +70,12 @@ WAITS int  nova_tell(struct nova *nova, const Rs__NovaServer *server, Rs__NovaAs
 void       nova_tell_start(struct nova *nova);
 WAITS void nova_tell_stop(struct nova *nova);   /* Before the hypervisor ends. */
 
+/* life/delegate.c */
+void       nova_delegate_start(struct nova *nova);
+WAITS void nova_delegate_stop(struct nova *nova);
+/* For a guest on another host that asks this host's router for metadata. In the arena; NULL: none. */
+WAITS const Rs__NovaServer *nova_delegate_metadata(struct nova *nova, const char *server_id, const char *port_id, struct arena *arena);
+
 struct hypervisor;
 struct nova {
     struct nova_options      options;
@@ -80,6 +86,9 @@ struct nova {
     struct waitq             told;           /* Woken when 'telling' is 0 (tell.c). */
     uint32_t                 telling;
     bool                     silent;
+    struct mirror            volumes;        /* With 'proxy_for': their sizes (life/grow.c). */
+    struct delegated        *delegated;      /* Steps that run for other hosts (life/delegate.c). */
+    struct wait_group        delegating;
 };
 static inline struct nova *nova_of(const struct rest_call *call) { return call->ctx; }
 

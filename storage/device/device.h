@@ -126,6 +126,9 @@ enum storage_method {
     METHOD_DISK_LOG_OPEN = 40, METHOD_DISK_LOG_APPEND, METHOD_DISK_LOG_READ, METHOD_DISK_LOG_TRIM, METHOD_DISK_LOG_DROP,
     METHOD_DISK_ASK = 48,            /* Of processes that may have a virtual disk open (proxy/block). */
     METHOD_SERVER_ASK = 56,          /* Of hosts of servers (compute/server/tell.c). */
+    METHOD_HOST_STEP,                /* Of proxies, by compute hosts that are none (compute/server/life/delegate.c). */
+    METHOD_NODE_CERTIFY = 60,        /* cmd/node/certificates.c */
+    /* A new method needs a line in cmd/node/access.c, which says who may call it. */
     METHOD_CONTROL_FIRST = 64, METHOD_IDENTITY_FIRST = 96
 };
 

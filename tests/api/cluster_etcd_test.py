@@ -121,4 +121,5 @@ def main():
     report.exit()
 
 
-main()
+if __name__ == '__main__':
+    main()

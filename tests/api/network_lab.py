@@ -93,7 +93,7 @@ class Machine:
         done = self.cluster(*args)
         check(done.returncode == 0, done.stderr)
         answer = json.loads(done.stdout)
-        self.host = answer['host_name']
+        self.host = answer.get('host_name', self.host)
         return answer
 
     def start(self, *args, before=()):

@@ -43,4 +43,5 @@ def main():
     report.exit()
 
 
-main()
+if __name__ == '__main__':
+    main()

@@ -606,3 +606,15 @@ const struct cinder_images *glance_images(struct glance *glance)
     (void)glance;
     return &images;
 }
+
+int guest_of_process(struct hypervisor *h, pid_t pid, uid_t user, char ret_id[UUID_TEXT_MAX])
+{
+    (void)h, (void)pid, (void)user, (void)ret_id;
+    return -ENOENT;
+}
+
+bool neutron_nic_routed_by(struct neutron *neutron, const char *port_id, const char *host)
+{
+    (void)neutron, (void)port_id, (void)host;
+    return false;
+}

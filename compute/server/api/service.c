@@ -139,12 +139,14 @@ int nova_start(const struct nova_options *options, struct nova **ret_nova, struc
         return error_set(err, -ENOMEM, "no memory");
     nova->options = *options;
     int rc = rest_start(&nova->rest, &api, options->env, options->control, options->identity, nova, err);
-    if (rc == 0 && (rc = nova_flavors_first(nova)) != 0)
+    if (rc == 0 && !options->proxy_for && (rc = nova_flavors_first(nova)) != 0)
         error_set(err, rc, "nova cannot make its first flavors: %s", error_text(rc));
     if (rc == 0)
         nova_tell_start(nova);
     if (rc == 0)
         rc = life_start(nova, err);
+    if (rc == 0)
+        nova_delegate_start(nova);
     if (rc)
         nova_stop(nova);
     else
@@ -155,6 +157,7 @@ int nova_start(const struct nova_options *options, struct nova **ret_nova, struc
 struct nova *nova_stop(struct nova *nova)
 {
     if (nova) {
+        nova_delegate_stop(nova);
         nova_tell_stop(nova);
         life_stop(nova);
         rest_stop(&nova->rest);

@@ -113,9 +113,10 @@ WAITS static void serve_file(struct nova *nova, const Rs__NovaServer *server, st
         refuse(rq, 404, "There is no such thing.");
 }
 
-WAITS static void serve(struct nova *nova, const char *server_id, struct http_request *rq)
+WAITS static void serve(struct nova *nova, const char *server_id, const char *port_id, struct http_request *rq)
 {
     const struct mirror_record *record = mirror_get(&nova->rest.mirror, SERVER, server_id);
+    const Rs__NovaServer       *server = record ? SERVER_OF(record) : NULL;
     struct slice                path = rq->path;
     bool                        post = slice_equal(rq->method, SLICE("POST"));
 
@@ -126,7 +127,9 @@ WAITS static void serve(struct nova *nova, const char *server_id, struct http_re
     struct slice version = openstack ? next_part(&path) : first;
 
     rq->action = "metadata.get";
-    if (record == NULL)
+    if (server && !server->id[0] && port_id)   /* This host may not see the records of other hosts' servers. */
+        server = nova_delegate_metadata(nova, server_id, port_id, &rq->arena);
+    if (server == NULL)
         refuse(rq, 404, "There is no server at this address.");
     else if (openstack && slice_equal(path, SLICE("password")) && is_one_of(guest_versions, version) && post)
         set_password(nova, server_id, rq);
@@ -137,11 +140,11 @@ WAITS static void serve(struct nova *nova, const char *server_id, struct http_re
     else if (openstack && version.size == 0)
         reply(rq, 200, "text/plain", list_versions(&rq->arena, guest_versions, ""));
     else if (openstack && slice_equal(version, SLICE("content")))
-        serve_file(nova, SERVER_OF(record), rq, "openstack/content", path);
+        serve_file(nova, server, rq, "openstack/content", path);
     else if (openstack && slice_equal(path, SLICE("password")) && is_one_of(guest_versions, version))
-        reply(rq, 200, "text/plain", slice_str(SERVER_OF(record)->password));
+        reply(rq, 200, "text/plain", slice_str(server->password));
     else if (is_one_of(openstack ? guest_versions : guest_ec2_versions, version))
-        serve_file(nova, SERVER_OF(record), rq, openstack ? "openstack/latest" : "latest", path);
+        serve_file(nova, server, rq, openstack ? "openstack/latest" : "latest", path);
     else
         refuse(rq, 404, "There is no such version.");
 }
@@ -155,7 +158,7 @@ void nova_metadata(void *ctx, const char *port_id, struct http_request *rq)
     if (neutron_nic_get(nova->options.neutron, port_id, &rq->arena, &nic) != 0 || nic.server_id == NULL)
         refuse(rq, 404, "There is no server at this address.");
     else
-        serve(nova, nic.server_id, rq);
+        serve(nova, nic.server_id, port_id, rq);
 }
 
 /* --- By other proxies. --- */
@@ -194,5 +197,5 @@ void nova_metadata_handle(void *ctx, struct http_request *rq)
     if (record && tenant.size && !slice_equal(tenant, slice_str(SERVER_OF(record)->project_id)))
         refuse(rq, 404, "There is no server at this address.");
     else
-        serve(nova, server, rq);
+        serve(nova, server, NULL, rq);
 }

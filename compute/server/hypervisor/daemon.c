@@ -51,6 +51,7 @@ static void pause_ms(int ms)
 struct birth {
     char        source[DAEMON_PLACES][ENV_PATH_MAX + 32];
     char        name[16], log[ENV_PATH_MAX + 32], no_kvm[ENV_PATH_MAX + 32], pid_file[64];
+    char        mounts[64];            /* The namespace of guests that outlived a daemon; "": a new one. */
     const char *netns, *nbd, *kvm;
     int         report;                /* A pipe that closes when the daemon's program begins. */
 };
@@ -85,7 +86,8 @@ static _Noreturn void become(const struct birth *b)
         if (ns < 0 || setns(ns, CLONE_NEWNET) != 0)
             fail(b, "its network namespace");
     }
-    if (unshare(CLONE_NEWNS | CLONE_NEWUTS) != 0 || sethostname(b->name, strlen(b->name)) != 0)
+    int mounts = b->mounts[0] ? open(b->mounts, O_RDONLY | O_CLOEXEC) : -1;   /* They have to see a new socket of disks, too. */
+    if ((mounts >= 0 ? setns(mounts, CLONE_NEWNS) : unshare(CLONE_NEWNS)) != 0 || unshare(CLONE_NEWUTS) != 0 || sethostname(b->name, strlen(b->name)) != 0)
         fail(b, "a namespace");
     if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
         fail(b, "private mounts");
@@ -114,6 +116,9 @@ static int give_birth(const struct hypervisor *h, struct error *err)
     snprintf(b->name, sizeof b->name, "rs-%.8s", h->uuid);
     snprintf(b->log, sizeof b->log, "%s/log/output", h->directory);
     snprintf(b->pid_file, sizeof b->pid_file, "/run/libvirt/libvirtd.pid");
+    pid_t guest = guest_any_process(h);
+    if (guest)
+        snprintf(b->mounts, sizeof b->mounts, "/proc/%d/ns/mnt", (int)guest);
     b->netns = h->options.netns;
     b->nbd = h->nbd[0] ? h->nbd : NULL;
     /* libvirt tries KVM when it is there, whatever guests want, and does so again and again when their user may not use it. */
@@ -166,7 +171,7 @@ void libvirtd_renew_disks(const struct hypervisor *h)
     if (!daemon || stat(h->nbd, &ours) != 0 || (stat(path, &theirs) == 0 && ours.st_ino == theirs.st_ino && ours.st_dev == theirs.st_dev))
         return;
     snprintf(path, sizeof path, "/proc/%d/ns/mnt", (int)daemon);
-    pid_t pid = chown(h->nbd, GUEST_USER, GUEST_USER) == 0 ? fork() : -1;
+    pid_t pid = daemon_open_disks(h, NULL) == 0 ? fork() : -1;
     if (pid == 0) {
         int ns = open(path, O_RDONLY | O_CLOEXEC);
         if (ns < 0 || setns(ns, CLONE_NEWNS) != 0)

@@ -194,6 +194,10 @@ int guest_write(const struct hypervisor *h, const struct guest *guest, struct te
         return rc;
     for (uint32_t i = 0; i < guest->nic_count; i++)
         guest_write_nic(&guest->nics[i], t);
-    xml_put(t, "</devices></domain>");
+    xml_put(t, "</devices>");
+    if (h->own_users)
+        xml_put(t, "<seclabel type='static' model='dac' relabel='yes'><label>+#:+#</label></seclabel>",
+                (uint64_t)guest_user(guest->id), (uint64_t)guest_user(guest->id));
+    xml_put(t, "</domain>");
     return 0;
 }

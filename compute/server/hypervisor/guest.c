@@ -42,7 +42,7 @@ static int drop_saved(virDomainPtr domain, struct error *err)
 int guest_place_files(struct hypervisor *h, const struct guest *guest, struct error *err)
 {
     char name[UUID_TEXT_MAX + 12];
-    int  rc = 0;
+    int  rc = guest_enrol(h, guest->id, err);
 
     for (uint32_t i = 0; rc == 0 && i < guest->disk_count && i < GUEST_DISKS_MAX; i++) {
         snprintf(name, sizeof name, "%s.%u", guest->id, i);
@@ -89,6 +89,7 @@ static int start(struct hypervisor *h, virConnectPtr c, virDomainPtr domain, voi
         }
         if (made)
             virDomainFree(made);
+        guests_seal(h);
     }
     text_done(&xml);
     return rc;
@@ -176,7 +177,8 @@ static int pause_or_not(struct hypervisor *h, virConnectPtr c, virDomainPtr doma
 {
     enum guest_state state = guest_state_of(domain, NULL), want = *(bool *)arg ? GUEST_PAUSED : GUEST_RUNNING;
 
-    (void)h, (void)c;
+    (void)c;
+    guests_seal(h);   /* One that has arrived from another host is about to run. */
     if (state == want)
         return 0;
     if (state != GUEST_PAUSED && state != GUEST_RUNNING)
@@ -212,17 +214,21 @@ static int wake(struct hypervisor *h, virConnectPtr c, virDomainPtr domain, void
 {
     enum guest_state state = guest_state_of(domain, NULL);
 
-    (void)h, (void)c, (void)arg;
+    (void)c;
     if (state == GUEST_RUNNING)
         return 0;
     if (state != GUEST_SAVED)
         return error_set(err, -ENOENT, "there is no saved memory of the server on this host");
-    return virDomainCreate(domain) == 0 ? 0 : link_error(err, "the server does not wake up");
+    int rc = guest_enrol(h, arg, err);
+    if (rc == 0 && virDomainCreate(domain) != 0)
+        rc = link_error(err, "the server does not wake up");
+    guests_seal(h);
+    return rc;
 }
 
 int guest_wake(struct hypervisor *h, const char *id, struct error *err)
 {
-    return change(h, id, CALL_LONG | CALL_START, wake, NULL, err);
+    return change(h, id, CALL_LONG | CALL_START, wake, (void *)id, err);
 }
 
 /* --- Gone. --- */

@@ -152,20 +152,6 @@ struct prepare {
     bool               running;
 };
 
-/* A daemon that an older release started is not set up for swtpm. It is replaced once it has no guests. */
-static bool offers_tpm(struct hypervisor *h, bool guests_run)
-{
-    char ca[ENV_PATH_MAX + 16];
-
-    snprintf(ca, sizeof ca, "%s/swtpm-ca", h->directory);
-    if (daemon_pid(h->run) && access(ca, F_OK) != 0) {
-        if (guests_run)
-            return false;
-        libvirtd_stop(h);
-    }
-    return access("/usr/bin/swtpm", X_OK) == 0 && access("/usr/bin/swtpm_setup", X_OK) == 0;
-}
-
 static void prepare(void *arg)
 {
     struct prepare *p = arg;
@@ -175,7 +161,12 @@ static void prepare(void *arg)
         p->rc = accelerator_choose(p->h, p->err);
     p->running = p->rc == 0 && daemon_has_running(p->h);
     p->h->uefi = access(GUEST_OVMF "CODE_4M.fd", R_OK) == 0;
-    p->h->tpm = p->rc == 0 && offers_tpm(p->h, p->running);
+    p->h->tpm = access("/usr/bin/swtpm", X_OK) == 0 && access("/usr/bin/swtpm_setup", X_OK) == 0;
+    p->h->own_users = p->rc == 0 && guest_users_possible(p->h);
+    if (p->rc == 0 && !p->h->own_users && !p->h->options.uri)
+        log_warn("hypervisor.shared_user", "why=\"only root may use /dev/kvm, or this container has too few user ids\"");
+    if (p->rc == 0 && daemon_is_outdated(p->h))
+        libvirtd_stop(p->h);   /* Its guests run on, and the next daemon finds them. */
 }
 
 int hypervisor_start(const struct hypervisor_options *o, struct hypervisor **ret, struct error *err)

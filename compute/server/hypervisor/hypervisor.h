@@ -7,10 +7,12 @@
 #define COMPUTE_SERVER_HYPERVISOR_HYPERVISOR_H
 
 #include <stdatomic.h>
+#include <sys/types.h>
 
 #include "base/arena.h"
 #include "base/env.h"
 #include "base/error.h"
+#include "base/uuid.h"
 
 enum { GUEST_DISKS_MAX = 32, GUEST_NICS_MAX = 16, GUEST_CONSOLE_MAX = 1024 * 1024 /* Bytes of a log that are kept. */ };
 
@@ -35,6 +37,8 @@ struct hypervisor_options {
     void      (*changed)(void *ctx, const char *id, enum guest_state state);
     /* The server of disks is to end its connections to an export: QEMU learns a disk's size only when it connects. Must not wait. May be NULL. */
     void      (*reconnect)(void *ctx, const char *export_name);
+    /* May the other member look at this guest's console, or else bring the guest here? Must not wait. NULL: whoever knows the key may. */
+    bool      (*admits)(void *ctx, const struct conn *peer, const char *id, bool console);
     /* For hypervisor_stop(); each may be NULL. A guest's shutdown time-out; progress reports; and the flag that ends all waiting for guests. */
     uint32_t  (*shutdown_ms)(void *ctx, const char *id);
     void      (*awaiting)(void *ctx, const char *id, uint32_t seconds_left);
@@ -114,6 +118,8 @@ WAITS int guest_nmi(struct hypervisor *h, const char *id, struct error *err);
 WAITS int guest_freeze(struct hypervisor *h, const char *id, bool freeze, struct error *err);   /* File systems, by the agent in the guest; -ENOSYS: it has none. */
 WAITS int guest_set_password(struct hypervisor *h, const char *id, const char *user, const char *password, struct error *err);
 WAITS int guest_get_state(struct hypervisor *h, const char *id, enum guest_state *ret, struct error *err);
+/* Whose QEMU is this process? -ENOENT: nobody's. */
+WAITS int guest_of_process(struct hypervisor *h, pid_t pid, uid_t user, char ret_id[UUID_TEXT_MAX]);
 /* Ids of all guests that are defined here. */
 WAITS int guest_list(struct hypervisor *h, struct arena *arena, const char ***ret_ids, uint32_t *ret_count, struct error *err);
 /* The last 'lines' lines (0: all that is kept) of the serial console, in the arena. */

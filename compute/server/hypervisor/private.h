@@ -69,6 +69,7 @@ struct hypervisor {
     const char *virt_type;                   /* Of guests that start here: "kvm", "qemu". */
     char        accelerator[256];            /* As in hypervisor_info. */
     bool        uefi, tpm;                   /* Likewise. */
+    bool        own_users;                   /* Each guest runs as a user of its own (users.c). */
 
     /* On the loop thread. */
     struct credit       calls, long_calls;
@@ -106,7 +107,22 @@ int  daemon_make_directories(char *path, mode_t mode);
 int  daemon_prepare(struct hypervisor *h, struct error *err);   /* The directory, and the host's identity. */
 int  daemon_configure(const struct hypervisor *h, struct error *err);
 int  daemon_lend_disks(struct hypervisor *h, struct error *err);
+int  daemon_open_disks(const struct hypervisor *h, struct error *err);   /* To the group of guests. */
 int  daemon_lend_file(const struct hypervisor *h, const char *file, const char *name, struct error *err);   /* As GUEST_DRIVES "NAME". */
+
+/* The group that all guests are in, and who runs them: "libvirt-qemu", or "root" where nobody else may use KVM. */
+void daemon_guests_user(const struct hypervisor *h, gid_t *ret_group, const char **ret_user);
+bool daemon_is_outdated(const struct hypervisor *h);            /* It runs, and was configured by an older release. */
+
+/* --- users.c, on workers. --- */
+
+bool  guest_users_possible(const struct hypervisor *h);
+uid_t guest_user(const char *id);                               /* The same on every host. */
+uid_t guest_running_user(const struct hypervisor *h, const char *id);   /* GUEST_USER if an older release started it. */
+pid_t guest_any_process(const struct hypervisor *h);            /* 0: no guest runs. */
+/* Before a guest starts, wakes or arrives. -EADDRINUSE: another one here has its user id. */
+int   guest_enrol(const struct hypervisor *h, const char *id, struct error *err);
+void  guests_seal(const struct hypervisor *h);                  /* After that, and before it runs: closes its sockets to all guests. */
 
 /* --- daemon.c, on workers. --- */
 int  libvirtd_start(struct hypervisor *h, struct error *err);   /* Returns when it takes connections; 0 when it runs. */

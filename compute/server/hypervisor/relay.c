@@ -22,7 +22,7 @@
 #include "base/hex.h"
 #include "base/log.h"
 
-enum { HELLO_MS = 10000, PIECE_BYTES = 256 * 1024, NONCE_BYTES = 32, MAC_BYTES = 32,
+enum { HELLO_MS = 10000, NONCE_BYTES = 32, MAC_BYTES = 32,
        VISITS_MAX = 128, WATCHERS_MAX = 96,   /* Consoles may be open for days: guests always find room to move. */
        WATCH_MS = 20000 };                    /* Who takes nothing for so long is gone. */
 
@@ -42,46 +42,6 @@ static void sign(const uint8_t key[RELAY_KEY_BYTES], const uint8_t nonce[NONCE_B
     memcpy(text, nonce, NONCE_BYTES);
     memcpy(text + NONCE_BYTES, hello, offsetof(struct relay_hello, mac));
     HMAC(EVP_sha256(), key, RELAY_KEY_BYTES, text, sizeof text, ret, &size);
-}
-
-/* --- Bytes there and back. --- */
-
-struct pump {
-    struct env        *env;
-    struct conn       *from, *to;
-    int64_t            patience;       /* For one write, ns; 0: for ever. */
-    struct wait_group *both;
-};
-
-WAITS static void pump(void *arg)
-{
-    struct pump *p = arg;
-    uint8_t     *piece = malloc(PIECE_BYTES);
-    size_t       size = 0;
-    int          rc = piece ? 0 : -ENOMEM;
-
-    while (rc == 0 && (rc = conn_read(p->from, piece, PIECE_BYTES, TASK_FOREVER, &size)) == 0 && size)
-        rc = conn_write(p->to, &(struct iovec) { piece, size }, 1, p->patience ? env_now(p->env) + p->patience : TASK_FOREVER);
-    if (rc == 0) {
-        conn_end(p->to);
-    } else {
-        conn_shutdown(p->from);
-        conn_shutdown(p->to);
-    }
-    free(piece);
-    wait_group_done(p->both);
-}
-
-WAITS static void join(struct env *env, struct conn *a, struct conn *b, int64_t patience)
-{
-    struct wait_group both = { 0 };
-    struct pump       there = { env, a, b, patience, &both }, back = { env, b, a, patience, &both };
-
-    wait_group_add(&both, 2);
-    if (task_spawn(task_sched(), NULL, "guest.relay", pump, &there) == 0) {
-        pump(&back);
-        wait_group_wait_shielded(&both);   /* Ends soon when we are cancelled, since the other one is, too. */
-    }
 }
 
 WAITS static int read_all(struct conn *conn, void *data, size_t size, int64_t deadline)
@@ -186,6 +146,8 @@ WAITS static int welcome(struct hypervisor *h, struct conn *at, struct conn **re
     if (memcmp(hello.magic, magic, sizeof magic) || CRYPTO_memcmp(mac, hello.mac, sizeof mac) || hello.id[sizeof hello.id - 1] || !uuid_parse(slice_str(hello.id), NULL))
         return error_set(err, -E_FORBIDDEN, "it does not know the key");
     *ret_watches = hello.kind == RELAY_SCREEN || hello.kind == RELAY_SERIAL;
+    if (h->options.admits && !h->options.admits(h->options.ctx, at, hello.id, *ret_watches))
+        return error_set(err, -E_FORBIDDEN, "it has no business with server %s", hello.id);
     rc = find_way(h, &hello, path, sizeof path, err);
     if (rc == 0)
         rc = conn_connect(h->options.env, path, env_now(h->options.env) + HELLO_MS * NS_PER_MS, ret_local, err);
@@ -202,7 +164,7 @@ static void receive(const struct visit *v)
     conn_peer(v->conn, peer, sizeof peer);
     if (welcome(v->h, v->conn, &local, &watches, &err) == 0) {
         v->h->watchers += watches;
-        join(v->h->options.env, v->conn, local, watches ? WATCH_MS * NS_PER_MS : 0);
+        conn_splice(v->h->options.env, v->conn, local, watches ? WATCH_MS * NS_PER_MS : 0);
         v->h->watchers -= watches;
     } else {
         log_warn("hypervisor.refused", "peer=%s why=\"%s\"", peer, err.text);
@@ -271,7 +233,7 @@ static void send(const struct visit *v)
     int               rc = introduce(v->h->options.env, v->h->options.client_tls, way, v->end->kind, &remote, &err);
 
     if (rc == 0)
-        join(v->h->options.env, v->conn, remote, 0);
+        conn_splice(v->h->options.env, v->conn, remote, 0);
     else
         log_warn("hypervisor.no_way", "server=%s target=%s why=\"%s\"", way->id, way->address, err.text[0] ? err.text : error_text(rc));
     conn_free(remote);
@@ -311,7 +273,7 @@ int relay_open(struct hypervisor *h, const char *id, const char *uri, struct rel
         way->end[i] = (struct relay_end) { .way = way, .kind = kinds[i].kind };
         snprintf(path, sizeof path, "unix:%s/guests/%s.%s", h->run, id, kinds[i].suffix);
         rc = listener_new(h->options.env, path, &way->end[i].listener, err);
-        if (rc == 0 && kinds[i].kind == RELAY_MEMORY && chown(path + strlen("unix:"), GUEST_USER, GUEST_USER) != 0)
+        if (rc == 0 && kinds[i].kind == RELAY_MEMORY && lchown(path + strlen("unix:"), guest_running_user(h, id), 0) != 0)
             rc = error_set(err, -errno, "%s: %s", path, strerror(errno));   /* QEMU is to connect. */
         if (rc == 0)
             rc = task_spawn(h->options.env->sched, &way->tasks, "guest.relay", take, &way->end[i]);

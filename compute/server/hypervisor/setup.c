@@ -1,6 +1,6 @@
 /* compute/server/hypervisor/setup.c - what the daemon and its guests find on this host: directories, configuration, disks.
  *
- * QEMU runs as the user libvirt-qemu: who breaks out of a guest is nobody on this machine. So what QEMU opens by itself, unlike what the daemon
+ * QEMU runs as a user of its own (users.c), or as libvirt-qemu: who breaks out of a guest is nobody on this machine. So what QEMU opens by itself, unlike what the daemon
  * opens for it (taps, logs), has to belong to that user, at a place that it can reach. */
 #include "compute/server/hypervisor/private.h"
 
@@ -118,13 +118,24 @@ int daemon_prepare(struct hypervisor *h, struct error *err)
 
 /* --- Disks. --- */
 
+int daemon_open_disks(const struct hypervisor *h, struct error *err)
+{
+    gid_t       group;
+    const char *user;
+
+    daemon_guests_user(h, &group, &user);
+    if (chown(h->nbd, 0, group) != 0 || chmod(h->nbd, 0660) != 0)
+        return error_set(err, -errno, "cannot open %.200s to QEMU: %s", h->nbd, strerror(errno));
+    return 0;
+}
+
 int daemon_lend_disks(struct hypervisor *h, struct error *err)
 {
     if (!h->options.nbd_socket)
         return 0;
     if (!resolve(h->options.nbd_socket, h->nbd))
         return error_set(err, -errno, "the server of disks is not at %.200s: %s", h->options.nbd_socket, strerror(errno));
-    return give_to_guests(h->nbd, err);
+    return daemon_open_disks(h, err);
 }
 
 /* Of a disk that is a file: a copy, so that it can be where QEMU reaches it. */
@@ -151,7 +162,7 @@ int daemon_lend_file(const struct hypervisor *h, const char *file, const char *n
 /* --- At each start of the daemon, since options may have changed. --- */
 
 /* The group that may use KVM is libvirt-qemu's, then. Where there is none, only root may. */
-static void who_runs_guests(const struct hypervisor *h, gid_t *ret_group, const char **ret_user)
+void daemon_guests_user(const struct hypervisor *h, gid_t *ret_group, const char **ret_user)
 {
     struct stat st;
 
@@ -164,19 +175,35 @@ static void who_runs_guests(const struct hypervisor *h, gid_t *ret_group, const 
     }
 }
 
+#define OWNERSHIP "dynamic_ownership = 1\n"   /* libvirt gives a guest's files to its user. */
+
+bool daemon_is_outdated(const struct hypervisor *h)
+{
+    char path[ENV_PATH_MAX + 32], line[128];
+    bool current = false;
+
+    snprintf(path, sizeof path, "%s/etc/qemu.conf", h->directory);
+    FILE *file = fopen(path, "re");
+    while (file && !current && fgets(line, sizeof line, file))
+        current = strcmp(line, OWNERSHIP) == 0;
+    if (file)
+        fclose(file);
+    return !current && daemon_pid(h->run);
+}
+
 static int write_configuration(const struct hypervisor *h, struct error *err)
 {
     char        text[ENV_PATH_MAX + 32];
     gid_t       group;
     const char *user;
 
-    who_runs_guests(h, &group, &user);
+    daemon_guests_user(h, &group, &user);
     snprintf(text, sizeof text,
              "unix_sock_group = \"root\"\nunix_sock_rw_perms = \"0700\"\nunix_sock_ro_perms = \"0700\"\nauth_unix_ro = \"none\"\nauth_unix_rw = \"none\"\nhost_uuid = \"%s\"\n"
              "log_filters = \"3:remote 4:event 3:util 3:rpc\"\nlog_outputs = \"3:file:/var/log/libvirt/libvirtd.log\"\n", h->uuid);
     int rc = put_file(h, "etc/libvirtd.conf", text, err);
     snprintf(text, sizeof text,
-             "user = \"%s\"\ngroup = \"%s\"\ndynamic_ownership = 0\nremember_owner = 0\nsecurity_driver = \"none\"\n"
+             "user = \"%s\"\ngroup = \"%s\"\n" OWNERSHIP "remember_owner = 0\nsecurity_driver = \"none\"\n"
              "security_default_confined = 0\nnamespaces = []\ncgroup_controllers = []\nstdio_handler = \"file\"\n"
              "swtpm_user = \"%s\"\nswtpm_group = \"%s\"\n", user, user, user, user);
     if (rc == 0)
@@ -201,7 +228,7 @@ int daemon_configure(const struct hypervisor *h, struct error *err)
     static const char *const inner[] = { "etc/qemu/networks", "etc/storage", "etc/nwfilter", "etc/secrets", "lib", "lib/qemu/nvram", "lib/drives", "log/qemu",
                                          "log/guests", "cache", "log/swtpm/libvirt/qemu", "swtpm-ca" };
     char                     place[ENV_PATH_MAX + 16];
-    int                      rc = directory(err, 0700, h->run, "guests");
+    int                      rc = directory(err, 01733, h->run, "guests");
 
     for (size_t i = 0; rc == 0 && i < sizeof inner / sizeof inner[0]; i++)
         rc = directory(err, 0755, h->directory, inner[i]);
@@ -214,12 +241,14 @@ int daemon_configure(const struct hypervisor *h, struct error *err)
     if (rc == 0)
         rc = give_to_guests(place, err);
     snprintf(place, sizeof place, "%s/guests", h->run);
-    if (rc == 0)
-        rc = give_to_guests(place, err);
+    if (rc == 0 && chown(place, 0, 0) != 0)
+        rc = error_set(err, -errno, "%s: %s", place, strerror(errno));
     if (rc == 0)
         rc = write_configuration(h, err);
     if (rc == 0)
         rc = put_link(h, "home", h->directory, err);
+    if (rc == 0)
+        guests_seal(h);
     snprintf(place, sizeof place, "%s/nbd", h->run);   /* To mount on, too. */
     int fd = rc == 0 ? open(place, O_RDONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
     if (fd >= 0)

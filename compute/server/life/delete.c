@@ -17,7 +17,8 @@ WAITS static int bury(struct work *w)
         if (record == NULL || SERVER_OF(record)->job != w->s->job)
             return 0;
         txn_begin(txn, mirror, w->arena);
-        agent_fence(w->agent, txn);
+        if (w->agent)
+            agent_fence(w->agent, txn);
         life_event_add(txn, w->s, w->s->request_id, &event, w->s->host, now_us);
         rc = placement_give_back(txn, kinds, w->s->id, now_us);
         if (rc == 0 && w->s->migration_id[0])
@@ -36,6 +37,8 @@ int life_delete(struct work *w)
 {
     int rc = life_here(w) ? life_guest_gone(w) : 0;
 
+    if (rc == 0 && life_delegates(w))
+        return life_delegate(w, STEP(DELETE), NULL, NULL, false);
     if (rc == 0)
         rc = life_nics_leave(w);
     if (rc == 0)

@@ -76,6 +76,8 @@ int life_disk_drop(struct work *w, const char *disk_id)
     int64_t        until = env_now(env) + LIFE_BUSY_MS * NS_PER_MS, pause = 20 * NS_PER_MS;
     int            rc;
 
+    if (life_delegates(w))
+        return life_delegate(w, STEP(DISK_DROP), disk_id, NULL, false);
     while ((rc = disk_delete(w->nova->options.disks, &id, deadline_of(w), w->err)) == -EBUSY && env_now(env) < until) {
         if (task_sleep(pause))
             return -ECANCELED;
@@ -99,7 +101,7 @@ WAITS static int make_volume(struct work *w, const Rs__NovaDisk *d)
 WAITS static int use_volume(struct work *w, const Rs__NovaDisk *d, enum cinder_use use)
 {
     const struct cinder_attach attach = { .volume_id = d->volume_id, .server_id = w->s->id, .id = d->attachment_id, .use = use,
-                                          .host = w->s->host[0] ? w->nova->host.name : "", .device = d->device[0] ? d->device : NULL };
+                                          .host = w->s->host, .device = d->device[0] ? d->device : NULL };
     return cinder_attach(w->nova->options.cinder, &attach, w->err);
 }
 
@@ -109,6 +111,8 @@ int life_disk_comes(struct work *w, const Rs__NovaDisk *d)
 {
     int rc = 0;
 
+    if (life_delegates(w))
+        return life_delegate(w, STEP(DISK_COMES), d->disk_id, d->device, false);
     if (d->volume_id[0] == '\0')
         return make_own(w, d);
     if (d->source[0])
@@ -118,6 +122,8 @@ int life_disk_comes(struct work *w, const Rs__NovaDisk *d)
 
 int life_disk_came(struct work *w, const Rs__NovaDisk *d)
 {
+    if (d->volume_id[0] && life_delegates(w))
+        return life_delegate(w, STEP(DISK_CAME), d->disk_id, d->device, false);
     return d->volume_id[0] ? use_volume(w, d, CINDER_ATTACHED) : 0;
 }
 
@@ -145,6 +151,8 @@ int life_disk_leaves(struct work *w, const Rs__NovaDisk *d, bool with_server)
 {
     if (d->volume_id[0] == '\0')
         return life_disk_drop(w, d->disk_id);
+    if (life_delegates(w))   /* Never with the server: life_delete() is delegated as a whole. */
+        return life_delegate(w, STEP(DISK_LEAVES), d->disk_id, NULL, false);
     int rc = d->attachment_id[0] ? cinder_detach(w->nova->options.cinder, d->attachment_id, w->err) : 0;
     if (rc || !with_server || !d->delete_on_termination)
         return rc;
@@ -203,10 +211,10 @@ static bool uses_disk(const Rs__NovaServer *s, const char *id)
 }
 
 /* As the store has it now. A host that is cut off knows only what was: it must not take a disk back from where its server was evacuated to. */
-WAITS static int read_server(struct nova *nova, const char *key, struct arena *arena, const Rs__NovaServer **ret, struct error *err)
+int life_read_server(struct nova *nova, const char *id, struct arena *arena, const Rs__NovaServer **ret, struct error *err)
 {
     struct control_entry entry;
-    const char          *whole = arena_printf(arena, "%s%s", nova->rest.mirror.prefix, key);
+    const char          *whole = arena_printf(arena, "%sserver/%s", nova->rest.mirror.prefix, id);
     int                  rc = whole ? control_get(nova->rest.mirror.control, slice_str(whole), arena, &entry) : -ENOMEM;
 
     *ret = rc == 0 ? record_unpack(arena, &rs__nova_server__descriptor, entry.value) : NULL;
@@ -214,10 +222,8 @@ WAITS static int read_server(struct nova *nova, const char *key, struct arena *a
 }
 
 /* Here, or nowhere: 0. '*ret_late': it is just migrating to this host. */
-static int judge(const struct nova *nova, const Rs__NovaServer *s, bool *ret_late, struct error *err)
+static int judge(const char *here, const Rs__NovaServer *s, bool *ret_late, struct error *err)
 {
-    const char *here = nova->host.name ? nova->host.name : "";
-
     if (s->host[0] == '\0' || strcmp(s->host, here) == 0)
         return 0;
     *ret_late = s->job == RS__NOVA_JOB__NOVA_MIGRATE_LIVE && (s->step == 1 || s->step == 2) && strcmp(s->target_host, here) == 0;
@@ -226,7 +232,7 @@ static int judge(const struct nova *nova, const Rs__NovaServer *s, bool *ret_lat
 
 int nova_disk_turn(struct nova *nova, struct nbd_export *export, struct error *err)
 {
-    char  id[UUID_TEXT_MAX], key[MIRROR_KEY_MAX];
+    char  id[UUID_TEXT_MAX];
     char  users[DISK_USERS_MAX][UUID_TEXT_MAX];
     int   count = 0, rc = 0;
 
@@ -238,14 +244,32 @@ int nova_disk_turn(struct nova *nova, struct nbd_export *export, struct error *e
         const Rs__NovaServer *s;
         struct arena          arena;
         arena_init(&arena, ARENA_LIMIT_DEFAULT);
-        rc = mirror_key(key, "server/%s", users[i]);
+        rc = life_read_server(nova, users[i], &arena, &s, err);
         if (rc == 0)
-            rc = read_server(nova, key, &arena, &s, err);
-        if (rc == 0)
-            rc = judge(nova, s, &export->late, err);
+            rc = judge(nova->host.name ? nova->host.name : "", s, &export->late, err);
         arena_done(&arena);
         if (rc == 0)
             return 0;
     }
     return rc == -ENOENT ? 0 : rc;   /* It was just deleted. */
+}
+
+int nova_guest_disk(struct nova *nova, const char *host, const char *server_id, struct slice disk_id, bool *ret_late, struct error *err)
+{
+    const Rs__NovaServer *s;
+    struct arena          arena;
+    uint8_t               bytes[UUID_BYTES];
+    char                  id[UUID_TEXT_MAX];
+
+    if (!uuid_parse(disk_id, bytes))
+        return error_set(err, -ENOENT, "there is no disk of this name");
+    uuid_text(bytes, id);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = life_read_server(nova, server_id, &arena, &s, err);
+    if (rc == -ENOENT || (rc == 0 && (!s->host[0] || !uses_disk(s, id))))
+        rc = error_set(err, -EACCES, "that is no disk of server %s", server_id);
+    if (rc == 0)
+        rc = judge(host, s, ret_late, err);
+    arena_done(&arena);
+    return rc;
 }

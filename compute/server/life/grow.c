@@ -4,18 +4,28 @@
  * are told when nothing else is being done to them. What grew while the host was away is found when its servers are looked at after the start. */
 #include "base/log.h"
 #include "compute/server/life/life.h"
+#include "proto/cinder.pb-c.h"
 
 #define GIB_BYTES (UINT64_C(1) << 30)
 enum { VOLUME_ARENA_BYTES = 64 * 1024 };
 
-/* GiB; 0: there is no such volume, or it did not grow. */
-static int64_t new_size(struct nova *nova, const Rs__NovaDisk *d, struct arena *arena)
+/* GiB; 0: there is no such volume. */
+static int64_t size_of(struct nova *nova, const char *id, struct arena *arena)
 {
     struct cinder_volume v;
 
-    if (d->volume_id[0] == '\0' || d->state != RS__NOVA_PART_STATE__NOVA_ATTACHED || cinder_volume_get(nova->options.cinder, d->volume_id, arena, &v) != 0)
-        return 0;
-    return v.size > d->size ? v.size : 0;
+    if (!nova->options.proxy_for)
+        return cinder_volume_get(nova->options.cinder, id, arena, &v) == 0 ? v.size : 0;
+    const struct mirror_record *record = mirror_get(&nova->volumes, 0, id);
+    return record ? MIRROR_MESSAGE(record, Rs__CinderVolume)->size : 0;
+}
+
+/* 0: it did not grow. */
+static int64_t new_size(struct nova *nova, const Rs__NovaDisk *d, struct arena *arena)
+{
+    int64_t size = d->volume_id[0] && d->state == RS__NOVA_PART_STATE__NOVA_ATTACHED ? size_of(nova, d->volume_id, arena) : 0;
+
+    return size > d->size ? size : 0;
 }
 
 static bool has_grown(struct nova *nova, const Rs__NovaServer *s, const char *volume_id)
@@ -39,6 +49,45 @@ void life_volume_changed(void *ctx, const char *key)
     MIRROR_EACH_BY(r, &nova->rest.mirror, SERVER, "disks.volume_id", key + 7)
         if (strcmp(SERVER_OF(r)->host, nova->host.name) == 0 && has_grown(nova, SERVER_OF(r), key + 7))
             life_note(nova, SERVER_OF(r)->id);
+}
+
+WAITS static void follow(void *mirror)
+{
+    mirror_follow(mirror);
+}
+
+static struct mirror *volumes_of(struct nova *nova)
+{
+    return nova->options.proxy_for ? &nova->volumes : &cinder_rest(nova->options.cinder)->mirror;
+}
+
+int life_volumes_start(struct nova *nova, struct error *err)
+{
+    static const struct mirror_kind kind = { .prefix = "volume/", .type = &rs__cinder_volume__descriptor };
+    int                             rc = 0;
+
+    if (nova->options.proxy_for) {
+        rc = mirror_init(&nova->volumes, nova->options.env, nova->options.control, "cinder/", &kind, 1);
+        if (rc == 0)
+            rc = mirror_load(&nova->volumes);
+        if (rc == 0)
+            rc = task_spawn(nova->options.env->sched, &nova->life->tasks, "host.volumes", follow, &nova->volumes);
+    }
+    if (rc)
+        return error_set(err, rc, "the sizes of volumes cannot be read: %s", error_text(rc));
+    nova->life->volumes = (struct mirror_listener) { .changed = life_volume_changed, .ctx = nova };
+    mirror_listen(volumes_of(nova), &nova->life->volumes);
+    return 0;
+}
+
+void life_volumes_stop(struct nova *nova)
+{
+    if (nova->life->volumes.ctx)
+        mirror_unlisten(volumes_of(nova), &nova->life->volumes);
+    nova->life->volumes.ctx = NULL;
+    if (nova->volumes.env)
+        mirror_done(&nova->volumes);
+    nova->volumes.env = NULL;
 }
 
 struct growth {

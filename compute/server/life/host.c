@@ -81,7 +81,30 @@ static void on_guest(void *ctx, const char *id, enum guest_state state)
 static void on_reconnect(void *ctx, const char *export_name)
 {
     struct nova *nova = ctx;
-    cinder_reconnect(nova->options.cinder, export_name);
+    if (!nova->options.proxy_for) {
+        cinder_reconnect(nova->options.cinder, export_name);
+        return;
+    }
+    for (const struct mirror_record *r = nova->rest.mirror.first[SERVER]; r; r = r->after)
+        for (size_t i = 0; i < SERVER_OF(r)->n_disks; i++)
+            if (strcmp(SERVER_OF(r)->disks[i]->disk_id, export_name) == 0)
+                nova->host.reconnect(nova->host.ctx, SERVER_OF(r)->id);
+}
+
+/* Whoever may bring a guest can tell libvirt anything, so only the source of a live migration to this host may. */
+static bool admits(void *ctx, const struct conn *peer, const char *id, bool console)
+{
+    struct nova                *nova = ctx;
+    const struct mirror_record *record = mirror_get(&nova->rest.mirror, SERVER, id);
+    const Rs__NovaServer       *s = record ? SERVER_OF(record) : NULL;
+    bool                        coming = !console && s && s->job == RS__NOVA_JOB__NOVA_MIGRATE_LIVE && strcmp(s->target_host, nova->host.name) == 0;
+
+    return !nova->host.peer_is || nova->host.peer_is(nova->host.ctx, peer, coming ? s->host : NULL);
+}
+
+int nova_guest_of_process(struct nova *nova, pid_t pid, uid_t user, char ret_server[UUID_TEXT_MAX])
+{
+    return nova && nova->hypervisor ? guest_of_process(nova->hypervisor, pid, user, ret_server) : -ENOENT;
 }
 
 static uint32_t shutdown_ms(void *ctx, const char *id)
@@ -396,7 +419,7 @@ WAITS static int start_hypervisor(struct nova *nova, struct error *err)
     const struct hypervisor_options options = {
         .env = nova->options.env, .directory = host->directory, .netns = host->netns, .virt_type = host->virt_type, .nbd_socket = host->nbd_socket,
         .migrate_ip = host->migrate_ip, .migrate_port = host->migrate_port, .server_tls = host->server_tls, .client_tls = host->client_tls,
-        .keep = host->keep, .changed = on_guest, .reconnect = on_reconnect, .ctx = nova,
+        .keep = host->keep, .changed = on_guest, .reconnect = on_reconnect, .admits = admits, .ctx = nova,
         .cpu_model = host->cpu_model, .shutdown_ms = shutdown_ms, .awaiting = on_awaiting, .force_stop = host->force_stop,
     };
     int rc = hypervisor_start(&options, &nova->hypervisor, err);
@@ -441,14 +464,14 @@ int nova_host_start(struct nova *nova, const struct nova_host_options *options, 
     if (rc == 0)
         rc = sign(nova, true);
     if (rc == 0)
+        rc = life_volumes_start(nova, err);
+    if (rc == 0)
         rc = agent_start(&work, &nova->life->work);
     if (rc == 0)
         rc = task_spawn(nova->options.env->sched, &nova->life->tasks, "host", live, nova);
     if (rc == 0)
         rc = task_spawn(nova->options.env->sched, &nova->life->tasks, "host.firmware", life_firmware_follow, nova);
     if (rc == 0) {
-        nova->life->volumes = (struct mirror_listener) { .changed = life_volume_changed, .ctx = nova };
-        mirror_listen(&cinder_rest(nova->options.cinder)->mirror, &nova->life->volumes);
         log_info("host.started", "host=%s vcpus=%u memory_mib=%llu", options->name, nova->life->info.vcpus, (unsigned long long)nova->life->info.memory_mib);
         return 0;
     }
@@ -462,12 +485,10 @@ void nova_host_stop(struct nova *nova)
 {
     if (nova->life == NULL)
         return;
-    if (nova->life->volumes.ctx)
-        mirror_unlisten(&cinder_rest(nova->options.cinder)->mirror, &nova->life->volumes);
-    nova->life->volumes.ctx = NULL;
     nova->life->work = agent_stop(nova->life->work);
     task_group_close(&nova->life->tasks);
     task_group_init(&nova->life->tasks, nova->options.env->sched);
+    life_volumes_stop(nova);
     while (nova->life->notes)
         take_note(nova->life, nova->life->notes->id);
     nova_tell_stop(nova);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "compute/server/host_rights.h"
 #include "compute/server/life/life.h"
 
 static const struct placement_kinds kinds = { PROVIDER, CONSUMER };
@@ -18,23 +19,73 @@ static const struct cinder_images *images_of(const struct work *w)
     return glance_images(w->nova->options.glance);
 }
 
+/* --- What the image and volume services do. --- */
+
+WAITS static int create_shelved(struct work *w)
+{
+    const struct cinder_upload upload = {
+        .id = w->s->shelved_image, .project = w->s->project_id, .name = arena_printf(w->arena, "%s-shelved", w->s->name), .container_format = "bare",
+        .visibility = "private", .policy = life_policy(w->nova)->name,
+    };
+
+    return upload.name ? images_of(w)->create(images_of(w)->ctx, &upload) : -ENOMEM;
+}
+
+/* A volume that it boots from stays the same one. */
+WAITS static int refill_volume(struct work *w, const Rs__NovaDisk *root)
+{
+    const struct cinder_volume_want want = { .id = root->volume_id, .project = w->s->project_id, .user = w->s->user_id, .trace = w->s->request_id,
+                                             .image_id = w->s->job_image };
+
+    return cinder_volume_refill(w->nova->options.cinder, &want, deadline_of(w), w->err);
+}
+
+/* Each belongs to one job: in others the record's images are not the server's to change. */
+int life_image_step(struct work *w, Rs__NovaStep__What what)
+{
+    if (life_delegates(w))
+        return life_delegate(w, what, NULL, NULL, false);
+
+    const struct cinder_images *images = images_of(w);
+    const Rs__NovaServer       *s = w->s;
+    const Rs__NovaDisk         *root = server_root(s);
+    bool                        snapshot = s->job == RS__NOVA_JOB__NOVA_SNAPSHOT, shelve = s->job == RS__NOVA_JOB__NOVA_SHELVE && s->shelved_image[0];
+
+    if (what == STEP(IMAGE_FILL) && root && (snapshot || shelve)) {
+        struct disk_id disk = life_disk_id(root->disk_id);
+
+        return images->fill(images->ctx, snapshot ? s->job_image : s->shelved_image, &disk, deadline_of(w), w->err);
+    }
+    if (what == STEP(IMAGE_ROTATE) && snapshot)
+        return images->rotate(images->ctx, s->id, s->backup_type, s->backups_kept, w->err);
+    if (what == STEP(IMAGE_KILL) && snapshot) {
+        images->kill(images->ctx, s->job_image);
+        return 0;
+    }
+    if (what == STEP(IMAGE_SHELF) && shelve)
+        return create_shelved(w);
+    if (what == STEP(IMAGE_UNSHELF) && s->job == RS__NOVA_JOB__NOVA_UNSHELVE)
+        return images->drop(images->ctx, s->shelved_image, w->err);
+    if (what == STEP(ROOT_REFILL) && root && s->job == RS__NOVA_JOB__NOVA_REBUILD)
+        return refill_volume(w, root);
+    return -E_STALE;
+}
+
 /* --- Snapshots. --- */
 
 /* File systems are still meanwhile, if the guest has an agent that can do it. */
-WAITS static int fill(struct work *w, const char *image)
+WAITS static int fill(struct work *w)
 {
-    const struct cinder_images *images = images_of(w);
-    const Rs__NovaDisk         *root = server_root(w->s);
-    struct error                ignored;
+    const Rs__NovaDisk *root = server_root(w->s);
+    struct error        ignored;
 
     if (root == NULL)
         return error_set(w->err, -EINVAL, "The server has no disk that it boots from.");
-    struct disk_id disk = life_disk_id(root->disk_id);
     bool           quiet = strcmp(w->s->vm_state, "active") == 0 && guest_freeze(w->nova->hypervisor, w->s->id, true, &ignored) == 0;
     struct machine m;
     if (!quiet && w->s->job == RS__NOVA_JOB__NOVA_SNAPSHOT && strcmp(w->s->vm_state, "active") == 0 && machine_of(w->s, w->s->flavor, &m, NULL) == 0 && m.require_quiesce)
         return error_set(w->err, -EINVAL, "The image has os_require_quiesce, but the QEMU guest agent did not freeze the file systems.");
-    int rc = images->fill(images->ctx, image, &disk, deadline_of(w), w->err);
+    int rc = life_image_step(w, STEP(IMAGE_FILL));
     if (quiet)
         guest_freeze(w->nova->hypervisor, w->s->id, false, &ignored);
     return rc;
@@ -42,15 +93,17 @@ WAITS static int fill(struct work *w, const char *image)
 
 int life_snapshot(struct work *w)
 {
-    const struct cinder_images *images = images_of(w);
-    int                         rc = fill(w, w->s->job_image);
+    int rc = fill(w);
 
-    return rc || w->s->backup_type[0] == '\0' ? rc : images->rotate(images->ctx, w->s->id, w->s->backup_type, w->s->backups_kept, w->err);
+    return rc || w->s->backup_type[0] == '\0' ? rc : life_image_step(w, STEP(IMAGE_ROTATE));
 }
 
 int life_snapshot_failed(struct work *w, int rc)
 {
-    images_of(w)->kill(images_of(w)->ctx, w->s->job_image);
+    struct error why = *w->err;
+
+    life_image_step(w, STEP(IMAGE_KILL));
+    *w->err = why;
     return life_end(w, rc, NULL, NULL);
 }
 
@@ -60,7 +113,7 @@ static char *new_id(struct work *w)
 {
     char id[UUID_TEXT_MAX];
 
-    uuid_new(w->nova->options.env, id);
+    host_new_id(w->nova->options.env, w->s->id, id);
     return arena_str(w->arena, slice_str(id));
 }
 
@@ -98,21 +151,13 @@ static int without_old(struct work *w, struct txn *txn, Rs__NovaServer *s, const
     return 0;
 }
 
-/* A volume that it boots from stays the same one. */
-WAITS static int refill_volume(struct work *w, const Rs__NovaDisk *root)
-{
-    const struct cinder_volume_want want = { .id = root->volume_id, .project = w->s->project_id, .user = w->s->user_id, .trace = w->s->request_id,
-                                             .image_id = w->s->job_image };
-    return cinder_volume_refill(w->nova->options.cinder, &want, deadline_of(w), w->err);
-}
-
 int life_replace_root(struct work *w)
 {
     const Rs__NovaDisk *root = server_root(w->s);
     int                 rc = 0;
 
     if (root && w->s->job_image[0])
-        rc = root->volume_id[0] ? refill_volume(w, root) : life_change(w, change_root, NULL);
+        rc = root->volume_id[0] ? life_image_step(w, STEP(ROOT_REFILL)) : life_change(w, change_root, NULL);
 
     for (size_t i = 0; i < w->s->n_disks && rc == 0; i++)
         if (w->s->disks[i]->volume_id[0] == '\0' && w->s->disks[i]->state == RS__NOVA_PART_STATE__NOVA_LEAVING)
@@ -135,6 +180,8 @@ int life_rescue_disk(struct work *w)
 
     if (rc)
         return rc;
+    if (life_delegates(w))
+        return life_delegate(w, STEP(RESCUE_DISK), NULL, NULL, false);
     Rs__NovaDisk disk = RS__NOVA_DISK__INIT;
     disk.disk_id = w->s->rescue_disk;
     disk.kind = "root";
@@ -159,21 +206,16 @@ static int name_shelved_image(struct work *w, struct txn *txn, Rs__NovaServer *s
 
 int life_shelve_image(struct work *w)
 {
-    const struct cinder_images *images = images_of(w);
-    const Rs__NovaDisk         *root = server_root(w->s);
-    int                         rc = 0;
+    const Rs__NovaDisk *root = server_root(w->s);
+    int                 rc = 0;
 
     if (root == NULL || root->volume_id[0])
         return 0;   /* The volume is kept as it is. */
     if (w->s->shelved_image[0] == '\0')
         rc = life_change(w, name_shelved_image, NULL);
-    const struct cinder_upload upload = {
-        .id = w->s->shelved_image, .project = w->s->project_id, .name = arena_printf(w->arena, "%s-shelved", w->s->name), .container_format = "bare",
-        .visibility = "private", .policy = life_policy(w->nova)->name,
-    };
     if (rc == 0)
-        rc = upload.name ? images->create(images->ctx, &upload) : -ENOMEM;
-    return rc ? rc : fill(w, w->s->shelved_image);
+        rc = life_image_step(w, STEP(IMAGE_SHELF));
+    return rc ? rc : fill(w);
 }
 
 /* Its own disks are wanted from now on; volumes stay taken, and so does a CD-ROM, whose image may be deleted. */
@@ -190,6 +232,8 @@ static int off_host(struct work *w, struct txn *txn, Rs__NovaServer *s, const vo
             return -ENOMEM;
         if (d->boot_index == 0 && s->shelved_image[0])
             d->image_id = s->shelved_image;
+        if (d->boot_index == 0 && s->flavor->disk > d->size)   /* A resize has grown it. */
+            d->size = s->flavor->disk;
     }
     s->host = s->zone = "";
     return placement_give_back(txn, kinds, s->id, s->updated_at);
@@ -200,7 +244,7 @@ int life_offload(struct work *w)
     int rc = life_guest_leaves(w);
 
     for (size_t i = 0; i < w->s->n_nics && rc == 0; i++) {
-        rc = neutron_nic_bind(w->nova->options.neutron, w->s->nics[i]->port_id, "", false, w->err);
+        rc = life_nic_bind(w, w->s->nics[i], "", false);
         rc = rc == -ENOENT ? 0 : rc;
     }
     for (size_t i = 0; i < w->s->n_disks && rc == 0; i++)
@@ -232,8 +276,7 @@ int life_unshelve_failed(struct work *w, int rc)
 
 int life_drop_shelved_image(struct work *w)
 {
-    const struct cinder_images *images = images_of(w);
-    int                         rc = w->s->shelved_image[0] ? images->drop(images->ctx, w->s->shelved_image, w->err) : 0;
+    int rc = w->s->shelved_image[0] ? life_image_step(w, STEP(IMAGE_UNSHELF)) : 0;
 
     if (rc && !life_may_pass(rc)) {
         log_warn("server.image_stays", "server=%s image=%s why=\"%s\"", w->s->id, w->s->shelved_image, w->err->text);

@@ -89,6 +89,15 @@ WAITS int life_look(struct work *w);                            /* Its guest cha
 char     *life_cpu_model(const struct nova *nova);              /* Of guests that start here; borrowed. */
 bool      life_is_noted(const struct life *life, const char *server_id);
 void      life_note(struct nova *nova, const char *server_id);  /* Its guest is to be looked at. */
+/* delegate.c: on a compute host that is no proxy, what touches disks, volumes, images and ports is done by a proxy. The texts may be NULL. */
+#define STEP(name) RS__NOVA_STEP__WHAT__##name
+static inline bool life_delegates(const struct work *w) { return w->nova->options.proxy_for != NULL; }
+WAITS int life_delegate(struct work *w, Rs__NovaStep__What what, const char *id, const char *text, bool coming);
+/* As the store has it now, in the arena. */
+WAITS int life_read_server(struct nova *nova, const char *id, struct arena *arena, const Rs__NovaServer **ret, struct error *err);
+
+WAITS int  life_volumes_start(struct nova *nova, struct error *err);   /* grow.c; the second after this host's tasks have ended. */
+void       life_volumes_stop(struct nova *nova);
 /* grow.c: a listener of the volume service's records; the guest gets to know which of its volumes grew. */
 void      life_volume_changed(void *nova, const char *key);
 WAITS int life_grow(struct work *w);
@@ -107,6 +116,8 @@ const struct policy *life_policy(const struct nova *nova);      /* Of servers' o
 /* nic.c: ports are bound to this host; given up. */
 WAITS int life_nics(struct work *w);
 WAITS int life_nic_comes(struct work *w, const Rs__NovaNic *n);
+WAITS int life_nic_bind(struct work *w, const Rs__NovaNic *n, const char *host, bool coming);
+WAITS int life_nic_leaves(struct work *w, const Rs__NovaNic *n);
 WAITS int life_nics_leave(struct work *w);
 /* guest.c: it runs, with everything that the record has; the same if it is to run; nothing of it is left on this host. */
 WAITS int life_guest_of(struct work *w, struct guest *ret);     /* Not a step: what it is, with taps and config drive made. */
@@ -135,6 +146,7 @@ void      life_uproot(Rs__NovaServer *s);                       /* It is somewhe
 /* delete.c: everything goes, the record last. */
 WAITS int life_delete(struct work *w);
 /* image.c: images and own disks. */
+WAITS int life_image_step(struct work *w, Rs__NovaStep__What what);   /* Those that are called IMAGE_..., and ROOT_REFILL. */
 WAITS int life_snapshot(struct work *w);
 WAITS int life_replace_root(struct work *w);                    /* By one of the image that the job names. */
 WAITS int life_rescue_disk(struct work *w);
@@ -147,6 +159,7 @@ WAITS int life_snapshot_failed(struct work *w, int rc);
 WAITS int life_unshelve_failed(struct work *w, int rc);
 /* move.c: from one host to another; each is called on the host whose turn it is. */
 WAITS int life_resize(struct work *w);
+WAITS int life_grow_root(struct work *w);
 WAITS int life_confirm(struct work *w);
 WAITS int life_revert(struct work *w);
 WAITS int life_migrate(struct work *w);

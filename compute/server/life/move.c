@@ -47,13 +47,15 @@ static int hand_over(struct work *w, struct txn *txn, Rs__NovaServer *s, const v
 }
 
 /* A larger flavor has a larger disk. */
-WAITS static int grow(struct work *w)
+int life_grow_root(struct work *w)
 {
     const Rs__NovaDisk *root = server_root(w->s);
     int64_t             deadline = env_now(w->nova->options.env) + LIFE_STEP_MS * NS_PER_MS;
 
     if (root == NULL || root->volume_id[0] || w->s->flavor->disk <= root->size)
         return 0;
+    if (life_delegates(w))
+        return life_delegate(w, STEP(ROOT_GROWS), NULL, NULL, false);
     struct disk_id id = life_disk_id(root->disk_id);
     return disk_resize(w->nova->options.disks, &id, (uint64_t)w->s->flavor->disk << 30, deadline, w->err);
 }
@@ -63,7 +65,7 @@ int life_resize(struct work *w)
     int rc;
 
     if (w->s->step != 1)
-        return grow(w);
+        return life_grow_root(w);
     rc = life_guest_off(w);
     if (rc == 0)
         rc = life_guest_leaves(w);
@@ -131,7 +133,7 @@ WAITS static int bind_all(struct work *w, const char *host, bool coming)
     int rc = 0;
 
     for (size_t i = 0; i < w->s->n_nics && rc == 0; i++)
-        rc = neutron_nic_bind(w->nova->options.neutron, w->s->nics[i]->port_id, host, coming, w->err);
+        rc = life_nic_bind(w, w->s->nics[i], host, coming);
     return rc;
 }
 

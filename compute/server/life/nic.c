@@ -9,7 +9,23 @@ int life_nic_comes(struct work *w, const Rs__NovaNic *n)
         .server_id = s->id, .zone = s->zone, .groups = (const char *const *)s->security_groups, .group_count = (uint32_t)s->n_security_groups,
         .dns_name = s->hostname,
     };
+    if (life_delegates(w))
+        return life_delegate(w, STEP(NIC_COMES), n->port_id, NULL, false);
     return neutron_nic_take(w->nova->options.neutron, &want, s->host, w->err);
+}
+
+int life_nic_bind(struct work *w, const Rs__NovaNic *n, const char *host, bool coming)
+{
+    if (life_delegates(w))
+        return life_delegate(w, STEP(NIC_BIND), n->port_id, host, coming);
+    return neutron_nic_bind(w->nova->options.neutron, n->port_id, host, coming, w->err);
+}
+
+int life_nic_leaves(struct work *w, const Rs__NovaNic *n)
+{
+    if (life_delegates(w))
+        return life_delegate(w, STEP(NIC_LEAVES), n->port_id, NULL, false);
+    return neutron_nic_leave(w->nova->options.neutron, n->port_id, w->s->id, n->own, w->err);
 }
 
 int life_nics(struct work *w)
@@ -27,6 +43,6 @@ int life_nics_leave(struct work *w)
     int rc = 0;
 
     for (size_t i = 0; i < w->s->n_nics && rc == 0; i++)
-        rc = neutron_nic_leave(w->nova->options.neutron, w->s->nics[i]->port_id, w->s->id, w->s->nics[i]->own, w->err);
+        rc = life_nic_leaves(w, w->s->nics[i]);
     return rc;
 }

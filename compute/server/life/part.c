@@ -168,7 +168,7 @@ WAITS static int change_nic(struct work *w, const Rs__NovaNic *n, bool on, struc
         rc = on ? neutron_nic_get(w->nova->options.neutron, n->port_id, arena, &nic) : -ENOENT;
         if (rc == 0)
             rc = guest_detach_nic(w->nova->hypervisor, w->s->id, nic.mac, w->err);
-        return rc && rc != -ENOENT ? rc : neutron_nic_leave(w->nova->options.neutron, n->port_id, w->s->id, n->own, w->err);
+        return rc && rc != -ENOENT ? rc : life_nic_leaves(w, n);
     }
     rc = life_nic_comes(w, n);
     if (rc || !on)
@@ -191,7 +191,7 @@ WAITS static void undo(struct work *w, const Rs__NovaDisk *d, const Rs__NovaNic 
     else if (d)
         life_disk_came(&quiet, d);
     else if (comes)
-        neutron_nic_leave(w->nova->options.neutron, n->port_id, w->s->id, n->own, &ignored);
+        life_nic_leaves(&quiet, n);
 }
 
 /* Of a server on the shelf nothing comes but volumes: they are taken, so that nobody else gets them; the rest is done when it has a host again. */

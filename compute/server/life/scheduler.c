@@ -122,6 +122,8 @@ int life_start(struct nova *nova, struct error *err)
     if (nova->life == NULL)
         return error_set(err, -ENOMEM, "no memory");
     task_group_init(&nova->life->tasks, nova->options.env->sched);
+    if (nova->options.proxy_for)
+        return 0;
     strays.name = "strays";
     strays.at_once = 0;
     strays.wants = is_stray;

@@ -142,7 +142,7 @@ json_t *connection_json(struct rest_call *call, const Rs__CinderVolume *volume, 
     char                         port[8];
 
     snprintf(port, sizeof port, "%u", options->nbd_port);
-    return json_pack("{s:s, s:{s:s, s:[s], s:[s], s:s, s:s, s:b, s:b, s:n}}", "driver_volume_type", CINDER_PROTOCOL, "data", "name", volume->id,
+    return json_pack("{s:s, s:{s:s, s:[s], s:[s], s:s, s:s, s:b, s:b, s:n}}", "driver_volume_type", CINDER_PROTOCOL, "data", "name", connection_name(call, volume),
                      "hosts", options->nbd_host ? options->nbd_host : own_host(call), "ports", port, "volume_id", volume->id,
                      "access_mode", strcmp(mode, "ro") == 0 ? "ro" : "rw", "discard", 1, "encrypted", 0, "qos_specs");
 }

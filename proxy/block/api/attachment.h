@@ -31,6 +31,7 @@ int attachment_put(struct rest_call *call, struct attaching *a, bool settle);
 int attachment_drop(struct rest_call *call, struct attaching *a);
 /* What a hypervisor needs to reach the volume: {"driver_volume_type": "nbd", "data": {...}}. 'mode': "ro" or anything else. */
 json_t *connection_json(struct rest_call *call, const Rs__CinderVolume *volume, const char *mode);
+const char *connection_name(struct rest_call *call, const Rs__CinderVolume *volume);   /* Of its export: credential.c. */
 
 extern const struct rest_routes cinder_attachment_routes, cinder_attach_routes, cinder_transfer_routes;
 

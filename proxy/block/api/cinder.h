@@ -20,6 +20,7 @@ struct cinder_options {
     struct object_service *objects;        /* For backups. */
     const char            *nbd_host;       /* Where hypervisors find volumes; NULL: where clients find this service. */
     uint16_t               nbd_port;
+    const char            *nbd_secret;     /* For credentials in the names of exports; NULL: names are ids. Borrowed. */
 };
 /* Makes the default volume type when there is none, and starts the agents. */
 WAITS int  cinder_start(const struct cinder_options *options, struct cinder **ret_cinder, struct error *err);
@@ -30,6 +31,9 @@ WAITS void cinder_handle(void *cinder, struct http_request *rq);   /* An http_ha
 /* For the NBD server: exports are volumes, by their ids. -ENOENT; -EBUSY: it is just being made, deleted or reverted. */
 WAITS int cinder_find(void *cinder, struct slice name, struct nbd_export *ret, struct error *err);
 WAITS int cinder_names(void *cinder, struct arena *arena, struct slice **ret_names, uint32_t *ret_count);
+/* Is this what connection info has behind the volume's id? */
+bool cinder_credential_holds(struct cinder *cinder, struct slice volume_id, struct slice credential);
+
 /* Where volumes get images, as soon as there is such a service; borrowed until cinder_stop(). */
 void cinder_set_images(struct cinder *cinder, const struct cinder_images *images);
 /* Tells it of limits that change (QoS specs), until it is NULL. */

@@ -377,7 +377,7 @@ void nbd_connection_run(void *connection)
         counter_inc(nbd_handshakes_failed);
     } else if (!c->server->stopping) {
         char name[NBD_EXPORT_NAME_MAX + 1];
-        log_escape(name, sizeof name, c->shake.name.bytes, c->shake.name.size);
+        nbd_logged_name(c, name);
         log_info("nbd.opened", "peer=%s export=\"%s\" read_only=%d tls=%d", peer, name, (c->shake.terms.flags & NBD_READ_ONLY) != 0,
                  conn_is_tls(c->conn));
         serve(c);

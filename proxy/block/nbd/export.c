@@ -95,7 +95,8 @@ WAITS static int find_export(struct nbd_connection *c, int64_t deadline, struct 
 
     if (c->server->stopping)
         return error_set(err, -ECANCELED, "the server is stopping");
-    int rc = options->find(options->ctx, slice_of(name->bytes, name->size), &export, err);
+    int rc = options->find_for ? options->find_for(options->ctx, &c->client, slice_of(name->bytes, name->size), &export, err)
+                               : options->find(options->ctx, slice_of(name->bytes, name->size), &export, err);
     if (rc != 0)
         return rc;
     ret_found->read_only = export.read_only || export.at_snapshot;
@@ -111,6 +112,14 @@ WAITS static int find_export(struct nbd_connection *c, int64_t deadline, struct 
     return rc == 0 && late ? join(c, &export, deadline, err) : rc;
 }
 
+const char *nbd_logged_name(const struct nbd_connection *c, char out[NBD_EXPORT_NAME_MAX + 1])
+{
+    const struct nbd_name *name = &c->shake.name;
+    const uint8_t         *mark = memchr(name->bytes, NBD_CREDENTIAL_MARK, name->size);
+
+    return log_escape(out, NBD_EXPORT_NAME_MAX + 1, name->bytes, mark ? (size_t)(mark - name->bytes) : name->size);
+}
+
 enum nbd_step nbd_answer_export(struct nbd_connection *c, int64_t deadline, struct text *out)
 {
     struct nbd_found found = { 0 };
@@ -121,7 +130,7 @@ enum nbd_step nbd_answer_export(struct nbd_connection *c, int64_t deadline, stru
         char name[NBD_EXPORT_NAME_MAX + 1], peer[CONN_ADDRESS_MAX];
         conn_peer(c->conn, peer, sizeof peer);
         log_info("nbd.refused", "peer=%s export=\"%s\" rc=%s", peer,
-                 log_escape(name, sizeof name, c->shake.name.bytes, c->shake.name.size), error_name(rc));
+                 nbd_logged_name(c, name), error_name(rc));
     }
     return nbd_handshake_found(&c->shake, rc, err.text[0] ? err.text : error_text(rc), &found, out);
 }

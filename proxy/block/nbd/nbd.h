@@ -33,6 +33,16 @@ struct nbd_export {
     bool              late;
     struct nbd_limits limits;
 };
+/* Behind the id in an export's name, before a credential. Logs end the name there. */
+#define NBD_CREDENTIAL_MARK '.'
+
+struct nbd_client {
+    enum { NBD_BY_TCP, NBD_BY_SOCKET, NBD_BY_HOST } way;
+    const struct conn *conn;
+    uint32_t           node;           /* NBD_BY_HOST: the compute host, */
+    uint8_t            server[16];     /* and whose guest it speaks for. */
+};
+
 struct nbd_options {
     struct env          *env;
     struct disk_service *disks;
@@ -43,12 +53,16 @@ struct nbd_options {
     uint32_t             handshake_ms, transfer_ms;   /* 0: as above. */
     /* -ENOENT; -EACCES; -EBUSY. 'ret' is filled. */
     WAITS int (*find)(void *ctx, struct slice name, struct nbd_export *ret, struct error *err);
+    /* Instead of 'find', where it matters who asks. */
+    WAITS int (*find_for)(void *ctx, const struct nbd_client *client, struct slice name, struct nbd_export *ret, struct error *err);
     /* Names of exports, in the arena, for clients of the unix socket; over TCP they are never listed. NULL: not there either. */
     WAITS int (*list)(void *ctx, struct arena *arena, struct slice **ret_names, uint32_t *ret_count);
     void                *ctx;
 };
 struct nbd_server;
 WAITS int nbd_start(const struct nbd_options *options, struct nbd_server **ret_server, struct error *err);
+/* Serves a connection that came in elsewhere, and owns it. */
+void nbd_adopt(struct nbd_server *server, struct conn *conn, const struct nbd_client *client);
 uint16_t nbd_port(const struct nbd_server *server);   /* Of TCP; 0: none. */
 /* Limits changed (QoS): takes effect on open connections at once. */
 void nbd_set_limits(struct nbd_server *server, const struct disk_id *disk, const struct nbd_limits *limits);

@@ -53,7 +53,7 @@ struct nbd_connection {
     struct nbd_server     *server;
     struct nbd_connection *previous, *next;
     struct conn           *conn;
-    bool                   local;
+    struct nbd_client      client;
     struct task           *task;       /* NULL until it runs. */
     struct task           *reader;     /* While it runs. */
     bool                   reading;    /* More requests may come. */
@@ -97,6 +97,9 @@ WAITS void nbd_connection_run(void *connection);
 void       nbd_connection_end(struct nbd_connection *c);   /* No more requests; what is in flight ends. */
 /* The reply is ready; from then on the request is the connection's. */
 void       nbd_request_done(struct nbd_request *r);
+
+/* The export's name for a log. */
+const char *nbd_logged_name(const struct nbd_connection *c, char out[NBD_EXPORT_NAME_MAX + 1]);
 
 /* export.c: what an option asks about exports; opens the disk where the option begins its use. */
 WAITS enum nbd_step nbd_answer_export(struct nbd_connection *c, int64_t deadline, struct text *out);

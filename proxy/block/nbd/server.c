@@ -97,9 +97,8 @@ void nbd_connection_free(struct nbd_connection *c)
     wait_group_done(&server->live);   /* The last: the server may be freed from here on. */
 }
 
-static void accepted(struct nbd_door *door, struct conn *conn)
+void nbd_adopt(struct nbd_server *server, struct conn *conn, const struct nbd_client *client)
 {
-    struct nbd_server     *server = door->server;
     struct nbd_connection *c = NULL;
 
     if (!server->stopping && server->connection_count < NBD_CONNECTIONS_MAX)
@@ -111,9 +110,11 @@ static void accepted(struct nbd_door *door, struct conn *conn)
     }
     c->server = server;
     c->conn = c->in.conn = conn;
-    c->shake.may_list = door->local && server->options.list && conn_is_own(c->conn);   /* Hypervisors come here, too. */
-    c->shake.has_tls = server->options.tls != NULL;
-    c->shake.needs_tls = server->options.tls_required && !door->local;
+    c->client = *client;
+    c->client.conn = conn;
+    c->shake.may_list = client->way == NBD_BY_SOCKET && server->options.list && conn_is_own(c->conn);   /* Hypervisors come here, too. */
+    c->shake.has_tls = server->options.tls != NULL && !conn_is_tls(conn);
+    c->shake.needs_tls = server->options.tls_required && client->way == NBD_BY_TCP;
     c->next = server->connections;
     if (c->next)
         c->next->previous = c;
@@ -136,7 +137,7 @@ WAITS static void accept_run(void *arg)
         int          rc = listener_accept(door->listener, &conn);
 
         if (rc == 0) {
-            accepted(door, conn);
+            nbd_adopt(server, conn, &(struct nbd_client) { .way = door->local ? NBD_BY_SOCKET : NBD_BY_TCP });
         } else if (rc == -ECANCELED) {
             break;
         } else {
@@ -175,7 +176,7 @@ int nbd_start(const struct nbd_options *options, struct nbd_server **ret_server,
 
     if (!server)
         return error_set(err, -ENOMEM, "no memory");
-    assert(options->find && (options->tls || !options->tls_required));
+    assert((options->find || options->find_for) && (options->tls || !options->tls_required));
     server->env = options->env;
     server->options = *options;
     if (server->options.handshake_ms == 0)

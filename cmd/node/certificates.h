@@ -1,0 +1,33 @@
+/* cmd/node/certificates.h - the certificates of a cluster's nodes: issued by nodes with the CA's key, and renewed by
+ * their holders at half of their lifetime. A node keeps its key. */
+#ifndef CMD_NODE_CERTIFICATES_H
+#define CMD_NODE_CERTIFICATES_H
+
+#include "cmd/node/cluster_ca.h"
+#include "proto/cluster.pb-c.h"
+
+struct cloud;
+struct cloud_plan;
+
+/* --- certificates_issue.c --- */
+
+/* A file of DATA/tls as a text, to free(). */
+int certificates_read(const struct cloud_plan *plan, const char *name, char **ret, struct error *err);
+bool certificates_can_issue(const struct cloud_plan *plan);
+/* For the node of the record, with its serial number; names it if the record says so. To free(). */
+int certificates_sign(const struct cloud_plan *plan, const Rs__ClusterNode *record, const char *request,
+                      char **ret_cert, struct error *err);
+void certificates_serve(struct cloud *cloud);
+
+/* --- certificates_renew.c --- */
+
+/* First of all at a start: holds the configured roles against this node's certificate. */
+int certificates_load(struct cloud *cloud, struct error *err);
+int certificates_follow(struct cloud *cloud);
+/* Gets this node a certificate with other roles, which its record then has too. The texts may be NULL. */
+WAITS int certificates_change(struct cloud *cloud, uint32_t roles, const char *token,
+                              const char *compute_name, struct error *err);
+/* Where the cluster has HTTPS and the configuration no certificate: waits for one, and puts it into the plan. */
+WAITS int certificates_public(struct cloud *cloud, struct error *err);
+
+#endif

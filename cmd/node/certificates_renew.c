@@ -1,0 +1,299 @@
+/* cmd/node/certificates_renew.c - a node keeps its own certificates current. TLS reads the new files by itself. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/record.h"
+#include "cmd/node/certificates.h"
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_etcd.h"
+#include "cmd/node/cluster_join.h"
+#include "cmd/node/ring_file.h"
+#include "cmd/node/access.h"
+
+enum { LOOK_MS = 1000, SETTLE_MS = 3000, RETRY_MS = 200, ASK_MS = 30000, EXPIRY_LOOKS = 10 };
+
+static int64_t now_s(const struct cloud *cloud)
+{
+    return env_wall(cloud->env) / NS_PER_S;
+}
+
+static bool is_old(const struct cloud *cloud, const struct ca_facts *facts)
+{
+    return now_s(cloud) >= facts->issued_s + (facts->expires_s - facts->issued_s) / 2;
+}
+
+static int make_request(const char *key_file, char **ret_request, struct error *err)
+{
+    uint8_t *bytes;
+    size_t size;
+    int rc = ring_file_read(key_file, &bytes, &size, err);
+
+    if (rc)
+        return rc;
+    char *key = strndup((const char *)bytes, size);
+    rc = key ? ca_request_again("node", key, ret_request, err) : -ENOMEM;
+    free(key);
+    free(bytes);
+    return rc;
+}
+
+/* --- Asking. --- */
+
+WAITS static int ask_node(struct cloud *cloud, uint32_t node, const Rs__NodeCertify *ask,
+                          const char *cert_file, struct error *err)
+{
+    struct rpc_message *message = rpc_message_new(), *reply = NULL;
+    int rc = message && (message->head = record_copy(&message->arena, &ask->base)) ? 0 : -ENOMEM;
+
+    if (rc == 0)
+        rc = rpc_call(cloud->rpc, node, METHOD_NODE_CERTIFY, 0, message,
+                      env_now(cloud->env) + ASK_MS * NS_PER_MS, &reply, err);
+    const char *cert =
+        rc == 0 && reply && reply->head ? ((const Rs__NodeCertifyReply *)reply->head)->certificate : "";
+    if (rc == 0)
+        rc = cert[0] ? ring_file_write_secret(cert_file, slice_str(cert), err)
+                     : error_set(err, -E_CORRUPT, "node %u sent no certificate", node);
+    rpc_message_unref(message);
+    rpc_message_unref(reply);
+    return rc;
+}
+
+static bool try_another(int rc)
+{
+    return rc == -ENOSYS || rc == -E_UNAVAILABLE || rc == -E_CLOSED || rc == -ETIMEDOUT;
+}
+
+/* With an operator's etcd the first node has the CA's key, whatever its roles. */
+static bool may_issue(const struct cloud *cloud, uint32_t place)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    uint32_t id = plan->nodes[place].id;
+
+    return gateway_is_one(cloud, place) ||
+           (!plan->etcd_own && id == plan->control_node && id != plan->node_id);
+}
+
+WAITS static int obtain(struct cloud *cloud, Rs__NodeCertify *ask, const char *key_file,
+                        const char *cert_file, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    bool resigns =
+        plan->etcd_own && ask->roles && !(ask->roles & NODE_CONTROL); /* etcd is about to refuse this node. */
+    char *request = NULL;
+    int rc = make_request(key_file, &request, err);
+
+    if (rc)
+        return rc;
+    ask->request = request;
+    rc = error_set(err, -E_UNAVAILABLE, "no control node answers");
+    if (certificates_can_issue(plan) && !resigns)
+        rc = ask_node(cloud, cloud->env->node_id, ask, cert_file, err);
+    for (uint32_t i = 0; i < plan->node_count && try_another(rc); i++)
+        if (may_issue(cloud, i))
+            rc = ask_node(cloud, plan->nodes[i].id, ask, cert_file, err);
+    free(request);
+    return rc;
+}
+
+/* --- The node's own. --- */
+
+static bool renewing; /* One at a time, so that the file has the last that was issued. */
+
+WAITS static int renew_own(struct cloud *cloud, Rs__NodeCertify *ask, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    struct ca_facts facts;
+    int rc = 0;
+
+    while (renewing && rc == 0)
+        rc = task_sleep(RETRY_MS * NS_PER_MS);
+    if (rc)
+        return rc;
+    renewing = true;
+    rc = obtain(cloud, ask, plan->rpc_key, plan->rpc_cert, err);
+    renewing = false;
+    if (rc)
+        return rc;
+    if (!ca_file_facts(plan->rpc_cert, NULL, &facts))
+        return error_set(err, -E_CORRUPT, "%.150s cannot be read", plan->rpc_cert);
+    cloud->credential = facts.credential;
+    log_info("certificate.renewed", "file=\"%s\" serial=%s", plan->rpc_cert, facts.credential.serial);
+    return cloud->etcd ? cluster_etcd_renew(cloud, err) : 0;
+}
+
+int certificates_change(struct cloud *cloud, uint32_t roles, const char *token, const char *compute_name,
+                        struct error *err)
+{
+    Rs__NodeCertify ask = RS__NODE_CERTIFY__INIT;
+
+    ask.roles = roles;
+    ask.token = (char *)(token ? token : "");
+    ask.compute_name = (char *)(compute_name ? compute_name : "");
+    return renew_own(cloud, &ask, err);
+}
+
+static bool own_is_due(const struct cloud *cloud)
+{
+    const Rs__ClusterNode *record = access_record(cloud, cloud->plan->node_id);
+    struct ca_facts facts;
+
+    if (!ca_file_facts(cloud->plan->rpc_cert, NULL, &facts) || (record && record->left))
+        return false;
+    if (!facts.credential.node)
+        return !record || access_may_name(cloud);
+    return is_old(cloud, &facts) || (record && strcmp(record->serial, facts.credential.serial) != 0);
+}
+
+/* etcd would refuse it, and without etcd nobody gets a certificate. The next look records a proper one. */
+static int revive_own(struct cloud *cloud, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    Rs__ClusterNode record = RS__CLUSTER_NODE__INIT;
+    char serial[TLS_SERIAL_MAX], *request = NULL, *cert = NULL;
+    int rc = ca_new_serial(serial, err);
+
+    record.id = plan->node_id;
+    record.address = (char *)cloud_node_address(plan, plan->node_id);
+    record.roles = cloud->credential.roles;
+    record.serial = serial;
+    record.named = true;
+    if (rc == 0)
+        rc = make_request(plan->rpc_key, &request, err);
+    if (rc == 0)
+        rc = certificates_sign(plan, &record, request, &cert, err);
+    if (rc == 0)
+        rc = ring_file_write_secret(plan->rpc_cert, slice_str(cert), err);
+    free(request);
+    free(cert);
+    return rc;
+}
+
+int certificates_load(struct cloud *cloud, struct error *err)
+{
+    struct cloud_plan *plan = cloud->growing;
+    char roles[MEMBER_ROLES_TEXT_MAX];
+    struct ca_facts facts;
+
+    if (plan->stored && plan->rpc_cert && ca_file_facts(plan->rpc_cert, NULL, &facts))
+        cloud->credential = facts.credential;
+    const struct rpc_credential *own = &cloud->credential;
+    /* Only a certificate can say that a compute host is no proxy: in release 3adf6de the one implied the other. */
+    plan->proxy |= plan->compute && (!own->node || (own->roles & NODE_PROXY));
+    cloud->next_roles = cluster_own_roles(plan);
+    if (!own->node)
+        return 0;
+    if (own->node != plan->node_id)
+        return error_set(err, -E_FORBIDDEN, "%.150s is the certificate of node %u, and this is node %u",
+                         plan->rpc_cert, own->node, plan->node_id);
+    member_roles_text(own->roles, roles);
+    if (cloud->next_roles & ~own->roles)
+        return error_set(err, -E_FORBIDDEN,
+                         "this node's certificate allows only 'roles = %s'; start with those, then change "
+                         "them with 'ringstack cluster set-roles'",
+                         roles);
+    return own->expired && certificates_can_issue(plan) ? revive_own(cloud, err) : 0;
+}
+
+/* --- That of the public APIs. --- */
+
+static const char *public_name(const struct cloud_plan *plan, char host[TOKEN_ADDRESS_MAX])
+{
+    member_host(cloud_node_address(plan, plan->node_id), host);
+    return strcmp(plan->listen, "0.0.0.0") == 0 || strcmp(plan->listen, "::") == 0 ? host : plan->listen;
+}
+
+WAITS static int renew_public(struct cloud *cloud, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    Rs__NodeCertify ask = RS__NODE_CERTIFY__INIT;
+    char host[TOKEN_ADDRESS_MAX];
+    struct ca_facts facts;
+
+    ask.public_name = (char *)public_name(plan, host);
+    if (ca_file_facts(plan->tls_cert, ask.public_name, &facts) && facts.covers && !is_old(cloud, &facts))
+        return 0;
+    int rc = obtain(cloud, &ask, plan->tls_key, plan->tls_cert, err);
+    if (rc == 0)
+        log_info("certificate.renewed", "file=\"%s\"", plan->tls_cert);
+    return rc;
+}
+
+static int make_public_key(const struct cloud_plan *plan, struct error *err)
+{
+    char *key = NULL, *request = NULL;
+
+    if (access(plan->tls_key, F_OK) == 0)
+        return 0;
+    unlink(plan->tls_cert);
+    int rc = ca_request("node", &key, &request, err);
+    if (rc == 0)
+        rc = ring_file_write_secret(plan->tls_key, slice_str(key), err);
+    free(key);
+    free(request);
+    return rc;
+}
+
+int certificates_public(struct cloud *cloud, struct error *err)
+{
+    struct cloud_plan *plan = cloud->growing;
+
+    if (!plan->proxy || plan->tls_cert || !cloud->settings || !cloud->settings->https)
+        return 0;
+    plan->tls_cert = arena_printf(&cloud->arena, "%s/tls/public.pem", plan->data);
+    plan->tls_key = arena_printf(&cloud->arena, "%s/tls/public-key.pem", plan->data);
+    if (!plan->tls_cert || !plan->tls_key)
+        return error_set(err, -ENOMEM, "no memory");
+    int rc = make_public_key(plan, err);
+    while (rc == 0 && try_another(rc = renew_public(cloud, err)) && access(plan->tls_cert, F_OK) != 0) {
+        log_info("cloud.waiting", "for=certificate why=\"%s\"", err->text);
+        rc = task_sleep(LOOK_MS * NS_PER_MS);
+    }
+    if (rc && !try_another(rc))
+        return rc;
+    *err = (struct error){0};
+    cloud->public_ca = plan->rpc_ca;
+    return 0;
+}
+
+/* --- The task. --- */
+
+WAITS static int look(struct cloud *cloud, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    int rc = 0;
+
+    if (plan->stored && plan->rpc_cert && !renewing && own_is_due(cloud)) {
+        rc = certificates_change(cloud, cloud->credential.node ? 0 : cloud->next_roles, NULL, NULL, err);
+        if (rc == 0)
+            rc = task_sleep(SETTLE_MS * NS_PER_MS); /* For the record to come by its watch. */
+    }
+    return rc == 0 && cloud->public_ca ? renew_public(cloud, err) : rc;
+}
+
+WAITS static void follow(void *arg)
+{
+    struct cloud *cloud = arg;
+    int said = 0;
+
+    for (uint32_t looks = 0; task_sleep(LOOK_MS * NS_PER_MS) == 0 && !cloud->stopping; looks++) {
+        struct error err = {0};
+        int rc = look(cloud, &err);
+
+        if (rc && rc != said && rc != -EAGAIN && rc != -ECANCELED && cloud->members_known)
+            log_warn("certificate.not_renewed", "code=%s why=\"%s\"", error_name(rc), err.text);
+        said = rc;
+        if (looks % EXPIRY_LOOKS == 0)
+            cluster_note_expiry(cloud);
+    }
+}
+
+int certificates_follow(struct cloud *cloud)
+{
+    const struct cloud_plan *plan = cloud->plan;
+
+    return plan->rpc_cert || plan->tls_cert || plan->etcd.ca_file
+               ? env_spawn(cloud->env, "certificates", follow, cloud)
+               : 0;
+}

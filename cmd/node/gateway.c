@@ -1,0 +1,124 @@
+/* cmd/node/gateway.c - how a node without the control role reaches the cluster's own etcd: by RPC to one that has it.
+ *
+ * A node with a certificate of release 3adf6de cannot count on control nodes that serve it. It asks etcd itself,
+ * through its own end of RPC, and goes over to them when it gets a named certificate. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_join.h"
+#include "cmd/node/ring_file.h"
+#include "cmd/node/access.h"
+#include "control/guard.h"
+
+#define KEPT_NAME "control-nodes" /* A line for each: "ID ADDRESS". */
+
+enum { KEPT_MAX = CONTROL_ETCD_MEMBERS_MAX * (TOKEN_ADDRESS_MAX + 16) };
+
+bool gateway_needed(const struct cloud_plan *plan)
+{
+    return plan->etcd_own && !plan->control;
+}
+
+static void add_node(struct cloud *cloud, uint32_t id, const char *address)
+{
+    struct cloud_plan *plan = cloud->growing;
+
+    if (id && member_address_good(address) && !cloud_node_address(plan, id) &&
+        plan->node_count < CLOUD_NODES_MAX)
+        plan->nodes[plan->node_count++] = (struct cloud_node){.id = id, .address = address};
+}
+
+int gateway_recall(struct cloud *cloud, struct error *err)
+{
+    char path[ENV_PATH_MAX + 32];
+    uint8_t *bytes;
+    size_t size;
+
+    snprintf(path, sizeof path, "%s/" KEPT_NAME, cloud->plan->data);
+    if (access(path, F_OK) != 0)
+        return 0;
+    int rc = ring_file_read(path, &bytes, &size, err);
+    if (rc)
+        return rc;
+    char *rest = arena_str(&cloud->arena, slice_of(bytes, size)), *line, *address;
+    free(bytes);
+    while ((line = strsep(&rest, "\n")) != NULL) {
+        uint32_t id = (uint32_t)strtoul(line, &address, 10);
+
+        add_node(cloud, id, address + (*address == ' '));
+    }
+    return 0;
+}
+
+void gateway_keep(struct cloud *cloud)
+{
+    static char kept[KEPT_MAX];
+    char text[KEPT_MAX] = "";
+    size_t size = 0;
+    struct error err;
+
+    for (uint32_t id = 1; id <= CLOUD_NODES_MAX && size < sizeof text; id++) {
+        const Rs__ClusterNode *record = access_record(cloud, id);
+
+        if (record && !record->left && (record->roles & NODE_CONTROL))
+            size += (size_t)snprintf(text + size, sizeof text - size, "%u %s\n", id, record->address);
+    }
+    if (size == 0 || size >= sizeof text || strcmp(text, kept) == 0)
+        return;
+    if (cloud_write_file(cloud, KEPT_NAME, text, &err) == 0)
+        memcpy(kept, text, size + 1);
+    else
+        log_warn("control.gateways", "why=\"%s\"", err.text);
+}
+
+/* Before the records are read, the plan has only nodes that were control nodes lately. */
+bool gateway_is_one(const struct cloud *cloud, uint32_t place)
+{
+    const struct cloud_node *node = &cloud->plan->nodes[place];
+
+    if (node->id == cloud->plan->node_id)
+        return false;
+    return node->record ? !node->record->left && (node->record->roles & NODE_CONTROL) : !cloud->members_known;
+}
+
+static bool answers(const struct cloud *cloud, uint32_t place)
+{
+    return rpc_tcp_connected(cloud->tcp, cloud->plan->nodes[place].id) &&
+           (cloud->view[place].up || !cloud->operable);
+}
+
+/* Stays with a node for as long as it serves. Each node begins at another place, which spreads the load. */
+static uint32_t choose(void *ctx, uint32_t last, bool failed)
+{
+    const struct cloud *cloud = ctx;
+    const struct cloud_plan *plan = cloud->plan;
+    uint32_t first = 0, fallback = 0;
+
+    if (cloud->etcd_store && !cloud->credential.node)
+        return cloud->env->node_id;
+    while (first < plan->node_count && plan->nodes[first].id != last)
+        first++;
+    first = first == plan->node_count ? plan->node_id : first + failed;
+    for (uint32_t i = 0; i < plan->node_count; i++) {
+        uint32_t place = (first + i) % plan->node_count;
+
+        if (!gateway_is_one(cloud, place))
+            continue;
+        if (answers(cloud, place))
+            return plan->nodes[place].id;
+        fallback = fallback ? fallback : plan->nodes[place].id;
+    }
+    return fallback ? fallback : last;
+}
+
+int gateway_open(struct cloud *cloud, struct error *err)
+{
+    int rc = control_open_remote(cloud->rpc, 0, &cloud->control, err);
+
+    if (rc == 0)
+        control_set_chooser(cloud->control, choose, cloud);
+    return rc;
+}

@@ -1,0 +1,185 @@
+#!/usr/bin/python3
+"""Goal: compute hosts that are no proxies run servers through all of their life, and reach nothing else.
+Method: a cluster in network namespaces with one proxy and two such hosts, and real guests.
+Needs what server_life_test.py needs."""
+import ctypes
+import glob
+import json
+import os
+import socket
+import sys
+import uuid
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), 'api'))
+import node_rpc as rpc   # noqa: E402
+from cloud import PASSWORD, Report, check   # noqa: E402
+from guest_net import enter   # noqa: E402
+from network_lab import BASE, Machine, Site   # noqa: E402
+from node_rpc import Peer, field, fields   # noqa: E402
+from server_life_test import Lab, images, missing, until   # noqa: E402
+
+SHARED_USER = 64055
+report = Report()
+
+
+def configure(machine, *lines):
+    with open(machine.config) as f:
+        text = f.read()
+    with open(machine.config, 'w') as f:
+        f.write(text.replace('[self]', '\n'.join(('[self]',) + lines)))
+
+
+def form_first(site, *options):
+    """The test is on it from then on."""
+    first = Machine(site, 1)
+    first.base = BASE
+    token = first.form('init', '--listen', '127.0.0.1', *options,
+                       *(f'--drive={site.dir}/drive{i}' for i in range(3)))['token']
+    with open(site.dir + '/password', 'w') as f:
+        f.write(PASSWORD)
+    configure(first, f'admin-password-file = {site.dir}/password')
+    enter('/run/netns/' + first.space)
+    return first, token
+
+
+def open_lab(first):
+    lab = Lab(first, images.path('guest.raw'))
+    lab.image = lab.new_image('hasty', images.path('guest.raw'), os_shutdown_timeout='0')
+    return lab
+
+
+def qemu(server):
+    """Its user id, and the directory of its daemon."""
+    (path,) = glob.glob(f'/run/rs-*/qemu/{server}.pid')
+    with open(path) as f:
+        return os.stat('/proc/' + f.read().strip()).st_uid, os.path.dirname(os.path.dirname(path))
+
+
+def guest_opens(server, disk):
+    """Tells the guest's own QEMU to connect to a disk."""
+    virt, monitor, answer = ctypes.CDLL('libvirt.so.0'), ctypes.CDLL('libvirt-qemu.so.0'), ctypes.c_char_p()
+    virt.virConnectOpen.restype = virt.virDomainLookupByName.restype = ctypes.c_void_p
+    connection = ctypes.c_void_p(virt.virConnectOpen(f'qemu:///system?socket={qemu(server)[1]}/libvirt-sock'.encode()))
+    domain = ctypes.c_void_p(virt.virDomainLookupByName(connection, server.encode()))
+
+    def execute(command, **arguments):
+        text = json.dumps({'execute': command, 'arguments': {'node-name': 'probe', **arguments}})
+        check(monitor.virDomainQemuMonitorCommand(domain, text.encode(), ctypes.byref(answer), 0) == 0)
+        return 'error' not in json.loads(answer.value)
+    opened = execute('blockdev-add', driver='nbd', export=disk, server={'type': 'unix', 'path': '/run/libvirt/nbd'})
+    check(not opened or execute('blockdev-del'))
+    virt.virDomainFree(domain)
+    virt.virConnectClose(connection)
+    return opened
+
+
+def attached(lab, server):
+    volume = lab.new_volume()
+    lab.attach(server, volume)
+    lab.volume(volume, 'in-use')
+    return volume
+
+
+def check_limits(first, host, mine, theirs, volumes):
+    with Peer(host, first) as peer:
+        servers = peer.range('nova/server/')[1]
+        record = servers['nova/server/' + mine]
+        check(record and not servers['nova/server/' + theirs], 'it sees its own server only')
+        foreign = field(18, field(1, volumes[1]) + field(2, volumes[1]))
+        for change in foreign, field(18, field(1, volumes[1])), field(50, 'two'), field(33, 17), field(2, 'other'):
+            check('may not' in peer.put('nova/server/' + mine, record + change), fields(change))
+        check('may not' in peer.put('nova/server/' + theirs, field(37, 'one')))
+        check('not on host' in peer.call(rpc.HOST_STEP, field(1, 3) + field(2, theirs) + field(3, volumes[1]))[0])
+        check('no part' in peer.call(rpc.HOST_STEP, field(1, 4) + field(2, mine) + field(3, volumes[1]))[0])
+    for server, volume, opens in (mine, 0, True), (mine, 1, False), (theirs, 1, False):
+        with Peer(host, first, stream=uuid.UUID(server).bytes) as peer:
+            check(peer.opens(volumes[volume]) == opens, (server, volume))
+
+
+def test_life(lab, server, volume):
+    with report.test('compute_host__a_volume_grows_and_leaves'):
+        lab.api.ok(202, 'POST', f'//v3/{lab.api.project}/volumes/{volume}/action', {'os-extend': {'new_size': 2}},
+                   service='volume', headers={'OpenStack-API-Version': 'volume 3.42'})
+        until(lambda: 'extend_volume' in str(lab.api.ok(200, 'GET', f'/servers/{server}/os-instance-actions')), 90)
+        lab.act(server, 'os-stop', 'SHUTOFF')
+        lab.api.ok(202, 'DELETE', f'/servers/{server}/os-volume_attachments/{volume}')
+        lab.volume(volume, 'available')
+        lab.act(server, 'os-start', 'ACTIVE')
+    with report.test('compute_host__images_and_moves'):
+        lab.new_flavor('larger', disk=2)
+        for action, state, body, status in (
+                ('createImage', 'ACTIVE', {'name': 'snapshot'}, 202),
+                ('rebuild', 'ACTIVE', {'imageRef': lab.image}, 202),
+                ('rescue', 'RESCUE', {}, 200), ('unrescue', 'ACTIVE', None, 202), ('suspend', 'SUSPENDED', None, 202),
+                ('resume', 'ACTIVE', None, 202), ('migrate', 'VERIFY_RESIZE', None, 202),
+                ('revertResize', 'ACTIVE', None, 202),
+                ('resize', 'VERIFY_RESIZE', {'flavorRef': 'larger'}, 202), ('confirmResize', 'ACTIVE', None, 204),
+                ('shelve', 'SHELVED_OFFLOADED', None, 202), ('unshelve', 'ACTIVE', None, 202)):
+            lab.act(server, action, state, body, status, version='2.44')
+        found = lab.api.ok(200, 'GET', '//v2/images', service='image')['images']
+        check(sorted(i['name'] for i in found if i['status'] == 'active') == ['guest', 'hasty', 'snapshot'], found)
+        check('Error' not in str(lab.api.ok(200, 'GET', f'/servers/{server}/os-instance-actions')))
+
+
+def test_firmware(lab):
+    with report.test('compute_host__a_guest_with_uefi_a_tpm_and_a_config_drive_moves'):
+        image = lab.new_image('uefi', images.path('guest.raw'), hw_firmware_type='uefi', hw_tpm_version='2.0',
+                              os_shutdown_timeout='0')
+        server = lab.create(imageRef=image, config_drive=True)
+        lab.reach(server, 'ACTIVE')
+        for action, state, body in (('os-migrateLive', 'ACTIVE', {'host': None, 'block_migration': 'auto'}),
+                                    ('migrate', 'VERIFY_RESIZE', None), ('revertResize', 'ACTIVE', None)):
+            before = lab.show(server)['OS-EXT-SRV-ATTR:host']
+            check(lab.act(server, action, state, body, version='2.30')['OS-EXT-SRV-ATTR:host'] != before, action)
+        check(qemu(server)[0] not in (0, SHARED_USER))
+        lab.delete(server)
+
+
+def test_hosts(site):
+    first, token = form_first(site)
+    first.start()
+    one, two = hosts = [Machine(site, n) for n in (2, 3)]
+    for host, name in zip(hosts, ('one', 'two')):
+        host.form('join', token, '--roles', 'compute', '--virt-type', 'qemu')
+        configure(host, 'keep-guests = false', 'host-name = ' + name)
+        host.start()
+    lab = open_lab(first)
+    with report.test('compute_host__runs_servers_and_no_api'):
+        mine, theirs = (lab.create(host=name, version='2.74') for name in ('one', 'two'))
+        for server in mine, theirs:
+            lab.reach(server, 'ACTIVE')
+        lab.says(mine, 'login:')
+        volumes = [attached(lab, server) for server in (mine, theirs)]
+        with socket.socket() as s:
+            check(s.connect_ex((one.ip, BASE)) != 0, 'it serves Keystone')
+    with report.test('compute_host__reaches_only_its_own_servers'):
+        check_limits(first, one, mine, theirs, volumes)
+    with report.test('compute_host__a_guest_keeps_its_user_and_its_disks_when_it_moves'):
+        user = qemu(mine)[0]
+        lab.act(mine, 'os-migrateLive', 'ACTIVE', {'host': 'two', 'block_migration': 'auto'}, version='2.30')
+        check(lab.show(mine)['OS-EXT-SRV-ATTR:host'] == 'two')
+        check(qemu(mine)[0] == user and len({user, qemu(theirs)[0], SHARED_USER, 0}) == 4)
+        check([guest_opens(mine, v) for v in volumes] == [True, False])
+        screen = os.stat(f'{qemu(mine)[1]}/guests/{mine}.vnc')
+        check((screen.st_uid, screen.st_mode & 0o777) == (0, 0o600), screen)
+    lab.delete(theirs)
+    test_life(lab, mine, volumes[0])
+    test_firmware(lab)
+    with report.test('compute_host__leaves_nothing_and_was_refused_nothing_that_it_needs'):
+        lab.delete(mine)
+        lab.check_clean()
+        check(first.logged('event=node.forbidden node=3') == [], first.logged('node.forbidden'))
+
+
+if __name__ == '__main__':
+    if missing():
+        report.skip('compute_host', missing())
+        report.exit()
+    with Site() as here:
+        try:
+            test_hosts(here)
+        finally:
+            for log in glob.glob(here.dir + '/log*') if report.failed else []:
+                with open(log) as f:
+                    print(''.join('# ' + line for line in [x for x in f if 'level=info' not in x][-8:]))
+    report.exit()

@@ -1,0 +1,80 @@
+#!/usr/bin/env python3
+"""Goal: a node without the control role keeps its way to the control store, whichever control node fails,
+and comes back after its certificate has expired.
+Method: three control nodes with short-lived certificates, and a proxy."""
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), 'api'))
+import cluster_etcd_test   # noqa: E402
+from cloud import Report, check   # noqa: E402
+from cluster_etcd_test import make_project   # noqa: E402
+from members import Machine, run, start, until, wait   # noqa: E402
+
+
+def expired(machine):
+    return subprocess.run(['openssl', 'x509', '-noout', '-checkend', '0', '-in', machine.data + '/tls/node.pem'],
+                          capture_output=True).returncode != 0
+
+
+def shorten(machine):
+    with open(machine.config, 'a') as f:
+        f.write('lifetime = 20\n')
+
+
+def form(controls, proxy):
+    first = controls[0]
+    token = first.init('--machines', '3', '--roles', 'control storage')
+    shorten(first)
+    started = [start(first)]
+    until(lambda: 'for=machines' in first.log(), 'the first one serves')
+    for m in controls[1:]:
+        m.join(token, '--roles', 'control storage')
+        shorten(m)
+        started.append(start(m))
+        until(lambda: 'and a vote' in m.log(), m.name + ' is a member')
+    proxy.join(token, '--roles', 'proxy')
+    for s in started + [start(proxy)]:
+        wait(s)
+    run('set-roles', 'control', 'storage', '--config', first.config)   # For a short-lived certificate.
+    cluster_etcd_test.PASSWORDS.append(proxy.password())
+
+
+def main():
+    report = Report()
+    top = tempfile.mkdtemp(prefix='ringstack-test-')
+    *controls, proxy = machines = [Machine(top, name) for name in 'abcd']
+    proxy.drives = []
+    try:
+        form(controls, proxy)
+        with report.test('gateway__any_control_node_may_stand_still'):
+            for m in controls:
+                m.process.process.send_signal(signal.SIGSTOP)
+                make_project(proxy, 'without-' + m.name)
+                m.process.process.send_signal(signal.SIGCONT)
+        with report.test('gateway__a_node_starts_with_an_expired_certificate_and_without_the_node_that_admitted_it'):
+            check(proxy.process.stop() == 0)
+            controls[0].process.kill()
+            until(lambda: expired(proxy) and expired(controls[0]), 'their certificates expire')
+            wait(start(proxy))
+            make_project(proxy, 'renewed')
+        with report.test('gateway__a_control_node_starts_with_an_expired_certificate'):
+            wait(start(controls[0]))
+            controls[1].process.kill()
+            make_project(proxy, 'revived')
+    finally:
+        for m in machines:
+            if m.process.process:
+                m.process.kill()
+            if report.failed:
+                print(''.join('# %s: %s\n' % (m.name, line) for line in m.log().splitlines()[-8:]))
+        shutil.rmtree(top, ignore_errors=True)
+    report.exit()
+
+
+if __name__ == '__main__':
+    main()
