@@ -162,6 +162,11 @@ static int next_serial(const struct rpc_request *request, Rs__ClusterNode *recor
         return -ENOMEM;
     if (!record->named)
         record->first_serial = shown[0] && !request->credential.node ? (char *)shown : record->serial;
+    if (!record->named && strcmp(record->first_serial, record->serial) != 0) {
+        serials[0] = record->serial; /* An operator has replaced it, and etcd would still accept it. */
+        record->etcd_serials = serials;
+        record->n_etcd_serials = 1;
+    }
     record->named = true;
     record->serial = serial;
     if (record->roles & NODE_CONTROL) {

@@ -6,6 +6,7 @@ import ctypes
 import glob
 import json
 import os
+import re
 import socket
 import sys
 import uuid
@@ -135,6 +136,25 @@ def test_firmware(lab):
         lab.delete(server)
 
 
+def test_failover(site, first, token, lab):
+    with report.test('compute_host__a_guest_goes_on_through_another_proxy'):
+        second = Machine(site, 4)
+        second.form('join', token, '--roles', 'proxy')
+        second.start()
+        for _ in range(30):   # Servers are spread over the proxies by their ids.
+            server = lab.create()
+            lab.reach(server, 'ACTIVE')
+            if second.logged('event=nbd.opened'):
+                break
+            lab.delete(server)
+        (opened, *_) = second.logged('event=nbd.opened')
+        second.process.kill()
+        export = re.search(r'export="[^"]*"', opened)[0]
+        until(lambda: any(export in line for line in first.logged('event=nbd.opened')), 60)
+        lab.says(server, 'login:')
+        lab.delete(server)
+
+
 def test_hosts(site):
     first, token = form_first(site)
     first.start()
@@ -165,6 +185,7 @@ def test_hosts(site):
     lab.delete(theirs)
     test_life(lab, mine, volumes[0])
     test_firmware(lab)
+    test_failover(site, first, token, lab)
     with report.test('compute_host__leaves_nothing_and_was_refused_nothing_that_it_needs'):
         lab.delete(mine)
         lab.check_clean()
