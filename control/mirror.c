@@ -516,7 +516,7 @@ const struct mirror_record *mirror_owned(const struct mirror *m, int kind, const
 {
     const char *field = m->kinds[kind].owner;
 
-    return field ? mirror_by(m, kind, field, owner, record) : NULL;
+    return field ? index_next(m, &(struct index_query) { .kind = kind, .field = field, .value = owner, .descending = true }, record) : NULL;
 }
 
 uint32_t mirror_count(const struct mirror *m, int kind, const char *project)

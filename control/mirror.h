@@ -85,7 +85,7 @@ const struct mirror_record *mirror_find(const struct mirror *mirror, int kind, c
 const struct mirror_record *mirror_get(const struct mirror *mirror, int kind, const char *id);   /* "PREFIX" of the kind + id. */
 /* mod_revision of the record with this key, which has the prefix; 0: there is none. */
 uint64_t mirror_revision_of(const struct mirror *mirror, struct slice key);
-/* The next record of a kind that belongs to 'owner' behind 'record'; NULL: the first. In order of ID. */
+/* The next record of a kind that belongs to 'owner' behind 'record'; NULL: the first. In descending order of ID. */
 const struct mirror_record *mirror_owned(const struct mirror *mirror, int kind, const char *owner,
                                          const struct mirror_record *record);
 /* How many records of a kind have this "project_id", without looking at them. */
