@@ -36,7 +36,8 @@ static int ask_node(const struct change *c, bool check, json_t **ret_answer, str
 
     if (c->token && join_token_parse(c->token, &token, err) != 0)
         return -E_SYNTAX;
-    json_t *request = json_pack("{s:s, s:b, s:s*}", "roles", c->roles, "check", check, "token", c->token ? token.secret : NULL);
+    json_t *request = json_pack("{s:s, s:b, s:s*}", "roles", c->roles, "check", check, "token",
+                                c->token ? token.secret : NULL);
     int rc = operator_call(c->data, "POST", "/cluster/roles", request, ret_answer, err);
 
     json_decref(request);
@@ -226,8 +227,8 @@ int cluster_run_set_roles(int argc, char **argv)
          &c.config, 0, 0},
         {"data", CLI_STRING, "DIR", "data directory of this machine (default: as in the configuration)",
          &c.data, 0, 0},
-        {"token", CLI_STRING, "TOKEN", "join token that grants the roles to gain; a control node needs none", &c.token, 0,
-         0},
+        {"token", CLI_STRING, "TOKEN", "join token that grants the roles to gain; a control node needs none",
+         &c.token, 0, 0},
         CLI_END};
     const struct cli_command command = {"ringstack cluster set-roles",
                                         "Set the roles of this running node: any of control, storage, proxy "

@@ -80,14 +80,26 @@ static int choose_policies(struct cloud_plan *plan, const char *wanted, uint64_t
     return 0;
 }
 
-static int add_hosts(struct cloud_plan *plan, const struct cli_command *command, const struct cli_list *hosts)
+static int add_each(struct cloud_plan *plan, const struct cli_list *list, int (*add)(struct cloud_plan *plan, const char *word, struct error *err),
+                    struct error *err)
 {
-    struct error err;
+    int rc = 0;
 
-    for (uint32_t i = 0; i < hosts->count; i++)
-        if (cloud_add_s3_host(plan, hosts->value[i], &err) != 0)
-            return cli_usage(command, "%s", err.text);
-    return -1;
+    for (uint32_t i = 0; i < list->count && rc == 0; i++)
+        rc = add(plan, list->value[i], err);
+    return rc;
+}
+
+static void add_drives(struct cloud_plan *plan, uint64_t drives)
+{
+    static char paths[DRIVES_MAX][ENV_PATH_MAX];
+
+    for (uint32_t i = 0; i < drives; i++) {
+        snprintf(paths[i], sizeof paths[i], "%s/drive%u", plan->data, i + 1);
+        plan->devices[plan->device_count++] = (struct cloud_device) {
+            .id = (uint16_t)i, .node = 1, .region = 1, .zone = 1, .weight = 100, .host = "127.0.0.1", .path = paths[i],
+        };
+    }
 }
 
 static int add_classes(struct cloud_plan *plan, const struct cli_command *command, const struct cli_list *classes)
@@ -103,11 +115,11 @@ static int add_classes(struct cloud_plan *plan, const struct cli_command *comman
 int cmd_dev(int argc, char **argv)
 {
     static struct cloud_plan plan;
-    static char              paths[DRIVES_MAX][ENV_PATH_MAX];
     const char *data = "data", *listen = "127.0.0.1", *policy = "replicated-3", *password = getenv("RINGSTACK_ADMIN_PASSWORD");
     const char *cert = NULL, *key = NULL, *format = "text", *debug = "";
     bool        access_log = true, new_object_key = false, compute = true;
-    static struct cli_list s3_hosts, s3_classes;
+    static struct cli_list s3_hosts, s3_classes, proxies, public_urls;
+    const char *s3_region = NULL;
     uint64_t    port_base = 0, drives = DRIVES_DEFAULT, lifecycle_day = 0, log_time = 0, disk_cache = CLOUD_DISK_CACHE_MIB, shard_rows = CLOUD_SHARD_ROWS;
     struct cli_option options[] = {
         { "data", CLI_STRING, "DIR", "data directory (default: data)", &data, 0, 0 },
@@ -128,6 +140,9 @@ int cmd_dev(int argc, char **argv)
         { "s3-day", CLI_U64, "SECONDS", "length of a day in S3 lifecycle rules, for tests (default: 86400)", &lifecycle_day, 1, 86400 },
         { "s3-log-time", CLI_U64, "SECONDS", "delivery interval of S3 access logs (default: 300)", &log_time, 1, 3600 },
         { "s3-host", CLI_LIST, "NAME", "domain for virtual-hosted S3 requests (BUCKET.NAME); may be repeated", &s3_hosts, 0, 0 },
+        { "s3-region", CLI_STRING, "NAME", "accept only S3 requests signed for this region or us-east-1 (default: any)", &s3_region, 0, 0 },
+        { "trusted-proxy", CLI_LIST, "CIDR", "reverse proxies whose X-Forwarded-* headers count; may be repeated", &proxies, 0, 0 },
+        { "public-url", CLI_LIST, "[SERVICE=]URL", "address for the catalog and links, behind a reverse proxy; may be repeated", &public_urls, 0, 0 },
         { "s3-class", CLI_LIST, "CLASS=POLICY", "map an S3 storage class to a storage policy; may be repeated", &s3_classes, 0, 0 },
         { "oidc-source", CLI_STRING, "HOST:PORT ...", "OIDC providers that may be contacted at a loopback address, or at a private one without TLS", &plan.oidc_sources, 0, 0 },
         { "image-source", CLI_STRING, "HOST:PORT ...", "private addresses that image import may download from", &plan.image_sources, 0, 0 },
@@ -159,9 +174,9 @@ int cmd_dev(int argc, char **argv)
         return cli_usage(&command, "--%s", err.text);
     if (plan.nat && !compute)
         return cli_usage(&command, "--nat cannot be combined with --no-compute");
-    status = add_hosts(&plan, &command, &s3_hosts);
-    if (status >= 0)
-        return status;
+    if (add_each(&plan, &s3_hosts, cloud_add_s3_host, &err) || add_each(&plan, &proxies, cloud_add_trusted_proxy, &err) ||
+        add_each(&plan, &public_urls, cloud_add_public_url, &err) || cloud_set_s3_region(&plan, s3_region, &err))
+        return cli_usage(&command, "%s", err.text);
     log_set_json(!strcmp(format, "json"));
     log_set_debug(debug);
     if (password && !*password)
@@ -176,12 +191,7 @@ int cmd_dev(int argc, char **argv)
     plan.compute_if_possible = !plan.nat;
     plan.data = data;
     plan.nodes[plan.node_count++] = (struct cloud_node) { .id = 1 };
-    for (uint32_t i = 0; i < drives; i++) {
-        snprintf(paths[i], sizeof paths[i], "%s/drive%u", data, i + 1);
-        plan.devices[plan.device_count++] = (struct cloud_device) {
-            .id = (uint16_t)i, .node = 1, .region = 1, .zone = 1, .weight = 100, .host = "127.0.0.1", .path = paths[i],
-        };
-    }
+    add_drives(&plan, drives);
     status = choose_policies(&plan, policy, drives);
     if (status)
         return status;
@@ -190,6 +200,7 @@ int cmd_dev(int argc, char **argv)
         return status;
     plan.listen = listen;
     plan.port_base = (uint16_t)port_base;
+    cloud_finish_public_urls(&plan);
     plan.tls_cert = cert;
     plan.tls_key = key;
     plan.admin_password = password;

@@ -123,18 +123,34 @@ static int check_devices(const struct cloud_plan *plan, struct error *err)
     return 0;
 }
 
-/* Names of the S3 service, separated by blanks or commas. The plan borrows them. */
-static int parse_hosts(struct cloud_plan *plan, const char *names, struct error *err)
+/* A list that blanks or commas part. The plan may borrow its words for the life of the process. */
+static int parse_list(struct cloud_plan *plan, struct config_section *self, const char *key, char copy[CONFIG_LINE_MAX],
+                      int (*add)(struct cloud_plan *plan, const char *word, struct error *err), struct error *err)
 {
-    static char copy[CONFIG_LINE_MAX];
-    char       *rest = copy, *word;
+    const char *list;
+    char       *word;
 
-    if ((size_t)snprintf(copy, sizeof copy, "%s", names) >= sizeof copy)
-        return error_set(err, -E_SYNTAX, "s3-host: too long");
-    while ((word = strsep(&rest, " ,")) != NULL)
+    TRY(config_string(self, key, "", &list, err));
+    if (snprintf(copy, CONFIG_LINE_MAX, "%s", list) >= CONFIG_LINE_MAX)
+        return error_set(err, -E_SYNTAX, "%s: too long", key);
+    while ((word = strsep(&copy, " ,")) != NULL)
         if (*word)
-            TRY(cloud_add_s3_host(plan, word, err));
+            TRY(add(plan, word, err));
     return 0;
+}
+
+static int parse_front(struct cloud_plan *plan, struct config_section *self, struct error *err)
+{
+    static char hosts[CONFIG_LINE_MAX];
+    char        scratch[CONFIG_LINE_MAX];
+    const char *region;
+
+    TRY(parse_list(plan, self, "s3-host", hosts, cloud_add_s3_host, err));
+    TRY(parse_list(plan, self, "trusted-proxy", scratch, cloud_add_trusted_proxy, err));
+    TRY(parse_list(plan, self, "public-url", scratch, cloud_add_public_url, err));
+    cloud_finish_public_urls(plan);
+    TRY(config_string(self, "s3-region", "", &region, err));
+    return cloud_set_s3_region(plan, region, err);
 }
 
 enum { PASSWORD_FILE_MAX = 64 * 1024 };
@@ -162,7 +178,7 @@ static int read_password(const char *path, const char **ret_password, struct err
 static int parse_self(struct cloud_plan *plan, struct config *config, struct error *err)
 {
     struct config_section *self = config_find(config, "self", "");
-    const char            *roles, *password_file, *s3_hosts;
+    const char            *roles, *password_file;
     uint64_t               id, port, lifecycle_day, log_time, disk_cache, drain, notice;
 
     if (!self)
@@ -189,8 +205,6 @@ static int parse_self(struct cloud_plan *plan, struct config *config, struct err
     TRY(config_u64(self, "drain-notice", 0, 0, 3600, &notice, err));
     plan->drain_ms = (uint32_t)drain * 1000;
     plan->drain_notice_ms = (uint32_t)notice * 1000;
-    TRY(config_string(self, "s3-host", "", &s3_hosts, err));
-    TRY(parse_hosts(plan, s3_hosts, err));
     TRY(config_string(self, "oidc-source", NULL, &plan->oidc_sources, err));
     TRY(config_string(self, "image-source", NULL, &plan->image_sources, err));
     TRY(config_path(self, "admin-password-file", NULL, &password_file, err));
@@ -207,6 +221,7 @@ static int parse_self(struct cloud_plan *plan, struct config *config, struct err
         return error_set(err, -E_SYNTAX, "nbd-ca needs tls-cert and tls-key");
     plan->node_id = (uint32_t)id;
     plan->port_base = (uint16_t)port;
+    TRY(parse_front(plan, self, err));
     if (password_file)
         TRY(read_password(password_file, &plan->admin_password, err));
     return 0;

@@ -64,7 +64,12 @@ static void url_of(struct identity *identity, const struct service *service, cha
 {
     bool     v6 = strchr(identity->public_host, ':') && identity->public_host[0] != '[';
     unsigned port = identity->port_base ? identity->port_base + service->rank : service->port;
+    const char *given = identity->public_url ? identity->public_url(identity->public_url_ctx, service->rank) : NULL;
 
+    if (given) {
+        snprintf(out, capacity, "%s", given);
+        return;
+    }
     snprintf(out, capacity, "%s://%s%s%s:%u", identity->tls ? "https" : "http", v6 ? "[" : "",
              identity->public_host, v6 ? "]" : "", port);
 }

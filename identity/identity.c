@@ -91,6 +91,8 @@ int identity_new(struct env *env, struct control *control, const struct identity
     identity->refs = 1;
     identity->port_base = options->port_base;
     identity->tls = options->tls;
+    identity->public_url = options->public_url;
+    identity->public_url_ctx = options->public_url_ctx;
     identity->cache_seed = env_random64(env);
     snprintf(identity->public_host, sizeof identity->public_host, "%s",
              options->public_host ? options->public_host : "127.0.0.1");

@@ -62,6 +62,8 @@ struct identity_options {
     const char *admin_password;   /* Used when the admin is first created; NULL: random. */
     const char *demo_password;    /* Likewise. */
     const char *public_host;      /* Of catalog URLs: "127.0.0.1". */
+    const char *(*public_url)(const void *ctx, unsigned rank);   /* Overrides them where it gives one. May be NULL. */
+    const void *public_url_ctx;
     uint16_t    port_base;        /* 0: the contract's default ports. */
     bool        tls;
     struct slice policy;          /* An operator's rules, as in a policy file: policy.h. Empty: none. */

@@ -62,6 +62,8 @@ struct identity {
     struct key_cached     *keys[KEY_SETS][KEY_WAYS];   /* access_key.c */
     uint64_t               nonces[OAUTH_NONCES];       /* Of signed requests, seen lately; oauth.c. */
     char                   public_host[256];
+    const char          *(*public_url)(const void *ctx, unsigned rank);
+    const void            *public_url_ctx;
     uint16_t               port_base;
     bool                   tls, closing;
     uint32_t               refs;          /* The owner's and the tasks'. */

@@ -149,6 +149,8 @@ struct http_server_options {
     struct tls *tls;                   /* NULL: plain. */
     bool        swift_trans_id;        /* X-Trans-Id beside X-Openstack-Request-Id on every answer. */
     bool        access_log;
+    const struct http_proxies *proxies;   /* Whose X-Forwarded- headers count (forwarded.h); NULL: nobody's. Borrowed, */
+    const char *public_url;            /* like this: the origin of links; NULL: the request's. */
     struct http_limits limits;
     struct turn_rate (*rate)(void *ctx /* the handler's */, struct slice tenant);   /* Of those who are admitted; NULL: no limits. */
 };
@@ -215,5 +217,8 @@ int          http_form_parse(struct arena *arena, struct slice text, uint32_t ma
 struct slice http_target_for_logs(struct arena *arena, struct slice target);
 const char  *http_status_text(int status);
 bool         http_valid_utf8(struct slice text);
+bool http_host_valid(struct slice host);
+bool http_is_token(struct slice text);
+bool http_is_value(struct slice text);   /* No control bytes but tabs. */
 
 #endif

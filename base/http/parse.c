@@ -236,7 +236,7 @@ static int parse_length(struct http_request *rq, struct slice value, struct http
 }
 
 /* A host and perhaps a port: nothing that could pass for another part of a URL. */
-static bool host_valid(struct slice host)
+bool http_host_valid(struct slice host)
 {
     for (size_t i = 0; i < host.size; i++) {
         uint8_t c = host.data[i];
@@ -281,7 +281,7 @@ static int parse_headers(const struct http_head *head, struct http_request *rq, 
         return refuse(err, 400, "HTTP/1.0 has no Transfer-Encoding.");
     if (hosts > 1 || (hosts == 0 && !head->http10))
         return refuse(err, 400, "There must be one Host header.");
-    if (!host_valid(rq->host))
+    if (!http_host_valid(rq->host))
         return refuse(err, 400, "The Host header is malformed.");
     if (head->http10)
         rq->expect_continue = false;   /* RFC 9110, 10.1.1: ignored. */
@@ -344,7 +344,7 @@ static int parse_target(struct http_request *rq, bool swift, struct http_refusal
         while (host < target.size && target.data[host] != '/' && target.data[host] != '?')
             host++;
         rq->host = slice_of(target.data, host);
-        if (host == 0 || !host_valid(rq->host))
+        if (host == 0 || !http_host_valid(rq->host))
             return refuse(err, 400, "The request target is malformed.");
         target = slice_from(target, host);
     } else if (slice_equal(target, SLICE("*")) && slice_equal(rq->method, SLICE("OPTIONS"))) {

@@ -33,8 +33,6 @@ int http_head_scan(struct http_head *head, struct slice bytes, struct http_refus
  * rq->arena must be set up before. -E_SYNTAX with '*err'; -ENOMEM likewise. */
 int http_head_parse(struct http_head *head, struct slice bytes, bool swift, struct http_request *rq,
                     struct http_refusal *err);
-bool http_is_token(struct slice text);
-bool http_is_value(struct slice text);   /* No control bytes but tabs. */
 struct slice http_trim(struct slice text);
 bool http_name_is(struct slice name, const char *lower, size_t size);   /* Case-insensitive. */
 

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/http/forwarded.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/http/private.h"
@@ -200,6 +201,8 @@ static void access_log(struct http_connection *c, int64_t ns)
     const char *how = c->reply.aborted ? " end=aborted" : c->reply.rc || c->body.rc ? " end=client" : "";
 
     conn_peer(c->conn, peer, sizeof peer);
+    if (http_proxies_trust(c->server->options.proxies, peer))
+        http_client_address(rq, peer);
     log_escape(path, sizeof path, target.data, target.size);
     log_escape(method, sizeof method, rq->method.data, rq->method.size);
     log_escape(user, sizeof user, rq->user.data, rq->user.size);

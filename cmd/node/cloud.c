@@ -189,6 +189,8 @@ WAITS static int start_storage_clients(struct cloud *cloud, struct error *err)
     return cloud->watching ? 0 : cloud_devices_watch(cloud);
 }
 
+static const char *public_url(const void *plan, unsigned rank) { return cloud_public_url(plan, rank); }
+
 WAITS static int start_identity(struct cloud *cloud, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
@@ -216,6 +218,7 @@ WAITS static int start_identity(struct cloud *cloud, struct error *err)
         .admin_password = cloud->admin_password ? cloud->admin_password : plan->admin_password,
         .demo_password = cloud->demo_password,
         .public_host = plan->listen, .port_base = plan->port_base, .tls = plan->tls_cert != NULL,
+        .public_url = public_url, .public_url_ctx = plan,
     };
     int rc = identity_new(cloud->env, cloud->control, &options, &cloud->identity, &cloud->arena, &admin, &demo, err);
     free(rules);
@@ -232,11 +235,26 @@ int cloud_listen(struct cloud *cloud, struct http_server **ret_server, const str
     char address[CONN_ADDRESS_MAX];
     bool v6 = strchr(cloud->plan->listen, ':') != NULL;
 
-    *ret_server = http_server_new(cloud->env, options, handler, ctx);
+    struct http_server_options own = *options;
+    own.proxies = &cloud->plan->proxies;
+    own.public_url = cloud_public_url(cloud->plan, rank);
+    *ret_server = http_server_new(cloud->env, &own, handler, ctx);
     if (!*ret_server)
         return error_set(err, -ENOMEM, "no memory");
     snprintf(address, sizeof address, v6 ? "[%s]:%u" : "%s:%u", cloud->plan->listen, cloud_port(cloud->plan, rank));
     return http_server_listen(*ret_server, address, err);
+}
+
+int cloud_set_s3_region(struct cloud_plan *plan, const char *name, struct error *err)
+{
+    enum { REGION_MAX = 63 };
+
+    if (name == NULL || name[0] == '\0')
+        return 0;
+    if (!http_is_token(slice_str(name)) || strlen(name) > REGION_MAX)
+        return error_set(err, -E_SYNTAX, "s3-region '%.100s' is not a region name such as eu-west-1", name);
+    plan->s3_region = name;
+    return 0;
 }
 
 int cloud_add_s3_host(struct cloud_plan *plan, const char *name, struct error *err)
@@ -325,13 +343,14 @@ WAITS static int listen_objects(struct cloud *cloud, struct error *err)
     int                        rc;
 
     dialects.swift = (struct swift) { .objects = cloud->objects, .identity = cloud->identity, .kms = cloud->kms };
-    dialects.s3 = (struct s3) { .objects = cloud->objects, .identity = cloud->identity, .kms = cloud->kms, .region = CLOUD_REGION,
+    dialects.s3 = (struct s3) { .objects = cloud->objects, .identity = cloud->identity, .kms = cloud->kms,
+                                .region = cloud->plan->s3_region ? cloud->plan->s3_region : CLOUD_REGION, .any_region = !cloud->plan->s3_region,
                                 .lifecycle_day_s = cloud->plan->s3_day_s };
     for (uint32_t i = 0; i < cloud->plan->s3_host_count; i++)
         dialects.s3.hosts[i] = cloud->plan->s3_hosts[i];
     if (s3_ready(&dialects.s3) != 0)
         return error_set(err, -ENOMEM, "out of memory");
-    dialects.aws = (struct aws) { .services = aws_services, .region = dialects.s3.region, .compiled = dialects.s3.compiled,
+    dialects.aws = (struct aws) { .services = aws_services, .region = cloud->plan->s3_region, .compiled = dialects.s3.compiled,
                                   .identity = cloud->identity, .kms = cloud->kms, .oidc_sources = cloud->plan->oidc_sources };
     dialects.cloud = cloud;
     cloud->s3 = &dialects.s3;

@@ -14,6 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/http/forwarded.h"
 #include "base/env.h"
 #include "control/store.h"
 #include "proxy/s3/s3.h"
@@ -48,6 +49,8 @@ struct cloud_node {
 enum { CLOUD_SHARD_ROWS = 1000000, CLOUD_SHARD_ROWS_MIN = 100, CLOUD_SHARD_REQUESTS = 10000 };
 
 #define CLOUD_RESERVE_AUTO UINT64_MAX
+
+enum { CLOUD_RANKS = 16, CLOUD_URL_MAX = 200 };
 
 struct cloud_plan {
     uint32_t             node_id;
@@ -85,6 +88,9 @@ struct cloud_plan {
     bool                 sudo_user;       /* They belong to the user who ran sudo. */
     bool                 access_log;      /* One line a request of the object service. */
     bool                 new_object_key;  /* Of encrypted objects: made at this start. Proxies only. */
+    struct http_proxies  proxies;
+    char                 public_base[CLOUD_URL_MAX], public_url[CLOUD_RANKS][CLOUD_URL_MAX];   /* For all services; by rank. */
+    const char          *s3_region;       /* That AWS requests must be signed for; NULL: any. */
     const char          *s3_hosts[S3_HOSTS_MAX];   /* "BUCKET.<host>" names a bucket: cloud_add_s3_host(). */
     uint32_t             s3_host_count;
     uint32_t             s3_day_s;        /* Length of a day of lifecycle rules; 0: a real one. */
@@ -111,6 +117,12 @@ struct cloud_plan {
 };
 
 /* Another name of the S3 service; borrows 'name'. -E_SYNTAX: not a DNS name; -E_LIMIT: more than S3_HOSTS_MAX. */
+/* cloud_public.c. "[SERVICE=]URL"; finish when the plan has its ports. */
+int         cloud_add_public_url(struct cloud_plan *plan, const char *text, struct error *err);
+void        cloud_finish_public_urls(struct cloud_plan *plan);
+const char *cloud_public_url(const struct cloud_plan *plan, unsigned rank);   /* NULL: none was set. */
+int         cloud_add_trusted_proxy(struct cloud_plan *plan, const char *text, struct error *err);
+int cloud_set_s3_region(struct cloud_plan *plan, const char *name, struct error *err);   /* NULL or "": none. */
 int cloud_add_s3_host(struct cloud_plan *plan, const char *name, struct error *err);
 
 /* "CLASS=POLICY", once the policies are known. -E_SYNTAX; -E_LIMIT: more than STORAGE_CLASSES_MAX. */

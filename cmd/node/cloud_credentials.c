@@ -289,9 +289,11 @@ WAITS static int write_s3_env(struct cloud *cloud, struct slice access, struct s
     const char *text = arena_printf(a,
                                     "# S3 access of the admin of this Ringstack cloud:  . s3.env\n"
                                     "export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n"
-                                    "export AWS_ENDPOINT_URL=%s://%s%s%s:%u\nexport AWS_DEFAULT_REGION=RegionOne\n%s",
+                                    "export AWS_ENDPOINT_URL=%s://%s%s%s:%u\nexport AWS_DEFAULT_REGION=%s\n%s",
                                     shell_word(a, access), shell_word(a, secret), plan->tls_cert ? "https" : "http",
-                                    v6 ? "[" : "", plan->listen, v6 ? "]" : "", cloud_port(plan, RANK_OBJECT), trust_line(cloud, "export AWS_CA_BUNDLE=", shell_quote));
+                                    v6 ? "[" : "", plan->listen, v6 ? "]" : "", cloud_port(plan, RANK_OBJECT),
+                                    shell_word(a, slice_str(plan->s3_region ? plan->s3_region : CLOUD_REGION)),
+                                    trust_line(cloud, "export AWS_CA_BUNDLE=", shell_quote));
 
     return text ? cloud_write_file(cloud, "s3.env", text, err) : error_set(err, -ENOMEM, "no memory");
 }

@@ -9,7 +9,7 @@ int cloud_servers_start(struct cloud *cloud, struct error *err)
         .env = cloud->env, .control = cloud->control, .rpc = cloud->rpc, .identity = cloud->identity, .neutron = cloud->neutron, .cinder = cloud->cinder,
         .glance = cloud->glance, .disks = cloud->disks, .policies = cloud->plan->policies, .policy_count = cloud->plan->policy_count,
         .console_port = cloud_port(cloud->plan, RANK_CONSOLE), .tls = cloud->tls != NULL, .client_tls = cloud->rpc_client_tls, .console_page = cloud_console_page,
-        .host_of = access_host_of, .ctx = cloud,
+        .console_url = cloud_public_url(cloud->plan, RANK_CONSOLE), .host_of = access_host_of, .ctx = cloud,
     };
     int rc = cloud_metadata_secret(cloud, err);
 

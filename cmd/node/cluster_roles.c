@@ -68,8 +68,8 @@ static int change_record(const struct cloud *cloud, Rs__ClusterNode *record, uin
     return rc;
 }
 
-WAITS static int set_roles(struct cloud *cloud, uint32_t roles, const char *token, bool check_only, struct arena *arena,
-                           json_t **ret_answer, struct error *err)
+WAITS static int set_roles(struct cloud *cloud, uint32_t roles, const char *token, bool check_only,
+                           struct arena *arena, json_t **ret_answer, struct error *err)
 {
     char name[HOST_WORD_MAX + 1] = "";
     Rs__ClusterNode *record;
@@ -111,8 +111,8 @@ int cluster_set_roles(struct cloud *cloud, const json_t *request, json_t **ret_a
     /* The node's own member of etcd, which it may just have removed, can take the answer with it. */
     rc = -E_UNSURE;
     for (int tries = 0; tries < MEMBERS_TRIES && (rc == -E_UNSURE || rc == -E_CONDITION); tries++)
-        rc =
-            set_roles(cloud, roles, json_string_value(json_object_get(request, "token")), json_is_true(json_object_get(request, "check")), &arena, ret_answer, err);
+        rc = set_roles(cloud, roles, json_string_value(json_object_get(request, "token")),
+                       json_is_true(json_object_get(request, "check")), &arena, ret_answer, err);
     arena_done(&arena);
     return rc;
 }

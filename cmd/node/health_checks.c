@@ -239,7 +239,8 @@ static void check_drives_of(const struct judging *j, uint32_t node)
 
 static void check_certificate(const struct judging *j, uint32_t node, const struct node_view *view)
 {
-    const char *fix = "replace the file on that node; if the cluster issued it, see 'certificate.not_renewed' in that node's log";
+    const char *fix = "replace the file on that node; if the cluster issued it, see "
+                      "'certificate.not_renewed' in that node's log";
     int64_t left_s = view->certificate.expires_s - j->now_s;
 
     if (view->certificate.expires_s == 0 || left_s > (int64_t)CERTIFICATE_WARN_DAYS * DAY_S)

@@ -29,6 +29,7 @@ struct nova_options {
     uint32_t             policy_count;
     const char          *metadata_secret;   /* Shared with other metadata proxies; NULL: there are none. Borrowed. */
     uint16_t             console_port;      /* Where nova_console_handle() is found. */
+    const char          *console_url;    /* Its public origin; NULL: that port on the host that the client asked. */
     bool                 tls;
     struct tls          *client_tls;     /* To other members of the cluster; NULL: plain TCP. */
     /* Answers a request for the page around a console, which is the dashboard's; NULL: 404, and WebSockets alone. */

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/http/forwarded.h"
 #include "identity/policy.h"
 #include "identity/private.h"
 
@@ -252,11 +253,8 @@ static struct slice peer_address(struct http_request *rq)
 {
     char text[CONN_ADDRESS_MAX];
 
-    if (rq->conn == NULL)
-        return SLICE_NONE;
-    conn_peer(rq->conn, text, sizeof text);
-    char *colon = strrchr(text, ':');
-    return arena_dup(&rq->arena, slice_of(text, colon ? (size_t)(colon - text) : strlen(text)));
+    http_client_address(rq, text);
+    return rq->conn ? arena_dup(&rq->arena, slice_str(text)) : SLICE_NONE;
 }
 
 WAITS static void answer_login(struct identity *identity, struct http_request *rq, struct auth *auth)

@@ -4,6 +4,7 @@
  * domain Default. */
 #include <stdio.h>
 
+#include "base/http/forwarded.h"
 #include "identity/private.h"
 
 WAITS static void refuse(struct identity *identity, struct http_request *rq, int status)
@@ -68,10 +69,8 @@ void identity_auth_v1(struct identity *identity, struct http_request *rq)
     } else {
         login.user_name = user;
     }
-    if (rq->conn)
-        conn_peer(rq->conn, peer, sizeof peer);
-    char *port = strrchr(peer, ':');
-    login.address = slice_of(peer, port ? (size_t)(port - peer) : strlen(peer));
+    http_client_address(rq, peer);
+    login.address = slice_str(peer);
     int rc = who ? identity_login(identity, &login, token, who, &err) : -ENOMEM;
     if (rc == 0 && who->project_id[0] == '\0')
         rc = -E_UNAUTHORIZED;   /* Without a project there is no account. */

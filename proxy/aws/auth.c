@@ -203,9 +203,13 @@ int s3_authenticate(const struct s3_auth_options *options, struct http_request *
     auth->kind = kind;
     if (options->body && (kind == S3_AUTH_V2_HEADER || kind == S3_AUTH_V2_QUERY))
         return error_set(err, S3_INVALID_REQUEST, "This service takes signatures of version 4 only.");
+    if (kind == S3_AUTH_V4_HEADER || kind == S3_AUTH_V4_QUERY) {
+        rq->header_count -= options->hoisted;
+        rc = kind == S3_AUTH_V4_HEADER ? sigv4_header(options, rq, auth, err) : sigv4_query(options, rq, auth, err);
+        rq->header_count += options->hoisted;
+        return rc;
+    }
     switch (kind) {
-    case S3_AUTH_V4_HEADER: return sigv4_header(options, rq, auth, err);
-    case S3_AUTH_V4_QUERY: return sigv4_query(options, rq, auth, err);
     case S3_AUTH_V2_HEADER: rc = sigv2_header(options, rq, auth, err); break;
     case S3_AUTH_V2_QUERY: rc = sigv2_query(options, rq, auth, err); break;
     default: rc = 0; break;

@@ -56,7 +56,8 @@ struct slice   s3_session_token(const struct http_request *rq);   /* Of header o
 
 struct s3_auth_options {
     struct s3_keys keys;
-    struct slice   region;   /* Ours; "us-east-1" is taken too, as clients without a region sign for it. */
+    struct slice   region;   /* Ours; "us-east-1" is taken too, as clients without a region sign for it. Empty: any. */
+    uint32_t       hoisted;  /* The last so many headers came in the query. Version 4 signs them there, version 2 as headers. */
     struct slice   bucket;   /* Named by the Host header; empty in path style. Only Version 2 needs it. */
     int64_t        now_s;    /* Unix, wall clock. */
     /* Of another service than S3 (proxy/aws): its name in scopes, and the whole body, whose hash is what was signed,
@@ -75,7 +76,7 @@ struct s3_auth {
     /* Version 4: what the signatures of chunks go on from. */
     uint8_t         signing_key[SHA256_BYTES];
     char            signature[AWS_SIGNATURE_MAX];
-    struct slice    timestamp, scope;
+    struct slice    timestamp, scope, region;
     /* After S3_SIGNATURE_DOES_NOT_MATCH, for the answer; else empty. */
     struct slice    string_to_sign, canonical_request, given;
 };

@@ -14,7 +14,7 @@ struct web_keys;
 
 struct aws {
     const struct aws_service *const *services;   /* NULL ends them. */
-    const char      *region;
+    const char      *region;   /* That requests must be signed for; NULL: any. */
     struct compiled *compiled;   /* The policy cache; borrowed. */
     struct identity *identity;
     struct kms      *kms;

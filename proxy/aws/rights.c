@@ -3,6 +3,7 @@
 
 #include <strings.h>
 
+#include "base/http/forwarded.h"
 #include "proxy/aws/auth.h"
 
 /* --- Condition keys. --- */
@@ -31,27 +32,11 @@ void policy_key_named(struct policy_keys *k, const char *prefix, struct slice na
     policy_key_add(k, slice_str(text), value.data ? value : SLICE(""));
 }
 
-void rights_address(const struct http_request *rq, char text[CONN_ADDRESS_MAX])
-{
-    char *end;
-
-    conn_peer(rq->conn, text, CONN_ADDRESS_MAX);
-    end = strrchr(text, ':');
-    if (end)
-        *end = 0;
-    if (text[0] == '[') {
-        end = strchr(text, ']');
-        if (end)
-            *end = 0;
-        memmove(text, text + 1, strlen(text));
-    }
-}
-
 static void add_address(struct policy_keys *k, const struct http_request *rq)
 {
     char text[CONN_ADDRESS_MAX];
 
-    rights_address(rq, text);
+    http_client_address(rq, text);
     policy_key_add(k, SLICE("aws:SourceIp"), arena_dup(k->arena, slice_str(text)));
 }
 
@@ -106,7 +91,7 @@ void rights_keys(struct policy_keys *k, const struct asker *asker)
     s3_iso_time((uint64_t)(wall / NS_PER_US), now);
     policy_key_add(k, SLICE("aws:CurrentTime"), arena_dup(k->arena, slice_str(now)));
     policy_key_number(k, "aws:EpochTime", wall / NS_PER_S);
-    policy_key_add(k, SLICE("aws:SecureTransport"), conn_is_tls(asker->rq->conn) ? SLICE("true") : SLICE("false"));
+    policy_key_add(k, SLICE("aws:SecureTransport"), http_is_secure(asker->rq) ? SLICE("true") : SLICE("false"));
     policy_key_add(k, SLICE("aws:UserAgent"), http_header(asker->rq, "User-Agent"));
     policy_key_add(k, SLICE("aws:Referer"), http_header(asker->rq, "Referer"));
     policy_key_add(k, SLICE("aws:PrincipalType"), !who ? SLICE("Anonymous") : who->principal == IDENTITY_IAM_ROLE

@@ -31,8 +31,6 @@ struct asker {
 /* Whether policies of IAM say what the requester may do, and no role of Keystone. */
 static inline bool by_policies(const struct identity_context *who) { return who && who->principal != IDENTITY_KEYSTONE; }
 
-/* The client's address without the port. */
-void rights_address(const struct http_request *rq, char text[CONN_ADDRESS_MAX]);
 /* The keys of any request: connection, time, requester. */
 void rights_keys(struct policy_keys *k, const struct asker *asker);
 /* The requester as policies name him; texts in the arena. -ENOMEM. */

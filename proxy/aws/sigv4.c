@@ -38,7 +38,7 @@ int sigv4_credential_check(const struct s3_auth_options *options, const struct s
     if (!slice_equal(credential->service, service))
         return error_set(err, malformed, "The credential's service is wrong; expecting \"%.*s\".", SLICE_ARG(service));
     /* A client may be set up without a region. */
-    if (credential->region.size && !slice_equal(credential->region, options->region) &&
+    if (options->region.size && credential->region.size && !slice_equal(credential->region, options->region) &&
         !slice_equal(credential->region, SLICE("us-east-1")))
         return error_set(err, malformed, "The credential's region is wrong; expecting \"%.*s\".",
                          SLICE_ARG(options->region));
@@ -139,6 +139,11 @@ static uint8_t *put_headers(uint8_t *out, const struct claim *claim, const struc
             out = put_trimmed(out, rq->headers[i].value);
             first = false;
         }
+        /* Some clients sign these, and a reverse proxy drops them. */
+        if (first && slice_equal(name, SLICE("transfer-encoding")))
+            out = put(out, SLICE("chunked"));
+        if (first && slice_equal(name, SLICE("expect")))
+            out = put(out, SLICE("100-continue"));
         *out++ = '\n';
     }
     return out;
@@ -171,7 +176,7 @@ static int check_signed_headers(const struct claim *claim, const struct http_req
 /* In the arena; data NULL when that is full. */
 static struct slice string_to_sign(const struct claim *claim, struct http_request *rq, struct slice *ret_canonical)
 {
-    size_t size = claim->signed_headers.size + S3_SIGNED_HEADERS_MAX * 2 + rq->host.size;
+    size_t size = claim->signed_headers.size + S3_SIGNED_HEADERS_MAX * 2 + rq->host.size + sizeof "chunked" + sizeof "100-continue";
 
     for (uint32_t i = 0; i < rq->header_count; i++)
         size += rq->headers[i].value.size + 1;
@@ -204,6 +209,7 @@ static int verify(const struct s3_auth_options *options, const struct claim *cla
         return error_set(err, -ENOMEM, "out of memory");
     sigv4_sign(auth->signing_key, to_sign, auth->signature);
     auth->timestamp = claim->timestamp;
+    auth->region = claim->credential.region;
     if (aws_signature_equal(claim->signature, auth->signature))
         return 0;
     auth->string_to_sign = to_sign;

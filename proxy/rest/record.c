@@ -1,6 +1,7 @@
 /* proxy/rest/record.c - records of the store for handlers, and as clients see them. */
 #include <stdio.h>
 
+#include "base/http/forwarded.h"
 #include "base/text.h"
 #include "proxy/rest/rest.h"
 
@@ -192,11 +193,9 @@ json_t *rest_show(const struct rest_call *call, const struct rest_field *fields,
 
 const char *rest_host_url(struct rest_call *call)
 {
-    const struct http_request *rq = call->rq;
-
     if (call->inside)
         return "";   /* Nobody follows the links. */
-    return rest_str(call, arena_printf(call->arena, "%s://%.*s", conn_is_tls(rq->conn) ? "https" : "http", SLICE_ARG(rq->host)));
+    return rest_str(call, http_origin(call->rq, call->arena));
 }
 
 /* Clients that put the project into the path get it back in links. */

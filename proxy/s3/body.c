@@ -334,16 +334,20 @@ WAITS static int chunk_data(struct s3_body *body, uint8_t *data, size_t capacity
     return 0;
 }
 
-/* Behind the last chunk: nothing more may come. */
+/* Behind the last chunk nothing more may come, but for the one spare CRLF of MinIO's clients. */
 WAITS static int chunks_done(struct s3_body *body, uint64_t total, struct error *err)
 {
-    size_t n = body->stage_end - body->stage_at;
-    int    rc = 0;
+    struct slice spare = SLICE("\r\n");
+    int          rc = 0;
 
-    if (n == 0 && body->stage_end > 0)
-        rc = read_source(body, body->stage, S3_BODY_STAGE_BYTES, &n, err);
-    if (rc == 0 && n > 0)
-        rc = error_set(err, S3_INVALID_REQUEST, "There are bytes behind the last chunk.");
+    while (rc == 0 && body->stage_end > 0) {
+        struct slice rest = slice_of(body->stage + body->stage_at, body->stage_end - body->stage_at);
+        if (rest.size && (!body->chunks.trailers || !slice_starts(spare, rest)))
+            return error_set(err, S3_INVALID_REQUEST, "There are bytes behind the last chunk.");
+        spare = slice_from(spare, rest.size);
+        body->stage_at = body->stage_end = 0;
+        rc = read_source(body, body->stage, S3_BODY_STAGE_BYTES, &body->stage_end, err);
+    }
     if (rc == 0 && total != body->size)
         rc = s3_fail(err, S3_INCOMPLETE_BODY);
     return rc;

@@ -92,7 +92,7 @@ WAITS static int buckets_step(struct buckets *b, struct slice account, struct ar
         xml_open(&b->xml, "Bucket");
         xml_leaf(&b->xml, "Name", items[i].name);
         xml_leaf_time(&b->xml, "CreationDate", items[i].modified_us);
-        xml_leaf(&b->xml, "BucketRegion", slice_str(b->c->s3->region));
+        xml_leaf(&b->xml, "BucketRegion", s3_region(b->c));
         xml_close(&b->xml, "Bucket");
         b->last_size = items[i].name.size <= CONTAINER_NAME_MAX ? items[i].name.size : CONTAINER_NAME_MAX;
         memcpy(b->last, items[i].name.data, b->last_size);
@@ -109,7 +109,8 @@ WAITS static int buckets_all(struct buckets *b)
     int          rc = 0;
 
     arena_init(&arena, BUCKETS_ARENA);
-    b->more = account.size > 0;
+    struct slice region = s3_query(b->c, "bucket-region");
+    b->more = account.size > 0 && (!region.size || slice_equal(region, s3_region(b->c)) || slice_equal(region, slice_str(b->c->s3->region)));
     while (rc == 0 && b->more && b->count < b->max) {
         arena_reset(&arena);
         rc = buckets_step(b, account, &arena);
@@ -178,7 +179,8 @@ static int read_location(struct s3_call *c, struct slice location, struct creati
     const uint8_t *colon = location.size ? memchr(location.data, ':', location.size) : NULL;
     struct slice   region = colon ? slice_of(location.data, (size_t)(colon - location.data)) : location;
 
-    if (region.size && !slice_equal(region, slice_str(c->s3->region)) && !slice_equal(region, SLICE("us-east-1")))
+    if (region.size && !slice_equal(region, s3_region(c)) && !slice_equal(region, slice_str(c->s3->region)) &&
+        !slice_equal(region, SLICE("us-east-1")))
         return s3_errorf(c, S3_INVALID_LOCATION_CONSTRAINT, "The specified location-constraint is not valid");
     if (!colon)
         return 0;
@@ -356,7 +358,7 @@ WAITS static int head_in(struct s3_call *c, struct container *container, void *a
     if (rc)
         return rc;
     s3_begin(c, 200);
-    http_reply_header(c->rq, "x-amz-bucket-region", slice_str(c->s3->region));
+    http_reply_header(c->rq, "x-amz-bucket-region", s3_region(c));
     if (counts) {
         s3_header_number(c, "x-rgw-object-count", stats.count);
         s3_header_number(c, "x-rgw-bytes-used", stats.bytes);
@@ -379,8 +381,8 @@ WAITS static int location_in(struct s3_call *c, struct container *container, voi
     (void)arg;
     text_lit(&xml, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
                    "<LocationConstraint xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
-    if (strcmp(c->s3->region, "us-east-1") != 0)
-        xml_escape(&xml, slice_str(c->s3->region));
+    if (!slice_equal(s3_region(c), SLICE("us-east-1")))
+        xml_escape(&xml, s3_region(c));
     text_lit(&xml, "</LocationConstraint>");
     rc = s3_reply_xml(c, 200, &xml);
     text_done(&xml);

@@ -63,6 +63,7 @@ struct s3_call {
     bool                   virtual_host;
     /* Who asks; NULL: nobody known (anonymous). The canonical id is who->project_id. A copy, in the arena. */
     const struct identity_context *who;
+    uint32_t hoisted;   /* The last so many headers came in the query: settings.h. */
     bool                   query_auth, v2;       /* How it was signed: s3:authType, s3:signatureversion. */
     bool                   post;                 /* A browser's form. */
     int64_t                signed_s;             /* Unix time of the signature; s3:signatureAge. */
@@ -102,6 +103,9 @@ static inline ProtobufCBinaryData s3_pb_of(struct slice s)
 }
 static inline struct slice s3_header(const struct s3_call *c, const char *name) { return http_header(c->rq, name); }
 static inline struct slice s3_query(const struct s3_call *c, const char *name) { return http_query(c->rq, name); }
+
+/* The region that buckets are in, for this client. who.c */
+struct slice s3_region(const struct s3_call *c);
 
 /* --- Errors (reply.c). --- */
 /* The table's sentence; "return s3_error(c, S3_NO_SUCH_KEY)". */

@@ -21,7 +21,7 @@ int s3_copy_source(struct s3_call *c, struct s3_copy_from *ret_from)
         version = slice_from(text, at + 11);
         text.size = at;
     }
-    if (http_unquote(c->arena, text, false, &text) || http_unquote(c->arena, version, false, &version))
+    if (http_unquote(c->arena, text, true, &text) || http_unquote(c->arena, version, false, &version))
         return s3_bad_argument(c, "x-amz-copy-source", s3_header(c, "x-amz-copy-source"),
                                "Copy Source must mention the source bucket and key: sourcebucket/sourcekey");
     slash = text.size ? memchr(text.data, '/', text.size) : NULL;

@@ -4,6 +4,7 @@
 #include "proxy/aws/auth.h"
 #include "proxy/aws/compiled.h"
 #include "proxy/s3/log_call.h"
+#include "proxy/s3/settings.h"
 
 COUNTER(s3_requests, "Requests of the S3 dialect.");
 COUNTER(s3_failures, "Requests of the S3 dialect that were answered with a 5xx status.");
@@ -127,6 +128,10 @@ WAITS static int serve(struct s3_call *c)
 
     if (rc == 0 && slice_equal(c->rq->method, SLICE("OPTIONS")))
         return s3_preflight(c);
+    if (rc == 0)
+        rc = s3_hoist_settings(c);
+    if (rc == 0)
+        rc = s3_refuse_unsupported(c);
     if (rc == 0)
         rc = find_op(c);
     if (rc == 0)

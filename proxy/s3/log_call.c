@@ -1,6 +1,7 @@
 /* proxy/s3/log_call.c - see log_call.h. */
 #include "proxy/s3/log_call.h"
 
+#include "base/http/forwarded.h"
 #include "proxy/s3/access.h"
 
 /* --- What is noted on the way. --- */
@@ -167,7 +168,7 @@ static struct slice requester_of(struct s3_call *c)
 static void describe(struct s3_call *c, const struct log_source *source, char address[CONN_ADDRESS_MAX],
                      struct log_record *r)
 {
-    rights_address(c->rq, address);
+    http_client_address(c->rq, address);
     *r = (struct log_record) {
         .owner = source->project, .bucket = source->bucket, .time_s = request_us(c) / 1000000, .address = slice_str(address),
         .request_id = slice_str(c->rq->trace), .host_id = slice_str(c->rq->trace), .host = c->rq->host,

@@ -1,4 +1,5 @@
 /* proxy/s3/multipart_complete.c - CompleteMultipartUpload: the list of parts becomes an object. */
+#include "base/http/forwarded.h"
 #include "base/hex.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/multipart.h"
@@ -164,7 +165,7 @@ WAITS static int complete_reply(struct s3_call *c, const struct container *conta
 
     xml_begin(&xml, "CompleteMultipartUploadResult");
     xml_open(&xml, "Location");
-    text_lit(&xml, "http://");
+    xml_escape(&xml, http_is_secure(c->rq) ? SLICE("https://") : SLICE("http://"));
     xml_escape(&xml, c->rq->host);
     text_lit(&xml, "/");
     if (!c->virtual_host) {

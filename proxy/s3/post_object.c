@@ -4,6 +4,7 @@
  * proved, so that everything behind works as in PutObject. */
 #include <strings.h>
 
+#include "base/http/forwarded.h"
 #include "proxy/s3/config.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/object.h"
@@ -149,10 +150,11 @@ WAITS static int post_file(struct s3_call *c, struct post *p)
 static struct slice location_of(struct s3_call *c)
 {
     struct slice key = http_quote(c->arena, c->key, "/");
+    const char  *scheme = http_is_secure(c->rq) ? "https" : "http";
 
     if (c->virtual_host)
-        return slice_str(arena_printf(c->arena, "http://%.*s/%.*s", SLICE_ARG(c->rq->host), SLICE_ARG(key)));
-    return slice_str(arena_printf(c->arena, "http://%.*s/%.*s/%.*s", SLICE_ARG(c->rq->host), SLICE_ARG(c->bucket),
+        return slice_str(arena_printf(c->arena, "%s://%.*s/%.*s", scheme, SLICE_ARG(c->rq->host), SLICE_ARG(key)));
+    return slice_str(arena_printf(c->arena, "%s://%.*s/%.*s/%.*s", scheme, SLICE_ARG(c->rq->host), SLICE_ARG(c->bucket),
                                   SLICE_ARG(key)));
 }
 

@@ -22,6 +22,7 @@ struct s3 {
     struct identity       *identity;
     struct kms            *kms;
     const char            *region;                 /* Signed for, and GetBucketLocation's; "us-east-1" is accepted beside it. */
+    bool                   any_region;             /* So is every other. */
     /* "BUCKET.<host>" names a bucket (virtual-host style), for each of these; NULL ends them. "localhost" always does.
      * Each is s3_host_valid(). */
     const char            *hosts[S3_HOSTS_MAX + 1];

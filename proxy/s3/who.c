@@ -12,10 +12,19 @@ struct s3_auth_options s3_auth_options(struct s3_call *c)
     c->keys = (struct s3_key_source) { .identity = c->s3->identity, .arena = c->arena, .token = s3_session_token(c->rq) };
     return (struct s3_auth_options) {
         .keys = s3_keys_of(&c->keys),
-        .region = slice_str(c->s3->region),
+        .region = c->s3->any_region ? SLICE_NONE : slice_str(c->s3->region),
+        .hoisted = c->hoisted,
         .bucket = c->virtual_host ? c->bucket : SLICE_NONE,
         .now_s = env_wall(c->rq->env) / NS_PER_S,
     };
+}
+
+/* Clients compare it with the one that they are set up for. "us-east-1" is what they sign for when they have none. */
+struct slice s3_region(const struct s3_call *c)
+{
+    struct slice region = c->auth ? c->auth->region : SLICE_NONE;
+
+    return http_is_token(region) && !slice_equal(region, SLICE("us-east-1")) ? region : slice_str(c->s3->region);
 }
 
 int s3_become(struct s3_call *c, const struct identity_context *who)

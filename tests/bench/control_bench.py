@@ -18,7 +18,7 @@ from cloud import Cloud, check, until   # noqa: E402
 from personas import Keystone   # noqa: E402
 
 FEW, MANY = int(os.environ.get('FEW', '1000')), int(os.environ.get('MANY', '100000'))
-ROUNDS, CALLS, WRITERS, LIMIT = 5, 100, 16, 1.5
+ROUNDS, CALLS, WRITERS, LIMIT = 9, 100, 16, 1.5
 KINDS = {'volumes': (3, '/v3/volumes'), 'ports': (4, '/v2.0/ports'), 'networks': (4, '/v2.0/networks'),
          'images': (2, '/v2/images')}
 
@@ -40,6 +40,15 @@ class Subject:
         with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
             list(pool.map(self.fill, range(WRITERS)))
         self.settle()
+        until('compaction has ended', self.is_idle, 600)
+
+    def cpu_s(self):
+        return time.clock_gettime((~self.cloud.process.process.pid << 3) | 2)   # As clock_getcpuclockid() makes it.
+
+    def is_idle(self):
+        before = self.cpu_s()
+        time.sleep(2)
+        return self.cpu_s() - before < 0.04
 
     def send(self, requests):
         connection = http.client.HTTPConnection('127.0.0.1', self.api.port, timeout=120)
@@ -59,8 +68,8 @@ class Subject:
     def fill(self, writer):
         names = [f'n{i}' for i in range(writer, self.count, WRITERS)]
         if self.kind in ('ports', 'networks'):
-            self.send(('POST', self.path, {self.kind: [{'name': name, **self.fields} for name in names[at:at + 20]]})
-                      for at in range(0, len(names), 20))
+            self.send(('POST', self.path, {self.kind: [{'name': name, **self.fields} for name in names[at:at + 60]]})
+                      for at in range(0, len(names), 60))
         else:
             self.send(map(self.creation, names))
 
@@ -70,8 +79,7 @@ class Subject:
             until('volumes are made', lambda: not self.api.ok(200, 'GET', path)['volumes'], 1800)
 
     def cost_ms(self, operation):
-        clock = (~self.cloud.process.process.pid << 3) | 2   # What clock_getcpuclockid() returns.
-        before = time.clock_gettime(clock)
+        before = self.cpu_s()
         if operation == 'create':
             self.send(self.creation('new') for _ in range(CALLS))
             self.settle()
@@ -80,7 +88,7 @@ class Subject:
                        for i in range(CALLS)]
             last = self.send(('GET', f'{self.path}?{query}', None) for query in queries * 3)
             check(len(last[self.kind]) == (1 if operation == 'lookup' else 20), last)
-        return (time.clock_gettime(clock) - before) * 1000 / (CALLS if operation == 'create' else 3 * CALLS)
+        return (self.cpu_s() - before) * 1000 / (CALLS if operation == 'create' else 3 * CALLS)
 
 
 def measure(kind):

@@ -43,6 +43,8 @@ static const char *base_url(struct nova *nova, const char *host_url, bool websoc
     const char *name = strstr(host_url, "://");
     const char *scheme = websocket ? (nova->options.tls ? "wss" : "ws") : nova->options.tls ? "https" : "http";
 
+    if (nova->options.console_url)
+        return arena_printf(arena, "%s%s", websocket ? "ws" : "http", nova->options.console_url + strlen("http"));
     name = name ? name + 3 : host_url;
     const char *colon = strrchr(name, ':'), *bracket = strrchr(name, ']');
     size_t      size = colon && (bracket == NULL || colon > bracket) ? (size_t)(colon - name) : strlen(name);

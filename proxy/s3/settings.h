@@ -1,0 +1,12 @@
+/* The x-amz- settings of a request: those that come in its query, and those that are not supported. */
+#ifndef PROXY_S3_SETTINGS_H
+#define PROXY_S3_SETTINGS_H
+
+#include "proxy/s3/call.h"
+
+/* Appends the query's settings to the request's headers, and counts them in c->hoisted. Presigners put them there. */
+int s3_hoist_settings(struct s3_call *c);
+/* 501 for a header or parameter that asks for something that would otherwise be left undone. */
+int s3_refuse_unsupported(struct s3_call *c);
+
+#endif

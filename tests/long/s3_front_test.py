@@ -1,0 +1,122 @@
+#!/usr/bin/python3
+"""boto3, the JavaScript SDK, mc and s5cmd against three proxies behind nginx with TLS, set up as the manual says."""
+import json
+import os
+import re
+import socket
+import subprocess
+import sys
+from pathlib import Path
+
+import boto3
+import botocore.exceptions
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / 'api'))
+from cloud import TOP, Report, check, free_base, openssl, payload, until   # noqa: E402
+from lab import Lab   # noqa: E402
+
+CLIENTS = Path(TOP, 'build/s3-clients')
+report = Report()
+
+
+def listens(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(('127.0.0.1', port)) == 0
+
+
+def start_nginx(lab, machines, port):
+    config = re.search(r'```nginx\n(.*?)```', Path(TOP, 'docs/operations/reverse-proxy.md').read_text(), re.S).group(1)
+    config = re.sub(r'( *server 10.*\n)+', ''.join(f'server 127.0.0.1:{m.base + 1};\n' for m in machines), config)
+    config = config.replace('listen 443', f'listen 127.0.0.1:{port}').replace('/etc/nginx', lab.top)
+    config = config.replace('proxy_pass', 'proxy_bind 127.0.0.9; proxy_pass')
+    Path(lab.top, 'nginx.conf').write_text(f'user root; daemon off; pid {lab.top}/nginx.pid; events {{}}\n'
+                                           f'http {{ access_log off; {config} }}')
+    openssl('req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-days', '2', '-subj', '/CN=front', '-addext',
+            'subjectAltName=IP:127.0.0.1', '-keyout', 's3.key', '-out', 's3.pem', cwd=lab.top)
+    nginx = lab.enter_context(subprocess.Popen(['nginx', '-e', 'stderr', '-c', lab.top + '/nginx.conf']))
+    lab.callback(nginx.terminate)
+    until('nginx listens', lambda: listens(port), 30)
+
+
+def form(lab, url):
+    machines = [lab.machine(name, 0, 0) for name in 'abc']
+    lab.form(machines, '--etcd', 'none', roles='storage proxy')
+    for machine in machines:
+        config = Path(machine.config)
+        settings = f'[self]\ntrusted-proxy = 127.0.0.9\npublic-url = object={url}'
+        config.write_text(config.read_text().replace('[self]', settings))
+        machine.process.stop()
+        machine.process.start()
+    return machines
+
+
+def use_boto3(lab, env, direct):
+    def client(url):
+        return boto3.client('s3', endpoint_url=url, region_name='eu-west-1', verify=lab.top + '/s3.pem',
+                            aws_access_key_id=env['AWS_ACCESS_KEY_ID'],
+                            aws_secret_access_key=env['AWS_SECRET_ACCESS_KEY'])
+    s3 = client(env['AWS_ENDPOINT_URL'])
+    s3.create_bucket(Bucket='boto', CreateBucketConfiguration={'LocationConstraint': 'eu-west-1'})
+    outside = {'Bool': {'aws:SecureTransport': 'false'}}, {'NotIpAddress': {'aws:SourceIp': '127.0.0.1'}}
+    s3.put_bucket_policy(Bucket='boto', Policy=json.dumps({'Version': '2012-10-17', 'Statement': [
+        {'Effect': 'Deny', 'Principal': '*', 'Action': 's3:*', 'Resource': 'arn:aws:s3:::boto/*', 'Condition': when}
+        for when in outside]}))
+    for key in 'a//b', 'ü +%':
+        s3.put_object(Bucket='boto', Key=key, Body=b'data', Metadata={'a_b': 'x'}, ChecksumAlgorithm='CRC32')
+        got = s3.get_object(Bucket='boto', Key=key)
+        check((got['Body'].read(), got['Metadata']) == (b'data', {'a_b': 'x'}), got)
+    try:
+        client(direct).get_object(Bucket='boto', Key='a//b')
+    except botocore.exceptions.ClientError as error:
+        check(error.response['Error']['Code'] == 'AccessDenied', error)
+    else:
+        check(False, 'plain HTTP was let in')
+
+
+def everything(lab):
+    port = free_base()
+    url = f'https://127.0.0.1:{port}'
+    machines = form(lab, url)
+    start_nginx(lab, machines, port)
+    env = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(machines[0].data, 's3.env').read_text()))
+    direct, keys = env['AWS_ENDPOINT_URL'], f'//{env["AWS_ACCESS_KEY_ID"]}:{env["AWS_SECRET_ACCESS_KEY"]}@'
+    env |= {'PATH': f'{CLIENTS}/bin:' + os.environ['PATH'], 'HOME': lab.top, 'NODE_PATH': f'{CLIENTS}/node_modules',
+            'AWS_ENDPOINT_URL': url, 'S3_ENDPOINT_URL': url, 'AWS_REGION': 'eu-west-1',
+            'SSL_CERT_FILE': lab.top + '/s3.pem', 'NODE_EXTRA_CA_CERTS': lab.top + '/s3.pem',
+            'MC_HOST_front': url.replace('//', keys), 'MC_HOST_direct': direct.replace('//', keys)}
+
+    def run(*args, status=0):
+        done = subprocess.run(args, env=env, cwd=lab.top, capture_output=True, timeout=120)
+        check(done.returncode == status, (args, done.stdout[-1000:], done.stderr[-1000:]))
+        return done.stdout if status == 0 else done.stderr
+
+    files = {'small': payload('small', 1000), 'large': payload('large', 40 << 20)}
+    for name, data in files.items():
+        Path(lab.top, name).write_bytes(data)
+    with report.test('boto3: conditions on the address and the transport see the client'):
+        use_boto3(lab, env, direct)
+    with report.test('JavaScript SDK: presigned settings, and a multipart upload'):
+        run('node', str(Path(__file__).with_name('s3_front_sdk.js')))
+    with report.test('mc: checksums over TLS and without it; the admin API is refused by name'):
+        run('mc', 'mb', 'front/minio-client')
+        for alias in 'front', 'direct':
+            for name, data in files.items():
+                run('mc', 'cp', '--checksum', 'CRC32C', name, f'{alias}/minio-client/{alias}-{name}')
+                check(run('mc', 'cat', f'{alias}/minio-client/{alias}-{name}') == data, (alias, name))
+        check(b'admin API' in run('mc', 'admin', 'user', 'list', 'front', status=1))
+    with report.test('s5cmd: a move takes the object that was named'):
+        run('s5cmd', 'mb', 's3://five')
+        run('s5cmd', 'cp', 'small', 's3://five/a b')
+        run('s5cmd', 'cp', 'large', 's3://five/a+b')
+        run('s5cmd', 'mv', 's3://five/a b', 's3://five/moved')
+        check(run('s5cmd', 'cat', 's3://five/moved') == files['small'])
+        check(run('s5cmd', 'cat', 's3://five/a+b') == files['large'])
+
+
+if __name__ == '__main__':
+    if (CLIENTS / 'bin/mc').exists():
+        with Lab() as running:
+            everything(running)
+    else:
+        report.skip('S3 behind nginx', 'run tools/install-deps s3-clients')
+    report.exit()
