@@ -62,6 +62,7 @@ static const struct key_rule rules[] = {
     {"cinder/" LARGE_TXN_LOCK, HOSTS_READ},
     {"cinder/volume/", OF_PROXIES, HOSTS_SEE(host_sees_volume)},
     {"neutron/", HOSTS_READ},
+    {"neutron/firewall-report/", HOSTS_READ, HOSTS_WRITE(host_owns_name)},
     {"neutron/host/", HOSTS_READ, HOSTS_WRITE(host_owns_name)},
     {"neutron/port/", HOSTS_READ, HOSTS_WRITE(host_reports_port)},
 };

@@ -34,7 +34,9 @@ bool neutron_sees(const struct rest_call *call, const struct mirror_record *reco
         network = NETWORK_OF(record);
         return neutron_granted(call->mirror, network->id, ACCESS_EXTERNAL, call->project) || neutron_may_use(call, network, call->project);
     case SUBNET: return (network = network_of(call, record->message)) && neutron_may_use(call, network, call->project);
-    default: return neutron_granted(call->mirror, record_text(record->message, "id"), ACCESS_SHARED, call->project);
+    default:
+        return record_text(record->message, "shared_with")[0] ||
+               neutron_granted(call->mirror, record_text(record->message, "id"), ACCESS_SHARED, call->project);
     }
 }
 
@@ -48,6 +50,8 @@ void neutron_scope(struct rest_call *call, struct rest_scan *scan)
     if (4 * (uint64_t)mirror_count(call->mirror, kind, call->project) >= scan->best.cost)
         return;   /* Its own are so many that a page fills up quickly anyway. */
     bool useful = rest_scan_add(scan, "project_id", slice_str(call->project));
+    if (useful && rest_scan_is_text(scan, "shared_with"))
+        useful = rest_scan_add(scan, "shared_with", SLICE("*"));
     for (const struct mirror_record *r = NULL; useful && in_network && (r = mirror_owned(call->mirror, NETWORK, call->project, r));)
         useful = rest_scan_add(scan, "network_id", slice_str(NETWORK_OF(r)->id));
     for (int i = 0; i < 2 && kind != PORT; i++)

@@ -2,11 +2,25 @@
 #include "compute/network/host.h"
 
 #include "base/log.h"
+#include "compute/network/firewall.h"
 #include "compute/network/starter.h"
 
 bool host_alive(const Rs__NeutronHost *host, int64_t now_us)
 {
     return now_us - host->seen_at < NETWORK_DEAD_S * (int64_t)1000000;
+}
+
+bool host_has_filters(const Rs__NeutronHost *host)
+{
+    return host->filters_at == host->seen_at;
+}
+
+int host_require_filters(struct rest_call *call, const char *what)
+{
+    for (const struct mirror_record *r = call->mirror->first[NETWORK_HOST]; r; r = r->after)
+        if (host_alive(NETWORK_HOST_OF(r), rest_now_us(call)) && !host_has_filters(NETWORK_HOST_OF(r)))
+            return rest_fail_as(call, 409, "UpgradeInProgress", "%s can be used once every compute host has been upgraded.", what);
+    return 0;
 }
 
 bool host_unreachable(const struct mirror *mirror, const Rs__NeutronHost *host)
@@ -61,6 +75,8 @@ static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, 
     const Rs__NeutronAgent *agent = host_agent(host, HOST_L3);
 
     if (!host_alive(host, env_wall(mirror->env) / NS_PER_US) || host->disabled || (agent && agent->disabled) || host_unreachable(mirror, host))
+        return false;
+    if (!host_has_filters(host) && firewall_on_router(mirror, router->id))
         return false;
     if (router->n_availability_zone_hints && !has(router->availability_zone_hints, router->n_availability_zone_hints, host->zone))
         return false;

@@ -14,6 +14,9 @@ enum {
 #define HOST_L2 "Linux bridge agent"
 
 bool host_alive(const Rs__NeutronHost *host, int64_t now_us);
+bool host_has_filters(const Rs__NeutronHost *host);   /* Its agent makes firewalls and DSCP marks. */
+/* Fails with 409 while a live host would ignore them. 'what': "Firewalls". */
+int host_require_filters(struct rest_call *call, const char *what);
 /* At least half of the live hosts cannot reach it, and it is one that fences itself. */
 bool host_unreachable(const struct mirror *mirror, const Rs__NeutronHost *host);
 /* Must what it carries move to another? 'ha': also when it is unreachable. */

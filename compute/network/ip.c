@@ -156,3 +156,11 @@ bool ip_of_mac(struct prefix prefix, const char *mac, struct ip *ret)
     ret->number |= low;
     return true;
 }
+
+bool prefix_or_ip_parse(const char *text, struct prefix *ret)
+{
+    if (!ip_parse(text, &ret->first))
+        return prefix_parse(text, ret, NULL);
+    ret->bits = ret->first.version == 4 ? 32 : 128;
+    return true;
+}

@@ -21,6 +21,7 @@ bool  ip_parse(const char *text, struct ip *ret);
 char *ip_text(struct ip address, char out[IP_TEXT_MAX]);   /* Returns 'out'. */
 /* "10.0.0.0/8". Bits behind the length are cleared; *ret_clean (may be NULL) tells whether there were none. */
 bool  prefix_parse(const char *text, struct prefix *ret, bool *ret_clean);
+bool  prefix_or_ip_parse(const char *text, struct prefix *ret);   /* An address is a prefix of full length. */
 /* The canonical spelling of a prefix that keeps its host bits, as Neutron stores some. NULL: it is no prefix. */
 char *prefix_spelling(const char *text, char out[PREFIX_TEXT_MAX]);
 char *prefix_text(struct prefix prefix, char out[PREFIX_TEXT_MAX]);

@@ -1,5 +1,5 @@
 /* compute/network/kinds.c - where the records of the network service are: shared by requests and agents. */
-#include "compute/network/private.h"
+#include "compute/network/firewall.h"
 
 const struct mirror_kind neutron_kinds[NEUTRON_KINDS] = {
     REST_OWN_KINDS,
@@ -14,6 +14,10 @@ const struct mirror_kind neutron_kinds[NEUTRON_KINDS] = {
     [ADDRESS_SCOPE] = { "address-scope/", &rs__neutron_address_scope__descriptor, "project_id", NULL },
     [QOS_POLICY] = { "qos-policy/", &rs__neutron_qos_policy__descriptor, "project_id", NULL },
     [METER_LABEL] = { "metering-label/", &rs__neutron_meter_label__descriptor, "project_id", NULL },
+    [FIREWALL_RULE] = { "firewall-rule/", &rs__firewall_rule__descriptor, "project_id", NULL },
+    [FIREWALL_POLICY] = { "firewall-policy/", &rs__firewall_policy__descriptor, "project_id", NULL },
+    [FIREWALL_GROUP] = { "firewall-group/", &rs__firewall_group__descriptor, "project_id", NULL },
+    [FIREWALL_REPORT] = { "firewall-report/", &rs__firewall_report__descriptor, NULL, NULL },
     [RBAC] = { "rbac/", &rs__neutron_rbac__descriptor, "object_id", NULL },
     [CLAIM] = { "claim/", &rs__neutron_claim__descriptor, "owner", NULL },
     [SUBNET_POOL] = { "subnetpool/", &rs__neutron_subnet_pool__descriptor, "project_id", NULL },

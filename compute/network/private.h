@@ -10,6 +10,7 @@
 
 enum neutron_kind {
     NETWORK = REST_KINDS, SUBNET, PORT, ROUTER, FLOATING_IP, SECURITY_GROUP, NETWORK_HOST, ADDRESS_GROUP, ADDRESS_SCOPE, RBAC, CLAIM, SUBNET_POOL,
+    FIREWALL_RULE, FIREWALL_POLICY, FIREWALL_GROUP, FIREWALL_REPORT,
     QOS_POLICY, METER_LABEL, NEUTRON_KINDS
 };
 extern const struct mirror_kind neutron_kinds[NEUTRON_KINDS];
@@ -66,6 +67,10 @@ const char *neutron_default_group(struct txn *txn, const char *project);
  * whom the caller does not see; 404 (qos_api.c). */
 int neutron_use_qos(struct rest_call *call, const char *old, const char *policy_id);
 const char *neutron_default_qos(const struct mirror *mirror, const char *project);   /* Of new networks; "": none. */
+/* dscp_api.c */
+json_t *neutron_dscp_show(struct rest_call *call, const ProtobufCMessage *rule);
+json_t *neutron_dscp_marks(void);   /* The valid ones. */
+extern const struct rest_routes neutron_dscp_routes;
 
 /* An id that follows from a text: who makes the thing at the same time makes the same. */
 void neutron_id_from(const char *text, char ret[UUID_TEXT_MAX]);

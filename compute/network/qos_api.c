@@ -31,6 +31,12 @@ static json_t *show_as(struct rest_call *call, const ProtobufCMessage *record, b
         json_object_set_new(rule, "qos_policy_id", json_string(policy->id));
         json_array_append_new(rules, rule);
     }
+    for (size_t i = 0; i < policy->n_dscp_rules; i++) {
+        json_t *rule = neutron_dscp_show(call, &policy->dscp_rules[i]->base);
+        json_object_set_new(rule, "type", json_string("dscp_marking"));
+        json_object_set_new(rule, "qos_policy_id", json_string(policy->id));
+        json_array_append_new(rules, rule);
+    }
     json_object_set_new(object, "rules", rules);
     json_object_set_new(object, "shared", json_boolean(shared));
     return object;
@@ -315,7 +321,7 @@ static int rule_delete(struct rest_call *call)
 
 static int types(struct rest_call *call)
 {
-    return rest_answer(call, json_pack("{s:[{s:s}]}", "rule_types", "type", TYPE));
+    return rest_answer(call, json_pack("{s:[{s:s}, {s:s}]}", "rule_types", "type", TYPE, "type", "dscp_marking"));
 }
 
 static json_t *parameter(const char *name, const char *type, json_t *values)
@@ -327,14 +333,17 @@ static int type_get(struct rest_call *call)
 {
     json_t *parameters = json_array();
 
-    if (strcmp(call->param[0], TYPE) != 0) {
+    if (strcmp(call->param[0], "dscp_marking") == 0) {
+        json_array_append_new(parameters, parameter("dscp_mark", "choices", neutron_dscp_marks()));
+    } else if (strcmp(call->param[0], TYPE) == 0) {
+        json_array_append_new(parameters, parameter("max_kbps", "range", json_pack("{s:i, s:i}", "start", 0, "end", INT32_MAX)));
+        json_array_append_new(parameters, parameter("max_burst_kbps", "range", json_pack("{s:i, s:i}", "start", 0, "end", INT32_MAX)));
+        json_array_append_new(parameters, parameter("direction", "choices", json_pack("[s, s]", "egress", "ingress")));
+    } else {
         json_decref(parameters);
         return rest_fail_as(call, 404, "QosRuleTypeNotFound", "QoS rule type %.64s could not be found.", call->param[0]);
     }
-    json_array_append_new(parameters, parameter("max_kbps", "range", json_pack("{s:i, s:i}", "start", 0, "end", INT32_MAX)));
-    json_array_append_new(parameters, parameter("max_burst_kbps", "range", json_pack("{s:i, s:i}", "start", 0, "end", INT32_MAX)));
-    json_array_append_new(parameters, parameter("direction", "choices", json_pack("[s, s]", "egress", "ingress")));
-    return rest_answer(call, json_pack("{s:{s:s, s:[{s:s, s:o}]}}", "rule_type", "type", TYPE, "drivers", "name", "linuxbridge", "supported_parameters",
+    return rest_answer(call, json_pack("{s:{s:s, s:[{s:s, s:o}]}}", "rule_type", "type", call->param[0], "drivers", "name", "linuxbridge", "supported_parameters",
                                        parameters));
 }
 
@@ -358,7 +367,7 @@ static const struct rest_object rule_update_body = { REST_TABLE(rule_update_fiel
 /* A 404 would read as if the policy were missing. */
 static int refuse_rule_type(struct rest_call *call)
 {
-    return rest_fail_as(call, 501, "HTTPNotImplemented", "QoS has only bandwidth_limit_rules, no %s.", strrchr(call->route->path, '/') + 1);
+    return rest_fail_as(call, 501, "HTTPNotImplemented", "QoS has only bandwidth_limit_rules and dscp_marking_rules, no %s.", strrchr(call->route->path, '/') + 1);
 }
 
 static const struct rest_route routes[] = {
@@ -372,7 +381,6 @@ static const struct rest_route routes[] = {
     { "get_policy_bandwidth_limit_rule", "GET", RULES "/{rule}", POLICY_READER, rule_get, .status = 200 },
     { "update_policy_bandwidth_limit_rule", "PUT", RULES "/{rule}", POLICY_ADMIN, rule_update, 200, TYPE "_rule", &rule_update_body, 0, 0 },
     { "delete_policy_bandwidth_limit_rule", "DELETE", RULES "/{rule}", POLICY_ADMIN, rule_delete, .status = 204 },
-    { "create_policy_dscp_marking_rule", "POST", "/qos/policies/{id}/dscp_marking_rules", POLICY_ADMIN, refuse_rule_type, .status = 201 },
     { "create_policy_minimum_bandwidth_rule", "POST", "/qos/policies/{id}/minimum_bandwidth_rules", POLICY_ADMIN, refuse_rule_type, .status = 201 },
     { "get_alias_bandwidth_limit_rule", "GET", ALIAS, POLICY_READER, rule_get, .status = 200 },
     { "update_alias_bandwidth_limit_rule", "PUT", ALIAS, POLICY_ADMIN, rule_update, 200, "alias_" TYPE "_rule", &rule_update_body, 0, 0 },

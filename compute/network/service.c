@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "compute/network/firewall.h"
 #include "compute/network/host.h"
 #include "compute/network/starter.h"
 
@@ -11,10 +12,12 @@
 static const struct rest_quota quotas[] = {
     { "network", 100 }, { "subnet", 100 }, { "port", 500 }, { "subnetpool", -1 }, { "router", 10 }, { "floatingip", 50 },
     { "security_group", 10 }, { "security_group_rule", 100 }, { "rbac_policy", 10 },
+    { "firewall_group", 10 }, { "firewall_policy", 10 }, { "firewall_rule", 100 },
 };
 static const struct { const char *quota; int kind; } counted[] = {
     { "network", NETWORK }, { "subnet", SUBNET }, { "port", PORT }, { "subnetpool", SUBNET_POOL }, { "router", ROUTER }, { "floatingip", FLOATING_IP },
     { "security_group", SECURITY_GROUP }, { "rbac_policy", RBAC },
+    { "firewall_group", FIREWALL_GROUP }, { "firewall_policy", FIREWALL_POLICY }, { "firewall_rule", FIREWALL_RULE },
 };
 
 static void count_group(const ProtobufCMessage *record, struct mirror_adder *adder)
@@ -153,6 +156,7 @@ static const struct rest_route routes[] = {
 static const struct rest_routes *const more_routes[] = {
     &neutron_network_routes, &neutron_subnet_routes, &neutron_subnet_pool_routes, &neutron_port_routes, &neutron_tag_routes,
     &neutron_quota_routes, &neutron_availability_routes,
+    &firewall_policy_routes, &firewall_group_routes, &neutron_dscp_routes,
     &neutron_group_routes, &neutron_address_routes, &neutron_rbac_routes, &neutron_agent_routes,
     &neutron_router_routes, &neutron_floating_routes, &neutron_forwarding_routes, &neutron_qos_routes, &neutron_topology_routes, &neutron_meter_routes, NULL,
 };

@@ -43,7 +43,7 @@ def test_policies(admin, demo):
     check(changed['max_kbps'] == 2000 and changed['max_burst_kbps'] == 100, changed)
     check(admin.ok(200, 'PUT', '/v2.0/qos/policies/' + policy['id'], {'policy': {'shared': True}})['policy']['shared'] is True)
     demo.ok(403, 'PUT', '/v2.0/qos/policies/' + policy['id'], {'policy': {'name': 'x'}})
-    check(demo.get('qos/rule-types')['rule_types'] == [{'type': 'bandwidth_limit'}] and admin.get('qos/rule-types/bandwidth_limit')['rule_type']['drivers'])
+    check(demo.get('qos/rule-types')['rule_types'] == [{'type': 'bandwidth_limit'}, {'type': 'dscp_marking'}] and admin.get('qos/rule-types/bandwidth_limit')['rule_type']['drivers'])
 
     network = demo.make('network', qos_policy_id=policy['id'])
     port = demo.make('port', network_id=network['id'])

@@ -100,6 +100,7 @@ def check_compute(control, proxy, compute):
         check(flavors and not any(flavors.values()), 'of other records it sees only the keys')
         check(peer.put('neutron/host/hv', field(1, 'hv')) is None, 'its own heartbeat')
         for key in ('neutron/host/other', 'neutron/network/x', 'neutron/port/x', 'nova/server/x', 'nova/host/other',
+                    'neutron/firewall-report/other', 'neutron/firewall-group/x',
                     'nova/keypair/x', 'nova/consumer/x', 'nova-firmware/x', 'cinder/volume/x',
                     'ring/index-3', 'healing'):
             check(refused(peer.put(key, b'')), key)

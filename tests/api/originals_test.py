@@ -112,8 +112,8 @@ def test_neutron(cloud):
     provider = {name: value for name, value in network.items() if name.startswith('provider:')}
     call(200, 'PUT', 'networks/' + network['id'], {'network': provider})
     call(400, 'PUT', 'networks/' + network['id'], {'network': {'provider:network_type': 'flat'}})
-    for kind in 'dscp_marking_rules', 'minimum_bandwidth_rules':
-        check(kind in call(501, 'POST', 'qos/policies/%s/%s' % (policy, kind), {})['message'])
+    kind = 'minimum_bandwidth_rules'
+    check(kind in call(501, 'POST', 'qos/policies/%s/%s' % (policy, kind), {})['message'])
     call(200, 'PUT', 'qos/policies/%s/tags' % policy, {'tags': ['a']})
     check(call(200, 'GET', 'policies/%s/tags' % policy) == ['a'])
 

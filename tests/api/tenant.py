@@ -54,6 +54,7 @@ class Tenant:
         self.add_images()
         self.add_volumes()
         self.add_networks()
+        self.add_firewalls()
         self.add_servers()
 
     def make(self, service, path, member, also=(), by=None, **fields):
@@ -142,6 +143,14 @@ class Tenant:
         policy = self.network_thing('qos/policies', 'policy', by=self.root, project_id=self.project, **named)
         self.network_thing(f'qos/policies/{policy}/bandwidth_limit_rules', 'bandwidth_limit_rule',
                            ['alias_bandwidth_limit_rules'], by=self.root, max_kbps=1000)
+        self.network_thing(f'qos/policies/{policy}/dscp_marking_rules', 'dscp_marking_rule',
+                           ['alias_dscp_marking_rules'], by=self.root, dscp_mark=26)
+
+    def add_firewalls(self):
+        named = {'name': self.name}
+        rule = self.network_thing('fwaas/firewall_rules', 'firewall_rule', **named)
+        policy = self.network_thing('fwaas/firewall_policies', 'firewall_policy', firewall_rules=[rule], **named)
+        self.network_thing('fwaas/firewall_groups', 'firewall_group', ingress_firewall_policy_id=policy, **named)
 
     def add_servers(self):
         self.flavor = self.member.do('nova', 'GET', '/v2.1/flavors')['flavors'][0]['id']

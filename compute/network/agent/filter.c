@@ -55,20 +55,11 @@ static void put_prefix(struct text *out, struct prefix prefix)
         want_text(out, prefix.first.version == 4 ? "0.0.0.0/1, 128.0.0.0/1, " : "::/1, 8000::/1, ");
 }
 
-/* An address, or a prefix. */
-static bool parse_either(const char *text, struct prefix *ret)
-{
-    ret->bits = -1;
-    if (ip_parse(text, &ret->first))
-        ret->bits = ret->first.version == 4 ? 32 : 128;
-    return ret->bits >= 0 || prefix_parse(text, ret, NULL);
-}
-
 static void put_element(struct text *out, const char *text, int version)
 {
     struct prefix prefix;
 
-    if (parse_either(text, &prefix) && prefix.first.version == version)
+    if (prefix_or_ip_parse(text, &prefix) && prefix.first.version == version)
         put_prefix(out, prefix);
 }
 
@@ -135,7 +126,7 @@ static void put_rule(struct text *out, const Rs__NeutronRule *rule, bool in)
     char          text[PREFIX_TEXT_MAX];
     struct prefix prefix;
 
-    if (protocol < 0 || (rule->remote_ip_prefix[0] && (!parse_either(rule->remote_ip_prefix, &prefix) || prefix.first.version != version)))
+    if (protocol < 0 || (rule->remote_ip_prefix[0] && (!prefix_or_ip_parse(rule->remote_ip_prefix, &prefix) || prefix.first.version != version)))
         return;   /* Lets nothing through rather than too much. */
     if (version == 6 && protocol == RULE_ICMP)
         protocol = RULE_ICMPV6;
@@ -234,11 +225,11 @@ static void put_sender(struct text *out, const Rs__NeutronPort *port, const char
                    "  ip6 saddr :: icmpv6 type { 131, 132, 133, 135, 143 } accept\n");
     allow_address(out, prefix);
     for (size_t i = 0; i < port->n_fixed_ips; i++)
-        if (want_mac(port->mac, other) && memcmp(other, mac, 6) == 0 && parse_either(port->fixed_ips[i]->ip, &prefix))
+        if (want_mac(port->mac, other) && memcmp(other, mac, 6) == 0 && prefix_or_ip_parse(port->fixed_ips[i]->ip, &prefix))
             allow_address(out, prefix);
     for (size_t i = 0; i < port->n_address_pairs; i++) {
         const char *own = port->address_pairs[i]->mac[0] ? port->address_pairs[i]->mac : port->mac;
-        if (want_mac(own, other) && memcmp(other, mac, 6) == 0 && parse_either(port->address_pairs[i]->ip, &prefix))
+        if (want_mac(own, other) && memcmp(other, mac, 6) == 0 && prefix_or_ip_parse(port->address_pairs[i]->ip, &prefix))
             allow_address(out, prefix);
     }
     want_text(out, "  drop\n }\n");
@@ -393,5 +384,6 @@ void want_filters(struct want_draft *d)
     put_gate(d, "to", "forward", 11, "oifname", 't');
     put_host_guards(d);
     put_dhcp(d);
+    want_dscp(d);
     want_text(out, "}\n");
 }

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "compute/network/firewall.h"
+
 /* IDs are kept as hashes: a collision costs one needless round. */
 static void add_hash(struct want_draft *d, uint64_t hash)
 {
@@ -79,6 +81,9 @@ static bool refers_here(const struct interest *set, const char *host, const stru
     for (size_t i = 0; record->kind == PORT && i < PORT_OF(record)->n_security_groups; i++)
         if (has_hash(set, hash_of(PORT_OF(record)->security_groups[i])))
             return true;
+    for (size_t i = 0; record->kind == FIREWALL_GROUP && i < FIREWALL_GROUP_OF(record)->n_ports; i++)
+        if (has_hash(set, hash_of(FIREWALL_GROUP_OF(record)->ports[i])))
+            return true;
     return false;
 }
 
@@ -95,6 +100,7 @@ bool interest_concerns(const struct interest *set, const struct mirror *mirror, 
     case REST_GATE:
     case CLAIM:
     case RBAC:
+    case FIREWALL_REPORT:
     case SUBNET_POOL:
     case ADDRESS_SCOPE:
         return false;
@@ -105,6 +111,9 @@ bool interest_concerns(const struct interest *set, const struct mirror *mirror, 
     case PORT:
     case ROUTER:
     case FLOATING_IP:
+    case FIREWALL_RULE:
+    case FIREWALL_POLICY:
+    case FIREWALL_GROUP:
     case SECURITY_GROUP:
         return has_hash(set, hash_of(key + strlen(mirror->kinds[kind].prefix))) ||
                (record && refers_here(set, host, record));

@@ -441,7 +441,11 @@ static int switch_on(const struct made *made, const char *setting)
 
 static int enable_forwarding(const struct made *made)
 {
-    int rc = switch_on(made, "net/ipv4/ip_forward"), rc6 = switch_on(made, "net/ipv6/conf/all/forwarding");
+    /* With two interfaces on one network, only the one that has an address may answer for it: each has its own firewall. */
+    int rc = switch_on(made, "net/ipv4/conf/all/arp_ignore");
+    if (rc == 0)
+        rc = switch_on(made, "net/ipv4/ip_forward");
+    int rc6 = switch_on(made, "net/ipv6/conf/all/forwarding");
     return rc ? rc : rc6 == -ENOENT ? 0 : rc6;
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/record.h"
+#include "compute/network/agent/firewall.h"
 #include "compute/network/agent/private.h"
 
 enum { REPORTS_MAX = 64, ARENA_BYTES = 16 * 1024 * 1024 };   /* Ports in one transaction. */
@@ -40,7 +41,7 @@ void network_records_alive(struct network_agent *a, bool probes, const char **un
         host->name = (char *)(uintptr_t)a->options.host;
         host->tunnel_ip = (char *)(uintptr_t)(a->options.tunnel_ip ? a->options.tunnel_ip : "");
         host->zone = record && host->zone[0] ? host->zone : "nova";
-        host->seen_at = wall;
+        host->seen_at = host->filters_at = wall;
         host->started_at = a->alive ? host->started_at : wall;
         host->created_at = record ? host->created_at : wall;
         host->probes = probes;
@@ -100,6 +101,7 @@ void network_records_report(void *agent)
     while (event_wait(&a->unreported, TASK_FOREVER) == 0) {
         event_clear(&a->unreported);
         arena_init(&arena, ARENA_BYTES);
+        network_firewalls_report(a, &arena);
         if (report_some(a, &arena) == REPORTS_MAX)
             event_set(&a->unreported);
         arena_done(&arena);

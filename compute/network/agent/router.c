@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "compute/network/agent/firewall.h"
 #include "compute/network/agent/interest.h"
 
 struct router {
@@ -181,6 +182,7 @@ static void want_router(struct want_draft *d, const Rs__NeutronRouter *router)
     d->failed |= !read_floating(d, &r) || r.inside.failed;
     if (!d->failed)
         put_rules(d, &r);
+    want_firewalls(d, r.space, router);
     want_meters(d, r.space, router, r.gateway);
     text_done(&r.inside);
 }

@@ -110,6 +110,7 @@ struct want {
     struct arena       arena;
     struct want_space *spaces, **last_space;   /* The main one first; NULL: nothing is wanted. */
     struct want_port  *ports, **last_port;
+    struct want_firewall *firewalls;        /* See firewall.h. */
     uint32_t           port_count;
 };
 struct want_options {
@@ -172,6 +173,7 @@ void want_text(struct text *text, const char *format, ...) PRINTF_LIKE(2, 3);
 void want_filters(struct want_draft *draft);
 /* limit.c: how much a port may send and get. */
 void want_limits(struct want_draft *draft, const struct want_net *net, const Rs__NeutronPort *port, struct want_link *tap);
+void want_dscp(struct want_draft *draft);   /* A chain of the bridge table. */
 /* meter.c: counters of a router. */
 void want_meters(struct want_draft *draft, struct want_space *space, const Rs__NeutronRouter *router, const char *gateway);
 /* router.c */
