@@ -17,7 +17,7 @@ struct crud {
     void (*defaults)(void *record);
     /* Validates and completes what the body has filled in. `old` is NULL for a new record. */
     int (*check)(struct rest_call *call, void *record, const void *old);
-    int (*remove)(struct rest_call *call, const void *record);
+    int (*remove)(struct rest_call *call, const void *record); /* Runs last, so it may commit. */
     void (*decorate)(struct rest_call *call, const void *record, json_t *object); /* Adds derived members. */
 };
 
@@ -68,7 +68,6 @@ bool crud_read_ports(struct rest_call *call, const char *name, char **ports);
     {.name = "project_id", REST_TEXT, REST_FILTER | REST_SORT},                                              \
     {.name = "name", REST_TEXT, REST_FILTER | REST_SORT},                                                    \
     {.name = "description", REST_TEXT, REST_FILTER},                                                         \
-    {.name = "shared", REST_BOOL, REST_FILTER},                                                              \
     {.name = "created_at", REST_TIME, 0},                                                                    \
     {.name = "updated_at", REST_TIME, 0},                                                                    \
     {.name = "revision_number", REST_NUMBER, REST_FILTER, .at = "revision"}

@@ -28,6 +28,8 @@ static const struct extension {
     { "floating-ip-port-forwarding-detail", "Floating IP Port Forwarding Detail", "Their ids are shown with the floating IP.", "2021-08-27T10:00:00-00:00" },
     { "floatingip-pools", "Floating IP Pools Extension", "Subnets that floating IPs come from.", "2018-03-21T10:00:00-00:00" },
     { "fwaas_v2", "Firewall as a Service v2", "Ordered firewall rules on router interfaces.", "2016-08-16T10:00:00-00:00" },
+    { "group-policy", "Group Policy Abstraction", "Groups of ports that provide and consume contracts.", "2014-03-03T12:00:00-00:00" },
+    { "group-policy-mapping", "Group Policy Mapping", "The ports, subnets, networks and routers behind group policy.", "2014-03-03T12:00:00-00:00" },
     { "ip-substring-filtering", "IP address substring filtering", "Ports are found by a part of an address.", "2017-11-28T09:00:00-00:00" },
     { "l3-ha", "HA Router extension", "Routers fail over to another host within seconds.", "2014-04-26T00:00:00-00:00" },
     { "l3_agent_scheduler", "L3 Agent Scheduler", "Which host carries a router.", "2013-02-07T10:00:00-00:00" },

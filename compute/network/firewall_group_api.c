@@ -251,6 +251,7 @@ static void group_defaults(void *record)
 
 static const struct rest_field group_fields[] = {
     CRUD_FIELDS,
+    {.name = "shared", REST_BOOL, REST_FILTER},
     {.name = "admin_state_up", REST_BOOL, REST_FILTER},
     {.name = "ingress_firewall_policy_id", REST_TEXT, REST_NULL | REST_FILTER},
     {.name = "egress_firewall_policy_id", REST_TEXT, REST_NULL | REST_FILTER},

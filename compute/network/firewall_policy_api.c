@@ -113,6 +113,7 @@ static void rule_decorate(struct rest_call *call, const void *record, json_t *ob
 
 static const struct rest_field rule_fields[] = {
     CRUD_FIELDS,
+    {.name = "shared", REST_BOOL, REST_FILTER},
     {.name = "enabled", REST_BOOL, REST_FILTER},
     {.name = "action", REST_TEXT, REST_FILTER | REST_SORT},
     {.name = "ip_version", REST_NUMBER, REST_FILTER | REST_SORT},
@@ -195,6 +196,7 @@ static int policy_remove(struct rest_call *call, const void *record)
 
 static const struct rest_field policy_fields[] = {
     CRUD_FIELDS,
+    {.name = "shared", REST_BOOL, REST_FILTER},
     {.name = "audited", REST_BOOL, REST_FILTER},
     {.name = "firewall_rules", REST_TEXTS, REST_FILTER},
 };

@@ -5,8 +5,6 @@
 #include "compute/network/group.h"
 #include "compute/network/ip.h"
 
-enum { GROUP_RULES_MAX = 1000 };   /* A group is one record: these stay well below CONTROL_VALUE_MAX. */
-
 /* --- What clients see. --- */
 
 static const struct rest_field rule_fields[] = {

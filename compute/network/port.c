@@ -206,8 +206,8 @@ int port_leave_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet)
 
     while ((claim = mirror_owned(call->mirror, CLAIM, subnet->id, claim)) != NULL) {
         const struct mirror_record *port = mirror_get(call->mirror, PORT, CLAIM_OF(claim)->holder);
-        if (port == NULL || txn_puts(call->txn, "%s", port->key))
-            continue;
+        if (port == NULL || txn_puts(call->txn, "%s", port->key) || txn_edit(call->txn, PORT, PORT_OF(port)->id) == NULL)
+            continue;   /* This request changes or deletes it already. */
         if (!port_is_dhcp(PORT_OF(port)) && (!subnet_is_auto(subnet) || port_is_router(PORT_OF(port))))
             return rest_fail_as(call, 409, "SubnetInUse",
                                 "Unable to complete operation on subnet %s: One or more ports have an IP allocation from this subnet.", subnet->id);

@@ -91,6 +91,10 @@ void *neutron_change(struct rest_call *call, int kind, const char *id, const cha
         call->noun = noun;
         return NULL;
     }
+    if (kind == SECURITY_GROUP && mirror_get(call->mirror, GBP_GROUP, id)) {
+        rest_fail_as(call, 409, "SecurityGroupInUse", "Security group %s is managed by the policy target group with that ID.", id);
+        return NULL;
+    }
     if (check_revision(call, record->message))
         return NULL;
     *ret_record = record;

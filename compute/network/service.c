@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "compute/network/firewall.h"
+#include "compute/network/gbp.h"
 #include "compute/network/host.h"
 #include "compute/network/starter.h"
 
@@ -13,11 +14,15 @@ static const struct rest_quota quotas[] = {
     { "network", 100 }, { "subnet", 100 }, { "port", 500 }, { "subnetpool", -1 }, { "router", 10 }, { "floatingip", 50 },
     { "security_group", 10 }, { "security_group_rule", 100 }, { "rbac_policy", 10 },
     { "firewall_group", 10 }, { "firewall_policy", 10 }, { "firewall_rule", 100 },
+    { "l3_policy", -1 }, { "l2_policy", -1 }, { "policy_target_group", -1 }, { "policy_target", -1 },
+    { "policy_classifier", -1 }, { "policy_action", -1 }, { "policy_rule", -1 }, { "policy_rule_set", -1 },
 };
 static const struct { const char *quota; int kind; } counted[] = {
     { "network", NETWORK }, { "subnet", SUBNET }, { "port", PORT }, { "subnetpool", SUBNET_POOL }, { "router", ROUTER }, { "floatingip", FLOATING_IP },
     { "security_group", SECURITY_GROUP }, { "rbac_policy", RBAC },
     { "firewall_group", FIREWALL_GROUP }, { "firewall_policy", FIREWALL_POLICY }, { "firewall_rule", FIREWALL_RULE },
+    { "l3_policy", GBP_L3 }, { "l2_policy", GBP_L2 }, { "policy_target_group", GBP_GROUP }, { "policy_target", GBP_TARGET },
+    { "policy_classifier", GBP_CLASSIFIER }, { "policy_action", GBP_ACTION }, { "policy_rule", GBP_RULE }, { "policy_rule_set", GBP_RULE_SET },
 };
 
 static void count_group(const ProtobufCMessage *record, struct mirror_adder *adder)
@@ -156,7 +161,7 @@ static const struct rest_route routes[] = {
 static const struct rest_routes *const more_routes[] = {
     &neutron_network_routes, &neutron_subnet_routes, &neutron_subnet_pool_routes, &neutron_port_routes, &neutron_tag_routes,
     &neutron_quota_routes, &neutron_availability_routes,
-    &firewall_policy_routes, &firewall_group_routes, &neutron_dscp_routes,
+    &firewall_policy_routes, &firewall_group_routes, &neutron_dscp_routes, &gbp_rule_routes, &gbp_network_routes, &gbp_group_routes,
     &neutron_group_routes, &neutron_address_routes, &neutron_rbac_routes, &neutron_agent_routes,
     &neutron_router_routes, &neutron_floating_routes, &neutron_forwarding_routes, &neutron_qos_routes, &neutron_topology_routes, &neutron_meter_routes, NULL,
 };

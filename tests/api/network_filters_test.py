@@ -6,7 +6,7 @@ import select
 from cloud import Report, check
 from guest_net import usable
 from network_lab import Site, eventually
-from packet_lab import OUTSIDE, Firewall, Lab, Probe, Routed
+from packet_lab import OUTSIDE, Firewall, Lab, Probe, Routed, Tiers
 
 report = Report()
 
@@ -117,8 +117,20 @@ def test_dscp(lab, net, _):
     await_mark(0)
 
 
+def test_group_policy(lab, *_):
+    """in a web, app and database policy, web cannot reach the database"""
+    tiers = Tiers(lab)
+    sql = Probe(tiers.app, tiers.db.ip, 'tcp', 5432)
+    passing = [Probe(tiers.web, tiers.app.ip, 'tcp', 8080), Probe(tiers.web, tiers.web2.ip, 'udp', 1)]
+    blocked = [Probe(tiers.web, tiers.db.ip, 'tcp', 5432), Probe(tiers.web2, tiers.db.ip, 'icmp', 0),
+               Probe(tiers.app, tiers.web.ip, 'tcp', 8080), Probe(tiers.app, tiers.db.ip, 'tcp', 22)]
+    lab.expect([sql, *passing], blocked)
+    lab.update('grouppolicy/policy_rule_sets', 'policy_rule_set', tiers.sql, policy_rules=[])
+    lab.expect(passing, [sql, *blocked])
+
+
 TESTS = [test_firewall_rules, test_firewall_reject, test_firewall_floating, test_firewall_established,
-         test_firewall_restart, test_dscp]
+         test_firewall_restart, test_dscp, test_group_policy]
 
 
 def main():

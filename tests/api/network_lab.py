@@ -65,6 +65,9 @@ class Site(contextlib.ExitStack):
         fixed = {'fixed_ips': [{'ip_address': address}]} if address else {}
         port = neutron.create('port', network_id=network['id'], device_owner='compute:nova',
                               **{'binding:host_id': machine.host}, **fixed)
+        return self.guest_at(neutron, machine, network, port)
+
+    def guest_at(self, neutron, machine, network, port):
         eventually(lambda: neutron.status(port) == 'ACTIVE', 'the port is not ACTIVE')
         self.guests += 1
         guest = Guest(f'rsg-{os.getpid()}-{self.guests}', machine.taps(), 'rst-' + port['id'][:11],

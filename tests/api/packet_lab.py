@@ -175,3 +175,35 @@ class Firewall:
 
     def settle(self, status='ACTIVE'):
         eventually(lambda: self.status() == status, 'the firewall is not ' + status)
+
+
+class Tiers:
+    """Group-based policy: web may call app on port 8080, and app the database on 5432.
+
+    web and the database share a network, and web has a guest on each host."""
+
+    def __init__(self, lab):
+        self.lab = lab
+        self.allow = self.make('policy_action')['id']
+        self.api, self.sql = self.contract(8080), self.contract(5432)
+        web = self.make('policy_target_group', consumed_policy_rule_sets={self.api['id']: ''})
+        self.web, self.web2 = self.guest(web, lab.one), self.guest(web, lab.two)
+        self.app = self.guest(self.make('policy_target_group', provided_policy_rule_sets={self.api['id']: ''},
+                                        consumed_policy_rule_sets={self.sql['id']: ''}), lab.two)
+        self.db = self.guest(self.make('policy_target_group', provided_policy_rule_sets={self.sql['id']: ''},
+                                       l2_policy_id=web['l2_policy_id']), lab.one)
+
+    def make(self, member, **fields):
+        return self.lab.create(f'grouppolicy/{member}s', member, **fields)
+
+    def contract(self, port):
+        classifier = self.make('policy_classifier', protocol='tcp', port_range=port, direction='in')
+        rule = self.make('policy_rule', policy_classifier_id=classifier['id'], policy_actions=[self.allow])
+        return self.make('policy_rule_set', policy_rules=[rule['id']])
+
+    def guest(self, group, machine):
+        lab, target = self.lab, self.make('policy_target', policy_target_group_id=group['id'])
+        port = lab.update('ports', 'port', {'id': target['port_id']}, device_owner='compute:nova',
+                          **{'binding:host_id': machine.host})
+        network = lab.neutron('networks/' + port['network_id'])['network']
+        return lab.sniff(lab.site.guest_at(lab.neutron, machine, network, port))

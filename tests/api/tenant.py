@@ -55,6 +55,7 @@ class Tenant:
         self.add_volumes()
         self.add_networks()
         self.add_firewalls()
+        self.add_group_policy()
         self.add_servers()
 
     def make(self, service, path, member, also=(), by=None, **fields):
@@ -145,6 +146,18 @@ class Tenant:
                            ['alias_bandwidth_limit_rules'], by=self.root, max_kbps=1000)
         self.network_thing(f'qos/policies/{policy}/dscp_marking_rules', 'dscp_marking_rule',
                            ['alias_dscp_marking_rules'], by=self.root, dscp_mark=26)
+
+    def add_group_policy(self):
+        def make(member, **fields):
+            path = 'grouppolicy/' + member.replace('_policy', '_policie') + 's'
+            return self.network_thing(path, member, name=self.name, **fields)
+
+        rule = make('policy_rule', policy_classifier_id=make('policy_classifier'),
+                    policy_actions=[make('policy_action')])
+        contract = make('policy_rule_set', policy_rules=[rule])
+        l2 = make('l2_policy', l3_policy_id=make('l3_policy'))
+        group = make('policy_target_group', l2_policy_id=l2, provided_policy_rule_sets={contract: ''})
+        make('policy_target', policy_target_group_id=group)
 
     def add_firewalls(self):
         named = {'name': self.name}

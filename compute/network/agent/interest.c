@@ -100,6 +100,14 @@ bool interest_concerns(const struct interest *set, const struct mirror *mirror, 
     case REST_GATE:
     case CLAIM:
     case RBAC:
+    case GBP_L3:
+    case GBP_L2:
+    case GBP_GROUP:
+    case GBP_TARGET:
+    case GBP_CLASSIFIER:
+    case GBP_ACTION:
+    case GBP_RULE:
+    case GBP_RULE_SET:
     case FIREWALL_REPORT:
     case SUBNET_POOL:
     case ADDRESS_SCOPE:
