@@ -29,6 +29,17 @@ static int check_address(struct rest_call *call, const char *name, const char *t
     return 0;
 }
 
+/* Port 0 clears the field, as in Neutron. The OpenTofu provider relies on that. */
+static bool read_ports(struct rest_call *call, const char *name, char **ports)
+{
+    const char *text = json_string_value(json_object_get(call->body, name));
+
+    if (!text || strcmp(text, "0") != 0)
+        return crud_read_ports(call, name, ports);
+    *ports = "";
+    return true;
+}
+
 static int check_protocol_and_ports(struct rest_call *call, Rs__FirewallRule *rule)
 {
     if (strcmp(rule->protocol, "any") == 0)
@@ -37,8 +48,8 @@ static int check_protocol_and_ports(struct rest_call *call, Rs__FirewallRule *ru
         return rest_fail_as(call, 400, "FirewallRuleInvalidProtocol",
                             "Firewall rule protocol %.64s is not supported. Use tcp, udp, icmp or null.",
                             rule->protocol);
-    if (!crud_read_ports(call, "source_port", &rule->source_port) ||
-        !crud_read_ports(call, "destination_port", &rule->destination_port))
+    if (!read_ports(call, "source_port", &rule->source_port) ||
+        !read_ports(call, "destination_port", &rule->destination_port))
         return rest_fail_as(call, 400, "FirewallRuleInvalidPortValue",
                             "Invalid value for port: give a number from 1 to 65535, or a range FIRST:LAST.");
     if (!rule->source_port[0] && !rule->destination_port[0])

@@ -7,6 +7,7 @@
 #include "compute/network/gbp.h"
 #include "compute/network/host.h"
 #include "compute/network/starter.h"
+#include "compute/network/trace.h"
 
 /* --- Quotas: limits of a new cloud, and what is counted. --- */
 
@@ -161,7 +162,7 @@ static const struct rest_route routes[] = {
 static const struct rest_routes *const more_routes[] = {
     &neutron_network_routes, &neutron_subnet_routes, &neutron_subnet_pool_routes, &neutron_port_routes, &neutron_tag_routes,
     &neutron_quota_routes, &neutron_availability_routes,
-    &firewall_policy_routes, &firewall_group_routes, &neutron_dscp_routes, &gbp_rule_routes, &gbp_network_routes, &gbp_group_routes,
+    &firewall_policy_routes, &firewall_group_routes, &neutron_dscp_routes, &gbp_rule_routes, &gbp_network_routes, &gbp_group_routes, &trace_routes,
     &neutron_group_routes, &neutron_address_routes, &neutron_rbac_routes, &neutron_agent_routes,
     &neutron_router_routes, &neutron_floating_routes, &neutron_forwarding_routes, &neutron_qos_routes, &neutron_topology_routes, &neutron_meter_routes, NULL,
 };

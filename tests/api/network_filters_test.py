@@ -7,6 +7,7 @@ from cloud import Report, check
 from guest_net import usable
 from network_lab import Site, eventually
 from packet_lab import OUTSIDE, Firewall, Lab, Probe, Routed, Tiers
+from trace_checks import test_trace_command, test_trace_random, test_trace_routes, trace
 
 report = Report()
 
@@ -125,12 +126,15 @@ def test_group_policy(lab, *_):
     blocked = [Probe(tiers.web, tiers.db.ip, 'tcp', 5432), Probe(tiers.web2, tiers.db.ip, 'icmp', 0),
                Probe(tiers.app, tiers.web.ip, 'tcp', 8080), Probe(tiers.app, tiers.db.ip, 'tcp', 22)]
     lab.expect([sql, *passing], blocked)
+    check(trace(lab, sql)['steps'][-2]['resources']['policy_rule_set_id'] == tiers.sql['id'])
+    check({(t['verdict'], t['steps'][-1]['stage']) for t in (trace(lab, p) for p in blocked)} == {('drop', 'contract')})
     lab.update('grouppolicy/policy_rule_sets', 'policy_rule_set', tiers.sql, policy_rules=[])
     lab.expect(passing, [sql, *blocked])
 
 
 TESTS = [test_firewall_rules, test_firewall_reject, test_firewall_floating, test_firewall_established,
-         test_firewall_restart, test_dscp, test_group_policy]
+         test_firewall_restart, test_dscp, test_group_policy, test_trace_random, test_trace_routes,
+         test_trace_command]
 
 
 def main():

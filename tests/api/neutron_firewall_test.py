@@ -38,12 +38,13 @@ def test_rules(admin, demo):
             ({'source_ip_address': '::1'}, 'FirewallIpAddressConflict'),
             ({'destination_ip_address': '10.0.0.1 }\n'}, 'InvalidInput'),
             ({'ip_version': 5}, 'InvalidInput'),
-            *(({'source_port': port}, 'FirewallRuleInvalidPortValue') for port in (0, 65536, '9:1', '1:', '1"{', [1]))]:
+            *(({'source_port': port}, 'FirewallRuleInvalidPortValue') for port in (-1, 65536, '9:1', '1:', '1"{', [1]))]:
         check(demo.set(RULE, rule, 400, **fields)['type'] == error, fields)
     demo.make(RULE, 400, action='accept')
     check('source_firewall_group_id' in demo.make(RULE, 501, source_firewall_group_id=rule['id'])['message'])
     check(demo.one(RULE, rule['id']) == rule)
-    check(demo.set(RULE, rule, protocol=None, source_port=None, destination_port=None)['source_port'] is None)
+    cleared = demo.set(RULE, rule, protocol='any', source_port='0', destination_port=None, source_ip_address='')
+    check([cleared[field] for field in ('protocol', 'source_port', 'destination_port')] == [None] * 3, cleared)
 
 
 def test_order(admin, demo):
@@ -145,7 +146,8 @@ def test_dscp(admin, demo):
     alias = f'/v2.0/qos/alias_{member}s/{rule["id"]}'
     demo.ok(404, 'GET', alias)
     admin.ok(200, 'PUT', alias, {'alias_' + member: {'dscp_mark': 0}})
-    check([(r['type'], r['dscp_mark']) for r in admin.ok(200, 'GET', policy)['policy']['rules']] == [('dscp_marking', 0)])
+    shown, = admin.ok(200, 'GET', policy)['policy']['rules']
+    check((shown['type'], shown['dscp_mark']) == ('dscp_marking', 0), shown)
     admin.ok(204, 'DELETE', f'{path}/{rule["id"]}')
     admin.ok(404, 'GET', alias)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The API of group-based policy. network_filters_test.py sends the packets."""
+"""The API of group-based policy and of the trace. network_filters_test.py sends the packets."""
 from cloud import Cloud, Report, check
 from glance_test import demo_password
 from neutron_groups_test import Api as Base
@@ -91,10 +91,23 @@ def test_refusals(admin, demo):
     check(demo.inventory() == before)
 
 
+def test_trace_access(admin, demo):
+    """a trace finds only the caller's ports, and validates its parameters"""
+    network = admin.make('network', shared=True)
+    admin.make('subnet', network_id=network['id'], ip_version=4, cidr='10.77.0.0/24')
+    theirs, own = (who.make('port', network_id=network['id'])['id'] for who in (admin, demo))
+    demo.get(f'network-trace?source={theirs}&destination={own}&port=1', 404)
+    demo.get(f'network-trace?source={own}&destination={theirs}&port=1', 404)
+    for query in 'port=0', 'port=1&protocol=icmp', 'protocol=x', 'port=1&colour=red', 'port=1&ip_version=6':
+        demo.get(f'network-trace?source={own}&destination=10.77.0.99&{query}', 400)
+    step, = demo.get(f'network-trace?source={own}&destination=10.77.0.99&port=1')['network_trace']['steps']
+    check(step['reason'] == 'The port is not bound to a host.', step)
+
+
 def main():
     with Cloud('--no-compute') as cloud:
         admin, demo = Api(cloud), Api(cloud, 'demo', password=demo_password(cloud))
-        for test in test_implicit, test_contracts, test_refusals:
+        for test in test_implicit, test_contracts, test_refusals, test_trace_access:
             with report.test(test.__doc__):
                 test(admin, demo)
     report.exit()

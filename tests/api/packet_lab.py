@@ -39,16 +39,18 @@ def parse(packet):
 
 
 class Lab:
-    """The second host has only the compute role. As a guest, None is the machine on the external network."""
+    """By default the second host has only the compute role. The guest None is on the external network."""
 
-    def __init__(self, site):
+    def __init__(self, site, machines=None):
         self.site = site
-        self.one, self.two = form(site, 'none', 'control storage proxy compute', 'compute')
+        self.one, self.two = machines or form(site, 'none', 'control storage proxy compute', 'compute')
         self.neutron = Neutron(self.one)
-        self.public = self.neutron.network('public')
         self.tags = itertools.cycle(range(20000, 30000))
         self.sniffers = {}
         self.sniff(None)
+
+    def public(self):
+        return self.neutron.network('public')['id']
 
     def create(self, path, member, **fields):
         return self.neutron(path, 'POST', {member: fields})[member]
@@ -110,7 +112,8 @@ class Lab:
         end = time.monotonic() + seconds
         while wrong := self.arrivals([*passing, *blocked], passing).keys() ^ set(passing):
             check(time.monotonic() < end, '; '.join(
-                f'{"lost" if p in passing else "arrived"}: {p.source.ip if p.source else OUTSIDE} {p[1:]}' for p in wrong))
+                f'{"lost" if p in passing else "arrived"}: {p.source.ip if p.source else OUTSIDE} {p[1:]}'
+                for p in wrong))
 
     def move(self, router, machine):
         for agent in self.neutron(f'routers/{router["id"]}/l3-agents')['agents']:
@@ -125,13 +128,14 @@ class Routed:
 
     `a` has a floating IP. Each has a security group of its own, which allows everything."""
 
-    def __init__(self, lab):
+    def __init__(self, lab, external=True):
         self.lab, neutron = lab, lab.neutron
-        self.router = neutron.create('router', external_gateway_info={'network_id': lab.public['id']})
+        self.router = neutron.create('router', external_gateway_info={'network_id': lab.public()} if external else None)
         lab.move(self.router, lab.two)
         self.a, self.b = self.guest(lab.one, 1), self.guest(lab.two, 2)
-        self.floating = neutron.create('floatingip', floating_network_id=lab.public['id'],
-                                       port_id=self.a.port['id'])['floating_ip_address']
+        if external:
+            self.floating = neutron.create('floatingip', floating_network_id=lab.public(),
+                                           port_id=self.a.port['id'])['floating_ip_address']
 
     def guest(self, machine, number):
         neutron = self.lab.neutron
