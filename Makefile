@@ -114,7 +114,7 @@ test-api: all test-images $(ROUTES)
 	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(API))
 
 ## test-api-san: the API tests that stress the program most, on one built with AddressSanitizer and UndefinedBehaviorSanitizer
-API_SAN  = $(foreach t,swift_rest cinder cinder_backup glance glance_import drives nodes_tls crash degraded s3_boto s3_config s3_multipart s3_encryption iam sts neutron cluster_form,tests/api/$(t)_test.py)
+API_SAN  = $(foreach t,swift_rest swift_features cinder cinder_backup glance glance_import drives nodes_tls crash degraded s3_boto s3_config s3_multipart s3_encryption iam sts neutron cluster_form,tests/api/$(t)_test.py)
 test-api-san:
 	$(Q)$(MAKE) --no-print-directory -j$(J) SAN=address,undefined sanitized
 	$(Q)export RINGSTACK=$(CURDIR)/$(B)/san-address-undefined/ringstack; $(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs/san $(call PICK,$(API_SAN))

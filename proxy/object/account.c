@@ -91,6 +91,8 @@ static int account_decide(void *ctx, const struct row_state *now, struct arena *
     if (!config || !value)
         return error_set(err, -E_CORRUPT, "the account's configuration can't be read");
     config->modified_us = edit->now_us;
+    if (changes->account_acl)
+        config->acl = pb_data(*changes->account_acl);
     if (changes->quota_bytes) {
         config->limited = *changes->quota_bytes != UINT64_MAX;
         config->quota_bytes = config->limited ? *changes->quota_bytes : 0;

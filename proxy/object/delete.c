@@ -23,7 +23,11 @@ static int remember(struct deleting *d, const Rs__ObjectMeta *meta, struct error
 /* A condition of a deletion is about what is there, a delete marker included. */
 static int judge(struct deleting *d, const Rs__ObjectMeta *meta, const Rs__RowValue *value, struct error *err)
 {
-    return condition_judge(d->deletion->condition, true, meta, value->size, err);
+    const struct object_condition *condition = d->deletion->condition;
+
+    if (condition && condition->expires_given && condition->expires_s != value->expires_s)
+        return error_set(err, -E_CONDITION, "the object expires at another time");
+    return condition_judge(condition, true, meta, value->size, err);
 }
 
 /* --- Without versioning. --- */

@@ -101,7 +101,7 @@ WAITS static int static_pieces(struct object_service *s, const struct object *ob
         pieces[i] = (struct manifest_piece) {
             .container = pb_slice(segment->container), .object = pb_slice(segment->object),
             .etag = pb_slice(segment->etag), .size = segment->size, .first = segment->first,
-            .length = segment->length, .manifest = segment->manifest,
+            .length = segment->length, .manifest = segment->manifest, .data = pb_slice(segment->data),
         };
     }
     *ret_pieces = pieces;
@@ -354,6 +354,11 @@ WAITS static int piece_send(struct walk *w, const struct manifest_piece *p, uint
     struct arena     arena;
     int              rc;
 
+    if (p->data.size) {
+        if (offset > p->data.size || size > p->data.size - offset)
+            return error_set(w->err, -E_CORRUPT, "an inline segment is shorter than the manifest says");
+        return w->sink(w->ctx, slice_of(p->data.data + offset, size));
+    }
     arena_init(&arena, STEP_ARENA_MAX);
     rc = piece_read(w, p, &arena, &o);
     if (rc == 0)

@@ -45,6 +45,7 @@ struct manifest_access {
 
 struct manifest_piece {
     struct slice container, object, etag;
+    struct slice data;                  /* Not empty: the bytes themselves, in place of an object. */
     uint64_t     size, first, length;   /* Of the segment; the part used. */
     bool         manifest, dynamic;     /* A static manifest itself; of a dynamic one: its ETag is not fixed. */
 };

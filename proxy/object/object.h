@@ -124,6 +124,7 @@ struct config_changes {
     const struct meta_change *meta;
     uint32_t                  meta_count;
     const struct slice       *read_acl, *write_acl;   /* NULL: unchanged; empty: none. */
+    const struct slice       *account_acl;            /* Accounts only; NULL: unchanged. */
     const uint64_t           *quota_bytes;            /* Accounts only; NULL: unchanged; UINT64_MAX: none. */
     /* Containers only. Documents are a dialect's (policy, cors, ...): name and value, an empty value removes. */
     const struct meta_change *documents;
@@ -297,11 +298,13 @@ struct object_condition {
     bool         size_given, modified_given;     /* The object's size, its time in whole seconds. */
     uint64_t     size;
     int64_t      modified_s;
+    bool         expires_given;                  /* Deletions only: its expiry time. */
+    uint64_t     expires_s;
 };
 static inline bool object_condition_empty(const struct object_condition *c)
 {
     return !c || (!c->must_be_missing && !c->must_exist && c->match_count == 0 && c->none_match_count == 0 &&
-                  !c->size_given && !c->modified_given);
+                  !c->size_given && !c->modified_given && !c->expires_given);
 }
 
 struct object_put;

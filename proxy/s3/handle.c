@@ -22,7 +22,7 @@ bool s3_claims(const struct s3 *s3, const struct http_request *rq)
         return true;
     return !path_is_under(rq->path, SLICE("/v1")) && !path_is_under(rq->path, SLICE("/v1.0")) &&
            !path_is_under(rq->path, SLICE("/auth")) && !slice_equal(rq->path, SLICE("/info")) &&
-           !slice_equal(rq->path, SLICE("/healthcheck"));
+           !slice_equal(rq->path, SLICE("/healthcheck")) && !slice_equal(rq->path, SLICE("/crossdomain.xml"));
 }
 
 /* --- Names. --- */

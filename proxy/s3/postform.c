@@ -1,6 +1,7 @@
 /* proxy/s3/postform.c - see postform.h: the multipart/form-data reader and the signature of its policy. */
 #include "proxy/s3/postform.h"
 
+#include <assert.h>
 #include <strings.h>
 
 #include "base/base64.h"
@@ -188,7 +189,7 @@ static struct slice base_name(struct slice name)
 }
 
 struct part {
-    struct slice name, file_name, type;
+    struct slice name, file_name, type, encoding;
 };
 
 /* RFC 5987: charset'language'percent-encoded. */
@@ -226,7 +227,7 @@ static int parse_disposition(struct slice value, struct arena *arena, struct par
 /* 'head': header lines, each with its CRLF; it stays where it is. */
 static int parse_head(struct slice head, struct arena *arena, struct part *part)
 {
-    *part = (struct part) { SLICE_NONE, SLICE(""), SLICE("") };
+    *part = (struct part) { SLICE_NONE, SLICE(""), SLICE(""), SLICE("") };
     while (head.size) {
         size_t       end = head.size, colon;
         struct slice line, value;
@@ -244,6 +245,8 @@ static int parse_head(struct slice head, struct arena *arena, struct part *part)
                 return rc;
         } else if (same_name(line, SLICE("Content-Type"))) {
             part->type = value;
+        } else if (same_name(line, SLICE("Content-Encoding"))) {
+            part->encoding = value;
         }
     }
     return part->name.data ? 0 : -E_SYNTAX;
@@ -272,8 +275,9 @@ static int parse_part(struct s3_form *form, bool *ret_file, struct error *err)
         return rc == -ENOMEM ? error_set(err, rc, "out of memory") : malformed(err);
     text = slice_from(text, head + head_end + 4);
     name = arena_dup(form->arena, part.name);
-    if (same_name(part.name, SLICE("file"))) {
-        form->file_name = arena_dup(form->arena, base_name(part.file_name));
+    if (form->many_files ? part.file_name.size > 0 : same_name(part.name, SLICE("file"))) {
+        form->file_name = arena_dup(form->arena, form->many_files ? part.file_name : base_name(part.file_name));
+        form->file_encoding = arena_dup(form->arena, part.encoding);
         form->file_type = arena_dup(form->arena, part.type);
         form->at += head + head_end + 4;
         *ret_file = true;
@@ -324,7 +328,7 @@ static int make_key(struct s3_form *form, struct error *err)
     return 0;
 }
 
-int s3_form_fields(struct s3_form *form, struct error *err)
+WAITS static int read_fields(struct s3_form *form, struct error *err)
 {
     bool file = false;
 
@@ -338,7 +342,31 @@ int s3_form_fields(struct s3_form *form, struct error *err)
         if (rc)
             return rc;
     }
-    return make_key(form, err);
+    return 0;
+}
+
+int s3_form_fields(struct s3_form *form, struct error *err)
+{
+    int rc = read_fields(form, err);
+
+    return rc == 0 ? make_key(form, err) : rc;
+}
+
+int s3_form_next_file(struct s3_form *form, bool *ret_found, struct error *err)
+{
+    form->many_files = true;
+    if (form->ended) {
+        /* The delimiter is staged. It moves to the front without its CRLF, as at the start of the form. */
+        assert(form->end - form->at >= form->delimiter.size);
+        form->end -= form->at + 2;
+        memmove(form->stage, form->stage + form->at + 2, form->end);
+        form->at = form->safe = 0;
+        form->size = 0;
+        form->ended = false;
+    }
+    int rc = read_fields(form, err);
+    *ret_found = rc == 0;
+    return rc == S3_INCORRECT_NUMBER_OF_FILES ? 0 : rc;
 }
 
 struct slice s3_form_field(const struct s3_form *form, const char *name)

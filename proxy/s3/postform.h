@@ -32,6 +32,8 @@ struct s3_form {
     struct slice     key;                /* With ${filename} filled in. */
     struct slice     file_name;          /* Without folders; may be empty. */
     struct slice     file_type;          /* Content-Type of the part; may be empty. */
+    struct slice     file_encoding;      /* Its Content-Encoding. */
+    bool             many_files;         /* Read by s3_form_next_file(). */
     uint64_t         size, size_min, size_max;   /* Of the file: read; allowed by the policy. */
 };
 
@@ -40,6 +42,8 @@ int s3_form_open(struct s3_form *form, struct http_request *rq, struct error *er
 /* Reads up to the file's first byte. S3_MALFORMED_POST_REQUEST, S3_MAX_POST_PRE_DATA_LENGTH_EXCEEDED,
  * S3_INCORRECT_NUMBER_OF_FILES (no file), S3_USER_KEY_MUST_BE_SPECIFIED, S3_INCOMPLETE_BODY, S3_REQUEST_TIMEOUT. */
 WAITS int s3_form_fields(struct s3_form *form, struct error *err);
+/* In place of s3_form_fields(), for Swift's forms: every part with a file name is a file. The one before must be read to its end. */
+WAITS int s3_form_next_file(struct s3_form *form, bool *ret_found, struct error *err);
 /* First field of that name, in any case; data NULL when there is none. */
 struct slice s3_form_field(const struct s3_form *form, const char *name);
 /* Verifies the policy's signature and that the form obeys it. Without a policy the form is anonymous.

@@ -1,18 +1,32 @@
 /* proxy/swift/access.c - the one place of this dialect that says who may do what.
  *
  * The policy's object_store:write gives all of the account AUTH_<project id> of the token, object_store:read its reading, and
- * object_store:reseller all accounts. Others go by the container's lists.
+ * object_store:reseller all accounts. SERVICE_<project id> also needs an X-Service-Token with object_store:service. Others go by
+ * the container's and the account's lists.
  * Who may not learns nothing about existence: 401 without a valid token, else 403. */
 #include <strings.h>
 
+#include "proxy/swift/account_acl.h"
 #include "proxy/swift/tempurl.h"
 
+enum { ACCOUNT_ACL_ARENA_MAX = 1024 * 1024 };
+
 static const struct slice reseller_prefix = { (const uint8_t *)"AUTH_", 5 };
+
+static bool has_service_token(struct call *c)
+{
+    struct slice            token = http_header(c->rq, "X-Service-Token");
+    struct identity_context service;
+
+    return token.size && identity_check_request(c->swift->identity, c->rq, token, &service) == 0 &&
+           identity_may(c->swift->identity, &service, "object_store:service");
+}
 
 /* Fills the call's flags from the token; the context is not kept, since it is borrowed until the next wait. */
 static const struct identity_context *look(struct call *c, struct slice account)
 {
     bool                           present;
+    struct slice                   prefix = slice_starts(account, SLICE("SERVICE_")) && has_service_token(c) ? SLICE("SERVICE_") : reseller_prefix;
     const struct identity_context *who = identity_of_request(c->swift->identity, c->rq, &present);
 
     c->known = who != NULL;
@@ -24,8 +38,7 @@ static const struct identity_context *look(struct call *c, struct slice account)
         c->rq->project = arena_dup(&c->rq->arena, slice_str(who->project_id));
     }
     if (who->project_id[0]) {
-        bool own = slice_starts(account, reseller_prefix) &&
-                   slice_equal(slice_from(account, reseller_prefix.size), slice_str(who->project_id));
+        bool own = slice_starts(account, prefix) && slice_equal(slice_from(account, prefix.size), slice_str(who->project_id));
         c->reseller = identity_may(c->swift->identity, who, "object_store:reseller");
         c->owner = c->reseller || (own && identity_may(c->swift->identity, who, "object_store:write"));
     }
@@ -38,15 +51,6 @@ static bool reads_own(const struct call *c, const struct identity_context *who, 
            slice_equal(slice_from(account, reseller_prefix.size), slice_str(who->project_id));
 }
 
-int access_account(struct call *c, bool write)
-{
-    const struct identity_context *who = look(c, c->account);
-
-    if (c->owner || (!write && reads_own(c, who, c->account)))
-        return 0;
-    return c->known ? 403 : 401;
-}
-
 static bool in_default_domain(struct call *c, struct slice account)
 {
     struct identity_project project;
@@ -55,13 +59,10 @@ static bool in_default_domain(struct call *c, struct slice account)
            strcmp(project.domain_id, "default") == 0;
 }
 
-static bool listed(const struct identity_context *who, struct slice account, struct slice acl, bool by_name)
+static struct acl_who grantee(const struct identity_context *who, struct slice account, bool by_name, struct slice roles[IDENTITY_ROLES_MAX])
 {
-    struct slice   roles[IDENTITY_ROLES_MAX];
     struct acl_who w = { 0 };
 
-    if (!who || acl.size == 0)
-        return false;
     w.user_id = slice_str(who->user_id);
     w.user_name = slice_str(who->user_name);
     w.project_id = slice_str(who->project_id);
@@ -77,7 +78,62 @@ static bool listed(const struct identity_context *who, struct slice account, str
         w.role_count = who->role_count <= IDENTITY_ROLES_MAX ? who->role_count : IDENTITY_ROLES_MAX;
     for (uint32_t i = 0; i < w.role_count; i++)
         roles[i] = slice_str(who->roles[i]);
+    return w;
+}
+
+static bool listed(const struct identity_context *who, struct slice account, struct slice acl, bool by_name)
+{
+    struct slice roles[IDENTITY_ROLES_MAX];
+
+    if (!who || acl.size == 0)
+        return false;
+    struct acl_who w = grantee(who, account, by_name, roles);
     return acl_user(acl, &w);
+}
+
+/* The last resort of a valid token: the account's ACL. Its "admin" level makes the caller an owner. */
+WAITS static int access_by_account_acl(struct call *c, struct slice account, enum account_level needed)
+{
+    struct slice       roles[IDENTITY_ROLES_MAX];
+    Rs__AccountConfig *config;
+    struct arena       arena;
+
+    if (!c->known)
+        return 401;
+    arena_init(&arena, ACCOUNT_ACL_ARENA_MAX);
+    int                            rc = account_settings(c->os, account, call_deadline(c), &arena, &config, &c->err);
+    const struct identity_context *who = rc == 0 ? look(c, account) : NULL;
+    enum account_level             level = ACCOUNT_NO_ACCESS;
+    if (who) {
+        struct acl_who w = grantee(who, account, in_default_domain(c, account), roles);
+        level = account_acl_level(pb_slice(config->acl), &w);
+        c->owner = c->owner || level == ACCOUNT_ADMIN;
+    }
+    arena_done(&arena);
+    if (rc)
+        return rc;
+    return level >= needed ? 0 : 403;
+}
+
+int access_account(struct call *c, bool write)
+{
+    const struct identity_context *who = look(c, c->account);
+
+    if (c->owner || (!write && reads_own(c, who, c->account)))
+        return 0;
+    return access_by_account_acl(c, c->account, write ? ACCOUNT_ADMIN : ACCOUNT_READ_ONLY);
+}
+
+int access_settings(struct call *c, const struct config_changes *changes)
+{
+    bool privileged = changes->read_acl || changes->write_acl;
+
+    for (uint32_t i = 0; i < changes->meta_count; i++)
+        privileged = privileged || slice_starts(changes->meta[i].name, SLICE("temp-url-key"));
+    if (c->owner || !privileged)
+        return 0;
+    c->why = "Only an owner of the account may change ACLs and temporary URL keys.";
+    return 403;
 }
 
 int access_container(struct call *c, const struct container *container, struct slice account, enum access_kind kind)
@@ -90,7 +146,7 @@ int access_container(struct call *c, const struct container *container, struct s
         c->why = c->known ? "The container has a bucket policy: use the S3 API." : NULL;
         return c->known ? 403 : 401;
     }
-    if (c->owner || tempurl_allows(c, container, account, kind))
+    if (c->owner || c->internal || tempurl_allows(c, container, account, kind))
         return 0;
     if ((kind == ACCESS_OBJECT_READ || kind == ACCESS_LISTING) && reads_own(c, who, account.size ? account : c->account))
         return 0;
@@ -105,7 +161,8 @@ int access_container(struct call *c, const struct container *container, struct s
         if (listed(who, account.size ? account : c->account, acl, in_default_domain(c, account.size ? account : c->account)))
             return 0;
     }
-    return c->known ? 403 : 401;
+    return access_by_account_acl(c, account.size ? account : c->account,
+                                 kind == ACCESS_OBJECT_READ || kind == ACCESS_LISTING ? ACCOUNT_READ_ONLY : ACCOUNT_READ_WRITE);
 }
 
 int call_container(struct call *c, struct slice account, struct slice name, enum access_kind kind, bool fresh,

@@ -1,6 +1,7 @@
 /* proxy/swift/account.c - GET, HEAD and POST of accounts. */
 #include <stdio.h>
 
+#include "proxy/swift/account_acl.h"
 #include "proxy/swift/listing.h"
 
 enum { PAGE_ARENA_MAX = 16 * 1024 * 1024, PAGE_TEXT_MAX = 32 * 1024 * 1024 };
@@ -64,6 +65,8 @@ static void account_headers(struct call *c, int status, const struct account *a,
     }
     usage_headers(c, usage);
     reply_settings(c, "X-Account-Meta-", a->config->meta, a->config->n_meta);
+    if (c->owner && a->config->acl.len)
+        http_reply_header(rq, "X-Account-Access-Control", pb_slice(a->config->acl));
     if (a->config->limited)
         reply_number(rq, "X-Account-Meta-Quota-Bytes", a->config->quota_bytes);
 }
@@ -152,17 +155,34 @@ int account_get_call(struct call *c)
     return rc;
 }
 
+static int acl_change(struct call *c, struct slice *acl, struct config_changes *changes)
+{
+    struct slice header = http_header(c->rq, "X-Account-Access-Control");
+    const char  *why;
+
+    if (!header.data && !http_header(c->rq, "X-Remove-Account-Access-Control").data)
+        return 0;
+    changes->account_acl = acl;
+    int rc = account_acl_clean(c->arena, header, acl, &why);
+    if (rc != -E_SYNTAX)
+        return rc;
+    c->why = arena_printf(c->arena, "X-Account-Access-Control invalid: %s", why);
+    return 400;
+}
+
 int account_post_call(struct call *c)
 {
     struct config_changes changes = { 0 };
     struct meta_change   *meta;
-    struct slice          quota = http_header(c->rq, "X-Account-Meta-Quota-Bytes");
+    struct slice          quota = http_header(c->rq, "X-Account-Meta-Quota-Bytes"), acl;
     uint64_t              quota_bytes = UINT64_MAX;
     uint32_t              n = 0;
     int                   rc = access_account(c, true);
 
     if (rc == 0)
         rc = meta_changes(c, "Account", &meta, &changes.meta_count);
+    if (rc == 0)
+        rc = acl_change(c, &acl, &changes);
     if (rc)
         return rc;
     /* The quota is no metadata of the account's own: only a reseller may set it. */

@@ -60,24 +60,6 @@ WAITS static int delete_container(struct bulk *b, struct slice name)
     return rc ? rc : container_delete(c->os, c->account, name, call_deadline(c), &c->err);
 }
 
-WAITS static int delete_object(struct bulk *b, struct slice container_name, struct slice object)
-{
-    struct call      *c = b->c;
-    struct container *container;
-    int               rc = -E_STALE;
-
-    for (int attempt = 0; attempt < STALE_ATTEMPTS_MAX && rc == -E_STALE; attempt++) {
-        rc = call_container(c, c->account, container_name, ACCESS_OBJECT_WRITE, attempt > 0, &container);
-        if (rc)
-            break;
-        rc = object_delete(c->os, container, object, call_deadline(c), &c->err);
-        if (rc == -E_STALE)
-            container_forget(c->os, container);
-        container_unref(container);
-    }
-    return rc;
-}
-
 int bulk_delete(struct bulk *b, struct slice container, struct slice object)
 {
     struct call *c = b->c;
@@ -86,7 +68,7 @@ int bulk_delete(struct bulk *b, struct slice container, struct slice object)
     if (container.size == 0 || container.size > CONTAINER_NAME_MAX || object.size > OBJECT_NAME_MAX)
         rc = 412;
     else
-        rc = object.size ? delete_object(b, container, object) : delete_container(b, container);
+        rc = object.size ? swift_delete_object(c, container, object, &(struct object_deletion) { 0 }, NULL) : delete_container(b, container);
     if (rc == -ECANCELED || rc == -ENOMEM)
         return rc;
     if (rc == 0) {

@@ -15,10 +15,15 @@ enum {
     SWIFT_BODY_TIMEOUT_S = 24 * 3600,  /* For the bytes of one object: a slow client may take long. */
     STALE_ATTEMPTS_MAX = 100,
     HEADER_VALUE_MAX = 8192,
-    MANIFEST_BYTES_MAX = 8 * 1024 * 1024, MANIFEST_SEGMENTS_MAX = 1000,
+    MANIFEST_BYTES_MAX = 8 * 1024 * 1024, MANIFEST_SEGMENTS_MAX = 1000, MANIFEST_INLINE_SEGMENTS_MAX = 10000,
     LIST_STEP = 1000                   /* Entries read at once; a page is streamed in such steps. */
 };
 
+struct object_path {
+    struct slice account, container, object;
+};
+
+struct cors;
 struct tempurl;
 struct call {
     struct swift          *swift;
@@ -30,6 +35,10 @@ struct call {
     bool                   reseller;
     bool                   known;      /* A valid token came along. */
     const struct tempurl  *temp;       /* A temporary URL that holds (tempurl.h); NULL: none. */
+    const struct cors     *cors;       /* The request's Origin is allowed (cors.h); NULL: none, or not allowed. */
+    struct version_ref     version;    /* ?version-id */
+    bool                   internal;   /* Works on an archive for a request that is already authorised (archive.h). */
+    struct slice           location;   /* Content-Location: where a symlink led. */
     int                    as_status;  /* Of an object that is sent as the page of an error; 0: its own. */
     const char            *why;        /* Body of an error answer; NULL: Swift's usual one. */
     struct error           err;
@@ -58,11 +67,13 @@ void reply_meta(struct http_request *rq, const char *prefix, Rs__MetaItem **item
 void reply_settings(struct call *c, const char *prefix, Rs__MetaItem **items, size_t count);
 void reply_header_title(struct http_request *rq, struct slice lower_name, struct slice value);
 
-/* --- Access (access.c). 0, or 401 or 403. --- */
-int  access_account(struct call *c, bool write);
+/* --- Access (access.c). 0, 401, 403 or a negative code. --- */
+WAITS int access_account(struct call *c, bool write);
 enum access_kind { ACCESS_OBJECT_READ, ACCESS_OBJECT_WRITE, ACCESS_LISTING, ACCESS_CONTAINER_WRITE };
 /* 'container' NULL: it does not exist. 'account': NULL for the call's. */
-int  access_container(struct call *c, const struct container *container, struct slice account, enum access_kind kind);
+WAITS int access_container(struct call *c, const struct container *container, struct slice account, enum access_kind kind);
+/* ACLs and temporary URL keys are for owners to change, not for those with a read-write account ACL. */
+int  access_settings(struct call *c, const struct config_changes *changes);
 /* Opens and authorises: 0, an HTTP status or a negative code. 'fresh' after -E_STALE: drops the old one. */
 WAITS int call_container(struct call *c, struct slice account, struct slice name, enum access_kind kind, bool fresh,
                          struct container **ret_container);
@@ -87,6 +98,8 @@ int  object_headers(struct call *c, Rs__ObjectMeta *meta);
 /* Applies an archived file's extended attribute: user.mime_type or user.meta.NAME. Others are skipped. */
 int  object_xattr(struct call *c, Rs__ObjectMeta *meta, const char *xattr, struct slice value);
 int  object_expiry(struct call *c, bool *ret_given, uint64_t *ret_expires_s);   /* X-Delete-At, X-Delete-After. */
+/* A copy of one item of X-Container-Meta-*; 'name' in lower case. */
+struct slice container_setting(const struct container *container, const char *name, struct arena *arena);
 bool header_true(struct slice value);                           /* "true", "1", "yes", "on", "t", "y" */
 struct slice strip_quotes(struct slice tag);
 struct slice mime_guess(struct slice name);
@@ -102,6 +115,10 @@ WAITS int object_get_call(struct call *c);
 WAITS int object_put_call(struct call *c);
 WAITS int object_post_call(struct call *c);
 WAITS int object_delete_call(struct call *c);
+/* Authorises and deletes in the call's account, with either kind of versioning. '*ret_meta' (may be NULL): the version deleted or the
+ * marker made, if there is one to name. */
+WAITS int swift_delete_object(struct call *c, struct slice container, struct slice object, const struct object_deletion *deletion,
+                        Rs__ObjectMeta **ret_meta);
 WAITS int object_copy_call(struct call *c);
 WAITS int info_call(struct call *c);
 

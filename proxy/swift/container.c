@@ -1,7 +1,9 @@
 /* proxy/swift/container.c - GET, HEAD, PUT, POST and DELETE of containers. */
+#include "proxy/swift/cors.h"
 #include "proxy/swift/listing.h"
+#include "proxy/swift/versions.h"
 
-enum { PAGE_ARENA_MAX = 16 * 1024 * 1024, PAGE_TEXT_MAX = 4 * 1024 * 1024 };
+enum { PAGE_ARENA_MAX = 16 * 1024 * 1024, PAGE_TEXT_MAX = 4 * 1024 * 1024, VERSIONS_TEXT_MAX = 64 * 1024 * 1024 };
 
 static void container_headers(struct call *c, int status, const struct container *container,
                               const struct shard_stats *stats)
@@ -18,6 +20,8 @@ static void container_headers(struct call *c, int status, const struct container
     http_reply_header(rq, "X-Storage-Policy", slice_str(container->policy->name));
     http_reply_header(rq, "Accept-Ranges", SLICE("bytes"));
     reply_settings(c, "X-Container-Meta-", config->meta, config->n_meta);
+    cors_expose(c, "x-container-meta-", config->meta, config->n_meta);
+    reply_versioning(c, container);
     if (c->owner && config->read_acl.len)
         http_reply_header(rq, "X-Container-Read", slice_of(config->read_acl.data, config->read_acl.len));
     if (c->owner && config->write_acl.len)
@@ -44,21 +48,10 @@ static int entry_of(struct page *p, struct slice name, uint64_t size, const Prot
 {
     ProtobufCAllocator allocator = arena_allocator_of(&p->arena);
     Rs__ObjectMeta    *meta = rs__object_meta__unpack(&allocator, packed->len, packed->data);
-    struct slice       tag;
 
     if (!meta)
         return -E_CORRUPT;
-    *ret = (struct list_entry) { .name = name, .bytes = object_size_of(meta, size), .modified_us = meta->modified_us };
-    ret->content_type = slice_of(meta->content_type.data, meta->content_type.len);
-    if (meta->manifest) {
-        ret->bytes = meta->manifest_size;
-        ret->slo_etag = slice_of(meta->manifest_etag.data, meta->manifest_etag.len);
-        meta->manifest_etag.len = 0;   /* 'hash' is that of the manifest itself. */
-    }
-    object_etag(meta, hex, &tag);
-    ret->hash = tag;
-    if (meta->upload.len)
-        ret->slo_etag = tag;
+    list_entry_of(p->c, name, size, meta, hex, &p->arena, ret);
     return 0;
 }
 
@@ -199,6 +192,19 @@ WAITS static int container_page(struct call *c, struct container *container, con
     return rc;
 }
 
+WAITS static int versions_page(struct call *c, struct container *container, const struct shard_stats *stats)
+{
+    struct text json = { .limit = VERSIONS_TEXT_MAX };
+    int         rc = versions_list_call(c, container, &json);
+
+    if (rc == 0) {
+        container_headers(c, 200, container, stats);
+        http_reply_body(c->rq, list_type(LIST_JSON), text_slice(&json));
+    }
+    text_done(&json);
+    return rc;
+}
+
 int container_get_call(struct call *c)
 {
     struct list_request list;
@@ -217,6 +223,8 @@ int container_get_call(struct call *c)
             container_headers(c, 204, container, &stats);
             http_reply_header(c->rq, "Content-Type", SLICE("text/plain; charset=utf-8"));
             http_reply_empty(c->rq);
+        } else if (rc == 0 && http_query(c->rq, "versions").data) {
+            rc = versions_page(c, container, &stats);
         } else if (rc == 0) {
             rc = container_page(c, container, &list, &stats);
         }
@@ -272,6 +280,10 @@ int container_put_call(struct call *c)
     if (rc == 0)
         rc = container_changes(c, &changes);
     if (rc == 0)
+        rc = access_settings(c, &changes);
+    if (rc == 0)
+        rc = versions_changes(c, &changes);
+    if (rc == 0)
         rc = policy_of(c, &policy);
     if (rc == 0)
         rc = check_name(c);
@@ -291,6 +303,10 @@ int container_post_call(struct call *c)
 
     if (rc == 0)
         rc = container_changes(c, &changes);
+    if (rc == 0)
+        rc = access_settings(c, &changes);
+    if (rc == 0)
+        rc = versions_changes(c, &changes);
     if (rc)
         return rc;
     rc = container_open(c->os, c->account, c->container, false, call_deadline(c), &container, &c->err);

@@ -3,7 +3,8 @@
  * The bytes are written again: a blob belongs to the one row that it was written
  * for, which garbage collection asks. */
 #include "proxy/swift/large.h"
-#include "proxy/swift/put.h"
+#include "proxy/swift/symlink.h"
+#include "proxy/swift/versions.h"
 
 struct copy {
     struct slice from_account, from_container, from_object;
@@ -87,7 +88,7 @@ static int add_missing(struct arena *arena, Rs__MetaItem ***items, size_t *count
     return 0;
 }
 
-static int copy_meta(struct call *c, struct upload *u, const struct source *s, bool raw)
+WAITS static int copy_meta(struct call *c, struct upload *u, const struct source *s, bool raw)
 {
     const Rs__ObjectMeta *from = s->object.meta;
     bool                  expiry_given = http_header(c->rq, "X-Delete-At").size || http_header(c->rq, "X-Delete-After").size;
@@ -103,6 +104,8 @@ static int copy_meta(struct call *c, struct upload *u, const struct source *s, b
         if (!expiry_given)
             u->expires_s = s->object.value->expires_s;
     }
+    if (rc == 0)
+        rc = symlink_copy(u, from);
     if (rc || !raw)
         return rc;
     /* A manifest is copied as a manifest. */
@@ -152,6 +155,7 @@ WAITS static void copy_reply(struct call *c, const struct copy *copy, const stru
     object_etag(&u->meta, hex, &tag);
     http_reply_header(rq, "Etag", tag);
     reply_date(rq, "Last-Modified", u->meta.modified_us);
+    reply_version(c, u->container, &u->meta);
     struct slice object = http_quote(c->arena, copy->from_object, "/");
     http_reply_headerf(rq, "X-Copied-From", "%.*s/%.*s", SLICE_ARG(container), SLICE_ARG(object));
     http_reply_header(rq, "X-Copied-From-Account", http_quote(c->arena, copy->from_account, ""));
@@ -160,27 +164,61 @@ WAITS static void copy_reply(struct call *c, const struct copy *copy, const stru
     call_reply_rest(c, 201);
 }
 
+WAITS static int store_range(struct source *s, struct upload *u, struct http_range range)
+{
+    int rc = range.size > OBJECT_SIZE_MAX ? 413 : upload_begin(u, range.size);
+
+    if (rc == 0)
+        rc = source_send(s, range.first, range.size, copy_sink, u);
+    if (rc == 0 && object_put_size(u->put) != range.size)
+        rc = error_set(&u->c->err, -E_CORRUPT, "the source gave fewer bytes than it has");
+    if (rc == 0)
+        rc = object_put_end(u->put, &u->c->err);
+    if (rc == 0)
+        rc = upload_commit(u);
+    return rc;
+}
+
 WAITS static int copy_bytes(struct call *c, const struct copy *copy, struct source *s, struct upload *u, bool raw)
 {
     struct http_range range;
     int               rc = copy_range(c, s, &range);
 
-    if (rc == 0 && range.size > OBJECT_SIZE_MAX)
-        rc = 413;
     if (rc == 0)
         rc = copy_meta(c, u, s, raw);
     if (rc == 0)
-        rc = upload_begin(u, range.size);
-    if (rc == 0)
-        rc = source_send(s, range.first, range.size, copy_sink, u);
-    if (rc == 0 && object_put_size(u->put) != range.size)
-        rc = error_set(&c->err, -E_CORRUPT, "the source gave fewer bytes than it has");
-    if (rc == 0)
-        rc = object_put_end(u->put, &c->err);
-    if (rc == 0)
-        rc = upload_commit(u);
+        rc = store_range(s, u, range);
     if (rc == 0)
         copy_reply(c, copy, s, u);
+    return rc;
+}
+
+int upload_clone(struct upload *u, struct call *c, const struct object_path *from, const struct version_ref *version,
+                 const struct object_path *to)
+{
+    struct source_query query = { .path = *from, .version = *version, .want = ROW_FULL, .raw = true, .follow = FOLLOW_NONE };
+    struct source      *s = arena_new(c->arena, struct source);
+    int                 rc = upload_open_bare(u, c, to);
+
+    if (rc == 0)
+        rc = s ? source_open(c, &query, s) : -ENOMEM;
+    if (rc)
+        return rc;
+    const Rs__ObjectMeta *meta = s->object.meta;
+    u->meta.content_type = meta->content_type;
+    u->meta.meta = meta->meta;
+    u->meta.n_meta = meta->n_meta;
+    u->meta.headers = meta->headers;
+    u->meta.n_headers = meta->n_headers;
+    u->meta.tags = meta->tags;
+    u->meta.n_tags = meta->n_tags;
+    u->meta.manifest = meta->manifest;
+    u->meta.manifest_size = meta->manifest_size;
+    if (meta->manifest)
+        u->meta.manifest_etag = meta->manifest_etag;
+    u->expires_s = s->object.value->expires_s;
+    rc = store_range(s, u, (struct http_range) { 0, s->size });
+    source_close(s);
     return rc;
 }
 
@@ -204,7 +242,8 @@ int object_copy_call(struct call *c)
     rc = swift_upload_open(u, c, copy.to_account, copy.to_container, copy.to_object);
     if (rc)
         return rc;
-    rc = source_open(c, copy.from_account, copy.from_container, copy.from_object, ROW_FULL, raw, s);
+    rc = source_open(c, &(struct source_query) { .path = { copy.from_account, copy.from_container, copy.from_object }, .version = c->version,
+                                                .want = ROW_FULL, .raw = raw, .follow = source_follow_asked(c) }, s);
     if (rc == 0) {
         rc = copy_bytes(c, &copy, s, u, raw);
         source_close(s);

@@ -73,7 +73,7 @@ WAITS static int make_container(struct extract *x, struct slice name)
     struct config_changes nothing = { 0 };
     struct call          *c = x->c;
     bool                  created = false;
-    int                   rc = access_account(c, true);
+    int                   rc = access_container(c, NULL, SLICE_NONE, ACCESS_CONTAINER_WRITE);
 
     if (rc == 0 && x->containers >= EXTRACT_CONTAINERS_MAX)
         rc = 400;

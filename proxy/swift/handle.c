@@ -3,7 +3,11 @@
 #include "base/log.h"
 #include "proxy/object/manifest.h"
 #include "proxy/swift/bulk.h"
+#include "proxy/swift/cors.h"
+#include "proxy/swift/formpost.h"
+#include "proxy/swift/symlink.h"
 #include "proxy/swift/tempurl.h"
+#include "proxy/swift/versions.h"
 #include "proxy/swift/web.h"
 
 COUNTER(swift_requests, "Requests of the Swift dialect.");
@@ -106,10 +110,21 @@ WAITS static int dispatch(struct call *c)
 
     if (status == 0)
         status = admit(c);
+    if (status == 0 && slice_equal(c->rq->method, SLICE("OPTIONS")))
+        return cors_options_call(c, allowed[level]);
+    if (status == 0)
+        status = cors_begin(c, c->account, c->container);
     if (status == 0)
         status = check_supported(c);
+    if (status == 0)
+        status = versions_parse(c);
     if (status)
         return status;
+    if (formpost_asked(c->rq)) {
+        c->rq->action = "object.form_post";
+        status = check_names(c);
+        return status ? status : formpost_call(c);
+    }
     if (slice_equal(c->rq->method, SLICE("PUT")) && http_query(c->rq, "extract-archive").data) {
         c->rq->action = "account.extract";
         status = check_names(c);
@@ -133,13 +148,9 @@ WAITS static int dispatch(struct call *c)
             return status ? status : methods[i].fn(c);
         return web_get_call(c, methods[i].fn);
     }
-    bool options = slice_equal(c->rq->method, SLICE("OPTIONS"));
-    http_reply_begin(c->rq, options ? 200 : 405);
+    http_reply_begin(c->rq, 405);
     http_reply_header(c->rq, "Allow", slice_str(allowed[level]));
-    if (options)
-        http_reply_empty(c->rq);
-    else
-        call_reply_rest(c, 405);
+    call_reply_rest(c, 405);
     return 0;
 }
 
@@ -153,6 +164,15 @@ WAITS static int plain_page(struct call *c)
             return 405;
         http_reply_begin(c->rq, 200);
         http_reply_body(c->rq, "text/plain", SLICE("OK"));
+        return 0;
+    }
+    if (slice_equal(path, SLICE("/crossdomain.xml"))) {
+        if (!get)
+            return 405;
+        http_reply_begin(c->rq, 200);
+        http_reply_body(c->rq, "application/xml",
+                        SLICE("<?xml version=\"1.0\"?>\n<!DOCTYPE cross-domain-policy SYSTEM \"http://www.adobe.com/xml/dtds/cross-domain-policy.dtd\" >\n"
+                              "<cross-domain-policy>\n<allow-access-from domain=\"*\" secure=\"false\" />\n</cross-domain-policy>"));
         return 0;
     }
     if (slice_equal(path, SLICE("/info")))
@@ -248,9 +268,15 @@ int info_call(struct call *c)
     text_lit(&t, "},\"staticweb\":{},\"tempurl\":{\"methods\":[\"GET\",\"HEAD\",\"PUT\",\"POST\",\"DELETE\"],\"allowed_digests\":[\"sha1\",\"sha256\",\"sha512\"]");
     text_lit(&t, "},\"account_quotas\":{},\"container_quotas\":{},\"dlo\":{\"max_segments\":");
     text_number(&t, DLO_SEGMENTS_MAX);
-    text_lit(&t, "},\"slo\":{\"allow_async_delete\":false,\"min_segment_size\":1,\"max_manifest_segments\":");
+    text_lit(&t, "},\"slo\":{\"allow_async_delete\":true,\"min_segment_size\":1,\"max_manifest_segments\":");
     text_number(&t, MANIFEST_SEGMENTS_MAX);
     info_limit(&t, "max_manifest_size", MANIFEST_BYTES_MAX);
+    text_lit(&t, "},\"crossdomain\":{},\"formpost\":{\"allowed_digests\":[\"sha1\",\"sha256\",\"sha512\"]},\"object_versioning\":{},"
+                 "\"versioned_writes\":{\"allowed_flags\":[\"x-versions-location\",\"x-history-location\"]},\"symlink\":{\"static_links\":true");
+    info_limit(&t, "symloop_max", SYMLINK_HOPS_MAX);
+    text_lit(&t, "},\"s3api\":{\"allow_multipart_uploads\":true");
+    info_limit(&t, "max_upload_part_num", PART_NUMBER_MAX);
+    info_limit(&t, "min_segment_size", PART_SIZE_MIN);
     text_lit(&t, "}}");
     if (!t.failed) {
         http_reply_begin(c->rq, 200);

@@ -1,6 +1,10 @@
 /* proxy/swift/large.c - see large.h. */
 #include "proxy/swift/large.h"
 
+#include "proxy/swift/cors.h"
+#include "proxy/swift/symlink.h"
+#include "proxy/swift/versions.h"
+
 int segments_of(struct call *c, const struct object *object, struct arena *arena, Rs__SegmentList **ret_list)
 {
     return manifest_segments(c->os, object, call_deadline(c), arena, ret_list, &c->err);
@@ -11,7 +15,9 @@ WAITS static int segment_container(void *ctx, struct slice name, bool listing, b
                                    struct container **ret_container)
 {
     struct source *s = ctx;
-    int rc = call_container(s->c, s->account, name, listing ? ACCESS_LISTING : ACCESS_OBJECT_READ, fresh, ret_container);
+    /* A temporary URL never allows listings, but the names of the segments are not shown to its holder. */
+    enum access_kind kind = listing && !s->c->temp ? ACCESS_LISTING : ACCESS_OBJECT_READ;
+    int rc = call_container(s->c, s->account, name, kind, fresh, ret_container);
 
     return !listing && (rc == 401 || rc == 403) ? -E_FORBIDDEN : rc;
 }
@@ -49,25 +55,66 @@ static bool customer_key(const struct object *o)
     return o->meta->encryption && o->meta->encryption->kind == ENCRYPTION_CUSTOMER;
 }
 
-int source_open(struct call *c, struct slice account, struct slice container, struct slice object, enum row_want want,
-                bool raw, struct source *s)
+WAITS static int source_read(struct call *c, const struct source_query *q, struct source *s)
 {
     int rc = -E_STALE;
 
     memset(s, 0, sizeof *s);
     s->c = c;
-    s->account = account;
-    s->name = object;
+    s->account = q->path.account;
+    s->name = q->path.object;
     for (int attempt = 0; attempt < STALE_ATTEMPTS_MAX && rc == -E_STALE; attempt++) {
-        rc = call_container(c, account, container, ACCESS_OBJECT_READ, attempt > 0, &s->container);
+        /* Versioning may have been enabled through another proxy, and versions_check() makes no call that would notice. */
+        rc = call_container(c, s->account, q->path.container, ACCESS_OBJECT_READ, attempt > 0 || q->version.given, &s->container);
         if (rc)
             return rc;
-        rc = object_read(c->os, s->container, object, want, call_deadline(c), c->arena, &s->object, &c->err);
+        rc = versions_check(c, s->container, &q->version);
+        if (rc == 0)
+            rc = object_read_version(c->os, s->container, s->name, &q->version, q->want, call_deadline(c), c->arena, &s->object, &c->err);
         if (rc == -E_STALE)
             container_forget(c->os, s->container);
         if (rc)
             s->container = container_unref(s->container);
     }
+    return rc;
+}
+
+/* Each hop is authorised by the container that it leads to. */
+WAITS static int source_follow(struct call *c, struct source_query q, struct source *s)
+{
+    for (int hops = 0;; hops++) {
+        int rc = source_read(c, &q, s);
+        if (rc)
+            return rc;
+        struct symlink link = symlink_of(s->object.meta);
+        rc = q.etag.size ? symlink_check_etag(c, q.etag, s->object.meta) : 0;
+        if (rc == 0 && (!link.target.size || q.follow == FOLLOW_NONE || (q.follow == FOLLOW_STATIC && !link.etag.size)))
+            return 0;
+        s->container = container_unref(s->container);
+        if (rc)
+            return rc;
+        if (hops == SYMLINK_HOPS_MAX) {
+            c->location = SLICE_NONE;
+            c->why = arena_printf(c->arena, "Too many levels of symbolic links, maximum allowed is %d", SYMLINK_HOPS_MAX);
+            return 409;
+        }
+        c->location = symlink_path(&c->rq->arena, &link, q.path.account);
+        q.version = (struct version_ref) { .given = false };
+        q.etag = link.etag;
+        rc = symlink_resolve(c, &link, &q.path);
+        if (rc == 0 && (c->rq->head || slice_equal(c->rq->method, SLICE("GET"))))
+            rc = cors_begin(c, q.path.account, q.path.container);
+        if (rc)
+            return rc;
+    }
+}
+
+int source_open(struct call *c, const struct source_query *query, struct source *s)
+{
+    enum row_want want = query->want;
+    bool          raw = query->raw;
+    int           rc = source_follow(c, *query, s);
+
     if (rc)
         return rc;
     s->size = s->object.size;
@@ -87,6 +134,11 @@ int source_open(struct call *c, struct slice account, struct slice container, st
     if (rc)
         source_close(s);
     return rc;
+}
+
+enum symlink_follow source_follow_asked(const struct call *c)
+{
+    return !c->temp && slice_equal(http_query(c->rq, "symlink"), SLICE("get")) ? FOLLOW_NONE : FOLLOW_ALL;
 }
 
 void source_close(struct source *s)

@@ -18,10 +18,20 @@ struct source {
     char                   hex[33];
 };
 
-/* Opens, authorises and reads; 0, a status or a negative code. 'raw': the stored bytes, whatever they mean. Needs
- * source_close() after 0. The source must stay where it is. */
-WAITS int source_open(struct call *c, struct slice account, struct slice container, struct slice object,
-                      enum row_want want, bool raw, struct source *ret_source);
+enum symlink_follow { FOLLOW_ALL, FOLLOW_STATIC, FOLLOW_NONE };
+struct source_query {
+    struct object_path  path;
+    struct version_ref  version;
+    enum row_want       want;
+    bool                raw;             /* The stored bytes, whatever they mean. */
+    enum symlink_follow follow;
+    struct slice        etag;            /* Not empty: 409 unless the object has it. */
+};
+/* Opens, authorises and reads; 0, a status or a negative code. Sets c->location when it follows a symlink. Needs source_close() after 0. The
+ * source must stay where it is. */
+WAITS int source_open(struct call *c, const struct source_query *query, struct source *ret_source);
+/* FOLLOW_NONE for ?symlink=get. */
+enum symlink_follow source_follow_asked(const struct call *c);
 void      source_close(struct source *source);
 
 /* Hands bytes [offset, offset + size) to 'sink', whose failures end it. Segments that changed give -E_CONFLICT. */

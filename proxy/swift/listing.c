@@ -3,6 +3,8 @@
 
 #include <strings.h>
 
+#include "proxy/swift/symlink.h"
+
 /* --- What is asked for. --- */
 
 static int format_of_name(struct slice name, enum list_format *ret)
@@ -193,6 +195,39 @@ int list_parse(struct call *c, struct list_request *ret)
 
 /* --- Entries. --- */
 
+void list_entry_of(const struct call *c, struct slice name, uint64_t size, Rs__ObjectMeta *meta, char hex[33], struct arena *arena,
+                   struct list_entry *ret)
+{
+    struct symlink link = symlink_of(meta);
+    struct slice   tag;
+
+    *ret = (struct list_entry) { .name = name, .bytes = object_size_of(meta, size), .modified_us = meta->modified_us };
+    ret->content_type = slice_of(meta->content_type.data, meta->content_type.len);
+    if (meta->manifest) {
+        ret->bytes = meta->manifest_size;
+        ret->slo_etag = slice_of(meta->manifest_etag.data, meta->manifest_etag.len);
+        meta->manifest_etag.len = 0;   /* 'hash' is that of the manifest itself. */
+    }
+    object_etag(meta, hex, &tag);
+    ret->hash = tag;
+    if (meta->upload.len)
+        ret->slo_etag = tag;
+    if (link.target.size)
+        ret->symlink_path = symlink_path(arena, &link, c->account);
+    ret->symlink_etag = link.etag;
+    ret->symlink_bytes = link.bytes;
+}
+
+static void add_member(struct text *t, const char *name, struct slice value)
+{
+    if (!value.size)
+        return;
+    text_lit(t, ",");
+    text_json(t, slice_str(name));
+    text_lit(t, ":");
+    text_json(t, value);
+}
+
 void list_open(struct text *t, enum list_format format, bool of_account, struct slice name)
 {
     if (format == LIST_JSON)
@@ -262,6 +297,16 @@ void list_object(struct text *t, enum list_format format, bool first, const stru
         text_lit(t, ",\"last_modified\":\"");
         text_iso_time(t, e->modified_us);
         text_lit(t, "\"");
+        uint64_t target_bytes;
+        add_member(t, "symlink_path", e->symlink_path);
+        add_member(t, "symlink_etag", e->symlink_etag);
+        if (slice_u64(e->symlink_bytes, &target_bytes)) {
+            text_lit(t, ",\"symlink_bytes\":");
+            text_number(t, target_bytes);
+        }
+        add_member(t, "version_id", e->version);
+        if (e->version.size)
+            text_add(t, e->latest ? SLICE(",\"is_latest\":true") : SLICE(",\"is_latest\":false"));
         if (e->slo_etag.size) {
             text_lit(t, ",\"slo_etag\":\"\\\"");
             text_add(t, e->slo_etag);

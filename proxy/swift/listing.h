@@ -21,9 +21,13 @@ const char *list_type(enum list_format format);
 
 struct list_entry {
     struct slice name, hash, content_type, slo_etag;
-    bool         folded;
+    struct slice symlink_path, symlink_etag, symlink_bytes, version;
+    bool         folded, latest;
     uint64_t     count, bytes, modified_us;
 };
+/* Borrows 'meta', which it alters, 'hex' and memory of the arena. 'stored': the row's size. */
+void list_entry_of(const struct call *c, struct slice name, uint64_t stored, Rs__ObjectMeta *meta, char hex[33], struct arena *arena,
+                   struct list_entry *ret_entry);
 void list_open(struct text *text, enum list_format format, bool of_account, struct slice name);
 void list_object(struct text *text, enum list_format format, bool first, const struct list_entry *entry);
 void list_container(struct text *text, enum list_format format, bool first, const struct list_entry *entry);

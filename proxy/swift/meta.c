@@ -181,6 +181,16 @@ int container_changes(struct call *c, struct config_changes *ret_changes)
     return 0;
 }
 
+struct slice container_setting(const struct container *container, const char *name, struct arena *arena)
+{
+    const Rs__ContainerConfig *config = container->config;
+
+    for (size_t i = 0; i < config->n_meta; i++)
+        if (slice_equal(slice_of(config->meta[i]->name.data, config->meta[i]->name.len), slice_str(name)))
+            return arena_dup(arena, slice_of(config->meta[i]->value.data, config->meta[i]->value.len));
+    return SLICE_NONE;
+}
+
 /* --- Objects. --- */
 
 static const char *const kept[] = {

@@ -2,8 +2,10 @@
 #include <stdio.h>
 
 #include "base/hex.h"
+#include "proxy/swift/cors.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/tempurl.h"
+#include "proxy/swift/versions.h"
 
 struct sender {
     struct call      *c;
@@ -96,10 +98,22 @@ static void object_reply(struct sender *sender, int status)
     reply_date(rq, "Last-Modified", meta->modified_us);
     reply_time(rq, "X-Timestamp", meta->modified_us);
     http_reply_header(rq, "Accept-Ranges", SLICE("bytes"));
-    if (sender->c->temp)   /* Who has the URL gets the bytes, not what the owner noted about them. */
-        tempurl_headers(sender->c, s->name);
-    else
+    reply_version(sender->c, s->container, meta);
+    if (sender->c->location.size && status < 400)
+        http_reply_header(rq, "Content-Location", sender->c->location);
+    if (sender->c->temp) {   /* Who has the URL gets the bytes, and of the metadata only what is called public. */
+        tempurl_headers(sender->c, sender->c->object);
+        for (size_t i = 0; i < meta->n_meta; i++)
+            if (slice_starts(pb_slice(meta->meta[i]->name), SLICE("public-")))
+                reply_meta(rq, "X-Object-Meta-", meta->meta + i, 1);
+    } else {
         reply_meta(rq, "X-Object-Meta-", meta->meta, meta->n_meta);
+        cors_expose(sender->c, "x-object-meta-", meta->meta, meta->n_meta);
+    }
+    if (meta->manifest) {
+        char hex[33];
+        http_reply_header(rq, "X-Manifest-Etag", slice_of(hex, hex_encode(hex, meta->etag.data, meta->etag.len == 16 ? 16 : 0)));
+    }
     for (size_t i = 0; i < meta->n_headers; i++)
         if (!sender->c->temp || !is_disposition(meta->headers[i]))
             reply_header_title(rq, slice_of(meta->headers[i]->name.data, meta->headers[i]->name.len),
@@ -289,8 +303,9 @@ int object_get_call(struct call *c)
     source = arena_new(c->arena, struct source);
     if (!sender || !source)
         return -ENOMEM;
-    rc = source_open(c, c->account, c->container, c->object, c->rq->head && !manifest ? ROW_META : ROW_FULL, manifest,
-                     source);
+    struct source_query query = { .path = { c->account, c->container, c->object }, .version = c->version, .raw = manifest,
+                                  .want = c->rq->head && !manifest ? ROW_META : ROW_FULL, .follow = source_follow_asked(c) };
+    rc = source_open(c, &query, source);
     if (rc)
         return rc;
     sender->c = c;

@@ -1,8 +1,9 @@
 /* proxy/swift/object_put.c - PUT of objects. */
 #include "base/hex.h"
+#include "proxy/swift/archive.h"
 #include "proxy/swift/slo.h"
-
-#include "proxy/swift/put.h"
+#include "proxy/swift/symlink.h"
+#include "proxy/swift/versions.h"
 
 /* --- Before the bytes. --- */
 
@@ -79,18 +80,22 @@ static int check_manifest_header(struct upload *u)
     return 0;
 }
 
-int swift_upload_open(struct upload *u, struct call *c, struct slice account, struct slice container, struct slice name)
+int upload_open_bare(struct upload *u, struct call *c, const struct object_path *path)
 {
-    bool given;
-    int  rc;
-
     memset(u, 0, sizeof *u);
     rs__object_meta__init(&u->meta);
     u->c = c;
-    u->account = account;
-    u->container_name = container;
-    u->name = name;
-    rc = call_container(c, account, container, ACCESS_OBJECT_WRITE, false, &u->container);
+    u->account = path->account;
+    u->container_name = path->container;
+    u->name = path->object;
+    return call_container(c, path->account, path->container, ACCESS_OBJECT_WRITE, false, &u->container);
+}
+
+int swift_upload_open(struct upload *u, struct call *c, struct slice account, struct slice container, struct slice name)
+{
+    bool given;
+    int  rc = upload_open_bare(u, c, &(struct object_path) { account, container, name });
+
     if (rc)
         return rc;
     if (name.size > OBJECT_NAME_MAX) {
@@ -160,6 +165,12 @@ int upload_commit(struct upload *u)
     int          rc;
 
     for (int attempt = 0; attempt < STALE_ATTEMPTS_MAX; attempt++) {
+        /* The archive is written before any call that would notice a stale setting. */
+        rc = archive_of(u->container).container.size ? upload_again(u) : 0;
+        if (rc == 0)
+            rc = archive_before_put(c, u->container, u->name);
+        if (rc)
+            return rc;
         rc = object_put_commit(u->put, u->container, &u->meta, u->expires_s, &u->condition, call_deadline(c), &c->err);
         if (rc != -E_STALE)
             return rc;
@@ -168,6 +179,19 @@ int upload_commit(struct upload *u)
             return rc;
     }
     return -E_STALE;
+}
+
+void upload_reply(struct upload *u)
+{
+    char         hex[33];
+    struct slice tag;
+
+    object_etag(&u->meta, hex, &tag);
+    http_reply_begin(u->c->rq, 201);
+    http_reply_header(u->c->rq, "Etag", tag);
+    reply_date(u->c->rq, "Last-Modified", u->meta.modified_us);
+    reply_version(u->c, u->container, &u->meta);
+    call_reply_rest(u->c, 201);
 }
 
 void upload_close(struct upload *u)
@@ -225,6 +249,8 @@ int object_put_call(struct call *c)
 
     if (http_header(rq, "X-Copy-From").data)
         return object_copy_call(c);
+    if (c->version.given)
+        return versions_restore_call(c);
     u = arena_new(c->arena, struct upload);
     if (!u)
         return -ENOMEM;
@@ -244,6 +270,10 @@ int object_put_call(struct call *c)
         c->why = "Your request is too large.";
         rc = 413;
     }
+    if (rc == 0 && http_header(rq, "X-Symlink-Target").data) {
+        rc = symlink_prepare(u);
+        size = 0;
+    }
     if (rc == 0)
         rc = upload_begin(u, size);
     if (rc == 0)
@@ -254,15 +284,8 @@ int object_put_call(struct call *c)
         rc = check_etag(u);
     if (rc == 0)
         rc = upload_commit(u);
-    if (rc == 0) {
-        char         hex[33];
-        struct slice tag;
-        object_etag(&u->meta, hex, &tag);
-        http_reply_begin(rq, 201);
-        http_reply_header(rq, "Etag", tag);
-        reply_date(rq, "Last-Modified", u->meta.modified_us);
-        call_reply_rest(c, 201);
-    }
+    if (rc == 0)
+        upload_reply(u);
     upload_close(u);
     return rc;
 }

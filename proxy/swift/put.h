@@ -17,6 +17,12 @@ struct upload {
 
 /* Checks names and headers, opens the container, judges cheap conditions. 'size' UINT64_MAX: unknown. 0, status or code. */
 WAITS int swift_upload_open(struct upload *u, struct call *c, struct slice account, struct slice container, struct slice name);
+/* The same without anything from the request's headers. */
+WAITS int upload_open_bare(struct upload *u, struct call *c, const struct object_path *path);
+/* Stores an exact copy: manifests and symlinks stay what they are. Needs upload_close(), also after a failure (copy.c). */
+WAITS int upload_clone(struct upload *u, struct call *c, const struct object_path *from, const struct version_ref *version,
+                       const struct object_path *to);
+WAITS void upload_reply(struct upload *u);     /* 201 */
 WAITS int upload_begin(struct upload *u, uint64_t size);
 WAITS int upload_commit(struct upload *u);     /* Ends the bytes, checks the ETag, makes it visible. */
 WAITS void upload_close(struct upload *u);

@@ -51,6 +51,9 @@ int call_status_of(struct call *c, int rc)
     case -EDQUOT:
         c->why = "Upload exceeds quota.";
         return 413;
+    case -EPERM:
+        c->why = "The version is protected by object lock.";
+        return 403;
     case -E_LIMIT:
         return 413;
     case -ETIMEDOUT:
@@ -69,6 +72,8 @@ static void status_headers(struct call *c, int status)
         http_reply_headerf(c->rq, "Www-Authenticate", "Swift realm=\"%s\"",
                            c->account.size && http_valid_utf8(c->account)
                                ? (const char *)http_quote(c->arena, c->account, "").data : "unknown");
+    if (c->location.size && status >= 400)
+        http_reply_header(c->rq, "Content-Location", c->location);
     if (status == 503)
         http_reply_header(c->rq, "Retry-After", SLICE("1"));
 }

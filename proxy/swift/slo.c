@@ -5,9 +5,11 @@
 
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "base/json.h"
 #include "proxy/swift/listing.h"
-#include "proxy/swift/put.h"
+#include "proxy/swift/symlink.h"
+#include "proxy/swift/versions.h"
 
 enum { DELETE_ARENA_MAX = 16 * 1024 * 1024 };
 
@@ -102,6 +104,23 @@ static const char *item_size(const json_t *value, bool last, struct slo_item *it
     return item->size < 1 && !last ? "too small; each segment must be at least 1 byte." : NULL;
 }
 
+static const char *item_data(struct arena *arena, const json_t *value, struct slo_item *item)
+{
+    const json_t *data = json_object_get(value, "data");
+    struct slice  text = slice_of(json_string_value(data), json_string_length(data));
+    uint8_t      *bytes = arena_alloc(arena, text.size + 1);
+    size_t        size;
+
+    if (json_object_size(value) > 1)
+        return "extraneous keys";
+    if (!bytes)
+        return "data is too large";
+    if (!json_is_string(data) || base64_decode_any(bytes, text.size, text, &size))
+        return "data must be valid base64";
+    item->data = slice_of(bytes, size);
+    return size ? NULL : "too small; each segment must be at least 1 byte.";
+}
+
 static const char *item_parse(struct arena *arena, const json_t *value, bool last, struct slo_item *item)
 {
     const json_t     *path, *etag, *range;
@@ -112,10 +131,10 @@ static const char *item_parse(struct arena *arena, const json_t *value, bool las
     if (!json_is_object(value))
         return "not a JSON object";
     if (json_object_get(value, "data"))
-        return "inline \"data\" segments are not supported";
+        return item_data(arena, value, item);
     path = json_object_get(value, "path");
     if (!path)
-        return "expected keys to include one of 'path'";
+        return "expected keys to include one of 'path', 'data'";
     why = item_keys(value);
     if (why)
         return why;
@@ -159,7 +178,18 @@ static int parse_items(struct call *c, const json_t *root, struct slo_item **ret
         c->why = "Must have at least one segment.";
         return 400;
     }
-    if (n > MANIFEST_SEGMENTS_MAX) {
+    size_t objects = 0;
+    for (size_t i = 0; i < n; i++)
+        objects += json_object_get(json_array_get(root, i), "data") == NULL;
+    if (objects == 0) {
+        c->why = "Inline data segments require at least one object-backed segment.\n";
+        return 400;
+    }
+    if (n - objects > MANIFEST_INLINE_SEGMENTS_MAX) {
+        c->why = arena_printf(c->arena, "Number of inline data segments must be <= %d", MANIFEST_INLINE_SEGMENTS_MAX);
+        return 413;
+    }
+    if (objects > MANIFEST_SEGMENTS_MAX) {
         c->why = arena_printf(c->arena, "Number of object-backed segments must be <= %d", MANIFEST_SEGMENTS_MAX);
         return 413;
     }
@@ -297,7 +327,9 @@ WAITS static int segment_add(struct slo_build *b, const struct slo_item *item, R
     seg->object = (ProtobufCBinaryData) { item->object.size, (uint8_t *)(uintptr_t)item->object.data };
     if (item->ranged && !slo_range(item->range, seg->size, &seg->first, &seg->length))
         problem(b, item, "Unsatisfiable Range");
-    if (seg->size == 0)
+    if (symlink_of(o.meta).target.size)
+        problem(b, item, "Symlinks are not supported as segments.");
+    else if (seg->size == 0)
         problem(b, item, "Too small; each segment must be at least 1 byte.");
     if (item->has_size && item->size != seg->size)
         problem(b, item, "Size Mismatch");
@@ -318,6 +350,17 @@ WAITS static int segment_add(struct slo_build *b, const struct slo_item *item, R
     return 0;
 }
 
+static void data_add(struct slo_build *b, struct slice data, Rs__Segment *seg)
+{
+    char hex[33];
+
+    seg->data = pb_data(data);
+    seg->size = seg->length = data.size;
+    b->total += data.size;
+    md5_hex(data, hex);
+    text_add(&b->etags, slice_of(hex, 32));
+}
+
 WAITS static int slo_build(struct slo_build *b, const struct slo_item *items, uint32_t count)
 {
     struct call *c = b->c;
@@ -332,7 +375,9 @@ WAITS static int slo_build(struct slo_build *b, const struct slo_item *items, ui
         if (!seg)
             return -ENOMEM;
         rs__segment__init(seg);
-        if (slice_equal(items[i].container, c->container) && slice_equal(items[i].object, c->object))
+        if (items[i].data.size)
+            data_add(b, items[i].data, seg);
+        else if (slice_equal(items[i].container, c->container) && slice_equal(items[i].object, c->object))
             problem(b, &items[i], "manifest must not include itself as a segment");
         else
             rc = segment_add(b, &items[i], seg);
@@ -374,6 +419,7 @@ WAITS static int slo_store(struct slo_build *b, struct upload *u)
     http_reply_begin(c->rq, 201);
     http_reply_headerf(c->rq, "Etag", "\"%s\"", hex);
     reply_date(c->rq, "Last-Modified", u->meta.modified_us);
+    reply_version(c, u->container, &u->meta);
     call_reply_rest(c, 201);
     return 0;
 }
@@ -407,6 +453,17 @@ int slo_put_call(struct call *c)
 }
 
 /* --- GET ?multipart-manifest=get: as a listing, or (format=raw) as it can be put again. --- */
+
+static void show_data(struct text *t, struct slice data)
+{
+    enum { STEP = 3 * 256 };
+    char digits[BASE64_SIZE(STEP)];
+
+    text_lit(t, "{\"data\":\"");
+    for (size_t at = 0; at < data.size; at += STEP)
+        text_add(t, slice_of(digits, base64_encode(digits, data.data + at, data.size - at < STEP ? data.size - at : STEP)));
+    text_lit(t, "\"}");
+}
 
 static void show_segment(struct text *t, const Rs__Segment *s, bool raw)
 {
@@ -494,7 +551,10 @@ int slo_show(struct call *c, struct source *source)
     for (size_t i = 0; i < list->n_segments; i++) {
         if (i)
             text_lit(&t, ",");
-        show_segment(&t, list->segments[i], raw);
+        if (list->segments[i]->data.len)
+            show_data(&t, pb_slice(list->segments[i]->data));
+        else
+            show_segment(&t, list->segments[i], raw);
     }
     text_lit(&t, "]");
     if (!t.failed) {
@@ -559,7 +619,29 @@ int delete_segments(struct slo_delete *d, const Rs__SegmentList *list)
     int rc = 0;
 
     for (size_t i = 0; rc == 0 && i < list->n_segments; i++)
-        rc = delete_segment(d, list->segments[i]);
+        rc = list->segments[i]->data.len ? 0 : delete_segment(d, list->segments[i]);
+    return rc;
+}
+
+/* With ?async the answer is that of a plain DELETE. The segments are gone by then all the same. */
+WAITS static int delete_reply(struct bulk *bulk)
+{
+    if (!header_true(http_query(bulk->c->rq, "async")))
+        return bulk_reply(bulk);
+    if (bulk->failed == 0)
+        return 204;
+    bulk->c->why = "Some segments could not be deleted. Repeat the request without async to see which.";
+    return 409;
+}
+
+WAITS static int delete_manifest(struct bulk *bulk)
+{
+    struct call *c = bulk->c;
+
+    if (!c->version.given)
+        return bulk_delete(bulk, c->container, c->object);
+    int rc = swift_delete_object(c, c->container, c->object, &(struct object_deletion) { .version = c->version }, NULL);
+    bulk->deleted += rc == 0;
     return rc;
 }
 
@@ -579,13 +661,14 @@ int slo_delete_call(struct call *c)
     if (rc)
         return rc;
     container_unref(container);
-    rc = source_open(c, c->account, c->container, c->object, ROW_FULL, true, s);
+    rc = source_open(c, &(struct source_query) { .path = { c->account, c->container, c->object }, .version = c->version, .want = ROW_FULL,
+                                                .raw = true, .follow = FOLLOW_NONE }, s);
     if (rc)
         return rc;
     if (s->object.meta->upload.len) {
-        rc = bulk_delete(&d.bulk, c->container, c->object);   /* Its parts go with it. */
+        rc = delete_manifest(&d.bulk);   /* Its parts go with it. */
         if (rc == 0)
-            rc = bulk_reply(&d.bulk);
+            rc = delete_reply(&d.bulk);
     } else if (!s->object.meta->manifest) {
         c->why = "Not an SLO manifest";
         rc = 400;
@@ -596,9 +679,9 @@ int slo_delete_call(struct call *c)
             rc = delete_segments(&d, list);
         /* What can't be deleted keeps its manifest, so that it can be found. */
         if (rc == 0 && d.bulk.failed == 0)
-            rc = bulk_delete(&d.bulk, c->container, c->object);
+            rc = delete_manifest(&d.bulk);
         if (rc == 0)
-            rc = bulk_reply(&d.bulk);
+            rc = delete_reply(&d.bulk);
     }
     bulk_done(&d.bulk);
     source_close(s);

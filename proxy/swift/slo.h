@@ -7,12 +7,13 @@
 /* One element of a manifest as a client sends it. */
 struct slo_item {
     struct slice container, object, etag;   /* etag empty: not given. */
+    struct slice data;                      /* Not empty: an inline segment, which has nothing else. */
     uint64_t     size;
     bool         has_size;
     bool         ranged;
     struct slice range;                     /* "first-last", "first-" or "-count". */
 };
-/* Parses {path, etag, size_bytes, range} objects. 0, 400 or 413 with c->why, or -ENOMEM. Pure but for the arena. */
+/* Parses {path, etag, size_bytes, range} and {data} objects. 0, 400 or 413 with c->why, or -ENOMEM. Pure but for the arena. */
 int slo_parse(struct call *c, struct slice json, struct slo_item **ret_items, uint32_t *ret_count);
 /* The part of a segment that a range names. False: malformed or outside. */
 bool slo_range(struct slice range, uint64_t size, uint64_t *ret_first, uint64_t *ret_length);

@@ -10,6 +10,7 @@
 
 #include "base/base64.h"
 #include "base/hex.h"
+#include "base/http/forwarded.h"
 
 enum { KEYS_MAX = 4, SIGNATURE_MAX = 2 * EVP_MAX_MD_SIZE };
 
@@ -56,7 +57,8 @@ WAITS static int find_keys(struct call *c, struct keys *keys)
     keys->of_account = keys->count;
     if (rc)
         return rc;
-    rc = container_open(c->os, c->account, c->container, false, call_deadline(c), &container, &c->err);
+    /* Not from the cache: a key that was changed through another proxy must bind at once. */
+    rc = container_open(c->os, c->account, c->container, true, call_deadline(c), &container, &c->err);
     if (rc)
         return rc == -ENOENT ? 0 : rc;
     rc = add_keys(keys, container->config->meta, container->config->n_meta, c->arena);
@@ -135,6 +137,32 @@ static const char *signed_path(struct call *c)
     return arena_printf(c->arena, "prefix:%.*s", SLICE_ARG(path));
 }
 
+static bool client_in_range(struct call *c, struct slice range)
+{
+    struct http_proxies *ranges = arena_new(c->arena, struct http_proxies);
+    const char          *text = arena_str(c->arena, range);
+    char                 client[CONN_ADDRESS_MAX];
+
+    http_client_address(c->rq, client);
+    return ranges && text && strlen(text) == range.size && http_proxies_add(ranges, text) == 0 && http_proxies_trust(ranges, client);
+}
+
+int tempurl_check_form(struct call *c, const char *text, struct slice signed_as)
+{
+    static const struct tempurl upload = { .write = true };
+    uint8_t                     signature[EVP_MAX_MD_SIZE];
+    const EVP_MD               *md = signature_parse(signed_as, signature);
+    struct keys                 keys = { 0 };
+    int                         rc = md ? find_keys(c, &keys) : 401;
+
+    for (uint32_t i = 0; rc == 0 && i < keys.count; i++)
+        if (is_signed(keys.key[i], md, signature, text)) {
+            c->temp = &upload;
+            return 0;
+        }
+    return rc ? rc : 401;
+}
+
 int tempurl_check(struct call *c)
 {
     struct http_request *rq = c->rq;
@@ -145,19 +173,25 @@ int tempurl_check(struct call *c)
     struct keys          keys = { 0 };
     bool                 dated = expires_parse(http_query(rq, "temp_url_expires"), &expires);
     const char          *path = signed_path(c);
+    struct slice         range = http_query(rq, "temp_url_ip_range");
 
     c->why = "Temp URL invalid";
     if (!method || !md || !dated || !path || (int64_t)expires < env_wall(rq->env) / NS_PER_S)
         return 401;
-    if (http_header(rq, "X-Object-Manifest").data || http_header(rq, "X-Copy-From").data) {
-        c->why = "X-Object-Manifest and X-Copy-From are not allowed in a temporary URL's request.";
+    if (range.size && !client_in_range(c, range))
+        return 401;
+    /* Each would reach beyond the one object that was signed. */
+    if (http_header(rq, "X-Object-Manifest").data || http_header(rq, "X-Copy-From").data || http_header(rq, "X-Symlink-Target").data ||
+        c->version.given) {
+        c->why = "X-Object-Manifest, X-Copy-From, X-Symlink-Target and version-id are not allowed in a temporary URL's request.";
         return 400;
     }
     int rc = find_keys(c, &keys);
     if (rc)
         return rc;
     for (; *method; method++) {
-        const char *text = arena_printf(c->arena, "%s\n%llu\n%s", *method, (unsigned long long)expires, path);
+        const char *text = arena_printf(c->arena, "%s%.*s%s%s\n%llu\n%s", range.size ? "ip=" : "", SLICE_ARG(range), range.size ? "\n" : "", *method,
+                                        (unsigned long long)expires, path);
         for (uint32_t i = 0; text && i < keys.count; i++) {
             if (!is_signed(keys.key[i], md, signature, text))
                 continue;

@@ -16,6 +16,8 @@ struct tempurl {
 bool tempurl_asked(const struct http_request *rq);
 /* 0 and c->temp; 401: expired, or not signed by a key of the account or container. */
 WAITS int tempurl_check(struct call *c);
+/* The same for a form, whose signed text is given: c->temp then allows uploads to the container. */
+WAITS int tempurl_check_form(struct call *c, const char *text, struct slice signature);
 /* May it read or write this? */
 bool tempurl_allows(const struct call *c, const struct container *container, struct slice account, enum access_kind kind);
 /* The headers that say how a browser takes the object. */

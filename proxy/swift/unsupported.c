@@ -1,9 +1,7 @@
 /* proxy/swift/unsupported.c - refuses requests for Swift features that are not implemented.
  *
- * Ignoring them loses data: a client that believes versions are kept overwrites and deletes freely. The
+ * Ignoring them loses data: a client that believes a container is synced overwrites and deletes freely. The
  * status is 400 rather than 501 because Swift clients retry every 5xx. */
-#include <strings.h>
-
 #include "proxy/swift/call.h"
 
 /* Which values ask for the feature. The others turn it off, which is harmless. */
@@ -16,15 +14,8 @@ struct option {
 };
 
 static const struct option write_headers[] = {
-    {"X-Versions-Enabled", IF_TRUE, "object versioning"},
-    {"X-Versions-Location", IF_NOT_EMPTY, "object versioning"},
-    {"X-History-Location", IF_NOT_EMPTY, "object versioning"},
-    {"X-Symlink-", IF_PRESENT, "symlinks"},
     {"X-Container-Sync-", IF_NOT_EMPTY, "container sync"},
-    {"X-Account-Access-Control", IF_NOT_EMPTY, "account ACLs"},
     {"X-Account-Quota-", IF_NOT_EMPTY, "account quotas other than X-Account-Meta-Quota-Bytes"},
-    {"X-If-Delete-At", IF_PRESENT, "deletes conditional on the expiry time"},
-    {"X-Container-Meta-Access-Control-", IF_NOT_EMPTY, "CORS"},
     {"X-Container-Meta-Web-Directory-Type", IF_NOT_EMPTY, "custom directory markers"},
     {"X-Account-Rfc-Compliant-Etags", IF_TRUE, "quoted ETags"},
     {"X-Container-Rfc-Compliant-Etags", IF_TRUE, "quoted ETags"},
@@ -32,10 +23,6 @@ static const struct option write_headers[] = {
 };
 
 static const struct option parameters[] = {
-    {"version-id", IF_NOT_EMPTY, "object versioning"},
-    {"versions", IF_PRESENT, "object versioning"},
-    {"version_marker", IF_NOT_EMPTY, "object versioning"},
-    {"async", IF_TRUE, "asynchronous deletion of segments"},
     {"heartbeat", IF_TRUE, "heartbeats during manifest validation"},
     {"part-number", IF_PRESENT, "reading a large object by part"},
     {"swiftinfo_sig", IF_PRESENT, "the admin section of /info"},
@@ -47,7 +34,7 @@ static bool is_requested(const struct option *option, struct slice value)
         return value.data != NULL;
     if (option->trigger == IF_TRUE)
         return header_true(value);
-    return value.size > 0 && !slice_equal(value, SLICE("{}")); /* "{}" is the empty account ACL. */
+    return value.size > 0;
 }
 
 static int refuse(struct call *c, int status, struct slice name, const char *feature)
@@ -72,13 +59,24 @@ static int check_write_headers(struct call *c)
     return 0;
 }
 
-static bool is_form_upload(const struct http_request *rq)
+/* Headers that only one kind of request honours. */
+static int check_placement(struct call *c)
 {
-    if (!slice_equal(rq->method, SLICE("POST")) || http_body_left(rq) == 0)
-        return false;
-    struct slice type = http_header(rq, "Content-Type"), form = SLICE("multipart/form-data");
-    return type.size >= form.size &&
-           strncasecmp((const char *)type.data, (const char *)form.data, form.size) == 0;
+    const struct http_request *rq = c->rq;
+    bool manifest = http_query(rq, "multipart-manifest").size > 0;
+    bool plain_put = slice_equal(rq->method, SLICE("PUT")) && c->object.size && !manifest &&
+                     !http_header(rq, "X-Copy-From").data && !http_header(rq, "X-Object-Manifest").size &&
+                     !http_query(rq, "extract-archive").data && !http_query(rq, "version-id").size;
+    struct http_header header;
+    uint32_t at = 0;
+
+    if (http_header_prefix(rq, "X-Symlink-", &at, &header) &&
+        (!plain_put || !http_header(rq, "X-Symlink-Target").data))
+        return refuse(c, 400, header.name, "it except in a plain object PUT with X-Symlink-Target");
+    if (http_header(rq, "X-If-Delete-At").data &&
+        (!slice_equal(rq->method, SLICE("DELETE")) || !c->object.size || manifest))
+        return refuse(c, 400, SLICE("X-If-Delete-At"), "it except in the DELETE of a single object");
+    return 0;
 }
 
 int check_supported(struct call *c)
@@ -91,17 +89,10 @@ int check_supported(struct call *c)
             if (slice_equal(q->name, slice_str(parameters[k].name)) && is_requested(&parameters[k], q->value))
                 return refuse(c, 400, q->name, parameters[k].feature);
     }
-    /* 401 where the feature is how the request would have been authorised. */
-    if (http_query(rq, "temp_url_ip_range").size)
-        return refuse(c, 401, SLICE("temp_url_ip_range"), "temporary URLs restricted by address");
     if (rq->head || slice_equal(rq->method, SLICE("GET")))
         return 0;
-    if (is_form_upload(rq))
-        return refuse(c, http_header(rq, "X-Auth-Token").data ? 400 : 401, SLICE("multipart/form-data"),
-                      "FormPost");
-    if (slice_equal(rq->method, SLICE("OPTIONS")) && http_header(rq, "Access-Control-Request-Method").data)
-        return refuse(c, 401, SLICE("Access-Control-Request-Method"), "CORS");
     if (c->container.size && http_query(rq, "bulk-delete").data)
         return refuse(c, 400, SLICE("bulk-delete"), "it on a container or object URL; use the account URL");
-    return check_write_headers(c);
+    int status = check_placement(c);
+    return status == 0 ? check_write_headers(c) : status;
 }

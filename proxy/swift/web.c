@@ -14,16 +14,6 @@ struct site {
     bool         listings;
 };
 
-static struct slice setting(const struct container *container, const char *name, struct arena *arena)
-{
-    const Rs__ContainerConfig *config = container->config;
-
-    for (size_t i = 0; i < config->n_meta; i++)
-        if (slice_equal(slice_of(config->meta[i]->name.data, config->meta[i]->name.len), slice_str(name)))
-            return arena_dup(arena, slice_of(config->meta[i]->value.data, config->meta[i]->value.len));
-    return SLICE_NONE;
-}
-
 /* False: the container is no site. */
 WAITS static bool site_of(struct call *c, struct site *site)
 {
@@ -31,9 +21,9 @@ WAITS static bool site_of(struct call *c, struct site *site)
 
     if (container_open(c->os, c->account, c->container, false, call_deadline(c), &container, &c->err) != 0)
         return false;
-    *site = (struct site) { .index = setting(container, "web-index", c->arena), .error = setting(container, "web-error", c->arena),
-                            .css = setting(container, "web-listings-css", c->arena), .label = setting(container, "web-listings-label", c->arena),
-                            .listings = header_true(setting(container, "web-listings", c->arena)) };
+    *site = (struct site) { .index = container_setting(container, "web-index", c->arena), .error = container_setting(container, "web-error", c->arena),
+                            .css = container_setting(container, "web-listings-css", c->arena), .label = container_setting(container, "web-listings-label", c->arena),
+                            .listings = header_true(container_setting(container, "web-listings", c->arena)) };
     container_unref(container);
     return site->index.size || site->error.size || site->listings;
 }

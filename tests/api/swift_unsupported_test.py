@@ -7,9 +7,7 @@ import tarfile
 from cloud import Cloud, Report, check
 
 SETTINGS = {
-    'X-Versions-Enabled': 'True', 'X-Versions-Location': 'old', 'x-history-location': 'old',
     'X-Container-Sync-To': '//realm/cluster/a/c', 'X-Container-Sync-Key': 'k', 'X-Container-Sharding': 'on',
-    'X-Container-Meta-Access-Control-Allow-Origin': '*', 'X-Container-Meta-Access-Control-Max-Age': '5',
     'X-Container-Meta-Web-Directory-Type': 'text/directory', 'X-Container-Rfc-Compliant-Etags': 'yes',
 }
 
@@ -42,25 +40,12 @@ def run(report, c):
             refused(name, 'PUT', '/new', {name: value})
             refused(name, 'POST', '/c', {name: value, 'X-Container-Meta-B': '2'})
             refused(name, 'PUT', '/new?extract-archive=tar', {name: value}, archive({}))
-        refused('X-Account-Access-Control', 'POST', '', {'X-Account-Access-Control': '{"admin":["a"]}'})
-    with report.test('versions'):
-        for method in ('GET', 'PUT', 'POST', 'DELETE', 'COPY'):
-            refused('version-id', method, '/c/o?version-id=123.4', {'Destination': 'c/copy'})
-        refused('version-id', 'DELETE', '/c/o?version-id=&version%2Did=1')
-        refused('version-id', 'PUT', '/c/copy?version-id=1', {'X-Copy-From': 'c/o'})
-        refused('version-id', 'POST', '?bulk-delete&version-id=1', {}, b'/c/o\n')
-        refused('versions', 'GET', '/c?versions')
     with report.test('objects'):
-        refused('X-Symlink-Target', 'PUT', '/c/o', {'X-Symlink-Target': 'c/other'}, b'')
+        refused('X-Symlink-Target', 'POST', '/c/o', {'X-Symlink-Target': 'c/other'})
         refused('X-Symlink-Target', 'COPY', '/c/o', {'X-Symlink-Target': 'c/other', 'Destination': 'c/copy'})
-        refused('X-If-Delete-At', 'DELETE', '/c/o', {'X-If-Delete-At': '1'})
-        refused('async', 'DELETE', '/c/o?multipart-manifest=delete&async=yes')
+        refused('X-If-Delete-At', 'POST', '/c/o', {'X-If-Delete-At': '1'})
         refused('heartbeat', 'PUT', '/c/m?multipart-manifest=put&heartbeat=on', {}, b'[{"path": "/c/o"}]')
-        refused('data', 'PUT', '/c/m?multipart-manifest=put', {}, b'[{"path": "/c/o"}, {"data": "QQ=="}]')
         refused('bulk-delete', 'DELETE', '/c/o?bulk-delete', {}, b'/c/other\n')
-        refused('FormPost', 'POST', '/c/o', {'Content-Type': 'multipart/form-data; boundary=x'}, b'--x--')
-        refused('temp_url_ip_range', 'DELETE', '/c/o?temp_url_ip_range=127.0.0.1', status=401)
-        refused('CORS', 'OPTIONS', '/c/o', {'Origin': 'null', 'Access-Control-Request-Method': 'GET'}, status=401)
     with report.test('turning a feature off is accepted'):
         for name in SETTINGS:
             check(send('POST', '/c', {name: '', 'X-Remove-' + name[2:]: 'x'})[0] == 204, name)
@@ -69,8 +54,7 @@ def run(report, c):
         check(send('GET', '/c/o?symlink=get', {'X-Newest': 'true'})[2] == b'kept')
     with report.test('/info advertises none of them'):
         info = json.loads(c.raw('GET', '/info')[2])
-        check(not {'object_versioning', 'versioned_writes', 'symlink', 'container_sync', 'formpost'} & set(info), info)
-        check(info['slo']['allow_async_delete'] is False, info)
+        check(not {'container_sync', 'etag_quoter', 'domain_remap'} & set(info), info)
     with report.test('extended attributes in an archive become metadata'):
         send('PUT', '/tar?extract-archive=tar', {'X-Object-Meta-Lunch': 'none', 'X-Object-Meta-All': '1'},
              archive({'user.mime_type': 'text/x-menu', 'user.meta.Lunch': 'soup', 'user.other': 'x'}))

@@ -56,9 +56,9 @@ static void check_manifest(struct call *c, struct slice text)
     uint64_t         first, length;
 
     if (slo_parse(c, text, &items, &count) == 0) {
-        assert(count > 0 && count <= MANIFEST_SEGMENTS_MAX);
+        assert(count > 0 && count <= MANIFEST_SEGMENTS_MAX + MANIFEST_INLINE_SEGMENTS_MAX);
         for (uint32_t i = 0; i < count; i++) {
-            assert(items[i].container.size && items[i].object.size);
+            assert(items[i].data.size || (items[i].container.size && items[i].object.size));
             if (items[i].ranged && items[i].has_size)
                 assert(slo_range(items[i].range, items[i].size, &first, &length) && length > 0 &&
                        first + length <= items[i].size);

@@ -1,0 +1,28 @@
+/* Symbolic links: empty objects whose stored x-symlink-target* headers name another object. A static link also
+ * pins the target's ETag. */
+#ifndef PROXY_SWIFT_SYMLINK_H
+#define PROXY_SWIFT_SYMLINK_H
+
+#include "proxy/swift/put.h"
+
+enum { SYMLINK_HOPS_MAX = 2 };
+
+/* As stored: `target` ("container/object") and `account` are percent-encoded. No link if `target` is empty. */
+struct symlink {
+    struct slice target, account, etag, bytes;
+};
+struct symlink symlink_of(const Rs__ObjectMeta *meta);
+/* "/v1/account/container/object", percent-encoded. `account` is that of the link itself. */
+struct slice symlink_path(struct arena *arena, const struct symlink *link, struct slice account);
+/* Replaces the names of a link by those of its target. */
+int symlink_resolve(struct call *c, const struct symlink *link, struct object_path *path);
+/* 409 unless the object has the ETag that a static link wants. */
+int symlink_check_etag(struct call *c, struct slice wanted, const Rs__ObjectMeta *meta);
+/* Gives `to` the link headers of `from`, in place of its own. */
+int symlink_carry(struct arena *arena, const Rs__ObjectMeta *from, Rs__ObjectMeta *to);
+/* The same for a copy, which is checked as a new link is. */
+WAITS int symlink_copy(struct upload *upload, const Rs__ObjectMeta *from);
+/* Makes an upload a link, as the request's X-Symlink-Target* headers say. */
+WAITS int symlink_prepare(struct upload *upload);
+
+#endif
