@@ -38,7 +38,8 @@ def test_rules(admin, demo):
             ({'source_ip_address': '::1'}, 'FirewallIpAddressConflict'),
             ({'destination_ip_address': '10.0.0.1 }\n'}, 'InvalidInput'),
             ({'ip_version': 5}, 'InvalidInput'),
-            *(({'source_port': port}, 'FirewallRuleInvalidPortValue') for port in (-1, 65536, '9:1', '1:', '1"{', [1]))]:
+            *(({'source_port': port}, 'FirewallRuleInvalidPortValue')
+              for port in (-1, 65536, '9:1', '1:', '1"{', [1]))]:
         check(demo.set(RULE, rule, 400, **fields)['type'] == error, fields)
     demo.make(RULE, 400, action='accept')
     check('source_firewall_group_id' in demo.make(RULE, 501, source_firewall_group_id=rule['id'])['message'])

@@ -1,5 +1,7 @@
 #!/usr/bin/python3
 """The API of group-based policy and of the trace. network_filters_test.py sends the packets."""
+from concurrent.futures import ThreadPoolExecutor
+
 from cloud import Cloud, Report, check
 from glance_test import demo_password
 from neutron_groups_test import Api as Base
@@ -74,6 +76,17 @@ def test_contracts(admin, demo):
     demo.drop(GROUP, client)
 
 
+def test_parallel(admin, demo):
+    """groups that are created at the same time share one default L3 policy and get different subnets"""
+    before = demo.inventory()
+    with ThreadPoolExecutor(8) as pool:
+        groups = list(pool.map(lambda _: demo.make(GROUP), range(8)))
+        check(len({demo.one('subnet', group['subnets'][0])['cidr'] for group in groups}) == 8)
+        check(len(demo.list('l3_policy')) == 1)
+        list(pool.map(lambda group: demo.drop(GROUP, group), groups))
+    check(demo.inventory() == before, demo.inventory())
+
+
 def test_refusals(admin, demo):
     """what is wrong or not supported is refused by name, and leaves nothing behind"""
     l3 = demo.make('l3_policy', ip_pool='10.9.0.0/24')
@@ -107,7 +120,7 @@ def test_trace_access(admin, demo):
 def main():
     with Cloud('--no-compute') as cloud:
         admin, demo = Api(cloud), Api(cloud, 'demo', password=demo_password(cloud))
-        for test in test_implicit, test_contracts, test_refusals, test_trace_access:
+        for test in test_implicit, test_contracts, test_parallel, test_refusals, test_trace_access:
             with report.test(test.__doc__):
                 test(admin, demo)
     report.exit()
