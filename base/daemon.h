@@ -10,6 +10,7 @@
 #include <sys/types.h>
 
 #include "base/error.h"
+#include "base/slice.h"
 
 struct daemon {
     const char *const *argv;           /* Ended by NULL; the first is the program's path. */
@@ -25,5 +26,14 @@ int  daemon_start(const struct daemon *daemon, pid_t *ret_pid, struct error *err
 void daemon_stop(pid_t pid);           /* SIGTERM, later SIGKILL; back when it is gone. */
 /* Also for one that an earlier process started; then 'argument' must be among its arguments, so that no stranger with its number is meant. */
 bool daemon_runs(pid_t pid, const char *argument);
+/* The processes of a program that have this argument, whoever started them; at most 'max'. It reads all of /proc. */
+uint32_t daemon_find(const char *program, const char *argument, pid_t *ret_pids, uint32_t max);
+void     daemon_kill_all(const char *program, const char *argument);   /* Stops those. */
+/* Why a daemon of this directory failed: the first line of its log that has 'mark', else the last one. */
+void     daemon_complaint(const char *directory, const char *mark, char out[DAEMON_LINE_MAX]);
+/* Replaces a file in a daemon's directory in one step, for its owner alone; makes the directory if need be. */
+int      daemon_write(const char *directory, const char *name, struct slice content);
+/* Removes such a directory with its files. */
+void     daemon_remove(const char *directory);
 
 #endif

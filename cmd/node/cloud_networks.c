@@ -70,7 +70,7 @@ static int apply_settings(const struct cloud *cloud, struct neutron_options *opt
 int cloud_networks_start(struct cloud *cloud, struct error *err)
 {
     struct http_server_options server = { .name = "network", .tls = cloud->tls, .access_log = true };
-    struct neutron_options     options = { .env = cloud->env, .control = cloud->control, .identity = cloud->identity,
+    struct neutron_options     options = { .env = cloud->env, .control = cloud->control, .identity = cloud->identity, .keys = cloud->object_keys,
                                            .starter = cloud->plan->private_network, .external = cloud->plan->node_count <= 1, .subnet = external_subnet(cloud->plan) };
     int rc = env_work(cloud->env, WORK_IO, find_tunnel_address, cloud);
 

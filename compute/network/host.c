@@ -62,6 +62,11 @@ static bool has(char *const *texts, size_t count, const char *text)
     return false;
 }
 
+bool host_has_feature(const Rs__NeutronHost *host, const char *feature)
+{
+    return host->features_at == host->seen_at && has(host->features, host->n_features, feature);
+}
+
 bool host_reaches(const struct mirror *mirror, const Rs__NeutronHost *host, const char *network_id)
 {
     const struct mirror_record *outside = mirror_get(mirror, NETWORK, network_id);

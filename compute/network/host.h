@@ -21,6 +21,8 @@ int host_require_filters(struct rest_call *call, const char *what);
 bool host_unreachable(const struct mirror *mirror, const Rs__NeutronHost *host);
 /* Must what it carries move to another? 'ha': also when it is unreachable. */
 bool host_failed(const struct neutron *neutron, const Rs__NeutronHost *host, bool ha);
+/* Can its agent run this? Never that of release 3adf6de. */
+bool host_has_feature(const Rs__NeutronHost *host, const char *feature);
 /* What admins said of one of its agents; NULL: nothing. */
 const Rs__NeutronAgent *host_agent(const Rs__NeutronHost *host, const char *type);
 bool host_reaches(const struct mirror *mirror, const Rs__NeutronHost *host, const char *network_id);   /* Its physical network, if it has one. */

@@ -1,6 +1,7 @@
 /* compute/network/kinds.c - where the records of the network service are: shared by requests and agents. */
 #include "compute/network/firewall.h"
 #include "proto/group_policy.pb-c.h"
+#include "proto/balancer.pb-c.h"
 
 const struct mirror_kind neutron_kinds[NEUTRON_KINDS] = {
     REST_OWN_KINDS,
@@ -27,6 +28,15 @@ const struct mirror_kind neutron_kinds[NEUTRON_KINDS] = {
     [GBP_ACTION] = { "gbp-action/", &rs__gbp_action__descriptor, "project_id", NULL },
     [GBP_RULE] = { "gbp-rule/", &rs__gbp_rule__descriptor, "project_id", NULL },
     [GBP_RULE_SET] = { "gbp-rule-set/", &rs__gbp_rule_set__descriptor, "project_id", NULL },
+    [SEALED] = { "sealed/", &rs__neutron_sealed__descriptor, "carrier_id", NULL },
+    [BALANCER] = { "lb/", &rs__lb_balancer__descriptor, "project_id", NULL },
+    [LB_LISTENER] = { "lb-listener/", &rs__lb_listener__descriptor, "project_id", NULL },
+    [LB_POOL] = { "lb-pool/", &rs__lb_pool__descriptor, "project_id", NULL },
+    [LB_MEMBER] = { "lb-member/", &rs__lb_member__descriptor, "project_id", NULL },
+    [LB_MONITOR] = { "lb-monitor/", &rs__lb_monitor__descriptor, "project_id", NULL },
+    [LB_POLICY] = { "lb-policy/", &rs__lb_policy__descriptor, "project_id", NULL },
+    [LB_RULE] = { "lb-rule/", &rs__lb_rule__descriptor, "project_id", NULL },
+    [LB_REPORT] = { "lb-report/", &rs__lb_report__descriptor, NULL, NULL },
     [RBAC] = { "rbac/", &rs__neutron_rbac__descriptor, "object_id", NULL },
     [CLAIM] = { "claim/", &rs__neutron_claim__descriptor, "owner", NULL },
     [SUBNET_POOL] = { "subnetpool/", &rs__neutron_subnet_pool__descriptor, "project_id", NULL },

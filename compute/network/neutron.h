@@ -10,11 +10,13 @@
 
 enum { NEUTRON_MTU = 1500, NEUTRON_PHYSICAL_MTU_MIN = 1280, NEUTRON_PHYSICAL_MTU_MAX = 65000 };   /* Default and limits of the physical MTU. */
 
+struct crypt_keys;
 struct neutron;
 struct neutron_options {
     struct env      *env;
     struct control  *control;
     struct identity *identity;
+    struct crypt_keys *keys;           /* The master keys, borrowed; NULL: it stores no secrets. */
     bool             external;         /* Makes the external network "public" with a subnet when there is no network yet (dev). */
     struct prefix    subnet;           /* That subnet, of IPv4; none: 172.24.4.0/24. Its first address is the default gateway. */
     struct ip        gateway, pool_first, pool_last;   /* Of that subnet; version 0: the default. */

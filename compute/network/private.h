@@ -12,7 +12,9 @@ enum neutron_kind {
     NETWORK = REST_KINDS, SUBNET, PORT, ROUTER, FLOATING_IP, SECURITY_GROUP, NETWORK_HOST, ADDRESS_GROUP, ADDRESS_SCOPE, RBAC, CLAIM, SUBNET_POOL,
     GBP_L3, GBP_L2, GBP_GROUP, GBP_TARGET, GBP_CLASSIFIER, GBP_ACTION, GBP_RULE, GBP_RULE_SET,
     FIREWALL_RULE, FIREWALL_POLICY, FIREWALL_GROUP, FIREWALL_REPORT,
-    QOS_POLICY, METER_LABEL, NEUTRON_KINDS
+    QOS_POLICY, METER_LABEL, SEALED,
+    BALANCER, LB_LISTENER, LB_POOL, LB_MEMBER, LB_MONITOR, LB_POLICY, LB_RULE, LB_REPORT,
+    NEUTRON_KINDS
 };
 extern const struct mirror_kind neutron_kinds[NEUTRON_KINDS];
 
@@ -45,6 +47,8 @@ struct neutron {
     struct neutron_options options;
     struct rest            rest;
     struct agent          *routers;      /* Gives them hosts (host.c). */
+    struct agent          *courier;      /* Seals secrets for hosts (sealed.c), */
+    struct mirror_listener courier_listener;
     struct mirror_listener listener;     /* Of host.c; */
     int64_t                since;        /* so is this: since when heartbeats have come without a gap, by env_now(); */
     int64_t                heartbeat;    /* and the last one. */

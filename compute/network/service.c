@@ -6,6 +6,7 @@
 #include "compute/network/firewall.h"
 #include "compute/network/gbp.h"
 #include "compute/network/host.h"
+#include "compute/network/sealed.h"
 #include "compute/network/starter.h"
 #include "compute/network/trace.h"
 
@@ -199,6 +200,8 @@ int neutron_start(const struct neutron_options *options, struct neutron **ret_ne
         rc = starter_finish(n, err);
     if (rc == 0 && !options->records_only)
         rc = host_work_start(n, err);
+    if (rc == 0 && options->keys)
+        rc = sealed_work_start(n, err);
     if (rc)
         neutron_stop(n);
     else
@@ -209,6 +212,7 @@ int neutron_start(const struct neutron_options *options, struct neutron **ret_ne
 struct neutron *neutron_stop(struct neutron *n)
 {
     if (n) {
+        sealed_work_stop(n);
         host_work_stop(n);
         rest_stop(&n->rest);
         free(n);

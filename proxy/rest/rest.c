@@ -581,7 +581,7 @@ void rest_handle(void *ctx, struct http_request *rq)
     call->ctx = rest->ctx;
     call->rq = rq;
     call->arena = &rq->arena;
-    call->mirror = &rest->mirror;
+    call->mirror = rest->borrowed ? rest->borrowed : &rest->mirror;
     call->project = "";
     serve(call);
     if (!http_reply_begun(rq))

@@ -191,6 +191,7 @@ struct rest {
     struct env            *env;
     struct identity       *identity;
     struct mirror          mirror;
+    struct mirror         *borrowed;     /* Not NULL: clients' requests work on these records of another service, and it is never started. */
     struct task_group      tasks;
     struct credit          turn[REST_TURNS];   /* Who passes a gate in this process does so one after another: rest_gate(). */
     void                  *ctx;          /* The service's own. */
@@ -336,7 +337,8 @@ struct rest_list {
     json_t *(*show)(struct rest_call *call, const ProtobufCMessage *record);
     const char              *ignored;      /* Parameters that listed() looks at: "a b". NULL: none. */
     const char              *all;          /* The parameter by whose presence admins ask for all projects'; NULL: "all_tenants", which may say no. */
-    const char              *order;        /* The sort key, upwards, when the client names none. NULL: the newest first. */
+    const char              *order;        /* The sort key, upwards, when the client names none. NULL: the newest first. With it, rest_select() also
+                                              takes Octavia's ?sort=key:desc,key. */
     /* For rest_select(): filters by REST_ANY fields. */
     bool (*fits)(struct rest_call *call, const ProtobufCMessage *record, const struct rest_field *field, struct slice value);
     /* Lists of what is no record of its own, but within others or derived from them; for rest_select(). Gives each message of 'type' that the

@@ -148,20 +148,44 @@ static struct slice nth(const struct http_request *rq, const char *name, uint32_
     return SLICE_NONE;
 }
 
+static int add_key(struct select *s, struct slice key, struct slice way)
+{
+    const struct rest_field *f = field_of(s->list, key);
+    bool                     down = slice_equal(way, SLICE("desc"));
+
+    if (way.size && !down && !slice_equal(way, SLICE("asc")))
+        return rest_fail(s->call, 400, "%s is invalid value for sort_dirs, valid value is 'asc' and 'desc'", cut(s->call, way));
+    if (f == NULL || !(f->flags & REST_SORT) || s->sorts == SORTS_MAX - 1 || !add_sort(s, f->at ? f->at : f->name, down))
+        return rest_fail(s->call, 400, "%s is invalid attribute for sort_keys", cut(s->call, key));
+    return 0;
+}
+
+/* Cuts off what comes before the mark. */
+static struct slice take_until(struct slice *rest, char mark)
+{
+    const uint8_t *end = memchr(rest->data, mark, rest->size);
+    struct slice   head = slice_of(rest->data, end ? (size_t)(end - rest->data) : rest->size);
+
+    *rest = slice_from(*rest, head.size + (end != NULL));
+    return head;
+}
+
 /* Ids come last, so that pages have one order. */
 static int read_sort(struct select *s)
 {
     struct slice key;
 
-    for (uint32_t n = 0; (key = nth(s->call->rq, "sort_key", n)).data; n++) {
-        struct slice             way = nth(s->call->rq, "sort_dir", n);
-        const struct rest_field *f = field_of(s->list, key);
-        bool                     down = slice_equal(way, SLICE("desc"));
-        if (way.size && !down && !slice_equal(way, SLICE("asc")))
-            return rest_fail(s->call, 400, "%s is invalid value for sort_dirs, valid value is 'asc' and 'desc'", cut(s->call, way));
-        if (f == NULL || !(f->flags & REST_SORT) || s->sorts == SORTS_MAX - 1 || !add_sort(s, f->at ? f->at : f->name, down))
-            return rest_fail(s->call, 400, "%s is invalid attribute for sort_keys", cut(s->call, key));
+    for (uint32_t n = 0; (key = nth(s->call->rq, "sort_key", n)).data; n++)
+        if (add_key(s, key, nth(s->call->rq, "sort_dir", n)))
+            return s->call->status;
+    for (struct slice keys = s->list->order ? http_query(s->call->rq, "sort") : SLICE_NONE; keys.size;) {
+        struct slice way = take_until(&keys, ',');
+        key = take_until(&way, ':');
+        if (add_key(s, key, way))
+            return s->call->status;
     }
+    if (s->sorts == 0 && s->list->order)
+        add_sort(s, s->list->order, false);
     add_sort(s, "id", false);
     return 0;
 }

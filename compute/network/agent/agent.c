@@ -212,6 +212,7 @@ int network_agent_namespace(struct network_agent *a, const char **ret_path, stru
 struct check {
     const char *directory, *netns;
     char        path[PATH_MAX];        /* Absolute: dnsmasq is somewhere else. */
+    struct sealed_key key;
     int         rc;
     struct error err;
 };
@@ -235,6 +236,8 @@ static void check_host(void *arg)
     }
     if (c->rc == 0 && ((mkdir(c->directory, 0700) != 0 && errno != EEXIST) || realpath(c->directory, c->path) == NULL))
         c->rc = error_set(&c->err, -errno, "cannot make %s: %s", c->directory, error_text(errno));
+    if (c->rc == 0)
+        c->rc = sealed_key_load(c->path, &c->key, &c->err);
     /* Before the hypervisor starts: it takes over only the guests that are in the namespace of that name. */
     if (c->rc == 0 && c->netns && !space_exists(c->netns) && space_recover(c->netns, c->path) == 0)
         monitor_repaired(c->netns, "namespace");
@@ -260,6 +263,7 @@ int network_agent_start(const struct network_agent_options *options, struct netw
         return error_set(err, -ENOMEM, "no memory");
     arena_init(&a->arena, ARENA_LIMIT_DEFAULT);
     a->env = options->env;
+    a->key = check.key;
     a->mirror = neutron_mirror(options->neutron);
     a->options = *options;
     a->options.host = copy(a, options->host, &failed);

@@ -111,6 +111,13 @@ bool interest_concerns(const struct interest *set, const struct mirror *mirror, 
     case FIREWALL_REPORT:
     case SUBNET_POOL:
     case ADDRESS_SCOPE:
+    case LB_LISTENER: /* The load balancer changes with its parts. */
+    case LB_POOL:
+    case LB_MEMBER:
+    case LB_MONITOR:
+    case LB_POLICY:
+    case LB_RULE:
+    case LB_REPORT:
         return false;
     case NETWORK_HOST:
         return !record || !has_hash(set, hash_of_host(NETWORK_HOST_OF(record)));
@@ -118,6 +125,7 @@ bool interest_concerns(const struct interest *set, const struct mirror *mirror, 
     case SUBNET:
     case PORT:
     case ROUTER:
+    case BALANCER:
     case FLOATING_IP:
     case FIREWALL_RULE:
     case FIREWALL_POLICY:

@@ -3,6 +3,7 @@
 #define COMPUTE_NETWORK_AGENT_PRIVATE_H
 
 #include "compute/network/agent/maker.h"
+#include "compute/network/sealed.h"
 
 struct network_agent {
     struct network_agent_options options;   /* Its own copy. */
@@ -10,6 +11,7 @@ struct network_agent {
     struct mirror               *mirror;
     struct mirror_listener       listener;
     struct maker                 maker;
+    struct sealed_key            key;       /* Opens the secrets of what this host carries. */
     struct want                 *want;      /* Of the last round; NULL: there was none. */
     uint64_t                     generation;   /* Of the mirror, then. */
     const struct interest       *interest;  /* Of the newest round, finished or not; NULL: every change counts. */

@@ -1,5 +1,6 @@
 /* compute/network/agent/records.c - what the agent writes: that its host lives, and which ports are there. */
 #include <stdio.h>
+#include <unistd.h>
 
 #include "base/log.h"
 #include "base/record.h"
@@ -27,6 +28,22 @@ static void put_physical(const struct network_agent *a, struct arena *arena, Rs_
     }
 }
 
+/* A program that is installed later counts from the next heartbeat on. */
+static void put_features(struct network_agent *a, struct arena *arena, Rs__NeutronHost *host)
+{
+    static const struct { char *name; const char *program; } features[] = {
+        { "haproxy", "/usr/sbin/haproxy" },
+    };
+
+    host->features = arena_array(arena, char *, REST_COUNT(features));
+    host->n_features = 0;
+    for (uint32_t i = 0; host->features && i < REST_COUNT(features); i++)
+        if (access(features[i].program, X_OK) == 0)
+            host->features[host->n_features++] = features[i].name;
+    host->sealing_key = pb_data(slice_of(a->key.public_key, sizeof a->key.public_key));
+    host->features_at = host->seen_at;
+}
+
 void network_records_alive(struct network_agent *a, bool probes, const char **unreachable, size_t count)
 {
     int64_t      now = env_now(a->env), wall = env_wall(a->env) / NS_PER_US;
@@ -48,6 +65,7 @@ void network_records_alive(struct network_agent *a, bool probes, const char **un
         host->unreachable = (char **)(uintptr_t)unreachable;
         host->n_unreachable = count;
         put_physical(a, &arena, host);
+        put_features(a, &arena, host);
         txn_begin(txn, a->mirror, &arena);
         if (record)
             txn_require_same(txn, record);
