@@ -28,7 +28,7 @@ static void allow(int set, const char *path, uint64_t access)
 }
 
 /* A kernel without Landlock leaves it the files of this process's user. */
-static void close_files(const char *directory)
+static void close_files(const char *directory, const char *device)
 {
     static const char *const readable[] = { "/usr", "/lib", "/lib64", "/etc", "/proc" };
     struct landlock_ruleset_attr rules = { .handled_access_fs = (LANDLOCK_ACCESS_FS_MAKE_SYM << 1) - 1 };
@@ -40,6 +40,8 @@ static void close_files(const char *directory)
         allow(set, readable[i], LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_READ_DIR | LANDLOCK_ACCESS_FS_EXECUTE);
     allow(set, "/dev/urandom", LANDLOCK_ACCESS_FS_READ_FILE);
     allow(set, "/dev/null", LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_WRITE_FILE);
+    if (device)
+        allow(set, device, LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_WRITE_FILE);
     allow(set, directory, rules.handled_access_fs);
     if (syscall(SYS_landlock_restrict_self, set, 0) != 0)
         _exit(NOT_STARTED);
@@ -80,7 +82,7 @@ static void become(const struct daemon *daemon, int log, pid_t parent)
             prctl(PR_CAPBSET_DROP, i, 0, 0, 0);   /* Numbers that the kernel does not know are refused. */
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
         _exit(NOT_STARTED);
-    close_files(daemon->directory);
+    close_files(daemon->directory, daemon->device);
     execve(daemon->argv[0], (char *const *)(uintptr_t)daemon->argv, env);
     _exit(NOT_STARTED);
 }

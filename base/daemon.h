@@ -16,6 +16,7 @@ struct daemon {
     const char *const *argv;           /* Ended by NULL; the first is the program's path. */
     const char        *directory;      /* What it may write; both outputs go to the file "log" there, which is begun anew. */
     const char        *ready;          /* A file there that it makes when it serves (its pid-file); NULL: it serves at once. */
+    const char        *device;         /* One that it may read and write besides; NULL: none. */
     uint64_t           capabilities;   /* Bits by number; what it may keep of root's powers. */
     bool               outlive;        /* Else it dies with this process. */
 };

@@ -65,6 +65,7 @@ static const struct key_rule rules[] = {
     {"neutron/firewall-report/", HOSTS_READ, HOSTS_WRITE(host_owns_name)},
     {"neutron/host/", HOSTS_READ, HOSTS_WRITE(host_owns_name)},
     {"neutron/port/", HOSTS_READ, HOSTS_WRITE(host_reports_port)},
+    {"neutron/vpn-report/", HOSTS_READ, HOSTS_WRITE(host_owns_name)},
 };
 
 enum { RULES = sizeof rules / sizeof rules[0] };

@@ -2,6 +2,7 @@
  * admins say of them is kept there. Which networks and routers they have; and the availability zones. */
 #include "compute/network/firewall.h"
 #include "compute/network/host.h"
+#include "compute/network/vpn.h"
 
 static const struct rest_field fields[] = {
     { .name = "id", REST_TEXT, REST_FILTER | REST_SORT }, { .name = "agent_type", REST_TEXT, REST_FILTER | REST_SORT },
@@ -181,6 +182,8 @@ static int router_add(struct rest_call *call)
         return rest_fail_as(call, 409, "InvalidL3Agent", "The L3 Agent %s does not reach the external network of router %s.", agent.id, router->id);
     if (!host_has_filters(NETWORK_HOST_OF(host)) && firewall_on_router(call->mirror, router->id))
         return rest_fail_as(call, 409, "UpgradeInProgress", "Router %s has a firewall, which the release on %s would ignore.", router->id, agent.host);
+    if (!host_has_filters(NETWORK_HOST_OF(host)) && vpn_on_router(call->mirror, router->id))
+        return rest_fail_as(call, 409, "UpgradeInProgress", "Router %s has a VPN, which the release on %s would ignore.", router->id, agent.host);
     router->host = agent.host;
     router->parked = false;
     txn_replace(call->txn, record, &router->base);

@@ -76,6 +76,8 @@ static const struct extension {
     { "subnet_allocation", "Subnet Allocation", "Subnets from pools of prefixes.", "2015-03-30T10:00:00-00:00" },
     { "subnetpool-prefix-ops", "Subnet Pool Prefix Operations", "Prefixes come to a pool and go.", "2019-02-08T10:00:00-00:00" },
     { "tag-ports-during-bulk-creation", "Tag Ports During Bulk Creation", "New ports may have tags.", "2019-12-29T19:00:00-00:00" },
+    { "vpn-endpoint-groups", "VPN Endpoint Groups", "Several subnets on each side of a site connection.", "2015-08-04T10:00:00-00:00" },
+    { "vpnaas", "VPN service", "Site-to-site IPsec tunnels from routers.", "2013-05-29T10:00:00-00:00" },
 };
 
 static json_t *show(const struct extension *e)

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "compute/network/firewall.h"
 #include "compute/network/starter.h"
+#include "compute/network/vpn.h"
 
 bool host_alive(const Rs__NeutronHost *host, int64_t now_us)
 {
@@ -81,7 +82,7 @@ static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, 
 
     if (!host_alive(host, env_wall(mirror->env) / NS_PER_US) || host->disabled || (agent && agent->disabled) || host_unreachable(mirror, host))
         return false;
-    if (!host_has_filters(host) && firewall_on_router(mirror, router->id))
+    if (!host_has_filters(host) && (firewall_on_router(mirror, router->id) || vpn_on_router(mirror, router->id)))
         return false;
     if (router->n_availability_zone_hints && !has(router->availability_zone_hints, router->n_availability_zone_hints, host->zone))
         return false;
@@ -97,6 +98,8 @@ const char *host_for_router(const struct mirror *mirror, const Rs__NeutronRouter
         if (!may_carry(mirror, NETWORK_HOST_OF(r), router))
             continue;
         uint32_t count = mirror_count_by(mirror, ROUTER, "host", NETWORK_HOST_OF(r)->name);
+        if (!host_has_feature(NETWORK_HOST_OF(r), VPN_FEATURE) && vpn_on_router(mirror, router->id))
+            count += UINT32_MAX / 2;   /* The last resort: all but its tunnels would work there. */
         if (count < least) {
             least = count;
             best = NETWORK_HOST_OF(r)->name;

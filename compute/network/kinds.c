@@ -2,6 +2,7 @@
 #include "compute/network/firewall.h"
 #include "proto/group_policy.pb-c.h"
 #include "proto/balancer.pb-c.h"
+#include "proto/vpn.pb-c.h"
 
 const struct mirror_kind neutron_kinds[NEUTRON_KINDS] = {
     REST_OWN_KINDS,
@@ -39,5 +40,11 @@ const struct mirror_kind neutron_kinds[NEUTRON_KINDS] = {
     [LB_REPORT] = { "lb-report/", &rs__lb_report__descriptor, NULL, NULL },
     [RBAC] = { "rbac/", &rs__neutron_rbac__descriptor, "object_id", NULL },
     [CLAIM] = { "claim/", &rs__neutron_claim__descriptor, "owner", NULL },
+    [VPN_SERVICE] = { "vpn-service/", &rs__vpn_service__descriptor, "project_id", NULL },
+    [VPN_IKE_POLICY] = { "vpn-ike-policy/", &rs__vpn_policy__descriptor, "project_id", NULL },
+    [VPN_IPSEC_POLICY] = { "vpn-ipsec-policy/", &rs__vpn_policy__descriptor, "project_id", NULL },
+    [VPN_ENDPOINTS] = { "vpn-endpoints/", &rs__vpn_endpoint_group__descriptor, "project_id", NULL },
+    [VPN_CONNECTION] = { "vpn-connection/", &rs__vpn_connection__descriptor, "project_id", NULL },
+    [VPN_REPORT] = { "vpn-report/", &rs__vpn_report__descriptor, NULL, NULL },
     [SUBNET_POOL] = { "subnetpool/", &rs__neutron_subnet_pool__descriptor, "project_id", NULL },
 };

@@ -1,6 +1,7 @@
 /* compute/network/network.c - networks. Most are tunnels (VXLAN); admins make those that lead to physical ones. */
 #include "compute/network/starter.h"
 #include "compute/network/subnet.h"
+#include "compute/network/vpn.h"
 
 enum { VNI_MAX = (1 << 24) - 1, VLAN_MAX = 4094, TRIES = 32, MTU_MIN = 68 };
 
@@ -298,8 +299,11 @@ static int delete(struct rest_call *call)
         return call->status;
     txn_set(call->txn, REST_GATE, network->id, NULL);   /* As rest_gate(), and it goes. */
     txn_drop(call->txn, CONTROL_DELETE_PREFIX, "claim/%s/", network->id);
-    while ((subnet = mirror_owned(call->mirror, SUBNET, network->id, subnet)) != NULL)
+    while ((subnet = mirror_owned(call->mirror, SUBNET, network->id, subnet)) != NULL) {
+        if (vpn_check_subnet_free(call, SUBNET_OF(subnet)->id))
+            return call->status;
         txn_replace(call->txn, subnet, NULL);
+    }
     neutron_grants_drop(call->txn, network->id);
     give_segment(call, network);
     txn_replace(call->txn, record, NULL);

@@ -1,6 +1,8 @@
 /* compute/network/router.c - see router.h. */
 #include "compute/network/router.h"
 
+#include "compute/network/vpn.h"
+
 const struct mirror_record *router_port(const struct mirror *mirror, const char *router_id, const struct mirror_record *port)
 {
     while ((port = mirror_by(mirror, PORT, "device_id", router_id, port)) != NULL)
@@ -67,6 +69,8 @@ int router_check_free(struct rest_call *call, const Rs__NeutronRouter *router, c
     if (subnet && !prefix_parse(subnet->cidr, &prefix, NULL))
         return 0;
     rest_gate(call, router->id);
+    if (vpn_check_router_free(call, router->id, subnet ? subnet->id : NULL))
+        return call->status;
     MIRROR_EACH_BY(r, call->mirror, FLOATING_IP, "router_id", router->id) {
         if (!needs(FLOATING_IP_OF(r), subnet ? &prefix : NULL))
             continue;

@@ -1,6 +1,7 @@
 /* compute/network/router_api.c - /routers: their gateway, their interfaces, which are ports, and extra routes. */
 #include "compute/network/host.h"
 #include "compute/network/router.h"
+#include "compute/network/vpn.h"
 
 /* --- What clients see. --- */
 
@@ -250,7 +251,7 @@ static int interface_add(struct rest_call *call)
     if (port_id[0] == '\0' && subnet_id[0] == '\0')
         return fail_router(call, "Either subnet_id or port_id must be specified");
     const Rs__NeutronPort *port = port_id[0] ? add_port(call, router, links, port_id) : add_subnet(call, router, links, subnet_id);
-    if (port == NULL)
+    if (port == NULL || vpn_check_interface(call, router->id, port))
         return call->status;
     neutron_save(call, record, &router->base);
     return answer_interface(call, router, port, subnet_id);

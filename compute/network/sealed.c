@@ -131,6 +131,23 @@ void sealed_drop(struct rest_call *call, const char *id)
     txn_drop(call->txn, CONTROL_DELETE, "sealed/%s", id);
 }
 
+int sealed_get(struct rest_call *call, const char *id, struct slice *ret_plain)
+{
+    const struct mirror_record *record = mirror_get(call->mirror, SEALED, id);
+    const Rs__NeutronSealed *sealed = record ? record_copy(call->arena, record->message) : NULL;
+    struct crypt_key master;
+
+    if (!sealed)
+        return record ? -ENOMEM : -ENOENT;
+    int rc = crypt_keys_find(neutron_of(call)->options.keys, pb_slice(sealed->master_key_id), &master);
+    if (rc)
+        return rc == -ENOENT ? -E_CORRUPT : rc;
+    rc = specialise(&master) ? box_open(master.bytes, sealed->id, sealed->master_box, call->arena, ret_plain)
+                             : -ENOMEM;
+    crypt_wipe(&master);
+    return rc;
+}
+
 /* --- Delivery. --- */
 
 static const int carriers[] = {ROUTER, BALANCER};

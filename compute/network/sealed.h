@@ -10,10 +10,12 @@
 
 enum { SEALED_KEY_BYTES = 32, SEALED_BYTES_MAX = 200 * 1024 };
 
-/* --- For handlers. Neither waits. --- */
+/* --- For handlers. --- */
 /* Stores or replaces the secret 'id' with this call. Returns 0 or the status of the failure. */
 int sealed_put(struct rest_call *call, const char *id, const char *carrier_id, struct slice plain);
 void sealed_drop(struct rest_call *call, const char *id);
+/* The stored secret, in the call's arena. -ENOENT, -E_CORRUPT, or why the master key could not be read. */
+WAITS int sealed_get(struct rest_call *call, const char *id, struct slice *ret_plain);
 
 /* --- For proxies: delivers secrets to hosts. --- */
 int sealed_work_start(struct neutron *neutron, struct error *err);

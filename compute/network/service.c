@@ -9,6 +9,7 @@
 #include "compute/network/sealed.h"
 #include "compute/network/starter.h"
 #include "compute/network/trace.h"
+#include "compute/network/vpn.h"
 
 /* --- Quotas: limits of a new cloud, and what is counted. --- */
 
@@ -18,6 +19,7 @@ static const struct rest_quota quotas[] = {
     { "firewall_group", 10 }, { "firewall_policy", 10 }, { "firewall_rule", 100 },
     { "l3_policy", -1 }, { "l2_policy", -1 }, { "policy_target_group", -1 }, { "policy_target", -1 },
     { "policy_classifier", -1 }, { "policy_action", -1 }, { "policy_rule", -1 }, { "policy_rule_set", -1 },
+    { "vpnservice", -1 }, { "ikepolicy", -1 }, { "ipsecpolicy", -1 }, { "endpoint_group", -1 }, { "ipsec_site_connection", -1 },
 };
 static const struct { const char *quota; int kind; } counted[] = {
     { "network", NETWORK }, { "subnet", SUBNET }, { "port", PORT }, { "subnetpool", SUBNET_POOL }, { "router", ROUTER }, { "floatingip", FLOATING_IP },
@@ -25,6 +27,8 @@ static const struct { const char *quota; int kind; } counted[] = {
     { "firewall_group", FIREWALL_GROUP }, { "firewall_policy", FIREWALL_POLICY }, { "firewall_rule", FIREWALL_RULE },
     { "l3_policy", GBP_L3 }, { "l2_policy", GBP_L2 }, { "policy_target_group", GBP_GROUP }, { "policy_target", GBP_TARGET },
     { "policy_classifier", GBP_CLASSIFIER }, { "policy_action", GBP_ACTION }, { "policy_rule", GBP_RULE }, { "policy_rule_set", GBP_RULE_SET },
+    { "vpnservice", VPN_SERVICE }, { "ikepolicy", VPN_IKE_POLICY }, { "ipsecpolicy", VPN_IPSEC_POLICY }, { "endpoint_group", VPN_ENDPOINTS },
+    { "ipsec_site_connection", VPN_CONNECTION },
 };
 
 static void count_group(const ProtobufCMessage *record, struct mirror_adder *adder)
@@ -164,6 +168,7 @@ static const struct rest_routes *const more_routes[] = {
     &neutron_network_routes, &neutron_subnet_routes, &neutron_subnet_pool_routes, &neutron_port_routes, &neutron_tag_routes,
     &neutron_quota_routes, &neutron_availability_routes,
     &firewall_policy_routes, &firewall_group_routes, &neutron_dscp_routes, &gbp_rule_routes, &gbp_network_routes, &gbp_group_routes, &trace_routes,
+    &vpn_policy_routes, &vpn_service_routes, &vpn_connection_routes,
     &neutron_group_routes, &neutron_address_routes, &neutron_rbac_routes, &neutron_agent_routes,
     &neutron_router_routes, &neutron_floating_routes, &neutron_forwarding_routes, &neutron_qos_routes, &neutron_topology_routes, &neutron_meter_routes, NULL,
 };

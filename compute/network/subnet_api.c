@@ -1,5 +1,6 @@
 /* compute/network/subnet_api.c - /subnets. */
 #include "compute/network/subnet.h"
+#include "compute/network/vpn.h"
 
 static const struct rest_field fields[] = {
     NEUTRON_FIELDS,
@@ -214,7 +215,7 @@ static int delete(struct rest_call *call)
     if (subnet == NULL)
         return call->status;
     rest_gate(call, subnet->network_id);   /* Whoever took an address meanwhile has passed it. */
-    if (port_leave_subnet(call, subnet))
+    if (vpn_check_subnet_free(call, subnet->id) || port_leave_subnet(call, subnet))
         return call->status;
     neutron_bump(call, NETWORK, subnet->network_id);
     txn_replace(call->txn, record, NULL);

@@ -3,6 +3,7 @@
 
 #include "compute/network/router.h"
 #include "compute/network/rule.h"
+#include "compute/network/vpn.h"
 
 enum { TRACE_HOPS_MAX = 16 };
 
@@ -226,6 +227,9 @@ static bool cross_router(struct trace *t, const Rs__NeutronPort *in, struct hop 
     const Rs__NeutronFloatingIp *floating = floating_by(t, router, "address", t->packet.destination);
     if (!check_up(t, in) || (floating && !translate_destination(t, router, floating)))
         return false;
+    if (vpn_claims(t->call->mirror, router->id, t->packet.source, t->packet.destination))
+        return trace_step(t, "route", TRACE_UNKNOWN, json_pack("{s:s}", "router_id", router->id),
+                          "It passes only through a VPN tunnel, which is not traced.");
     for (const struct mirror_record *r = NULL; (r = router_port(t->call->mirror, router->id, r)) != NULL;) {
         if (trace_port_has(PORT_OF(r), t->packet.destination, false)) {
             trace_step(t, "delivery", TRACE_PASS, json_pack("{s:s}", "router_id", router->id),

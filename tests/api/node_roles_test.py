@@ -101,6 +101,7 @@ def check_compute(control, proxy, compute):
         check(peer.put('neutron/host/hv', field(1, 'hv')) is None, 'its own heartbeat')
         for key in ('neutron/host/other', 'neutron/network/x', 'neutron/port/x', 'nova/server/x', 'nova/host/other',
                     'neutron/firewall-report/other', 'neutron/firewall-group/x',
+                    'neutron/vpn-report/other', 'neutron/vpn-connection/x',
                     'nova/keypair/x', 'nova/consumer/x', 'nova-firmware/x', 'cinder/volume/x',
                     'ring/index-3', 'healing'):
             check(refused(peer.put(key, b'')), key)

@@ -136,6 +136,7 @@ class Tenant:
                            action='access_as_shared', target_tenant=uuid.uuid4().hex)
         router = self.network_thing('routers', 'router', external_gateway_info={'network_id': public}, **named)
         self.member.do('neutron', 'PUT', f'/v2.0/routers/{router}/add_router_interface', {'subnet_id': subnet})
+        self.add_vpn(router, subnet)
         floating = self.network_thing('floatingips', 'floatingip', ['os-floating-ips'], floating_network_id=public,
                                       description=self.name)
         address = self.member.do('neutron', 'GET', '/v2.0/ports/' + port)['port']['fixed_ips'][0]['ip_address']
@@ -158,6 +159,16 @@ class Tenant:
         l2 = make('l2_policy', l3_policy_id=make('l3_policy'))
         group = make('policy_target_group', l2_policy_id=l2, provided_policy_rule_sets={contract: ''})
         make('policy_target', policy_target_group_id=group)
+
+    def add_vpn(self, router, subnet):
+        def make(path, member, **fields):
+            return self.network_thing('vpn/' + path, member, name=self.name, **fields)
+
+        make('endpoint-groups', 'endpoint_group', type='cidr', endpoints=['10.70.0.0/24'])
+        make('ipsec-site-connections', 'ipsec_site_connection', peer_address='192.0.2.1', peer_id='peer', psk=self.name,
+             peer_cidrs=['10.70.0.0/24'], initiator='response-only', ikepolicy_id=make('ikepolicies', 'ikepolicy'),
+             ipsecpolicy_id=make('ipsecpolicies', 'ipsecpolicy'),
+             vpnservice_id=make('vpnservices', 'vpnservice', router_id=router, subnet_id=subnet))
 
     def add_firewalls(self):
         named = {'name': self.name}

@@ -19,6 +19,7 @@
 #include "compute/network/agent/private.h"
 #include "compute/network/agent/server.h"
 #include "compute/network/agent/space.h"
+#include "compute/network/agent/vpn.h"
 
 COUNTER(network_rounds, "Times that the network agent compared this host with the records.");
 COUNTER(network_failures, "Rounds of the network agent in which something could not be made.");
@@ -102,6 +103,7 @@ WAITS static int round_once(struct network_agent *a)
         counter_inc(network_failures);
     network_metadata_sync(a);
     network_meters_sync(a);
+    event_set(&a->round_ended);
     waitq_wake_all(&a->moved);
     return job.rc;
 }
@@ -281,6 +283,8 @@ int network_agent_start(const struct network_agent_options *options, struct netw
         rc = task_spawn(a->env->sched, &a->tasks, "network.peers", network_peers_run, a);
     if (rc == 0)
         rc = task_spawn(a->env->sched, &a->tasks, "network.report", network_records_report, a);
+    if (rc == 0)
+        rc = task_spawn(a->env->sched, &a->tasks, "network.vpn", network_vpn_run, a);
     if (rc) {
         task_group_close(&a->tasks);
         arena_done(&a->arena);
@@ -300,6 +304,7 @@ struct network_agent *network_agent_stop(struct network_agent *a)
         return NULL;
     mirror_unlisten(a->mirror, &a->listener);
     task_group_close(&a->tasks);
+    network_vpn_end(a);
     for (struct made *m = a->maker.made; m; m = m->next)
         network_metadata_close(m);
     job.maker = &a->maker;

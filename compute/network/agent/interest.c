@@ -109,6 +109,10 @@ bool interest_concerns(const struct interest *set, const struct mirror *mirror, 
     case GBP_RULE:
     case GBP_RULE_SET:
     case FIREWALL_REPORT:
+    case VPN_IKE_POLICY: /* They cannot change while a connection uses them. */
+    case VPN_IPSEC_POLICY:
+    case VPN_ENDPOINTS:
+    case VPN_REPORT:
     case SUBNET_POOL:
     case ADDRESS_SCOPE:
     case LB_LISTENER: /* The load balancer changes with its parts. */
@@ -130,6 +134,8 @@ bool interest_concerns(const struct interest *set, const struct mirror *mirror, 
     case FIREWALL_RULE:
     case FIREWALL_POLICY:
     case FIREWALL_GROUP:
+    case VPN_SERVICE:
+    case VPN_CONNECTION:
     case SECURITY_GROUP:
         return has_hash(set, hash_of(key + strlen(mirror->kinds[kind].prefix))) ||
                (record && refers_here(set, host, record));

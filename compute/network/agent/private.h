@@ -25,6 +25,9 @@ struct network_agent {
     struct tap_request          *tap_requests;
     struct event                 news;
     struct event                 unreported;   /* A round has ended. */
+    struct event                 round_ended, tunnels_seen;   /* For the tasks of vpn.c, */
+    struct charon               *charons;   /* as are the routers with tunnels, */
+    bool                         tunnels_busy;   /* and whether a worker has them now. */
     bool                         fenced;    /* This host is cut off. */
     struct waitq                 moved;     /* A round ended. */
     struct task_group            tasks;

@@ -6,6 +6,7 @@
 #include "base/record.h"
 #include "compute/network/agent/firewall.h"
 #include "compute/network/agent/private.h"
+#include "compute/network/vpn.h"
 
 enum { REPORTS_MAX = 64, ARENA_BYTES = 16 * 1024 * 1024 };   /* Ports in one transaction. */
 
@@ -33,6 +34,7 @@ static void put_features(struct network_agent *a, struct arena *arena, Rs__Neutr
 {
     static const struct { char *name; const char *program; } features[] = {
         { "haproxy", "/usr/sbin/haproxy" },
+        { VPN_FEATURE, VPN_PROGRAM },
     };
 
     host->features = arena_array(arena, char *, REST_COUNT(features));

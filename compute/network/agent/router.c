@@ -7,6 +7,7 @@
 
 #include "compute/network/agent/firewall.h"
 #include "compute/network/agent/interest.h"
+#include "compute/network/agent/vpn.h"
 
 struct router {
     const Rs__NeutronRouter      *router;
@@ -183,6 +184,7 @@ static void want_router(struct want_draft *d, const Rs__NeutronRouter *router)
     if (!d->failed)
         put_rules(d, &r);
     want_firewalls(d, r.space, router);
+    want_vpns(d, r.space, router);
     want_meters(d, r.space, router, r.gateway);
     text_done(&r.inside);
 }

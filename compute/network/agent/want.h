@@ -111,6 +111,7 @@ struct want {
     struct want_space *spaces, **last_space;   /* The main one first; NULL: nothing is wanted. */
     struct want_port  *ports, **last_port;
     struct want_firewall *firewalls;        /* See firewall.h. */
+    struct want_vpn   *vpns;                   /* See vpn.h. */
     uint32_t           port_count;
 };
 struct want_options {
