@@ -2,15 +2,17 @@
 """A VPN under faults: a dead peer, a daemon that cannot start, an agent killed at many moments, a failover."""
 import collections
 import os
+import select
 import signal
 import sys
 import time
+from socket import AF_INET, SOCK_DGRAM
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), 'api'))
 from cloud import Report, check  # noqa: E402
 from failover_lab import set_links  # noqa: E402
 from guest_net import usable  # noqa: E402
-from network_lab import Site, eventually  # noqa: E402
+from network_lab import Site, eventually, sh  # noqa: E402
 from packet_lab import Lab, Routed  # noqa: E402
 from vpn_lab import CHARON, CONNECTIONS, PSK, Vpn  # noqa: E402
 
@@ -65,6 +67,34 @@ def test_killed_agent(lab, net, vpn):
         check(len(vpn.daemons(lab.two)) == 1, vpn.daemons(lab.two))
 
 
+def test_same_peer(lab, net, vpn):
+    """two connections to one peer work side by side, and a flow that was translated before joins its tunnel"""
+    policies = [{key: value for key, value in lab.neutron(f'vpn/{kind}policies')[kind + 'policies'][0].items()
+                 if key in ('ike_version', 'auth_algorithm', 'encryption_algorithm', 'pfs')}
+                for kind in ('ike', 'ipsec')]
+    sh(vpn.office.name, 'ip addr add 10.78.0.1/24 dev lan')
+    vpn.office.configure(vpn.address, ours='10.77.0.0/24, 10.78.0.0/24')
+    first = vpn.connection
+    with lab.socket(vpn.office, AF_INET, SOCK_DGRAM) as server, lab.socket(net.a, AF_INET, SOCK_DGRAM) as client:
+        def arrives():
+            client.sendto(b'x', ('10.78.0.1', 9))
+            return select.select([server], [], [], 0.2)[0]
+
+        server.bind(('10.78.0.1', 9))
+        check(not arrives())
+        vpn.connect(*policies, 0, '10.78.0.0/24')
+        eventually(arrives, 'the flow stays outside')
+        check(server.recvfrom(1)[1][0] == net.a.ip)
+    vpn.await_traffic()
+    second, vpn.connection = vpn.connection, first
+    vpn.disconnect()
+    vpn.connection = second
+    eventually(lambda: not vpn.carries(), 'the deleted connection carries traffic')
+    vpn.await_traffic('10.78.0.1')
+    vpn.change(peer_ep_group_id=first['peer_ep_group_id'])
+    vpn.await_traffic()
+
+
 def test_many(lab, net, vpn):
     """a hundred connections to silent peers come and go, and do not disturb a tunnel"""
     association = vpn.office.swanctl('--list-sas').splitlines()[0]
@@ -108,7 +138,8 @@ def main():
         lab = Lab(site)
         net = Routed(lab)
         vpn = Vpn(lab, net)
-        for test in test_dead_peer, test_response_only, test_failed_daemon, test_killed_agent, test_many, test_failover:
+        for test in (test_same_peer, test_dead_peer, test_response_only, test_failed_daemon, test_killed_agent,
+                     test_many, test_failover):
             with report.test(test.__doc__):
                 test(lab, net, vpn)
     report.exit()
