@@ -160,30 +160,62 @@ static bool answers(const struct hypervisor *h)
     return c != NULL;
 }
 
-/* A socket of disks that was made anew takes the place of the dead one, where guests look for it. */
-void libvirtd_renew_disks(const struct hypervisor *h)
+static bool daemon_sees(pid_t daemon, const char *ours, const char *theirs)
 {
-    struct stat ours, theirs;
-    char        path[64];
-    pid_t       daemon = h->nbd[0] ? daemon_pid(h->run) : 0;
+    struct stat here, there;
+    char        path[96];
 
-    snprintf(path, sizeof path, "/proc/%d/root" GUEST_NBD, (int)daemon);
-    if (!daemon || stat(h->nbd, &ours) != 0 || (stat(path, &theirs) == 0 && ours.st_ino == theirs.st_ino && ours.st_dev == theirs.st_dev))
-        return;
+    snprintf(path, sizeof path, "/proc/%d/root%s", (int)daemon, theirs);
+    return stat(ours, &here) == 0 && stat(path, &there) == 0 && here.st_ino == there.st_ino && here.st_dev == there.st_dev;
+}
+
+static bool mount_for_daemon(pid_t daemon, const char *ours, const char *theirs, bool replace)
+{
+    char path[64];
+
     snprintf(path, sizeof path, "/proc/%d/ns/mnt", (int)daemon);
-    pid_t pid = daemon_open_disks(h, NULL) == 0 ? fork() : -1;
+    pid_t pid = fork();
     if (pid == 0) {
         int ns = open(path, O_RDONLY | O_CLOEXEC);
         if (ns < 0 || setns(ns, CLONE_NEWNS) != 0)
             _exit(1);
-        umount2(GUEST_NBD, MNT_DETACH);
-        _exit(mount(h->nbd, GUEST_NBD, NULL, MS_BIND, NULL) != 0);
+        if (replace)
+            umount2(theirs, MNT_DETACH);
+        _exit(mount(ours, theirs, NULL, MS_BIND, NULL) != 0);
     }
     int status = pid < 0;
     while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
         ;
-    if (status)
+    return status == 0;
+}
+
+/* A socket of disks that was made anew takes the place of the dead one, where guests look for it. */
+void libvirtd_renew_disks(const struct hypervisor *h)
+{
+    pid_t daemon = h->nbd[0] ? daemon_pid(h->run) : 0;
+
+    if (!daemon || access(h->nbd, F_OK) != 0 || daemon_sees(daemon, h->nbd, GUEST_NBD))
+        return;
+    if (daemon_open_disks(h, NULL) != 0 || !mount_for_daemon(daemon, h->nbd, GUEST_NBD, true))
         log_warn("hypervisor.disks", "why=\"the socket of disks cannot be put where guests look for it\"");
+}
+
+/* useradd and package installs replace the host's /etc/passwd and /etc/group, and the kernel then drops what other namespaces
+ * have mounted on them. */
+int libvirtd_renew_files(const struct hypervisor *h, struct error *err)
+{
+    static const char *const names[] = { "passwd", "group", "hosts" };
+    pid_t                    daemon = h->options.uri ? 0 : daemon_pid(h->run);
+
+    for (size_t i = 0; daemon && i < sizeof names / sizeof *names; i++) {
+        char ours[ENV_PATH_MAX + 32], theirs[32];
+
+        snprintf(ours, sizeof ours, "%s/%s", h->directory, names[i]);
+        snprintf(theirs, sizeof theirs, "/etc/%s", names[i]);
+        if (!daemon_sees(daemon, ours, theirs) && !mount_for_daemon(daemon, ours, theirs, false))
+            return error_set(err, -EIO, "cannot mount %s for libvirt's daemon", theirs);
+    }
+    return 0;
 }
 
 int libvirtd_start(struct hypervisor *h, struct error *err)

@@ -129,6 +129,7 @@ int  libvirtd_start(struct hypervisor *h, struct error *err);   /* Returns when 
 bool daemon_is_elsewhere(const struct hypervisor *h);           /* Its network namespace is no longer the one of the options. */
 void libvirtd_stop(struct hypervisor *h);                       /* Guests run on. */
 void libvirtd_renew_disks(const struct hypervisor *h);          /* When their server began anew. */
+int   libvirtd_renew_files(const struct hypervisor *h, struct error *err);   /* Its own /etc/passwd, group and hosts. */
 pid_t daemon_pid(const char *run);                              /* 0: it does not run. */
 void daemon_end(pid_t pid);                                     /* In order, or by force. */
 

@@ -175,7 +175,9 @@ int guest_enrol(const struct hypervisor *h, const char *id, struct error *err)
     if (user_is_taken(h, id))
         return error_set(err, -EADDRINUSE, "another guest on this host has the user id %u", user);
     snprintf(line, sizeof line, "guest-%u:x:%u:%u::/:/bin/false\n", user, user, user);
-    int rc = add_line(h, "passwd", line, err);
+    int rc = libvirtd_renew_files(h, err);
+    if (rc == 0)
+        rc = add_line(h, "passwd", line, err);
     if (rc)
         return rc;
     daemon_guests_user(h, &group, &shared); /* For the socket of disks, KVM and swtpm. */

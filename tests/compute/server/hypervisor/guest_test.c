@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -285,6 +286,20 @@ static void check_inside(struct fixture *f)
     OK(guest_nmi(f->h, f->id, &err));
 }
 
+/* What the kernel does to the daemon when useradd replaces these files on the host. */
+static void drop_user_files(struct fixture *f)
+{
+    char path[64];
+    int  status;
+
+    snprintf(path, sizeof path, "/proc/%d/ns/mnt", (int)daemon_pid(f->h->run));
+    pid_t pid = fork();
+    if (pid == 0)
+        _exit(setns(open(path, O_RDONLY), CLONE_NEWNS) || umount2("/etc/passwd", MNT_DETACH) || umount2("/etc/group", MNT_DETACH));
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    assert_int_equal(status, 0);
+}
+
 static void check_pause(struct fixture *f)
 {
     for (int i = 0; i < 2; i++)
@@ -297,6 +312,7 @@ static void check_pause(struct fixture *f)
     for (int i = 0; i < 2; i++)
         OK(guest_save(f->h, f->id, &err));
     wait_state(f, GUEST_SAVED, 1);
+    drop_user_files(f);
     for (int i = 0; i < 2; i++)
         OK(guest_wake(f->h, f->id, &err));
     wait_state(f, GUEST_RUNNING, 60);
