@@ -10,6 +10,7 @@ import os
 import random
 import re
 import sys
+import urllib.parse
 import uuid
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), '..', '..', 'api'))
@@ -64,6 +65,18 @@ def observe(client, kind, method, path, headers, body):
     return status, {name: got[name] for name in shown if name in got}, md5(data) if isinstance(data, bytes) else data
 
 
+def cannot_archive_static_link(swift, prefix, request):
+    """Swift checks a static link's target again when it archives or restores the link, and fails if that changed."""
+    if request[1] not in ('PUT', 'COPY', 'DELETE'):
+        return False
+    container, name = request[3].get('Destination', request[2].lstrip('/')).split('/', 1)
+    name = urllib.parse.unquote(name)
+    rows = json.loads(swift.query('GET', f'/{container}', 'format=json')[2])
+    archived = json.loads(swift.query('GET', f'/{prefix}old{container[-1]}', 'format=json')[2])
+    return any('symlink_etag' in row for row in rows + archived
+               if row['name'] == name or row['name'].startswith(f'{len(name):03x}{name}/'))
+
+
 def run_round(seed, clients):
     """Stops at the first difference, after which the two states may differ."""
     rng, prefix = random.Random(seed), uuid.uuid4().hex[:8]
@@ -73,6 +86,8 @@ def run_round(seed, clients):
     for step in range(REQUESTS_PER_ROUND):
         request = random_request(rng, prefix)
         ours, theirs = (observe(client, *request) for client in clients)
+        if ours != theirs and theirs[0] == 412 and cannot_archive_static_link(clients[1], prefix, request):
+            return step + 1, None
         if ours != theirs:
             print(f'seed {seed} step {step}: {request[:4]}\n  ringstack {ours}\n  swift     {theirs}', flush=True)
             return step + 1, request[0]
