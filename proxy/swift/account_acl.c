@@ -1,3 +1,4 @@
+/* Parsing and evaluating account ACLs. */
 #include "proxy/swift/account_acl.h"
 
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+/* Copies to and from the archive container of legacy versioning. */
 #include "proxy/swift/archive.h"
 
 #include <stdlib.h>

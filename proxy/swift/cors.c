@@ -1,3 +1,4 @@
+/* CORS headers of replies, and preflight requests. */
 #include "proxy/swift/cors.h"
 
 #include <ctype.h>

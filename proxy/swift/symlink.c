@@ -1,3 +1,4 @@
+/* Storing, checking and resolving symbolic links. */
 #include "proxy/swift/symlink.h"
 
 #include "base/hex.h"

@@ -1,3 +1,4 @@
+/* Versioning settings, version listings and restores. */
 #include "proxy/swift/versions.h"
 
 #include "proxy/swift/archive.h"
