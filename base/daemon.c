@@ -89,7 +89,7 @@ static void become(const struct daemon *daemon, int log, pid_t parent)
 
 /* --- On the worker. --- */
 
-static int64_t now_ms(void)
+int64_t daemon_now_ms(void)
 {
     struct timespec t;
     clock_gettime(CLOCK_MONOTONIC, &t);
@@ -114,7 +114,7 @@ static void last_line(const char *path, char out[DAEMON_LINE_MAX])
 /* 0: it runs; else how it ended. */
 static int wait_ready(const struct daemon *daemon, pid_t pid, const char *ready)
 {
-    int64_t     until = now_ms() + DAEMON_READY_MS;
+    int64_t     until = daemon_now_ms() + DAEMON_READY_MS;
     struct stat st;
 
     for (;;) {
@@ -122,7 +122,7 @@ static int wait_ready(const struct daemon *daemon, pid_t pid, const char *ready)
             return -E_CLOSED;
         if (daemon->ready == NULL || (stat(ready, &st) == 0 && st.st_size > 0))
             return 0;
-        if (now_ms() > until) {
+        if (daemon_now_ms() > until) {
             daemon_stop(pid);
             return -ETIMEDOUT;
         }
@@ -163,11 +163,11 @@ void daemon_stop(pid_t pid)
     int signals[] = { SIGTERM, SIGKILL };
 
     for (int i = 0; i < 2; i++) {
-        int64_t until = now_ms() + DAEMON_STOP_MS;
+        int64_t until = daemon_now_ms() + DAEMON_STOP_MS;
         kill(pid, signals[i]);
         /* One that an earlier process started is not our child: it is only looked at. */
         while (waitpid(pid, NULL, WNOHANG) == 0 || kill(pid, 0) == 0) {
-            if (now_ms() > until)
+            if (daemon_now_ms() > until)
                 break;
             poll(NULL, 0, LOOK_MS);
         }

@@ -27,6 +27,7 @@ int  daemon_start(const struct daemon *daemon, pid_t *ret_pid, struct error *err
 void daemon_stop(pid_t pid);           /* SIGTERM, later SIGKILL; back when it is gone. */
 /* Also for one that an earlier process started; then 'argument' must be among its arguments, so that no stranger with its number is meant. */
 bool daemon_runs(pid_t pid, const char *argument);
+int64_t  daemon_now_ms(void);   /* A monotonic clock, for time-outs on workers. */
 /* The processes of a program that have this argument, whoever started them; at most 'max'. It reads all of /proc. */
 uint32_t daemon_find(const char *program, const char *argument, pid_t *ret_pids, uint32_t max);
 void     daemon_kill_all(const char *program, const char *argument);   /* Stops those. */

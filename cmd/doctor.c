@@ -77,6 +77,7 @@ static void check_packages(struct doctor *doctor)
         {"/usr/lib/x86_64-linux-gnu/libvirt/connection-driver/libvirt_driver_qemu.so",
          "libvirt-daemon-driver-qemu", "servers", DOCTOR_ERROR, true},
         {"/usr/sbin/dnsmasq", "dnsmasq-base", "DHCP and DNS", DOCTOR_ERROR, true},
+        {"/usr/sbin/haproxy", "haproxy", "load balancers", DOCTOR_WARNING, true},
         {"/usr/share/OVMF/OVMF_CODE_4M.fd", "ovmf", "UEFI guests", DOCTOR_WARNING, true},
         {"/usr/bin/swtpm", "swtpm", "guests with a TPM", DOCTOR_WARNING, true},
         {"/usr/bin/swtpm_setup", "swtpm-tools", "guests with a TPM", DOCTOR_WARNING, true},
@@ -121,6 +122,7 @@ static void check_ports(struct doctor *doctor)
         [RANK_VOLUME] = "Cinder",       [RANK_NETWORK] = "Neutron",     [RANK_COMPUTE] = "Nova",
         [RANK_PLACEMENT] = "Placement", [RANK_METADATA] = "metadata",   [RANK_NBD] = "NBD",
         [RANK_CONSOLE] = "consoles",    [RANK_DASHBOARD] = "dashboard", [RANK_METRICS] = "metrics",
+        [RANK_BALANCER] = "Octavia",
     };
     static struct cloud_plan plan;
 

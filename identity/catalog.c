@@ -23,6 +23,8 @@ static const struct service {
     { "neutron", "network", "Networks", 4, 9696, "", false },
     { "nova", "compute", "Servers", 5, 8774, "/v2.1", false },
     { "placement", "placement", "Resources of hosts", 6, 8778, "", false },
+    { "octavia", "load-balancer", "Load balancers", 7, 9876, "", false },
+    { "barbican", "key-manager", "Secrets", 7, 9876, "/key-manager", false },
 };
 static const char *const interfaces[] = { "public", "internal", "admin" };
 

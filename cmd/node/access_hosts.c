@@ -3,6 +3,7 @@
 #include "base/record.h"
 #include "cmd/node/access_keys.h"
 #include "compute/server/host_rights.h"
+#include "proto/balancer.pb-c.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/network.pb-c.h"
 #include "proto/placement.pb-c.h"
@@ -147,4 +148,11 @@ bool host_reports_port(const struct key_change *change)
     return port &&
            (is_own(change, port->host) || strncmp(port->device_owner, "network:", strlen("network:")) == 0) &&
            key_only_changes(change, &rs__neutron_port__descriptor, "status");
+}
+
+bool host_carries_balancer(const struct key_change *change)
+{
+    const Rs__LbBalancer *lb = key_lookup(change, &rs__lb_balancer__descriptor, "neutron/lb/", change->id);
+
+    return lb && change->after.data && is_own(change, lb->host);
 }

@@ -66,6 +66,7 @@ static const struct key_rule rules[] = {
     {"neutron/host/", HOSTS_READ, HOSTS_WRITE(host_owns_name)},
     {"neutron/port/", HOSTS_READ, HOSTS_WRITE(host_reports_port)},
     {"neutron/vpn-report/", HOSTS_READ, HOSTS_WRITE(host_owns_name)},
+    {"neutron/lb-report/", HOSTS_READ, HOSTS_WRITE(host_carries_balancer)},
 };
 
 enum { RULES = sizeof rules / sizeof rules[0] };

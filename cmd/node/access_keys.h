@@ -44,5 +44,6 @@ WAITS bool host_owns_server_part(const struct key_change *change); /* The key be
 WAITS bool host_owns_provider(const struct key_change *change);
 WAITS bool host_owns_consumer(const struct key_change *change);
 WAITS bool host_reports_port(const struct key_change *change);
+WAITS bool host_carries_balancer(const struct key_change *change);
 
 #endif

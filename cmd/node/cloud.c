@@ -432,6 +432,8 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = cloud_placement_start(cloud, err);
     if (rc == 0)
+        rc = cloud_balancers_start(cloud, err);
+    if (rc == 0)
         rc = cloud_nbd_start(cloud, err);
     if (rc == 0)
         rc = cloud_compute_start(cloud, err);
@@ -528,6 +530,7 @@ static void announce(const struct cloud *cloud)
         printf("Neutron    %s://%s:%u/v2.0\n", scheme, plan->listen, cloud_port(plan, RANK_NETWORK));
         printf("Nova       %s://%s:%u/v2.1\n", scheme, plan->listen, cloud_port(plan, RANK_COMPUTE));
         printf("Placement  %s://%s:%u\n", scheme, plan->listen, cloud_port(plan, RANK_PLACEMENT));
+        printf("Octavia    %s://%s:%u/v2   (Barbican at /key-manager)\n", scheme, plan->listen, cloud_port(plan, RANK_BALANCER));
         printf("NBD        port %u, and %s/nbd.sock\n", cloud_port(plan, RANK_NBD), plan->data);
     }
     if (plan->proxy)
@@ -572,6 +575,7 @@ WAITS static void stop(struct cloud *cloud)
         cinder_set_nbd(cloud->cinder, NULL);
     cloud->nbd = nbd_stop(cloud->nbd, deadline);
     cloud_volumes_stop(cloud, deadline);
+    cloud_balancers_stop(cloud, deadline);
     cloud_networks_stop(cloud, deadline);
     cloud_images_stop(cloud, deadline);   /* Volumes ask it until they are stopped. */
     cloud->disks = disk_service_free(cloud->disks);   /* Everything goes into segments, while devices and rows answer. */

@@ -144,7 +144,7 @@ int cloud_run(struct cloud_plan *plan);
 uint16_t cloud_port(const struct cloud_plan *plan, unsigned rank);
 enum {
     RANK_IDENTITY = 0, RANK_OBJECT = 1, RANK_IMAGE = 2, RANK_VOLUME = 3, RANK_NETWORK = 4, RANK_COMPUTE = 5, RANK_PLACEMENT = 6,
-    RANK_METADATA = 8, RANK_NBD = 9, RANK_CONSOLE = 10, RANK_DASHBOARD = 11, RANK_METRICS = 12
+    RANK_BALANCER = 7, RANK_METADATA = 8, RANK_NBD = 9, RANK_CONSOLE = 10, RANK_DASHBOARD = 11, RANK_METRICS = 12
 };
 
 #endif

@@ -2,16 +2,18 @@
 #include "cmd/node/cloud_actions.h"
 
 #include "compute/image/glance.h"
+#include "compute/network/balancer/octavia.h"
 #include "compute/network/neutron.h"
 #include "compute/placement/placement.h"
 #include "compute/server/nova.h"
 #include "proxy/block/api/cinder.h"
 #include "proxy/rest/authorize.h"
+#include "proxy/secret/barbican.h"
 
 const struct rest_api *cloud_api_at(uint32_t i)
 {
-    const struct rest_api *const apis[] = {cinder_api(), glance_api(), neutron_api(), nova_api(),
-                                           placement_api()};
+    const struct rest_api *const apis[] = {cinder_api(),    glance_api(),  neutron_api(), nova_api(),
+                                           placement_api(), octavia_api(), barbican_api()};
 
     return i < REST_COUNT(apis) ? apis[i] : NULL;
 }

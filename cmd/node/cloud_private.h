@@ -106,7 +106,7 @@ struct cloud {
     struct nbd_server     *nbd;
     struct crypt_keys     *object_keys;   /* Of the proxy: master keys of encrypted objects. */
     struct kms            *kms;           /* Of the proxy. */
-    struct http_server    *keystone, *swift, *metrics, *volumes, *images, *networks, *servers, *metadata, *consoles, *placements;
+    struct http_server    *keystone, *swift, *metrics, *volumes, *images, *networks, *servers, *metadata, *consoles, *placements, *balancers;
     struct http_server    *operator_;     /* operator.h */
     struct http_server    *admin_api;     /* Reached through the dashboard's port. */
     struct health         *health;
@@ -131,6 +131,8 @@ struct cloud {
     struct nova           *nova;
     const char            *metadata_secret;
     struct placement      *placement;
+    struct octavia        *octavia;
+    struct barbican       *barbican;
     struct s3             *s3;              /* NULL: no proxy role. */
     struct aws            *aws;             /* Likewise. */
     struct tls            *tls;
@@ -166,6 +168,8 @@ WAITS int  cloud_servers_start(struct cloud *cloud, struct error *err);
 WAITS void cloud_servers_stop(struct cloud *cloud, int64_t deadline);
 
 /* cloud_placement.c */
+WAITS int  cloud_balancers_start(struct cloud *cloud, struct error *err);
+WAITS void cloud_balancers_stop(struct cloud *cloud, int64_t deadline);
 WAITS int  cloud_placement_start(struct cloud *cloud, struct error *err);
 WAITS void cloud_placement_stop(struct cloud *cloud, int64_t deadline);
 

@@ -5,9 +5,10 @@
 #include "cmd/node/cloud.h"
 
 static const char *const services[CLOUD_RANKS] = {
-    [RANK_IDENTITY] = "identity", [RANK_OBJECT] = "object",       [RANK_IMAGE] = "image",
-    [RANK_VOLUME] = "volume",     [RANK_NETWORK] = "network",     [RANK_COMPUTE] = "compute",
-    [RANK_CONSOLE] = "console",   [RANK_PLACEMENT] = "placement", [RANK_DASHBOARD] = "dashboard"};
+    [RANK_IDENTITY] = "identity",     [RANK_OBJECT] = "object",       [RANK_IMAGE] = "image",
+    [RANK_VOLUME] = "volume",         [RANK_NETWORK] = "network",     [RANK_COMPUTE] = "compute",
+    [RANK_CONSOLE] = "console",       [RANK_PLACEMENT] = "placement", [RANK_DASHBOARD] = "dashboard",
+    [RANK_BALANCER] = "load-balancer"};
 
 int cloud_add_trusted_proxy(struct cloud_plan *plan, const char *text, struct error *err)
 {

@@ -257,6 +257,16 @@ static int change_mac(struct rest_call *call, Rs__NeutronPort *port)
     return port_address(call, port, wants, count);
 }
 
+static bool changes_identity(const Rs__NeutronPort *old, const Rs__NeutronPort *port)
+{
+    bool same = old->n_fixed_ips == port->n_fixed_ips && strcmp(old->host, port->host) == 0 && strcmp(old->device_id, port->device_id) == 0 &&
+                strcmp(old->device_owner, port->device_owner) == 0;
+
+    for (size_t i = 0; same && i < port->n_fixed_ips; i++)
+        same = strcmp(old->fixed_ips[i]->ip, port->fixed_ips[i]->ip) == 0;
+    return !same;
+}
+
 static int update(struct rest_call *call)
 {
     const struct mirror_record *record, *network;
@@ -277,6 +287,8 @@ static int update(struct rest_call *call)
         return call->status;
     if (port_read_ips(call, &wants, &count) || (wants && port_address(call, port, wants, count)) || read_rest(call, port, false))
         return call->status;
+    if (port->balancer_id[0] && changes_identity(PORT_OF(record), port))
+        return rest_fail_as(call, 409, "ServicePortInUse", "The addresses, device and host of port %s are those of load balancer %s.", port->id, port->balancer_id);
     if (strcmp(host, port->host) != 0) {
         port->status = "DOWN";
         if (port->host[0] && port_need_dhcp(call, port->network_id))
@@ -295,7 +307,7 @@ static int delete(struct rest_call *call)
 
     if (port == NULL)
         return call->status;
-    if (port_is_router(port) || strcmp(port->device_owner, "network:floatingip") == 0)
+    if (port_is_router(port) || port->balancer_id[0] || strcmp(port->device_owner, "network:floatingip") == 0)
         return rest_fail_as(call, 409, "ServicePortInUse", "Port %s cannot be deleted directly via the port API: has device owner %s.", port->id,
                             port->device_owner);
     port_drop(call, record);

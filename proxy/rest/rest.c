@@ -62,6 +62,16 @@ int rest_answer_one(struct rest_call *call, const char *name, json_t *value)
     return rest_answer(call, json_pack("{s:o}", name, value));
 }
 
+const char *rest_dump(struct rest_call *call, json_t *value)
+{
+    char       *text = json_dumps(value, JSON_COMPACT);
+    const char *copy = text ? arena_str(call->arena, slice_str(text)) : NULL;
+
+    free(text);
+    json_decref(value);
+    return copy;
+}
+
 void rest_header(struct rest_call *call, const char *name, const char *value)
 {
     assert(call->headers < REST_HEADERS_MAX);
@@ -615,6 +625,13 @@ int rest_start(struct rest *rest, const struct rest_api *api, struct env *env, s
         return error_set(err, rc, "%s cannot read its records: %s", api->name, error_text(rc));
     }
     return 0;
+}
+
+void rest_borrow(struct rest *rest, const struct rest_api *api, struct rest *owner)
+{
+    *rest = (struct rest) { .api = api, .env = owner->env, .identity = owner->identity, .borrowed = &owner->mirror, .ctx = owner->ctx };
+    for (int i = 0; i < REST_TURNS; i++)
+        credit_init(&rest->turn[i], 1, HTTP_REQUESTS_MAX);
 }
 
 void rest_stop(struct rest *rest)

@@ -191,7 +191,7 @@ struct rest {
     struct env            *env;
     struct identity       *identity;
     struct mirror          mirror;
-    struct mirror         *borrowed;     /* Not NULL: clients' requests work on these records of another service, and it is never started. */
+    struct mirror         *borrowed;     /* By rest_borrow(); NULL: it has its own. */
     struct task_group      tasks;
     struct credit          turn[REST_TURNS];   /* Who passes a gate in this process does so one after another: rest_gate(). */
     void                  *ctx;          /* The service's own. */
@@ -201,6 +201,8 @@ const struct rest_route *rest_route_at(const struct rest_api *api, uint32_t i);
 /* Reads the records and follows them. */
 WAITS int  rest_start(struct rest *rest, const struct rest_api *api, struct env *env, struct control *control,
                       struct identity *identity, void *ctx, struct error *err);
+/* A second API over the records and the context of a service that runs. It needs no stop. */
+void       rest_borrow(struct rest *rest, const struct rest_api *api, struct rest *owner);
 WAITS void rest_stop(struct rest *rest);             /* After its last request. Accepts one that did not start. */
 WAITS void rest_handle(void *rest, struct http_request *rq);   /* An http_handler. */
 
@@ -275,6 +277,8 @@ bool rest_privileged(const struct rest_call *call, const char *action);
 int  rest_answer(struct rest_call *call, json_t *answer);
 /* {"name": value} */
 int  rest_answer_one(struct rest_call *call, const char *name, json_t *value);
+/* For rest_api.fault: the text of a value, in the arena; takes the reference. NULL: no memory. */
+const char *rest_dump(struct rest_call *call, json_t *value);
 /* One more header of the answer, when it goes well. Both texts must live as long as the call. */
 void rest_header(struct rest_call *call, const char *name, const char *value);
 

@@ -6,7 +6,8 @@ import uuid
 from cloud import check, until
 from personas import Keystone
 
-RANKS = {'keystone': 0, 'glance': 2, 'cinder': 3, 'neutron': 4, 'nova': 5, 'placement': 6}
+RANKS = {'keystone': 0, 'glance': 2, 'cinder': 3, 'neutron': 4, 'nova': 5, 'placement': 6, 'octavia': 7,
+         'barbican': 7}
 VERSIONS = {'cinder': 'volume latest', 'nova': 'compute 2.60'}
 
 
@@ -27,6 +28,7 @@ class Caller:
             headers['Content-Type'] = 'application/openstack-images-v2.1-json-patch'
         if body == b'data':
             headers['Content-Type'] = 'application/octet-stream'
+        path = '/key-manager' + path if service == 'barbican' else path
         self.connections[service].request(method, path, body if body in (None, b'data') else json.dumps(body), headers)
         answer = self.connections[service].getresponse()
         return answer.status, answer.read().decode(errors='replace')
@@ -56,6 +58,7 @@ class Tenant:
         self.add_networks()
         self.add_firewalls()
         self.add_group_policy()
+        self.add_balancers()
         self.add_servers()
 
     def make(self, service, path, member, also=(), by=None, **fields):
@@ -175,6 +178,23 @@ class Tenant:
         rule = self.network_thing('fwaas/firewall_rules', 'firewall_rule', **named)
         policy = self.network_thing('fwaas/firewall_policies', 'firewall_policy', firewall_rules=[rule], **named)
         self.network_thing('fwaas/firewall_groups', 'firewall_group', ingress_firewall_policy_id=policy, **named)
+
+    def add_balancers(self):
+        def make(path, member, **fields):
+            return self.make('octavia', '/v2/lbaas/' + path, member, **fields)
+
+        lb = make('loadbalancers', 'loadbalancer', name=self.name, vip_subnet_id=self.ids['neutron/subnets'])
+        listener = make('listeners', 'listener', loadbalancer_id=lb, protocol='HTTP', protocol_port=80)
+        pool = make('pools', 'pool', loadbalancer_id=lb, protocol='HTTP', lb_algorithm='ROUND_ROBIN')
+        make(f'pools/{pool}/members', 'member', address='10.7.0.9', protocol_port=80)
+        make('healthmonitors', 'healthmonitor', pool_id=pool, type='TCP', delay=1, timeout=1, max_retries=1)
+        policy = make('l7policies', 'l7policy', listener_id=listener, action='REJECT')
+        make(f'l7policies/{policy}/rules', 'rule', type='PATH', compare_type='EQUAL_TO', value='/')
+        self.ids['octavia/quotas'] = self.project
+        for kind, body in (('secret', {'payload': self.name, 'payload_content_type': 'text/plain'}),
+                           ('container', {'name': self.name, 'type': 'generic'})):
+            made = self.member.do('barbican', 'POST', f'/v1/{kind}s', body)
+            self.ids[f'barbican/{kind}s'] = made[kind + '_ref'].rsplit('/', 1)[1]
 
     def add_servers(self):
         self.flavor = self.member.do('nova', 'GET', '/v2.1/flavors')['flavors'][0]['id']

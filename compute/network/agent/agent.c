@@ -87,7 +87,11 @@ WAITS static int round_once(struct network_agent *a)
         for (struct made *m = a->maker.made; m; m = m->next)
             m->drawn = false;
     a->interest = &job.want->interest;
-    int rc = env_work(a->env, WORK_IO, maker_run, &job);
+    int rc = credit_take(&a->nftables, 1, TASK_FOREVER);
+    if (rc == 0) {
+        rc = env_work(a->env, WORK_IO, maker_run, &job);
+        credit_give(&a->nftables, 1);
+    }
     if (rc) {
         a->interest = NULL;
         want_free(job.want);
@@ -104,6 +108,7 @@ WAITS static int round_once(struct network_agent *a)
     network_metadata_sync(a);
     network_meters_sync(a);
     event_set(&a->round_ended);
+    event_set(&a->balancers_news);
     waitq_wake_all(&a->moved);
     return job.rc;
 }
@@ -277,6 +282,7 @@ int network_agent_start(const struct network_agent_options *options, struct netw
         snprintf(a->path, sizeof a->path, SPACE_DIRECTORY "/%s", options->netns);
     a->maker = (struct maker) { .netns = a->options.netns, .directory = a->options.directory, .keep = options->keep };
     a->listener = (struct mirror_listener) { .changed = on_change, .ctx = a };
+    credit_init(&a->nftables, 1, 4);
     task_group_init(&a->tasks, a->env->sched);
     rc = failed ? -ENOMEM : task_spawn(a->env->sched, &a->tasks, "network.agent", run, a);
     if (rc == 0)
@@ -285,6 +291,8 @@ int network_agent_start(const struct network_agent_options *options, struct netw
         rc = task_spawn(a->env->sched, &a->tasks, "network.report", network_records_report, a);
     if (rc == 0)
         rc = task_spawn(a->env->sched, &a->tasks, "network.vpn", network_vpn_run, a);
+    if (rc == 0)
+        rc = task_spawn(a->env->sched, &a->tasks, "network.balancers", network_balancers_run, a);
     if (rc) {
         task_group_close(&a->tasks);
         arena_done(&a->arena);
@@ -305,6 +313,7 @@ struct network_agent *network_agent_stop(struct network_agent *a)
     mirror_unlisten(a->mirror, &a->listener);
     task_group_close(&a->tasks);
     network_vpn_end(a);
+    network_balancers_stop(a);
     for (struct made *m = a->maker.made; m; m = m->next)
         network_metadata_close(m);
     job.maker = &a->maker;

@@ -276,6 +276,8 @@ static void put_judges(struct want_draft *d, const Rs__NeutronPort *port, const 
 
     for (int in = 0; in < 2; in++) {
         want_text(out, " chain %c-%s {\n  ether type arp accept\n", in ? 't' : 'f', name);
+        if (port->balancer_id[0] && port->n_security_groups == 0)   /* Its listeners decide. */
+            want_text(out, "  accept\n");
         if (tracks(d, port))
             want_text(out, "  meta mark & " MARK_REPLY " != 0 accept\n  meta mark & " MARK_INVALID " != 0 drop\n");
         want_text(out, "%s", always[in]);

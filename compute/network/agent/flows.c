@@ -43,6 +43,20 @@ static struct ip ip_of(const struct nlattr *tuple, int v4, int v6)
     return ip;
 }
 
+static uint16_t port_of(const struct nlattr *tuple, int which)
+{
+    struct nlattr *a, *b;
+
+    mnl_attr_for_each_nested(a, tuple) {
+        if (mnl_attr_get_type(a) != CTA_TUPLE_PROTO)
+            continue;
+        mnl_attr_for_each_nested(b, a)
+            if (mnl_attr_get_type(b) == which)
+                return ntohs(mnl_attr_get_u16(b));
+    }
+    return 0;
+}
+
 static bool remember(struct doomed *d, const struct nlattr *a)
 {
     size_t size = MNL_ALIGN(a->nla_len);
@@ -65,10 +79,12 @@ static int each(const struct nlmsghdr *h, void *ctx)
         switch (mnl_attr_get_type(a)) {
         case CTA_TUPLE_ORIG:
             tuple = a;
+            flow.port = port_of(a, CTA_PROTO_DST_PORT);
             flow.from = ip_of(a, CTA_IP_V4_SRC, CTA_IP_V6_SRC);
             flow.to = ip_of(a, CTA_IP_V4_DST, CTA_IP_V6_DST);
             break;
         case CTA_TUPLE_REPLY:
+            flow.reply_port = port_of(a, CTA_PROTO_SRC_PORT);
             flow.reply_from = ip_of(a, CTA_IP_V4_SRC, CTA_IP_V6_SRC);
             flow.reply_to = ip_of(a, CTA_IP_V4_DST, CTA_IP_V6_DST);
             break;

@@ -11,7 +11,9 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "base/daemon.h"
 #include "base/log.h"
+#include "compute/network/agent/balancer.h"
 #include "compute/network/agent/nat.h"
 #include "compute/network/agent/netlink.h"
 #include "compute/network/agent/server.h"
@@ -233,11 +235,12 @@ static void set_limits(struct scene *scene, struct made *made, const struct want
     for (const struct want_link *l = space->links; l; l = l->next)
         any |= l->kbps || l->wait[0];
     for (const struct want_link *l = any || made->limited ? space->links : NULL; l; l = l->next) {
-        const struct netlink_link *is = l->kind == WANT_TAP || l->kind == WANT_WAIT ? find_link(scene, l->name) : NULL;
+        bool                       port = l->kind == WANT_TAP || (l->kind == WANT_VETH && l->name[2] == 't');   /* A tap, or a load balancer's veth. */
+        const struct netlink_link *is = port || l->kind == WANT_WAIT ? find_link(scene, l->name) : NULL;
         const struct netlink_link *wait = is && l->wait[0] ? find_link(scene, l->wait) : NULL;
         int                        rc = is ? netlink_limit(scene->netlink, is->index, l->kbps, l->burst) : 0;
         lost |= rc == 0 && is && l->kbps && !is->shaped;
-        if (rc == 0 && is && l->kind == WANT_TAP)
+        if (rc == 0 && is && port)
             rc = netlink_divert(scene->netlink, is->index, wait ? wait->index : 0);
         if (rc)
             log_warn("network.limit", "link=%s error=%s", l->name, error_text(rc));
@@ -634,6 +637,7 @@ static bool is_orphan(const char *name)
 static void drop_one(void *ctx, const char *name)
 {
     (void)ctx;
+    daemon_kill_all(HAPROXY_PROGRAM, name);   /* It has given up root, and so did not die with its cloud. */
     space_drop(name);
 }
 
@@ -693,11 +697,11 @@ static void drop_leftover(void *ctx, const char *name)
 
 static void drop_spaces(struct maker *maker, const struct want *want)
 {
-    static const char *const words[] = { "dhcp", "router" };
+    static const char *const words[] = { "dhcp", "router", "lb" };
     struct leftovers         l = { maker, want };
     char                     prefix[WANT_NAME_MAX];
 
-    for (int i = 0; i < 2; i++) {
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         snprintf(prefix, sizeof prefix, "%s-%s-", maker->netns ? maker->netns : "rs", words[i]);
         space_each(prefix, drop_leftover, &l);
     }

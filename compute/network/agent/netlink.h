@@ -69,6 +69,7 @@ int netlink_fdb_entry(struct netlink *n, const struct netlink_fdb *entry, bool a
 struct netlink_flow {
     uint16_t  zone;
     struct ip from, to, reply_from, reply_to;
+    uint16_t  port, reply_port;       /* Of 'to' and 'reply_from'; 0: the protocol has none. */
 };
 /* Ends the connections that 'ends' says so of; their next packet is a new one. */
 int netlink_flows_end(bool (*ends)(void *ctx, const struct netlink_flow *flow), void *ctx, uint32_t *ret_count);

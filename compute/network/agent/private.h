@@ -11,6 +11,9 @@ struct network_agent {
     struct mirror               *mirror;
     struct mirror_listener       listener;
     struct maker                 maker;
+    struct credit                nftables;  /* libnftables is not thread-safe: taken for each job that uses it. */
+    struct balancer             *balancers; /* Of balancer.c, */
+    struct event                 balancers_news;
     struct sealed_key            key;       /* Opens the secrets of what this host carries. */
     struct want                 *want;      /* Of the last round; NULL: there was none. */
     uint64_t                     generation;   /* Of the mirror, then. */
@@ -50,6 +53,10 @@ void network_meters_sync(struct network_agent *agent);
 /* records.c: what the agent says in the records. Rounds never wait for that, for they must go on without the control store. */
 WAITS void network_records_alive(struct network_agent *agent, bool probes, const char **unreachable, size_t count);   /* Copies the names before it waits. */
 WAITS void network_records_report(void *agent);   /* A task: status of ports. */
+
+/* balancer.c: a task that runs the load balancers; and their end, after that task's. */
+WAITS void network_balancers_run(void *agent);
+WAITS void network_balancers_stop(struct network_agent *agent);
 
 /* peers.c: a task that sends heartbeats, probes the other hosts and fences this one. */
 WAITS void network_peers_run(void *agent);

@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "base/record.h"
 #include "compute/network/agent/firewall.h"
-#include "compute/network/agent/private.h"
+#include "compute/network/agent/balancer.h"
 #include "compute/network/vpn.h"
 
 enum { REPORTS_MAX = 64, ARENA_BYTES = 16 * 1024 * 1024 };   /* Ports in one transaction. */
@@ -33,7 +33,7 @@ static void put_physical(const struct network_agent *a, struct arena *arena, Rs_
 static void put_features(struct network_agent *a, struct arena *arena, Rs__NeutronHost *host)
 {
     static const struct { char *name; const char *program; } features[] = {
-        { "haproxy", "/usr/sbin/haproxy" },
+        { "haproxy", HAPROXY_PROGRAM },
         { VPN_FEATURE, VPN_PROGRAM },
     };
 

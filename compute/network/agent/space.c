@@ -47,6 +47,15 @@ bool space_exists(const char *name)
     return stat(path_of(name, path), &there) == 0 && stat("/proc/self/ns/net", &own) == 0 && there.st_dev == own.st_dev;
 }
 
+bool space_holds(const char *name, pid_t pid)
+{
+    char        path[PATH_BYTES], process[PATH_BYTES];
+    struct stat named, its;
+
+    snprintf(process, sizeof process, "/proc/%d/ns/net", (int)pid);
+    return stat(path_of(name, path), &named) == 0 && stat(process, &its) == 0 && named.st_dev == its.st_dev && named.st_ino == its.st_ino;
+}
+
 static int settle(void)
 {
     /* What arrives for others is for them alone; and no router but ours says what is where. */

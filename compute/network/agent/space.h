@@ -5,6 +5,7 @@
 #define COMPUTE_NETWORK_AGENT_SPACE_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 #define SPACE_DIRECTORY "/run/netns"
 
@@ -12,6 +13,7 @@ int  space_make(const char *name);              /* 0 also when it is there. */
 int  space_name(const char *name, int fd);      /* Gives the name back to a namespace that lost it. */
 int  space_drop(const char *name);              /* It ends when nobody is in it any more. */
 bool space_exists(const char *name);
+bool space_holds(const char *name, pid_t pid);  /* Is the process in it? */
 int  space_open(const char *name, int *ret_fd); /* "": this process's own. */
 /* Where the thread was is in *ret_back, for space_leave(). */
 int  space_enter(const char *name, int *ret_back);

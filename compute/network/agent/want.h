@@ -4,6 +4,7 @@
  *   machine   in `dev`: the outer end of an external network's veth                      the machine's own
  *   dhcp      a network's DHCP and DNS server, and the metadata service for its guests   "rs-1f2e3d4c-dhcp-NETWORK"
  *   router    interfaces, NAT, routes, router advertisements, metadata                   "rs-1f2e3d4c-router-ROUTER"
+ *   balancer  a load balancer's ports, for its HAProxy                                   "rs-1f2e3d4c-lb-LOADBALANCER"
  *
  * Names of links: "rsK-" and the first 11 characters of a record's id. K is b: bridge of a network, x: its VXLAN, m: its veth to the machine,
  * d: its DHCP server's veth, t: tap of a port, i: where it waits for its turn to send, r: veth of a router's port. Both ends of a veth between our namespaces have the same name. */
@@ -24,7 +25,7 @@ enum {
 };
 #define WANT_METADATA "169.254.169.254"
 
-enum want_type { WANT_MAIN, WANT_MACHINE, WANT_DHCP, WANT_ROUTER };
+enum want_type { WANT_MAIN, WANT_MACHINE, WANT_DHCP, WANT_ROUTER, WANT_BALANCER };
 enum want_kind {
     WANT_BRIDGE, WANT_VXLAN, WANT_TAP,
     WANT_VETH,          /* Makes both ends; the other one goes to the space 'inner'. */
@@ -83,6 +84,7 @@ struct want_space {
     struct ip       source;            /* Of a router: who has no address outside has this one there. */
     struct text          rules;             /* For nft, replacing what was there in one transaction. */
     struct text          conf, hosts, options, names;   /* Of dnsmasq; conf empty: none runs here. */
+    int64_t              generation;        /* Of a load balancer. */
     uint32_t             advertised;        /* IPv6 prefixes. */
     bool                 metered;           /* Its rules count under labels. */
     uint64_t             hash;              /* Of links, addresses, routes and FDB. */
@@ -177,6 +179,8 @@ void want_limits(struct want_draft *draft, const struct want_net *net, const Rs_
 void want_dscp(struct want_draft *draft);   /* A chain of the bridge table. */
 /* meter.c: counters of a router. */
 void want_meters(struct want_draft *draft, struct want_space *space, const Rs__NeutronRouter *router, const char *gateway);
+/* balancer_want.c */
+void want_balancers(struct want_draft *draft);
 /* router.c */
 void want_routers(struct want_draft *draft);
 /* dhcp.c: the DHCP and DNS server of a network; and router advertisements and DHCPv6 by a router's link. */

@@ -5,7 +5,7 @@
 #include <assert.h>
 
 #include "proxy/block/disk/private.h"
-#include "proxy/kms/volumes.h"
+#include "proxy/kms/wrap.h"
 
 enum { INLINE_BYTES_MAX = 32 * 1024 }; /* Less work than a hand-over to a worker. */
 
@@ -24,7 +24,7 @@ int disk_key_create(struct disk_service *s, struct disk_wrapped_key *ret_key, st
         return no_key_service(err);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     env_random(s->env, key.bytes, sizeof key.bytes);
-    int rc = kms_volume_key_wrap(s->o.kms, slice_of(key.bytes, sizeof key.bytes), &arena, &blob, err);
+    int rc = kms_wrap(s->o.kms, KMS_FOR_VOLUMES, slice_of(key.bytes, sizeof key.bytes), &arena, &blob, err);
     explicit_bzero(&key, sizeof key);
     if (rc == 0) {
         assert(blob.size <= sizeof ret_key->bytes);
@@ -43,7 +43,7 @@ int disk_key_unwrap(struct disk_service *s, struct slice wrapped, struct disk_ke
     if (!s->o.kms)
         return no_key_service(err);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = kms_volume_key_unwrap(s->o.kms, wrapped, &arena, &key, err);
+    int rc = kms_unwrap(s->o.kms, KMS_FOR_VOLUMES, wrapped, &arena, &key, err);
     if (rc == 0) {
         assert(key.size == sizeof ret_key->bytes); /* Authenticated, and only disk_key_create() wraps. */
         memcpy(ret_key->bytes, key.data, key.size);

@@ -1,0 +1,128 @@
+/* Gives load balancers a host, and another one when theirs has failed. Every proxy does, as for routers. */
+#include "base/log.h"
+#include "compute/network/balancer/private.h"
+#include "compute/network/host.h"
+
+static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, const Rs__LbBalancer *lb)
+{
+    const Rs__NeutronAgent *agent = host_agent(host, HOST_L3);
+
+    if (!host_has_feature(host, "haproxy") || !host_alive(host, env_wall(mirror->env) / NS_PER_US) ||
+        host->disabled || (agent && agent->disabled) || host_unreachable(mirror, host))
+        return false;
+    MIRROR_EACH_BY(r, mirror, PORT, "balancer_id", lb->id)
+        if (!host_reaches(mirror, host, PORT_OF(r)->network_id))
+            return false;
+    return host_reaches(mirror, host, lb->vip_network_id);
+}
+
+const char *lb_choose_host(const struct mirror *mirror, const Rs__LbBalancer *lb, const char *except)
+{
+    const char *best = "";
+    uint32_t least = UINT32_MAX;
+
+    MIRROR_EACH_BY(r, mirror, NETWORK_HOST, NULL, NULL) {
+        const Rs__NeutronHost *host = NETWORK_HOST_OF(r);
+        uint32_t count = mirror_count_by(mirror, BALANCER, "host", host->name);
+        if (count < least && !lb_is(host->name, except) && may_carry(mirror, host, lb)) {
+            least = count;
+            best = host->name;
+        }
+    }
+    return best;
+}
+
+static bool can_serve(const struct neutron *neutron, const Rs__NeutronHost *host)
+{
+    return host_has_feature(host, "haproxy") && !host_failed(neutron, host, true);
+}
+
+bool lb_host_works(const struct neutron *neutron, const Rs__LbBalancer *lb)
+{
+    const struct mirror_record *host = mirror_get(&neutron->rest.mirror, NETWORK_HOST, lb->host);
+
+    return host && can_serve(neutron, NETWORK_HOST_OF(host));
+}
+
+static bool homeless(void *ctx, const struct mirror_record *record)
+{
+    const struct octavia *octavia = ctx;
+
+    return !lb_host_works(octavia->neutron, BALANCER_OF(record));
+}
+
+WAITS static int move(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+{
+    struct mirror *mirror = neutron_mirror(((struct octavia *)ctx)->neutron);
+    const struct mirror_record *record = mirror_find(mirror, BALANCER, key);
+
+    (void)tries, (void)err;
+    if (!record || !homeless(ctx, record))
+        return 0;
+    const char *host = lb_choose_host(mirror, BALANCER_OF(record), "");
+    if (!host[0])
+        return -EAGAIN; /* The next heartbeat of a host wakes this up. */
+    Rs__LbBalancer *lb = record_copy(arena, record->message);
+    struct txn *txn = arena_new(arena, struct txn);
+    if (!lb || !txn)
+        return -ENOMEM;
+    log_info("balancer.host", "balancer=%s host=%s was=%s", lb->id, host, lb->host[0] ? lb->host : "-");
+    lb->host = (char *)host;
+    lb->generation++;
+    txn_begin(txn, mirror, arena);
+    txn_replace(txn, record, &lb->base);
+    MIRROR_EACH_BY(r, mirror, PORT, "balancer_id", lb->id) {
+        Rs__NeutronPort port = *PORT_OF(r);
+        port.host = lb->host;
+        port.status = "DOWN";
+        txn_replace(txn, r, &port.base);
+    }
+    int rc = txn_commit(txn);
+    return rc == -E_CONDITION ? 0 : rc; /* Another proxy was quicker. */
+}
+
+static void look_at_host(struct octavia *octavia, const char *host)
+{
+    MIRROR_EACH_BY(r, neutron_mirror(octavia->neutron), BALANCER, "host", host)
+        agent_look_at(octavia->placer, r->key);
+}
+
+/* When a host's heartbeats stay out, those of the others make the agent look. */
+static void changed(void *ctx, const char *key)
+{
+    struct octavia *octavia = ctx;
+    const struct mirror *mirror = neutron_mirror(octavia->neutron);
+
+    if (!key || !mirror->first[BALANCER] ||
+        !slice_starts(slice_str(key), slice_str(neutron_kinds[NETWORK_HOST].prefix)))
+        return;
+    if (!mirror_find(mirror, NETWORK_HOST, key))
+        agent_look(octavia->placer);
+    look_at_host(octavia, "");
+    MIRROR_EACH_BY(r, mirror, NETWORK_HOST, NULL, NULL)
+        if (!can_serve(octavia->neutron, NETWORK_HOST_OF(r)))
+            look_at_host(octavia, NETWORK_HOST_OF(r)->name);
+}
+
+int lb_placer_start(struct octavia *octavia, struct error *err)
+{
+    const struct agent_options options = {.mirror = neutron_mirror(octavia->neutron),
+                                          .name = "balancers",
+                                          .kind = BALANCER,
+                                          .wants = homeless,
+                                          .make = move,
+                                          .ctx = octavia};
+    int rc = agent_start(&options, &octavia->placer);
+
+    if (rc)
+        return error_set(err, rc, "no agent for load balancers: %s", error_text(rc));
+    octavia->listener = (struct mirror_listener){.changed = changed, .ctx = octavia};
+    mirror_listen(options.mirror, &octavia->listener);
+    return 0;
+}
+
+void lb_placer_stop(struct octavia *octavia)
+{
+    mirror_unlisten(neutron_mirror(octavia->neutron), &octavia->listener);
+    octavia->placer = agent_stop(octavia->placer);
+}
