@@ -130,6 +130,8 @@ class Lab:
         eventually(lambda: self.get() in ('a', 'b'), 'no answer')
         for fetch in self.get, lambda: self.get(81), self.ask:
             eventually(lambda: {fetch(), fetch()} == {'a', 'b'}, 'not balanced', 5)
+        udp_pool = 'pools/' + self.lb['listeners'][2]['default_pool_id']
+        check(self(udp_pool, 'PUT', {'pool': {'lb_algorithm': 'LEAST_CONNECTIONS'}}) == 501)
 
     def test_policies(self):
         """L7 policies match in order, and their text stays text"""

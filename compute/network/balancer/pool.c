@@ -87,6 +87,8 @@ static int check_use(struct lb_draft *draft, const Rs__LbListener *listener, con
                           "Session persistence by cookie needs an HTTP listener or an HTTP pool.");
     if (!lb_is(pool->protocol, "UDP"))
         return 0;
+    if (lb_is(pool->lb_algorithm, "LEAST_CONNECTIONS"))
+        return lb_unsupported(draft->call, "LEAST_CONNECTIONS for a UDP listener");
     LB_EACH(Rs__LbMember, member, draft->tree, LB_MEMBER, pool->id)
         if (!strchr(member->address, ':') != !strchr(draft->lb->vip_address, ':'))
             return lb_unsupported(
