@@ -200,14 +200,15 @@ WAITS static int deliver(void *ctx, const char *key, uint32_t tries, struct aren
     struct crypt_key master;
 
     (void)tries, (void)err;
-    if (!record || !undelivered(ctx, record))
+    struct slice awaited = record ? awaited_key(mirror, SEALED_OF(record)) : SLICE_NONE;
+    if (!awaited.data)
         return 0;
     Rs__NeutronSealed *sealed = record_copy(arena, record->message);
     struct txn *txn = arena_new(arena, struct txn);
     uint8_t *host_key = arena_alloc(arena, SEALED_KEY_BYTES);
     if (!sealed || !txn || !host_key)
         return -ENOMEM;
-    memcpy(host_key, awaited_key(mirror, sealed).data, SEALED_KEY_BYTES);
+    memcpy(host_key, awaited.data, SEALED_KEY_BYTES);
     sealed->host_key = pb_data(slice_of(host_key, SEALED_KEY_BYTES));
     txn_begin(txn, mirror, arena);
     txn_require_same(txn, record);

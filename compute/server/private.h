@@ -73,6 +73,10 @@ WAITS void nova_tell_stop(struct nova *nova);   /* Before the hypervisor ends. *
 /* life/delegate.c */
 void       nova_delegate_start(struct nova *nova);
 WAITS void nova_delegate_stop(struct nova *nova);
+
+/* delegate_call.c */
+struct rpc_message;
+WAITS int nova_delegate_call(struct nova *nova, const Rs__NovaStep *step, int64_t ms, struct rpc_message **ret_reply, struct error *err);
 /* For a guest on another host that asks this host's router for metadata. In the arena; NULL: none. */
 WAITS const Rs__NovaServer *nova_delegate_metadata(struct nova *nova, const char *server_id, const char *port_id, struct arena *arena);
 

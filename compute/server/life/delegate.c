@@ -7,29 +7,9 @@
 #include "compute/server/life/life.h"
 #include "storage/device/device.h"
 
-enum { STEP_MS = 3 * LIFE_STEP_MS, METADATA_MS = 10000 };
+enum { STEP_MS = 3 * LIFE_STEP_MS };
 
 /* --- The host's side. --- */
-
-WAITS static int call(struct nova *nova, const Rs__NovaStep *step, int64_t ms, struct rpc_message **ret_reply,
-                      struct error *err)
-{
-    uint32_t proxy = nova->options.proxy_for(nova->options.ctx, step->server_id);
-
-    if (proxy == 0)
-        return error_set(err, -EAGAIN, "no proxy is up");
-    struct rpc_message *message = rpc_message_new();
-    int rc = message && (message->head = record_copy(&message->arena, &step->base)) ? 0 : -ENOMEM;
-    if (rc == 0)
-        rc = rpc_call(nova->options.rpc, proxy, METHOD_HOST_STEP, 0, message,
-                      env_now(nova->options.env) + ms * NS_PER_MS, ret_reply, err);
-    rpc_message_unref(message);
-    /* A proxy that went away is no fault of the server, and uses up none of its tries. */
-    return rc == -E_CLOSED || (rc == -ECANCELED && !task_cancelled()) ||
-                   (rc && nova->options.proxy_for(nova->options.ctx, step->server_id) != proxy)
-               ? -EAGAIN
-               : rc;
-}
 
 int life_delegate(struct work *w, Rs__NovaStep__What what, const char *id, const char *text, bool coming)
 {
@@ -40,24 +20,7 @@ int life_delegate(struct work *w, Rs__NovaStep__What what, const char *id, const
     step.id = (char *)(id ? id : "");
     step.text = (char *)(text ? text : "");
     step.coming = coming;
-    return call(w->nova, &step, STEP_MS, NULL, w->err);
-}
-
-const Rs__NovaServer *nova_delegate_metadata(struct nova *nova, const char *server_id, const char *port_id,
-                                             struct arena *arena)
-{
-    Rs__NovaStep step = RS__NOVA_STEP__INIT;
-    struct rpc_message *reply = NULL;
-
-    step.what = STEP(METADATA);
-    step.server_id = (char *)server_id;
-    step.id = (char *)port_id;
-    int rc = call(nova, &step, METADATA_MS, &reply, NULL);
-    const Rs__NovaServer *s =
-        rc == 0 && reply && reply->head ? ((const Rs__NovaStepReply *)reply->head)->server : NULL;
-    s = s ? record_copy(arena, &s->base) : NULL;
-    rpc_message_unref(reply);
-    return s;
+    return nova_delegate_call(w->nova, &step, STEP_MS, NULL, w->err);
 }
 
 /* --- The proxy's side. --- */
