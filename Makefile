@@ -84,7 +84,7 @@ PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: test-long manual lint-compile print-cflags image test-images all run test test-unit test-api test-api-san sanitized test-clients test-cluster test-web conformance-s3 conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: test-long manual lint-quick lint-slow lint-compile print-cflags image test-images all run test test-unit test-api test-api-san sanitized test-clients test-cluster test-web conformance-s3 conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
 all: bin/ringstack
@@ -208,12 +208,15 @@ manual: all
 	$(Q)tools/manual bin/ringstack markdown >docs/reference/commands.md
 
 ## lint: folder order and house rules (tools/tidy), linters (tools/lint), the dashboard's types, clang's warnings
-lint:
+lint: lint-quick
+	$(Q)$(MAKE) --no-print-directory lint-slow
+lint-quick:
 	$(Q)tools/install-deps build lint dashboard
 	$(Q)tools/tidy
-	$(Q)tools/lint
 	$(Q)tests/tools/lint_test.py
 	$(Q)dashboard/check
+lint-slow:
+	$(Q)tools/lint
 	$(Q)$(MAKE) --no-print-directory B=$(B)/clang CC=clang OPT=-O0 WERROR=1 -j$(J) lint-compile
 lint-compile: $(LIB) $(CMD_C:%.c=$(B)/obj/%.o)
 	$(Q)tools/layers.py $(B)
