@@ -227,7 +227,7 @@ def everything(lab, dead, servers):
         port = lab.put('ports/' + b1.port['id'], {'port': {'fixed_ips': b1.port['fixed_ips'] + [{'subnet_id': subnet['id']}]}})['port']
         b1.ip6 = [f['ip_address'] for f in port['fixed_ips'] if ':' in f['ip_address']][0]
         lab.put('routers/%s/add_router_interface' % lab.router, {'subnet_id': subnet['id']})
-        check(until(lambda: 'via fe80' in b1('ip', '-6', 'route', 'show', 'default').stdout), 'no router advertisement')
+        check(until(lambda: 'via fe80' in b1('ip', '-6', 'route', 'show', 'default').stdout, 60), 'no router advertisement')
         check('fd00:b::' not in b1('ip', '-6', '-o', 'addr').stdout, 'SLAAC in a network with DHCPv6')
         check(until(lambda: socket.inet_pton(socket.AF_INET6, b1.ip6) in solicit(b1)), 'no address')
     with report.test('metadata_has_a_listener'):

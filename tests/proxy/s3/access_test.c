@@ -1,5 +1,6 @@
 /* tests/proxy/s3/access_test.c - who may do what: owners, roles, ACLs, ownership controls, public access block. Buckets are
  * built by hand; those with policies are tested by policy_test.c and tests/api/. */
+#include "identity/private.h"
 #include "proxy/s3/access.h"
 #include "proxy/s3/docs.h"
 #include "tests/proxy/s3/request.h"
@@ -9,6 +10,7 @@ enum { DOCUMENTS_MAX = 4 };
 struct fixture {
     struct http_request     rq;
     struct s3               s3;
+    struct identity         identity;   /* Only its default policy. */
     struct identity_context who;
     struct s3_call          c;
     Rs__ContainerConfig     config;
@@ -22,6 +24,8 @@ static struct fixture *make(void)
     struct fixture *f = calloc(1, sizeof *f);
 
     assert_non_null(f);
+    assert_int_equal(policy_set_new(SLICE_NONE, NULL, &f->identity.policy, NULL), 0);
+    f->s3.identity = &f->identity;
     arena_init(&f->rq.arena, ARENA_LIMIT_DEFAULT);
     f->c = (struct s3_call) { .s3 = &f->s3, .rq = &f->rq, .arena = &f->rq.arena, .bucket = SLICE("box"), .key = SLICE("key") };
     rs__container_config__init(&f->config);
@@ -33,6 +37,7 @@ static struct fixture *make(void)
 static void drop(struct fixture *f)
 {
     arena_done(&f->rq.arena);
+    policy_set_free(f->identity.policy);
     free(f);
 }
 

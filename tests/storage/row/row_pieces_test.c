@@ -317,8 +317,11 @@ static void write_task(void *arg)
         snprintf(text, sizeof text, "%d", w->rounds);
         for (int i = w->first; i < 120; i += 4) {
             int rc = put(w->c, name_of(name, i), text, false);
-            for (int tries = 0; rc == -E_UNSURE && tries < 5; tries++)   /* It was in a range that was just closed. */
+            /* Its range is closed on some replicas only, until the move goes on. */
+            for (int64_t until = row_cluster_soon(w->c); rc == -E_UNSURE && env_now(w->c->env) < until;) {
+                task_sleep(NS_PER_MS);
                 rc = put(w->c, name, text, false);
+            }
             assert_int_equal(rc, 0);
             expect(w->c, name, text);
         }
