@@ -183,7 +183,12 @@ static void expect(struct row_cluster *c, const char *name, const char *text)
     struct arena     arena;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    assert_int_equal(row_read(c->client, &c->shard, slice_str(name), ROW_FULL, row_cluster_soon(c), &arena, &state, NULL), 0);
+    /* A read that meets ROW_PIECES_TRIES changes of the map leaves the next try to its caller. */
+    int64_t until = row_cluster_soon(c);
+    int     rc;
+    while ((rc = row_read(c->client, &c->shard, slice_str(name), ROW_FULL, until, &arena, &state, NULL)) == -E_STALE && env_now(c->env) < until)
+        task_sleep(NS_PER_MS);
+    assert_int_equal(rc, 0);
     assert_int_equal(state.exists, text != NULL);
     if (text) {
         assert_int_equal(state.value->data.len, strlen(text));
@@ -318,7 +323,7 @@ static void write_task(void *arg)
         for (int i = w->first; i < 120; i += 4) {
             int rc = put(w->c, name_of(name, i), text, false);
             /* Its range is closed on some replicas only, until the move goes on. */
-            for (int64_t until = row_cluster_soon(w->c); rc == -E_UNSURE && env_now(w->c->env) < until;) {
+            for (int64_t until = row_cluster_soon(w->c); (rc == -E_UNSURE || rc == -E_STALE) && env_now(w->c->env) < until;) {
                 task_sleep(NS_PER_MS);
                 rc = put(w->c, name, text, false);
             }
