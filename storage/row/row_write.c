@@ -93,6 +93,7 @@ WAITS int row_vote_collect(struct row_target *target, const struct row_proposal 
             if (rc == 0)
                 continue;
             refusal = telling(refusal, rc);
+            target->stale = target->stale || rc == -E_STALE;   /* Else nothing makes the client read the new map. */
         } else if (reply->code) {
             refusal = telling(refusal, reply->code);
         }
