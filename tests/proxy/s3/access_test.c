@@ -1,5 +1,6 @@
 /* tests/proxy/s3/access_test.c - who may do what: owners, roles, ACLs, ownership controls, public access block. Buckets are
  * built by hand; those with policies are tested by policy_test.c and tests/api/. */
+#include "identity/policy.h"
 #include "identity/private.h"
 #include "proxy/s3/access.h"
 #include "proxy/s3/docs.h"
