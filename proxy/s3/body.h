@@ -8,6 +8,7 @@
 
 #include <openssl/sha.h>
 
+#include "proxy/aws/source.h"
 #include "proxy/s3/chunked.h"
 
 enum {
@@ -15,13 +16,6 @@ enum {
     S3_BODY_SEGMENTS_MAX = 32,         /* Chunks, or pieces of them, in one read. */
     S3_BODY_GATHER_BYTES = 256 * 1024, /* Pieces to be hashed are filled up to this. */
     S3_BODY_LOOP_MAX = 32 * 1024       /* Hashed on the loop: less than a hand-over to a worker costs others. */
-};
-
-/* Where the raw bytes come from: as http_body_read(). */
-struct s3_source {
-    WAITS int (*read)(void *ctx, void *data, size_t capacity, size_t *ret_size);
-    void       *ctx;
-    struct env *env;     /* Has the workers. NULL: everything is hashed at once, for tests and fuzzers. */
 };
 
 struct s3_segment {

@@ -5,10 +5,10 @@
 #include <strings.h>
 
 #include "base/http/forwarded.h"
+#include "proxy/aws/postform.h"
 #include "proxy/s3/config.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/object.h"
-#include "proxy/s3/postform.h"
 #include "proxy/s3/write.h"
 #include "proxy/aws/xml.h"
 

@@ -4,7 +4,7 @@
 
 #include <strings.h>
 
-#include "proxy/s3/postform.h"
+#include "proxy/aws/postform.h"
 #include "proxy/swift/put.h"
 #include "proxy/swift/tempurl.h"
 

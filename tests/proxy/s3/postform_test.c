@@ -1,7 +1,7 @@
 /* tests/proxy/s3/postform_test.c - POST forms: the reader in any pieces, policies, signatures. */
 #include "base/base64.h"
 #include "base/hex.h"
-#include "proxy/s3/postform.h"
+#include "proxy/aws/postform.h"
 
 #include "proxy/object/checksum.h"
 #include "tests/proxy/s3/request.h"

@@ -7,7 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proxy/s3/postform.h"
+#include <openssl/sha.h>
+
+#include "proxy/aws/postform.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,5 +1,5 @@
-/* proxy/s3/postform.c - see postform.h: the multipart/form-data reader and the signature of its policy. */
-#include "proxy/s3/postform.h"
+/* proxy/aws/postform.c - see postform.h: the multipart/form-data reader and the signature of its policy. */
+#include "proxy/aws/postform.h"
 
 #include <assert.h>
 #include <strings.h>

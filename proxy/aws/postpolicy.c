@@ -1,4 +1,4 @@
-/* proxy/s3/postpolicy.c - the policy document of a POST form.
+/* proxy/aws/postpolicy.c - the policy document of a POST form.
  *
  * {"expiration": "2030-01-01T00:00:00Z", "conditions": [{"acl": "private"}, ["eq", "$key", "a"],
  *  ["starts-with", "$key", "a"], ["content-length-range", 1, 10]]}. Names of fields and operators in any case. Every
@@ -9,7 +9,7 @@
 #include <jansson.h>
 
 #include "base/text.h"
-#include "proxy/s3/postform.h"
+#include "proxy/aws/postform.h"
 
 enum { POLICY_DEPTH_MAX = 8 };
 

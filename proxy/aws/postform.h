@@ -1,13 +1,14 @@
-/* proxy/s3/postform.h - POST of an object by an HTML form: multipart/form-data whose fields before "file" say what to
+/* proxy/aws/postform.h - POST of an object by an HTML form: multipart/form-data whose fields before "file" say what to
  * store, and a signed policy document that says what the form may say.
  *
  * Use: s3_form_open(), s3_form_fields(), s3_form_authenticate(), then the file by s3_form_read() until it says the
  * end; fields behind the file are ignored. AWS: "Browser-based uploads using POST", "POST Policy"; RFC 7578. One task;
  * memory is the request's arena. */
-#ifndef PROXY_S3_POSTFORM_H
-#define PROXY_S3_POSTFORM_H
+#ifndef PROXY_AWS_POSTFORM_H
+#define PROXY_AWS_POSTFORM_H
 
-#include "proxy/s3/body.h"
+#include "proxy/aws/auth.h"
+#include "proxy/aws/source.h"
 
 enum {
     S3_FORM_BYTES_MAX = 20 * 1024,      /* Everything before the file's bytes. */
