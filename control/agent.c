@@ -234,6 +234,8 @@ static void hand_out(struct agent *a)
 
 /* --- The lock. --- */
 
+enum { LOCK_PAUSE_MS = 10 };
+
 static struct slice lock_key(const struct agent *a, char out[CONTROL_KEY_MAX])
 {
     snprintf(out, CONTROL_KEY_MAX, "%sagent/%s", a->options.mirror->prefix, a->options.name);
@@ -289,7 +291,11 @@ WAITS static int wait_for_lock(struct agent *a)
         rc = control_watch_next(watch, env_now(a->env) + AGENT_KEEP_MS * NS_PER_MS, &change);
         control_watch_free(watch);
     }
-    if (rc && rc != -ETIMEDOUT && rc != -ECANCELED && rc != -E_CLOSED)
+    /* While the mirror lags, the same change comes at once each time. An embedded store never suspends either, so without
+     * a pause no other task would run again, the mirror's included. */
+    if (rc == 0)
+        rc = task_sleep(LOCK_PAUSE_MS * NS_PER_MS);
+    else if (rc != -ETIMEDOUT && rc != -ECANCELED && rc != -E_CLOSED)
         rc = task_sleep(AGENT_RETRY_FIRST_MS * NS_PER_MS);
     return rc == -ETIMEDOUT ? 0 : rc;
 }
