@@ -75,7 +75,7 @@ int error_http(int code)
     case EACCES: case EPERM: return 403;
     case ENOSPC: case EDQUOT: return 507;
     case ETIMEDOUT: case ECANCELED: case EAGAIN: case EBUSY: case ECONNRESET: case ECONNREFUSED:
-    case EHOSTUNREACH: case ENETUNREACH: case ENOMEM: case EMFILE: case ENFILE:
+    case EHOSTUNREACH: case ENETUNREACH: case ENOMEM: case ENOBUFS: case EMFILE: case ENFILE:
         return 503;
     default: return 500;
     }

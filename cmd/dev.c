@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "cmd/node/cloud.h"
 #include "cmd/node/cloud_data.h"
+#include "cmd/node/cloud_events.h"
 #include "cmd/node/cloud_host.h"
 #include "cmd/commands.h"
 
@@ -118,7 +119,7 @@ int cmd_dev(int argc, char **argv)
     const char *data = "data", *listen = "127.0.0.1", *policy = "replicated-3", *password = getenv("RINGSTACK_ADMIN_PASSWORD");
     const char *cert = NULL, *key = NULL, *format = "text", *debug = "";
     bool        access_log = true, new_object_key = false, compute = true;
-    static struct cli_list s3_hosts, s3_classes, proxies, public_urls;
+    static struct cli_list s3_hosts, s3_classes, proxies, public_urls, webhooks;
     const char *s3_region = NULL;
     uint64_t    port_base = 0, drives = DRIVES_DEFAULT, lifecycle_day = 0, log_time = 0, disk_cache = CLOUD_DISK_CACHE_MIB, shard_rows = CLOUD_SHARD_ROWS;
     struct cli_option options[] = {
@@ -144,6 +145,7 @@ int cmd_dev(int argc, char **argv)
         { "trusted-proxy", CLI_LIST, "CIDR", "reverse proxies whose X-Forwarded-* headers count; may be repeated", &proxies, 0, 0 },
         { "public-url", CLI_LIST, "[SERVICE=]URL", "address for the catalog and links, behind a reverse proxy; may be repeated", &public_urls, 0, 0 },
         { "s3-class", CLI_LIST, "CLASS=POLICY", "map an S3 storage class to a storage policy; may be repeated", &s3_classes, 0, 0 },
+        { "webhook", CLI_LIST, "NAME=URL", "target for S3 bucket notifications, optionally followed by token-file=FILE, ca=FILE, backlog=N and projects=IDS; may be repeated", &webhooks, 0, 0 },
         { "oidc-source", CLI_STRING, "HOST:PORT ...", "OIDC providers that may be contacted at a loopback address, or at a private one without TLS", &plan.oidc_sources, 0, 0 },
         { "image-source", CLI_STRING, "HOST:PORT ...", "private addresses that image import may download from", &plan.image_sources, 0, 0 },
         { "compute", CLI_BOOL, NULL, "run servers on this machine if possible (default: yes; --no-compute)", &compute, 0, 0 },
@@ -175,12 +177,11 @@ int cmd_dev(int argc, char **argv)
     if (plan.nat && !compute)
         return cli_usage(&command, "--nat cannot be combined with --no-compute");
     if (add_each(&plan, &s3_hosts, cloud_add_s3_host, &err) || add_each(&plan, &proxies, cloud_add_trusted_proxy, &err) ||
-        add_each(&plan, &public_urls, cloud_add_public_url, &err) || cloud_set_s3_region(&plan, s3_region, &err))
+        add_each(&plan, &public_urls, cloud_add_public_url, &err) || cloud_set_s3_region(&plan, s3_region, &err) ||
+        add_each(&plan, &webhooks, cloud_add_webhook, &err))
         return cli_usage(&command, "%s", err.text);
     log_set_json(!strcmp(format, "json"));
     log_set_debug(debug);
-    if (password && !*password)
-        password = NULL;
 
     umask(077);
     if (take_directory(data) < 0)
@@ -203,7 +204,7 @@ int cmd_dev(int argc, char **argv)
     cloud_finish_public_urls(&plan);
     plan.tls_cert = cert;
     plan.tls_key = key;
-    plan.admin_password = password;
+    plan.admin_password = password && *password ? password : NULL;
     plan.credentials = true;
     plan.access_log = access_log;
     plan.new_object_key = new_object_key;

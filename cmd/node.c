@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "cmd/node/cloud.h"
 #include "cmd/node/cloud_data.h"
+#include "cmd/node/cloud_events.h"
 #include "cmd/node/cloud_host.h"
 #include "cmd/commands.h"
 #include "cmd/node/cluster_ca.h"
@@ -351,6 +352,7 @@ static int parse_plan(struct cloud_plan *plan, struct config *config, struct err
     TRY(parse_nbd_access(plan, config, err));
     TRY(parse_tls(plan, config, err));
     TRY(parse_etcd(plan, config, err));
+    TRY(cloud_read_webhooks(plan, config, err));
     /* With an operator's etcd one node has the CA's key, and the cluster has to outlive it. */
     TRY(config_u64(config_find(config, "tls", ""), "lifetime", plan->etcd.members && !plan->etcd_own ? CA_DAYS * 24 * 3600 : CA_LIFETIME_S, 10,
                    CA_DAYS * 24 * 3600, &plan->certificate_lifetime_s, err));

@@ -16,6 +16,7 @@
 #include "cmd/node/cloud_actions.h"
 #include "cmd/node/cloud_aws.h"
 #include "cmd/node/cloud_data.h"
+#include "cmd/node/cloud_events.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_etcd.h"
 #include "cmd/node/cluster_join.h"
@@ -30,6 +31,7 @@
 #include "base/http/metrics.h"
 #include "proxy/s3/lifecycle_work.h"
 #include "proxy/s3/log_work.h"
+#include "proxy/s3/notifier.h"
 #include "proxy/s3/s3.h"
 #include "proxy/swift/swift.h"
 
@@ -301,14 +303,17 @@ static bool is_aws_call(const struct dialects *dialects, const struct http_reque
 
 WAITS static void objects_handle(void *ctx, struct http_request *rq)
 {
-    struct dialects *dialects = ctx;
+    struct dialects    *dialects = ctx;
+    struct event_origin origin;
 
+    notifier_add_origin(dialects->s3.notifier, rq, &origin);
     if (is_aws_call(dialects, rq))
         aws_handle(&dialects->aws, rq);
     else if (s3_claims(&dialects->s3, rq))
         s3_handle(&dialects->s3, rq);
     else
         swift_handle(&dialects->swift, rq);
+    event_origin_remove(&origin);
 }
 
 /* As many requests at a time as keep the processor and all drives busy; more would only wait for them, and in no fair order. */
@@ -357,6 +362,8 @@ WAITS static int listen_objects(struct cloud *cloud, struct error *err)
     cloud->aws = &dialects.aws;
     logs.region = dialects.s3.region;
     rc = logs_new(&logs, &cloud->s3->logs, err);
+    if (rc == 0)
+        rc = cloud_events_deliver(cloud, err);
     if (rc != 0)
         return rc;
     rc = cloud_listen(cloud, &cloud->swift, &options, objects_handle, &dialects, RANK_OBJECT, err);
@@ -390,7 +397,7 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
         .env = cloud->env, .rows = cloud->rows, .blobs = cloud->blobs, .directory = cloud->directory,
         .policies = plan->policies, .policy_count = plan->policy_count, .account_replicas = cloud_root_replicas(plan),
         .classes = plan->classes, .class_count = plan->class_count,
-        .index_ring = cloud_index_ring, .index_ring_ctx = cloud,
+        .index_ring = cloud_index_ring, .index_ring_ctx = cloud, .events = cloud->events,
     };
 
     if (!plan->proxy)
@@ -499,7 +506,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         return error_set(err, rc, "no memory");
     if ((rc = cloud_rings_load(cloud, err)) != 0)
         return rc;
-    if ((rc = start_storage_clients(cloud, err)) != 0)
+    if ((rc = start_storage_clients(cloud, err)) != 0 || (rc = cloud_events_open(cloud, err)) != 0)
         return rc;
     if ((rc = cloud_devices_open(cloud, err)) != 0)
         return rc;
@@ -565,6 +572,7 @@ WAITS static void stop(struct cloud *cloud)
         http_server_stop(cloud->keystone, deadline);
     if (cloud->s3 && cloud->s3->logs)   /* After the last request, before the devices go. */
         logs_stop(cloud->s3->logs, deadline);
+    cloud_events_stop(cloud);
     int64_t guests_began = env_now(cloud->env);
     cloud_compute_stop(cloud);   /* Guests use all that follows. */
     deadline += env_now(cloud->env) - guests_began;   /* They have time-outs of their own. */
@@ -692,6 +700,7 @@ static void cloud_free(struct cloud *cloud)
         logs_free(cloud->s3->logs);
         s3_done(cloud->s3);
     }
+    cloud_events_free(cloud);
     object_service_free(cloud->objects);
     kms_free(cloud->kms);
     crypt_keys_close(cloud->object_keys);

@@ -18,6 +18,7 @@
 #include "base/env.h"
 #include "control/store.h"
 #include "proxy/s3/s3.h"
+#include "proxy/s3/webhook.h"
 #include "storage/device/policy.h"
 
 enum {
@@ -114,6 +115,8 @@ struct cloud_plan {
     uint64_t             shard_rows;      /* Rows of a container that are kept in one place; more are divided. */
     uint64_t             shard_requests;  /* Likewise, of requests a second at one replica; 0: any number. */
     uint32_t             s3_log_s;        /* Age at which a bucket's access log is written; 0: LOGS_ROLL_S. */
+    struct webhook      *webhooks[EVENT_TARGETS_MAX];   /* cloud_events.h */
+    uint32_t             webhook_count;
 };
 
 /* Another name of the S3 service; borrows 'name'. -E_SYNTAX: not a DNS name; -E_LIMIT: more than S3_HOSTS_MAX. */

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "cmd/node/cloud_private.h"
+#include "proxy/object/event.h"
 #include "cmd/node/healing.h"
 #include "proto/blob.pb-c.h"
 
@@ -59,7 +60,7 @@ WAITS static int gc_expire(void *ctx, const struct shard *shard, struct slice na
 {
     struct cloud *cloud = ctx;
 
-    return object_expire(cloud->objects, cloud->rows, shard, name, ballot, env_now(cloud->env) + EXPIRE_MS * NS_PER_MS);
+    return event_expire(cloud->events, cloud->objects, shard, name, ballot, env_now(cloud->env) + EXPIRE_MS * NS_PER_MS);
 }
 
 WAITS static int mend_named(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named)

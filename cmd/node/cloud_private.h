@@ -102,6 +102,7 @@ struct cloud {
     struct blob_directory  directory;
     struct identity       *identity;
     struct object_service *objects;
+    struct event_queues   *events;        /* On proxies and storage nodes. */
     struct disk_service   *disks;
     struct nbd_server     *nbd;
     struct crypt_keys     *object_keys;   /* Of the proxy: master keys of encrypted objects. */

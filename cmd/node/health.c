@@ -14,7 +14,7 @@
 #define BACKUP_KEY SLICE("backup-time") /* Seconds since 1970, in decimal. */
 
 /* With the time-outs of its calls, this keeps the verdict less than 30 s old. */
-enum { GATHER_EVERY_MS = 5000 };
+enum { GATHER_EVERY_MS = 5000, WEBHOOKS_TIMEOUT_MS = 1000 };
 
 struct health {
     struct health_facts facts;
@@ -79,6 +79,9 @@ WAITS static void gather(struct cloud *cloud)
         healing_status(cloud, NULL, &facts.repair, &err);
         rebuild_status(cloud, NULL, &facts.rebuild, &err);
     }
+    if (cloud->events && cloud->ready)
+        (void)event_queues_report(cloud->events, env_now(cloud->env) + WEBHOOKS_TIMEOUT_MS * NS_PER_MS,
+                                  facts.webhooks, &facts.webhook_count);
     if (facts.control_code != -ECANCELED)
         replace_facts(cloud->health, facts);
 }
@@ -133,6 +136,29 @@ json_t *health_report(struct cloud *cloud)
     return report;
 }
 
+static void webhook_metrics(const struct health_facts *facts, struct text *text)
+{
+    static const char *const gauges[][2] = {
+        {"ringstack_webhook_backlog", "Bucket notification events that wait for a target."},
+        {"ringstack_webhook_backlog_limit",
+         "The backlog at which writes that would notify a target are refused."},
+        {"ringstack_webhook_oldest_seconds", "Age of the oldest event that waits for a retry."}};
+    char line[512];
+
+    for (size_t k = 0; facts->webhook_count && k < sizeof gauges / sizeof gauges[0]; k++) {
+        const char *name = gauges[k][0];
+        snprintf(line, sizeof line, "# HELP %s %s\n# TYPE %s gauge\n", name, gauges[k][1], name);
+        text_add(text, slice_str(line));
+        for (const struct event_report *r = facts->webhooks; r < facts->webhooks + facts->webhook_count;
+             r++) {
+            const uint64_t values[] = {r->count, r->limit, r->oldest_s};
+            snprintf(line, sizeof line, "%s{target=\"%s\"} %llu\n", name, r->target,
+                     (unsigned long long)values[k]);
+            text_add(text, slice_str(line));
+        }
+    }
+}
+
 void health_metrics(struct cloud *cloud, struct text *text)
 {
     struct health_verdict verdict = {0};
@@ -152,6 +178,7 @@ void health_metrics(struct cloud *cloud, struct text *text)
         text_number(text, verdict.by_check[check]);
         text_lit(text, "\n");
     }
+    webhook_metrics(&cloud->health->facts, text);
 }
 
 int health_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)

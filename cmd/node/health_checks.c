@@ -20,6 +20,7 @@ enum {
     ETCD_ERROR_PERCENT = 95,
     SCRUB_OVERDUE_DAYS = SCRUB_PERIOD_S / DAY_S + 7,
     BACKUP_OVERDUE_DAYS = 7,
+    WEBHOOK_BEHIND_S = 60,
     CAUSE_MAX = 1024
 };
 
@@ -45,6 +46,8 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_SCRUB_OVERDUE] = "scrub_overdue",
     [CHECK_BACKUP_OVERDUE] = "backup_overdue",
     [CHECK_POLICY_FILE] = "policy_file",
+    [CHECK_WEBHOOK_BEHIND] = "webhook_behind",
+    [CHECK_WEBHOOK_FULL] = "webhook_full",
 };
 const char *const health_level_names[HEALTH_ERROR + 1] = {"OK", "WARN", "ERROR"};
 
@@ -357,6 +360,22 @@ static void check_policy_file(const struct judging *j)
               policy_warning_at(set, 0));
 }
 
+static void check_webhook(const struct judging *j, const struct event_report *webhook)
+{
+    const char *fix = webhook->served ? "bring its receiver back, or raise its 'backlog' setting"
+                                      : "add its [webhook] section to the proxies and reload them";
+    const char *why = webhook->served ? webhook->failure : "no running proxy has it configured";
+
+    if (webhook->count >= webhook->limit)
+        found(j, CHECK_WEBHOOK_FULL, HEALTH_ERROR, fix,
+              "webhook %s has a full backlog of %llu events, so writes that would notify it are refused%s%s",
+              webhook->target, (unsigned long long)webhook->count, *why ? ": " : "", why);
+    else if (*why || webhook->oldest_s >= WEBHOOK_BEHIND_S)
+        found(j, CHECK_WEBHOOK_BEHIND, HEALTH_WARN, fix,
+              "webhook %s has %llu of at most %llu events waiting%s%s", webhook->target,
+              (unsigned long long)webhook->count, (unsigned long long)webhook->limit, *why ? ": " : "", why);
+}
+
 void health_judge(struct cloud *cloud, const struct health_facts *facts, struct health_verdict *verdict)
 {
     const struct cloud_plan *plan = cloud->plan;
@@ -379,4 +398,6 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     check_roles(&j);
     check_scrub(&j);
     check_policy_file(&j);
+    for (uint32_t i = 0; i < facts->webhook_count; i++)
+        check_webhook(&j, &facts->webhooks[i]);
 }

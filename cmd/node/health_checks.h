@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "cmd/node/health.h"
+#include "proxy/object/event_queue.h"
 
 /* What was last learned by calls. All zeros: nothing is known to be wrong. */
 struct health_facts {
@@ -14,6 +15,8 @@ struct health_facts {
     int64_t backup_s;         /* Time of the last backup, since 1970; 0: none. */
     uint64_t etcd_bytes;      /* Size of the managed etcd's database. */
     json_t *repair, *rebuild; /* The answers of healing_status() and rebuild_status(); NULL: unknown. */
+    struct event_report webhooks[EVENT_QUEUES_MAX];
+    uint32_t webhook_count;
 };
 
 enum health_check {
@@ -38,6 +41,8 @@ enum health_check {
     CHECK_SCRUB_OVERDUE,
     CHECK_BACKUP_OVERDUE,
     CHECK_POLICY_FILE,
+    CHECK_WEBHOOK_BEHIND,
+    CHECK_WEBHOOK_FULL,
     HEALTH_CHECK_COUNT
 };
 /* An interface: scripts and alert rules select by them. */

@@ -1,4 +1,5 @@
 /* proxy/object/delete.c - objects and versions go. See version.h for what that means where versions are kept. */
+#include "proxy/object/event.h"
 #include "proxy/object/version.h"
 
 struct deleting {
@@ -198,6 +199,13 @@ int object_delete_version(struct object_service *s, struct container *c, struct 
 
     if (rc)
         return rc == -EINVAL ? -ENOENT : rc;
+    struct event_subject subject = { .type = event_deletion_type(c, deletion), .version = &deletion->version };
+    struct event_change *event;
+    rc = event_begin(s, c, name, &subject, deadline, &event, err);
+    if (rc) {
+        work_end(&d.w);
+        return rc;
+    }
     if (!deletion->version.given && c->config->versioning == VERSIONING_OFF) {
         rc = delete_plain(&d, err);
     } else {
@@ -215,7 +223,7 @@ int object_delete_version(struct object_service *s, struct container *c, struct 
     work_end(&d.w);
     if (rc == 0)
         *ret_deleted = (struct object_deleted) { .marker = d.marker, .meta = d.meta };
-    return gone_is_stale(rc);
+    return event_end(event, gone_is_stale(rc), d.meta, 0, err);
 }
 
 /* --- Expiry. --- */

@@ -49,6 +49,7 @@ enum {
 /* As Swift's default: 5 GiB and 2 bytes. */
 #define OBJECT_SIZE_MAX UINT64_C(5368709122)
 
+struct event_queues;
 struct object_service;
 
 /* --- Storage classes: other policies than their container's for the bytes of single objects (class.c). "STANDARD", and
@@ -79,6 +80,7 @@ struct object_service_options {
     void              *index_ring_ctx;
     struct crypt_keys *keys;             /* Borrowed. NULL: no encryption by the service's own keys. */
     uint64_t           part_size_min;        /* 0: PART_SIZE_MIN. The simulator's are small. */
+    struct event_queues *events;         /* event.h; borrowed. NULL: changes raise no events. */
 };
 /* -EINVAL: no policies. -ENOMEM. */
 int object_service_new(const struct object_service_options *options, struct object_service **ret_service,
@@ -439,6 +441,7 @@ struct object_deletion {
     struct version_ref             version;
     const struct object_condition *condition;    /* NULL: none. Size and time conditions too, see below. */
     bool                           bypass_governance;
+    bool                           by_lifecycle; /* Names its event. */
 };
 struct object_deleted {
     bool            marker;       /* A marker was made, or was what got deleted. */

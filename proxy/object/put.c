@@ -13,6 +13,7 @@
 
 #include <stdlib.h>
 
+#include "proxy/object/event.h"
 #include "proxy/object/version.h"
 
 static const struct fsm_state states[] = {
@@ -408,15 +409,20 @@ int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMet
     } else if (put->filled) {
         value.data = pb_data(slice_of(put->buf->data, put->filled));
     }
+    struct event_change *event;
+    rc = event_begin(put->service, c, put->name, &(struct event_subject) { .type = EVENT_PUT, .modified_us = meta->modified_us },
+                     deadline, &event, err);
+    if (rc)
+        return rc;
     if (c->config->versioning == VERSIONING_OFF)
         rc = commit_plain(put, c, &value, meta, condition, deadline, err);
     else
         rc = commit_version(put, c, &value, meta, condition, deadline, err);
-    if (rc)
-        return rc;
-    fsm_move(&put->fsm, PUT_COMMITTED);
-    stats_dirty(put->service, c);
-    return 0;
+    if (rc == 0) {
+        fsm_move(&put->fsm, PUT_COMMITTED);
+        stats_dirty(put->service, c);
+    }
+    return event_end(event, rc, meta, value.size, err);
 }
 
 struct object_put *object_put_free(struct object_put *put)

@@ -285,6 +285,8 @@ WAITS int s3_delete_bucket_encryption(struct s3_call *c);
 WAITS int s3_get_bucket_logging(struct s3_call *c);
 WAITS int s3_put_bucket_logging(struct s3_call *c);
 WAITS int s3_post_bucket_logging(struct s3_call *c);
+WAITS int s3_get_bucket_notification(struct s3_call *c);
+WAITS int s3_put_bucket_notification(struct s3_call *c);
 WAITS int s3_get_object_lock_config(struct s3_call *c);
 WAITS int s3_put_object_lock_config(struct s3_call *c);
 WAITS int s3_get_request_payment(struct s3_call *c);

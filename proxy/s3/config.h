@@ -2,6 +2,7 @@
 #ifndef PROXY_S3_CONFIG_H
 #define PROXY_S3_CONFIG_H
 
+#include "proxy/object/event.h"
 #include "proxy/s3/call.h"
 
 /* The requester; both empty when anonymous. */
@@ -40,6 +41,7 @@ struct config_edit {
     struct s3_call         *c;
     const struct container *container;
     int                     code;
+    enum event_type         event;   /* That it raises; 0: none. */
 };
 WAITS int config_object_edit(struct s3_call *c, struct container *container, struct config_edit *edit,
                              Rs__ObjectMeta **ret_meta);

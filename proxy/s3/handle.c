@@ -168,7 +168,7 @@ void s3_handle(void *ctx, struct http_request *rq)
         rc = serve(&c);
     if (rc) {
         int code = s3_code_of(&c, rc);
-        if (s3_code_status(code) >= 500 && rc != -ECANCELED && rc != -E_OVERLOAD && code != S3_NOT_IMPLEMENTED) {
+        if (s3_code_status(code) >= 500 && rc != -ECANCELED && rc != -E_OVERLOAD && rc != -ENOBUFS && code != S3_NOT_IMPLEMENTED) {
             counter_inc(s3_failures);
             log_warn("s3.failed", "action=%s code=%s cause=%s why=\"%s\"", rq->action ? rq->action : "",
                      s3_code_name(code), rc < 0 ? error_name(rc) : "", c.err.text);

@@ -3,6 +3,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "proxy/object/event.h"
 #include "proxy/object/manifest.h"
 #include "proxy/s3/lifecycle_index.h"
 #include "proxy/s3/lifecycle_work.h"
@@ -149,7 +150,7 @@ static int removal_code(int rc)
 
 WAITS static int remove_version(struct visit *v, const struct version_item *item)
 {
-    struct object_deletion deletion = { .version = version_of(item->meta) };
+    struct object_deletion deletion = { .version = version_of(item->meta), .by_lifecycle = true };
     struct object_deleted  deleted;
     int                    rc = pace_take(v->pace, 1);
 
@@ -168,7 +169,7 @@ WAITS static int expire_current(struct visit *v, const struct version_item *item
 {
     struct object_condition condition = { .match_count = 1, .modified_given = true,
                                           .modified_s = (int64_t)(item->meta->modified_us / 1000000) };
-    struct object_deletion  deletion = { .condition = &condition };
+    struct object_deletion  deletion = { .condition = &condition, .by_lifecycle = true };
     struct object_deleted   deleted;
     char                    hex[33];
     int                     rc = pace_take(v->pace, 1);
@@ -207,9 +208,17 @@ WAITS static int move_version(struct visit *v, const struct version_item *item, 
         v->cut = v->pace->more = true;
         return 0;
     }
+    struct event_subject subject = { .type = EVENT_TRANSITION, .version = &move.version };
+    struct event_change *event = NULL;
+    Rs__ObjectMeta       moved = *item->meta;
+    int64_t              deadline = now + MOVE_S * NS_PER_S;
+
+    moved.storage_class = pb_data(storage_class);
     rc = pace_take(v->pace, 1);
     if (rc == 0)
-        rc = object_move(v->os, v->container, item->name, &move, env_now(v->env) + MOVE_S * NS_PER_S, &v->err);
+        rc = event_begin(v->os, v->container, item->name, &subject, deadline, &event, &v->err);
+    if (rc == 0)
+        rc = event_end(event, object_move(v->os, v->container, item->name, &move, deadline, &v->err), &moved, 0, &v->err);
     if (rc == 0)
         counter_inc(lifecycle_moved);
     return removal_code(rc);   /* Also when the class is no more: the object stays where it is. */

@@ -1,6 +1,7 @@
 /* proxy/s3/multipart_complete.c - CompleteMultipartUpload: the list of parts becomes an object. */
 #include "base/http/forwarded.h"
 #include "base/hex.h"
+#include "proxy/object/event.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/multipart.h"
 #include "proxy/s3/object.h"
@@ -202,7 +203,8 @@ WAITS static int complete_in(struct s3_call *c, struct container *container, voi
     struct completion      *m = arg;
     struct complete_request request;
     struct upload_row       upload;
-    Rs__ObjectMeta         *meta;
+    struct event_change    *event;
+    Rs__ObjectMeta         *meta = NULL;
     uint32_t                wrong = 0;
     int                     rc = upload_id_parse(c, m->id);
 
@@ -227,7 +229,12 @@ WAITS static int complete_in(struct s3_call *c, struct container *container, voi
         .parts = m->parts, .count = m->count, .condition = &m->condition, .size = m->size,
         .checksum = compare ? slice_of(m->whole, checksum_size(m->whole_kind)) : SLICE_NONE,
     };
+    rc = event_begin(c->os, container, c->key, &(struct event_subject) { .type = EVENT_COMPLETE, .upload = m->id }, s3_deadline(c),
+                     &event, &c->err);
+    if (rc)
+        return rc;
     rc = upload_complete(c->os, container, c->key, m->id, &request, s3_deadline(c), &m->arena, &meta, &wrong, &c->err);
+    rc = event_end(event, rc, meta, 0, &c->err);
     if (rc)
         return complete_failed(c, container, m, rc, wrong);
     return complete_reply(c, container, meta);

@@ -80,7 +80,7 @@ WAITS static int put_acl_in(struct s3_call *c, struct container *container, void
 
 int s3_put_object_acl(struct s3_call *c)
 {
-    struct acl_put p = { .edit.edit = edit_acl };
+    struct acl_put p = { .edit.edit = edit_acl, .edit.event = EVENT_ACL_PUT };
 
     return s3_with_bucket(c, put_acl_in, &p);
 }

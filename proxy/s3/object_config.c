@@ -49,9 +49,15 @@ int config_object_edit(struct s3_call *c, struct container *container, struct co
     edit->c = c;
     edit->container = container;
     edit->code = 0;
-    if (rc == 0)
-        rc = object_update_version(c->os, container, c->key, &c->version, edit_checked, edit, s3_deadline(c), c->arena,
-                                   ret_meta, &c->err);
+    struct event_change *event = NULL;
+    if (rc == 0 && edit->event)
+        rc = event_begin(c->os, container, c->key, &(struct event_subject) { .type = edit->event, .version = &c->version },
+                         s3_deadline(c), &event, &c->err);
+    if (rc)
+        return rc;
+    rc = object_update_version(c->os, container, c->key, &c->version, edit_checked, edit, s3_deadline(c), c->arena, ret_meta,
+                               &c->err);
+    rc = event_end(event, rc, rc ? NULL : *ret_meta, 0, &c->err);
     if (rc == -E_FORBIDDEN && edit->code)
         return c->err.code == edit->code ? edit->code : s3_error(c, edit->code);
     return rc;
@@ -141,7 +147,7 @@ WAITS static int put_tagging_in(struct s3_call *c, struct container *container, 
 
 int s3_put_object_tagging(struct s3_call *c)
 {
-    struct tagging t = { .edit.edit = edit_tags };
+    struct tagging t = { .edit.edit = edit_tags, .edit.event = EVENT_TAGS_PUT };
 
     return s3_with_bucket(c, put_tagging_in, &t);
 }
@@ -156,7 +162,7 @@ WAITS static int delete_tagging_in(struct s3_call *c, struct container *containe
 
 int s3_delete_object_tagging(struct s3_call *c)
 {
-    struct tagging t = { .edit.edit = edit_tags };
+    struct tagging t = { .edit.edit = edit_tags, .edit.event = EVENT_TAGS_DELETE };
 
     return s3_with_bucket(c, delete_tagging_in, &t.edit);
 }

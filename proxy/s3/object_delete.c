@@ -198,7 +198,7 @@ static void item_failed(struct s3_call *c, struct batch *b, struct batch_item *i
 {
     item->fate = FATE_FAILED;
     item->code = s3_code_of(c, rc);
-    if (rc > 0 && c->err.code == rc && c->err.text[0])
+    if ((rc > 0 || rc == -ENOBUFS) && c->err.code == rc && c->err.text[0])
         item->why = arena_dup(&b->arena, slice_str(c->err.text));
 }
 

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "proxy/object/checksum.h"
+#include "proxy/object/event.h"
 #include "proxy/s3/large.h"
 
 struct get {
@@ -422,7 +423,11 @@ WAITS static int answer(struct get *g)
         break;
     }
     rc = pick_range(g);
-    return rc ? rc : send(g);
+    if (rc == 0)
+        rc = send(g);
+    if (rc == 0)
+        event_note_read(c->os, g->container, c->key, c->rq->head ? EVENT_HEAD : EVENT_GET, &g->object);
+    return rc;
 }
 
 WAITS static int get_in_bucket(struct s3_call *c, struct container *container, void *arg)

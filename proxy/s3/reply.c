@@ -88,7 +88,7 @@ int s3_code_of(struct s3_call *c, int code)
         return S3_INCOMPLETE_BODY;
     case -ERANGE:
         return S3_INVALID_RANGE;
-    case -E_OVERLOAD:
+    case -E_OVERLOAD: case -ENOBUFS:
         return S3_SLOW_DOWN;
     default:
         return error_http(code) == 503 || code == -ETIMEDOUT || code == -ENOSPC ? S3_SERVICE_UNAVAILABLE
@@ -102,7 +102,7 @@ void s3_reply_error(struct s3_call *c, int code)
     int          shown = s3_code_of(c, code), status = s3_code_status(shown);
     struct slice id = slice_str(c->rq->trace);
     /* What went wrong inside is for the log; a client's own mistakes are explained. */
-    bool         own = c->err.text[0] && c->err.code == code && (code > 0 || status < 500);
+    bool         own = c->err.text[0] && c->err.code == code && (code > 0 || status < 500 || code == -ENOBUFS);
 
     c->shown = shown;
     s3_begin(c, status);

@@ -15,6 +15,7 @@ enum {
 };
 
 struct kms;
+struct notifier;
 struct s3_logs;
 
 struct s3 {
@@ -29,6 +30,7 @@ struct s3 {
     uint32_t               lifecycle_day_s;        /* Length of a lifecycle rule's day; 0: 86400. Tests shorten it. */
     struct compiled       *compiled;               /* compiled.h; s3_ready() makes it. */
     struct s3_logs        *logs;                   /* log_work.h; borrowed. NULL: no bucket can be logged. */
+    struct notifier       *notifier;               /* notifier.h; borrowed. NULL: there are no targets. */
 };
 
 /* AWS credentials, a bucket in front of one of our host names, or a path that is not one of the Swift dialect's. */

@@ -56,6 +56,9 @@ int call_status_of(struct call *c, int rc)
         return 403;
     case -E_LIMIT:
         return 413;
+    case -ENOBUFS:
+        c->why = "The backlog of a notification target of this container is full.";
+        return 503;
     case -ETIMEDOUT:
         return 503;
     case -E_CLOSED: case -ECONNRESET:

@@ -8,6 +8,7 @@
 #include "proxy/s3/docs.h"
 #include "proxy/s3/lifecycle.h"
 #include "proxy/s3/logging.h"
+#include "proxy/s3/notify.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -183,6 +184,16 @@ static int round_logging(struct arena *arena, struct slice in, struct text *out,
     return rc;
 }
 
+static int round_notification(struct arena *arena, struct slice in, struct text *out, struct error *err)
+{
+    Rs__EventRules *rules;
+    int             rc = notify_parse(arena, in, &rules, err);
+
+    if (rc == 0)
+        notify_write(out, rules);
+    return rc;
+}
+
 /* These are only read. */
 
 static int round_delete(struct arena *arena, struct slice in, struct text *out, struct error *err)
@@ -248,7 +259,7 @@ static int round_grant_header(struct arena *arena, struct slice in, struct text 
 static const round_fn rounds[] = {
     round_acl,       round_cors,   round_lifecycle,  round_tagging,      round_versioning, round_lock,
     round_retention, round_hold,   round_block,      round_ownership,    round_encryption, round_delete,
-    round_complete,  round_create, round_tag_header, round_grant_header, round_logging,
+    round_complete,  round_create, round_tag_header, round_grant_header, round_logging, round_notification,
 };
 
 /* Reads, writes, reads what was written and writes it again: the two must be the same. */
