@@ -119,7 +119,7 @@ int cmd_dev(int argc, char **argv)
     const char *data = "data", *listen = "127.0.0.1", *policy = "replicated-3", *password = getenv("RINGSTACK_ADMIN_PASSWORD");
     const char *cert = NULL, *key = NULL, *format = "text", *debug = "";
     bool        access_log = true, new_object_key = false, compute = true;
-    static struct cli_list s3_hosts, s3_classes, proxies, public_urls, webhooks;
+    static struct cli_list s3_hosts, swift_domains, s3_classes, proxies, public_urls, webhooks;
     const char *s3_region = NULL;
     uint64_t    port_base = 0, drives = DRIVES_DEFAULT, lifecycle_day = 0, log_time = 0, disk_cache = CLOUD_DISK_CACHE_MIB, shard_rows = CLOUD_SHARD_ROWS;
     struct cli_option options[] = {
@@ -140,6 +140,7 @@ int cmd_dev(int argc, char **argv)
         { "access-log", CLI_BOOL, NULL, "log each object request (default: yes; --no-access-log)", &access_log, 0, 0 },
         { "s3-day", CLI_U64, "SECONDS", "length of a day in S3 lifecycle rules, for tests (default: 86400)", &lifecycle_day, 1, 86400 },
         { "s3-log-time", CLI_U64, "SECONDS", "delivery interval of S3 access logs (default: 300)", &log_time, 1, 3600 },
+        { "swift-domain", CLI_LIST, "NAME", "domain for Swift host names (CONTAINER.auth-PROJECT_ID.NAME); may be repeated", &swift_domains, 0, 0 },
         { "s3-host", CLI_LIST, "NAME", "domain for virtual-hosted S3 requests (BUCKET.NAME); may be repeated", &s3_hosts, 0, 0 },
         { "s3-region", CLI_STRING, "NAME", "accept only S3 requests signed for this region or us-east-1 (default: any)", &s3_region, 0, 0 },
         { "trusted-proxy", CLI_LIST, "CIDR", "reverse proxies whose X-Forwarded-* headers count; may be repeated", &proxies, 0, 0 },
@@ -178,7 +179,7 @@ int cmd_dev(int argc, char **argv)
         return cli_usage(&command, "--nat cannot be combined with --no-compute");
     if (add_each(&plan, &s3_hosts, cloud_add_s3_host, &err) || add_each(&plan, &proxies, cloud_add_trusted_proxy, &err) ||
         add_each(&plan, &public_urls, cloud_add_public_url, &err) || cloud_set_s3_region(&plan, s3_region, &err) ||
-        add_each(&plan, &webhooks, cloud_add_webhook, &err))
+        add_each(&plan, &webhooks, cloud_add_webhook, &err) || add_each(&plan, &swift_domains, cloud_add_swift_domain, &err))
         return cli_usage(&command, "%s", err.text);
     log_set_json(!strcmp(format, "json"));
     log_set_debug(debug);

@@ -142,11 +142,12 @@ static int parse_list(struct cloud_plan *plan, struct config_section *self, cons
 
 static int parse_front(struct cloud_plan *plan, struct config_section *self, struct error *err)
 {
-    static char hosts[CONFIG_LINE_MAX];
+    static char hosts[CONFIG_LINE_MAX], domains[CONFIG_LINE_MAX];
     char        scratch[CONFIG_LINE_MAX];
     const char *region;
 
     TRY(parse_list(plan, self, "s3-host", hosts, cloud_add_s3_host, err));
+    TRY(parse_list(plan, self, "swift-domain", domains, cloud_add_swift_domain, err));
     TRY(parse_list(plan, self, "trusted-proxy", scratch, cloud_add_trusted_proxy, err));
     TRY(parse_list(plan, self, "public-url", scratch, cloud_add_public_url, err));
     cloud_finish_public_urls(plan);

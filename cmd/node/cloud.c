@@ -27,6 +27,7 @@
 #include "cmd/node/ring_file.h"
 #include "cmd/node/access.h"
 #include "control/guard.h"
+#include "proxy/aws/auth.h"
 #include "proxy/iam/web_keys.h"
 #include "base/http/metrics.h"
 #include "proxy/s3/lifecycle_work.h"
@@ -259,6 +260,16 @@ int cloud_set_s3_region(struct cloud_plan *plan, const char *name, struct error 
     return 0;
 }
 
+int cloud_add_swift_domain(struct cloud_plan *plan, const char *name, struct error *err)
+{
+    if (!s3_host_valid(slice_str(name)))
+        return error_set(err, -E_SYNTAX, "swift-domain '%s' is not a host name", name);
+    if (plan->swift_domain_count == S3_HOSTS_MAX)
+        return error_set(err, -E_LIMIT, "more than %d swift-domains", S3_HOSTS_MAX);
+    plan->swift_domains[plan->swift_domain_count++] = name;
+    return 0;
+}
+
 int cloud_add_s3_host(struct cloud_plan *plan, const char *name, struct error *err)
 {
     if (!s3_host_valid(slice_str(name)))
@@ -307,7 +318,9 @@ WAITS static void objects_handle(void *ctx, struct http_request *rq)
     struct event_origin origin;
 
     notifier_add_origin(dialects->s3.notifier, rq, &origin);
-    if (is_aws_call(dialects, rq))
+    if (swift_claims_host(&dialects->swift, rq) && !s3_auth_present(rq))
+        swift_handle(&dialects->swift, rq);
+    else if (is_aws_call(dialects, rq))
         aws_handle(&dialects->aws, rq);
     else if (s3_claims(&dialects->s3, rq))
         s3_handle(&dialects->s3, rq);
@@ -341,13 +354,16 @@ static struct turn_rate rate_of(void *ctx, struct slice tenant)
 WAITS static int listen_objects(struct cloud *cloud, struct error *err)
 {
     static struct dialects     dialects;
+    static struct etag_slot    etag_cache[ETAG_CACHE_SLOTS];
     struct http_server_options options = { .name = "object", .tls = cloud->tls, .swift_trans_id = true,
                                            .access_log = cloud->plan->access_log, .rate = rate_of };
     struct lifecycle_options   lifecycle = { .objects = cloud->objects, .day_s = cloud->plan->s3_day_s };
     struct logs_options        logs = { .objects = cloud->objects, .roll_s = cloud->plan->s3_log_s };
     int                        rc;
 
-    dialects.swift = (struct swift) { .objects = cloud->objects, .identity = cloud->identity, .kms = cloud->kms };
+    dialects.swift = (struct swift) { .objects = cloud->objects, .identity = cloud->identity, .kms = cloud->kms, .etag_cache = etag_cache,
+                                      .upgraded = cluster_upgraded, .upgraded_ctx = cloud,
+                                      .domains = cloud->plan->swift_domains, .domain_count = cloud->plan->swift_domain_count };
     dialects.s3 = (struct s3) { .objects = cloud->objects, .identity = cloud->identity, .kms = cloud->kms,
                                 .region = cloud->plan->s3_region ? cloud->plan->s3_region : CLOUD_REGION, .any_region = !cloud->plan->s3_region,
                                 .lifecycle_day_s = cloud->plan->s3_day_s };

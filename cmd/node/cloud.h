@@ -92,6 +92,8 @@ struct cloud_plan {
     struct http_proxies  proxies;
     char                 public_base[CLOUD_URL_MAX], public_url[CLOUD_RANKS][CLOUD_URL_MAX];   /* For all services; by rank. */
     const char          *s3_region;       /* That AWS requests must be signed for; NULL: any. */
+    const char          *swift_domains[S3_HOSTS_MAX];   /* "CONTAINER.ACCOUNT.<domain>" names a container. */
+    uint32_t             swift_domain_count;
     const char          *s3_hosts[S3_HOSTS_MAX];   /* "BUCKET.<host>" names a bucket: cloud_add_s3_host(). */
     uint32_t             s3_host_count;
     uint32_t             s3_day_s;        /* Length of a day of lifecycle rules; 0: a real one. */
@@ -126,6 +128,7 @@ void        cloud_finish_public_urls(struct cloud_plan *plan);
 const char *cloud_public_url(const struct cloud_plan *plan, unsigned rank);   /* NULL: none was set. */
 int         cloud_add_trusted_proxy(struct cloud_plan *plan, const char *text, struct error *err);
 int cloud_set_s3_region(struct cloud_plan *plan, const char *name, struct error *err);   /* NULL or "": none. */
+int cloud_add_swift_domain(struct cloud_plan *plan, const char *name, struct error *err);
 int cloud_add_s3_host(struct cloud_plan *plan, const char *name, struct error *err);
 
 /* "CLASS=POLICY", once the policies are known. -E_SYNTAX; -E_LIMIT: more than STORAGE_CLASSES_MAX. */

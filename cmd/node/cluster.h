@@ -51,6 +51,8 @@ enum { NODE_FEATURES = NODE_PIECES | NODE_RINGS_GROW | NODE_MARKS_OUT | NODE_ADD
 bool cluster_all_have(const struct cloud *cloud, enum node_feature feature);
 /* Once the members are known: allows large changes of the control store when all of them understand those. */
 int cluster_large_start(struct cloud *cloud);
+/* Is no node of release 3adf6de? Unlike cluster_all_have(), it stays true while a node is down. 'ctx': the cloud. */
+bool cluster_upgraded(void *ctx);
 
 /* Before calls may come in: this node tells others about itself. */
 void cluster_nodes_init(struct cloud *cloud, struct rpc *rpc);

@@ -9,7 +9,7 @@
 
 enum { LOOK_MS = 1000 };
 
-static bool allows_large(void *ctx)
+bool cluster_upgraded(void *ctx)
 {
     const struct cloud *cloud = ctx;
     const struct cloud_plan *plan = cloud->plan;
@@ -53,6 +53,6 @@ WAITS static void await_upgrade(void *arg)
 
 int cluster_large_start(struct cloud *cloud)
 {
-    control_gate_large(cloud->control, allows_large, cloud);
+    control_gate_large(cloud->control, cluster_upgraded, cloud);
     return env_spawn(cloud->env, "upgraded", await_upgrade, cloud);
 }

@@ -93,6 +93,8 @@ static int account_decide(void *ctx, const struct row_state *now, struct arena *
     config->modified_us = edit->now_us;
     if (changes->account_acl)
         config->acl = pb_data(*changes->account_acl);
+    if (changes->quoted_etags)
+        config->quoted_etags = pb_data(*changes->quoted_etags);
     if (changes->quota_bytes) {
         config->limited = *changes->quota_bytes != UINT64_MAX;
         config->quota_bytes = config->limited ? *changes->quota_bytes : 0;

@@ -44,6 +44,55 @@ uint64_t manifest_size_shown(const Rs__ObjectMeta *meta, uint64_t stored)
     return meta->manifest ? meta->manifest_size : object_size_of(meta, stored);
 }
 
+/* --- Segments and symlinks. --- */
+
+WAITS static int read_allowed(const struct manifest *m, const struct object_path *path, enum row_want want, struct arena *arena,
+                              struct object *o, struct error *err)
+{
+    const struct manifest_access *access = m->access;
+    struct container             *container = NULL;
+    int                           rc = -E_STALE;
+
+    for (int attempt = 0; attempt < MANIFEST_STALE_ATTEMPTS_MAX && rc == -E_STALE; attempt++) {
+        rc = access->open(access->ctx, path->account, path->container, false, attempt > 0, &container);
+        if (rc)
+            break;
+        rc = object_read(m->service, container, path->object, want, step_deadline(m->service), arena, o, err);
+        if (rc == 0 && access->may_read)
+            rc = access->may_read(access->ctx, container, path->object, o->meta);
+        if (rc == 0 && want == ROW_FULL && o->meta->encryption && o->meta->encryption->kind == ENCRYPTION_KMS)
+            rc = access->open_key(access->ctx, container, o, arena);
+        if (rc == -E_STALE)
+            container_forget(m->service, container);
+        container_unref(container);
+    }
+    return rc == -E_FORBIDDEN ? -ENOENT : rc;
+}
+
+/* While '*o' is a symlink, replaces it by its target, and '*account' by the target's. */
+WAITS static int follow_links(const struct manifest *m, struct slice *account, enum row_want want, struct arena *arena,
+                              struct object *o, struct error *err)
+{
+    struct symlink link = symlink_of(o->meta);
+
+    for (int hops = 0; link.target.size; hops++, link = symlink_of(o->meta)) {
+        struct object_path path = { .account = *account };
+        const char        *why = "too many levels of symbolic links";
+
+        if (hops == SYMLINK_HOPS_MAX || symlink_target(arena, &link, &path, &why))
+            return error_set(err, -E_CONFLICT, "%s", why);
+        int rc = read_allowed(m, &path, want, arena, o, err);
+        if (rc)
+            return rc;
+        if (link.etag.size && !symlink_pins(link.etag, o->meta))
+            return error_set(err, -E_CONFLICT, "the target of a static symlink changed");
+        *account = path.account;
+    }
+    if (o->meta->encryption && o->meta->encryption->kind == ENCRYPTION_CUSTOMER)
+        return error_set(err, -E_CONFLICT, "a segment or a symlink's target is encrypted by a customer's key");
+    return 0;
+}
+
 /* --- Static manifests. --- */
 
 struct all {
@@ -119,26 +168,32 @@ struct dlo_list {
     bool             more;
 };
 
-static int dlo_piece(struct dlo_list *d, const struct row_entry *e)
+WAITS static int dlo_piece(struct dlo_list *d, const struct row_entry *e, struct error *err)
 {
     struct manifest       *m = d->manifest;
     ProtobufCAllocator     allocator = arena_allocator_of(&d->step);
     struct manifest_piece *p = &m->pieces[m->piece_count];
-    Rs__ObjectMeta        *meta = rs__object_meta__unpack(&allocator, e->value->meta.len, e->value->meta.data);
+    struct object          o = { .value = e->value, .meta = rs__object_meta__unpack(&allocator, e->value->meta.len, e->value->meta.data) };
+    struct slice           tag, account = m->account;
+    struct arena           target;
     char                   hex[33];
-    struct slice           tag;
 
-    if (!meta)
+    if (!o.meta)
         return -E_CORRUPT;
-    memset(p, 0, sizeof *p);
-    p->object = arena_dup(&m->arena, e->name);
+    *p = (struct manifest_piece) { .object = arena_dup(&m->arena, e->name), .dynamic = true };
     if (!p->object.data)
         return -ENOMEM;
-    p->size = p->length = manifest_size_shown(meta, e->value->size);
-    p->manifest = meta->manifest;
-    p->dynamic = true;
-    object_etag(meta, hex, &tag);
-    text_add(&d->etags, tag);
+    arena_init(&target, STEP_ARENA_MAX);
+    int rc = symlink_of(o.meta).target.size ? follow_links(m, &account, ROW_META, &target, &o, err) : 0;
+    if (rc == 0) {
+        p->size = p->length = manifest_size_shown(o.meta, o.value->size);
+        p->manifest = o.meta->manifest;
+        object_etag(o.meta, hex, &tag);
+        text_add(&d->etags, tag);
+    }
+    arena_done(&target);
+    if (rc)
+        return rc == -ENOENT ? error_set(err, -E_CONFLICT, "The target of a segment is missing or may not be read.") : rc;
     if (__builtin_add_overflow(m->size, p->length, &m->size))
         return -E_LIMIT;
     m->piece_count++;
@@ -159,7 +214,7 @@ WAITS static int dlo_step(struct dlo_list *d, struct container *container, struc
     if (page.count > DLO_SEGMENTS_MAX - m->piece_count)
         return error_set(err, -E_CONFLICT, "The prefix names more segments than a dynamic large object may have.");
     for (uint32_t i = 0; rc == 0 && i < page.count; i++)
-        rc = dlo_piece(d, &page.entries[i]);
+        rc = dlo_piece(d, &page.entries[i], err);
     d->more = page.more && page.count > 0;
     if (rc == 0 && d->more)
         d->range.after = m->pieces[m->piece_count - 1].object;
@@ -178,7 +233,7 @@ WAITS static int dlo_listing(struct dlo_list *d, struct slice name, bool fresh, 
     d->etags.size = 0;
     d->more = true;
     d->range.after = SLICE_NONE;
-    rc = m->access->open(m->access->ctx, name, true, fresh, &container);
+    rc = m->access->open(m->access->ctx, m->account, name, true, fresh, &container);
     if (rc)
         return rc;
     while (rc == 0 && d->more)
@@ -224,26 +279,44 @@ WAITS static int dlo_pieces(struct manifest *m, struct slice where, struct error
 
 /* --- Open. --- */
 
+WAITS static int open_pieces(struct manifest *m, const struct object *object, struct slice where, bool pieces, struct error *err)
+{
+    if (m->kind == MANIFEST_DYNAMIC)
+        return dlo_pieces(m, where, err);
+    m->size = object->meta->manifest_size;
+    m->etag = pb_slice(object->meta->manifest_etag);
+    return pieces ? static_pieces(m->service, object, &m->arena, &m->pieces, &m->piece_count, err) : 0;
+}
+
 int manifest_open(struct object_service *service, const struct manifest_access *access, const struct object *object,
                   struct slice where, bool pieces, int64_t deadline, struct manifest *m, struct error *err)
 {
-    int rc = 0;
-
-    memset(m, 0, sizeof *m);
-    m->service = service;
-    m->access = access;
-    m->deadline = deadline;
-    m->kind = manifest_kind(object->meta);
+    *m = (struct manifest) { .service = service, .access = access, .deadline = deadline, .kind = manifest_kind(object->meta) };
     if (m->kind == MANIFEST_NONE)
         return 0;
     arena_init(&m->arena, PIECES_ARENA_MAX);
-    if (m->kind == MANIFEST_DYNAMIC) {
-        rc = dlo_pieces(m, where, err);
-    } else {
-        m->size = object->meta->manifest_size;
-        m->etag = pb_slice(object->meta->manifest_etag);
-        if (pieces)
-            rc = static_pieces(service, object, &m->arena, &m->pieces, &m->piece_count, err);
+    int rc = open_pieces(m, object, where, pieces, err);
+    if (rc)
+        manifest_close(m);
+    return rc;
+}
+
+int manifest_open_link(struct object_service *service, const struct manifest_access *access, const struct object *link,
+                       bool pieces, int64_t deadline, struct manifest *m, struct error *err)
+{
+    struct slice where;
+
+    *m = (struct manifest) { .service = service, .access = access, .deadline = deadline, .kind = MANIFEST_LINK, .target = *link };
+    arena_init(&m->arena, PIECES_ARENA_MAX);
+    int rc = follow_links(m, &m->account, pieces ? ROW_FULL : ROW_META, &m->arena, &m->target, err);
+    if (rc == 0 && manifest_kind(m->target.meta) == MANIFEST_NONE) {
+        m->size = m->target.size;
+        object_etag(m->target.meta, m->hex, &m->etag);
+    } else if (rc == 0) {
+        m->kind = manifest_kind(m->target.meta);
+        rc = stored_name_decode(&m->arena, manifest_where(m->target.meta), &where);
+        if (rc == 0)
+            rc = open_pieces(m, &m->target, where, pieces, err);
     }
     if (rc)
         manifest_close(m);
@@ -281,6 +354,7 @@ struct walk {
     object_sink      sink;
     void            *ctx;
     int              depth;
+    struct slice     account;   /* Of the segments at this depth. */
     struct error    *err;
 };
 
@@ -293,9 +367,6 @@ static int piece_check(struct walk *w, const struct manifest_piece *p, const str
     char         hex[33];
     struct slice tag;
 
-    if (o->meta->encryption && o->meta->encryption->kind == ENCRYPTION_CUSTOMER)
-        return error_set(w->err, -E_CONFLICT, "a segment is encrypted by a customer's key: %.*s/%.*s",
-                         SLICE_ARG(p->container), SLICE_ARG(p->object));
     object_etag(o->meta, hex, &tag);
     if (manifest_size_shown(o->meta, o->value->size) != p->size || (!p->dynamic && !slice_equal(tag, p->etag)))
         return error_set(w->err, -E_CONFLICT, "a segment changed: %.*s/%.*s", SLICE_ARG(p->container),
@@ -305,25 +376,11 @@ static int piece_check(struct walk *w, const struct manifest_piece *p, const str
 
 WAITS static int piece_read(struct walk *w, const struct manifest_piece *p, struct arena *arena, struct object *o)
 {
-    struct object_service        *s = w->manifest->service;
-    const struct manifest_access *access = w->manifest->access;
-    struct container             *container = NULL;
-    int                           rc = -E_STALE;
+    int rc = read_allowed(w->manifest, &(struct object_path) { w->account, p->container, p->object }, ROW_FULL, arena, o, w->err);
 
-    for (int attempt = 0; attempt < MANIFEST_STALE_ATTEMPTS_MAX && rc == -E_STALE; attempt++) {
-        rc = access->open(access->ctx, p->container, false, attempt > 0, &container);
-        if (rc)
-            break;
-        rc = object_read(s, container, p->object, ROW_FULL, step_deadline(s), arena, o, w->err);
-        if (rc == 0 && access->may_read)
-            rc = access->may_read(access->ctx, container, p->object, o->meta);
-        if (rc == 0 && o->meta->encryption && o->meta->encryption->kind == ENCRYPTION_KMS)
-            rc = access->open_key(access->ctx, container, o, arena);
-        if (rc == -E_STALE)
-            container_forget(s, container);
-        container_unref(container);
-    }
-    if (rc == -ENOENT || rc == -E_FORBIDDEN)
+    if (rc == 0)
+        rc = follow_links(w->manifest, &w->account, ROW_FULL, arena, o, w->err);
+    if (rc == -ENOENT)
         rc = error_set(w->err, -E_CONFLICT, "a segment is gone or closed: %.*s/%.*s", SLICE_ARG(p->container),
                        SLICE_ARG(p->object));
     return rc ? rc : piece_check(w, p, o);
@@ -350,6 +407,7 @@ WAITS static int nested_send(struct walk *w, const struct object *o, struct aren
 WAITS static int piece_send(struct walk *w, const struct manifest_piece *p, uint64_t offset, uint64_t size)
 {
     struct manifest *m = w->manifest;
+    struct slice     account = w->account;
     struct object    o;
     struct arena     arena;
     int              rc;
@@ -364,6 +422,7 @@ WAITS static int piece_send(struct walk *w, const struct manifest_piece *p, uint
     if (rc == 0)
         rc = o.meta->manifest ? nested_send(w, &o, &arena, offset, size)
                               : object_send(m->service, &o, offset, size, m->deadline, w->sink, w->ctx, w->err);
+    w->account = account;
     arena_done(&arena);
     return rc;
 }
@@ -392,7 +451,9 @@ int pieces_send(struct walk *w, const struct manifest_piece *pieces, uint32_t co
 
 int manifest_send(struct manifest *m, uint64_t offset, uint64_t size, object_sink sink, void *ctx, struct error *err)
 {
-    struct walk w = { .manifest = m, .sink = sink, .ctx = ctx, .err = err };
+    struct walk w = { .manifest = m, .sink = sink, .ctx = ctx, .account = m->account, .err = err };
 
+    if (m->kind == MANIFEST_LINK)
+        return object_send(m->service, &m->target, offset, size, m->deadline, sink, ctx, err);
     return pieces_send(&w, m->pieces, m->piece_count, offset, size);
 }

@@ -3,7 +3,7 @@
  * A static one is a row whose bytes are a SegmentList: which objects of its account, with their ETags and sizes as they
  * were when it was made. A dynamic one is a row with the header x-object-manifest, which names a container and a prefix;
  * that is listed at each read. Reading gives the bytes of the segments, one after the other; segments may be static
- * manifests themselves, down to MANIFEST_DEPTH_MAX.
+ * manifests themselves, down to MANIFEST_DEPTH_MAX, or symlinks, which are followed.
  *
  * Whether the requester may read a segment is the dialect's to say: it opens the containers (struct manifest_access).
  * A static manifest whose segments changed since, and one whose segments may not be read, is a conflict, which is met
@@ -12,7 +12,7 @@
 #ifndef PROXY_OBJECT_MANIFEST_H
 #define PROXY_OBJECT_MANIFEST_H
 
-#include "proxy/object/object.h"
+#include "proxy/object/symlink.h"
 
 enum {
     MANIFEST_DEPTH_MAX = 10,             /* Of manifests in manifests. */
@@ -21,7 +21,7 @@ enum {
     MANIFEST_STALE_ATTEMPTS_MAX = 100
 };
 
-enum manifest_kind { MANIFEST_NONE, MANIFEST_STATIC, MANIFEST_DYNAMIC };
+enum manifest_kind { MANIFEST_NONE, MANIFEST_STATIC, MANIFEST_DYNAMIC, MANIFEST_LINK /* manifest_open_link() only. */ };
 /* Pure. */
 enum manifest_kind manifest_kind(const Rs__ObjectMeta *meta);
 /* What a dynamic one says, as the client sent it (percent-encoded "container/prefix"); data NULL: nothing. */
@@ -32,10 +32,11 @@ uint64_t manifest_size_shown(const Rs__ObjectMeta *meta, uint64_t stored);
 
 /* How a dialect lets segments be read. */
 struct manifest_access {
-    /* Opens a container of the large object's account. 'listing': its objects are to be listed, else to be read (then
+    /* Opens a container; 'account' is empty for the large object's own. 'listing': its objects are to be listed, else to be read (then
      * a refusal is -E_FORBIDDEN). 'fresh' after -E_STALE. Errors of a listing are handed to manifest_open()'s caller
      * as they are, also positive ones. '*ret_container' becomes the manifest's. */
-    WAITS int (*open)(void *ctx, struct slice container, bool listing, bool fresh, struct container **ret_container);
+    WAITS int (*open)(void *ctx, struct slice account, struct slice container, bool listing, bool fresh,
+                      struct container **ret_container);
     /* Is this object's owner of another mind? 0 or -E_FORBIDDEN. NULL: whoever opens a container may read its objects. */
     int (*may_read)(void *ctx, const struct container *container, struct slice name, const Rs__ObjectMeta *meta);
     /* Gives a segment of kind ENCRYPTION_KMS its key, in the arena. 0 or -E_FORBIDDEN. */
@@ -61,6 +62,8 @@ struct manifest {
     struct arena                  arena;         /* In use unless kind is MANIFEST_NONE. */
     struct manifest_piece        *pieces;
     uint32_t                      piece_count;
+    struct slice                  account;       /* Of the segments, if a symlink led to another. */
+    struct object                 target;        /* Of a symlink. */
 };
 
 /* Learns what the object stands for; kind MANIFEST_NONE when it is a plain one. 'where': of a dynamic one,
@@ -71,6 +74,10 @@ struct manifest {
 WAITS int manifest_open(struct object_service *service, const struct manifest_access *access, const struct object *object,
                         struct slice where, bool pieces, int64_t deadline, struct manifest *ret_manifest,
                         struct error *err);
+/* The same for a symlink, which stands for what its target does; the kind is MANIFEST_LINK if that is a plain object.
+ * -ENOENT: the target is missing or may not be read. */
+WAITS int manifest_open_link(struct object_service *service, const struct manifest_access *access, const struct object *link,
+                             bool pieces, int64_t deadline, struct manifest *ret_manifest, struct error *err);
 void      manifest_close(struct manifest *manifest);   /* Also of a plain object's. */
 
 /* Hands the bytes [offset, offset + size) to 'sink', whose failures end it. -E_CONFLICT: segments changed, are gone, or

@@ -127,6 +127,7 @@ struct config_changes {
     uint32_t                  meta_count;
     const struct slice       *read_acl, *write_acl;   /* NULL: unchanged; empty: none. */
     const struct slice       *account_acl;            /* Accounts only; NULL: unchanged. */
+    const struct slice       *quoted_etags;           /* The same. */
     const uint64_t           *quota_bytes;            /* Accounts only; NULL: unchanged; UINT64_MAX: none. */
     /* Containers only. Documents are a dialect's (policy, cors, ...): name and value, an empty value removes. */
     const struct meta_change *documents;

@@ -2,14 +2,16 @@
 #include "proxy/s3/large.h"
 
 /* Segments are in containers of the large object's account, whoever asks. */
-WAITS static int segment_container(void *ctx, struct slice name, bool listing, bool fresh,
+WAITS static int segment_container(void *ctx, struct slice account, struct slice name, bool listing, bool fresh,
                                    struct container **ret_container)
 {
     struct s3_content *t = ctx;
     struct s3_need     list = { .action = S3_DO_LIST_BUCKET, .bucket = name };
     struct container  *container = NULL;
-    int rc = container_open(t->c->os, t->container->account, name, fresh, s3_deadline(t->c), &container, &t->c->err);
 
+    if (account.size && !slice_equal(account, t->container->account))
+        return -E_FORBIDDEN;
+    int rc = container_open(t->c->os, t->container->account, name, fresh, s3_deadline(t->c), &container, &t->c->err);
     if (rc == 0 && listing && !s3_may(t->c, container, &list, NULL))
         rc = s3_error(t->c, S3_ACCESS_DENIED);
     if (rc)
@@ -35,6 +37,24 @@ WAITS static int segment_key(void *ctx, const struct container *container, struc
     return rc > 0 ? -E_FORBIDDEN : rc;
 }
 
+/* A symlink reads as its target, with the target's content type and metadata. Its version, ACL, tags and lock stay its own. */
+WAITS static int open_link(struct s3_content *t, struct object *link, bool bytes)
+{
+    struct s3_call *c = t->c;
+    int             rc = manifest_open_link(c->os, &t->access, link, bytes, s3_body_deadline(c), &t->manifest, &c->err);
+
+    if (rc)
+        return rc == -ENOENT ? s3_errorf(c, S3_NO_SUCH_KEY, "The target of this symlink is missing or may not be read.") : rc;
+    const Rs__ObjectMeta *target = t->manifest.target.meta;
+    link->meta->content_type = target->content_type;
+    link->meta->meta = target->meta;
+    link->meta->n_meta = target->n_meta;
+    link->meta->headers = target->headers;
+    link->meta->n_headers = target->n_headers;
+    t->etag = s3_etag(c, target);
+    return 0;
+}
+
 int s3_content_open(struct s3_call *c, const struct container *container, struct object *object, bool bytes,
                     struct s3_content *t)
 {
@@ -49,14 +69,16 @@ int s3_content_open(struct s3_call *c, const struct container *container, struct
     t->object = object;
     t->size = object_size(object);
     t->etag = s3_etag(c, object->meta);
-    if (manifest_kind(object->meta) == MANIFEST_NONE)
+    bool link = symlink_of(object->meta).target.size > 0;
+    if (manifest_kind(object->meta) == MANIFEST_NONE && !link)
         return 0;
     rc = http_unquote(c->arena, manifest_where(object->meta), false, &where);
     if (rc)
         return rc;
     t->access = (struct manifest_access) { .open = segment_container, .may_read = segment_read,
                                            .open_key = segment_key, .ctx = t };
-    rc = manifest_open(c->os, &t->access, object, where, bytes, s3_body_deadline(c), &t->manifest, &c->err);
+    rc = link ? open_link(t, object, bytes)
+              : manifest_open(c->os, &t->access, object, where, bytes, s3_body_deadline(c), &t->manifest, &c->err);
     if (rc)
         return rc;
     t->size = t->manifest.size;

@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "proxy/swift/account_acl.h"
+#include "proxy/swift/etag.h"
 #include "proxy/swift/tempurl.h"
 
 enum { ACCOUNT_ACL_ARENA_MAX = 1024 * 1024 };
@@ -55,7 +56,8 @@ static bool in_default_domain(struct call *c, struct slice account)
 {
     struct identity_project project;
 
-    return slice_starts(account, reseller_prefix) && identity_project(c->swift->identity, slice_from(account, reseller_prefix.size), &project) == 0 &&
+    struct slice prefix = slice_starts(account, SLICE("SERVICE_")) ? SLICE("SERVICE_") : reseller_prefix;
+    return slice_starts(account, prefix) && identity_project(c->swift->identity, slice_from(account, prefix.size), &project) == 0 &&
            strcmp(project.domain_id, "default") == 0;
 }
 
@@ -115,6 +117,11 @@ WAITS static int access_by_account_acl(struct call *c, struct slice account, enu
     return level >= needed ? 0 : 403;
 }
 
+bool access_has_token(struct call *c)
+{
+    return look(c, c->account) != NULL;
+}
+
 int access_account(struct call *c, bool write)
 {
     const struct identity_context *who = look(c, c->account);
@@ -122,6 +129,13 @@ int access_account(struct call *c, bool write)
     if (c->owner || (!write && reads_own(c, who, c->account)))
         return 0;
     return access_by_account_acl(c, c->account, write ? ACCOUNT_ADMIN : ACCOUNT_READ_ONLY);
+}
+
+int access_find_owner(struct call *c)
+{
+    int rc = c->owner || !c->known ? 0 : access_by_account_acl(c, c->account, ACCOUNT_ADMIN);
+
+    return rc < 0 ? rc : 0;
 }
 
 int access_settings(struct call *c, const struct config_changes *changes)
@@ -146,7 +160,9 @@ int access_container(struct call *c, const struct container *container, struct s
         c->why = c->known ? "The container has a bucket policy: use the S3 API." : NULL;
         return c->known ? 403 : 401;
     }
-    if (c->owner || c->internal || tempurl_allows(c, container, account, kind))
+    if (c->temp && !c->internal)
+        return tempurl_allows(c, container, account, kind) ? 0 : 401;
+    if (c->owner || c->internal)
         return 0;
     if ((kind == ACCESS_OBJECT_READ || kind == ACCESS_LISTING) && reads_own(c, who, account.size ? account : c->account))
         return 0;
@@ -175,8 +191,17 @@ int call_container(struct call *c, struct slice account, struct slice name, enum
         return rc;
     int denied = access_container(c, container, account, kind);
     if (denied || rc) {
+        /* No call on the rows follows a refusal, so nothing else would notice that access was granted through another proxy. */
+        bool again = container && denied > 0 && !fresh;
         container_unref(container);
-        return denied ? denied : rc;
+        if (!again)
+            return denied ? denied : rc;
+        c->why = NULL;
+        return call_container(c, account, name, kind, true, ret_container);
+    }
+    if (slice_equal(name, c->container) && slice_equal(account, c->account)) {
+        struct slice quoted = etag_setting(container);
+        c->container_quotes = !quoted.size ? QUOTES_UNSET : header_true(quoted) ? QUOTES_ON : QUOTES_OFF;
     }
     *ret_container = container;
     return 0;

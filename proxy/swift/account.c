@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "proxy/swift/account_acl.h"
+#include "proxy/swift/etag.h"
 #include "proxy/swift/listing.h"
 
 enum { PAGE_ARENA_MAX = 16 * 1024 * 1024, PAGE_TEXT_MAX = 32 * 1024 * 1024 };
@@ -64,6 +65,10 @@ static void account_headers(struct call *c, int status, const struct account *a,
         reply_time(rq, "X-Timestamp", (uint64_t)(env_wall(rq->env) / NS_PER_US));
     }
     usage_headers(c, usage);
+    http_reply_header(rq, "Accept-Ranges", SLICE("bytes"));
+    list_vary(c);
+    if (a->config->quoted_etags.len)
+        http_reply_header(rq, "X-Account-Rfc-Compliant-Etags", pb_slice(a->config->quoted_etags));
     reply_settings(c, "X-Account-Meta-", a->config->meta, a->config->n_meta);
     if (c->owner && a->config->acl.len)
         http_reply_header(rq, "X-Account-Access-Control", pb_slice(a->config->acl));
@@ -126,8 +131,8 @@ int account_get_call(struct call *c)
     uint32_t            count = 0;
     int                 rc = access_account(c, false);
 
-    if (rc == 0 && !c->rq->head)
-        rc = list_parse(c, &list);
+    if (rc == 0)
+        rc = c->rq->head ? list_format_of(c, &list.format) : list_parse(c, &list);
     if (rc == 0)
         rc = account_get(c->os, c->account, call_deadline(c), c->arena, &account, &c->err);
     if (rc == 0)
@@ -136,7 +141,7 @@ int account_get_call(struct call *c)
         return rc;
     if (c->rq->head) {
         account_headers(c, 204, &account, &usage);
-        http_reply_header(c->rq, "Content-Type", SLICE("text/plain; charset=utf-8"));
+        http_reply_header(c->rq, "Content-Type", slice_str(list_type(c, list.format)));
         http_reply_empty(c->rq);
         return 0;
     }
@@ -145,11 +150,11 @@ int account_get_call(struct call *c)
         bool empty = count == 0 && list.format == LIST_PLAIN;
         account_headers(c, empty ? 204 : 200, &account, &usage);
         if (empty)
-            http_reply_header(c->rq, "Content-Type", slice_str(list_type(list.format)));
+            http_reply_header(c->rq, "Content-Type", slice_str(list_type(c, list.format)));
         if (empty)
             http_reply_empty(c->rq);
         else
-            http_reply_body(c->rq, list_type(list.format), text_slice(&text));
+            http_reply_body(c->rq, list_type(c, list.format), text_slice(&text));
     }
     text_done(&text);
     return rc;
@@ -166,7 +171,7 @@ static int acl_change(struct call *c, struct slice *acl, struct config_changes *
     int rc = account_acl_clean(c->arena, header, acl, &why);
     if (rc != -E_SYNTAX)
         return rc;
-    c->why = arena_printf(c->arena, "X-Account-Access-Control invalid: %s", why);
+    c->why = arena_printf(c->arena, "X-Account-Access-Control invalid: %s\n\nInput: %.*s\n", why, SLICE_ARG(header));
     return 400;
 }
 
@@ -183,6 +188,8 @@ int account_post_call(struct call *c)
         rc = meta_changes(c, "Account", &meta, &changes.meta_count);
     if (rc == 0)
         rc = acl_change(c, &acl, &changes);
+    if (rc == 0)
+        rc = etag_account_changes(c, &changes);
     if (rc)
         return rc;
     /* The quota is no metadata of the account's own: only a reseller may set it. */
@@ -201,6 +208,7 @@ int account_post_call(struct call *c)
     changes.meta = meta;
     changes.meta_count = n;
     rc = account_update(c->os, c->account, &changes, call_deadline(c), c->arena, &c->err);
+    etag_forget_account(c);
     if (rc == -E_LIMIT) {
         c->why = arena_str(c->arena, slice_str(c->err.text));
         return 400;

@@ -54,7 +54,7 @@ static int clean_referrer(struct arena *arena, struct slice raw, struct slice se
     while (second.size && second.data[0] == '*' && !slice_equal(second, SLICE("*")))
         second = trim(slice_from(second, 1));
     if (second.size == 0 || second.data[0] == '-' || slice_equal(second, SLICE("."))) {
-        *ret_why = arena_printf(arena, "No host/domain value after referrer designation in ACL: \"%.*s\"", SLICE_ARG(raw));
+        *ret_why = arena_printf(arena, "No host/domain value after referrer designation in ACL: '%.*s'", SLICE_ARG(raw));
         return -E_SYNTAX;
     }
     *ret = arena_printf(arena, ".r:%s%.*s", negate ? "-" : "", SLICE_ARG(second));
@@ -77,11 +77,11 @@ static int clean_entry(struct arena *arena, struct slice raw, bool write, char *
         return *ret ? 0 : -ENOMEM;
     }
     if (!is_referrer(first)) {
-        *ret_why = arena_printf(arena, "Unknown designator \"%.*s\" in ACL: \"%.*s\"", SLICE_ARG(first), SLICE_ARG(raw));
+        *ret_why = arena_printf(arena, "Unknown designator '%.*s' in ACL: '%.*s'", SLICE_ARG(first), SLICE_ARG(raw));
         return -E_SYNTAX;
     }
     if (write) {
-        *ret_why = arena_printf(arena, "Referrers not allowed in write ACL: \"%.*s\"", SLICE_ARG(raw));
+        *ret_why = arena_printf(arena, "Referrers not allowed in write ACL: '%.*s'", SLICE_ARG(raw));
         return -E_SYNTAX;
     }
     return clean_referrer(arena, raw, second, ret, ret_why);

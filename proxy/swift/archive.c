@@ -7,7 +7,11 @@
 #include "proxy/swift/put.h"
 #include "proxy/swift/versions.h"
 
-enum { WORK_ARENA_MAX = 32 * 1024 * 1024 };
+enum {
+    WORK_ARENA_MAX = 32 * 1024 * 1024,
+    TICK_US = 10 /* Of a name's timestamp. */,
+    NAME_ATTEMPTS_MAX = 100
+};
 
 /* The setting is a container document: 's' (stack) or 'h' (history), then the archive's name. */
 #define SETTING SLICE("swift-archive")
@@ -43,6 +47,9 @@ int archive_changes(struct call *c, struct config_changes *changes)
     changes->document_count = 1;
     if (!name.size)
         return 0;
+    int rc = check_upgraded(c, "Legacy versioning");
+    if (rc)
+        return rc;
     if (http_unquote(c->arena, name, false, &name) || name.size > CONTAINER_NAME_MAX ||
         !http_valid_utf8(name) || memchr(name.data, '/', name.size) || memchr(name.data, 0, name.size)) {
         c->why = "Container name cannot contain slashes";
@@ -58,6 +65,7 @@ struct work {
     struct arena arena;
     struct object_path current, copy;
     struct slice prefix; /* Of the copies' names. */
+    uint64_t kept_us;    /* Time of the version that was archived; 0: none was. */
     struct upload upload;
     struct source source;
 };
@@ -103,15 +111,15 @@ static int name_copy(struct work *work, uint64_t us)
     return 412;
 }
 
-/* -ENOENT: there is no current object. */
-WAITS static int current_time(struct work *work, uint64_t *ret_us)
+/* In the work's arena. -ENOENT. */
+WAITS static int read_meta(struct work *work, const struct object_path *path, const Rs__ObjectMeta **ret_meta)
 {
-    struct source_query query = {.path = work->current, .want = ROW_META, .raw = true, .follow = FOLLOW_NONE};
+    struct source_query query = {.path = *path, .want = ROW_META, .raw = true, .follow = FOLLOW_NONE};
     int rc = source_open(&work->call, &query, &work->source);
 
     if (rc)
         return rc;
-    *ret_us = work->source.object.meta->modified_us;
+    *ret_meta = work->source.object.meta;
     source_close(&work->source);
     return 0;
 }
@@ -119,10 +127,32 @@ WAITS static int current_time(struct work *work, uint64_t *ret_us)
 WAITS static int clone_object(struct work *work, const struct object_path *from, const struct object_path *to)
 {
     static const struct version_ref current = {.given = false};
-    int rc = upload_clone(&work->upload, &work->call, from, &current, to);
+    int rc = upload_clone(&work->upload, &work->call, from, &current, to, to == &work->copy);
 
     upload_close(&work->upload);
     return rc;
+}
+
+static bool same_items(Rs__MetaItem *const *a, size_t a_count, Rs__MetaItem *const *b, size_t b_count)
+{
+    for (size_t i = 0; a_count == b_count && i < a_count; i++)
+        if (!slice_equal(pb_slice(a[i]->name), pb_slice(b[i]->name)) ||
+            !slice_equal(pb_slice(a[i]->value), pb_slice(b[i]->value)))
+            return false;
+    return a_count == b_count;
+}
+
+static bool same_content(const Rs__ObjectMeta *a, const Rs__ObjectMeta *b)
+{
+    return slice_equal(pb_slice(a->etag), pb_slice(b->etag)) &&
+           slice_equal(pb_slice(a->content_type), pb_slice(b->content_type)) &&
+           same_items(a->meta, a->n_meta, b->meta, b->n_meta) &&
+           same_items(a->headers, a->n_headers, b->headers, b->n_headers);
+}
+
+static bool name_is_taken(int rc)
+{
+    return rc == 412 || rc == -E_CONDITION;
 }
 
 WAITS static int open_archive(struct work *work, bool fresh, struct container **ret)
@@ -138,42 +168,71 @@ static int archive_missing(struct work *work)
     return 412;
 }
 
+/* A copy never replaces another: of two versions with one timestamp, the later gets the next. If the name is taken by
+ * the same content, an earlier write archived this version and then failed. */
+WAITS static int copy_current(struct work *work, const Rs__ObjectMeta *current)
+{
+    for (uint64_t attempt = 0; attempt < NAME_ATTEMPTS_MAX; attempt++) {
+        const Rs__ObjectMeta *other;
+        int rc = name_copy(work, current->modified_us + attempt * TICK_US);
+        if (rc)
+            return rc;
+        rc = clone_object(work, &work->current, &work->copy);
+        if (!name_is_taken(rc))
+            return rc;
+        rc = read_meta(work, &work->copy, &other);
+        if (rc == 0 ? same_content(current, other) : rc != -ENOENT)
+            return rc;
+    }
+    return -E_OVERLOAD;
+}
+
 WAITS static int keep_current(struct work *work)
 {
-    uint64_t us;
-    int rc = current_time(work, &us);
+    const Rs__ObjectMeta *current;
+    int rc = read_meta(work, &work->current, &current);
 
     if (rc)
         return rc == -ENOENT ? 0 : rc;
-    rc = name_copy(work, us);
-    if (rc == 0)
-        rc = clone_object(work, &work->current, &work->copy);
+    work->kept_us = current->modified_us;
+    rc = copy_current(work, current);
     if (rc != -ENOENT)
         return rc;
-    rc = current_time(work, &us);
+    rc = read_meta(work, &work->current, &current);
     if (rc == 0)
         return archive_missing(work);
     return rc == -ENOENT ? 0 : rc;
 }
 
-int archive_before_put(struct call *c, const struct container *container, struct slice name)
+/* Now, or just after the version that was archived if another proxy's clock put that later. */
+static uint64_t time_after_kept(const struct work *work)
+{
+    uint64_t now = (uint64_t)(env_wall(work->call.rq->env) / NS_PER_US);
+
+    return now > work->kept_us + TICK_US ? now : work->kept_us + TICK_US;
+}
+
+int archive_before_put(struct call *c, const struct container *container, struct slice name, uint64_t *ret_us)
 {
     if (c->internal || !archive_of(container).container.size)
         return 0;
     struct work *work = work_new(c, container, name);
-    return work ? work_finish(work, c, keep_current(work)) : -ENOMEM;
+    if (!work)
+        return -ENOMEM;
+    int rc = keep_current(work);
+    *ret_us = time_after_kept(work);
+    return work_finish(work, c, rc);
 }
 
-WAITS static int add_marker(struct work *work)
+WAITS static int put_marker(struct work *work)
 {
     struct upload *upload = &work->upload;
-    int rc = name_copy(work, (uint64_t)(env_wall(work->call.rq->env) / NS_PER_US));
+    int rc = upload_open_bare(upload, &work->call, &work->copy);
 
-    if (rc == 0)
-        rc = upload_open_bare(upload, &work->call, &work->copy);
     if (rc)
-        return rc == -ENOENT ? archive_missing(work) : rc;
+        return rc;
     upload->meta.content_type = pb_data(SLICE(DELETE_MARKER_TYPE));
+    upload->condition.must_be_missing = true;
     rc = upload_begin(upload, 0);
     if (rc == 0)
         rc = object_put_end(upload->put, &work->call.err);
@@ -181,6 +240,21 @@ WAITS static int add_marker(struct work *work)
         rc = upload_commit(upload);
     upload_close(upload);
     return rc;
+}
+
+WAITS static int add_marker(struct work *work)
+{
+    uint64_t us = time_after_kept(work);
+
+    for (uint64_t attempt = 0; attempt < NAME_ATTEMPTS_MAX; attempt++) {
+        int rc = name_copy(work, us + attempt * TICK_US);
+        if (rc)
+            return rc;
+        rc = put_marker(work);
+        if (!name_is_taken(rc))
+            return rc == -ENOENT ? archive_missing(work) : rc;
+    }
+    return -E_OVERLOAD;
 }
 
 struct copies {
@@ -223,8 +297,7 @@ WAITS static int newest_copies(struct work *work, struct copies *ret)
 
 WAITS static int drop_copy(struct work *work, const struct object_path *copy)
 {
-    int rc =
-        swift_delete_object(&work->call, copy->container, copy->object, &(struct object_deletion){0}, NULL);
+    int rc = swift_delete_object(&work->call, copy->container, copy->object, &(struct object_deletion){0});
 
     return rc == -ENOENT ? 0 : rc;
 }
@@ -243,7 +316,7 @@ WAITS static int restore(struct work *work, const struct object_path *copy)
 WAITS static int pop(struct work *work, bool *ret_done)
 {
     struct copies copies;
-    uint64_t us;
+    const Rs__ObjectMeta *current;
     int rc = newest_copies(work, &copies);
 
     if (rc || copies.count == 0)
@@ -253,7 +326,7 @@ WAITS static int pop(struct work *work, bool *ret_done)
         return restore(work, &copies.path[0]);
     }
     /* A marker left by history mode stands for "no object": deleting an existing one restores just that. */
-    rc = current_time(work, &us);
+    rc = read_meta(work, &work->current, &current);
     if (rc != -ENOENT)
         return rc;
     *ret_done = true;

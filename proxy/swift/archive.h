@@ -15,8 +15,10 @@ struct archive_setting archive_of(const struct container *container);
 /* Sets changes->documents if the request's headers name or remove an archive. */
 int archive_changes(struct call *c, struct config_changes *changes);
 
-/* Both are for a caller who may write to `container`; the archive's own ACLs are not consulted. */
-WAITS int archive_before_put(struct call *c, const struct container *container, struct slice name);
+/* Both are for a caller who may write to `container`; the archive's own ACLs are not consulted.
+ * With an archive, *ret_us becomes the new version's time, which sorts after the old one's. */
+WAITS int archive_before_put(struct call *c, const struct container *container, struct slice name,
+                             uint64_t *ret_us);
 /* *ret_done: an older copy took the object's place, so there is nothing left to delete. */
 WAITS int archive_before_delete(struct call *c, const struct container *container, struct slice name,
                                 bool *ret_done);

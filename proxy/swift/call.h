@@ -7,6 +7,7 @@
 #define PROXY_SWIFT_CALL_H
 
 #include "base/text.h"
+#include "proxy/object/symlink.h"
 #include "proxy/swift/acl.h"
 #include "proxy/swift/swift.h"
 
@@ -19,9 +20,7 @@ enum {
     LIST_STEP = 1000                   /* Entries read at once; a page is streamed in such steps. */
 };
 
-struct object_path {
-    struct slice account, container, object;
-};
+enum quotes { QUOTES_UNSET, QUOTES_OFF, QUOTES_ON };
 
 struct cors;
 struct tempurl;
@@ -39,6 +38,12 @@ struct call {
     struct version_ref     version;    /* ?version-id */
     bool                   internal;   /* Works on an archive for a request that is already authorised (archive.h). */
     struct slice           location;   /* Content-Location: where a symlink led. */
+    struct slice           version_id; /* X-Object-Version-Id of a reply without an object: what was deleted, or a delete marker. */
+    bool                   marker;     /* The version asked for is a delete marker. */
+    enum quotes            container_quotes;   /* Of ETags (etag.h), by the path's container ... */
+    bool                   account_quotes;     /* ... or else by its account. */
+    bool                   text_xml;   /* The client prefers text/xml to application/xml. */
+    bool                   web;        /* A directory marker counts as missing (web.h). */
     int                    as_status;  /* Of an object that is sent as the page of an error; 0: its own. */
     const char            *why;        /* Body of an error answer; NULL: Swift's usual one. */
     struct error           err;
@@ -55,6 +60,8 @@ static inline int64_t call_body_deadline(struct call *c)
 
 /* --- Replies (reply.c). --- */
 int  call_status_of(struct call *c, int rc);   /* A negative code's HTTP status; may set c->why. */
+const char *status_title(int status);
+const char *status_reason(int status);
 WAITS void call_reply_status(struct call *c, int status);      /* The whole answer, with the usual body. */
 /* The same, after headers were begun: body of the status only. */
 WAITS void call_reply_rest(struct call *c, int status);
@@ -68,10 +75,13 @@ void reply_settings(struct call *c, const char *prefix, Rs__MetaItem **items, si
 void reply_header_title(struct http_request *rq, struct slice lower_name, struct slice value);
 
 /* --- Access (access.c). 0, 401, 403 or a negative code. --- */
+bool access_has_token(struct call *c);   /* A valid one. */
 WAITS int access_account(struct call *c, bool write);
 enum access_kind { ACCESS_OBJECT_READ, ACCESS_OBJECT_WRITE, ACCESS_LISTING, ACCESS_CONTAINER_WRITE };
 /* 'container' NULL: it does not exist. 'account': NULL for the call's. */
 WAITS int access_container(struct call *c, const struct container *container, struct slice account, enum access_kind kind);
+/* Sets c->owner for an admin by account ACL whom a container's ACL has let in first. */
+WAITS int access_find_owner(struct call *c);
 /* ACLs and temporary URL keys are for owners to change, not for those with a read-write account ACL. */
 int  access_settings(struct call *c, const struct config_changes *changes);
 /* Opens and authorises: 0, an HTTP status or a negative code. 'fresh' after -E_STALE: drops the old one. */
@@ -87,6 +97,10 @@ WAITS int key_put(struct call *c, const struct container *container, struct slic
 
 /* 0, or a status with c->why if the request asks for a feature that is not implemented (unsupported.c). */
 int check_supported(struct call *c);
+/* 0, or 409 with c->why while some node runs a release that would misread what 'feature' stores. */
+int check_upgraded(struct call *c, const char *feature);
+/* Puts the account and container that the host name stands for in front of the path (remap.c). */
+int remap_path(struct call *c);
 
 /* --- Headers (meta.c). Positive status on refusal, with c->why. --- */
 int  check_headers(struct call *c);                             /* Lengths of all. */
@@ -95,6 +109,8 @@ int  meta_changes(struct call *c, const char *type, struct meta_change **ret_cha
 int  container_changes(struct call *c, struct config_changes *ret_changes);
 /* User metadata and kept headers of an object request into 'meta'; absent ones are left out. */
 int  object_headers(struct call *c, Rs__ObjectMeta *meta);
+int  object_meta_check(struct call *c, const Rs__ObjectMeta *meta);   /* Count and total size. */
+int  manifest_header_check(struct call *c);                     /* X-Object-Manifest */
 /* Applies an archived file's extended attribute: user.mime_type or user.meta.NAME. Others are skipped. */
 int  object_xattr(struct call *c, Rs__ObjectMeta *meta, const char *xattr, struct slice value);
 int  object_expiry(struct call *c, bool *ret_given, uint64_t *ret_expires_s);   /* X-Delete-At, X-Delete-After. */
@@ -115,10 +131,10 @@ WAITS int object_get_call(struct call *c);
 WAITS int object_put_call(struct call *c);
 WAITS int object_post_call(struct call *c);
 WAITS int object_delete_call(struct call *c);
-/* Authorises and deletes in the call's account, with either kind of versioning. '*ret_meta' (may be NULL): the version deleted or the
- * marker made, if there is one to name. */
-WAITS int swift_delete_object(struct call *c, struct slice container, struct slice object, const struct object_deletion *deletion,
-                        Rs__ObjectMeta **ret_meta);
+WAITS int object_delete_one(struct call *c);   /* The same, whatever ?multipart-manifest says. */
+/* Authorises and deletes in the call's account, with either kind of versioning. Sets c->version_id to the version deleted or the
+ * marker made, if there is one to name; a marker is made also for an object that is missing (-ENOENT). */
+WAITS int swift_delete_object(struct call *c, struct slice container, struct slice object, const struct object_deletion *deletion);
 WAITS int object_copy_call(struct call *c);
 WAITS int info_call(struct call *c);
 

@@ -1,5 +1,6 @@
 /* proxy/swift/container.c - GET, HEAD, PUT, POST and DELETE of containers. */
 #include "proxy/swift/cors.h"
+#include "proxy/swift/etag.h"
 #include "proxy/swift/listing.h"
 #include "proxy/swift/versions.h"
 
@@ -22,6 +23,11 @@ static void container_headers(struct call *c, int status, const struct container
     reply_settings(c, "X-Container-Meta-", config->meta, config->n_meta);
     cors_expose(c, "x-container-meta-", config->meta, config->n_meta);
     reply_versioning(c, container);
+    list_vary(c);
+    if (etag_setting(container).size)
+        http_reply_header(rq, "X-Container-Rfc-Compliant-Etags", etag_setting(container));
+    if (c->reseller)   /* Every container splits when it grows, so the header can ask for nothing more. */
+        http_reply_header(rq, "X-Container-Sharding", SLICE("True"));
     if (c->owner && config->read_acl.len)
         http_reply_header(rq, "X-Container-Read", slice_of(config->read_acl.data, config->read_acl.len));
     if (c->owner && config->write_acl.len)
@@ -137,7 +143,7 @@ WAITS static int page_send(struct page *p)
             break;
         if (!p->streaming) {
             container_headers(p->c, 200, p->container, &p->stats);
-            http_reply_header(p->c->rq, "Content-Type", slice_str(list_type(format)));
+            http_reply_header(p->c->rq, "Content-Type", slice_str(list_type(p->c, format)));
             rc = http_reply_stream(p->c->rq, UINT64_MAX);
             if (rc)
                 return rc;
@@ -157,11 +163,11 @@ WAITS static int page_send(struct page *p)
     }
     if (p->count == 0 && format == LIST_PLAIN) {
         container_headers(p->c, 204, p->container, &p->stats);
-        http_reply_header(p->c->rq, "Content-Type", slice_str(list_type(format)));
+        http_reply_header(p->c->rq, "Content-Type", slice_str(list_type(p->c, format)));
         http_reply_empty(p->c->rq);
     } else {
         container_headers(p->c, 200, p->container, &p->stats);
-        http_reply_body(p->c->rq, list_type(format), text_slice(&p->text));
+        http_reply_body(p->c->rq, list_type(p->c, format), text_slice(&p->text));
     }
     return 0;
 }
@@ -199,7 +205,7 @@ WAITS static int versions_page(struct call *c, struct container *container, cons
 
     if (rc == 0) {
         container_headers(c, 200, container, stats);
-        http_reply_body(c->rq, list_type(LIST_JSON), text_slice(&json));
+        http_reply_body(c->rq, list_type(c, LIST_JSON), text_slice(&json));
     }
     text_done(&json);
     return rc;
@@ -216,12 +222,14 @@ int container_get_call(struct call *c)
         rc = call_container(c, c->account, c->container, ACCESS_LISTING, attempt > 0, &container);
         if (rc)
             return rc;
-        rc = c->rq->head ? 0 : list_parse(c, &list);
+        rc = c->rq->head ? list_format_of(c, &list.format) : list_parse(c, &list);
+        if (rc == 0 && container->config->read_acl.len)
+            rc = access_find_owner(c);
         if (rc == 0)
             rc = container_stats(c->os, container, call_deadline(c), &stats, &c->err);
         if (rc == 0 && c->rq->head) {
             container_headers(c, 204, container, &stats);
-            http_reply_header(c->rq, "Content-Type", SLICE("text/plain; charset=utf-8"));
+            http_reply_header(c->rq, "Content-Type", slice_str(list_type(c, list.format)));
             http_reply_empty(c->rq);
         } else if (rc == 0 && http_query(c->rq, "versions").data) {
             rc = versions_page(c, container, &stats);
@@ -239,14 +247,6 @@ int container_get_call(struct call *c)
 
 /* --- Changes. --- */
 
-static int check_name(struct call *c)
-{
-    if (c->container.size <= CONTAINER_NAME_MAX)
-        return 0;
-    c->why = arena_printf(c->arena, "Container name length of %zu longer than %d", c->container.size, CONTAINER_NAME_MAX);
-    return 400;
-}
-
 static int policy_of(struct call *c, const struct policy **ret)
 {
     struct slice name = http_header(c->rq, "X-Storage-Policy");
@@ -256,9 +256,9 @@ static int policy_of(struct call *c, const struct policy **ret)
         return 0;
     *ret = object_service_policy(c->os, name);
     if (!*ret)
-        c->why = arena_printf(c->arena, "Invalid X-Storage-Policy \"%.*s\"", SLICE_ARG(name));
+        c->why = arena_printf(c->arena, "Invalid X-Storage-Policy '%.*s'", SLICE_ARG(name));
     else if ((*ret)->deprecated)
-        c->why = arena_printf(c->arena, "Storage Policy \"%.*s\" is deprecated", SLICE_ARG(name));
+        c->why = arena_printf(c->arena, "Storage Policy '%.*s' is deprecated", SLICE_ARG(name));
     return c->why ? 400 : 0;
 }
 
@@ -284,9 +284,9 @@ int container_put_call(struct call *c)
     if (rc == 0)
         rc = versions_changes(c, &changes);
     if (rc == 0)
-        rc = policy_of(c, &policy);
+        rc = etag_container_changes(c, &changes);
     if (rc == 0)
-        rc = check_name(c);
+        rc = policy_of(c, &policy);
     if (rc)
         return rc;
     rc = container_create(c->os, c->account, c->container, policy, &changes, call_deadline(c), &created, &c->err);
@@ -307,6 +307,8 @@ int container_post_call(struct call *c)
         rc = access_settings(c, &changes);
     if (rc == 0)
         rc = versions_changes(c, &changes);
+    if (rc == 0)
+        rc = etag_container_changes(c, &changes);
     if (rc)
         return rc;
     rc = container_open(c->os, c->account, c->container, false, call_deadline(c), &container, &c->err);
@@ -332,5 +334,11 @@ int container_delete_call(struct call *c)
 
     if (rc == 0)
         rc = container_delete(c->os, c->account, c->container, call_deadline(c), &c->err);
+    struct container *container;
+    if (rc == -E_CONFLICT && container_open(c->os, c->account, c->container, true, call_deadline(c), &container, NULL) == 0) {
+        if (container->config->versioning != VERSIONING_OFF)
+            c->why = "Delete all versions before deleting container.";
+        container_unref(container);
+    }
     return rc ? rc : 204;
 }

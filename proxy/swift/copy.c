@@ -2,7 +2,8 @@
  *
  * The bytes are written again: a blob belongs to the one row that it was written
  * for, which garbage collection asks. */
-#include "proxy/swift/large.h"
+#include "proxy/swift/cors.h"
+#include "proxy/swift/slo.h"
 #include "proxy/swift/symlink.h"
 #include "proxy/swift/versions.h"
 
@@ -35,9 +36,9 @@ static int account_header(struct call *c, const char *name, struct slice *ret_ac
 {
     struct slice text = http_header(c->rq, name);
 
-    if (!text.data)
+    if (!text.size)
         return 0;
-    if (http_unquote(c->arena, text, false, &text) || text.size == 0 || memchr(text.data, '/', text.size) ||
+    if (http_unquote(c->arena, text, false, &text) || memchr(text.data, '/', text.size) ||
         !http_valid_utf8(text) || text.size > ACCOUNT_NAME_MAX) {
         c->why = "Account name cannot contain slashes";
         return 412;
@@ -52,7 +53,7 @@ static int copy_names(struct call *c, struct copy *copy)
 
     if (slice_equal(c->rq->method, SLICE("COPY"))) {
         *copy = (struct copy) { c->account, c->container, c->object, c->account, SLICE_NONE, SLICE_NONE };
-        if (!http_header(c->rq, "Destination").data) {
+        if (!http_header(c->rq, "Destination").size) {
             c->why = "Destination header required";
             return 412;
         }
@@ -95,7 +96,7 @@ WAITS static int copy_meta(struct call *c, struct upload *u, const struct source
     struct slice          where = manifest_where(from);
     int                   rc = 0;
 
-    if (!http_header(c->rq, "Content-Type").size)
+    if (!http_header(c->rq, "Content-Type").size && !header_true(http_header(c->rq, "X-Detect-Content-Type")))
         u->meta.content_type = from->content_type;
     if (!header_true(http_header(c->rq, "X-Fresh-Metadata"))) {
         rc = add_missing(c->arena, &u->meta.meta, &u->meta.n_meta, from->meta, from->n_meta);
@@ -105,14 +106,12 @@ WAITS static int copy_meta(struct call *c, struct upload *u, const struct source
             u->expires_s = s->object.value->expires_s;
     }
     if (rc == 0)
+        rc = object_meta_check(c, &u->meta);
+    if (rc == 0)
         rc = symlink_copy(u, from);
     if (rc || !raw)
         return rc;
     /* A manifest is copied as a manifest. */
-    u->meta.manifest = from->manifest;
-    u->meta.manifest_size = from->manifest_size;
-    if (from->manifest)
-        u->meta.manifest_etag = s->object.meta->manifest_etag;
     for (size_t i = 0; where.size && i < from->n_headers; i++)
         if (slice_equal(slice_of(from->headers[i]->name.data, from->headers[i]->name.len), SLICE("x-object-manifest"))) {
             Rs__MetaItem **all = arena_array(c->arena, Rs__MetaItem *, u->meta.n_headers + 1);
@@ -134,6 +133,10 @@ static int copy_range(struct call *c, const struct source *s, struct http_range 
     *ret = (struct http_range) { 0, s->size };
     if (header.data && http_ranges(header, s->size, ranges, &count) == -ERANGE)
         return 416;
+    if (count > 1) {
+        c->why = "Range is not supported with more than one range in a copy.";
+        return 400;
+    }
     if (count == 1)
         *ret = ranges[0];
     return 0;
@@ -142,25 +145,25 @@ static int copy_range(struct call *c, const struct source *s, struct http_range 
 WAITS static int copy_sink(void *ctx, struct slice bytes)
 {
     struct upload *u = ctx;
-    return object_put_bytes(u->put, bytes, &u->c->err);
+    int            rc = u->summary.started ? summary_beat(&u->summary, false) : 0;
+
+    return rc ? rc : object_put_bytes(u->put, bytes, &u->c->err);
 }
 
 WAITS static void copy_reply(struct call *c, const struct copy *copy, const struct source *s, struct upload *u)
 {
     struct http_request *rq = c->rq;
-    char                 hex[33];
-    struct slice         tag, container = http_quote(c->arena, copy->from_container, "/");
+    struct slice         container = http_quote(c->arena, copy->from_container, "/"), object = http_quote(c->arena, copy->from_object, "/");
 
-    http_reply_begin(rq, 201);
-    object_etag(&u->meta, hex, &tag);
-    http_reply_header(rq, "Etag", tag);
-    reply_date(rq, "Last-Modified", u->meta.modified_us);
-    reply_version(c, u->container, &u->meta);
-    struct slice object = http_quote(c->arena, copy->from_object, "/");
+    upload_headers(u);
     http_reply_headerf(rq, "X-Copied-From", "%.*s/%.*s", SLICE_ARG(container), SLICE_ARG(object));
     http_reply_header(rq, "X-Copied-From-Account", http_quote(c->arena, copy->from_account, ""));
     reply_date(rq, "X-Copied-From-Last-Modified", s->object.meta->modified_us);
+    if (s->version.size)
+        http_reply_header(rq, "X-Copied-From-Version-Id", s->version);
     reply_meta(rq, "X-Object-Meta-", u->meta.meta, u->meta.n_meta);
+    if (u->expires_s)
+        reply_number(rq, "X-Delete-At", u->expires_s);
     call_reply_rest(c, 201);
 }
 
@@ -175,26 +178,51 @@ WAITS static int store_range(struct source *s, struct upload *u, struct http_ran
     if (rc == 0)
         rc = object_put_end(u->put, &u->c->err);
     if (rc == 0)
+        rc = upload_check_etag(u);
+    if (rc == 0)
         rc = upload_commit(u);
     return rc;
 }
 
-WAITS static int copy_bytes(struct call *c, const struct copy *copy, struct source *s, struct upload *u, bool raw)
+WAITS static int copy_to(struct call *c, const struct copy *copy, struct source *s, struct upload *u, bool raw)
 {
+    bool              manifest = raw && s->object.meta->manifest;
     struct http_range range;
-    int               rc = copy_range(c, s, &range);
+    int               rc = source_judge_dates(c, s);
 
+    if (rc) {
+        c->why = "";
+        return rc;
+    }
+    rc = copy_range(c, s, &range);
+    if (rc == 0 && manifest && range.size != s->size) {
+        c->why = "Range is not supported in the copy of a manifest.";
+        return 400;
+    }
+    if (rc)
+        return rc;
+    c->location = SLICE_NONE;
+    c->version = (struct version_ref) { .given = false };
+    rc = cors_begin(c, copy->to_account, copy->to_container);
     if (rc == 0)
-        rc = copy_meta(c, u, s, raw);
+        rc = swift_upload_open(u, c, copy->to_account, copy->to_container, copy->to_object);
+    if (rc)
+        return rc;
+    rc = copy_meta(c, u, s, raw);
     if (rc == 0)
-        rc = store_range(s, u, range);
+        rc = upload_heartbeat_begin(u);
     if (rc == 0)
+        rc = manifest ? slo_copy(u, s) : store_range(s, u, range);
+    if (u->summary.started || u->summary.error_count)
+        rc = slo_summary_reply(u, rc);
+    else if (rc == 0)
         copy_reply(c, copy, s, u);
+    upload_close(u);
     return rc;
 }
 
 int upload_clone(struct upload *u, struct call *c, const struct object_path *from, const struct version_ref *version,
-                 const struct object_path *to)
+                 const struct object_path *to, bool must_be_missing)
 {
     struct source_query query = { .path = *from, .version = *version, .want = ROW_FULL, .raw = true, .follow = FOLLOW_NONE };
     struct source      *s = arena_new(c->arena, struct source);
@@ -205,6 +233,7 @@ int upload_clone(struct upload *u, struct call *c, const struct object_path *fro
     if (rc)
         return rc;
     const Rs__ObjectMeta *meta = s->object.meta;
+    u->condition.must_be_missing = must_be_missing;
     u->meta.content_type = meta->content_type;
     u->meta.meta = meta->meta;
     u->meta.n_meta = meta->n_meta;
@@ -232,22 +261,17 @@ int object_copy_call(struct call *c)
 
     if (!s || !u)
         return -ENOMEM;
-    if (c->rq->chunked || (c->rq->has_length && c->rq->content_length > 0)) {
-        c->why = "Copy requests require a zero byte body";
-        return 400;
-    }
-    rc = copy_names(c, &copy);
+    rc = check_no_body(c, "Copy requests require a zero byte body");
+    if (rc == 0)
+        rc = copy_names(c, &copy);
+    if (rc == 0)
+        rc = cors_begin(c, copy.from_account, copy.from_container);
+    if (rc == 0)
+        rc = source_open(c, &(struct source_query) { .path = { copy.from_account, copy.from_container, copy.from_object }, .version = c->version,
+                                                    .want = ROW_FULL, .raw = raw, .follow = source_follow_asked(c) }, s);
     if (rc)
         return rc;
-    rc = swift_upload_open(u, c, copy.to_account, copy.to_container, copy.to_object);
-    if (rc)
-        return rc;
-    rc = source_open(c, &(struct source_query) { .path = { copy.from_account, copy.from_container, copy.from_object }, .version = c->version,
-                                                .want = ROW_FULL, .raw = raw, .follow = source_follow_asked(c) }, s);
-    if (rc == 0) {
-        rc = copy_bytes(c, &copy, s, u, raw);
-        source_close(s);
-    }
-    upload_close(u);
+    rc = copy_to(c, &copy, s, u, raw);
+    source_close(s);
     return rc;
 }

@@ -3,6 +3,8 @@
 
 #include <ctype.h>
 
+#include "proxy/swift/tempurl.h"
+
 enum { CORS_LINES_MAX = 32 * 1024 };
 
 struct cors {
@@ -87,8 +89,13 @@ void cors_expose(struct call *c, const char *prefix, Rs__MetaItem *const *items,
     text_add(&text, slice_str(always_exposed));
     for (struct slice rest = c->cors->expose, word; (word = next_word(&rest)).size;)
         add_exposed(&text, "", word);
-    for (size_t i = 0; i < count; i++)
-        add_exposed(&text, prefix, pb_slice(items[i]->name));
+    for (size_t i = 0; i < count; i++) {
+        struct slice name = pb_slice(items[i]->name);
+        bool of_object = c->object.size > 0;
+        if (of_object ? !c->temp || slice_starts(name, SLICE("public-"))
+                      : c->owner || !tempurl_is_key(items[i]))
+            add_exposed(&text, prefix, name);
+    }
     text_lit(&text, "\r\n");
     const char *lines = text.failed ? NULL : arena_str(&c->rq->arena, text_slice(&text));
     if (lines)
@@ -150,6 +157,6 @@ int cors_options_call(struct call *c, const char *methods)
     }
     if (preflight)
         preflight_headers(c->rq, &cors, methods);
-    http_reply_empty(c->rq);
+    http_reply_body(c->rq, preflight ? NULL : "text/html; charset=UTF-8", SLICE_NONE);
     return 0;
 }

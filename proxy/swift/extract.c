@@ -2,6 +2,7 @@
 #include <archive.h>
 #include <archive_entry.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "proxy/swift/bulk.h"
 #include "proxy/swift/put.h"
@@ -28,22 +29,17 @@ WAITS static la_ssize_t next_bytes(struct archive *a, void *ctx, const void **re
     return x->rc ? -1 : (la_ssize_t)size;
 }
 
-/* Where a file goes: beneath the request's path, whose container may be its own first part. */
-static bool place(struct extract *x, const char *path, struct slice *ret_container, struct slice *ret_object)
+/* "container/object": where a file goes, beneath the request's path. */
+static struct slice place(struct call *c, const char *path)
 {
-    struct call *c = x->c;
+    struct slice base = c->object;
 
     while (path[0] == '/' || (path[0] == '.' && path[1] == '/'))
         path++;
-    const char *whole = c->container.size == 0 ? arena_str(c->arena, slice_str(path))
-                        : c->object.size       ? arena_printf(c->arena, "%.*s/%.*s/%s", SLICE_ARG(c->container), SLICE_ARG(c->object), path)
-                                               : arena_printf(c->arena, "%.*s/%s", SLICE_ARG(c->container), path);
-    const char *slash = whole ? strchr(whole, '/') : NULL;
-    if (!slash || slash == whole || !slash[1] || !http_valid_utf8(slice_str(whole)))
-        return false;
-    *ret_container = slice_of(whole, (size_t)(slash - whole));
-    *ret_object = slice_str(slash + 1);
-    return ret_container->size <= CONTAINER_NAME_MAX && ret_object->size <= OBJECT_NAME_MAX;
+    while (base.size && base.data[base.size - 1] == '/')
+        base.size--;
+    return slice_str(arena_printf(c->arena, "%.*s%s%.*s%s%s", SLICE_ARG(c->container), c->container.size ? "/" : "", SLICE_ARG(base),
+                                  base.size ? "/" : "", path));
 }
 
 /* The file's bytes into an upload that is open. */
@@ -123,29 +119,43 @@ WAITS static int store(struct extract *x, struct archive *a, struct slice contai
     return rc;
 }
 
+WAITS static int take_file(struct extract *x, struct archive *a, struct archive_entry *entry)
+{
+    const char        *name = archive_entry_pathname(entry);
+    struct slice       whole = place(x->c, name ? name : "");
+    const uint8_t     *slash = whole.size ? memchr(whole.data, '/', whole.size) : NULL;
+    struct object_path path = { .account = x->c->account };
+    int                rc = 400;
+
+    if (!whole.data)
+        return -ENOMEM;
+    if (name && !slash)
+        return 0;   /* Beside the containers there is no place for it. */
+    if (slash) {
+        path.container = slice_of(whole.data, (size_t)(slash - whole.data));
+        path.object = slice_from(whole, path.container.size + 1);
+    }
+    if (!http_valid_utf8(whole))
+        rc = 412;
+    else if (path.object.size && path.container.size <= CONTAINER_NAME_MAX && path.object.size <= OBJECT_NAME_MAX)
+        rc = store(x, a, path.container, path.object, entry);
+    if (x->rc)
+        return x->rc;
+    whole.size = whole.size < BULK_LINE_MAX / 3 ? whole.size : BULK_LINE_MAX / 3;
+    return bulk_count(&x->bulk, &path, whole, rc, NULL);
+}
+
 /* One entry; its memory is given back, however many there are. */
 WAITS static int take(struct extract *x, struct archive *a, struct archive_entry *entry)
 {
     struct call *c = x->c;
     struct arena own, *arena = c->arena;
-    const char  *path = archive_entry_pathname(entry);
-    struct slice container, object;
-    int          rc = 400;
 
-    if (archive_entry_filetype(entry) != AE_IFREG)
+    if (archive_entry_filetype(entry) != AE_IFREG || archive_entry_hardlink(entry))
         return 0;   /* Directories come with their files. */
     arena_init(&own, ARENA_LIMIT_DEFAULT);
     c->arena = &own;
-    if (path && place(x, path, &container, &object))
-        rc = store(x, a, container, object, entry);
-    if (rc == 0)
-        x->bulk.created++;
-    else if (rc != -ECANCELED && rc != -ENOMEM && x->rc == 0) {
-        int status = rc > 0 ? rc : call_status_of(c, rc);
-        bulk_failure(&x->bulk, slice_str(path ? path : ""), status);
-        x->bulk.status = status == 401 ? 401 : x->bulk.failed >= BULK_FAILURES_MAX ? 400 : 0;
-        rc = 0;
-    }
+    int rc = take_file(x, a, entry);
     c->arena = arena;
     c->why = NULL;
     arena_done(&own);
@@ -157,49 +167,57 @@ WAITS static int extract(struct extract *x, struct archive *a)
     struct archive_entry *entry;
     int                   rc = 0, found = archive_read_open(a, x, NULL, next_bytes, NULL);
 
-    while (rc == 0 && x->bulk.status == 0 && found == ARCHIVE_OK && (found = archive_read_next_header(a, &entry)) == ARCHIVE_OK)
-        rc = take(x, a, entry);
+    while (rc == 0 && x->bulk.status == 0 && found == ARCHIVE_OK) {
+        found = archive_read_next_header(a, &entry);
+        /* A UTF-8 name that the process's locale cannot hold is given as it is, with a warning. */
+        if (found == ARCHIVE_WARN)
+            found = ARCHIVE_OK;
+        if (found == ARCHIVE_OK)
+            rc = take(x, a, entry);
+    }
     if (x->rc)
         return x->rc == -ETIMEDOUT ? 408 : x->rc;
-    if (rc == 0 && x->bulk.status == 0 && (found != ARCHIVE_EOF || x->bulk.created + x->bulk.failed == 0)) {
+    if (rc == 0 && x->bulk.status == 0 && (found != ARCHIVE_EOF || x->bulk.created + x->bulk.summary.error_count == 0)) {
         x->bulk.status = 400;
         x->bulk.body = found == ARCHIVE_EOF ? "Invalid Tar File: No Valid Files" : "Invalid Tar File";
     }
     return rc;
 }
 
+static bool is_format(struct slice given, const char *name)
+{
+    if (given.size && given.data[0] == '.')
+        given = slice_from(given, 1);
+    return given.size == strlen(name) && strncasecmp((const char *)given.data, name, given.size) == 0;
+}
+
 int extract_call(struct call *c)
 {
     struct slice    format = http_query(c->rq, "extract-archive");
-    struct extract *x;
-    struct archive *a;
-    int             rc;
+    bool            gzip = is_format(format, "tar.gz"), bzip2 = is_format(format, "tar.bz2");
+    struct extract *x = arena_new(c->arena, struct extract);
 
-    if (!slice_equal(format, SLICE("tar")) && !slice_equal(format, SLICE("tar.gz")) && !slice_equal(format, SLICE("tar.bz2"))) {
+    if (!gzip && !bzip2 && !is_format(format, "tar")) {
         c->why = "Unsupported archive format";
         return 400;
     }
     if (!c->rq->has_length && !c->rq->chunked)
         return 411;
-    rc = c->container.size ? 0 : access_account(c, true);
-    x = arena_new(c->arena, struct extract);
-    a = archive_read_new();
-    if (rc == 0 && (!x || !a))
-        rc = -ENOMEM;
+    if (!c->container.size && !access_has_token(c))
+        return 401;
+    struct archive *a = x ? archive_read_new() : NULL;
+    if (!a)
+        return -ENOMEM;
+    x->c = c;
+    archive_read_support_format_tar(a);
+    if (gzip)
+        archive_read_support_filter_gzip(a);
+    if (bzip2)
+        archive_read_support_filter_bzip2(a);
+    int rc = bulk_open(&x->bulk, c, true);
     if (rc == 0)
-        rc = bulk_open(&x->bulk, c);
-    if (rc == 0) {
-        x->c = c;
-        x->bulk.extracts = true;
-        archive_read_support_format_tar(a);
-        if (format.size > 3)
-            format.data[4] == 'g' ? archive_read_support_filter_gzip(a) : archive_read_support_filter_bzip2(a);
-        rc = extract(x, a);
-        if (rc == 0)
-            rc = bulk_reply(&x->bulk);
-        bulk_done(&x->bulk);
-    }
-    if (a)
-        archive_read_free(a);
+        rc = bulk_reply(&x->bulk, extract(x, a));
+    bulk_done(&x->bulk);
+    archive_read_free(a);
     return rc;
 }

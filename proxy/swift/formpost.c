@@ -2,6 +2,7 @@
  * because fields may be repeated between files. */
 #include "proxy/swift/formpost.h"
 
+#include <ctype.h>
 #include <strings.h>
 
 #include "proxy/aws/postform.h"
@@ -15,7 +16,7 @@ struct form {
     struct s3_form reader;
     uint64_t files;
     int status;          /* Of the last file. */
-    const char *message; /* Why it failed; lower case. */
+    const char *message; /* Why it failed. */
 };
 
 bool formpost_asked(const struct http_request *rq)
@@ -136,11 +137,8 @@ WAITS static int receive(struct form *form, struct upload *upload)
 WAITS static int store_file(struct form *form)
 {
     struct call *c = form->c;
-    int rc = authorise(form);
-    uint64_t files_max;
+    uint64_t files_max, seconds;
 
-    if (rc)
-        return rc;
     if (!slice_u64(field_or_zero(form, "max_file_count"), &files_max))
         return refuse(form, 400, "max_file_count not an integer");
     if (++form->files > files_max) {
@@ -148,6 +146,13 @@ WAITS static int store_file(struct form *form)
         form->message = "max file count exceeded";
         return 0;
     }
+    if (field(form, "x_delete_at").size && !slice_u64(field(form, "x_delete_at"), &seconds))
+        return refuse(form, 400, "x_delete_at not an integer: Unix timestamp required.");
+    if (field(form, "x_delete_after").size && !slice_u64(field(form, "x_delete_after"), &seconds))
+        return refuse(form, 400, "x_delete_after not an integer: Number of seconds required.");
+    int rc = authorise(form);
+    if (rc)
+        return rc;
     struct slice file = form->reader.file_name;
     uint8_t *name = arena_alloc(c->arena, c->object.size + file.size);
     struct upload *upload = arena_new(c->arena, struct upload);
@@ -191,6 +196,14 @@ WAITS static int store_files(struct form *form)
     return rc;
 }
 
+static void add_title_case(struct text *text, const char *words)
+{
+    for (const char *at = words; *at; at++) {
+        char letter = at == words || at[-1] == ' ' ? (char)toupper((unsigned char)*at) : *at;
+        text_add(text, slice_of(&letter, 1));
+    }
+}
+
 WAITS static int form_reply(struct form *form, struct slice redirect)
 {
     struct call *c = form->c;
@@ -214,10 +227,10 @@ WAITS static int form_reply(struct form *form, struct slice redirect)
         http_reply_begin(c->rq, form->status);
         text_number(&body, (uint64_t)form->status);
         text_lit(&body, " ");
-        text_add(&body, slice_str(http_status_text(form->status)));
+        text_add(&body, slice_str(status_title(form->status)));
         if (form->message) {
             text_lit(&body, "\r\nFormPost: ");
-            text_add(&body, slice_str(form->message));
+            add_title_case(&body, form->message);
         }
     }
     http_reply_body(c->rq, type, text_slice(&body));

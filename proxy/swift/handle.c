@@ -1,11 +1,10 @@
 /* proxy/swift/handle.c - from a path and a method to the function that answers. */
 #include "base/counter.h"
 #include "base/log.h"
-#include "proxy/object/manifest.h"
 #include "proxy/swift/bulk.h"
 #include "proxy/swift/cors.h"
+#include "proxy/swift/etag.h"
 #include "proxy/swift/formpost.h"
-#include "proxy/swift/symlink.h"
 #include "proxy/swift/tempurl.h"
 #include "proxy/swift/versions.h"
 #include "proxy/swift/web.h"
@@ -115,6 +114,10 @@ WAITS static int dispatch(struct call *c)
     if (status == 0)
         status = cors_begin(c, c->account, c->container);
     if (status == 0)
+        status = check_names(c);
+    if (status == 0 && tempurl_asked(c->rq))
+        status = tempurl_check(c);
+    if (status == 0)
         status = check_supported(c);
     if (status == 0)
         status = versions_parse(c);
@@ -122,31 +125,27 @@ WAITS static int dispatch(struct call *c)
         return status;
     if (formpost_asked(c->rq)) {
         c->rq->action = "object.form_post";
-        status = check_names(c);
-        return status ? status : formpost_call(c);
+        return formpost_call(c);
     }
     if (slice_equal(c->rq->method, SLICE("PUT")) && http_query(c->rq, "extract-archive").data) {
         c->rq->action = "account.extract";
-        status = check_names(c);
-        return status ? status : extract_call(c);
+        return extract_call(c);
     }
-    if (level == LEVEL_ACCOUNT && http_query(c->rq, "bulk-delete").data &&
-        (slice_equal(c->rq->method, SLICE("POST")) || slice_equal(c->rq->method, SLICE("DELETE")))) {
+    if (http_query(c->rq, "bulk-delete").data && (slice_equal(c->rq->method, SLICE("POST")) || slice_equal(c->rq->method, SLICE("DELETE")))) {
         c->rq->action = "account.bulk_delete";
         return bulk_delete_call(c);
     }
     for (size_t i = 0; i < sizeof methods / sizeof *methods; i++) {
         if (methods[i].level != level || !slice_equal(c->rq->method, slice_str(methods[i].method)))
             continue;
+        bool reads = c->rq->head || slice_equal(c->rq->method, SLICE("GET"));
         c->rq->action = methods[i].action;
         status = check_headers(c);
-        if (status == 0)
-            status = check_names(c);
-        if (status == 0 && level == LEVEL_OBJECT && tempurl_asked(c->rq))
-            status = tempurl_check(c);
-        if (status || level == LEVEL_ACCOUNT || (!c->rq->head && !slice_equal(c->rq->method, SLICE("GET"))))
-            return status ? status : methods[i].fn(c);
-        return web_get_call(c, methods[i].fn);
+        if (status == 0 && level == LEVEL_OBJECT)
+            status = etag_read_account(c);
+        if (status)
+            return status;
+        return reads && level != LEVEL_ACCOUNT ? web_get_call(c, methods[i].fn) : methods[i].fn(c);
     }
     http_reply_begin(c->rq, 405);
     http_reply_header(c->rq, "Allow", slice_str(allowed[level]));
@@ -176,7 +175,7 @@ WAITS static int plain_page(struct call *c)
         return 0;
     }
     if (slice_equal(path, SLICE("/info")))
-        return get ? info_call(c) : 405;
+        return info_call(c);
     return dispatch(c);
 }
 
@@ -188,12 +187,14 @@ void swift_handle(void *ctx, struct http_request *rq)
 
     rq->service = "swift";
     counter_inc(swift_requests);
-    if (slice_equal(rq->path, SLICE("/auth/v1.0")) || slice_equal(rq->path, SLICE("/auth/v1"))) {
+    rc = remap_path(&c);
+    if (rc == 0 && (slice_equal(rq->path, SLICE("/auth/v1.0")) || slice_equal(rq->path, SLICE("/auth/v1")))) {
         rq->action = "auth.v1";
         identity_auth_v1(swift->identity, rq);
         return;
     }
-    rc = plain_page(&c);
+    if (rc == 0)
+        rc = plain_page(&c);
     if (rc == 0)
         return;
     if (http_reply_begun(rq)) {
@@ -210,78 +211,4 @@ void swift_handle(void *ctx, struct http_request *rq)
         rc = status;
     }
     call_reply_status(&c, rc);
-}
-
-/* --- /info: what is there, and nothing else. --- */
-
-static void info_limit(struct text *t, const char *name, uint64_t value)
-{
-    text_lit(t, ",\"");
-    text_add(t, slice_str(name));
-    text_lit(t, "\":");
-    text_number(t, value);
-}
-
-int info_call(struct call *c)
-{
-    struct text          t = { .limit = 256 * 1024 };
-    const struct policy *p;
-    const struct policy *dflt = object_service_policy(c->os, SLICE_NONE);
-    bool                 first = true;
-
-    c->rq->action = "info";
-    int status = check_supported(c);
-    if (status)
-        return status;
-    text_lit(&t, "{\"swift\":{\"account_autocreate\":true,\"allow_account_management\":false");
-    info_limit(&t, "account_listing_limit", LIST_LIMIT_MAX);
-    info_limit(&t, "container_listing_limit", LIST_LIMIT_MAX);
-    info_limit(&t, "extra_header_count", 0);
-    info_limit(&t, "max_account_name_length", ACCOUNT_NAME_MAX);
-    info_limit(&t, "max_container_name_length", CONTAINER_NAME_MAX);
-    info_limit(&t, "max_object_name_length", OBJECT_NAME_MAX);
-    info_limit(&t, "max_file_size", OBJECT_SIZE_MAX);
-    info_limit(&t, "max_header_size", HEADER_VALUE_MAX);
-    info_limit(&t, "max_meta_count", META_COUNT_MAX);
-    info_limit(&t, "max_meta_name_length", META_NAME_MAX);
-    info_limit(&t, "max_meta_overall_size", META_TOTAL_MAX);
-    info_limit(&t, "max_meta_value_length", META_VALUE_MAX);
-    text_lit(&t, ",\"strict_cors_mode\":true,\"policies\":[");
-    for (uint32_t i = 0; (p = object_service_policy_at(c->os, i)) != NULL; i++) {
-        if (p->deprecated)
-            continue;
-        text_add(&t, first ? SLICE("{\"name\":") : SLICE(",{\"name\":"));
-        text_json(&t, slice_str(p->name));
-        text_lit(&t, ",\"aliases\":");
-        text_json(&t, slice_str(p->name));
-        if (p == dflt)
-            text_lit(&t, ",\"default\":true");
-        text_lit(&t, "}");
-        first = false;
-    }
-    text_lit(&t, "]},\"bulk_delete\":{\"max_deletes_per_request\":");
-    text_number(&t, BULK_DELETES_MAX);
-    info_limit(&t, "max_failed_deletes", BULK_FAILURES_MAX);
-    text_lit(&t, "},\"bulk_upload\":{\"max_containers_per_extraction\":");
-    text_number(&t, EXTRACT_CONTAINERS_MAX);
-    info_limit(&t, "max_failed_extractions", BULK_FAILURES_MAX);
-    text_lit(&t, "},\"staticweb\":{},\"tempurl\":{\"methods\":[\"GET\",\"HEAD\",\"PUT\",\"POST\",\"DELETE\"],\"allowed_digests\":[\"sha1\",\"sha256\",\"sha512\"]");
-    text_lit(&t, "},\"account_quotas\":{},\"container_quotas\":{},\"dlo\":{\"max_segments\":");
-    text_number(&t, DLO_SEGMENTS_MAX);
-    text_lit(&t, "},\"slo\":{\"allow_async_delete\":true,\"min_segment_size\":1,\"max_manifest_segments\":");
-    text_number(&t, MANIFEST_SEGMENTS_MAX);
-    info_limit(&t, "max_manifest_size", MANIFEST_BYTES_MAX);
-    text_lit(&t, "},\"crossdomain\":{},\"formpost\":{\"allowed_digests\":[\"sha1\",\"sha256\",\"sha512\"]},\"object_versioning\":{},"
-                 "\"versioned_writes\":{\"allowed_flags\":[\"x-versions-location\",\"x-history-location\"]},\"symlink\":{\"static_links\":true");
-    info_limit(&t, "symloop_max", SYMLINK_HOPS_MAX);
-    text_lit(&t, "},\"s3api\":{\"allow_multipart_uploads\":true");
-    info_limit(&t, "max_upload_part_num", PART_NUMBER_MAX);
-    info_limit(&t, "min_segment_size", PART_SIZE_MIN);
-    text_lit(&t, "}}");
-    if (!t.failed) {
-        http_reply_begin(c->rq, 200);
-        http_reply_body(c->rq, "application/json; charset=UTF-8", text_slice(&t));
-    }
-    text_done(&t);
-    return t.failed ? -ENOMEM : 0;
 }

@@ -11,13 +11,13 @@ int segments_of(struct call *c, const struct object *object, struct arena *arena
 }
 
 /* A segment's container goes by its own lists. */
-WAITS static int segment_container(void *ctx, struct slice name, bool listing, bool fresh,
+WAITS static int segment_container(void *ctx, struct slice account, struct slice name, bool listing, bool fresh,
                                    struct container **ret_container)
 {
     struct source *s = ctx;
     /* A temporary URL never allows listings, but the names of the segments are not shown to its holder. */
     enum access_kind kind = listing && !s->c->temp ? ACCESS_LISTING : ACCESS_OBJECT_READ;
-    int rc = call_container(s->c, s->account, name, kind, fresh, ret_container);
+    int rc = call_container(s->c, account.size ? account : s->account, name, kind, fresh, ret_container);
 
     return !listing && (rc == 401 || rc == 403) ? -E_FORBIDDEN : rc;
 }
@@ -68,9 +68,13 @@ WAITS static int source_read(struct call *c, const struct source_query *q, struc
         rc = call_container(c, s->account, q->path.container, ACCESS_OBJECT_READ, attempt > 0 || q->version.given, &s->container);
         if (rc)
             return rc;
-        rc = versions_check(c, s->container, &q->version);
+        rc = versions_check(c, s->container, &q->version, ACCESS_OBJECT_READ);
         if (rc == 0)
             rc = object_read_version(c->os, s->container, s->name, &q->version, q->want, call_deadline(c), c->arena, &s->object, &c->err);
+        if (rc == -ENOENT && q->version.given && s->object.meta && s->object.meta->delete_marker) {
+            c->version_id = version_shown(c, s->container, s->object.meta);
+            c->marker = true;
+        }
         if (rc == -E_STALE)
             container_forget(c->os, s->container);
         if (rc)
@@ -82,14 +86,20 @@ WAITS static int source_read(struct call *c, const struct source_query *q, struc
 /* Each hop is authorised by the container that it leads to. */
 WAITS static int source_follow(struct call *c, struct source_query q, struct source *s)
 {
+    struct slice version = SLICE_NONE;
+
     for (int hops = 0;; hops++) {
         int rc = source_read(c, &q, s);
         if (rc)
             return rc;
+        s->version = version = hops ? version : version_shown(c, s->container, s->object.meta);
         struct symlink link = symlink_of(s->object.meta);
         rc = q.etag.size ? symlink_check_etag(c, q.etag, s->object.meta) : 0;
-        if (rc == 0 && (!link.target.size || q.follow == FOLLOW_NONE || (q.follow == FOLLOW_STATIC && !link.etag.size)))
+        bool last = !link.target.size || q.follow == FOLLOW_NONE || (q.follow == FOLLOW_STATIC && !link.etag.size);
+        if (rc == 0 && last)
             return 0;
+        if (rc && !last)
+            c->why = "X-Symlink-Target-Etag headers do not match";
         s->container = container_unref(s->container);
         if (rc)
             return rc;
@@ -144,6 +154,7 @@ enum symlink_follow source_follow_asked(const struct call *c)
 void source_close(struct source *s)
 {
     manifest_close(&s->manifest);
+    text_done(&s->rendered);
     s->container = container_unref(s->container);
 }
 
@@ -151,6 +162,8 @@ int source_send(struct source *s, uint64_t offset, uint64_t size, object_sink si
 {
     struct call *c = s->c;
 
+    if (s->rendered.size)
+        return sink(ctx, slice_of(s->rendered.data + offset, size));
     if (s->manifest.kind == MANIFEST_NONE)
         return object_send(c->os, &s->object, offset, size, call_body_deadline(c), sink, ctx, &c->err);
     return manifest_send(&s->manifest, offset, size, sink, ctx, &c->err);

@@ -16,6 +16,8 @@ struct source {
     uint64_t               size;         /* Of what is read. */
     struct slice           etag;         /* Without quotes. */
     char                   hex[33];
+    struct slice           version;      /* Of the object that was named, be it a symlink. Empty: its container has none. */
+    struct text            rendered;     /* Not empty: what is read, in place of the stored bytes (slo_render()). */
 };
 
 enum symlink_follow { FOLLOW_ALL, FOLLOW_STATIC, FOLLOW_NONE };
@@ -32,6 +34,8 @@ struct source_query {
 WAITS int source_open(struct call *c, const struct source_query *query, struct source *ret_source);
 /* FOLLOW_NONE for ?symlink=get. */
 enum symlink_follow source_follow_asked(const struct call *c);
+/* By If-Modified-Since and If-Unmodified-Since: 0, 304 or 412 (object_get.c). */
+int       source_judge_dates(struct call *c, const struct source *source);
 void      source_close(struct source *source);
 
 /* Hands bytes [offset, offset + size) to 'sink', whose failures end it. Segments that changed give -E_CONFLICT. */

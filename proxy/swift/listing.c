@@ -77,7 +77,7 @@ static int fit(struct slice range, const char *type)
     return range.size == strlen(type) && strncasecmp((const char *)range.data, type, range.size) == 0 ? 3 : 0;
 }
 
-static int format_of_accept(struct slice accept, enum list_format *ret)
+static int format_of_accept(struct slice accept, enum list_format *ret, bool *ret_text_xml)
 {
     static const char *const     types[] = { "text/plain", "application/json", "application/xml", "text/xml" };
     static const enum list_format formats[] = { LIST_PLAIN, LIST_JSON, LIST_XML, LIST_XML };
@@ -99,6 +99,7 @@ static int format_of_accept(struct slice accept, enum list_format *ret)
         if (best_fit && q_here > best_q) {
             best_q = q_here;
             *ret = formats[t];
+            *ret_text_xml = t == 3;
         }
     }
     return best_q > 0 ? 0 : -ENOENT;
@@ -113,7 +114,7 @@ int list_format_of(struct call *c, enum list_format *ret_format)
         return format_of_name(format, ret_format);
     if (!accept.size)
         return 0;
-    switch (format_of_accept(accept, ret_format)) {
+    switch (format_of_accept(accept, ret_format, &c->text_xml)) {
     case 0: return 0;
     case -ENOENT: return 406;
     default:
@@ -122,11 +123,18 @@ int list_format_of(struct call *c, enum list_format *ret_format)
     }
 }
 
-const char *list_type(enum list_format format)
+const char *list_type(const struct call *c, enum list_format format)
 {
-    return format == LIST_JSON  ? "application/json; charset=utf-8"
-           : format == LIST_XML ? "application/xml; charset=utf-8"
-                                : "text/plain; charset=utf-8";
+    if (format == LIST_XML)
+        return c->text_xml ? "text/xml; charset=utf-8" : "application/xml; charset=utf-8";
+    return format == LIST_JSON ? "application/json; charset=utf-8" : "text/plain; charset=utf-8";
+}
+
+void list_vary(struct call *c)
+{
+    /* Not by http_reply_header(), which leaves out a header that CORS has set. */
+    if (!http_query(c->rq, "format").data && !http_query(c->rq, "versions").data)
+        c->rq->reply_lines = arena_printf(&c->rq->arena, "%sVary: Accept\r\n", c->rq->reply_lines ? c->rq->reply_lines : "");
 }
 
 static int text_param(struct call *c, const char *name, struct slice *ret)
@@ -214,6 +222,8 @@ void list_entry_of(const struct call *c, struct slice name, uint64_t size, Rs__O
         ret->slo_etag = tag;
     if (link.target.size)
         ret->symlink_path = symlink_path(arena, &link, c->account);
+    if (link.slo_etag.size)
+        ret->slo_etag = link.slo_etag;
     ret->symlink_etag = link.etag;
     ret->symlink_bytes = link.bytes;
 }

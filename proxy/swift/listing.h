@@ -17,7 +17,9 @@ struct list_request {
 int         list_parse(struct call *c, struct list_request *ret_list);
 /* "format=", or the Accept header. 0, 400 or 406. */
 int         list_format_of(struct call *c, enum list_format *ret_format);
-const char *list_type(enum list_format format);
+const char *list_type(const struct call *c, enum list_format format);
+/* "Vary: Accept", unless the query names the format. */
+void        list_vary(struct call *c);
 
 struct list_entry {
     struct slice name, hash, content_type, slo_etag;

@@ -49,11 +49,12 @@ static int check_item(struct call *c, const char *prefix, struct slice name, str
         return 400;
     }
     if (name.size > META_NAME_MAX) {
-        c->why = arena_printf(c->arena, "Metadata name too long: %s%.*s", prefix, SLICE_ARG(name));
+        c->why = arena_printf(c->arena, "Metadata name too long: %.*s%.*s", SLICE_ARG(lower(c->arena, slice_str(prefix))), SLICE_ARG(name));
         return 400;
     }
     if (value.size > META_VALUE_MAX) {
-        c->why = arena_printf(c->arena, "Metadata value longer than %d: %s%.*s", META_VALUE_MAX, prefix, SLICE_ARG(name));
+        c->why = arena_printf(c->arena, "Metadata value longer than %d: %.*s%.*s", META_VALUE_MAX,
+                              SLICE_ARG(lower(c->arena, slice_str(prefix))), SLICE_ARG(name));
         return 400;
     }
     if (!http_valid_utf8(name) || !http_valid_utf8(value)) {
@@ -137,7 +138,7 @@ static int list_change(struct call *c, const char *name, const char *remove_name
     if (value.data) {
         rc = acl_clean(c->arena, value, write, acl, &why);
         if (rc == -E_SYNTAX) {
-            c->why = arena_printf(c->arena, "Header %s value %.*s invalid: %s", name, SLICE_ARG(value), why);
+            c->why = why;
             return 400;
         }
         if (rc)
@@ -243,6 +244,29 @@ int object_headers(struct call *c, Rs__ObjectMeta *meta)
         status = add_item(c, &meta->headers, &meta->n_headers, slice_str(kept[i]), value);
     }
     return status;
+}
+
+int object_meta_check(struct call *c, const Rs__ObjectMeta *meta)
+{
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < meta->n_meta; i++)
+        bytes += meta->meta[i]->name.len + meta->meta[i]->value.len;
+    return check_total(c, (uint32_t)meta->n_meta, bytes);
+}
+
+int manifest_header_check(struct call *c)
+{
+    struct slice where = http_header(c->rq, "X-Object-Manifest"), decoded;
+
+    if (!where.size)
+        return 0;
+    const uint8_t *slash = memchr(where.data, '/', where.size);
+    if (slash && slash != where.data && slash != where.data + where.size - 1 && !memchr(where.data, '?', where.size) &&
+        !memchr(where.data, '&', where.size) && http_unquote(c->arena, where, false, &decoded) == 0)
+        return 0;
+    c->why = "X-Object-Manifest must be in the format container/prefix";
+    return 400;
 }
 
 int object_xattr(struct call *c, Rs__ObjectMeta *meta, const char *xattr, struct slice value)

@@ -11,7 +11,8 @@ struct post {
     struct slice   type;        /* Empty: as it was. */
     uint64_t       expires_s, modified_us;
     struct call   *c;
-    struct slice   target;      /* Of a symlink: its path. */
+    struct slice   target;      /* Of a symlink: its path ... */
+    struct slice   target_etag; /* ... and what it pins. */
 };
 
 static int post_edit(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
@@ -21,6 +22,7 @@ static int post_edit(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint6
     struct symlink       link = symlink_of(&old);
 
     post->target = link.target.size ? symlink_path(post->c->arena, &link, post->c->account) : SLICE_NONE;
+    post->target_etag = link.etag.size ? arena_dup(post->c->arena, link.etag) : SLICE_NONE;
     meta->meta = post->meta.meta;
     meta->n_meta = post->meta.n_meta;
     meta->headers = post->meta.headers;
@@ -34,10 +36,12 @@ static int post_edit(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint6
     return symlink_carry(arena, &old, meta);
 }
 
-WAITS static int redirect_to_target(struct call *c, struct slice target)
+WAITS static int redirect_to_target(struct call *c, const struct post *post)
 {
     http_reply_begin(c->rq, 307);
-    http_reply_header(c->rq, "Location", target);
+    http_reply_header(c->rq, "Location", post->target);
+    if (post->target_etag.size)
+        http_reply_header(c->rq, "X-Symlink-Target-Etag", post->target_etag);
     c->why = "The requested POST was applied to a symlink. POST directly to the target to apply requested metadata.";
     call_reply_rest(c, 307);
     return 0;
@@ -54,7 +58,7 @@ int object_post_call(struct call *c)
         return -ENOMEM;
     rs__object_meta__init(&post->meta);
     post->c = c;
-    post->type = http_header(c->rq, "Content-Type");
+    post->type = header_true(http_header(c->rq, "X-Detect-Content-Type")) ? mime_guess(c->object) : http_header(c->rq, "Content-Type");
     post->modified_us = (uint64_t)(env_wall(c->rq->env) / NS_PER_US);
     for (int attempt = 0; attempt < STALE_ATTEMPTS_MAX && rc == -E_STALE; attempt++) {
         rc = call_container(c, c->account, c->container, ACCESS_OBJECT_WRITE, attempt > 0, &container);
@@ -69,6 +73,8 @@ int object_post_call(struct call *c)
         if (rc == 0)
             rc = object_headers(c, &post->meta);
         if (rc == 0)
+            rc = manifest_header_check(c);
+        if (rc == 0)
             rc = object_expiry(c, &given, &post->expires_s);
         if (rc == 0)
             rc = object_update(c->os, container, c->object, post_edit, post, call_deadline(c), c->arena, &c->err);
@@ -78,17 +84,17 @@ int object_post_call(struct call *c)
     }
     if (rc)
         return rc;
-    return post->target.size ? redirect_to_target(c, post->target) : 202;
+    return post->target.size ? redirect_to_target(c, post) : 202;
 }
 
 /* --- DELETE. --- */
 
-WAITS static int remove_from(struct call *c, struct container *container, struct slice name, const struct object_deletion *deletion,
-                             Rs__ObjectMeta **ret_meta)
+WAITS static int remove_from(struct call *c, struct container *container, struct slice name, const struct object_deletion *deletion)
 {
     struct object_deleted deleted;
+    struct object         current;
     bool                  done = false;
-    int                   rc = name.size > OBJECT_NAME_MAX ? 404 : versions_check(c, container, &deletion->version);
+    int                   found = 0, rc = name.size > OBJECT_NAME_MAX ? 404 : versions_check(c, container, &deletion->version, ACCESS_OBJECT_WRITE);
 
     if (rc == 0 && deletion->condition && archive_of(container).container.size) {
         c->why = "X-If-Delete-At is not supported with X-Versions-Location or X-History-Location.";
@@ -98,16 +104,20 @@ WAITS static int remove_from(struct call *c, struct container *container, struct
         rc = archive_before_delete(c, container, name, &done);
     if (rc || done)
         return rc;
-    if (!ret_meta && !deletion->version.given && !deletion->condition)
-        return object_delete(c->os, container, name, call_deadline(c), &c->err);   /* Keeps nothing in the arena. */
+    /* A marker is added in any case; the status tells whether it hides anything. */
+    if (container->config->versioning != VERSIONING_OFF && !deletion->version.given)
+        found = object_read(c->os, container, name, ROW_META, call_deadline(c), c->arena, &current, &c->err);
+    if (found && found != -ENOENT)
+        return found;
     rc = object_delete_version(c->os, container, name, deletion, call_deadline(c), c->arena, &deleted, &c->err);
-    if (rc == 0 && ret_meta)
-        *ret_meta = deleted.meta;
-    return rc;
+    if (rc)
+        return rc;
+    if (deleted.meta && !deletion->version.null_version)
+        c->version_id = version_shown(c, container, deleted.meta);
+    return found;
 }
 
-int swift_delete_object(struct call *c, struct slice container_name, struct slice object, const struct object_deletion *deletion,
-                  Rs__ObjectMeta **ret_meta)
+int swift_delete_object(struct call *c, struct slice container_name, struct slice object, const struct object_deletion *deletion)
 {
     struct container *container;
     int               rc = -E_STALE;
@@ -122,7 +132,7 @@ int swift_delete_object(struct call *c, struct slice container_name, struct slic
         }
         if (rc)
             return rc;
-        rc = remove_from(c, container, object, deletion, ret_meta);
+        rc = remove_from(c, container, object, deletion);
         if (rc == -E_STALE)
             container_forget(c->os, container);
         container_unref(container);
@@ -130,28 +140,45 @@ int swift_delete_object(struct call *c, struct slice container_name, struct slic
     return rc;
 }
 
-int object_delete_call(struct call *c)
+/* The version that a read finds now; "null" if there is none. */
+WAITS static struct slice current_version(struct call *c)
+{
+    struct source_query query = { .path = { c->account, c->container, c->object }, .want = ROW_META, .raw = true, .follow = FOLLOW_NONE };
+    struct source      *source = arena_new(c->arena, struct source);
+    struct call         authorised = *c;
+
+    authorised.internal = true;
+    int rc = source ? source_open(&authorised, &query, source) : -ENOMEM;
+    if (rc)
+        return rc == -ENOENT ? SLICE("null") : SLICE_NONE;
+    source_close(source);
+    return source->version;
+}
+
+int object_delete_one(struct call *c)
 {
     struct slice            expires = http_header(c->rq, "X-If-Delete-At");
     struct object_condition condition = { .expires_given = true };
     struct object_deletion  deletion = { .version = c->version, .condition = expires.data ? &condition : NULL };
-    Rs__ObjectMeta         *meta = NULL;
-    char                    id[VERSION_TEXT_MAX + 1];
 
-    if (slice_equal(http_query(c->rq, "multipart-manifest"), SLICE("delete")))
-        return slo_delete_call(c);
     if (expires.data && !slice_u64(expires, &condition.expires_s)) {
         c->why = "Bad X-If-Delete-At header value";
         return 400;
     }
-    int rc = swift_delete_object(c, c->container, c->object, &deletion, &meta);
+    int rc = swift_delete_object(c, c->container, c->object, &deletion);
     if (rc == -E_CONDITION)
         c->why = "X-If-Delete-At and X-Delete-At do not match";
     if (rc)
         return rc;
+    struct slice current = c->version.given && !c->version.null_version ? current_version(c) : SLICE_NONE;
     http_reply_begin(c->rq, 204);
-    if (meta)
-        http_reply_header(c->rq, "X-Object-Version-Id", version_text(meta, id));
+    if (current.size)
+        http_reply_header(c->rq, "X-Object-Current-Version-Id", current);
     call_reply_rest(c, 204);
     return 0;
+}
+
+int object_delete_call(struct call *c)
+{
+    return slice_equal(http_query(c->rq, "multipart-manifest"), SLICE("delete")) ? slo_delete_call(c) : object_delete_one(c);
 }

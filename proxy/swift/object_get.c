@@ -3,9 +3,11 @@
 
 #include "base/hex.h"
 #include "proxy/swift/cors.h"
+#include "proxy/swift/etag.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/tempurl.h"
 #include "proxy/swift/versions.h"
+#include "proxy/swift/web.h"
 
 struct sender {
     struct call      *c;
@@ -13,6 +15,7 @@ struct sender {
     struct http_range ranges[HTTP_RANGES_MAX];
     uint32_t          range_count;
     bool              started;
+    bool              as_json;     /* A manifest in the form of a listing. */
     char              boundary[33];
     char             *prefix;      /* Head of a part, to be sent before its bytes. */
 };
@@ -41,6 +44,16 @@ static bool tag_listed(struct slice list, struct slice etag)
 static int64_t modified_s(const struct source *s)
 {
     return (int64_t)((s->object.meta->modified_us + 999999) / 1000000);
+}
+
+int source_judge_dates(struct call *c, const struct source *s)
+{
+    struct slice unmodified = http_header(c->rq, "If-Unmodified-Since"), modified = http_header(c->rq, "If-Modified-Since");
+    int64_t      when;
+
+    if (unmodified.data && http_date_parse(unmodified, &when) && modified_s(s) > when)
+        return 412;
+    return modified.data && http_date_parse(modified, &when) && modified_s(s) <= when ? 304 : 0;
 }
 
 /* 0, 304 or 412. */
@@ -76,64 +89,78 @@ static bool range_applies(struct call *c, const struct source *s)
 
 /* --- Headers. --- */
 
-/* What a temporary URL says itself. */
-static bool is_disposition(const Rs__MetaItem *header)
-{
-    struct slice name = slice_of(header->name.data, header->name.len);
-    return slice_equal(name, SLICE("content-disposition")) || slice_equal(name, SLICE("expires"));
-}
-
-static void object_reply(struct sender *sender, int status)
-{
-    struct http_request  *rq = sender->c->rq;
-    struct source        *s = sender->source;
-    const Rs__ObjectMeta *meta = s->object.meta;
-
-    http_reply_begin(rq, sender->c->as_status ? sender->c->as_status : status);
-    /* What S3 clients uploaded in parts is shown as a static large object: its ETag is no MD5 of the bytes. */
-    if (s->manifest.kind == MANIFEST_NONE && meta->upload.len == 0)
-        http_reply_header(rq, "Etag", s->etag);
-    else
-        http_reply_headerf(rq, "Etag", "\"%.*s\"", SLICE_ARG(s->etag));
-    reply_date(rq, "Last-Modified", meta->modified_us);
-    reply_time(rq, "X-Timestamp", meta->modified_us);
-    http_reply_header(rq, "Accept-Ranges", SLICE("bytes"));
-    reply_version(sender->c, s->container, meta);
-    if (sender->c->location.size && status < 400)
-        http_reply_header(rq, "Content-Location", sender->c->location);
-    if (sender->c->temp) {   /* Who has the URL gets the bytes, and of the metadata only what is called public. */
-        tempurl_headers(sender->c, sender->c->object);
-        for (size_t i = 0; i < meta->n_meta; i++)
-            if (slice_starts(pb_slice(meta->meta[i]->name), SLICE("public-")))
-                reply_meta(rq, "X-Object-Meta-", meta->meta + i, 1);
-    } else {
-        reply_meta(rq, "X-Object-Meta-", meta->meta, meta->n_meta);
-        cors_expose(sender->c, "x-object-meta-", meta->meta, meta->n_meta);
-    }
-    if (meta->manifest) {
-        char hex[33];
-        http_reply_header(rq, "X-Manifest-Etag", slice_of(hex, hex_encode(hex, meta->etag.data, meta->etag.len == 16 ? 16 : 0)));
-    }
-    for (size_t i = 0; i < meta->n_headers; i++)
-        if (!sender->c->temp || !is_disposition(meta->headers[i]))
-            reply_header_title(rq, slice_of(meta->headers[i]->name.data, meta->headers[i]->name.len),
-                           slice_of(meta->headers[i]->value.data, meta->headers[i]->value.len));
-    if (meta->manifest || meta->upload.len)
-        http_reply_header(rq, "X-Static-Large-Object", SLICE("True"));
-    if (s->object.value->expires_s)
-        reply_number(rq, "X-Delete-At", s->object.value->expires_s);
-}
-
 static struct slice type_of(const struct sender *sender)
 {
-    const Rs__ObjectMeta *meta = sender->source->object.meta;
-    return slice_of(meta->content_type.data, meta->content_type.len);
+    return sender->as_json ? SLICE("application/json; charset=utf-8") : pb_slice(sender->source->object.meta->content_type);
 }
 
 static const char *type_text(const struct sender *sender)
 {
     const char *text = arena_str(sender->c->arena, type_of(sender));
     return text ? text : "application/octet-stream";
+}
+
+static void reply_stored_headers(struct call *c, const Rs__ObjectMeta *meta, int status)
+{
+    bool         download = c->temp && status < 300;   /* A temporary URL says these two itself. */
+    struct slice disposition = SLICE_NONE;
+
+    for (size_t i = 0; i < meta->n_headers; i++) {
+        struct slice name = pb_slice(meta->headers[i]->name), value = pb_slice(meta->headers[i]->value);
+        if (download && slice_equal(name, SLICE("content-disposition")))
+            disposition = value;
+        else if (!(download && slice_equal(name, SLICE("expires"))) && !slice_equal(name, SLICE("x-symlink-target-slo-etag")))
+            reply_header_title(c->rq, name, value);
+    }
+    if (download)
+        tempurl_headers(c, c->object, disposition);
+}
+
+/* Where else the same can be read: at the target of a symlink, or under its version ID. */
+static void reply_location(struct call *c, const struct source *s)
+{
+    if (c->location.size)
+        http_reply_header(c->rq, "Content-Location", c->location);
+    else if (s->version.size && !c->version.given && !slice_equal(s->version, SLICE("null")))
+        http_reply_headerf(c->rq, "Content-Location", "/v1/%.*s/%.*s/%.*s?version-id=%.*s", SLICE_ARG(http_quote(c->arena, s->account, "")),
+                           SLICE_ARG(http_quote(c->arena, s->container->name, "")), SLICE_ARG(http_quote(c->arena, s->name, "/")),
+                           SLICE_ARG(s->version));
+}
+
+static void object_reply(struct sender *sender, int status)
+{
+    struct call          *c = sender->c;
+    struct http_request  *rq = c->rq;
+    struct source        *s = sender->source;
+    const Rs__ObjectMeta *meta = s->object.meta;
+
+    http_reply_begin(rq, c->as_status ? c->as_status : status);
+    /* What S3 clients uploaded in parts is shown as a static large object: its ETag is no MD5 of the bytes. */
+    reply_etag(c, s->etag, !s->rendered.size && (s->manifest.kind != MANIFEST_NONE || meta->upload.len));
+    reply_date(rq, "Last-Modified", meta->modified_us);
+    reply_time(rq, "X-Timestamp", meta->modified_us);
+    http_reply_header(rq, "Accept-Ranges", SLICE("bytes"));
+    if (s->version.size)
+        http_reply_header(rq, "X-Object-Version-Id", s->version);
+    reply_location(c, s);
+    c->location = SLICE_NONE;
+    if (c->temp) {   /* Who has the URL gets the bytes, and of the metadata only what is called public. */
+        for (size_t i = 0; i < meta->n_meta; i++)
+            if (slice_starts(pb_slice(meta->meta[i]->name), SLICE("public-")))
+                reply_meta(rq, "X-Object-Meta-", meta->meta + i, 1);
+    } else {
+        reply_meta(rq, "X-Object-Meta-", meta->meta, meta->n_meta);
+    }
+    cors_expose(c, "x-object-meta-", meta->meta, meta->n_meta);
+    if (meta->manifest && !s->rendered.size) {
+        char hex[33];
+        http_reply_header(rq, "X-Manifest-Etag", slice_of(hex, hex_encode(hex, meta->etag.data, meta->etag.len == 16 ? 16 : 0)));
+    }
+    reply_stored_headers(c, meta, status);
+    if (meta->manifest || meta->upload.len)
+        http_reply_header(rq, "X-Static-Large-Object", SLICE("True"));
+    if (s->object.value->expires_s)
+        reply_number(rq, "X-Delete-At", s->object.value->expires_s);
 }
 
 static void range_header(struct sender *sender)
@@ -222,7 +249,7 @@ WAITS static int send_body(struct sender *sender)
     int                  rc;
 
     if (sender->range_count <= 1 && s->manifest.kind == MANIFEST_NONE && s->object.value->n_extents == 0 &&
-        !s->object.meta->encryption) {
+        !s->object.meta->encryption && !s->rendered.size) {
         /* In the row: one write. */
         if (s->object.value->data.len != s->object.size)
             return error_set(&sender->c->err, -E_CORRUPT, "an inline object is not as long as its row says");
@@ -239,7 +266,7 @@ WAITS static int send_body(struct sender *sender)
         rc = http_reply_end(rq);
     if (rc && sender->started) {
         http_reply_abort(rq);
-        return 0;
+        return http_reply_begun(rq) ? 0 : rc;   /* Nothing may have left yet. */
     }
     return rc;
 }
@@ -266,15 +293,13 @@ WAITS static int object_answer(struct sender *sender)
 {
     struct call   *c = sender->c;
     struct source *s = sender->source;
-    struct slice   range = http_header(c->rq, "Range");
-    int            status = judge(c, s);
+    /* The conditions and range of a request are not about its error page. */
+    struct slice   range = c->as_status ? SLICE_NONE : http_header(c->rq, "Range");
+    int            status = c->as_status ? 0 : judge(c, s);
 
     if (status) {
         object_reply(sender, status);
-        if (status == 412)
-            call_reply_rest(c, 412);
-        else
-            http_reply_empty(c->rq);
+        http_reply_body(c->rq, type_text(sender), SLICE_NONE);
         return 0;
     }
     if (range.data && !c->rq->head && range_applies(c, s)) {
@@ -292,7 +317,7 @@ WAITS static int object_answer(struct sender *sender)
 
 int object_get_call(struct call *c)
 {
-    bool           manifest = slice_equal(http_query(c->rq, "multipart-manifest"), SLICE("get"));
+    bool           manifest = !c->temp && slice_equal(http_query(c->rq, "multipart-manifest"), SLICE("get"));
     struct sender *sender;
     struct source *source;
     int            rc;
@@ -306,14 +331,20 @@ int object_get_call(struct call *c)
     struct source_query query = { .path = { c->account, c->container, c->object }, .version = c->version, .raw = manifest,
                                   .want = c->rq->head && !manifest ? ROW_META : ROW_FULL, .follow = source_follow_asked(c) };
     rc = source_open(c, &query, source);
+    if (rc == -ENOENT && !c->as_status && !c->marker && slice_equal(http_header(c->rq, "If-Match"), SLICE("*"))) {
+        c->why = "";
+        return 412;
+    }
     if (rc)
         return rc;
     sender->c = c;
     sender->source = source;
-    if (manifest && (source->object.meta->manifest || source->object.meta->upload.len))
-        rc = slo_show(c, source);
-    else
-        rc = object_answer(sender);
+    if (manifest && (source->object.meta->manifest || source->object.meta->upload.len)) {
+        sender->as_json = !slice_equal(http_query(c->rq, "format"), SLICE("raw"));
+        rc = slo_render(source, !sender->as_json);
+    }
+    if (rc == 0)
+        rc = c->web && web_is_marker(c, source) ? 404 : object_answer(sender);
     source_close(source);
     return rc;
 }

@@ -1,6 +1,7 @@
 /* proxy/swift/object_put.c - PUT of objects. */
 #include "base/hex.h"
 #include "proxy/swift/archive.h"
+#include "proxy/swift/etag.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/symlink.h"
 #include "proxy/swift/versions.h"
@@ -64,20 +65,16 @@ int upload_type(struct upload *u)
     return 0;
 }
 
-static int check_manifest_header(struct upload *u)
+int check_no_body(struct call *c, const char *why)
 {
-    struct slice   where = http_header(u->c->rq, "X-Object-Manifest");
-    const uint8_t *slash;
+    uint8_t byte;
+    size_t  size = 0;
+    int     rc = c->rq->chunked ? http_body_read(c->rq, &byte, 1, &size) : 0;
 
-    if (!where.size)
-        return 0;
-    slash = memchr(where.data, '/', where.size);
-    if (!slash || slash == where.data || slash == where.data + where.size - 1 || memchr(where.data, '?', where.size) ||
-        memchr(where.data, '&', where.size)) {
-        u->c->why = "X-Object-Manifest must be in the format container/prefix";
-        return 400;
-    }
-    return 0;
+    if (rc || (size == 0 && http_body_left(c->rq) == 0))
+        return rc;
+    c->why = why;
+    return 400;
 }
 
 int upload_open_bare(struct upload *u, struct call *c, const struct object_path *path)
@@ -105,7 +102,7 @@ int swift_upload_open(struct upload *u, struct call *c, struct slice account, st
     if (rc == 0)
         rc = object_headers(c, &u->meta);
     if (rc == 0)
-        rc = check_manifest_header(u);
+        rc = manifest_header_check(c);
     if (rc == 0)
         rc = object_expiry(c, &given, &u->expires_s);
     if (rc == 0)
@@ -168,7 +165,7 @@ int upload_commit(struct upload *u)
         /* The archive is written before any call that would notice a stale setting. */
         rc = archive_of(u->container).container.size ? upload_again(u) : 0;
         if (rc == 0)
-            rc = archive_before_put(c, u->container, u->name);
+            rc = archive_before_put(c, u->container, u->name, &u->meta.modified_us);
         if (rc)
             return rc;
         rc = object_put_commit(u->put, u->container, &u->meta, u->expires_s, &u->condition, call_deadline(c), &c->err);
@@ -181,21 +178,53 @@ int upload_commit(struct upload *u)
     return -E_STALE;
 }
 
-void upload_reply(struct upload *u)
+void upload_headers(struct upload *u)
 {
     char         hex[33];
     struct slice tag;
 
     object_etag(&u->meta, hex, &tag);
     http_reply_begin(u->c->rq, 201);
-    http_reply_header(u->c->rq, "Etag", tag);
+    reply_etag(u->c, tag, u->meta.manifest);
     reply_date(u->c->rq, "Last-Modified", u->meta.modified_us);
     reply_version(u->c, u->container, &u->meta);
+}
+
+void upload_reply(struct upload *u)
+{
+    upload_headers(u);
     call_reply_rest(u->c, 201);
+}
+
+int upload_heartbeat_begin(struct upload *u)
+{
+    bool wanted = header_true(http_query(u->c->rq, "heartbeat"));
+
+    if (summary_open(&u->summary, u->c, "upload", wanted ? 202 : 400))
+        u->c->why = NULL;   /* Plain text will do. */
+    return wanted ? summary_beat(&u->summary, true) : 0;
+}
+
+int upload_heartbeat_end(struct upload *u, int rc)
+{
+    struct call *c = u->c;
+    char         hex[33], date[32];
+    struct slice tag;
+
+    if (rc) {
+        int status = rc > 0 ? rc : call_status_of(c, rc);
+        return summary_reply(&u->summary, NULL, 0, status,
+                             c->why ? c->why : arena_printf(c->arena, "%s\n%s", status_title(status), status_reason(status)));
+    }
+    object_etag(&u->meta, hex, &tag);
+    http_date((int64_t)((u->meta.modified_us + 999999) / 1000000), date);
+    const struct summary_field fields[] = { { "Etag", arena_printf(c->arena, "\"%.*s\"", SLICE_ARG(tag)), 0 }, { "Last Modified", date, 0 } };
+    return summary_reply(&u->summary, fields, 2, 201, NULL);
 }
 
 void upload_close(struct upload *u)
 {
+    summary_done(&u->summary);
     u->put = object_put_free(u->put);
     u->container = container_unref(u->container);
 }
@@ -231,7 +260,7 @@ WAITS static int receive(struct upload *u, uint64_t size)
     return 0;
 }
 
-static int check_etag(struct upload *u)
+int upload_check_etag(struct upload *u)
 {
     uint8_t given[16];
 
@@ -247,7 +276,7 @@ int object_put_call(struct call *c)
     struct upload       *u;
     int                  rc;
 
-    if (http_header(rq, "X-Copy-From").data)
+    if (http_header(rq, "X-Copy-From").size)
         return object_copy_call(c);
     if (c->version.given)
         return versions_restore_call(c);
@@ -259,11 +288,7 @@ int object_put_call(struct call *c)
     rc = swift_upload_open(u, c, c->account, c->container, c->object);
     if (rc)
         return rc;
-    if (http_header(rq, "X-Static-Large-Object").data) {
-        c->why = "X-Static-Large-Object is a reserved header. To create a static large object add query param "
-                 "multipart-manifest=put.";
-        rc = 400;
-    } else if (!rq->has_length && !rq->chunked) {
+    if (!rq->has_length && !rq->chunked) {
         c->why = "Missing Content-Length header.";
         rc = 411;
     } else if (rq->has_length && size > OBJECT_SIZE_MAX) {
@@ -281,7 +306,7 @@ int object_put_call(struct call *c)
     if (rc == 0)
         rc = object_put_end(u->put, &c->err);
     if (rc == 0)
-        rc = check_etag(u);
+        rc = upload_check_etag(u);
     if (rc == 0)
         rc = upload_commit(u);
     if (rc == 0)

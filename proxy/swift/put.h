@@ -2,7 +2,7 @@
 #ifndef PROXY_SWIFT_PUT_H
 #define PROXY_SWIFT_PUT_H
 
-#include "proxy/swift/call.h"
+#include "proxy/swift/summary.h"
 
 struct upload {
     struct call            *c;
@@ -13,6 +13,7 @@ struct upload {
     uint64_t                expires_s;
     struct object_condition condition;
     struct slice            etag;        /* What the client says the bytes hash to; empty: nothing. */
+    struct summary          summary;     /* Heartbeats, and what is wrong with the segments of a manifest. */
 };
 
 /* Checks names and headers, opens the container, judges cheap conditions. 'size' UINT64_MAX: unknown. 0, status or code. */
@@ -21,11 +22,18 @@ WAITS int swift_upload_open(struct upload *u, struct call *c, struct slice accou
 WAITS int upload_open_bare(struct upload *u, struct call *c, const struct object_path *path);
 /* Stores an exact copy: manifests and symlinks stay what they are. Needs upload_close(), also after a failure (copy.c). */
 WAITS int upload_clone(struct upload *u, struct call *c, const struct object_path *from, const struct version_ref *version,
-                       const struct object_path *to);
-WAITS void upload_reply(struct upload *u);     /* 201 */
+                       const struct object_path *to, bool must_be_missing);
+void upload_headers(struct upload *u);         /* Begins a 201. */
+WAITS void upload_reply(struct upload *u);     /* All of it. */
 WAITS int upload_begin(struct upload *u, uint64_t size);
-WAITS int upload_commit(struct upload *u);     /* Ends the bytes, checks the ETag, makes it visible. */
+int upload_check_etag(struct upload *u);       /* After the last byte: 422 unless they hash to u->etag. */
+WAITS int upload_commit(struct upload *u);     /* Makes it visible. */
 WAITS void upload_close(struct upload *u);
 int upload_type(struct upload *u);             /* Content-Type of the request, or by the name. */
+WAITS int check_no_body(struct call *c, const char *why);   /* 400 with that message if the request has one. */
+
+/* With ?heartbeat=on: answers 202 at once. The outcome then follows in the body, by upload_heartbeat_end(). */
+WAITS int upload_heartbeat_begin(struct upload *u);
+WAITS int upload_heartbeat_end(struct upload *u, int rc);
 
 #endif

@@ -3,13 +3,15 @@
 #include <stdio.h>
 
 #include "proxy/swift/tempurl.h"
+#include "proxy/swift/versions.h"
 
 /* --- Errors. --- */
 
-static const char *status_reason(int status)
+const char *status_reason(int status)
 {
     switch (status) {
     case 202: return "The request is accepted for processing.";
+    case 301: return "The resource has moved permanently.";
     case 400: return "The server could not comply with the request since it is either malformed or otherwise incorrect.";
     case 401: return "This server could not verify that you are authorized to access the document you requested.";
     case 403: return "Access was denied to this resource.";
@@ -31,7 +33,7 @@ static const char *status_reason(int status)
     }
 }
 
-static const char *status_title(int status)
+const char *status_title(int status)
 {
     switch (status) {
     case 413: return "Request Entity Too Large";
@@ -77,6 +79,8 @@ static void status_headers(struct call *c, int status)
                                ? (const char *)http_quote(c->arena, c->account, "").data : "unknown");
     if (c->location.size && status >= 400)
         http_reply_header(c->rq, "Content-Location", c->location);
+    if (c->version_id.size)
+        http_reply_header(c->rq, "X-Object-Version-Id", c->version_id);
     if (status == 503)
         http_reply_header(c->rq, "Retry-After", SLICE("1"));
 }
@@ -97,7 +101,7 @@ void call_reply_rest(struct call *c, int status)
     if (!c->why) {
         snprintf(text, sizeof text, "<html><h1>%s</h1><p>%s</p></html>", status_title(status), status_reason(status));
         body = slice_str(text);
-        type = "text/html; charset=UTF-8";
+        type = c->marker && status == 404 ? DELETE_MARKER_TYPE : "text/html; charset=UTF-8";
     }
     http_reply_body(c->rq, type, body);
 }

@@ -1,8 +1,6 @@
 /* proxy/swift/slo.c - see slo.h. */
 #include "proxy/swift/slo.h"
 
-#include "proxy/swift/bulk.h"
-
 #include <stdlib.h>
 
 #include "base/base64.h"
@@ -11,7 +9,7 @@
 #include "proxy/swift/symlink.h"
 #include "proxy/swift/versions.h"
 
-enum { DELETE_ARENA_MAX = 16 * 1024 * 1024 };
+enum { MANIFEST_ARENA_MAX = 8 * MANIFEST_BYTES_MAX };
 
 /* --- Parsing. --- */
 
@@ -70,21 +68,27 @@ static bool item_path(struct arena *arena, const json_t *value, struct slice_pai
     return ret->container.size <= CONTAINER_NAME_MAX && ret->object.size <= OBJECT_NAME_MAX;
 }
 
-/* NULL, or what is wrong. */
-static const char *item_keys(const json_t *value)
+/* NULL, or what is wrong. 'known' ends with NULL. */
+static const char *item_keys(struct arena *arena, const json_t *value, const char *const *known)
 {
-    static const char *const known[] = { "path", "etag", "size_bytes", "range" };
+    struct text extra = { .limit = 1024 };
     const char *key;
     json_t     *v;
 
     json_object_foreach((json_t *)(uintptr_t)value, key, v) {
-        bool ok = false;
-        for (size_t i = 0; i < sizeof known / sizeof *known; i++)
-            ok = ok || strcmp(key, known[i]) == 0;
-        if (!ok)
-            return "extraneous keys";
+        const char *const *name = known;
+        while (*name && strcmp(key, *name) != 0)
+            name++;
+        if (*name)
+            continue;
+        text_add(&extra, extra.size ? SLICE(", ") : SLICE("extraneous keys "));
+        text_json(&extra, slice_str(key));
     }
-    return NULL;
+    const char *why = extra.size ? arena_str(arena, text_slice(&extra)) : NULL;
+    if (extra.size && !why)
+        why = "extraneous keys";
+    text_done(&extra);
+    return why;
 }
 
 static const char *item_size(const json_t *value, bool last, struct slo_item *item)
@@ -112,7 +116,7 @@ static const char *item_data(struct arena *arena, const json_t *value, struct sl
     size_t        size;
 
     if (json_object_size(value) > 1)
-        return "extraneous keys";
+        return item_keys(arena, value, (const char *const[]) { "data", NULL });
     if (!bytes)
         return "data is too large";
     if (!json_is_string(data) || base64_decode_any(bytes, text.size, text, &size))
@@ -135,7 +139,7 @@ static const char *item_parse(struct arena *arena, const json_t *value, bool las
     path = json_object_get(value, "path");
     if (!path)
         return "expected keys to include one of 'path', 'data'";
-    why = item_keys(value);
+    why = item_keys(arena, value, (const char *const[]) { "path", "etag", "size_bytes", "range", NULL });
     if (why)
         return why;
     if (!json_is_string(path))
@@ -145,6 +149,7 @@ static const char *item_parse(struct arena *arena, const json_t *value, bool las
         return "\"etag\" must be a string or null (if provided)";
     if (!item_path(arena, path, &names))
         return "path does not refer to an object. Path must be of the form /container/object.";
+    item->path = json_slice(arena, path);
     item->container = names.container;
     item->object = names.object;
     if (json_is_string(etag))
@@ -174,14 +179,10 @@ static int parse_items(struct call *c, const json_t *root, struct slo_item **ret
     struct slo_item *items;
     struct text      errors = { .limit = 64 * 1024 };
 
-    if (n == 0) {
-        c->why = "Must have at least one segment.";
-        return 400;
-    }
     size_t objects = 0;
     for (size_t i = 0; i < n; i++)
         objects += json_object_get(json_array_get(root, i), "data") == NULL;
-    if (objects == 0) {
+    if (n > 0 && objects == 0) {
         c->why = "Inline data segments require at least one object-backed segment.\n";
         return 400;
     }
@@ -193,11 +194,13 @@ static int parse_items(struct call *c, const json_t *root, struct slo_item **ret
         c->why = arena_printf(c->arena, "Number of object-backed segments must be <= %d", MANIFEST_SEGMENTS_MAX);
         return 413;
     }
-    items = arena_array(c->arena, struct slo_item, n);
+    items = arena_array(c->arena, struct slo_item, n + 1);
     if (!items)
         return -ENOMEM;
     for (size_t i = 0; i < n; i++) {
         const char *why = item_parse(c->arena, json_array_get(root, i), i + 1 == n, &items[i]);
+        if (!why && c->object.size && slice_equal(items[i].container, c->container) && slice_equal(items[i].object, c->object))
+            why = "manifest must not include itself as a segment";
         if (!why)
             continue;
         text_lit(&errors, "Index ");
@@ -265,52 +268,48 @@ WAITS static int read_manifest(struct call *c, struct text *body)
 
 struct slo_build {
     struct call     *c;
+    struct upload   *u;
     Rs__SegmentList  list;
     uint64_t         total;
-    struct text      etags, problems;
+    struct text      etags;
 };
 
 static void problem(struct slo_build *b, const struct slo_item *item, const char *why)
 {
-    struct slice container = http_quote(b->c->arena, item->container, "/");
-    struct slice object = http_quote(b->c->arena, item->object, "/");
-
-    text_lit(&b->problems, "/");
-    text_add(&b->problems, container);
-    text_lit(&b->problems, "/");
-    text_add(&b->problems, object);
-    text_lit(&b->problems, ", ");
-    text_add(&b->problems, slice_str(why));
-    text_lit(&b->problems, "\n");
+    summary_error(&b->u->summary, item->path, 400, why);
 }
 
-WAITS static int segment_head(struct call *c, const struct slo_item *item, struct object *ret_object)
+/* Reads the segment, or its target if it is a symlink. */
+WAITS static int segment_head(struct slo_build *b, const struct slo_item *item, struct object *ret_object)
 {
-    struct container *container;
-    int               rc = -E_STALE;
+    struct call        *c = b->c;
+    struct source_query query = { .path = { b->u->account, item->container, item->object }, .want = ROW_META, .raw = true };
+    struct source      *source = arena_new(c->arena, struct source);
+    int                 rc = source ? source_open(c, &query, source) : -ENOMEM;
 
-    for (int attempt = 0; attempt < STALE_ATTEMPTS_MAX && rc == -E_STALE; attempt++) {
-        rc = call_container(c, c->account, item->container, ACCESS_OBJECT_READ, attempt > 0, &container);
-        if (rc)
-            return rc;
-        rc = object_read(c->os, container, item->object, ROW_META, call_deadline(c), c->arena, ret_object, &c->err);
-        if (rc == -E_STALE)
-            container_forget(c->os, container);
-        container_unref(container);
-    }
-    return rc;
+    c->location = SLICE_NONE;
+    c->why = NULL;
+    if (rc)
+        return rc;
+    *ret_object = source->object;
+    bool itself = slice_equal(source->account, b->u->account) && slice_equal(source->container->name, b->u->container_name) &&
+                  slice_equal(source->name, b->u->name);
+    source_close(source);
+    if (itself)
+        problem(b, item, "manifest must not include itself as a segment");
+    return 0;
 }
 
-/* Looks at the segment and adds it to the list; what does not fit becomes a line of 'problems'. */
-WAITS static int segment_add(struct slo_build *b, const struct slo_item *item, Rs__Segment *seg)
+/* Looks at the segment and adds it to the list; what does not fit becomes an error of the upload's summary. */
+WAITS static int segment_add(struct slo_build *b, const struct slo_item *item, bool last, Rs__Segment *seg)
 {
     struct object o;
     char          hex[33];
     struct slice  tag;
-    int           rc = segment_head(b->c, item, &o);
+    int           rc = segment_head(b, item, &o);
 
     if (rc == -ENOENT || rc > 0) {
-        problem(b, item, rc > 0 ? (rc == 401 ? "401 Unauthorized" : "403 Forbidden") : "404 Not Found");
+        summary_error(&b->u->summary, item->path, rc > 0 ? rc : 404, NULL);
         return 0;
     }
     if (rc)
@@ -327,9 +326,9 @@ WAITS static int segment_add(struct slo_build *b, const struct slo_item *item, R
     seg->object = (ProtobufCBinaryData) { item->object.size, (uint8_t *)(uintptr_t)item->object.data };
     if (item->ranged && !slo_range(item->range, seg->size, &seg->first, &seg->length))
         problem(b, item, "Unsatisfiable Range");
-    if (symlink_of(o.meta).target.size)
-        problem(b, item, "Symlinks are not supported as segments.");
-    else if (seg->size == 0)
+    if (manifest_kind(o.meta) == MANIFEST_DYNAMIC && seg->size == 0)
+        problem(b, item, "A dynamic large object cannot be a segment.");
+    else if (seg->size == 0 && !last)
         problem(b, item, "Too small; each segment must be at least 1 byte.");
     if (item->has_size && item->size != seg->size)
         problem(b, item, "Size Mismatch");
@@ -363,11 +362,12 @@ static void data_add(struct slo_build *b, struct slice data, Rs__Segment *seg)
 
 WAITS static int slo_build(struct slo_build *b, const struct slo_item *items, uint32_t count)
 {
-    struct call *c = b->c;
-    int          rc = 0;
+    struct call    *c = b->c;
+    struct summary *summary = &b->u->summary;
+    int             rc = 0;
 
     rs__segment_list__init(&b->list);
-    b->list.segments = arena_array(c->arena, Rs__Segment *, count);
+    b->list.segments = arena_array(c->arena, Rs__Segment *, count + 1);
     if (!b->list.segments)
         return -ENOMEM;
     for (uint32_t i = 0; rc == 0 && i < count; i++) {
@@ -375,30 +375,30 @@ WAITS static int slo_build(struct slo_build *b, const struct slo_item *items, ui
         if (!seg)
             return -ENOMEM;
         rs__segment__init(seg);
-        if (items[i].data.size)
-            data_add(b, items[i].data, seg);
-        else if (slice_equal(items[i].container, c->container) && slice_equal(items[i].object, c->object))
-            problem(b, &items[i], "manifest must not include itself as a segment");
-        else
-            rc = segment_add(b, &items[i], seg);
         b->list.segments[b->list.n_segments++] = seg;
+        if (items[i].data.size) {
+            data_add(b, items[i].data, seg);
+            rc = check_upgraded(c, "Inline data segments");
+            continue;
+        }
+        rc = segment_add(b, &items[i], i + 1 == count, seg);
+        if (rc == 0 && summary->started)
+            rc = summary_beat(summary, false);
     }
-    if (rc == 0 && b->problems.size) {
-        c->why = arena_printf(c->arena, "Errors:\n%.*s", SLICE_ARG(text_slice(&b->problems)));
-        rc = 400;
-    }
-    return rc ? rc : b->etags.failed || b->problems.failed ? -ENOMEM : 0;
+    if (rc)
+        return rc;
+    return summary->error_count ? 400 : b->etags.failed ? -ENOMEM : 0;
 }
 
-WAITS static int slo_store(struct slo_build *b, struct upload *u)
+WAITS static int slo_write(struct slo_build *b)
 {
-    struct call *c = b->c;
-    size_t       size = rs__segment_list__get_packed_size(&b->list);
-    uint8_t     *packed = arena_alloc(c->arena, size + 1);
-    char         hex[33];
-    int          rc;
+    struct call   *c = b->c;
+    struct upload *u = b->u;
+    size_t         size = rs__segment_list__get_packed_size(&b->list);
+    uint8_t       *packed = arena_alloc(c->arena, size + 1);
+    char          *hex = arena_alloc(c->arena, 33);
 
-    if (!packed)
+    if (!packed || !hex)
         return -ENOMEM;
     rs__segment_list__pack(&b->list, packed);
     md5_hex(text_slice(&b->etags), hex);
@@ -406,28 +406,67 @@ WAITS static int slo_store(struct slo_build *b, struct upload *u)
         return 422;
     u->meta.manifest = true;
     u->meta.manifest_size = b->total;
-    u->meta.manifest_etag = (ProtobufCBinaryData) { 32, (uint8_t *)hex };
-    rc = upload_begin(u, size);
+    u->meta.manifest_etag = pb_data(slice_of(hex, 32));
+    int rc = upload_begin(u, size);
     if (rc == 0)
         rc = object_put_bytes(u->put, slice_of(packed, size), &c->err);
     if (rc == 0)
         rc = object_put_end(u->put, &c->err);
+    return rc ? rc : upload_commit(u);
+}
+
+WAITS static int slo_store(struct upload *u, const struct slo_item *items, uint32_t count)
+{
+    struct slo_build b = { .c = u->c, .u = u, .etags = { .limit = 1024 * 1024 } };
+    int              rc = slo_build(&b, items, count);
+
     if (rc == 0)
-        rc = upload_commit(u);
+        rc = slo_write(&b);
+    text_done(&b.etags);
+    return rc;
+}
+
+/* A manifest may be larger than a request's usual memory. */
+static void make_room(struct call *c)
+{
+    if (c->arena->limit < MANIFEST_ARENA_MAX)
+        c->arena->limit = MANIFEST_ARENA_MAX;
+}
+
+int slo_summary_reply(struct upload *u, int rc)
+{
+    return u->summary.started ? upload_heartbeat_end(u, rc) : summary_reply(&u->summary, NULL, 0, 0, NULL);
+}
+
+int slo_copy(struct upload *u, const struct source *source)
+{
+    struct call     *c = u->c;
+    Rs__SegmentList *list;
+
+    make_room(c);
+    int rc = segments_of(c, &source->object, c->arena, &list);
     if (rc)
         return rc;
-    http_reply_begin(c->rq, 201);
-    http_reply_headerf(c->rq, "Etag", "\"%s\"", hex);
-    reply_date(c->rq, "Last-Modified", u->meta.modified_us);
-    reply_version(c, u->container, &u->meta);
-    call_reply_rest(c, 201);
-    return 0;
+    struct slo_item *items = arena_array(c->arena, struct slo_item, list->n_segments + 1);
+    if (!items)
+        return -ENOMEM;
+    for (size_t i = 0; i < list->n_segments; i++) {
+        const Rs__Segment *s = list->segments[i];
+        struct slo_item   *item = &items[i];
+
+        *item = (struct slo_item) { .container = pb_slice(s->container), .object = pb_slice(s->object), .etag = pb_slice(s->etag),
+                                    .data = pb_slice(s->data), .size = s->size, .has_size = true, .ranged = s->ranged };
+        item->path = slice_str(arena_printf(c->arena, "/%.*s/%.*s", SLICE_ARG(item->container), SLICE_ARG(item->object)));
+        item->range = slice_str(arena_printf(c->arena, "%llu-%llu", (unsigned long long)s->first, (unsigned long long)(s->first + s->length - 1)));
+        if (!item->path.data || !item->range.data)
+            return -ENOMEM;
+    }
+    return slo_store(u, items, (uint32_t)list->n_segments);
 }
 
 int slo_put_call(struct call *c)
 {
     struct text      body = { .limit = MANIFEST_BYTES_MAX + 64 * 1024 };
-    struct slo_build b = { .c = c, .etags = { .limit = 1024 * 1024 }, .problems = { .limit = 1024 * 1024 } };
     struct slo_item *items;
     struct upload   *u = arena_new(c->arena, struct upload);
     uint32_t         count;
@@ -438,16 +477,19 @@ int slo_put_call(struct call *c)
     rc = swift_upload_open(u, c, c->account, c->container, c->object);
     if (rc)
         return rc;
+    make_room(c);
     rc = read_manifest(c, &body);
     if (rc == 0)
         rc = slo_parse(c, text_slice(&body), &items, &count);
     text_done(&body);
     if (rc == 0)
-        rc = slo_build(&b, items, count);
+        rc = upload_heartbeat_begin(u);
     if (rc == 0)
-        rc = slo_store(&b, u);
-    text_done(&b.etags);
-    text_done(&b.problems);
+        rc = slo_store(u, items, count);
+    if (u->summary.started || u->summary.error_count)
+        rc = slo_summary_reply(u, rc);
+    else if (rc == 0)
+        upload_reply(u);
     upload_close(u);
     return rc;
 }
@@ -489,7 +531,8 @@ static void show_segment(struct text *t, const Rs__Segment *s, bool raw)
     }
     if (!raw) {
         text_lit(t, ",\"content_type\":");
-        text_json(t, slice_of(s->content_type.data, s->content_type.len));
+        const uint8_t *parameters = s->content_type.len ? memchr(s->content_type.data, ';', s->content_type.len) : NULL;
+        text_json(t, slice_of(s->content_type.data, parameters ? (size_t)(parameters - s->content_type.data) : s->content_type.len));
         text_lit(t, ",\"last_modified\":\"");
         text_iso_time(t, s->modified_us);
         text_lit(t, "\"");
@@ -536,154 +579,31 @@ WAITS static int segments_of_parts(struct call *c, const struct source *source, 
     return list->segments ? 0 : -ENOMEM;
 }
 
-int slo_show(struct call *c, struct source *source)
+int slo_render(struct source *source, bool raw)
 {
-    bool             raw = slice_equal(http_query(c->rq, "format"), SLICE("raw"));
-    struct text      t = { .limit = 2 * MANIFEST_BYTES_MAX };
+    struct call     *c = source->c;
+    struct text     *t = &source->rendered;
     Rs__SegmentList *list;
-    bool             parts = source->object.meta->upload.len > 0;
-    int              rc = parts ? segments_of_parts(c, source, &list) : segments_of(c, &source->object, c->arena, &list);
-    char             hex[33];
 
+    make_room(c);
+    int rc = source->object.meta->upload.len ? segments_of_parts(c, source, &list) : segments_of(c, &source->object, c->arena, &list);
     if (rc)
         return rc;
-    text_lit(&t, "[");
+    *t = (struct text) { .limit = 2 * MANIFEST_BYTES_MAX };
+    text_lit(t, "[");
     for (size_t i = 0; i < list->n_segments; i++) {
         if (i)
-            text_lit(&t, ",");
+            text_lit(t, ",");
         if (list->segments[i]->data.len)
-            show_data(&t, pb_slice(list->segments[i]->data));
+            show_data(t, pb_slice(list->segments[i]->data));
         else
-            show_segment(&t, list->segments[i], raw);
+            show_segment(t, list->segments[i], raw);
     }
-    text_lit(&t, "]");
-    if (!t.failed) {
-        const Rs__ObjectMeta *meta = source->object.meta;
-        md5_hex(text_slice(&t), hex);
-        http_reply_begin(c->rq, 200);
-        http_reply_header(c->rq, "Etag", slice_of(hex, 32));
-        reply_date(c->rq, "Last-Modified", meta->modified_us);
-        reply_time(c->rq, "X-Timestamp", meta->modified_us);
-        http_reply_header(c->rq, "X-Static-Large-Object", SLICE("True"));
-        reply_meta(c->rq, "X-Object-Meta-", meta->meta, meta->n_meta);
-        http_reply_body(c->rq, "application/json; charset=utf-8", text_slice(&t));
-    }
-    text_done(&t);
-    return t.failed ? -ENOMEM : 0;
-}
-
-/* --- DELETE ?multipart-manifest=delete: the segments, then the manifest. --- */
-
-struct slo_delete {
-    struct bulk bulk;
-    int         depth;
-};
-
-WAITS static int delete_segments(struct slo_delete *d, const Rs__SegmentList *list);
-
-/* A segment that is a manifest takes its own segments along. */
-WAITS static int delete_segment(struct slo_delete *d, const Rs__Segment *s)
-{
-    struct call    *c = d->bulk.c;
-    struct slice    container = slice_of(s->container.data, s->container.len);
-    struct slice    object = slice_of(s->object.data, s->object.len);
-    int             rc = 0;
-
-    if (s->manifest && d->depth < MANIFEST_DEPTH_MAX) {
-        struct slo_item  item = { .container = container, .object = object };
-        struct container *box;
-        struct object    o;
-        struct arena     arena;
-        Rs__SegmentList *list;
-
-        arena_init(&arena, DELETE_ARENA_MAX);
-        rc = call_container(c, c->account, item.container, ACCESS_OBJECT_READ, false, &box);
-        if (rc == 0) {
-            rc = object_read(c->os, box, item.object, ROW_FULL, call_deadline(c), &arena, &o, &c->err);
-            if (rc == 0)
-                rc = key_open(c, box, &o, &arena);
-            container_unref(box);
-        }
-        if (rc == 0 && o.meta->manifest && segments_of(c, &o, &arena, &list) == 0) {
-            d->depth++;
-            rc = delete_segments(d, list);
-            d->depth--;
-        }
-        arena_done(&arena);
-    }
-    return bulk_delete(&d->bulk, container, object);
-}
-
-int delete_segments(struct slo_delete *d, const Rs__SegmentList *list)
-{
-    int rc = 0;
-
-    for (size_t i = 0; rc == 0 && i < list->n_segments; i++)
-        rc = list->segments[i]->data.len ? 0 : delete_segment(d, list->segments[i]);
-    return rc;
-}
-
-/* With ?async the answer is that of a plain DELETE. The segments are gone by then all the same. */
-WAITS static int delete_reply(struct bulk *bulk)
-{
-    if (!header_true(http_query(bulk->c->rq, "async")))
-        return bulk_reply(bulk);
-    if (bulk->failed == 0)
-        return 204;
-    bulk->c->why = "Some segments could not be deleted. Repeat the request without async to see which.";
-    return 409;
-}
-
-WAITS static int delete_manifest(struct bulk *bulk)
-{
-    struct call *c = bulk->c;
-
-    if (!c->version.given)
-        return bulk_delete(bulk, c->container, c->object);
-    int rc = swift_delete_object(c, c->container, c->object, &(struct object_deletion) { .version = c->version }, NULL);
-    bulk->deleted += rc == 0;
-    return rc;
-}
-
-int slo_delete_call(struct call *c)
-{
-    struct slo_delete d = { 0 };
-    struct container *container;
-    struct source    *s = arena_new(c->arena, struct source);
-    int               rc;
-
-    if (!s)
+    text_lit(t, "]");
+    if (t->failed)
         return -ENOMEM;
-    rc = bulk_open(&d.bulk, c);
-    if (rc)
-        return rc;
-    rc = call_container(c, c->account, c->container, ACCESS_OBJECT_WRITE, false, &container);
-    if (rc)
-        return rc;
-    container_unref(container);
-    rc = source_open(c, &(struct source_query) { .path = { c->account, c->container, c->object }, .version = c->version, .want = ROW_FULL,
-                                                .raw = true, .follow = FOLLOW_NONE }, s);
-    if (rc)
-        return rc;
-    if (s->object.meta->upload.len) {
-        rc = delete_manifest(&d.bulk);   /* Its parts go with it. */
-        if (rc == 0)
-            rc = delete_reply(&d.bulk);
-    } else if (!s->object.meta->manifest) {
-        c->why = "Not an SLO manifest";
-        rc = 400;
-    } else {
-        Rs__SegmentList *list;
-        rc = segments_of(c, &s->object, c->arena, &list);
-        if (rc == 0)
-            rc = delete_segments(&d, list);
-        /* What can't be deleted keeps its manifest, so that it can be found. */
-        if (rc == 0 && d.bulk.failed == 0)
-            rc = delete_manifest(&d.bulk);
-        if (rc == 0)
-            rc = delete_reply(&d.bulk);
-    }
-    bulk_done(&d.bulk);
-    source_close(s);
-    return rc;
+    md5_hex(text_slice(t), source->hex);
+    source->etag = slice_of(source->hex, 32);
+    source->size = t->size;
+    return 0;
 }

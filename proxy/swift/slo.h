@@ -3,9 +3,11 @@
 #define PROXY_SWIFT_SLO_H
 
 #include "proxy/swift/large.h"
+#include "proxy/swift/put.h"
 
 /* One element of a manifest as a client sends it. */
 struct slo_item {
+    struct slice path;                      /* As the client wrote it. */
     struct slice container, object, etag;   /* etag empty: not given. */
     struct slice data;                      /* Not empty: an inline segment, which has nothing else. */
     uint64_t     size;
@@ -19,7 +21,12 @@ int slo_parse(struct call *c, struct slice json, struct slo_item **ret_items, ui
 bool slo_range(struct slice range, uint64_t size, uint64_t *ret_first, uint64_t *ret_length);
 
 WAITS int slo_put_call(struct call *c);                          /* PUT ?multipart-manifest=put */
-WAITS int slo_show(struct call *c, struct source *source);       /* GET, HEAD ?multipart-manifest=get */
+/* Stores the manifest that a source is, after checking its segments as a PUT does. Needs upload_heartbeat_begin(). */
+WAITS int slo_copy(struct upload *upload, const struct source *source);
+/* The answer to an upload that has begun its heartbeats or found bad segments. 'rc': how it ended. */
+WAITS int slo_summary_reply(struct upload *upload, int rc);
+/* ?multipart-manifest=get: makes the source read as JSON, in the form of a listing or ('raw') as it can be put again. */
+WAITS int slo_render(struct source *source, bool raw);
 WAITS int slo_delete_call(struct call *c);                       /* DELETE ?multipart-manifest=delete */
 
 #endif

@@ -10,11 +10,28 @@
 
 struct kms;
 
+enum { ETAG_CACHE_SLOTS = 1024 };
+/* An account's setting for quoted ETags, so that reading an object need not read its account. */
+struct etag_slot {
+    char    account[ACCOUNT_NAME_MAX + 1];
+    bool    quoted;
+    int64_t until;
+};
+
 struct swift {
     struct object_service *objects;
     struct identity       *identity;
     struct kms            *kms;
+    const char *const     *domains;   /* For domain remap; borrowed. */
+    uint32_t               domain_count;
+    /* Do all nodes know symlinks, legacy versioning and inline segments? NULL: yes. */
+    bool                 (*upgraded)(void *ctx);
+    void                  *upgraded_ctx;
+    struct etag_slot      *etag_cache;   /* ETAG_CACHE_SLOTS of them, zeroed. */
 };
+
+/* Does the request's host name stand for an account or a container (remap.c)? */
+bool swift_claims_host(const struct swift *swift, const struct http_request *rq);
 
 WAITS void swift_handle(void *ctx /* struct swift */, struct http_request *rq);
 

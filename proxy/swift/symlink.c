@@ -1,51 +1,7 @@
 /* Storing, checking and resolving symbolic links. */
 #include "proxy/swift/symlink.h"
 
-#include "base/hex.h"
-#include "proxy/swift/large.h"
-
-enum { LINK_HEADERS = 4 };
-
-static const char *const header_names[LINK_HEADERS] = {"x-symlink-target", "x-symlink-target-account",
-                                                       "x-symlink-target-etag", "x-symlink-target-bytes"};
-
-struct symlink symlink_of(const Rs__ObjectMeta *meta)
-{
-    struct slice values[LINK_HEADERS] = {0};
-
-    for (size_t i = 0; i < meta->n_headers; i++)
-        for (size_t k = 0; k < LINK_HEADERS; k++)
-            if (slice_equal(pb_slice(meta->headers[i]->name), slice_str(header_names[k])))
-                values[k] = pb_slice(meta->headers[i]->value);
-    return (struct symlink){values[0], values[1], values[2], values[3]};
-}
-
-static int symlink_store(struct arena *arena, const struct symlink *link, Rs__ObjectMeta *meta)
-{
-    const struct slice values[LINK_HEADERS] = {link->target, link->account, link->etag, link->bytes};
-    Rs__MetaItem **headers = arena_array(arena, Rs__MetaItem *, meta->n_headers + LINK_HEADERS);
-    Rs__MetaItem *items = arena_array(arena, Rs__MetaItem, LINK_HEADERS);
-    size_t count = 0;
-
-    if (!headers || !items)
-        return -ENOMEM;
-    for (size_t i = 0; i < meta->n_headers; i++)
-        if (!slice_starts(pb_slice(meta->headers[i]->name), slice_str(header_names[0])))
-            headers[count++] = meta->headers[i];
-    for (size_t k = 0; k < LINK_HEADERS; k++) {
-        if (!values[k].size)
-            continue;
-        rs__meta_item__init(&items[k]);
-        items[k].name = pb_data(slice_str(header_names[k]));
-        items[k].value = pb_data(arena_dup(arena, values[k]));
-        if (!items[k].value.data)
-            return -ENOMEM;
-        headers[count++] = &items[k];
-    }
-    meta->headers = headers;
-    meta->n_headers = count;
-    return 0;
-}
+#include "proxy/swift/slo.h"
 
 int symlink_carry(struct arena *arena, const Rs__ObjectMeta *from, Rs__ObjectMeta *to)
 {
@@ -60,75 +16,84 @@ struct slice symlink_path(struct arena *arena, const struct symlink *link, struc
     return slice_str(arena_printf(arena, "/v1/%.*s/%.*s", SLICE_ARG(account), SLICE_ARG(link->target)));
 }
 
-static bool decode_name(struct call *c, struct slice text, struct slice *ret)
-{
-    return http_unquote(c->arena, text, false, ret) == 0 && ret->size && http_valid_utf8(*ret) &&
-           !memchr(ret->data, 0, ret->size);
-}
-
 int symlink_resolve(struct call *c, const struct symlink *link, struct object_path *path)
 {
-    struct slice target = SLICE_NONE;
-    const uint8_t *slash =
-        decode_name(c, link->target, &target) ? memchr(target.data, '/', target.size) : NULL;
-
-    if (!slash || slash == target.data || slash == target.data + target.size - 1) {
-        c->why = "X-Symlink-Target header must be of the form <container name>/<object name>";
+    if (symlink_target(c->arena, link, path, &c->why))
         return 412;
-    }
-    if (link->account.size && (!decode_name(c, link->account, &path->account) ||
-                               memchr(path->account.data, '/', path->account.size))) {
-        c->why = "Account name cannot contain slashes";
-        return 412;
-    }
-    path->container = slice_of(target.data, (size_t)(slash - target.data));
-    path->object = slice_from(target, path->container.size + 1);
-    if (path->account.size > ACCOUNT_NAME_MAX || path->container.size > CONTAINER_NAME_MAX ||
-        path->object.size > OBJECT_NAME_MAX) {
-        c->why = "A name in X-Symlink-Target is too long";
-        return 412;
-    }
-    return 0;
+    if (http_valid_utf8(path->account) && http_valid_utf8(path->container) && http_valid_utf8(path->object))
+        return 0;
+    c->why = "X-Symlink-Target and X-Symlink-Target-Account must be valid UTF-8";
+    return 412;
 }
 
 int symlink_check_etag(struct call *c, struct slice wanted, const Rs__ObjectMeta *meta)
 {
-    struct slice tag = symlink_of(meta).etag;
-    uint8_t md5[16];
+    Rs__ObjectMeta stored = *meta;
+    struct slice tag;
     char hex[33];
 
-    if (!tag.size) {
-        object_etag(meta, hex, &tag);
-        /* Swift's clients pin a static large object by the hash of its manifest, which listings show. */
-        if (meta->manifest && hex_decode(md5, sizeof md5, wanted) &&
-            slice_equal(slice_of(md5, sizeof md5), pb_slice(meta->etag)))
-            return 0;
-    }
-    if (slice_equal(tag, wanted))
+    if (symlink_pins(wanted, meta))
         return 0;
+    if (stored.manifest)
+        stored.manifest_etag.len = 0;
+    object_etag(&stored, hex, &tag);
     c->why = arena_printf(c->arena, "Object Etag '%.*s' does not match X-Symlink-Target-Etag header '%.*s'",
                           SLICE_ARG(tag), SLICE_ARG(wanted));
     return 409;
+}
+
+/* GET ?multipart-manifest=get has the MD5 of its JSON as the ETag. A link given that one pins the stored manifest. */
+WAITS static int pin_manifest(struct call *c, const struct object_path *path, struct symlink *link)
+{
+    struct source_query query = {.path = *path, .want = ROW_FULL, .raw = true, .follow = FOLLOW_NONE};
+    struct source *target = arena_new(c->arena, struct source);
+
+    if (!target || source_open(c, &query, target))
+        return 409;
+    struct slice stored = arena_dup(c->arena, target->etag);
+    bool same = stored.data && target->object.meta->manifest && slo_render(target, false) == 0 &&
+                slice_equal(target->etag, link->etag);
+    source_close(target);
+    if (!same)
+        return 409;
+    link->etag = stored;
+    c->why = NULL;
+    return 0;
+}
+
+WAITS static int open_pinned(struct call *c, const struct object_path *path, const struct symlink *link,
+                             struct source *target)
+{
+    struct source_query query = {
+        .path = *path, .want = ROW_META, .raw = true, .follow = FOLLOW_STATIC, .etag = link->etag};
+
+    return source_open(c, &query, target);
 }
 
 /* Checks the target of a static link, and takes over its size, and its content type if the link has none. */
 WAITS static int pin_target(struct upload *upload, const struct object_path *path, struct symlink *link)
 {
     struct call *c = upload->c;
-    struct source_query query = {
-        .path = *path, .want = ROW_META, .raw = true, .follow = FOLLOW_STATIC, .etag = link->etag};
     struct source *target = arena_new(c->arena, struct source);
-    int rc = target ? source_open(c, &query, target) : -ENOMEM;
 
+    if (!target)
+        return -ENOMEM;
+    c->location = symlink_path(&c->rq->arena, link, upload->account);
+    int rc = open_pinned(c, path, link, target);
+    if (rc == 409 && pin_manifest(c, path, link) == 0)
+        rc = open_pinned(c, path, link, target);
     if (rc == -ENOENT) {
         c->why = "X-Symlink-Target does not exist";
-        return 409;
+        rc = 409;
     }
+    if (rc != 409)
+        c->location = SLICE_NONE;
     if (rc)
         return rc;
     const Rs__ObjectMeta *meta = target->object.meta;
     uint64_t size = meta->manifest ? meta->manifest_size : target->size;
     link->bytes = slice_str(arena_printf(c->arena, "%llu", (unsigned long long)size));
+    link->slo_etag = pb_slice(meta->manifest_etag);
     if (!upload->meta.content_type.len)
         upload->meta.content_type = meta->content_type;
     source_close(target);
@@ -139,7 +104,9 @@ static int resolve_for_upload(const struct upload *upload, const struct symlink 
                               struct object_path *ret)
 {
     ret->account = upload->account;
-    int rc = symlink_resolve(upload->c, link, ret);
+    int rc = check_upgraded(upload->c, "Symlinks");
+    if (rc == 0)
+        rc = symlink_resolve(upload->c, link, ret);
     if (rc)
         return rc;
     if (slice_equal(ret->account, upload->account) && slice_equal(ret->container, upload->container_name) &&
@@ -170,16 +137,10 @@ int symlink_prepare(struct upload *upload)
                            .account = http_header(c->rq, "X-Symlink-Target-Account"),
                            .etag = strip_quotes(http_header(c->rq, "X-Symlink-Target-Etag"))};
     struct object_path path;
-    uint8_t byte;
-    size_t size = 0;
-    int rc = c->rq->chunked ? http_body_read(c->rq, &byte, 1, &size) : 0;
+    int rc = check_no_body(c, "Symlink requests require a zero byte body");
 
     if (rc)
         return rc;
-    if (size || (c->rq->has_length && c->rq->content_length)) {
-        c->why = "Symlink requests require a zero byte body";
-        return 400;
-    }
     rc = resolve_for_upload(upload, &link, &path);
     if (rc)
         return rc;

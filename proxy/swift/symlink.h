@@ -1,17 +1,9 @@
-/* Symbolic links: empty objects whose stored x-symlink-target* headers name another object. A static link also
- * pins the target's ETag. */
+/* Making and checking symbolic links (proxy/object/symlink.h). */
 #ifndef PROXY_SWIFT_SYMLINK_H
 #define PROXY_SWIFT_SYMLINK_H
 
 #include "proxy/swift/put.h"
 
-enum { SYMLINK_HOPS_MAX = 2 };
-
-/* As stored: `target` ("container/object") and `account` are percent-encoded. No link if `target` is empty. */
-struct symlink {
-    struct slice target, account, etag, bytes;
-};
-struct symlink symlink_of(const Rs__ObjectMeta *meta);
 /* "/v1/account/container/object", percent-encoded. `account` is that of the link itself. */
 struct slice symlink_path(struct arena *arena, const struct symlink *link, struct slice account);
 /* Replaces the names of a link by those of its target. */

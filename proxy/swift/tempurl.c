@@ -149,7 +149,7 @@ static bool client_in_range(struct call *c, struct slice range)
 
 int tempurl_check_form(struct call *c, const char *text, struct slice signed_as)
 {
-    static const struct tempurl upload = { .write = true };
+    static const struct tempurl upload[] = { { .write = true }, { .write = true, .by_account = true } };
     uint8_t                     signature[EVP_MAX_MD_SIZE];
     const EVP_MD               *md = signature_parse(signed_as, signature);
     struct keys                 keys = { 0 };
@@ -157,10 +157,34 @@ int tempurl_check_form(struct call *c, const char *text, struct slice signed_as)
 
     for (uint32_t i = 0; rc == 0 && i < keys.count; i++)
         if (is_signed(keys.key[i], md, signature, text)) {
-            c->temp = &upload;
+            c->temp = &upload[i < keys.of_account];
             return 0;
         }
     return rc ? rc : 401;
+}
+
+/* Refuses what would reach beyond the one object that was signed. */
+static int check_reach(struct call *c)
+{
+    static const char *const headers[] = { "X-Object-Manifest", "X-Symlink-Target", "X-Copy-From" };
+    static const char *const parameters[] = { "multipart-manifest", "extract-archive", "bulk-delete" };
+
+    for (uint32_t i = 0; i < c->rq->query_count; i++)
+        if (slice_equal(c->rq->query[i].name, SLICE("version-id")) && c->rq->query[i].value.size) {
+            c->why = "The parameter 'version-id' is not allowed in this tempurl";
+            return 400;
+        }
+    for (size_t i = 0; c->temp->write && i < sizeof headers / sizeof *headers; i++)
+        if (http_header(c->rq, headers[i]).data) {
+            c->why = arena_printf(c->arena, "The header '%s' is not allowed in this tempurl", headers[i]);
+            return 400;
+        }
+    for (size_t i = 0; c->temp->write && i < sizeof parameters / sizeof *parameters; i++)
+        if (http_query(c->rq, parameters[i]).data) {
+            c->why = arena_printf(c->arena, "The parameter '%s' is not allowed in this tempurl", parameters[i]);
+            return 400;
+        }
+    return 0;
 }
 
 int tempurl_check(struct call *c)
@@ -175,17 +199,11 @@ int tempurl_check(struct call *c)
     const char          *path = signed_path(c);
     struct slice         range = http_query(rq, "temp_url_ip_range");
 
-    c->why = "Temp URL invalid";
-    if (!method || !md || !dated || !path || (int64_t)expires < env_wall(rq->env) / NS_PER_S)
+    c->why = "401 Unauthorized: Temp URL invalid\n";
+    if (!c->object.size || !method || !md || !dated || !path || (int64_t)expires < env_wall(rq->env) / NS_PER_S)
         return 401;
     if (range.size && !client_in_range(c, range))
         return 401;
-    /* Each would reach beyond the one object that was signed. */
-    if (http_header(rq, "X-Object-Manifest").data || http_header(rq, "X-Copy-From").data || http_header(rq, "X-Symlink-Target").data ||
-        c->version.given) {
-        c->why = "X-Object-Manifest, X-Copy-From, X-Symlink-Target and version-id are not allowed in a temporary URL's request.";
-        return 400;
-    }
     int rc = find_keys(c, &keys);
     if (rc)
         return rc;
@@ -203,7 +221,7 @@ int tempurl_check(struct call *c)
                                        .filename = http_query(rq, "filename"), .inlined = http_query(rq, "inline").data != NULL };
             c->temp = temp;
             c->why = NULL;
-            return 0;
+            return check_reach(c);
         }
     }
     return 401;
@@ -211,15 +229,17 @@ int tempurl_check(struct call *c)
 
 bool tempurl_allows(const struct call *c, const struct container *container, struct slice account, enum access_kind kind)
 {
-    if (!c->temp || !container || (account.size && !slice_equal(account, c->account)))
+    if (account.size && !slice_equal(account, c->account))
         return false;
-    if (!c->temp->by_account && !slice_equal(container->name, c->container))
+    if (!c->temp->by_account && (!container || !slice_equal(container->name, c->container)))
         return false;
     return kind == ACCESS_OBJECT_READ ? c->temp->read : kind == ACCESS_OBJECT_WRITE && c->temp->write;
 }
 
-void tempurl_headers(struct call *c, struct slice object)
+void tempurl_headers(struct call *c, struct slice object, struct slice stored)
 {
+    while (object.size > 1 && object.data[object.size - 1] == '/')
+        object.size--;
     const uint8_t *slash = memrchr(object.data, '/', object.size);
     struct slice   name = c->temp->filename.size ? c->temp->filename : slash ? slice_from(object, (size_t)(slash + 1 - object.data)) : object;
     const char    *how = c->temp->inlined ? "inline" : "attachment";
@@ -227,9 +247,11 @@ void tempurl_headers(struct call *c, struct slice object)
 
     if (c->temp->inlined && !c->temp->filename.size) {
         http_reply_header(c->rq, "Content-Disposition", SLICE("inline"));
+    } else if (stored.size && !c->temp->filename.size) {
+        http_reply_header(c->rq, "Content-Disposition", stored);
     } else {
-        struct slice quoted = http_quote(c->arena, name, "");
-        http_reply_headerf(c->rq, "Content-Disposition", "%s; filename=\"%.*s\"; filename*=UTF-8''%.*s", how, SLICE_ARG(quoted), SLICE_ARG(quoted));
+        http_reply_headerf(c->rq, "Content-Disposition", "%s; filename=\"%.*s\"; filename*=UTF-8''%.*s", how,
+                           SLICE_ARG(http_quote(c->arena, name, " /")), SLICE_ARG(http_quote(c->arena, name, "/")));
     }
     http_date(c->temp->expires_s, date);
     http_reply_header(c->rq, "Expires", slice_str(date));

@@ -20,8 +20,8 @@ WAITS int tempurl_check(struct call *c);
 WAITS int tempurl_check_form(struct call *c, const char *text, struct slice signature);
 /* May it read or write this? */
 bool tempurl_allows(const struct call *c, const struct container *container, struct slice account, enum access_kind kind);
-/* The headers that say how a browser takes the object. */
-void tempurl_headers(struct call *c, struct slice object);
+/* The headers that say how a browser takes the object. 'stored': its own Content-Disposition. */
+void tempurl_headers(struct call *c, struct slice object, struct slice stored);
 /* Keys of accounts and containers: shown to owners only. */
 bool tempurl_is_key(const Rs__MetaItem *item);
 

@@ -5,7 +5,7 @@
 #include "proxy/swift/call.h"
 
 /* Which values ask for the feature. The others turn it off, which is harmless. */
-enum trigger { IF_PRESENT, IF_NOT_EMPTY, IF_TRUE };
+enum trigger { IF_PRESENT, IF_NOT_EMPTY };
 
 struct option {
     const char *name; /* A trailing '-' makes a header name a prefix. */
@@ -16,24 +16,16 @@ struct option {
 static const struct option write_headers[] = {
     {"X-Container-Sync-", IF_NOT_EMPTY, "container sync"},
     {"X-Account-Quota-", IF_NOT_EMPTY, "account quotas other than X-Account-Meta-Quota-Bytes"},
-    {"X-Container-Meta-Web-Directory-Type", IF_NOT_EMPTY, "custom directory markers"},
-    {"X-Account-Rfc-Compliant-Etags", IF_TRUE, "quoted ETags"},
-    {"X-Container-Rfc-Compliant-Etags", IF_TRUE, "quoted ETags"},
-    {"X-Container-Sharding", IF_TRUE, "manual sharding"},
 };
 
 static const struct option parameters[] = {
-    {"heartbeat", IF_TRUE, "heartbeats during manifest validation"},
     {"part-number", IF_PRESENT, "reading a large object by part"},
-    {"swiftinfo_sig", IF_PRESENT, "the admin section of /info"},
 };
 
 static bool is_requested(const struct option *option, struct slice value)
 {
     if (option->trigger == IF_PRESENT)
         return value.data != NULL;
-    if (option->trigger == IF_TRUE)
-        return header_true(value);
     return value.size > 0;
 }
 
@@ -65,11 +57,22 @@ static int check_placement(struct call *c)
     const struct http_request *rq = c->rq;
     bool manifest = http_query(rq, "multipart-manifest").size > 0;
     bool plain_put = slice_equal(rq->method, SLICE("PUT")) && c->object.size && !manifest &&
-                     !http_header(rq, "X-Copy-From").data && !http_header(rq, "X-Object-Manifest").size &&
+                     !http_header(rq, "X-Copy-From").size && !http_header(rq, "X-Object-Manifest").size &&
                      !http_query(rq, "extract-archive").data && !http_query(rq, "version-id").size;
     struct http_header header;
     uint32_t at = 0;
 
+    if (c->object.size && slice_equal(rq->method, SLICE("POST")) &&
+        http_header(rq, "X-Symlink-Target").data) {
+        c->why = "A PUT request is required to set a symlink target";
+        return 400;
+    }
+    if (c->object.size && !manifest && http_header(rq, "X-Static-Large-Object").data) {
+        c->why =
+            "X-Static-Large-Object is a reserved header. To create a static large object add query param "
+            "multipart-manifest=put.";
+        return 400;
+    }
     if (http_header_prefix(rq, "X-Symlink-", &at, &header) &&
         (!plain_put || !http_header(rq, "X-Symlink-Target").data))
         return refuse(c, 400, header.name, "it except in a plain object PUT with X-Symlink-Target");
@@ -91,8 +94,14 @@ int check_supported(struct call *c)
     }
     if (rq->head || slice_equal(rq->method, SLICE("GET")))
         return 0;
-    if (c->container.size && http_query(rq, "bulk-delete").data)
-        return refuse(c, 400, SLICE("bulk-delete"), "it on a container or object URL; use the account URL");
     int status = check_placement(c);
     return status == 0 ? check_write_headers(c) : status;
+}
+
+int check_upgraded(struct call *c, const char *feature)
+{
+    if (!c->swift->upgraded || c->swift->upgraded(c->swift->upgraded_ctx))
+        return 0;
+    c->why = arena_printf(c->arena, "%s cannot be used until every node is upgraded.", feature);
+    return 409;
 }

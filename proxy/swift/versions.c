@@ -1,11 +1,8 @@
-/* Versioning settings, version listings and restores. */
+/* Versioning settings and restores. */
 #include "proxy/swift/versions.h"
 
 #include "proxy/swift/archive.h"
-#include "proxy/swift/listing.h"
 #include "proxy/swift/symlink.h"
-
-enum { STEP_ARENA_MAX = 64 * 1024 * 1024 };
 
 static int bad_request(struct call *c, const char *why)
 {
@@ -30,19 +27,31 @@ int versions_parse(struct call *c)
     return version_parse(text, &c->version) ? bad_request(c, "Invalid version parameter") : 0;
 }
 
-int versions_check(struct call *c, const struct container *container, const struct version_ref *version)
+int versions_check(struct call *c, const struct container *container, const struct version_ref *version,
+                   enum access_kind kind)
 {
-    if (version->given && !version->null_version && container->config->versioning == VERSIONING_OFF)
+    if (!version->given || (version->null_version && container->config->versioning == VERSIONING_OFF))
+        return 0;
+    if (container->config->versioning == VERSIONING_OFF)
         return bad_request(c, "version-aware operations require that the container is versioned");
-    return 0;
+    return access_container(c, NULL, container->account, kind);
+}
+
+struct slice version_shown(struct call *c, const struct container *container, const Rs__ObjectMeta *meta)
+{
+    char text[VERSION_TEXT_MAX + 1];
+
+    if (container->config->versioning == VERSIONING_OFF && !c->version.given)
+        return SLICE_NONE;
+    return arena_dup(c->arena, version_text(meta, text));
 }
 
 void reply_version(struct call *c, const struct container *container, const Rs__ObjectMeta *meta)
 {
-    char text[VERSION_TEXT_MAX + 1];
+    struct slice version = version_shown(c, container, meta);
 
-    if (meta && (container->config->versioning != VERSIONING_OFF || c->version.given))
-        http_reply_header(c->rq, "X-Object-Version-Id", version_text(meta, text));
+    if (version.size)
+        http_reply_header(c->rq, "X-Object-Version-Id", version);
 }
 
 int versions_changes(struct call *c, struct config_changes *changes)
@@ -66,9 +75,13 @@ int versions_changes(struct call *c, struct config_changes *changes)
         c->why = "The container has a bucket policy: use the S3 API.";
         return 403;
     }
-    if (archived && (versioned || header_true(wanted)))
+    if (archived && versioned)
         return bad_request(
-            c, "X-Versions-Enabled cannot be combined with X-Versions-Location or X-History-Location.");
+            c, "Cannot set X-Versions-Location or X-History-Location on a container with object versioning.");
+    if (archived && header_true(wanted))
+        return bad_request(c,
+                           "Cannot enable object versioning on a container that is already using the legacy "
+                           "versioned writes feature.");
     if (header_true(wanted))
         changes->versioning = &enabled;
     else if (wanted.data && versioned)
@@ -89,87 +102,6 @@ void reply_versioning(struct call *c, const struct container *container)
                           http_quote(c->arena, archive.container, ""));
 }
 
-static int parse_range(struct call *c, struct version_range *ret)
-{
-    struct slice marker = http_query(c->rq, "version_marker");
-    struct list_request list;
-    int rc = list_parse(c, &list);
-
-    if (rc)
-        return rc;
-    if (list.format == LIST_XML || (list.format == LIST_PLAIN && http_query(c->rq, "format").size))
-        return 406;
-    if (list.range.reverse || list.range.before.size || list.path)
-        return bad_request(c, "reverse, end_marker and path are not supported in a listing of versions");
-    *ret = (struct version_range){.after = list.range.after,
-                                  .prefix = list.range.prefix,
-                                  .delimiter = list.range.delimiter,
-                                  .limit = list.limit};
-    if (!marker.size)
-        return 0;
-    if (!ret->after.size)
-        return bad_request(c, "version_marker param requires marker");
-    ret->after_version_given = true;
-    return version_parse(marker, &ret->after_version) ? bad_request(c, "invalid version_marker param") : 0;
-}
-
-static void add_version(struct call *c, struct text *json, bool first, const struct version_item *item,
-                        struct arena *arena)
-{
-    struct list_entry entry = {.name = item->name, .folded = item->folded};
-    char hex[33], id[VERSION_TEXT_MAX + 1];
-
-    if (!item->folded) {
-        list_entry_of(c, item->name, item->stored, item->meta, hex, arena, &entry);
-        entry.version = version_text(item->meta, id);
-        entry.latest = item->current;
-    }
-    if (!item->folded && item->meta->delete_marker) {
-        entry.content_type = SLICE(DELETE_MARKER_TYPE);
-        entry.hash = SLICE("d41d8cd98f00b204e9800998ecf8427e"); /* MD5 of no bytes. */
-    }
-    list_object(json, LIST_JSON, first, &entry);
-}
-
-/* Moves the range past the last item. */
-static int continue_after(struct call *c, struct version_range *range, const struct version_item *last)
-{
-    char id[VERSION_TEXT_MAX + 1];
-
-    range->after = arena_dup(c->arena, last->name);
-    range->after_version_given = !last->folded;
-    if (!range->after.data)
-        return -ENOMEM;
-    return last->folded ? 0 : version_parse(version_text(last->meta, id), &range->after_version);
-}
-
-int versions_list_call(struct call *c, struct container *container, struct text *ret_json)
-{
-    struct version_range range;
-    struct version_page page = {.more = true};
-    struct arena arena;
-    uint32_t count = 0;
-    int rc = parse_range(c, &range);
-
-    if (rc)
-        return rc;
-    arena_init(&arena, STEP_ARENA_MAX);
-    text_lit(ret_json, "[");
-    for (uint32_t limit = range.limit; rc == 0 && page.more && count < limit;) {
-        arena_reset(&arena);
-        range.limit = limit - count < LIST_STEP ? limit - count : LIST_STEP;
-        rc = object_list_versions(c->os, container, &range, call_deadline(c), &arena, &page, &c->err);
-        if (rc || page.count == 0)
-            break;
-        for (uint32_t i = 0; i < page.count; i++)
-            add_version(c, ret_json, count++ == 0, &page.items[i], &arena);
-        rc = continue_after(c, &range, &page.items[page.count - 1]);
-    }
-    text_lit(ret_json, "]");
-    arena_done(&arena);
-    return rc == 0 && ret_json->failed ? -ENOMEM : rc;
-}
-
 int versions_restore_call(struct call *c)
 {
     struct object_path path = {c->account, c->container, c->object};
@@ -177,12 +109,14 @@ int versions_restore_call(struct call *c)
 
     if (!upload)
         return -ENOMEM;
-    if (c->rq->chunked || (c->rq->has_length && c->rq->content_length))
-        return bad_request(c, "PUT version-id requests require a zero byte body");
-    int rc = upload_clone(upload, c, &path, &c->version, &path);
+    int rc = check_no_body(c, "PUT version-id requests require a zero byte body");
+    if (rc)
+        return rc;
+    rc = upload_clone(upload, c, &path, &c->version, &path, false);
     if (rc == 0)
         upload_reply(upload);
     upload_close(upload);
+    c->version_id = SLICE_NONE;
     if (rc == -ENOENT)
         c->why = "The specified version does not exist";
     return rc;

@@ -436,7 +436,6 @@ def test_large(cloud, c, policy):
         check(answer[2] == whole[:10] + whole[-5:] + parts[1] and 'x-static-large-object' not in answer[1], answer[1])
     with report.test(policy + ': bad manifests'):
         status(put_slo(box + '/bad', {}), 400)
-        status(put_slo(box + '/bad', []), 400)
         status(put_slo(box + '/bad', [{'path': 'x'}]), 400)
         answer = status(put_slo(box + '/bad', [{'path': seg + '/nothing'}]), 400)
         check(b'404 Not Found' in answer[2], answer[2])
@@ -445,7 +444,7 @@ def test_large(cloud, c, policy):
         status(put_slo(box + '/bad', manifest, {'ETag': '0' * 32}), 422)
         status(put_slo(box + '/bad', [manifest[1]] * 1001), 413)
         status(c.call('GET', box + '/bad'), 404)
-        status(c.query('DELETE', box + '/flat', 'multipart-manifest=delete'), 400)
+        check(b'Not an SLO manifest' in status(c.query('DELETE', box + '/flat', 'multipart-manifest=delete'), 200)[2])
     with report.test(policy + ': a segment that changed is no part any more'):
         status(c.call('PUT', seg + '/other', b'12345'), 201)
         status(put_slo(box + '/changed', [{'path': seg + '/other'}]), 201)
@@ -492,15 +491,16 @@ def test_bulk(cloud, c, policy):
         answer = json.loads(status(bulk(c, ['/none/%d' % i for i in range(10000)]), 200)[2])
         check(answer['Number Not Found'] == 10000 and answer['Response Status'] == '200 OK', answer)
         answer = json.loads(status(bulk(c, ['/none/%d' % i for i in range(10001)]), 200)[2])
-        check(answer['Number Not Found'] == 10000 and answer['Response Status'].startswith('413'), answer)
+        check(answer['Number Not Found'] == 0 and answer['Response Status'].startswith('413'), answer)
     with report.test(policy + ': bulk delete in plain text and XML, of containers, and by strangers'):
         check(b'Number Not Found: 1\n' in status(bulk(c, [box + '/none'], 'bulk-delete'), 200)[2])
         check(b'<number_not_found>1</number_not_found>' in status(bulk(c, [box + '/none'], 'bulk-delete&format=xml'), 200)[2])
         status(c.call('PUT', box + '/keep', b'1'), 201)
         answer = json.loads(status(bulk(c, [box], headers={'X-Auth-Token': 'wrong'}), 200)[2])
         check(answer['Response Status'].startswith('401') and answer['Number Deleted'] == 0, answer)
+        check(json.loads(status(bulk(c, [box]), 200)[2])['Errors'] == [[box, '409 Conflict']])
         answer = json.loads(status(bulk(c, [box, box + '/keep', box]), 200)[2])
-        check(answer['Number Deleted'] == 2 and answer['Errors'][0][1][:3] == '409', answer)
+        check((answer['Number Deleted'], answer['Number Not Found'], answer['Errors']) == (2, 1, []), answer)
         status(c.call('HEAD', box), 404)
 
 
@@ -544,7 +544,7 @@ def test_temp_url(cloud, c, policy):
         for key, digest in ((b'key', 'sha256'), (b'next', 'sha512'), (b'box', 'sha1')):
             answer = status(c.raw('GET', temp_url(c, 'GET', box + '/a b', key, later, digest).replace('a b', 'a%20b')), 200)
             check(answer[2] == b'hello' and 'x-object-meta-secret' not in answer[1], answer)
-            check(answer[1]['content-disposition'] == 'attachment; filename="a%20b"; filename*=UTF-8\'\'a%20b', answer[1])
+            check(answer[1]['content-disposition'] == 'attachment; filename="a b"; filename*=UTF-8\'\'a%20b', answer[1])
         url = temp_url(c, 'GET', box + '/a b', b'key', later, query='&inline').replace('a b', 'a%20b')
         check(status(c.raw('GET', url), 200)[1]['content-disposition'] == 'inline', 'inline')
         status(c.raw('HEAD', url), 200)

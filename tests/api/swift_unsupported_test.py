@@ -6,10 +6,7 @@ import tarfile
 
 from cloud import Cloud, Report, check
 
-SETTINGS = {
-    'X-Container-Sync-To': '//realm/cluster/a/c', 'X-Container-Sync-Key': 'k', 'X-Container-Sharding': 'on',
-    'X-Container-Meta-Web-Directory-Type': 'text/directory', 'X-Container-Rfc-Compliant-Etags': 'yes',
-}
+SETTINGS = {'X-Container-Sync-To': '//realm/cluster/a/c', 'X-Container-Sync-Key': 'k'}
 
 
 def archive(attributes):
@@ -41,11 +38,13 @@ def run(report, c):
             refused(name, 'POST', '/c', {name: value, 'X-Container-Meta-B': '2'})
             refused(name, 'PUT', '/new?extract-archive=tar', {name: value}, archive({}))
     with report.test('objects'):
-        refused('X-Symlink-Target', 'POST', '/c/o', {'X-Symlink-Target': 'c/other'})
+        refused('X-Symlink-Target-Etag', 'POST', '/c/o', {'X-Symlink-Target-Etag': 'a'})
         refused('X-Symlink-Target', 'COPY', '/c/o', {'X-Symlink-Target': 'c/other', 'Destination': 'c/copy'})
         refused('X-If-Delete-At', 'POST', '/c/o', {'X-If-Delete-At': '1'})
-        refused('heartbeat', 'PUT', '/c/m?multipart-manifest=put&heartbeat=on', {}, b'[{"path": "/c/o"}]')
-        refused('bulk-delete', 'DELETE', '/c/o?bulk-delete', {}, b'/c/other\n')
+        refused('part-number', 'GET', '/c/o?part-number=1')
+        refused('Range', 'COPY', '/c/o', {'Range': 'bytes=0-0,2-2', 'Destination': 'c/copy'})
+        refused('path', 'GET', '/c?versions&path=a')
+        check(c.raw('GET', '/info?swiftinfo_sig=1')[0] == 403)
     with report.test('turning a feature off is accepted'):
         for name in SETTINGS:
             check(send('POST', '/c', {name: '', 'X-Remove-' + name[2:]: 'x'})[0] == 204, name)
@@ -54,7 +53,7 @@ def run(report, c):
         check(send('GET', '/c/o?symlink=get', {'X-Newest': 'true'})[2] == b'kept')
     with report.test('/info advertises none of them'):
         info = json.loads(c.raw('GET', '/info')[2])
-        check(not {'container_sync', 'etag_quoter', 'domain_remap'} & set(info), info)
+        check(not {'container_sync', 'domain_remap'} & set(info), info)
     with report.test('extended attributes in an archive become metadata'):
         send('PUT', '/tar?extract-archive=tar', {'X-Object-Meta-Lunch': 'none', 'X-Object-Meta-All': '1'},
              archive({'user.mime_type': 'text/x-menu', 'user.meta.Lunch': 'soup', 'user.other': 'x'}))

@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 from probes import FIXED_HOSTNAME, Probes, flags, losses
+from samples import Samples
 from cloud import PROGRAM, Cloud, Report, check, until
 
 report = Report()
@@ -54,6 +55,14 @@ def test_server(release, probes, path):
               lambda: probes.call('compute', 'POST', path + '/action', {'os-getConsoleOutput': {}})['output'])
 
 
+def test_unreleased_samples(probes):
+    """The samples that no archive has yet can be stored beside a release's data."""
+    with report.test('samples for the next release'):
+        samples = Samples(probes)
+        samples.swift_links_and_archives()
+        check(len([probes.observe(*read) for read in samples.reads]) == 10)
+
+
 for archive in sorted(Path(__file__).parent.glob('*.tar.xz')):
     name = archive.name.split('.')[0]
     cloud = Cloud('--shard-rows', '100', '--no-compute')
@@ -63,6 +72,7 @@ for archive in sorted(Path(__file__).parent.glob('*.tar.xz')):
     with cloud:
         test_offline(name, cloud.dir, recorded)
         test_online(name, Probes(cloud), recorded)
+        test_unreleased_samples(Probes(cloud))
         cloud.process.stop()
         cloud.process.args.remove('--no-compute')
         test_server(name, Probes(cloud.start()), '/v2.1/servers/' + recorded['server'])

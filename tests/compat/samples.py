@@ -82,6 +82,28 @@ class Samples:
             self.probes.call('swift', 'PUT', account + container + '/deleted', content(0, 20000))
             self.probes.call('swift', 'DELETE', account + container + '/deleted')
 
+    def swift_links_and_archives(self):
+        def put(path, body=b'', headers=None):
+            self.probes.call('swift', 'PUT', account + path, body, headers)
+            self.read('swift', account + path.split('?')[0])
+
+        if 'symlink' not in self.probes.call('swift', 'GET', '/info'):
+            return   # Release 3adf6de has none of these.
+        account = '/v1/AUTH_%s/' % self.probes.api.project
+        self.probes.call('swift', 'POST', account, None, {'X-Account-Access-Control': '{"read-only": ["a:b"]}',
+                                                          'X-Account-Rfc-Compliant-Etags': 'false'})
+        self.read('swift', account)
+        put('archive')
+        put('links', headers={'X-History-Location': 'archive', 'X-Container-Rfc-Compliant-Etags': 'true'})
+        for version in b'archived', b'current':
+            put('links/o', version)
+        put('links/dynamic', headers={'X-Symlink-Target': 'links/o'})
+        put('links/inline?multipart-manifest=put', [{'data': 'QQ=='}, {'path': '/links/dynamic'}])
+        etag = self.probes.request('swift', 'HEAD', account + 'links/inline')[1]['X-Manifest-Etag']
+        put('links/static', headers={'X-Symlink-Target': 'links/inline', 'X-Symlink-Target-Etag': etag})
+        for container in 'links', 'archive':
+            self.read('get', 'swift', account + container + '?format=json')
+
     def sharded_container(self):
         path = '/v1/AUTH_%s/sharded' % self.probes.api.project
         self.probes.call('swift', 'PUT', path)

@@ -86,7 +86,7 @@ const containerActions: Action<Json>[] = [
 async function remove(container: string, name: string, signal?: AbortSignal) {
     const path = at(container, name)
     try {
-        const head = await request('object-store', 'HEAD', path + '?multipart-manifest=get', { signal }).catch((error: unknown) => {
+        const head = await request('object-store', 'HEAD', path + '?multipart-manifest=get&symlink=get', { signal }).catch((error: unknown) => {
             // An object that cannot be read, as for want of its encryption key, can still be deleted.
             if (error instanceof ApiError && [400, 403, 404].includes(error.status)) return null
             throw error

@@ -282,7 +282,7 @@ static void manifest__is_parsed(void **state)
 static void manifest__bad_ones_are_refused(void **state)
 {
     static const char *const bad[] = {
-        "", "{", "{}", "[]", "[1]", "[{}]", "[{\"path\":1}]", "[{\"path\":\"/c\"}]", "[{\"path\":\"/c/\"}]",
+        "", "{", "{}", "[1]", "[{}]", "[{\"path\":1}]", "[{\"path\":\"/c\"}]", "[{\"path\":\"/c/\"}]",
         "[{\"path\":\"/c/o\",\"etag\":1}]", "[{\"path\":\"/c/o\",\"size_bytes\":-1}]", "[{\"path\":\"/c/o\",\"size_bytes\":1.5}]",
         "[{\"path\":\"/c/o\",\"more\":1}]", "[{\"path\":\"/c/o\",\"range\":\"x\"}]", "[{\"path\":\"/c/o\",\"range\":\"5-4\"}]",
         "[{\"path\":\"/c/o\",\"range\":\"0-1,3-4\"}]", "[{\"path\":\"/c/o\",\"size_bytes\":2,\"range\":\"2-\"}]",

@@ -1,10 +1,11 @@
 /* tests/fuzz/proxy/swift/swift_rules_fuzz.c - what the Swift dialect parses: access lists, referrers, Accept, limits,
- * manifests, segment ranges, metadata headers. The first byte picks. */
+ * manifests, segment ranges, metadata headers, account ACLs, symlink targets, host names. The first byte picks. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/bytes.h"
+#include "proxy/swift/account_acl.h"
 #include "proxy/swift/listing.h"
 #include "proxy/swift/slo.h"
 
@@ -56,7 +57,7 @@ static void check_manifest(struct call *c, struct slice text)
     uint64_t         first, length;
 
     if (slo_parse(c, text, &items, &count) == 0) {
-        assert(count > 0 && count <= MANIFEST_SEGMENTS_MAX + MANIFEST_INLINE_SEGMENTS_MAX);
+        assert(count <= MANIFEST_SEGMENTS_MAX + MANIFEST_INLINE_SEGMENTS_MAX);
         for (uint32_t i = 0; i < count; i++) {
             assert(items[i].data.size || (items[i].container.size && items[i].object.size));
             if (items[i].ranged && items[i].has_size)
@@ -88,6 +89,40 @@ static void check_headers_of(struct call *c, struct slice text)
     strip_quotes(text);
 }
 
+static void check_account_acl(struct arena *arena, struct slice text)
+{
+    struct slice   acl, again, role = SLICE("admin");
+    struct acl_who who = { SLICE("u"), SLICE("n"), SLICE("p"), SLICE("q"), &role, 1 }, nobody = { 0 };
+    const char    *why = NULL;
+    int            rc = account_acl_clean(arena, text, &acl, &why);
+
+    account_acl_level(text, &who);
+    if (rc) {
+        assert(why || rc == -ENOMEM);
+        return;
+    }
+    assert(http_is_value(acl) || memchr(acl.data, 0x7f, acl.size));
+    assert(account_acl_clean(arena, acl, &again, &why) == 0 && slice_equal(acl, again));
+    assert(account_acl_level(acl, &who) == account_acl_level(text, &who));
+    assert(account_acl_level(acl, &nobody) == ACCOUNT_NO_ACCESS || memchr(acl.data, '*', acl.size));
+}
+
+static void check_names(struct call *c, struct slice text)
+{
+    const char *const  domains[] = { "test", "s.test" };
+    struct swift       swift = { .domains = domains, .domain_count = 2 };
+    struct object_path path = { .account = SLICE("a") };
+
+    if (symlink_target(c->arena, &(struct symlink) { .target = text }, &path, &c->why) == 0)
+        assert(path.container.size && path.object.size && !memchr(path.container.data, '/', path.container.size));
+    c->swift = &swift;
+    c->rq->host = text;
+    c->rq->path = SLICE("/o");
+    if (remap_path(c) == 0 && swift_claims_host(&swift, c->rq))
+        assert(slice_starts(c->rq->path, SLICE("/v1/")));
+    c->swift = NULL;
+}
+
 static void check_text(struct slice bytes)
 {
     struct text t = { .limit = 1024 };
@@ -109,11 +144,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memcpy(copy, data + 1, size - 1);
     struct slice text = slice_of(copy, size - 1);
     arena_init(&rq.arena, ARENA_LIMIT_DEFAULT);
-    switch (data[0] % 5) {
+    switch (data[0] % 7) {
     case 0: check_acl(&rq.arena, text); break;
     case 1: check_query(&c, text); break;
     case 2: check_manifest(&c, text); break;
     case 3: check_headers_of(&c, text); break;
+    case 5: check_account_acl(&rq.arena, text); break;
+    case 6: check_names(&c, text); break;
     default: check_text(text); break;
     }
     arena_done(&rq.arena);
