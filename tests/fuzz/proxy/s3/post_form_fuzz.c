@@ -1,5 +1,5 @@
 /* tests/fuzz/proxy/s3/post_form_fuzz.c - POST forms and their policies. Byte 0: which of the two, and how the form is
- * cut; for a form byte 1 is the handler's room. The boundary is "B".
+ * cut; for a form byte 1 is the handler's room, and its top bit asks for many files. The boundary is "B".
  *
  * However a form is cut, it means the same. */
 #define OPENSSL_SUPPRESS_DEPRECATED
@@ -46,7 +46,22 @@ static void add(SHA256_CTX *sum, struct slice bytes)
         SHA256_Update(sum, bytes.data, bytes.size);
 }
 
-static struct result run(struct slice raw, size_t step, size_t room)
+static void read_file(struct s3_form *form, size_t room, SHA256_CTX *sum, struct result *result)
+{
+    struct error err = { 0 };
+    uint8_t      data[512];
+
+    for (size_t n = 1; result->file_rc == 0 && n > 0;) {
+        result->file_rc = s3_form_read(form, data, room, &n, &err);
+        if (result->file_rc == 0 && n) {
+            SHA256_Update(sum, data, n);
+            result->size += n;
+        }
+    }
+}
+
+/* 'many': as Swift's forms are read, with any number of files. */
+static struct result run(struct slice raw, size_t step, size_t room, bool many)
 {
     struct http_header  header = { SLICE("Content-Type"), SLICE("multipart/form-data; boundary=B") };
     struct http_request rq = { .headers = &header, .header_count = 1 };
@@ -54,16 +69,17 @@ static struct result run(struct slice raw, size_t step, size_t room)
     struct result       result = { 0 };
     struct error        err = { 0 };
     struct s3_form      form;
-    uint8_t             data[512];
     SHA256_CTX          sum;
-    size_t              n = 1;
+    bool                found = true;
 
     arena_init(&rq.arena, ARENA_LIMIT_DEFAULT);
     SHA256_Init(&sum);
     assert(s3_form_open(&form, &rq, &err) == 0);
     form.source = (struct s3_source) { pieces_read, &pieces, NULL };
-    result.rc = s3_form_fields(&form, &err);
-    if (result.rc == 0) {
+    do {
+        result.rc = many ? s3_form_next_file(&form, &found, &err) : s3_form_fields(&form, &err);
+        if (result.rc || !found)
+            break;
         result.fields = form.field_count;
         add(&sum, form.key);
         add(&sum, form.file_name);
@@ -71,14 +87,8 @@ static struct result run(struct slice raw, size_t step, size_t room)
             add(&sum, form.fields[i].name);
             add(&sum, form.fields[i].value);
         }
-    }
-    while (result.rc == 0 && result.file_rc == 0 && n > 0) {
-        result.file_rc = s3_form_read(&form, data, room, &n, &err);
-        if (result.file_rc == 0 && n) {
-            SHA256_Update(&sum, data, n);
-            result.size += n;
-        }
-    }
+        read_file(&form, room, &sum, &result);
+    } while (many && result.file_rc == 0);
     if (result.file_rc)
         result.size = 0;
     else
@@ -110,8 +120,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (copy[0] % 2) {
         check_policy(slice_of(copy + 1, size - 1));
     } else {
-        struct result whole = run(slice_of(copy + 2, size - 2), SIZE_MAX, 512);
-        struct result cut = run(slice_of(copy + 2, size - 2), 1 + copy[0] / 2 % 40, 1 + copy[1] % 64);
+        struct result whole = run(slice_of(copy + 2, size - 2), SIZE_MAX, 512, copy[1] & 128);
+        struct result cut = run(slice_of(copy + 2, size - 2), 1 + copy[0] / 2 % 40, 1 + copy[1] % 64, copy[1] & 128);
         assert(whole.rc == cut.rc && whole.file_rc == cut.file_rc && whole.size == cut.size);
         assert(whole.fields == cut.fields && memcmp(whole.sum, cut.sum, sizeof whole.sum) == 0);
     }
