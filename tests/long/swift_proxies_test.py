@@ -1,0 +1,111 @@
+#!/usr/bin/python3
+"""The Swift API through three proxies: during a rolling upgrade from release 3adf6de, and after it.
+
+The release is built from git, unless OLD_RINGSTACK names its program."""
+import itertools
+import json
+import os
+import sys
+from pathlib import Path
+from unittest import mock
+
+sys.path[:0] = [str(Path(__file__).resolve().parents[1] / folder) for folder in ('api', 'cluster')]
+import swift_features_test   # noqa: E402
+from cloud import PROGRAM, check, until   # noqa: E402
+from front import three_proxies   # noqa: E402
+from lab import Lab   # noqa: E402
+from older import build   # noqa: E402
+from swift_features_test import Swift, report   # noqa: E402
+
+NEW_DATA = (
+    ('/c/link', {'X-Symlink-Target': 'c/o'}, b''),
+    ('/stack', {'X-Versions-Location': 'c'}, b''),
+    ('/c/inline?multipart-manifest=put', {}, json.dumps([{'path': '/c/o'}, {'data': 'QQ=='}])),
+)
+
+
+class AnyProxy:
+    """Each request goes to the next proxy."""
+
+    def __init__(self, clients):
+        self.clients, self.path, self.token = itertools.cycle(clients), clients[0].path, clients[0].token
+
+    def raw(self, *request):
+        return next(self.clients).raw(*request)
+
+
+def restart(machine, program):
+    machine.process.stop()
+    machine.process.program = program
+    machine.process.start()
+
+
+def accepts_links(client):
+    return client.call('PUT', '/c/probe', b'', {'X-Symlink-Target': 'c/o'})[0] == 201
+
+
+def form_with(lab, program):
+    with mock.patch('cloud.PROGRAM', program), mock.patch('members.PROGRAM', program):
+        return three_proxies(lab, '')
+
+
+def test_upgrade(lab, machines):
+    for machine in machines[:2]:
+        restart(machine, PROGRAM)
+    s = Swift(lab.client(machines[0]))
+    s.put('/c')
+    s.put('/c/o', b'data')
+    for target, headers, body in NEW_DATA:
+        check(b'upgraded' in s(409, 'PUT', target, headers, body)[1], target)
+        s(404, 'HEAD', target.split('?')[0])
+    s.put('/c/slo?multipart-manifest=put', json.dumps([{'path': '/c/o'}]))
+    check(Swift(lab.client(machines[2])).get('/c/slo') == b'data')
+    restart(machines[2], PROGRAM)
+    until('the upgrade is noticed', lambda: accepts_links(s.client))
+    for target, headers, body in NEW_DATA:
+        s.put(target, body, headers)
+    s(204, 'DELETE', '/stack')
+
+
+def test_node_down(lab, machines):
+    machines[2].process.stop()
+    restart(machines[1], PROGRAM)
+    until('symlinks are accepted', lambda: accepts_links(lab.client(machines[1])), 20)
+    machines[2].process.start()
+
+
+def test_settings(one, other):
+    anonymous = Swift(other.client, '')
+    one.put('/site')
+    one.put('/site/index.html', b'page')
+    anonymous(401, 'GET', '/site/index.html')
+    one(204, 'POST', '/site', {'X-Container-Read': '.r:*'})
+    check(anonymous.get('/site/index.html') == b'page')
+    one(204, 'POST', '/site', {'X-Container-Meta-Web-Index': 'index.html', 'X-Container-Rfc-Compliant-Etags': 'on'})
+    headers, body = anonymous(200, 'GET', '/site/')
+    check(body == b'page' and headers['etag'].startswith('"'), headers)
+    one(204, 'POST', '/site', {'X-Remove-Container-Read': 'x', 'X-Container-Rfc-Compliant-Etags': ''})
+    anonymous(401, 'GET', '/site/index.html')
+    for value in 'on', '':
+        one(204, 'POST', '', {'X-Account-Rfc-Compliant-Etags': value})
+        until('the setting arrives', lambda: other(200, 'HEAD', '/site/index.html')[0]['etag'].startswith('"')
+              == bool(value), 10)
+
+
+def main():
+    older = os.environ.get('OLD_RINGSTACK') or build('3adf6de')
+    with Lab() as lab:
+        machines = form_with(lab, older)
+        with report.test('nothing is stored that an older proxy would misread'):
+            test_upgrade(lab, machines)
+        with report.test('after the upgrade, a node that is down does not hold the new features back'):
+            test_node_down(lab, machines)
+        clients = [lab.client(machine) for machine in machines]
+        swift_features_test.run_portable(Swift(AnyProxy(clients)), Swift(AnyProxy(clients), ''))
+        with report.test('a setting made through one proxy binds the others'):
+            test_settings(Swift(clients[0]), Swift(clients[1]))
+    report.exit()
+
+
+if __name__ == '__main__':
+    main()
