@@ -84,7 +84,7 @@ PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: test-long manual lint-quick lint-slow lint-compile print-cflags image test-images all run test test-unit test-api test-api-san sanitized test-clients test-cluster test-web conformance-s3 conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: test-long manual lint-quick lint-slow lint-compile print-cflags image test-images all run test test-unit test-api test-api-san sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
 all: bin/ringstack
@@ -114,7 +114,7 @@ test-api: all test-images $(ROUTES)
 	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(API))
 
 ## test-api-san: the API tests that stress the program most, on one built with AddressSanitizer and UndefinedBehaviorSanitizer
-API_SAN  = $(foreach t,swift_rest swift_features cinder cinder_backup glance glance_import drives nodes_tls crash degraded s3_boto s3_config s3_multipart s3_encryption iam sts neutron cluster_form,tests/api/$(t)_test.py)
+API_SAN  = $(foreach t,swift_rest swift_features swift_combined cinder cinder_backup glance glance_import drives nodes_tls crash degraded s3_boto s3_config s3_multipart s3_encryption iam sts neutron cluster_form,tests/api/$(t)_test.py)
 test-api-san:
 	$(Q)$(MAKE) --no-print-directory -j$(J) SAN=address,undefined sanitized
 	$(Q)export RINGSTACK=$(CURDIR)/$(B)/san-address-undefined/ringstack; $(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs/san $(call PICK,$(API_SAN))
@@ -137,6 +137,12 @@ test-web: deps-build
 	$(Q)tools/install-deps test web dashboard guest
 	$(Q)$(MAKE) --no-print-directory -j$(J) all build/guest/guest.qcow2
 	$(Q)$(RUN_TESTS) --log $(B)/logs $(WEB)
+
+## conformance-swift: the same random requests to a fresh cloud and to OpenStack Swift (ARGS='--requests N --proxies 3')
+conformance-swift: deps-build
+	$(Q)tools/install-deps swift
+	$(Q)$(MAKE) --no-print-directory -j$(J) all
+	$(Q)$(ISOLATE) tests/conformance/swift/differential.py $(ARGS)
 
 ## conformance-s3: ceph/s3-tests against a fresh cloud (S3TESTS=checkout, BOTO_PATH=newer client, PYTEST='...')
 conformance-s3: deps-build

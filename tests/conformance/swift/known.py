@@ -1,0 +1,504 @@
+"""The documented differences from Swift 2.30. Each name is a row of docs/api/swift-differences.md.
+
+A rule returns true if it applied. Most make the answers equal in just the one respect. One that sets `diverged`
+ends the round, since the servers may hold different data from then on."""
+import re
+import urllib.parse
+
+from exchange import OURS, TIMESTAMP, pick
+from workload import ARCHIVE
+
+RULES = []
+READS = ('GET', 'HEAD', 'OPTIONS')
+CORS = ('access-control-allow-origin', 'access-control-expose-headers', 'vary')
+DENIED = (401, 403)
+
+
+class Case:
+    """A request, its answers, and the objects that it names as they were before it."""
+
+    def __init__(self, world, request):
+        self.world, self.request, self.diverged = world, request, False
+        self.ours = self.swift = None
+        self.writes, self.chains = request.method not in READS, {}
+        if self.writes:
+            for place in filter(None, (request.source, request.written, *request.named)):
+                self.chain(place)
+        self.current_version = self.nested = None
+        if request.method == 'DELETE' and 'version-id' in request.query:
+            rows = world.look(request.written[:2], method='GET', versions='', prefix=request.name, limit='1').body
+            self.current_version = rows[0]['version_id'] if isinstance(rows, list) and rows else None
+        if request.kind == 'delete slo' and self.source():
+            self.nested = any('x-static-large-object' in hops[-1][1] for hops in segments_of(self, *self.source()[-1])
+                              if hops)
+
+    def chain(self, place):
+        """[(place, headers)] of an object, then of each symlink's target. Ends before one that is missing."""
+        if place not in self.chains:
+            self.chains[place] = hops = []
+            while place and place[2] and len(hops) < 4:
+                version = self.request.query.get('version-id', '') if not hops and place == self.request.source else ''
+                answer = self.world.look(place, symlink='get', multipart_manifest='get', version_id=version)
+                if answer.status != 200:
+                    break
+                hops.append((place, answer.headers))
+                target = urllib.parse.unquote(answer.headers.get('x-symlink-target', ''))
+                place = target and (answer.headers.get('x-symlink-target-account', place[0]), *target.split('/', 1))
+            return hops
+        return self.chains[place]
+
+    def source(self):
+        return self.chain(self.request.source) if self.request.source else []
+
+    def source_has(self, header):
+        return any(header in headers for _, headers in self.source())
+
+    def targets(self):
+        """What the request writes or deletes."""
+        request = self.request
+        return [request.written] if request.written else request.named if self.writes else []
+
+    def target_setting(self, *names):
+        return next((value for place in self.targets() for name in names
+                     if (value := self.world.settings(place).get(name))), None)
+
+    def both(self):
+        return self.ours, self.swift
+
+    def drop(self, *names):
+        """Removes headers from the comparison; true if they differed."""
+        return any([self.ours.headers.pop(name, None) != self.swift.headers.pop(name, None) for name in names])
+
+    def drop_fields(self, *names, where=lambda ours, swift: True):
+        """The same for fields of a listing."""
+        if not all(isinstance(answer.body, list) for answer in self.both()):
+            return False
+        return any([a.pop(name, None) != b.pop(name, None) for a, b in zip(self.ours.body, self.swift.body)
+                    if where(a, b) for name in names])
+
+    def excuse(self):
+        """Accepts the answers whatever they are; true if they differed."""
+        if self.ours == self.swift:
+            return False
+        self.diverged |= self.writes and min(answer.outcome for answer in self.both()) < 400
+        self.ours = self.swift
+        return True
+
+    def diverge(self):
+        self.diverged, self.ours = True, self.swift
+        return True
+
+
+def rule(name):
+    def register(function):
+        RULES.append((name, function))
+        return function
+    return register
+
+
+def explain(case):
+    return {name for name, function in RULES if function(case)}
+
+
+def is_versioned(case, place):
+    return 'x-versions-enabled' in case.world.settings(place)
+
+
+# Values that are made up by each server.
+
+@rule('version-ids')
+def version_ids(case):
+    pairs = {theirs: ours for versions in case.world.versions.values() for ours, theirs in versions}
+    known, before = set(pairs.values()), repr(case.both())
+
+    def translate(answer, text):
+        if answer is case.swift:
+            return TIMESTAMP.sub(lambda match: pairs.get(match.group(), 'null'), text)
+        return re.sub(r'(^|(?<=version-id=))[0-9a-f]{32}', lambda m: m.group() if m.group() in known else 'null', text)
+    for answer in case.both():
+        for name in {'x-object-version-id', 'x-copied-from-version-id', 'x-object-current-version-id'} & {
+                *answer.headers}:
+            answer.headers[name] = translate(answer, answer.headers[name])
+        if '?version-id=' in answer.headers.get('content-location', ''):
+            answer.headers['content-location'] = translate(answer, answer.headers['content-location'])
+        for row in answer.body if isinstance(answer.body, list) else ():
+            if 'version_id' in row:
+                row['version_id'] = translate(answer, row['version_id'])
+            if case.request.container == ARCHIVE:
+                row['name'] = TIMESTAMP.sub('TIME', row['name'])
+    return before != repr(case.both())
+
+
+@rule('manifest-bytes')
+def manifest_bytes(case):
+    request = case.request
+    applied = case.drop_fields('hash', where=lambda a, b: 'slo_etag' in a and 'symlink_path' not in a)
+    applied |= case.drop_fields('symlink_etag', where=lambda a, b: 'slo_etag' in a)
+    if case.world.had_manifest:
+        applied |= case.drop('x-container-bytes-used')
+        applied |= case.drop_fields('hash', where=lambda a, b: 'bytes' in a and isinstance(a['bytes'], str))
+    if all('x-manifest-etag' in answer.headers for answer in case.both()):
+        applied |= case.drop('x-manifest-etag')
+    if request.query.get('multipart-manifest') == 'get' and all(
+            'x-static-large-object' in answer.headers for answer in case.both()):
+        applied |= case.drop('etag', 'content-length')
+    pinned = [answer.headers.get('x-symlink-target-etag') for answer in case.both()]
+    if pinned[0] != pinned[1] and pinned[1] in case.world.manifest_etags and pinned[0]:
+        applied |= case.drop('x-symlink-target-etag')
+    return applied
+
+
+@rule('container-headers')
+def container_headers(case):
+    applied = 'x-container-sharding' in case.swift.headers and (
+        'x-container-sharding' in case.ours.headers or case.ours.status >= 300) and case.drop('x-container-sharding')
+    if case.swift.headers.get('x-versions-enabled') == 'False' and 'x-versions-enabled' not in case.ours.headers:
+        applied |= case.drop('x-versions-enabled')
+    if case.world.had_versions:
+        applied |= case.drop('x-account-container-count')
+    for ours, swift in zip(*(answer.body if isinstance(answer.body, list) else () for answer in case.both())):
+        if ours.get('content_type', '').replace('; ', ';') == swift.get('content_type', '').replace('; ', ';'):
+            applied |= ours.pop('content_type', None) != swift.pop('content_type', None)
+    return applied
+
+
+# Object versioning.
+
+@rule('versions-are-not-links')
+def versions_are_not_links(case):
+    request, hops = case.request, case.source() if case.world.had_versions else []
+    applied = case.drop_fields('version_symlink', 'symlink_path', 'symlink_etag', 'symlink_bytes', 'slo_etag',
+                               where=lambda a, b: 'version_symlink' in b)
+    if request.kind in ('read container', 'list versions', 'web page') and case.world.had_versions and is_versioned(
+            case, (request.account, request.container)):
+        applied |= case.drop_fields('content_type', where=lambda a, b: ';' in a.get('content_type', ''))
+    touched = [place for place, _ in hops] + case.targets()
+    touched += [(request.account, request.container)] * bool(request.name)
+    if not case.world.had_versions or not any(is_versioned(case, place) for place in touched):
+        return applied
+    applied |= case.drop(*(name for name in (*CORS, 'x-delete-at') if name not in case.swift.headers))
+    if request.method == 'OPTIONS':
+        applied |= case.drop('content-type')
+    if request.kind == 'symlink' and (request.source == request.written or request.body) and case.ours.status == 400:
+        return case.excuse()
+    if not any(is_versioned(case, place) for place, _ in hops):
+        return applied
+    if request.kind == 'copy' and case.ours.status == 201 and case.source_has('x-delete-at'):
+        case.diverged = True
+    if request.query.get('symlink') == 'get' and 'temp_url_sig' not in request.query:
+        return case.diverge() if case.writes and case.ours.outcome < 300 else case.excuse()
+    if request.kind != 'symlink' and 'x-symlink-target' in hops[0][1] or len(hops) > 1:
+        if case.swift.status == 409 != case.ours.status or case.ours.status == 409:
+            return case.excuse()
+        applied |= case.drop('x-object-version-id', 'x-copied-from-version-id', 'content-location')
+    if request.kind == 'symlink' and case.ours.status == case.swift.status == 409:
+        return case.excuse()
+    return applied
+
+
+@rule('shared-versions')
+def versions_as_in_s3(case):
+    request, done = case.request, case.ours.outcome < 300 or 'x-object-version-id' in case.ours.headers
+    if not case.writes or not case.world.had_versions:
+        return False
+    if request.kind == 'version' and request.method == 'PUT':
+        return case.diverge() if 201 in (case.ours.status, case.swift.status) else case.excuse()
+    if 'version-id' in request.query and request.method == 'DELETE':
+        if case.ours.status == 204 and pick(request.query['version-id'], OURS) in (case.current_version, 'null'):
+            return case.diverge()
+        return case.swift.status != 204 and case.drop('x-object-current-version-id', 'x-object-version-id')
+    suspended = any(case.world.settings(place).get('x-versions-enabled') == 'False' for place in case.targets())
+    return suspended and (request.named or done and request.method != 'POST') and case.diverge()
+
+
+@rule('one-kind-of-versioning')
+def one_kind_of_versioning(case):
+    if case.request.kind == 'switch archive' and b'object versioning' in case.ours.body:
+        return case.diverge() if case.swift.status == 204 else case.excuse()
+    return case.request.headers.get('X-Versions-Enabled') == 'false' and b'legacy' in case.swift.body and (
+        case.ours.status == 204 and case.diverge())
+
+
+@rule('failed-writes')
+def failed_writes(case):
+    """Swift archives the current object, or stores a version or marker, before it knows that the write succeeds."""
+    if not case.writes or case.request.method == 'POST' and not case.request.named:
+        return False
+    failed = case.swift.outcome >= 300 and (
+        case.request.method != 'DELETE' or case.swift.status != 404 or 'X-If-Delete-At' in case.request.headers)
+    if not failed or case.swift.outcome in DENIED or case.ours.outcome < 300 and case.swift.outcome != 303:
+        return False
+    keeps = any(case.chain(place) and {'x-versions-location', 'x-history-location'} & {*case.world.settings(place)}
+                for place in case.targets())
+    late = case.request.faults or case.request.kind == 'form' or {'X-If-Delete-At', 'If-None-Match'} & {
+        *case.request.headers}
+    if keeps or late and case.target_setting('x-versions-enabled'):
+        case.diverged = True
+    return case.diverged
+
+
+@rule('archived-links')
+def archived_links(case):
+    if not case.writes or not case.target_setting('x-versions-location', 'x-history-location', 'x-versions-enabled'):
+        return False
+    return case.world.had_static_link and case.swift.outcome in (400, 409, 412) and case.swift != case.ours and (
+        case.ours.outcome < 400 and case.diverge())
+
+
+@rule('if-delete-at')
+def if_delete_at(case):
+    if 'X-If-Delete-At' not in case.request.headers:
+        return False
+    if b'X-If-Delete-At is not supported' in case.ours.body or (
+            case.ours.status == 400 and case.target_setting('x-versions-location', 'x-history-location')):
+        return case.diverge()
+    return (case.ours.status, case.swift.status) == (404, 412) and case.excuse()
+
+
+# Large objects and symlinks.
+
+def segments_of(case, place, headers, depth=0):
+    """The chains of a large object's segments, nested ones too."""
+    if 'x-object-manifest' in headers:
+        container, prefix = urllib.parse.unquote(headers['x-object-manifest']).split('/', 1)
+        rows = case.world.look((place[0], container), method='GET', format='json', prefix=prefix).body
+        return [case.chain((place[0], container, row['name'])) for row in rows if isinstance(row, dict)]
+    if 'x-static-large-object' not in headers or depth > 3:
+        return []
+    rows = case.world.look(place, method='GET', multipart_manifest='get').body
+    chains = [case.chain((place[0], *row['name'][1:].split('/', 1))) for row in rows
+              if isinstance(row, dict) and 'name' in row]
+    return chains + [chain for hops in chains if hops for chain in segments_of(case, *hops[-1], depth + 1)]
+
+
+@rule('odd-segments')
+def odd_segments(case):
+    request = case.request
+    if request.kind == 'slo':
+        return any('x-object-manifest' in headers for place in request.named for _, headers in case.chain(place)) and (
+            case.ours.status not in DENIED and case.excuse())
+    hops = case.source() if case.ours != case.swift else []
+    if not hops:
+        return False
+    odd = hops[-1][0][0] != hops[0][0][0] and {'x-object-manifest', 'x-static-large-object'} & {*hops[-1][1]}
+    if 'x-object-manifest' in hops[-1][1]:
+        odd = odd or any({'x-symlink-target', 'x-static-large-object'} & {*chain[0][1]}
+                         for chain in segments_of(case, *hops[-1]) if chain)
+    return bool(odd) and case.excuse()
+
+
+@rule('broken-large-objects')
+def broken_large_objects(case):
+    ours, swift = case.both()
+    if swift.cut and (ours.cut or ours.status == 409) or ours.cut and swift.status == 409:
+        return case.excuse()
+    copied = case.request.kind == 'copy' and case.source_has('x-static-large-object') | case.source_has(
+        'x-object-manifest')
+    return copied and 409 in (ours.status, swift.status) and min(ours.status, swift.status) >= 400 and case.excuse()
+
+
+@rule('slo-delete')
+def slo_delete(case):
+    request, (ours, swift) = case.request, case.both()
+    if request.kind != 'delete slo' or not case.source_has('x-static-large-object'):
+        return False
+    if 'async' in request.query:
+        return case.diverge() if 204 in (ours.status, swift.status) else case.excuse()
+    if isinstance(ours.body, dict) and ours.body['errors']:
+        return case.diverge()
+    if case.nested and all(isinstance(answer.body, dict) for answer in case.both()):
+        return ours.body.pop('number_not_found') != swift.body.pop('number_not_found')
+    return False
+
+
+@rule('ranges')
+def ranges(case):
+    wanted = case.request.headers.get('Range')
+    if not wanted or case.writes or case.ours == case.swift or not case.source_has('x-object-manifest'):
+        return False
+    ignored = case.request.method == 'HEAD' or case.ours.status in (304, 412)
+    return (',' in wanted and case.swift.status == 200 or ignored and case.swift.status == 416) and case.excuse()
+
+
+@rule('copies')
+def copies(case):
+    request = case.request
+    if request.kind != 'copy':
+        return False
+    if 'X-Fresh-Metadata' in request.headers and 'symlink' in request.query and case.source_has('x-symlink-target'):
+        return case.diverge()
+    return 'X-Delete-After' in request.headers and case.drop('x-delete-at')
+
+
+# Access.
+
+@rule('bulk-tokens')
+def bulk_tokens(case):
+    request = case.request
+    if request.kind == 'bulk delete' and case.ours.outcome == 401 and '401 Unauthorized' in repr(case.swift.body):
+        return case.swift.body['number_deleted'] == '0' and case.excuse()
+    return request.kind in ('bulk delete', 'extract') and request.account.startswith('SERVICE_') and (
+        request.persona == 'service' and case.excuse())
+
+
+@rule('privileged-settings')
+def privileged_settings(case):
+    return case.ours.status == 403 and b'Only an owner' in case.ours.body and case.swift.status < 300 and case.diverge()
+
+
+@rule('tempurl-parameters')
+def tempurl_parameters(case):
+    return case.ours.status == 400 and isinstance(case.ours.body, bytes) and (
+        b'The parameter' in case.ours.body or case.request.method == 'HEAD' and 'version-id' in case.request.query
+        and 'temp_url_sig' in case.request.query) and case.excuse()
+
+
+@rule('hidden-metadata')
+def hidden_metadata(case):
+    name = 'access-control-expose-headers'
+    hidden = [header for header in case.swift.headers.get(name, ())
+              if '-meta-' in header and header not in case.swift.headers and 'temp_url_sig' in case.request.query]
+    if hidden:
+        case.swift.headers[name] = [header for header in case.swift.headers[name] if header not in hidden]
+    return bool(hidden)
+
+
+@rule('form-redirect')
+def form_redirect(case):
+    if case.request.kind != 'form' or case.swift.status != 303:
+        return False
+    if case.ours.status == 401:
+        return 'status=400' in case.swift.headers['location'] and case.excuse()
+    if case.ours.status != 303:
+        return False
+    # The page only repeats the Location, which Ringstack escapes.
+    case.ours.body = case.swift.body
+    if case.swift.headers['location'].endswith('message='):
+        case.ours.headers['location'] = re.sub('message=.*', 'message=', case.ours.headers['location'])
+    return case.drop('content-type', 'content-length')
+
+
+@rule('web-pages')
+def web_pages(case):
+    request, (ours, swift) = case.request, case.both()
+    if request.method not in ('GET', 'HEAD') or request.persona not in ('anonymous', 'invalid') and (
+            'X-Web-Mode' not in request.headers) or ours == swift:
+        return False
+    if ours.status == swift.status == 301:
+        swift.headers['location'] = re.sub('^http://[^/]*', '', swift.headers['location'])
+        return True
+    settings = case.world.settings((request.account, request.container))
+    index, listings, error = (settings.get('x-container-meta-web-' + name) for name in ('index', 'listings', 'error'))
+    if not request.name and index and swift.status in DENIED and ours.status != swift.status:
+        return case.excuse()
+    if error and ours.status >= 400 and (swift.status == 500 and request.method == 'HEAD'
+                                         or 'etag' in ours.headers and not (index or listings)):
+        return case.excuse()
+    if listings and ours.status == swift.status == 200 and 'etag' not in ours.headers:
+        return case.drop('x-timestamp', 'content-length', 'vary')
+    return (index or listings) and not request.name and ours.status == swift.status and case.drop('vary')
+
+
+@rule('quotas')
+def quotas(case):
+    request = case.request
+    if not case.writes or not case.target_setting('x-container-meta-quota-bytes', 'x-container-meta-quota-count'):
+        return False
+    if not any(answer.outcome == 413 or re.search('413 Request|status=413', repr(answer)) for answer in case.both()):
+        return False
+    sized = request.kind == 'put' and request.body and 'Transfer-Encoding' not in request.headers
+    exact = sized and not case.world.had_manifest and not case.world.had_versions
+    return (not exact or min(case.ours.status, case.swift.status) >= 400) and case.excuse()
+
+
+# Errors.
+
+def is_reworded(case):
+    ours, swift = case.ours.body, case.swift.body
+    if swift.startswith(b'<html><h1>') and not ours.startswith(b'<html>') and case.ours.status != 404:
+        return True
+    pairs = [(rb'invalid: Syntax error in input',) * 2, (rb'Web Listing Disabled', rb'<h1>Not Found'),
+             (rb'Invalid UTF8 or contains NULL',) * 2, (rb'^401 Unauthorized$', rb'<h1>Unauthorized'),
+             (rb'^4\d\d [A-Za-z ]+$', rb'^4\d\d [A-Za-z ]+\r\nFormPost: ')]
+    pairs += [(rb'does not match X-Symlink-Target-Etag',) * 2] * case.world.had_manifest
+    return ours.lower() == swift.lower() or any(re.search(a, swift) and re.search(b, ours) for a, b in pairs)
+
+
+@rule('error-text')
+def error_text(case):
+    ours, swift = case.both()
+    if all(isinstance(answer.body, dict) and 'errors' in answer.body for answer in case.both()):
+        before = repr(case.both())
+        swift.body['errors'] = [error for error in swift.body['errors'] if not error[0].startswith('/v1/')]
+        if case.request.kind == 'extract' and (ours.outcome == 401 or 'Invalid Tar' in ours.body['response_body']):
+            ours.body.update(response_body=swift.body['response_body'], errors=swift.body['errors'])
+        swift.headers['content-type'] = swift.headers['content-type'].split(';')[0]
+        return before != repr(case.both())
+    if ours.status != swift.status or ours.status < 300:
+        return False
+    if case.request.kind == 'copy' and all('must not include itself' in str(answer.body) for answer in case.both()):
+        return case.excuse()
+    applied = ours.headers.get('content-type') == 'text/plain' and case.drop('content-type')
+    if case.request.method == 'HEAD':
+        return case.drop('content-type') or applied
+    if all(isinstance(answer.body, bytes) for answer in case.both()) and ours.body != swift.body and is_reworded(case):
+        ours.body = swift.body
+        return case.drop('content-length', 'content-type') or True
+    return applied
+
+
+@rule('error-headers')
+def error_headers(case):
+    ours, swift = case.both()
+    if ours.status != swift.status:
+        return False
+    applied = False
+    if swift.status >= 300 or isinstance(swift.body, dict) or case.request.kind in ('form', 'web page'):
+        applied |= case.drop(*(name for name in CORS if name not in swift.headers))
+    if swift.headers.get('x-object-version-id') == 'null' and (swift.status >= 400 or case.request.method == 'OPTIONS'):
+        applied |= case.drop('x-object-version-id')
+    if swift.status == 401 and swift.headers.get('www-authenticate') != f'Swift realm="{case.request.account}"':
+        applied |= case.drop('www-authenticate')
+    if 'COPY' in ours.headers.get('allow', ()) and swift.status >= 400:
+        swift.headers['allow'] = sorted({*swift.headers.get('allow', ()), 'COPY'})
+    if swift.status >= 400 and case.writes:
+        applied |= case.drop(*(name for name in ('etag', 'last-modified') if name not in ours.headers))
+    if swift.status == 409 and case.writes and 'content-location' in ours.headers:
+        for answer in case.both():
+            location = answer.headers.get('content-location', '').encode('latin-1').decode()
+            answer.headers['content-location'] = urllib.parse.unquote(location)
+    if swift.status in (304, 412, 416):
+        # They describe the object more or less fully.
+        kept = {'content-length'} | (set() if case.writes else {'etag', 'content-range'} & {*swift.headers})
+        applied |= case.drop(*({*ours.headers, *swift.headers} - kept))
+    return applied
+
+
+@rule('server-errors')
+def server_errors(case):
+    return case.swift.outcome == 500 and (400 <= case.ours.outcome < 500 or case.ours.cut) and case.excuse()
+
+
+@rule('error-order')
+def error_order(case):
+    """Each names another of the request's faults."""
+    request, (ours, swift) = case.request, case.both()
+    nothing_done = isinstance(swift.body, dict) and swift.body.get('number_deleted') == '0'
+    if ours.status in DENIED and nothing_done and request.kind == 'delete slo':
+        return case.excuse()
+    if (ours.status, swift.status) == (401, 403) and 'X-Account-Meta-Quota-Bytes' in request.headers:
+        return case.excuse()
+    if not (400 <= ours.outcome < 500 and 400 <= swift.outcome < 500):
+        return False
+    if ours.status == swift.status and (ours.body == swift.body or ours.status != 400):
+        return False
+    if swift.status == 202 and ours.status == swift.outcome:
+        return case.excuse()
+    places = case.targets() or [(request.account, request.container)]
+    first = ours.status in DENIED and swift.status not in DENIED or ours.status == 404 and not all(
+        map(case.world.settings, places))
+    faults = request.faults + bool(request.source or request.named) + (swift.status in (*DENIED, 404, 413))
+    return (first or request.faults and faults > 1) and case.excuse()
+
+
+NAMES = [name for name, _ in RULES]
