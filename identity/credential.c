@@ -124,7 +124,7 @@ int credential_open(struct identity *identity, const Rs__IdentityCredential *rec
 }
 
 /* An access key goes into headers and URLs as it is. */
-static bool valid_access(struct slice access)
+bool identity_access_valid(struct slice access)
 {
     if (access.size == 0 || access.size > IDENTITY_ACCESS_MAX)
         return false;
@@ -144,7 +144,7 @@ int credential_parse_ec2(struct slice blob, struct ec2_blob *ret)
     if (json_parse(blob, BODY_MAX, &json, &err))
         return -E_SYNTAX;
     struct slice access = json_text(json, "access", &bad), secret = json_text(json, "secret", &bad);
-    if (bad || !valid_access(access) || secret.size > IDENTITY_SECRET_MAX) {
+    if (bad || !identity_access_valid(access) || secret.size > IDENTITY_SECRET_MAX) {
         json_decref(json);
         return -E_SYNTAX;
     }
@@ -185,7 +185,7 @@ int credential_create_ec2(struct identity *identity, struct arena *arena, const 
 
     if (w == NULL || blob.data == NULL)
         return -ENOMEM;
-    if (!valid_access(access) || secret.size == 0 || secret.size > IDENTITY_SECRET_MAX || !http_valid_utf8(secret) ||
+    if (!identity_access_valid(access) || secret.size == 0 || secret.size > IDENTITY_SECRET_MAX || !http_valid_utf8(secret) ||
         strlen(user_id) >= IDENTITY_ID_MAX || strlen(project_id) >= IDENTITY_ID_MAX ||
         credential_count(identity, user_id) >= CREDENTIALS_MAX)
         return -E_LIMIT;

@@ -79,6 +79,9 @@ uint32_t iam_key_count(struct identity *identity, const char *user_id);   /* For
 /* -E_LIMIT: the user has as many as may be. */
 WAITS int iam_key_create(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
                          struct iam_key *ret_key, char ret_secret[IAM_SECRET_BYTES]);
+/* The same with a given id and secret. -E_CONDITION: somebody has that id. */
+WAITS int iam_key_import(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
+                         const char *access, struct slice secret, struct iam_key *ret_key);
 /* -ENOENT: the user has no such key for the account. */
 WAITS int iam_key_activate(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
                            struct slice access, bool active);

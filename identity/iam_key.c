@@ -107,6 +107,18 @@ int iam_key_create(struct identity *identity, struct arena *arena, const char *u
     return credential_create_ec2(identity, arena, user_id, account, slice_str(ret_key->access), slice_str(ret_secret));
 }
 
+int iam_key_import(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
+                   const char *access, struct slice secret, struct iam_key *ret_key)
+{
+    if (credential_of_access(identity, slice_str(access)))
+        return -E_CONDITION;
+    if (iam_get(identity, user_id) && credential_count(identity, user_id) >= IAM_KEYS_MAX)
+        return -E_LIMIT;
+    *ret_key = (struct iam_key) { .created_s = env_wall(identity->env) / NS_PER_S, .active = true };
+    text_copy(ret_key->access, sizeof ret_key->access, access);
+    return credential_create_ec2(identity, arena, user_id, account, slice_str(access), secret);
+}
+
 static const struct mirror_record *find_key(struct identity *identity, const char *user_id, const char *account,
                                            struct slice access)
 {

@@ -142,6 +142,7 @@ void identity_each_project(struct identity *identity, void (*visit)(void *arg, c
 /* The default project of the user with an e-mail address (compared without case), for grants by e-mail; looks at all
  * users. -ENOENT: nobody has it, or no default project; -E_CONFLICT: users with different default projects have. */
 int identity_project_of_email(struct identity *identity, struct slice email, struct identity_project *ret_project);
+bool identity_access_valid(struct slice access_key);   /* May a key have this id? */
 /* Gives a user an access key for a project. -ENOENT: no such user or project; -E_CONDITION: the key exists; -E_LIMIT:
  * too long, or the user has too many. */
 WAITS int identity_create_key(struct identity *identity, const char *user_id, const char *project_id,

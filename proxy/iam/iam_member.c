@@ -109,17 +109,39 @@ static void write_key(struct text *xml, const struct key_owner *owner, const str
     xml_leaf_time(xml, "CreateDate", (uint64_t)key->created_s * 1000000);
 }
 
+/* Our extension, for keys that come from another store: the request has both parts. -E_LIMIT as iam_key_create(). */
+WAITS static int import_key(struct aws_call *c, const char *user_id, struct iam_key *ret_key, const char **ret_secret)
+{
+    const char *access;
+    int         rc = iam_text(c, "AccessKeyId", IAM_NAME, IDENTITY_ACCESS_MAX, true, &access);
+
+    if (rc == 0)
+        rc = iam_text(c, "SecretAccessKey", IAM_ANY, IDENTITY_SECRET_MAX, true, ret_secret);
+    if (rc)
+        return rc;
+    if (!identity_access_valid(slice_str(access)) || !http_is_value(slice_str(*ret_secret)))
+        return aws_error(c, 400, "ValidationError", "AccessKeyId cannot have a comma, nor SecretAccessKey a control character.");
+    rc = iam_key_import(c->aws->identity, c->arena, user_id, c->who->project_id, access, slice_str(*ret_secret), ret_key);
+    return rc == -E_CONDITION ? aws_error(c, 409, "EntityAlreadyExists", "The access key %s already exists.", access) : rc;
+}
+
 int iam_create_key(struct aws_call *c)
 {
     struct text      xml = { .limit = AWS_REPLY_MAX };
     struct key_owner owner;
     struct iam_key   key;
     char             secret[IAM_SECRET_BYTES];
+    const char      *shown = secret;
     int              rc = key_owner(c, &owner);
 
     if (rc)
         return rc;
-    rc = iam_key_create(c->aws->identity, c->arena, owner.id, c->who->project_id, &key, secret);
+    if (aws_field(c, "AccessKeyId").data || aws_field(c, "SecretAccessKey").data)
+        rc = import_key(c, owner.id, &key, &shown);
+    else
+        rc = iam_key_create(c->aws->identity, c->arena, owner.id, c->who->project_id, &key, secret);
+    if (rc > 0)
+        return rc;
     if (rc == -E_LIMIT)
         return aws_error(c, 409, "LimitExceeded", "Cannot exceed quota for AccessKeysPerUser: %d", IAM_KEYS_MAX);
     if (rc)
@@ -127,7 +149,7 @@ int iam_create_key(struct aws_call *c)
     aws_result_begin(c, &xml);
     xml_open(&xml, "AccessKey");
     write_key(&xml, &owner, &key);
-    xml_leaf(&xml, "SecretAccessKey", slice_str(secret));
+    xml_leaf(&xml, "SecretAccessKey", slice_str(shown));
     xml_close(&xml, "AccessKey");
     explicit_bzero(secret, sizeof secret);
     return aws_result_reply(c, &xml);
