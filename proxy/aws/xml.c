@@ -121,6 +121,25 @@ static void on_doctype(void *ctx, const XML_Char *name, const XML_Char *system, 
     stop(ctx, S3_MALFORMED_XML);
 }
 
+/* The first element that asks for a feature of AWS or MinIO that we lack. Its document is not malformed. */
+static const char *unsupported_in(const struct xml_node *node)
+{
+    static const char *const names[] = {
+        "BlockedEncryptionTypes", "DefaultEventHold", "EventHold", "EventHoldDuration", "ChecksumSHA512", "ChecksumMD5",
+        "ChecksumXXHASH64", "ChecksumXXHASH3", "ChecksumXXHASH128", "ExcludedPrefixes", "ExcludeFolders",
+        "ExpiredObjectAllVersions", "DelMarkerExpiration", "AllVersionsExpiration",
+    };
+
+    for (; node; node = node->next) {
+        const char *found = unsupported_in(node->child);   /* At most XML_DEPTH_MAX deep. */
+        for (size_t i = 0; !found && i < sizeof names / sizeof *names; i++)
+            found = xml_is(node, names[i]) ? names[i] : NULL;
+        if (found)
+            return found;
+    }
+    return NULL;
+}
+
 int xml_parse(struct arena *arena, struct slice document, const char *root, struct xml_node **ret_root,
               struct error *err)
 {
@@ -143,6 +162,9 @@ int xml_parse(struct arena *arena, struct slice document, const char *root, stru
         r.rc = S3_MALFORMED_XML;
     if (r.rc)
         return r.rc > 0 ? s3_fail(err, r.rc) : r.rc;
+    const char *unsupported = unsupported_in(r.root);
+    if (unsupported)
+        return error_set(err, S3_NOT_IMPLEMENTED, "The element %s is not implemented.", unsupported);
     *ret_root = r.root;
     return 0;
 }

@@ -26,7 +26,7 @@ struct xml_node {
 };
 
 /* Everything is copied into 'arena'. S3_MALFORMED_XML when the document is broken, past a limit above, or its root is
- * not 'root' (NULL: any). -ENOMEM. */
+ * not 'root' (NULL: any). S3_NOT_IMPLEMENTED names an element of a feature that we lack. -ENOMEM. */
 MUST_CHECK int xml_parse(struct arena *arena, struct slice document, const char *root, struct xml_node **ret_root,
                          struct error *err);
 

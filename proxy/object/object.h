@@ -324,6 +324,9 @@ WAITS int object_put_bytes(struct object_put *put, struct slice bytes, struct er
 WAITS int object_put_end(struct object_put *put, struct error *err);
 uint64_t object_put_size(const struct object_put *put);
 const uint8_t *object_put_md5(const struct object_put *put);   /* 16 bytes, after the end. */
+/* For a reply that has to begin before the commit: sets meta->encryption and meta->version as the commit will. If a newer version
+ * gets in between, the commit fails with -E_UNAVAILABLE. False: a commit has begun. */
+bool object_put_promise(struct object_put *put, Rs__ObjectMeta *meta);
 /* Makes the object visible. Fills meta->etag and, when 0, meta->modified_us. May be repeated with a fresh container after -E_STALE.
  * -E_CONDITION. After -E_UNSURE the object may be there. */
 WAITS int object_put_commit(struct object_put *put, struct container *container, Rs__ObjectMeta *meta,

@@ -13,6 +13,7 @@
 
 #include <stdlib.h>
 
+#include "base/bytes.h"
 #include "proxy/object/event.h"
 #include "proxy/object/version.h"
 
@@ -353,6 +354,31 @@ WAITS static int commit_plain(struct object_put *put, struct container *c, Rs__R
     return gone_is_stale(rc);
 }
 
+bool object_put_promise(struct object_put *put, Rs__ObjectMeta *meta)
+{
+    if (put->committing)
+        return false;
+    meta->encryption = put->seal ? &put->seal->record : NULL;
+    put->has_promised = put->container->config->versioning == VERSIONING_ENABLED;
+    put_u64be(put->promised, service_now_us(put->service));
+    env_random(put->service->options.env, put->promised + 8, VERSION_BYTES - 8);
+    meta->version = pb_data(slice_of(put->promised, put->has_promised ? VERSION_BYTES : 0));
+    return true;
+}
+
+/* Versions of a name must grow. */
+static int keep_promise(struct object_put *put, const struct head *head, const Rs__ObjectMeta *meta, struct error *err)
+{
+    uint8_t key[VERSION_BYTES] = { 0 };
+
+    if (head->meta)
+        meta_key(head->meta, key);
+    if (meta->null_version || get_u64be(key) >= get_u64be(put->promised))
+        return error_set(err, -E_UNAVAILABLE, "the version id that was announced cannot be the newest any more");
+    memcpy(put->version, put->promised, VERSION_BYTES);
+    return 0;
+}
+
 WAITS static int commit_version(struct object_put *put, struct container *c, const Rs__RowValue *value,
                                 Rs__ObjectMeta *meta, const struct object_condition *condition, int64_t deadline,
                                 struct error *err)
@@ -372,7 +398,9 @@ WAITS static int commit_version(struct object_put *put, struct container *c, con
         if (rc)
             break;
         version_stamp(&w, &head, meta, put->version);
-        rc = version_replace(&w, &head, &next, meta, err);
+        rc = put->has_promised ? keep_promise(put, &head, meta, err) : 0;
+        if (rc == 0)
+            rc = version_replace(&w, &head, &next, meta, err);
         if (rc != -EAGAIN)
             break;
         rc = work_again(&w, tries, err);
@@ -390,6 +418,7 @@ int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMet
     Rs__RowValue value = RS__ROW_VALUE__INIT;
     int          rc;
 
+    put->committing = true;
     if (memcmp(c->shard.id, put->container->shard.id, SHARD_ID_BYTES) != 0)
         return error_set(err, -ENOENT, "the container was deleted");   /* Another has its name by now. */
     if (put->must_seal && !put->seal)

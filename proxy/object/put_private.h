@@ -31,6 +31,8 @@ struct object_put {
     struct seal           *seal;         /* NULL: the bytes are stored as they come. */
     uint8_t                digest[16];
     uint8_t                version[VERSION_BYTES];
+    uint8_t                promised[VERSION_BYTES];   /* object_put_promise() */
+    bool                   has_promised, committing;
     /* Parts of uploads. */
     struct slice           upload_row, object;
     uint8_t                upload[UPLOAD_ID_BYTES];

@@ -452,8 +452,11 @@ WAITS static int find(struct s3_call *c, struct slice name, bool fresh, struct c
     struct slice own = s3_account_of(c), account, domain;
     int          rc = -ENOENT;
 
-    if (name.size == 0 || name.size > CONTAINER_NAME_MAX || !domain_of_name(c, &name, &domain))
+    if (name.size == 0 || name.size > CONTAINER_NAME_MAX)
         return -ENOENT;
+    struct slice whole = name;
+    if (!domain_of_name(c, &name, &domain))   /* A container that Swift made may have a colon of its own. */
+        return own.size ? container_open(c->os, own, whole, fresh, s3_deadline(c), ret_container, &c->err) : -ENOENT;
     if (own.size && (!c->who->project_domain_id[0] || slice_equal(domain, slice_str(c->who->project_domain_id))))
         rc = container_open(c->os, own, name, fresh, s3_deadline(c), ret_container, &c->err);
     if (rc != -ENOENT)

@@ -66,6 +66,8 @@ static int buckets_parse(struct buckets *b)
 
     b->prefix = s3_query(c, "prefix");
     b->max = BUCKETS_MAX;
+    if (!http_valid_utf8(b->prefix))
+        return s3_bad_argument(c, "prefix", b->prefix, "The prefix must be valid UTF-8.");
     if (max.data && (!slice_u64(max, &b->max) || b->max == 0 || b->max > BUCKETS_MAX))
         return s3_bad_argument(c, "max-buckets", max, "Argument max-buckets must be an integer between 1 and 10000.");
     if (token.size) {
@@ -294,6 +296,10 @@ static int recreate(struct s3_call *c, const struct creation *n, const struct co
         return s3_errorf(c, S3_BUCKET_ALREADY_EXISTS, "The bucket exists, with another ACL.");
     if ((n->changes.lock != NULL) != container->config->lock || (n->policy && n->policy != container->policy))
         return s3_error(c, S3_BUCKET_ALREADY_OWNED_BY_YOU);
+    for (const struct meta_change *d = n->documents; d < n->documents + n->changes.document_count; d++)
+        if (!slice_equal(d->name, S3_DOC_ACL) && !slice_equal(d->value, container_document(container, d->name)))
+            return s3_errorf(c, S3_BUCKET_ALREADY_OWNED_BY_YOU, "You own this bucket already, with other %.*s settings.",
+                             SLICE_ARG(d->name));
     return 0;
 }
 

@@ -7,6 +7,7 @@
 #include "proxy/s3/docs.h"
 #include "proxy/s3/lifecycle.h"
 #include "proxy/s3/lifecycle_index.h"
+#include "proxy/s3/object.h"
 #include "proxy/aws/policy.h"
 #include "proxy/aws/xml.h"
 
@@ -25,6 +26,8 @@ struct document {
     int         missing;     /* The S3_* when there is none. */
     int         put_status;
     bool        json;
+    const char *header;      /* One that is kept with it and shown again, as the document 'header_name'. NULL: none. */
+    struct slice header_name;
 };
 
 WAITS static int get_in(struct s3_call *c, struct container *container, void *arg)
@@ -36,6 +39,8 @@ WAITS static int get_in(struct s3_call *c, struct container *container, void *ar
 
     if (value.size == 0)
         return s3_error(c, d->missing);
+    if (d->header)
+        s3_add_header(c, d->header, container_document(container, d->header_name));
     if (d->json)
         return s3_reply_json(c, 200, value);
     text_add(&xml, value);
@@ -73,6 +78,19 @@ int config_store_document(struct s3_call *c, struct container *container, struct
     return config_store(c, container, &changes);
 }
 
+/* Both in one write. */
+WAITS static int store_with_header(struct s3_call *c, struct container *container, const struct document *d, struct slice value)
+{
+    struct slice          header = d->header && value.size ? s3_header(c, d->header) : SLICE_NONE;
+    struct meta_change    both[] = { { d->name, value }, { d->header_name, header } };
+    struct config_changes changes = { .documents = both, .document_count = d->header ? 2 : 1 };
+    int                   rc = config_store(c, container, &changes);
+
+    if (rc == 0 && header.size)
+        s3_add_header(c, d->header, header);
+    return rc;
+}
+
 struct put {
     const struct document *document;
     struct config_body     body;
@@ -90,7 +108,7 @@ WAITS static int put_in(struct s3_call *c, struct container *container, void *ar
     if (rc == 0 && stored.failed)
         rc = s3_error(c, S3_MAX_MESSAGE_LENGTH_EXCEEDED);
     if (rc == 0)
-        rc = config_store_document(c, container, d->name, text_slice(&stored));
+        rc = store_with_header(c, container, d, text_slice(&stored));
     text_done(&stored);
     return rc ? rc : s3_reply_empty(c, d->put_status);
 }
@@ -101,7 +119,7 @@ WAITS static int delete_in(struct s3_call *c, struct container *container, void 
     int                    rc = 0;
 
     if (container_document(container, d->name).size)
-        rc = config_store_document(c, container, d->name, SLICE_NONE);
+        rc = store_with_header(c, container, d, SLICE_NONE);
     return rc ? rc : s3_reply_empty(c, 204);
 }
 
@@ -189,6 +207,8 @@ DOCUMENT_CALLS(bucket_cors, cors_document)
 
 /* --- Lifecycle. --- */
 
+#define MINIMUM_HEADER "x-amz-transition-default-minimum-object-size"
+
 static int check_moves(struct s3_call *c, const struct lifecycle_move *moves, uint32_t count)
 {
     const struct policy *policy;
@@ -218,8 +238,11 @@ WAITS static int check_lifecycle(struct s3_call *c, const struct container *cont
 {
     struct lifecycle *lifecycle;
     struct arena      arena;
+    struct slice      minimum = s3_header(c, MINIMUM_HEADER);
     int               rc;
 
+    if (minimum.size && lifecycle_minimum_of(minimum) == MINIMUM_NONE)
+        return s3_bad_argument(c, MINIMUM_HEADER, minimum, "It must be all_storage_classes_128K or varies_by_storage_class.");
     arena_init(&arena, XML_ARENA_BYTES);
     rc = lifecycle_parse(&arena, body, &lifecycle, &c->err);
     if (rc == 0)
@@ -235,6 +258,7 @@ WAITS static int check_lifecycle(struct s3_call *c, const struct container *cont
 
 static const struct document lifecycle_document = { .name = S3_DOC_LIFECYCLE, .check = check_lifecycle,
                                                     .limit = S3_DOCUMENT_MAX,
+                                                    .header = MINIMUM_HEADER, .header_name = LIFECYCLE_MINIMUM_DOCUMENT,
                                                     .missing = S3_NO_SUCH_LIFECYCLE_CONFIGURATION, .put_status = 200 };
 DOCUMENT_CALLS(bucket_lifecycle, lifecycle_document)
 

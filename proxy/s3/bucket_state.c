@@ -196,7 +196,7 @@ WAITS static int get_status_in(struct s3_call *c, struct container *container, v
     (void)arg;
     if (document.size) {
         arena_init(&arena, S3_POLICY_ARENA_BYTES);
-        int rc = s3_policy_parse(&arena, document, c->bucket, &policy, &c->err);
+        int rc = s3_policy_parse(&arena, document, container->name, &policy, &c->err);
         if (rc == 0 && !block.restrict_buckets)
             is_public = is_public || s3_policy_is_public(policy);
         arena_done(&arena);

@@ -50,6 +50,7 @@ extern const size_t              s3_operation_count;
 
 struct s3_body;                          /* body.h */
 struct s3_auth;
+struct s3_keepalive;                     /* keepalive.h */
 struct s3_logged;                        /* log_call.h */
 
 struct s3_call {
@@ -72,6 +73,7 @@ struct s3_call {
     struct s3_auth        *auth;                 /* auth.h; NULL before s3_identify(). */
     struct s3_key_source   keys;                 /* For the options of auth.h. */
     struct s3_body        *body;                 /* Opened by who.c; body.h, receive.h. */
+    struct s3_keepalive   *keepalive;
     /* Of the bucket that was authorised last (s3_with_bucket, s3_bucket_open). */
     bool                   owner;                /* The requester acts as the bucket's owner. */
     bool                   ask_object;           /* The object's ACL or tags decide: s3_object_allowed(). */

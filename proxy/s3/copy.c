@@ -71,16 +71,23 @@ static int copy_parse(struct s3_call *c, struct copy *copy)
     return rc;
 }
 
-/* What the bytes of a dynamic manifest stand for is copied, so the copy is none. */
+/* What the bytes of a dynamic manifest stand for is copied, so the copy is none. As in AWS, only the request gives a redirect. */
 static int copy_headers(struct s3_write *w, const Rs__ObjectMeta *old)
 {
+    const struct slice redirect = SLICE("x-amz-website-redirect-location");
+    Rs__MetaItem     **given = w->meta.headers;
+    size_t             given_count = w->meta.n_headers;
+
     w->meta.n_headers = 0;
     w->meta.headers = arena_array(w->c->arena, Rs__MetaItem *, old->n_headers + 1);
     if (!w->meta.headers)
         return -ENOMEM;
     for (size_t i = 0; i < old->n_headers; i++)
-        if (!slice_equal(s3_pb(old->headers[i]->name), SLICE("x-object-manifest")))
+        if (!slice_equal(s3_pb(old->headers[i]->name), SLICE("x-object-manifest")) && !slice_equal(s3_pb(old->headers[i]->name), redirect))
             w->meta.headers[w->meta.n_headers++] = old->headers[i];
+    for (size_t i = 0; i < given_count; i++)
+        if (slice_equal(s3_pb(given[i]->name), redirect))
+            w->meta.headers[w->meta.n_headers++] = given[i];
     return 0;
 }
 
@@ -141,11 +148,10 @@ void s3_copy_result(struct s3_call *c, struct text *xml, const char *root, const
     xml_close(xml, root);
 }
 
-WAITS static int copy_reply(struct s3_write *w, const struct copy *copy)
+WAITS static int copy_reply(struct s3_write *w)
 {
     struct s3_call *c = w->c;
     struct text     xml = { .limit = S3_REPLY_MAX };
-    char            version[VERSION_TEXT_MAX + 1];
     int             rc;
 
     s3_copy_result(c, &xml, "CopyObjectResult", &w->meta);
@@ -154,12 +160,9 @@ WAITS static int copy_reply(struct s3_write *w, const struct copy *copy)
         return -ENOMEM;
     }
     s3_log_object(c, &w->meta, object_put_size(w->put));
-    s3_begin(c, 200);
-    s3_header_version(c, w->container, &w->meta);
-    if (copy->source.container->config->versioning != VERSIONING_OFF)
-        http_reply_header(c->rq, "x-amz-copy-source-version-id", version_text(copy->source.object.meta, version));
-    s3_reply_encryption(c, &w->meta);
-    s3_reply_expiration(c, w->container, &w->meta, object_put_size(w->put));
+    if (s3_keepalive_stop(c))
+        return s3_keepalive_finish(c, &xml);
+    s3_write_copy_head(w, &w->meta);
     rc = http_reply_body(c->rq, "application/xml", text_slice(&xml));
     text_done(&xml);
     (void)rc;   /* The client is gone: the copy is there all the same. */
@@ -175,6 +178,7 @@ WAITS static int copy_run(struct s3_write *w, struct copy *copy)
     if (rc)
         return rc;
     size = copy->source.content.size;
+    w->copied = &copy->source;
     if (size > OBJECT_SIZE_MAX)
         return s3_errorf(c, S3_INVALID_REQUEST, "The specified copy source is larger than the maximum allowable size for "
                          "a copy source: 5368709120");
@@ -188,7 +192,7 @@ WAITS static int copy_run(struct s3_write *w, struct copy *copy)
         rc = s3_content_copy(&copy->source.content, 0, size, w->put);
     if (rc == 0)
         rc = s3_write_commit(w);
-    return rc ? rc : copy_reply(w, copy);
+    return rc ? rc : copy_reply(w);
 }
 
 int s3_copy_object(struct s3_call *c)
@@ -205,7 +209,7 @@ int s3_copy_object(struct s3_call *c)
     if (rc)
         return rc;
     rc = copy_run(w, copy);
-    s3_copied_done(&copy->source);
     s3_write_close(w);
+    s3_copied_done(&copy->source);
     return rc;
 }

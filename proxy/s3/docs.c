@@ -33,7 +33,7 @@ int docs_versioning_parse(struct arena *arena, struct slice document, enum versi
     status = xml_word(root, "Status");
     mfa = xml_word(root, "MfaDelete");
     if (is(mfa, "Enabled"))
-        return error_set(err, S3_NOT_IMPLEMENTED, "MFA delete is not implemented.");
+        return error_set(err, S3_NOT_IMPLEMENTED, "MfaDelete is not implemented.");
     if ((mfa.size && !is(mfa, "Disabled")) || (!is(status, "Enabled") && !is(status, "Suspended")))
         return malformed(err);
     *ret = is(status, "Enabled") ? VERSIONING_ENABLED : VERSIONING_SUSPENDED;

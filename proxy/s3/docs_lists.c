@@ -161,7 +161,7 @@ int docs_create_bucket_parse(struct arena *arena, struct slice document, struct 
     if (rc)
         return rc;
     if (xml_child(root, "Location") || xml_child(root, "Bucket"))
-        return s3_fail(err, S3_NOT_IMPLEMENTED);
+        return error_set(err, S3_NOT_IMPLEMENTED, "Directory buckets (the elements Location and Bucket) are not implemented.");
     if (!xml_fits(root, "LocationConstraint? Tags?"))
         return malformed(err);
     rc = tags_of(&tags, xml_child(root, "Tags"));

@@ -322,6 +322,13 @@ int s3_encryption_complete(struct s3_call *c, const Rs__ObjectMeta *meta)
     return upload_key(c, meta, meta->checksum_kind == CHECKSUM_NONE, &customer);
 }
 
+int s3_encryption_list(struct s3_call *c, const Rs__ObjectMeta *meta)
+{
+    struct customer *customer;
+
+    return upload_key(c, meta, true, &customer);
+}
+
 /* --- Answers. --- */
 
 static void reply_kms(struct s3_call *c, const Rs__Encryption *record)

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "proxy/aws/auth.h"
 #include "proxy/aws/compiled.h"
+#include "proxy/s3/keepalive.h"
 #include "proxy/s3/log_call.h"
 #include "proxy/s3/settings.h"
 
@@ -89,21 +90,6 @@ static bool names_subresource(const struct s3_call *c, enum s3_level level)
     return false;
 }
 
-/* Operations without a row that the plain one would be mistaken for. */
-static bool is_unknown_operation(const struct s3_call *c, enum s3_level level)
-{
-    static const char *const object[] = { "renameObject", "append", "encryption" };
-    static const char *const bucket[] = { "session", "abac", "metadataTable", "metadataConfiguration",
-                                          "metadataInventoryTable", "metadataJournalTable" };
-    const char *const *names = level == S3_OBJECT ? object : bucket;
-    size_t             count = level == S3_OBJECT ? sizeof object / sizeof *object : sizeof bucket / sizeof *bucket;
-
-    for (size_t i = 0; i < count && level != S3_SERVICE; i++)
-        if (s3_query(c, names[i]).data)
-            return true;
-    return level == S3_OBJECT && s3_header(c, "x-amz-write-offset-bytes").data;
-}
-
 static int find_op(struct s3_call *c)
 {
     enum s3_level level = c->key.size ? S3_OBJECT : c->bucket.size ? S3_BUCKET : S3_SERVICE;
@@ -113,13 +99,20 @@ static int find_op(struct s3_call *c)
             continue;
         if (!s3_operations[i].query && c->rq->query_count && names_subresource(c, level))
             break;
-        if (!s3_operations[i].query && is_unknown_operation(c, level))
-            return s3_error(c, S3_NOT_IMPLEMENTED);
         c->op = &s3_operations[i];
         c->rq->action = c->op->name;
-        return c->op->fn ? 0 : s3_errorf(c, S3_NOT_IMPLEMENTED, "%s is not implemented.", c->op->name);
+        return c->op->fn ? 0 : s3_errorf(c, S3_NOT_IMPLEMENTED, "%s (?%s) is not implemented.", c->op->name, c->op->query);
     }
     return s3_error(c, S3_METHOD_NOT_ALLOWED);
+}
+
+/* The health checks of deployments that were made for MinIO. */
+static bool is_minio_probe(const struct s3_call *c)
+{
+    const struct http_request *rq = c->rq;
+
+    return (slice_equal(rq->path, SLICE("/minio/health/live")) || slice_equal(rq->path, SLICE("/minio/health/ready"))) &&
+           (rq->head || slice_equal(rq->method, SLICE("GET"))) && !c->virtual_host && !s3_auth_present(rq);
 }
 
 WAITS static int serve(struct s3_call *c)
@@ -128,6 +121,8 @@ WAITS static int serve(struct s3_call *c)
 
     if (rc == 0 && slice_equal(c->rq->method, SLICE("OPTIONS")))
         return s3_preflight(c);
+    if (rc == 0 && is_minio_probe(c))
+        return s3_reply_empty(c, 200);
     if (rc == 0)
         rc = s3_hoist_settings(c);
     if (rc == 0)
@@ -136,6 +131,8 @@ WAITS static int serve(struct s3_call *c)
         rc = find_op(c);
     if (rc == 0)
         rc = find_version(c);
+    if (rc == 0)
+        rc = s3_check_parameters(c);
     if (rc == 0)
         rc = s3_identify(c);
     /* Whoever holds a presigned URL of version 2 must not make another operation of it. */
@@ -173,7 +170,7 @@ void s3_handle(void *ctx, struct http_request *rq)
             log_warn("s3.failed", "action=%s code=%s cause=%s why=\"%s\"", rq->action ? rq->action : "",
                      s3_code_name(code), rc < 0 ? error_name(rc) : "", c.err.text);
         }
-        if (http_reply_begun(rq))
+        if (!s3_keepalive_stop(&c) && http_reply_begun(rq))
             http_reply_abort(rq);
         else
             s3_reply_error(&c, rc);

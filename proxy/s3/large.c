@@ -162,7 +162,12 @@ int s3_copied_open(struct s3_call *c, const struct s3_copy_from *from, struct s3
         rc = s3_bucket_open(c, &need, attempt > 0, &container);
         if (rc)
             return rc;
-        rc = source_read(c, from, &need, container, copied);
+        /* Opening has not compared it if this is the call's own bucket. */
+        struct slice owner = s3_header(c, "x-amz-source-expected-bucket-owner");
+        if (owner.data && !slice_equal(owner, s3_project_of(container)))
+            rc = s3_error(c, S3_ACCESS_DENIED);
+        else
+            rc = source_read(c, from, &need, container, copied);
         if (rc == 0) {
             s3_log_copied(c, container, from->key, copied->content.size);
             copied->container = container;

@@ -511,6 +511,21 @@ static bool first_deletion(const struct lifecycle *l, const struct lifecycle_sub
     return found;
 }
 
+enum lifecycle_minimum lifecycle_minimum_of(struct slice text)
+{
+    if (is(text, "all_storage_classes_128K"))
+        return MINIMUM_ALL_CLASSES;
+    return is(text, "varies_by_storage_class") ? MINIMUM_BUT_ARCHIVES : MINIMUM_NONE;
+}
+
+/* A rule's own filter by size overrides the minimum. */
+static bool too_small(const struct lifecycle_subject *s, const struct lifecycle_rule *rule, struct slice storage_class)
+{
+    if (s->minimum == MINIMUM_NONE || s->size >= LIFECYCLE_MINIMUM_BYTES || rule->has_greater || rule->has_less)
+        return false;
+    return s->minimum == MINIMUM_ALL_CLASSES || !(is(storage_class, "GLACIER") || is(storage_class, "DEEP_ARCHIVE"));
+}
+
 static void last_move(const struct lifecycle *l, const struct lifecycle_subject *s, uint64_t now_us, uint32_t day_s,
                       struct lifecycle_due *ret)
 {
@@ -523,7 +538,7 @@ static void last_move(const struct lifecycle *l, const struct lifecycle_subject 
 
         for (uint32_t k = 0; k < count && selects(rule, s); k++) {
             uint64_t at = moves[k].has_date ? moves[k].date_us : after(s->since_us, moves[k].days, day_s);
-            if (at > now_us || (noncurrent && s->newer < moves[k].newer) ||
+            if (at > now_us || (noncurrent && s->newer < moves[k].newer) || too_small(s, rule, moves[k].storage_class) ||
                 (ret->what == LIFECYCLE_MOVE && at < ret->at_us))
                 continue;
             *ret = (struct lifecycle_due) { LIFECYCLE_MOVE, at, rule, moves[k].storage_class };

@@ -69,7 +69,14 @@ enum lifecycle_kind {
     LIFECYCLE_UPLOAD
 };
 
+/* x-amz-transition-default-minimum-object-size, which a bucket keeps as this document. */
+#define LIFECYCLE_MINIMUM_DOCUMENT SLICE("lifecycle-minimum")
+enum { LIFECYCLE_MINIMUM_BYTES = 128 * 1024 };
+enum lifecycle_minimum { MINIMUM_NONE, MINIMUM_ALL_CLASSES, MINIMUM_BUT_ARCHIVES };
+enum lifecycle_minimum lifecycle_minimum_of(struct slice text);   /* MINIMUM_NONE: neither of its values. */
+
 struct lifecycle_subject {
+    enum lifecycle_minimum      minimum;       /* Of its bucket. */
     enum lifecycle_kind         kind;
     struct slice                name;
     uint64_t                    size;          /* Bytes, as clients see them. */

@@ -2,6 +2,7 @@
  *
  * A page is read in steps into an arena that each step empties, and written at once; folded names go into a text of
  * their own, since S3 shows them after the objects. */
+#include <ctype.h>
 #include <stdio.h>
 
 #include "proxy/object/checksum.h"
@@ -11,12 +12,14 @@
 #include "proxy/aws/xml.h"
 
 enum { LIST_ARENA_MAX = 16 * 1024 * 1024, LIST_TEXT_MAX = 8 * 1024 * 1024, LIST_STEP = 1000 };
+enum { LIST_STEP_METADATA = 100 };   /* Such entries may be long, and then end a page early. */
 
 struct list {
     struct s3_call   *c;
     struct container *container;
     /* What is asked for. */
     bool              v2, url, owners;
+    bool              metadata;        /* MinIO's: entries have their metadata and tags. */
     struct slice      prefix, delimiter;
     struct slice      marker;          /* marker, key-marker, start-after. */
     struct slice      token;           /* As sent; data NULL: none. */
@@ -45,6 +48,7 @@ static int list_parse(struct list *l)
     l->prefix = s3_query(c, "prefix");
     l->delimiter = s3_query(c, "delimiter");
     l->max = S3_LIST_MAX;
+    l->metadata = slice_equal(s3_query(c, "metadata"), SLICE("true"));
     if (max.size && (!slice_u64(max, &l->max) || l->max > INT32_MAX))
         return s3_bad_argument(c, "max-keys", max, "Provided max-keys not an integer or within integer range");
     if (l->max > S3_LIST_MAX)
@@ -128,6 +132,58 @@ static void object_elements(struct list *l, struct text *xml, const Rs__ObjectMe
     xml_leaf(xml, "StorageClass", meta->storage_class.len ? s3_pb(meta->storage_class) : SLICE("STANDARD"));
 }
 
+static bool is_element_name(struct slice name)
+{
+    for (size_t i = 0; i < name.size; i++)
+        if (!isalnum(name.data[i]) && !strchr("-_.", name.data[i]))
+            return false;
+    return true;
+}
+
+/* As a header would show it, where XML can. */
+static void metadata_leaf(struct list *l, const char *prefix, struct slice name, struct slice value)
+{
+    char element[sizeof "X-Amz-Meta-" + META_NAME_MAX];
+
+    if (name.size > META_NAME_MAX || !is_element_name(name) || !http_valid_utf8(value) || !http_is_value(value))
+        return;
+    snprintf(element, sizeof element, "%s%.*s", prefix, SLICE_ARG(name));
+    for (char *at = element; *prefix && *at; at++)
+        if (*at == '-')
+            at[1] = (char)toupper((unsigned char)at[1]);
+    xml_leaf(&l->entries, element, value);
+}
+
+/* Only what HeadObject and GetObjectTagging would tell this requester. */
+static void metadata_elements(struct list *l, struct slice name, const Rs__ObjectMeta *meta, bool current)
+{
+    struct s3_call asking = *l->c;
+    struct s3_need read = { .action = current ? S3_DO_GET_OBJECT : S3_DO_GET_OBJECT_VERSION, .bucket = asking.bucket, .key = name };
+    struct s3_need tags = read;
+
+    asking.arena = &l->arena;
+    tags.action = current ? S3_DO_GET_OBJECT_TAGGING : S3_DO_GET_OBJECT_VERSION_TAGGING;
+    if (!(meta->encryption && meta->encryption->kind == ENCRYPTION_CUSTOMER) && s3_may(&asking, l->container, &read, meta)) {
+        xml_open(&l->entries, "UserMetadata");
+        metadata_leaf(l, "", SLICE("content-type"), s3_pb(meta->content_type));
+        for (size_t i = 0; i < meta->n_headers; i++)
+            metadata_leaf(l, "", s3_pb(meta->headers[i]->name), s3_pb(meta->headers[i]->value));
+        for (size_t i = 0; i < meta->n_meta; i++)
+            metadata_leaf(l, "X-Amz-Meta-", s3_pb(meta->meta[i]->name), s3_pb(meta->meta[i]->value));
+        xml_close(&l->entries, "UserMetadata");
+    }
+    if (meta->n_tags == 0 || !s3_may(&asking, l->container, &tags, meta))
+        return;
+    xml_open(&l->entries, "UserTags");
+    for (size_t i = 0; i < meta->n_tags; i++) {
+        text_add(&l->entries, i ? SLICE("&amp;") : SLICE(""));
+        text_add(&l->entries, http_quote(&l->arena, s3_pb(meta->tags[i]->name), ""));
+        text_lit(&l->entries, "=");
+        text_add(&l->entries, http_quote(&l->arena, s3_pb(meta->tags[i]->value), ""));
+    }
+    xml_close(&l->entries, "UserTags");
+}
+
 static void last_is(struct list *l, struct slice name)
 {
     l->last_size = name.size < sizeof l->last ? name.size : sizeof l->last;
@@ -160,6 +216,8 @@ static int object_entry(struct list *l, const struct row_entry *row)
         xml_open(&l->entries, "Contents");
         name_leaf(l, &l->entries, "Key", row->name);
         object_elements(l, &l->entries, meta, manifest_size_shown(meta, row->value->size));
+        if (l->metadata)
+            metadata_elements(l, row->name, meta, true);
         if (l->owners)
             owner_element(l, &l->entries, owner_of(l, meta));
         xml_close(&l->entries, "Contents");
@@ -211,6 +269,8 @@ static int version_entry(struct list *l, const struct version_item *item)
         xml_leaf_time(&l->entries, "LastModified", item->meta->modified_us);
     } else {
         object_elements(l, &l->entries, item->meta, manifest_size_shown(item->meta, item->stored));
+        if (l->metadata)
+            metadata_elements(l, item->name, item->meta, item->current);
     }
     owner_element(l, &l->entries, owner_of(l, item->meta));
     xml_close(&l->entries, element);
@@ -256,8 +316,8 @@ WAITS static int list_read(struct list *l, WAITS int (*step)(struct list *l))
     int rc = 0;
 
     l->more = l->max > 0;
-    l->step = LIST_STEP;
-    while (l->more && l->count < l->max) {
+    l->step = l->metadata ? LIST_STEP_METADATA : LIST_STEP;
+    while (l->more && l->count < l->max && !(l->metadata && l->entries.size > LIST_TEXT_MAX / 4)) {
         size_t   entries = l->entries.size, folds = l->folds.size;
         uint32_t count = l->count;
 
@@ -380,7 +440,10 @@ int s3_list_objects(struct s3_call *c)
         l->v2 = true;
     }
     l->marker = s3_query(c, l->v2 ? "start-after" : "marker");
-    l->owners = !l->v2 || slice_equal(s3_query(c, "fetch-owner"), SLICE("true"));
+    struct slice owners = s3_query(c, "fetch-owner");
+    l->owners = !l->v2;
+    if (l->v2 && owners.size && !xml_bool(owners, &l->owners))
+        return s3_bad_argument(c, "fetch-owner", owners, "fetch-owner must be true or false.");
     if (l->v2)
         l->token = s3_query(c, "continuation-token");
     if (l->token.data && l->token.size == 0)

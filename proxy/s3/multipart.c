@@ -231,6 +231,8 @@ WAITS static int list_parts_in(struct s3_call *c, struct container *container, v
         rc = query_number(c, "max-parts", S3_LIST_MAX, S3_LIST_MAX, &limit);
     if (rc == 0)
         rc = upload_code(c, upload_read(c->os, container, c->key, id, s3_deadline(c), c->arena, &upload, &c->err));
+    if (rc == 0)
+        rc = s3_encryption_list(c, upload.upload->meta);
     if (rc == 0 && limit > 0)
         rc = upload_list_parts(c->os, container, id, (uint32_t)after, (uint32_t)limit, s3_deadline(c), c->arena, &items,
                                &count, &more, &c->err);
@@ -287,6 +289,8 @@ static int uploads_query_read(struct s3_call *c, struct uploads_query *q)
     q->encode = slice_equal(encoding, SLICE("url"));
     if (encoding.size && !q->encode)
         return s3_bad_argument(c, "encoding-type", encoding, "Invalid Encoding Method specified in Request");
+    if (!http_valid_utf8(q->prefix) || !http_valid_utf8(q->delimiter) || !http_valid_utf8(q->key_marker))
+        return s3_bad_argument(c, "prefix", SLICE_NONE, "The parameters must be valid UTF-8.");
     if (q->key_marker.size == 0)
         q->id_marker = SLICE_NONE;   /* It counts only beside a key. */
     if (q->id_marker.size && !hex_decode(q->id, UPLOAD_ID_BYTES, q->id_marker))

@@ -3,6 +3,7 @@
 #include "base/hex.h"
 #include "proxy/object/event.h"
 #include "proxy/s3/docs.h"
+#include "proxy/s3/keepalive.h"
 #include "proxy/s3/multipart.h"
 #include "proxy/s3/object.h"
 #include "proxy/s3/receive.h"
@@ -124,12 +125,19 @@ WAITS static int completion_read(struct s3_call *c, struct completion *m)
 /* Do the client's checksums fit the way the upload was begun? */
 static int check_kinds(struct s3_call *c, struct completion *m, const Rs__ObjectMeta *meta)
 {
-    if (m->type.size && !slice_equal(m->type, slice_str(checksum_type_name(meta))) && meta->checksum_kind)
+    if (!meta->checksum_kind && (m->whole_kind || m->type.size)) {
+        char header[40] = "x-amz-checksum-type";
+        if (m->whole_kind)
+            checksum_header(m->whole_kind, header);
+        return s3_errorf(c, S3_INVALID_REQUEST, "%s cannot be checked: the upload was created without x-amz-checksum-algorithm.",
+                         header);
+    }
+    if (m->type.size && !slice_equal(m->type, slice_str(checksum_type_name(meta))))
         return s3_errorf(c, S3_INVALID_REQUEST, "The upload was created using the %s checksum type. The complete request "
-                         "must use the same type.", checksum_type_name(meta));
+                         "must use the same x-amz-checksum-type.", checksum_type_name(meta));
     if (m->kind && m->kind != meta->checksum_kind)
         return meta->checksum_kind ? invalid_part(c, m->parts[0].number) : 0;
-    if (!m->whole_kind || !meta->checksum_kind)
+    if (!m->whole_kind)
         return 0;
     if (m->whole_kind != meta->checksum_kind)
         return s3_errorf(c, S3_BAD_DIGEST, "The upload has checksums of another kind.");
@@ -187,6 +195,8 @@ WAITS static int complete_reply(struct s3_call *c, const struct container *conta
     xml_close(&xml, "CompleteMultipartUploadResult");
     rc = xml.failed ? -ENOMEM : 0;
     s3_log_object(c, meta, meta->parts_size);
+    if (s3_keepalive_stop(c))
+        return s3_keepalive_finish(c, &xml);
     if (rc == 0) {
         s3_begin(c, 200);
         if (!meta->null_version)   /* As after every write: there is no version to name. */
@@ -196,6 +206,13 @@ WAITS static int complete_reply(struct s3_call *c, const struct container *conta
     }
     text_done(&xml);
     return rc;
+}
+
+static bool early_head(struct s3_call *c, void *ctx)
+{
+    s3_begin(c, 200);
+    s3_reply_encryption(c, ctx);
+    return true;
 }
 
 WAITS static int complete_in(struct s3_call *c, struct container *container, void *arg)
@@ -221,20 +238,20 @@ WAITS static int complete_in(struct s3_call *c, struct container *container, voi
     if (rc && rc != -ENOENT)
         return rc;
     bool compare = rc == 0 && m->whole_kind && m->whole_kind == upload.upload->meta->checksum_kind;
-    /* Checksums that the upload does not keep are not compared with the parts'. */
-    if (rc == 0 && m->kind != upload.upload->meta->checksum_kind)
-        for (uint32_t i = 0; i < m->count; i++)
-            m->parts[i].checksum = SLICE_NONE;
     request = (struct complete_request) {
         .parts = m->parts, .count = m->count, .condition = &m->condition, .size = m->size,
         .checksum = compare ? slice_of(m->whole, checksum_size(m->whole_kind)) : SLICE_NONE,
     };
+    /* A version id would be a header, and is known only at the end. */
+    if (rc == 0 && container->config->versioning != VERSIONING_ENABLED)
+        s3_keepalive_start(c, early_head, upload.upload->meta);
     rc = event_begin(c->os, container, c->key, &(struct event_subject) { .type = EVENT_COMPLETE, .upload = m->id }, s3_deadline(c),
                      &event, &c->err);
     if (rc)
         return rc;
     rc = upload_complete(c->os, container, c->key, m->id, &request, s3_deadline(c), &m->arena, &meta, &wrong, &c->err);
     rc = event_end(event, rc, meta, 0, &c->err);
+    (void)s3_keepalive_stop(c);
     if (rc)
         return complete_failed(c, container, m, rc, wrong);
     return complete_reply(c, container, meta);

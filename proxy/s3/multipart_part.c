@@ -1,5 +1,6 @@
 /* proxy/s3/multipart_part.c - UploadPart and UploadPartCopy. */
 #include "base/hex.h"
+#include "proxy/s3/keepalive.h"
 #include "proxy/s3/large.h"
 #include "proxy/s3/multipart.h"
 #include "proxy/s3/receive.h"
@@ -182,6 +183,15 @@ WAITS static int copy_bytes(struct s3_call *c, struct part_put *p, struct s3_con
     return rc ? rc : s3_content_copy(from, first, size, p->put);
 }
 
+static bool copy_head(struct s3_call *c, void *ctx)
+{
+    const struct part_put *p = ctx;
+
+    s3_begin(c, 200);
+    s3_reply_encryption(c, p->upload.upload->meta);
+    return true;
+}
+
 WAITS static int copy_from(struct s3_call *c, struct container *container, struct part_copy *p, struct s3_copied *from)
 {
     uint64_t first = 0, size = 0;
@@ -193,19 +203,21 @@ WAITS static int copy_from(struct s3_call *c, struct container *container, struc
                        "copy source: 5368709120");
     if (rc == 0)
         rc = part_open(c, container, &p->part, size);
-    if (rc == 0)
-        rc = copy_bytes(c, &p->part, &from->content, first, size);
-    if (rc == 0 && from->container->config->versioning != VERSIONING_OFF &&
+    if (rc == 0 && c->keepalive == NULL && from->container->config->versioning != VERSIONING_OFF &&
         (version = arena_alloc(c->arena, VERSION_TEXT_MAX + 1)) != NULL)
         s3_add_header(c, "x-amz-copy-source-version-id", version_text(from->object.meta, version));
-    return rc;
+    if (rc)
+        return rc;
+    s3_keepalive_start(c, copy_head, &p->part);
+    return copy_bytes(c, &p->part, &from->content, first, size);
 }
 
 WAITS static int copy_part_bytes(struct s3_call *c, struct container *container, struct part_copy *p)
 {
     struct s3_copied from;
-    int              rc = part_begin(c, container, &p->part);
 
+    (void)s3_keepalive_stop(c);   /* Of an attempt whose upload is read anew here. */
+    int rc = part_begin(c, container, &p->part);
     if (rc == 0)
         rc = s3_copy_source(c, &p->source);
     if (rc == 0)
@@ -237,10 +249,11 @@ WAITS static int copy_part_in(struct s3_call *c, struct container *container, vo
     xml_leaf(&xml, "ETag", slice_str(etag));
     checksum_element(&xml, p->part.part.checksum_kind, s3_pb(p->part.part.checksum), 0);
     xml_close(&xml, "CopyPartResult");
+    if (s3_keepalive_stop(c))
+        return s3_keepalive_finish(c, &xml);
     rc = xml.failed ? -ENOMEM : 0;
     if (rc == 0) {
-        s3_begin(c, 200);
-        s3_reply_encryption(c, p->part.upload.upload->meta);
+        (void)copy_head(c, &p->part);
         http_reply_body(c->rq, "application/xml", text_slice(&xml));
     }
     text_done(&xml);
@@ -252,6 +265,7 @@ int s3_upload_part_copy(struct s3_call *c)
     struct part_copy p = { .part.number = 0 };
     int              rc = s3_with_bucket(c, copy_part_in, &p);
 
+    (void)s3_keepalive_stop(c);
     part_done(&p.part);
     return rc;
 }

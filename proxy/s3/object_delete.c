@@ -14,8 +14,9 @@ struct target {
 
 static bool bypass_asked(const struct s3_call *c)
 {
-    struct slice h = s3_header(c, "x-amz-bypass-governance-retention");
-    return slice_equal(h, SLICE("true")) || slice_equal(h, SLICE("True")) || slice_equal(h, SLICE("TRUE"));
+    bool asked = false;
+
+    return xml_bool(s3_header(c, "x-amz-bypass-governance-retention"), &asked) && asked;
 }
 
 static struct s3_need need_of(const struct s3_call *c, const struct target *t)

@@ -1,5 +1,6 @@
 /* proxy/s3/object_get.c - GET and HEAD of objects: versions, conditions, ranges, parts. */
 #include <stdio.h>
+#include <strings.h>
 
 #include "proxy/object/checksum.h"
 #include "proxy/object/event.h"
@@ -181,6 +182,7 @@ static void object_reply(struct get *g, int status)
 {
     struct s3_call       *c = g->c;
     const Rs__ObjectMeta *meta = g->object.meta;
+    struct slice          mode = s3_header(c, "x-amz-checksum-mode");
 
     s3_begin(c, status);
     if (g->content.manifest.kind == MANIFEST_NONE)
@@ -202,7 +204,7 @@ static void object_reply(struct get *g, int status)
         s3_header_number(c, "x-amz-tagging-count", meta->n_tags);
     if (g->part_count)
         s3_header_number(c, "x-amz-mp-parts-count", g->part_count);
-    if (slice_equal(s3_header(c, "x-amz-checksum-mode"), SLICE("ENABLED"))) {
+    if (mode.size == 7 && strncasecmp((const char *)mode.data, "ENABLED", 7) == 0) {
         if (g->part_checksum.size)
             header_checksum(c, meta, g->part_checksum, 0);
         else if (g->whole)
@@ -225,7 +227,7 @@ WAITS static int pick_part(struct get *g, uint64_t number)
 
     if (g->object.meta->upload.len == 0) {
         if (number != 1)
-            return s3_error(c, S3_INVALID_PART);
+            return s3_error(c, S3_INVALID_PART_NUMBER);
         g->partial = g->size > 0;
         return 0;
     }
@@ -245,7 +247,7 @@ WAITS static int pick_part(struct get *g, uint64_t number)
         }
         g->first += part->size;
     }
-    return s3_error(c, S3_INVALID_PART);
+    return s3_error(c, S3_INVALID_PART_NUMBER);
 }
 
 static bool range_applies(const struct get *g)
@@ -411,7 +413,7 @@ WAITS static int answer(struct get *g)
     int                  rc = s3_encryption_check(c, &g->object);
 
     if (rc)   /* A part that is not there is told before a key that is not. */
-        return c->rq->query_count && pick_range(g) == S3_INVALID_PART ? S3_INVALID_PART : rc;
+        return c->rq->query_count && pick_range(g) == S3_INVALID_PART_NUMBER ? S3_INVALID_PART_NUMBER : rc;
     switch (s3_judge(&if_, g->content.etag, g->object.meta->modified_us)) {
     case S3_JUDGED_FAILED:
         return s3_error(c, S3_PRECONDITION_FAILED);

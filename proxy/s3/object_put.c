@@ -1,4 +1,5 @@
 /* proxy/s3/object_put.c - PutObject, and the steps of every write (write.h). */
+#include "proxy/s3/large.h"
 #include "proxy/s3/write.h"
 
 /* --- Steps. --- */
@@ -51,6 +52,32 @@ WAITS static int write_worth(struct s3_write *w)
     return rc;
 }
 
+void s3_write_copy_head(struct s3_write *w, const Rs__ObjectMeta *meta)
+{
+    struct s3_call *c = w->c;
+    char            version[VERSION_TEXT_MAX + 1];
+
+    s3_begin(c, 200);
+    s3_header_version(c, w->container, meta);
+    if (w->copied->container->config->versioning != VERSIONING_OFF)
+        http_reply_header(c->rq, "x-amz-copy-source-version-id", version_text(w->copied->object.meta, version));
+    s3_reply_encryption(c, meta);
+    s3_reply_expiration(c, w->container, meta, w->copied->content.size);
+}
+
+static bool early_copy_head(struct s3_call *c, void *ctx)
+{
+    struct s3_write *w = ctx;
+    Rs__ObjectMeta   meta = w->meta;
+
+    if (!object_put_promise(w->put, &meta))
+        return false;
+    /* The time that its expiration is announced from. */
+    meta.modified_us = (uint64_t)(env_wall(c->rq->env) / NS_PER_US);
+    s3_write_copy_head(w, &meta);
+    return true;
+}
+
 int s3_write_begin(struct s3_write *w, uint64_t size)
 {
     struct s3_call *c = w->c;
@@ -69,6 +96,8 @@ int s3_write_begin(struct s3_write *w, uint64_t size)
         rc = object_put_checksum(w->put, w->kind, &c->err);
     if (rc == 0)
         rc = s3_encryption_put(c, w->container, w->need.key, w->put);
+    if (rc == 0 && w->copied)
+        s3_keepalive_start(c, early_copy_head, w);
     return rc;
 }
 
@@ -91,6 +120,7 @@ int s3_write_commit(struct s3_write *w)
 
 void s3_write_close(struct s3_write *w)
 {
+    (void)s3_keepalive_stop(w->c);
     w->put = object_put_free(w->put);
     w->container = container_unref(w->container);
 }

@@ -9,6 +9,7 @@
 #include "proxy/s3/config.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/object.h"
+#include "proxy/s3/settings.h"
 #include "proxy/s3/write.h"
 #include "proxy/aws/xml.h"
 
@@ -107,7 +108,9 @@ WAITS static int form_begin(struct s3_call *c, struct post *p)
     c->signed_s = p->auth.signed_s;
     c->v2 = p->auth.kind == S3_AUTH_V2_POST;
     rc = form_tags(c, &p->form);
-    return rc ? rc : take_fields(c, &p->form);
+    if (rc == 0)
+        rc = take_fields(c, &p->form);
+    return rc ? rc : s3_check_headers(c);
 }
 
 /* --- The object. --- */

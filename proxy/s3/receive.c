@@ -63,6 +63,11 @@ int receipt_read(struct s3_call *c, enum checksum_kind wanted, struct receipt *r
                          "checksum Type: %s", checksum_name(wanted), checksum_name(r.kind));
     if (wanted)
         r.kind = wanted;
+    /* An algorithm without a value, as in a presigned URL: the checksum is computed here. */
+    if (!r.kind)
+        r.kind = checksum_kind_of(s3_header(c, "x-amz-sdk-checksum-algorithm"));
+    if (!r.kind)
+        r.kind = checksum_kind_of(s3_header(c, "x-amz-checksum-algorithm"));
     *ret = r;
     return 0;
 }

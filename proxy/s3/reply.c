@@ -1,6 +1,7 @@
 /* proxy/s3/reply.c - answers: request ids, error documents, times, entity tags. */
 #include <stdio.h>
 
+#include "proxy/s3/keepalive.h"
 #include "proxy/s3/object.h"
 #include "proxy/aws/xml.h"
 
@@ -96,6 +97,25 @@ int s3_code_of(struct s3_call *c, int code)
     }
 }
 
+/* What XML cannot carry is percent-encoded: a client that cannot parse an error does not learn its code. */
+static void error_leaf(struct s3_call *c, struct text *xml, const char *element, struct slice value)
+{
+    bool legal = http_valid_utf8(value);
+
+    for (size_t i = 0; legal && i < value.size; i++)
+        legal = value.data[i] >= ' ' || value.data[i] == '\t' || value.data[i] == '\n' || value.data[i] == '\r';
+    xml_leaf(xml, element, legal ? value : http_quote(c->arena, value, "/ :"));
+}
+
+static void error_head(struct s3_call *c, int shown, int status)
+{
+    s3_begin(c, status);
+    if (shown == S3_BAD_DIGEST || shown == S3_INCOMPLETE_BODY)
+        http_reply_last(c->rq);   /* A Content-Length that was too short leaves the rest of the body in front of the next request. */
+    if (status == 503)
+        http_reply_header(c->rq, "Retry-After", SLICE("1"));
+}
+
 void s3_reply_error(struct s3_call *c, int code)
 {
     struct text  t = { .limit = S3_REPLY_MAX };
@@ -105,11 +125,9 @@ void s3_reply_error(struct s3_call *c, int code)
     bool         own = c->err.text[0] && c->err.code == code && (code > 0 || status < 500 || code == -ENOBUFS);
 
     c->shown = shown;
-    s3_begin(c, status);
-    if (shown == S3_BAD_DIGEST || shown == S3_INCOMPLETE_BODY)
-        http_reply_last(c->rq);   /* A Content-Length that was too short leaves the rest of the body in front of the next request. */
-    if (status == 503)
-        http_reply_header(c->rq, "Retry-After", SLICE("1"));
+    bool late = s3_keepalive_stop(c);
+    if (!late)
+        error_head(c, shown, status);
     if (status == 304 || c->rq->head) {
         http_reply_empty(c->rq);
         return;
@@ -117,17 +135,21 @@ void s3_reply_error(struct s3_call *c, int code)
     text_lit(&t, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
     xml_open(&t, "Error");
     xml_leaf(&t, "Code", slice_str(s3_code_name(shown)));
-    xml_leaf(&t, "Message", slice_str(own ? c->err.text : s3_code_text(shown)));
+    error_leaf(c, &t, "Message", slice_str(own ? c->err.text : s3_code_text(shown)));
     for (uint32_t i = 0; i < c->extra_count; i++)
-        xml_leaf(&t, c->extra[i].name, c->extra[i].value);
+        error_leaf(c, &t, c->extra[i].name, c->extra[i].value);
     if (c->bucket.size && (shown == S3_NO_SUCH_BUCKET || shown == S3_BUCKET_ALREADY_EXISTS))
-        xml_leaf(&t, "BucketName", c->bucket);
+        error_leaf(c, &t, "BucketName", c->bucket);
     if (c->key.size && shown == S3_NO_SUCH_KEY)
-        xml_leaf(&t, "Key", c->key);
-    xml_leaf(&t, "Resource", c->rq->path);
+        error_leaf(c, &t, "Key", c->key);
+    error_leaf(c, &t, "Resource", c->rq->path);
     xml_leaf(&t, "RequestId", id);
     xml_leaf(&t, "HostId", id);
     xml_close(&t, "Error");
+    if (late) {
+        s3_keepalive_finish(c, &t);
+        return;
+    }
     http_reply_body(c->rq, "application/xml", t.failed ? SLICE_NONE : text_slice(&t));
     text_done(&t);
 }

@@ -10,8 +10,11 @@
 #ifndef PROXY_S3_WRITE_H
 #define PROXY_S3_WRITE_H
 
+#include "proxy/s3/keepalive.h"
 #include "proxy/s3/object.h"
 #include "proxy/s3/receive.h"
+
+struct s3_copied;
 
 struct s3_write {
     struct s3_call         *c;
@@ -22,6 +25,8 @@ struct s3_write {
     struct object_condition condition;
     enum checksum_kind      kind;        /* Computed beside the MD5. */
     uint64_t                expires_s;
+    /* Of a copy, whose connection is kept alive from s3_write_begin() on. */
+    const struct s3_copied *copied;
     /* Fills write->meta by the request and the bucket; may be called again. */
     int (*prepare)(struct s3_write *write);
     void *ctx;
@@ -31,6 +36,8 @@ WAITS int  s3_write_open(struct s3_write *write, struct s3_call *c, int (*prepar
 WAITS int  s3_write_begin(struct s3_write *write, uint64_t size);   /* UINT64_MAX: unknown. */
 WAITS int  s3_write_commit(struct s3_write *write);
 WAITS void s3_write_close(struct s3_write *write);
+/* s3_begin() and the headers of a copy's answer. */
+void       s3_write_copy_head(struct s3_write *write, const Rs__ObjectMeta *meta);
 /* Headers of the answer: ETag, version, checksum, encryption, expiration. */
 void       s3_write_headers(struct s3_write *write);
 

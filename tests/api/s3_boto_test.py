@@ -401,7 +401,7 @@ def test_ranges(cloud, s3, demo, anyone):
     s3.put_object(Bucket=bucket, Key='empty', Body=b'')
     fails('InvalidRange', s3.get_object, Bucket=bucket, Key='empty', Range='bytes=0-1')
     check(body(s3.get_object(Bucket=bucket, Key='k', PartNumber=1)) == data)
-    fails('InvalidPart', s3.get_object, Bucket=bucket, Key='k', PartNumber=2)
+    fails('InvalidPartNumber', s3.get_object, Bucket=bucket, Key='k', PartNumber=2)
 
 
 def test_conditional_reads(cloud, s3, demo, anyone):

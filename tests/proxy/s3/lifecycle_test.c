@@ -407,6 +407,24 @@ static void move__goes_to_the_last_class_that_is_due(void **state)
     assert_int_equal(judge(l, &s, T0 + 6 * DAY).what, LIFECYCLE_EXPIRE);
 }
 
+static void move__leaves_small_objects_when_asked(void **state)
+{
+    struct lifecycle *l = rules(RULE(PREFIX("") ON MOVE(DAYS("1"), "WARM") MOVE(DAYS("3"), "GLACIER")));
+    struct lifecycle *sized = rules(RULE("<Filter><ObjectSizeGreaterThan>1</ObjectSizeGreaterThan></Filter>" ON MOVE(DAYS("1"), "WARM")));
+    struct lifecycle_subject s = current("a");
+
+    (void)state;
+    s.size = LIFECYCLE_MINIMUM_BYTES - 1;
+    s.minimum = MINIMUM_BUT_ARCHIVES;
+    assert_int_equal(judge(l, &s, T0 + 2 * DAY).what, LIFECYCLE_NOTHING);
+    assert_text(judge(l, &s, T0 + 4 * DAY).storage_class, "GLACIER");
+    s.minimum = MINIMUM_ALL_CLASSES;
+    assert_int_equal(judge(l, &s, T0 + 4 * DAY).what, LIFECYCLE_NOTHING);
+    assert_int_equal(judge(sized, &s, T0 + 4 * DAY).what, LIFECYCLE_MOVE);
+    s.size++;
+    assert_int_equal(judge(l, &s, T0 + 2 * DAY).what, LIFECYCLE_MOVE);
+}
+
 static void date__holds_from_then_on(void **state)
 {
     struct lifecycle        *l = rules(RULE(PREFIX("") ON EXPIRE("<Date>2015-01-01T00:00:00Z</Date>")));
@@ -450,6 +468,7 @@ int main(void)
         T(marker__goes_when_it_is_alone),
         T(upload__is_aborted_by_its_name_only),
         T(move__goes_to_the_last_class_that_is_due),
+        T(move__leaves_small_objects_when_asked),
         T(date__holds_from_then_on),
         T(days__do_not_overflow),
     };
