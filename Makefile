@@ -84,7 +84,7 @@ PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: test-long manual lint-quick lint-slow lint-compile print-cflags image test-images all run test test-unit test-api test-api-san sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: container test-long manual lint-quick lint-slow lint-compile print-cflags image test-images all run test test-unit test-api test-api-san sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
 all: bin/ringstack
@@ -202,6 +202,10 @@ fuzzers:
 ## deb: a Debian package in build/deb, for the machines of a cluster (installs nothing)
 deb: all
 	$(Q)tools/deb/build $(B)/deb
+
+## container: build the image "ringstack" with buildah (BASE=IMAGE names a Debian 12 or 13 to build on)
+container:
+	$(Q)buildah build --layers $(if $(BASE),--build-arg BASE=$(BASE)) -t ringstack .
 
 ## bench: the numbers of docs/performance.md (ARGS='s3 volume' picks; see tools/bench)
 bench:

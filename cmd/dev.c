@@ -13,6 +13,7 @@
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/cloud_host.h"
+#include "cmd/node/cloud_preset.h"
 #include "cmd/commands.h"
 
 enum { DRIVES_MIN = 3, DRIVES_MAX = 64, DRIVES_DEFAULT = 6 };
@@ -179,7 +180,7 @@ int cmd_dev(int argc, char **argv)
         return cli_usage(&command, "--nat cannot be combined with --no-compute");
     if (add_each(&plan, &s3_hosts, cloud_add_s3_host, &err) || add_each(&plan, &proxies, cloud_add_trusted_proxy, &err) ||
         add_each(&plan, &public_urls, cloud_add_public_url, &err) || cloud_set_s3_region(&plan, s3_region, &err) ||
-        add_each(&plan, &webhooks, cloud_add_webhook, &err) || add_each(&plan, &swift_domains, cloud_add_swift_domain, &err))
+        add_each(&plan, &webhooks, cloud_add_webhook, &err) || add_each(&plan, &swift_domains, cloud_add_swift_domain, &err) || cloud_preset_read(&plan, &err))
         return cli_usage(&command, "%s", err.text);
     log_set_json(!strcmp(format, "json"));
     log_set_debug(debug);

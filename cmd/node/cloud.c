@@ -17,6 +17,7 @@
 #include "cmd/node/cloud_aws.h"
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
+#include "cmd/node/cloud_preset.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_etcd.h"
 #include "cmd/node/cluster_join.h"
@@ -432,6 +433,8 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
         rc = start_kms(cloud, err);
     if (rc == 0)
         rc = object_service_new(&options, &cloud->objects, err);
+    if (rc == 0)
+        rc = cloud_preset_buckets(cloud, err);
     if (rc == 0)
         rc = start_disks(cloud, err);
     if (rc == 0 && plan->tls_cert) {

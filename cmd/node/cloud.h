@@ -119,6 +119,7 @@ struct cloud_plan {
     uint32_t             s3_log_s;        /* Age at which a bucket's access log is written; 0: LOGS_ROLL_S. */
     struct webhook      *webhooks[EVENT_TARGETS_MAX];   /* cloud_events.h */
     uint32_t             webhook_count;
+    const char          *s3_access, *s3_secret, *s3_buckets;   /* cloud_preset.h; NULL: not given. */
 };
 
 /* Another name of the S3 service; borrows 'name'. -E_SYNTAX: not a DNS name; -E_LIMIT: more than S3_HOSTS_MAX. */

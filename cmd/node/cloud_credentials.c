@@ -304,6 +304,10 @@ WAITS static int keep_s3_env(struct cloud *cloud, struct slice access, struct er
     const struct identity_context *who;
     struct slice                   secret;
 
+    if (cloud->plan->s3_access && (identity_s3_key(cloud->identity, slice_str(cloud->plan->s3_access), &who, &secret) != 0 ||
+                                   !slice_equal(secret, slice_str(cloud->plan->s3_secret))))
+        log_warn("cloud.s3_key_kept", "hint=\"RINGSTACK_S3_ACCESS_KEY and RINGSTACK_S3_SECRET_KEY count only at the first start, "
+                                      "and are not a valid key now; s3.env has the first one\"");
     if (identity_s3_key(cloud->identity, access, &who, &secret) != 0) {
         log_info("cloud.s3_key_gone", "file=\"%s/s3.env\" hint=\"the admin's first access key was deleted or disabled; "
                                       "make another with: openstack ec2 credentials create\"", cloud->plan->data);
@@ -327,8 +331,12 @@ WAITS int cloud_credentials_s3(struct cloud *cloud, struct error *err)
     if (!user || !project)
         return 0;   /* They were renamed or deleted; nobody is there to give a key to. */
     /* What a start that crashed had written already. */
-    char *access = read_value(cloud, "s3.env", "export AWS_ACCESS_KEY_ID=");
-    char *secret = access ? read_value(cloud, "s3.env", "export AWS_SECRET_ACCESS_KEY=") : NULL;
+    const char *access = read_value(cloud, "s3.env", "export AWS_ACCESS_KEY_ID=");
+    const char *secret = access ? read_value(cloud, "s3.env", "export AWS_SECRET_ACCESS_KEY=") : NULL;
+    if (cloud->plan->s3_access) {
+        access = cloud->plan->s3_access;
+        secret = cloud->plan->s3_secret;
+    }
     if (!access || !secret) {
         access = random_letters(cloud, ACCESS_LETTERS);
         secret = random_letters(cloud, SECRET_LETTERS);
