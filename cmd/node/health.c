@@ -152,7 +152,7 @@ static void webhook_metrics(const struct health_facts *facts, struct text *text)
         for (const struct event_report *r = facts->webhooks; r < facts->webhooks + facts->webhook_count;
              r++) {
             const uint64_t values[] = {r->count, r->limit, r->oldest_s};
-            snprintf(line, sizeof line, "%s{target=\"%s\"} %llu\n", name, r->target,
+            snprintf(line, sizeof line, "%s{target=\"%.*s\"} %llu\n", name, EVENT_TARGET_NAME_MAX, r->target,
                      (unsigned long long)values[k]);
             text_add(text, slice_str(line));
         }
