@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/hex.h"
+#include "proxy/object/event.h"
 #include "proxy/swift/cors.h"
 #include "proxy/swift/etag.h"
 #include "proxy/swift/slo.h"
@@ -345,6 +346,8 @@ int object_get_call(struct call *c)
     }
     if (rc == 0)
         rc = c->web && web_is_marker(c, source) ? 404 : object_answer(sender);
+    if (rc == 0 && http_reply_status(c->rq) < 300)
+        event_note_read(c->os, source->container, source->name, c->rq->head ? EVENT_HEAD : EVENT_GET, &source->object);
     source_close(source);
     return rc;
 }

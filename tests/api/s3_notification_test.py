@@ -166,8 +166,10 @@ def test_filters_and_minio_extensions(cloud, s3, demo, hook):
         s3.put_object(Bucket=bucket, Key=key, Body=b'x')
         s3.head_object(Bucket=bucket, Key=key)
     s3.get_object(Bucket=bucket, Key='a+b/1.jpg')['Body'].read()
+    s3.put_object(Bucket=bucket, Key='a+b/swift', Body=b'x')
+    check(cloud.client().call('GET', f'/{bucket}/a+b/swift')[0] == 200)
     hook.expect(bucket, [('ObjectCreated:Put', 'a b/1.jpg'), ('ObjectAccessed:Head', 'a+b/1.jpg'),
-                         ('ObjectAccessed:Get', 'a+b/1.jpg')])
+                         ('ObjectAccessed:Get', 'a+b/1.jpg'), ('ObjectAccessed:Get', 'a+b/swift')])
     envelopes = [(m.get('EventName'), m.get('Key')) for _, _, m in hook.received]
     check(('s3:ObjectAccessed:Get', bucket + '/a+b/1.jpg') in envelopes, envelopes)
 
