@@ -52,13 +52,18 @@ static bool reads_own(const struct call *c, const struct identity_context *who, 
            slice_equal(slice_from(account, reseller_prefix.size), slice_str(who->project_id));
 }
 
+bool account_project(struct call *c, struct slice account, struct identity_project *ret_project)
+{
+    struct slice prefix = slice_starts(account, SLICE("SERVICE_")) ? SLICE("SERVICE_") : reseller_prefix;
+
+    return slice_starts(account, prefix) && identity_project(c->swift->identity, slice_from(account, prefix.size), ret_project) == 0;
+}
+
 static bool in_default_domain(struct call *c, struct slice account)
 {
     struct identity_project project;
 
-    struct slice prefix = slice_starts(account, SLICE("SERVICE_")) ? SLICE("SERVICE_") : reseller_prefix;
-    return slice_starts(account, prefix) && identity_project(c->swift->identity, slice_from(account, prefix.size), &project) == 0 &&
-           strcmp(project.domain_id, "default") == 0;
+    return account_project(c, account, &project) && strcmp(project.domain_id, "default") == 0;
 }
 
 static struct acl_who grantee(const struct identity_context *who, struct slice account, bool by_name, struct slice roles[IDENTITY_ROLES_MAX])

@@ -52,9 +52,12 @@ static void usage_headers(struct call *c, const struct usage *usage)
 
 static void account_headers(struct call *c, int status, const struct account *a, const struct usage *usage)
 {
-    struct http_request *rq = c->rq;
+    struct http_request    *rq = c->rq;
+    struct identity_project project;
 
     http_reply_begin(rq, status);
+    if (account_project(c, c->account, &project))
+        http_reply_header(rq, "X-Account-Project-Domain-Id", slice_str(project.domain_id));
     reply_number(rq, "X-Account-Container-Count", a->containers);
     reply_number(rq, "X-Account-Object-Count", a->objects);
     reply_number(rq, "X-Account-Bytes-Used", a->bytes);

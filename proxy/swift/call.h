@@ -75,6 +75,7 @@ void reply_settings(struct call *c, const char *prefix, Rs__MetaItem **items, si
 void reply_header_title(struct http_request *rq, struct slice lower_name, struct slice value);
 
 /* --- Access (access.c). 0, 401, 403 or a negative code. --- */
+bool account_project(struct call *c, struct slice account, struct identity_project *ret_project);   /* False: it has none. */
 bool access_has_token(struct call *c);   /* A valid one. */
 WAITS int access_account(struct call *c, bool write);
 enum access_kind { ACCESS_OBJECT_READ, ACCESS_OBJECT_WRITE, ACCESS_LISTING, ACCESS_CONTAINER_WRITE };

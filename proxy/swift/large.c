@@ -111,6 +111,7 @@ WAITS static int source_follow(struct call *c, struct source_query q, struct sou
         c->location = symlink_path(&c->rq->arena, &link, q.path.account);
         q.version = (struct version_ref) { .given = false };
         q.etag = link.etag;
+        q.follow = FOLLOW_ALL;
         rc = symlink_resolve(c, &link, &q.path);
         if (rc == 0 && (c->rq->head || slice_equal(c->rq->method, SLICE("GET"))))
             rc = cors_begin(c, q.path.account, q.path.container);

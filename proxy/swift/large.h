@@ -20,7 +20,7 @@ struct source {
     struct text            rendered;     /* Not empty: what is read, in place of the stored bytes (slo_render()). */
 };
 
-enum symlink_follow { FOLLOW_ALL, FOLLOW_STATIC, FOLLOW_NONE };
+enum symlink_follow { FOLLOW_ALL, FOLLOW_STATIC /* All, if the first is static. */, FOLLOW_NONE };
 struct source_query {
     struct object_path  path;
     struct version_ref  version;

@@ -324,7 +324,8 @@ WAITS static int segment_add(struct slo_build *b, const struct slo_item *item, b
     seg->etag = (ProtobufCBinaryData) { tag.size, (uint8_t *)(uintptr_t)tag.data };
     seg->container = (ProtobufCBinaryData) { item->container.size, (uint8_t *)(uintptr_t)item->container.data };
     seg->object = (ProtobufCBinaryData) { item->object.size, (uint8_t *)(uintptr_t)item->object.data };
-    if (item->ranged && !slo_range(item->range, seg->size, &seg->first, &seg->length))
+    bool all_of_nothing = item->ranged && seg->size == 0 && item->range.data[0] == '-';
+    if (item->ranged && !all_of_nothing && !slo_range(item->range, seg->size, &seg->first, &seg->length))
         problem(b, item, "Unsatisfiable Range");
     if (manifest_kind(o.meta) == MANIFEST_DYNAMIC && seg->size == 0)
         problem(b, item, "A dynamic large object cannot be a segment.");

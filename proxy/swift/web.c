@@ -6,6 +6,8 @@
 
 #include <ctype.h>
 
+#include "proxy/swift/etag.h"
+
 enum { WEB_TEXT_MAX = 64 * 1024 * 1024, WEB_ENTRIES_MAX = 10000 };
 
 struct site {
@@ -299,6 +301,9 @@ WAITS static int container_page(struct call *c, bool folder)
     container_unref(container);
     if (!has_directories(&site))
         return header_true(http_header(c->rq, "X-Web-Mode")) ? 404 : container_get_call(c);
+    rc = etag_read_account(c);
+    if (rc)
+        return rc;
     return folder ? error_page(c, &site, directory(c, &site, SLICE(""))) : go_into(c);
 }
 
