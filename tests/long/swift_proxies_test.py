@@ -6,12 +6,13 @@ import itertools
 import json
 import os
 import sys
+import time
 from pathlib import Path
 from unittest import mock
 
 sys.path[:0] = [str(Path(__file__).resolve().parents[1] / folder) for folder in ('api', 'cluster')]
 import swift_features_test   # noqa: E402
-from cloud import PROGRAM, check, until   # noqa: E402
+from cloud import PROGRAM, Client, check, until   # noqa: E402
 from front import three_proxies   # noqa: E402
 from lab import Lab   # noqa: E402
 from older import build   # noqa: E402
@@ -92,6 +93,20 @@ def test_settings(one, other):
               == bool(value), 10)
 
 
+def test_heartbeat(s):
+    """A slow body makes the request older than the heartbeat interval."""
+    def names():
+        yield b'/c/link\n'
+        time.sleep(json.loads(s.client.raw('GET', '/info')[2])['slo']['yield_frequency'] + 0.5)
+        yield b'/c/inline\n'
+
+    slow = Swift(Client(s.client.base), s.token)
+    slow.path = s.path
+    headers, body = slow(200, 'POST', '?bulk-delete', {'Accept': 'application/json'}, names())
+    check(headers['transfer-encoding'] == 'chunked' and body.startswith(b' \r\n\r\n'), (headers, body))
+    check(json.loads(body)['Number Deleted'] == 2, body)
+
+
 def main():
     older = os.environ.get('OLD_RINGSTACK') or build('3adf6de')
     with Lab() as lab:
@@ -104,6 +119,8 @@ def main():
         swift_features_test.run_portable(Swift(AnyProxy(clients)), Swift(AnyProxy(clients), ''))
         with report.test('a setting made through one proxy binds the others'):
             test_settings(Swift(clients[0]), Swift(clients[1]))
+        with report.test('a long bulk delete sends a heartbeat'):
+            test_heartbeat(Swift(clients[0]))
     report.exit()
 
 

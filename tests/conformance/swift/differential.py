@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import traceback
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -91,7 +92,14 @@ def main():
         ours, keystone = start_ringstack(stack, args.proxies)
         servers, personas = (ours, start_swift(stack)), Personas(keystone)
         for seed in itertools.count(args.seed):
-            run_round(seed, World(seed, servers, personas), totals, args.verbose)
+            world = World(seed, servers, personas)
+            try:
+                run_round(seed, world, totals, args.verbose)
+            except Exception:   # An answer that cannot be parsed is a difference, and must not end a long run.
+                print(f'seed {seed}: {traceback.format_exc()}', flush=True)
+                totals['unknown differences']['exception'] += 1
+                for server in servers:
+                    server.close()
             count = totals['requests'].total()
             if count >= args.requests:
                 break

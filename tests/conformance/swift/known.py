@@ -5,7 +5,7 @@ ends the round, since the servers may hold different data from then on."""
 import re
 import urllib.parse
 
-from exchange import OURS, TIMESTAMP, pick
+from exchange import OURS, SWIFT, TIMESTAMP, pick
 from workload import ARCHIVE
 
 RULES = []
@@ -142,6 +142,9 @@ def manifest_bytes(case):
     if request.query.get('multipart-manifest') == 'get' and all(
             'x-static-large-object' in answer.headers for answer in case.both()):
         applied |= case.drop('etag', 'content-length')
+    if request.query.get('multipart-manifest') == 'get' and case.swift.status == 412 and case.swift.body == b'[]':
+        case.swift.body = b''   # The raw form of no bytes.
+        applied |= case.drop('content-length')
     pinned = [answer.headers.get('x-symlink-target-etag') for answer in case.both()]
     if pinned[0] != pinned[1] and pinned[1] in case.world.manifest_etags and pinned[0]:
         applied |= case.drop('x-symlink-target-etag')
@@ -154,6 +157,7 @@ def container_headers(case):
         'x-container-sharding' in case.ours.headers or case.ours.status >= 300) and case.drop('x-container-sharding')
     if case.swift.headers.get('x-versions-enabled') == 'False' and 'x-versions-enabled' not in case.ours.headers:
         applied |= case.drop('x-versions-enabled')
+    applied |= case.drop('x-account-project-domain-id')
     if case.world.had_versions:
         applied |= case.drop('x-account-container-count')
     for ours, swift in zip(*(answer.body if isinstance(answer.body, list) else () for answer in case.both())):
@@ -179,6 +183,8 @@ def versions_are_not_links(case):
     applied |= case.drop(*(name for name in (*CORS, 'x-delete-at') if name not in case.swift.headers))
     if request.method == 'OPTIONS':
         applied |= case.drop('content-type')
+    if request.query.get('version-id') == 'null' and case.swift.status >= 400:
+        applied |= case.drop('content-location')
     if request.kind == 'symlink' and (request.source == request.written or request.body) and case.ours.status == 400:
         return case.excuse()
     if not any(is_versioned(case, place) for place, _ in hops):
@@ -187,7 +193,7 @@ def versions_are_not_links(case):
         case.diverged = True
     if request.query.get('symlink') == 'get' and 'temp_url_sig' not in request.query:
         return case.diverge() if case.writes and case.ours.outcome < 300 else case.excuse()
-    if request.kind != 'symlink' and 'x-symlink-target' in hops[0][1] or len(hops) > 1:
+    if 'x-symlink-target' in hops[0][1]:
         if case.swift.status == 409 != case.ours.status or case.ours.status == 409:
             return case.excuse()
         applied |= case.drop('x-object-version-id', 'x-copied-from-version-id', 'content-location')
@@ -199,11 +205,15 @@ def versions_are_not_links(case):
 @rule('shared-versions')
 def versions_as_in_s3(case):
     request, done = case.request, case.ours.outcome < 300 or 'x-object-version-id' in case.ours.headers
+    if {'version_marker', 'reverse'} & {*request.query}:
+        return case.drop_fields('is_latest', where=lambda a, b: a.get('bytes') == 0)
     if not case.writes or not case.world.had_versions:
         return False
     if request.kind == 'version' and request.method == 'PUT':
         return case.diverge() if 201 in (case.ours.status, case.swift.status) else case.excuse()
     if 'version-id' in request.query and request.method == 'DELETE':
+        if (case.ours.status, case.swift.status) == (403, 204) and request.persona == 'writer':
+            return case.diverge()
         if case.ours.status == 204 and pick(request.query['version-id'], OURS) in (case.current_version, 'null'):
             return case.diverge()
         return case.swift.status != 204 and case.drop('x-object-current-version-id', 'x-object-version-id')
@@ -222,18 +232,16 @@ def one_kind_of_versioning(case):
 @rule('failed-writes')
 def failed_writes(case):
     """Swift archives the current object, or stores a version or marker, before it knows that the write succeeds."""
-    if not case.writes or case.request.method == 'POST' and not case.request.named:
+    if not case.writes or case.swift.outcome < 300 or case.swift.outcome in DENIED:
         return False
-    failed = case.swift.outcome >= 300 and (
-        case.request.method != 'DELETE' or case.swift.status != 404 or 'X-If-Delete-At' in case.request.headers)
-    if not failed or case.swift.outcome in DENIED or case.ours.outcome < 300 and case.swift.outcome != 303:
-        return False
-    keeps = any(case.chain(place) and {'x-versions-location', 'x-history-location'} & {*case.world.settings(place)}
-                for place in case.targets())
-    late = case.request.faults or case.request.kind == 'form' or {'X-If-Delete-At', 'If-None-Match'} & {
-        *case.request.headers}
-    if keeps or late and case.target_setting('x-versions-enabled'):
-        case.diverged = True
+    for place in {place[:2] for place in case.targets()}:
+        settings = case.world.settings(place)
+        archived = {'x-versions-location', 'x-history-location'} & {*settings}
+        if not archived and 'x-versions-enabled' not in settings:
+            continue
+        where, query = ((place[0], ARCHIVE), {}) if archived else (place, {'versions': ''})
+        ours, swift = (case.world.look(where, side, 'GET', format='json', **query).body for side in (OURS, SWIFT))
+        case.diverged |= isinstance(swift, list) and len(swift) > len(ours)
     return case.diverged
 
 
@@ -292,6 +300,9 @@ def broken_large_objects(case):
     ours, swift = case.both()
     if swift.cut and (ours.cut or ours.status == 409) or ours.cut and swift.status == 409:
         return case.excuse()
+    if swift.status == 409 and ours.status in (304, 412, 416) and not case.writes:
+        whole = case.world.look(case.request.source, method='GET')
+        return (whole.cut or whole.status == 409) and case.excuse()
     copied = case.request.kind == 'copy' and case.source_has('x-static-large-object') | case.source_has(
         'x-object-manifest')
     return copied and 409 in (ours.status, swift.status) and min(ours.status, swift.status) >= 400 and case.excuse()
@@ -387,6 +398,8 @@ def web_pages(case):
     if ours.status == swift.status == 301:
         swift.headers['location'] = re.sub('^http://[^/]*', '', swift.headers['location'])
         return True
+    if not request.name and 'etag' in ours.headers:
+        ours.headers['etag'], swift.headers['etag'] = (a.headers.get('etag', '').strip('"') for a in case.both())
     settings = case.world.settings((request.account, request.container))
     index, listings, error = (settings.get('x-container-meta-web-' + name) for name in ('index', 'listings', 'error'))
     if not request.name and index and swift.status in DENIED and ours.status != swift.status:
@@ -420,6 +433,7 @@ def is_reworded(case):
     pairs = [(rb'invalid: Syntax error in input',) * 2, (rb'Web Listing Disabled', rb'<h1>Not Found'),
              (rb'Invalid UTF8 or contains NULL',) * 2, (rb'^401 Unauthorized$', rb'<h1>Unauthorized'),
              (rb'^4\d\d [A-Za-z ]+$', rb'^4\d\d [A-Za-z ]+\r\nFormPost: ')]
+    pairs += [(rb'^Object name length of',) * 2] * case.world.had_versions
     pairs += [(rb'does not match X-Symlink-Target-Etag',) * 2] * case.world.had_manifest
     return ours.lower() == swift.lower() or any(re.search(a, swift) and re.search(b, ours) for a, b in pairs)
 
@@ -450,7 +464,7 @@ def error_text(case):
 @rule('error-headers')
 def error_headers(case):
     ours, swift = case.both()
-    if ours.status != swift.status:
+    if ours.status != swift.status or ours is swift:
         return False
     applied = False
     if swift.status >= 300 or isinstance(swift.body, dict) or case.request.kind in ('form', 'web page'):
@@ -461,11 +475,14 @@ def error_headers(case):
         applied |= case.drop('www-authenticate')
     if 'COPY' in ours.headers.get('allow', ()) and swift.status >= 400:
         swift.headers['allow'] = sorted({*swift.headers.get('allow', ()), 'COPY'})
+    if swift.status >= 400 and 'content-location' in {*ours.headers} - {*swift.headers} and (
+            case.source_has('x-object-manifest') or case.source_has('x-static-large-object')):
+        applied |= case.drop('content-location')
     if swift.status >= 400 and case.writes:
         applied |= case.drop(*(name for name in ('etag', 'last-modified') if name not in ours.headers))
     if swift.status == 409 and case.writes and 'content-location' in ours.headers:
         for answer in case.both():
-            location = answer.headers.get('content-location', '').encode('latin-1').decode()
+            location = answer.headers.get('content-location', '').encode('latin-1').decode(errors='replace')
             answer.headers['content-location'] = urllib.parse.unquote(location)
     if swift.status in (304, 412, 416):
         # They describe the object more or less fully.
@@ -476,7 +493,10 @@ def error_headers(case):
 
 @rule('server-errors')
 def server_errors(case):
-    return case.swift.outcome == 500 and (400 <= case.ours.outcome < 500 or case.ours.cut) and case.excuse()
+    request = case.request
+    valid = (request.method, 'raw') == ('HEAD', request.query.get('format')) or (
+        (request.method, 'null') == ('PUT', request.query.get('version-id')))
+    return case.swift.outcome == 500 and (valid or 400 <= case.ours.outcome < 500 or case.ours.cut) and case.excuse()
 
 
 @rule('error-order')
@@ -492,7 +512,7 @@ def error_order(case):
         return False
     if ours.status == swift.status and (ours.body == swift.body or ours.status != 400):
         return False
-    if swift.status == 202 and ours.status == swift.outcome:
+    if swift.status == 202 and ours.status == swift.outcome or (ours.status, swift.status) == (412, 422):
         return case.excuse()
     places = case.targets() or [(request.account, request.container)]
     first = ours.status in DENIED and swift.status not in DENIED or ours.status == 404 and not all(

@@ -19,6 +19,10 @@ class Server:
         self.side, self.rng = side, random.Random(0)
         self.connections = [http.client.HTTPConnection('127.0.0.1', port, timeout=120) for port in ports]
 
+    def close(self):
+        for connection in self.connections:
+            connection.close()
+
     def send(self, request, credentials, first_proxy=False):
         headers = {name: pick(value, self.side).encode() for name, value in (request.headers | credentials).items()}
         target, body = request.path(self.side), request.body
