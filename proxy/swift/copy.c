@@ -268,7 +268,7 @@ int object_copy_call(struct call *c)
         rc = cors_begin(c, copy.from_account, copy.from_container);
     if (rc == 0)
         rc = source_open(c, &(struct source_query) { .path = { copy.from_account, copy.from_container, copy.from_object }, .version = c->version,
-                                                    .want = ROW_FULL, .raw = raw, .follow = source_follow_asked(c) }, s);
+                                                    .want = ROW_FULL, .raw = raw, .follow = source_follow_asked(c), .cors = true }, s);
     if (rc)
         return rc;
     rc = copy_to(c, &copy, s, u, raw);

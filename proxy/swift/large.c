@@ -113,7 +113,7 @@ WAITS static int source_follow(struct call *c, struct source_query q, struct sou
         q.etag = link.etag;
         q.follow = FOLLOW_ALL;
         rc = symlink_resolve(c, &link, &q.path);
-        if (rc == 0 && (c->rq->head || slice_equal(c->rq->method, SLICE("GET"))))
+        if (rc == 0 && q.cors)
             rc = cors_begin(c, q.path.account, q.path.container);
         if (rc)
             return rc;

@@ -27,6 +27,7 @@ struct source_query {
     enum row_want       want;
     bool                raw;             /* The stored bytes, whatever they mean. */
     enum symlink_follow follow;
+    bool                cors;            /* The reply takes the CORS settings of the container that a symlink leads to. */
     struct slice        etag;            /* Not empty: 409 unless the object has it. */
 };
 /* Opens, authorises and reads; 0, a status or a negative code. Sets c->location when it follows a symlink. Needs source_close() after 0. The

@@ -330,7 +330,7 @@ int object_get_call(struct call *c)
     if (!sender || !source)
         return -ENOMEM;
     struct source_query query = { .path = { c->account, c->container, c->object }, .version = c->version, .raw = manifest,
-                                  .want = c->rq->head && !manifest ? ROW_META : ROW_FULL, .follow = source_follow_asked(c) };
+                                  .want = c->rq->head && !manifest ? ROW_META : ROW_FULL, .follow = source_follow_asked(c), .cors = true };
     rc = source_open(c, &query, source);
     if (rc == -ENOENT && !c->as_status && !c->marker && slice_equal(http_header(c->rq, "If-Match"), SLICE("*"))) {
         c->why = "";
