@@ -3,7 +3,6 @@
 import json
 import os
 import re
-import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -12,42 +11,12 @@ import boto3
 import botocore.exceptions
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / 'api'))
-from cloud import TOP, Report, check, free_base, openssl, payload, until   # noqa: E402
+from cloud import TOP, Report, check, free_base, payload   # noqa: E402
+from front import behind_nginx   # noqa: E402
 from lab import Lab   # noqa: E402
 
 CLIENTS = Path(TOP, 'build/s3-clients')
 report = Report()
-
-
-def listens(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(('127.0.0.1', port)) == 0
-
-
-def start_nginx(lab, machines, port):
-    config = re.search(r'```nginx\n(.*?)```', Path(TOP, 'docs/operations/reverse-proxy.md').read_text(), re.S).group(1)
-    config = re.sub(r'( *server 10.*\n)+', ''.join(f'server 127.0.0.1:{m.base + 1};\n' for m in machines), config)
-    config = config.replace('listen 443', f'listen 127.0.0.1:{port}').replace('/etc/nginx', lab.top)
-    config = config.replace('proxy_pass', 'proxy_bind 127.0.0.9; proxy_pass')
-    Path(lab.top, 'nginx.conf').write_text(f'user root; daemon off; pid {lab.top}/nginx.pid; events {{}}\n'
-                                           f'http {{ access_log off; {config} }}')
-    openssl('req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-days', '2', '-subj', '/CN=front', '-addext',
-            'subjectAltName=IP:127.0.0.1', '-keyout', 's3.key', '-out', 's3.pem', cwd=lab.top)
-    nginx = lab.enter_context(subprocess.Popen(['nginx', '-e', 'stderr', '-c', lab.top + '/nginx.conf']))
-    lab.callback(nginx.terminate)
-    until('nginx listens', lambda: listens(port), 30)
-
-
-def form(lab, url):
-    machines = [lab.machine(name, 0, 0) for name in 'abc']
-    lab.form(machines, '--etcd', 'none', roles='storage proxy')
-    for machine in machines:
-        config = Path(machine.config)
-        settings = f'[self]\ntrusted-proxy = 127.0.0.9\npublic-url = object={url}'
-        config.write_text(config.read_text().replace('[self]', settings))
-        machine.process.stop()
-        machine.process.start()
-    return machines
 
 
 def use_boto3(lab, env, direct):
@@ -76,8 +45,7 @@ def use_boto3(lab, env, direct):
 def everything(lab):
     port = free_base()
     url = f'https://127.0.0.1:{port}'
-    machines = form(lab, url)
-    start_nginx(lab, machines, port)
+    machines = behind_nginx(lab, port)
     env = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(machines[0].data, 's3.env').read_text()))
     direct, keys = env['AWS_ENDPOINT_URL'], f'//{env["AWS_ACCESS_KEY_ID"]}:{env["AWS_SECRET_ACCESS_KEY"]}@'
     env |= {'PATH': f'{CLIENTS}/bin:' + os.environ['PATH'], 'HOME': lab.top, 'NODE_PATH': f'{CLIENTS}/node_modules',

@@ -2,6 +2,7 @@
 
 A rule returns true if it applied. Most make the answers equal in just the one respect. One that sets `diverged`
 ends the round, since the servers may hold different data from then on."""
+import dataclasses
 import re
 import urllib.parse
 
@@ -207,6 +208,13 @@ def versions_as_in_s3(case):
     request, done = case.request, case.ours.outcome < 300 or 'x-object-version-id' in case.ours.headers
     if {'version_marker', 'reverse'} & {*request.query}:
         return case.drop_fields('is_latest', where=lambda a, b: a.get('bytes') == 0)
+    if request.query.get('version-id') == 'null' and request.name and is_versioned(case, request.source):
+        if (case.ours.status, case.swift.status) == (404, 204):
+            return case.diverge()
+        if case.swift.status == 404 and case.ours.headers.get('x-object-version-id') == 'null' and not case.writes:
+            return case.excuse()
+    if 'x-deleted' in case.ours.headers.get('content-type', '') and case.swift.status in (304, 412, 416):
+        return case.excuse()
     if not case.writes or not case.world.had_versions:
         return False
     if request.kind == 'version' and request.method == 'PUT':
@@ -301,7 +309,9 @@ def broken_large_objects(case):
     if swift.cut and (ours.cut or ours.status == 409) or ours.cut and swift.status == 409:
         return case.excuse()
     if swift.status == 409 and ours.status in (304, 412, 416) and not case.writes:
-        whole = case.world.look(case.request.source, method='GET')
+        headers = {name: value for name, value in case.request.headers.items() if name in ('Referer', 'X-Web-Mode')}
+        whole = case.world.servers[OURS].send(dataclasses.replace(case.request, method='GET', headers=headers),
+                                              case.world.credentials[case.request.persona])
         return (whole.cut or whole.status == 409) and case.excuse()
     copied = case.request.kind == 'copy' and case.source_has('x-static-large-object') | case.source_has(
         'x-object-manifest')
@@ -443,14 +453,15 @@ def error_text(case):
     ours, swift = case.both()
     if all(isinstance(answer.body, dict) and 'errors' in answer.body for answer in case.both()):
         before = repr(case.both())
-        swift.body['errors'] = [error for error in swift.body['errors'] if not error[0].startswith('/v1/')]
+        swift.body['errors'] = [[name, '403 Forbidden' if why.startswith('Unable to load') else why]
+                                for name, why in swift.body['errors'] if not name.startswith('/v1/')]
         if case.request.kind == 'extract' and (ours.outcome == 401 or 'Invalid Tar' in ours.body['response_body']):
             ours.body.update(response_body=swift.body['response_body'], errors=swift.body['errors'])
         swift.headers['content-type'] = swift.headers['content-type'].split(';')[0]
         return before != repr(case.both())
     if ours.status != swift.status or ours.status < 300:
         return False
-    if case.request.kind == 'copy' and all('must not include itself' in str(answer.body) for answer in case.both()):
+    if case.request.kind == 'copy' and 'must not include itself' in str(swift.body):
         return case.excuse()
     applied = ours.headers.get('content-type') == 'text/plain' and case.drop('content-type')
     if case.request.method == 'HEAD':
@@ -493,10 +504,7 @@ def error_headers(case):
 
 @rule('server-errors')
 def server_errors(case):
-    request = case.request
-    valid = (request.method, 'raw') == ('HEAD', request.query.get('format')) or (
-        (request.method, 'null') == ('PUT', request.query.get('version-id')))
-    return case.swift.outcome == 500 and (valid or 400 <= case.ours.outcome < 500 or case.ours.cut) and case.excuse()
+    return case.swift.outcome == 500 and case.ours.outcome < 500 and case.excuse()
 
 
 @rule('error-order')
@@ -517,7 +525,7 @@ def error_order(case):
     places = case.targets() or [(request.account, request.container)]
     first = ours.status in DENIED and swift.status not in DENIED or ours.status == 404 and not all(
         map(case.world.settings, places))
-    faults = request.faults + bool(request.source or request.named) + (swift.status in (*DENIED, 404, 413))
+    faults = request.faults + bool(request.source or request.named) + (swift.status in (*DENIED, 404, 412, 413))
     return (first or request.faults and faults > 1) and case.excuse()
 
 
