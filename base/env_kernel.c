@@ -21,6 +21,7 @@
 #include "base/counter.h"
 #include "base/env_kernel_private.h"
 #include "base/io_queue.h"
+#include "base/json_memory.h"
 #include "base/log.h"
 
 COUNTER(work_overload, "Jobs refused because too many waited for a worker.");
@@ -347,6 +348,7 @@ static void process_setup(void)
     mallopt(M_ARENA_MAX, 2);
     mallopt(M_MMAP_THRESHOLD, 1024 * 1024);
     mallopt(M_TRIM_THRESHOLD, 64 * 1024 * 1024);
+    json_memory_use_cache();
 }
 
 static int loop_setup(struct kernel *k)
