@@ -3,6 +3,7 @@
  *   B  + conditional writes (CASPaxos)     (use CAS ops)
  *   C  + tombstones, floor, purge          (-DPURGE)
  *   D  + one reconfiguration ABC -> ABD    (-DRECONF)
+ *   E  + a writer learns its own outcome   (-DLEARN)
  * Operations, sizes and mutants come by -D; see configs.
  * A request in flight is a bit: held by its operation while that runs, by the
  * set gacc/gprep afterwards. A lost message is one that is never delivered; a
@@ -93,6 +94,10 @@ byte flr[NR];
 #else
 #define FLR(r) 0
 #endif
+#ifdef LEARN
+byte hist[NR];              /* bit b-1: the replica has accepted b at some time */
+byte par[NB+1];             /* the ballot whose value a proposal was made from */
+#endif
 byte st[NOPS], prec[NOPS], res[NOPS];
 bit bad;
 #ifndef FIRSTR
@@ -130,6 +135,22 @@ c_code {
 		return 0;
 	}
 	static int lin_ok(void) { return lin_rec(0, 0); }
+#ifdef LEARN
+	/* By the histories of the replicas in 'from': was d, or a value made from it, chosen below ballot p? */
+	static int took_effect(int d, int p, int from)
+	{
+		int c, a, r, n;
+		for (c = d; c < p; c++) {
+			for (n = r = 0; r < 3; r++) n += from >> r & now.hist[r] >> (c - 1) & 1;
+			a = c;
+#ifndef NOLINEAGE   /* mutant: only the writer's own ballot counts */
+			while (a > d) a = now.par[a];
+#endif
+			if (n >= 2 && a == d) return 1;
+		}
+		return 0;
+	}
+#endif
 };
 
 #define BIT(b) (1<<((b)-1))
@@ -181,6 +202,9 @@ inline dacc(r, bb, e, wb) {
 		:: bb > acc[r] && bb >= prom[r] && bb > FLR(r) ->
 #endif
 			acc[r] = bb; prom[r] = MX(bb, prom[r]); norm(r); rep = 1
+#ifdef LEARN
+			; hist[r] = hist[r] | BIT(bb)
+#endif
 		:: bb == acc[r] -> rep = 1
 		:: else -> rep = 0
 		fi
@@ -278,6 +302,7 @@ inline epoch() {            /* a proxy may know any published epoch */
 #endif
 proctype op(byte i; byte k; byte x) {
 	byte b, m, lo, e, t, pend, yes, no, got, hold; bit rep;
+	byte d;     /* E: its own ballot that some replicas accepted and others refused */
 	atomic {
 		(i == 0 || k != R || st[i-1] >= SEQR || i == FIRSTR);     /* readers are alike: start in order */
 #ifdef SEQW  /* writers are alike (ballots are arbitrary): they start in order */
@@ -285,6 +310,9 @@ proctype op(byte i; byte k; byte x) {
 #endif
 #ifdef RLAST /* the last operation, a reader, starts when all else has answered */
 		(i != NOPS-1 || (st[0] == 2 && st[1] == 2 && (NOPS < 4 || st[2] == 2)));
+#endif
+#ifdef WLAST /* operation 2 starts when operation 1 has answered */
+		(i != 2 || st[1] == 2);
 #endif
 #ifdef SEQX  /* W0 ... R2, then W1, then R3: guides the search for W, X, W */
 		(i != 1 || st[2] == 2) && (i != 3 || st[1] == 2);
@@ -304,6 +332,9 @@ LW:	atomic { newb(); val[b] = (k == DEL -> 0 : i+1); pend = ALL(e); yes = 0; no 
 	:: atomic { t < TRIES -> t++; LV(gacc,b,e,pend); lo = b; goto LW }
 #else
 	:: atomic { pend == 0 && yes == 0 && no == ALL(e) && t < TRIES -> t++; lo = b; epoch(); goto LW }
+#endif
+#ifdef LEARN
+	:: atomic { no != 0 && yes != 0 -> LV(gacc,b,e,pend); d = b; lo = b; goto LP }
 #endif
 #ifdef RECONF
 	/* same ballot again under a newer epoch; only its answers count; no other ballot afterwards */
@@ -334,14 +365,31 @@ LR:	atomic { m = 0; got = 0; hold = 0; no = 0; pend = ALL(e) };
 LP:	atomic { newb(); m = 0; got = 0; hold = 0; yes = 0; no = 0; pend = ALL(e) };
 	do
 	PRES
+#ifdef SOMEHIST   /* mutant: the histories of a majority decide */
 	:: atomic { MAJ(got,e) -> break }
+#else
+	:: atomic { MAJ(got,e) && (d == 0 || got == ALL(e)) -> break }
+#endif
 	:: atomic { no != 0 && t < TRIES -> t++; LV(gprep,b,e,pend); lo = b; epoch(); goto LP }
 	od;
 	atomic {
 		LV(gprep,b,e,pend);
+#ifdef LEARN
+		c_code { Pop->rep = Pop->d && took_effect(Pop->d, Pop->b, Pop->got); };
 		if
-		:: k == CAS && val[m] == x -> val[b] = i+1; m = 0
-		:: k == CAS && val[m] != x && (MAJ(hold,e)
+		:: rep -> rep = 0; answer(OKAY); goto END
+#ifdef NOSETTLE   /* mutant: it counts as lost although the highest value is not chosen yet */
+		:: else -> d = 0
+#else
+		:: else -> if :: MAJ(hold,e) -> d = 0 :: else fi
+#endif
+		fi;
+		par[b] = m;
+#endif
+		if
+		:: d == 0 && k == CAS && val[m] == x -> val[b] = i+1; m = 0
+		:: d == 0 && k <= DEL -> val[b] = (k == DEL -> 0 : i+1); m = 0
+		:: d == 0 && k == CAS && val[m] != x && (MAJ(hold,e)
 #ifdef M7
 			|| true
 #endif
@@ -352,15 +400,19 @@ LP:	atomic { newb(); m = 0; got = 0; hold = 0; yes = 0; no = 0; pend = ALL(e) };
 	};
 	do
 	ACCS(0)
-	:: atomic { MAJ(yes,e) -> LV(gacc,b,e,pend);
-		if :: k == R -> answer(val[b]) :: k == CAS && m == 0 -> answer(OKAY) :: else -> answer(FAIL) fi; goto END }
+	:: atomic { MAJ(yes,e) && d == 0 -> LV(gacc,b,e,pend);
+		if :: k == R -> answer(val[b]) :: k != R && m == 0 -> answer(OKAY) :: else -> answer(FAIL) fi; goto END }
+#ifdef LEARN
+	:: atomic { MAJ(yes,e) && d != 0 -> LV(gacc,b,e,pend); lo = b; goto LP }
+	:: atomic { m == 0 && no != 0 && yes != 0 -> LV(gacc,b,e,pend); d = b; lo = b; goto LP }
+#endif
 	:: atomic { no != 0 && m == 1 && t < TRIES -> t++; LV(gacc,b,e,pend); lo = b; epoch(); goto LP }
 	:: atomic { m == 0 && no == ALL(e) && t < TRIES -> t++; lo = b; epoch(); goto LP }
 #ifdef RESUME   /* mutant: the accept goes on in a newer epoch on the strength of the old prepare */
 	:: atomic { no != 0 && e < pub -> t = TRIES; LV(gacc,b,e,pend); e = pub; pend = ALL(e); yes = 0; no = 0 }
 #endif
 	od;
-END:	b = 0; m = 0; lo = 0; e = 0; t = 0; pend = 0; yes = 0; no = 0; got = 0; hold = 0
+END:	d = 0; b = 0; m = 0; lo = 0; e = 0; t = 0; pend = 0; yes = 0; no = 0; got = 0; hold = 0
 }
 
 #define GA(r,b,e) :: atomic { gacc[GI(r,e)] & BIT(b) -> gacc[GI(r,e)] = gacc[GI(r,e)] & ~BIT(b); dacc(r,b,e,0); rep = 0 }
