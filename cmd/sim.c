@@ -38,6 +38,7 @@ static const char *const marks[] = {
     "blob_reads_hedged", "blob_reads_corrupt", "blob_write_copies_lost", "blob_write_moves", "blob_write_deferred", "blob_writes_failed",
     "sim_moves", "sim_moves_undone", "row_epoch_refused", "row_write_moved", "row_fill_rows", "row_fill_slow",
     "row_pieces_moves", "row_pieces_waited", "row_pieces_kept", "gc_pieces_joined",
+    "row_collisions_applied", "row_collisions_lost", "row_turns_waited", "row_turns_skipped",
     "row_shards_forgotten", "row_move_kept",
     "mend_fragments_copied", "mend_fragments_rebuilt", "mend_fragments_dropped", "mend_drops_refused", "mend_blobs_failed",
     "mend_blobs_short", "mend_blobs_unnamed", "blob_chunks_quarantined", "sim_rings_changed", "sim_rings_settled", "sim_blobs_lost",
@@ -87,6 +88,7 @@ static const struct {
     { "mend-drop-early", MUTANT_MEND_DROP_EARLY },
     { "orphan-partial", MUTANT_ORPHAN_PARTIAL },
     { "hash-undated", MUTANT_HASH_UNDATED },
+    { "outcome-no-lineage", MUTANT_OUTCOME_NO_LINEAGE },
 };
 
 struct options {

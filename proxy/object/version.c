@@ -32,6 +32,7 @@ WAITS int work_begin(struct name_work *w, struct object_service *s, struct conta
 
 void work_end(struct name_work *w)
 {
+    row_turn_release(&w->turn);
     held_drop(&w->held);
     arena_done(&w->arena);
 }
@@ -101,8 +102,12 @@ WAITS int head_read(struct name_work *w, enum row_want want, struct head *ret_he
 
 WAITS int head_settled(struct name_work *w, struct head *ret_head, struct error *err)
 {
+    int rc = row_turn_take(&w->turn, w->service->options.rows, &w->held.shard, w->name, ROW_TURN_CLUSTER, w->deadline);
+
+    if (rc)
+        return error_set(err, rc, "too many others change the object at once");
     for (int tries = 0;; tries++) {
-        int rc = head_read(w, ROW_FULL, ret_head, err);
+        rc = head_read(w, ROW_FULL, ret_head, err);
 
         if (rc || !ret_head->meta || !ret_head->meta->dying)
             return rc;

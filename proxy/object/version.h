@@ -16,6 +16,7 @@
 #define PROXY_OBJECT_VERSION_H
 
 #include "proxy/object/service.h"
+#include "storage/row/row_turn.h"
 
 enum {
     VERSION_TRIES_MAX = 24,          /* Of one change against others of the same name. */
@@ -32,6 +33,7 @@ struct name_work {
     struct slice           name;
     int64_t                deadline;
     struct arena           arena;        /* Of one try. */
+    struct row_turn        turn;         /* Of the head, from head_settled() to work_end(). */
 };
 WAITS int  work_begin(struct name_work *w, struct object_service *s, struct container *c, struct slice name,
                       int64_t deadline, struct error *err);
@@ -48,7 +50,7 @@ struct head {
     int64_t          read_at;    /* env_now() */
 };
 WAITS int head_read(struct name_work *w, enum row_want want, struct head *ret_head, struct error *err);
-/* The same after finishing a deletion of its version that is under way. */
+/* The same before a change: after waiting for the name's turn, and finishing a deletion of its version that is under way. */
 WAITS int head_settled(struct name_work *w, struct head *ret_head, struct error *err);
 /* Puts 'value' (with this metadata) in the head's place. -EAGAIN: it is another one by now. */
 WAITS int head_swap(struct name_work *w, const struct head *head, Rs__RowValue *value, Rs__ObjectMeta *meta,

@@ -7,6 +7,8 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "base/log.h"
+#include "storage/device/mutant.h"
+#include "storage/row/row_store.h"
 
 COUNTER(gc_blobs_deleted, "Blobs deleted because no row names them any more.");
 COUNTER(gc_blobs_kept, "Garbage entries dropped because the row names the blob again.");
@@ -199,8 +201,19 @@ WAITS static int still_named(struct gc *gc, const struct shard *shard, struct sl
     return rc;
 }
 
+/* The replaced value may never have been chosen, and its writer may be proposing it again. Afterwards a read shows whether it did. */
+WAITS static int fence_writers(struct gc *gc, struct gc_device *d, const struct shard *shard, const struct garbage_record *record)
+{
+    struct ballot promised;
+    int           rc = row_store_close_history(d->device->rows, record->shard, record->name, record->ballot, &promised);
+
+    if (rc || ballot_is_zero(promised))
+        return rc;
+    return row_fence(gc->o.rows, shard, record->name, promised, gc_deadline(gc));
+}
+
 /* 0: the entry is done with. */
-WAITS static int collect(struct gc *gc, const struct garbage_record *record, struct arena *arena)
+WAITS static int collect(struct gc *gc, struct gc_device *d, const struct garbage_record *record, struct arena *arena)
 {
     struct shard shard;
     Rs__Extent  *extent = row_unpack(&rs__extent__descriptor, record->extent, arena);
@@ -211,7 +224,9 @@ WAITS static int collect(struct gc *gc, const struct garbage_record *record, str
         return -E_CORRUPT;
     if (!gc_shard(gc, record->shard, record->replicas, &shard))
         return -EAGAIN;
-    rc = still_named(gc, &shard, record->name, extent, arena, &named);
+    rc = extent->group ? 0 : fence_writers(gc, d, &shard, record);
+    if (rc == 0)
+        rc = still_named(gc, &shard, record->name, extent, arena, &named);
     if (rc)
         return rc;
     if (named) {
@@ -242,7 +257,7 @@ WAITS static void garbage_entry(struct gc *gc, struct gc_device *d, const struct
     if (hlc_ms(record.ballot.time) + grace_ms > gc_wall_ms(gc))
         return;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    rc = collect(gc, &record, &arena);
+    rc = collect(gc, d, &record, &arena);
     arena_done(&arena);
     if (rc == 0)
         rc = forget(d->device, e->key);

@@ -173,11 +173,14 @@ WAITS static int on_accept(void *ctx, const struct rpc_request *request, struct 
     op.config = (struct ballot) { q->config_time, q->config_node };
     op.repair = q->repair;
     op.keep = q->keep;
+    op.has_parent = q->has_parent;
+    op.parent = (struct ballot) { q->parent_time, q->parent_node };
     op.unplaced = !q->placed;
     row_load_note(&store->load, op.shard, op.name, env_now(store->env));
     rc = row_store_submit(store, &op);
     row_store_leave(store);
     r->existed = op.existed;
+    r->contended = op.contended;
     r->highest_time = op.highest.time;
     r->highest_node = op.highest.node;
     reply->head = &r->base;
@@ -208,6 +211,8 @@ WAITS static int on_prepare(void *ctx, const struct rpc_request *request, struct
     op.ballot = (struct ballot) { q->time, q->node };
     op.config = (struct ballot) { q->config_time, q->config_node };
     op.unplaced = !q->placed;
+    op.since = (struct ballot) { q->since_time, q->since_node };
+    op.promise = r;
     rc = row_store_submit(store, &op);
     row_store_leave(store);
     if (rc == 0)

@@ -10,6 +10,7 @@
 #include "storage/blob/blob_store.h"
 #include "storage/disk_log/disk_log.h"
 #include "storage/row/row_store.h"
+#include "storage/row/row_turn.h"
 
 enum { SERVICE_DEVICES_MAX = 256 /* Of one process: each has files, tasks and an index. */ };
 
@@ -18,6 +19,7 @@ struct storage_service {
     struct hlc    *hlc;
     struct device *device[SERVICE_DEVICES_MAX];
     uint32_t       count;
+    struct row_coordinator coordinator;
 };
 
 struct device *storage_service_device(struct storage_service *service, uint16_t id)
@@ -262,6 +264,7 @@ int storage_service_new(struct rpc *rpc, struct hlc *hlc, struct storage_service
     rpc_register(rpc, METHOD_DEVICE_STATUS, "device-status", &rs__device_status__descriptor,
                  &rs__device_status_reply__descriptor, handle_status, s);
     row_service_register(rpc, s);
+    row_coordinator_serve(&s->coordinator, rpc, hlc);
     disk_log_service_register(rpc, s);
     *ret_service = s;
     return 0;
@@ -269,6 +272,8 @@ int storage_service_new(struct rpc *rpc, struct hlc *hlc, struct storage_service
 
 struct storage_service *storage_service_free(struct storage_service *service)
 {
+    if (service)
+        row_queues_done(&service->coordinator.queues);
     free(service);
     return NULL;
 }

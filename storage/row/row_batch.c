@@ -48,7 +48,8 @@ WAITS int row_batch_row(struct row_batch *batch, struct batch_shard *shard, stru
 {
     struct row_key    key;
     struct slice      bytes, k = row_key_make(&key, ROW_KEY_HEAD, shard->state.id, name);
-    uint32_t          at = (uint32_t)XXH3_64bits(k.data, k.size) % BATCH_BUCKETS;
+    uint64_t          hash = XXH3_64bits(k.data, k.size);
+    uint32_t          at = (uint32_t)hash % BATCH_BUCKETS;
     struct batch_row *row;
     const struct cached_row *cached;
     int               rc;
@@ -79,6 +80,7 @@ WAITS int row_batch_row(struct row_batch *batch, struct batch_shard *shard, stru
     }
     row->before = row->head;
     row->key = k;
+    row->hash = hash;
     row->name = slice_from(k, 1 + SHARD_ID_BYTES);
     row->shard = shard;
     row->next = batch->bucket[at];

@@ -48,6 +48,7 @@ struct row_client *row_client_free(struct row_client *client)
     if (client) {
         paces_unref(client->paces);
         row_pieces_cache_free(client->pieces);
+        row_queues_done(&client->turns.queues);
     }
     free(client);
     return NULL;
@@ -151,7 +152,7 @@ int row_target_init(struct row_target *target, struct row_client *client, const 
     target->replicas = ring_replicas(ring);
     target->joining = target->skip = 0;
     target->mark = 0;
-    target->moved = target->stale = target->lift = false;
+    target->moved = target->stale = target->outbid = target->lift = false;
     target->placed = true;
     target->asked = NULL;
     target->place = NULL;
@@ -223,7 +224,7 @@ static int proposal_alloc(struct row_proposal *p, size_t meta, size_t data, stru
 
 int row_proposal_pack(struct row_proposal *proposal, const Rs__RowValue *value, struct error *err)
 {
-    struct row_proposal p = { .size = value->size, .expires_s = value->expires_s };
+    struct row_proposal p = { .size = value->size, .expires_s = value->expires_s, .has_parent = true };
     Rs__RowValue        meta = *value;
     int                 rc;
 
@@ -236,6 +237,8 @@ int row_proposal_pack(struct row_proposal *proposal, const Rs__RowValue *value, 
         memcpy(p.buf->data + p.meta_size, value->data.data, p.data_size);
     p.flags = (uint8_t)((value->tombstone ? ROW_FLAG_TOMBSTONE : 0) | (value->counted ? ROW_FLAG_COUNTED : 0) |
                         (value->n_extents ? ROW_FLAG_EXTENTS : 0) | (value->pieces ? ROW_FLAG_DIVIDED : 0));
+    for (size_t i = 0; i < value->n_extents; i++)
+        p.blobs = p.blobs || !value->extents[i]->group;
     p.digest = row_digest_of(slice_of(p.buf->data, p.meta_size), slice_of(p.buf->data + p.meta_size, p.data_size));
     *proposal = p;
     return 0;
@@ -378,12 +381,16 @@ bool row_send_accept(struct rpc_fan *fan, struct row_target *target, uint8_t rep
     q->placed = target->placed;
     q->repair = proposal->repair;
     q->meta_size = proposal->meta_size;
+    q->has_parent = proposal->has_parent;
+    q->parent_time = proposal->parent.time;
+    q->parent_node = proposal->parent.node;
     q->keep = replica == target->order[0];   /* Where row_read.c asks for the value. */
     message->head = &q->base;
     return send(fan, target, replica, replica, METHOD_ROW_ACCEPT, message);
 }
 
-bool row_send_prepare(struct rpc_fan *fan, struct row_target *target, uint8_t replica, struct ballot ballot)
+bool row_send_prepare(struct rpc_fan *fan, struct row_target *target, uint8_t replica, struct ballot ballot,
+                      struct ballot history_since)
 {
     struct rpc_message    *message = rpc_message_new();
     Rs__RowPrepareRequest *q = message && target->device[replica] != RING_NONE ?
@@ -402,6 +409,8 @@ bool row_send_prepare(struct rpc_fan *fan, struct row_target *target, uint8_t re
     q->config_node = config.node;
     q->time = ballot.time;
     q->node = ballot.node;
+    q->since_time = history_since.time;
+    q->since_node = history_since.node;
     q->replicas = target->replicas;
     q->placed = target->placed;
     message->head = &q->base;

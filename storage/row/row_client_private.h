@@ -1,6 +1,6 @@
 /* storage/row/row_client_private.h - inside of the client: row_client.c (targets,
- * values, messages), row_read.c, row_write.c (writes and conditional writes),
- * row_list.c. */
+ * values, messages), row_read.c, row_write.c (votes and plain writes),
+ * row_update.c (conditional writes), row_turn.c, row_list.c. */
 #ifndef STORAGE_ROW_CLIENT_PRIVATE_H
 #define STORAGE_ROW_CLIENT_PRIVATE_H
 
@@ -9,6 +9,7 @@
 #include "storage/device/pace.h"
 #include "storage/row/row_record.h"
 #include "storage/row/row_rings.h"
+#include "storage/row/row_turn.h"
 
 enum {
     ROW_HEDGE_MS = 20,          /* A replica that is silent for so long is asked last for a while; a prepare goes on without it. */
@@ -16,6 +17,8 @@ enum {
     ROW_MOVED_MS = 100,         /* Once a replica has refused for the ring's sake, the others are waited for so long. */
     ROW_TRIES_MAX = 16,         /* Ballots one operation tries. */
     ROW_BACKOFF_MS_MAX = 64,    /* Of a contended conditional write; doubles from 1. */
+    ROW_OUTCOME_MS = 5000,      /* A writer that wants to learn its outcome waits so long for the slowest replica. */
+    ROW_REPAIRS_MAX = 6,        /* Configuration repairs of one round. */
     ROW_BAD_SLOTS = 64,         /* Devices remembered as failing... */
     ROW_BAD_MS = 1000           /* ...for so long: asked last. */
 };
@@ -33,6 +36,7 @@ struct row_client {
     bool      (*device_up)(void *ctx, uint16_t device);   /* NULL: not known. */
     void       *device_ctx;
     struct { uint16_t device; int64_t until; } bad[ROW_BAD_SLOTS];
+    struct row_turns turns;
 };
 
 /* Who is asked for a row; lives on the operation's stack. */
@@ -47,6 +51,7 @@ struct row_target {
     uint16_t            mark;                       /* In the tags of replies, from bit 16 on. */
     bool                moved;                      /* A replica refused since the ring has changed. */
     bool                stale;                      /* ... or since the shard's configuration has. */
+    bool                outbid;                     /* ... or since it has a higher ballot, in the last vote. */
     bool                placed;                     /* Just these replicas are meant: see storage/row/row_pieces.h. */
     bool                lift;                       /* A value that a quorum holds gets the new ballot all the same. */
     const struct shard *asked;                      /* Of row_target_find(): what it was asked for, ... */
@@ -63,6 +68,9 @@ int row_target_init(struct row_target *target, struct row_client *client, const 
 WAITS int row_target_renew(struct row_target *target, int64_t deadline);
 void row_target_failed(struct row_target *target, uint8_t replica);   /* Ask it last for a while. */
 
+/* As row_turn_take(). Work on just these replicas takes no turn: its holder may be waiting for that work to end. */
+WAITS int row_target_turn(const struct row_target *target, struct row_turn *turn, enum row_turn_scope scope, int64_t deadline);
+
 /* Bits: replicas that have failed a request and are known to be out of service; none if the others are no quorum. */
 uint32_t row_target_out(const struct row_target *target);
 
@@ -75,6 +83,9 @@ struct row_proposal {
     uint32_t          meta_size, data_size;
     struct buf       *buf;        /* meta, data. */
     bool              repair;
+    bool              blobs;      /* It references some, which garbage collection takes if it is replaced. */
+    bool              has_parent; /* It is this client's own, and was made from ... */
+    struct ballot     parent;     /* ... the value with this ballot; zero: from none. */
 };
 /* -E_LIMIT: too large. */
 int  row_proposal_pack(struct row_proposal *proposal, const Rs__RowValue *value, struct error *err);
@@ -89,7 +100,8 @@ struct ballot row_next_ballot(struct row_client *client, struct ballot above);
 bool row_send_read(struct rpc_fan *fan, struct row_target *target, uint8_t replica, uint32_t want);
 bool row_send_accept(struct rpc_fan *fan, struct row_target *target, uint8_t replica,
                      const struct row_proposal *proposal);
-bool row_send_prepare(struct rpc_fan *fan, struct row_target *target, uint8_t replica, struct ballot ballot);
+bool row_send_prepare(struct rpc_fan *fan, struct row_target *target, uint8_t replica, struct ballot ballot,
+                      struct ballot history_since);
 bool row_send_stats(struct rpc_fan *fan, struct row_target *target, uint8_t replica);
 /* Makes it the head of 'message', addressed to that replica; the caller adds the range. NULL: no message, no memory, or no such device. */
 Rs__RowRangeRequest *row_range_request(struct rpc_message *message, const struct row_target *target, uint8_t replica);
@@ -118,13 +130,30 @@ WAITS int row_get(struct row_target *target, enum row_want want, int64_t deadlin
 WAITS int row_vote_collect(struct row_target *target, const struct row_proposal *proposal, uint32_t held,
                            int64_t deadline, struct ballot *ret_highest, bool *ret_existed);
 
+/* As row_vote_collect(). When some refused since only the places of the shard's rows changed, and others may have accepted: the same ballot
+ * again, if this row stayed where it is. */
+WAITS int row_vote_here(struct row_target *target, const struct row_proposal *proposal, int64_t deadline,
+                        struct ballot *ret_highest, bool *ret_existed);
+/* After -E_UNSURE: did the vote fail for another writer's ballot, so that the replicas may know the outcome? */
+static inline bool row_vote_collided(const struct row_target *target) { return target->outbid && !target->moved && !target->stale; }
+/* Which refusal to report when nobody accepted: what the caller can act on first. */
+int row_telling(int a, int b);
+
+/* Ends a plain write that collided: learns whether it took effect, and writes it again if it did not. Sets the proposal's ballot
+ * to the one that counts. 0, a refusal, or -E_UNSURE. */
+WAITS int row_write_resolve(struct row_target *target, struct row_proposal *proposal, struct ballot above, int64_t deadline,
+                            bool *io_existed);
+
+/* Makes sure that a ballot of at least 'ballot' is chosen, so that no lower one can still take effect. -EAGAIN: the row has no value. */
+WAITS int row_fence(struct row_client *client, const struct shard *shard, struct slice name, struct ballot ballot, int64_t deadline);
+
 /* Prepare and accept: the whole of a conditional write; decide NULL: settles what is there (for reads). */
 WAITS int row_propose(struct row_target *target, row_decide decide, void *ctx, struct ballot above, int64_t deadline,
                       struct arena *arena, struct row_state *ret_before, struct row_state *ret_after,
                       struct error *err);
 
 /* Gives the row's settled value to every replica of the target. If a promise or a raised floor keeps it out, and it is from
- * before 'lift_before_ms', under a new ballot. 0: all have it. In row_write.c. */
+ * before 'lift_before_ms', under a new ballot. 0: all have it. In row_update.c. */
 WAITS int row_repair(struct row_target *target, uint64_t lift_before_ms, int64_t deadline);
 
 /* Brings replicas that know only an older configuration row up to the one the request is made

@@ -280,7 +280,7 @@ int row_prepare_yes(struct row_prepare *prepare, uint8_t replica, const struct r
     if (order >= 0)
         prepare->holders |= bit;
     prepare->yes |= bit;
-    if (row_quorum(&prepare->members, prepare->yes))
+    if (prepare->unanimous ? prepare->yes == all_of(&prepare->members) : row_quorum(&prepare->members, prepare->yes))
         return fsm_move(&prepare->fsm, ROW_PREPARE_PROMISED);
     return prepare->fsm.now;
 }
@@ -293,7 +293,8 @@ int row_prepare_no(struct row_prepare *prepare, uint8_t replica, struct ballot h
     prepare->outbid = ballot_max(prepare->outbid, highest);
     if (!((prepare->yes | prepare->no) & bit))
         prepare->no |= bit;
-    if (!row_quorum_possible(&prepare->members, prepare->yes, all_of(&prepare->members) & ~prepare->no))
+    if ((prepare->unanimous && prepare->no) ||
+        !row_quorum_possible(&prepare->members, prepare->yes, all_of(&prepare->members) & ~prepare->no))
         return fsm_move(&prepare->fsm, ROW_PREPARE_REFUSED);
     return prepare->fsm.now;
 }

@@ -141,6 +141,7 @@ struct row_prepare {
     struct fsm         fsm;
     struct row_members members;
     uint32_t           yes, no;
+    bool               unanimous;      /* Set after init: a quorum is not enough. */
     struct row_seen    highest;        /* Accepted ballot among the promises. */
     uint32_t           holders;
     uint8_t            source;         /* A replica whose promise carried that value. */

@@ -269,6 +269,22 @@ WAITS int row_store_submit_all(struct row_store *store, struct row_op *ops, uint
     return rc;
 }
 
+WAITS int row_store_close_history(struct row_store *store, const uint8_t *shard, struct slice name, struct ballot replacing,
+                                  struct ballot *ret_promised)
+{
+    /* By the committer, since a promise may be on its way to the index. */
+    struct row_op op = { .kind = ROW_OP_LOOK, .shard = shard, .name = name };
+    int           rc;
+
+    if (!row_store_enter(store))
+        return -E_CLOSED;
+    row_history_close(&store->history, replacing);
+    rc = row_store_submit(store, &op);
+    row_store_leave(store);
+    *ret_promised = ballot_is_zero(op.head.accepted) ? op.head.accepted : op.head.promised;
+    return rc;
+}
+
 static struct row_op *queue_take(struct row_store *store)
 {
     struct row_op *op = store->first;
@@ -379,6 +395,8 @@ static int judge_accept(struct commit *c, struct row_op *op, struct batch_shard 
     }
     memcpy(record.shard, op->shard, SHARD_ID_BYTES);
     row->keep = op->keep;
+    row_history_add(&c->batch.store->history, &(struct row_history_entry) { .key = row->hash, .ballot = op->ballot,
+                    .parent = op->parent, .has_parent = op->has_parent, .replaced = acceptor.accepted });
     return decide(c, shard, row, &record);
 }
 
@@ -403,6 +421,8 @@ WAITS static int judge_prepare(struct commit *c, struct row_op *op, struct batch
     op->head.meta = arena_dup(op->arena, row->head.meta);
     if (!op->head.meta.data)
         return -E_OVERLOAD;
+    if (!ballot_is_zero(op->since))
+        row_history_tell(&c->batch.store->history, row->hash, &acceptor, op->since, op->arena, op->promise);
     memcpy(record.shard, op->shard, SHARD_ID_BYTES);
     return decide(c, shard, row, &record);
 }
@@ -493,10 +513,15 @@ WAITS static int judge(struct commit *c, struct row_op *op)
         rc = judge_prepare(c, op, shard, row);
     else if (op->kind == ROW_OP_FORGET)
         rc = judge_forget(c, op, shard, row);
+    else if (op->kind == ROW_OP_LOOK)
+        op->head = (struct row_head) { .promised = row->head.promised, .accepted = row->head.accepted };
     else
         rc = judge_drop(c, op, shard, row);
     acceptor = row_batch_acceptor(row);
     op->highest = row_highest(&acceptor);
+    if (rc == -E_OUTBID && !op->repair)
+        row_contention_note(&store->contention, store->env, row->hash);
+    op->contended = row_contention_has(&store->contention, store->env, row->hash);
     return rc;
 }
 

@@ -28,6 +28,11 @@ WAITS int row_store_forget(struct row_store *store, const uint8_t *shard);
 /* The rows in [from, to) of a shard (size 0: no end) are another piece's now, as this configuration says (storage/row/row_pieces.h). -E_STALE,
  * -E_BEHIND: the replica goes by another one. */
 WAITS int row_store_trim(struct row_store *store, const uint8_t *shard, struct slice from, struct slice to, struct ballot config);
+/* Before a blob is collected that the ballot 'replacing' took out of this row: a writer whose ballot was lost may propose it again, with
+ * this replica's promise (storage/row/row_history.h). From now on it gets none. '*ret_promised' is the highest that it may have had, or
+ * zero if the row is no longer here. */
+WAITS int row_store_close_history(struct row_store *store, const uint8_t *shard, struct slice name, struct ballot replacing,
+                                  struct ballot *ret_promised);
 /* Is there any shard? */
 WAITS int row_store_holds(struct row_store *store, bool *ret_any);
 /* Registers the METHOD_ROW_* and METHOD_SHARD_* handlers; requests name the device. */

@@ -5,6 +5,7 @@
 #define STORAGE_ROW_STORE_PRIVATE_H
 
 #include "storage/row/row_cache.h"
+#include "storage/row/row_history.h"
 #include "storage/row/row_load.h"
 #include "storage/row/row_record.h"
 #include "storage/row/row_rings.h"
@@ -37,7 +38,7 @@ struct shard_state {
 
 enum row_op_kind {
     ROW_OP_ACCEPT, ROW_OP_PREPARE, ROW_OP_RAISE, ROW_OP_DROP,
-    ROW_OP_FORGET, ROW_OP_FORGET_SHARD, ROW_OP_ADOPT   /* This device's own. */
+    ROW_OP_FORGET, ROW_OP_FORGET_SHARD, ROW_OP_ADOPT, ROW_OP_LOOK   /* This device's own. */
 };
 
 /* A queued operation; on the stack of the handler that waits for it. */
@@ -58,10 +59,14 @@ struct row_op {
     uint8_t           flags;
     uint64_t          size, expires_s;
     struct slice      meta, data;
+    bool              has_parent;
+    struct ballot     parent;
     struct arena     *arena;       /* PREPARE: where the value goes. */
+    struct ballot     since;       /* PREPARE, unless zero: the history from there on ... */
+    Rs__RowReadReply *promise;     /* ... goes into this. */
     /* Results. */
     int               code;
-    bool              existed;
+    bool              existed, contended;
     struct ballot     highest;
     struct row_head   head;        /* PREPARE: what was accepted; meta in the arena. */
     struct slice      value_data;
@@ -91,6 +96,8 @@ struct row_store {
     struct row_load     load;
     uint8_t             way_next;
     struct shard_state  cache[SHARD_CACHE_SETS][SHARD_CACHE_WAYS];
+    struct row_contention contention;
+    struct row_history  history;
 };
 
 /* Between the two the store stays open. False: it is closing. */
@@ -154,6 +161,7 @@ struct batch_shard {
     bool                dirty, gone;
 };
 struct batch_row {
+    uint64_t            hash;        /* Of the key. */
     struct batch_row   *next;           /* Of its bucket. */
     struct batch_row   *next_dirty;
     struct batch_shard *shard;

@@ -16,6 +16,7 @@
 #include "tools/sim/objects.h"
 #include "tools/sim/outage.h"
 #include "storage/gc/gc.h"
+#include "storage/row/row_turn.h"
 #include "storage/repair/mend.h"
 #include "storage/row/row_record.h"
 #include "storage/row/row_rings.h"
@@ -276,6 +277,8 @@ void cluster_start(struct cluster *cluster, uint32_t id)
         abort();
     life->rows = row_client_new(life->rpc, &life->hlc);
     assert(life->rows);
+    if (cluster->no_turns)
+        row_turns_ignore(life->rows);
     node->life = life;
     node->lives++;
     net_sim_plug(&cluster->net, id, life->rpc);

@@ -115,6 +115,7 @@ struct cluster {
     uint32_t               old_rings_count;
     uint64_t               whole[CLUSTER_NODES_MAX + 1];   /* By device: the epoch in which it said so last. */
     bool                   moving, moves_stop;
+    bool                   no_turns;          /* Writers of a row do not queue, so that they collide more often. */
     struct policy          policy[CLUSTER_POLICIES_MAX];
     struct ring           *policy_ring[CLUSTER_POLICIES_MAX];   /* The first one of each. */
     struct motion          motion[CLUSTER_POLICIES_MAX];

@@ -276,6 +276,12 @@ WAITS void rows_step(struct run *run, struct life *life, uint32_t client)
     }
 }
 
+WAITS void rows_burst_step(struct run *run, struct life *life, uint32_t client)
+{
+    run_await_burst(run);
+    rows_step(run, life, client);
+}
+
 WAITS void rows_set_step(struct run *run, struct life *life, uint32_t client)
 {
     uint64_t id = rng_chance(run_rng(run), 1, SET_ADDS_A_LISTING) ? 0 : history_value(&run->history);

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "storage/row/row_history.h"
 #include "tools/sim/drive_faults.h"
 #include "tools/sim/moves.h"
 #include "tools/sim/motion.h"
@@ -65,6 +66,8 @@ void run_end(struct run *run, uint32_t op, enum history_outcome outcome, uint64_
 {
     history_end(&run->history, run->cluster.sim.now, op, outcome, value);
     sim_trace(&run->cluster.sim, "end", op, (uint64_t)outcome, value);
+    if (!run->scenario->faults && (outcome == HISTORY_OPEN || outcome == HISTORY_NEVER))
+        sim_fail(&run->cluster.sim, "without any fault, op %u ended with %s", op, error_name(rc));
     if (run->cluster.sim.verbose && outcome != HISTORY_OPEN)
         run_begin_note(run, op);
     else if (run->cluster.sim.verbose)
@@ -72,6 +75,13 @@ void run_end(struct run *run, uint32_t op, enum history_outcome outcome, uint64_
 }
 
 /* --- Clients --- */
+
+WAITS void run_await_burst(struct run *run)
+{
+    int64_t period = (ROW_CONTENDED_MS + 500) * NS_PER_MS, spread_us = INT64_C(1) << rng_between(run_rng(run), 6, 13);
+
+    task_sleep(period - run->cluster.sim.now % period + (int64_t)rng_below(run_rng(run), (uint64_t)spread_us) * NS_PER_US);
+}
 
 struct client {
     struct run  *run;
@@ -251,6 +261,19 @@ static void network_weather(struct run *run)
     net->duplicate_ppm = (uint32_t)rng_below(rng, 50000);
     net->late_ppm = (uint32_t)rng_below(rng, 200000);
     net->late_ms_max = 1u << rng_below(rng, 12);
+}
+
+static void without_faults(struct run *run)
+{
+    struct sim *sim = &run->cluster.sim;
+    int64_t     end = sim->now + CHAOS_S * NS_PER_S;
+
+    run->cluster.net.late_ppm = (uint32_t)rng_below(&sim->rng, 200000);
+    run->cluster.net.late_ms_max = 1u << rng_below(&sim->rng, 5);
+    for (uint32_t node = 1; node <= run->scenario->options.nodes; node++)
+        cluster_set_clock(&run->cluster, node, (int64_t)rng_below(&sim->rng, 1u << rng_below(&sim->rng, 10)) * NS_PER_MS, 0);
+    while (!sim_failed(sim) && sim->now < end && run->clients_running > 0)
+        sim_run_until(sim, sim->now + 50 * NS_PER_MS);
 }
 
 static void chaos(struct run *run)
@@ -501,6 +524,7 @@ void scenario_run(const struct scenario *scenario, uint64_t seed, uint32_t steps
     run->steps_left = steps;
     history_init(&run->history);
     cluster_init(&run->cluster, seed, &scenario->options, verbose);
+    run->cluster.no_turns = scenario->faults && seed % 3 != 0;
     run->cluster.started = start_clients;
     run->cluster.started_arg = run;
     run->weak = random_node(run);
@@ -513,7 +537,7 @@ void scenario_run(const struct scenario *scenario, uint64_t seed, uint32_t steps
     if (!sim_failed(sim))
         prepare(run);
     if (!sim_failed(sim))
-        chaos(run);
+        (scenario->faults ? chaos : without_faults)(run);
     if (!sim_failed(sim))
         cluster_heal(&run->cluster);
     if (!sim_failed(sim))

@@ -21,7 +21,7 @@ struct run;
 struct scenario {
     const char *name, *summary;
     struct cluster_options options;
-    uint32_t    faults;           /* enum sim_fault */
+    uint32_t    faults;           /* enum sim_fault. 0: only clocks differ and messages are late; every operation must get its answer. */
     uint32_t    keys, clients;    /* Clients on each node. */
     uint32_t    think_ms;         /* Longest pause of a client between two operations; 0: 20. */
     uint32_t    calm;             /* Pauses between faults are longer by so many powers of two. */
@@ -72,6 +72,8 @@ void scenario_run(const struct scenario *scenario, uint64_t seed, uint32_t steps
 
 /* For workloads. */
 void run_begin_note(struct run *run, uint32_t op);   /* When verbose, says what begins or ended. */
+/* Clients that call it go on nearly together, when earlier contention is forgotten. */
+WAITS void run_await_burst(struct run *run);
 static inline struct rng *run_rng(struct run *run) { return &run->cluster.sim.rng; }
 uint32_t run_begin(struct run *run, uint32_t client, uint32_t key, enum history_kind kind, uint64_t value,
                    uint64_t expected);

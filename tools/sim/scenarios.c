@@ -44,6 +44,19 @@ const struct scenario scenarios[] = {
         .keys = 3, .clients = 2, .steps = 250, .step = rows_step, .verify = rows_verify,
     },
     {
+        .name = "rows-contended", .summary = "everybody writes one register, without faults: no outcome stays unknown",
+        .options = ROWS, .keys = 1, .clients = 2, .steps = 120, .think_ms = 3, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-bursts-5", .summary = "the same on 5 replicas, in bursts between which the writers stop taking turns",
+        .options = { ROW_NODES(6, 5) }, .keys = 1, .clients = 1, .steps = 120, .step = rows_burst_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-bursts-crash", .summary = "bursts of writes to one register; kills, power cuts, slow disks, partitions, clocks",
+        .options = ROWS, .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
+        .calm = 4, .keys = 1, .clients = 1, .steps = 120, .step = rows_burst_step, .verify = rows_verify,
+    },
+    {
         .name = "rows-crash", .summary = "registers; kills, power cuts, blackouts, slow disks, partitions",
         .options = ROWS,
         .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,

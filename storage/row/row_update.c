@@ -1,0 +1,465 @@
+/* Everything that prepares before it proposes: conditional writes, settling a row, and learning the outcome of a write
+ * that collided with another (row_history.h). */
+#include <assert.h>
+
+#include "base/counter.h"
+#include "storage/row/row_pieces.h"
+
+COUNTER(row_updates, "Conditional writes.");
+COUNTER(row_update_contended, "Rounds of conditional writes that lost against another ballot.");
+COUNTER(row_update_unsure, "Conditional writes whose outcome the writer could not learn.");
+COUNTER(row_collisions_applied, "Writes that collided with another and turned out to have taken effect.");
+COUNTER(row_collisions_lost,
+        "Writes that collided with another, turned out to be lost, and were tried again.");
+
+/* One operation, over all its ballots. With neither `decide` nor `plain` it settles what is there. */
+struct proposer {
+    struct row_target *target;
+    row_decide decide;
+    void *ctx;
+    const struct row_proposal *plain;
+    int64_t deadline;
+    struct arena *arena;
+    struct error *err;
+    struct ballot above;
+    struct row_state before, after;
+    struct ballot in_doubt; /* Its own ballot that collided, until the outcome is known. */
+    /* Unless zero, every replica must promise and tell its history from here on. That outlasts the doubt if the lost
+     * value had blobs: a replica closes its history before it collects them. */
+    struct ballot history_since;
+    bool lost_blobs;
+};
+
+/* --- Promises. --- */
+
+struct promises {
+    struct rpc_fan fan;
+    struct row_prepare prepare;
+    const Rs__RowReadReply *reply[ROW_REPLICAS_MAX]; /* Owned by the fan. */
+    uint32_t repairs;
+    int trouble;
+};
+
+static void note_refusal(struct row_target *target, struct promises *round, const struct rpc_reply *reply)
+{
+    const Rs__RowReadReply *body = reply->message ? (const Rs__RowReadReply *)reply->message->head : NULL;
+
+    if (reply->code == -ENODEV || !reply->sent)
+        row_target_failed(target, (uint8_t)reply->tag);
+    if (reply->code == -E_FENCED)
+        hlc_refused(target->client->hlc);
+    if (reply->code == -E_OUTBID)
+        row_turn_note_contention(target->client, target->shard, target->name);
+    else
+        round->trouble = row_telling(round->trouble, reply->code ? reply->code : -E_CORRUPT);
+    row_prepare_no(&round->prepare, (uint8_t)reply->tag,
+                   body ? (struct ballot){body->highest_time, body->highest_node} : (struct ballot){0});
+}
+
+WAITS static int take_reply(struct proposer *p, struct promises *round, struct ballot ballot,
+                            const struct rpc_reply *reply)
+{
+    const Rs__RowReadReply *body = reply->message ? (const Rs__RowReadReply *)reply->message->head : NULL;
+    uint8_t replica = (uint8_t)reply->tag;
+
+    if (reply->code == -E_STALE || reply->code == -E_EPOCH)
+        return reply->code;
+    if (reply->code == -E_BEHIND && round->repairs++ < ROW_REPAIRS_MAX) {
+        int rc = row_repair_config(p->target, replica, p->deadline);
+        if (rc == -E_STALE || rc == -E_EPOCH)
+            return rc;
+        if (rc == 0 && row_send_prepare(&round->fan, p->target, replica, ballot, p->history_since))
+            return 0;
+    }
+    if (reply->code || !body || !row_reply_verified(body, ROW_FULL)) {
+        note_refusal(p->target, round, reply);
+        return 0;
+    }
+    struct row_seen seen = row_seen_of(body);
+    round->reply[replica] = body;
+    row_prepare_yes(&round->prepare, replica, &seen);
+    return 0;
+}
+
+static int64_t within(const struct proposer *p, int64_t ms, int64_t deadline)
+{
+    int64_t end = env_now(p->target->client->env) + ms * NS_PER_MS;
+
+    return end < deadline ? end : deadline;
+}
+
+/* -E_OUTBID: try a higher ballot. */
+WAITS static int collect_promises(struct proposer *p, struct promises *round, struct ballot ballot)
+{
+    struct row_prepare *prepare = &round->prepare;
+    bool unanimous = !ballot_is_zero(p->history_since);
+    int64_t deadline = unanimous ? within(p, ROW_OUTCOME_MS, p->deadline) : p->deadline, patience = deadline;
+
+    row_prepare_init(prepare, &p->target->members);
+    prepare->unanimous = unanimous;
+    for (uint8_t i = 0; i < p->target->members.count; i++)
+        if (!row_send_prepare(&round->fan, p->target, i, ballot, p->history_since) &&
+            prepare->fsm.now == ROW_PREPARE_ASKING)
+            row_prepare_no(prepare, i, (struct ballot){0});
+    while (prepare->fsm.now == ROW_PREPARE_ASKING) {
+        const struct rpc_reply *reply;
+        int rc = rpc_fan_next(&round->fan, patience, &reply);
+        if (rc == -ETIMEDOUT && patience < deadline)
+            return -E_OUTBID; /* Outbid by one and another is silent: a higher ballot gets further. */
+        if (rc)
+            return rc == -ECANCELED ? rc : -E_UNAVAILABLE;
+        rc = take_reply(p, round, ballot, reply);
+        if (rc)
+            return rc;
+        if (reply->code == -E_OUTBID && patience == deadline)
+            patience = within(p, ROW_HEDGE_MS, deadline);
+    }
+    if (prepare->fsm.now == ROW_PREPARE_PROMISED)
+        return 0;
+    if (prepare->fsm.now == ROW_PREPARE_CORRUPT)
+        return -E_CORRUPT;
+    if (!ballot_is_zero(prepare->outbid))
+        return -E_OUTBID;
+    return round->trouble == -E_FENCED || round->trouble == -E_OVERLOAD ? round->trouble : -E_UNAVAILABLE;
+}
+
+/* --- What the promises lead to. --- */
+
+struct decision {
+    enum {
+        PROPOSE_OWN,
+        PROPOSE_AGAIN, /* What is there, so that it is chosen. */
+        FINISHED
+    } step;
+    int code; /* The result, once that is done. */
+    struct row_proposal proposal;
+};
+
+/* Who changes a configuration needs to know nothing of the shard's pieces: they stay. */
+static void keep_pieces(const struct row_target *target, const struct row_state *now, Rs__RowValue *next)
+{
+    if (target->name.size || next->pieces || !now->exists || !now->value->pieces)
+        return;
+    next->pieces = now->value->pieces;
+    next->pieces->since_time = next->pieces->since_node = 0;
+}
+
+/* Sets d->step to PROPOSE_OWN, unless the caller refuses or has nothing to write. */
+static int own_value(struct proposer *p, struct decision *d)
+{
+    Rs__RowValue *next = NULL;
+
+    if (p->plain) {
+        d->step = PROPOSE_OWN;
+        d->proposal = *p->plain;
+        buf_ref(d->proposal.buf);
+        return 0;
+    }
+    if (!p->decide)
+        return 0;
+    d->code = p->decide(p->ctx, &p->before, p->arena, &next, p->err);
+    if (d->code)
+        return 0;
+    if (!next)
+        return error_set(p->err, -EINVAL, "nothing was decided");
+    keep_pieces(p->target, &p->before, next);
+    d->step = PROPOSE_OWN;
+    return row_proposal_pack(&d->proposal, next, p->err);
+}
+
+static int choose(struct proposer *p, const struct promises *round, struct decision *d)
+{
+    const struct row_prepare *prepare = &round->prepare;
+    const Rs__RowReadReply *value = prepare->source < ROW_REPLICAS_MAX ? round->reply[prepare->source] : NULL;
+    bool empty = value == NULL;
+    bool chosen = empty || row_quorum(&p->target->members, prepare->holders);
+    bool doubt = !ballot_is_zero(p->in_doubt);
+    enum row_outcome outcome = ROW_OUTCOME_NOT_YET;
+
+    *d = (struct decision){.step = PROPOSE_AGAIN};
+    if (prepare->unanimous)
+        outcome =
+            row_history_judge(&p->target->members, round->reply, doubt ? p->in_doubt : p->history_since);
+    if (outcome == ROW_OUTCOME_UNKNOWN)
+        return -E_UNSURE;
+    if (outcome == ROW_OUTCOME_APPLIED) {
+        assert(doubt);
+        counter_inc(row_collisions_applied);
+        d->step = FINISHED;
+        p->after = (struct row_state){.ballot = p->in_doubt};
+        p->in_doubt = (struct ballot){0};
+        return 0;
+    }
+    if (doubt && !chosen) {
+        d->code = -E_OUTBID; /* The next round tells. */
+        return row_proposal_copy(&d->proposal, value, p->arena);
+    }
+    if (doubt) {
+        counter_inc(row_collisions_lost);
+        p->in_doubt = (struct ballot){0};
+        if (!p->lost_blobs)
+            p->history_since = (struct ballot){0};
+    }
+    p->before = (struct row_state){0};
+    int rc = empty ? 0 : row_state_of(value, ROW_FULL, p->arena, &p->before);
+    if (rc == 0)
+        rc = own_value(p, d);
+    if (rc || d->step == PROPOSE_OWN)
+        return rc;
+    if (!empty && (!chosen || p->target->lift))
+        return row_proposal_copy(&d->proposal, value, p->arena);
+    d->step = FINISHED;
+    p->after = p->before;
+    return 0;
+}
+
+/* --- Proposing. --- */
+
+WAITS static int propose(struct proposer *p, const struct decision *d)
+{
+    struct ballot highest = {0};
+    int rc = row_vote_here(p->target, &d->proposal, p->deadline, &highest, NULL);
+
+    p->above = ballot_max(p->above, highest);
+    if (rc == 0) {
+        p->after = d->step == PROPOSE_OWN ? (struct row_state){0} : p->before;
+        p->after.ballot = d->proposal.ballot;
+        return d->code;
+    }
+    if (d->step == PROPOSE_AGAIN) /* What was there is there, whatever became of this. */
+        return rc == -E_STALE || rc == -E_EPOCH || rc == -ECANCELED ? rc : -E_OUTBID;
+    if (rc != -E_UNSURE || !row_vote_collided(p->target))
+        return rc;
+    p->in_doubt = d->proposal.ballot;
+    p->lost_blobs |= d->proposal.blobs;
+    if (ballot_is_zero(p->history_since))
+        p->history_since = p->in_doubt;
+    return -E_OUTBID;
+}
+
+/* -E_OUTBID: go on with a higher ballot. */
+WAITS static int try_ballot(struct proposer *p)
+{
+    struct promises round = {.repairs = 0};
+    struct decision d = {.step = FINISHED};
+    struct ballot ballot = row_next_ballot(p->target->client, p->above);
+
+    rpc_fan_open(&round.fan, p->target->client->rpc, p->deadline);
+    int rc = collect_promises(p, &round, ballot);
+    p->above = ballot_max(ballot, round.prepare.outbid);
+    if (rc == 0)
+        rc = choose(p, &round, &d);
+    rpc_fan_close(&round.fan);
+    if (rc)
+        return rc;
+    if (d.step == FINISHED)
+        return d.code;
+    d.proposal.ballot = ballot;
+    d.proposal.has_parent = true;
+    d.proposal.parent = round.prepare.highest.accepted;
+    rc = propose(p, &d);
+    row_proposal_done(&d.proposal);
+    return rc;
+}
+
+WAITS static int back_off(struct row_client *client, int tries, int64_t deadline)
+{
+    uint64_t range_ms = UINT64_C(1) << (tries < 6 ? tries : 6);
+
+    if (range_ms > ROW_BACKOFF_MS_MAX)
+        range_ms = ROW_BACKOFF_MS_MAX;
+    int64_t until =
+        env_now(client->env) + (int64_t)(env_random64(client->env) % (range_ms * 1000)) * NS_PER_US;
+    return until >= deadline ? -E_UNAVAILABLE : task_sleep_until(until);
+}
+
+WAITS static int try_ballots(struct proposer *p, struct row_turn *turn)
+{
+    for (int tries = 0; tries < ROW_TRIES_MAX; tries++) {
+        /* A read must not outbid the writer whose turn it is, and a history does not last. */
+        bool urgent = !p->decide || !ballot_is_zero(p->history_since);
+        int rc = row_target_turn(p->target, turn, urgent ? ROW_TURN_URGENT : ROW_TURN_PROCESS, p->deadline);
+        if (rc == 0 && tries) {
+            counter_inc(row_update_contended);
+            rc = back_off(p->target->client, tries - 1, p->deadline);
+        }
+        if (rc)
+            return rc;
+        rc = try_ballot(p);
+        if (rc == -E_OUTBID)
+            continue;
+        if (rc != -E_EPOCH || !ballot_is_zero(p->history_since))
+            return rc;
+        /* Nobody accepted. Promises of the old epoch count for nothing in the new one. */
+        rc = row_target_renew(p->target, p->deadline);
+        if (rc)
+            return rc;
+    }
+    return -E_UNAVAILABLE;
+}
+
+WAITS static int run(struct proposer *p)
+{
+    struct row_turn turn = {.client = NULL};
+    int rc = try_ballots(p, &turn);
+
+    row_turn_release(&turn);
+    /* After any other result, the caller might propose the same blobs again, unseen by garbage collection. */
+    bool final = rc == 0 || rc == -E_CONDITION || rc == -ENOENT;
+    if (ballot_is_zero(p->in_doubt) && (final || !p->lost_blobs))
+        return rc;
+    return error_set(p->err, -E_UNSURE, "the write collided with another, and its outcome is unknown");
+}
+
+WAITS int row_propose(struct row_target *target, row_decide decide, void *ctx, struct ballot above,
+                      int64_t deadline, struct arena *arena, struct row_state *ret_before,
+                      struct row_state *ret_after, struct error *err)
+{
+    struct proposer p = {.target = target,
+                         .decide = decide,
+                         .ctx = ctx,
+                         .deadline = deadline,
+                         .arena = arena,
+                         .err = err,
+                         .above = above};
+    int rc = run(&p);
+
+    if (ret_before)
+        *ret_before = p.before;
+    if (rc == 0 && ret_after)
+        *ret_after = p.after;
+    return rc;
+}
+
+WAITS int row_write_resolve(struct row_target *target, struct row_proposal *proposal, struct ballot above,
+                            int64_t deadline, bool *io_existed)
+{
+    struct arena arena;
+    struct proposer p = {.target = target,
+                         .plain = proposal,
+                         .deadline = deadline,
+                         .arena = &arena,
+                         .above = ballot_max(above, proposal->ballot),
+                         .before = {.exists = *io_existed},
+                         .in_doubt = proposal->ballot,
+                         .history_since = proposal->ballot,
+                         .lost_blobs = proposal->blobs};
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = run(&p);
+    arena_done(&arena);
+    if (rc)
+        return rc;
+    proposal->ballot = p.after.ballot;
+    *io_existed = p.before.exists;
+    return 0;
+}
+
+WAITS int row_update(struct row_client *client, const struct shard *shard, struct slice name,
+                     row_decide decide, void *ctx, int64_t deadline, struct arena *arena,
+                     struct row_state *ret_before, struct ballot *ret_ballot, struct error *err)
+{
+    struct row_target target;
+    struct row_state before = {0}, after = {0};
+    struct shard place;
+    uint32_t tries = 0;
+    int rc;
+
+    counter_inc(row_updates);
+    do {
+        if (err)
+            err->code = 0;
+        rc = row_target_find(&target, client, shard, name, &place, deadline, err);
+        if (rc == 0)
+            rc = row_propose(&target, decide, ctx, (struct ballot){0}, deadline, arena, &before, &after, err);
+    } while (row_division_again(client, shard, rc, &tries, deadline));
+    if (rc == 0 && name.size == 0 && before.exists && before.value->pieces &&
+        row_division_announce(client, shard, deadline))
+        rc = -E_UNSURE;
+    if (ret_before)
+        *ret_before = before;
+    if (rc == -E_UNSURE)
+        counter_inc(row_update_unsure);
+    if (rc && err && !err->code)
+        error_set(err, rc, "row update: %s", error_text(rc));
+    if (rc == 0 && ret_ballot)
+        *ret_ballot = after.ballot;
+    return rc;
+}
+
+/* --- Fencing and repair. --- */
+
+WAITS static int fence_there(struct row_target *target, struct ballot ballot, int64_t deadline,
+                             struct arena *arena)
+{
+    struct row_state state;
+    int rc = row_get(target, ROW_META, deadline, arena, &state, NULL, NULL);
+
+    if (rc || ballot_compare(state.ballot, ballot) >= 0)
+        return rc;
+    target->lift = true;
+    rc = row_propose(target, NULL, NULL, ballot, deadline, arena, NULL, &state, NULL);
+    return rc == 0 && ballot_compare(state.ballot, ballot) < 0 ? -EAGAIN : rc;
+}
+
+WAITS int row_fence(struct row_client *client, const struct shard *shard, struct slice name,
+                    struct ballot ballot, int64_t deadline)
+{
+    struct row_target target;
+    struct shard place;
+    struct arena arena;
+    uint32_t tries = 0;
+    int rc;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    do {
+        rc = row_target_find(&target, client, shard, name, &place, deadline, NULL);
+        if (rc == 0)
+            rc = fence_there(&target, ballot, deadline, &arena);
+    } while (row_division_again(client, shard, rc, &tries, deadline));
+    arena_done(&arena);
+    return rc;
+}
+
+/* -E_OUTBID if any replica refused for that reason. */
+WAITS static int send_to_all(struct row_target *target, const struct row_proposal *value, int64_t deadline)
+{
+    struct rpc_fan fan;
+    uint32_t sent = 0;
+    int worst = 0;
+
+    rpc_fan_open(&fan, target->client->rpc, deadline);
+    for (uint8_t i = 0; i < target->members.count; i++)
+        sent += row_send_accept(&fan, target, i, value);
+    for (int rc = 0; sent > 0 && rc == 0; sent--) {
+        const struct rpc_reply *reply;
+        rc = rpc_fan_next(&fan, deadline, &reply);
+        int code = rc ? rc : reply->code;
+        if (code && worst != -E_OUTBID)
+            worst = code;
+    }
+    rpc_fan_close(&fan);
+    return worst;
+}
+
+WAITS int row_repair(struct row_target *target, uint64_t lift_before_ms, int64_t deadline)
+{
+    struct row_proposal value = {.buf = NULL};
+    struct row_state state;
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = row_get(target, ROW_FULL, deadline, &arena, &state, &value, NULL);
+    if (rc == 0 && value.buf && !ballot_is_zero(state.ballot)) {
+        rc = send_to_all(target, &value, deadline);
+        if (rc == -E_OUTBID && !(value.flags & ROW_FLAG_COPY) && hlc_ms(state.ballot.time) < lift_before_ms) {
+            target->lift =
+                target->name.size > 0; /* A configuration's new ballot would make every client stale. */
+            rc = row_propose(target, NULL, NULL, state.ballot, deadline, &arena, NULL, NULL, NULL);
+            target->lift = false;
+        }
+    }
+    row_proposal_done(&value);
+    arena_done(&arena);
+    return rc;
+}
