@@ -39,6 +39,7 @@ static const char *const marks[] = {
     "sim_moves", "sim_moves_undone", "row_epoch_refused", "row_write_moved", "row_fill_rows", "row_fill_slow",
     "row_pieces_moves", "row_pieces_waited", "row_pieces_kept", "gc_pieces_joined",
     "row_collisions_applied", "row_collisions_lost", "row_turns_waited", "row_turns_skipped",
+    "object_copies_shared", "gc_holders_left", "gc_holders_orphaned", "gc_blobs_pinned",
     "row_shards_forgotten", "row_move_kept",
     "mend_fragments_copied", "mend_fragments_rebuilt", "mend_fragments_dropped", "mend_drops_refused", "mend_blobs_failed",
     "mend_blobs_short", "mend_blobs_unnamed", "blob_chunks_quarantined", "sim_rings_changed", "sim_rings_settled", "sim_blobs_lost",
@@ -88,6 +89,13 @@ static const struct {
     { "mend-drop-early", MUTANT_MEND_DROP_EARLY },
     { "orphan-partial", MUTANT_ORPHAN_PARTIAL },
     { "hash-undated", MUTANT_HASH_UNDATED },
+    { "share-unchecked", MUTANT_SHARE_UNCHECKED },
+    { "share-collected", MUTANT_SHARE_COLLECTED },
+    { "share-orphaned", MUTANT_SHARE_ORPHANED },
+    { "share-owner-ignored", MUTANT_SHARE_OWNER_IGNORED },
+    { "share-sweep-early", MUTANT_SHARE_SWEEP_EARLY },
+    { "heirs-in-root", MUTANT_HEIRS_IN_ROOT },
+    { "read-unpinned", MUTANT_READ_UNPINNED },
     { "outcome-no-lineage", MUTANT_OUTCOME_NO_LINEAGE },
 };
 

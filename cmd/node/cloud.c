@@ -407,6 +407,11 @@ static int start_kms(struct cloud *cloud, struct error *err)
     return cloud->kms ? kms_start(cloud->kms, err) : error_set(err, -ENOMEM, "no memory");
 }
 
+static bool copies_may_share(void *ctx)
+{
+    return cluster_all_have(ctx, NODE_SHARES_BLOBS);
+}
+
 WAITS static int start_proxy(struct cloud *cloud, struct error *err)
 {
     const struct cloud_plan      *plan = cloud->plan;
@@ -429,6 +434,7 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
     if (rc == 0 && plan->new_object_key)
         rc = crypt_keys_rotate(cloud->object_keys, err);
     options.keys = cloud->object_keys;
+    options.copies_may_share = copies_may_share;
     if (rc == 0)
         rc = start_kms(cloud, err);
     if (rc == 0)

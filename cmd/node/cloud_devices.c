@@ -40,6 +40,12 @@ WAITS static int gc_named(void *ctx, const struct shard *shard, struct slice nam
     return object_rows_name(((struct cloud *)ctx)->rows, shard, name, extent, deadline, ret_named);
 }
 
+static struct slice gc_owner(void *ctx, struct slice name)
+{
+    (void)ctx;
+    return object_row_owner(name);
+}
+
 static size_t gc_heirs(void *ctx, struct slice name, uint8_t prefix[ROW_NAME_MAX])
 {
     (void)ctx;
@@ -99,7 +105,8 @@ static struct gc_piece_limits gc_piece_limits(void *ctx)
     const struct cloud *cloud = ctx;
 
     return (struct gc_piece_limits) { .rows = cluster_all_have(cloud, NODE_PIECES) ? cloud->plan->shard_rows : 0,
-                                      .requests_s = cloud->plan->node_count > 3 ? (uint32_t)cloud->plan->shard_requests : 0 };
+                                      .requests_s = cloud->plan->node_count > 3 ? (uint32_t)cloud->plan->shard_requests : 0,
+                                      .hidden = cluster_all_have(cloud, NODE_SPREADS_HIDDEN) };
 }
 
 /* Garbage, expiry, purge and repair of rows, mending of blobs, on each device that serves. */
@@ -107,7 +114,7 @@ static int start_background(struct cloud *cloud)
 {
     struct gc_options options = {
         .rpc = cloud->rpc, .hlc = &cloud->hlc, .rows = cloud->rows, .blobs = cloud->blobs, .ctx = cloud, .index_ring = gc_index_ring,
-        .named = gc_named, .heirs = gc_heirs, .expire = gc_expire, .stray = gc_stray,
+        .named = gc_named, .heirs = gc_heirs, .owner = gc_owner, .expire = gc_expire, .stray = gc_stray,
         .piece_limits = gc_piece_limits,
     };
     int rc = gc_new(&options, &cloud->gc);

@@ -11,6 +11,7 @@
 #include "cmd/node/recover.h"
 #include "proto/cluster.pb-c.h"
 #include "proxy/object/service.h"
+#include "storage/blob/blob_share.h"
 #include "storage/gc/gc_private.h"
 
 enum {
@@ -128,6 +129,27 @@ WAITS static int add_parts(struct page *page, struct batch *batch, uint32_t row,
     return 0;
 }
 
+/* The blobs that a copy shares. */
+WAITS static int add_shared(struct page *page, struct batch *batch, uint32_t row, const Rs__Extent *holder)
+{
+    const struct row_view *view = row_rings_view(page->cloud->rings, blob_share_replicas(holder));
+    struct blob_share share = {.count = 0};
+
+    if (!view)
+        return -E_UNAVAILABLE;
+    struct ring *ring = ring_ref(view->ring);
+    int rc = blob_share_read(page->cloud->rows, ring, pb_slice(holder->share), page->deadline, &batch->arena,
+                             &share, NULL);
+    ring_unref(ring);
+    if (rc == -E_UNAVAILABLE || rc == -ENOENT) {
+        batch->fate[row] = rc == -ENOENT ? MEND_FATE_ABSENT : MEND_FATE_UNAVAILABLE;
+        return 0;
+    }
+    for (size_t i = 0; rc == 0 && i < share.count; i++)
+        rc = add_blob(page, batch, row, share.extents[i]);
+    return rc;
+}
+
 WAITS static int add_extents(struct page *page, struct batch *batch, uint32_t row, struct slice meta)
 {
     const Rs__RowValue *value = row_unpack(&rs__row_value__descriptor, meta, &batch->arena);
@@ -145,6 +167,8 @@ WAITS static int add_extents(struct page *page, struct batch *batch, uint32_t ro
         }
         if (extent->group)
             rc = add_parts(page, batch, row, extent);
+        else if (extent->share.len)
+            rc = add_shared(page, batch, row, extent);
         else if (extent->k)
             rc = add_blob(page, batch, row, extent);
     }
@@ -189,11 +213,12 @@ WAITS static int check_rows(struct page *page, struct batch *batch, const struct
     read_config(page, batch);
     for (uint32_t i = 0; i < count && rc == 0; i++) {
         struct slice name = slice_from(entries[i].key, 1 + SHARD_ID_BYTES);
+        struct blob_share_owner owner;
         struct row_head head;
 
         rc = row_head_decode(entries[i].key, entries[i].value, &head);
         if (rc || !name.data || name.size == 0 || !row_head_live(&head) ||
-            slice_starts(name, ROW_GROUP_PREFIX))
+            slice_starts(name, ROW_GROUP_PREFIX) || blob_share_parse(name, &owner))
             continue;
         batch->name[batch->rows] = name;
         batch->ballot[batch->rows++] = head.accepted;

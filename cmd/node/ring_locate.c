@@ -57,7 +57,8 @@ WAITS static int locate_data(struct locating *l, struct error *err)
     for (size_t i = 0; i < object.value->n_extents; i++) {
         const Rs__Extent *extent = object.value->extents[i];
 
-        if (extent->group || extent->policy >= plan->policy_count || i >= BLOBS_LISTED_MAX)
+        if (extent->group || extent->share.len || extent->policy >= plan->policy_count ||
+            i >= BLOBS_LISTED_MAX)
             l->partial = true;
         else
             add_key(l, "data", &plan->policies[extent->policy], false, pb_slice(extent->blob));

@@ -7,7 +7,9 @@
 #include <stdlib.h>
 
 #include "proxy/object/seal.h"
+#include "proxy/object/share.h"
 #include "proxy/object/version.h"
+#include "storage/device/mutant.h"
 
 enum {
     BODY_READER_MS = 120000,
@@ -81,6 +83,8 @@ int object_parts(struct object_service *s, const struct object *o, int64_t deadl
 
     if (o->meta->upload.len != UPLOAD_ID_BYTES)
         return error_set(err, -EINVAL, "the object has no parts");
+    if (value_is_shared(o->value))
+        return share_parts(s, o, deadline, arena, ret_table, err);
     if (o->meta->table_suffix.len == PART_SUFFIX_BYTES)
         rc = table_row(s, o, deadline, arena, &bytes, err);
     if (rc)
@@ -116,6 +120,34 @@ WAITS static int body_renew(struct object_body *body, struct error *err)
     body->window_end = end;
     return blob_reader_new(s->options.blobs, body->extents + first, count, body->at - start, end - body->at,
                            deadline < body->deadline ? deadline : body->deadline, &body->reader, err);
+}
+
+/* The extents that have the stored bytes still to be read. */
+static void pin(struct object_body *body)
+{
+    uint64_t start = 0, end;
+    size_t   first = 0, count = 0;
+
+    while (first < body->extent_count && start + body->extents[first]->size <= body->at)
+        start += body->extents[first++]->size;
+    for (end = start; first + count < body->extent_count && end < body->end; count++)
+        end += body->extents[first + count]->size;
+    if (!mutant(MUTANT_READ_UNPINNED))
+        blob_pin(body->service->options.blobs, &body->pin, body->extents + first, count);
+}
+
+WAITS static int open_shared(struct object_body *body, struct error *err)
+{
+    struct blob_share share;
+    int               rc;
+
+    arena_init(&body->table, BODY_TABLE_ARENA);
+    rc = share_read(body->service, body->extents[0], body->deadline, &body->table, &share, err);
+    if (rc)
+        return rc;
+    body->extents = share.extents;
+    body->extent_count = share.count;
+    return 0;
 }
 
 WAITS static int open_parts(struct object_body *body, Rs__PartTable **ret_table, struct error *err)
@@ -155,8 +187,8 @@ static int open_inline(struct object_body *body, const struct object *o, uint64_
     return 0;
 }
 
-int object_body_open(struct object_service *s, const struct object *o, uint64_t offset, uint64_t size,
-                     int64_t deadline, struct object_body *body, struct error *err)
+WAITS static int body_open(struct object_service *s, const struct object *o, uint64_t offset, uint64_t size,
+                           int64_t deadline, struct object_body *body, struct error *err)
 {
     Rs__PartTable *table = NULL;
     bool           parts = o->meta->upload.len > 0;
@@ -172,7 +204,9 @@ int object_body_open(struct object_service *s, const struct object *o, uint64_t 
     body->deadline = deadline;
     body->extents = o->value->extents;
     body->extent_count = o->value->n_extents;
-    if (parts)
+    if (value_is_shared(o->value))
+        rc = open_shared(body, err);
+    else if (parts)
         rc = open_parts(body, &table, err);
     if (rc == 0 && o->meta->encryption)   /* From here on: which stored bytes. */
         rc = unseal_new(s, o, table, offset, size, &body->unseal, &offset, &size, err);
@@ -182,14 +216,30 @@ int object_body_open(struct object_service *s, const struct object *o, uint64_t 
         return open_inline(body, o, offset, size, err);
     body->at = offset;
     body->end = offset + size;
+    pin(body);
     return body_renew(body, err);
+}
+
+int object_body_open(struct object_service *s, const struct object *o, uint64_t offset, uint64_t size,
+                     int64_t deadline, struct object_body *body, struct error *err)
+{
+    int rc = body_open(s, o, offset, size, deadline, body, err);
+
+    if (rc)
+        object_body_close(body);
+    return rc;
 }
 
 WAITS int body_open_stored(struct object_service *s, Rs__Extent *const *extents, size_t count, uint64_t size,
                            int64_t deadline, struct object_body *body, struct error *err)
 {
     *body = (struct object_body) { .service = s, .deadline = deadline, .extents = extents, .extent_count = count, .end = size };
-    return size ? body_renew(body, err) : 0;
+    int rc = count && extents[0]->share.len ? open_shared(body, err) : 0;
+
+    if (rc || size == 0)
+        return rc;
+    pin(body);
+    return body_renew(body, err);
 }
 
 /* The next stored bytes. */
@@ -227,6 +277,7 @@ int object_body_next(struct object_body *body, struct slice *ret_bytes, struct e
 
 void object_body_close(struct object_body *body)
 {
+    blob_unpin(&body->pin);
     buf_unref(body->part.buf);
     if (body->reader)
         blob_reader_free(body->reader);

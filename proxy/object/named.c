@@ -115,3 +115,11 @@ size_t object_row_heirs(struct slice name, uint8_t prefix[ROW_NAME_MAX])
     memcpy(prefix, versions.data, versions.size);
     return versions.size;
 }
+
+struct slice object_row_owner(struct slice name)
+{
+    struct slice object;
+    uint8_t      id[16];
+
+    return name_parse(name, &object, id, NULL, NULL) == ROW_VERSION ? object : name;
+}

@@ -34,7 +34,7 @@
 #include "base/record.h"
 #include "proto/object.pb-c.h"
 #include "proxy/object/crypt_keys.h"
-#include "storage/blob/blob.h"
+#include "storage/blob/blob_pin.h"
 
 enum {
     ACCOUNT_NAME_MAX = 256, CONTAINER_NAME_MAX = 256, OBJECT_NAME_MAX = 1024,   /* Bytes, as Swift's. */
@@ -81,6 +81,8 @@ struct object_service_options {
     struct crypt_keys *keys;             /* Borrowed. NULL: no encryption by the service's own keys. */
     uint64_t           part_size_min;        /* 0: PART_SIZE_MIN. The simulator's are small. */
     struct event_queues *events;         /* event.h; borrowed. NULL: changes raise no events. */
+    uint64_t           share_size_min;       /* 0: SHARE_SIZE_MIN. */
+    bool             (*copies_may_share)(void *index_ring_ctx);   /* Does every node know shared blobs? NULL: no. */
 };
 /* -EINVAL: no policies. -ENOMEM. */
 int object_service_new(const struct object_service_options *options, struct object_service **ret_service,
@@ -269,7 +271,8 @@ WAITS int object_list_versions(struct object_service *service, struct container 
 /* The ETag as clients see it: hex of the MD5 (into 'hex'), or the manifest's. */
 void object_etag(const Rs__ObjectMeta *meta, char hex[33], struct slice *ret_tag);
 
-/* Bytes [offset, offset + size) of an object read with ROW_FULL. Zero-initialise; close always. */
+/* Bytes [offset, offset + size) of an object read with ROW_FULL. Zero-initialise; close always. While it is open it must stay
+ * in place, and the bytes stay though the object be deleted. */
 struct object_body {
     struct object_service *service;
     const struct object   *object;     /* Borrowed until the close. */
@@ -282,6 +285,7 @@ struct object_body {
     struct arena           table;      /* Of a multipart object: its part table. */
     Rs__Extent *const     *extents;
     size_t                 extent_count;
+    struct blob_pin        pin;
 };
 /* -E_UNAUTHORIZED: encrypted by a key that object->given_key is not. */
 WAITS int  object_body_open(struct object_service *service, const struct object *object, uint64_t offset,
@@ -322,6 +326,10 @@ WAITS int object_put_filled(struct object_put *put, size_t n, struct error *err)
 WAITS int object_put_bytes(struct object_put *put, struct slice bytes, struct error *err);   /* Room, copy, filled. */
 /* Waits until the bytes are durable (unless they go inline) and hashed. */
 WAITS int object_put_end(struct object_put *put, struct error *err);
+/* In place of all bytes and their end: the put uses the blobs of 'source', the object 'name' of 'from', read with ROW_FULL and borrowed until
+ * the put is freed. The commit gives it the source's ETag, checksum and parts. False: it can't, so send the bytes. */
+enum { SHARE_SIZE_MIN = 256 * 1024 };   /* Less is quicker to write than to share. */
+WAITS bool object_put_share(struct object_put *put, const struct container *from, struct slice name, const struct object *source);
 uint64_t object_put_size(const struct object_put *put);
 const uint8_t *object_put_md5(const struct object_put *put);   /* 16 bytes, after the end. */
 /* For a reply that has to begin before the commit: sets meta->encryption and meta->version as the commit will. If a newer version
@@ -484,6 +492,8 @@ WAITS int object_rows_name(struct row_client *rows, const struct shard *shard, s
                            const Rs__Extent *extent, int64_t deadline, bool *ret_named);
 /* The prefix of all rows that may inherit what the row of that name names; its size, 0: there are none. */
 size_t object_row_heirs(struct slice name, uint8_t prefix[ROW_NAME_MAX]);
+/* The row that the blobs of this one were written for. */
+struct slice object_row_owner(struct slice name);
 /* A hidden row that has not changed for long: goes, or is mended, if a writer that died has left it (stray.c). */
 WAITS int object_stray(struct row_client *rows, const struct shard *shard, struct slice name, struct ballot ballot,
                        int64_t deadline);

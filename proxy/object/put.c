@@ -15,6 +15,7 @@
 
 #include "base/bytes.h"
 #include "proxy/object/event.h"
+#include "proxy/object/share.h"
 #include "proxy/object/version.h"
 
 static const struct fsm_state states[] = {
@@ -429,6 +430,8 @@ int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMet
     lock_default(c, meta);
     meta->encryption = put->seal ? &put->seal->record : NULL;
     meta->plain_size = put->seal ? put->size : 0;
+    if (put->share)
+        share_describe(put->share, meta);
     value.size = stored_size(put);
     value.counted = true;
     value.expires_s = expires_s;
@@ -447,6 +450,8 @@ int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMet
         rc = commit_plain(put, c, &value, meta, condition, deadline, err);
     else
         rc = commit_version(put, c, &value, meta, condition, deadline, err);
+    if (put->share && rc != -E_CONDITION && rc != -E_STALE)
+        put->share->maybe_committed = true;
     if (rc == 0) {
         fsm_move(&put->fsm, PUT_COMMITTED);
         stats_dirty(put->service, c);
@@ -460,6 +465,7 @@ struct object_put *object_put_free(struct object_put *put)
         return NULL;
     hasher_done(&put->hasher);
     seal_done(put->seal);
+    share_done(put->service, put->share);
     if (put->writer)
         blob_writer_free(put->writer);
     buf_unref(put->buf);

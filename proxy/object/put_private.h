@@ -27,6 +27,7 @@ struct object_put {
     struct blob_writer    *writer;
     Rs__Extent           **extents;
     size_t                 extent_count;
+    struct put_share      *share;        /* NULL: it has bytes of its own. */
     struct hasher          hasher;
     struct seal           *seal;         /* NULL: the bytes are stored as they come. */
     uint8_t                digest[16];

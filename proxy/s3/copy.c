@@ -1,6 +1,6 @@
 /* proxy/s3/copy.c - CopyObject, and the header that names the source of copies.
  *
- * A copy rewrites the bytes: every blob is named by one row. */
+ * A copy shares the source's blobs where it can (object_put_share()), and else writes the bytes again. */
 #include "proxy/s3/large.h"
 #include "proxy/s3/write.h"
 #include "proxy/aws/xml.h"
@@ -141,9 +141,9 @@ void s3_copy_result(struct s3_call *c, struct text *xml, const char *root, const
     text_lit(xml, "&quot;</ETag>");
     if (kind && meta->checksum.len) {
         memcpy(element + 8, kind, strlen(kind) + 1);
-        checksum_text(text, s3_pb(meta->checksum), 0);
+        checksum_text(text, s3_pb(meta->checksum), meta->checksum_composite ? meta->part_count : 0);
         xml_leaf(xml, element, slice_str(text));
-        xml_leaf(xml, "ChecksumType", SLICE("FULL_OBJECT"));
+        xml_leaf(xml, "ChecksumType", meta->checksum_composite ? SLICE("COMPOSITE") : SLICE("FULL_OBJECT"));
     }
     xml_close(xml, root);
 }
@@ -169,6 +169,15 @@ WAITS static int copy_reply(struct s3_write *w)
     return 0;
 }
 
+/* A checksum that the client asks for is of the whole object, so a composite one does not serve. */
+WAITS static bool copy_shares(struct s3_write *w, const struct copy *copy)
+{
+    const struct s3_copied *source = &copy->source;
+
+    return source->content.manifest.kind == MANIFEST_NONE && !(copy->kind && source->object.meta->checksum_composite) &&
+           object_put_share(w->put, source->container, copy->from.key, &source->object);
+}
+
 WAITS static int copy_run(struct s3_write *w, struct copy *copy)
 {
     struct s3_call *c = w->c;
@@ -188,7 +197,7 @@ WAITS static int copy_run(struct s3_write *w, struct copy *copy)
         rc = copy_prepare(w);
     if (rc == 0)
         rc = s3_write_begin(w, size);
-    if (rc == 0)
+    if (rc == 0 && !copy_shares(w, copy))
         rc = s3_content_copy(&copy->source.content, 0, size, w->put);
     if (rc == 0)
         rc = s3_write_commit(w);

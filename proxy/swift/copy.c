@@ -1,7 +1,7 @@
 /* proxy/swift/copy.c - COPY, and PUT with X-Copy-From: reads the source and stores it anew.
  *
- * The bytes are written again: a blob belongs to the one row that it was written
- * for, which garbage collection asks. */
+ * A whole plain object shares the source's blobs where it can (object_put_share()). The copy of a large object is a plain
+ * one with an MD5 of its own, so its bytes are written again. */
 #include "proxy/swift/cors.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/symlink.h"
@@ -167,16 +167,22 @@ WAITS static void copy_reply(struct call *c, const struct copy *copy, const stru
     call_reply_rest(c, 201);
 }
 
+WAITS static int share_or_send(struct source *s, struct upload *u, struct http_range range)
+{
+    if (s->manifest.kind == MANIFEST_NONE && s->object.meta->upload.len == 0 && object_put_share(u->put, s->container, s->name, &s->object))
+        return 0;
+    int rc = source_send(s, range.first, range.size, copy_sink, u);
+    if (rc == 0 && object_put_size(u->put) != range.size)
+        rc = error_set(&u->c->err, -E_CORRUPT, "the source gave fewer bytes than it has");
+    return rc ? rc : object_put_end(u->put, &u->c->err);
+}
+
 WAITS static int store_range(struct source *s, struct upload *u, struct http_range range)
 {
     int rc = range.size > OBJECT_SIZE_MAX ? 413 : upload_begin(u, range.size);
 
     if (rc == 0)
-        rc = source_send(s, range.first, range.size, copy_sink, u);
-    if (rc == 0 && object_put_size(u->put) != range.size)
-        rc = error_set(&u->c->err, -E_CORRUPT, "the source gave fewer bytes than it has");
-    if (rc == 0)
-        rc = object_put_end(u->put, &u->c->err);
+        rc = share_or_send(s, u, range);
     if (rc == 0)
         rc = upload_check_etag(u);
     if (rc == 0)

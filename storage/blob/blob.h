@@ -109,6 +109,11 @@ void blob_ref_extent(const struct blob_ref *blob, Rs__Extent *ret_extent);
  * clock, which grows from blob to blob in one life of the node. --- */
 static inline uint64_t blob_id_time(const uint8_t id[BLOB_ID_BYTES]) { return get_u64be(id); }
 static inline uint32_t blob_id_node(const uint8_t id[BLOB_ID_BYTES]) { return get_u32be(id + 8); }
+/* A writer's entry in its client's list. */
+struct blob_alive {
+    struct blob_alive *next, *prev;
+    uint64_t           first;   /* Time in the id of its first blob; UINT64_MAX: it has none yet. */
+};
 struct blob_floor {
     uint64_t life;      /* Of the node; another one after each start. */
     uint64_t before;    /* A blob that it, or a life before it, had made by now, and with a time below, has no writer. */
@@ -119,7 +124,7 @@ void blob_floor_serve(struct blob_client *client, struct rpc *rpc);
 WAITS int blob_floor(struct blob_client *client, uint32_t node, int64_t deadline, struct blob_floor *ret_floor,
                      struct error *err);
 
-/* Forgets a blob everywhere. 0 only when every device that may hold a fragment said so. */
+/* Forgets a blob everywhere. 0 only when every device that may hold a fragment said so. -E_CONFLICT: it is pinned (blob_pin.h). */
 WAITS int blob_delete(struct blob_client *client, const Rs__Extent *extent, int64_t deadline, struct error *err);
 
 #endif

@@ -106,10 +106,25 @@ static bool add_device(uint16_t *devices, uint32_t *count, uint32_t capacity, ui
     return true;
 }
 
+uint32_t blob_devices(const struct ring *ring, const Rs__Extent *extent, uint16_t ret_devices[BLOB_DEVICES_MAX])
+{
+    struct ring_set set;
+    uint32_t        count = 0;
+
+    ring_lookup(ring, ring_partition(ring, slice_of(extent->blob.data, extent->blob.len)), &set);
+    for (uint32_t i = 0; i < extent->n_devices && i < POLICY_FRAGMENTS_MAX; i++)
+        add_device(ret_devices, &count, BLOB_DEVICES_MAX, extent->devices[i]);
+    for (uint32_t i = 0; i < set.count; i++) {
+        add_device(ret_devices, &count, BLOB_DEVICES_MAX, set.device[i]);
+        add_device(ret_devices, &count, BLOB_DEVICES_MAX, set.joining[i]);
+    }
+    return count;
+}
+
 WAITS int blob_delete(struct blob_client *client, const Rs__Extent *extent, int64_t deadline, struct error *err)
 {
     const struct ring      *ring;
-    uint16_t                devices[3 * POLICY_FRAGMENTS_MAX];
+    uint16_t                devices[BLOB_DEVICES_MAX];
     uint32_t                count = 0;
     struct ring_set         set;
     struct rpc_fan          fan;
@@ -122,12 +137,7 @@ WAITS int blob_delete(struct blob_client *client, const Rs__Extent *extent, int6
     if (!ring)
         return error_set(err, -E_UNAVAILABLE, "no ring is known for policy %u", extent->policy);
     ring_lookup(ring, ring_partition(ring, slice_of(extent->blob.data, extent->blob.len)), &set);
-    for (uint32_t i = 0; i < extent->n_devices && i < POLICY_FRAGMENTS_MAX; i++)
-        add_device(devices, &count, 3 * POLICY_FRAGMENTS_MAX, extent->devices[i]);
-    for (uint32_t i = 0; i < set.count; i++) {
-        add_device(devices, &count, 3 * POLICY_FRAGMENTS_MAX, set.device[i]);
-        add_device(devices, &count, 3 * POLICY_FRAGMENTS_MAX, set.joining[i]);
-    }
+    count = blob_devices(ring, extent, devices);
 
     rpc_fan_open(&fan, client->rpc, deadline);
     for (uint32_t i = 0; i < count && rc == 0; i++) {
@@ -158,7 +168,7 @@ WAITS int blob_delete(struct blob_client *client, const Rs__Extent *extent, int6
         if (next)
             rc = error_set(err, next, "blob delete: %s", error_text(next));
         else if (reply->code)
-            rc = error_set(err, -E_UNAVAILABLE, "device %u did not delete: %.160s", reply->tag,
+            rc = error_set(err, reply->code == -E_CONFLICT ? -E_CONFLICT : -E_UNAVAILABLE, "device %u did not delete: %.160s", reply->tag,
                            reply->text[0] ? reply->text : error_text(reply->code));
     }
     rpc_fan_close(&fan);

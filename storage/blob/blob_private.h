@@ -9,12 +9,6 @@
 #include "storage/device/pace.h"
 #include "storage/blob/volume_format.h"
 
-/* A writer's entry in its client's list; see blob_alive.c. */
-struct blob_alive {
-    struct blob_alive *next, *prev;
-    uint64_t           first;            /* Time in the id of its first blob; UINT64_MAX: it has none yet. */
-};
-
 enum {
     BLOB_TELL_MS = 30000,       /* Deadline of calls whose answer nobody waits for. */
     BLOB_FULL_SLOTS = 64,       /* Devices remembered as full... */
@@ -30,6 +24,7 @@ struct blob_client {
     bool                   strict;       /* No degraded writes. */
     uint64_t               life;         /* Random: tells this process from earlier ones of the node. */
     struct blob_alive     *alive;        /* All its writers. */
+    struct blob_pinner    *pinner;       /* NULL: no read has a pin. */
     struct paces          *paces;        /* Which devices are slow, and when a read is hedged. */
     int64_t                fetch_ns;     /* Usual time of a blob_fetch(), smoothed. */
     struct { uint16_t device; int64_t until; } full[BLOB_FULL_SLOTS];
@@ -54,6 +49,12 @@ static inline uint32_t shape_chunk(const struct blob_shape *s, uint32_t length)
 /* blob_alive.c, and in blob.h */
 void blob_alive_enter(struct blob_client *client, struct blob_alive *alive);
 void blob_alive_leave(struct blob_client *client, struct blob_alive *alive);
+
+void blob_make_id(struct blob_client *client, uint8_t id[BLOB_ID_BYTES]);
+
+/* Every device that may hold a fragment: where it was written, and where the ring has it or will. Returns their number. */
+enum { BLOB_DEVICES_MAX = 3 * POLICY_FRAGMENTS_MAX };
+uint32_t blob_devices(const struct ring *ring, const Rs__Extent *extent, uint16_t ret_devices[BLOB_DEVICES_MAX]);
 
 WAITS int blob_ec(struct blob_client *client, uint32_t k, uint32_t m, const struct ec **ret_ec, struct error *err);
 

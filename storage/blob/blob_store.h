@@ -101,6 +101,9 @@ struct blob_lost {
 };
 bool blob_store_lost(struct blob_store *store, struct blob_lost *ret_lost);
 
+/* For a while, blob_store_delete() answers -E_CONFLICT (blob_pin.h). -E_LIMIT. */
+int blob_store_pin(struct blob_store *store, const uint8_t blob[16]);
+
 /* The row that was to name the blob, and its shape, as its chunks say. The name is in the arena, empty when
  * the chunk at hand does not tell (written by an early version). -ENOENT: nothing of it is stored here. */
 struct blob_owner {

@@ -3,6 +3,7 @@
 #ifndef STORAGE_BLOB_STORE_PRIVATE_H
 #define STORAGE_BLOB_STORE_PRIVATE_H
 
+#include "storage/blob/blob_pin.h"
 #include "storage/blob/blob_store.h"
 
 enum { OPEN_BUCKETS = 1024, INDEX_KEY_BYTES = 22, INDEX_VALUE_BYTES = 16 };
@@ -47,6 +48,7 @@ struct blob_store {
     struct credit     index_lock;        /* Read-then-write of index entries. */
     struct credit     space_lock;        /* Compaction and hole punching exclude each other. */
     bool              cannot_punch;      /* The file system does not support it. */
+    struct blob_leases pins;
     struct open_blob *bucket[OPEN_BUCKETS];
     struct open_blob *open_first;
     uint32_t          open_count;

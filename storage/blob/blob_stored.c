@@ -142,6 +142,11 @@ WAITS static int delete_found(struct blob_store *store, const struct found *foun
     return store_check(store, rc, "writing the index", NULL, 0);
 }
 
+int blob_store_pin(struct blob_store *store, const uint8_t blob[16])
+{
+    return blob_leases_renew(&store->pins, blob, env_now(store->env));
+}
+
 WAITS int blob_store_delete(struct blob_store *store, const uint8_t blob[16], uint32_t *ret_chunks)
 {
     struct found found = { 0 };
@@ -150,6 +155,8 @@ WAITS int blob_store_delete(struct blob_store *store, const uint8_t blob[16], ui
 
     if (rc)
         return rc;
+    if (blob_leases_has(&store->pins, blob, env_now(store->env)))
+        return -E_CONFLICT;
     open_blob_drop(store, blob);
     rc = find(store, blob, &found);
     if (rc == 0 && found.count > 0) {

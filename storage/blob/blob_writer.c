@@ -138,7 +138,7 @@ static bool may_share(const struct blob_writer *w)
     return may_degrade(w) && !w->id_given;
 }
 
-static void make_id(struct blob_client *client, uint8_t id[BLOB_ID_BYTES])
+void blob_make_id(struct blob_client *client, uint8_t id[BLOB_ID_BYTES])
 {
     /* Ordered by time, so that the index appends; unique by clock and node; random against two lives of a node. */
     put_u64be(id, hlc_next(client->hlc));
@@ -231,7 +231,7 @@ WAITS static int start_run(struct blob_writer *w)
     if (!w->first && w->id_given) {
         memcpy(run->id, w->given_id, BLOB_ID_BYTES);   /* Named: nobody asks whether it has a writer. */
     } else {
-        make_id(w->client, run->id);
+        blob_make_id(w->client, run->id);
         if (w->alive.first == UINT64_MAX)
             w->alive.first = blob_id_time(run->id);
     }

@@ -42,6 +42,13 @@ enum mutant {
     MUTANT_DEGRADED_THIN,          /* A degraded write is acknowledged though one more lost drive would lose it. */
     MUTANT_BACKLOG_FORGETS,        /* Repair forgets a blob whose missing fragments are all on drives that are away. */
     MUTANT_OUTCOME_NO_LINEAGE,     /* A write counts as lost although another writer built on it. */
+    MUTANT_SHARE_UNCHECKED,        /* A copy does not check that its source still has the blobs. */
+    MUTANT_SHARE_COLLECTED,        /* The blobs of a replaced object are collected though a copy shares them. */
+    MUTANT_SHARE_ORPHANED,         /* ... or are taken for orphans. */
+    MUTANT_SHARE_OWNER_IGNORED,    /* The blobs go with their last copy though the source still has them. */
+    MUTANT_SHARE_SWEEP_EARLY,      /* A holder is removed while its copy is still being made. */
+    MUTANT_HEIRS_IN_ROOT,          /* Versions are looked for in a container's first shard only. */
+    MUTANT_READ_UNPINNED,          /* A long read does not pin its blobs. */
     MUTANT_COUNT_
 };
 

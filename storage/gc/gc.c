@@ -7,12 +7,14 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "base/log.h"
+#include "storage/blob/blob_share.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_store.h"
 
 COUNTER(gc_blobs_deleted, "Blobs deleted because no row names them any more.");
 COUNTER(gc_blobs_kept, "Garbage entries dropped because the row names the blob again.");
 COUNTER(gc_blobs_failed, "Garbage that could not be deleted now and is tried again.");
+COUNTER(gc_blobs_pinned, "Times that garbage was kept for a read that is still going on.");
 COUNTER(gc_expired, "Rows whose expiry time had come and that were handed on.");
 COUNTER(gc_expire_failed, "Due rows that could not be expired now and are tried again.");
 
@@ -212,12 +214,44 @@ WAITS static int fence_writers(struct gc *gc, struct gc_device *d, const struct 
     return row_fence(gc->o.rows, shard, record->name, promised, gc_deadline(gc));
 }
 
+/* An entry of a share row is judged like one of the row that the blob was written for. */
+static int follow_share(struct gc *gc, const Rs__Extent *extent, struct arena *arena, struct shard *io_shard, struct slice *io_name)
+{
+    struct blob_share_owner owner;
+    uint8_t                *name;
+
+    if (!blob_share_parse(*io_name, &owner))
+        return 0;
+    name = arena_alloc(arena, owner.name.size + extent->owner_suffix.len);
+    if (!name)
+        return -ENOMEM;
+    memcpy(name, owner.name.data, owner.name.size);
+    if (extent->owner_suffix.len)
+        memcpy(name + owner.name.size, extent->owner_suffix.data, extent->owner_suffix.len);
+    *io_name = slice_of(name, owner.name.size + extent->owner_suffix.len);
+    return gc_shard(gc, owner.shard, owner.replicas, io_shard) ? 0 : -EAGAIN;
+}
+
+/* The rows of its own name first, and then the copies. */
+WAITS static int in_use(struct gc *gc, struct shard shard, struct slice name, const Rs__Extent *extent, struct arena *arena, bool *ret_used)
+{
+    const uint8_t *entry_name = name.data;
+    int            rc = follow_share(gc, extent, arena, &shard, &name);
+
+    *ret_used = false;
+    if (rc == 0 && !(mutant(MUTANT_SHARE_OWNER_IGNORED) && name.data != entry_name))
+        rc = still_named(gc, &shard, name, extent, arena, ret_used);
+    if (rc || *ret_used || extent->group || extent->share.len || extent->own || mutant(MUTANT_SHARE_COLLECTED))
+        return rc;
+    return gc_blob_shared(gc, gc->o.owner ? gc->o.owner(gc->o.ctx, name) : name, extent, ret_used);
+}
+
 /* 0: the entry is done with. */
 WAITS static int collect(struct gc *gc, struct gc_device *d, const struct garbage_record *record, struct arena *arena)
 {
     struct shard shard;
     Rs__Extent  *extent = row_unpack(&rs__extent__descriptor, record->extent, arena);
-    bool         named = true;
+    bool         used = true;
     int          rc;
 
     if (!extent)
@@ -226,15 +260,17 @@ WAITS static int collect(struct gc *gc, struct gc_device *d, const struct garbag
         return -EAGAIN;
     rc = extent->group ? 0 : fence_writers(gc, d, &shard, record);
     if (rc == 0)
-        rc = still_named(gc, &shard, record->name, extent, arena, &named);
+        rc = in_use(gc, shard, record->name, extent, arena, &used);
     if (rc)
         return rc;
-    if (named) {
+    if (used) {
         counter_inc(gc_blobs_kept);
         return 0;   /* When that value goes, a new entry is made. */
     }
     if (extent->group)
         return gc_group(gc, &shard, extent);
+    if (extent->share.len)
+        return gc_holder_leaves(gc, extent);
     rc = blob_delete(gc->o.blobs, extent, gc_deadline(gc), NULL);
     if (rc == 0)
         counter_inc(gc_blobs_deleted);
@@ -261,10 +297,9 @@ WAITS static void garbage_entry(struct gc *gc, struct gc_device *d, const struct
     arena_done(&arena);
     if (rc == 0)
         rc = forget(d->device, e->key);
-    if (rc) {
-        counter_inc(gc_blobs_failed);
-        d->garbage_failed = true;
-    }
+    counter_add(gc_blobs_pinned, rc == -E_CONFLICT);
+    counter_add(gc_blobs_failed, rc && rc != -E_CONFLICT);
+    d->garbage_failed = d->garbage_failed || rc;
 }
 
 WAITS static void garbage(struct gc *gc, struct gc_device *d)

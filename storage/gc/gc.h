@@ -11,6 +11,7 @@
  *             back after a crash, since deletions are not journaled) are found by
  *             walking each device's index: see gc_orphan.c
  *   pieces    shards that are large or busy are divided, and joined when they shrink: see gc_pieces.c
+ *   shares    blobs that copies use stay until the last copy is gone: see gc_share.c
  *   strays    rows beside an object's that a writer has left which died: see gc_stray.c */
 #ifndef STORAGE_GC_H
 #define STORAGE_GC_H
@@ -47,6 +48,7 @@ struct gc;
 struct gc_piece_limits {
     uint64_t rows;         /* 0: nothing is divided or joined now. */
     uint32_t requests_s;   /* At one replica; 0: any number. */
+    bool     hidden;       /* Hidden rows count and move like others; else they stay in the root. */
 };
 
 struct gc_options {
@@ -67,6 +69,8 @@ struct gc_options {
      * current): the names of all of them begin with the prefix written to 'prefix'. 0: there are none. NULL: never.
      * Whoever moves a blob between such rows lets the new one name it before the old one stops. */
     size_t (*heirs)(void *ctx, struct slice name, uint8_t prefix[ROW_NAME_MAX]);
+    /* The other way round: the row that the blobs of this one were written for; a part of 'name'. NULL: itself. */
+    struct slice (*owner)(void *ctx, struct slice name);
     /* A hidden row that has been the same for stray_age_ms: removes or mends it, if a writer that died has left it so. NULL:
      * they stay. */
     WAITS int (*stray)(void *ctx, const struct shard *shard, struct slice name, struct ballot ballot, int64_t deadline);

@@ -17,6 +17,7 @@
  *                        the blob in between: when nothing moved between the two
  *                        rounds and nobody names the blob, there was a moment at
  *                        which nobody did, and no writer to change that.
+ *   no copy shares it    asked last (storage/blob/blob_share.h).
  *
  * Then the device forgets its part of the blob; the others find theirs in their own
  * walks. Whatever can't be proved now (a node is away, something moved) stays until
@@ -24,6 +25,7 @@
  * orphans are young, and ids are in the order of time. */
 #include "storage/gc/gc_private.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -233,24 +235,46 @@ WAITS static int ask_heirs(struct search *s, struct row_target *target, uint8_t 
     return rc;
 }
 
-/* Heirs are hidden rows, and those stay in the root. */
-WAITS static int search_heirs(struct search *s, struct row_target *root)
+WAITS static int search_heirs_at(struct search *s, const struct shard *place, struct slice prefix, struct slice to)
 {
-    uint8_t        *prefix = arena_alloc(s->arena, ROW_NAME_MAX);
-    struct row_key *after = arena_new(s->arena, struct row_key);
-    size_t          size = prefix && after ? s->gc->o.heirs(s->gc->o.ctx, s->name, prefix) : 0;
-    struct slice    to;
-    int             rc = prefix && after ? 0 : -ENOMEM;
+    struct row_target target;
+    int               rc = row_target_init(&target, s->gc->o.rows, place, SLICE_NONE, NULL);
 
-    if (rc || size == 0)
+    if (rc)
         return rc;
-    to = row_key_after(after, slice_of(prefix, size));
-    for (uint8_t i = 0; i < root->members.count && !s->named; i++) {
-        struct slice from = slice_of(prefix, size);
-        int          one = root->device[i] == RING_NONE ? -E_UNAVAILABLE : 0;
+    for (uint8_t i = 0; i < target.members.count && !s->named; i++) {
+        struct slice from = prefix;
+        int          one = target.device[i] == RING_NONE ? -E_UNAVAILABLE : 0;
 
         while (one == 0 && from.size && !s->named && !s->gc->stopping)
-            one = ask_heirs(s, root, i, to, &from);
+            one = ask_heirs(s, &target, i, to, &from);
+        rc = rc ? rc : one;
+    }
+    return rc;
+}
+
+/* In every piece that has some of their range by this map; NULL: in the shard itself. -EAGAIN: they are on their way. */
+WAITS static int search_heirs(struct search *s, const struct shard *shard, const Rs__ShardPieces *map)
+{
+    uint8_t        *bytes = arena_alloc(s->arena, ROW_NAME_MAX);
+    struct row_key *after = arena_new(s->arena, struct row_key);
+    struct shard    place = *shard;
+    struct slice    prefix, to;
+    int             rc = 0;
+
+    if (!bytes || !after)
+        return -ENOMEM;
+    prefix = slice_of(bytes, s->gc->o.heirs(s->gc->o.ctx, s->name, bytes));
+    if (prefix.size == 0)
+        return 0;
+    to = row_key_after(after, prefix);
+    if (!map || mutant(MUTANT_HEIRS_IN_ROOT))
+        return search_heirs_at(s, shard, prefix, to);
+    if (pieces_closed(map, prefix) || (pieces_moving(map) && slice_starts(pb_slice(map->moving_from), prefix)))
+        rc = -EAGAIN;
+    for (uint32_t i = pieces_find(map, prefix); i < map->n_pieces && slice_compare(pb_slice(map->pieces[i]->from), to) < 0; i++) {
+        memcpy(place.id, map->pieces[i]->id.data, SHARD_ID_BYTES);
+        int one = search_heirs_at(s, &place, prefix, to);
         rc = rc ? rc : one;
     }
     return rc;
@@ -316,7 +340,7 @@ WAITS static int search_ring(struct search *s, const struct shard *shard)
     rc = rc ? rc : ask_piece(s, shard, map);
     before = s->state;
     if (!s->named && s->gc->o.heirs) {
-        int heirs = search_heirs(s, &root);
+        int heirs = search_heirs(s, shard, map);
         rc = rc ? rc : heirs;
     }
     s->state = 0;
@@ -350,7 +374,28 @@ WAITS static enum verdict row_verdict(struct search *s, const struct blob_owner 
         if (s->named)
             return KEEP;
     }
+    if (mutant(MUTANT_SHARE_ORPHANED))
+        return unsure ? UNSURE : ORPHAN;
+    Rs__Extent extent = { .blob = pb_data(s->blob), .k = policy.k, .m = policy.m, .erasure = policy.erasure };
+    unsure = gc_blob_shared(s->gc, owner->name, &extent, &s->named) || unsure;
+    if (s->named)
+        return KEEP;
     return unsure && !mutant(MUTANT_ORPHAN_PARTIAL) ? UNSURE : ORPHAN;
+}
+
+WAITS bool gc_is_orphan(struct gc *gc, const uint8_t *id, const struct blob_owner *owner)
+{
+    struct search s = { .gc = gc, .blob = slice_of(id, BLOB_ID_BYTES), .name = owner->name };
+    struct arena  arena;
+    bool          orphan;
+
+    if (!mutant(MUTANT_SHARE_SWEEP_EARLY) && writer_verdict(gc, id) != ORPHAN)
+        return false;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    s.arena = &arena;
+    orphan = row_verdict(&s, owner) == ORPHAN;
+    arena_done(&arena);
+    return orphan;
 }
 
 WAITS static int blob_named(struct gc *gc, const uint8_t *blob, const struct blob_owner *owner, bool latest, bool *ret_named)
@@ -384,6 +429,32 @@ WAITS int gc_blob_current(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], cons
 
 /* --- One blob, and the walk. --- */
 
+static void doom(struct gc *gc, struct gc_device *d, const uint8_t *id)
+{
+    uint32_t at = (d->doomed_first + d->doomed_count++) % GC_DOOMED_MAX;
+
+    assert(d->doomed_count <= GC_DOOMED_MAX);
+    memcpy(d->doomed[at].id, id, BLOB_ID_BYTES);
+    d->doomed[at].at = env_now(gc->env) + (gc->o.grace_ms < GC_DOOMED_MS ? gc->o.grace_ms : GC_DOOMED_MS) * NS_PER_MS;
+}
+
+WAITS static void delete_doomed(struct gc *gc, struct gc_device *d)
+{
+    for (; d->doomed_count && d->doomed[d->doomed_first].at <= env_now(gc->env) && !gc->stopping; d->doomed_count--) {
+        uint32_t chunks = 0;
+
+        if (blob_store_delete(d->device->blobs, d->doomed[d->doomed_first].id, &chunks) == 0 && chunks > 0) {
+            counter_inc(gc_orphans_deleted);
+            d->orphans++;
+        }
+        d->doomed_first = (d->doomed_first + 1) % GC_DOOMED_MAX;
+    }
+    if (d->orphans && d->doomed_count == 0 && env_now(gc->env) < d->orphan_at) {
+        log_info("gc.orphans", "device=%u blobs_deleted=%u", d->device->id, d->orphans);
+        d->orphans = 0;
+    }
+}
+
 /* False: it can't be told now. */
 WAITS static bool judge(struct gc *gc, struct gc_device *d, const uint8_t *id)
 {
@@ -391,7 +462,6 @@ WAITS static bool judge(struct gc *gc, struct gc_device *d, const uint8_t *id)
     struct blob_owner owner;
     struct arena      arena;
     enum verdict      verdict = UNSURE;
-    uint32_t          chunks = 0;
     int               rc;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
@@ -406,10 +476,8 @@ WAITS static bool judge(struct gc *gc, struct gc_device *d, const uint8_t *id)
             counter_inc(gc_orphans_named);
         else if (verdict == UNSURE)
             counter_inc(gc_orphans_unsure);
-        else if (!gc->stopping && blob_store_delete(d->device->blobs, id, &chunks) == 0 && chunks > 0) {
-            counter_inc(gc_orphans_deleted);
-            d->orphans++;
-        }
+        else
+            doom(gc, d, id);
     }
     arena_done(&arena);
     return verdict != UNSURE || rc == -ENOENT || (rc == 0 && owner.name.size == 0);
@@ -447,8 +515,6 @@ WAITS static void save_cursor(struct gc_device *d)
 
 static void end_walk(const struct gc *gc, struct gc_device *d, int64_t now)
 {
-    if (d->orphans)
-        log_info("gc.orphans", "device=%u blobs_deleted=%u", d->device->id, d->orphans);
     if (!d->orphan_undecided)
         memcpy(d->orphan_open, d->orphan_next, BLOB_ID_BYTES);
     if (!d->orphan_partial)
@@ -459,7 +525,7 @@ static void end_walk(const struct gc *gc, struct gc_device *d, int64_t now)
         memcpy(d->orphan_next, d->orphan_open, BLOB_ID_BYTES);
     else
         memset(d->orphan_next, 0, BLOB_ID_BYTES);
-    d->orphans = d->orphan_batches = 0;
+    d->orphan_batches = 0;
     d->orphan_again = d->orphan_undecided = false;
 }
 
@@ -469,7 +535,8 @@ WAITS void gc_orphans(struct gc *gc, struct gc_device *d)
     uint32_t count = 0;
     int64_t  now = env_now(gc->env);
 
-    if (!gc->o.blobs || now < d->orphan_at)
+    delete_doomed(gc, d);
+    if (!gc->o.blobs || now < d->orphan_at || d->doomed_count + GC_ORPHAN_BATCH > GC_DOOMED_MAX)
         return;
     if (!d->orphan_loaded)
         load_cursor(d);

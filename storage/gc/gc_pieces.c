@@ -97,15 +97,15 @@ static struct slice between(struct slice a, struct slice b)
     return slice_of(b.data, same + 1);
 }
 
-/* Some rows at one end of [from, to): the name that cuts them off; size 0: it has no more than these. Hidden rows stay in the root. */
+/* Some rows at one end of [from, to): the name that cuts them off; size 0: it has no more than these. */
 WAITS static int find_cut(const struct piece *p, struct slice from, struct slice to, uint64_t rows, bool last, struct cut *cut, struct slice *ret_name)
 {
     struct row_key low, high;
-    struct slice   visible = slice_of((const uint8_t *)"\1", 1), begin, end;
+    struct slice   movable = p->limits.hidden ? SLICE("\0") : SLICE("\1"), begin, end;
     int            rc;
 
     *cut = (struct cut) { .left = rows };
-    begin = row_key_make(&low, ROW_KEY_HEAD, p->id, slice_compare(from, visible) < 0 ? visible : from);
+    begin = row_key_make(&low, ROW_KEY_HEAD, p->id, slice_compare(from, movable) < 0 ? movable : from);
     end = row_key_make(&high, ROW_KEY_HEAD, p->id, to);
     if (to.size == 0)
         end = row_key_after(&high, end);
@@ -222,6 +222,7 @@ WAITS static int plan_join(struct gc *gc, const struct piece *p, struct plan *pl
     rc = rc ? rc : stats_of(gc, p, p->id, &own);   /* Readers may prefer the other replicas. */
     if (rc)
         return rc;
+    left.count += p->limits.hidden ? left.uncounted : 0;
     if (left.count + p->count > p->limits.rows / 2 || (neighbour->keep && left.count + p->count > neighbour->keep) ||
         (p->limits.requests_s && (uint64_t)left.requests_s + own.requests_s > p->limits.requests_s / 4))
         return -ENOENT;
@@ -261,11 +262,58 @@ WAITS static int divide(struct gc *gc, const struct piece *p)
 
 /* --- One shard. --- */
 
+struct recount {
+    uint64_t       uncounted;
+    uint32_t       left;       /* Of this scan. */
+    struct row_key next;
+};
+
+static bool walk_uncounted(void *arg, struct slice key, struct slice value)
+{
+    struct recount *r = arg;
+    struct row_head head;
+
+    if (r->left-- == 0) {
+        memcpy(r->next.bytes, key.data, key.size);
+        r->next.size = key.size;
+        return false;
+    }
+    r->uncounted += row_head_decode(key, value, &head) == 0 && row_head_live(&head) && !row_head_counted(&head);
+    return true;
+}
+
+/* Once, for a shard that an earlier release wrote. What changes meanwhile may be missed, which only shifts the limit a little. */
+WAITS static int recount(struct gc *gc, struct piece *p)
+{
+    struct recount r = { .uncounted = 0 };
+    struct row_op  op = { .kind = ROW_OP_RECOUNT, .shard = p->id };
+    struct row_key end;
+    int            rc = 0;
+
+    row_key_make(&r.next, ROW_KEY_HEAD, p->id, SLICE("\0"));
+    row_key_after(&end, slice_of(r.next.bytes, 1 + SHARD_ID_BYTES));
+    while (rc == 0 && r.next.size && !gc->stopping) {
+        struct row_key from = r.next;
+
+        r.left = ROW_SCAN_ROWS;
+        r.next.size = 0;
+        rc = kv_scan(p->d->device->kv, slice_of(from.bytes, from.size), slice_of(end.bytes, end.size), false, walk_uncounted, &r);
+    }
+    if (rc || gc->stopping)
+        return rc ? rc : -ECANCELED;
+    op.size = r.uncounted;
+    rc = row_store_submit(p->d->device->rows, &op);
+    return rc ? rc : shard_load(p->d->device->rows, p->id, &p->here);
+}
+
 WAITS static int measure(struct gc *gc, struct piece *p)
 {
     int rc = shard_load(p->d->device->rows, p->id, &p->here);
 
+    if (rc == 0 && p->limits.hidden && p->here.record.uncounted_1 == 0 && !ballot_is_zero(p->here.config))
+        rc = recount(gc, p);
     p->count = rc == 0 && p->here.record.count > 0 ? (uint64_t)p->here.record.count : 0;
+    p->count += rc == 0 && p->limits.hidden && p->here.record.uncounted_1 ? p->here.record.uncounted_1 - 1 : 0;
     p->requests_s = row_load_rate(&p->d->device->rows->load, p->id, env_now(gc->env));
     return rc;
 }

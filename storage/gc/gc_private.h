@@ -1,5 +1,5 @@
 /* storage/gc/gc_private.h - inside of gc: gc.c (task, garbage, expiry), gc_purge.c,
- * gc_group.c, gc_repair.c, gc_orphan.c, gc_stray.c, gc_pieces.c. */
+ * gc_group.c, gc_repair.c, gc_orphan.c, gc_stray.c, gc_pieces.c, gc_share.c. */
 #ifndef STORAGE_GC_PRIVATE_H
 #define STORAGE_GC_PRIVATE_H
 
@@ -7,6 +7,7 @@
 #include "storage/row/row_client_private.h"
 
 enum { GC_CALL_MS = 10000 /* Deadline of one row's work. */, GC_SHARDS_A_TICK = 256 };
+enum { GC_DOOMED_MS = 5000, GC_DOOMED_MAX = 8 * GC_ORPHAN_BATCH };
 
 /* Where the work on a time index goes on. */
 struct gc_cursor {
@@ -38,6 +39,8 @@ struct gc_device {
     int64_t        orphan_all_at;               /* From then on the next walk looks at all blobs. */
     bool           orphan_loaded;               /* 'orphan_next', from the index. */
     bool           orphan_again;                /* The next walk is due as soon as answers have settled. */
+    struct { uint8_t id[BLOB_ID_BYTES]; int64_t at; } doomed[GC_DOOMED_MAX];   /* Orphans, until a read that has just begun has pinned them. */
+    uint32_t       doomed_first, doomed_count;
     int64_t        stray_at;
     struct row_key stray_next;                  /* Size 0: from the start. */
     uint32_t       stray_turn;                  /* Walks so far: which replica asks. */
@@ -103,6 +106,16 @@ WAITS void gc_walk_shards(struct gc *gc, struct gc_device *d, struct gc_walk *wa
 WAITS int gc_shard_record(struct device *device, const uint8_t *id, struct shard_record *ret_record);
 /* Erases the rows of a group that no row names. 0: there are none any more. */
 WAITS int  gc_group(struct gc *gc, const struct shard *shard, const Rs__Extent *extent);
+
+/* Is the writer of this blob or token gone, and does no row name it? False also when that can't be proved now. */
+WAITS bool gc_is_orphan(struct gc *gc, const uint8_t *id, const struct blob_owner *owner);
+
+/* Asked after the row 'owner' was found not to name the blob. */
+WAITS int gc_blob_shared(struct gc *gc, struct slice owner, const Rs__Extent *extent, bool *ret_shared);
+/* No row names this token any more. */
+WAITS int gc_holder_leaves(struct gc *gc, const Rs__Extent *holder);
+/* Removes the holders of a share row that are orphans. */
+WAITS int gc_sweep_holders(struct gc *gc, const struct shard *shard, struct slice name);
 
 WAITS void gc_purge(struct gc *gc, struct gc_device *d);
 WAITS void gc_repair(struct gc *gc, struct gc_device *d);

@@ -7,6 +7,7 @@
 #include "storage/gc/gc_private.h"
 
 #include "base/counter.h"
+#include "storage/blob/blob_share.h"
 
 COUNTER(gc_strays_asked, "Hidden rows looked at by the walk for what writers that died have left.");
 COUNTER(gc_strays_failed, "Of these, rows that could not be judged now.");
@@ -57,12 +58,18 @@ WAITS static void judge(struct gc *gc, struct gc_device *d, const struct stray *
 {
     struct shard_record record;
     struct shard        shard;
+    struct blob_share_owner owner;
+    int                 rc;
 
     if (gc_shard_record(d->device, stray->shard, &record) || record.replicas == 0 || !gc_shard(gc, stray->shard, record.replicas, &shard) ||
         gc_slot(&shard, d->device->id) != d->stray_turn % record.replicas)
         return;
     counter_inc(gc_strays_asked);
-    if (gc->o.stray(gc->o.ctx, &shard, stray->name, stray->ballot, gc_deadline(gc)))
+    if (blob_share_parse(stray->name, &owner))
+        rc = gc_sweep_holders(gc, &shard, stray->name);
+    else if ((rc = gc_root(gc, d, stray->shard, record.replicas, &shard)) == 0)
+        rc = gc->o.stray(gc->o.ctx, &shard, stray->name, stray->ballot, gc_deadline(gc));
+    if (rc)
         counter_inc(gc_strays_failed);   /* The next walk meets it again. */
 }
 

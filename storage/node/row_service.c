@@ -339,6 +339,7 @@ WAITS static int on_stats(void *ctx, const struct rpc_request *request, struct r
     r->bytes = state.record.bytes > 0 ? (uint64_t)state.record.bytes : 0;
     r->newest_time = state.record.newest.time;
     r->newest_node = state.record.newest.node;
+    r->uncounted = state.record.uncounted_1 ? state.record.uncounted_1 - 1 : 0;
     r->hash = state.record.hash;
     r->floor_time = state.record.floor.time;
     r->floor_node = state.record.floor.node;

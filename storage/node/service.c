@@ -182,6 +182,18 @@ WAITS static int handle_delete(void *ctx, const struct rpc_request *request, str
     return 0;
 }
 
+WAITS static int handle_pin(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+{
+    const Rs__BlobPin *head = (const Rs__BlobPin *)request->message->head;
+    struct blob_store *store;
+    int                rc = find(ctx, head->device, &store, err);
+
+    (void)reply;
+    for (size_t at = 0; rc == 0 && at + 16 <= head->blobs.len; at += 16)
+        rc = blob_store_pin(store, head->blobs.data + at);
+    return rc;
+}
+
 WAITS static int handle_stat(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
                              struct error *err)
 {
@@ -259,6 +271,7 @@ int storage_service_new(struct rpc *rpc, struct hlc *hlc, struct storage_service
                  handle_read, s);
     rpc_register(rpc, METHOD_BLOB_DELETE, "blob-delete", &rs__blob_delete__descriptor,
                  &rs__blob_delete_reply__descriptor, handle_delete, s);
+    rpc_register(rpc, METHOD_BLOB_PIN, "blob-pin", &rs__blob_pin__descriptor, NULL, handle_pin, s);
     rpc_register(rpc, METHOD_BLOB_STAT, "blob-stat", &rs__blob_stat__descriptor, &rs__blob_stat_reply__descriptor,
                  handle_stat, s);
     rpc_register(rpc, METHOD_DEVICE_STATUS, "device-status", &rs__device_status__descriptor,

@@ -134,6 +134,7 @@ struct shard_stats {
     uint64_t count, bytes;
     struct ballot newest;
     uint32_t requests_s;     /* At the busiest replica that answered, lately. */
+    uint64_t uncounted;      /* Other live rows. */
 };
 WAITS int shard_stats(struct row_client *client, const struct shard *shard, int64_t deadline,
                       struct shard_stats *ret_stats, struct error *err);

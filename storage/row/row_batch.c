@@ -157,6 +157,8 @@ static void count_row(struct batch_row *row, int sign)
 
     if (row_head_counted(&row->head))
         r->count += sign;
+    else if (row_head_live(&row->head) && row->name.size && r->uncounted_1 >= (sign > 0 ? 1 : 2))
+        r->uncounted_1 += (uint32_t)sign;
     if (row_head_counted(&row->head) || (row_head_live(&row->head) && row_hidden(row->name)))
         r->bytes += sign * (int64_t)row->head.size;
     r->hash ^= row_head_hash(&row->head, row->name);
@@ -194,7 +196,7 @@ int row_batch_apply(struct row_batch *batch, struct batch_shard *shard, struct b
         return 0;
     }
     if (record->kind == ROW_JOURNAL_FORGET_SHARD) {
-        struct shard_state fresh = { .used = true };
+        struct shard_state fresh = { .used = true, .record.uncounted_1 = 1 };
 
         memcpy(fresh.id, shard->state.id, SHARD_ID_BYTES);
         shard->state = fresh;

@@ -6,7 +6,7 @@
  * itself, its root. Which pieces there are is in the root's configuration row
  * (Rs__ShardPieces), and every request names the ballot of the configuration by
  * which it was sent. So whoever looks for a name in the wrong place is refused,
- * as after any other change of the configuration. Hidden rows stay in the root.
+ * as after any other change of the configuration. Hidden rows are names like any other.
  *
  * Rows move from one piece to its neighbour a range at a time:
  *

@@ -172,7 +172,7 @@ void shard_record_encode(const struct shard_record *record, struct slice key, ui
     out[0] = SHARD_FORMAT;
     put_u16le(out + 2, (uint16_t)record->replicas);
     put_ballot(put_ballot(out + 4, record->floor), record->newest);
-    put_u32le(out + 28, 0);
+    put_u32le(out + 28, record->uncounted_1);
     put_u64le(out + 32, (uint64_t)record->count);
     put_u64le(out + 40, (uint64_t)record->bytes);
     put_u64le(out + 48, record->hash);
@@ -198,7 +198,7 @@ int shard_record_decode(struct slice key, struct slice bytes, struct shard_recor
     record.replicas = bytes_u16le(&r);
     record.floor = take_ballot(&r);
     record.newest = take_ballot(&r);
-    bytes_u32le(&r);
+    record.uncounted_1 = bytes_u32le(&r);
     record.count = (int64_t)bytes_u64le(&r);
     record.bytes = (int64_t)bytes_u64le(&r);
     record.hash = bytes_u64le(&r);

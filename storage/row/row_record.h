@@ -72,6 +72,7 @@ struct shard_record {
     int64_t       count, bytes;
     uint64_t      hash;
     uint32_t      replicas;      /* Which index ring. */
+    uint32_t      uncounted_1;   /* One more than its live rows that are not in 'count'; 0: not known. For dividing only. */
 };
 enum { SHARD_RECORD_BYTES = 64 };
 void shard_record_encode(const struct shard_record *record, struct slice key, uint8_t out[SHARD_RECORD_BYTES]);

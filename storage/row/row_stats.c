@@ -32,7 +32,7 @@ WAITS static int stats_once(struct row_target *target, int64_t deadline, struct 
             continue;
         struct ballot newest = { r->newest_time, r->newest_node };
         if (!got || ballot_compare(newest, best.newest) > 0)
-            best = (struct shard_stats) { .count = r->count, .bytes = r->bytes, .newest = newest };
+            best = (struct shard_stats) { .count = r->count, .bytes = r->bytes, .newest = newest, .uncounted = r->uncounted };
         busiest = r->requests_s > busiest ? r->requests_s : busiest;
         got |= UINT32_C(1) << reply->tag;
     }
@@ -76,7 +76,7 @@ WAITS static void sum_task(void *arg)
         rc = rc ? rc : stats_place(&target, s->deadline, &one);
         if (rc == 0)
             s->sum = (struct shard_stats) { s->sum.count + one.count, s->sum.bytes + one.bytes, ballot_max(s->sum.newest, one.newest),
-                                            s->sum.requests_s > one.requests_s ? s->sum.requests_s : one.requests_s };
+                                            s->sum.requests_s > one.requests_s ? s->sum.requests_s : one.requests_s, s->sum.uncounted + one.uncounted };
         s->rc = s->rc ? s->rc : rc;
     }
 }

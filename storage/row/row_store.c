@@ -86,7 +86,7 @@ WAITS static int shard_fetch(struct row_store *store, struct shard_state *state,
 WAITS int shard_load(struct row_store *store, const uint8_t *id, struct shard_state *ret_state)
 {
     const struct shard_state *cached = cache_find(store, id);
-    struct shard_state        state = { .used = true };
+    struct shard_state        state = { .used = true, .record.uncounted_1 = 1 };
     uint64_t                  commits = store->commits;
     struct arena              arena;
     int                       rc;
@@ -335,6 +335,7 @@ struct commit {
     struct slice     records[ROW_BATCH_OPS];
     uint32_t         count, records_count;
     size_t           bytes;
+    bool             recounted;
 };
 
 /* Decides a change: into the batch and onto the list of journal records. */
@@ -499,6 +500,12 @@ WAITS static int judge(struct commit *c, struct row_op *op)
         memcpy(record.shard, op->shard, SHARD_ID_BYTES);
         return decide(c, shard, NULL, &record);
     }
+    if (op->kind == ROW_OP_RECOUNT) {   /* Not journaled: after a crash it is counted again. */
+        shard->dirty = shard->dirty || shard->state.record.replicas != 0;
+        c->recounted = true;
+        shard->state.record.uncounted_1 = (uint32_t)op->size + 1;
+        return 0;
+    }
     if (op->kind == ROW_OP_FORGET_SHARD)   /* A row that came meanwhile would stay behind, and not be counted any more. */
         return shard->state.record.hash && !op->repair ? -EAGAIN : judge_forget(c, op, shard, NULL);
     rc = shard_check_config(&shard->state, op->config, !op->unplaced || op->name.size == 0);
@@ -573,7 +580,10 @@ WAITS static void commit_batch(struct commit *c)
     int               rc;
 
     if (c->records_count == 0) {
-        answer_all(c, 0);
+        rc = c->recounted ? row_batch_write(&c->batch, store->applied) : 0;
+        answer_all(c, rc ? -E_DEVICE : 0);
+        if (rc)
+            store_fail(store, rc, "the index could not be written");
         return;
     }
     if (mutant(MUTANT_ACK_BEFORE_SYNC))
@@ -633,6 +643,7 @@ WAITS static void committer_task(void *arg)
         c->count = c->records_count = 0;
         memset(c->adopt, 0, sizeof c->adopt);
         c->bytes = 0;
+        c->recounted = false;
         row_batch_init(&c->batch, store);
         gather(c);
         if (store->failed)

@@ -38,7 +38,7 @@ struct shard_state {
 
 enum row_op_kind {
     ROW_OP_ACCEPT, ROW_OP_PREPARE, ROW_OP_RAISE, ROW_OP_DROP,
-    ROW_OP_FORGET, ROW_OP_FORGET_SHARD, ROW_OP_ADOPT, ROW_OP_LOOK   /* This device's own. */
+    ROW_OP_FORGET, ROW_OP_FORGET_SHARD, ROW_OP_ADOPT, ROW_OP_LOOK, ROW_OP_RECOUNT   /* This device's own. */
 };
 
 /* A queued operation; on the stack of the handler that waits for it. */

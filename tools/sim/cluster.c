@@ -86,6 +86,8 @@ static const struct ring *gc_ring(void *ctx, uint32_t replicas)
 
     if (life->rings && row_rings_view(life->rings, replicas))
         return row_rings_view(life->rings, replicas)->ring;
+    if (life->node->cluster->policies && replicas == 1 && policy_row_replicas(life->node->cluster->policy) == 1)
+        replicas = 3;   /* As the object service has it here. */
     return replicas == 3 ? life->node->cluster->index3 : replicas == 5 ? life->node->cluster->index5 : NULL;
 }
 
@@ -93,6 +95,12 @@ static WAITS int gc_named(void *ctx, const struct shard *shard, struct slice nam
                           int64_t deadline, bool *ret_named)
 {
     return object_rows_name(((struct life *)ctx)->rows, shard, name, extent, deadline, ret_named);
+}
+
+static struct slice gc_owner(void *ctx, struct slice name)
+{
+    (void)ctx;
+    return object_row_owner(name);
 }
 
 static size_t gc_heirs(void *ctx, struct slice name, uint8_t prefix[ROW_NAME_MAX])
@@ -113,7 +121,7 @@ static struct gc_piece_limits gc_piece_limits(void *ctx)
 {
     const struct cluster_options *options = &((struct life *)ctx)->node->cluster->options;
 
-    return (struct gc_piece_limits) { options->piece_rows, options->piece_requests_s };
+    return (struct gc_piece_limits) { options->piece_rows, options->piece_requests_s, true };
 }
 
 static void gc_start(struct life *life)
@@ -132,6 +140,7 @@ static void gc_start(struct life *life)
     if (cluster->options.objects) {
         options.named = gc_named;
         options.heirs = gc_heirs;
+        options.owner = gc_owner;
         options.stray = gc_stray;
     }
     if (gc_new(&options, &life->gc) < 0 || gc_add(life->gc, life->device) < 0)

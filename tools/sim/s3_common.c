@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
+#include "proxy/object/share.h"
 
 COUNTER(sim_s3_bodies, "Simulator: bodies of S3 objects read back whole and compared.");
 
@@ -394,8 +395,14 @@ static WAITS int add_rows(struct named *n, struct run *run, struct life *life, c
         rc = row_list(life->rows, &shard, &range, g.deadline, &g.arena, &page, NULL);
     }
     for (uint32_t i = 0; rc == 0 && i < page.count; i++)
-        for (size_t e = 0; e < page.entries[i].value->n_extents; e++)
-            add_blob(n, page.entries[i].value->extents[e]);
+        for (size_t e = 0; rc == 0 && e < page.entries[i].value->n_extents; e++) {
+            struct blob_share share = { .extents = page.entries[i].value->extents + e, .count = 1 };
+
+            if (share.extents[0]->share.len)
+                rc = share_read(life->objects, share.extents[0], g.deadline, &g.arena, &share, NULL);
+            for (size_t b = 0; rc == 0 && b < share.count; b++)
+                add_blob(n, share.extents[b]);
+        }
     s3_going_ends(&g);
     return rc;
 }

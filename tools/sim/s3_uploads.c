@@ -19,7 +19,7 @@ COUNTER(sim_s3_aborted, "Simulator: multipart uploads aborted.");
 COUNTER(sim_s3_uploads_listed, "Simulator: open uploads and their parts found in listings.");
 COUNTER(sim_s3_copied, "Simulator: copies of objects.");
 
-enum { UPLOADS_MAX = 400, PARTS_MAX = 4, RECENT = 6 };
+enum { UPLOADS_MAX = 400, PARTS_MAX = 4, RECENT = 6, SLOW_GET_S = 70 /* The body asks the drives anew by then. */ };
 
 struct sim_upload {
     uint32_t          key;
@@ -111,6 +111,11 @@ static void set_condition(struct run *run, enum history_kind kind, uint64_t expe
     }
 }
 
+static bool has_copies(const struct run *run)
+{
+    return run->scenario->step == s3_copies_step || run->scenario->step == s3_shares_step;
+}
+
 static void random_condition(struct run *run, uint32_t key, enum history_kind *ret_kind, uint64_t *ret_expected)
 {
     *ret_kind = HISTORY_WRITE;
@@ -119,7 +124,7 @@ static void random_condition(struct run *run, uint32_t key, enum history_kind *r
         return;
     *ret_kind = HISTORY_SWAP;
     /* A copy has its source's ETag: among copies it tells nothing. */
-    if (run->scenario->step != s3_copies_step && rng_chance(run_rng(run), 1, 2))
+    if (!has_copies(run) && rng_chance(run_rng(run), 1, 2))
         *ret_expected = last_seen(run, key);
 }
 
@@ -161,7 +166,7 @@ static WAITS void do_put(struct run *run, struct life *life, uint32_t client, ui
 /* Of what is there, or only of a value that was seen. */
 static WAITS void do_delete(struct run *run, struct life *life, uint32_t client, uint32_t key)
 {
-    uint64_t                expected = run->scenario->step != s3_copies_step ? last_seen(run, key) : HISTORY_ANYTHING;
+    uint64_t                expected = !has_copies(run) ? last_seen(run, key) : HISTORY_ANYTHING;
     bool                    swap = expected != HISTORY_ANYTHING && rng_chance(run_rng(run), 1, 2);
     struct object_condition condition = { 0 };
     struct object_deletion  deletion = { .condition = swap ? &condition : NULL };
@@ -210,6 +215,8 @@ static WAITS int do_get(struct run *run, struct life *life, uint32_t client, uin
     /* The register is what the row said. The bytes come after, and may be gone: overwritten and collected. */
     if (rc == 0 && id)
         rc = s3_check_body(&g, &object, id);
+    if (rc && !run->scenario->faults)   /* But not so soon. */
+        sim_fail(&run->cluster.sim, "without any fault, value %llu can't be read: %s", (unsigned long long)id, error_name(rc));
     s3_going_ends(&g);
     return rc;
 }
@@ -249,6 +256,14 @@ static WAITS int copy_bytes(struct s3_going *g, const struct object *from, struc
     return rc == 0 ? object_put_end(put, NULL) : rc;
 }
 
+/* Sometimes for so long that garbage collection gets in between. */
+static WAITS void dawdle(struct s3_going *from, struct s3_going *to)
+{
+    if (rng_chance(run_rng(to->run), 1, 4))
+        task_sleep((int64_t)rng_below(run_rng(to->run), 10000) * NS_PER_MS);
+    from->deadline = to->deadline = env_now(&to->life->env.env) + S3_STEP_MS * NS_PER_MS;
+}
+
 static WAITS void do_copy(struct run *run, struct life *life, uint32_t client, uint32_t from_key, uint32_t key)
 {
     struct uploads    *u = uploads_of(run);
@@ -267,10 +282,17 @@ static WAITS void do_copy(struct run *run, struct life *life, uint32_t client, u
         rc = read_object(&g, client, from_key, &object, &from_id);
     if (rc == 0 && from_id) {
         *s3_value_of(&u->values, id) = *s3_value_of(&u->values, from_id);
+        dawdle(&g, &to);
         S3_AGAIN(&to, rc, object_put_new(life->objects, to.container, to.name, object.size, to.deadline, &to.arena, &put, NULL));
+        meta.storage_class = object.meta->storage_class;
+        if (rc == 0 && object.meta->storage_class.len == 0 && rng_chance(run_rng(run), 3, 4))
+            meta.storage_class = pb_data(slice_str(g.container->policy->name));
         if (rc == 0)
+            rc = object_put_class(put, pb_slice(meta.storage_class), NULL);
+        if (rc == 0 && !object_put_share(put, g.container, g.name, &object))
             rc = copy_bytes(&g, &object, put);
         if (rc == 0) {
+            dawdle(&g, &to);
             op = run_begin(run, client, key, HISTORY_WRITE, id, 0);
             S3_AGAIN(&to, rc, object_put_commit(put, to.container, &meta, 0, NULL, to.deadline, NULL));
             run_end(run, op, s3_outcome(rc), 0, rc);
@@ -566,4 +588,64 @@ WAITS void s3_copies_step(struct run *run, struct life *life, uint32_t client)
     default:
         do_get(run, life, client, key);
     }
+}
+
+/* Only in the container without versions, where every overwrite makes garbage. */
+WAITS void s3_shares_step(struct run *run, struct life *life, uint32_t client)
+{
+    uint32_t keys = (run->scenario->keys + 1) / 2, key = 2 * (uint32_t)rng_below(run_rng(run), keys);
+    uint64_t choice = rng_below(run_rng(run), 10);
+
+    if (choice < 3)
+        do_put(run, life, client, key);
+    else if (choice < 6)
+        do_copy(run, life, client, 2 * (uint32_t)rng_below(run_rng(run), keys), key);
+    else
+        do_get(run, life, client, key);
+}
+
+/* Without faults, a body that was opened can be read to its end, however late. */
+static WAITS void do_slow_get(struct run *run, struct life *life, uint32_t client, uint32_t key)
+{
+    struct object_body body = { 0 };
+    struct s3_going    g;
+    struct object      object;
+    struct slice       bytes = SLICE_NONE;
+    uint64_t           id = 0;
+    int                rc = go(&g, run, life, key);
+
+    if (rc == 0)
+        rc = read_object(&g, client, key, &object, &id);
+    if (rc == 0 && id)
+        rc = object_body_open(life->objects, &object, 0, object.size, TASK_FOREVER, &body, NULL);
+    if (rc == 0 && id)
+        rc = task_sleep(SLOW_GET_S * NS_PER_S);
+    for (uint64_t done = 0; rc == 0 && id && done < object.size; done += bytes.size)
+        rc = object_body_next(&body, &bytes, NULL);
+    if (rc)
+        sim_fail(&run->cluster.sim, "a slow read of value %llu ended with %s", (unsigned long long)id, error_name(rc));
+    object_body_close(&body);
+    s3_going_ends(&g);
+}
+
+WAITS void s3_slow_reads_step(struct run *run, struct life *life, uint32_t client)
+{
+    uint32_t key = (uint32_t)rng_below(run_rng(run), run->scenario->keys);
+
+    run_await_burst(run);
+    if (rng_chance(run_rng(run), 1, 12))
+        do_slow_get(run, life, client, key);
+    else if (rng_chance(run_rng(run), 1, 4))
+        do_get(run, life, client, key);
+    else
+        do_put(run, life, client, key);
+}
+
+WAITS void s3_bursts_step(struct run *run, struct life *life, uint32_t client)
+{
+    run_await_burst(run);
+    if (rng_chance(run_rng(run), 1, 4))
+        do_get(run, life, client, 0);
+    else
+        do_put(run, life, client, 0);
 }

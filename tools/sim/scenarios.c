@@ -279,7 +279,7 @@ const struct scenario scenarios[] = {
     },
     {
         .name = "s3-pieces", .summary = "versions and their marks, while the rows of their container are divided",
-        .options = { OBJECT_NODES(6), .gc_ms = 250, .purge_ms = 20000, .piece_rows = 1 },
+        .options = { OBJECT_NODES(6), .gc_ms = 250, .purge_ms = 20000, .piece_rows = 4 },
         .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
         .keys = 3, .clients = 1, .steps = 200, .step = s3_versions_step, .prepare = s3_versions_prepare,
         .verify = s3_versions_verify, .orphans = s3_versions_strays, .free_workload = s3_versions_free,
@@ -297,6 +297,30 @@ const struct scenario scenarios[] = {
         .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
         .keys = 4, .clients = 1, .steps = 120, .step = s3_copies_step, .prepare = s3_uploads_prepare,
         .verify = s3_uploads_verify, .orphans = s3_uploads_strays, .free_workload = s3_uploads_free,
+    },
+    {
+        .name = "s3-copies-calm", .summary = "the same with few faults, so that garbage collection keeps up; containers are divided",
+        .options = { OBJECT_NODES(6), .gc_ms = 250, .purge_ms = 20000, .piece_rows = 6 }, .faults = FAULT_KILL | FAULT_BREAK,
+        .calm = 6, .keys = 4, .clients = 1, .steps = 120, .think_ms = 500, .step = s3_copies_step, .prepare = s3_uploads_prepare,
+        .verify = s3_uploads_verify, .orphans = s3_uploads_strays, .free_workload = s3_uploads_free,
+    },
+    {
+        .name = "s3-shares", .summary = "copies that share blobs race with garbage collection; no faults, so every object must be readable",
+        .options = { OBJECT_NODES(3), .gc_ms = 250, .purge_ms = 20000 },
+        .keys = 7, .clients = 2, .steps = 200, .think_ms = 1500, .step = s3_shares_step, .prepare = s3_uploads_prepare,
+        .verify = s3_uploads_verify, .orphans = s3_uploads_strays, .free_workload = s3_uploads_free,
+    },
+    {
+        .name = "s3-contended", .summary = "bursts of writes, with and without versions, and slow reads; no faults, so nothing may fail",
+        .options = { OBJECT_NODES(6), .gc_ms = 1000, .purge_ms = 20000 },
+        .keys = 2, .clients = 1, .steps = 60, .step = s3_slow_reads_step, .prepare = s3_uploads_prepare,
+        .verify = s3_uploads_verify, .orphans = s3_uploads_strays, .free_workload = s3_uploads_free,
+    },
+    {
+        .name = "s3-bursts", .summary = "bursts of writes to one object, whose garbage is collected at once; slow disks, kills, clocks",
+        .options = { OBJECT_NODES(3), .gc_ms = 1, .purge_ms = 20000 }, .faults = FAULT_SLOW_DISK | FAULT_CLOCK | FAULT_KILL,
+        .calm = 5, .keys = 1, .clients = 2, .steps = 200, .step = s3_bursts_step, .prepare = s3_uploads_prepare,
+        .verify = s3_uploads_verify, .free_workload = s3_uploads_free,
     },
     {
         .name = "s3-versions", .summary = "versions made, read, marked, listed and deleted while versioning is switched",

@@ -604,6 +604,126 @@ static void gc__a_search_outlives_the_ring_it_began_with(void **state)
     row_cluster_run(3, 3, ring_changes, NULL);
 }
 
+/* A write of a new blob that only the first replica accepted, and that another write then replaced. */
+static void lose_write(struct fixture *f, struct arena *arena, struct row_target *target, struct row_proposal *proposal,
+                       Rs__RowValue *value)
+{
+    struct row_cluster *c = f->c;
+
+    rs__row_value__init(value);
+    value->n_extents = write_blob(f, arena, "k", &value->extents);
+    assert_int_equal(row_target_init(target, c->client, &c->shard, SLICE("k"), NULL), 0);
+    assert_int_equal(row_proposal_pack(proposal, value, NULL), 0);
+    proposal->ballot = row_next_ballot(c->client, (struct ballot) { 0 });
+    target->skip = ~UINT32_C(1);
+    assert_int_equal(row_vote_collect(target, proposal, 0, row_cluster_soon(c), NULL, NULL), -E_UNSURE);
+    target->skip = 0;
+    assert_int_equal(put(c, "k", "other", NULL, 0, 0), 0);
+    row_cluster_quiet(c);
+}
+
+static void lost_write(struct row_cluster *c, void *arg)
+{
+    const struct rpc_reply *reply;
+    struct row_proposal     proposal;
+    struct row_target       target;
+    struct rpc_fan          fan;
+    struct fixture          f;
+    struct arena            arena;
+    Rs__RowValue            value;
+    bool                    existed = false;
+
+    (void)arg;
+    setup(&f, c);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    /* The writer is first. */
+    lose_write(&f, &arena, &target, &proposal, &value);
+    assert_int_equal(row_write_resolve(&target, &proposal, (struct ballot) { 0 }, row_cluster_soon(c), &existed), 0);
+    row_proposal_done(&proposal);
+    later(&f, 2);
+    assert_int_equal(read_blob(&f, value.extents, value.n_extents), 0);
+    /* Garbage collection is first. */
+    lose_write(&f, &arena, &target, &proposal, &value);
+    later(&f, 2);
+    assert_int_not_equal(read_blob(&f, value.extents, value.n_extents), 0);
+    assert_int_equal(row_write_resolve(&target, &proposal, (struct ballot) { 0 }, row_cluster_soon(c), &existed), -E_UNSURE);
+    row_proposal_done(&proposal);
+    /* It comes between the writer's promises and its second try. */
+    lose_write(&f, &arena, &target, &proposal, &value);
+    struct ballot lost = proposal.ballot;
+    proposal.ballot = row_next_ballot(c->client, lost);
+    rpc_fan_open(&fan, c->rpc, row_cluster_soon(c));
+    for (uint8_t i = 0; i < 3; i++) {
+        assert_true(row_send_prepare(&fan, &target, i, proposal.ballot, lost));
+        assert_int_equal(rpc_fan_next(&fan, fan.deadline, &reply), 0);
+        assert_true(reply->code == 0 && ((const Rs__RowReadReply *)reply->message->head)->has_history);
+    }
+    rpc_fan_close(&fan);
+    later(&f, 2);
+    assert_int_not_equal(read_blob(&f, value.extents, value.n_extents), 0);
+    assert_int_equal(row_vote_collect(&target, &proposal, 0, row_cluster_soon(c), NULL, NULL), -E_OUTBID);
+    row_proposal_done(&proposal);
+    arena_done(&arena);
+    teardown(&f);
+}
+
+static void gc__never_takes_the_blob_of_a_write_that_is_tried_again(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, lost_write, NULL);
+}
+
+static struct gc_piece_limits roomy(void *ctx)
+{
+    (void)ctx;
+    return (struct gc_piece_limits) { .rows = 1000, .hidden = true };
+}
+
+static void recount(struct row_cluster *c, void *arg)
+{
+    Rs__RowValue        hidden = RS__ROW_VALUE__INIT;
+    struct shard_record record;
+    struct shard_stats  stats;
+    struct fixture      f;
+
+    (void)arg;
+    setup(&f, c);
+    assert_int_equal(row_write(c->client, &c->shard, SLICE_NONE, &hidden, row_cluster_soon(c), NULL, NULL, NULL), 0);
+    assert_int_equal(put(c, "object", "x", NULL, 0, 0), 0);
+    for (uint8_t i = 0; i < 5; i++)
+        assert_int_equal(row_write(c->client, &c->shard, slice_of((uint8_t[]) { 0, 'v', i }, 3), &hidden, row_cluster_soon(c), NULL, NULL, NULL), 0);
+    row_cluster_quiet(c);
+    for (uint32_t i = 0; i < 3; i++) {   /* As an earlier release writes the record. */
+        struct kv_batch *batch = kv_batch_new();
+        struct row_key   key;
+        struct slice     k = row_key_make(&key, ROW_KEY_SHARD, c->shard.id, SLICE_NONE);
+        uint8_t          bytes[SHARD_RECORD_BYTES];
+
+        assert_int_equal(gc_shard_record(c->device[i], c->shard.id, &record), 0);
+        assert_int_equal(record.uncounted_1, 6);
+        record.uncounted_1 = 0;
+        shard_record_encode(&record, k, bytes);
+        assert_int_equal(kv_batch_put(batch, k, slice_of(bytes, sizeof bytes)), 0);
+        assert_int_equal(kv_write(c->device[i]->kv, batch), 0);
+        kv_batch_free(batch);
+        row_cluster_reopen(c->device[i]);
+        f.gc->of_device[i]->o.piece_limits = roomy;
+    }
+    assert_int_equal(shard_stats(c->client, &c->shard, row_cluster_soon(c), &stats, NULL), 0);
+    assert_int_equal(stats.uncounted, 0);
+    later(&f, 2);
+    assert_int_equal(shard_stats(c->client, &c->shard, row_cluster_soon(c), &stats, NULL), 0);
+    assert_int_equal(stats.uncounted, 5);
+    assert_int_equal(stats.count, 1);
+    teardown(&f);
+}
+
+static void gc__counts_the_hidden_rows_that_an_earlier_release_wrote(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, recount, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -618,6 +738,8 @@ int main(void)
         cmocka_unit_test(gc__deletes_a_blob_only_when_its_row_does_not_name_it),
         cmocka_unit_test(gc__deletes_a_blob_that_no_row_names_and_no_writer_holds),
         cmocka_unit_test(gc__keeps_a_blob_that_a_single_replica_names),
+        cmocka_unit_test(gc__never_takes_the_blob_of_a_write_that_is_tried_again),
+        cmocka_unit_test(gc__counts_the_hidden_rows_that_an_earlier_release_wrote),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
