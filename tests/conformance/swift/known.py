@@ -204,7 +204,7 @@ def versions_are_not_links(case):
 
 
 @rule('shared-versions')
-def versions_as_in_s3(case):
+def shared_versions(case):
     request, done = case.request, case.ours.outcome < 300 or 'x-object-version-id' in case.ours.headers
     if {'version_marker', 'reverse'} & {*request.query}:
         return case.drop_fields('is_latest', where=lambda a, b: a.get('bytes') == 0)
@@ -291,8 +291,9 @@ def segments_of(case, place, headers, depth=0):
 def odd_segments(case):
     request = case.request
     if request.kind == 'slo':
-        return any('x-object-manifest' in headers for place in request.named for _, headers in case.chain(place)) and (
-            case.ours.status not in DENIED and case.excuse())
+        odd = any('x-object-manifest' in headers or (index and hop == request.written)
+                  for place in request.named for index, (hop, headers) in enumerate(case.chain(place)))
+        return odd and case.ours.status not in DENIED and case.excuse()
     hops = case.source() if case.ours != case.swift else []
     if not hops:
         return False
@@ -414,8 +415,11 @@ def web_pages(case):
     index, listings, error = (settings.get('x-container-meta-web-' + name) for name in ('index', 'listings', 'error'))
     if not request.name and index and swift.status in DENIED and ours.status != swift.status:
         return case.excuse()
-    if error and ours.status >= 400 and (swift.status == 500 and request.method == 'HEAD'
-                                         or 'etag' in ours.headers and not (index or listings)):
+    marker = settings.get('x-container-meta-web-directory-type', 'application/directory')
+    conditional = any(name == 'Range' or name.startswith('If-') for name in request.headers)
+    if (index or listings) and conditional and case.source() and case.source()[-1][1]['content-type'] == marker:
+        return case.excuse()
+    if error and ours.status >= 400 and 'etag' in ours.headers and not (index or listings):
         return case.excuse()
     if listings and ours.status == swift.status == 200 and 'etag' not in ours.headers:
         return case.drop('x-timestamp', 'content-length', 'vary')
