@@ -115,7 +115,9 @@ def test_heartbeats(s):
     check((failed['Response Status'], failed['Errors']) == ('400 Bad Request', [['/beat/none', '404 Not Found']]))
     body = s(202, 'COPY', '/beat/m?heartbeat=on', {'Destination': 'beat/copy', **JSON})[1]
     check(json.loads(body)['Etag'].strip('"') == md5(b'data') and s.get('/beat/copy') == b'data', body)
-    s(422, 'COPY', '/beat/o', {'Destination': 'beat/wrong', 'Etag': md5(b'other')})
+    s.put('/beat/shared', payload(3, 100000))
+    s(422, 'COPY', '/beat/shared', {'Destination': 'beat/checked', 'Etag': md5(b'other')})
+    s(201, 'COPY', '/beat/shared', {'Destination': 'beat/checked', 'Etag': md5(payload(3, 100000))})
 
 
 def test_largest_manifest(s):
