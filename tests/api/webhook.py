@@ -34,8 +34,8 @@ class Receiver(http.server.ThreadingHTTPServer):
     """'status' decides the answer to a record; what was answered 200 is kept."""
     request_queue_size = 128
 
-    def __init__(self, tls=None):
-        super().__init__(('127.0.0.1', 0), Handler)
+    def __init__(self, tls=None, port=0):
+        super().__init__(('127.0.0.1', port), Handler)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_side=True)
         self.url = '%s://127.0.0.1:%d' % ('https' if tls else 'http', self.server_port)

@@ -72,6 +72,17 @@ def everything(lab):
                 run('mc', 'cp', '--checksum', 'CRC32C', name, f'{alias}/minio-client/{alias}-{name}')
                 check(run('mc', 'cat', f'{alias}/minio-client/{alias}-{name}') == data, (alias, name))
         check(b'admin API' in run('mc', 'admin', 'user', 'list', 'front', status=1))
+    with report.test('mc: everyday commands work, and see metadata and tags in listings'):
+        run('mc', 'cp', '--attr', 'colour=red', '--tags', 'a=b', 'small', 'front/minio-client/red')
+        for condition in ('--metadata', 'X-Amz-Meta-Colour=red'), ('--tags', 'a=b'):
+            check(run('mc', 'find', 'front/minio-client', *condition) == b'front/minio-client/red\n', condition)
+        for command in ('mb front/mirror', 'mirror --preserve front/minio-client front/mirror', 'stat front/mirror/red',
+                        'stat front/mirror', 'du front/mirror', 'version enable front/mirror',
+                        'ilm rule add --expire-days 9 front/mirror', 'ilm rule ls front/mirror',
+                        'anonymous set download front/mirror', 'rm --recursive --force --versions front/mirror'):
+            run('mc', *command.split())
+        check(b'ExcludeFolders' in run('mc', 'version', 'enable', '--exclude-folders', 'front/mirror', status=1))
+        run('mc', 'rb', '--force', 'front/mirror')
     with report.test('s5cmd: a move takes the object that was named'):
         run('s5cmd', 'mb', 's3://five')
         run('s5cmd', 'cp', 'small', 's3://five/a b')
