@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Goal: a container that grows past what one place holds is divided while it is in use, and nobody notices: nothing is missing,
 listings are whole and in order. When it is emptied, it can be deleted.
 Method: a cloud that divides containers at 300 objects; clients write 2,400 in both policies, overwrite, delete and list meanwhile."""
@@ -7,6 +7,7 @@ import os
 import threading
 
 from cloud import Cloud, Report, check, counter, lose, payload, until
+from s3_client import clients, new_bucket
 
 OBJECTS, WRITERS = 1200, 4
 
@@ -63,6 +64,29 @@ def whole(cloud, container, there):
         check(status == (404 if value is None else 200) and (value is None or body == value), '%s: %d' % (name, status))
 
 
+def versions_and_parts(cloud):
+    """Two objects are far below the limit: only the rows beside them make their containers split."""
+    s3 = clients(cloud)[0]
+    versioned, plain = new_bucket(s3), new_bucket(s3)
+    s3.put_bucket_versioning(Bucket=versioned, VersioningConfiguration={'Status': 'Enabled'})
+    upload = {'Bucket': plain, 'Key': 'k', 'UploadId': s3.create_multipart_upload(Bucket=plain, Key='k')['UploadId']}
+    written = []
+    for i in range(55):
+        written += [(key, s3.put_object(Bucket=versioned, Key=key, Body=b'%d' % i)['VersionId'], b'%d' % i) for key in 'ab']
+    for number in range(1, 111):
+        s3.upload_part(PartNumber=number, Body=b'part', **upload)
+    until('both are divided', lambda: counter(cloud, 'gc_pieces_split') >= 2 and counter(cloud, 'row_pieces_moves') >= 2)
+    check([part['PartNumber'] for part in s3.list_parts(**upload)['Parts']] == list(range(1, 111)), 'the parts')
+    written.sort(key=lambda version: (version[0], -int(version[2])))
+    listed = s3.list_object_versions(Bucket=versioned)['Versions']
+    check([(v['Key'], v['VersionId']) for v in listed] == [version[:2] for version in written], 'the versions, newest first')
+    for key, version, body in written:
+        check(s3.get_object(Bucket=versioned, Key=key)['Body'].read() == body, 'the next version has come back')
+        s3.delete_object(Bucket=versioned, Key=key, VersionId=version)
+    s3.delete_bucket(Bucket=versioned)
+    s3.delete_bucket(Bucket=plain)
+
+
 def main():
     report = Report()
     with Cloud('--drives', '6', '--no-compute', '--shard-rows', '300') as cloud:
@@ -106,6 +130,8 @@ def main():
             status, _, body = client.call('DELETE', '/a')
             check(status == 204, 'it goes: %d %s' % (status, body))
             check(client.call('GET', '/a')[0] == 404 and client.call('PUT', '/a')[0] == 201 and client.listing('a') == [], 'and a new one is empty')
+    with Cloud('--no-compute', '--shard-rows', '100') as cloud, report.test('large_container__versions_and_parts_are_spread'):
+        versions_and_parts(cloud)
     report.exit()
 
 
