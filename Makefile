@@ -31,7 +31,8 @@ CPPFLAGS ?=
 PKG_CFLAGS := $(shell pkg-config --cflags $(DEPS) libisal 2>/dev/null)
 PKG_LIBS := $(shell pkg-config --libs $(DEPS) 2>/dev/null)
 CPPFLAGS_ALL = $(CPPFLAGS) -D_GNU_SOURCE -I. -I$(B)/gen $(LLHTTP_CFLAGS) $(PKG_CFLAGS)
-CFLAGS   = -std=gnu17 $(OPT) -g -fno-omit-frame-pointer -fno-strict-aliasing -pthread $(WARN) $(HARDEN) $(SANFLAGS)
+DEBUG   ?= -g
+CFLAGS   = -std=gnu17 $(OPT) $(DEBUG) -fno-omit-frame-pointer -fno-strict-aliasing -pthread $(WARN) $(HARDEN) $(SANFLAGS)
 LDLIBS   = $(PKG_LIBS) -lisal -lboost_context -lcrypt -lm -pthread -lstdc++
 comma   := ,
 ifneq ($(SAN),)
@@ -55,7 +56,9 @@ LIB_O    = $(ROOM_C:%.c=$(B)/obj/%.o) $(GEN_C:$(B)/gen/%.c=$(B)/obj/gen/%.o) $(L
 LIB      = $(B)/libringstack.a
 TESTLIB_O = $(patsubst %.c,$(B)/obj/%.o,$(filter-out tests/lib/replay_main.c tests/lib/fake_%.c,$(wildcard tests/lib/*.c)))
 TESTLIB  = $(B)/libtests.a
-TESTS_C := $(shell find tests -name '*_test.c' 2>/dev/null | sort)
+# The slowest come first, so that no core waits for them at the end.
+SLOW_C  := $(wildcard tests/tools/sim/scenario_test.c tests/control/etcd_test.c tests/proxy/block/disk/disk_test.c)
+TESTS_C := $(SLOW_C) $(filter-out $(SLOW_C),$(shell find tests -name '*_test.c' 2>/dev/null | sort))
 TESTS    = $(TESTS_C:tests/%.c=$(B)/tests/%)
 
 FUZZ_C  := $(shell find tests/fuzz -name '*_fuzz.c' 2>/dev/null)
