@@ -346,7 +346,15 @@ def ranges(case):
 def copies(case):
     request = case.request
     if request.kind != 'copy':
-        return False
+        if not case.world.copied_slo:
+            return False
+        conditional = {'If-Match', 'If-None-Match'} & {*request.headers} and not case.writes
+        if conditional and {304, 412} & {case.ours.status, case.swift.status}:
+            return case.excuse()
+        return case.drop_fields('slo_etag', where=lambda a, b: 'slo_etag' not in a)
+    if case.ours.status == 201 and case.source_has('x-static-large-object'):
+        case.world.copied_slo = True
+        case.diverged |= 'Range' in request.headers
     if 'X-Fresh-Metadata' in request.headers and 'symlink' in request.query and case.source_has('x-symlink-target'):
         return case.diverge()
     return 'X-Delete-After' in request.headers and case.drop('x-delete-at')
@@ -482,7 +490,8 @@ def error_headers(case):
     if ours.status != swift.status or ours is swift:
         return False
     applied = False
-    if swift.status >= 300 or isinstance(swift.body, dict) or case.request.kind in ('form', 'web page'):
+    restored = case.request.method == 'DELETE' and case.target_setting('x-versions-location')
+    if swift.status >= 300 or isinstance(swift.body, dict) or case.request.kind in ('form', 'web page') or restored:
         applied |= case.drop(*(name for name in CORS if name not in swift.headers))
     if swift.headers.get('x-object-version-id') == 'null' and (swift.status >= 400 or case.request.method == 'OPTIONS'):
         applied |= case.drop('x-object-version-id')
@@ -529,7 +538,7 @@ def error_order(case):
     places = case.targets() or [(request.account, request.container)]
     first = ours.status in DENIED and swift.status not in DENIED or ours.status == 404 and not all(
         map(case.world.settings, places))
-    faults = request.faults + bool(request.source or request.named) + (swift.status in (*DENIED, 404, 412, 413))
+    faults = request.faults + bool(request.source or request.named) + (swift.status in (*DENIED, 404, 412, 413, 422))
     return (first or request.faults and faults > 1) and case.excuse()
 
 

@@ -123,7 +123,7 @@ class World:
         self.versions = {}     # The same: pairs of version IDs.
         self.archived = {}     # Account: pairs of names in its archive container.
         self.manifest_etags = set()   # All that Swift gave.
-        self.had_versions = self.had_static_link = False
+        self.had_versions = self.had_static_link = self.copied_slo = False
         self.containers = {}   # (account, container): Ringstack's headers.
 
     @property
