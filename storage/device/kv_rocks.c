@@ -345,11 +345,25 @@ static bool in_range(const struct scan_job *job, struct slice key)
     return job->to.size == 0 || slice_compare(key, job->to) < 0;
 }
 
+/* Without a bound, the step past the last key of a range walks over every deleted key behind it. */
+static rocksdb_readoptions_t *bounded(const struct scan_job *job)
+{
+    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
+
+    rocksdb_readoptions_set_verify_checksums(options, 1);
+    if (job->reverse && job->from.size)
+        rocksdb_readoptions_set_iterate_lower_bound(options, (const char *)job->from.data, job->from.size);
+    if (!job->reverse && job->to.size)
+        rocksdb_readoptions_set_iterate_upper_bound(options, (const char *)job->to.data, job->to.size);
+    return options;
+}
+
 static void scan_work(void *arg)
 {
-    struct scan_job    *job = arg;
-    rocksdb_iterator_t *it = rocksdb_create_iterator(job->rocks->db, job->rocks->read);
-    struct slice        key, value;
+    struct scan_job       *job = arg;
+    rocksdb_readoptions_t *options = bounded(job);
+    rocksdb_iterator_t    *it = rocksdb_create_iterator(job->rocks->db, options);
+    struct slice           key, value;
 
     if (!job->reverse) {
         rocksdb_iter_seek(it, job->from.size ? (const char *)job->from.data : "", job->from.size);
@@ -378,6 +392,7 @@ static void scan_work(void *arg)
     }
     rocksdb_iter_get_error(it, &job->error);
     rocksdb_iter_destroy(it);
+    rocksdb_readoptions_destroy(options);
 }
 
 WAITS static int rocks_scan(struct kv *kv, struct slice from, struct slice to, bool reverse, kv_visit visit,
