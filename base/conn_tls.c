@@ -5,6 +5,7 @@
  * to the thread, so errors are read where they happen. */
 #include <arpa/inet.h>
 #include <assert.h>
+#include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/x509.h>
 #include <openssl/ssl.h>
@@ -19,6 +20,7 @@
 #include "base/log.h"
 
 enum { RECORD_BYTES = 16384 };   /* The most that one record carries. */
+enum { MEMBER_READ_BYTES = 4 * (RECORD_BYTES + 256) };
 
 struct tls {
     SSL_CTX *ctx;
@@ -97,6 +99,10 @@ static int make_context(struct tls *tls, SSL_CTX **ret_ctx, struct error *err)
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_CIPHER_SERVER_PREFERENCE);
     SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_read_ahead(ctx, 1);   /* Header and body of a record by one read. */
+    if (tls->options.members) {   /* Few connections, with much to carry: several records by one read. */
+        SSL_CTX_set_default_read_buffer_len(ctx, MEMBER_READ_BYTES);
+        SSL_CTX_clear_mode(ctx, SSL_MODE_RELEASE_BUFFERS);
+    }
     SSL_CTX_set_session_id_context(ctx, session_context, sizeof session_context - 1);
     if (tls->server)
         SSL_CTX_set_alpn_select_cb(ctx, choose_alpn, NULL);
@@ -348,7 +354,7 @@ WAITS static int write_record(struct conn *conn, const uint8_t *data, size_t siz
 }
 
 /* Small pieces are gathered, so that a head and the body's start share a record. */
-int conn_tls_write(struct conn *conn, const struct iovec *iov, int count, int64_t deadline)
+WAITS static int write_records(struct conn *conn, const struct iovec *iov, int count, int64_t deadline)
 {
     uint8_t record[RECORD_BYTES];
     size_t  held = 0;
@@ -378,6 +384,22 @@ int conn_tls_write(struct conn *conn, const struct iovec *iov, int count, int64_
     }
     if (rc == 0 && held > 0)
         rc = write_record(conn, record, held, deadline);
+    return rc;
+}
+
+/* OpenSSL writes each record by itself. Uncorked, each would also be a packet of its own, and wake the peer. */
+int conn_tls_write(struct conn *conn, const struct iovec *iov, int count, int64_t deadline)
+{
+    size_t size = 0;
+
+    for (int i = 0; i < count; i++)
+        size += iov[i].iov_len;
+    if (size <= 2 * RECORD_BYTES)
+        return write_records(conn, iov, count, deadline);
+    setsockopt(conn->pfd.fd, IPPROTO_TCP, TCP_CORK, &(int) { 1 }, sizeof(int));
+    int rc = write_records(conn, iov, count, deadline);
+    if (!conn->pfd.closed)
+        setsockopt(conn->pfd.fd, IPPROTO_TCP, TCP_CORK, &(int) { 0 }, sizeof(int));
     return rc;
 }
 

@@ -3,10 +3,9 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#define XXH_STATIC_LINKING_ONLY   /* For a state on the stack. */
-#include <xxhash.h>
 
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/rpc_private.h"
 
 /* Later versions keep these four bytes, the size of the header and its checksum at the end. */

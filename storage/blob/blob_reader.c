@@ -19,7 +19,7 @@
 #include "base/log.h"
 #include "storage/blob/blob_private.h"
 #include "storage/device/device.h"
-#include "storage/device/hash.h"
+#include "base/hash.h"
 
 COUNTER(blob_reads_degraded, "Segments that were decoded because a data fragment was missing or late.");
 COUNTER(blob_reads_hedged, "Chunk reads that were asked for again elsewhere because an answer was late.");

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/counter.h"
-#include "storage/device/hash.h"
+#include "base/hash.h"
 
 COUNTER(blob_bytes_copied, "Bytes that a blob writer had to copy because they came unaligned.");
 

@@ -4,7 +4,7 @@
 #include <assert.h>
 
 #include "base/bytes.h"
-#include "storage/device/hash.h"
+#include "base/hash.h"
 
 #define HEADER_MAGIC UINT64_C(0x314d554c4f565352)   /* "RSVOLUM1" */
 #define RECORD_MAGIC UINT32_C(0x4b435352)           /* "RSCK" */

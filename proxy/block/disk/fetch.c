@@ -1,7 +1,7 @@
 /* proxy/block/disk/fetch.c - bytes of segments: from one device at first, and, when they are not what they must be, by all means. */
 #include "base/counter.h"
 #include "proxy/block/disk/private.h"
-#include "storage/device/hash.h"
+#include "base/hash.h"
 
 COUNTER(disk_reads_repeated, "Reads of segments that one device alone could not answer rightly.");
 

@@ -1,7 +1,7 @@
 /* proxy/block/disk/format.c - see format.h. */
 #include "proxy/block/disk/format.h"
 
-#include "storage/device/hash.h"
+#include "base/hash.h"
 
 static const uint8_t batch_magic[4] = "RSDB", node_magic[4] = "RSDN", index_magic[4] = "RSDI",
                      roots_magic[4] = "RSDC";

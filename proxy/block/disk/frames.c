@@ -3,7 +3,7 @@
 
 #include <lz4.h>
 
-#include "storage/device/hash.h"
+#include "base/hash.h"
 
 static const uint8_t frames_magic[4] = "RSDZ";
 enum { FRAMES_VERSION = 1 };

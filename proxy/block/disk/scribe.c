@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "proxy/block/disk/private.h"
-#include "storage/device/hash.h"
+#include "base/hash.h"
 
 void scribe_done(struct scribe *w)
 {

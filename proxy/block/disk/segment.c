@@ -3,7 +3,7 @@
 
 #include "base/counter.h"
 #include "proxy/block/disk/private.h"
-#include "storage/device/hash.h"
+#include "base/hash.h"
 
 COUNTER(disk_segments, "Segments that virtual disks stored.");
 COUNTER(disk_segments_narrow, "Of these, segments with fewer data fragments than their policy says, because devices are missing.");
