@@ -257,6 +257,8 @@ static int change_metadata(struct rest_call *call)
 
     if (!secret)
         return call->status;
+    if (call->body && call->param[1][0] && strcmp(call->param[1], rest_text(call, "key")) != 0)
+        return rest_fail(call, 409, "The key in the body differs from the one in the path.");
     json_t *changes = whole        ? json_incref((json_t *)call->body)
                       : call->body ? json_pack("{s:s}", rest_text(call, "key"), rest_text(call, "value"))
                                    : json_pack("{s:n}", call->param[1]);

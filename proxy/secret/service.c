@@ -114,19 +114,32 @@ int barbican_list(struct rest_call *call, const struct barbican_list *list)
 
 /* --- The service. --- */
 
+static int kind_of(const struct rest_call *call)
+{
+    return strstr(call->route->path, "secrets") ? SECRET : CONTAINER;
+}
+
 static int get_acl(struct rest_call *call)
 {
-    if (!barbican_find(call, strstr(call->route->path, "secrets") ? SECRET : CONTAINER))
+    if (!barbican_find(call, kind_of(call)))
         return call->status;
     return rest_answer(call, json_pack("{s:{s:b}}", "read", "project-access", 1));
 }
 
+/* Only the default ACL exists. OpenTofu sets it with every change of a secret. */
 static int set_acl(struct rest_call *call)
 {
-    return get_acl(call) ? call->status
-                         : rest_fail(call, 501,
-                                     "ACLs are not supported. A listener uses the secrets of its creator's "
-                                     "project without one.");
+    const json_t *read = json_object_get(call->body, "read"),
+                 *access = json_object_get(read, "project-access");
+
+    if (!barbican_find(call, kind_of(call)))
+        return call->status;
+    if (json_array_size(json_object_get(read, "users")) || (access && !json_is_true(access)))
+        return rest_fail(
+            call, 501,
+            "ACLs are not supported. A listener uses the secrets of its creator's project without one.");
+    const char *ref = barbican_ref(call, kind_of(call) == SECRET ? "secrets" : "containers", call->param[0]);
+    return rest_answer_one(call, "acl_ref", json_sprintf("%s/acl", ref));
 }
 
 static int order(struct rest_call *call)
@@ -152,11 +165,19 @@ static const char *fault(struct rest_call *call, const char **ret_type)
     return rest_dump(call, body);
 }
 
+static const struct rest_field read_fields[] = {{.name = "users", REST_TEXTS, 0},
+                                                {.name = "project-access", REST_BOOL, 0}};
+static const struct rest_object read_acl = {REST_TABLE(read_fields)};
+static const struct rest_field acl_fields[] = {{.name = "read", REST_OBJECT, 0, .object = &read_acl}};
+static const struct rest_object acl = {REST_TABLE(acl_fields)};
+
 static const struct rest_route routes[] = {
     {"secret_acls:get", "GET", "/secrets/{id}/acl", POLICY_READER, get_acl, .status = 200},
-    {"secret_acls:put_patch", "PUT", "/secrets/{id}/acl", POLICY_MEMBER, set_acl, .status = 200},
+    {"secret_acls:put_patch", "PUT", "/secrets/{id}/acl", POLICY_MEMBER, set_acl, 200, .body = &acl},
+    {"secret_acls:put_patch", "PATCH", "/secrets/{id}/acl", POLICY_MEMBER, set_acl, 200, .body = &acl},
     {"container_acls:get", "GET", "/containers/{id}/acl", POLICY_READER, get_acl, .status = 200},
-    {"container_acls:put_patch", "PUT", "/containers/{id}/acl", POLICY_MEMBER, set_acl, .status = 200},
+    {"container_acls:put_patch", "PUT", "/containers/{id}/acl", POLICY_MEMBER, set_acl, 200, .body = &acl},
+    {"container_acls:put_patch", "PATCH", "/containers/{id}/acl", POLICY_MEMBER, set_acl, 200, .body = &acl},
     {"orders:post", "POST", "/orders", POLICY_MEMBER, order, .status = 202},
 };
 static const struct rest_routes *const more_routes[] = {&secret_routes, &container_routes, NULL};
