@@ -1,48 +1,24 @@
 #!/usr/bin/python3
 """Load balancers with real packets, on two hosts in namespaces. The second host has only the compute role."""
-import base64
 import http.client
-import json
 import os
 import signal
 import socket
 import ssl
-import subprocess
 import threading
 import time
-import urllib.error
 
-from cloud import Report, check, make_ca, make_cert, openssl
+from balancer_lab import QUICK, Octavia, serve
+from cloud import Report, check
 from failover_lab import EXTERNAL, set_links
 from guest_net import run, usable
-from network_lab import BASE, Machine, Neutron, Site, eventually, namespaces, request
+from network_lab import Machine, Neutron, Site, eventually, namespaces
 
-MEMBER = '''
-import http.server, socket, sys, threading
-name = sys.argv[1].encode()
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200)
-        self.send_header('Content-Length', str(len(name)))
-        self.end_headers()
-        self.wfile.write(name)
-    def log_message(self, *args):
-        pass
-socket.getfqdn = str
-server = http.server.ThreadingHTTPServer(('', 80), Handler)
-server.handle_error = lambda *args: None   # Health checks reset their connections.
-threading.Thread(target=server.serve_forever, daemon=True).start()
-udp = socket.socket(type=socket.SOCK_DGRAM)
-udp.bind(('', 80))
-print(flush=True)
-while True:
-    udp.sendto(name, udp.recvfrom(100)[1])
-'''
 NASTY = '''a" 'b' } { # $X \\ %[src]'''
 report = Report()
 
 
-class Lab:
+class Lab(Octavia):
     def __init__(self, site):
         self.site, self.machines = site, [Machine(site, 1), Machine(site, 2)]
         first, second = self.machines
@@ -52,6 +28,7 @@ class Lab:
         second.form('join', token, '--roles', 'compute')
         second.start()
         self.neutron = neutron = Neutron(first)
+        super().__init__(neutron)
         self.public, network = neutron.network('public')['id'], neutron.create('network')
         self.subnet = neutron.create('subnet', network_id=network['id'], ip_version=4, cidr='10.5.0.0/24')['id']
         router = neutron.create('router', external_gateway_info={'network_id': self.public})
@@ -61,39 +38,8 @@ class Lab:
         neutron.create('security_group_rule', security_group_id=group, direction='ingress')
         for guest in self.guests:
             neutron('ports/' + guest.port['id'], 'PUT', {'port': {'security_groups': [group]}})
-        self.servers = [self.serve(guest, name) for guest, name in zip(self.guests, 'ab')]
+        self.servers = [serve(site, guest, name) for guest, name in zip(self.guests, 'ab')]
         self.members = [{'address': g.ip, 'protocol_port': 80, 'subnet_id': self.subnet} for g in self.guests]
-
-    def serve(self, guest, name):
-        server = subprocess.Popen(['ip', 'netns', 'exec', guest.name, 'python3', '-c', MEMBER, name],
-                                  stdout=subprocess.PIPE)
-        self.site.callback(server.wait)
-        self.site.callback(server.kill)
-        server.stdout.readline()
-        return server
-
-    def __call__(self, path, method='GET', body=None, root='v2.0/lbaas/'):
-        """The answer; of a refusal, its status."""
-        try:
-            with request(f'http://10.9.0.1:{BASE + 7}/{root}{path}', method, body, self.neutron.token) as answer:
-                return json.loads(answer.read() or 'null')
-        except urllib.error.HTTPError as error:
-            self.refusal = error.read()
-            return error.code
-
-    def create(self, path, kind, **fields):
-        answer = self(path, 'POST', {kind: fields})
-        check(isinstance(answer, dict), getattr(self, 'refusal', ''))
-        self.path = 'loadbalancers/' + answer[kind]['id'] if kind == 'loadbalancer' else self.path
-        self.settle()
-        return answer[kind]
-
-    def state(self):
-        return self(self.path)['loadbalancer']
-
-    def settle(self):
-        eventually(lambda: 'PENDING' not in self.state()['provisioning_status'], 'it stays pending')
-        check(self.state()['provisioning_status'] == 'ACTIVE', self.state())
 
     def get(self, port=80, path='/', **headers):
         connection = http.client.HTTPConnection(self.address, port, timeout=2)
@@ -113,13 +59,12 @@ class Lab:
             return udp.recv(10).decode()
 
     def test_service(self):
-        """the calls of cloud-provider-openstack for a Service give TCP, HTTP and UDP through a floating IP"""
+        """a fully populated load balancer gives TCP, HTTP and UDP through a floating IP"""
         check(self('', root='')['versions'][-1]['id'] == 'v2.22' and not self('loadbalancers?name=k')['loadbalancers'])
-        monitor = {'delay': 1, 'timeout': 1, 'max_retries': 1, 'max_retries_down': 1}
         listeners = [{'name': NASTY + '\n', 'protocol': protocol, 'protocol_port': port, 'connection_limit': -1,
                       'allowed_cidrs': ['0.0.0.0/0'], 'tags': ['k'], 'default_pool': {
                           'protocol': protocol, 'lb_algorithm': 'ROUND_ROBIN', 'members': self.members,
-                          'healthmonitor': {'type': kind, **monitor}}}
+                          'healthmonitor': {'type': kind, **QUICK}}}
                      for protocol, port, kind in (('HTTP', 80, 'HTTP'), ('TCP', 81, 'TCP'), ('UDP', 80, 'UDP-CONNECT'))]
         self.lb = self.create('loadbalancers', 'loadbalancer', name='k', provider='amphora', listeners=listeners,
                               vip_subnet_id=self.subnet, tags=['k'])
@@ -130,8 +75,9 @@ class Lab:
         eventually(lambda: self.get() in ('a', 'b'), 'no answer')
         for fetch in self.get, lambda: self.get(81), self.ask:
             eventually(lambda: {fetch(), fetch()} == {'a', 'b'}, 'not balanced', 5)
-        udp_pool = 'pools/' + self.lb['listeners'][2]['default_pool_id']
-        check(self(udp_pool, 'PUT', {'pool': {'lb_algorithm': 'LEAST_CONNECTIONS'}}) == 501)
+        self.change('pools/' + self.lb['listeners'][2]['default_pool_id'], 'PUT',
+                    {'pool': {'lb_algorithm': 'LEAST_CONNECTIONS', 'session_persistence': {'type': 'SOURCE_IP'}}})
+        check(len({self.ask() for _ in range(4)}) == 1, 'not persistent')
 
     def test_policies(self):
         """L7 policies match in order, and their text stays text"""
@@ -148,13 +94,7 @@ class Lab:
 
     def test_tls(self):
         """a compute-only host terminates TLS with a certificate of the key manager"""
-        make_ca(self.site.dir, 'ca')
-        make_cert(self.site.dir, 'ca', 'web')
-        openssl(*'pkcs12 -export -inkey web-key.pem -in web.pem -passout pass: -out p12'.split(), cwd=self.site.dir)
-        with open(self.site.dir + '/p12', 'rb') as f:
-            ref = self('secrets/', 'POST', {'payload': base64.b64encode(f.read()).decode(),
-                                            'payload_content_type': 'application/octet-stream',
-                                            'payload_content_encoding': 'base64'}, 'key-manager/v1/')['secret_ref']
+        ref = self.certificate(self.site.dir, 'web')
         self.create('listeners', 'listener', loadbalancer_id=self.lb['id'], protocol='TERMINATED_HTTPS',
                     protocol_port=443, default_pool_id=self.pool, default_tls_container_ref=ref)
         context = ssl.create_default_context(cafile=self.site.dir + '/ca.pem')
@@ -179,7 +119,7 @@ class Lab:
         client = threading.Thread(target=load)
         client.start()
         try:
-            for i in range(int(os.environ.get('RECONFIGURATIONS', 10))):
+            for i in range(10):
                 self(f'pools/{self.pool}/members', 'PUT', {'members': [m | {'weight': i + 2} for m in self.members]})
                 self.settle()
         finally:
@@ -210,7 +150,7 @@ class Lab:
         """it resumes on the other host when its own is cut off, and that one stops"""
         lost = self.machines[1]
         set_links(lost, 'down')
-        self.servers[0] = self.serve(self.guests[0], 'a')
+        self.servers[0] = serve(self.site, self.guests[0], 'a')
         began = time.monotonic()
         eventually(lambda: self.state()['host'] != lost.host and self.state()['provisioning_status'] == 'ACTIVE',
                    'it does not move')

@@ -53,7 +53,7 @@ static void rules_job(void *arg)
         space.st_ino != b->space_inode) { /* It is a new one. */
         b->space_inode = space.st_ino;
         b->haproxy.pid = 0;
-        b->haproxy.looked = false;
+        b->haproxy.looked = b->rules_loaded = false;
         text_done(&b->ruleset.loaded);
     }
     int rc = balancer_sync_rules(b, &job->err);
@@ -187,7 +187,8 @@ WAITS static void apply(struct network_agent *a, struct balancer *b)
         job.err = (struct error){0}; /* The old plan goes on until the certificates are here. */
         generation = b->generation;
     }
-    if (!job.err.code && (!b->rules_loaded || job.now_ms - b->counted_ms >= BALANCER_STATISTICS_MS)) {
+    int64_t count_ms = b->plan && b->plan->least ? SAMPLE_MS : BALANCER_STATISTICS_MS;
+    if (!job.err.code && (!b->rules_loaded || job.now_ms - b->counted_ms >= count_ms)) {
         if (credit_take(&a->nftables, 1, TASK_FOREVER))
             return;
         int rc = env_work(a->env, WORK_IO, rules_job, &job);
@@ -199,7 +200,7 @@ WAITS static void apply(struct network_agent *a, struct balancer *b)
     }
     if (!job.err.code && env_work(a->env, WORK_IO, haproxy_job, &job))
         return;
-    conclude(a, b, generation, &job.err);
+    conclude(a, b, b->haproxy.deferred_ms && !job.err.code ? b->generation : generation, &job.err);
 }
 
 static void balancer_free(struct balancer *b)

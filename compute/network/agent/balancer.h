@@ -37,6 +37,16 @@ struct plan_member {
     int64_t delay_ms, timeout_ms, rise, fall;
     int64_t streak; /* Results in a row that contradict 'health'. */
     int64_t sent_ms;
+    int64_t weight;
+    int64_t flows; /* Of UDP, at the last count. Only in a plan_least. */
+};
+
+/* A UDP pool that balances by LEAST_CONNECTIONS. */
+struct plan_least {
+    struct plan_least *next;
+    char id[UUID_TEXT_MAX];
+    struct plan_member **members; /* Those that take new flows. */
+    uint32_t count;
 };
 
 enum { COUNT_CONNECTIONS, COUNT_IN, COUNT_OUT, COUNT_ERRORS, COUNTS };
@@ -58,13 +68,16 @@ struct plan_file {
 struct plan {
     struct arena arena;
     int64_t generation;
-    struct text config, states, rules; /* 'config' empty: no HAProxy is needed. */
+    struct text config, states; /* 'config' empty: no HAProxy is needed. */
+    struct text rules;          /* The table is left open, for the chains of 'least'. */
+    struct plan_least *least;
     struct plan_file *keys;
     uint64_t hash;                   /* Of the configuration and the keys. */
     struct plan_member *members;     /* In order of ID, */
     struct plan_listener *listeners; /* like these. */
     uint32_t member_count, listener_count;
-    bool udp;
+    bool udp, sticky;   /* sticky: HAProxy has stick tables. */
+    int return_version; /* IP version of the replies that the rules mark; 0: they mark none. */
 };
 
 struct haproxy {
@@ -72,7 +85,8 @@ struct haproxy {
     uint64_t hash;
     pid_t draining[BALANCER_DRAINING_MAX];
     uint32_t draining_count;
-    bool looked; /* For what an earlier agent left. */
+    bool looked;         /* For what an earlier agent left. */
+    int64_t deferred_ms; /* Since when its replacement waits for it; 0: none does. */
 };
 
 struct balancer {
@@ -103,7 +117,13 @@ void balancer_set_health(struct balancer *balancer, struct plan_member *member, 
 
 /* --- haproxy_config.c, balancer_rules.c. Pure. --- */
 void haproxy_configure(struct plan *plan, const struct lb_tree *tree, const char *space);
-void balancer_write_rules(struct plan *plan, const struct lb_tree *tree);
+void balancer_write_rules(struct plan *plan, const struct mirror *mirror, const struct lb_tree *tree);
+
+/* --- balancer_least.c. Pure. Begin, count every flow, then write. --- */
+struct netlink_flow;
+void balancer_least_begin(struct plan *plan);
+void balancer_least_count(struct plan *plan, const struct netlink_flow *flow);
+void balancer_least_write(struct plan *plan, struct text *out);
 
 /* --- balancer_report.c --- */
 /* Begins to write what has changed. Not while a worker has the load balancer. */
@@ -116,8 +136,7 @@ int haproxy_sync(struct balancer *balancer, bool outlive, struct error *err);
 void haproxy_sample(struct balancer *balancer);
 void haproxy_stop(struct haproxy *haproxy, const char *directory); /* Anywhere. */
 void balancer_probe(struct balancer *balancer, int64_t now_ms);
-/* These two use libnftables, which must not run beside the maker. */
+/* It uses libnftables, which must not run beside the maker. */
 int balancer_sync_rules(struct balancer *balancer, struct error *err);
-void balancer_count_udp(struct balancer *balancer);
 
 #endif

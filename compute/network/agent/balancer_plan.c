@@ -54,7 +54,7 @@ static void add_member(struct plan *plan, const struct lb_tree *tree, const Rs__
                        const struct plan *old)
 {
     const Rs__LbPool *pool = lb_find(tree, LB_POOL, member->parent_id);
-    struct plan_member m = {.port = member->protocol_port, .socket = -1};
+    struct plan_member m = {.port = member->protocol_port, .weight = member->weight, .socket = -1};
 
     if (!member->admin_state_up || !pool || !pool->admin_state_up || !ip_parse(member->address, &m.address))
         return;
@@ -137,7 +137,7 @@ static int fill(struct plan *plan, const struct mirror *mirror, const struct sea
         if (lb->admin_state_up)
             add_member(plan, tree, member, old);
     haproxy_configure(plan, tree, space);
-    balancer_write_rules(plan, tree);
+    balancer_write_rules(plan, mirror, tree);
     plan->hash = XXH3_64bits(plan->config.size ? plan->config.data : "", plan->config.size);
     for (const struct plan_file *file = plan->keys; file; file = file->next)
         plan->hash = XXH3_64bits_withSeed(file->content.data, file->content.size, plan->hash);

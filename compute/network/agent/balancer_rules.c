@@ -9,6 +9,12 @@
 #include "compute/network/agent/netlink.h"
 #include "compute/network/agent/space.h"
 
+enum {
+    CLIENTS_MAX = 102400, /* That a UDP pool remembers, as in HAProxy's stick tables. */
+    PERSISTENCE_S = 360,  /* After a client's last packet, as in Octavia. */
+    IDLE_MS_MAX = 86400000
+};
+
 static const char counter_letters[COUNTS] = {
     [COUNT_CONNECTIONS] = 'c', [COUNT_IN] = 'i', [COUNT_OUT] = 'o', [COUNT_ERRORS] = 'e'};
 
@@ -19,43 +25,85 @@ static int64_t common_divisor(int64_t a, int64_t b)
     return b ? common_divisor(b, a % b) : a;
 }
 
-static struct plan_member *target(const struct plan *plan, const Rs__LbMember *member, bool backup)
+/* Backups serve only when no other member takes new flows. */
+static struct plan_member *serving(const struct plan *plan, const Rs__LbMember *member, bool backup)
 {
     struct plan_member *m = plan_member(plan, member->id);
 
-    return m && m->health != HEALTH_DOWN && member->weight && !member->backup == !backup ? m : NULL;
+    return m && m->udp && !member->backup == !backup ? m : NULL;
 }
 
-/* The chain "p-POOL" chooses a member; backups only when no other one is left. Returns whether there is any. */
-static bool put_pool(struct plan *plan, const struct lb_tree *tree, const Rs__LbPool *pool, const char *ip,
-                     bool backup)
+static uint32_t count_takers(const struct plan *plan, const struct lb_tree *tree, const Rs__LbPool *pool,
+                             bool backup)
 {
-    struct text *out = &plan->rules;
-    int64_t total = 0, divisor = 0, from = 0;
+    uint32_t count = 0;
+
+    LB_EACH(Rs__LbMember, member, tree, LB_MEMBER, pool->id)
+        count += member->weight && serving(plan, member, backup);
+    return count;
+}
+
+/* The chain "m-MEMBER" of each healthy one. A flow's mark, the beginning of the member's ID, is for persistence. */
+static void put_members(struct plan *plan, const struct lb_tree *tree, const Rs__LbPool *pool)
+{
     char address[IP_TEXT_MAX];
 
     LB_EACH(Rs__LbMember, member, tree, LB_MEMBER, pool->id) {
-        struct plan_member *m = target(plan, member, backup);
-        if (!m)
+        struct plan_member *m = plan_member(plan, member->id);
+        if (!m || m->health == HEALTH_DOWN)
+            continue;
+        m->udp = true;
+        want_text(&plan->rules, " chain m-%s {\n  ct mark set 0x%.8s\n", m->id, m->id);
+        want_text(&plan->rules,
+                  m->address.version == 4 ? "  meta l4proto udp dnat ip to %s:%u\n }\n"
+                                          : "  meta l4proto udp dnat ip6 to [%s]:%u\n }\n",
+                  ip_text(m->address, address), m->port);
+    }
+}
+
+static void put_least(struct plan *plan, const struct lb_tree *tree, const Rs__LbPool *pool, bool backup)
+{
+    struct plan_least *least = arena_new(&plan->arena, struct plan_least);
+    struct plan_member **members =
+        arena_array(&plan->arena, struct plan_member *, count_takers(plan, tree, pool, backup));
+
+    if (!least || !members) {
+        plan->rules.failed = true;
+        return;
+    }
+    *least = (struct plan_least){.next = plan->least, .members = members};
+    snprintf(least->id, sizeof least->id, "%s", pool->id);
+    LB_EACH(Rs__LbMember, member, tree, LB_MEMBER, pool->id)
+        if (member->weight && serving(plan, member, backup))
+            members[least->count++] = plan_member(plan, member->id);
+    plan->least = least;
+    want_text(&plan->rules, "  jump l-%s\n", pool->id);
+}
+
+static void put_choice(struct plan *plan, const struct lb_tree *tree, const Rs__LbPool *pool, const char *ip,
+                       bool backup)
+{
+    struct text *out = &plan->rules;
+    int64_t total = 0, divisor = 0, from = 0;
+
+    LB_EACH(Rs__LbMember, member, tree, LB_MEMBER, pool->id) {
+        if (!serving(plan, member, backup))
             continue;
         total += member->weight;
         divisor = common_divisor(divisor, member->weight);
-        want_text(out,
-                  m->address.version == 4 ? " chain m-%s {\n  meta l4proto udp dnat ip to %s:%u\n }\n"
-                                          : " chain m-%s {\n  meta l4proto udp dnat ip6 to [%s]:%u\n }\n",
-                  m->id, ip_text(m->address, address), m->port);
     }
     if (divisor == 0)
-        return false;
-    want_text(out, " chain p-%s {\n", pool->id);
-    if (pool->persistence[0] || lb_is(pool->lb_algorithm, "SOURCE_IP"))
+        return;
+    if (lb_is(pool->lb_algorithm, "LEAST_CONNECTIONS"))
+        put_least(plan, tree, pool, backup);
+    if (lb_is(pool->lb_algorithm, "SOURCE_IP"))
         want_text(out, "  jhash %s saddr mod %" PRId64 " seed 1 vmap { ", ip, total / divisor);
     else if (lb_is(pool->lb_algorithm, "SOURCE_IP_PORT"))
         want_text(out, "  jhash %s saddr . udp sport mod %" PRId64 " seed 1 vmap { ", ip, total / divisor);
     else
         want_text(out, "  numgen inc mod %" PRId64 " vmap { ", total / divisor);
     LB_EACH(Rs__LbMember, member, tree, LB_MEMBER, pool->id) {
-        if (!target(plan, member, backup))
+        if (!member->weight || !serving(plan, member, backup))
             continue;
         want_text(out, "%" PRId64, from);
         from += member->weight / divisor;
@@ -63,8 +111,32 @@ static bool put_pool(struct plan *plan, const struct lb_tree *tree, const Rs__Lb
             want_text(out, "-%" PRId64, from - 1);
         want_text(out, " : goto m-%s, ", member->id);
     }
-    text_lit(out, "}\n }\n");
-    return true;
+    text_lit(out, "}\n");
+}
+
+/* The chain "p-POOL" chooses a member. With persistence, the set "s-POOL" has each client's address with its mark. */
+static void put_pool(struct plan *plan, const struct lb_tree *tree, const Rs__LbPool *pool, const char *ip)
+{
+    struct text *out = &plan->rules;
+
+    put_members(plan, tree, pool);
+    bool backup = !count_takers(plan, tree, pool, false) && count_takers(plan, tree, pool, true);
+    if (pool->persistence[0])
+        want_text(out,
+                  " set s-%s {\n  type %s . mark\n  size %d\n  flags dynamic,timeout\n  timeout %ds\n }\n",
+                  pool->id, lb_is(ip, "ip") ? "ipv4_addr" : "ipv6_addr", CLIENTS_MAX, PERSISTENCE_S);
+    want_text(out, " chain p-%s {\n", pool->id);
+    LB_EACH(Rs__LbMember, member, tree, LB_MEMBER, pool->id)
+        if (pool->persistence[0] && serving(plan, member, backup))
+            want_text(out, "  ct mark set 0x%.8s %s saddr . ct mark @s-%s goto m-%s\n", member->id, ip,
+                      pool->id, member->id);
+    put_choice(plan, tree, pool, ip, backup);
+    text_lit(out, " }\n");
+}
+
+static bool serves_udp(const Rs__LbListener *listener)
+{
+    return listener->admin_state_up && lb_is(listener->protocol, "UDP");
 }
 
 static void put_udp_pools(struct plan *plan, const struct lb_tree *tree, const char *ip)
@@ -72,17 +144,9 @@ static void put_udp_pools(struct plan *plan, const struct lb_tree *tree, const c
     LB_EACH(Rs__LbPool, pool, tree, LB_POOL, NULL) {
         bool used = false;
         LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL)
-            used |= listener->admin_state_up && lb_is(listener->protocol, "UDP") &&
-                    lb_is(listener->default_pool_id, pool->id);
-        if (!used)
-            continue;
-        if (!put_pool(plan, tree, pool, ip, false) && !put_pool(plan, tree, pool, ip, true))
-            want_text(&plan->rules, " chain p-%s {\n }\n", pool->id);
-        LB_EACH(Rs__LbMember, member, tree, LB_MEMBER, pool->id) {
-            struct plan_member *m = plan_member(plan, member->id);
-            if (m)
-                m->udp = m->health != HEALTH_DOWN;
-        }
+            used |= serves_udp(listener) && lb_is(listener->default_pool_id, pool->id);
+        if (used)
+            put_pool(plan, tree, pool, ip);
     }
 }
 
@@ -101,53 +165,104 @@ static void put_access(struct text *out, const Rs__LbListener *listener, const c
     want_text(out, "%s }\n", listener->n_allowed_cidrs ? "  drop\n" : "");
 }
 
+/* A flow ends when it has been idle for the shorter of the listener's timeouts, of which 0 means none. */
+static int64_t idle_seconds(const Rs__LbListener *listener)
+{
+    int64_t ms = IDLE_MS_MAX;
+
+    if (listener->timeout_client_data && listener->timeout_client_data < ms)
+        ms = listener->timeout_client_data;
+    if (listener->timeout_member_data && listener->timeout_member_data < ms)
+        ms = listener->timeout_member_data;
+    return (ms + 999) / 1000;
+}
+
+/* The chain "u-LISTENER" sees every packet of its flows. A timeout cannot be changed, so its name has its value. */
+static void put_flows(struct text *out, const struct lb_tree *tree, const Rs__LbListener *listener,
+                      const char *ip)
+{
+    const Rs__LbPool *pool = lb_find(tree, LB_POOL, listener->default_pool_id);
+    int64_t idle = idle_seconds(listener);
+    const char *id = listener->id;
+
+    for (int i = 0; i < COUNTS; i++)
+        want_text(out, " counter %c-%s {\n }\n", counter_letters[i], id);
+    want_text(out, " ct timeout t-%s-%" PRId64 " {\n  protocol udp\n  l3proto %s\n", id, idle, ip);
+    want_text(out, "  policy = { unreplied : %" PRId64 ", replied : %" PRId64 " }\n }\n", idle, idle);
+    want_text(out, " chain u-%s {\n  ct direction reply counter name \"o-%s\" accept\n  jump a-%s\n", id, id,
+              id);
+    if (listener->connection_limit > 0)
+        want_text(out, "  ct status & confirmed == 0 ct count over %" PRId64 " counter name \"e-%s\" drop\n",
+                  listener->connection_limit, id);
+    want_text(out, "  ct status & confirmed == 0 counter name \"c-%s\" ct timeout set \"t-%s-%" PRId64 "\"\n",
+              id, id, idle);
+    if (listener->admin_state_up && pool && pool->persistence[0])
+        want_text(out, "  update @s-%s { %s saddr . ct mark }\n", pool->id, ip);
+    want_text(out, "  counter name \"i-%s\" accept\n }\n", id);
+}
+
 static void put_udp(struct text *out, const struct lb_tree *tree, const char *ip, const char *vip)
 {
     text_lit(out, " chain choose {\n  type nat hook prerouting priority -100\n");
     LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL)
-        if (listener->admin_state_up && lb_is(listener->protocol, "UDP") && listener->default_pool_id[0])
+        if (serves_udp(listener) && listener->default_pool_id[0])
             want_text(out, "  %s daddr %s udp dport %d goto p-%s\n", ip, vip, (int)listener->protocol_port,
                       listener->default_pool_id);
     text_lit(
         out,
         " }\n chain hide {\n  type nat hook postrouting priority 100\n  ct status dnat masquerade\n }\n");
-    LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL) {
-        const char *id = listener->id;
-        if (!lb_is(listener->protocol, "UDP"))
-            continue;
-        for (int i = 0; i < COUNTS; i++)
-            want_text(out, " counter %c-%s {\n }\n", counter_letters[i], id);
-        want_text(out, " chain u-%s {\n  ct direction reply counter name \"o-%s\" accept\n  jump a-%s\n", id,
-                  id, id);
-        if (listener->connection_limit > 0)
-            want_text(out,
-                      "  ct status & confirmed == 0 ct count over %" PRId64 " counter name \"e-%s\" drop\n",
-                      listener->connection_limit, id);
-        want_text(out,
-                  "  ct status & confirmed == 0 counter name \"c-%s\"\n  counter name \"i-%s\" accept\n }\n",
-                  id, id);
+    LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL)
+        if (lb_is(listener->protocol, "UDP"))
+            put_flows(out, tree, listener, ip);
+}
+
+/* A client in a members' network comes through a router. Replies by the direct link would pass that router's firewall
+ * and the VIP's security groups by, which would then drop the rest of the connection. So they get a mark, and with it
+ * the routes of the VIP's subnet. */
+static void put_return_path(struct plan *plan, const struct mirror *mirror, const Rs__LbBalancer *lb,
+                            int version)
+{
+    static const char *const chains[][2] = {
+        {"answers {\n  type route hook output priority -150", "oifname"},
+        {"returns {\n  type filter hook prerouting priority -90", "ct status dnat fib daddr oifname"}};
+    char link[NETWORK_NIC_MAX];
+
+    MIRROR_EACH_BY(r, mirror, PORT, "balancer_id", lb->id)
+        if (!lb_is(PORT_OF(r)->network_id, lb->vip_network_id))
+            plan->return_version = version;
+    for (int i = 0; plan->return_version && i < 1 + plan->udp; i++) {
+        want_text(&plan->rules, " chain %s\n", chains[i][0]);
+        MIRROR_EACH_BY(r, mirror, PORT, "balancer_id", lb->id) {
+            want_name(link, 't', PORT_OF(r)->id);
+            if (!lb_is(PORT_OF(r)->network_id, lb->vip_network_id))
+                want_text(&plan->rules, "  ct direction reply %s \"%s\" meta mark set %d\n", chains[i][1],
+                          link, WANT_ROUTE_MARK);
+        }
+        text_lit(&plan->rules, " }\n");
     }
 }
 
-void balancer_write_rules(struct plan *plan, const struct lb_tree *tree)
+void balancer_write_rules(struct plan *plan, const struct mirror *mirror, const struct lb_tree *tree)
 {
     struct text *out = &plan->rules;
     char vip[IP_TEXT_MAX];
     struct ip address;
 
     text_lit(out, BALANCER_TABLE "\ndelete " BALANCER_TABLE "\n" BALANCER_TABLE " {\n");
-    bool serving = ip_parse(tree->lb->vip_address, &address) && tree->lb->admin_state_up;
-    const char *ip = serving && address.version == 6 ? "ip6" : "ip";
+    bool up = ip_parse(tree->lb->vip_address, &address) && tree->lb->admin_state_up;
+    const char *ip = strchr(tree->lb->vip_address, ':') ? "ip6" : "ip";
     LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL)
         put_access(out, listener, ip);
-    if (serving && plan->udp) {
+    if (up && plan->udp) {
         put_udp_pools(plan, tree, ip);
         put_udp(out, tree, ip, ip_text(address, vip));
     }
+    if (up)
+        put_return_path(plan, mirror, tree->lb, address.version);
     text_lit(out, " chain forwarded {\n  type filter hook forward priority 0; policy drop\n  ct state "
                   "related accept\n");
     LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL)
-        if (serving && listener->admin_state_up && lb_is(listener->protocol, "UDP"))
+        if (up && serves_udp(listener))
             want_text(out, "  meta l4proto udp ct status dnat ct original proto-dst %d goto u-%s\n",
                       (int)listener->protocol_port, listener->id);
     text_lit(out, " }\n chain received {\n  type filter hook input priority 0; policy drop\n  ct state "
@@ -156,9 +271,8 @@ void balancer_write_rules(struct plan *plan, const struct lb_tree *tree)
     LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL)
         if (!lb_is(listener->protocol, "UDP"))
             want_text(out, "  tcp dport %d jump a-%s\n", (int)listener->protocol_port, listener->id);
-    text_lit(
-        out,
-        "  meta l4proto tcp accept\n }\n}\n"); /* Only listeners have a socket; other ports answer with a reset. */
+    /* Only listeners have a socket; other ports answer with a reset. */
+    text_lit(out, "  meta l4proto tcp accept\n }\n");
 }
 
 /* --- Loading. --- */
@@ -180,16 +294,18 @@ static bool is_stale(void *ctx, const struct netlink_flow *flow)
 
 static bool count_flow(void *ctx, const struct netlink_flow *flow)
 {
-    const struct plan *plan = ctx;
+    struct plan *plan = ctx;
 
+    if (ip_equal(flow->to, flow->reply_from)) /* Not translated: one of HAProxy's, or a health check. */
+        return false;
     for (struct plan_listener *l = plan->listeners; l < plan->listeners + plan->listener_count; l++)
-        l->active += l->udp_port && l->udp_port == flow->port && !ip_equal(flow->to, flow->reply_from);
+        l->active += l->udp_port && l->udp_port == flow->port;
+    balancer_least_count(plan, flow);
     return false;
 }
 
-void balancer_count_udp(struct balancer *balancer)
+static void count_udp(struct plan *plan)
 {
-    struct plan *plan = balancer->plan;
     json_t *items = plan->udp ? ruleset_list("list counters " BALANCER_TABLE) : NULL;
 
     for (size_t i = 0; i < json_array_size(items); i++) {
@@ -205,8 +321,21 @@ void balancer_count_udp(struct balancer *balancer)
     json_decref(items);
     for (struct plan_listener *l = plan->listeners; l < plan->listeners + plan->listener_count; l++)
         l->active = l->udp_port ? 0 : l->active;
+    balancer_least_begin(plan);
     if (plan->udp)
         netlink_flows_end(count_flow, plan, NULL);
+}
+
+static int route_marked(int version)
+{
+    struct netlink *netlink = NULL;
+    int rc = netlink_open(&netlink);
+
+    if (rc)
+        return rc;
+    rc = netlink_mark_rule(netlink, version);
+    netlink_close(netlink);
+    return rc;
 }
 
 static int tune(const struct plan *plan)
@@ -216,36 +345,50 @@ static int tune(const struct plan *plan)
 
     if (rc == 0)
         rc = space_set("net/ipv4/ping_group_range", "0 65535");
+    if (rc == 0 && plan->return_version)
+        rc = route_marked(plan->return_version);
     if (rc || !plan->udp)
         return rc;
     space_set("net/ipv6/conf/all/forwarding", "1"); /* The kernel may lack IPv6. */
     return space_set("net/ipv4/ip_forward", "1");
 }
 
+/* Only the chains that differ are replaced, so counters and the clients of persistent pools stay. */
+static int load(struct balancer *balancer, struct error *err)
+{
+    struct text rules = {.limit = WANT_TEXT_MAX};
+
+    text_add(&rules, text_slice(&balancer->plan->rules));
+    balancer_least_write(balancer->plan, &rules);
+    text_lit(&rules, "}\n");
+    int rc =
+        rules.failed ? -E_LIMIT : ruleset_load(&balancer->ruleset, balancer->space, text_slice(&rules), err);
+    text_done(&rules);
+    return rc;
+}
+
 int balancer_sync_rules(struct balancer *balancer, struct error *err)
 {
     struct plan *plan = balancer->plan;
-    bool repaired;
+    bool first = balancer->ruleset.loaded.size == 0, repaired;
 
-    balancer_count_udp(balancer);
-    if (slice_equal(text_slice(&balancer->ruleset.loaded), text_slice(&plan->rules)))
-        return ruleset_verify(&balancer->ruleset, balancer->space, &repaired, err);
-    bool adopted = balancer->ruleset.loaded.size == 0;
-    text_done(
-        &balancer->ruleset.loaded); /* So the whole table is replaced, and its counters begin at zero. */
-    int rc = ruleset_load(&balancer->ruleset, balancer->space, text_slice(&plan->rules), err);
-    if (rc)
+    count_udp(plan);
+    int rc = ruleset_verify(&balancer->ruleset, balancer->space, &repaired, err);
+    if (rc || (balancer->rules_loaded && !plan->least))
         return rc;
-    for (struct plan_listener *l = plan->listeners; l < plan->listeners + plan->listener_count; l++) {
-        if (l->udp_port)
-            memset(l->seen, 0, sizeof l->seen);
-        if (l->udp_port && adopted) /* An earlier agent has reported those. */
-            memset(l->unreported, 0, sizeof l->unreported);
+    rc = load(balancer, err);
+    if (rc || balancer->rules_loaded)
+        return rc;
+    /* The first load replaces the whole table. An earlier agent has reported what that had counted. */
+    for (struct plan_listener *l = plan->listeners; first && l < plan->listeners + plan->listener_count;
+         l++) {
+        if (!l->udp_port)
+            continue;
+        memset(l->seen, 0, sizeof l->seen);
+        memset(l->unreported, 0, sizeof l->unreported);
     }
     if (plan->udp)
         netlink_flows_end(is_stale, plan, NULL);
     rc = tune(plan);
-    if (rc)
-        text_done(&balancer->ruleset.loaded);
     return rc ? error_set(err, rc, "cannot set up the namespace: %s", error_text(rc)) : 0;
 }

@@ -3,15 +3,21 @@
 #include "compute/network/agent/interest.h"
 #include "compute/network/balancer/tree.h"
 
-static void route(struct want_draft *d, struct want_space *space, struct prefix to, const char *gateway)
+/* The routes of the VIP's subnet are also those of marked packets: see put_return_path() in balancer_rules.c. */
+static void route(struct want_draft *d, struct want_space *space, struct prefix to, const char *gateway,
+                  bool vip)
 {
     struct ip via;
 
     for (const struct want_route *r = space->routes; r; r = r->next)
         if (r->to.bits == to.bits && ip_equal(r->to.first, to.first))
             return;
-    if (ip_parse(gateway, &via) && via.version == to.first.version)
-        want_route_add(d, space, to, via);
+    if (!ip_parse(gateway, &via) || via.version != to.first.version)
+        return;
+    want_route_add(d, space, to, via);
+    struct want_route *copy = vip ? want_route_add(d, space, to, via) : NULL;
+    if (copy)
+        copy->marked = true;
 }
 
 /* A member may be behind a router of the subnet that it names. */
@@ -24,7 +30,8 @@ static void route_members(struct want_draft *d, struct want_space *space, const 
         const Rs__LbMember *member = MIRROR_MESSAGE(r, Rs__LbMember);
         if (lb_is(member->subnet_id, subnet->id) && ip_parse(member->address, &address) &&
             !prefix_has(near, address))
-            route(d, space, (struct prefix){address, address.version == 4 ? 32 : 128}, subnet->gateway_ip);
+            route(d, space, (struct prefix){address, address.version == 4 ? 32 : 128}, subnet->gateway_ip,
+                  false);
     }
 }
 
@@ -52,8 +59,8 @@ static void add_port(struct want_draft *d, struct want_space *space, const Rs__N
         want_address_add(d, space, name, address, prefix.bits, true);
         for (size_t k = 0; k < subnet->n_host_routes; k++)
             if (prefix_parse(subnet->host_routes[k]->destination, &to, NULL))
-                route(d, space, to, subnet->host_routes[k]->nexthop);
-        route(d, space, (struct prefix){.first.version = address.version}, subnet->gateway_ip);
+                route(d, space, to, subnet->host_routes[k]->nexthop, vip);
+        route(d, space, (struct prefix){.first.version = address.version}, subnet->gateway_ip, vip);
         if (!vip)
             route_members(d, space, subnet, prefix);
     }

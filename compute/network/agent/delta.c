@@ -85,7 +85,7 @@ static int split(struct slice rest, struct pieces *list)
 
 static void tell(struct text *out, struct slice verb, const struct piece *piece)
 {
-    const uint8_t *blank = memchr(piece->name.data, ' ', piece->name.size);
+    const uint8_t *blank = memrchr(piece->name.data, ' ', piece->name.size);
     size_t         kind = blank ? (size_t)(blank - piece->name.data) : piece->name.size;
 
     text_add(out, verb);
@@ -125,7 +125,7 @@ int rules_delta(struct slice old, struct slice new, struct text *ret)
     while (rc == 0 && (i < a.count || k < b.count)) {
         int order = i == a.count ? 1 : k == b.count ? -1 : compare(&a.piece[i], &b.piece[k]);
         if (order < 0) {
-            if (!slice_starts(a.piece[i].name, SLICE("counter ")))   /* They refer to nothing. */
+            if (!slice_starts(a.piece[i].name, SLICE("counter ")) && !slice_starts(a.piece[i].name, SLICE("ct ")))   /* They refer to nothing. */
                 tell(ret, SLICE("flush "), &a.piece[i]);
             tell(&gone, SLICE("delete "), &a.piece[i++]);
         } else if (order > 0) {

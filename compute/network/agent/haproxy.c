@@ -18,7 +18,7 @@
 #include "compute/network/agent/balancer.h"
 #include "compute/network/agent/space.h"
 
-enum { ANSWER_S = 2, LOOK_MS = 5, START_MS = 20000, HASH_TEXT_MAX = 32, COLUMNS = 40 };
+enum { ANSWER_S = 2, LOOK_MS = 5, START_MS = 20000, DEFER_MS = 12000, HASH_TEXT_MAX = 32, COLUMNS = 40 };
 
 /* --- The stats socket. --- */
 
@@ -61,6 +61,31 @@ static pid_t serving(const char *directory)
     return pid;
 }
 
+/* A process hands its stick tables on only once it counts as synchronised: at once if it got them from its
+ * predecessor, else 5 s after its start. */
+static bool is_synchronised(const char *directory)
+{
+    enum { RESYNC_FINISHED = 0x3 };
+    struct text peers = ask(directory, "show peers\n");
+    const char *flags = peers.size ? strstr(peers.data, " flags=") : NULL;
+    bool finished =
+        flags && (strtoul(flags + strlen(" flags="), NULL, 16) & RESYNC_FINISHED) == RESYNC_FINISHED;
+
+    text_done(&peers);
+    return finished;
+}
+
+static bool remembers_clients(const char *directory)
+{
+    struct text tables = ask(directory, "show table\n");
+    bool any = false;
+
+    for (const char *at = tables.size ? tables.data : ""; !any && (at = strstr(at, " used:")); at++)
+        any = at[strlen(" used:")] != '0';
+    text_done(&tables);
+    return any;
+}
+
 /* A line of "show stat". HAProxy only ever appends columns. */
 static void take_line(struct balancer *balancer, char *line)
 {
@@ -97,23 +122,34 @@ void haproxy_sample(struct balancer *balancer)
 
 /* --- Processes. All of one load balancer have its directory as an argument. --- */
 
-void haproxy_stop(struct haproxy *haproxy, const char *directory)
+/* A child that is exiting has lost its arguments already, but counts until it is reaped. */
+static bool exists(pid_t pid, const char *directory)
 {
-    daemon_kill_all(HAPROXY_PROGRAM, directory);
-    if (haproxy->pid)
-        waitpid(haproxy->pid, NULL, WNOHANG);
-    while (haproxy->draining_count)
-        waitpid(haproxy->draining[--haproxy->draining_count], NULL, WNOHANG);
-    haproxy->pid = 0;
+    pid_t reaped = waitpid(pid, NULL, WNOHANG);
+
+    return reaped == 0 || (reaped < 0 && daemon_runs(pid, directory));
 }
 
-static void drain(struct haproxy *haproxy, pid_t pid)
+void haproxy_stop(struct haproxy *haproxy, const char *directory)
+{
+    if (haproxy->pid && exists(haproxy->pid, directory))
+        daemon_stop(haproxy->pid);
+    haproxy->pid = 0;
+    while (haproxy->draining_count)
+        if (exists(haproxy->draining[--haproxy->draining_count], directory))
+            daemon_stop(haproxy->draining[haproxy->draining_count]);
+    daemon_kill_all(HAPROXY_PROGRAM, directory);
+}
+
+/* Tell it only once: HAProxy 2.6 spins for ever on a signal that arrives after its first thread has ended. */
+static void drain(struct haproxy *haproxy, pid_t pid, bool told)
 {
     if (haproxy->draining_count == BALANCER_DRAINING_MAX) {
         daemon_stop(haproxy->draining[0]);
         memmove(haproxy->draining, haproxy->draining + 1, --haproxy->draining_count * sizeof pid);
     }
-    kill(pid, SIGUSR1);
+    if (!told)
+        kill(pid, SIGUSR1);
     haproxy->draining[haproxy->draining_count++] = pid;
 }
 
@@ -122,7 +158,7 @@ static void reap(struct haproxy *haproxy, const char *directory)
     uint32_t kept = 0;
 
     for (uint32_t i = 0; i < haproxy->draining_count; i++)
-        if (daemon_runs(haproxy->draining[i], directory))
+        if (exists(haproxy->draining[i], directory))
             haproxy->draining[kept++] = haproxy->draining[i];
     haproxy->draining_count = kept;
 }
@@ -158,7 +194,7 @@ static void adopt(struct balancer *balancer)
         else if (pids[left - 1] == newest)
             haproxy->pid = newest;
         else
-            drain(haproxy, pids[left - 1]);
+            drain(haproxy, pids[left - 1], false);
     }
     haproxy->hash =
         daemon_runs(haproxy->pid, config_name(balancer->plan->hash, name)) ? balancer->plan->hash : 0;
@@ -206,10 +242,11 @@ static int await_start(const struct balancer *balancer, pid_t pid, struct error 
     return error_set(err, -E_CLOSED, "HAProxy did not start: %s", why[0] ? why : "it cannot be run");
 }
 
-static int replace(struct balancer *balancer, bool outlive, struct error *err)
+/* 'inherits': the new process stops the old one itself, and so knows that stick tables will come. */
+static int replace(struct balancer *balancer, bool outlive, bool inherits, struct error *err)
 {
     struct haproxy *haproxy = &balancer->haproxy;
-    char config[HASH_TEXT_MAX], old_config[HASH_TEXT_MAX];
+    char config[HASH_TEXT_MAX], old_config[HASH_TEXT_MAX], old_pid[HASH_TEXT_MAX];
     const char *argv[] = {HAPROXY_PROGRAM,
                           "-db",
                           "-C",
@@ -220,14 +257,17 @@ static int replace(struct balancer *balancer, bool outlive, struct error *err)
                           balancer->space,
                           haproxy->pid ? "-x" : NULL,
                           "stats",
+                          inherits ? "-sf" : NULL,
+                          old_pid,
                           NULL};
     const struct daemon daemon = {.argv = argv,
                                   .directory = balancer->directory,
                                   .outlive = outlive,
-                                  .capabilities =
-                                      1 << CAP_NET_BIND_SERVICE | 1 << CAP_SETUID | 1 << CAP_SETGID};
+                                  .capabilities = 1 << CAP_NET_BIND_SERVICE | 1 << CAP_SETUID |
+                                                  1 << CAP_SETGID | inherits << CAP_KILL};
     pid_t pid = 0;
 
+    snprintf(old_pid, sizeof old_pid, "%d", (int)haproxy->pid);
     int rc = write_files(balancer, config);
     if (rc)
         error_set(err, rc, "cannot write HAProxy's files: %s", error_text(rc));
@@ -240,7 +280,7 @@ static int replace(struct balancer *balancer, bool outlive, struct error *err)
     if (rc)
         return rc;
     if (haproxy->pid)
-        drain(haproxy, haproxy->pid);
+        drain(haproxy, haproxy->pid, inherits);
     haproxy->pid = pid;
     haproxy->hash = balancer->plan->hash;
     forget_counts(balancer->plan, false);
@@ -250,11 +290,13 @@ static int replace(struct balancer *balancer, bool outlive, struct error *err)
 int haproxy_sync(struct balancer *balancer, bool outlive, struct error *err)
 {
     struct haproxy *haproxy = &balancer->haproxy;
+    int64_t since_ms = haproxy->deferred_ms ? haproxy->deferred_ms : daemon_now_ms();
 
+    haproxy->deferred_ms = 0;
     if (!haproxy->looked)
         adopt(balancer);
     reap(haproxy, balancer->directory);
-    if (haproxy->pid && !daemon_runs(haproxy->pid, balancer->directory)) {
+    if (haproxy->pid && !exists(haproxy->pid, balancer->directory)) {
         monitor_repaired(balancer->space, "haproxy");
         haproxy->pid = 0;
     }
@@ -264,11 +306,18 @@ int haproxy_sync(struct balancer *balancer, bool outlive, struct error *err)
         daemon_stop(haproxy->pid);
         haproxy->pid = 0;
     }
+    bool sticky = haproxy->pid && balancer->plan->sticky,
+         inherits = sticky && is_synchronised(balancer->directory);
+    if (sticky && !inherits && daemon_now_ms() - since_ms < DEFER_MS &&
+        remembers_clients(balancer->directory)) {
+        haproxy->deferred_ms = since_ms;
+        return 0;
+    }
     haproxy_sample(balancer);
     if (balancer->plan->config.size)
-        return replace(balancer, outlive, err);
+        return replace(balancer, outlive, inherits, err);
     if (haproxy->pid)
-        drain(haproxy, haproxy->pid);
+        drain(haproxy, haproxy->pid, false);
     haproxy->pid = 0;
     forget_counts(balancer->plan, false);
     return 0;

@@ -13,6 +13,7 @@
 #include "compute/network/agent/balancer.h"
 
 enum { THREADS_MAX = 4, FILES_MAX = 65536, NOBODY = 65534, ENDPOINT_MAX = IP_TEXT_MAX + 16 };
+enum { TLS_SESSIONS = 2000 }; /* The default takes 5 MiB when idle, and most clients resume by ticket. */
 
 /* One word for the parser, whatever it holds. 'format': it is read as a log format, where '%' is special. */
 static void put_word(struct text *out, const char *text, bool format)
@@ -90,12 +91,17 @@ static void put_checks(struct plan *plan, const struct lb_tree *tree, const Rs__
         /* Another port or address is another service, which does not expect the PROXY protocol. */
         bool proxied =
             strstr(pool->protocol, "PROXY") && !member->monitor_port && !member->monitor_address[0];
-        want_text(out, "  server %s %s check inter %" PRId64 " rise %" PRId64 " fall %" PRId64 "%s%s\n",
-                  m->id, endpoint(m->check_address, m->check_port, to), m->delay_ms, m->rise, m->fall,
+        want_text(out, "  server %s %s check inter %" PRId64 " rise %" PRId64 " fall %" PRId64 "%s%s", m->id,
+                  endpoint(m->check_address, m->check_port, to), m->delay_ms, m->rise, m->fall,
                   tls ? " check-ssl verify none" : "",
                   !proxied                         ? ""
                   : lb_is(pool->protocol, "PROXY") ? " send-proxy check-send-proxy"
                                                    : " send-proxy-v2 check-send-proxy");
+        if (tls && monitor->domain_name[0]) {
+            text_lit(out, " check-sni ");
+            put_word(out, monitor->domain_name, false);
+        }
+        text_lit(out, "\n");
         put_state(plan, pool, m);
     }
 }
@@ -240,15 +246,17 @@ static void put_policies(struct text *out, const struct lb_tree *tree, const Rs_
 
 static void put_tls(struct text *out, const Rs__LbListener *listener)
 {
-    bool old = false, recent = false;
+    bool old = lb_allows_tls(listener, "TLSv1.2");
+    const char *rest = listener->tls_ciphers, *suite;
 
-    for (size_t i = 0; i < listener->n_tls_versions; i++) {
-        old |= lb_is(listener->tls_versions[i], "TLSv1.2");
-        recent |= lb_is(listener->tls_versions[i], "TLSv1.3");
+    want_text(out, " ssl crt-list %s.list ssl-min-ver TLSv1.%d ssl-max-ver TLSv1.%d", listener->id,
+              old ? 2 : 3, lb_allows_tls(listener, "TLSv1.3") ? 3 : 2);
+    if (old) {
+        text_lit(out, " ciphers ");
+        put_word(out, listener->tls_ciphers, false);
     }
-    want_text(out, " ssl crt-list %s.list ssl-min-ver TLSv1.%d ssl-max-ver TLSv1.%d ciphers ", listener->id,
-              old ? 2 : 3, recent ? 3 : 2);
-    put_word(out, listener->tls_ciphers, false);
+    for (int i = 0; (suite = lb_next_suite(&rest)); i++)
+        want_text(out, "%s%s", i ? ":" : " ciphersuites ", suite);
     for (size_t i = 0; i < listener->n_alpn_protocols; i++)
         want_text(out, "%s%s", i ? "," : " alpn ", listener->alpn_protocols[i]);
 }
@@ -298,7 +306,6 @@ void haproxy_configure(struct plan *plan, const struct lb_tree *tree, const char
 {
     struct text *out = &plan->config;
     long cores = sysconf(_SC_NPROCESSORS_ONLN);
-    bool sticky = false;
     struct ip vip;
 
     if (!tree->lb->admin_state_up || !ip_parse(tree->lb->vip_address, &vip))
@@ -306,7 +313,7 @@ void haproxy_configure(struct plan *plan, const struct lb_tree *tree, const char
     text_lit(&plan->states, "1\n");
     want_text(out,
               "global\n  uid %d\n  gid %d\n  nbthread %ld\n  fd-hard-limit %d\n  no strict-limits\n  "
-              "hard-stop-after 24h\n"
+              "hard-stop-after 24h\n  tune.ssl.cachesize %d\n"
               "  stats socket unix@stats mode 600 level admin expose-fd listeners\n  server-state-file "
               "states\n  max-spread-checks 200\n"
               "defaults\n  retries 3\n  option redispatch 1\n  option allbackups\n  option contstats\n  "
@@ -315,19 +322,19 @@ void haproxy_configure(struct plan *plan, const struct lb_tree *tree, const char
               cores < 1             ? 1
               : cores < THREADS_MAX ? cores
                                     : THREADS_MAX,
-              FILES_MAX);
+              FILES_MAX, TLS_SESSIONS);
     size_t empty = out->size;
     LB_EACH(Rs__LbPool, pool, tree, LB_POOL, NULL) {
         const Rs__LbMonitor *monitor = lb_monitor(tree, pool->id);
         if (monitor)
             put_checks(plan, tree, pool, monitor);
-        sticky |= lb_is(pool->persistence, "SOURCE_IP") || lb_is(pool->persistence, "APP_COOKIE");
+        plan->sticky |= lb_is(pool->persistence, "SOURCE_IP") || lb_is(pool->persistence, "APP_COOKIE");
     }
     LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL)
         if (listener->admin_state_up && !lb_is(listener->protocol, "UDP"))
             put_frontend(plan, tree, listener, vip);
     if (out->size == empty)
         out->size = 0;
-    else if (sticky) /* A replaced process hands its stick tables to the new one. */
+    else if (plan->sticky) /* A replaced process hands its stick tables to the new one. */
         want_text(out, "peers reloads\n  peer %s 127.0.0.1:1024\n", space);
 }

@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <libmnl/libmnl.h>
+#include <linux/fib_rules.h>
 #include <linux/if_bridge.h>
 #include <linux/if_link.h>
 #include <linux/if_packet.h>
@@ -288,7 +289,8 @@ static int each_route(const struct nlmsghdr *h, void *ctx)
         else if (mnl_attr_get_type(a) == RTA_GATEWAY)
             route.via = get_ip(a);
     }
-    if (route.via.version == 0 || info->rtm_table != RT_TABLE_MAIN || info->rtm_protocol != RTPROT_STATIC)
+    route.marked = info->rtm_table == WANT_ROUTE_MARK;
+    if (route.via.version == 0 || (info->rtm_table != RT_TABLE_MAIN && !route.marked) || info->rtm_protocol != RTPROT_STATIC)
         return MNL_CB_OK;
     struct netlink_route *new = list_add(ctx);
     if (new == NULL)
@@ -472,7 +474,7 @@ int netlink_route(struct netlink *n, const struct netlink_route *route, bool add
 
     info->rtm_family = (uint8_t)family_of(route->via);
     info->rtm_dst_len = (uint8_t)route->to.bits;
-    info->rtm_table = RT_TABLE_MAIN;
+    info->rtm_table = route->marked ? WANT_ROUTE_MARK : RT_TABLE_MAIN;
     info->rtm_protocol = RTPROT_STATIC;
     info->rtm_type = RTN_UNICAST;
     info->rtm_scope = add ? RT_SCOPE_UNIVERSE : RT_SCOPE_NOWHERE;
@@ -480,6 +482,17 @@ int netlink_route(struct netlink *n, const struct netlink_route *route, bool add
         put_ip(h, RTA_DST, route->to.first);
     put_ip(h, RTA_GATEWAY, route->via);
     return settled(command(n, h), add);
+}
+
+int netlink_mark_rule(struct netlink *n, int version)
+{
+    struct nlmsghdr     *h = begin(n, RTM_NEWRULE, NLM_F_CREATE | NLM_F_EXCL);
+    struct fib_rule_hdr *info = mnl_nlmsg_put_extra_header(h, sizeof *info);
+
+    *info = (struct fib_rule_hdr) { .family = version == 4 ? AF_INET : AF_INET6, .table = WANT_ROUTE_MARK, .action = FR_ACT_TO_TBL };
+    mnl_attr_put_u32(h, FRA_PRIORITY, WANT_ROUTE_MARK);
+    mnl_attr_put_u32(h, FRA_FWMARK, WANT_ROUTE_MARK);
+    return settled(command(n, h), true);
 }
 
 int netlink_subnet_route(struct netlink *n, const struct netlink_address *address)

@@ -27,9 +27,10 @@ struct netlink_address {
     int       link, bits;
     struct ip address;
 };
-struct netlink_route {                /* Of the main table, with a gateway. */
+struct netlink_route {                /* With a gateway. */
     struct prefix to;
     struct ip     via;
+    bool          marked;             /* Of the table WANT_ROUTE_MARK, not the main one. */
 };
 struct netlink_fdb {
     int       link;
@@ -61,6 +62,8 @@ int netlink_divert(struct netlink *n, int link, int wait);
 
 int netlink_address(struct netlink *n, const struct netlink_address *address, bool add);
 int netlink_route(struct netlink *n, const struct netlink_route *route, bool add);
+/* Packets of this IP version with the mark WANT_ROUTE_MARK try the table of that number first. */
+int netlink_mark_rule(struct netlink *n, int version);
 /* Adds the route to the subnet of an address, as the kernel does with the address. */
 int netlink_subnet_route(struct netlink *n, const struct netlink_address *address);
 int netlink_fdb_entry(struct netlink *n, const struct netlink_fdb *entry, bool add);

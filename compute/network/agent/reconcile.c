@@ -347,12 +347,17 @@ static bool same_prefix(struct prefix a, struct prefix b)
     return a.bits == b.bits && ip_equal(a.first, b.first);
 }
 
+static bool same_route(const struct want_route *want, const struct netlink_route *is)
+{
+    return same_prefix(want->to, is->to) && ip_equal(want->via, is->via) && want->marked == is->marked;
+}
+
 /* Of several routes to one prefix the last that works is in force. */
 static bool is_routed(const struct want_route *want, const struct netlink_route *is, uint32_t count)
 {
     for (const struct want_route *r = want; r; r = r->next)
-        for (uint32_t i = 0; i < count && same_prefix(r->to, want->to); i++)
-            if (same_prefix(r->to, is[i].to) && ip_equal(r->via, is[i].via))
+        for (uint32_t i = 0; i < count && same_prefix(r->to, want->to) && r->marked == want->marked; i++)
+            if (same_route(r, &is[i]))
                 return true;
     return false;
 }
@@ -366,7 +371,7 @@ static int sync_routes(struct scene *scene, const struct made *made, const struc
 
     for (uint32_t i = 0; i < count && rc == 0; i++) {
         const struct want_route *r = space->routes;
-        while (r && !(same_prefix(r->to, is[i].to) && ip_equal(r->via, is[i].via)))
+        while (r && !same_route(r, &is[i]))
             r = r->next;
         rc = r ? 0 : netlink_route(scene->netlink, &is[i], false);
     }
@@ -375,7 +380,7 @@ static int sync_routes(struct scene *scene, const struct made *made, const struc
         int one =
             is_routed(r, is, count)
                 ? 0
-                : netlink_route(scene->netlink, &(struct netlink_route){.to = r->to, .via = r->via}, true);
+                : netlink_route(scene->netlink, &(struct netlink_route){r->to, r->via, r->marked}, true);
         /* A user may name a next hop that no link leads to: that is his route's trouble, not the router's. */
         if (one && !made->auditing)
             log_warn("network.route", "router=%s to=%s via=%s error=%s", space->id, prefix_text(r->to, to),

@@ -114,15 +114,16 @@ void want_address_add(struct want_draft *d, struct want_space *space, const char
     APPEND(space->last_address, a);
 }
 
-void want_route_add(struct want_draft *d, struct want_space *space, struct prefix to, struct ip via)
+struct want_route *want_route_add(struct want_draft *d, struct want_space *space, struct prefix to, struct ip via)
 {
     struct want_route *r = piece(d, sizeof *r);
 
     if (r == NULL)
-        return;
+        return NULL;
     r->to = to;
     r->via = via;
     APPEND(space->last_route, r);
+    return r;
 }
 
 void want_fdb_add(struct want_draft *d, const char *link, const uint8_t mac[6], struct ip to)
@@ -511,7 +512,7 @@ static void hash_space(struct want_space *space, XXH3_state_t *state)
         hash_address(state, a->address);
     }
     for (const struct want_route *r = space->routes; r; r = r->next) {
-        HASH(r->to.bits);
+        HASH(r->to.bits), HASH(r->marked);
         hash_address(state, r->to.first);
         hash_address(state, r->via);
     }

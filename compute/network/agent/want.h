@@ -21,6 +21,7 @@ enum {
     WANT_BYTES_MAX = 256 * 1024 * 1024,     /* Memory of it all. */
     WANT_TEXT_MAX = 32 * 1024 * 1024,       /* Of one ruleset or configuration. */
     WANT_VXLAN_PORT = 4789,
+    WANT_ROUTE_MARK = 100,                  /* And the number of their routing table. */
     WANT_ZONES = 65535                      /* Of connection tracking: one a bridge. */
 };
 #define WANT_METADATA "169.254.169.254"
@@ -60,6 +61,7 @@ struct want_route {
     struct want_route *next;
     struct prefix      to;
     struct ip     via;
+    bool               marked;              /* It is for packets with the mark WANT_ROUTE_MARK alone. */
 };
 struct want_nat {                           /* What is 'outer' outside is 'inner' inside. Connections that say otherwise are ended. */
     struct want_nat *next;
@@ -166,7 +168,7 @@ struct want_link  *want_link_add(struct want_draft *draft, struct want_space *sp
 /* A veth from the bridge of 'net' into 'space'; the link there. */
 struct want_link  *want_veth_add(struct want_draft *draft, struct want_net *net, struct want_space *space, const char *name);
 void want_address_add(struct want_draft *draft, struct want_space *space, const char *link, struct ip address, int bits, bool announce);
-void want_route_add(struct want_draft *draft, struct want_space *space, struct prefix to, struct ip via);
+struct want_route *want_route_add(struct want_draft *draft, struct want_space *space, struct prefix to, struct ip via);
 void want_fdb_add(struct want_draft *draft, const char *link, const uint8_t mac[6], struct ip to);
 void want_made(struct want_draft *draft, const struct want_net *net, const Rs__NeutronPort *port, const struct want_link *tap);   /* Its status is ours to tell. */
 bool want_mac(const char *text, uint8_t ret[6]);

@@ -125,12 +125,14 @@ static int read_tls(struct rest_call *call, Rs__LbListener *listener)
         return lb_invalid(call, "A listener has at most %d sni_container_refs.", LB_SNI_MAX);
     if (!listener->tls_ciphers[0])
         listener->tls_ciphers = "ECDHE+AESGCM:ECDHE+CHACHA20";
-    if (!lb_made_of(listener->tls_ciphers, "-_+:!@=.") || !ciphers_exist(listener->tls_ciphers))
-        return lb_invalid(call, "tls_ciphers is not an OpenSSL cipher list with a cipher for TLS 1.2.");
     if (listener->n_tls_versions == 0) {
         listener->tls_versions = versions;
         listener->n_tls_versions = REST_COUNT(versions);
     }
+    const char *rest = listener->tls_ciphers;
+    bool enough = !lb_allows_tls(listener, "TLSv1.2") && lb_next_suite(&rest);
+    if (!lb_made_of(listener->tls_ciphers, "-_+:!@=.") || !(enough || ciphers_exist(listener->tls_ciphers)))
+        return lb_invalid(call, "tls_ciphers is not an OpenSSL cipher list with a cipher for TLS 1.2.");
     if (listener->n_alpn_protocols == 0) {
         listener->alpn_protocols = protocols;
         listener->n_alpn_protocols = REST_COUNT(protocols);

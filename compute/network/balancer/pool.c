@@ -87,8 +87,6 @@ static int check_use(struct lb_draft *draft, const Rs__LbListener *listener, con
                           "Session persistence by cookie needs an HTTP listener or an HTTP pool.");
     if (!lb_is(pool->protocol, "UDP"))
         return 0;
-    if (lb_is(pool->lb_algorithm, "LEAST_CONNECTIONS"))
-        return lb_unsupported(draft->call, "LEAST_CONNECTIONS for a UDP listener");
     LB_EACH(Rs__LbMember, member, draft->tree, LB_MEMBER, pool->id)
         if (!strchr(member->address, ':') != !strchr(draft->lb->vip_address, ':'))
             return lb_unsupported(
@@ -238,6 +236,8 @@ static bool same_address(const char *one, const char *other)
 {
     struct ip a, b;
 
+    if (!strchr(one, ':')) /* An IPv4 address has one spelling. */
+        return lb_is(one, other);
     return ip_parse(one, &a) && ip_parse(other, &b) && ip_equal(a, b);
 }
 
@@ -267,6 +267,18 @@ static int read_member(struct lb_draft *draft, void *node, const void *old)
     return 0;
 }
 
+static void set_member_defaults(void *node)
+{
+    Rs__LbMember *member = node;
+
+    member->admin_state_up = true;
+    member->weight = 1;
+    member->backup = false;
+    member->monitor_address = "";
+    member->monitor_port = 0;
+}
+
+/* As in Octavia, a known member's settings that the body omits go back to their defaults. Its name, tags and subnet stay. */
 static const Rs__LbMember *put_member(struct lb_draft *draft, const char *pool_id, const json_t *body)
 {
     struct rest_call *call = draft->call;
@@ -285,10 +297,13 @@ static const Rs__LbMember *put_member(struct lb_draft *draft, const char *pool_i
         lb_invalid(call, "The member %s port %d is listed twice.", address, (int)known->protocol_port);
         return NULL;
     }
-    Rs__LbMember *member = lb_draft_update(draft, LB_MEMBER, known, body);
-    if (member && rest_has(call, "subnet_id"))
+    Rs__LbMember *member = lb_draft_edit(draft, LB_MEMBER, known);
+    if (!member)
+        return NULL;
+    set_member_defaults(member);
+    if (rest_has(call, "subnet_id"))
         member->subnet_id = rest_text(call, "subnet_id");
-    return member;
+    return lb_draft_fill(draft, LB_MEMBER, member, known, body) ? NULL : member;
 }
 
 /* Members are matched by address and port. */
@@ -308,11 +323,6 @@ int lb_replace_members(struct lb_draft *draft, const char *pool_id, bool additiv
         if (member->generation != draft->lb->generation)
             lb_draft_remove(draft, LB_MEMBER, member);
     return call->status;
-}
-
-static void set_member_defaults(void *node)
-{
-    ((Rs__LbMember *)node)->weight = 1;
 }
 
 static void show_member(const struct lb_tree *tree, const void *node, json_t *object)

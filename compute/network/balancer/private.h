@@ -83,7 +83,7 @@ const struct resource *lb_resource(int kind);
 #define LB_CHANGEABLE                                                                                        \
     {.name = "admin_state_up", REST_BOOL, REST_NULL},                                                        \
     {                                                                                                        \
-        .name = "tags", REST_TEXTS, REST_NULL, 1, 255                                                        \
+        .name = "tags", REST_TEXTS, REST_NULL, 0, 255 /* Kubernetes clears them by sending [""]. */          \
     }
 #define LB_OTHER(member)                                                                                     \
     {                                                                                                        \

@@ -84,6 +84,30 @@ bool lb_speaks_http(const Rs__LbListener *listener)
     return lb_is(listener->protocol, "HTTP") || lb_is(listener->protocol, "TERMINATED_HTTPS");
 }
 
+bool lb_allows_tls(const Rs__LbListener *listener, const char *version)
+{
+    for (size_t i = 0; i < listener->n_tls_versions; i++)
+        if (lb_is(listener->tls_versions[i], version))
+            return true;
+    return false;
+}
+
+const char *lb_next_suite(const char **ciphers)
+{
+    static const char *const suites[] = {"TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384",
+                                         "TLS_CHACHA20_POLY1305_SHA256", "TLS_AES_128_CCM_SHA256",
+                                         "TLS_AES_128_CCM_8_SHA256"};
+
+    while (**ciphers) {
+        struct slice name = slice_of(*ciphers, strcspn(*ciphers, ":"));
+        *ciphers += name.size + strspn(*ciphers + name.size, ":");
+        for (uint32_t i = 0; i < REST_COUNT(suites); i++)
+            if (slice_equal(name, slice_str(suites[i])))
+                return suites[i];
+    }
+    return NULL;
+}
+
 bool lb_uses(const struct lb_tree *tree, const Rs__LbListener *listener, const char *pool_id)
 {
     LB_EACH(Rs__LbPolicy, policy, tree, LB_POLICY, listener->id)

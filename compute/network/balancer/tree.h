@@ -44,6 +44,9 @@ static inline bool lb_is(const char *text, const char *word)
     return strcmp(text, word) == 0;
 }
 bool lb_speaks_http(const Rs__LbListener *listener);
+bool lb_allows_tls(const Rs__LbListener *listener, const char *version);
+/* Takes names off a list of ciphers up to the next TLS 1.3 cipher suite, and returns that. NULL: there is no more. */
+const char *lb_next_suite(const char **ciphers);
 bool lb_uses(const struct lb_tree *tree, const Rs__LbListener *listener, const char *pool_id);
 const Rs__LbMonitor *lb_monitor(const struct lb_tree *tree, const char *pool_id); /* If it is enabled. */
 const Rs__LbPolicy *lb_policy_at(const struct lb_tree *tree, const char *listener_id, int64_t position);

@@ -35,6 +35,7 @@ static void delta__counters_are_not_flushed(void **state)
 {
     (void)state;
     check("table inet m {\n counter c {\n  packets 0 bytes 0\n }\n chain a {\n  x\n }\n}\n", "table inet m {\n chain a {\n  x\n }\n}\n", 0, "delete counter inet m c\n");
+    check("table inet m {\n ct timeout t {\n  x\n }\n chain a {\n  x\n }\n}\n", "table inet m {\n chain a {\n  x\n }\n}\n", 0, "delete ct timeout inet m t\n");
 }
 
 static void delta__what_it_does_not_know_is_loaded_whole(void **state)
