@@ -15,7 +15,8 @@ from cloud import until   # noqa: E402
 from glance_test import Api   # noqa: E402
 from nbd_client import Disk   # noqa: E402
 
-RANKS = {'identity': 0, 'swift': 1, 'image': 2, 'volume': 3, 'network': 4, 'compute': 5, 'placement': 6, 'metrics': 12}
+RANKS = {'identity': 0, 'swift': 1, 'image': 2, 'volume': 3, 'network': 4, 'compute': 5, 'placement': 6,
+         'load-balancer': 7, 'key-manager': 7, 'metrics': 12}
 # Fixed, because "latest" may come to mean another representation.
 MICROVERSIONS = {'volume': '3.68', 'compute': '2.96', 'placement': '1.39'}
 # Records name the compute host, so every machine runs the cloud under one name.
@@ -102,6 +103,11 @@ class Probes:
 
     def observe_get(self, service, path):
         return self.call(service, 'GET', path)
+
+    def observe_settings(self, service, path):
+        """Without the statuses, which depend on whether a compute host is alive."""
+        shown, = self.call(service, 'GET', path).values()
+        return {key: value for key, value in shown.items() if 'status' not in key}
 
     def observe_swift(self, path):
         status, headers, body = self.request('swift', 'GET', path)
