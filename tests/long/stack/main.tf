@@ -6,6 +6,10 @@ terraform {
   }
 }
 
+provider "openstack" {
+  use_octavia = true
+}
+
 variable "guest_image" {
   description = "Path of a bootable raw disk image"
   type        = string
