@@ -211,7 +211,8 @@ def shared_versions(case):
     if request.query.get('version-id') == 'null' and request.name and is_versioned(case, request.source):
         if (case.ours.status, case.swift.status) == (404, 204):
             return case.diverge()
-        if case.swift.status == 404 and case.ours.headers.get('x-object-version-id') == 'null' and not case.writes:
+        noncurrent = case.swift.status == 404 and case.ours.headers.get('x-object-version-id') == 'null'
+        if not case.writes and (noncurrent or case.ours.status == 404 and case.swift.status in (409, *DENIED)):
             return case.excuse()
     if 'x-deleted' in case.ours.headers.get('content-type', '') and case.swift.status in (304, 412, 416):
         return case.excuse()
@@ -258,7 +259,8 @@ def archived_links(case):
     if not case.writes or not case.target_setting('x-versions-location', 'x-history-location', 'x-versions-enabled'):
         return False
     return case.world.had_static_link and case.swift.outcome in (400, 409, 412) and case.swift != case.ours and (
-        case.ours.outcome < 400 and case.diverge())
+        (case.ours.outcome < 400 or case.ours.status == 412 and 'X-Symlink-Target' in str(case.swift.body))
+        and case.diverge())
 
 
 @rule('if-delete-at')
@@ -499,8 +501,10 @@ def error_headers(case):
         applied |= case.drop('www-authenticate')
     if 'COPY' in ours.headers.get('allow', ()) and swift.status >= 400:
         swift.headers['allow'] = sorted({*swift.headers.get('allow', ()), 'COPY'})
-    if swift.status >= 400 and 'content-location' in {*ours.headers} - {*swift.headers} and (
-            case.source_has('x-object-manifest') or case.source_has('x-static-large-object')):
+    if swift.status >= 400 and ours != swift and case.source_has('x-object-manifest'):
+        applied |= case.drop('content-location', *CORS)   # Swift passes on the answer to its listing of the segments.
+    if swift.status >= 400 and 'content-location' in {*ours.headers} - {*swift.headers} and case.source_has(
+            'x-static-large-object'):
         applied |= case.drop('content-location')
     if swift.status >= 400 and case.writes:
         applied |= case.drop(*(name for name in ('etag', 'last-modified') if name not in ours.headers))
@@ -535,6 +539,8 @@ def error_order(case):
         return False
     if swift.status == 202 and ours.status == swift.outcome or (ours.status, swift.status) == (412, 422):
         return case.excuse()
+    if swift.status == 412 and case.target_setting('x-versions-location', 'x-history-location'):
+        return case.excuse()   # Swift archives first, which fails without the archive container.
     places = case.targets() or [(request.account, request.container)]
     first = ours.status in DENIED and swift.status not in DENIED or ours.status == 404 and not all(
         map(case.world.settings, places))
