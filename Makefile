@@ -212,7 +212,7 @@ container:
 
 ## bench: the numbers of docs/performance.md (ARGS='s3 volume' picks; see tools/bench)
 bench:
-	$(Q)tools/install-deps build run test
+	$(Q)tools/install-deps build run test bench
 	$(Q)$(MAKE) --no-print-directory -j$(J) all
 	$(Q)tools/bench $(ARGS)
 

@@ -1,0 +1,119 @@
+#!/usr/bin/python3
+"""A load balancer's start-up time, idle memory and request rate. See docs/performance.md.
+
+    ROUNDS=20 tools/isolate tests/bench/balancer_bench.py
+
+wrk, a member and a hand-configured HAProxy each have a namespace on the bridge of the load balancer's network.
+Prints one JSON line, and fails at 2 s to serve, at 20 MiB when idle, or below 90% of the rate."""
+import json
+import os
+import re
+import statistics
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), 'api'))
+from balancer_lab import Client, Octavia, listener   # noqa: E402
+from failover_lab import form   # noqa: E402
+from guest_net import run   # noqa: E402
+from network_lab import Site, eventually, sh   # noqa: E402
+from packet_lab import Lab   # noqa: E402
+
+ROUNDS, BALANCERS = int(os.environ.get('ROUNDS', 20)), 10
+CLIENT, MEMBER, BY_HAND = '10.5.0.201', '10.5.0.202', '10.5.0.203'
+DEFAULTS = 'defaults\n mode http\n timeout connect 5s\n timeout client 50s\n timeout server 50s\n'
+MEMBER_CONFIG = f'''global\n nbthread 1\n{DEFAULTS}
+frontend member
+ bind :80
+ http-request return status 200 content-type text/plain string ok
+'''
+BY_HAND_CONFIG = f'''{DEFAULTS}
+listen web
+ bind :80
+ balance roundrobin
+ option httpchk
+ server member {MEMBER}:80 check inter 5s
+'''
+
+
+class Peer:
+    """A namespace with a veth to a bridge. The guests of the tests would be the bottleneck."""
+
+    def __init__(self, site, space, bridge, address, config=None):
+        link = 'peer' + address.split('.')[3]
+        self.name = site.namespace(link)
+        sh(space, f'ip link add {link} mtu 1450 master {bridge} up type veth peer eth0 mtu 1450 netns {self.name}')
+        sh(self.name, f'ip addr add {address}/24 dev eth0; ip link set eth0 up')
+        if config:
+            Path(site.dir, link).write_text(config)
+            haproxy = subprocess.Popen(['ip', 'netns', 'exec', self.name, 'haproxy', '-db', '-f', f'{site.dir}/{link}'],
+                                       start_new_session=True)   # Like the agent's, for the scheduler's autogroups.
+            site.callback(haproxy.wait)
+            site.callback(haproxy.kill)
+
+
+def resident_mib(pid):
+    return int(re.search(r'VmRSS:\s*(\d+)', Path(f'/proc/{pid}/status').read_text())[1]) / 1024
+
+
+def start(lab, peer, subnet, certificate):
+    """(the load balancer, seconds from its request to its first response)"""
+    began = time.monotonic()
+    monitor = {'type': 'HTTP', 'delay': 5, 'timeout': 5, 'max_retries_down': 3}
+    members = [{'address': MEMBER, 'protocol_port': 80}]
+    made = Octavia(lab.neutron)('loadbalancers', 'POST', {'loadbalancer': {'vip_subnet_id': subnet, 'listeners': [
+        listener('HTTP', 80, members, monitor=monitor),
+        listener('TERMINATED_HTTPS', 443, members, 'HTTP', default_tls_container_ref=certificate)]}})['loadbalancer']
+    client = Client(lab, made['vip_address'], peer)
+    eventually(lambda: client.get(seconds=0.1) == 'ok', 'it does not serve')
+    return made, time.monotonic() - began
+
+
+def rate(peer, address, *options):
+    out = run('ip', 'netns', 'exec', peer.name, 'wrk', '-t1', '-c32', '-d1s', *options, f'http://{address}/').stdout
+    assert 'Non-2xx' not in out and 'Socket errors' not in out, out
+    return float(re.search(r'Requests/sec:\s*(\S+)', out)[1])
+
+
+def compare(peer, vip, *options):
+    rates = {vip: [], BY_HAND: []}
+    for number in range(ROUNDS):
+        for address in (vip, BY_HAND)[::1 if number % 2 else -1]:
+            rates[address].append(rate(peer, address, *options))
+    quartiles = statistics.quantiles(ours / theirs for ours, theirs in zip(*rates.values()))
+    return {'per_s': round(statistics.median(rates[vip])), 'by_hand_per_s': round(statistics.median(rates[BY_HAND])),
+            'ratio': round(quartiles[1], 2), 'quartiles': [round(quartiles[0], 2), round(quartiles[2], 2)]}
+
+
+def main():
+    with Site() as site:
+        host, = form(site, 'none', 'control storage proxy compute')
+        lab = Lab(site, (host, None))
+        network, router = lab.neutron.create('network'), lab.neutron.create('router')
+        subnet = lab.neutron.create('subnet', network_id=network['id'], ip_version=4, cidr='10.5.0.0/24',
+                                    allocation_pools=[{'start': '10.5.0.2', 'end': '10.5.0.200'}])['id']
+        port = lab.neutron(f'routers/{router["id"]}/add_router_interface', 'PUT', {'subnet_id': subnet})['port_id']
+        eventually(lambda: lab.neutron.status({'id': port}) == 'ACTIVE', 'the host does not have the network')
+        bridge = site, host.taps(), 'rsb-' + network['id'][:11]
+        peer = Peer(*bridge, CLIENT)
+        for address, config in (MEMBER, MEMBER_CONFIG), (BY_HAND, BY_HAND_CONFIG):
+            Peer(*bridge, address, config)
+            eventually(lambda: Client(lab, address, peer).get() == 'ok', 'HAProxy does not serve')
+        certificate = Octavia(lab.neutron).certificate(site.dir, 'web')
+        before = resident_mib(host.process.process.pid)
+        balancers, seconds = zip(*(start(lab, peer, subnet, certificate) for _ in range(BALANCERS)))
+        spaces = [f'{host.taps()}-lb-{each["id"]}' for each in balancers]
+        haproxy = max(sum(map(resident_mib, run('ip', 'netns', 'pids', space).stdout.split())) for space in spaces)
+        node = (resident_mib(host.process.process.pid) - before) / BALANCERS
+        vip = balancers[0]['vip_address']
+        rates = {'keep_alive': compare(peer, vip), 'new_connections': compare(peer, vip, '-H', 'Connection: close')}
+    print(json.dumps({'serves_s': {'median': round(statistics.median(seconds), 2), 'max': round(max(seconds), 2)},
+                      'idle_mib': {'haproxy': round(haproxy, 1), 'node': round(node, 1)}, **rates,
+                      'load_average': round(os.getloadavg()[0], 1)}))
+    sys.exit(max(seconds) >= 2 or haproxy + node >= 20 or any(each['ratio'] < 0.9 for each in rates.values()))
+
+
+if __name__ == '__main__':
+    main()
