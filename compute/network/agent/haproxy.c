@@ -2,6 +2,7 @@
  *
  * A new process takes the listening sockets over from the old one, which then finishes its connections, so a change
  * refuses none. The running process says which configuration it has; no file of ours can be out of step with it. */
+#include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <linux/capability.h>
@@ -170,6 +171,24 @@ static const char *config_name(uint64_t hash, char out[HASH_TEXT_MAX])
     return out;
 }
 
+/* Keys are on the disk only while a process reads them. Of the configurations, the one in force stays. */
+static void remove_files(const char *path, uint64_t hash)
+{
+    DIR *directory = opendir(path);
+    char kept[HASH_TEXT_MAX];
+
+    if (!directory)
+        return;
+    config_name(hash, kept);
+    for (const struct dirent *entry; (entry = readdir(directory));) {
+        const char *name = entry->d_name;
+        if (strstr(name, ".pem") || strstr(name, ".list") ||
+            (strstr(name, ".cfg") && strcmp(name, kept) != 0))
+            unlinkat(dirfd(directory), name, 0);
+    }
+    closedir(directory);
+}
+
 static void forget_counts(struct plan *plan, bool unreported)
 {
     for (struct plan_listener *l = plan->listeners; l < plan->listeners + plan->listener_count; l++) {
@@ -198,19 +217,10 @@ static void adopt(struct balancer *balancer)
     }
     haproxy->hash =
         daemon_runs(haproxy->pid, config_name(balancer->plan->hash, name)) ? balancer->plan->hash : 0;
+    remove_files(balancer->directory, haproxy->hash);
     haproxy_sample(balancer);
     forget_counts(balancer->plan, true); /* The earlier agent has reported those. */
     haproxy->looked = true;
-}
-
-static void remove_file(const struct balancer *balancer, const char *name)
-{
-    int directory = open(balancer->directory, O_PATH | O_CLOEXEC);
-
-    if (directory < 0)
-        return;
-    unlinkat(directory, name, 0);
-    close(directory);
 }
 
 static int write_files(const struct balancer *balancer, const char *config)
@@ -246,7 +256,7 @@ static int await_start(const struct balancer *balancer, pid_t pid, struct error 
 static int replace(struct balancer *balancer, bool outlive, bool inherits, struct error *err)
 {
     struct haproxy *haproxy = &balancer->haproxy;
-    char config[HASH_TEXT_MAX], old_config[HASH_TEXT_MAX], old_pid[HASH_TEXT_MAX];
+    char config[HASH_TEXT_MAX], old_pid[HASH_TEXT_MAX];
     const char *argv[] = {HAPROXY_PROGRAM,
                           "-db",
                           "-C",
@@ -273,10 +283,7 @@ static int replace(struct balancer *balancer, bool outlive, bool inherits, struc
         error_set(err, rc, "cannot write HAProxy's files: %s", error_text(rc));
     else if ((rc = daemon_start(&daemon, &pid, err)) == 0)
         rc = await_start(balancer, pid, err);
-    for (const struct plan_file *file = balancer->plan->keys; file; file = file->next)
-        remove_file(balancer, file->name); /* Keys are on the disk only while it reads them. */
-    if (haproxy->hash != balancer->plan->hash)
-        remove_file(balancer, rc ? config : config_name(haproxy->hash, old_config));
+    remove_files(balancer->directory, rc ? haproxy->hash : balancer->plan->hash);
     if (rc)
         return rc;
     if (haproxy->pid)
