@@ -220,26 +220,60 @@ static void put_udp(struct text *out, const struct lb_tree *tree, const char *ip
  * and the VIP's security groups by, which would then drop the rest of the connection. So they get a mark, and with it
  * the routes of the VIP's subnet. */
 static void put_return_path(struct plan *plan, const struct mirror *mirror, const Rs__LbBalancer *lb,
-                            int version)
+                            struct ip vip)
 {
-    static const char *const chains[][2] = {
-        {"answers {\n  type route hook output priority -150", "oifname"},
-        {"returns {\n  type filter hook prerouting priority -90", "ct status dnat fib daddr oifname"}};
-    char link[NETWORK_NIC_MAX];
+    char link[NETWORK_NIC_MAX], address[IP_TEXT_MAX];
+    struct text links = {.limit = WANT_TEXT_MAX}, *out = &plan->rules;
 
-    MIRROR_EACH_BY(r, mirror, PORT, "balancer_id", lb->id)
+    MIRROR_EACH_BY(r, mirror, PORT, "balancer_id", lb->id) {
+        want_name(link, 't', PORT_OF(r)->id);
         if (!lb_is(PORT_OF(r)->network_id, lb->vip_network_id))
-            plan->return_version = version;
-    for (int i = 0; plan->return_version && i < 1 + plan->udp; i++) {
-        want_text(&plan->rules, " chain %s\n", chains[i][0]);
-        MIRROR_EACH_BY(r, mirror, PORT, "balancer_id", lb->id) {
-            want_name(link, 't', PORT_OF(r)->id);
-            if (!lb_is(PORT_OF(r)->network_id, lb->vip_network_id))
-                want_text(&plan->rules, "  ct direction reply %s \"%s\" meta mark set %d\n", chains[i][1],
-                          link, WANT_ROUTE_MARK);
-        }
-        text_lit(&plan->rules, " }\n");
+            want_text(&links, "\"%s\", ", link);
     }
+    out->failed |= links.failed;
+    if (links.size) {
+        plan->return_version = vip.version;
+        text_lit(out, " chain answers {\n  type route hook output priority -150\n");
+        want_text(out, "  %s saddr %s oifname { %.*s} meta mark set %d\n }\n",
+                  vip.version == 4 ? "ip" : "ip6", ip_text(vip, address), (int)links.size, links.data,
+                  WANT_ROUTE_MARK);
+    }
+    if (links.size && plan->udp) {
+        text_lit(out, " chain returns {\n  type filter hook prerouting priority -90\n");
+        want_text(out, "  ct direction reply ct status dnat fib daddr oifname { %.*s} meta mark set %d\n }\n",
+                  (int)links.size, links.data, WANT_ROUTE_MARK);
+    }
+    text_done(&links);
+}
+
+/* HAProxy's connections are not tracked, which would cost time and room in the host's table. Without UDP nothing is. */
+static void put_filters(struct plan *plan, const struct lb_tree *tree, bool up)
+{
+    struct text *out = &plan->rules;
+    bool tracks = plan->udp;
+
+    LB_EACH(Rs__LbPool, pool, tree, LB_POOL, NULL)
+        tracks |= lb_is(pool->protocol, "UDP"); /* For its health checks. */
+    for (int i = 0; tracks && i < 2; i++)
+        want_text(out,
+                  " chain raw-%d {\n  type filter hook %s priority -300\n  meta l4proto tcp notrack\n }\n", i,
+                  i ? "output" : "prerouting");
+    text_lit(out, " chain forwarded {\n  type filter hook forward priority 0; policy drop\n");
+    if (tracks)
+        text_lit(out, "  ct state related accept\n");
+    LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL)
+        if (up && serves_udp(listener))
+            want_text(out, "  meta l4proto udp ct status dnat ct original proto-dst %d goto u-%s\n",
+                      (int)listener->protocol_port, listener->id);
+    text_lit(out, " }\n chain received {\n  type filter hook input priority 0; policy drop\n"
+                  "  iifname \"lo\" accept\n");
+    LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL)
+        if (listener->admin_state_up && !lb_is(listener->protocol, "UDP") &&
+            (listener->n_allowed_cidrs || listener->connection_limit == 0))
+            want_text(out, "  tcp dport %d jump a-%s\n", (int)listener->protocol_port, listener->id);
+    /* Only listeners have a TCP socket; other ports answer with a reset. */
+    want_text(out, "  meta l4proto { tcp, 1, 58 } accept\n%s }\n",
+              tracks ? "  ct state established accept\n" : "");
 }
 
 void balancer_write_rules(struct plan *plan, const struct mirror *mirror, const struct lb_tree *tree)
@@ -258,21 +292,8 @@ void balancer_write_rules(struct plan *plan, const struct mirror *mirror, const 
         put_udp(out, tree, ip, ip_text(address, vip));
     }
     if (up)
-        put_return_path(plan, mirror, tree->lb, address.version);
-    text_lit(out, " chain forwarded {\n  type filter hook forward priority 0; policy drop\n  ct state "
-                  "related accept\n");
-    LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL)
-        if (up && serves_udp(listener))
-            want_text(out, "  meta l4proto udp ct status dnat ct original proto-dst %d goto u-%s\n",
-                      (int)listener->protocol_port, listener->id);
-    text_lit(out, " }\n chain received {\n  type filter hook input priority 0; policy drop\n  ct state "
-                  "established,related accept\n"
-                  "  iifname \"lo\" accept\n  meta l4proto { 1, 58 } accept\n");
-    LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL)
-        if (!lb_is(listener->protocol, "UDP"))
-            want_text(out, "  tcp dport %d jump a-%s\n", (int)listener->protocol_port, listener->id);
-    /* Only listeners have a socket; other ports answer with a reset. */
-    text_lit(out, "  meta l4proto tcp accept\n }\n");
+        put_return_path(plan, mirror, tree->lb, address);
+    put_filters(plan, tree, up);
 }
 
 /* --- Loading. --- */
