@@ -48,7 +48,7 @@ class Office:
             self.process.wait()
 
     def swanctl(self, *args):
-        return run('nsenter', '-t', str(self.process.pid), '-m', '-n', 'swanctl', *args, check=True).stdout
+        return run('nsenter', '-t', str(self.process.pid), '-m', '-n', '-r', 'swanctl', *args, check=True).stdout
 
     def configure(self, address, version=2, ike='aes256-sha256-modp2048', esp='aes256gcm16-modp2048',
                   ours='10.77.0.0/24', theirs='10.5.1.0/24'):
