@@ -188,6 +188,8 @@ def versions_are_not_links(case):
         applied |= case.drop('content-location')
     if request.kind == 'symlink' and (request.source == request.written or request.body) and case.ours.status == 400:
         return case.excuse()
+    if request.kind == 'symlink' and case.swift.status == 409 and case.source_has('x-symlink-target'):
+        return case.excuse()   # Through the link to the new version, Swift checks the chain to its end.
     if not any(is_versioned(case, place) for place, _ in hops):
         return applied
     if request.kind == 'copy' and case.ours.status == 201 and case.source_has('x-delete-at'):
@@ -232,6 +234,9 @@ def shared_versions(case):
 
 @rule('one-kind-of-versioning')
 def one_kind_of_versioning(case):
+    if case.request.kind == 'version' and case.writes and case.target_setting('x-versions-location',
+                                                                              'x-history-location'):
+        return case.ours.status == 400 and case.excuse()
     if case.request.kind == 'switch archive' and b'object versioning' in case.ours.body:
         return case.diverge() if case.swift.status == 204 else case.excuse()
     return case.request.headers.get('X-Versions-Enabled') == 'false' and b'legacy' in case.swift.body and (
@@ -318,6 +323,9 @@ def broken_large_objects(case):
         return (whole.cut or whole.status == 409) and case.excuse()
     copied = case.request.kind == 'copy' and case.source_has('x-static-large-object') | case.source_has(
         'x-object-manifest')
+    if copied and (ours.status, swift.status) == (409, 201) and case.request.source != case.request.written:
+        read = case.world.look(case.request.source, SWIFT, 'GET')
+        return (read.cut or read.status in (409, 500)) and case.diverge()
     return copied and 409 in (ours.status, swift.status) and min(ours.status, swift.status) >= 400 and case.excuse()
 
 
