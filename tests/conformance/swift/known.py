@@ -188,6 +188,8 @@ def versions_are_not_links(case):
         applied |= case.drop('content-location')
     if request.kind == 'symlink' and (request.source == request.written or request.body) and case.ours.status == 400:
         return case.excuse()
+    if request.kind == 'symlink' and (request.persona, case.ours.status, case.swift.status) == ('writer', 201, 403):
+        return case.diverge()   # The hidden container has no ACLs.
     if request.kind == 'symlink' and case.swift.status == 409 and case.source_has('x-symlink-target'):
         return case.excuse()   # Through the link to the new version, Swift checks the chain to its end.
     if not any(is_versioned(case, place) for place, _ in hops):
@@ -439,6 +441,11 @@ def web_pages(case):
         return case.excuse()
     if error and ours.status >= 400 and 'etag' in ours.headers and not (index or listings):
         return case.excuse()
+    if error and ours.status == swift.status >= 400:
+        if request.method == 'HEAD' and 'x-static-large-object' in {*ours.headers} - {*swift.headers}:
+            return case.excuse()   # Swift reads the error page, whose segments may be gone.
+    if not request.name and index and ours.status == swift.status in DENIED:
+        return case.drop('content-location')   # Swift refuses before it looks at the index page.
     if listings and ours.status == swift.status == 200 and 'etag' not in ours.headers:
         return case.drop('x-timestamp', 'content-length', 'vary')
     return (index or listings) and not request.name and ours.status == swift.status and case.drop('vary')
@@ -540,6 +547,8 @@ def error_order(case):
     if ours.status in DENIED and nothing_done and request.kind == 'delete slo':
         return case.excuse()
     if (ours.status, swift.status) == (401, 403) and 'X-Account-Meta-Quota-Bytes' in request.headers:
+        return case.excuse()
+    if swift.body == b'FormPost: max_file_size exceeded' and 'X-Delete-At' in str(ours):
         return case.excuse()
     if not (400 <= ours.outcome < 500 and 400 <= swift.outcome < 500):
         return False
