@@ -27,9 +27,11 @@ static const struct ring *index_ring(void *ctx, uint8_t replicas)
     return ((struct row_cluster *)ctx)->ring;
 }
 
-WAITS static int open_box(void *ctx, struct slice name, bool listing, bool fresh, struct container **ret_container)
+WAITS static int open_box(void *ctx, struct slice other_account, struct slice name, bool listing, bool fresh,
+                          struct container **ret_container)
 {
     struct fixture *f = ctx;
+    assert_int_equal(other_account.len, 0);
     (void)listing;
     return container_open(f->service, account, name, fresh, f->soon, ret_container, NULL);
 }
@@ -54,7 +56,7 @@ static void with_box(struct row_cluster *cluster, void *arg)
     f.policy.is_default = true;
     assert_int_equal(object_service_new(&options, &f.service, NULL), 0);
     assert_int_equal(container_create(f.service, account, SLICE("box"), NULL, NULL, f.soon, &created, NULL), 0);
-    assert_int_equal(open_box(&f, SLICE("box"), false, false, &f.box), 0);
+    assert_int_equal(open_box(&f, SLICE(""), SLICE("box"), false, false, &f.box), 0);
     ((void (*)(struct fixture *))arg)(&f);
     container_unref(f.box);
     while (f.service->flushing)
