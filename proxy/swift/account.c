@@ -103,8 +103,8 @@ WAITS static int account_page(struct call *c, const struct list_request *list, s
             continue;
         }
         for (uint32_t i = 0; rc == 0 && i < n; i++) {
-            if (items[i].folded && slice_equal(items[i].name, range.after))
-                continue;   /* The marker stands for all that it folds. */
+            if (items[i].folded && (slice_equal(items[i].name, range.after) || slice_equal(items[i].name, range.before)))
+                continue;   /* A marker stands for all that it folds. */
             struct list_entry e = { .name = items[i].name, .folded = items[i].folded, .count = items[i].count,
                                     .bytes = items[i].bytes, .modified_us = items[i].modified_us };
             list_container(text, list->format, count == 0, &e);

@@ -76,8 +76,8 @@ WAITS static int page_entry(struct page *p, const struct row_entry *row)
     char              hex[33];
     int               rc = 0;
 
-    if (row->folded && slice_equal(row->name, p->range.after))
-        return 0;   /* The marker stands for all that it folds. */
+    if (row->folded && (slice_equal(row->name, p->range.after) || slice_equal(row->name, p->range.before)))
+        return 0;   /* A marker stands for all that it folds. */
     if (p->list->path && slice_equal(row->name, p->range.prefix))
         return 0;
     if (row->folded && p->list->path) {

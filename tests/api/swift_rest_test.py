@@ -163,6 +163,7 @@ def test_listing(cloud, c, policy):
         status(c.query('GET', box, 'prefix=%ff'), 400)
     with report.test(policy + ': listing prefix, delimiter, path'):
         check(names(c, box, 'delimiter=/') == ['a', 'a/', 'b/', 'c', 'd&<"é'], names(c, box, 'delimiter=/'))
+        check(names(c, box, 'delimiter=/&reverse=1&end_marker=b/') == ['d&<"é', 'c'], 'a folder as the end marker')
         check(names(c, box, 'prefix=a/&delimiter=/') == ['a/', 'a/1', 'a/2'], 'prefix')
         check(names(c, box, 'prefix=b/&delimiter=/') == ['b/x/', 'b/y'], 'fold')
         check(names(c, box, 'delimiter=/&limit=2') == ['a', 'a/'], 'limit')
