@@ -3,6 +3,7 @@
 A rule returns true if it applied. Most make the answers equal in just the one respect. One that sets `diverged`
 ends the round, since the servers may hold different data from then on."""
 import dataclasses
+import hashlib
 import re
 import urllib.parse
 
@@ -13,6 +14,7 @@ RULES = []
 READS = ('GET', 'HEAD', 'OPTIONS')
 CORS = ('access-control-allow-origin', 'access-control-expose-headers', 'vary')
 DENIED = (401, 403)
+EMPTY_MANIFEST_ETAG = hashlib.md5(b'[]').hexdigest()
 
 
 class Case:
@@ -146,6 +148,9 @@ def manifest_bytes(case):
     if request.query.get('multipart-manifest') == 'get' and case.swift.status == 412 and case.swift.body == b'[]':
         case.swift.body = b''   # The raw form of no bytes.
         applied |= case.drop('content-length')
+    applied |= case.drop_fields('bytes', where=lambda a, b: 'slo_etag' in a and (a['bytes'], b['bytes']) == (0, 2))
+    if case.swift.status == 409 and f"Object Etag '{EMPTY_MANIFEST_ETAG}'" in str(case.swift.body):
+        return case.excuse()   # A static link to an empty object, which an empty SLO has replaced.
     pinned = [answer.headers.get('x-symlink-target-etag') for answer in case.both()]
     if pinned[0] != pinned[1] and pinned[1] in case.world.manifest_etags and pinned[0]:
         applied |= case.drop('x-symlink-target-etag')
@@ -178,7 +183,8 @@ def versions_are_not_links(case):
             case, (request.account, request.container)):
         applied |= case.drop_fields('content_type', where=lambda a, b: ';' in a.get('content_type', ''))
     touched = [place for place, _ in hops] + case.targets()
-    touched += [(request.account, request.container)] * bool(request.name)
+    if request.name or request.kind == 'web page':
+        touched.append((request.account, request.container))
     if not case.world.had_versions or not any(is_versioned(case, place) for place in touched):
         return applied
     applied |= case.drop(*(name for name in (*CORS, 'x-delete-at') if name not in case.swift.headers))
@@ -202,6 +208,9 @@ def versions_are_not_links(case):
         if case.swift.status == 409 != case.ours.status or case.ours.status == 409:
             return case.excuse()
         applied |= case.drop('x-object-version-id', 'x-copied-from-version-id', 'content-location')
+    if request.kind == 'symlink' and case.ours.status == 201 and 'x-symlink-target' in hops[0][1] and (
+            'X-Symlink-Target-Etag' in request.headers and 'Content-Type' not in request.headers):
+        case.diverged = applied = True   # Swift takes the content type from the end of the chain.
     if request.kind == 'symlink' and case.ours.status == case.swift.status == 409:
         return case.excuse()
     return applied
@@ -215,7 +224,8 @@ def shared_versions(case):
     if request.query.get('version-id') == 'null' and request.name and is_versioned(case, request.source):
         if (case.ours.status, case.swift.status) == (404, 204):
             return case.diverge()
-        noncurrent = case.swift.status == 404 and case.ours.headers.get('x-object-version-id') == 'null'
+        noncurrent = case.swift.status == 404 and (
+            case.ours.headers.get('x-object-version-id') == 'null' or case.source_has('x-symlink-target'))
         if not case.writes and (noncurrent or case.ours.status == 404 and case.swift.status in (409, *DENIED)):
             return case.excuse()
     if 'x-deleted' in case.ours.headers.get('content-type', '') and case.swift.status in (304, 412, 416):
@@ -303,7 +313,12 @@ def odd_segments(case):
         odd = any('x-object-manifest' in headers or (index and hop == request.written)
                   for place in request.named for index, (hop, headers) in enumerate(case.chain(place)))
         return odd and case.ours.status not in DENIED and case.excuse()
-    hops = case.source() if case.ours != case.swift else []
+    if case.ours == case.swift:
+        return False
+    if request.kind == 'copy' and 'A dynamic large object cannot be a segment' in str(case.ours.body):
+        return case.excuse()
+    archived = request.kind == 'get archived'
+    hops = case.chain((request.account, ARCHIVE, pick(request.name, OURS))) if archived else case.source()
     if not hops:
         return False
     odd = hops[-1][0][0] != hops[0][0][0] and {'x-object-manifest', 'x-static-large-object'} & {*hops[-1][1]}
@@ -482,7 +497,10 @@ def error_text(case):
     ours, swift = case.both()
     if all(isinstance(answer.body, dict) and 'errors' in answer.body for answer in case.both()):
         before = repr(case.both())
-        swift.body['errors'] = [[name, '403 Forbidden' if why.startswith('Unable to load') else why]
+        unreadable = {name: why for name, why in ours.body['errors'] if why in ('403 Forbidden', '409 Conflict')}
+        if swift.body.get('response_body', '').startswith('<html><h1>Precondition Failed') and ours.outcome == 412:
+            swift.body['response_body'] = ours.body['response_body']
+        swift.body['errors'] = [[name, unreadable.get(name, why) if why.startswith('Unable to load') else why]
                                 for name, why in swift.body['errors'] if not name.startswith('/v1/')]
         if case.request.kind == 'extract' and (ours.outcome == 401 or 'Invalid Tar' in ours.body['response_body']):
             ours.body.update(response_body=swift.body['response_body'], errors=swift.body['errors'])
@@ -546,6 +564,14 @@ def error_order(case):
     nothing_done = isinstance(swift.body, dict) and swift.body.get('number_deleted') == '0'
     if ours.status in DENIED and nothing_done and request.kind == 'delete slo':
         return case.excuse()
+    if request.kind == 'bulk delete' and case.world.had_versions and isinstance(ours.body, dict) and ours != swift:
+        # Swift looks for versions in a container before it asks who deletes it.
+        denied = {name: why for name, why in ours.body['errors'] if '/' not in name and why[:3] in ('401', '403')}
+        early = [error for error in swift.body['errors'] if error[0] in denied and error[1] == '409 Conflict']
+        for error in early:
+            error[1] = denied[error[0]]
+        if early:
+            return ours.outcome == 401 and nothing_done and case.excuse() or True
     if (ours.status, swift.status) == (401, 403) and 'X-Account-Meta-Quota-Bytes' in request.headers:
         return case.excuse()
     if swift.body == b'FormPost: max_file_size exceeded' and 'X-Delete-At' in str(ours):
