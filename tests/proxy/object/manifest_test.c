@@ -31,7 +31,7 @@ WAITS static int open_box(void *ctx, struct slice other_account, struct slice na
                           struct container **ret_container)
 {
     struct fixture *f = ctx;
-    assert_int_equal(other_account.len, 0);
+    assert_int_equal(other_account.size, 0);
     (void)listing;
     return container_open(f->service, account, name, fresh, f->soon, ret_container, NULL);
 }
