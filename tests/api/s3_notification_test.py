@@ -174,7 +174,7 @@ def test_filters_and_minio_extensions(cloud, s3, demo, hook):
     check(('s3:ObjectAccessed:Get', bucket + '/a+b/1.jpg') in envelopes, envelopes)
 
 
-def test_a_backlog_is_bounded_visible_and_survives_a_kill(cloud, s3, demo, hook):
+def check_backlog(cloud, s3, hook):
     bucket = watched(s3, rule(*CHANGES, target='small', prefix='k'))
     hook.status = lambda record: 500 if record['s3']['bucket']['name'] == bucket else 200
     for n in range(3):
@@ -228,6 +228,9 @@ def everything(top, hook, secure):
                 test(cloud, s3, demo, hook)
         with report.test('lifecycle rules raise their own events'):
             check_background_events(hook, *background)
+        # After the lifecycle rules: a killed worker keeps its bucket until its lease ends.
+        with report.test('a backlog is bounded, visible and survives a kill'):
+            check_backlog(cloud, s3, hook)
         with report.test("a target's certificate is verified"):
             check_certificates_are_verified(cloud, s3, secure)
     with report.test('bad settings are refused without repeating them'):
