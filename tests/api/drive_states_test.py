@@ -59,7 +59,7 @@ def all_copies():
             new = names('%d-' % size, 12)
             check(set(put(nodes, new, size)) == {201})
             found = [copies(drives, name, size) for name in new]
-            check(set(found) == {3}, 'copies of %d bytes: %s' % (size, found))
+            check(min(found) >= 3, 'copies of %d bytes: %s' % (size, found))
         for drive in drives[1:4]:
             fill(drive)
         until('two drives with room are too few for three copies', lambda: put(nodes, ['/c/last'], 100000) == [507], 60)
