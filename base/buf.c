@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
+#include "base/budget.h"
 #include "base/sanitize.h"
 
 enum {
@@ -227,7 +228,7 @@ static void slab_buf_put(struct buf *buf)
     if (s->free != s->all)
         return;
     partial_remove(s, buf->class_index);
-    if (pools.slabs_free >= SLABS_FREE_MAX) {
+    if (pools.slabs_free >= SLABS_FREE_MAX || pools.slabs_free >= budget_share(BUDGET_FREE_BUFFERS) / SLAB_BYTES) {
         slab_unmap(s);
         return;
     }

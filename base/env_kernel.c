@@ -23,6 +23,7 @@
 #include "base/io_queue.h"
 #include "base/json_memory.h"
 #include "base/log.h"
+#include "base/machine.h"
 
 COUNTER(work_overload, "Jobs refused because too many waited for a worker.");
 
@@ -412,8 +413,7 @@ int kernel_new(const struct kernel_options *options, struct env **ret_env, struc
             goto failed;
         }
     }
-    long     cores = sysconf(_SC_NPROCESSORS_ONLN);
-    uint32_t threads[2] = { [WORK_CPU] = options->cpu_threads ? options->cpu_threads : cores > 0 ? (uint32_t)cores : 1,
+    uint32_t threads[2] = { [WORK_CPU] = options->cpu_threads ? options->cpu_threads : machine_cores(),
                             [WORK_IO] = options->io_threads ? options->io_threads : IO_THREADS_DEFAULT };
     k->io_threads = threads[WORK_IO];
     k->pool[WORK_CPU] = worker_pool_new("cpu", threads[WORK_CPU], &k->done);

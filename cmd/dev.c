@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/budget.h"
 #include "base/cli.h"
 #include "base/log.h"
 #include "cmd/node/cloud.h"
@@ -122,7 +123,7 @@ int cmd_dev(int argc, char **argv)
     bool        access_log = true, new_object_key = false, compute = true;
     static struct cli_list s3_hosts, swift_domains, s3_classes, proxies, public_urls, webhooks;
     const char *s3_region = NULL;
-    uint64_t    port_base = 0, drives = DRIVES_DEFAULT, lifecycle_day = 0, log_time = 0, disk_cache = CLOUD_DISK_CACHE_MIB, shard_rows = CLOUD_SHARD_ROWS;
+    uint64_t    port_base = 0, drives = DRIVES_DEFAULT, lifecycle_day = 0, log_time = 0, shard_rows = CLOUD_SHARD_ROWS;
     struct cli_option options[] = {
         { "data", CLI_STRING, "DIR", "data directory (default: data)", &data, 0, 0 },
         { "listen", CLI_STRING, "ADDR", "listen address of the APIs (default: 127.0.0.1)", &listen, 0, 0 },
@@ -135,7 +136,8 @@ int cmd_dev(int argc, char **argv)
         { "tls-cert", CLI_STRING, "FILE", "serve HTTPS with this certificate chain (PEM)", &cert, 0, 0 },
         { "tls-key", CLI_STRING, "FILE", "private key for --tls-cert (PEM)", &key, 0, 0 },
         { "nbd-ca", CLI_STRING, "FILE", "require NBD clients over TCP to present a certificate from this CA (PEM)", &plan.nbd_ca, 0, 0 },
-        { "disk-cache", CLI_U64, "MIB", "read cache for virtual disks (default: 256)", &disk_cache, 1, CLOUD_DISK_CACHE_MIB_MAX },
+        { "memory", CLI_U64, "MIB", "memory budget for caches and buffers (default: by the machine and its cgroup)", &plan.memory_mib, BUDGET_MIB_MIN, BUDGET_MIB_MAX },
+        { "disk-cache", CLI_U64, "MIB", "read cache for virtual disks (default: a share of --memory)", &plan.disk_cache_mib, 1, CLOUD_DISK_CACHE_MIB_MAX },
         { "shard-rows", CLI_U64, "N", "split a container's shard when it exceeds N objects (default: 1000000)", &shard_rows, CLOUD_SHARD_ROWS_MIN, INT64_MAX },
         { "log-format", CLI_STRING, "text|json", "log format on stderr (default: text)", &format, 0, 0 },
         { "access-log", CLI_BOOL, NULL, "log each object request (default: yes; --no-access-log)", &access_log, 0, 0 },
@@ -212,7 +214,6 @@ int cmd_dev(int argc, char **argv)
     plan.new_object_key = new_object_key;
     plan.s3_day_s = (uint32_t)lifecycle_day;
     plan.s3_log_s = (uint32_t)log_time;
-    plan.disk_cache_mib = (uint32_t)disk_cache;
     plan.shard_rows = shard_rows;
     return cloud_run(&plan);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "base/budget.h"
 #include "base/cli.h"
 #include "base/config.h"
 #include "base/typed.h"
@@ -181,7 +182,7 @@ static int parse_self(struct cloud_plan *plan, struct config *config, struct err
 {
     struct config_section *self = config_find(config, "self", "");
     const char            *roles, *password_file;
-    uint64_t               id, port, lifecycle_day, log_time, disk_cache, drain, notice;
+    uint64_t               id, port, lifecycle_day, log_time, drain, notice;
 
     if (!self)
         return error_set(err, -E_SYNTAX, "no [self] section");
@@ -213,8 +214,8 @@ static int parse_self(struct cloud_plan *plan, struct config *config, struct err
     TRY(config_string(self, "join-listen", NULL, &plan->join_listen, err));
     if (!plan->data)
         return error_set(err, -E_SYNTAX, "[self] has no data directory");
-    TRY(config_u64(self, "disk-cache", CLOUD_DISK_CACHE_MIB, 1, CLOUD_DISK_CACHE_MIB_MAX, &disk_cache, err));
-    plan->disk_cache_mib = (uint32_t)disk_cache;
+    TRY(config_u64(self, "disk-cache", 0, 1, CLOUD_DISK_CACHE_MIB_MAX, &plan->disk_cache_mib, err));
+    TRY(config_u64(self, "memory", 0, BUDGET_MIB_MIN, BUDGET_MIB_MAX, &plan->memory_mib, err));
     TRY(config_string(self, "nbd-listen", NULL, &plan->nbd_listen, err));
     TRY(config_path(self, "nbd-ca", NULL, &plan->nbd_ca, err));
     if (!plan->tls_cert != !plan->tls_key)

@@ -8,9 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/budget.h"
 #include "base/env_kernel.h"
 #include "base/heir.h"
 #include "base/log.h"
+#include "base/machine.h"
 #include "base/rpc_tcp.h"
 #include "cmd/node/certificates.h"
 #include "cmd/node/cloud_actions.h"
@@ -754,7 +756,8 @@ int cloud_run(struct cloud_plan *plan)
 
     cloud.plan = cloud.growing = plan;
     heir_init();
-    cloud.row_memory.limit = ROW_MEMORY_BYTES;
+    budget_set(plan->memory_mib ? plan->memory_mib << 20 : budget_of_machine(plan->compute), machine_cores());
+    cloud.row_memory.limit = budget_share(BUDGET_ROW_CACHE);
     arena_init(&cloud.arena, ARENA_LIMIT_DEFAULT);
     if (kernel_new(&options, &cloud.env, &err) != 0) {
         fprintf(stderr, "ringstack: %s\n", err.text);

@@ -23,7 +23,7 @@
 
 enum {
     CLOUD_DEVICES_MAX = 1024, CLOUD_NODES_MAX = 256, CLOUD_PART_POWER = 10, CLOUD_PART_POWER_JOINED = 13,
-    CLOUD_DISK_CACHE_MIB = 256, CLOUD_DISK_CACHE_MIB_MAX = 1024 * 1024,
+    CLOUD_DISK_CACHE_MIB_MAX = 1024 * 1024,
     CLOUD_DRAIN_MS = 10000,     /* What is in progress when a process ends gets so long. */
     CLOUD_QUIET_MS = 1000       /* Clients that had an answer so lately may send another request on the same connection. */
 };
@@ -79,7 +79,8 @@ struct cloud_plan {
     const char          *nbd_listen;      /* Address of NBD; NULL: with 'nbd_ca' that of the others, without it this machine's. */
     const char          *nbd_ca;          /* NBD clients over TCP show a certificate of this CA. NULL: anybody. */
     enum { NBD_AS_CLUSTER, NBD_CREDENTIALS, NBD_OPEN } nbd_access;   /* Over TCP without 'nbd_ca'. */
-    uint32_t             disk_cache_mib;  /* Of blocks read from virtual disks. */
+    uint64_t             disk_cache_mib;  /* Of blocks read from virtual disks; 0: its share of the budget. */
+    uint64_t             memory_mib;      /* The budget, base/budget.h; 0: by the machine. */
     const char          *rpc_ca, *rpc_cert, *rpc_key;    /* Between nodes: both sides show a certificate of this CA. NULL: plain TCP. */
     uint64_t             certificate_lifetime_s;         /* Of those that this node issues. */
     const char          *admin_password;

@@ -31,6 +31,8 @@ static void compute_one(struct md5_job *job)
 #ifdef __x86_64__
 #include <immintrin.h>
 
+#include "base/budget.h"
+
 /* floor(2^32 * |sin(i + 1)|) */
 static const uint32_t table[64] = {
     0xd76aa478, 0xe8c7b756, 0x242070db, 0xc1bdceee, 0xf57c0faf, 0x4787c62a, 0xa8304613, 0xfd469501,
@@ -249,7 +251,7 @@ int md5_lanes_run(struct md5_lanes *lanes, uint32_t state[4], const uint8_t *dat
         lanes->first = &job;
     lanes->last = &job;
     while (!job.done) {
-        if (job.queued && lanes->running < MD5_WORKERS)
+        if (job.queued && lanes->running < budget_cores())   /* More batches at once would each be emptier. */
             run_batch(lanes, &job);
         else
             task_park_shielded();

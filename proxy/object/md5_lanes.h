@@ -12,8 +12,7 @@
 
 enum {
     MD5_LANES = 8,
-    MD5_BLOCK = 64,
-    MD5_WORKERS = 2   /* Batches at once: more of them would each be emptier. */
+    MD5_BLOCK = 64
 };
 
 struct md5_job {

@@ -18,6 +18,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/budget.h"
 #include "base/counter.h"
 #include "base/io_queue.h"
 #include "storage/device/kv.h"
@@ -26,7 +27,6 @@ COUNTER(kv_get_slow, "Index lookups that had to read from disk.");
 COUNTER(kv_write_slow, "Index writes that RocksDB wanted to delay.");
 
 enum {
-    CACHE_BYTES = 96 * 1024 * 1024,          /* Of the whole process. */
     WRITE_BUFFER_BYTES = 16 * 1024 * 1024,
     LEVEL_BUFFERS = 8,                       /* Size of the first sorted level: as much as what comes down at once. */
     COMPACTION_BUFFERS = 12,                 /* Input of one compaction, which needs as much free space. */
@@ -64,7 +64,7 @@ static struct {
 
 static void shared_init(void)
 {
-    shared.cache = rocksdb_cache_create_lru(CACHE_BYTES);
+    shared.cache = rocksdb_cache_create_lru(budget_share(BUDGET_INDEX_CACHE));
     shared.env = rocksdb_create_default_env();
 }
 

@@ -14,7 +14,6 @@
 
 enum {
     ROW_CACHE_BYTES = 16 * 1024 * 1024,  /* Of a device by itself: the heads of some 35,000 rows. */
-    ROW_MEMORY_BYTES = 160 * 1024 * 1024, /* Of a process whose devices share. */
     ROW_CACHE_ENTRY_MAX = 64 * 1024,     /* Larger rows are not kept. */
     ROW_CACHE_BUCKETS = 32 * 1024
 };

@@ -43,7 +43,7 @@ struct disk_service_options {
     struct blob_directory directory;
     const struct ring *(*index_ring)(void *ctx, uint8_t replicas);    /* As the object service has it. */
     void               *index_ring_ctx;
-    uint64_t            cache_bytes;          /* Read cache of the process; 0: 256 MiB. */
+    uint64_t            cache_bytes;          /* Read cache of the process; 0: its share of the budget. */
     struct disk_limits  limits;
     struct kms         *kms;                  /* NULL: encrypted disks cannot be created, read or written here. */
 };

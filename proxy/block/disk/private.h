@@ -32,7 +32,6 @@ enum {
     DELTA_BYTES = 24 * 1024 * 1024,               /* ... or after so much memory of changes, ... */
     FRESH_BLOCKS = 512 * 1024,                    /* ... or 2 GiB of new segments: what they replaced takes space until then. */
     FRESH_BLOCKS_MIN = 32 * 1024,                 /* Of a smaller disk: a quarter of what it stores, but 128 MiB at least. */
-    NODES_BYTES = 48 * 1024 * 1024,               /* Of maps, for all disks of a process. */
     HISTORY_BYTES_MAX = 8 * 1024 * 1024,          /* Records that are in no index yet; writers wait at half of it. */
     WINDOW_BLOCKS = 256,                          /* Of a read: how many are looked up at a time. */
     DRAFT_CHUNK_BLOCKS = DRAFT_CHUNK_BYTES / BLOCK_BYTES,
@@ -46,7 +45,6 @@ enum {
     SETTLED_DEAD_PART = 16,                       /* This fraction of that, and of the live, is the limit once writes have calmed down. */
     SETTLE_MS = 10 * 1000,
     STREAMS_MAX = 8,                              /* Of a disk, that are noticed. */
-    CACHE_BYTES = 256 * 1024 * 1024,              /* Of blocks that were read, for all disks of a process. */
     ROW_RING_MAX = 9                              /* Replicas of the widest index ring that is looked for. */
 };
 #define MAP_ROOT_BYTES ((uint64_t)NODE_SPOTS * NODE_SPOTS * BLOCK_BYTES)   /* 4 GiB: below one inner node. */

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/budget.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "proxy/block/disk/private.h"
@@ -32,14 +33,14 @@ static struct disk_limits limits_of(const struct disk_limits *given)
         .fresh_blocks = given->fresh_blocks ? given->fresh_blocks : FRESH_BLOCKS,
         .dead_blocks = given->dead_blocks ? given->dead_blocks : DEAD_BLOCKS,
         .settle_ms = given->settle_ms ? given->settle_ms : SETTLE_MS,
-        .nodes_bytes = given->nodes_bytes ? given->nodes_bytes : NODES_BYTES,
+        .nodes_bytes = given->nodes_bytes ? given->nodes_bytes : budget_share(BUDGET_DISK_MAPS),
     };
 }
 
 int disk_service_new(const struct disk_service_options *options, struct disk_service **ret_service, struct error *err)
 {
     struct disk_limits   limits = limits_of(&options->limits);
-    uint64_t             cache_bytes = options->cache_bytes ? options->cache_bytes : CACHE_BYTES;
+    uint64_t             cache_bytes = options->cache_bytes ? options->cache_bytes : budget_share(BUDGET_DISK_CACHE);
     struct disk_service *s = calloc(1, sizeof *s);
 
     if (!s || !(s->nodes = nodes_new(limits.nodes_bytes)) || !(s->zeros = buf_new(WINDOW_BLOCKS * BLOCK_BYTES)) ||

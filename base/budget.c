@@ -1,0 +1,76 @@
+/* base/budget.c - see budget.h. */
+#include "base/budget.h"
+
+#include <assert.h>
+
+#include "base/counter.h"
+#include "base/machine.h"
+
+GAUGE(memory_budget_bytes, "Memory budget, from which caches and buffers take their sizes.");
+GAUGE(cpu_cores, "Cores that the process may use.");
+
+#define MIB (UINT64_C(1) << 20)
+#define GIB (UINT64_C(1) << 30)
+
+/* Not shared out: the program itself, stacks, connections, and the allocator's waste. */
+#define RESERVED_BYTES (192 * MIB)
+enum { RESERVED_PERCENT = 10 };
+
+static const struct {
+    uint32_t percent;
+    uint64_t bytes_max; /* More would be of no use; 0: no limit. */
+} shares[BUDGET_SHARES] = {
+    [BUDGET_ROW_CACHE] = {14, 0},     [BUDGET_INDEX_CACHE] = {14, 0}, [BUDGET_INDEX_WRITES] = {10, 0},
+    [BUDGET_FREE_BUFFERS] = {7, GIB}, [BUDGET_REPAIR] = {4, GIB},     [BUDGET_TRANSFERS] = {12, 0},
+    [BUDGET_NBD] = {7, 4 * GIB},      [BUDGET_DISK_CACHE] = {10, 0},  [BUDGET_DISK_MAPS] = {4, 0},
+    [BUDGET_DISK_CHANGES] = {5, 0},   [BUDGET_DISK_WRITES] = {13, 0},
+};
+
+static uint64_t total_bytes = 2 * GIB;
+static uint32_t total_cores = 2;
+
+uint64_t budget_default(uint64_t physical_bytes, uint64_t cgroup_bytes, bool hosts_guests)
+{
+    uint64_t limit = cgroup_bytes < physical_bytes ? cgroup_bytes : physical_bytes;
+    uint64_t bytes = physical_bytes / 4;
+
+    /* A compute host keeps at most 2 GiB from its guests by default. */
+    if (hosts_guests ? bytes > 2 * GIB : bytes < 2 * GIB)
+        bytes = 2 * GIB;
+    /* The page cache and child processes count against the same limit. */
+    if (bytes > limit / 2)
+        bytes = limit / 2;
+    return bytes < BUDGET_MIB_MIN * MIB ? BUDGET_MIB_MIN * MIB : bytes / MIB * MIB;
+}
+
+uint64_t budget_of_machine(bool hosts_guests)
+{
+    return budget_default(machine_physical_bytes(), machine_cgroup_limits("").memory_bytes, hosts_guests);
+}
+
+void budget_set(uint64_t bytes, uint32_t cores)
+{
+    assert(bytes >= BUDGET_MIB_MIN * MIB && cores > 0);
+    total_bytes = bytes;
+    total_cores = cores;
+    gauge_set(memory_budget_bytes, bytes);
+    gauge_set(cpu_cores, cores);
+}
+
+uint64_t budget_bytes(void)
+{
+    return total_bytes;
+}
+
+uint32_t budget_cores(void)
+{
+    return total_cores;
+}
+
+uint64_t budget_share(enum budget_share share)
+{
+    uint64_t shared = (total_bytes - RESERVED_BYTES) / 100 * (100 - RESERVED_PERCENT);
+    uint64_t bytes = shared / 100 * shares[share].percent;
+
+    return shares[share].bytes_max && bytes > shares[share].bytes_max ? shares[share].bytes_max : bytes;
+}

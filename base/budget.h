@@ -1,0 +1,38 @@
+/* base/budget.h - the process's memory budget and cores, from which caches and pools take their sizes.
+ *
+ * Until budget_set() is called they are constants, so tests and the simulator behave alike on every machine.
+ * Any thread. */
+#ifndef BASE_BUDGET_H
+#define BASE_BUDGET_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { BUDGET_MIB_MIN = 512, BUDGET_MIB_MAX = 16 * 1024 * 1024 };
+
+/* Each is for the whole process: a user with several instances divides it. */
+enum budget_share {
+    BUDGET_ROW_CACHE,
+    BUDGET_INDEX_CACHE,  /* RocksDB's block cache. */
+    BUDGET_INDEX_WRITES, /* Its memtables. */
+    BUDGET_FREE_BUFFERS, /* Kept in pools for reuse. */
+    BUDGET_REPAIR,
+    BUDGET_TRANSFERS, /* Object data on its way. */
+    BUDGET_NBD,       /* Requests in flight. */
+    BUDGET_DISK_CACHE,
+    BUDGET_DISK_MAPS,    /* Cached nodes of block maps. */
+    BUDGET_DISK_CHANGES, /* Map changes that await a checkpoint. */
+    BUDGET_DISK_WRITES,  /* Write buffers. */
+    BUDGET_SHARES
+};
+
+/* The budget for a machine with that memory and cgroup limit. A host of guests leaves more to them. */
+uint64_t budget_default(uint64_t physical_bytes, uint64_t cgroup_bytes, bool hosts_guests);
+uint64_t budget_of_machine(bool hosts_guests); /* The same for this machine. */
+/* Once, before other threads start. */
+void budget_set(uint64_t bytes, uint32_t cores);
+uint64_t budget_bytes(void);
+uint32_t budget_cores(void);
+uint64_t budget_share(enum budget_share share); /* Bytes. */
+
+#endif
