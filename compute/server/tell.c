@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "compute/server/hypervisor/hypervisor.h"
+#include "compute/server/plain_text.h"
 #include "compute/server/server.h"
 #include "storage/device/device.h"
 
@@ -11,17 +12,14 @@ enum { TELL_S = 60, PIECE_BYTES = 1024 * 1024 };
 
 /* --- What it writes on its serial console. --- */
 
-/* Text that JSON can hold: no control bytes but line ends and tabs, nothing that is no UTF-8. */
+/* Text that JSON can hold: no escape sequences, no control bytes but line ends and tabs, nothing that is no UTF-8. */
 static const char *clean(struct arena *arena, struct slice text)
 {
-    char  *out = arena_alloc(arena, text.size + 1);
-    size_t size = 0;
+    char *out = arena_alloc(arena, text.size + 1);
 
     if (out == NULL)
         return NULL;
-    for (size_t i = 0; i < text.size; i++)
-        if (text.data[i] == '\n' || text.data[i] == '\t' || text.data[i] >= ' ')
-            out[size++] = (char)text.data[i];
+    size_t size = plain_text(text, out);
     out[size] = '\0';
     bool valid = http_valid_utf8(slice_of(out, size));
     for (size_t i = 0; i < size && !valid; i++)
