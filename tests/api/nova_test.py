@@ -227,6 +227,8 @@ def test_one(admin, demo, disk):
         admin.ok(202, 'POST', path + '/action', {'os-resetState': {'state': 'active'}})
         check(demo.ok(200, 'GET', path)['server']['status'] == 'ACTIVE')
         fault(demo.ok(409, 'POST', path + '/action', {'os-getConsoleOutput': {}}), 'conflictingRequest', 'not ready')
+        fault(demo.ok(409, 'GET', path + '/counters'), 'conflictingRequest', 'not ready')
+        demo.ok(403, 'GET', path + '/diagnostics')
     with report.test('nova: tags; metadata of a server that never ran is left alone'):
         check(demo.ok(200, 'PUT', path + '/tags', {'tags': ['a', 'b', 'a']}, version='2.26') == {'tags': ['a', 'b']})
         demo.ok(201, 'PUT', path + '/tags/c', version='2.26')

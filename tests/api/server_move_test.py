@@ -65,6 +65,8 @@ def test_moves(hosts, lab):
     with report.test('servers: what only its host knows is told by any'):   # The first one is asked.
         numbers = lab.api.ok(200, 'GET', '/servers/%s/diagnostics' % server, version='2.48')
         check(numbers['state'] == 'running' and numbers['num_disks'] == 1 and numbers['cpu_details'][0]['time'] > 0, numbers)
+        counters = lab.api.ok(200, 'GET', '/servers/%s/counters' % server)['counters']
+        check(set(counters) == {'cpu_details', 'disk_details', 'nic_details'} and counters['cpu_details'][0]['time'] > 0, counters)
         lab.says(server, 'login:')
         check(b' 101 ' in first_words(lab, server, 'vnc', 'novnc') and b'login: ' in first_words(lab, server, 'serial', 'serial'))
     with report.test('servers: one moves to another host while it runs'):

@@ -5,6 +5,8 @@
 
 #include "compute/server/hypervisor/hypervisor.h"
 
+enum { DIAGNOSTICS_STANDARD = 48 };   /* The microversion from which diagnostics have one format. */
+
 /* Asks the server's host. The call fails with 404, 409 or 503; else '*ret_answer' is the caller's. */
 WAITS static int ask_host(struct rest_call *call, Rs__NovaAsk *question, json_t **ret_answer)
 {
@@ -88,6 +90,23 @@ WAITS static int diagnostics(struct rest_call *call)
     return rc ? rc : rest_answer(call, numbers);
 }
 
+/* The part of the diagnostics that is about the guest alone, and so may be shown to its project. */
+WAITS static int counters(struct rest_call *call)
+{
+    Rs__NovaAsk question = RS__NOVA_ASK__INIT;
+    json_t     *numbers = NULL;
+
+    question.what = RS__NOVA_ASK__WHAT__NUMBERS;
+    question.version = DIAGNOSTICS_STANDARD;
+    int rc = ask_host(call, &question, &numbers);
+    if (rc)
+        return rc;
+    json_t *shown = json_pack("{s:O?, s:O?, s:O?}", "cpu_details", json_object_get(numbers, "cpu_details"), "disk_details",
+                              json_object_get(numbers, "disk_details"), "nic_details", json_object_get(numbers, "nic_details"));
+    json_decref(numbers);
+    return rest_answer_one(call, "counters", shown);
+}
+
 /* Guests see one NUMA node: there is nothing to tell. */
 static int topology(struct rest_call *call)
 {
@@ -154,6 +173,7 @@ static const struct rest_route routes[] = {
     { P "os-remote-consoles", ACTION, POLICY_MEMBER, old_console, 200, "os-getRDPConsole", &old_body, 0, 5 },
     { P "os-remote-consoles", "POST", "/servers/{id}/remote-consoles", POLICY_MEMBER, console, 200, "remote_console", &console_body, 6, 0 },
     { P "os-server-diagnostics", "GET", "/servers/{id}/diagnostics", POLICY_ADMIN, diagnostics, .status = 200 },
+    { P "os-server-counters", "GET", "/servers/{id}/counters", POLICY_READER, counters, .status = 200 },
     { P "compute:server:topology:index", "GET", "/servers/{id}/topology", POLICY_READER, topology, .since = 78 },
     { P "os-admin-password", ACTION, POLICY_MEMBER, set_password, 202, "changePassword", &password_body, 0, 0 },
     { P "os-server-password:show", "GET", "/servers/{id}/os-server-password", POLICY_READER, get_password, .status = 200 },
