@@ -54,7 +54,7 @@ int cloud_dashboard_start(struct cloud *cloud, struct error *err)
         .services = {
             { "identity", &cloud->keystone, false }, { "object-store", &cloud->swift, false }, { "image", &cloud->images, false },
             { "volume", &cloud->volumes, false },    { "network", &cloud->networks, false },   { "compute", &cloud->servers, false },
-            { "console", &cloud->consoles, false },
+            { "console", &cloud->consoles, false },  { "load-balancer", &cloud->balancers, false },
             { "metrics", &cloud->metrics, true },    { "cluster", &cloud->admin_api, true },
         },
     };

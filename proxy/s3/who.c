@@ -50,6 +50,15 @@ static void explain(struct s3_call *c, const struct s3_auth *auth)
     }
 }
 
+/* An unsigned request may carry a project's Keystone token, as in Swift. With any other token it stays anonymous. */
+static int identify_by_token(struct s3_call *c)
+{
+    bool                           present;
+    const struct identity_context *who = identity_of_request(c->s3->identity, c->rq, &present);
+
+    return who && who->project_id[0] ? s3_become(c, who) : 0;
+}
+
 int s3_identify(struct s3_call *c)
 {
     struct s3_auth_options options = s3_auth_options(c);
@@ -70,6 +79,8 @@ int s3_identify(struct s3_call *c)
     c->signed_s = auth->signed_s;
     if (auth->who)
         rc = s3_become(c, auth->who);
+    else if (auth->kind == S3_AUTH_NONE)
+        rc = identify_by_token(c);
     if (rc == 0)
         rc = s3_body_open(body, c->rq, auth, &c->err);
     if (rc)

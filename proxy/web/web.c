@@ -7,6 +7,7 @@
 /* Pages load their own files and speak with this port, nothing else; nobody may frame them. Pictures of consoles are data. */
 #define PAGE_LINES                                                                                                            \
     "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: blob:; "          \
+    "media-src blob:; "                                                                                                       \
     "font-src 'self'; connect-src 'self'; form-action 'self'; frame-src 'self'; frame-ancestors 'none'; base-uri 'none'\r\n"  \
     "X-Frame-Options: DENY\r\nX-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\n"                            \
     "Cross-Origin-Opener-Policy: same-origin\r\nCross-Origin-Resource-Policy: same-origin\r\n"

@@ -86,10 +86,26 @@ def main():
             check(ask('POST', path, form(user.token)[0])[0] == 400, 'a form without its type')
             check(ask('POST', path, *form('x' * 8200))[0] == 413)
 
+        with open(os.path.join(cloud.data, 'openrc-demo')) as f:
+            password = re.search(r"OS_PASSWORD='?([^'\n]+)", f.read()).group(1)
+        demo = type(user)(cloud.base).login('demo:demo', password)
+
+        with report.test("S3 takes a project's token, and applies the bucket policy to it"):
+            bucket, mine = '/api/object-store/c', {'X-Auth-Token': user.token}
+            deny = '{"Statement": [{"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::c/no/*"}]}'
+            for other in ({}, {'X-Auth-Token': 'wrong'}, {'X-Auth-Token': demo.token}):
+                check(ask('PUT', bucket + '?policy', deny, other)[0] in (403, 404), other)
+                check(ask('GET', bucket + '/page%20%25.html', headers=other)[0] in (403, 404), other)
+            check(ask('PUT', bucket + '?policy', deny, mine)[0] == 204)
+            check(ask('PUT', bucket + '/yes', b'1', mine)[0] == 200)
+            check(ask('PUT', bucket + '/no/1', b'1', mine)[0] == 403)
+            check(ask('POST', '/download/object-store/c/yes', *form(user.token))[2] == b'1')
+            check(ask('DELETE', bucket + '?policy', headers=mine)[0] == 204)
+
+        with report.test('load balancers are reached too'):
+            check(b'"loadbalancers"' in ask('GET', '/api/load-balancer/v2/lbaas/loadbalancers', headers={'X-Auth-Token': demo.token})[2])
+
         with report.test('metrics are for administrators'):
-            with open(os.path.join(cloud.data, 'openrc-demo')) as f:
-                password = re.search(r"OS_PASSWORD='?([^'\n]+)", f.read()).group(1)
-            demo = type(user)(cloud.base).login('demo:demo', password)
             check(ask('GET', '/api/metrics/metrics')[0] == 403)
             check(ask('GET', '/api/metrics/metrics', headers={'X-Auth-Token': demo.token})[0] == 403)
             status, _, text = ask('GET', '/api/metrics/metrics', headers={'X-Auth-Token': user.token})
