@@ -3,7 +3,7 @@ import { hasDotSegment } from './path'
 import { session, signOut } from './session'
 import { t } from './words'
 
-export type Service = 'identity' | 'image' | 'volume' | 'network' | 'compute' | 'object-store' | 'metrics'
+export type Service = 'identity' | 'image' | 'volume' | 'network' | 'compute' | 'load-balancer' | 'object-store' | 'metrics'
 
 // Where a service's paths begin, and the microversion that these pages are written for.
 const roots: Record<Service, { path: string, version?: string }> = {
@@ -12,6 +12,7 @@ const roots: Record<Service, { path: string, version?: string }> = {
     volume: { path: '/api/volume/v3', version: 'volume 3.67' },
     network: { path: '/api/network/v2.0' },
     compute: { path: '/api/compute/v2.1', version: 'compute 2.79' },
+    'load-balancer': { path: '/api/load-balancer/v2/lbaas' },
     'object-store': { path: '/api/object-store' },
     metrics: { path: '/api/metrics' },
 }
@@ -31,6 +32,7 @@ function sentence(text: string): string {
         if (typeof detail === 'string' && detail) return detail
         return Object.values(value).map(look).find(Boolean) ?? ''
     }
+    if (/<Error>.*<Message>/s.test(text)) return new DOMParser().parseFromString(text.trim(), 'application/xml').querySelector('Message')?.textContent ?? ''
     let found = /<p>([\s\S]*?)<\/p>/.exec(text)?.[1] ?? text
     try { found = look(JSON.parse(text)) } catch { /* Not JSON: a page, or a line of text. */ }
     return found.replace(/<[^>]*>/g, ' ').replace(/\s+/g, ' ').trim().slice(0, 500)

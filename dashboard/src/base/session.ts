@@ -20,7 +20,7 @@ export const farewell = new Store('')   // Why one has to log in again.
 // Types of the catalog; the first that is there counts.
 const types: Partial<Record<Service, string[]>> = {
     identity: ['identity'], image: ['image'], volume: ['volumev3', 'block-storage'], network: ['network'], compute: ['compute'],
-    'object-store': ['object-store'],
+    'object-store': ['object-store'], 'load-balancer': ['load-balancer'],
 }
 
 function keep(next: Session | null) {
