@@ -139,6 +139,8 @@ test-cluster: deps-build deps-test
 test-web: deps-build
 	$(Q)tools/install-deps test web dashboard guest
 	$(Q)$(MAKE) --no-print-directory -j$(J) all build/guest/guest.qcow2
+	$(Q)dashboard/check
+	$(Q)$(ISOLATE) rm -rf build/web-records
 	$(Q)$(RUN_TESTS) --log $(B)/logs $(WEB)
 
 ## conformance-swift: the same random requests to a fresh cloud and to OpenStack Swift (ARGS='--requests N --proxies 3')

@@ -20,8 +20,10 @@ def test(name, wrong):
 
 
 def table(language):
-    with open(os.path.join(SOURCE, 'words', language + '.json'), encoding='utf-8') as f:
-        pairs = json.load(f, object_pairs_hook=list)
+    pairs = []
+    for path in glob.glob(os.path.join(SOURCE, 'words', '*%s.json' % language)):
+        with open(path, encoding='utf-8') as f:
+            pairs += json.load(f, object_pairs_hook=list)
     test('%s: no word is there twice' % language, {k for i, (k, _) in enumerate(pairs) if k in dict(pairs[:i])})
     return dict(pairs)
 

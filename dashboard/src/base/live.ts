@@ -4,6 +4,8 @@ import { session } from './session'
 import { Store } from './store'
 
 const CALM_MS = 6000, QUICK_MS = 1000, QUICK_FOR_MS = 20000
+const SOON_MS = 200     // The first look after a change; the pause then grows with the time since.
+const SEEN_MAX = 200
 const SHARE = 10   // A list that takes long is asked for less often: at most a tenth of the time.
 const seen = new Map<string, unknown>()       // The last answers: a page that is opened again shows them at once.
 const changes = new Store(0)                  // When something was last changed here.
@@ -31,7 +33,9 @@ export function useLive<T>(key: string, load: (signal: AbortSignal, before: T | 
             try {
                 const data = await load(mine.signal, seen.get(name) as T | undefined)
                 if (mine.signal.aborted) return
+                seen.delete(name)
                 seen.set(name, data)
+                if (seen.size > SEEN_MAX) seen.delete(seen.keys().next().value!)
                 state.current.error = undefined
             } catch (error) {
                 if (mine.signal.aborted) return
@@ -40,7 +44,8 @@ export function useLive<T>(key: string, load: (signal: AbortSignal, before: T | 
             redraw(n => n + 1)
             const data = seen.get(name) as T | undefined
             const quick = Date.now() - changes.value < QUICK_FOR_MS || (data !== undefined && busy?.(data))
-            timer = setTimeout(() => document.hidden ? undefined : run(), Math.max(quick ? QUICK_MS : CALM_MS, (Date.now() - began) * SHARE))
+            const pause = quick ? Math.min(QUICK_MS, Math.max(SOON_MS, (Date.now() - changes.value) / 2)) : CALM_MS
+            timer = setTimeout(() => document.hidden ? undefined : run(), Math.max(pause, (Date.now() - began) * SHARE))
         }
         const look = () => { if (!document.hidden) run() }
         const stop = changes.follow(run)

@@ -1,5 +1,5 @@
 // base/store.ts - a value that components follow.
-import { useEffect, useState } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 
 export class Store<T> {
     private listeners = new Set<() => void>()
@@ -20,7 +20,7 @@ export class Store<T> {
 
 export function useStore<T>(store: Store<T>): T {
     const [, again] = useState(0)
-    useEffect(() => store.follow(() => again(n => n + 1)), [store])
+    useLayoutEffect(() => store.follow(() => again(n => n + 1)), [store])
     return store.value
 }
 

@@ -1,7 +1,20 @@
 // base/words.ts - every text that a person reads, in the languages of words/. tests/dashboard/words_test.py finds what is missing.
-import en from '../words/en.json'
-import ko from '../words/ko.json'
+import adminEn from '../words/admin.en.json'
+import adminKo from '../words/admin.ko.json'
+import networksEn from '../words/networks.en.json'
+import networksKo from '../words/networks.ko.json'
+import objectsEn from '../words/objects.en.json'
+import objectsKo from '../words/objects.ko.json'
+import operatorEn from '../words/operator.en.json'
+import operatorKo from '../words/operator.ko.json'
+import serversEn from '../words/servers.en.json'
+import serversKo from '../words/servers.ko.json'
+import commonEn from '../words/en.json'
+import commonKo from '../words/ko.json'
 import { remember, remembered, Store } from './store'
+
+const en = { ...commonEn, ...adminEn, ...networksEn, ...objectsEn, ...operatorEn, ...serversEn }
+const ko = { ...commonKo, ...adminKo, ...networksKo, ...objectsKo, ...operatorKo, ...serversKo }
 
 export type Word = keyof typeof en
 export type Language = 'en' | 'ko'

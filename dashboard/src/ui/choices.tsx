@@ -15,10 +15,10 @@ export function Choices() {
         dress(next)
     }
     return <div class="choices">
-        <select aria-label={t('language')} value={language.value} onChange={event => speak(event.currentTarget.value as Language)}>
+        <select data-action="@frame.language" aria-label={t('language')} value={language.value} onChange={event => speak(event.currentTarget.value as Language)}>
             {Object.entries(languages).map(([code, name]) => <option key={code} value={code}>{name}</option>)}
         </select>
-        <select aria-label={t('theme')} value={theme} onChange={event => choose(event.currentTarget.value)}>
+        <select data-action="@frame.theme" aria-label={t('theme')} value={theme} onChange={event => choose(event.currentTarget.value)}>
             {Object.entries(themes).map(([name, word]) => <option key={name} value={name}>{t(word)}</option>)}
         </select>
     </div>

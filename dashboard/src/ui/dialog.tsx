@@ -1,6 +1,6 @@
 // ui/dialog.tsx - questions: a form from a table of fields, or a yes or no.
 import { type ComponentChildren } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { changed } from '../base/live'
 import { Store, useStore } from '../base/store'
 import { t, type Word } from '../base/words'
@@ -8,6 +8,7 @@ import { Fields, type Field, initialOf, type Values } from './form'
 import { Trouble } from './notices'
 
 const open = new Store<{ id: number, show: (close: () => void) => ComponentChildren }[]>([])
+const NAMES_MAX = 100
 let last = 0
 
 export function show(dialog: (close: () => void) => ComponentChildren) {
@@ -16,8 +17,24 @@ export function show(dialog: (close: () => void) => ComponentChildren) {
 
 function Dialog({ close, children }: { close: () => void, children: ComponentChildren }) {
     const element = useRef<HTMLDialogElement>(null)
-    useEffect(() => { element.current?.showModal() }, [])
+    useLayoutEffect(() => {
+        const dialog = element.current!, opener = document.activeElement as HTMLElement | null
+        dialog.showModal()
+        return () => {
+            dialog.close()
+            opener?.focus()
+        }
+    }, [])
     return <dialog ref={element} aria-labelledby="question" onClose={close}>{children}</dialog>
+}
+
+// A dialog that only shows something.
+export function tell(title: string, body: ComponentChildren) {
+    show(close => <>
+        <h2 id="question">{title}</h2>
+        {body}
+        <footer><button data-action="@dialog.close" onClick={close}>{t('close')}</button></footer>
+    </>)
 }
 
 export function Dialogs() {
@@ -30,7 +47,11 @@ export function Dialogs() {
 export interface Question {
     title: string
     text?: string
+    removes?: string[] | (() => Promise<string[]>)   // Everything that will be gone, by name. Nothing is submitted before it is shown.
+    affects?: string[]                               // Or what is changed without being removed.
+    typed?: string                                   // Must be typed first, where much can be lost.
     fields?: Field[]
+    body?: (values: Values) => ComponentChildren     // Beneath the fields, such as a preview.
     button: Word
     danger?: boolean
     // May report how much is done, from 0 to 1; the signal says that nobody waits any more.
@@ -41,18 +62,34 @@ export function ask(question: Question) {
     show(close => <Form question={question} close={close} />)
 }
 
+function Names({ word, names }: { word: Word, names: string[] }) {
+    return <>
+        <p>{t(word)}</p>
+        <ul class="names" tabIndex={0} aria-label={t(word)}>
+            {names.slice(0, NAMES_MAX).map((name, i) => <li key={i}>{name}</li>)}
+            {names.length > NAMES_MAX && <li>{t('andMore', { count: names.length - NAMES_MAX })}</li>}
+        </ul>
+    </>
+}
+
 function Form({ question, close }: { question: Question, close: () => void }) {
-    const { title, text, fields = [], button, danger, submit } = question
+    const { title, text, fields = [], button, danger, removes, affects, typed, body, submit } = question
+    const [doomed, setDoomed] = useState(typeof removes === 'function' ? undefined : removes ?? [])
+    const [echo, setEcho] = useState('')
     const [values, setValues] = useState<Values>(() => initialOf(fields))
     const [error, setError] = useState<unknown>()
     const [share, setShare] = useState<number | undefined>()
     const [busy, setBusy] = useState(false)
     const stop = useRef(new AbortController())
-    useEffect(() => () => stop.current.abort(), [])
+    useEffect(() => {
+        if (typeof removes === 'function') removes().then(setDoomed, setError)
+        return () => stop.current.abort()
+    }, [])
+    const ready = !busy && !!doomed && (typed === undefined || echo === typed)
 
     const run = async (event: Event) => {
         event.preventDefault()
-        if (busy) return
+        if (!ready) return
         setBusy(true)
         setError(undefined)
         try {
@@ -65,15 +102,21 @@ function Form({ question, close }: { question: Question, close: () => void }) {
         }
         changed()
     }
-    return <form method="dialog" onSubmit={run}>
+    return <form method="dialog" data-action="@dialog.submit" onSubmit={run}>
         <h2 id="question">{title}</h2>
+        {!!doomed?.length && <Names word="willRemove" names={doomed} />}
+        {affects && <Names word="willAffect" names={affects} />}
         {text && <p>{text}</p>}
         <Fields fields={fields} values={values} change={setValues} />
+        {body?.(values)}
+        {typed !== undefined && <label class="field typed">{t('typeToConfirm', { name: typed })}
+            <input type="text" name="typed" value={echo} autocomplete="off" spellcheck={false} onInput={event => setEcho(event.currentTarget.value)} />
+        </label>}
         <Trouble error={error} />
         {share !== undefined && <progress value={share} max={1} aria-label={t('progress')} />}
         <footer>
-            <button type="button" class="quiet" onClick={close}>{t('cancel')}</button>
-            <button type="submit" class={danger ? 'danger' : 'main'} disabled={busy} autofocus={!fields.length}>{t(button)}</button>
+            <button type="button" class="quiet" data-action="@dialog.cancel" onClick={close}>{t('cancel')}</button>
+            <button type="submit" class={danger ? 'danger' : 'main'} disabled={!ready} autofocus={!fields.length && typed === undefined}>{t(button)}</button>
         </footer>
     </form>
 }

@@ -49,7 +49,7 @@ export function Notices() {
         {useStore(notices).map(n => <div key={n.id} class={n.bad ? 'notice bad' : 'notice'}>
             <Icon name={n.bad ? 'alert' : 'check'} />
             <div>{n.text}{n.request && <small>{t('requestId')} <code>{n.request}</code></small>}</div>
-            <button class="quiet" aria-label={t('close')} onClick={() => drop(n.id)}><Icon name="close" /></button>
+            <button class="quiet" data-action="@notice.close" aria-label={t('close')} onClick={() => drop(n.id)}><Icon name="close" /></button>
         </div>)}
     </div>
 }

@@ -1,6 +1,8 @@
 // ui/parts.tsx - the small things that pages are made of.
 import type { ComponentChildren } from 'preact'
+import { useRef, useState } from 'preact/hooks'
 import { number } from '../base/format'
+import type { ActionId } from '../base/page'
 import { known, t, type Word } from '../base/words'
 
 // Paths in a square of 24.
@@ -13,6 +15,13 @@ const icons = {
     cluster: 'M12 3l8 4.5v9L12 21l-8-4.5v-9zM12 12l8-4.5M12 12v9M12 12L4 7.5', close: 'M6 6l12 12M18 6L6 18', check: 'M5 13l4 4 10-11',
     alert: 'M12 4l9 16H3zM12 10v4M12 17h.1', more: 'M5 12h.1M12 12h.1M19 12h.1', down: 'M12 4v12M7 11l5 5 5-5M5 20h14', up: 'M12 16V4M7 9l5-5 5 5M5 20h14',
     back: 'M15 5l-7 7 7 7', out: 'M10 4H5v16h5M15 8l4 4-4 4M19 12H9', console: 'M3 5h18v14H3zM7 9l3 3-3 3M12 15h4', router: 'M12 3a9 9 0 1 0 .01 0zM8 9l8 6M8 15l8-6',
+    menu: 'M4 6h16M4 12h16M4 18h16', fold: 'M7 10l5 5 5-5', forward: 'M9 5l7 7-7 7', copy: 'M9 9h11v11H9zM5 15H4V4h11v1',
+    play: 'M7 4l13 8-13 8z', power: 'M12 3v9M7 6a8 8 0 1 0 10 0', restart: 'M20 4v5h-5M20 9a8.5 8.5 0 1 0 .5 5', history: 'M12 3a9 9 0 1 0 .01 0zM12 7v5l3 3',
+    balancer: 'M12 3v7M12 10l-7 6v5M12 10v11M12 10l7 6v5', wall: 'M3 5h18v14H3zM3 12h18M9 5v7M15 12v7', lock: 'M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4',
+    graph: 'M6 4a2 2 0 1 0 .01 0zM18 7a2 2 0 1 0 .01 0zM10 17a2 2 0 1 0 .01 0zM8 6.5l8 2M17 11l-6 6M6.5 8l3 9', trace: 'M3 18h5l3-12 4 12 2-6h4',
+    user: 'M12 4a4 4 0 1 0 .01 0zM4 21c0-8 16-8 16 0', users: 'M9 5a3.5 3.5 0 1 0 .01 0zM2 20c0-7 14-7 14 0M16 5c4 1 4 6 0 7M19 15c2 1 3 3 3 5',
+    tag: 'M3 3h8l10 10-8 8L3 11zM7.5 7.5h.1', chart: 'M4 4v16h16M8 15l4-5 3 3 5-6', drive: 'M3 14l3-9h12l3 9v5H3zM3 14h18M17 16.5h.1',
+    heart: 'M3 12h4l2-6 5 12 2-6h5', sliders: 'M4 7h16M4 17h16M9 4v6M15 14v6', link: 'M10 14l4-4M8 11l-3 3a3.5 3.5 0 0 0 5 5l3-3M16 13l3-3a3.5 3.5 0 0 0-5-5l-3 3',
     sun: 'M12 8a4 4 0 1 0 .01 0zM12 2v2M12 20v2M2 12h2M20 12h2M5 5l1.5 1.5M17.5 17.5L19 19M19 5l-1.5 1.5M6.5 17.5L5 19',
 }
 export type IconName = keyof typeof icons
@@ -40,6 +49,15 @@ export function Meter({ word, used, limit, show = number }: { word: Word, used: 
     </div>
 }
 
+interface ButtonProps { action: ActionId, word: Word, onClick: () => void, icon?: IconName, create?: boolean, disabled?: boolean }
+
+// 'create' makes it the page's main button, which the key 'n' presses.
+export function Button({ action, word, onClick, create, icon = create ? 'launch' : undefined, disabled }: ButtonProps) {
+    return <button type="button" class={create ? 'main' : undefined} data-action={action} data-create={create} disabled={disabled} onClick={onClick}>
+        {icon && <Icon name={icon} />}{t(word)}
+    </button>
+}
+
 export function Head({ title, back, children }: { title: string, back?: string, children?: ComponentChildren }) {
     return <header class="head">
         {back && <a class="button quiet" href={back} aria-label={t('back')}><Icon name="back" /></a>}
@@ -54,13 +72,23 @@ export function Facts({ facts }: { facts: [Word, ComponentChildren][] }) {
 }
 
 export function Tabs({ tabs, at, base }: { tabs: [string, Word][], at: string, base: string }) {
-    return <nav class="tabs">{tabs.map(([name, word]) =>
+    return <nav class="tabs" aria-label={t('sections')}>{tabs.map(([name, word]) =>
         <a key={name} href={name ? `${base}/${name}` : base} aria-current={name === at ? 'page' : undefined}>{t(word)}</a>)}</nav>
 }
 
-export function Copy({ text }: { text: string }) {
-    return <code class="copy" title={t('clickToCopy')} onClick={event => {
-        getSelection()?.selectAllChildren(event.currentTarget)
-        navigator.clipboard?.writeText(text).catch(() => {})
-    }}>{text}</code>
+// Text with a button that copies it. Without HTTPS there is no clipboard API, and the older command does it.
+export function Copy({ text, block }: { text: string, block?: boolean }) {
+    const code = useRef<HTMLElement>(null)
+    const [result, setResult] = useState<Word>()
+    const copy = async () => {
+        getSelection()?.selectAllChildren(code.current!)
+        const done = await navigator.clipboard?.writeText(text).then(() => true, () => false) || document.execCommand('copy')
+        setResult(done ? 'copied' : 'copyByHand')
+    }
+    return <span class={block ? 'copy block' : 'copy'}>
+        <code ref={code}>{text}</code>
+        <button type="button" class="quiet" data-action="@text.copy" aria-label={t('copy')} title={t('copy')} onClick={copy} onBlur={() => setResult(undefined)}>
+            <Icon name={result === 'copied' ? 'check' : 'copy'} /></button>
+        <small role="status" class={result === 'copyByHand' ? undefined : 'unseen'}>{result && t(result)}</small>
+    </span>
 }

@@ -1,15 +1,19 @@
 // ui/table.tsx - a list of things: found by words, sorted, chosen by mouse or keys. Only the rows in view are drawn, so that
 // thousands cost what a screenful does.
 import type { ComponentChildren } from 'preact'
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { ApiError } from '../base/api'
 import { type Live } from '../base/live'
+import type { ActionId } from '../base/page'
+import type { Pager } from '../base/paged'
 import { remember, remembered } from '../base/store'
 import { t, type Word } from '../base/words'
 import { ask, type Question } from './dialog'
 import { notify, perform, Trouble } from './notices'
-import { Icon } from './parts'
+import { Icon, type IconName } from './parts'
 
 const ROW_PX = 36, SPARE_ROWS = 12   // The height of .rows tr in style.css.
+const AT_ONCE = 6                    // Requests of an action on many rows.
 
 export interface Column<T> {
     word: Word
@@ -17,20 +21,27 @@ export interface Column<T> {
     show?: (row: T) => ComponentChildren
     wide?: boolean                       // Takes the room that is left.
     right?: boolean
+    minor?: boolean                      // Left out on a narrow screen.
 }
 
+export const cellClass = <T,>(c: Column<T>): string => [c.wide && 'wide', c.right && 'right', c.minor && 'minor'].filter(Boolean).join(' ')
+
 export interface Action<T> {
+    id?: ActionId
     word: Word
     when?: (row: T) => boolean
     run?: (row: T) => Promise<unknown>   // At once; for all rows that are chosen, too.
-    sure?: boolean                       // Asks first.
+    sure?: boolean                       // Asks first, and names the rows.
+    removes?: (row: T) => string[] | Promise<string[]>   // With 'sure': what goes with the row.
+    keeps?: Word                         // With 'sure': the row stays, and this text says what happens to it.
+    button?: IconName                    // On the page of one thing, a button of its own beside the menu.
     form?: (row: T) => Question          // Or with a question.
     go?: (row: T) => void                // Or by leaving the page.
 }
 
 interface Props<T> {
     name: string                         // Under which the order is remembered.
-    live: Live<T[]>
+    live: Live<T[]> & { pager?: Pager }  // With a pager (usePaged) the server finds and sorts.
     id: (row: T) => string
     title: (row: T) => string            // What a person calls it.
     columns: Column<T>[]
@@ -40,6 +51,7 @@ interface Props<T> {
 }
 
 export function Table<T>({ name, live, id, title, columns, actions = [], href, empty }: Props<T>) {
+    const { pager } = live
     const [find, setFind] = useState('')
     const [order, setOrder] = useState<[number, boolean]>(() => JSON.parse(remembered('order.' + name) ?? '[0,true]'))
     const [chosen, setChosen] = useState<Set<string>>(new Set())
@@ -54,7 +66,13 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
         return () => removeEventListener('resize', look)
     }, [])
 
+    useEffect(() => {
+        box.current?.scrollTo({ top: 0 })
+        setAt(0)
+    }, [pager?.page, pager?.find])
+
     const rows = useMemo(() => {
+        if (pager) return live.data ?? []
         const words = find.toLowerCase().split(/\s+/).filter(Boolean)
         const found = (live.data ?? []).filter(row => {
             const text = () => (id(row) + ' ' + columns.map(c => c.value(row)).join(' ')).toLowerCase()
@@ -100,74 +118,107 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
     const many = actions.filter(a => a.run)
     return <section class="table">
         <div class="bar">
-            <input type="search" data-find value={find} placeholder={t('find')} aria-label={t('find')} onInput={event => setFind(event.currentTarget.value)} />
+            <input type="search" data-find data-action="@table.find" value={pager?.find ?? find} placeholder={t(pager ? 'findPrefix' : 'find')} aria-label={t('find')}
+                onInput={event => (pager?.setFind ?? setFind)(event.currentTarget.value)} />
             {picked.length > 0 && many.map(a => {
                 const able = picked.filter(row => !a.when || a.when(row))
-                return able.length > 0 && <button key={a.word} onClick={() => begin(a, able, title)}>{t(a.word)} ({able.length})</button>
+                return able.length > 0 && <button key={a.word} data-action={a.id} onClick={() => begin(a, able, title)}>{t(a.word)} ({able.length})</button>
             })}
-            <span class="count">{live.data ? t('shown', { shown: rows.length, all: live.data.length }) : t('loading')}</span>
+            <span class="count">{!live.data ? live.error ? '' : t('loading') : pager ? t('pageNumber', { page: pager.page }) : t('shown', { shown: rows.length, all: live.data.length })}</span>
+            {pager && <>
+                <button class="quiet" data-action="@table.previous" aria-label={t('previousPage')} disabled={!pager.previous} onClick={pager.previous}><Icon name="back" /></button>
+                <button class="quiet" data-action="@table.next" aria-label={t('nextPage')} disabled={!pager.next} onClick={pager.next}><Icon name="forward" /></button>
+            </>}
         </div>
         <Trouble error={live.error} />
-        <div class="rows" ref={box} tabIndex={0} role="region" aria-label={t('listKeys')} onKeyDown={keys}
+        <div class="rows" ref={box} tabIndex={0} role="group" aria-busy={!live.data && !live.error} aria-label={t('listKeys')} onKeyDown={keys}
             onScroll={event => setView({ top: event.currentTarget.scrollTop, height: event.currentTarget.clientHeight })}>
             <table aria-rowcount={rows.length}>
                 <thead><tr>
-                    {many.length > 0 && <th class="narrow"><input type="checkbox" aria-label={t('chooseAll')} checked={picked.length > 0 && picked.length === rows.length}
+                    {many.length > 0 && <th class="narrow"><input type="checkbox" data-action="@table.chooseAll" aria-label={t('chooseAll')} checked={picked.length > 0 && picked.length === rows.length}
                         onChange={event => setChosen(new Set(event.currentTarget.checked ? rows.map(id) : []))} /></th>}
-                    {columns.map((c, i) => <th key={c.word} class={c.wide ? 'wide' : c.right ? 'right' : ''}
-                        aria-sort={order[0] === i ? order[1] ? 'ascending' : 'descending' : 'none'}>
-                        <button class="sort" onClick={() => sort(i)}>{t(c.word)}</button></th>)}
-                    {actions.length > 0 && <th class="narrow" />}
+                    {columns.map((c, i) => <th key={c.word} class={cellClass(c)}
+                        aria-sort={!pager && order[0] === i ? order[1] ? 'ascending' : 'descending' : 'none'}>
+                        {pager ? t(c.word) : <button class="sort" data-action="@table.sort" onClick={() => sort(i)}>{t(c.word)}</button>}</th>)}
+                    {actions.length > 0 && <th class="narrow last"><span class="unseen">{t('actions')}</span></th>}
                 </tr></thead>
                 <tbody>
                     {first > 0 && <tr aria-hidden="true" style={{ height: first * ROW_PX + 'px' }} />}
-                    {rows.slice(first, after).map((row, i) => <tr key={id(row)} data-id={id(row)} aria-rowindex={first + i + 1}
-                        class={first + i === at ? 'at' : ''} aria-selected={chosen.has(id(row))} onClick={() => setAt(first + i)}>
-                        {many.length > 0 && <td class="narrow"><input type="checkbox" aria-label={t('choose', { name: title(row) })}
+                    {rows.slice(first, after).map((row, i) => <tr key={id(row)} data-id={id(row)} data-title={title(row)} aria-rowindex={first + i + 1}
+                        class={first + i === at ? 'at' : ''} aria-selected={chosen.has(id(row))} onPointerDown={() => setAt(first + i)}>
+                        {many.length > 0 && <td class="narrow"><input type="checkbox" data-action="@table.choose" aria-label={t('choose', { name: title(row) })}
                             checked={chosen.has(id(row))} onChange={() => toggle(row)} /></td>}
-                        {columns.map((c, n) => <td key={c.word} class={c.wide ? 'wide' : c.right ? 'right' : ''}>
+                        {columns.map((c, n) => <td key={c.word} class={cellClass(c)}>
                             {n === 0 && href ? <a href={href(row)}>{c.show ? c.show(row) : c.value(row)}</a> : c.show ? c.show(row) : c.value(row)}</td>)}
-                        {actions.length > 0 && <td class="narrow"><Menu name={title(row)} items={actions.filter(a => !a.when || a.when(row)).map(a =>
-                            ({ word: a.word, run: () => begin(a, [row], title) }))} /></td>}
+                        {actions.length > 0 && <td class="narrow last"><Actions row={row} actions={actions} title={title} /></td>}
                     </tr>)}
                     {after < rows.length && <tr aria-hidden="true" style={{ height: (rows.length - after) * ROW_PX + 'px' }} />}
                 </tbody>
             </table>
-            {live.data && !rows.length && <p class="empty">{t(live.data.length ? 'nothingFound' : empty)}</p>}
+            {live.data && !rows.length && <p class="empty">{t(live.data.length || pager?.find ? 'nothingFound' : empty)}</p>}
         </div>
     </section>
 }
 
-// Does an action, after its question if it has one.
-export function begin<T>(action: Action<T>, rows: T[], title: (row: T) => string) {
-    const names = rows.length > 3 ? t('things', { count: rows.length }) : rows.map(title).join(', ')
-    const all = async () => {
-        const results = await Promise.allSettled(rows.map(row => action.run!(row)))
-        const failed = results.find(r => r.status === 'rejected')
-        if (failed) throw failed.reason
-    }
-    if (action.go) action.go(rows[0])
-    else if (action.form) ask(action.form(rows[0]))
-    else if (action.sure) ask({ title: `${t(action.word)}: ${names}`, text: t('sure'), button: action.word, danger: true, submit: async () => { await all(); notify(`${t(action.word)}: ${names}`) } })
-    else perform(all, `${t(action.word)}: ${names}`)
+// Tries every row, a few at a time. The error names the first that failed.
+async function runAll<T>(run: (row: T) => Promise<unknown>, rows: T[], title: (row: T) => string) {
+    const waiting = rows.values(), failed: [T, Error][] = []
+    await Promise.all(Array.from({ length: AT_ONCE }, async () => {
+        for (const row of waiting) await run(row).catch(error => failed.push([row, error]))
+    }))
+    if (!failed.length) return
+    const [row, error] = failed[0]
+    if (rows.length === 1) throw error
+    const text = t('failedFor', { failed: failed.length, all: rows.length, name: title(row), reason: error.message })
+    throw error instanceof ApiError ? new ApiError(error.status, text, error.request) : new Error(text)
 }
 
-export interface Item { word: Word, run: () => void }
+// Does an action, after its question if it has one.
+export function begin<T>(action: Action<T>, rows: T[], title: (row: T) => string) {
+    const heading = `${t(action.word)}: ${rows.length > 3 ? t('things', { count: rows.length }) : rows.map(title).join(', ')}`
+    const all = () => runAll(action.run!, rows, title)
+    const { removes, keeps } = action
+    const withParts = async () => (await Promise.all(rows.map(async row => [title(row), ...await removes!(row)]))).flat()
+    const names = keeps ? { affects: rows.map(title) } : { removes: removes ? withParts : rows.map(title) }
+    if (action.go) action.go(rows[0])
+    else if (action.form) ask(action.form(rows[0]))
+    else if (action.sure) ask({ title: heading, ...names, text: t(keeps ?? 'sure'), button: action.word, danger: true, submit: () => all().then(() => notify(heading)) })
+    else perform(all, heading)
+}
+
+// What can be done to one thing. With 'buttons', the actions that have an icon stand beside the menu.
+export function Actions<T>({ row, actions, title, buttons }: { row: T, actions: Action<T>[], title: (row: T) => string, buttons?: boolean }) {
+    const able = actions.filter(a => !a.when || a.when(row))
+    const apart = buttons ? able.filter(a => a.button) : []
+    return <>
+        {apart.map(a => <button key={a.word} data-action={a.id} onClick={() => begin(a, [row], title)}><Icon name={a.button!} />{t(a.word)}</button>)}
+        <Menu name={title(row)} items={able.filter(a => !apart.includes(a)).map(a => ({ id: a.id, word: a.word, run: () => begin(a, [row], title) }))} />
+    </>
+}
+
+export interface Item { id?: ActionId, word: Word, run: () => void }
 
 export function Menu({ name, items }: { name: string, items: Item[] }) {
     const [place, setPlace] = useState<{ top: number, right: number } | null>(null)
     const box = useRef<HTMLDivElement>(null), button = useRef<HTMLButtonElement>(null)
-    useEffect(() => {
+    useLayoutEffect(() => {
         if (!place) return
-        box.current?.querySelector('button')?.focus()
+        box.current?.showPopover()
+        box.current?.querySelector('button')?.focus({ preventScroll: true })
+        const { top, left } = button.current!.getBoundingClientRect()
+        // A scroll that brought the button into view may be reported after the click.
+        const moved = () => {
+            const now = button.current?.getBoundingClientRect()
+            if (now?.top !== top || now?.left !== left) setPlace(null)
+        }
         const away = (event: Event) => {
             if (![box, button].some(e => e.current?.contains(event.target as Node))) setPlace(null)
         }
         addEventListener('pointerdown', away)
-        addEventListener('scroll', away, true)
+        addEventListener('scroll', moved, true)
         return () => {
             removeEventListener('pointerdown', away)
-            removeEventListener('scroll', away, true)
+            removeEventListener('scroll', moved, true)
         }
     }, [place])
     const keys = (event: KeyboardEvent) => {
@@ -187,9 +238,9 @@ export function Menu({ name, items }: { name: string, items: Item[] }) {
     }
     if (!items.length) return null
     return <>
-        <button ref={button} class="quiet" aria-haspopup="menu" aria-expanded={!!place} aria-label={t('actionsOf', { name })} onClick={toggle}><Icon name="more" /></button>
-        {place && <div ref={box} class="menu" role="menu" style={{ top: place.top + 'px', right: place.right + 'px' }} onKeyDown={keys}>
-            {items.map(item => <button key={item.word} role="menuitem" onClick={() => {
+        <button ref={button} class="quiet" data-action="@menu.open" aria-haspopup="menu" aria-expanded={!!place} aria-label={t('actionsOf', { name })} onClick={toggle}><Icon name="more" /></button>
+        {place && <div ref={box} class="menu" popover="manual" role="menu" style={{ top: place.top + 'px', right: place.right + 'px' }} onKeyDown={keys}>
+            {items.map(item => <button key={item.word} role="menuitem" data-action={item.id} onClick={() => {
                 setPlace(null)
                 button.current?.focus()
                 item.run()

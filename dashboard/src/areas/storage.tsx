@@ -1,0 +1,13 @@
+// areas/storage.tsx - the pages for volumes and objects.
+import type { Area } from '../base/page'
+import { Objects } from '../pages/objects'
+import { Snapshots, Volumes } from '../pages/volumes'
+
+export const storage: Area = {
+    word: 'storageArea',
+    pages: [
+        { path: 'objects', word: 'objects', icon: 'folder', needs: 'object-store', key: 'b', show: Objects },
+        { path: 'volumes', word: 'volumes', icon: 'volume', needs: 'volume', key: 'v', show: Volumes },
+        { path: 'snapshots', word: 'snapshots', icon: 'snapshot', needs: 'volume', key: 'p', show: Snapshots },
+    ],
+}

@@ -1,0 +1,21 @@
+// base/page.ts - what an area tells the frame about its pages.
+import type { ComponentType } from 'preact'
+import type { IconName } from '../ui/parts'
+import type { Service } from './api'
+import type { Word } from './words'
+
+export interface Page {
+    path: string
+    word: Word
+    icon: IconName
+    needs?: Service     // Hidden unless the catalog has this service.
+    admin?: boolean     // Hidden without the admin role.
+    key?: string        // Opens it after 'g'.
+    show: ComponentType<{ path: string[] }>
+}
+
+// A group in the navigation.
+export interface Area { word: Word, folded?: boolean, pages: Page[] }
+
+// Names something a user can do, as '@page.verb'. dashboard/inventory.mjs collects these literals for the browser tests.
+export type ActionId = `@${string}.${string}`
