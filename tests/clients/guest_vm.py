@@ -6,6 +6,7 @@ import os
 import re
 import select
 import shutil
+import struct
 import subprocess
 import sys
 import tempfile
@@ -38,6 +39,17 @@ def small_image():
         subprocess.run(['ld', '-m', 'elf_i386', '-Ttext', '0x7c00', '--oformat', 'binary', '-o', d + '/disk', d + '/o'], check=True)
         with open(d + '/disk', 'rb') as f:
             return f.read().ljust(1024 * 1024, b'\0')
+
+
+def installer_iso():
+    """An El Torito CD whose boot code copies the one-sector guest to the first disk and resets the machine."""
+    code = bytes.fromhex('baf803 b040 ee'                                # '@' to the serial port
+                         '31c0 8ec0 b80103 bb007e b90100 ba8000 cd13'   # int 13h: write 0:7e00 to sector 1
+                         'baf90c b006 ee ebfe')                         # out 0cf9h, 6
+    catalog = b'\1'.ljust(28, b'\0') + b'\xaa\x55\x55\xaa' + struct.pack('<B5xHI', 0x88, 4, 20)
+    sectors = [b''] * 16 + [b'\1CD001\1', b'\0CD001\1EL TORITO SPECIFICATION'.ljust(71, b'\0') + struct.pack('<I', 19),
+                            b'\xffCD001\1', catalog, code.ljust(512, b'\0') + small_image()[:512]]
+    return b''.join(s.ljust(2048, b'\0') for s in sectors).ljust(1 << 20, b'\0')
 
 
 def build_tools(path, programs, scripts):

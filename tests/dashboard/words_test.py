@@ -31,7 +31,7 @@ def table(language):
 en, ko = table('en'), table('ko')
 code = ''.join(open(f, encoding='utf-8').read() for f in glob.glob(SOURCE + '/**/*.ts*', recursive=True))
 # t('x'), and names of words in tables: word: 'x', hint: 'x', button: 'x', empty="x" and the like. Every quoted name counts as used.
-called = set(re.findall(r"\bt\('([\w.]+)'", code)) | set(re.findall(r"\b(?:word|hint|button): '([\w.]+)'", code))
+called = set(re.findall(r"\bt\('([\w.]+)'", code)) | set(re.findall(r"\b(?:word|hint|keeps): '([\w.]+)'", code))
 quoted = set(re.findall(r"""['"]([A-Za-z][\w.]*)['"]""", code))
 places = lambda text: sorted(re.findall(r'\{\w+\}', text))
 

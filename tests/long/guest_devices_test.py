@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """What guests see of their machine: all disks and interfaces, buses, CPU topology, an installation from an ISO."""
 import os
-import struct
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '../api'))
@@ -17,17 +16,6 @@ def write(lab, data):
     with open(lab.cloud.dir + '/image', 'wb') as f:
         f.write(data)
     return f.name
-
-
-def installer_iso():
-    """An El Torito CD whose boot code copies the one-sector guest to the first disk and resets the machine."""
-    code = bytes.fromhex('baf803 b040 ee'                                # '@' to the serial port
-                         '31c0 8ec0 b80103 bb007e b90100 ba8000 cd13'   # int 13h: write 0:7e00 to sector 1
-                         'baf90c b006 ee ebfe')                         # out 0cf9h, 6
-    catalog = b'\1'.ljust(28, b'\0') + b'\xaa\x55\x55\xaa' + struct.pack('<B5xHI', 0x88, 4, 20)
-    sectors = [b''] * 16 + [b'\1CD001\1', b'\0CD001\1EL TORITO SPECIFICATION'.ljust(71, b'\0') + struct.pack('<I', 19),
-                            b'\xffCD001\1', catalog, code.ljust(512, b'\0') + guest_vm.small_image()[:512]]
-    return b''.join(s.ljust(2048, b'\0') for s in sectors).ljust(1 << 20, b'\0')
 
 
 def check_devices(lab, server, volumes, interfaces):
@@ -114,7 +102,7 @@ def test_variants(lab):
 
 
 def test_iso(lab):
-    iso = lab.new_image('installer', write(lab, installer_iso()), disk_format='iso', os_shutdown_timeout='0')
+    iso = lab.new_image('installer', write(lab, guest_vm.installer_iso()), disk_format='iso', os_shutdown_timeout='0')
     blank = lab.new_image('blank', write(lab, bytes(1 << 20)), os_shutdown_timeout='0')
     server = lab.create(imageRef=iso)
     with report.test('devices: an ISO installs on the blank disk, which boots afterwards'):

@@ -1,5 +1,6 @@
 // areas/storage.tsx - the pages for volumes and objects.
 import type { Area } from '../base/page'
+import { Backups } from '../pages/backups'
 import { Objects } from '../pages/objects'
 import { Snapshots, Volumes } from '../pages/volumes'
 
@@ -9,5 +10,6 @@ export const storage: Area = {
         { path: 'objects', word: 'objects', icon: 'folder', needs: 'object-store', key: 'b', show: Objects },
         { path: 'volumes', word: 'volumes', icon: 'volume', needs: 'volume', key: 'v', show: Volumes },
         { path: 'snapshots', word: 'snapshots', icon: 'snapshot', needs: 'volume', key: 'p', show: Snapshots },
+        { path: 'backups', word: 'backups', icon: 'history', needs: 'volume', show: Backups },
     ],
 }

@@ -6,7 +6,7 @@ import { useLive } from '../base/live'
 import { has } from '../base/session'
 import { t, type Word } from '../base/words'
 import { Trouble } from '../ui/notices'
-import { listPolicies } from './objects'
+import { listPolicies } from '../objects/lifecycle'
 import { Head, Meter, State } from '../ui/parts'
 
 const POINTS = 60, MIB = 1024 ** 2, GIB = 1024 ** 3

@@ -12,6 +12,14 @@ async function socketUrl(server: Json, protocol: string, type: string): Promise<
     return `${location.origin.replace('http', 'ws')}/api/console/?token=${token}`
 }
 
+// The guest gets every other key, Tab too.
+function leave(event: KeyboardEvent) {
+    if (event.key !== 'Escape' || !event.shiftKey) return
+    event.stopPropagation()
+    event.preventDefault()
+    document.querySelector<HTMLElement>('.tabs [aria-current]')?.focus()
+}
+
 export function Screen({ server }: { server: Json }) {
     const box = useRef<HTMLDivElement>(null)
     const rfb = useRef<any>(null)
@@ -27,7 +35,11 @@ export function Screen({ server }: { server: Json }) {
             rfb.current = new RFB(box.current, url)
             rfb.current.scaleViewport = true
             rfb.current.addEventListener('connect', () => setState('connected'))
-            rfb.current.addEventListener('disconnect', () => { if (!gone) setState('ended') })
+            rfb.current.addEventListener('disconnect', () => {
+                if (gone) return
+                rfb.current = null
+                setState('ended')
+            })
         }
         setState('connecting')
         setError(undefined)
@@ -38,12 +50,12 @@ export function Screen({ server }: { server: Json }) {
             rfb.current = null
         }
     }, [server.id, tries])
-    return <section class="console">
+    return <section class="console" onKeyDownCapture={leave}>
         <div class="bar">
-            <span role="status">{error ? '' : t(state)}</span>
-            <button onClick={() => rfb.current?.sendCtrlAltDel()} disabled={state !== 'connected'}>Ctrl+Alt+Del</button>
-            <button onClick={() => box.current?.requestFullscreen()}>{t('fullScreen')}</button>
-            {(state === 'ended' || !!error) && <button class="main" onClick={() => setTries(n => n + 1)}>{t('again')}</button>}
+            <span role="status">{error ? '' : t(state)} <small>{t('leaveConsole')}</small></span>
+            <button data-action="@console.ctrlAltDel" onClick={() => rfb.current?.sendCtrlAltDel()} disabled={state !== 'connected'}>Ctrl+Alt+Del</button>
+            <button data-action="@console.fullScreen" onClick={() => box.current?.requestFullscreen()}>{t('fullScreen')}</button>
+            {(state === 'ended' || !!error) && <button class="main" data-action="@console.screenAgain" onClick={() => setTries(n => n + 1)}>{t('again')}</button>}
         </div>
         <Trouble error={error} />
         <div class="screen" ref={box} />
@@ -72,7 +84,7 @@ function withSheets(open: () => void): () => void {
 export function Serial({ server }: { server: Json }) {
     const box = useRef<HTMLDivElement>(null)
     const [error, setError] = useState<unknown>()
-    const [ended, setEnded] = useState(false)
+    const [state, setState] = useState<'connecting' | 'connected' | 'ended'>('connecting')
     const [tries, setTries] = useState(0)
 
     useEffect(() => {
@@ -89,11 +101,12 @@ export function Serial({ server }: { server: Json }) {
             const socket = new WebSocket(url), bytes = new TextEncoder()
             socket.binaryType = 'arraybuffer'
             socket.onmessage = event => terminal.write(typeof event.data === 'string' ? event.data : new Uint8Array(event.data))
-            socket.onclose = () => { if (!gone) setEnded(true) }
+            socket.onopen = () => setState('connected')
+            socket.onclose = () => { if (!gone) setState('ended') }
             terminal.onData(text => { if (socket.readyState === WebSocket.OPEN) socket.send(bytes.encode(text)) })
             undo.push(() => socket.close())
         }
-        setEnded(false)
+        setState('connecting')
         setError(undefined)
         connect().catch(setError)
         return () => {
@@ -101,9 +114,9 @@ export function Serial({ server }: { server: Json }) {
             for (const step of undo.reverse()) step()
         }
     }, [server.id, tries])
-    return <section class="console">
-        <div class="bar"><span role="status">{ended ? t('ended') : t('serialHint')}</span>
-            {(ended || !!error) && <button class="main" onClick={() => setTries(n => n + 1)}>{t('again')}</button>}</div>
+    return <section class="console" onKeyDownCapture={leave}>
+        <div class="bar"><span role="status">{error ? '' : t(state)} <small>{t('leaveConsole')}</small></span>
+            {(state === 'ended' || !!error) && <button class="main" data-action="@console.serialAgain" onClick={() => setTries(n => n + 1)}>{t('again')}</button>}</div>
         <Trouble error={error} />
         <div class="terminal-box" ref={box} />
     </section>

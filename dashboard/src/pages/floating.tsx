@@ -1,54 +1,38 @@
-// pages/floating.tsx - addresses from outside that lead to servers.
-import { call, type Json, list } from '../base/api'
+// pages/floating.tsx - addresses from outside that lead to servers and load balancers.
+import type { Json } from '../base/api'
 import { useLive } from '../base/live'
 import { link } from '../base/route'
-import { has, mayChange } from '../base/session'
 import { t } from '../base/words'
-import { ask } from '../ui/dialog'
-import type { Field, Option } from '../ui/form'
-import { Head, Icon, State } from '../ui/parts'
+import type { Field } from '../ui/form'
+import { Head } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
-import { all, listNetworks, listPorts } from './networks'
-import { listServers } from './servers'
-import { nameOf } from './volumes'
+import { addressesOf, externalOptions, floatingIps, isServer, labelled, namedPorts } from './neutron'
+import { asking, byId, changing, Create, type Form, pick, stateColumn } from './resource'
 
-export const externalNetworks = async (): Promise<Json[]> => (await listNetworks()).filter(n => n['router:external'])
-export async function createFloating(network: string, port?: string): Promise<Json> {
-    return (await call('network', 'POST', '/floatingips', { floatingip: { floating_network_id: network, ...port && { port_id: port } } })).floatingip
-}
+export const createFloating = (network: string, port?: string): Promise<Json> => floatingIps.create({ floating_network_id: network, ...port && { port_id: port } })
 
-async function portOptions(): Promise<Option[]> {
-    const [ports, servers] = await Promise.all([listPorts(), has('compute') ? listServers() : []])
-    return ports.filter(p => p.device_owner.startsWith('compute:') || !p.device_owner).flatMap(p => p.fixed_ips.filter((f: Json) => !f.ip_address.includes(':')).map((f: Json) =>
-        ({ value: p.id, text: `${nameOf(servers.find(s => s.id === p.device_id) ?? p)}, ${f.ip_address}` })))
-}
-const port: Field = { name: 'port', word: 'leadsTo', kind: 'select', options: portOptions }
-const lead = (f: Json, id: string | null) => call('network', 'PUT', '/floatingips/' + f.id, { floatingip: { port_id: id } })
+const reachable = (p: Json): boolean => !p.device_owner.startsWith('network:') && addressesOf(p).some(address => !address.includes(':'))
+const port: Field = { name: 'port', word: 'leadsTo', kind: 'select', options: async () => labelled((await namedPorts()).filter(reachable)) }
 const title = (f: Json): string => f.floating_ip_address
 
 const actions: Action<Json>[] = [
-    { word: 'connect', when: f => !f.port_id, form: f => ({
-        title: `${t('connect')}: ${title(f)}`, button: 'connect', fields: [{ ...port, required: true }], submit: ({ port }) => lead(f, port),
-    }) },
-    { word: 'disconnect', when: f => f.port_id, run: f => lead(f, null) },
-    { word: 'release', sure: true, run: f => call('network', 'DELETE', '/floatingips/' + f.id) },
+    asking('@floating.connect', 'connect', f => ({ fields: [{ ...port, required: true }], submit: v => floatingIps.update(f.id, { port_id: v.port }) }), f => !f.port_id, title),
+    { id: '@floating.disconnect', word: 'disconnect', when: f => f.port_id, sure: true, keeps: 'disconnectAddressText', run: f => floatingIps.update(f.id, { port_id: null }) },
+    { id: '@floating.release', word: 'release', sure: true, run: f => floatingIps.remove(f.id) },
 ]
+const newAddress = (): Form => ({ button: 'getAddress', fields: [pick('network', 'outside', externalOptions), port], submit: v => createFloating(v.network, v.port) })
 
 export function FloatingIps() {
-    const create = () => ask({
-        title: t('getAddress'), button: 'getAddress',
-        fields: [{ name: 'network', word: 'outside', kind: 'select', required: true, options: async () => (await externalNetworks()).map(n => ({ value: n.id, text: nameOf(n) })) }, port],
-        submit: v => createFloating(v.network, v.port),
-    })
     const live = useLive('floating', async signal => {
-        const [addresses, ports] = await Promise.all([all('floatingips', 'floatingips')(signal), list<Json>('network', '/ports', 'ports', signal)])
-        return addresses.map(f => ({ ...f, device: ports.find(p => p.id === f.port_id)?.device_id }))
+        const [addresses, ports] = await Promise.all([floatingIps.own(signal), namedPorts(signal)])
+        return addresses.map((f): Json => ({ ...f, port: byId(ports, f.port_id) }))
     })
+    const target = (f: Json): string => f.port?.label ?? f.fixed_ip_address
     return <>
-        <Head title={t('floatingIps')}>{mayChange() && <button class="main" data-create onClick={create}><Icon name="launch" />{t('getAddress')}</button>}</Head>
-        <Table name="floating" live={live} id={f => f.id} title={title} actions={mayChange() ? actions : []} empty="noFloatingIps" columns={[
-            { word: 'address', value: title, wide: true }, { word: 'state', value: f => f.status, show: f => <State state={f.status} /> },
-            { word: 'leadsTo', value: f => f.fixed_ip_address, show: f => f.device ? <a href={link('servers', f.device)}>{f.fixed_ip_address}</a> : f.fixed_ip_address },
+        <Head title={t('floatingIps')}><Create action="@floating.create" word="getAddress" form={newAddress} /></Head>
+        <Table name="floating" live={live} id={f => f.id} title={title} actions={changing(actions)} empty="noFloatingIps" columns={[
+            { word: 'address', value: title }, { ...stateColumn, minor: true },
+            { word: 'leadsTo', value: target, wide: true, show: f => f.port && isServer(f.port) ? <a href={link('servers', f.port.device_id)}>{target(f)}</a> : target(f) },
         ]} />
     </>
 }

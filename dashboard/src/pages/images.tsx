@@ -1,86 +1,113 @@
 // pages/images.tsx - what servers start from.
-import { call, download, type Json, list, send } from '../base/api'
+import { call, download, get, type Json, list, send } from '../base/api'
 import { ago, bytes } from '../base/format'
-import { changed, useLive } from '../base/live'
-import { mayChange, isAdmin, has } from '../base/session'
+import { useLive } from '../base/live'
+import { go } from '../base/route'
+import { has, isAdmin, session } from '../base/session'
 import { t } from '../base/words'
-import { ask, type Question } from '../ui/dialog'
-import { notify } from '../ui/notices'
-import { Head, Icon, State } from '../ui/parts'
+import type { Field } from '../ui/form'
+import { notify, Trouble } from '../ui/notices'
+import { Head, State } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
-import { createVolume, nameOf, volumeFields } from './volumes'
+import { imageGib, inTransition } from './cinder'
+import { asking, changing, Create, type Form, literal, nameOf, only, pick, renaming } from './resource'
+import { volumeForm } from './volumes'
 
 const FORMATS = ['qcow2', 'raw', 'iso', 'vmdk', 'vhd', 'vdi', 'ami', 'ari', 'aki']
-const GIB = 1024 ** 3
-const options = (values: string[]) => values.map(value => ({ value, text: value }))
-const visibilities = () => options(isAdmin() ? ['private', 'shared', 'community', 'public'] : ['private', 'shared', 'community'])
+const FAILURES_MAX = 5   // Failed imports whose reason is looked up.
+const visibilityField = (initial: string): Field =>
+    pick('visibility', 'visibility', literal('private', 'shared', 'community', ...isAdmin() ? ['public'] : []), initial)
+const formatByName = (name: string): string | undefined => FORMATS.find(format => name.toLowerCase().endsWith('.' + format))
+const stem = (file: string): string => file.replace(/\.\w+$/, '')
 
 // What the bytes say, for the formats that begin with a mark.
 async function formatOf(file: File): Promise<string> {
     const first = new Uint8Array(await file.slice(0, 4).arrayBuffer())
     const mark = String.fromCharCode(...first)
-    return mark === 'QFI\xfb' ? 'qcow2' : mark === 'KDMV' ? 'vmdk' : /\.iso$/i.test(file.name) ? 'iso' : 'raw'
+    return mark === 'QFI\xfb' ? 'qcow2' : mark === 'KDMV' ? 'vmdk' : formatByName(file.name) ?? 'raw'
 }
 
-function upload(): Question {
-    return {
-        title: t('uploadImage'), button: 'upload',
-        fields: [
-            { name: 'file', word: 'file', kind: 'file', required: true },
-            { name: 'name', word: 'name', hint: 'imageNameHint' },
-            { name: 'format', word: 'format', kind: 'select', options: options(FORMATS), hint: 'formatHint' },
-            { name: 'visibility', word: 'visibility', kind: 'select', options: visibilities(), initial: 'private', required: true },
-        ],
-        submit: async ({ file, name, format, visibility }, progress, signal) => {
-            const title = name || file.name.replace(/\.\w+$/, '')
-            const image = await call('image', 'POST', '/images', {
-                name: title, visibility, container_format: 'bare', disk_format: format || await formatOf(file),
-            })
-            try {
-                await send('image', 'PUT', `/images/${image.id}/file`, file, { 'Content-Type': 'application/octet-stream' },
-                    sent => progress(sent / file.size), signal)
-            } catch (error) {
-                await call('image', 'DELETE', '/images/' + image.id).catch(() => {})
-                throw error
-            }
-            notify(t('uploaded', { name: title }))
-        },
+// An image whose data cannot be sent or asked for is not left behind.
+async function createImage(body: object, fill: (path: string) => Promise<unknown>) {
+    const image = await call('image', 'POST', '/images', { ...body, container_format: 'bare' })
+    try {
+        await fill('/images/' + image.id)
+    } catch (error) {
+        await call('image', 'DELETE', '/images/' + image.id).catch(() => {})
+        throw error
     }
 }
 
+const upload = (): Form => ({
+    button: 'upload',
+    fields: [
+        { name: 'file', word: 'file', kind: 'file', required: true }, { name: 'name', word: 'name', hint: 'imageNameHint' },
+        { name: 'format', word: 'format', kind: 'select', options: literal(...FORMATS), hint: 'formatHint' }, visibilityField('private'),
+    ],
+    submit: async ({ file, name, format, visibility }, progress, signal) => {
+        await createImage({ name: name || stem(file.name), visibility, disk_format: format || await formatOf(file) }, path =>
+            send('image', 'PUT', path + '/file', file, { 'Content-Type': 'application/octet-stream' }, sent => progress(sent / file.size), signal))
+        notify(t('uploaded', { name: name || stem(file.name) }))
+    },
+})
+
+const importing = (): Form => ({
+    button: 'importIt',
+    fields: [
+        { name: 'url', word: 'imageUrl', required: true, pattern: '\\s*[hH][tT][tT][pP][sS]?://.+', hint: 'imageUrlHint' }, { name: 'name', word: 'name', hint: 'imageNameHint' },
+        { name: 'format', word: 'format', kind: 'select', options: literal(...FORMATS), hint: 'urlFormatHint' }, visibilityField('private'),
+    ],
+    submit: async ({ url, name, format, visibility }) => {
+        const file = new URL(url).pathname.split('/').at(-1)!
+        if (/\.(gz|xz|bz2|zst|zip)$/i.test(file)) throw new Error(t('compressedImage'))
+        await createImage({ name: name || stem(file), visibility, disk_format: format || formatByName(file) || 'qcow2' }, path =>
+            call('image', 'POST', path + '/import', { method: { name: 'web-download', uri: url.trim() } }))
+    },
+})
+
 const patch = (image: Json, path: string, value: unknown) => call('image', 'PATCH', '/images/' + image.id, [{ op: 'replace', path, value }],
     { headers: { 'Content-Type': 'application/openstack-images-v2.1-json-patch' } })
+const active = (i: Json): boolean => i.status === 'active'
 
-const actions: Action<Json>[] = [
-    { word: 'createVolume', when: i => i.status === 'active' && has('volume'), form: i => ({
-        title: `${t('createVolume')}: ${nameOf(i)}`, button: 'create',
-        fields: volumeFields.map(f => ({ ...f, initial: f.name === 'name' ? nameOf(i) : Math.max(1, i.min_disk, Math.ceil((i.virtual_size ?? i.size) / GIB)) })),
-        submit: v => createVolume({ ...v, source: 'image', image: i.id }),
-    }) },
-    { word: 'download', when: i => i.status === 'active', run: async i => download('image', `/images/${i.id}/file`) },
-    { word: 'rename', form: i => ({
-        title: `${t('rename')}: ${nameOf(i)}`, button: 'rename', fields: [{ name: 'name', word: 'name', initial: i.name, required: true }],
-        submit: ({ name }) => patch(i, '/name', name),
-    }) },
-    { word: 'visibility', form: i => ({
-        title: `${t('visibility')}: ${nameOf(i)}`, button: 'save',
-        fields: [{ name: 'visibility', word: 'visibility', kind: 'select', options: visibilities(), initial: i.visibility, required: true }],
-        submit: ({ visibility }) => patch(i, '/visibility', visibility),
-    }) },
-    { word: 'delete', when: i => !i.protected, sure: true, run: i => call('image', 'DELETE', '/images/' + i.id) },
+const actions = (): Action<Json>[] => [
+    ...changing<Json>([
+        { id: '@images.launch', word: 'launch', when: i => active(i) && has('compute') && i.disk_format !== 'iso', go: i => go('launch', i.id) },
+        { id: '@images.install', word: 'installFromIso', when: i => active(i) && has('compute') && i.disk_format === 'iso', go: i => go('launch', i.id) },
+        asking('@images.createVolume', 'createVolume', i => volumeForm({ name: nameOf(i), size: imageGib(i), source: 'image', image: i.id }), i => active(i) && has('volume')),
+    ]),
+    { id: '@images.download', word: 'download', when: active, go: i => download('image', `/images/${i.id}/file`) },
+    ...changing(only((i: Json) => isAdmin() || i.owner === session.value?.project?.id, [
+        renaming('@images.rename', (i, name) => patch(i, '/name', name)),
+        asking('@images.visibility', 'visibility', i => ({ button: 'save', fields: [visibilityField(i.visibility)], submit: v => patch(i, '/visibility', v.visibility) })),
+        { id: '@images.delete', word: 'delete', when: i => !i.protected, sure: true, run: i => call('image', 'DELETE', '/images/' + i.id) },
+    ])),
 ]
 
+const importFailed = (i: Json): boolean => i.status === 'queued' && !!i.os_glance_failed_import
+
+async function load(signal: AbortSignal): Promise<Json[]> {
+    const images = await list<Json>('image', '/images', 'images', signal)
+    for (const image of images.filter(importFailed).slice(0, FAILURES_MAX)) {
+        const { tasks } = await get('image', `/images/${image.id}/tasks`, signal).catch(() => ({ tasks: [] }))
+        image.failure = tasks.find((task: Json) => task.status === 'failure')?.message
+    }
+    return images
+}
+
 export function Images() {
-    const live = useLive('images', signal => list('image', '/images', 'images', signal), images => images.some((i: Json) => /ing$/.test(i.status)))
+    const live = useLive('images', load, inTransition)
     return <>
-        <Head title={t('images')}>{mayChange() && <button class="main" data-create onClick={() => { ask(upload()); changed() }}><Icon name="up" />{t('uploadImage')}</button>}</Head>
-        <Table name="images" live={live} id={i => i.id} title={nameOf} actions={mayChange() ? actions : []} empty="noImages" columns={[
+        <Head title={t('images')}>
+            <Create minor action="@images.import" word="importFromUrl" form={importing} /><Create action="@images.upload" word="uploadImage" form={upload} />
+        </Head>
+        {live.data?.filter(i => i.failure).map(i => <Trouble key={i.id} error={new Error(t('importFailed', { name: nameOf(i), reason: i.failure }))} />)}
+        <Table name="images" live={live} id={i => i.id} title={nameOf} actions={actions()} empty="noImages" columns={[
             { word: 'name', value: nameOf, wide: true },
-            { word: 'state', value: i => i.status, show: i => <State state={i.status} /> },
-            { word: 'size', value: i => i.size ?? 0, show: i => bytes(i.size), right: true },
-            { word: 'format', value: i => i.disk_format },
-            { word: 'visibility', value: i => i.visibility },
-            { word: 'created', value: i => i.created_at, show: i => ago(i.created_at) },
+            { word: 'state', value: i => i.status, show: i => <State state={importFailed(i) ? 'error' : i.status} /> },
+            { word: 'size', value: i => i.size ?? 0, show: i => bytes(i.size), right: true, minor: true },
+            { word: 'format', value: i => i.disk_format, minor: true },
+            { word: 'visibility', value: i => i.visibility, minor: true },
+            { word: 'created', value: i => i.created_at, show: i => ago(i.created_at), minor: true },
         ]} />
     </>
 }

@@ -1,84 +1,79 @@
 // pages/security.tsx - security groups: what is let through to a server and out of it.
-import { call, get, type Json } from '../base/api'
+import type { Json } from '../base/api'
 import { useLive } from '../base/live'
 import { link } from '../base/route'
-import { mayChange } from '../base/session'
 import { t } from '../base/words'
-import { ask } from '../ui/dialog'
 import type { Field, Values } from '../ui/form'
-import { Trouble } from '../ui/notices'
-import { Head, Icon } from '../ui/parts'
+import { Head } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
-import { all } from './networks'
-import { nameOf } from './volumes'
+import { securityGroups, securityRules } from './neutron'
+import { Awaited, changing, Create, type Form, kindOf, literal, mine, named, nameField, nameIn, nameOf, only, pick, renaming, worded } from './resource'
 
-export const listGroups = all('security-groups', 'security_groups')
-export const createGroup = async (name: string, description = ''): Promise<Json> =>
-    (await call('network', 'POST', '/security-groups', { security_group: { name, description } })).security_group
-export const createRule = (group: string, rule: object) => call('network', 'POST', '/security-group-rules', { security_group_rule: { security_group_id: group, ...rule } })
+export const createRule = (group: string, rule: object): Promise<Json> => securityRules.create({ security_group_id: group, ...rule })
 
-const groupActions: Action<Json>[] = [
-    { word: 'rename', when: g => g.name !== 'default', form: g => ({
-        title: `${t('rename')}: ${g.name}`, button: 'rename', fields: [{ name: 'name', word: 'name', initial: g.name, required: true }],
-        submit: ({ name }) => call('network', 'PUT', '/security-groups/' + g.id, { security_group: { name } }),
-    }) },
-    { word: 'delete', when: g => g.name !== 'default', sure: true, run: g => call('network', 'DELETE', '/security-groups/' + g.id) },
-]
+const direction = (r: Json): string => t(r.direction === 'ingress' ? 'in' : 'out')
+const ports = (r: Json): string => r.port_range_min === null ? t('all') : r.port_range_min === r.port_range_max ? String(r.port_range_min) : `${r.port_range_min} - ${r.port_range_max}`
+const peer = (r: Json, groups: Json[]): string => r.remote_ip_prefix ?? (nameIn(groups, r.remote_group_id ?? r.remote_address_group_id) || t('anywhere'))
+const ruleName = (r: Json, groups: Json[]): string => `${direction(r)} ${r.protocol ?? t('all')} ${ports(r)} (${r.ethertype}, ${peer(r, groups)})`
 
-const choose = (...values: string[]) => values.map(value => ({ value, text: value }))
+const groupActions = only((g: Json) => mine(g) && g.name !== 'default', [
+    renaming('@security.rename', (g, name) => securityGroups.update(g.id, { name })),
+    {
+        id: '@security.delete', word: 'delete', sure: true, run: g => securityGroups.remove(g.id),
+        removes: g => g.security_group_rules.map((r: Json) => kindOf('firewallRule', ruleName(r, [g]))),
+    },
+])
+const ruleActions: Action<Json>[] = [{ id: '@security.deleteRule', word: 'delete', sure: true, run: r => securityRules.remove(r.id) }]
+
 const hasPorts = (v: Values) => v.protocol === 'tcp' || v.protocol === 'udp'
-const ruleFields = (): Field[] => [
-    { name: 'direction', word: 'direction', kind: 'select', required: true, initial: 'ingress', options: [{ value: 'ingress', text: t('in') }, { value: 'egress', text: t('out') }] },
-    { name: 'protocol', word: 'protocol', kind: 'select', initial: 'tcp', options: choose('tcp', 'udp', 'icmp') },
-    { name: 'first', word: 'firstPort', kind: 'number', min: 1, max: 65535, initial: 22, when: hasPorts },
+const ruleFields = (groups: Json[]): Field[] => [
+    pick('direction', 'direction', worded({ ingress: 'in', egress: 'out' }), 'ingress'),
+    pick('protocol', 'protocol', [...literal('tcp', 'udp', 'icmp'), { value: 'any', text: t('all') }], 'tcp'),
+    { name: 'first', word: 'firstPort', kind: 'number', min: 1, max: 65535, initial: 22, required: true, when: hasPorts },
     { name: 'last', word: 'lastPort', kind: 'number', min: 1, max: 65535, when: hasPorts, hint: 'lastPortHint' },
-    { name: 'from', word: 'peer', hint: 'peerHint' },
+    { name: 'from', word: 'peer', hint: 'peerHint', when: v => !v.group },
+    { name: 'group', word: 'peerGroup', kind: 'select', options: named(groups), when: v => !v.from },
+    { ...pick('ethertype', 'ethertype', literal('IPv4', 'IPv6'), 'IPv4'), when: v => !v.from },
 ]
-function addRule(group: Json) {
-    ask({
-        title: `${t('addRule')}: ${group.name}`, button: 'create', fields: ruleFields(),
-        submit: v => createRule(group.id, {
-            direction: v.direction, ethertype: v.from?.includes(':') ? 'IPv6' : 'IPv4', protocol: v.protocol || null,
-            ...hasPorts(v) && v.first && { port_range_min: v.first, port_range_max: v.last ?? v.first }, ...v.from && { remote_ip_prefix: v.from },
-        }),
-    })
-}
+
+const newRule = (group: Json, groups: Json[]): Form => ({
+    fields: ruleFields(groups),
+    submit: v => {
+        const ethertype = !v.from ? v.ethertype : v.from.includes(':') ? 'IPv6' : 'IPv4'
+        return createRule(group.id, {
+            direction: v.direction, ethertype, protocol: v.protocol === 'any' ? null : v.protocol === 'icmp' && ethertype === 'IPv6' ? 'ipv6-icmp' : v.protocol,
+            ...hasPorts(v) && { port_range_min: v.first, port_range_max: v.last ?? v.first },
+            ...v.from && { remote_ip_prefix: v.from.trim() }, ...v.group && { remote_group_id: v.group },
+        })
+    },
+})
+const newGroup = (): Form => ({
+    fields: [nameField(), { name: 'description', word: 'description' }], submit: v => securityGroups.create({ name: v.name, description: v.description }),
+})
 
 export function SecurityGroups({ path: [id] }: { path: string[] }) {
     return id ? <Group id={id} /> : <Groups />
 }
 
 function Groups() {
-    const create = () => ask({
-        title: t('createGroup'), button: 'create', fields: [{ name: 'name', word: 'name', required: true }, { name: 'description', word: 'description' }],
-        submit: v => createGroup(v.name, v.description),
-    })
     return <>
-        <Head title={t('securityGroups')}>{mayChange() && <button class="main" data-create onClick={create}><Icon name="launch" />{t('createGroup')}</button>}</Head>
-        <Table name="groups" live={useLive('groups', listGroups)} id={g => g.id} title={nameOf} href={g => link('security', g.id)} actions={mayChange() ? groupActions : []}
-            empty="nothingFound" columns={[{ word: 'name', value: nameOf }, { word: 'description', value: g => g.description, wide: true },
+        <Head title={t('securityGroups')}><Create action="@security.create" word="createGroup" form={newGroup} /></Head>
+        <Table name="groups" live={useLive('groups', securityGroups.usable)} id={g => g.id} title={nameOf} href={g => link('security', g.id)} actions={changing(groupActions)}
+            empty="nothingFound" columns={[{ word: 'name', value: nameOf }, { word: 'description', value: g => g.description, wide: true, minor: true },
                 { word: 'rules', value: g => g.security_group_rules?.length, right: true }]} />
     </>
 }
 
-const ports = (r: Json): string => r.port_range_min === null ? t('all') : r.port_range_min === r.port_range_max ? String(r.port_range_min) : `${r.port_range_min} - ${r.port_range_max}`
-
 function Group({ id }: { id: string }) {
-    const { data, error } = useLive('group ' + id, async signal => {
-        const { security_group } = await get('network', '/security-groups/' + encodeURIComponent(id), signal)
-        const groups = await listGroups(signal)
-        return { group: security_group, name: new Map(groups.map(g => [g.id, g.name])) }
-    })
-    if (!data) return <><Head title={t('securityGroup')} back={link('security')} /><Trouble error={error} /></>
-    const { group, name } = data
-    const title = (r: Json) => `${t(r.direction === 'ingress' ? 'in' : 'out')} ${r.protocol ?? t('all')} ${ports(r)}`
+    const { data, error } = useLive('group ' + id, signal => Promise.all([securityGroups.get(id, signal), securityGroups.usable(signal)]))
+    if (!data) return <Awaited word="securityGroup" back={link('security')} error={error} />
+    const [group, groups] = data
     return <>
-        <Head title={nameOf(group)} back={link('security')}>{mayChange() && <button class="main" data-create onClick={() => addRule(group)}><Icon name="launch" />{t('addRule')}</button>}</Head>
-        <Table name="rules" live={{ data: group.security_group_rules as Json[], error, again: () => {} }} id={r => r.id} title={title} empty="noRules"
-            actions={mayChange() ? [{ word: 'delete', sure: true, run: r => call('network', 'DELETE', '/security-group-rules/' + r.id) }] : []} columns={[
-                { word: 'direction', value: r => t(r.direction === 'ingress' ? 'in' : 'out') }, { word: 'protocol', value: r => r.protocol ?? t('all') },
-                { word: 'ports', value: ports }, { word: 'ethertype', value: r => r.ethertype },
-                { word: 'peer', value: r => r.remote_ip_prefix ?? name.get(r.remote_group_id) ?? t('all'), wide: true },
+        <Head title={nameOf(group)} back={link('security')}>{mine(group) && <Create action="@security.addRule" word="addRule" form={() => newRule(group, groups)} />}</Head>
+        <Table name="rules" live={{ data: group.security_group_rules as Json[], error, again: () => {} }} id={r => r.id} title={r => ruleName(r, groups)} empty="noRules"
+            actions={mine(group) ? changing(ruleActions) : []} columns={[
+                { word: 'direction', value: direction }, { word: 'protocol', value: r => `${r.protocol ?? t('all')} (${r.ethertype})` },
+                { word: 'ports', value: ports }, { word: 'peer', value: r => peer(r, groups), wide: true },
             ]} />
     </>
 }

@@ -2,7 +2,7 @@
 import type { Json } from '../base/api'
 import { link } from '../base/route'
 import { t } from '../base/words'
-import { nameOf } from './volumes'
+import { nameOf } from './resource'
 
 const COLUMN = 224, ROW = 46, TOP = 62, BOX = 130, BOX_HIGH = 34, LEFT = 30
 const DEVICES_MAX = 300   // More is no picture any more; the lists have all.
@@ -12,18 +12,22 @@ interface Device { id: string, name: string, kind: 'router' | 'server', href: st
 // Routers first: they join the columns.
 export function devicesOf(routers: Json[], servers: Json[], ports: Json[]): Device[] {
     const links = new Map<string, Device['links']>()
-    for (const port of ports) {
-        const of = links.get(port.device_id) ?? []
-        of.push({ network: port.network_id, address: port.fixed_ips.map((f: Json) => f.ip_address).join(', ') })
+    // A gateway's port belongs to no project, so only its router tells of it.
+    const gateways = routers.filter(r => r.external_gateway_info).map(({ id, external_gateway_info: g }) => ({ device_id: id, network_id: g.network_id, fixed_ips: g.external_fixed_ips ?? [] }))
+    for (const port of [...gateways, ...ports]) {
+        const of = links.get(port.device_id) ?? [], address = port.fixed_ips.map((f: Json) => f.ip_address).join(', ')
+        const same = of.find(l => l.network === port.network_id)
+        if (same) same.address += ', ' + address
+        else of.push({ network: port.network_id, address })
         links.set(port.device_id, of)
     }
     return [
-        ...routers.map((r): Device => ({ id: r.id, name: nameOf(r), kind: 'router', href: link('routers'), links: links.get(r.id) ?? [] })),
+        ...routers.map((r): Device => ({ id: r.id, name: nameOf(r), kind: 'router', href: link('routers', r.id), links: links.get(r.id) ?? [] })),
         ...servers.map((s): Device => ({ id: s.id, name: nameOf(s), kind: 'server', href: link('servers', s.id), links: links.get(s.id) ?? [] })),
     ]
 }
 
-const cut = (text: string, size: number): string => text.length > size ? text.slice(0, size - 1) + '…' : text
+export const cut = (text: string, size: number): string => text.length > size ? text.slice(0, size - 1) + '…' : text
 
 // A device takes the gaps from its first column to its last; those that do not meet share a row.
 export function place(devices: Device[], column: (network: string) => number): { device: Device, first: number, row: number }[] {
@@ -48,7 +52,7 @@ export function Topology({ networks, subnets, routers, servers, ports }: Record<
     const all = devicesOf(routers, servers, ports), placed = place(all.slice(0, DEVICES_MAX), column)
     const height = TOP + Math.max(2, ...placed.map(p => p.row + 1)) * ROW + 10, width = x(columns.length) + 20
     return <div class="topology card">
-        <svg width={width} height={height} role="img" aria-label={t('topologyOf', { networks: columns.length, devices: all.length })}>
+        <svg width={width} height={height} role="group" aria-label={t('topologyOf', { networks: columns.length, devices: all.length })}>
             {columns.map((n, i) => <a key={n.id} href={link('networks', n.id)}>
                 <g class={`net n${i % 6}`}><rect x={x(i) - 4} y={TOP - 14} width={8} height={height - TOP + 8} rx={4} />
                     <text x={x(i) - 4} y={16}>{cut(nameOf(n), 26)}</text>
@@ -62,7 +66,7 @@ export function Topology({ networks, subnets, routers, servers, ports }: Record<
                         {l !== near && <text class="small" x={x(column(l.network)) - 8} y={y - 4} text-anchor="end">{cut(l.address, 12)}</text>}</g>)}
                     <a href={d.href}><title>{`${d.name} ${d.links.map(l => l.address).join(', ')}`}</title>
                         <rect x={box} y={y - BOX_HIGH / 2} width={BOX} height={BOX_HIGH} rx={d.kind === 'router' ? 17 : 5} />
-                        <text x={middle} y={near ? y - 1 : y + 4} text-anchor="middle">{cut(d.name, 18)}</text>
+                        <text x={middle} y={near ? y - 1 : y + 4} text-anchor="middle">{cut(d.name, 16)}</text>
                         {near && <text class="small" x={middle} y={y + 12} text-anchor="middle">{cut(near.address, 20)}</text>}</a>
                 </g>
             })}

@@ -1,136 +1,139 @@
 // pages/volumes.tsx - virtual disks and their snapshots.
-import { call, get, type Json, list } from '../base/api'
-import { ago, number, short } from '../base/format'
+import { call, get, type Json } from '../base/api'
+import { ago, when } from '../base/format'
 import { useLive } from '../base/live'
 import { link } from '../base/route'
-import { has, mayChange } from '../base/session'
+import { has } from '../base/session'
 import { t } from '../base/words'
-import { ask, type Question } from '../ui/dialog'
 import type { Field, Option, Values } from '../ui/form'
-import { Copy, Facts, Head, Icon, State } from '../ui/parts'
-import { type Action, Menu, Table, begin } from '../ui/table'
 import { Trouble } from '../ui/notices'
+import { Copy, Facts, Head, State } from '../ui/parts'
+import { type Action, Table } from '../ui/table'
+import { backupForm } from './backups'
+import { attachVolume, createVolume, detachVolume, gib, imageOptions, inTransition, listSnapshots, listVolumes, sized, volumeAction, volumeOptions } from './cinder'
+import { asking, Awaited, byId, changing, Create, type Form, kindOf, literal, named, nameField, nameIn, nameOf, pick, renaming, stateColumn, Tools } from './resource'
+import { listServers } from './nova'
 
-const busy = (items: Json[]) => items.some(v => /ing$/.test(v.status) && v.status !== 'maintenance')
-export const nameOf = (thing: Json): string => thing.name || short(thing.id)
-export const gib = (size: number): string => `${number(size)} GiB`
+const typeOptions = async (): Promise<Option[]> => literal(...(await get('volume', '/types')).volume_types.map((x: Json) => x.name))
+const free = (v: Json) => v.status === 'available', usable = (v: Json) => free(v) || v.status === 'in-use'
+const snapshotOptions = async (): Promise<Option[]> => sized((await listSnapshots()).filter(free))
+const sizeField = (initial: number, min = 1): Field => ({ name: 'size', word: 'sizeGib', kind: 'number', min, initial, required: true })
 
-export const listVolumes = (signal?: AbortSignal): Promise<Json[]> => list('volume', '/volumes/detail', 'volumes', signal)
-const options = (things: Json[], more = (_: Json) => ''): Option[] => things.map(x => ({ value: x.id, text: nameOf(x) + more(x) }))
-export const imageOptions = async (): Promise<Option[]> =>
-    options((await list('image', '/images', 'images')).filter(i => i.status === 'active'))
-const typeOptions = async (): Promise<Option[]> => (await get('volume', '/types')).volume_types.map((x: Json) => ({ value: x.name, text: x.name }))
-const snapshotOptions = async (): Promise<Option[]> =>
-    options((await list('volume', '/snapshots/detail', 'snapshots')).filter(s => s.status === 'available'), s => `, ${gib(s.size)}`)
-const volumeOptions = async (): Promise<Option[]> => options(await listVolumes(), v => `, ${gib(v.size)}`)
-
-export const volumeFields: Field[] = [
-    { name: 'name', word: 'name' },
-    { name: 'size', word: 'sizeGib', kind: 'number', min: 1, initial: 10, required: true },
-]
-
-function create(from: Partial<Values> = {}): Question {
+export function volumeForm(from: Partial<Values> = {}): Form {
     const sources: Option[] = [{ value: 'blank', text: t('emptyDisk') }, { value: 'snapshot', text: t('snapshot') }, { value: 'volume', text: t('volume') }]
     if (has('image')) sources.splice(1, 0, { value: 'image', text: t('image') })
     const only = (source: string) => (values: Values) => values.source === source
     return {
-        title: t('createVolume'), button: 'create',
+        button: 'create',
         fields: [
-            ...volumeFields.map(f => ({ ...f, initial: from[f.name] ?? f.initial })),
-            { name: 'source', word: 'madeFrom', kind: 'select', options: sources, initial: from.source ?? 'blank', required: true },
-            { name: 'image', word: 'image', kind: 'select', options: imageOptions, initial: from.image, required: true, when: only('image') },
-            { name: 'snapshot', word: 'snapshot', kind: 'select', options: snapshotOptions, initial: from.snapshot, required: true, when: only('snapshot') },
-            { name: 'volume', word: 'volume', kind: 'select', options: volumeOptions, required: true, when: only('volume') },
+            { name: 'name', word: 'name', initial: from.name }, sizeField(from.size ?? 10), pick('source', 'madeFrom', sources, from.source ?? 'blank'),
+            { ...pick('image', 'image', imageOptions, from.image), when: only('image') },
+            { ...pick('snapshot', 'snapshot', snapshotOptions, from.snapshot), when: only('snapshot') },
+            { ...pick('volume', 'volume', () => volumeOptions(usable)), when: only('volume') },
             { name: 'type', word: 'volumeType', kind: 'select', options: typeOptions },
         ],
-        submit: v => createVolume(v),
+        submit: createVolume,
     }
 }
 
-export async function createVolume(v: Values): Promise<Json> {
-    const source = v.source === 'image' ? { imageRef: v.image } : v.source === 'snapshot' ? { snapshot_id: v.snapshot } : v.source === 'volume' ? { source_volid: v.volume } : {}
-    return (await call('volume', 'POST', '/volumes', { volume: { name: v.name, size: v.size, ...v.type && { volume_type: v.type }, ...source } })).volume
+const serversOf = (v: Json): Json[] => v.attachments.map((a: Json) => byId(v.servers, a.server_id) ?? { id: a.server_id })
+
+const volumeActions: Action<Json>[] = [
+    asking('@volumes.attach', 'attachToServer', v => ({
+        fields: [pick('server', 'server', async () => named(await listServers()))], submit: ({ server }) => attachVolume(server, v.id),
+    }), v => has('compute') && (free(v) || (usable(v) && v.multiattach))),
+    asking('@volumes.detach', 'detach', v => ({
+        text: t('detachVolumeText'), danger: true, fields: [pick('server', 'server', named(serversOf(v)))], submit: ({ server }) => detachVolume(server, v.id),
+    }), v => has('compute') && v.status === 'in-use'),
+    asking('@volumes.extend', 'extend', v => ({
+        fields: [sizeField(v.size + 1, v.size + 1)], submit: ({ size }) => volumeAction(v.id, 'os-extend', { new_size: size }),
+    }), usable),
+    asking('@volumes.snapshot', 'takeSnapshot', v => ({
+        button: 'create', fields: [nameField(`${nameOf(v)}-snapshot`)],
+        submit: ({ name }) => call('volume', 'POST', '/snapshots', { snapshot: { volume_id: v.id, name, force: true } }),
+    }), usable),
+    asking('@volumes.backUp', 'backUp', backupForm, usable),
+    asking('@volumes.makeImage', 'makeImage', v => ({
+        button: 'create', fields: [nameField(nameOf(v))],
+        submit: ({ name }) => volumeAction(v.id, 'os-volume_upload_image', { image_name: name, disk_format: 'raw', container_format: 'bare' }),
+    }), v => free(v) && has('image')),
+    renaming('@volumes.rename', (v, name) => call('volume', 'PUT', `/volumes/${v.id}`, { volume: { name } })),
+    {
+        id: '@volumes.delete', word: 'delete', when: v => free(v) || v.status.startsWith('error'), sure: true,
+        removes: async v => (await get('volume', '/snapshots?volume_id=' + v.id)).snapshots.map((s: Json) => kindOf('snapshot', nameOf(s))),
+        run: v => call('volume', 'DELETE', `/volumes/${v.id}?cascade=true`),
+    },
+]
+
+async function withServers(volumes: Json[], signal: AbortSignal): Promise<Json[]> {
+    const servers = has('compute') && volumes.some(v => v.attachments.length) ? (await get('compute', '/servers', signal)).servers : []
+    return volumes.map(v => ({ ...v, servers }))
 }
 
-const act = (volume: Json, name: string, body: unknown) => call('volume', 'POST', `/volumes/${volume.id}/action`, { [name]: body })
-const free = (v: Json) => v.status === 'available', usable = (v: Json) => free(v) || v.status === 'in-use'
-
-export const volumeActions: Action<Json>[] = [
-    { word: 'extend', when: usable, form: v => ({
-        title: `${t('extend')}: ${nameOf(v)}`, button: 'extend',
-        fields: [{ name: 'size', word: 'sizeGib', kind: 'number', min: v.size + 1, initial: v.size + 1, required: true }],
-        submit: ({ size }) => act(v, 'os-extend', { new_size: size }),
-    }) },
-    { word: 'takeSnapshot', when: usable, form: v => ({
-        title: `${t('takeSnapshot')}: ${nameOf(v)}`, button: 'create',
-        fields: [{ name: 'name', word: 'name', initial: `${nameOf(v)}-snapshot` }],
-        submit: ({ name }) => call('volume', 'POST', '/snapshots', { snapshot: { volume_id: v.id, name, force: true } }),
-    }) },
-    { word: 'makeImage', when: v => free(v) && has('image'), form: v => ({
-        title: `${t('makeImage')}: ${nameOf(v)}`, button: 'create',
-        fields: [{ name: 'name', word: 'name', initial: nameOf(v), required: true }],
-        submit: ({ name }) => act(v, 'os-volume_upload_image', { image_name: name, disk_format: 'raw', container_format: 'bare' }),
-    }) },
-    { word: 'rename', form: v => ({
-        title: `${t('rename')}: ${nameOf(v)}`, button: 'rename', fields: [{ name: 'name', word: 'name', initial: v.name, required: true }],
-        submit: ({ name }) => call('volume', 'PUT', `/volumes/${v.id}`, { volume: { name } }),
-    }) },
-    { word: 'delete', when: v => free(v) || v.status.startsWith('error'), sure: true, run: v => call('volume', 'DELETE', `/volumes/${v.id}`) },
-]
+function Attachments({ of }: { of: Json }) {
+    return of.attachments.map((a: Json) => <a key={a.id} href={link('servers', a.server_id)}>{nameIn(of.servers, a.server_id)} {a.device} </a>)
+}
 
 export function Volumes({ path: [id] }: { path: string[] }) {
     return id ? <Volume id={id} /> : <AllVolumes />
 }
 
 function AllVolumes() {
+    const live = useLive('volumes', async signal => withServers(await listVolumes(signal), signal), inTransition)
     return <>
-        <Head title={t('volumes')}>{mayChange() && <button class="main" data-create onClick={() => ask(create())}><Icon name="launch" />{t('createVolume')}</button>}</Head>
-        <Table name="volumes" live={useLive('volumes', listVolumes, busy)} id={v => v.id} title={nameOf} href={v => link('volumes', v.id)}
-            actions={mayChange() ? volumeActions : []} empty="noVolumes" columns={[
-                { word: 'name', value: nameOf, wide: true },
-                { word: 'state', value: v => v.status, show: v => <State state={v.status} /> },
-                { word: 'size', value: v => v.size, show: v => gib(v.size), right: true },
-                { word: 'volumeType', value: v => v.volume_type },
-                { word: 'attachedTo', value: v => v.attachments.map((a: Json) => a.server_id).join(' '), show: v => v.attachments.map((a: Json) =>
-                    <a key={a.server_id} href={link('servers', a.server_id)}>{short(a.server_id)} {a.device}</a>) },
-                { word: 'created', value: v => v.created_at, show: v => ago(v.created_at) },
-            ]} />
+        <Head title={t('volumes')}><Create action="@volumes.create" word="createVolume" form={volumeForm} /></Head>
+        <Table name="volumes" live={live} id={v => v.id} title={nameOf} href={v => link('volumes', v.id)} actions={changing(volumeActions)} empty="noVolumes" columns={[
+            { word: 'name', value: nameOf, wide: true }, stateColumn,
+            { word: 'size', value: v => v.size, show: v => gib(v.size), right: true },
+            { word: 'volumeType', value: v => v.volume_type, minor: true },
+            { word: 'attachedTo', value: v => serversOf(v).map(nameOf).join(' '), show: v => <Attachments of={v} />, minor: true },
+            { word: 'created', value: v => v.created_at, show: v => ago(v.created_at), minor: true },
+        ]} />
     </>
 }
 
 function Volume({ id }: { id: string }) {
-    const { data: v, error } = useLive<Json>('volume ' + id, async signal => (await get('volume', '/volumes/' + encodeURIComponent(id), signal)).volume, v => busy([v]))
-    if (!v) return <><Head title={t('volume')} back={link('volumes')} /><Trouble error={error} /></>
+    const { data: v, error } = useLive<Json>('volume ' + id, async signal => {
+        const { volume } = await get('volume', '/volumes/' + encodeURIComponent(id), signal)
+        const { messages } = await get('volume', `/messages?resource_uuid=${volume.id}&sort=created_at:desc&limit=1`, signal)
+        return { ...(await withServers([volume], signal))[0], message: messages[0] }
+    }, v => inTransition([v]))
+    if (!v) return <Awaited word="volume" back={link('volumes')} error={error} />
     return <>
-        <Head title={nameOf(v)} back={link('volumes')}>
-            <State state={v.status} />
-            {mayChange() && <Menu name={nameOf(v)} items={volumeActions.filter(a => !a.when || a.when(v)).map(a => ({ word: a.word, run: () => begin(a, [v], nameOf) }))} />}
-        </Head>
+        <Head title={nameOf(v)} back={link('volumes')}><State state={v.status} /><Tools of={v} actions={volumeActions} /></Head>
         <Trouble error={error} />
         <section class="card"><Facts facts={[
             ['id', <Copy text={v.id} />], ['size', gib(v.size)], ['volumeType', v.volume_type], ['description', v.description],
             ['bootable', v.bootable === 'true' ? t('yes') : t('no')], ['image', v.volume_image_metadata?.image_name],
-            ['attachedTo', v.attachments.map((a: Json) => <a key={a.id} href={link('servers', a.server_id)}>{short(a.server_id)} {a.device} </a>)],
-            ['created', ago(v.created_at)],
+            ['attachedTo', v.attachments.length ? <Attachments of={v} /> : ''], ['created', when(v.created_at)],
+            ['lastFailure', v.message && `${when(v.message.created_at)}: ${v.message.user_message}`],
         ]} /></section>
     </>
 }
 
 const snapshotActions: Action<Json>[] = [
-    { word: 'createVolume', when: s => s.status === 'available', form: s => create({ source: 'snapshot', snapshot: s.id, size: s.size, name: nameOf(s) }) },
-    { word: 'delete', sure: true, run: s => call('volume', 'DELETE', `/snapshots/${s.id}`) },
+    asking('@snapshots.createVolume', 'createVolume', s => volumeForm({ source: 'snapshot', snapshot: s.id, size: s.size, name: nameOf(s) }), free),
+    asking('@snapshots.revert', 'revertToSnapshot', s => ({
+        removes: [t('changesSince', { name: nameOf(s.volume), time: when(s.created_at) })], text: t('sure'), danger: true,
+        submit: () => volumeAction(s.volume_id, 'revert', { snapshot_id: s.id }),
+    }), s => free(s) && s.latest && s.volume && free(s.volume)),
+    { id: '@snapshots.delete', word: 'delete', sure: true, run: s => call('volume', 'DELETE', `/snapshots/${s.id}`) },
 ]
 
 export function Snapshots() {
-    const live = useLive('snapshots', signal => list('volume', '/snapshots/detail', 'snapshots', signal), busy)
+    const live = useLive('snapshots', async signal => {
+        const [snapshots, volumes] = await Promise.all([listSnapshots(signal), listVolumes(signal)])
+        const latest = new Map(snapshots.toSorted((a, b) => a.created_at.localeCompare(b.created_at)).map(s => [s.volume_id, s.id]))
+        return snapshots.map((s): Json => ({ ...s, volume: byId(volumes, s.volume_id), latest: latest.get(s.volume_id) === s.id }))
+    }, inTransition)
+    const volumeOf = (s: Json) => nameOf(s.volume ?? { id: s.volume_id })
     return <>
         <Head title={t('snapshots')} />
-        <Table name="snapshots" live={live} id={s => s.id} title={nameOf} actions={mayChange() ? snapshotActions : []} empty="noSnapshots" columns={[
-            { word: 'name', value: nameOf, wide: true },
-            { word: 'state', value: s => s.status, show: s => <State state={s.status} /> },
-            { word: 'size', value: s => s.size, show: s => gib(s.size), right: true },
-            { word: 'volume', value: s => s.volume_id, show: s => <a href={link('volumes', s.volume_id)}>{short(s.volume_id)}</a> },
-            { word: 'created', value: s => s.created_at, show: s => ago(s.created_at) },
+        <Table name="snapshots" live={live} id={s => s.id} title={nameOf} actions={changing(snapshotActions)} empty="noSnapshots" columns={[
+            { word: 'name', value: nameOf, wide: true }, stateColumn,
+            { word: 'size', value: s => s.size, show: s => gib(s.size), right: true, minor: true },
+            { word: 'volume', value: volumeOf, show: s => <a href={link('volumes', s.volume_id)}>{volumeOf(s)}</a>, minor: true },
+            { word: 'created', value: s => s.created_at, show: s => ago(s.created_at), minor: true },
         ]} />
     </>
 }

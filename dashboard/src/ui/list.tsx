@@ -5,6 +5,8 @@ import { type Action, Actions, cellClass, type Column } from './table'
 
 interface Props<T> {
     word: Word                           // Its heading.
+    heading?: string                     // In the place of the word, where a page has several such lists.
+    about?: ComponentChildren            // A line beneath the heading.
     rows: T[] | undefined                // undefined while they load.
     id: (row: T) => string
     title: (row: T) => string
@@ -14,10 +16,11 @@ interface Props<T> {
     children?: ComponentChildren         // Buttons beside the heading.
 }
 
-export function List<T>({ word, rows, id, title, columns, actions = [], empty = 'none', children }: Props<T>) {
+export function List<T>({ word, heading = t(word), about, rows, id, title, columns, actions = [], empty = 'none', children }: Props<T>) {
     return <section class="list">
-        <div class="bar"><h2>{t(word)}</h2><div class="tools">{children}</div></div>
-        <div class="rows" tabIndex={0} role="group" aria-label={t(word)}>
+        <div class="bar"><h2>{heading}</h2><div class="tools">{children}</div></div>
+        {about && <p class="about">{about}</p>}
+        <div class="rows" tabIndex={0} role="group" aria-label={heading}>
             {rows?.length ? <table>
                 <thead><tr>
                     {columns.map(column => <th key={column.word} class={cellClass(column)}>{t(column.word)}</th>)}

@@ -1,0 +1,478 @@
+#!/usr/bin/python3
+"""The object pages, through Swift and, for a container with a bucket policy, through S3."""
+import base64
+import json
+import os
+import urllib.error
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import quote
+
+from selenium.webdriver.common.by import By
+
+from harness import awkward, check, main
+from tenant import create, do, follow, only_looks, remove
+
+PNG = base64.b64decode(
+    'iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNkYPhfDwAChwGA60e6kgAAAABJRU5ErkJggg=='
+)
+SCRIPT = '<script>sessionStorage.ran = 1</script>'
+NAMES = [
+    '../keep/plain',
+    '..\\keep\\plain',
+    '%2e%2e/keep/plain',
+    '..',
+    '.',
+    'a/../b',
+    '/',
+    '//',
+    'dir/',
+    '%',
+    'a?b',
+    'a#b',
+    ' a ',
+    'a+b',
+    'a\nb',
+    'a\x01b',
+    "it's (1)*!",
+    'x' * 1000,
+    awkward('name'),
+]
+
+
+class Container:
+    """Reached as the cloud's administrator, whom Swift admits whatever the bucket policy."""
+
+    def __init__(self, site, name, **headers):
+        self.site, self.api, self.name = site, site.api, name
+        self.path = f'/v1/AUTH_{site.api.project}/{quote(name)}'
+        self.api.call('PUT', 'object-store', self.path, headers={k.replace('_', '-'): v for k, v in headers.items()})
+
+    def send(self, method, name, body=None, query='', headers=None):
+        return self.api.send(method, 'object-store', f'{self.path}/{quote(name)}{query}', body, headers)
+
+    def put(self, name, data=None, query='', headers=None):
+        check(self.send('PUT', name, name.encode() if data is None else data, query, headers)[0] == 201, name)
+
+    def put_segmented(self, name, holder, segment):
+        holder.put(segment)
+        self.put(name, [{'path': f'/{holder.name}/{segment}'}], '?multipart-manifest=put')
+
+    def read(self, name):
+        status, data = self.send('GET', name)
+        return data if status == 200 else None
+
+    def names(self, query=''):
+        return [o['name'] for o in self.api.get('object-store', self.path + '?format=json' + query)]
+
+    def header(self, name):
+        self.api.send('HEAD', 'object-store', self.path)
+        return self.api.headers[name]
+
+    def exists(self):
+        return self.api.send('HEAD', 'object-store', self.path)[0] != 404
+
+    def s3(self, method, query, body=None):
+        return self.api.send(method, 'object-store', f'/default:{quote(self.name)}{query}', body)
+
+    def show(self, *path):
+        self.site.browser.js(
+            'location.hash = "#/" + arguments[0].map(encodeURIComponent).join("/")', ['objects', self.name, *path]
+        )
+        self.site.browser.until('the page', lambda: self.name in self.site.browser.text())
+
+    def deny_deletion(self):
+        statement = {'Effect': 'Deny', 'Principal': '*', 'Action': 's3:DeleteObject', 'Resource': 'arn:aws:s3:::*/held'}
+        check(self.s3('PUT', '?policy', {'Statement': [statement]})[0] == 204)
+
+
+def choose_files(browser, action, *paths):
+    browser.until(action, lambda: browser.driver.find_element(By.CSS_SELECTOR, f'[data-action="{action}"]')).send_keys(
+        '\n'.join(paths)
+    )
+
+
+def fetch(site, url):
+    """(status, headers, body) without a token. Links must lead to the object port, not to the dashboard's origin."""
+    check(url.startswith(f'http://127.0.0.1:{site.cloud.base + 1}/'), url)
+    try:
+        with urllib.request.urlopen(url) as answer:
+            return answer.status, answer.headers, answer.read()
+    except urllib.error.HTTPError as error:
+        return error.code, error.headers, error.read()
+
+
+def share(browser, name, **values):
+    do(browser, name, '@objects.share', **values)
+    url = browser.js('return new URL(arguments[0].textContent).href', browser.find('dialog .copy code'))
+    browser.dismiss()
+    return url
+
+
+def uploads(site):
+    browser, name = site.browser, awkward('papers')
+    browser.open('objects')
+    create(browser, '@containers.create', name=name, policy='ec-4-2')
+    box = Container(site, name)
+    check(box.header('X-Storage-Policy') == 'ec-4-2')
+    browser.row(name)
+    browser.audit('containers')
+    follow(browser, name)
+    create(browser, '@objects.createFolder', name=awkward('in'))
+    folder = awkward('in') + '/'
+    follow(browser, folder)
+    browser.find('.crumbs')
+    data = os.urandom(3 << 20)
+    choose_files(browser, '@objects.upload', site.file('a b%c#.bin', data), site.file('empty', b''))
+    browser.row_says(folder + 'a b%c#.bin', '3 MiB')
+    browser.act(folder + 'a b%c#.bin', '@objects.download')
+    check(site.downloaded('a b%c#.bin') == data == box.read(folder + 'a b%c#.bin'))
+
+    site.file('tree/deep/er/leaf', b'leaf')
+    choose_files(browser, '@objects.uploadFolder', os.path.dirname(site.file('tree/top', b'top')))
+    site.until(
+        'the tree', lambda: (box.read(folder + 'tree/deep/er/leaf'), box.read(folder + 'tree/top')) == (b'leaf', b'top')
+    )
+    area = browser.find('.drop .rows').rect
+    dropped = {'items': [], 'files': [os.path.dirname(site.file('dropped/one', b'one'))], 'dragOperationsMask': 1}
+    for kind in 'dragEnter', 'dragOver', 'drop':
+        browser.driver.execute_cdp_cmd(
+            'Input.dispatchDragEvent',
+            {'type': kind, 'x': area['x'] + 50, 'y': area['y'] + area['height'] - 20, 'data': dropped},
+        )
+    browser.row(folder + 'dropped/')
+    check(box.read(folder + 'dropped/one') == b'one')
+
+    for answer in '@objects.closeUpload', '@objects.replace':
+        choose_files(browser, '@objects.upload', site.file('empty', b'full'))
+        browser.sees('Not replaced')
+        check(box.read(folder + 'empty') == b'')
+        if answer == '@objects.replace':
+            browser.audit('objects')
+        browser.press(answer)
+    browser.confirm(folder + 'empty')
+    site.until('the new content', lambda: box.read(folder + 'empty') == b'full')
+
+    browser.driver.set_network_conditions(latency=0, download_throughput=-1, upload_throughput=1000)
+    choose_files(browser, '@objects.upload', site.file('slow', data))
+    browser.press('@objects.cancelUpload')
+    browser.until('no upload', lambda: '@objects.cancelUpload' not in browser.offered())
+    browser.driver.delete_network_conditions()
+    check(box.read(folder + 'slow') is None)
+
+
+def paging(site):
+    browser, box = site.browser, Container(site, 'many')
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(box.put, [f'{n:03}' for n in range(205)]))
+    box.put('199/inner')
+    for by_s3 in False, True:
+        if by_s3:
+            box.deny_deletion()
+            browser.driver.refresh()
+        box.show()
+        browser.row('000')
+        browser.press('@table.next')
+        browser.row('204')
+        check(browser.js('return document.querySelectorAll("tr[data-id]").length') == 6)
+        browser.press('@table.previous')
+        browser.row('000')
+        browser.write(browser.find('[data-find]'), '203')
+        browser.row('203')
+        browser.gone('000')
+
+
+def names_in(site, box):
+    """Every name is listed, opened, renamed and deleted as itself, and nothing outside its folder is touched."""
+    browser = site.browser
+    for name in NAMES:
+        box.put('f/' + name)
+    for name in NAMES:
+        box.show('object', 'f/' + name)
+        browser.until(
+            name,
+            lambda name=name: browser.js('return document.querySelector(".preview pre")?.textContent') == 'f/' + name,
+        )
+    box.show('files', 'f/')
+    for folder in 'f/../', 'f/../keep/':
+        browser.until(folder, lambda folder=folder: browser.hit(browser.row(folder).find_element(By.TAG_NAME, 'a')))
+    check(fetch(site, share(browser, 'f/../keep/plain'))[2] == b'f/../keep/plain')
+    box.show('files', 'f/')
+    for name in "f/it's (1)*!", 'f/' + awkward('name'):
+        check(fetch(site, share(browser, name))[2] == name.encode(), name)
+    browser.act('f/a?b', '@objects.rename')
+    browser.fill(name='f/a#b')
+    browser.refused('exists already')
+    do(browser, 'f/a?b', '@objects.rename', name='../' + awkward('moved'))
+    check((box.read('f/a?b'), box.read('../' + awkward('moved'))) == (None, b'f/a?b'))
+    remove(browser, 'f/..', '@objects.delete')
+    left = sorted(set(NAMES) - {'a?b', '..'})
+    box.show()
+    browser.act('f/', '@objects.renameFolder')
+    browser.fill(name='f/g')
+    browser.refused('into itself')
+    do(browser, 'f/', '@objects.renameFolder', name='g?/..')
+    check(box.names('&prefix=f') == [] and all(box.read('g?/../' + name) == ('f/' + name).encode() for name in left))
+    browser.act('g?/', '@objects.deleteFolder')
+    browser.confirm(*['g?/../' + name for name in left])
+    check(box.names() == ['../' + awkward('moved')], box.names())
+
+
+def names(site):
+    keep, box = Container(site, 'keep'), Container(site, '..')
+    keep.put('plain')
+    names_in(site, box)
+    keep.put_segmented('report', keep, 'part')
+    box.put_segmented('big', keep, 'part-of-big')
+    box.put_segmented('a-big', box, 'z-part')
+    box.put('../keep/report')
+    box.show()
+    site.browser.driver.refresh()
+    do(site.browser, 'big', '@objects.rename', name='bigger')
+    check(box.read('bigger') == b'part-of-big' and site.api.headers['X-Static-Large-Object'])
+    check(fetch(site, share(site.browser, 'bigger'))[2] == b'part-of-big')
+    remove_container(site, box, 'bigger')
+    check(keep.names() == ['part', 'plain', 'report'], keep.names())
+
+
+def remove_container(site, box, *named):
+    browser = site.browser
+    browser.open('objects')
+    browser.until('the count', lambda: browser.row(box.name).find_elements(By.TAG_NAME, 'td')[1].text != '0')
+    browser.act(box.name, '@containers.delete')
+    browser.fill(typed=box.name)
+    browser.confirm(box.name, *named)
+    check(not box.exists())
+
+
+def names_by_s3(site):
+    other, box = Container(site, 'x'), Container(site, 'default:x')
+    other.put('f/plain')
+    box.deny_deletion()
+    names_in(site, box)
+    check(box.s3('POST', '/unfinished?uploads')[0] == 200)
+    remove_container(site, box)
+    check(other.names() == ['f/plain'])
+
+
+def previews(site):
+    browser, box = site.browser, Container(site, 'shown')
+    svg = f'<svg xmlns="http://www.w3.org/2000/svg" width="80" height="40"><rect width="80" height="40"/>{SCRIPT}</svg>'
+    wave = b'RIFF\x44\x1f\0\0WAVEfmt \x10\0\0\0\1\0\1\0\x40\x1f\0\0\x40\x1f\0\0\1\0\x08\0data\x20\x1f\0\0' + bytes(7968)
+    for name, data, kind in (
+        ('page.html', SCRIPT.encode(), 'text/html'),
+        ('drawing', svg.encode(), 'image/svg+xml'),
+        ('dot.png', PNG, 'text/html'),
+        ('tone.wav', wave, 'audio/wav'),
+        ('long', b'line\n' * 100000, 'text/plain'),
+        ('binary', bytes(range(256)), 'text/plain'),
+    ):
+        box.put(name, data, headers={'Content-Type': kind, 'Content-Disposition': 'inline'})
+
+    def shown(name, css, script):
+        box.show('object', name)
+        browser.find('h1', name)
+        return browser.until(
+            name, lambda: browser.js(f'const e = document.querySelector(".preview {css}"); return e && {script}')
+        )
+
+    check(shown('page.html', 'pre', 'e.textContent') == SCRIPT)
+    browser.press('@objects.download')
+    check(site.downloaded('page.html') == SCRIPT.encode())
+    check(shown('drawing', 'img', 'e.naturalWidth == 80 && e.src').startswith('data:'))
+    browser.audit('object-picture')
+    check(shown('dot.png', 'img', 'e.naturalWidth') == 1)
+    check(0.9 < shown('tone.wav', 'audio', 'e.duration') < 1.1)
+    check(shown('long', 'pre', 'e.textContent.length') == 256 << 10)
+    shown('binary', '.empty', 'true')
+    check(browser.js('return sessionStorage.ran') is None)
+
+
+def metadata(site):
+    browser, box = site.browser, Container(site, 'described')
+    for by_s3 in False, True:
+        box.put('note', headers={'X-Object-Meta-Old': '1', 'X-Object-Meta-Kept': '2', 'Cache-Control': 'max-age=5'})
+        tags = b'<Tagging><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>'
+        check(box.s3('PUT', '/note?tagging', tags)[0] == 200)
+        if by_s3:
+            box.deny_deletion()
+        box.show('object', 'note')
+        browser.driver.refresh()
+        do(browser, None, '@objects.metadata', type='text/markdown', pairs={'old': None, 'Who': awkward('me')})
+        browser.sees(awkward('me'))
+        do(browser, None, '@objects.rename', name='renamed')
+        browser.find('h1', 'renamed')
+        check(box.read('renamed') == b'note')
+        headers = site.api.headers
+        check(
+            headers['X-Object-Meta-Who'].encode('latin-1').decode() == awkward('me')
+            and 'X-Object-Meta-Old' not in headers
+        )
+        check(
+            [headers[name] for name in ('Content-Type', 'Cache-Control', 'X-Object-Meta-Kept')]
+            == ['text/markdown', 'max-age=5', '2']
+        )
+        check(b'<Key>k</Key>' in box.s3('GET', '/renamed?tagging')[1])
+        browser.act(None, '@objects.delete')
+        browser.confirm('renamed')
+        browser.sees('Nothing here yet')
+        check(box.names() == [])
+
+
+def sharing(site):
+    browser, box = site.browser, Container(site, awkward('shared'))
+    box.put('file')
+    box.show()
+    url = share(browser, 'file', seconds='1 hour')
+    check(fetch(site, url)[1]['Content-Disposition'].startswith('attachment'))
+    check(fetch(site, share(browser, 'file', inline=True))[1]['Content-Disposition'].startswith('inline'))
+    follow(browser, 'Settings')
+    browser.press('@container.revokeLinks')
+    browser.confirm(box.name)
+    check(fetch(site, url)[0] == 401)
+    create(browser, '@container.makePublic')
+    public = browser.find('.setting .copy code').text + 'file'
+    check(fetch(site, public)[2] == b'file')
+    browser.audit('container-settings')
+    create(browser, '@container.makePrivate')
+    check(fetch(site, public)[0] == 401)
+
+
+def bucket_policy(site):
+    browser, box = site.browser, Container(site, 'guarded')
+    box.put('keep/this')
+    box.show('settings')
+    browser.press('@container.editPolicy')
+    browser.fill(policy='{"Statement": 1}')
+    browser.refused('statement is not valid')
+    create(browser, '@container.editPolicy')
+    check(json.loads(box.s3('GET', '?policy')[1])['Statement'][0]['Effect'] == 'Deny')
+    browser.find('.setting pre')
+    browser.audit('container-policy')
+    box.show('files', 'keep/')
+    browser.act('keep/this', '@objects.delete')
+    browser.refused('Access denied')
+    choose_files(browser, '@objects.upload', site.file('by s3', b'data'))
+    browser.act('keep/by s3', '@objects.download')
+    check(site.downloaded('by s3') == b'data' and box.names() == ['keep/by s3', 'keep/this'])
+    follow(browser, 'Settings')
+    browser.press('@container.deletePolicy')
+    browser.confirm('guarded')
+    check(box.s3('GET', '?policy')[0] == 404)
+
+
+def versions(site):
+    browser, name = site.browser, awkward('doc')
+
+    def titles():
+        return browser.js('return [...document.querySelectorAll("tr[data-id]")].map(e => e.dataset.title)')
+
+    def rows(count):
+        return browser.until(f'{count} versions', lambda: len(titles()) == count and titles())
+
+    for box in Container(site, 'history'), Container(site, 'history-s3'):
+        if box.name == 'history-s3':
+            box.deny_deletion()
+        box.put(name, b'first')
+        box.show('settings')
+        create(browser, '@container.keepVersions')
+        check(box.header('X-Versions-Enabled') == 'True')
+        box.put(name, b'second')
+        box.show('object', name)
+        browser.act(rows(2)[1], '@versions.download')
+        site.until(
+            'a download',
+            lambda: any(
+                f.startswith('doc') and 'crdownload' not in f for f in os.listdir(site.cloud.dir + '/downloads')
+            ),
+        )
+        check(
+            site.downloaded(next(f for f in os.listdir(site.cloud.dir + '/downloads') if f.startswith('doc')))
+            == b'first'
+        )
+        do(browser, rows(2)[1], '@versions.restore')
+        check(box.read(name) == b'first')
+        remove(browser, rows(3)[1], '@versions.delete')
+        rows(2)
+        browser.audit('object')
+        browser.act(None, '@objects.delete')
+        browser.confirm(name)
+        check(box.read(name) is None)
+        follow(browser, 'Versions')
+        marker = rows(3)[0]
+        browser.audit('versions')
+        browser.act(marker, '@versions.undelete')
+        site.until('the object', lambda box=box: box.read(name) == b'first')
+        follow(browser, 'Settings')
+        create(browser, '@container.suspendVersions')
+        check(box.header('X-Versions-Enabled') == 'False')
+        remove_container(site, box, name)
+
+
+def lifecycle(site):
+    browser, box, name = site.browser, Container(site, awkward('aging')), awkward('rule')
+    tagged = (
+        '<Rule><ID>tagged</ID><Filter><Tag><Key>k</Key><Value>v</Value></Tag></Filter><Status>Enabled</Status>'
+        '<Expiration><Days>9</Days></Expiration></Rule>'
+    )
+    check(box.s3('PUT', '?lifecycle', f'<LifecycleConfiguration>{tagged}</LifecycleConfiguration>'.encode())[0] == 200)
+
+    def stored():
+        return box.s3('GET', '?lifecycle')[1].decode()
+
+    box.show('lifecycle')
+    create(browser, '@lifecycle.add', name=name, prefix='logs/<&', expire=30, abort=2, move=7, storage='ec-4-2')
+    check(
+        all(
+            part in stored() for part in ('logs/&lt;&amp;', '<Days>30<', '<DaysAfterInitiation>2<', 'ec-4-2', '<Key>k<')
+        ),
+        stored(),
+    )
+    do(browser, name, '@lifecycle.edit', expire='', noncurrent=5)
+    check('<Days>30<' not in stored() and '<NoncurrentDays>5<' in stored() and '<Days>7<' in stored(), stored())
+    check('@lifecycle.edit' not in browser.offered('tagged'), 'the form would lose the tag')
+    browser.act('tagged', '@lifecycle.off')
+    browser.row_says('tagged', 'disabled')
+    check('Disabled' in stored() and '<Key>k<' in stored())
+    browser.audit('lifecycle')
+    remove(browser, 'tagged', '@lifecycle.on')
+    check('Disabled' not in stored())
+    for rule in name, 'tagged':
+        remove(browser, rule, '@lifecycle.delete')
+    check(box.s3('GET', '?lifecycle')[0] == 404)
+
+
+def roles(site):
+    browser, plain, guarded = (
+        site.browser,
+        Container(site, 'read', X_Versions_Enabled='true'),
+        Container(site, 'read-s3'),
+    )
+    guarded.deny_deletion()
+    for box in plain, guarded:
+        box.put('held')
+    site.log_in('admin')
+    guarded.show()
+    browser.act('held', '@objects.delete')
+    browser.refused('Access denied')
+    site.log_in('reader')
+    browser.open('objects')
+    browser.row('read')
+    only_looks(browser)
+    for box in plain, guarded:
+        for path, seen in (
+            ((), 'held'),
+            (('object', 'held'), 'Preview'),
+            (('lifecycle',), 'Rules'),
+            (('settings',), 'Bucket policy'),
+        ):
+            box.show(*path)
+            browser.sees(seen)
+            only_looks(browser, '@objects.download', '@versions.download')
+
+
+if __name__ == '__main__':
+    main(
+        [uploads, paging, names, names_by_s3, previews, metadata, sharing, bucket_policy, versions, lifecycle, roles],
+        role='member',
+    )

@@ -1,0 +1,363 @@
+#!/usr/bin/python3
+"""Servers, on two hosts. One runs the tiny Linux guest; the others have one sector, which boots at once."""
+import os
+import sys
+
+from selenium.webdriver.common.keys import Keys
+
+import console_text
+from harness import TOP, Report, awkward, check, run_tests, site_of
+from tenant import Things, create, do, follow, only_looks, remove
+
+sys.path.append(os.path.join(TOP, 'tests/clients'))
+import guest_vm  # noqa: E402
+import images  # noqa: E402
+from machines import Machines  # noqa: E402
+
+BOOT_S = 240  # A guest without KVM on a busy machine.
+LINE = 'a line of the console'  # What the guest of one sector says.
+
+
+def nova(site):
+    return Things(site, 'compute', '/servers', 'server')
+
+
+def cinder(site):
+    return Things(site, 'volume', '/volumes', 'volume')
+
+
+def glance(site):
+    return Things(site, 'image', '/images', None)
+
+
+def new_image(site, name, data, disk_format='raw'):
+    image = glance(site).create(name=name, disk_format=disk_format, container_format='bare', os_shutdown_timeout='1')
+    site.api.call('PUT', 'image', f'/images/{image["id"]}/file', data, {'Content-Type': 'application/octet-stream'})
+    return image
+
+
+def reaches(site, server, status, **fields):
+    return nova(site).becomes(server, BOOT_S, status=status, **{'OS-EXT-STS:task_state': None}, **fields)
+
+
+def act(site, server, action, body=None):
+    return site.api.call('POST', 'compute', f'/servers/{server["id"]}/action', {action: body})
+
+
+def lines_said(site, server):
+    return act(site, server, 'os-getConsoleOutput', {})['output'].count(LINE)
+
+
+def history(site, server):
+    return [
+        a['action'] for a in site.api.get('compute', f'/servers/{server["id"]}/os-instance-actions')['instanceActions']
+    ]
+
+
+def small_server(site):
+    """A running guest of one sector, which says its lines in colour. The tests share it."""
+    if not nova(site).named(awkward('small')):
+        sector = guest_vm.small_image()
+        coloured = b'\033[0;32ma line\033[0m of the \033[1mconsole\r\n'
+        at = sector.index(LINE.encode())
+        image = new_image(site, 'coloured', sector[:at] + coloured + sector[at + len(coloured) :])
+        flavor = site.api.named('compute', '/flavors', 'm1.nano')
+        nova(site).create(name=awkward('small'), imageRef=image['id'], flavorRef=flavor['id'], networks='none')
+    return reaches(site, awkward('small'), 'ACTIVE')
+
+
+def show(site, server, tab=''):
+    site.browser.js('location.hash = arguments[0]', f'#/servers/{server["id"]}/{tab}')
+    site.browser.find('h1', server['name'])
+
+
+def next_step(browser, **values):
+    browser.fill(**values)
+    browser.click('Next')
+
+
+def launch(site):
+    """From nothing to a server, in five steps. It boots while the next tests run."""
+    browser = site.browser
+    with open(images.path('guest.qcow2'), 'rb') as f:
+        new_image(site, 'guest', f.read(), 'qcow2')
+    browser.open('images')
+    browser.act('guest', '@images.launch')
+    browser.fill(volumeName='records', size=1)
+    browser.audit('launch')
+    browser.click('Next')
+    browser.press('@launch.back')
+    next_step(browser)
+    next_step(browser, net='A new network', network='office', cidr='10.8.0.0/24')
+    browser.click('m1.micro', 'label')
+    browser.click('m1.nano', 'label')
+    browser.audit('launch-image')
+    next_step(browser)
+    browser.fill(name='first', key='A new key pair')
+    browser.click('Create', 'form button')
+    browser.sees('Show it in the list', 120)
+    browser.audit('launch-done')
+    check(b'PRIVATE KEY' in site.downloaded('first.pem'))
+    server = reaches(site, 'first', 'ACTIVE', key_name='first')
+    check(server['flavor']['original_name'] == 'm1.nano' and len(server['addresses']['office']) == 2, server)
+    check(cinder(site).named('records')['attachments'][0]['server_id'] == server['id'])
+
+
+def power(site):
+    browser, server = site.browser, small_server(site)
+    name, row = server['name'], f'tr[data-id="{server["id"]}"] .power '
+    browser.open('servers')
+    browser.click(None, row + '[data-action="@servers.stop"]')
+    browser.confirm(name)
+    reaches(site, server, 'SHUTOFF')
+    browser.row_says(name, 'stopped')
+    browser.audit('servers')
+    browser.click(None, row + '[data-action="@servers.start"]')
+    site.until('the start', lambda: 'start' in history(site, server))
+    reaches(site, server, 'ACTIVE')
+    for action, status in ('pause', 'PAUSED'), ('unpause', 'ACTIVE'), ('suspend', 'SUSPENDED'), ('resume', 'ACTIVE'):
+        browser.act(name, '@servers.' + action)
+        reaches(site, server, status)
+    for count, action in enumerate(('@servers.restart', '@servers.restartHard'), 1):
+        remove(browser, name, action)
+        reaches(site, server, 'ACTIVE')
+        check(history(site, server).count('reboot') == count)
+    remove(browser, name, '@servers.shelve')
+    reaches(site, server, 'SHELVED_OFFLOADED')
+    browser.act(name, '@servers.unshelve')
+    reaches(site, server, 'ACTIVE')
+    do(browser, name, '@servers.rescue')
+    reaches(site, server, 'RESCUE')
+    browser.act(name, '@servers.unrescue')
+    reaches(site, server, 'ACTIVE')
+    for action in 'lock', 'unlock':
+        browser.act(name, '@servers.' + action)
+        nova(site).becomes(server, locked=action == 'lock')
+
+
+def log_and_consoles(site):
+    browser, server = site.browser, small_server(site)
+    show(site, server, 'log')
+    log = browser.until('the log', lambda: LINE in browser.find('.log').text and browser.find('.log').text, BOOT_S)
+    check('[' not in log[log.index(LINE) :], log)
+    browser.audit('server-log')
+    follow(browser, 'Screen')
+    browser.sees('Connected')
+    site.until('the whole boot', lambda: lines_said(site, server) % 60 == 0)
+    before = lines_said(site, server)
+    browser.press('@console.ctrlAltDel')
+    site.until('another boot', lambda: lines_said(site, server) > before, BOOT_S)
+    browser.press('@console.fullScreen')
+    browser.until('full screen', lambda: browser.js('return document.fullscreenElement'))
+    browser.js('return document.exitFullscreen()')
+
+    def cut_and_connect(action):
+        act(site, server, 'reboot', {'type': 'HARD'})
+        browser.find(f'[data-action="{action}"]', None, BOOT_S)
+        reaches(site, server, 'ACTIVE')
+        browser.press(action)
+
+    cut_and_connect('@console.screenAgain')
+    browser.sees('Connected')
+    follow(browser, 'Serial line')
+    browser.sees('Connected')
+    cut_and_connect('@console.serialAgain')
+    browser.sees('Connected')
+
+
+def changes(site):
+    browser, server, name = site.browser, small_server(site), awkward('renamed')
+    volume = cinder(site).create(name=awkward('data'), size=1)
+    network = Things(site, 'network', '/networks', 'network').create(name=awkward('net'))
+    Things(site, 'network', '/subnets', 'subnet').create(network_id=network['id'], cidr='10.9.0.0/24', ip_version=4)
+    Things(site, 'network', '/security-groups', 'security_group').create(name=awkward('web'))
+    Things(site, 'network', '/grouppolicy/policy_target_groups', 'policy_target_group').create(name='tier')
+    act(site, server, 'os-stop')
+    reaches(site, server, 'SHUTOFF')
+    show(site, server)
+    do(browser, None, '@servers.rename', name=name)
+    nova(site).becomes(server, name=name)
+    do(browser, None, '@servers.rename', name=server['name'])
+    for action, flavor in ('@servers.revertResize', 'm1.nano'), ('@servers.confirmResize', 'm1.micro'):
+        do(browser, None, '@servers.resize', flavor='m1.micro')
+        browser.press(action)
+        check(reaches(site, server, 'SHUTOFF')['flavor']['original_name'] == flavor)
+
+    do(browser, None, '@servers.attachVolume', volume=volume['name'])
+    cinder(site).becomes(volume, status='in-use')
+    follow(browser, 'Volumes')
+    browser.row(volume['name'])
+    browser.audit('server-volumes')
+    remove(browser, volume['name'], '@server.detachVolume')
+    cinder(site).becomes(volume, status='available')
+    browser.open('volumes')
+    for action, status in ('@volumes.attach', 'in-use'), ('@volumes.detach', 'available'):
+        do(browser, volume['name'], action, server=server['name'])
+        cinder(site).becomes(volume, status=status)
+
+    def groups():
+        return {group['name'] for group in nova(site).get(server).get('security_groups', [])}
+
+    show(site, server, 'networks')
+    do(browser, None, '@servers.attachNetwork', network=network['name'])
+    do(browser, None, '@servers.addGroup', group=awkward('web'))
+    check(groups() == {'default', awkward('web')}, groups())
+    do(browser, None, '@servers.removeGroup', group='default')
+    check(groups() == {awkward('web')}, groups())
+    address = nova(site).get(server)['addresses'][network['name']][0]['addr']
+    browser.row(address)
+    browser.audit('server-networks')
+    remove(browser, address, '@server.detachNetwork')
+    nova(site).becomes(server, addresses={})
+    browser.open('policy')
+    do(browser, 'tier', '@policy.addServer', server=server['name'])
+    [target] = site.api.get('network', '/grouppolicy/policy_targets')['policy_targets']
+    check(site.api.get('network', '/ports/' + target['port_id'])['port']['device_id'] == server['id'])
+
+    show(site, server, 'backups')
+    create(browser, '@server.backUp', name=awkward('monday'))
+    monday = glance(site).becomes(awkward('monday'), status='active')
+    do(browser, None, '@servers.makeImage', name='tuesday')
+    glance(site).becomes('tuesday', status='active')
+    browser.row_says('tuesday', 'active')
+    browser.audit('server-backups')
+    browser.act(awkward('monday'), '@server.restore')
+    browser.confirm(server['name'])
+    check(reaches(site, server, 'SHUTOFF')['image']['id'] == monday['id'])
+    browser.act(None, '@servers.rebuild')
+    browser.fill(image='coloured')
+    browser.confirm(server['name'])
+    check(reaches(site, server, 'SHUTOFF')['image']['id'] == glance(site).named('coloured')['id'])
+    remove(browser, awkward('monday'), '@server.deleteBackup')
+    glance(site).goes(monday)
+    follow(browser, 'History')
+    browser.row('rebuild')
+    browser.audit('server-history')
+    browser.press('@servers.start')
+    reaches(site, server, 'ACTIVE')
+
+
+def administration(site):
+    browser, server, host = site.browser, small_server(site), 'OS-EXT-SRV-ATTR:host'
+    browser.open('servers')
+    check('@servers.migrate' not in browser.offered(server['name']), 'a member is offered a migration')
+    site.log_in('admin')
+    browser.open('servers')
+    browser.click('All projects', 'label')
+    browser.row_says(server['name'], 'admin')
+    browser.act(server['name'], '@servers.liveMigrate')
+    reaches(site, server, 'ACTIVE', **{host: {'host1': 'host2', 'host2': 'host1'}[server[host]]})
+    remove(browser, server['name'], '@servers.migrate')
+    reaches(site, server, 'VERIFY_RESIZE', **{host: server[host]})
+    act(site, server, 'confirmResize')
+    reaches(site, server, 'ACTIVE')
+    act(site, server, 'os-resetState', {'state': 'error'})
+    do(browser, server['name'], '@servers.resetState', state='active')
+    reaches(site, server, 'ACTIVE')
+
+    balancers = Things(site, 'load-balancer', '/v2/lbaas/loadbalancers', 'loadbalancer')
+    subnet = site.api.get('network', '/subnets?cidr=10.8.0.0/24')['subnets'][0]
+    before = balancers.becomes(
+        balancers.create(name='moving', vip_subnet_id=subnet['id']), provisioning_status='ACTIVE'
+    )
+    browser.open('balancers')
+    do(browser, 'moving', '@balancers.failover')
+    site.until('the other host', lambda: balancers.get(before)['host'] not in (before['host'], None, ''))
+
+    site.log_in('reader')
+    browser.open('servers')
+    browser.row(server['name'])
+    only_looks(browser)
+    for tab in '', 'disks', 'networks', 'backups', 'history':
+        show(site, server, tab)
+        only_looks(browser)
+    check('Screen' not in browser.find('.tabs').text)
+    show(site, server)
+    browser.until(
+        'a figure in each chart', lambda: '–' not in ''.join(legends(browser)) and len(legends(browser)) == 3, BOOT_S
+    )
+
+
+def legends(browser):
+    return browser.js('return [...document.querySelectorAll(".chart .legend")].map(e => e.innerText)')
+
+
+def install_from_iso(site):
+    """The installer writes the guest of one sector to the empty volume, which then boots."""
+    browser, name = site.browser, awkward('installed')
+    new_image(site, 'installer', guest_vm.installer_iso(), 'iso')
+    browser.open('images')
+    browser.act('installer', '@images.install')
+    next_step(browser, volumeName='system', size=1)
+    next_step(browser, net='Policy group')
+    browser.sees('The ISO becomes a CD-ROM')
+    next_step(browser)
+    browser.fill(name=name)
+    browser.click('Create', 'form button')
+    browser.sees('run the installer', 120)
+    server = reaches(site, name, 'ACTIVE')
+    site.until('the installed system', lambda: lines_said(site, server), BOOT_S)
+    show(site, server, 'backups')
+    create(browser, '@server.backUp', name='fresh')
+    browser.act('fresh', '@server.restore')
+    browser.confirm(name)
+    reaches(site, server, 'ACTIVE')
+    check(cinder(site).named('system')['volume_image_metadata']['image_id'] == glance(site).named('fresh')['id'])
+    browser.open('servers')
+    remove(browser, name, '@servers.delete', 'Volume')
+    nova(site).goes(server)
+    cinder(site).becomes('system', status='available')
+
+
+def screen_text(browser):
+    canvas = browser.js(console_text.SCRIPT)
+    return '\n'.join(console_text.read(*canvas)) if canvas else ''
+
+
+def real_guest(site):
+    """The server that `launch` made: its charts, and its login prompt on the screen and the serial line."""
+    browser, server = site.browser, reaches(site, 'first', 'ACTIVE')
+    show(site, server)
+    browser.until('a figure for the CPU', lambda: '%' in legends(browser)[0] if legends(browser) else None, BOOT_S)
+    browser.audit('server')
+    browser.act(None, '@servers.screen')
+    browser.until('login: on the screen', lambda: 'login:' in screen_text(browser), BOOT_S)
+    browser.audit('screen')
+
+    # `openstack console url show` names a page of the console port, which shows the same.
+    console = {'remote_console': {'protocol': 'vnc', 'type': 'novnc'}}
+    url = site.api.call('POST', 'compute', f'/servers/{server["id"]}/remote-consoles', console)['remote_console']['url']
+    page = browser.driver.current_window_handle
+    browser.driver.switch_to.new_window('tab')
+    browser.driver.get(url)
+    browser.until('login: at ' + url, lambda: 'login:' in screen_text(browser))
+    browser.driver.close()
+    browser.driver.switch_to.window(page)
+
+    follow(browser, 'Serial line')
+    browser.sees('Connected')
+    browser.until(
+        'login: on the serial line', lambda: browser.type('\n') or 'login:' in browser.find('.xterm-rows').text
+    )
+    browser.driver.switch_to.active_element.send_keys(Keys.SHIFT + Keys.ESCAPE)
+    check(browser.driver.switch_to.active_element.text == 'Serial line', 'the keyboard is trapped')
+    browser.audit('serial')
+    browser.open('networks')
+    browser.until('the server in the drawing', lambda: 'first' in browser.find('.topology svg').text)
+    browser.audit('networks')
+    browser.open('servers')
+    remove(browser, 'first', '@servers.delete', 'boot disk')
+    nova(site).goes(server)
+
+
+if __name__ == '__main__':
+    check(os.geteuid() == 0, 'servers need root')
+    report = Report()
+    with Machines() as hosts, site_of(hosts) as site:
+        run_tests(
+            report,
+            site,
+            [launch, power, log_and_consoles, changes, administration, install_from_iso, real_guest],
+            'member',
+        )
+    report.exit()

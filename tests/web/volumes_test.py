@@ -1,0 +1,187 @@
+#!/usr/bin/python3
+"""Volumes, snapshots, backups, images and key pairs."""
+import functools
+import http.server
+import os
+import threading
+
+from harness import awkward, check, main
+from tenant import Things, create, do, follow, only_looks, remove
+
+DISK = os.urandom(1 << 20)
+
+
+class Mirror(http.server.BaseHTTPRequestHandler):
+    """The one source that this cloud may import from."""
+
+    def do_GET(self):
+        found = self.path == '/disk.raw'
+        self.send_response(200 if found else 404)
+        self.send_header('Content-Length', str(len(DISK) * found))
+        self.end_headers()
+        self.wfile.write(DISK * found)
+
+    def log_message(self, *_):
+        pass
+
+
+def cinder(site, kind):
+    return Things(site, 'volume', f'/{kind}s', kind)
+
+
+def glance(site):
+    return Things(site, 'image', '/images', None)
+
+
+def image_of_disk(site, name):
+    image = glance(site).create(name=name, disk_format='raw', container_format='bare')
+    site.api.call('PUT', 'image', f'/images/{image["id"]}/file', DISK, {'Content-Type': 'application/octet-stream'})
+    return image
+
+
+def images(mirror, site):
+    browser, name, all_images = site.browser, awkward('image'), glance(site)
+    browser.open('images')
+    create(browser, '@images.upload', file=site.file('small.raw', DISK))
+    do(browser, 'small', '@images.rename', name=name)
+    do(browser, name, '@images.visibility', visibility='shared')
+    image = all_images.becomes(name, status='active', disk_format='raw', visibility='shared')
+    browser.act(name, '@images.download')
+    check(site.downloaded('file') == DISK)
+    do(browser, name, '@images.createVolume', name='copy')
+    check(
+        cinder(site, 'volume').becomes('copy', status='available', size=1)['volume_image_metadata']['image_id']
+        == image['id']
+    )
+
+    create(browser, '@images.import', url=mirror + '/disk.raw')
+    imported = all_images.becomes('disk', status='active', disk_format='raw')
+    check(site.api.get('image', f'/images/{imported["id"]}/file') == DISK)
+    browser.press('@images.import')
+    browser.fill(url=mirror + '/disk.raw.xz')
+    browser.refused('compressed')
+    create(browser, '@images.import', url=mirror + '/missing.iso')
+    browser.sees('The import of missing failed')
+    browser.audit('images')
+    for doomed in name, 'missing':
+        remove(browser, doomed, '@images.delete')
+        check(not all_images.named(doomed))
+
+
+def volumes(site):
+    browser, name, snapshot = site.browser, awkward('disk'), awkward('before')
+    all_volumes, snapshots = cinder(site, 'volume'), cinder(site, 'snapshot')
+    browser.open('volumes')
+    create(browser, '@volumes.create', name='disk', size=1)
+    do(browser, 'disk', '@volumes.rename', name=name)
+    do(browser, name, '@volumes.extend', size=2)
+    volume = all_volumes.becomes(name, size=2, status='available')
+    browser.row_says(name, '2 GiB')
+    for title in snapshot, 'later':
+        do(browser, name, '@volumes.snapshot', name=title)
+        snapshots.becomes(title, status='available', volume_id=volume['id'])
+    browser.audit('volumes')
+    follow(browser, name)
+    browser.sees('Bootable')
+    browser.audit('volume')
+
+    browser.open('snapshots')
+    do(browser, snapshot, '@snapshots.createVolume', name='clone')
+    all_volumes.becomes('clone', status='available', size=2, snapshot_id=snapshots.named(snapshot)['id'])
+    check('@snapshots.revert' not in browser.offered(snapshot), 'only the latest can be reverted to')
+    browser.audit('snapshots')
+    remove(browser, 'later', '@snapshots.delete')
+    browser.gone('later')
+    check(not snapshots.named('later'))
+    before = all_volumes.get(volume)['updated_at']
+    browser.act(snapshot, '@snapshots.revert')
+    browser.confirm(name)
+    check(all_volumes.becomes(volume, status='available')['updated_at'] != before)
+    browser.open('volumes')
+    remove(browser, name, '@volumes.delete', snapshot)
+    all_volumes.goes(volume)
+
+
+def backups(site):
+    browser, name, full = site.browser, awkward('data'), awkward('full')
+    all_volumes, all_backups = cinder(site, 'volume'), cinder(site, 'backup')
+    volume = all_volumes.becomes(
+        all_volumes.create(name=name, size=1, imageRef=image_of_disk(site, 'seed')['id']), status='available'
+    )
+    spare = all_volumes.create(name='spare', size=1)
+    browser.open('volumes')
+    do(browser, name, '@volumes.backUp', name=full)
+    all_backups.becomes(full, status='available', volume_id=volume['id'])
+    all_volumes.becomes(volume, status='available')
+    browser.open('backups')
+    create(browser, '@backups.create', volume=name, name='step', incremental=True)
+    step = all_backups.becomes('step', status='available', is_incremental=True)
+    do(browser, 'step', '@backups.restore', name='restored')
+    all_volumes.becomes('restored', status='available', size=1)
+    browser.audit('backups')
+    browser.act(full, '@backups.restoreOver')
+    browser.fill(volume='spare')
+    browser.confirm('spare')
+    spare = all_volumes.becomes(spare, status='available', bootable='true')
+    remove(browser, 'step', '@backups.delete')
+    all_backups.goes(step)
+
+    browser.js('location.hash = "#/volumes/" + arguments[0]', spare['id'])
+    browser.sees(spare['id'])
+    do(browser, None, '@volumes.makeImage', name='proof')
+    image = glance(site).becomes('proof', status='active')
+    start = site.api.call('GET', 'image', f'/images/{image["id"]}/file', headers={'Range': f'bytes=0-{len(DISK) - 1}'})
+    check(start == DISK, 'the restored volume has other bytes')
+
+
+def key_pairs(site):
+    """The private key is given once, to the browser."""
+    browser, name, user = site.browser, 'my key_1-a', site.api.named('identity', '/users', site.user('member')[0])
+
+    def stored():
+        return {
+            k['keypair']['name']: k['keypair']
+            for k in site.api.get('compute', '/os-keypairs?user_id=' + user['id'])['keypairs']
+        }
+
+    browser.open('keys')
+    create(browser, '@keys.create', name=name)
+    check(b'PRIVATE KEY' in site.downloaded(name + '.pem'))
+    create(browser, '@keys.create', name='given', key=stored()[name]['public_key'])
+    check(stored()['given']['fingerprint'] == stored()[name]['fingerprint'])
+    browser.row('given')
+    browser.audit('keys')
+    remove(browser, name, '@keys.delete')
+    check(list(stored()) == ['given'])
+
+
+def roles(site):
+    browser, image = site.browser, image_of_disk(site, 'read')
+    volume = cinder(site, 'volume').becomes(cinder(site, 'volume').create(name='read', size=1), status='available')
+    cinder(site, 'snapshot').create(name='read', volume_id=volume['id'])
+    cinder(site, 'backup').create(name='read', volume_id=volume['id'])
+    site.log_in('admin')
+    browser.open('images')
+    do(browser, 'read', '@images.visibility', visibility='public')
+    check(glance(site).get(image)['visibility'] == 'public')
+    site.log_in('reader')
+    for page in 'images', 'volumes', 'snapshots', 'backups':
+        browser.open(page)
+        browser.row('read')
+        only_looks(browser, '@images.download')
+    for path, seen in (
+        ('volumes/' + volume['id'], 'Bootable'),
+        ('keys', 'No key pairs'),
+        ('launch', 'needs the role member'),
+    ):
+        browser.js('location.hash = "#/" + arguments[0]', path)
+        browser.sees(seen)
+        only_looks(browser)
+
+
+if __name__ == '__main__':
+    with http.server.ThreadingHTTPServer(('127.0.0.1', 0), Mirror) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        source = f'127.0.0.1:{server.server_port}'
+        with_mirror = functools.update_wrapper(functools.partial(images, 'http://' + source), images)
+        main([with_mirror, volumes, backups, key_pairs, roles], '--image-source', source, role='member')
