@@ -87,7 +87,7 @@ PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: container test-long manual lint-quick lint-slow lint-compile print-cflags image test-images all run test test-unit test-api test-api-san sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: container test-long manual lint-quick lint-slow lint-compile print-cflags image test-images all run test test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
 all: bin/ringstack
@@ -122,6 +122,13 @@ test-api-san:
 	$(Q)$(MAKE) --no-print-directory -j$(J) SAN=address,undefined sanitized
 	$(Q)export RINGSTACK=$(CURDIR)/$(B)/san-address-undefined/ringstack; $(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs/san $(call PICK,$(API_SAN))
 sanitized: $(B)/ringstack
+
+## test-threads: what the event loops share, under ThreadSanitizer
+test-threads:
+	$(Q)$(MAKE) --no-print-directory -j$(J) SAN=thread $(B)/san-thread/loops_test
+	$(Q)$(RUN_TESTS) --log $(B)/logs/san $(B)/san-thread/loops_test
+$(B)/loops_test: $(B)/obj/tests/base/loops_test.o $(patsubst %.c,$(B)/obj/%.o,$(wildcard base/*.c))
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS) -lcmocka
 
 ## test-clients: stock S3, Swift and NBD clients, and a Linux guest, do real work (CLIENTS='aws restic ...' picks)
 test-clients: deps-build

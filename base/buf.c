@@ -1,17 +1,19 @@
 /* base/buf.c - pools of aligned data blocks, by power-of-two size.
  *
- * The pools belong to the thread (the loop's): no locks. Small blocks come from
- * the heap. Large ones are cut from slabs of 2 MiB, each one huge page where the
+ * Small blocks come from the heap, and each thread keeps those that it freed: no lock.
+ * Large ones are cut, under a lock, from slabs of 2 MiB, each one huge page where the
  * kernel has them: a disk then gets a block in one piece, not as hundreds of
  * pages to be looked up, pinned and listed one by one, and a block that is used
  * anew costs no page faults. A slab serves one size until all of it is free. */
 #include "base/buf.h"
 
 #include <assert.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 
 #include "base/budget.h"
+#include "base/loops.h"
 #include "base/sanitize.h"
 
 enum {
@@ -26,6 +28,8 @@ enum {
     HEAP_CLASSES = SLAB_CLASS,
     HEAP_POOLED_MAX = 16 * 1024 * 1024,  /* Free bytes kept over all classes of the heap, ... */
 #endif
+    UNTOLD_MAX = 256 * 1024,             /* A thread's share of the totals is added in such steps. */
+    DATA_LOOP_PART = 8,                  /* Of HEAP_POOLED_MAX, since there are many. */
     SLABS_FREE_MAX = 64                  /* ... and slabs that are wholly free. */
 };
 static_assert(HEAP_POOLED_MAX + SLABS_FREE_MAX * SLAB_BYTES <= BUF_POOLED_MAX, "what is kept is what the header says");
@@ -51,12 +55,21 @@ static _Thread_local struct {
     uint32_t       count[HEAP_CLASSES];
     uint32_t       low[HEAP_CLASSES];     /* Least count since buf_trim_unused(): so many were not needed. */
     size_t         heap_pooled_bytes;
+    int64_t        live_untold, pooled_untold;   /* Bytes that 'heap_told' does not have yet. */
+} pools;
+
+static struct {
+    _Atomic int64_t live, pooled;
+} heap_told;
+
+static struct {
+    pthread_mutex_t lock;                 /* A leaf. */
     struct slab   *partial[BUF_CLASSES];  /* Some buffers free, some not. */
     struct slab   *slab_free;             /* Singly linked: the last one used first. */
     uint32_t       slabs_free, slabs_low;
     size_t         slab_bytes;            /* Of all slabs. */
-    size_t         live_bytes, slab_live_bytes;
-} pools;
+    size_t         slab_live_bytes;
+} slabs = { .lock = PTHREAD_MUTEX_INITIALIZER };
 
 static uint32_t class_of(size_t capacity)
 {
@@ -67,6 +80,18 @@ static uint32_t class_of(size_t capacity)
 
 /* --- Small buffers: the heap. --- */
 
+static void heap_count(int64_t live, int64_t pooled, bool now)
+{
+    pools.heap_pooled_bytes += (size_t)pooled;
+    pools.live_untold += live;
+    pools.pooled_untold += pooled;
+    if (!now && llabs(pools.live_untold) + llabs(pools.pooled_untold) < UNTOLD_MAX)
+        return;
+    heap_told.live += pools.live_untold;
+    heap_told.pooled += pools.pooled_untold;
+    pools.live_untold = pools.pooled_untold = 0;
+}
+
 static struct buf *heap_new(uint32_t class_index)
 {
     size_t         bytes = (size_t)BUF_ALIGN << class_index;
@@ -74,7 +99,7 @@ static struct buf *heap_new(uint32_t class_index)
 
     if (p) {
         pools.first[class_index] = p->next;
-        pools.heap_pooled_bytes -= bytes;
+        heap_count(0, -(int64_t)bytes, false);
         if (--pools.count[class_index] < pools.low[class_index])
             pools.low[class_index] = pools.count[class_index];
     } else {
@@ -88,6 +113,7 @@ static struct buf *heap_new(uint32_t class_index)
         }
     }
     p->next = NULL;
+    heap_count((int64_t)bytes, 0, false);
     return &p->buf;
 }
 
@@ -101,14 +127,15 @@ static void heap_put(struct buf *buf)
 {
     struct pooled *p = (struct pooled *)buf;
 
-    if (pools.heap_pooled_bytes + buf->capacity > HEAP_POOLED_MAX) {
+    heap_count(-(int64_t)buf->capacity, 0, false);
+    if (pools.heap_pooled_bytes + buf->capacity > (size_t)HEAP_POOLED_MAX / (task_loop() ? DATA_LOOP_PART : 1)) {
         pooled_free(p);
         return;
     }
     p->next = pools.first[buf->class_index];
     pools.first[buf->class_index] = p;
     pools.count[buf->class_index]++;
-    pools.heap_pooled_bytes += buf->capacity;
+    heap_count(0, (int64_t)buf->capacity, false);
 }
 
 static void heap_trim(uint32_t i, uint32_t drop)
@@ -117,7 +144,7 @@ static void heap_trim(uint32_t i, uint32_t drop)
         struct pooled *p = pools.first[i];
         pools.first[i] = p->next;
         pools.count[i]--;
-        pools.heap_pooled_bytes -= p->buf.capacity;
+        heap_count(0, -(int64_t)p->buf.capacity, false);
         pooled_free(p);
     }
     pools.low[i] = pools.count[i];
@@ -144,18 +171,18 @@ static uint8_t *slab_map(void)
 static void slab_unmap(struct slab *s)
 {
     munmap(s->base, SLAB_BYTES);
-    pools.slab_bytes -= SLAB_BYTES;
+    slabs.slab_bytes -= SLAB_BYTES;
     free(s);
 }
 
 static struct slab *slab_new(void)
 {
-    struct slab *s = pools.slab_free;
+    struct slab *s = slabs.slab_free;
 
     if (s) {
-        pools.slab_free = s->next;
-        if (--pools.slabs_free < pools.slabs_low)
-            pools.slabs_low = pools.slabs_free;
+        slabs.slab_free = s->next;
+        if (--slabs.slabs_free < slabs.slabs_low)
+            slabs.slabs_low = slabs.slabs_free;
         return s;
     }
     s = malloc(sizeof *s);
@@ -166,22 +193,22 @@ static struct slab *slab_new(void)
         free(s);
         return NULL;
     }
-    pools.slab_bytes += SLAB_BYTES;
+    slabs.slab_bytes += SLAB_BYTES;
     return s;
 }
 
 static void partial_add(struct slab *s, uint32_t class_index)
 {
     s->prev = NULL;
-    s->next = pools.partial[class_index];
+    s->next = slabs.partial[class_index];
     if (s->next)
         s->next->prev = s;
-    pools.partial[class_index] = s;
+    slabs.partial[class_index] = s;
 }
 
 static void partial_remove(struct slab *s, uint32_t class_index)
 {
-    *(s->prev ? &s->prev->next : &pools.partial[class_index]) = s->next;
+    *(s->prev ? &s->prev->next : &slabs.partial[class_index]) = s->next;
     if (s->next)
         s->next->prev = s->prev;
 }
@@ -200,7 +227,7 @@ static void slab_cut(struct slab *s, uint32_t class_index)
 
 static struct buf *slab_buf_new(uint32_t class_index)
 {
-    struct slab *s = pools.partial[class_index];
+    struct slab *s = slabs.partial[class_index];
 
     if (!s) {
         s = slab_new();
@@ -212,7 +239,7 @@ static struct buf *slab_buf_new(uint32_t class_index)
     s->free &= ~(UINT32_C(1) << i);
     if (s->free == 0)
         partial_remove(s, class_index);
-    pools.slab_live_bytes += s->buf[i].capacity;
+    slabs.slab_live_bytes += s->buf[i].capacity;
     return &s->buf[i];
 }
 
@@ -221,31 +248,31 @@ static void slab_buf_put(struct buf *buf)
     uint32_t     i = (uint32_t)((uintptr_t)buf->data % SLAB_BYTES / buf->capacity);
     struct slab *s = (struct slab *)(buf - i);
 
-    pools.slab_live_bytes -= buf->capacity;
+    slabs.slab_live_bytes -= buf->capacity;
     if (s->free == 0)
         partial_add(s, buf->class_index);
     s->free |= UINT32_C(1) << i;
     if (s->free != s->all)
         return;
     partial_remove(s, buf->class_index);
-    if (pools.slabs_free >= SLABS_FREE_MAX || pools.slabs_free >= budget_share(BUDGET_FREE_BUFFERS) / SLAB_BYTES) {
+    if (slabs.slabs_free >= SLABS_FREE_MAX || slabs.slabs_free >= budget_share(BUDGET_FREE_BUFFERS) / SLAB_BYTES) {
         slab_unmap(s);
         return;
     }
-    s->next = pools.slab_free;
-    pools.slab_free = s;
-    pools.slabs_free++;
+    s->next = slabs.slab_free;
+    slabs.slab_free = s;
+    slabs.slabs_free++;
 }
 
 static void slab_trim(uint32_t drop)
 {
     for (; drop > 0; drop--) {
-        struct slab *s = pools.slab_free;
-        pools.slab_free = s->next;
-        pools.slabs_free--;
+        struct slab *s = slabs.slab_free;
+        slabs.slab_free = s->next;
+        slabs.slabs_free--;
         slab_unmap(s);
     }
-    pools.slabs_low = pools.slabs_free;
+    slabs.slabs_low = slabs.slabs_free;
 }
 
 /* --- The interface. --- */
@@ -255,19 +282,26 @@ struct buf *buf_new(size_t capacity)
     if (capacity > BUF_SIZE_MAX)
         return NULL;
     uint32_t    class_index = class_of(capacity);
-    struct buf *buf = class_index < HEAP_CLASSES ? heap_new(class_index) : slab_buf_new(class_index);
+    struct buf *buf;
 
-    if (buf) {
-        buf->refs = 1;
-        pools.live_bytes += buf->capacity;
+    if (class_index < HEAP_CLASSES) {
+        buf = heap_new(class_index);
+    } else {
+        pthread_mutex_lock(&slabs.lock);
+        buf = slab_buf_new(class_index);
+        pthread_mutex_unlock(&slabs.lock);
     }
+    if (buf)
+        atomic_store_explicit(&buf->refs, 1, memory_order_relaxed);
     return buf;
 }
 
 struct buf *buf_ref(struct buf *buf)
 {
-    assert(buf->refs > 0 && buf->refs < UINT32_MAX);
-    buf->refs++;
+    uint32_t before = atomic_fetch_add_explicit(&buf->refs, 1, memory_order_relaxed);
+
+    assert(before > 0 && before < UINT32_MAX);
+    (void)before;
     return buf;
 }
 
@@ -275,37 +309,56 @@ struct buf *buf_unref(struct buf *buf)
 {
     if (!buf)
         return NULL;
-    assert(buf->refs > 0);
-    if (--buf->refs > 0)
+    uint32_t before = atomic_fetch_sub_explicit(&buf->refs, 1, memory_order_acq_rel);
+    assert(before > 0);
+    if (before > 1)
         return NULL;
-    pools.live_bytes -= buf->capacity;
-    if (buf->class_index < HEAP_CLASSES)
+    if (buf->class_index < HEAP_CLASSES) {
         heap_put(buf);
-    else
-        slab_buf_put(buf);
+        return NULL;
+    }
+    pthread_mutex_lock(&slabs.lock);
+    slab_buf_put(buf);
+    pthread_mutex_unlock(&slabs.lock);
     return NULL;
 }
 
 size_t buf_live_bytes(void)
 {
-    return pools.live_bytes;
+    heap_count(0, 0, true);
+    pthread_mutex_lock(&slabs.lock);
+    int64_t bytes = heap_told.live + (int64_t)slabs.slab_live_bytes;
+    pthread_mutex_unlock(&slabs.lock);
+    return bytes > 0 ? (size_t)bytes : 0;   /* One thread may have told of freeing what another has not told of yet. */
 }
 
 size_t buf_pooled_bytes(void)
 {
-    return pools.heap_pooled_bytes + pools.slab_bytes - pools.slab_live_bytes;
+    heap_count(0, 0, true);
+    pthread_mutex_lock(&slabs.lock);
+    size_t bytes = (size_t)heap_told.pooled + slabs.slab_bytes - slabs.slab_live_bytes;
+    pthread_mutex_unlock(&slabs.lock);
+    return bytes;
 }
 
 void buf_trim(void)
 {
     for (uint32_t i = 0; i < HEAP_CLASSES; i++)
         heap_trim(i, pools.count[i]);
-    slab_trim(pools.slabs_free);
+    heap_count(0, 0, true);
+    pthread_mutex_lock(&slabs.lock);
+    slab_trim(slabs.slabs_free);
+    pthread_mutex_unlock(&slabs.lock);
 }
 
-void buf_trim_unused(void)
+void buf_trim_unused(bool shared)
 {
     for (uint32_t i = 0; i < HEAP_CLASSES; i++)
         heap_trim(i, pools.low[i]);
-    slab_trim(pools.slabs_low);
+    heap_count(0, 0, true);
+    if (!shared)
+        return;
+    pthread_mutex_lock(&slabs.lock);
+    slab_trim(slabs.slabs_low);
+    pthread_mutex_unlock(&slabs.lock);
 }

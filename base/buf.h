@@ -2,10 +2,12 @@
  *
  * Object bytes travel from socket to disk in these without being copied. The
  * bytes are written by the one owner before the buffer is shared; from then on
- * they are immutable. References are counted on the loop thread only; a worker
- * borrows a buffer from the task that waits for it. */
+ * they are immutable. Any loop may take and drop references; a worker borrows a
+ * buffer from the task that waits for it. */
 #ifndef BASE_BUF_H
 #define BASE_BUF_H
+
+#include <stdatomic.h>
 
 #include "base/error.h"
 #include "base/slice.h"
@@ -17,7 +19,7 @@ enum {
 };
 
 struct buf {
-    uint32_t refs;
+    _Atomic uint32_t refs;
     uint32_t class_index;   /* Which pool it returns to. */
     size_t   capacity;      /* Bytes at 'data'. */
     uint8_t *data;          /* BUF_ALIGN-aligned. */
@@ -44,6 +46,7 @@ static inline struct slice buf_part_slice(const struct buf_part *part)
 size_t buf_live_bytes(void);
 size_t buf_pooled_bytes(void);
 void   buf_trim(void);   /* Gives free buffers back to the system. */
-void   buf_trim_unused(void);   /* Those that were not needed since the last call of it. */
+/* Those that were not needed since the last call: this thread's small ones, and with 'shared' the large ones of all. */
+void   buf_trim_unused(bool shared);
 
 #endif

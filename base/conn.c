@@ -517,6 +517,21 @@ void conn_tls_names(const struct conn *conn, const char **ret_version, const cha
     *ret_cipher = conn->ssl ? SSL_get_cipher_name(conn->ssl) : NULL;
 }
 
+void conn_detach(struct conn *conn)
+{
+    poller_remove(&conn->kernel->poller, &conn->pfd);
+    conn->kernel = NULL;
+}
+
+void conn_attach(struct conn *conn, struct env *env)
+{
+    bool closed = conn->pfd.closed;
+
+    conn->kernel = kernel_of(env);
+    if (poller_add(&conn->kernel->poller, &conn->pfd, conn->pfd.fd) != 0 || closed)
+        conn_shutdown(conn);
+}
+
 void conn_end(struct conn *conn)
 {
     if (conn->ended || conn->pfd.closed)

@@ -60,6 +60,10 @@ struct x509_st *conn_peer_certificate(const struct conn *conn);   /* Borrowed; N
 void      conn_tls_names(const struct conn *conn, const char **ret_version, const char **ret_cipher);
 /* Copies bytes both ways until both sides have ended or one fails. 'patience': for one write, in ns; 0: for ever. */
 WAITS void conn_splice(struct env *env, struct conn *a, struct conn *b, int64_t patience);
+/* Moves it to another loop: the first on the loop that has it, the second on that of 'env'. No task may be waiting on it. If the
+ * second fails, it is as after conn_shutdown(). */
+void      conn_detach(struct conn *conn);
+void      conn_attach(struct conn *conn, struct env *env);
 void      conn_end(struct conn *conn);           /* Ends our side after what was written; reading goes on. */
 void      conn_shutdown(struct conn *conn);      /* Makes waits on it fail; from any task. */
 struct conn *conn_free(struct conn *conn);       /* Closes. Accepts NULL. No task may be waiting on it. */

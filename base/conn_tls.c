@@ -23,6 +23,7 @@ enum { RECORD_BYTES = 16384 };   /* The most that one record carries. */
 enum { MEMBER_READ_BYTES = 4 * (RECORD_BYTES + 256) };
 
 struct tls {
+    pthread_mutex_t lock;                /* Of 'ctx' and 'stamp': connections begin on any loop. */
     SSL_CTX *ctx;
     bool     server;
     struct tls_options options;          /* Its texts are owned. */
@@ -158,6 +159,7 @@ static int tls_new(const struct tls_options *options, bool server, struct tls **
     struct tls *tls = calloc(1, sizeof *tls);
     if (!tls)
         return error_set(err, -ENOMEM, "no memory for TLS settings");
+    pthread_mutex_init(&tls->lock, NULL);
     tls->server = server;
     tls->options = *options;
     tls->stamp = stamp_files(options);
@@ -269,8 +271,10 @@ int conn_start_tls(struct conn *conn, struct tls *tls, const char *name, int64_t
     assert(!conn->ssl);
     if (conn->pfd.closed)
         return -E_CLOSED;
+    pthread_mutex_lock(&tls->lock);
     reload_if_changed(tls);
     struct tls_call call = { .ssl = SSL_new(tls->ctx) };
+    pthread_mutex_unlock(&tls->lock);
     if (!call.ssl || SSL_set_fd(call.ssl, conn->pfd.fd) != 1) {
         SSL_free(call.ssl);
         ERR_clear_error();

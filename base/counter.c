@@ -5,6 +5,7 @@
 #include "base/counter.h"
 
 #include <dirent.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +15,6 @@
 #include "base/buf.h"
 
 /* Weak: a program may have none of a kind. */
-extern struct counter *const   __start_counters[] __attribute__((weak));
 extern struct counter *const   __stop_counters[] __attribute__((weak));
 extern struct histogram *const __start_histograms[] __attribute__((weak));
 extern struct histogram *const __stop_histograms[] __attribute__((weak));
@@ -29,6 +29,32 @@ static size_t histograms_count(void)
     return (size_t)(__stop_histograms - __start_histograms);
 }
 
+_Thread_local int64_t *counter_shard;
+
+/* They outlive their threads, so that counters never fall. */
+enum { SHARDS_MAX = 1024 };
+static int64_t *_Atomic shards[SHARDS_MAX];
+static atomic_uint      shard_count;
+
+int counters_shard(void)
+{
+    unsigned at = atomic_fetch_add(&shard_count, 1);
+
+    if (at >= SHARDS_MAX)
+        return -E_LIMIT;
+    shards[at] = counter_shard = calloc(counters_count() + 1, sizeof *counter_shard);
+    return counter_shard ? 0 : -ENOMEM;
+}
+
+static int64_t value_at(size_t index)
+{
+    int64_t sum = __atomic_load_n(&__start_counters[index]->value, __ATOMIC_RELAXED);
+
+    for (unsigned i = 0; i < shard_count && i < SHARDS_MAX; i++)
+        sum += shards[i] ? __atomic_load_n(&shards[i][index], __ATOMIC_RELAXED) : 0;
+    return sum;
+}
+
 int64_t counter_value(const char *name)
 {
     int64_t sum = 0;
@@ -37,7 +63,7 @@ int64_t counter_value(const char *name)
     /* Two files may define a counter of the same name; it is one metric. */
     for (size_t i = 0; i < counters_count(); i++)
         if (strcmp(__start_counters[i]->name, name) == 0) {
-            sum += __atomic_load_n(&__start_counters[i]->value, __ATOMIC_RELAXED);
+            sum += value_at(i);
             found = 1;
         }
     return found ? sum : -1;
@@ -78,7 +104,7 @@ uint64_t histogram_quantile_us(const struct histogram *histogram, double q)
 
 static int by_counter_name(const void *a, const void *b)
 {
-    return strcmp((*(struct counter *const *)a)->name, (*(struct counter *const *)b)->name);
+    return strcmp(__start_counters[*(const size_t *)a]->name, __start_counters[*(const size_t *)b]->name);
 }
 
 static int by_histogram_name(const void *a, const void *b)
@@ -104,22 +130,22 @@ static void print_head(FILE *out, const char *name, const char *suffix, const ch
 
 static int print_counters(FILE *out)
 {
-    size_t           count = counters_count();
-    struct counter **sorted = malloc((count + 1) * sizeof *sorted);
+    size_t  count = counters_count();
+    size_t *sorted = malloc((count + 1) * sizeof *sorted);
 
     if (!sorted)
         return -ENOMEM;
-    if (count)
-        memcpy(sorted, __start_counters, count * sizeof *sorted);
+    for (size_t i = 0; i < count; i++)
+        sorted[i] = i;
     qsort(sorted, count, sizeof *sorted, by_counter_name);
     for (size_t i = 0; i < count;) {
-        const struct counter *c = sorted[i];
+        const struct counter *c = __start_counters[sorted[i]];
         const char           *suffix = c->kind == COUNTER_COUNT ? "_total" : "";
         int64_t               sum = 0;
 
         print_head(out, c->name, suffix, c->kind == COUNTER_COUNT ? "counter" : "gauge", c->help);
-        for (; i < count && strcmp(sorted[i]->name, c->name) == 0; i++)
-            sum += __atomic_load_n(&sorted[i]->value, __ATOMIC_RELAXED);
+        for (; i < count && strcmp(__start_counters[sorted[i]]->name, c->name) == 0; i++)
+            sum += value_at(sorted[i]);
         fprintf(out, "ringstack_%s%s %lld\n", c->name, suffix, (long long)sum);
     }
     free(sorted);

@@ -24,9 +24,19 @@ struct counter {
         __attribute__((used, section("counters"))) = &counter_##name_
 #define COUNTER(name, help) COUNTER_DEFINE_(COUNTER_COUNT, name, help)
 #define GAUGE(name, help) COUNTER_DEFINE_(COUNTER_GAUGE, name, help)
-#define counter_add(name_, n) __atomic_fetch_add(&counter_##name_.value, (int64_t)(n), __ATOMIC_RELAXED)
+#define counter_add(name_, n) __atomic_fetch_add(counter_cell(&counter_ptr_##name_), (int64_t)(n), __ATOMIC_RELAXED)
 #define counter_inc(name_) counter_add(name_, 1)
-#define gauge_set(name_, v) __atomic_store_n(&counter_##name_.value, (int64_t)(v), __ATOMIC_RELAXED)
+#define gauge_set(name_, v) __atomic_store_n(counter_cell(&counter_ptr_##name_), (int64_t)(v), __ATOMIC_RELAXED)
+
+/* Gives the calling thread, a data loop, values of its own, so that loops share no cache line. A metric is the sum
+ * over all loops: so gauge_set() sets this loop's part. -ENOMEM, -E_LIMIT. */
+int counters_shard(void);
+extern _Thread_local int64_t *counter_shard;
+extern struct counter *const  __start_counters[] __attribute__((weak));   /* Weak: a program may have none. */
+static inline int64_t *counter_cell(struct counter *const *entry)
+{
+    return counter_shard ? &counter_shard[((uintptr_t)entry - (uintptr_t)__start_counters) / sizeof *entry] : &(*entry)->value;
+}
 
 /* Looks a counter up by name; -1 when there is none. For tests and the simulator. */
 int64_t counter_value(const char *name);

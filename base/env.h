@@ -20,6 +20,7 @@
 struct env;
 struct file;
 struct io_queue;
+struct worker_job;
 
 #define NS_PER_US INT64_C(1000)
 #define NS_PER_MS INT64_C(1000000)
@@ -57,6 +58,7 @@ struct env_ops {
     int64_t (*wall)(struct env *env);
     void (*random)(struct env *env, void *bytes, size_t size);
     WAITS int (*work)(struct env *env, enum work_kind kind, work_fn fn, void *arg);
+    void (*post)(struct env *env, struct worker_job *job);
 
     WAITS int (*open)(struct env *env, const char *path, int flags, struct file **ret_file);
     WAITS int (*read)(struct file *file, const struct iovec *iov, int count, uint64_t offset, size_t *ret_size);
@@ -108,6 +110,10 @@ WAITS static inline int env_work(struct env *env, enum work_kind kind, work_fn f
     return env->ops->work(env, kind, fn, arg);
 }
 enum { WORK_QUEUE_MAX = 4096 };
+
+/* From any loop of the process (base/loops.h): calls job->done() on this env's thread, also when it is dead. The
+ * sender bounds how many are on their way. The clocks and env_random() may be used from any loop, too. */
+static inline void env_post(struct env *env, struct worker_job *job) { env->ops->post(env, job); }
 
 /* --- Files. Paths are made by our code, relative to the env's root or absolute;
  * never from a client's names. Reads and writes are whole or fail: a short read

@@ -76,20 +76,22 @@ static void random_fill(uint8_t *bytes, size_t size)
 
 static void kernel_random(struct env *env, void *bytes, size_t size)
 {
-    struct kernel *k = kernel_of(env);
+    static _Thread_local uint8_t  pool[KERNEL_RANDOM_BYTES];
+    static _Thread_local uint32_t left;   /* Unused bytes at its end. */
 
-    if (size > sizeof k->random / 4) {
+    (void)env;
+    if (size > sizeof pool / 4) {
         random_fill(bytes, size);
         return;
     }
-    if (k->random_left < size) {
-        random_fill(k->random, sizeof k->random);
-        k->random_left = sizeof k->random;
+    if (left < size) {
+        random_fill(pool, sizeof pool);
+        left = sizeof pool;
     }
-    uint8_t *from = k->random + sizeof k->random - k->random_left;
+    uint8_t *from = pool + sizeof pool - left;
     memcpy(bytes, from, size);
     explicit_bzero(from, size);   /* It may become a key. */
-    k->random_left -= (uint32_t)size;
+    left -= (uint32_t)size;
 }
 
 /* --- Workers --- */
@@ -125,6 +127,7 @@ WAITS static int work_run(struct kernel *k, enum work_kind kind, work_fn fn, voi
 {
     struct work work = { .job = { .fn = fn, .arg = arg, .done = work_done }, .kernel = k, .kind = kind };
 
+    assert(task_sched() == k->env.sched);
     fit_threads(k);
     wait_group_add(&work.finished, 1);
     k->jobs++;
@@ -157,6 +160,16 @@ int kernel_work_queued(struct env *env, enum work_kind kind, work_fn fn, void *a
     int            rc = credit_take(&k->room[kind], 1, TASK_FOREVER);
 
     return rc ? rc : work_run(k, kind, fn, arg);
+}
+
+static void kernel_post(struct env *env, struct worker_job *job)
+{
+    worker_done_push(&kernel_of(env)->done, job);
+}
+
+bool kernel_take_posted(struct env *env)
+{
+    return worker_done_take(&kernel_of(env)->done);
 }
 
 /* --- io_uring --- */
@@ -217,6 +230,7 @@ static const struct env_ops kernel_ops = {
     .wall = kernel_wall,
     .random = kernel_random,
     .work = kernel_work,
+    .post = kernel_post,
     .open = kernel_file_open,
     .read = kernel_file_read,
     .write = kernel_file_write,
@@ -317,7 +331,7 @@ static void on_tick(uv_timer_t *tick)
     struct kernel *k = tick->data;
 
     sched_trim(k->env.sched);
-    buf_trim_unused();
+    buf_trim_unused(!k->data_loop);
     /* Once after the work ended, for it walks the whole heap. */
     bool idle = k->jobs == k->jobs_at_tick;
     if (idle && !k->trimmed)
@@ -393,6 +407,7 @@ int kernel_new(const struct kernel_options *options, struct env **ret_env, struc
     process_setup();
     k->env.ops = &kernel_ops;
     k->env.node_id = options->node_id;
+    k->data_loop = options->data_loop;
     k->timer_at = TASK_FOREVER;
     k->root_fd = AT_FDCWD;
     k->poller.epoll_fd = -1;

@@ -1,7 +1,7 @@
 /* base/env_kernel.h - the env of a real process: libuv, worker threads, sockets.
  *
- * One loop thread a process runs all tasks; blocking calls and heavy kernels run
- * on two pools of worker threads (docs/decisions/ says why one loop). */
+ * One loop thread runs all its tasks; blocking calls and heavy kernels run on two
+ * pools of worker threads. A process may have several: base/loops.h. */
 #ifndef BASE_ENV_KERNEL_H
 #define BASE_ENV_KERNEL_H
 
@@ -13,6 +13,7 @@ struct kernel_options {
     uint32_t    io_threads;  /* 0: 24; they mostly sleep in the kernel. */
     uint32_t    node_id;
     bool        no_uring;    /* Files by worker threads only, as where the kernel forbids io_uring. */
+    bool        data_loop;   /* Another loop looks after what the process shares. */
 };
 
 /* Makes the env of this process, to be run on the calling thread. Sets
@@ -22,6 +23,7 @@ int  kernel_new(const struct kernel_options *options, struct env **ret_env, stru
  * tasks to unwind and returns. */
 int  kernel_run(struct env *env);
 void kernel_stop(struct env *env);   /* From a task, or through a signal below. */
+bool kernel_take_posted(struct env *env);   /* After kernel_run(): runs what env_post() left. False: nothing. */
 struct env *kernel_free(struct env *env);
 
 /* Calls fn(arg) on the loop thread (outside of tasks) at each such signal. */

@@ -42,14 +42,12 @@ struct kernel {
     bool                cancelled;      /* And env.group was cancelled for it. */
     bool                until_idle;     /* kernel_main(): ends when no task is left. */
     uint32_t            stuck_ticks;    /* Ticks since then. */
-    bool                loop_made;
+    bool                loop_made, data_loop;
     bool                trimmed;        /* The heap was, since there was work. */
     uint64_t            jobs;           /* Ever queued; tells whether anything happened. */
     uint64_t            jobs_at_tick;
     struct kernel_signal signal[KERNEL_SIGNALS_MAX];
     uint32_t            signals;
-    uint32_t            random_left;    /* Unused bytes at the end of 'random'. */
-    uint8_t             random[KERNEL_RANDOM_BYTES];
 };
 
 /* Asserts that 'env' is a kernel's. */

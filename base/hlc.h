@@ -1,8 +1,10 @@
 /* base/hlc.h - hybrid logical clock (Kulkarni et al., 2014): 48 bits of
  * milliseconds and 16 bits of counter in one u64 that never runs backwards on
- * a node, but for hlc_refused(). The wall clock is only a hint. One task scheduler's thread. */
+ * a node, but for hlc_refused(). The wall clock is only a hint. The loops of a process share one. */
 #ifndef BASE_HLC_H
 #define BASE_HLC_H
+
+#include <stdatomic.h>
 
 #include "base/env.h"
 
@@ -11,8 +13,8 @@
 
 struct hlc {
     struct env *env;
-    uint64_t    last;
-    uint32_t    era;      /* Counts hlc_refused() that took it back. */
+    _Atomic uint64_t last;
+    _Atomic uint32_t era; /* Counts hlc_refused() that took it back. */
 };
 
 void     hlc_init(struct hlc *hlc, struct env *env);

@@ -290,7 +290,7 @@ void log_write(enum log_level level, const char *event, const char *format, ...)
     if (gathered_size + line.size > sizeof gathered)
         write_gathered();
     memcpy(gathered + gathered_size, line.text, line.size);
-    gathered_size += line.size;
+    __atomic_store_n(&gathered_size, gathered_size + line.size, __ATOMIC_RELAXED);
     if (!gather_on || level == LOG_ERROR)
         write_gathered();
     pthread_mutex_unlock(&lock);

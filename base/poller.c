@@ -65,11 +65,16 @@ int poller_add(struct poller *poller, struct poller_fd *pfd, int fd)
     return epoll_ctl(poller->epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0 ? 0 : -errno;
 }
 
-void poller_close(struct poller *poller, struct poller_fd *pfd)
+void poller_remove(struct poller *poller, struct poller_fd *pfd)
 {
     assert(!pfd->readers.first && !pfd->writers.first);
-    /* Not left to close(): a child process may hold the socket open. */
     epoll_ctl(poller->epoll_fd, EPOLL_CTL_DEL, pfd->fd, NULL);
+}
+
+void poller_close(struct poller *poller, struct poller_fd *pfd)
+{
+    /* Not left to close(): a child process may hold the socket open. */
+    poller_remove(poller, pfd);
     close(pfd->fd);
     pfd->fd = -1;
 }

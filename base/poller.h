@@ -30,6 +30,7 @@ int  poller_init(struct poller *poller, uv_loop_t *loop);
 void poller_done(struct poller *poller);   /* Its uv handle is closed by then. */
 
 int  poller_add(struct poller *poller, struct poller_fd *pfd, int fd);
+void poller_remove(struct poller *poller, struct poller_fd *pfd);   /* Nobody may wait for it. */
 /* Takes the socket out and closes it. Nobody may wait for it any more. */
 void poller_close(struct poller *poller, struct poller_fd *pfd);
 /* Ends the waits, now and later ones. */

@@ -44,26 +44,29 @@ static void serving_drop(struct rpc *rpc, struct rpc_serving *serving)
 
 /* --- Serving --- */
 
-static void answer_local(struct rpc *rpc, struct rpc_serving *serving, int code, struct rpc_message *reply,
-                         const char *text)
+static void answer_local(struct rpc *rpc, uint64_t call_id, int code, bool sent, struct rpc_message *reply, const char *text)
 {
-    struct rpc_call *call = rpc_slot_find(rpc, serving->call_id);
+    struct rpc_call *call = rpc_slot_find(rpc, call_id);
+    struct rpc_peer *relayed_to = call ? call->peer : NULL;
 
     if (!call) {
         counter_inc(rpc_replies_late);
         rpc_message_unref(reply);
         return;
     }
-    rpc_call_land(rpc, call, code, text, reply);
+    if (relayed_to && reply)
+        rpc_call_timed(rpc, call);
+    rpc_call_land(rpc, call, code, sent, text, reply);
+    rpc_peer_pump(rpc, relayed_to);
 }
 
-static void answer_remote(struct rpc *rpc, struct rpc_serving *serving, int code, const struct rpc_message *reply,
-                          const char *text)
+static void answer_remote(struct rpc *rpc, const struct rpc_request *request, uint64_t call_id, int code,
+                          const struct rpc_message *reply, const char *text)
 {
     struct rpc_header header = {
-        .kind = RPC_REPLY, .method = serving->request.method, .code = code, .from = rpc->node,
-        .to = serving->request.from, .cluster_id = rpc->cluster_id, .epoch = serving->request.epoch,
-        .call_id = serving->call_id, .left_ms = RPC_LEFT_FOREVER,
+        .kind = RPC_REPLY, .method = request->method, .code = code, .from = rpc->node,
+        .to = request->from, .cluster_id = rpc->cluster_id, .epoch = request->epoch,
+        .call_id = call_id, .left_ms = RPC_LEFT_FOREVER,
     };
     struct rpc_frame frame;
     uint8_t         *memory;
@@ -75,12 +78,35 @@ static void answer_remote(struct rpc *rpc, struct rpc_serving *serving, int code
         rc = rpc_frame_pack(&header, SLICE("the reply is too large"), NULL, &frame, &memory);
     }
     if (rc == 0) {
-        rc = rpc->transport.send ? rpc->transport.send(rpc->transport.ctx, serving->request.from, &frame)
+        frame.lane = request->credential.lane;
+        rc = rpc->transport.send ? rpc->transport.send(rpc->transport.ctx, request->from, &frame)
                                  : -E_UNAVAILABLE;
         free(memory);
     }
     if (rc < 0)
         counter_inc(rpc_replies_unsent);
+}
+
+void rpc_answer(struct rpc *rpc, const struct rpc_request *request, uint64_t call_id, bool local, int code, bool sent,
+                struct rpc_message *reply, const char *text)
+{
+    if (local && !rpc->env->dead) {
+        answer_local(rpc, call_id, code, sent, reply, text);
+        return;
+    }
+    if (!rpc->env->dead)
+        answer_remote(rpc, request, call_id, code, reply, text);
+    rpc_message_unref(reply);
+}
+
+/* Takes 'reply' (may be NULL). */
+static void serving_answer(struct rpc *rpc, struct rpc_serving *serving, int code, struct rpc_message *reply, const char *text)
+{
+    serving->answered = true;
+    if (serving->hop)
+        rpc_hop_return(serving->hop, code, true, reply, text);
+    else
+        rpc_answer(rpc, &serving->request, serving->call_id, serving->local, code, true, reply, text);
 }
 
 /* Takes 'reply' (may be NULL) and 'serving'. */
@@ -89,14 +115,10 @@ static void serving_end(struct rpc *rpc, struct rpc_serving *serving, int code, 
 {
     if (code > 0 || code <= -E_END_)
         code = -EIO;   /* A handler's mistake must not look like success. */
-    if (rpc->env->dead || serving->answered) {
+    if (serving->answered)
         rpc_message_unref(reply);
-    } else if (serving->local) {
-        answer_local(rpc, serving, code, reply, text);
-    } else {
-        answer_remote(rpc, serving, code, reply, text);
-        rpc_message_unref(reply);
-    }
+    else
+        serving_answer(rpc, serving, code, reply, text);
     serving_drop(rpc, serving);
 }
 
@@ -111,7 +133,7 @@ static void serve(void *arg)
 
     err.text[0] = 0;
     serving->task = task_self();
-    if (!serving->local)
+    if (!serving->local || serving->hop)
         task_set_trace(serving->trace);
     if (env_now(rpc->env) >= serving->request.deadline)
         rc = -ETIMEDOUT;   /* Nobody waits any more. */
@@ -139,7 +161,7 @@ static void serve(void *arg)
 
 /* Takes 'message'. The caller's error is returned, not answered. */
 int rpc_serve(struct rpc *rpc, const struct rpc_request *request, struct rpc_message *message,
-              uint64_t call_id, bool local, const char *trace)
+              uint64_t call_id, bool local, const char *trace, struct rpc_hop *hop)
 {
     struct rpc_serving *serving;
     int                 rc;
@@ -162,7 +184,8 @@ int rpc_serve(struct rpc *rpc, const struct rpc_request *request, struct rpc_mes
     serving->call_id = call_id;
     serving->local = local;
     serving->answered = false;
-    if (!local)
+    serving->hop = hop;
+    if (trace)
         memcpy(serving->trace, trace, sizeof serving->trace);
     rc = env_spawn(rpc->env, rpc->methods[request->method].known ? rpc->methods[request->method].name : "rpc",
                    serve, serving);
@@ -184,13 +207,8 @@ void rpc_answer_early(struct rpc *rpc, bool (*match)(const void *arg, const stru
                       int code, const char *text)
 {
     for (struct rpc_serving *serving = rpc->serving_first; serving && !rpc->env->dead; serving = serving->next) {
-        if (serving->answered || !match(arg, &serving->request))
-            continue;
-        serving->answered = true;
-        if (serving->local)
-            answer_local(rpc, serving, code, NULL, text);
-        else
-            answer_remote(rpc, serving, code, NULL, text);
+        if (!serving->answered && match(arg, &serving->request))
+            serving_answer(rpc, serving, code, NULL, text);
     }
 }
 
@@ -200,7 +218,7 @@ static int deliver_request(struct rpc *rpc, const struct rpc_header *header, con
                            const struct buf_part *payload, uint32_t payload_count)
 {
     const ProtobufCMessageDescriptor *type = rpc->methods[header->method].request;
-    bool                              known = rpc->methods[header->method].handler != NULL;
+    bool                              known = rpc->methods[header->method].handler || (type && rpc->first->router);
     struct rpc_message               *message = NULL;
     struct rpc_request                request = {
         .credential = *credential,
@@ -211,12 +229,9 @@ static int deliver_request(struct rpc *rpc, const struct rpc_header *header, con
     int rc = known ? rpc_message_unpack(type, head, payload, payload_count, &message) : -ENOSYS;
 
     if (rc == 0)
-        rc = rpc_serve(rpc, &request, message, header->call_id, false, header->trace);
-    if (rc < 0 && rc != -ECANCELED) {
-        struct rpc_serving refused = { .request = request, .call_id = header->call_id };
-
-        answer_remote(rpc, &refused, rc, NULL, error_text(rc));
-    }
+        rc = rpc_route(rpc, &request, message, header->call_id, false, header->trace);
+    if (rc < 0 && rc != -ECANCELED)
+        answer_remote(rpc, &request, header->call_id, rc, NULL, error_text(rc));
     return 0;
 }
 
@@ -227,7 +242,6 @@ static int deliver_reply(struct rpc *rpc, const struct rpc_header *header, struc
     struct rpc_message *message = NULL;
     struct rpc_peer    *peer;
     char                words[ERROR_TEXT_MAX];
-    int64_t             trip;
     int                 code = header->code, rc;
 
     if (!call || !call->peer || call->peer->node != header->from || call->state != CALL_FLYING) {
@@ -235,9 +249,10 @@ static int deliver_reply(struct rpc *rpc, const struct rpc_header *header, struc
         return 0;
     }
     peer = call->peer;
-    trip = env_now(rpc->env) - call->sent_at;
-    peer->latency = peer->latency ? peer->latency + (trip - peer->latency) / 8 : trip + 1;
-    snprintf(words, sizeof words, "%.*s", SLICE_ARG(text));
+    rpc_call_timed(rpc, call);
+    if (text.size)
+        memcpy(words, text.data, text.size);
+    words[text.size] = '\0';
     if (call->fan) {
         rc = rpc_message_unpack(rpc->methods[call->method].reply, head, payload, payload_count, &message);
         /* What can't be understood may have taken effect: not the handler's refusal. */
@@ -246,7 +261,7 @@ static int deliver_reply(struct rpc *rpc, const struct rpc_header *header, struc
             snprintf(words, sizeof words, "%s", "the reply can't be unpacked");
         }
     }
-    rpc_call_land(rpc, call, code, words, message);
+    rpc_call_land(rpc, call, code, true, words, message);
     rpc_peer_pump(rpc, peer);
     return 0;
 }
@@ -288,7 +303,7 @@ void rpc_peer_lost(struct rpc *rpc, uint32_t node)
     /* Only those of now: the answers may lead to new calls. */
     for (uint32_t left = peer->flying.count; left > 0; left--) {
         counter_inc(rpc_calls_lost);
-        rpc_call_land(rpc, peer->flying.first, -E_CLOSED, "the connection to the node broke", NULL);
+        rpc_call_land(rpc, peer->flying.first, -E_CLOSED, true, "the connection to the node broke", NULL);
     }
     rpc_peer_pump(rpc, peer);
 }
@@ -307,6 +322,7 @@ struct rpc *rpc_new_as(struct env *env, uint64_t cluster_id, uint32_t node)
     if (!rpc)
         return NULL;
     rpc->env = env;
+    rpc->first = rpc;
     rpc->node = node;
     rpc->cluster_id = cluster_id;
     rpc->generation = env_random64(env) >> (RPC_SLOT_BITS + 1);
@@ -326,7 +342,7 @@ struct rpc *rpc_free(struct rpc *rpc)
         assert(peer->waiting.count == 0);
         while (peer->flying.first) {
             assert(!peer->flying.first->fan);
-            rpc_call_land(rpc, peer->flying.first, -ECANCELED, "", NULL);
+            rpc_call_land(rpc, peer->flying.first, -ECANCELED, true, "", NULL);
         }
         free(peer);
     }

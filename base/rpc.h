@@ -22,7 +22,8 @@
  * stream of blob chunks is a window of idempotent calls: send some, take one
  * answer, rpc_fan_forget() it, send the next.
  *
- * All on the thread of env->sched. */
+ * An end is used on the thread of its env->sched. A process with several loops has
+ * one end for each: see rpc_join(). */
 #ifndef BASE_RPC_H
 #define BASE_RPC_H
 
@@ -41,13 +42,15 @@ enum {
     RPC_INFLIGHT_BYTES = 64 * 1024 * 1024,
     RPC_WAITING_MAX = 4096,
     RPC_SERVING_MAX = 8192,               /* Handlers running; more answer -E_OVERLOAD. */
+    RPC_HOPS_MAX = 16384,                 /* Calls that one end has passed to others of its process. */
+    RPC_RELAYS_MAX = 4096,                /* Calls that the first end makes for the others. */
     RPC_MESSAGE_ARENA_MAX = 16 * 1024 * 1024   /* A head of RPC_HEAD_MAX, unpacked; bytes. */
 };
 
 struct rpc;          /* One node's end: its handlers, peers and calls in flight. */
 
 struct rpc_message {
-    uint32_t          refs;
+    _Atomic uint32_t  refs;
     uint32_t          parts_count;
     struct arena      arena;      /* Holds the head and what it points to. */
     ProtobufCMessage *head;       /* May be NULL: empty. */
@@ -70,6 +73,7 @@ struct rpc_credential {
     uint32_t roles;
     bool     expired;
     char     serial[RPC_SERIAL_MAX];   /* Hexadecimal. */
+    uint32_t lane;                     /* Not of the certificate: which of the node's connections it is. */
 };
 
 #define RPC_ROLES_ALL UINT32_MAX
@@ -101,6 +105,14 @@ struct rpc *rpc_free(struct rpc *rpc);   /* After the tasks of env->group ended.
 void rpc_register(struct rpc *rpc, uint16_t method, const char *name, const ProtobufCMessageDescriptor *request,
                   const ProtobufCMessageDescriptor *reply, rpc_handler handler, void *ctx);
 
+/* Makes 'rpc' a further end of the node of 'first', before either is called. Calls to the node go to the end that
+ * the router names, without being packed. Calls to other nodes go through 'first' while the end has no connection
+ * of its own. Every end registers the types of all methods that any but the first calls or serves. */
+void rpc_join(struct rpc *rpc, struct rpc *first);
+/* The end that serves this request; NULL: the first. Called by tasks of any loop. Must not wait. */
+typedef struct rpc *(*rpc_router)(void *ctx, const struct rpc_request *request);
+void rpc_set_router(struct rpc *first, rpc_router router, void *ctx);
+
 /* Judges each call of another node before its handler runs, and sets request->roles. Not 0: the call's error. Must not wait. */
 typedef int (*rpc_guard)(void *ctx, struct rpc_request *request, struct error *err);
 void rpc_set_guard(struct rpc *rpc, rpc_guard guard, void *ctx);
@@ -121,12 +133,15 @@ struct rpc_frame {
     const struct buf_part *parts;       /* Payload. */
     uint32_t               parts_count;
     uint64_t               tail;        /* Checksum after the payload. */
+    uint32_t               lane;        /* Of a reply: that of its request's credential. */
 };
 struct rpc_transport {
     void *ctx;
     /* Queues the frame for 'node', copying or referencing what it keeps; never
      * waits. -E_UNAVAILABLE (no connection now), -E_OVERLOAD. */
     int (*send)(void *ctx, uint32_t node, const struct rpc_frame *frame);
+    /* Of an end that is not the first: has it a connection of its own to 'node' now? */
+    bool (*reaches)(void *ctx, uint32_t node);
 };
 void rpc_set_transport(struct rpc *rpc, const struct rpc_transport *transport);
 /* A whole frame arrived from 'from': verified here; -E_CORRUPT (drop the

@@ -182,7 +182,7 @@ static void call_done(struct rpc_call *call, int code, bool sent, const char *te
 }
 
 /* Ends a flying call: gives back its credit and slot; an orphan is dropped. */
-void rpc_call_land(struct rpc *rpc, struct rpc_call *call, int code, const char *text,
+void rpc_call_land(struct rpc *rpc, struct rpc_call *call, int code, bool sent, const char *text,
                    struct rpc_message *message)
 {
     assert(call->state == CALL_FLYING);
@@ -193,9 +193,17 @@ void rpc_call_land(struct rpc *rpc, struct rpc_call *call, int code, const char 
     slot_give(rpc, call);
     call->reply.message = message;
     if (call->fan)
-        call_done(call, code, true, text);
+        call_done(call, code, sent, text);
     else
         call_drop(rpc, call);
+}
+
+void rpc_call_timed(struct rpc *rpc, const struct rpc_call *call)
+{
+    struct rpc_peer *peer = call->peer;
+    int64_t          trip = env_now(rpc->env) - call->sent_at;
+
+    peer->latency = peer->latency ? peer->latency + (trip - peer->latency) / 8 : trip + 1;
 }
 
 static int call_transmit(struct rpc *rpc, struct rpc_call *call)
@@ -211,6 +219,9 @@ static int call_transmit(struct rpc *rpc, struct rpc_call *call)
 
     if (left <= 0)
         return -ETIMEDOUT;
+    call->sent_at = now;
+    if (rpc != rpc->first && !(rpc->transport.reaches && rpc->transport.reaches(rpc->transport.ctx, call->peer->node)))
+        return rpc_relay(rpc, call);
     if (!rpc->transport.send)
         return -E_UNAVAILABLE;
     left = left / NS_PER_MS + 1;
@@ -219,7 +230,6 @@ static int call_transmit(struct rpc *rpc, struct rpc_call *call)
     rc = rpc_frame_pack(&header, SLICE_NONE, call->message, &frame, &memory);
     if (rc < 0)
         return rc;
-    call->sent_at = now;
     rc = rpc->transport.send(rpc->transport.ctx, call->peer->node, &frame);
     free(memory);
     return rc;
@@ -256,7 +266,7 @@ static void peer_sweep(struct rpc *rpc, struct rpc_peer *peer)
     for (struct rpc_call *call = peer->flying.first; call; call = next) {
         next = call->peer_next;
         if (!call->fan && call->deadline <= now)
-            rpc_call_land(rpc, call, -ETIMEDOUT, "", NULL);
+            rpc_call_land(rpc, call, -ETIMEDOUT, true, "", NULL);
         else if (call->deadline < peer->sweep_at)
             peer->sweep_at = call->deadline;
     }
@@ -287,7 +297,7 @@ static void launch_local(struct rpc *rpc, struct rpc_call *call)
 
     call->message = NULL;
     if (rc == 0)
-        rc = rpc_serve(rpc, &request, message, call->id, true, NULL);
+        rc = rpc_route(rpc, &request, message, call->id, true, NULL);
     else
         rpc_message_unref(message);
     if (rc < 0) {

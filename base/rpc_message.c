@@ -22,7 +22,7 @@ struct rpc_message *rpc_message_new(void)
 
     if (!message)
         return NULL;
-    message->refs = 1;
+    atomic_store_explicit(&message->refs, 1, memory_order_relaxed);
     message->parts_count = 0;
     message->head = NULL;
     message->payload_bytes = 0;
@@ -32,8 +32,10 @@ struct rpc_message *rpc_message_new(void)
 
 struct rpc_message *rpc_message_ref(struct rpc_message *message)
 {
-    assert(message->refs > 0 && message->refs < UINT32_MAX);
-    message->refs++;
+    uint32_t before = atomic_fetch_add_explicit(&message->refs, 1, memory_order_relaxed);
+
+    assert(before > 0 && before < UINT32_MAX);
+    (void)before;
     return message;
 }
 
@@ -41,8 +43,9 @@ struct rpc_message *rpc_message_unref(struct rpc_message *message)
 {
     if (!message)
         return NULL;
-    assert(message->refs > 0);
-    if (--message->refs > 0)
+    uint32_t before = atomic_fetch_sub_explicit(&message->refs, 1, memory_order_acq_rel);
+    assert(before > 0);
+    if (before > 1)
         return NULL;
     for (uint32_t i = 0; i < message->parts_count; i++)
         buf_unref(message->parts[i].buf);

@@ -79,6 +79,8 @@ struct rpc_peer {
     bool             pumping;
 };
 
+struct rpc_hop;
+
 /* A call being handled here. */
 struct rpc_serving {
     struct rpc_serving *next, *prev;   /* Those that run; or 'next' in the pool. */
@@ -86,6 +88,7 @@ struct rpc_serving {
     struct rpc_request  request;
     struct rpc_message *message;
     uint64_t            call_id;       /* Of the caller. */
+    struct rpc_hop     *hop;           /* Another end took the call, and answers it. */
     bool                local;
     bool                answered;      /* By rpc_answer_early(). */
     char                trace[TASK_TRACE_MAX];
@@ -106,6 +109,10 @@ struct rpc_slot {
 
 struct rpc {
     struct env          *env;
+    struct rpc          *first;                    /* Of the process; may be itself. */
+    rpc_router           router;                   /* Of the first. */
+    void                *router_ctx;
+    uint32_t             hops, relays;
     uint32_t             node;
     uint64_t             cluster_id;
     struct rpc_transport transport;
@@ -127,13 +134,22 @@ struct rpc {
 };
 
 /* rpc_call.c. Ends a flying call: gives back its credit and slot; an orphan is dropped. */
-void             rpc_call_land(struct rpc *rpc, struct rpc_call *call, int code, const char *text,
+void             rpc_call_land(struct rpc *rpc, struct rpc_call *call, int code, bool sent, const char *text,
                                struct rpc_message *message);
 struct rpc_call *rpc_slot_find(struct rpc *rpc, uint64_t id);                    /* NULL. */
 struct rpc_peer *rpc_peer_find(const struct rpc *rpc, uint32_t node);            /* NULL. */
 void             rpc_peer_pump(struct rpc *rpc, struct rpc_peer *peer);          /* Sends what waits, as credit allows. */
 /* rpc.c. Starts the handler of a request; takes the message's reference. '*trace' (may be NULL: the caller's). */
 int              rpc_serve(struct rpc *rpc, const struct rpc_request *request, struct rpc_message *message,
-                           uint64_t call_id, bool local, const char *trace);
+                           uint64_t call_id, bool local, const char *trace, struct rpc_hop *hop);
+/* Answers a call that this end took; takes 'reply' (may be NULL). Not 'sent': it certainly did not run. */
+void             rpc_answer(struct rpc *rpc, const struct rpc_request *request, uint64_t call_id, bool local, int code,
+                            bool sent, struct rpc_message *reply, const char *text);
+void             rpc_call_timed(struct rpc *rpc, const struct rpc_call *call);   /* Its answer came: notes the round trip. */
+/* rpc_hop.c. As rpc_serve(), at the end that the router names. */
+int              rpc_route(struct rpc *rpc, const struct rpc_request *request, struct rpc_message *message, uint64_t call_id,
+                           bool local, const char *trace);
+int              rpc_relay(struct rpc *rpc, const struct rpc_call *call);        /* Has the first end send it. */
+void             rpc_hop_return(struct rpc_hop *hop, int code, bool sent, struct rpc_message *reply, const char *text);
 
 #endif

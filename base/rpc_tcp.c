@@ -1,9 +1,8 @@
 /* base/rpc_tcp.c - rpc frames over TCP.
  *
  * Tasks: one accepts; one per peer connects and, while connected, reads; one per
- * accepted connection reads; one per connection writes. A link is shared by its
- * reader and its writer; the last one frees it. The transport itself is freed by
- * the last task after rpc_tcp_close(). */
+ * accepted connection reads (rpc_tcp_link.c). The transport is freed by the last
+ * task after rpc_tcp_close(). */
 #include "base/rpc_tcp.h"
 
 #include <assert.h>
@@ -13,82 +12,18 @@
 #include <xxhash.h>
 
 #include "base/bytes.h"
-#include "base/counter.h"
 #include "base/log.h"
-#include "base/rpc_private.h"
-
-COUNTER(rpc_tcp_connected, "RPC connections made or accepted, hello exchanged.");
-COUNTER(rpc_tcp_lost, "RPC connections that broke.");
-COUNTER(rpc_tcp_overload, "Frames refused because too many wait to be written to a peer.");
+#include "base/rpc_tcp_private.h"
 
 enum {
     HELLO_BYTES = 64,
     HELLO_KIND_AT = 32,            /* 0, or HELLO_STREAM and then a tag. */
     HELLO_STREAM = 1,
-    VERSION = 1,
-    READ_BYTES = 64 * 1024,        /* Read at once; more goes straight to where it belongs. */
-    SCRATCH_KEEP = 256 * 1024      /* A larger head's memory is given back. */
+    HELLO_LANE = 2,                /* And then its number. */
+    VERSION_FIRST = 1,
+    VERSION_LANES = 2
 };
 static const char hello_magic[8] = "RSHELLO";
-
-struct out_frame {
-    struct out_frame *next;
-    uint8_t          *head;         /* Behind the parts. */
-    size_t            head_size, bytes;
-    uint32_t          parts_count;
-    uint8_t           tail[8];
-    struct buf_part   parts[];
-};
-
-struct link {
-    struct rpc_tcp   *tcp;
-    struct conn      *conn;
-    struct rpc_credential credential;
-    uint32_t          node;
-    uint32_t          refs;
-    bool              closed;
-    struct out_frame *first, *last;
-    uint32_t          frames;
-    size_t            bytes;
-    struct waitq      writer;
-    /* The reader's. */
-    uint8_t          *input, *scratch;
-    size_t            at, end, scratch_size;
-};
-
-struct tcp_peer {
-    struct rpc_tcp *tcp;
-    uint32_t        node;
-    bool            has_address, complained;
-    char            address[CONN_ADDRESS_MAX];
-    struct link    *made, *accepted;
-};
-
-/* So that rpc_tcp_close() finds the tasks; on their stacks. */
-struct tcp_task {
-    struct tcp_task *next, *prev;
-    struct task     *task;
-};
-
-struct rpc_tcp {
-    struct rpc       *rpc;
-    struct env       *env;
-    uint64_t          cluster_id;
-    struct rpc_tcp_options options;
-    struct listener  *listener;     /* Freed by the task that accepts. */
-    uint16_t          port;
-    struct tcp_peer **peers;        /* By node id. */
-    uint32_t          peers_count, peers_capacity;
-    struct tcp_task  *tasks;
-    uint32_t          refs;         /* Tasks (also those yet to start) and the owner. */
-    uint32_t          greeting;     /* Accepted connections that have not said hello. */
-    bool              closed;
-};
-
-static int64_t in_ms(struct rpc_tcp *tcp, int64_t ms)
-{
-    return env_now(tcp->env) + ms * NS_PER_MS;
-}
 
 static void tcp_unref(struct rpc_tcp *tcp)
 {
@@ -100,7 +35,7 @@ static void tcp_unref(struct rpc_tcp *tcp)
     free(tcp);
 }
 
-static void task_enter(struct rpc_tcp *tcp, struct tcp_task *self)
+void tcp_task_enter(struct rpc_tcp *tcp, struct tcp_task *self)
 {
     *self = (struct tcp_task) { .next = tcp->tasks, .task = task_self() };
     if (tcp->tasks)
@@ -110,7 +45,7 @@ static void task_enter(struct rpc_tcp *tcp, struct tcp_task *self)
         task_cancel(self->task);   /* It was spawned before the close and runs after it. */
 }
 
-static void task_leave(struct rpc_tcp *tcp, struct tcp_task *self)
+void tcp_task_leave(struct rpc_tcp *tcp, struct tcp_task *self)
 {
     *(self->prev ? &self->prev->next : &tcp->tasks) = self->next;
     if (self->next)
@@ -118,7 +53,7 @@ static void task_leave(struct rpc_tcp *tcp, struct tcp_task *self)
     tcp_unref(tcp);
 }
 
-static int spawn(struct rpc_tcp *tcp, const char *name, task_fn fn, void *arg)
+int tcp_spawn(struct rpc_tcp *tcp, const char *name, task_fn fn, void *arg)
 {
     int rc = env_spawn(tcp->env, name, fn, arg);
 
@@ -129,14 +64,14 @@ static int spawn(struct rpc_tcp *tcp, const char *name, task_fn fn, void *arg)
 
 /* --- Peers --- */
 
-static uint32_t peer_index(const struct rpc_tcp *tcp, uint32_t node)
+static uint32_t peer_index(const struct rpc_tcp *tcp, uint32_t node, uint32_t lane)
 {
     uint32_t low = 0, high = tcp->peers_count;
 
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
 
-        if (tcp->peers[middle]->node < node)
+        if (tcp->peers[middle]->node < node || (tcp->peers[middle]->node == node && tcp->peers[middle]->lane < lane))
             low = middle + 1;
         else
             high = middle;
@@ -144,20 +79,20 @@ static uint32_t peer_index(const struct rpc_tcp *tcp, uint32_t node)
     return low;
 }
 
-static struct tcp_peer *peer_find(const struct rpc_tcp *tcp, uint32_t node)
+static struct tcp_peer *peer_find(const struct rpc_tcp *tcp, uint32_t node, uint32_t lane)
 {
-    uint32_t at = peer_index(tcp, node);
+    uint32_t at = peer_index(tcp, node, lane);
 
-    return at < tcp->peers_count && tcp->peers[at]->node == node ? tcp->peers[at] : NULL;
+    return at < tcp->peers_count && tcp->peers[at]->node == node && tcp->peers[at]->lane == lane ? tcp->peers[at] : NULL;
 }
 
-static int peer_get(struct rpc_tcp *tcp, uint32_t node, struct tcp_peer **ret_peer)
+static int peer_get(struct rpc_tcp *tcp, uint32_t node, uint32_t lane, struct tcp_peer **ret_peer)
 {
-    uint32_t         at = peer_index(tcp, node);
-    struct tcp_peer *peer;
+    uint32_t         at = peer_index(tcp, node, lane);
+    struct tcp_peer *peer = peer_find(tcp, node, lane);
 
-    if (at < tcp->peers_count && tcp->peers[at]->node == node) {
-        *ret_peer = tcp->peers[at];
+    if (peer) {
+        *ret_peer = peer;
         return 0;
     }
     if (tcp->peers_count == RPC_TCP_PEERS_MAX)
@@ -176,6 +111,7 @@ static int peer_get(struct rpc_tcp *tcp, uint32_t node, struct tcp_peer **ret_pe
         return -ENOMEM;
     peer->tcp = tcp;
     peer->node = node;
+    peer->lane = lane;
     memmove(&tcp->peers[at + 1], &tcp->peers[at], (tcp->peers_count - at) * sizeof *tcp->peers);
     tcp->peers[at] = peer;
     tcp->peers_count++;
@@ -183,311 +119,21 @@ static int peer_get(struct rpc_tcp *tcp, uint32_t node, struct tcp_peer **ret_pe
     return 0;
 }
 
-/* --- Links --- */
-
-static struct link *link_new(struct rpc_tcp *tcp, struct conn *conn, uint32_t node)
-{
-    struct link *link = calloc(1, sizeof *link);
-
-    if (!link)
-        return NULL;
-    *link = (struct link) { .tcp = tcp, .conn = conn, .node = node, .refs = 1 };
-    link->input = malloc(READ_BYTES);
-    if (!link->input) {
-        free(link);
-        return NULL;
-    }
-    return link;
-}
-
-static struct out_frame *frame_pop(struct link *link)
-{
-    struct out_frame *frame = link->first;
-
-    link->first = frame->next;
-    if (!link->first)
-        link->last = NULL;
-    link->frames--;
-    link->bytes -= frame->bytes;
-    return frame;
-}
-
-static void frame_free(struct out_frame *frame)
-{
-    for (uint32_t i = 0; i < frame->parts_count; i++)
-        buf_unref(frame->parts[i].buf);
-    free(frame);
-}
-
-static void link_unref(struct link *link)
-{
-    if (--link->refs > 0)
-        return;
-    while (link->first)
-        frame_free(frame_pop(link));
-    conn_free(link->conn);
-    free(link->input);
-    free(link->scratch);
-    free(link);
-}
-
-static void link_shut(struct link *link)
-{
-    if (link->closed)
-        return;
-    link->closed = true;
-    conn_shutdown(link->conn);
-    waitq_wake_all(&link->writer);
-}
-
-static int link_push(struct link *link, const struct rpc_frame *frame)
-{
-    size_t            parts_bytes = frame->parts_count * sizeof(struct buf_part);
-    struct out_frame *out;
-
-    if (link->frames >= RPC_TCP_QUEUE_FRAMES || link->bytes >= RPC_TCP_QUEUE_BYTES) {
-        counter_inc(rpc_tcp_overload);
-        return -E_OVERLOAD;
-    }
-    out = malloc(sizeof *out + parts_bytes + frame->head.size);
-    if (!out)
-        return -ENOMEM;
-    *out = (struct out_frame) { .head_size = frame->head.size, .parts_count = frame->parts_count };
-    out->head = (uint8_t *)out->parts + parts_bytes;
-    memcpy(out->head, frame->head.data, frame->head.size);
-    out->bytes = frame->head.size + sizeof out->tail;
-    for (uint32_t i = 0; i < frame->parts_count; i++) {
-        out->parts[i] = frame->parts[i];
-        buf_ref(out->parts[i].buf);
-        out->bytes += out->parts[i].size;
-    }
-    put_u64le(out->tail, frame->tail);
-    if (link->last)
-        link->last->next = out;
-    else
-        link->first = out;
-    link->last = out;
-    link->frames++;
-    link->bytes += out->bytes;
-    waitq_wake_one(&link->writer);
-    return 0;
-}
-
 static int transport_send(void *ctx, uint32_t node, const struct rpc_frame *frame)
 {
-    struct tcp_peer *peer = peer_find(ctx, node);
+    struct tcp_peer *peer = peer_find(ctx, node, frame->lane);
 
     if (!peer || (!peer->made && !peer->accepted))
         return -E_UNAVAILABLE;
-    return link_push(peer->made ? peer->made : peer->accepted, frame);
-}
-
-/* --- Writing --- */
-
-static int frame_iov(const struct out_frame *frame, struct iovec *iov)
-{
-    int n = 0;
-
-    iov[n++] = (struct iovec) { frame->head, frame->head_size };
-    for (uint32_t i = 0; i < frame->parts_count; i++)
-        iov[n++] = (struct iovec) { frame->parts[i].buf->data + frame->parts[i].offset, frame->parts[i].size };
-    iov[n++] = (struct iovec) { (void *)(uintptr_t)frame->tail, sizeof frame->tail };
-    return n;
-}
-
-/* Writes as many queued frames as go into one call. */
-static WAITS int write_some(struct link *link)
-{
-    enum { IOV_MAX_ = ENV_IOV_MAX, FRAME_IOV_MAX = RPC_PARTS_MAX + 2 };
-    struct iovec      iov[IOV_MAX_];
-    struct out_frame *batch[IOV_MAX_];
-    int               n = 0, count = 0, rc;
-
-    while (link->first && n + FRAME_IOV_MAX <= IOV_MAX_) {
-        batch[count] = frame_pop(link);
-        n += frame_iov(batch[count], iov + n);
-        count++;
-    }
-    rc = conn_write(link->conn, iov, n, in_ms(link->tcp, RPC_TCP_WRITE_MS));
-    for (int i = 0; i < count; i++)
-        frame_free(batch[i]);
-    return rc;
-}
-
-static int push_ping(struct link *link)
-{
-    struct rpc_header header = {
-        .kind = RPC_PING, .from = rpc_node(link->tcp->rpc), .to = link->node, .cluster_id = link->tcp->cluster_id,
-    };
-    struct rpc_frame frame;
-    uint8_t         *memory;
-    int              rc = rpc_frame_pack(&header, SLICE_NONE, NULL, &frame, &memory);
-
-    if (rc < 0)
-        return rc;
-    rc = link_push(link, &frame);
-    free(memory);
-    return rc;
-}
-
-static WAITS void writer_task(void *arg)
-{
-    struct link    *link = arg;
-    struct rpc_tcp *tcp = link->tcp;
-    struct tcp_task self;
-    int             rc = 0;
-
-    task_enter(tcp, &self);
-    task_set_trace("");
-    while (rc == 0 && !link->closed) {
-        if (link->first) {
-            rc = write_some(link);
-            continue;
-        }
-        rc = waitq_wait(&link->writer, in_ms(tcp, RPC_TCP_PING_MS));
-        if (rc == -ETIMEDOUT)
-            rc = link->first ? 0 : push_ping(link);
-    }
-    link_shut(link);
-    link_unref(link);
-    task_leave(tcp, &self);
-}
-
-/* --- Reading --- */
-
-static WAITS int read_exact(struct link *link, void *data, size_t size)
-{
-    uint8_t *to = data;
-
-    while (size > 0) {
-        int64_t deadline = in_ms(link->tcp, RPC_TCP_SILENCE_MS);
-        size_t  have = link->end - link->at, n;
-        int     rc;
-
-        if (have > 0) {
-            n = have < size ? have : size;
-            memcpy(to, link->input + link->at, n);
-            link->at += n;
-            to += n;
-            size -= n;
-            continue;
-        }
-        if (size >= READ_BYTES) {
-            rc = conn_read(link->conn, to, size, deadline, &n);
-            if (rc == 0) {
-                to += n;
-                size -= n;
-            }
-        } else {
-            rc = conn_read(link->conn, link->input, READ_BYTES, deadline, &n);
-            link->at = 0;
-            link->end = rc == 0 ? n : 0;
-        }
-        if (rc == 0 && n == 0)
-            return -E_CLOSED;
-        if (rc < 0)
-            return rc;
-    }
-    return 0;
-}
-
-static int scratch_reserve(struct link *link, size_t size)
-{
-    uint8_t *bigger;
-
-    if (size <= link->scratch_size && (link->scratch_size <= SCRATCH_KEEP || size > SCRATCH_KEEP))
-        return 0;
-    size = size < 4096 ? 4096 : size;
-    bigger = realloc(link->scratch, size);
-    if (!bigger)
-        return -ENOMEM;
-    link->scratch = bigger;
-    link->scratch_size = size;
-    return 0;
-}
-
-static WAITS int read_frame(struct link *link)
-{
-    uint8_t         header[RPC_FRAME_HEADER_BYTES], tail[8];
-    struct buf_part parts[RPC_PAYLOAD_MAX / BUF_SIZE_MAX + 1];
-    uint32_t        count = 0;
-    size_t          head_size, payload_size;
-    int             rc = read_exact(link, header, sizeof header);
-
-    if (rc == 0)
-        rc = rpc_frame_sizes(slice_of(header, sizeof header), &head_size, &payload_size);
-    if (rc == 0)
-        rc = scratch_reserve(link, sizeof header + head_size);
-    if (rc < 0)
-        return rc;
-    memcpy(link->scratch, header, sizeof header);
-    rc = read_exact(link, link->scratch + sizeof header, head_size);
-    while (rc == 0 && payload_size > 0) {
-        size_t      n = payload_size < BUF_SIZE_MAX ? payload_size : BUF_SIZE_MAX;
-        struct buf *buf = buf_new(n);
-
-        if (!buf) {
-            rc = -ENOMEM;
-            break;
-        }
-        parts[count++] = (struct buf_part) { .buf = buf, .size = (uint32_t)n };
-        rc = read_exact(link, buf->data, n);
-        payload_size -= n;
-    }
-    if (rc == 0)
-        rc = read_exact(link, tail, sizeof tail);
-    if (rc == 0 && !link->tcp->closed)
-        rc = rpc_deliver_as(link->tcp->rpc, link->node, &link->credential, slice_of(link->scratch, sizeof header + head_size), parts,
-                         count, get_u64le(tail));
-    for (uint32_t i = 0; i < count; i++)
-        buf_unref(parts[i].buf);
-    return rc;
-}
-
-/* Serves an established link until it breaks; takes over the conn. */
-static WAITS int link_run(struct tcp_peer *peer, struct conn *conn, const struct rpc_credential *credential, bool made)
-{
-    struct rpc_tcp *tcp = peer->tcp;
-    struct link    *link = link_new(tcp, conn, peer->node), **place = made ? &peer->made : &peer->accepted;
-    int             rc;
-
-    if (!link) {
-        conn_free(conn);
-        return -ENOMEM;
-    }
-    link->credential = *credential;
-    rc = spawn(tcp, "rpc-write", writer_task, link);
-    if (rc < 0) {
-        link_unref(link);
-        return rc;
-    }
-    link->refs++;
-    if (*place)
-        link_shut(*place);   /* The peer connected anew before we saw the old connection break. */
-    *place = link;
-    counter_inc(rpc_tcp_connected);
-    log_info("rpc.connected", "node=%u by=%s", peer->node, made ? "us" : "peer");
-    while (rc == 0 && !link->closed)
-        rc = read_frame(link);
-    link_shut(link);
-    if (*place == link)
-        *place = NULL;
-    counter_inc(rpc_tcp_lost);
-    if (!tcp->closed) {
-        if (!task_cancelled())
-            log_warn("rpc.lost", "node=%u by=%s code=%s", peer->node, made ? "us" : "peer", error_name(rc));
-        rpc_peer_lost(tcp->rpc, peer->node);
-    }
-    link_unref(link);
-    return rc;
+    return tcp_link_push(peer->made ? peer->made : peer->accepted, frame);
 }
 
 /* --- Hello --- */
 
 /* What the other side has said and shown. */
 struct hello {
-    uint32_t              node;
-    bool                  stream;
+    uint32_t              node, lane;
+    bool                  stream, takes_lanes;
     uint8_t               tag[RPC_STREAM_TAG_BYTES];
     struct rpc_credential credential;
 };
@@ -501,14 +147,17 @@ static WAITS int hello_write(struct rpc_tcp *tcp, struct conn *conn, uint32_t ex
 
     bytes_writer_init(&w, bytes, sizeof bytes);
     bytes_put(&w, hello_magic, sizeof hello_magic);
-    bytes_put_u32le(&w, VERSION);
-    bytes_put_u32le(&w, VERSION);
+    bytes_put_u32le(&w, tcp->lane ? VERSION_LANES : VERSION_FIRST);   /* An older node would take a lane for the main connection. */
+    bytes_put_u32le(&w, VERSION_LANES);
     bytes_put_u64le(&w, tcp->cluster_id);
     bytes_put_u32le(&w, rpc_node(tcp->rpc));
     bytes_put_u32le(&w, expected);
     if (tag) {
         bytes_put_u32le(&w, HELLO_STREAM);
         bytes_put(&w, tag, RPC_STREAM_TAG_BYTES);
+    } else if (tcp->lane) {
+        bytes_put_u32le(&w, HELLO_LANE);
+        bytes_put_u32le(&w, tcp->lane);
     }
     put_u64le(bytes + HELLO_BYTES - 8, XXH3_64bits(bytes, HELLO_BYTES - 8));
     return conn_write(conn, &iov, 1, deadline);
@@ -532,7 +181,7 @@ static WAITS int hello_read(struct rpc_tcp *tcp, struct conn *conn, int64_t dead
     if (memcmp(bytes, hello_magic, sizeof hello_magic) != 0 ||
         get_u64le(bytes + HELLO_BYTES - 8) != XXH3_64bits(bytes, HELLO_BYTES - 8))
         return -E_CORRUPT;
-    if (get_u32le(bytes + 8) > VERSION || get_u32le(bytes + 12) < VERSION)
+    if (get_u32le(bytes + 8) > VERSION_LANES || get_u32le(bytes + 12) < VERSION_FIRST)
         return -E_TOO_NEW;
     node = get_u32le(bytes + 24);
     expected = get_u32le(bytes + 28);
@@ -541,6 +190,10 @@ static WAITS int hello_read(struct rpc_tcp *tcp, struct conn *conn, int64_t dead
         return -E_FORBIDDEN;
     *ret = (struct hello) { .node = node, .stream = get_u32le(bytes + HELLO_KIND_AT) == HELLO_STREAM };
     memcpy(ret->tag, bytes + HELLO_KIND_AT + 4, sizeof ret->tag);
+    ret->takes_lanes = get_u32le(bytes + 12) >= VERSION_LANES;
+    ret->lane = get_u32le(bytes + HELLO_KIND_AT) == HELLO_LANE ? get_u32le(ret->tag) : 0;
+    if (ret->lane >= LOOPS_MAX)
+        return -E_LIMIT;
     if (tcp->closed || (ret->stream && !tcp->options.stream))
         return -E_UNAVAILABLE;
     return tcp->options.admit ? tcp->options.admit(tcp->options.ctx, conn, node, &ret->credential) : 0;
@@ -551,7 +204,7 @@ static WAITS int hello_read(struct rpc_tcp *tcp, struct conn *conn, int64_t dead
 static WAITS int peer_connect(struct tcp_peer *peer, const uint8_t *tag, struct hello *hello, struct conn **ret_conn, struct error *err)
 {
     struct rpc_tcp *tcp = peer->tcp;
-    int64_t         deadline = in_ms(tcp, RPC_TCP_CONNECT_MS);
+    int64_t         deadline = tcp_in_ms(tcp, RPC_TCP_CONNECT_MS);
     struct conn    *conn = NULL;
     int             rc = conn_connect(tcp->env, peer->address, deadline, &conn, err);
 
@@ -573,6 +226,22 @@ static WAITS int peer_connect(struct tcp_peer *peer, const uint8_t *tag, struct 
     return 0;
 }
 
+/* Asks the control loop whether the node is there and takes lanes, and for its address. */
+static WAITS bool lane_possible(struct tcp_peer *peer)
+{
+    struct rpc_tcp   *first = peer->tcp->first;
+    struct task_visit visit;
+    char              address[CONN_ADDRESS_MAX] = "";
+
+    task_visit(&visit, first->env);
+    const struct tcp_peer *known = peer_find(first, peer->node, 0);
+    if (known && known->made && known->takes_lanes)
+        memcpy(address, known->address, sizeof address);
+    task_visit_end(&visit);
+    memcpy(peer->address, address, sizeof address);
+    return address[0] != '\0';
+}
+
 static WAITS void connect_task(void *arg)
 {
     struct tcp_peer *peer = arg;
@@ -580,7 +249,7 @@ static WAITS void connect_task(void *arg)
     struct tcp_task  self;
     uint64_t         backoff = RPC_TCP_BACKOFF_MIN_MS;
 
-    task_enter(tcp, &self);
+    tcp_task_enter(tcp, &self);
     task_set_trace("");
     while (!task_cancelled()) {
         struct conn *conn = NULL;
@@ -588,11 +257,12 @@ static WAITS void connect_task(void *arg)
         struct error err;
         int64_t      wait;
 
-        if (peer_connect(peer, NULL, &hello, &conn, &err) == 0) {
+        if ((!tcp->first || lane_possible(peer)) && peer_connect(peer, NULL, &hello, &conn, &err) == 0) {
             peer->complained = false;
+            peer->takes_lanes = hello.takes_lanes;
             backoff = RPC_TCP_BACKOFF_MIN_MS;
-            link_run(peer, conn, &hello.credential, true);
-        } else if (!peer->complained && !task_cancelled()) {
+            tcp_link_run(peer, conn, &hello.credential, true);
+        } else if (!tcp->first && !peer->complained && !task_cancelled()) {
             peer->complained = true;   /* Once; it is tried again all the time. */
             log_warn("rpc.unreachable", "node=%u address=%s why=\"%s\"", peer->node, peer->address, err.text);
         }
@@ -601,26 +271,77 @@ static WAITS void connect_task(void *arg)
         backoff = backoff * 2 < RPC_TCP_BACKOFF_MAX_MS ? backoff * 2 : RPC_TCP_BACKOFF_MAX_MS;
         task_sleep(wait * NS_PER_MS);
     }
-    task_leave(tcp, &self);
+    tcp_task_leave(tcp, &self);
+}
+
+/* A data loop opens its lane to a node when it first has a call for it. */
+static bool lane_reaches(void *ctx, uint32_t node)
+{
+    struct rpc_tcp  *tcp = ctx;
+    struct tcp_peer *peer = peer_find(tcp, node, 0);
+
+    if (peer && peer->has_address)
+        return peer->made != NULL;
+    if (tcp->lanes_made < RPC_TCP_LANES_MAX && peer_get(tcp, node, 0, &peer) == 0) {
+        peer->has_address = tcp_spawn(tcp, "rpc-connect", connect_task, peer) == 0;
+        tcp->lanes_made += peer->has_address;
+    }
+    return false;
 }
 
 struct accepted {
     struct rpc_tcp *tcp;
     struct conn    *conn;
+    struct hello    hello;   /* Of a lane. */
 };
+
+static WAITS void lane_task(void *arg)
+{
+    struct accepted  a = *(struct accepted *)arg;
+    struct tcp_peer *peer;
+    struct tcp_task  self;
+
+    free(arg);
+    tcp_task_enter(a.tcp, &self);
+    if (peer_get(a.tcp, a.hello.node, a.hello.lane, &peer) == 0)
+        tcp_link_run(peer, a.conn, &a.hello.credential, false);
+    else
+        conn_free(a.conn);
+    tcp_task_leave(a.tcp, &self);
+}
+
+/* Gives a lane that a peer opened to one of the loops; takes over the conn. */
+static WAITS void lane_take(struct rpc_tcp *first, struct conn *conn, const struct hello *hello)
+{
+    uint32_t          loops = first->others_count + first->options.serves_lanes, turn = hello->node + hello->lane;
+    struct rpc_tcp   *tcp = loops && turn % loops < first->others_count ? first->others[turn % loops] : first;
+    struct task_visit visit;
+
+    conn_detach(conn);
+    task_visit(&visit, tcp->env);
+    conn_attach(conn, tcp->env);
+    struct accepted *a = malloc(sizeof *a);
+    if (a)
+        *a = (struct accepted) { tcp, conn, *hello };
+    if (!a || tcp_spawn(tcp, "rpc-read", lane_task, a) < 0) {
+        conn_free(conn);
+        free(a);
+    }
+    task_visit_end(&visit);
+}
 
 static WAITS void accepted_task(void *arg)
 {
     struct accepted  a = *(struct accepted *)arg;
     struct rpc_tcp  *tcp = a.tcp;
-    int64_t          deadline = in_ms(tcp, RPC_TCP_CONNECT_MS);
+    int64_t          deadline = tcp_in_ms(tcp, RPC_TCP_CONNECT_MS);
     struct tcp_peer *peer = NULL;
     struct tcp_task  self;
     struct hello     hello = { 0 };
     int              rc = 0;
 
     free(arg);
-    task_enter(tcp, &self);
+    tcp_task_enter(tcp, &self);
     task_set_trace("");
     if (tcp->options.server_tls)
         rc = conn_start_tls(a.conn, tcp->options.server_tls, NULL, deadline);
@@ -628,13 +349,15 @@ static WAITS void accepted_task(void *arg)
         rc = hello_read(tcp, a.conn, deadline, &hello);
     if (rc == 0)
         rc = hello_write(tcp, a.conn, hello.node, NULL, deadline);
-    if (rc == 0 && !hello.stream)
-        rc = peer_get(tcp, hello.node, &peer);
+    if (rc == 0 && !hello.stream && !hello.lane)
+        rc = peer_get(tcp, hello.node, 0, &peer);
     tcp->greeting--;
     if (rc == 0 && hello.stream) {
         tcp->options.stream(tcp->options.ctx, a.conn, hello.node, &hello.credential, hello.tag);
+    } else if (rc == 0 && hello.lane) {
+        lane_take(tcp, a.conn, &hello);
     } else if (rc == 0) {
-        link_run(peer, a.conn, &hello.credential, false);
+        tcp_link_run(peer, a.conn, &hello.credential, false);
     } else {
         char from[CONN_ADDRESS_MAX];
 
@@ -643,7 +366,7 @@ static WAITS void accepted_task(void *arg)
             log_warn("rpc.refused", "peer=%s code=%s", from, error_name(rc));
         conn_free(a.conn);
     }
-    task_leave(tcp, &self);
+    tcp_task_leave(tcp, &self);
 }
 
 static WAITS void accept_task(void *arg)
@@ -651,7 +374,7 @@ static WAITS void accept_task(void *arg)
     struct rpc_tcp *tcp = arg;
     struct tcp_task self;
 
-    task_enter(tcp, &self);
+    tcp_task_enter(tcp, &self);
     for (;;) {
         struct conn     *conn;
         struct accepted *a;
@@ -660,8 +383,8 @@ static WAITS void accept_task(void *arg)
             break;
         a = tcp->greeting < RPC_TCP_GREETING_MAX ? malloc(sizeof *a) : NULL;
         if (a)
-            *a = (struct accepted) { tcp, conn };
-        if (!a || spawn(tcp, "rpc-read", accepted_task, a) < 0) {
+            *a = (struct accepted) { .tcp = tcp, .conn = conn };
+        if (!a || tcp_spawn(tcp, "rpc-read", accepted_task, a) < 0) {
             conn_free(conn);
             free(a);
             continue;
@@ -669,7 +392,7 @@ static WAITS void accept_task(void *arg)
         tcp->greeting++;
     }
     tcp->listener = listener_free(tcp->listener);
-    task_leave(tcp, &self);
+    tcp_task_leave(tcp, &self);
 }
 
 /* --- The owner's side --- */
@@ -690,7 +413,7 @@ int rpc_tcp_new(struct rpc *rpc, uint64_t cluster_id, const struct rpc_tcp_optio
         rc = listener_new(tcp->env, options->listen, &tcp->listener, err);
         if (rc == 0) {
             tcp->port = listener_port(tcp->listener);
-            rc = spawn(tcp, "rpc-accept", accept_task, tcp);
+            rc = tcp_spawn(tcp, "rpc-accept", accept_task, tcp);
             if (rc < 0) {
                 listener_free(tcp->listener);
                 error_set(err, rc, "%s", error_text(rc));
@@ -701,7 +424,22 @@ int rpc_tcp_new(struct rpc *rpc, uint64_t cluster_id, const struct rpc_tcp_optio
         free(tcp);
         return rc;
     }
-    rpc_set_transport(rpc, &(struct rpc_transport) { tcp, transport_send });
+    rpc_set_transport(rpc, &(struct rpc_transport) { .ctx = tcp, .send = transport_send });
+    *ret_tcp = tcp;
+    return 0;
+}
+
+int rpc_tcp_join(struct rpc *rpc, struct rpc_tcp *first, struct rpc_tcp **ret_tcp)
+{
+    struct rpc_tcp *tcp = calloc(1, sizeof *tcp);
+
+    assert(first->others_count < LOOPS_MAX - 1);
+    if (!tcp)
+        return -ENOMEM;
+    first->others[first->others_count++] = tcp;
+    *tcp = (struct rpc_tcp) { .rpc = rpc, .env = rpc_env(rpc), .cluster_id = first->cluster_id, .refs = 1, .options = first->options,
+                              .first = first, .lane = first->others_count };
+    rpc_set_transport(rpc, &(struct rpc_transport) { tcp, transport_send, lane_reaches });
     *ret_tcp = tcp;
     return 0;
 }
@@ -718,27 +456,27 @@ int rpc_tcp_add_peer(struct rpc_tcp *tcp, uint32_t node, const char *address)
 
     if (strlen(address) >= CONN_ADDRESS_MAX)
         return -E_LIMIT;
-    rc = peer_get(tcp, node, &peer);
+    rc = peer_get(tcp, node, 0, &peer);
     if (rc < 0)
         return rc;
     if (peer->has_address)
         return -EEXIST;
     snprintf(peer->address, sizeof peer->address, "%s", address);
-    rc = spawn(tcp, "rpc-connect", connect_task, peer);
+    rc = tcp_spawn(tcp, "rpc-connect", connect_task, peer);
     peer->has_address = rc == 0;
     return rc;
 }
 
 bool rpc_tcp_connected(const struct rpc_tcp *tcp, uint32_t node)
 {
-    const struct tcp_peer *peer = peer_find(tcp, node);
+    const struct tcp_peer *peer = peer_find(tcp, node, 0);
 
     return peer && (peer->made || peer->accepted);
 }
 
 int rpc_tcp_stream(struct rpc_tcp *tcp, uint32_t node, const uint8_t tag[RPC_STREAM_TAG_BYTES], struct conn **ret_conn, struct error *err)
 {
-    struct tcp_peer *peer = peer_find(tcp, node);
+    struct tcp_peer *peer = peer_find(tcp, node, 0);
     struct hello     hello;
 
     if (!peer || !peer->has_address)
@@ -751,12 +489,12 @@ struct rpc_tcp *rpc_tcp_close(struct rpc_tcp *tcp)
     if (!tcp)
         return NULL;
     tcp->closed = true;
-    rpc_set_transport(tcp->rpc, &(struct rpc_transport) { NULL, NULL });
+    rpc_set_transport(tcp->rpc, &(struct rpc_transport) { 0 });
     for (uint32_t i = 0; i < tcp->peers_count; i++) {
         if (tcp->peers[i]->made)
-            link_shut(tcp->peers[i]->made);
+            tcp_link_shut(tcp->peers[i]->made);
         if (tcp->peers[i]->accepted)
-            link_shut(tcp->peers[i]->accepted);
+            tcp_link_shut(tcp->peers[i]->accepted);
         rpc_peer_lost(tcp->rpc, tcp->peers[i]->node);
     }
     for (struct tcp_task *t = tcp->tasks; t; t = t->next)

@@ -4,7 +4,10 @@
  * back-off; incoming ones are accepted from any node of the cluster. Frames to a
  * node use the connection that we made, else the one that it made: so a node
  * without an address of its own can call, and gets its answers. Kernel env only.
- * When a connection breaks, all calls in flight to its node fail (-E_CLOSED). */
+ * When a connection breaks, all calls in flight to its node fail (-E_CLOSED).
+ *
+ * Those are the control loop's. A data loop opens a lane to each node that it calls: a
+ * connection of its own, which carries its requests and their replies. */
 #ifndef BASE_RPC_TCP_H
 #define BASE_RPC_TCP_H
 
@@ -13,6 +16,7 @@
 
 enum {
     RPC_TCP_PEERS_MAX = 4096,
+    RPC_TCP_LANES_MAX = 64,                     /* Of one data loop; its calls to further nodes are relayed. */
     RPC_TCP_GREETING_MAX = 256,                 /* Accepted, no hello yet; more are closed. */
     RPC_TCP_QUEUE_FRAMES = 16384,               /* Waiting to be written to a peer; more: -E_OVERLOAD. */
     RPC_TCP_QUEUE_BYTES = 128 * 1024 * 1024,
@@ -38,11 +42,15 @@ struct rpc_tcp_options {
     void (*stream)(void *ctx, struct conn *conn, uint32_t node, const struct rpc_credential *credential,
                    const uint8_t tag[RPC_STREAM_TAG_BYTES]);
     void *ctx;
+    bool  serves_lanes;                  /* This loop takes its share of the peers' lanes, although there are data loops. */
 };
 
 /* Sets itself as the transport of 'rpc' and starts listening. */
 int rpc_tcp_new(struct rpc *rpc, uint64_t cluster_id, const struct rpc_tcp_options *options,
                 struct rpc_tcp **ret_tcp, struct error *err);
+/* The transport of a data loop's end (rpc_join()). On the control loop, before its next wait after rpc_tcp_new(). All of
+ * them are closed after loops_halt(). -ENOMEM. */
+int rpc_tcp_join(struct rpc *rpc, struct rpc_tcp *first, struct rpc_tcp **ret_tcp);
 uint16_t rpc_tcp_port(const struct rpc_tcp *tcp);   /* 0 when it does not listen. */
 /* From now on connects to the node, "IP:PORT". -EEXIST, -E_LIMIT, -ENOMEM, -ECANCELED. */
 int rpc_tcp_add_peer(struct rpc_tcp *tcp, uint32_t node, const char *address);

@@ -37,7 +37,7 @@ typedef struct {
 transfer_t jump_fcontext(void *const to, void *vp);
 void      *make_fcontext(void *sp, size_t size, void (*fn)(transfer_t));
 
-GAUGE(process_tasks, "Tasks alive on the scheduler that ran last.");
+GAUGE(process_tasks, "Tasks alive.");
 
 #ifndef MADV_GUARD_INSTALL
 #define MADV_GUARD_INSTALL 102   /* Linux 6.13: a guard that does not split the mapping. */
@@ -54,74 +54,6 @@ enum {
 #endif
     POOL_TRIM_KEEP = 16,       /* Stacks that sched_trim() leaves. */
     ENTRY_BYTES = 16 * 1024    /* More than the frames of task_entry() and switch_out() take. */
-};
-
-#define NO_TIMER UINT32_MAX
-
-enum task_state { TASK_READY, TASK_RUNNING, TASK_PARKED, TASK_DEAD };
-
-/* What a task is, or was just, suspended in. */
-enum wait_kind {
-    WAIT_NONE,    /* Not started, or yielded. */
-    WAIT_PARK,    /* task_park(): unpark ends it. */
-    WAIT_SHIELD,  /* task_park_shielded(): unpark ends it, cancellation does not. */
-    WAIT_QUEUE,   /* A queue or group: its waker ends it. */
-    WAIT_QUEUE_SHIELD,
-    WAIT_SLEEP
-};
-
-struct task {
-    struct task       *next;         /* Run queue, or pool. */
-    struct sched      *sched;
-    void              *context;      /* Where it goes on; valid unless RUNNING. */
-    uint8_t            state, kind;
-    bool               cancelled;
-    bool               unparked;     /* An unpark to be remembered. */
-    int                result;       /* Of the wait that just ended. */
-    uint32_t           timer;        /* Place in the heap, or NO_TIMER. */
-    struct task_group *group;
-    struct task       *group_next, *group_prev;   /* A ring: the oldest is group->first. */
-    task_fn            fn;
-    void              *arg;
-    const char        *name;
-    uint8_t           *stack;        /* The mapping, guard included. */
-#if defined(__SANITIZE_ADDRESS__)
-    void *fake_stack;
-#endif
-#if defined(__SANITIZE_THREAD__)
-    void *fiber;
-#endif
-    char               trace[TASK_TRACE_MAX];
-};
-
-struct timer {
-    int64_t      deadline;
-    uint64_t     order;
-    struct task *task;
-};
-
-struct sched {
-    int64_t (*now)(void *arg);
-    void         *now_arg;
-    int64_t       now_seen;       /* The clock when the loop last looked. */
-    struct task  *ready_first, *ready_last;
-    struct task  *running;
-    void         *context;        /* Of the loop, while a task runs. */
-    struct timer *heap;
-    uint32_t      heap_count, heap_capacity;
-    uint64_t      timer_order;
-    uint32_t      tasks, tasks_max;
-    struct task  *pool;           /* Idle stacks, the last used first. */
-    uint32_t      pool_count, stacks_made;
-    uint32_t      pool_low;       /* Least pool_count since sched_trim(): so many were not needed. */
-#if defined(__SANITIZE_ADDRESS__)
-    void       *fake_stack;
-    const void *loop_stack;
-    size_t      loop_stack_size;
-#endif
-#if defined(__SANITIZE_THREAD__)
-    void *fiber;
-#endif
 };
 
 /* Set while sched_run() is on this thread's stack. */
@@ -283,6 +215,10 @@ static void ready_push(struct sched *sched, struct task *task)
 /* From the running task to the loop. */
 static void switch_out(struct sched *sched, struct task *task)
 {
+    if (sched->exclusive) {
+        sched->exclusive = false;
+        pthread_rwlock_unlock(&sched->lock->rwlock);
+    }
 #if defined(__SANITIZE_ADDRESS__)
     __sanitizer_start_switch_fiber(task->state == TASK_DEAD ? NULL : &task->fake_stack, sched->loop_stack,
                                    sched->loop_stack_size);
@@ -291,11 +227,12 @@ static void switch_out(struct sched *sched, struct task *task)
     __tsan_switch_to_fiber(sched->fiber, 0);
 #endif
     transfer_t from = jump_fcontext(sched->context, NULL);
+    task = from.data;   /* Another one, on another thread, at either end of a visit. */
+    sched = task->sched;
     sched->context = from.fctx;
 #if defined(__SANITIZE_ADDRESS__)
     __sanitizer_finish_switch_fiber(task->fake_stack, &sched->loop_stack, &sched->loop_stack_size);
 #endif
-    (void)task;
 }
 
 /* From the loop into a task, until that waits or ends. */
@@ -336,6 +273,7 @@ static void task_entry(transfer_t from)
 /* Makes a parked task runnable. */
 static void wake(struct task *task, int result)
 {
+    assert(!current || current == task->sched);
     timer_stop(task->sched, task);
     task->result = result;
     ready_push(task->sched, task);
@@ -358,7 +296,7 @@ static int suspend(struct task *task, enum wait_kind kind, int64_t deadline)
     return task->result;
 }
 
-static void task_end(struct sched *sched, struct task *task)
+void sched_disown(struct task *task)
 {
     struct task_group *group = task->group;
 
@@ -372,9 +310,14 @@ static void task_end(struct sched *sched, struct task *task)
             group->first = task->group_next;
     }
     group->count--;
-    sched->tasks--;
+    task->sched->tasks--;
     if (group->count == 0 && group->waiter && group->waiter->state == TASK_PARKED)
         wake(group->waiter, 0);
+}
+
+static void task_end(struct sched *sched, struct task *task)
+{
+    sched_disown(task);
 #if defined(__SANITIZE_THREAD__)
     __tsan_destroy_fiber(task->fiber);
 #endif
@@ -429,9 +372,24 @@ static void timers_expire(struct sched *sched)
         wake(sched->heap[0].task, -ETIMEDOUT);
 }
 
+static void after_switch(struct sched *sched, struct task *task)
+{
+    struct task_visit *visit = sched->leaving;
+
+    sched->leaving = NULL;
+    if (visit)
+        task_visit_depart(visit);
+    else if (task->state == TASK_DEAD)
+        task_end(sched, task);
+}
+
 int64_t sched_run_some(struct sched *sched, uint32_t switches)
 {
+    struct sched_lock *shared = sched->loop ? sched->lock : NULL;
+
     assert(!current);
+    if (shared)
+        pthread_rwlock_rdlock(&shared->rwlock);
     current = sched;
     sched->now_seen = sched->now(sched->now_arg);
     timers_expire(sched);
@@ -441,14 +399,17 @@ int64_t sched_run_some(struct sched *sched, uint32_t switches)
         if (!sched->ready_first)
             sched->ready_last = NULL;
         switch_in(sched, task);
-        if (task->state == TASK_DEAD)
-            task_end(sched, task);
+        after_switch(sched, task);
+        if (shared && atomic_load_explicit(&shared->wanted, memory_order_relaxed))
+            break;
         if (switches != UINT32_MAX)
             switches--;
         if (!sched->ready_first)
             timers_expire(sched);
     }
     current = NULL;
+    if (shared)
+        pthread_rwlock_unlock(&shared->rwlock);
     gauge_set(process_tasks, sched->tasks);
     return sched->heap_count > 0 ? sched->heap[0].deadline : TASK_FOREVER;
 }
@@ -534,7 +495,7 @@ int task_spawn(struct sched *sched, struct task_group *group, const char *name, 
         group = self->group;
     if (!sched)
         sched = group->sched;
-    assert(sched == group->sched);
+    assert(sched == group->sched && (!current || current == sched));
     if (group->cancelled)
         return -ECANCELED;
     if (sched->tasks >= sched->tasks_max)
@@ -568,6 +529,26 @@ int task_spawn(struct sched *sched, struct task_group *group, const char *name, 
     sched->tasks++;
     ready_push(sched, task);
     return 0;
+}
+
+int sched_adopt(struct sched *sched, struct task_group *group, struct task *task)
+{
+    if (heap_reserve(sched, sched->tasks + 1) != 0)
+        return -ENOMEM;
+    group_add(group, task);
+    sched->tasks++;
+    ready_push(sched, task);
+    return 0;
+}
+
+void sched_resume(struct task *task)
+{
+    wake(task, 0);
+}
+
+void task_switch_out(struct task *task)
+{
+    switch_out(task->sched, task);
 }
 
 struct task *task_self(void)

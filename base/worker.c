@@ -35,7 +35,7 @@ struct worker_pool {
 
 /* --- Done jobs --- */
 
-static void done_push(struct worker_done *done, struct worker_job *job)
+void worker_done_push(struct worker_done *done, struct worker_job *job)
 {
     struct worker_job *first = atomic_load_explicit(&done->first, memory_order_relaxed);
 
@@ -118,7 +118,7 @@ static void *worker_main(void *arg)
     pthread_setname_np(pthread_self(), name);
     while ((job = worker_next(worker))) {
         job->fn(job->arg);
-        done_push(worker->pool->done, job);
+        worker_done_push(worker->pool->done, job);
     }
     return NULL;
 }

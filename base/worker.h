@@ -1,4 +1,4 @@
-/* base/worker.h - pools of threads for jobs that block or compute. Inside base/ only.
+/* base/worker.h - pools of threads for jobs that block or compute. For base/, and for who makes an env.
  *
  * The loop thread submits; workers run; done jobs come back in batches through
  * 'struct worker_done', whose wake() is called from a worker, and only when the
@@ -22,7 +22,7 @@ struct worker_job {
     void             (*done)(struct worker_job *job);   /* On the loop thread. */
 };
 
-/* Done jobs of all pools of a loop. */
+/* Done jobs of all pools of a loop, and jobs that other loops post to it. */
 struct worker_done {
     _Atomic(struct worker_job *) first;    /* The last finished comes first. */
     _Atomic bool                 asleep;   /* The loop is in, or about to enter, its poll. */
@@ -30,6 +30,7 @@ struct worker_done {
     void                        *arg;
 };
 
+void worker_done_push(struct worker_done *done, struct worker_job *job);   /* From any thread. */
 /* Calls done() of the finished jobs, in the order they finished; false: there were none. */
 bool worker_done_take(struct worker_done *done);
 /* Before the loop sleeps: false when a job finished meanwhile, so that it must not. */

@@ -149,6 +149,7 @@ struct http_server_options {
     struct tls *tls;                   /* NULL: plain. */
     bool        swift_trans_id;        /* X-Trans-Id beside X-Openstack-Request-Id on every answer. */
     bool        access_log;
+    bool        serves_too;            /* See http_server_add_front(). */
     const struct http_proxies *proxies;   /* Whose X-Forwarded- headers count (forwarded.h); NULL: nobody's. Borrowed, */
     const char *public_url;            /* like this: the origin of links; NULL: the request's. */
     struct http_limits limits;
@@ -160,12 +161,18 @@ struct http_server *http_server_new(struct env *env, const struct http_server_op
 int  http_server_listen(struct http_server *server, const char *address, struct error *err);   /* Spawns the accept task. */
 /* The same on a socket that listens already; owns 'fd', also on failure. */
 int  http_server_adopt(struct http_server *server, int fd, struct error *err);
+/* Spreads the connections that 'server' accepts over loops (base/loops.h): adds a front, made with the same options for
+ * another loop. Before it listens. It serves some itself only with options.serves_too. Its limits, draining and stopping
+ * cover its fronts, which are freed after it was stopped. */
+void http_server_add_front(struct http_server *server, struct http_server *front);
+/* Runs a handler that needs the control loop there, with the request and its connection. */
+WAITS void http_serve_on_control(struct http_request *rq, http_handler handler, void *ctx);
 uint16_t http_server_port(const struct http_server *server);
 /* Lets the handler of 'server' answer a request that came to another server of this process, which is stopped before it. */
 WAITS void http_server_serve(struct http_server *server, struct http_request *rq);
 /* No new connections, and clients are told to close theirs. Whatever comes on one of them within 'quiet_ms' of its last answer is
- * answered still: its client could not know. Never waits; http_server_stop() does. */
-void http_server_drain(struct http_server *server, uint32_t quiet_ms);
+ * answered still: its client could not know. Waits for no client; http_server_stop() does. */
+WAITS void http_server_drain(struct http_server *server, uint32_t quiet_ms);
 WAITS void http_server_stop(struct http_server *server, int64_t deadline);   /* Drains, and waits for requests in flight. */
 struct http_server *http_server_free(struct http_server *server);   /* After http_server_stop(); accepts NULL. */
 uint32_t http_server_connections(const struct http_server *server);

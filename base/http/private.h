@@ -10,6 +10,7 @@
 #include "base/http/chunk.h"
 #include "base/http/http.h"
 #include "base/http/turn.h"
+#include "base/loops.h"
 
 /* Why a request is refused before a handler sees it. */
 struct http_refusal {
@@ -104,10 +105,16 @@ struct http_server {
     struct listener *listener;
     struct task *accept_task;
     bool     listening, stopping;
+    bool     cut_off;            /* Its stop has waited long enough. */
     uint32_t quiet_ms;           /* While it stops: how long a connection may wait for another request. */
     int64_t  quiet_at;           /* When those that were idle at the stop have waited so long. */
     struct http_connection *connections;
-    uint32_t connection_count, reject_count, request_count;
+    uint32_t reject_count;
+    struct http_server *home;    /* The one that accepts; itself unless it is a front. */
+    struct http_server *fronts[LOOPS_MAX];   /* Of the home: who serves connections. None: itself. */
+    uint32_t front_count, next_front;
+    _Atomic uint32_t connection_count, request_count;   /* Of the home, for all. */
+    _Atomic uint32_t load;       /* Connections that it has, or is being given. */
     struct wait_group live;      /* Tasks: the accepting one and the connections. */
     uint64_t id_state[2];        /* Of request ids: unique, not secret. */
     int64_t  date_s;             /* What 'date' says. */
@@ -135,6 +142,13 @@ WAITS int http_reply_continue(struct http_connection *c);
 /* Makes X-Trans-Id or X-Openstack-Request-Id into rq->trace. */
 void http_make_trace(struct http_server *server, struct http_request *rq);
 struct slice http_server_date(struct http_server *server);
+
+/* --- Connections and loops (server.c, front.c, stop.c). --- */
+void http_connection_link(struct http_server *server, struct http_connection *c);
+void http_connection_unlink(struct http_connection *c);
+void http_connection_cut(struct http_connection *c);
+void http_server_take(struct http_server *server, struct conn *conn);   /* Counted in its 'load' already. */
+void http_server_dispatch(struct http_server *home, struct conn *conn);
 
 /* --- Numbers (stats.c). --- */
 struct http_stats *http_stats_of(const char *server_name);

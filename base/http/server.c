@@ -242,18 +242,18 @@ WAITS static void run_handler(struct http_connection *c)
     struct http_server  *server = c->server;
     struct http_request *rq = &c->rq;
 
-    if (server->request_count >= server->limits.requests_max) {
+    if (server->home->request_count++ >= server->limits.requests_max) {
+        server->home->request_count--;
         http_stats_refused(503);
         http_reply_refuse(rq, 503, "Too many requests are being handled; try again.");
         return;
     }
-    server->request_count++;
     c->paid = 0;
     http_stats_requests(1);
     server->handler(server->ctx, rq);
     http_pause(c);
     turn_end(&server->turns, &c->turn);
-    server->request_count--;
+    server->home->request_count--;
     http_stats_requests(-1);
 
     if (c->reply.ended || c->broken)
@@ -379,14 +379,28 @@ WAITS static void converse(struct http_connection *c)
         linger(c);
 }
 
-static void connection_add(struct http_server *server, struct http_connection *c)
+void http_connection_link(struct http_server *server, struct http_connection *c)
 {
+    c->server = server;
+    c->previous = NULL;
     c->next = server->connections;
     if (c->next)
         c->next->previous = c;
     server->connections = c;
+}
+
+void http_connection_unlink(struct http_connection *c)
+{
+    *(c->previous ? &c->previous->next : &c->server->connections) = c->next;
+    if (c->next)
+        c->next->previous = c->previous;
+}
+
+static void connection_add(struct http_server *server, struct http_connection *c)
+{
+    http_connection_link(server, c);
     if (c->counted)
-        server->connection_count++;
+        server->home->connection_count++;
     else
         server->reject_count++;
     wait_group_add(&server->live, 1);
@@ -397,14 +411,10 @@ static void connection_free(struct http_connection *c)
 {
     struct http_server *server = c->server;
 
-    if (c->previous)
-        c->previous->next = c->next;
-    else
-        server->connections = c->next;
-    if (c->next)
-        c->next->previous = c->previous;
+    http_connection_unlink(c);
+    server->load--;
     if (c->counted)
-        server->connection_count--;
+        server->home->connection_count--;
     else
         server->reject_count--;
     buf_unref(c->in);
@@ -429,18 +439,18 @@ WAITS static void connection_run(void *arg)
 
 /* --- The server. --- */
 
-static void accepted(struct http_server *server, struct conn *conn)
+void http_server_take(struct http_server *server, struct conn *conn)
 {
-    bool full = server->connection_count >= server->limits.connections_max;
+    bool full = server->home->connection_count >= server->limits.connections_max;
     struct http_connection *c = NULL;
 
     if (!server->stopping && (!full || server->reject_count < REJECTS_MAX))
         c = calloc(1, sizeof *c);
     if (!c) {
+        server->load--;
         conn_free(conn);
         return;
     }
-    c->server = server;
     c->conn = conn;
     c->counted = !full;
     connection_add(server, c);
@@ -458,7 +468,7 @@ WAITS static void accept_run(void *arg)
         int rc = listener_accept(server->listener, &conn);
 
         if (rc == 0) {
-            accepted(server, conn);
+            http_server_dispatch(server, conn);
         } else if (rc == -ECANCELED) {
             break;
         } else {
@@ -486,6 +496,7 @@ struct http_server *http_server_new(struct env *env, const struct http_server_op
     if (!server)
         return NULL;
     server->env = env;
+    server->home = server;
     server->options = *options;
     server->handler = handler;
     server->ctx = ctx;
@@ -506,6 +517,10 @@ struct http_server *http_server_new(struct env *env, const struct http_server_op
     server->turns.requests_max = l->requests_max;
     server->turns.rate = options->rate;
     server->turns.ctx = ctx;
+    if (options->rate && !(server->turns.ledger = turn_ledger_new())) {
+        free(server);
+        return NULL;
+    }
     return server;
 }
 
@@ -552,48 +567,13 @@ uint32_t http_server_requests(const struct http_server *server)
     return server->request_count;
 }
 
-void http_server_drain(struct http_server *server, uint32_t quiet_ms)
-{
-    if (server->stopping)
-        return;
-    server->stopping = true;
-    server->quiet_ms = quiet_ms;
-    server->quiet_at = env_now(server->env) + (int64_t)quiet_ms * NS_PER_MS;
-    if (server->accept_task)
-        task_cancel(server->accept_task);
-}
-
-/* Those that wait for a request since before the server drained; the others end by themselves. */
-static void shut_quiet(struct http_server *server)
-{
-    int64_t before = env_now(server->env) - (int64_t)server->quiet_ms * NS_PER_MS;
-
-    for (struct http_connection *c = server->connections; c; c = c->next)
-        if (c->idle && c->idle_since <= before)
-            conn_shutdown(c->conn);
-}
-
-WAITS void http_server_stop(struct http_server *server, int64_t deadline)
-{
-    http_server_drain(server, 0);
-    if (server->quiet_ms > 0 && wait_group_wait(&server->live, server->quiet_at < deadline ? server->quiet_at : deadline) == 0)
-        return;
-    shut_quiet(server);
-    if (wait_group_wait(&server->live, deadline) == 0)
-        return;
-    for (struct http_connection *c = server->connections; c; c = c->next) {
-        if (c->task)
-            task_cancel(c->task);
-        conn_shutdown(c->conn);
-    }
-    wait_group_wait_shielded(&server->live);
-}
-
 struct http_server *http_server_free(struct http_server *server)
 {
     if (server) {
         assert(server->live.count == 0 && !server->listener);
         turns_done(&server->turns);
+        if (server->home == server)
+            free(server->turns.ledger);
         free(server);
     }
     return NULL;

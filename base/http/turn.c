@@ -1,6 +1,7 @@
 /* base/http/turn.c - see turn.h. */
 #include "base/http/turn.h"
 
+#include <pthread.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -14,6 +15,22 @@ COUNTER(http_rate_refused, "Requests refused since their tenant was far above it
 
 enum { RATE_CREDIT_MS = 1000, BYTES_WAIT_MS = 10000, MIB = 1024 * 1024 };
 
+enum { LEDGER_SLOTS = 4096, LEDGER_PROBES = 32, SEATS_MIN = 16 /* Of one loop among several. */ };
+
+/* Until when what a tenant has done would have taken at its rate. */
+struct paid {
+    int64_t requests, bytes;
+};
+
+/* Only tenants with a rate come here. An entry whose times have passed says nothing, and is free. */
+struct turn_ledger {
+    pthread_mutex_t lock;
+    struct {
+        uint64_t    hash;
+        struct paid paid;
+    } slot[LEDGER_SLOTS];
+};
+
 struct tenant {
     struct tenant *chain;                 /* In its bucket. */
     struct tenant *before, *after;        /* In the ring of those who wait. */
@@ -21,7 +38,7 @@ struct tenant {
     uint32_t       requests;
     struct turn_rate rate;
     int64_t        known_until;           /* When the rate has to be asked for again. */
-    int64_t        paid_requests, paid_bytes;   /* Until when what was done would have taken at the rate. */
+    struct paid    paid;                  /* Without a ledger, or room in it. */
     uint32_t       size;
     uint8_t        name[TURN_TENANT_MAX];
 };
@@ -30,7 +47,7 @@ struct tenant {
 
 static bool forgettable(const struct tenant *t, int64_t now)
 {
-    return t->requests == 0 && t->known_until <= now && t->paid_requests <= now && t->paid_bytes <= now;
+    return t->requests == 0 && t->known_until <= now && t->paid.requests <= now && t->paid.bytes <= now;
 }
 
 /* Forgets on its way who may be forgotten. */
@@ -113,17 +130,60 @@ static int64_t debt(int64_t paid, int64_t now)
 
 static void pay(int64_t *paid, int64_t cost, int64_t now) { *paid = (*paid > now ? *paid : now) + cost; }
 
-/* Waits until the tenant may do one more. */
-WAITS static int heed_rate(struct tenant *t, int64_t now)
+struct turn_ledger *turn_ledger_new(void)
 {
+    struct turn_ledger *ledger = calloc(1, sizeof *ledger);
+
+    if (ledger)
+        pthread_mutex_init(&ledger->lock, NULL);
+    return ledger;
+}
+
+/* The caller's until paid_close(). */
+static struct paid *paid_open(struct turns *turns, struct tenant *t, int64_t now)
+{
+    struct turn_ledger *ledger = turns->ledger;
+    uint64_t            hash = XXH3_64bits(t->name, t->size), vacant = LEDGER_SLOTS;
+
+    if (!ledger)
+        return &t->paid;
+    pthread_mutex_lock(&ledger->lock);
+    for (uint64_t i = 0; i < LEDGER_PROBES; i++) {
+        uint64_t at = (hash + i) % LEDGER_SLOTS;
+
+        if (ledger->slot[at].hash == hash)
+            return &ledger->slot[at].paid;
+        if (vacant == LEDGER_SLOTS && ledger->slot[at].paid.requests <= now && ledger->slot[at].paid.bytes <= now)
+            vacant = at;
+    }
+    if (vacant == LEDGER_SLOTS)
+        return &t->paid;
+    ledger->slot[vacant].hash = hash;
+    return &ledger->slot[vacant].paid;
+}
+
+static void paid_close(struct turns *turns)
+{
+    if (turns->ledger)
+        pthread_mutex_unlock(&turns->ledger->lock);
+}
+
+/* Waits until the tenant may do one more. */
+WAITS static int heed_rate(struct turns *turns, struct tenant *t, int64_t now)
+{
+    if (!t->rate.requests && !t->rate.mib)
+        return 0;
+    struct paid *paid = paid_open(turns, t, now);
     if (t->rate.requests)
-        pay(&t->paid_requests, NS_PER_S / t->rate.requests, now);
-    int64_t requests = debt(t->paid_requests, now), bytes = debt(t->paid_bytes, now), wait = requests > bytes ? requests : bytes;
+        pay(&paid->requests, NS_PER_S / t->rate.requests, now);
+    int64_t requests = debt(paid->requests, now), bytes = debt(paid->bytes, now), wait = requests > bytes ? requests : bytes;
+    bool    refused = wait > TURN_RATE_WAIT_MS * NS_PER_MS;
+    if (refused && t->rate.requests)
+        paid->requests -= NS_PER_S / t->rate.requests;   /* What is refused costs nothing. */
+    paid_close(turns);
     if (wait == 0)
         return 0;
-    if (wait > TURN_RATE_WAIT_MS * NS_PER_MS) {
-        if (t->rate.requests)
-            t->paid_requests -= NS_PER_S / t->rate.requests;   /* What is refused costs nothing. */
+    if (refused) {
         counter_inc(http_rate_refused);
         return -E_OVERLOAD;
     }
@@ -131,16 +191,31 @@ WAITS static int heed_rate(struct tenant *t, int64_t now)
     return task_sleep(wait);
 }
 
+/* Pays for them; returns the debt. */
+static int64_t pay_bytes(struct turns *turns, struct tenant *t, uint64_t bytes, int64_t now)
+{
+    if (!t || !t->rate.mib)
+        return 0;
+    struct paid *paid = paid_open(turns, t, now);
+    pay(&paid->bytes, (int64_t)(bytes * (uint64_t)NS_PER_MS / MIB * 1000 / t->rate.mib), now);
+    int64_t wait = debt(paid->bytes, now);
+    paid_close(turns);
+    return wait;
+}
+
 void turn_bytes(struct turns *turns, struct turn *turn, uint64_t bytes, int64_t now)
 {
-    struct tenant *t = turn->tenant;
-
-    (void)turns;
-    if (t && t->rate.mib)
-        pay(&t->paid_bytes, (int64_t)(bytes * (uint64_t)NS_PER_MS / MIB * 1000 / t->rate.mib), now);
+    (void)pay_bytes(turns, turn->tenant, bytes, now);
 }
 
 /* --- Lines. --- */
+
+static uint32_t seats_of(const struct turns *turns)
+{
+    if (turns->loops < 2)
+        return turns->seats;
+    return turns->seats / turns->loops > SEATS_MIN ? turns->seats / turns->loops : SEATS_MIN;
+}
 
 static void queue_in(struct turns *turns, struct turn *turn)
 {
@@ -178,7 +253,7 @@ static void queue_out(struct turns *turns, struct turn *turn)
 
 static void call_next(struct turns *turns)
 {
-    while (turns->taken < turns->seats && turns->next) {
+    while (turns->taken < seats_of(turns) && turns->next) {
         struct tenant *tenant = turns->next;
         struct turn   *turn = tenant->first;
 
@@ -192,7 +267,7 @@ static void call_next(struct turns *turns)
 
 WAITS static int sit(struct turns *turns, struct turn *turn, int64_t deadline)
 {
-    if (turns->taken < turns->seats && !turns->next) {
+    if (turns->taken < seats_of(turns) && !turns->next) {
         turns->taken++;
         turn->seated = true;
         return 0;
@@ -210,7 +285,8 @@ WAITS static int sit(struct turns *turns, struct turn *turn, int64_t deadline)
 
 static bool has_too_much(const struct turns *turns, const struct tenant *tenant)
 {
-    return turns->requests > turns->requests_max / 4 * 3 && tenant->requests > turns->requests / turns->tenants;
+    return turns->requests > turns->requests_max / (turns->loops ? turns->loops : 1) / 4 * 3 &&
+           tenant->requests > turns->requests / turns->tenants;
 }
 
 int turn_begin(struct turns *turns, struct turn *turn, struct slice name, int64_t now)
@@ -218,7 +294,7 @@ int turn_begin(struct turns *turns, struct turn *turn, struct slice name, int64_
     *turn = (struct turn) { .tenant = tenant_enter(turns, name, now) };
     if (!turn->tenant)
         return -ENOMEM;
-    int rc = heed_rate(turn->tenant, now);
+    int rc = heed_rate(turns, turn->tenant, now);
     if (rc == 0) {
         rc = has_too_much(turns, turn->tenant) ? -E_OVERLOAD : sit(turns, turn, now + TURN_WAIT_MS * NS_PER_MS);
         if (rc && rc != -ECANCELED)
@@ -243,7 +319,7 @@ void turn_resume(struct turns *turns, struct turn *turn, int64_t now)
 {
     if (!turn->tenant || turn->seated || turn->queued)   /* Queued: by another task of this request. */
         return;
-    int64_t wait = debt(turn->tenant->paid_bytes, now);
+    int64_t wait = pay_bytes(turns, turn->tenant, 0, now);
     if (wait) {
         counter_inc(http_rate_waits);
         (void)task_sleep(wait < BYTES_WAIT_MS * NS_PER_MS ? wait : BYTES_WAIT_MS * NS_PER_MS);

@@ -8,7 +8,7 @@
  *
  * A tenant may also have a rate. Whoever is above it waits, and is refused when that would take too long (virtual scheduling, ITU-T I.371, with one
  * second of credit). Bytes are paid for afterwards: the next request or piece waits for them.
- * All on the loop's thread. */
+ * All on the loop's thread. Servers on several loops each have their share of the seats, and keep rates in one ledger. */
 #ifndef PROXY_HTTP_TURN_H
 #define PROXY_HTTP_TURN_H
 
@@ -30,10 +30,14 @@ struct turn_rate {
     uint32_t seats;           /* Of all tenants, from now on; 0: as before. */
 };
 
+struct turn_ledger *turn_ledger_new(void);   /* To free(); NULL: no memory. */
+
 struct tenant;
 struct turns {
     uint32_t       seats, taken;
     uint32_t       requests_max;             /* From three quarters of it on, who has more than his share is refused. */
+    uint32_t       loops;                    /* That share those; 0: one. */
+    struct turn_ledger *ledger;              /* Borrowed; may be NULL. */
     uint32_t       requests, tenants;        /* That began and did not end; and whose they are. */
     uint32_t       idle;                     /* Tenants that are remembered. */
     struct turn_rate (*rate)(void *ctx, struct slice tenant);   /* NULL: there are none. */

@@ -185,7 +185,7 @@ static int set_up(void **state)
         rpc_register(n->rpc, METHOD_REFUSE, "refuse", type, type, refuse, n);
         rpc_register(n->rpc, METHOD_HANG, "hang", NULL, NULL, hang, n);
         rpc_register(n->rpc, METHOD_TRACE, "trace", NULL, NULL, keep_trace, n);
-        rpc_set_transport(n->rpc, &(struct rpc_transport) { n, wire_send });
+        rpc_set_transport(n->rpc, &(struct rpc_transport) { .ctx = n, .send = wire_send });
     }
     return 0;
 }

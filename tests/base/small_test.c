@@ -158,10 +158,10 @@ static void buf__pool_is_bounded_and_gives_the_unused_back(void **state)
         buf_unref(bufs[i]);
     assert_true(buf_pooled_bytes() <= BUF_POOLED_MAX);
     size_t full = buf_pooled_bytes();
-    buf_trim_unused();   /* All were used since the start. */
+    buf_trim_unused(true);   /* All were used since the start. */
     assert_int_equal(buf_pooled_bytes(), full);
     buf_unref(buf_new(BUF_SIZE_MAX));
-    buf_trim_unused();   /* One was. */
+    buf_trim_unused(true);   /* One was. */
     assert_true(buf_pooled_bytes() <= BUF_SIZE_MAX);
     buf_trim();
     assert_int_equal(buf_pooled_bytes(), 0);

@@ -147,7 +147,7 @@ void net_sim_plug(struct net_sim *net, uint32_t node, struct rpc *rpc)
         return;
     }
     port->rpc = rpc;
-    rpc_set_transport(rpc, &(struct rpc_transport) { port, transport_send });
+    rpc_set_transport(rpc, &(struct rpc_transport) { .ctx = port, .send = transport_send });
 }
 
 void net_sim_break(struct net_sim *net, uint32_t a, uint32_t b)
