@@ -45,6 +45,8 @@ struct blob_directory {
 };
 struct blob_client *blob_client_new(struct rpc *rpc, struct hlc *hlc, const struct blob_directory *directory);
 struct blob_client *blob_client_free(struct blob_client *client);
+/* For the client of another loop: the node's floor (blob_floor()) covers its writers too, and it follows the write rule of 'first'. */
+void blob_client_join(struct blob_client *client, struct blob_client *first);
 /* What rows' reads find out about devices serves blobs, too, and the other way round (storage/device/pace.h). Before the first call. */
 void blob_client_follow(struct blob_client *client, struct paces *paces);
 /* Where this process is: devices of the same region are read first, and take the writes of asynchronous policies. 0: all are equally near. */

@@ -11,34 +11,52 @@
 
 void blob_alive_enter(struct blob_client *client, struct blob_alive *alive)
 {
+    client = client->first;
+    pthread_mutex_lock(&client->alive_lock);
     *alive = (struct blob_alive) { .next = client->alive, .first = UINT64_MAX };
     if (alive->next)
         alive->next->prev = alive;
     client->alive = alive;
+    pthread_mutex_unlock(&client->alive_lock);
+}
+
+/* Under the lock, or a floor that another loop tells in between would be above the new blob. */
+void blob_alive_make_id(struct blob_client *client, struct blob_alive *alive, uint8_t id[BLOB_ID_BYTES])
+{
+    pthread_mutex_lock(&client->first->alive_lock);
+    blob_make_id(client, id);
+    if (alive->first == UINT64_MAX)
+        alive->first = blob_id_time(id);
+    pthread_mutex_unlock(&client->first->alive_lock);
 }
 
 void blob_alive_leave(struct blob_client *client, struct blob_alive *alive)
 {
+    client = client->first;
+    pthread_mutex_lock(&client->alive_lock);
     *(alive->prev ? &alive->prev->next : &client->alive) = alive->next;
     if (alive->next)
         alive->next->prev = alive->prev;
+    pthread_mutex_unlock(&client->alive_lock);
 }
 
 WAITS static int handle_floor(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
                               struct error *err)
 {
-    struct blob_client *client = ctx;
+    struct blob_client *client = ((struct blob_client *)ctx)->first;
     Rs__BlobFloorReply *answer = arena_new(&reply->arena, Rs__BlobFloorReply);
 
     (void)request;
     if (!answer)
         return error_set(err, -ENOMEM, "no memory");
     rs__blob_floor_reply__init(answer);
+    pthread_mutex_lock(&client->alive_lock);
     answer->life = client->life + client->hlc->era;   /* After a clock that went back, times say as little as after a start. */
     answer->before = hlc_next(client->hlc);   /* Every later blob has a greater time. */
     for (const struct blob_alive *a = client->alive; a; a = a->next)
         if (a->first < answer->before)
             answer->before = a->first;
+    pthread_mutex_unlock(&client->alive_lock);
     reply->head = &answer->base;
     return 0;
 }

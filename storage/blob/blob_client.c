@@ -1,4 +1,5 @@
 /* storage/blob/blob_client.c - what writers and readers share, and deleting. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,6 +11,8 @@ struct blob_client *blob_client_new(struct rpc *rpc, struct hlc *hlc, const stru
     struct blob_client *client = calloc(1, sizeof *client);
 
     if (client) {
+        client->first = client;
+        pthread_mutex_init(&client->alive_lock, NULL);
         client->rpc = rpc;
         client->env = rpc_env(rpc);
         client->hlc = hlc;
@@ -23,6 +26,12 @@ struct blob_client *blob_client_new(struct rpc *rpc, struct hlc *hlc, const stru
         blob_floor_serve(client, rpc);
     }
     return client;
+}
+
+void blob_client_join(struct blob_client *client, struct blob_client *first)
+{
+    assert(client->hlc == first->hlc && !client->alive);
+    client->first = first;
 }
 
 void blob_client_follow(struct blob_client *client, struct paces *paces)

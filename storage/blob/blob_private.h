@@ -2,6 +2,8 @@
 #ifndef STORAGE_BLOB_PRIVATE_H
 #define STORAGE_BLOB_PRIVATE_H
 
+#include <pthread.h>
+
 #include "base/bytes.h"
 #include "proto/blob.pb-c.h"
 #include "storage/blob/blob.h"
@@ -21,7 +23,9 @@ struct blob_client {
     struct hlc            *hlc;
     struct blob_directory  directory;
     uint32_t               region;
-    bool                   strict;       /* No degraded writes. */
+    struct blob_client    *first;        /* Of the process; may be itself. The next four are used of that one only. */
+    _Atomic bool           strict;       /* No degraded writes. */
+    pthread_mutex_t        alive_lock;
     uint64_t               life;         /* Random: tells this process from earlier ones of the node. */
     struct blob_alive     *alive;        /* All its writers. */
     struct blob_pinner    *pinner;       /* NULL: no read has a pin. */
@@ -48,6 +52,7 @@ static inline uint32_t shape_chunk(const struct blob_shape *s, uint32_t length)
 
 /* blob_alive.c, and in blob.h */
 void blob_alive_enter(struct blob_client *client, struct blob_alive *alive);
+void blob_alive_make_id(struct blob_client *client, struct blob_alive *alive, uint8_t id[BLOB_ID_BYTES]);   /* Of a blob of that writer. */
 void blob_alive_leave(struct blob_client *client, struct blob_alive *alive);
 
 void blob_make_id(struct blob_client *client, uint8_t id[BLOB_ID_BYTES]);

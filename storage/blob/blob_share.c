@@ -182,9 +182,8 @@ void blob_holder_init(struct blob_holder *holder, struct blob_client *client, co
 {
     *holder =
         (struct blob_holder){.client = client, .shard = shard, .name = name, .extent = RS__EXTENT__INIT};
-    blob_make_id(client, holder->token);
     blob_alive_enter(client, &holder->alive);
-    holder->alive.first = blob_id_time(holder->token);
+    blob_alive_make_id(client, &holder->alive, holder->token);
 }
 
 void blob_holder_done(struct blob_holder *holder)

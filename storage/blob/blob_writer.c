@@ -231,9 +231,7 @@ WAITS static int start_run(struct blob_writer *w)
     if (!w->first && w->id_given) {
         memcpy(run->id, w->given_id, BLOB_ID_BYTES);   /* Named: nobody asks whether it has a writer. */
     } else {
-        blob_make_id(w->client, run->id);
-        if (w->alive.first == UINT64_MAX)
-            w->alive.first = blob_id_time(run->id);
+        blob_alive_make_id(w->client, &w->alive, run->id);
     }
     *(w->last ? &w->last->next : &w->first) = run;
     w->last = run;
@@ -582,7 +580,7 @@ WAITS int blob_writer_new(struct blob_client *client, const struct policy *polic
         return error_set(err, -ENOMEM, "no memory for a writer");
     }
     w->client = client;
-    w->strict = client->strict;
+    w->strict = client->first->strict;
     blob_alive_enter(client, &w->alive);
     w->policy = *policy;
     w->shape = (struct blob_shape) { policy->k, policy->m, policy_unit(policy), policy->erasure };

@@ -64,11 +64,12 @@ struct device {
     struct hlc        *hlc;
     uint16_t           id;
     char               path[ENV_PATH_MAX];
-    enum device_state  state;
+    _Atomic enum device_state state;              /* Any loop may read the atomic members. */
     char               failure[ERROR_TEXT_MAX];   /* Why it is out of service. */
-    bool               full;                      /* Below the reserve: accepts answer -ENOSPC. */
+    _Atomic bool       full;                      /* Below the reserve: accepts answer -ENOSPC. */
     bool               exhausted;                 /* Below a quarter of it. */
-    uint64_t           free_bytes, total_bytes, reserve_bytes;
+    _Atomic uint64_t   free_bytes, total_bytes;
+    uint64_t           reserve_bytes;
     int64_t            short_until;               /* See device_space_short(). */
     struct file       *ballast;                   /* NULL: there was no room for it yet. */
     uint64_t           ballast_bytes;
@@ -111,8 +112,14 @@ static inline bool device_space_short(const struct device *device)
 /* --- The storage role of a node: its devices, served over RPC (proto/storage.proto, storage/node/service.c). --- */
 struct storage_service;
 int  storage_service_new(struct rpc *rpc, struct hlc *hlc, struct storage_service **ret_service);
-int  storage_service_add(struct storage_service *service, struct device *device);   /* Borrowed. -E_LIMIT, -EEXIST. */
-struct device *storage_service_device(struct storage_service *service, uint16_t id);   /* NULL. */
+/* Makes it the service of a further loop, and its rpc an end of the first one's: calls go to the loop that has their device. */
+void storage_service_join(struct storage_service *service, struct storage_service *first);
+/* On the control loop, whichever has the device. Borrowed. -E_LIMIT, -EEXIST. */
+int  storage_service_add(struct storage_service *service, struct device *device);
+void storage_service_remove(struct storage_service *service, struct device *device);   /* Likewise. */
+struct device *storage_service_device(struct storage_service *service, uint16_t id);   /* NULL: not on this loop. */
+const struct device *storage_service_anywhere(const struct storage_service *service, uint16_t id);   /* NULL: not in this process. */
+int32_t storage_request_device(const struct rpc_request *request);   /* The device that it is for; -1: none. */
 struct storage_service *storage_service_free(struct storage_service *service);
 
 /* RPC method numbers of the storage role. */

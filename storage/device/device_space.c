@@ -48,8 +48,11 @@ static void judge_space(struct device *device)
 
 WAITS int device_space_refresh(struct device *device)
 {
-    int rc = env_space(device->env, device->path, &device->free_bytes, &device->total_bytes);
+    uint64_t free_bytes = device->free_bytes, total_bytes = device->total_bytes;
+    int rc = env_space(device->env, device->path, &free_bytes, &total_bytes);
 
+    device->free_bytes = free_bytes;
+    device->total_bytes = total_bytes;
     if (rc == 0)
         judge_space(device);
     return rc;

@@ -70,12 +70,18 @@ static void shared_init(void)
 
 /* Background threads are shared by all instances, and one on a drive that hangs keeps those it has: one that compacts,
  * one that flushes, and one that deletes files. */
-static void fit_threads(uint32_t drives)
+static void fit_threads(int more_drives)
 {
-    if (rocksdb_env_get_low_priority_background_threads(shared.env) <= (int)drives)
-        rocksdb_env_set_low_priority_background_threads(shared.env, (int)drives + 1);
-    if (rocksdb_env_get_high_priority_background_threads(shared.env) <= 2 * (int)drives)
-        rocksdb_env_set_high_priority_background_threads(shared.env, 2 * (int)drives + 1);
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static int             drives;   /* Of all loops. */
+
+    pthread_mutex_lock(&lock);
+    drives += more_drives;
+    if (rocksdb_env_get_low_priority_background_threads(shared.env) <= drives)
+        rocksdb_env_set_low_priority_background_threads(shared.env, drives + 1);
+    if (rocksdb_env_get_high_priority_background_threads(shared.env) <= 2 * drives)
+        rocksdb_env_set_high_priority_background_threads(shared.env, 2 * drives + 1);
+    pthread_mutex_unlock(&lock);
 }
 
 /* RocksDB tells errors in words only; the prefixes are those of Status::ToString(). Frees 'text'. */
@@ -195,6 +201,7 @@ static void rocks_free(struct rocks *r)
     rocksdb_readoptions_destroy(r->read);
     rocksdb_readoptions_destroy(r->read_memory);
     rocksdb_options_destroy(r->options);
+    fit_threads(-(r->queue != NULL));
     io_queue_unref(r->queue);
     free(r);
 }
@@ -210,7 +217,7 @@ WAITS static int rocks_open(struct env *env, const char *path, const struct kv_o
         return error_set(err, -ENOMEM, "no memory for an index");
     r->queue = io_queue_ref(io_queue_find(env, path));
     r->options = options_new(o);
-    fit_threads(env->queue_count);
+    fit_threads(r->queue != NULL);
     r->read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_verify_checksums(r->read, 1);
     r->read_memory = rocksdb_readoptions_create();

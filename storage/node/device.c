@@ -298,8 +298,11 @@ WAITS static void make_room(struct device *device, const struct device_options *
 
 WAITS static int open_space(struct device *device, const struct device_options *o, struct error *err)
 {
-    int rc = env_space(device->env, device->path, &device->free_bytes, &device->total_bytes);
+    uint64_t free_bytes = device->free_bytes, total_bytes = device->total_bytes;
+    int rc = env_space(device->env, device->path, &free_bytes, &total_bytes);
 
+    device->free_bytes = free_bytes;
+    device->total_bytes = total_bytes;
     if (rc)
         return error_set(err, rc, "%s: free space can't be learnt", device->path);
     device->reserve_bytes = o->reserve_bytes ? o->reserve_bytes : device_default_reserve(device->total_bytes);

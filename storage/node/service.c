@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/io_queue.h"
+#include "base/loops.h"
 #include "proto/blob.pb-c.h"
 #include "storage/blob/blob_store.h"
 #include "storage/disk_log/disk_log.h"
@@ -17,28 +18,84 @@ enum { SERVICE_DEVICES_MAX = 256 /* Of one process: each has files, tasks and an
 struct storage_service {
     struct rpc    *rpc;
     struct hlc    *hlc;
+    struct storage_service *first;                 /* Of the process; may be itself. It lists the devices of all. */
     struct device *device[SERVICE_DEVICES_MAX];
     uint32_t       count;
     struct row_coordinator coordinator;
 };
 
+static struct device *device_of(const struct storage_service *first, uint16_t id)
+{
+    for (uint32_t i = 0; i < first->count; i++)
+        if (first->device[i]->id == id)
+            return first->device[i];
+    return NULL;
+}
+
+const struct device *storage_service_anywhere(const struct storage_service *service, uint16_t id)
+{
+    return device_of(service->first, id);
+}
+
 struct device *storage_service_device(struct storage_service *service, uint16_t id)
 {
-    for (uint32_t i = 0; i < service->count; i++)
-        if (service->device[i]->id == id)
-            return service->device[i];
-    return NULL;
+    struct device *device = device_of(service->first, id);
+
+    return device && device->rpc == service->rpc ? device : NULL;
 }
 
 int storage_service_add(struct storage_service *service, struct device *device)
 {
-    if (storage_service_device(service, device->id))
+    struct storage_service *first = service->first;
+
+    if (device_of(first, device->id))
         return -EEXIST;
-    if (service->count == SERVICE_DEVICES_MAX)
+    if (first->count == SERVICE_DEVICES_MAX)
         return -E_LIMIT;
-    service->device[service->count++] = device;
+    task_exclusive();
+    first->device[first->count++] = device;
     device->rpc = service->rpc;
     return 0;
+}
+
+void storage_service_remove(struct storage_service *service, struct device *device)
+{
+    struct storage_service *first = service->first;
+
+    task_exclusive();
+    for (uint32_t i = 0; i < first->count; i++)
+        if (first->device[i] == device)
+            first->device[i] = first->device[--first->count];
+}
+
+/* Every request of the storage role names its drive in its first field. */
+int32_t storage_request_device(const struct rpc_request *request)
+{
+    const ProtobufCMessage *head = request->message ? request->message->head : NULL;
+    uint32_t                id;
+
+    if (!head || request->method >= METHOD_DISK_ASK || head->descriptor->n_fields == 0)
+        return -1;
+    const ProtobufCFieldDescriptor *field = &head->descriptor->fields[0];
+    if (field->type != PROTOBUF_C_TYPE_UINT32 || field->label == PROTOBUF_C_LABEL_REPEATED || strcmp(field->name, "device") != 0)
+        return -1;
+    memcpy(&id, (const uint8_t *)head + field->offset, sizeof id);
+    return id <= UINT16_MAX ? (int32_t)id : -1;
+}
+
+static struct rpc *route(void *ctx, const struct rpc_request *request)
+{
+    int32_t              id = storage_request_device(request);
+    const struct device *device = id < 0 ? NULL : device_of(ctx, (uint16_t)id);
+
+    return device ? device->rpc : NULL;
+}
+
+void storage_service_join(struct storage_service *service, struct storage_service *first)
+{
+    service->first = first;
+    rpc_join(service->rpc, first->rpc);
+    rpc_set_router(first->rpc, route, first);
 }
 
 /* The blobs of a device in service, or why not. */
@@ -263,6 +320,7 @@ int storage_service_new(struct rpc *rpc, struct hlc *hlc, struct storage_service
 
     if (!s)
         return -ENOMEM;
+    s->first = s;
     s->rpc = rpc;
     s->hlc = hlc;
     rpc_register(rpc, METHOD_BLOB_WRITE, "blob-write", &rs__blob_write__descriptor, NULL, handle_write, s);

@@ -19,21 +19,11 @@ enum {
     FORGIVE_TICKS = 3600 * 1000 / DEVICE_CHECK_MS
 };
 
-/* Every request of the storage role names its drive in the field "device". */
 static bool is_for_device(const void *arg, const struct rpc_request *request)
 {
     const struct device *device = arg;
-    const ProtobufCMessage *head = request->message->head;
 
-    if (!head || request->method >= METHOD_DISK_ASK || request->method == METHOD_DEVICE_STATUS)
-        return false;
-    const ProtobufCFieldDescriptor *field =
-        protobuf_c_message_descriptor_get_field_by_name(head->descriptor, "device");
-    if (!field || field->type != PROTOBUF_C_TYPE_UINT32 || field->label == PROTOBUF_C_LABEL_REPEATED)
-        return false;
-    uint32_t id;
-    memcpy(&id, (const uint8_t *)head + field->offset, sizeof id);
-    return id == device->id;
+    return request->method != METHOD_DEVICE_STATUS && storage_request_device(request) == device->id;
 }
 
 static void take_out(struct watchdog *watchdog, struct device *device)

@@ -15,6 +15,7 @@ GAUGE(mend_forwarding, "Of these, blobs that were just written here for another 
 enum {
     TICK_MS = 1000,
     CLAIM_MS = 100,
+    ROOM_POLL_MS = 10,
     LATER = POLICY_FRAGMENTS_MAX,      /* Levels from here on: another device should do it. */
     FORWARD = LATER - 1,               /* The level of blobs that have all their fragments, in one region. */
     LOOKS = 16,                        /* So often is looked whether it did, in the time that it has, ... */
@@ -246,12 +247,38 @@ WAITS int mend_pace(struct mend *m, struct mend_device *d, uint64_t bytes)
         return -ECANCELED;
     if (m->o.bytes_per_s == UINT64_MAX)
         return 0;
-    int64_t *pace_at = m->o.bytes_per_s ? &m->pace_at : &d->pace_at;
-    int64_t  now = env_now(m->env), turn = *pace_at > now ? *pace_at : now;
+    _Atomic int64_t *pace_at = m->o.bytes_per_s ? &m->o.first->pace_at : &d->pace_at;
+    int64_t  now = env_now(m->env), seen = *pace_at, turn;
     double   rate = m->o.bytes_per_s ? (double)m->o.bytes_per_s : (double)MEND_BYTES_PER_S;
 
-    *pace_at = turn + (int64_t)((double)bytes * (double)NS_PER_S / rate);
+    do
+        turn = seen > now ? seen : now;
+    while (!atomic_compare_exchange_weak(pace_at, &seen, turn + (int64_t)((double)bytes * (double)NS_PER_S / rate)));
     return turn > now ? task_sleep_until(turn) : 0;
+}
+
+/* In order among this loop's workers; those of other loops are waited out. */
+WAITS int mend_room_take(struct mend *m, uint64_t bytes, int64_t deadline)
+{
+    int rc = credit_take(&m->room, bytes, deadline);
+
+    if (rc)
+        return rc;
+    while (atomic_fetch_add(&m->o.first->room_taken, bytes) + bytes > MEND_ROOM_BYTES) {
+        m->o.first->room_taken -= bytes;
+        rc = env_now(m->env) < deadline ? task_sleep(ROOM_POLL_MS * NS_PER_MS) : -ETIMEDOUT;
+        if (rc) {
+            credit_give(&m->room, bytes);
+            return rc;
+        }
+    }
+    return 0;
+}
+
+void mend_room_give(struct mend *m, uint64_t bytes)
+{
+    m->o.first->room_taken -= bytes;
+    credit_give(&m->room, bytes);
 }
 
 /* --- Between walks: what was found rotten. --- */
@@ -359,6 +386,7 @@ int mend_new(const struct mend_options *options, struct mend **ret_mend)
     if (!m)
         return -ENOMEM;
     m->o = *options;
+    m->o.first = options->first ? options->first : m;
     m->env = rpc_env(options->rpc);
     m->o.pass_ms = options->pass_ms ? options->pass_ms : MEND_PASS_MS;
     m->o.again_ms = options->again_ms ? options->again_ms : MEND_AGAIN_MS;
@@ -479,7 +507,6 @@ void mend_status(const struct mend *m, struct mend_status *ret_status)
 {
     struct mend_status s = { .paused = m->paused, .blobs_queued = m->queued + m->working, .bytes_written = m->bytes };
     uint64_t           longest = 0;
-    bool               any = false;
 
     mend_count(m, &s);
     for (uint32_t i = 0; i < m->count; i++) {
@@ -490,8 +517,7 @@ void mend_status(const struct mend *m, struct mend_status *ret_status)
             continue;
         left = left_of(d);
         s.walking = s.walking || d->walk.active || d->cursor.scanning || d->deferred_at;
-        s.walks = any && s.walks < d->scans ? s.walks : d->scans;
-        any = true;
+        s.walks = s.devices++ && s.walks < d->scans ? s.walks : d->scans;
         s.fragments_looked += looked_of(d);
         s.fragments_left += left;
         longest = left > longest ? left : longest;

@@ -44,6 +44,7 @@ struct mend_options {
     struct rpc            *rpc;
     struct blob_client    *blobs;
     struct storage_service *service;
+    struct mend           *first;            /* Of another loop, whose limits this one shares. Freed after it. May be NULL. */
     struct blob_directory  directory;
     void                  *ctx;
     /* Does some row name the blob? A negative code: it can't be told now. NULL: all are named. */
@@ -57,6 +58,7 @@ struct mend_options {
 
 /* Also registers METHOD_BLOB_HAVE, which other nodes ask, and METHOD_BLOB_FORWARD, by which writers spare a misplaced fragment the wait for a walk. */
 int  mend_new(const struct mend_options *options, struct mend **ret_mend);
+void mend_register_types(struct rpc *rpc);   /* For an end that only passes those calls on (rpc_join()). */
 int  mend_add(struct mend *mend, struct device *device);   /* Borrowed; skipped while out of service. -E_LIMIT, or why a task can't start. */
 /* Ends the tasks before the devices are closed. Accepts NULL. */
 WAITS struct mend *mend_free(struct mend *mend);
@@ -88,6 +90,7 @@ WAITS int mend_probe(struct mend *mend, const Rs__Extent *const *extents, uint32
 
 struct mend_status {
     bool     paused, walking;
+    uint32_t devices;                  /* In service. */
     uint32_t walks;                    /* Scans that every device has done since the process started. */
     uint64_t blobs_queued;             /* Waiting, or worked on. */
     /* Each blob is counted by one device of the cluster. */

@@ -251,7 +251,7 @@ WAITS static int rebuild(struct mend *mend, struct mend_device *d, const struct 
         devices[f] = holder_of(d, look, f);
 
     room = extent.size * 2 < MEND_ROOM_BYTES / 2 ? extent.size * 2 : MEND_ROOM_BYTES / 2;
-    rc = credit_take(&mend->room, room, blob_deadline(mend));
+    rc = mend_room_take(mend, room, blob_deadline(mend));
     if (rc)
         return rc;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
@@ -267,7 +267,7 @@ WAITS static int rebuild(struct mend *mend, struct mend_device *d, const struct 
         *ret_done |= (uint32_t)(written[0]->devices[f] != RING_NONE) << f;
     blob_writer_free(writer);
     arena_done(&arena);
-    credit_give(&mend->room, room);
+    mend_room_give(mend, room);
     if (rc == 0) {
         uint64_t bytes = extent.size / extent.k * (uint32_t)__builtin_popcount(*ret_done);
 

@@ -156,12 +156,21 @@ WAITS static int handle_forward(void *ctx, const struct rpc_request *request, st
     return rc;
 }
 
+static void register_methods(struct rpc *rpc, rpc_handler on_forward, rpc_handler on_have, struct mend *mend)
+{
+    rpc_register(rpc, METHOD_BLOB_FORWARD, "blob-forward", &rs__blob_delete__descriptor, NULL, on_forward, mend);
+    rpc_register(rpc, METHOD_BLOB_HAVE, "blob-have", &rs__blob_have__descriptor, &rs__blob_have_reply__descriptor, on_have, mend);
+}
+
+void mend_register_types(struct rpc *rpc)
+{
+    register_methods(rpc, NULL, NULL, NULL);
+}
+
 /* A method keeps its handler for as long as the RPC lives, so it is the context that goes. */
 void mend_have_register(struct mend *mend, bool serve)
 {
-    rpc_register(mend->o.rpc, METHOD_BLOB_FORWARD, "blob-forward", &rs__blob_delete__descriptor, NULL, handle_forward, serve ? mend : NULL);
-    rpc_register(mend->o.rpc, METHOD_BLOB_HAVE, "blob-have", &rs__blob_have__descriptor, &rs__blob_have_reply__descriptor,
-                 handle_have, serve ? mend : NULL);
+    register_methods(mend->o.rpc, handle_forward, handle_have, serve ? mend : NULL);
 }
 
 /* --- Asking for the proof. --- */

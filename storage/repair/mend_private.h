@@ -86,7 +86,7 @@ struct mend_device {
     uint32_t           queued, forwarding;     /* Found by walks, and asked for by writers; also while worked on. */
     const struct mend_item *at_work[MEND_WORKERS];
     struct waitq       work_q;
-    int64_t            pace_at;                /* At the default limit, nothing new is written before. */
+    _Atomic int64_t    pace_at;                /* At the default limit, nothing new is written before. */
     int64_t            look_at;                /* Of the last blob in the queue that another device should do. */
 };
 
@@ -106,7 +106,8 @@ struct mend {
     uint64_t             busy_done;               /* ... and blobs done since. */
     struct waitq         pace_q;
     struct credit        room;
-    int64_t              pace_at;                 /* Under a limit for the process, nothing new is written before. */
+    _Atomic int64_t      pace_at;                 /* Of the first: under a limit for the process, nothing new is written before. */
+    _Atomic uint64_t     room_taken;              /* Of the first: by all loops. */
     uint64_t             bytes;
     bool                 paused, stopping;
     uint32_t             tasks, serving;
@@ -187,6 +188,8 @@ WAITS int mend_forward(struct mend *mend, struct mend_device *d, const uint8_t b
 WAITS int mend_note(struct mend *mend, struct mend_device *d, const uint8_t blob[16], int64_t within_ms);
 /* Waits until so much more may be written. */
 WAITS int mend_pace(struct mend *mend, struct mend_device *d, uint64_t bytes);
+WAITS int mend_room_take(struct mend *m, uint64_t bytes, int64_t deadline);   /* Of MEND_ROOM_BYTES. */
+void      mend_room_give(struct mend *m, uint64_t bytes);
 
 /* --- Walks. --- */
 

@@ -94,7 +94,7 @@ static const struct ring *gc_ring(void *ctx, uint32_t replicas)
 static WAITS int gc_named(void *ctx, const struct shard *shard, struct slice name, const Rs__Extent *extent,
                           int64_t deadline, bool *ret_named)
 {
-    return object_rows_name(((struct life *)ctx)->rows, shard, name, extent, deadline, ret_named);
+    return object_rows_name(((struct life *)ctx)->drive->rows, shard, name, extent, deadline, ret_named);
 }
 
 static struct slice gc_owner(void *ctx, struct slice name)
@@ -111,7 +111,7 @@ static size_t gc_heirs(void *ctx, struct slice name, uint8_t prefix[ROW_NAME_MAX
 
 static WAITS int gc_stray(void *ctx, const struct shard *shard, struct slice name, struct ballot ballot, int64_t deadline)
 {
-    struct row_client *rows = ((struct life *)ctx)->rows;
+    struct row_client *rows = ((struct life *)ctx)->drive->rows;
     int                rc = disk_stray(rows, shard, name, ballot, deadline);
 
     return rc ? rc : object_stray(rows, shard, name, ballot, deadline);
@@ -129,7 +129,7 @@ static void gc_start(struct life *life)
     struct cluster   *cluster = life->node->cluster;
     uint32_t          ms = cluster->options.gc_ms;
     struct gc_options options = {
-        .rpc = life->rpc, .hlc = &life->hlc, .rows = life->rows, .blobs = life->blobs, .ctx = life,
+        .rpc = life->drive->rpc, .hlc = &life->hlc, .rows = life->drive->rows, .blobs = life->drive->blobs, .ctx = life,
         .index_ring = gc_ring, .grace_ms = ms * 4, .purge_age_ms = cluster->options.purge_ms ? cluster->options.purge_ms : ms, .repair_ms = ms * 2,
         .orphan_age_ms = ms, .orphan_settle_ms = ms * 40, .orphan_pass_ms = ms * 8,
         .stray_age_ms = ms * 8, .stray_pass_ms = ms * 8, .piece_limits = gc_piece_limits, .piece_step = 1,
@@ -157,7 +157,7 @@ static void mend_begin(struct life *life)
     struct cluster     *cluster = life->node->cluster;
     uint32_t            ms = cluster->options.gc_ms;
     struct mend_options options = {
-        .rpc = life->rpc, .blobs = life->blobs, .service = life->service, .directory = life->directory, .ctx = life,
+        .rpc = life->drive->rpc, .blobs = life->drive->blobs, .service = life->service, .directory = life->directory, .ctx = life,
         .named = mend_named, .pass_ms = ms * 16, .again_ms = ms * 4, .later_ms = ms * 2,
     };
 
@@ -169,6 +169,7 @@ static void mend_begin(struct life *life)
     }
     if (mend_new(&options, &life->mend) < 0 || mend_add(life->mend, life->device) < 0)
         sim_fail(&cluster->sim, "node %u: mending does not start", life->node->id);
+    mend_register_types(life->rpc);
 }
 
 static void scrub_begin(struct life *life)
@@ -191,11 +192,14 @@ static WAITS void life_free(struct life *life)
     control_stop(life);
     disks_stop(life);
     objects_stop(life);
-    life->rows = row_client_free(life->rows);
-    life->service = storage_service_free(life->service);
+    for (uint32_t i = 0; i < life->loops; i++) {
+        row_client_free(life->loop[i].rows);
+        storage_service_free(life->loop[i].service);
+    }
     if (life->device)
         life->device = device_close(life->device);
-    life->rpc = rpc_free(life->rpc);
+    for (uint32_t i = 0; i < life->loops; i++)
+        rpc_free(life->loop[i].rpc);
     row_rings_free(life->rings);
     free(life);
 }
@@ -264,6 +268,31 @@ static WAITS void boot(void *arg)
         cluster->started(node, cluster->started_arg);
 }
 
+static void loops_begin(struct life *life)
+{
+    const struct cluster *cluster = life->node->cluster;
+
+    life->loops = cluster->several_loops ? 2 + (life->node->id + life->number) % 2 : 1;
+    for (uint32_t i = 0; i < life->loops; i++) {
+        struct life_loop *loop = &life->loop[i];
+
+        loop->rpc = rpc_new(&life->env.env, CLUSTER_ID);
+        if (!loop->rpc || storage_service_new(loop->rpc, &life->hlc, &loop->service) < 0)
+            abort();
+        if (i > 0)
+            storage_service_join(loop->service, life->loop[0].service);
+        loop->rows = row_client_new(loop->rpc, &life->hlc);
+        assert(loop->rows);
+        if (cluster->no_turns)
+            row_turns_ignore(loop->rows);
+    }
+    life->front = &life->loop[life->loops > 1];
+    life->drive = &life->loop[life->loops - 1];
+    life->rpc = life->loop[0].rpc;
+    life->service = life->drive->service;
+    life->rows = life->front->rows;
+}
+
 void cluster_start(struct cluster *cluster, uint32_t id)
 {
     struct cluster_node *node = &cluster->node[id];
@@ -280,14 +309,7 @@ void cluster_start(struct cluster *cluster, uint32_t id)
     /* Every other life keeps next to no rows in memory: reads go to the index. */
     life->row_memory.limit = (id + node->lives) % 2 ? 2048 : ROW_CACHE_BYTES;
     hlc_init(&life->hlc, &life->env.env);
-    life->rpc = rpc_new(&life->env.env, CLUSTER_ID);
-    assert(life->rpc);
-    if (storage_service_new(life->rpc, &life->hlc, &life->service) < 0)
-        abort();
-    life->rows = row_client_new(life->rpc, &life->hlc);
-    assert(life->rows);
-    if (cluster->no_turns)
-        row_turns_ignore(life->rows);
+    loops_begin(life);
     node->life = life;
     node->lives++;
     net_sim_plug(&cluster->net, id, life->rpc);
@@ -390,6 +412,7 @@ void cluster_init(struct cluster *cluster, uint64_t seed, const struct cluster_o
     memset(cluster, 0, sizeof *cluster);
     assert(options->nodes <= CLUSTER_NODES_MAX);
     cluster->options = *options;
+    cluster->several_loops = seed % 3 == 0;
     sim_init(&cluster->sim, seed);
     cluster->sim.verbose = verbose;
     net_sim_init(&cluster->net, &cluster->sim);

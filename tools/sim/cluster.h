@@ -35,17 +35,30 @@ struct mend;
 struct scrub;
 struct control;
 
+/* What an event loop of a node has for itself. */
+struct life_loop {
+    struct rpc             *rpc;
+    struct storage_service *service;
+    struct row_client      *rows;
+    struct blob_client     *blobs;
+};
+/* The first has the network, the control store and virtual disks' calls; the second the clients; the last the device. */
+enum { LIFE_LOOPS_MAX = 3 };
+
 /* One life of a node. */
 struct life {
     struct env_sim          env;
     struct cluster_node    *node;
     uint32_t                number;    /* Of the node's lives. */
     struct hlc              hlc;
-    struct rpc             *rpc;
-    struct storage_service *service;
+    struct life_loop        loop[LIFE_LOOPS_MAX];
+    uint32_t                loops;
+    struct life_loop       *front, *drive;
+    struct rpc             *rpc;       /* The first loop's. */
+    struct storage_service *service;   /* The drive's. */
     struct row_memory       row_memory;
     struct device          *device;    /* NULL until it is open. */
-    struct row_client      *rows;
+    struct row_client      *rows;      /* The front's, like the next. */
     struct blob_client     *blobs;
     struct blob_directory   directory;
     struct object_service  *objects;
@@ -115,6 +128,7 @@ struct cluster {
     uint32_t               old_rings_count;
     uint64_t               whole[CLUSTER_NODES_MAX + 1];   /* By device: the epoch in which it said so last. */
     bool                   moving, moves_stop;
+    bool                   several_loops;     /* Each life has two or three. */
     bool                   no_turns;          /* Writers of a row do not queue, so that they collide more often. */
     struct policy          policy[CLUSTER_POLICIES_MAX];
     struct ring           *policy_ring[CLUSTER_POLICIES_MAX];   /* The first one of each. */

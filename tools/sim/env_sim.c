@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/worker.h"
 #include "base/counter.h"
 #include "storage/device/mutant.h"
 
@@ -296,8 +297,40 @@ static WAITS int op_space(struct env *env, const char *path, uint64_t *ret_free,
     return 0;
 }
 
+/* The loops of a node share its env, and so die together. What they post to each other comes late, and in any order. */
+enum { POST_NS = 50 * NS_PER_US, POST_STALL_NS = 20 * NS_PER_MS, POST_STALL_ONE_IN = 64 };
+
+struct posted {
+    struct worker_job *job;
+    int64_t            delay;
+};
+
+static WAITS void post_task(void *arg)
+{
+    struct posted posted = *(struct posted *)arg;
+
+    free(arg);
+    (void)task_sleep(posted.delay);
+    posted.job->done(posted.job);
+}
+
+static void op_post(struct env *env, struct worker_job *job)
+{
+    struct rng    *rng = &((struct env_sim *)env)->rng;
+    struct posted *posted = malloc(sizeof *posted);
+
+    assert(posted);
+    *posted = (struct posted) { job, (int64_t)rng_below(rng, rng_below(rng, POST_STALL_ONE_IN) ? POST_NS : POST_STALL_NS) };
+    int rc = env_spawn(env, "post", post_task, posted);
+    if (rc == 0)
+        return;
+    assert(env->dead);
+    free(posted);
+    job->done(job);
+}
+
 static const struct env_ops ops = {
-    .now = op_now, .wall = op_wall, .random = op_random, .work = op_work,
+    .now = op_now, .wall = op_wall, .random = op_random, .work = op_work, .post = op_post,
     .open = op_open, .read = op_read, .write = op_write, .write_sync = op_write_sync, .sync = op_sync,
     .allocate = op_allocate, .punch = op_punch, .truncate = op_truncate, .size = op_size, .close = op_close,
     .mkdir = op_mkdir, .rename = op_rename, .unlink = op_unlink, .list = op_list, .sync_dir = op_sync_dir,

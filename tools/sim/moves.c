@@ -191,7 +191,8 @@ int moves_follow(struct life *life)
     life->rings = row_rings_new();
     rc = life->rings ? learn(life) : -ENOMEM;
     if (rc == 0)
-        row_client_follow(life->rows, life->rings);
+        for (uint32_t i = 0; i < life->loops; i++)
+            row_client_follow(life->loop[i].rows, life->rings);
     return rc ? rc : env_spawn(&life->env.env, "follow", follow_task, life);
 }
 
@@ -209,7 +210,7 @@ static WAITS int report(void *ctx, uint16_t device, uint32_t replicas, const str
 
 int moves_join(struct life *life)
 {
-    struct row_mover_options options = { .device = life->device, .rows = life->rows, .ctx = life, .report = report };
+    struct row_mover_options options = { .device = life->device, .rows = life->drive->rows, .ctx = life, .report = report };
 
     return life->rings ? row_mover_new(&options, &life->mover) : 0;
 }

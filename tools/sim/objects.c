@@ -1,6 +1,8 @@
 /* tools/sim/objects.c - blobs and the object service in a simulated node. */
 #include "tools/sim/objects.h"
 
+#include <assert.h>
+
 #include "proxy/object/object.h"
 #include "tools/sim/motion.h"
 
@@ -53,20 +55,27 @@ void objects_start(struct life *life)
     if (!cluster->options.objects)
         return;
     life->directory = directory;
-    life->blobs = blob_client_new(life->rpc, &life->hlc, &directory);
-    if (life->blobs)
-        blob_client_region(life->blobs, cluster_region(cluster, life->node->id));
+    for (uint32_t i = 0; i < life->loops; i++) {
+        struct life_loop *loop = &life->loop[i];
+
+        loop->blobs = blob_client_new(loop->rpc, &life->hlc, &directory);
+        assert(loop->blobs);
+        blob_client_join(loop->blobs, life->loop[0].blobs);
+        blob_client_region(loop->blobs, cluster_region(cluster, life->node->id));
+    }
+    life->blobs = life->front->blobs;
     options = (struct object_service_options) {
         .env = &life->env.env, .rows = life->rows, .blobs = life->blobs, .directory = directory,
         .policies = cluster->policy, .policy_count = cluster->policies, .index_ring = index_ring,
         .index_ring_ctx = life, .part_size_min = 1, .share_size_min = 1, .copies_may_share = always,
     };
-    if (!life->blobs || object_service_new(&options, &life->objects, &err) < 0)
+    if (object_service_new(&options, &life->objects, &err) < 0)
         sim_fail(&cluster->sim, "node %u: the object service does not start", life->node->id);
 }
 
 WAITS void objects_stop(struct life *life)
 {
     life->objects = object_service_free(life->objects);
-    life->blobs = blob_client_free(life->blobs);
+    for (uint32_t i = 0; i < life->loops; i++)
+        blob_client_free(life->loop[i].blobs);
 }
