@@ -10,6 +10,7 @@
 #include "base/budget.h"
 #include "base/cli.h"
 #include "base/log.h"
+#include "base/loops.h"
 #include "cmd/node/cloud.h"
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
@@ -119,10 +120,9 @@ int cmd_dev(int argc, char **argv)
 {
     static struct cloud_plan plan;
     const char *data = "data", *listen = "127.0.0.1", *policy = "replicated-3", *password = getenv("RINGSTACK_ADMIN_PASSWORD");
-    const char *cert = NULL, *key = NULL, *format = "text", *debug = "";
+    const char *cert = NULL, *key = NULL, *format = "text", *debug = "", *s3_region = NULL;
     bool        access_log = true, new_object_key = false, compute = true;
     static struct cli_list s3_hosts, swift_domains, s3_classes, proxies, public_urls, webhooks;
-    const char *s3_region = NULL;
     uint64_t    port_base = 0, drives = DRIVES_DEFAULT, lifecycle_day = 0, log_time = 0, shard_rows = CLOUD_SHARD_ROWS;
     struct cli_option options[] = {
         { "data", CLI_STRING, "DIR", "data directory (default: data)", &data, 0, 0 },
@@ -136,6 +136,7 @@ int cmd_dev(int argc, char **argv)
         { "tls-cert", CLI_STRING, "FILE", "serve HTTPS with this certificate chain (PEM)", &cert, 0, 0 },
         { "tls-key", CLI_STRING, "FILE", "private key for --tls-cert (PEM)", &key, 0, 0 },
         { "nbd-ca", CLI_STRING, "FILE", "require NBD clients over TCP to present a certificate from this CA (PEM)", &plan.nbd_ca, 0, 0 },
+        { "loops", CLI_U64, "N", "number of event loops (default: 1 below four cores, else one per core up to 16)", &plan.loops, 1, LOOPS_MAX },
         { "memory", CLI_U64, "MIB", "memory budget for caches and buffers (default: by the machine and its cgroup)", &plan.memory_mib, BUDGET_MIB_MIN, BUDGET_MIB_MAX },
         { "disk-cache", CLI_U64, "MIB", "read cache for virtual disks (default: a share of --memory)", &plan.disk_cache_mib, 1, CLOUD_DISK_CACHE_MIB_MAX },
         { "shard-rows", CLI_U64, "N", "split a container's shard when it exceeds N objects (default: 1000000)", &shard_rows, CLOUD_SHARD_ROWS_MIN, INT64_MAX },

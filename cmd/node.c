@@ -8,6 +8,7 @@
 #include "base/budget.h"
 #include "base/cli.h"
 #include "base/config.h"
+#include "base/loops.h"
 #include "base/typed.h"
 #include "base/log.h"
 #include "cmd/node/cloud.h"
@@ -215,6 +216,7 @@ static int parse_self(struct cloud_plan *plan, struct config *config, struct err
     if (!plan->data)
         return error_set(err, -E_SYNTAX, "[self] has no data directory");
     TRY(config_u64(self, "disk-cache", 0, 1, CLOUD_DISK_CACHE_MIB_MAX, &plan->disk_cache_mib, err));
+    TRY(config_u64(self, "loops", 0, 1, LOOPS_MAX, &plan->loops, err));
     TRY(config_u64(self, "memory", 0, BUDGET_MIB_MIN, BUDGET_MIB_MAX, &plan->memory_mib, err));
     TRY(config_string(self, "nbd-listen", NULL, &plan->nbd_listen, err));
     TRY(config_path(self, "nbd-ca", NULL, &plan->nbd_ca, err));

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <bsd/sys/tree.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
@@ -39,6 +40,7 @@ struct index {
 };
 
 struct indexes {
+    pthread_mutex_t lock; /* An index is made at its first use, which may be on a data loop. */
     struct index *of_kind[MIRROR_KINDS_MAX];
     uint32_t count;
 };
@@ -261,7 +263,11 @@ void indexes_remove(struct indexes *indexes, struct mirror_record *record)
 
 struct indexes *indexes_new(void)
 {
-    return calloc(1, sizeof(struct indexes));
+    struct indexes *indexes = calloc(1, sizeof *indexes);
+
+    if (indexes)
+        pthread_mutex_init(&indexes->lock, NULL);
+    return indexes;
 }
 
 static void free_entries(struct index_entry *entry)
@@ -297,7 +303,7 @@ void indexes_free(struct indexes *indexes)
 }
 
 /* NULL: the caller has to scan. */
-static struct index *index_get(const struct mirror *mirror, int kind, const char *field,
+static struct index *index_find_or_make(const struct mirror *mirror, int kind, const char *field,
                                enum index_order order, const struct mirror_counter *counter)
 {
     struct indexes *all = mirror->indexes;
@@ -318,6 +324,15 @@ static struct index *index_get(const struct mirror *mirror, int kind, const char
     for (struct mirror_record *record = mirror->first[kind]; record && !index->failed; record = record->after)
         insert_record(index, record);
     return index->failed ? NULL : index;
+}
+
+static struct index *index_get(const struct mirror *mirror, int kind, const char *field, enum index_order order,
+                               const struct mirror_counter *counter)
+{
+    pthread_mutex_lock(&mirror->indexes->lock);
+    struct index *index = index_find_or_make(mirror, kind, field, order, counter);
+    pthread_mutex_unlock(&mirror->indexes->lock);
+    return index;
 }
 
 /* --- Queries. --- */

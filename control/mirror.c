@@ -8,6 +8,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "base/loops.h"
 #include "control/index.h"
 #include "control/large_txn.h"
 
@@ -195,6 +196,8 @@ int mirror_apply(struct mirror *m, const struct control_entry *entry, bool delet
     struct mirror_record **at = find(m, key, &hash);
     if (*at && (*at)->mod_revision >= entry->mod_revision)
         return 0;   /* The load was ahead of the watch. */
+    if (m->shared)
+        task_exclusive();
     if (deleted) {
         if (*at)
             remove_at(m, at);
@@ -393,6 +396,9 @@ WAITS static int reload(struct mirror *m)
         return rc;
     }
     counter_inc(mirror_reloads);
+    if (m->shared)
+        task_exclusive();
+    fresh.shared = m->shared;
     fresh.generation = m->generation + 1;
     fresh.moved = m->moved;
     fresh.flights = m->flights;

@@ -62,6 +62,7 @@ struct mirror {
     struct waitq              moved;         /* 'revision' grew. */
     uint32_t                  held_steps;    /* Seen of a large change that is held back until it is whole (large_txn.h); 0: there is none. */
     uint64_t                  held_since;    /* Revision at which the last such change took its lock: everything before is in. */
+    bool                      shared;        /* Data loops read it too (base/loops.h). */
     struct txn_flight        *flights;       /* Transactions that are being committed. */
 };
 

@@ -46,19 +46,19 @@ static void cached_free(struct key_cached *c)
     }
 }
 
-void access_key_cache_clear(struct identity *identity)
+void access_key_cache_clear(struct identity_caches *caches)
 {
     for (int set = 0; set < KEY_SETS; set++) {
         for (int way = 0; way < KEY_WAYS; way++) {
-            cached_free(identity->keys[set][way]);
-            identity->keys[set][way] = NULL;
+            cached_free(caches->keys[set][way]);
+            caches->keys[set][way] = NULL;
         }
     }
 }
 
-static struct key_cached **cache_find(struct identity *identity, struct slice access, uint64_t hash)
+static struct key_cached **cache_find(struct identity_caches *caches, struct slice access, uint64_t hash)
 {
-    struct key_cached **set = identity->keys[hash % KEY_SETS];
+    struct key_cached **set = caches->keys[hash % KEY_SETS];
 
     for (int way = 0; way < KEY_WAYS; way++) {
         if (set[way] && set[way]->hash == hash &&
@@ -69,9 +69,9 @@ static struct key_cached **cache_find(struct identity *identity, struct slice ac
 }
 
 /* The place of a key that is not in the cache: an empty one, or that of the key not used for longest. */
-static struct key_cached **cache_place(struct identity *identity, uint64_t hash)
+static struct key_cached **cache_place(struct identity_caches *caches, uint64_t hash)
 {
-    struct key_cached **set = identity->keys[hash % KEY_SETS], **at = &set[0];
+    struct key_cached **set = caches->keys[hash % KEY_SETS], **at = &set[0];
 
     for (int way = 1; way < KEY_WAYS && *at; way++) {
         if (set[way] == NULL || set[way]->used < (*at)->used)
@@ -161,11 +161,13 @@ static int refresh(struct identity *identity, struct key_cached *c, struct slice
 /* The entry of an access key; NULL: there is no such key. Only keys that exist displace others. */
 static struct key_cached *look(struct identity *identity, struct slice access)
 {
+    struct identity_caches *caches = identity_caches(identity);
+
     counter_inc(identity_keys_checked);
-    if (access.size == 0 || access.size > IDENTITY_ACCESS_MAX)
+    if (!caches || access.size == 0 || access.size > IDENTITY_ACCESS_MAX)
         return NULL;
     uint64_t            hash = XXH3_64bits_withSeed(access.data, access.size, identity->cache_seed);
-    struct key_cached **at = cache_find(identity, access, hash);
+    struct key_cached **at = cache_find(caches, access, hash);
     struct key_cached  *c = at ? *at : NULL;
     if (c == NULL || c->generation != identity->model.generation) {
         if (c == NULL && credential_of_access(identity, access) == NULL)
@@ -182,12 +184,12 @@ static struct key_cached *look(struct identity *identity, struct slice access)
             c->hash = hash;
             c->access_size = (uint8_t)access.size;
             memcpy(c->access, access.data, access.size);
-            at = cache_place(identity, hash);
+            at = cache_place(caches, hash);
             cached_free(*at);
             *at = c;
         }
     }
-    c->used = ++identity->cache_clock;
+    c->used = ++caches->clock;
     return c;
 }
 

@@ -93,6 +93,15 @@ int check_resolve(struct identity *identity, const struct token *token, struct i
 
 /* --- The cache. --- */
 
+struct identity_caches *identity_caches(struct identity *identity)
+{
+    struct identity_caches **caches = &identity->caches[task_loop()];
+
+    if (!*caches)
+        *caches = calloc(1, sizeof **caches);
+    return *caches;
+}
+
 static void cached_free(struct cached *c)
 {
     if (c) {
@@ -101,19 +110,19 @@ static void cached_free(struct cached *c)
     }
 }
 
-void check_cache_clear(struct identity *identity)
+void check_cache_clear(struct identity_caches *caches)
 {
     for (int set = 0; set < CACHE_SETS; set++) {
         for (int way = 0; way < CACHE_WAYS; way++) {
-            cached_free(identity->cache[set][way]);
-            identity->cache[set][way] = NULL;
+            cached_free(caches->tokens[set][way]);
+            caches->tokens[set][way] = NULL;
         }
     }
 }
 
-static struct cached **cache_find(struct identity *identity, struct slice text, uint64_t hash)
+static struct cached **cache_find(struct identity_caches *caches, struct slice text, uint64_t hash)
 {
-    struct cached **set = identity->cache[hash % CACHE_SETS];
+    struct cached **set = caches->tokens[hash % CACHE_SETS];
 
     for (int way = 0; way < CACHE_WAYS; way++) {
         if (set[way] && set[way]->hash == hash && set[way]->size == text.size &&
@@ -124,10 +133,10 @@ static struct cached **cache_find(struct identity *identity, struct slice text, 
 }
 
 /* Remembers a token that we sealed; only those, so that made-up ones displace nothing. */
-static struct cached *cache_add(struct identity *identity, struct slice text, uint64_t hash,
+static struct cached *cache_add(struct identity_caches *caches, struct slice text, uint64_t hash,
                                 const struct token *token)
 {
-    struct cached **set = identity->cache[hash % CACHE_SETS], **at = &set[0];
+    struct cached **set = caches->tokens[hash % CACHE_SETS], **at = &set[0];
 
     for (int way = 1; way < CACHE_WAYS && *at; way++) {
         if (set[way] == NULL || set[way]->used < (*at)->used)
@@ -151,22 +160,23 @@ static struct cached *cache_add(struct identity *identity, struct slice text, ui
 /* The cache entry of a token of ours, its context up to date; NULL: not ours, or no memory. */
 static struct cached *look(struct identity *identity, struct slice text)
 {
-    struct token token;
+    struct identity_caches *caches = identity_caches(identity);
+    struct token            token;
 
     counter_inc(identity_tokens_checked);
-    if (text.size == 0 || text.size >= TOKEN_TEXT_MAX)
+    if (!caches || text.size == 0 || text.size >= TOKEN_TEXT_MAX)
         return NULL;
     uint64_t        hash = XXH3_64bits_withSeed(text.data, text.size, identity->cache_seed);
-    struct cached **at = cache_find(identity, text, hash);
+    struct cached **at = cache_find(caches, text, hash);
     struct cached  *c = at ? *at : NULL;
     if (c == NULL) {
         counter_inc(identity_tokens_unsealed);
         if (token_unseal(identity->ring, text, &token) == 0)
-            c = cache_add(identity, text, hash, &token);
+            c = cache_add(caches, text, hash, &token);
         if (c == NULL)
             return NULL;
     }
-    c->used = ++identity->cache_clock;
+    c->used = ++caches->clock;
     if (c->generation != identity->model.generation) {
         c->code = check_resolve(identity, &c->token, &c->context);
         c->generation = identity->model.generation;

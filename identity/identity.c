@@ -13,8 +13,13 @@ static void unref(struct identity *identity)
 {
     if (--identity->refs)
         return;
-    check_cache_clear(identity);
-    access_key_cache_clear(identity);
+    for (int i = 0; i < LOOPS_MAX; i++) {
+        if (!identity->caches[i])
+            continue;
+        check_cache_clear(identity->caches[i]);
+        access_key_cache_clear(identity->caches[i]);
+        free(identity->caches[i]);
+    }
     mirror_done(&identity->model);
     token_ring_free(identity->ring);
     password_guard_free(identity->guard);
@@ -123,6 +128,7 @@ int identity_new(struct env *env, struct control *control, const struct identity
         rc = setup_manager_role(identity, err);
     if (rc)
         goto fail;
+    identity->model.shared = true;
     setup_load_keys(identity);
     identity->keys_listener = (struct mirror_listener) { .changed = on_change, .ctx = identity };
     mirror_listen(&identity->model, &identity->keys_listener);

@@ -4,7 +4,9 @@
  * under "identity/"; every process keeps a copy in memory that follows by watch,
  * so that authentication and authorisation need no remote call. Tokens are
  * sealed (AES-256-GCM, rotating keys in the control store) and carry user,
- * project, roles, expiry; revocations come by watch. */
+ * project, roles, expiry; revocations come by watch.
+ *
+ * It belongs to the control loop. Data loops may call what does not wait. */
 #ifndef IDENTITY_IDENTITY_H
 #define IDENTITY_IDENTITY_H
 

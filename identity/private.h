@@ -3,6 +3,7 @@
 #define IDENTITY_PRIVATE_H
 
 #include "base/json.h"
+#include "base/loops.h"
 #include "identity/aws_signature.h"
 #include "identity/iam.h"
 #include "identity/model.h"
@@ -46,6 +47,13 @@ struct cached {
     struct identity_context context;
 };
 
+/* What one loop has checked lately. */
+struct identity_caches {
+    struct cached     *tokens[CACHE_SETS][CACHE_WAYS];
+    struct key_cached *keys[KEY_SETS][KEY_WAYS];   /* access_key.c */
+    uint64_t           clock;
+};
+
 struct password_rules { uint32_t failures, lock_s, history; };   /* 0: no such rule. */
 enum { PASSWORD_HISTORY_MAX = 24 };
 struct identity {
@@ -57,9 +65,8 @@ struct identity {
     struct password_guard *guard;
     struct password_rules  rules;
     struct policy_set     *policy;
-    struct cached         *cache[CACHE_SETS][CACHE_WAYS];
-    uint64_t               cache_clock, cache_seed;
-    struct key_cached     *keys[KEY_SETS][KEY_WAYS];   /* access_key.c */
+    struct identity_caches *caches[LOOPS_MAX];         /* By loop; made at their first use. */
+    uint64_t               cache_seed;
     uint64_t               nonces[OAUTH_NONCES];       /* Of signed requests, seen lately; oauth.c. */
     char                   public_host[256];
     const char          *(*public_url)(const void *ctx, unsigned rank);
@@ -95,7 +102,8 @@ int  check_resolve(struct identity *identity, const struct token *token, struct 
 int  check_user(struct identity *identity, const char *id, int64_t issued_us, struct identity_context *ret);
 /* A token that is asked about, not used: also those that are good for some requests only. */
 int  check_subject(struct identity *identity, struct slice token, struct identity_context *ret);
-void check_cache_clear(struct identity *identity);
+struct identity_caches *identity_caches(struct identity *identity);   /* The calling loop's; NULL: no memory. */
+void check_cache_clear(struct identity_caches *caches);
 /* The project that the context is scoped to, without roles. -E_UNAUTHORIZED: it is gone or disabled, or its domain is. */
 int  check_project(struct identity *identity, const char *project_id, struct identity_context *ret);
 
@@ -189,7 +197,7 @@ const struct mirror_record *credential_of_access(struct identity *identity, stru
 
 /* --- access_key.c --- */
 struct key_cached;
-void access_key_cache_clear(struct identity *identity);
+void access_key_cache_clear(struct identity_caches *caches);
 
 /* --- ec2_sign.c: signatures of token requests, as Keystone checks them. Pure. --- */
 /* What was signed, from the JSON of POST /v3/ec2tokens; the signature in base64 (version 2) or hex (version 4). 'host'

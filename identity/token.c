@@ -1,6 +1,7 @@
 /* identity/token.c - see token.h. */
 #include "identity/token.h"
 
+#include <pthread.h>
 #include <stdlib.h>
 
 #include "base/base64.h"
@@ -23,6 +24,7 @@ struct token_key {
 };
 
 struct token_ring {
+    pthread_mutex_t  lock;   /* Of the ciphers' state: any loop opens tokens. */
     struct token_key key[TOKEN_KEYS_MAX];
     uint32_t         count;
 };
@@ -31,7 +33,11 @@ struct token_ring {
 
 struct token_ring *token_ring_new(void)
 {
-    return calloc(1, sizeof(struct token_ring));
+    struct token_ring *ring = calloc(1, sizeof *ring);
+
+    if (ring)
+        pthread_mutex_init(&ring->lock, NULL);
+    return ring;
 }
 
 static void key_done(struct token_key *key)
@@ -200,7 +206,10 @@ int token_seal_bytes(struct token_ring *ring, struct env *env, enum token_use us
     sealed[0] = (uint8_t)use;
     put_u32be(sealed + 1, key->id);
     env_random(env, sealed + HEAD_BYTES, GCM_NONCE_BYTES);
-    return gcm_seal(key->cipher, sealed + HEAD_BYTES, slice_of(sealed, HEAD_BYTES), payload, sealed + HEAD_BYTES + GCM_NONCE_BYTES);
+    pthread_mutex_lock(&ring->lock);
+    int rc = gcm_seal(key->cipher, sealed + HEAD_BYTES, slice_of(sealed, HEAD_BYTES), payload, sealed + HEAD_BYTES + GCM_NONCE_BYTES);
+    pthread_mutex_unlock(&ring->lock);
+    return rc;
 }
 
 int token_open_bytes(struct token_ring *ring, enum token_use use, struct slice sealed, uint8_t *ret_payload)
@@ -216,7 +225,10 @@ int token_open_bytes(struct token_ring *ring, enum token_use use, struct slice s
     if (key == NULL)
         return -E_UNAUTHORIZED;
     struct slice body = slice_from(sealed, HEAD_BYTES + GCM_NONCE_BYTES);
-    return gcm_open(key->cipher, sealed.data + HEAD_BYTES, slice_of(sealed.data, HEAD_BYTES), body, ret_payload) ? -E_UNAUTHORIZED : 0;
+    pthread_mutex_lock(&ring->lock);
+    int rc = gcm_open(key->cipher, sealed.data + HEAD_BYTES, slice_of(sealed.data, HEAD_BYTES), body, ret_payload);
+    pthread_mutex_unlock(&ring->lock);
+    return rc ? -E_UNAUTHORIZED : 0;
 }
 
 int token_seal(struct token_ring *ring, struct env *env, const struct token *token, char ret_text[TOKEN_TEXT_MAX])

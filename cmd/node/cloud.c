@@ -16,7 +16,6 @@
 #include "base/rpc_tcp.h"
 #include "cmd/node/certificates.h"
 #include "cmd/node/cloud_actions.h"
-#include "cmd/node/cloud_aws.h"
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/cloud_preset.h"
@@ -30,14 +29,9 @@
 #include "cmd/node/ring_file.h"
 #include "cmd/node/access.h"
 #include "control/guard.h"
-#include "proxy/aws/auth.h"
-#include "proxy/iam/web_keys.h"
 #include "base/http/metrics.h"
-#include "proxy/s3/lifecycle_work.h"
 #include "proxy/s3/log_work.h"
-#include "proxy/s3/notifier.h"
 #include "proxy/s3/s3.h"
-#include "proxy/swift/swift.h"
 
 #define CLOUD_STOP_MS 10000  /* Calls of other nodes that are being served get this long at the end. */
 #define CLOUD_GRACE_MS 500   /* Handlers that take longer at a stop wait for something. */
@@ -151,11 +145,14 @@ WAITS static int start_network(struct cloud *cloud, struct error *err)
     /* The successor of a proxy calls under another id than the node's, whose address is not its own. */
     const char *listen = cloud->env->node_id == plan->node_id ? cloud_node_address(plan, plan->node_id) : NULL;
     struct rpc_tcp_options options = { .listen = listen, .server_tls = cloud->rpc_server_tls,
-                                       .client_tls = cloud->rpc_client_tls };
-    access_guard(cloud, cloud->rpc, &options);
+                                       .client_tls = cloud->rpc_client_tls, .serves_lanes = cloud_control_serves(cloud) };
+    for (uint32_t i = 0; i < cloud->loop_count; i++)
+        access_guard(cloud, cloud->loop[i].rpc, &options);
     rc = rpc_tcp_new(cloud->rpc, cloud->cluster_id, &options, &cloud->tcp, err);
     if (rc != 0)
         return rc;
+    if (cloud_loops_connect(cloud) != 0)
+        return error_set(err, -ENOMEM, "no memory");
     for (uint32_t i = 0; i < plan->node_count; i++)
         if (plan->nodes[i].id != plan->node_id) {
             rc = rpc_tcp_add_peer(cloud->tcp, plan->nodes[i].id, plan->nodes[i].address);
@@ -179,17 +176,30 @@ static uint32_t own_region(const struct cloud_plan *plan)
     return region;
 }
 
+static int start_clients_of(struct cloud_loop *loop, void *arg)
+{
+    struct cloud *cloud = loop->cloud;
+
+    (void)arg;
+    loop->rows = row_client_new(loop->rpc, &cloud->hlc);
+    loop->blobs = blob_client_new(loop->rpc, &cloud->hlc, &cloud->directory);
+    if (!loop->rows || !loop->blobs)
+        return -ENOMEM;
+    blob_client_join(loop->blobs, cloud->loop[0].blobs);
+    blob_client_follow(loop->blobs, row_client_paces(loop->rows));
+    blob_client_region(loop->blobs, own_region(cloud->plan));
+    row_client_follow(loop->rows, loop->rings);
+    row_client_devices(loop->rows, cloud->directory.device_up, cloud);
+    return 0;
+}
+
 WAITS static int start_storage_clients(struct cloud *cloud, struct error *err)
 {
     cloud_directory_init(cloud);
-    cloud->rows = row_client_new(cloud->rpc, &cloud->hlc);
-    cloud->blobs = blob_client_new(cloud->rpc, &cloud->hlc, &cloud->directory);
-    if (!cloud->rows || !cloud->blobs)
+    if (cloud_on_loops(cloud, start_clients_of, NULL) != 0)
         return error_set(err, -ENOMEM, "no memory");
-    blob_client_follow(cloud->blobs, row_client_paces(cloud->rows));
-    blob_client_region(cloud->blobs, own_region(cloud->plan));
-    row_client_follow(cloud->rows, cloud->rings);
-    row_client_devices(cloud->rows, cloud->directory.device_up, cloud);
+    cloud->rows = cloud->loop[0].rows;
+    cloud->blobs = cloud->loop[0].blobs;
     if (healing_follow_write_rule(cloud))
         return error_set(err, -ENOMEM, "no memory");
     return cloud->watching ? 0 : cloud_devices_watch(cloud);
@@ -235,20 +245,30 @@ WAITS static int start_identity(struct cloud *cloud, struct error *err)
     return rc;
 }
 
-int cloud_listen(struct cloud *cloud, struct http_server **ret_server, const struct http_server_options *options,
-                 http_handler handler, void *ctx, unsigned rank, struct error *err)
+struct http_server *cloud_server_new(struct cloud *cloud, struct env *env, const struct http_server_options *options, http_handler handler,
+                                     void *ctx, unsigned rank)
+{
+    struct http_server_options own = *options;
+
+    own.proxies = &cloud->plan->proxies;
+    own.public_url = cloud_public_url(cloud->plan, rank);
+    return http_server_new(env, &own, handler, ctx);
+}
+
+int cloud_server_listen(struct cloud *cloud, struct http_server *server, unsigned rank, struct error *err)
 {
     char address[CONN_ADDRESS_MAX];
     bool v6 = strchr(cloud->plan->listen, ':') != NULL;
 
-    struct http_server_options own = *options;
-    own.proxies = &cloud->plan->proxies;
-    own.public_url = cloud_public_url(cloud->plan, rank);
-    *ret_server = http_server_new(cloud->env, &own, handler, ctx);
-    if (!*ret_server)
-        return error_set(err, -ENOMEM, "no memory");
     snprintf(address, sizeof address, v6 ? "[%s]:%u" : "%s:%u", cloud->plan->listen, cloud_port(cloud->plan, rank));
-    return http_server_listen(*ret_server, address, err);
+    return http_server_listen(server, address, err);
+}
+
+int cloud_listen(struct cloud *cloud, struct http_server **ret_server, const struct http_server_options *options,
+                 http_handler handler, void *ctx, unsigned rank, struct error *err)
+{
+    *ret_server = cloud_server_new(cloud, cloud->env, options, handler, ctx, rank);
+    return *ret_server ? cloud_server_listen(cloud, *ret_server, rank, err) : error_set(err, -ENOMEM, "no memory");
 }
 
 int cloud_set_s3_region(struct cloud_plan *plan, const char *name, struct error *err)
@@ -297,98 +317,6 @@ int cloud_add_class(struct cloud_plan *plan, const char *text, struct error *err
     return rc;
 }
 
-/* The two dialects share the object port, with what AWS has beside S3. */
-struct dialects {
-    const struct cloud *cloud;
-    struct swift swift;
-    struct s3    s3;
-    struct aws   aws;
-};
-
-static bool is_aws_call(const struct dialects *dialects, const struct http_request *rq)
-{
-    struct slice bucket;
-
-    if (!aws_claims(rq))
-        return false;
-    (void)s3_host_bucket(&dialects->s3, rq->host, &bucket);
-    return bucket.size == 0;
-}
-
-WAITS static void objects_handle(void *ctx, struct http_request *rq)
-{
-    struct dialects    *dialects = ctx;
-    struct event_origin origin;
-
-    notifier_add_origin(dialects->s3.notifier, rq, &origin);
-    if (swift_claims_host(&dialects->swift, rq) && !s3_auth_present(rq))
-        swift_handle(&dialects->swift, rq);
-    else if (is_aws_call(dialects, rq))
-        aws_handle(&dialects->aws, rq);
-    else if (s3_claims(&dialects->s3, rq))
-        s3_handle(&dialects->s3, rq);
-    else
-        swift_handle(&dialects->swift, rq);
-    event_origin_remove(&origin);
-}
-
-/* As many requests at a time as keep the processor and all drives busy; more would only wait for them, and in no fair order. */
-enum { TURNS_A_DEVICE = 10, TURNS_MAX = HTTP_REQUESTS_MAX / 2 };
-
-static uint32_t turns_of(const struct cloud *cloud)
-{
-    uint32_t n = cloud->plan->device_count * TURNS_A_DEVICE;
-
-    return n < HTTP_TURNS ? HTTP_TURNS : n < TURNS_MAX ? n : TURNS_MAX;
-}
-
-/* Keystone's unified limits of the service swift. */
-static struct turn_rate rate_of(void *ctx, struct slice tenant)
-{
-    const struct dialects *dialects = ctx;
-    char                   project[TURN_TENANT_MAX + 1];
-
-    snprintf(project, sizeof project, "%.*s", SLICE_ARG(tenant));
-    int64_t requests = identity_limit(dialects->swift.identity, "swift", project, "requests_per_second");
-    int64_t mib = identity_limit(dialects->swift.identity, "swift", project, "mib_per_second");
-    return (struct turn_rate) { requests > 0 ? (uint32_t)requests : requests == 0, mib > 0 ? (uint32_t)mib : mib == 0, turns_of(dialects->cloud) };
-}
-
-WAITS static int listen_objects(struct cloud *cloud, struct error *err)
-{
-    static struct dialects     dialects;
-    static struct etag_slot    etag_cache[ETAG_CACHE_SLOTS];
-    struct http_server_options options = { .name = "object", .tls = cloud->tls, .swift_trans_id = true,
-                                           .access_log = cloud->plan->access_log, .rate = rate_of };
-    struct lifecycle_options   lifecycle = { .objects = cloud->objects, .day_s = cloud->plan->s3_day_s };
-    struct logs_options        logs = { .objects = cloud->objects, .roll_s = cloud->plan->s3_log_s };
-    int                        rc;
-
-    dialects.swift = (struct swift) { .objects = cloud->objects, .identity = cloud->identity, .kms = cloud->kms, .etag_cache = etag_cache,
-                                      .upgraded = cluster_upgraded, .upgraded_ctx = cloud,
-                                      .domains = cloud->plan->swift_domains, .domain_count = cloud->plan->swift_domain_count };
-    dialects.s3 = (struct s3) { .objects = cloud->objects, .identity = cloud->identity, .kms = cloud->kms,
-                                .region = cloud->plan->s3_region ? cloud->plan->s3_region : CLOUD_REGION, .any_region = !cloud->plan->s3_region,
-                                .lifecycle_day_s = cloud->plan->s3_day_s };
-    for (uint32_t i = 0; i < cloud->plan->s3_host_count; i++)
-        dialects.s3.hosts[i] = cloud->plan->s3_hosts[i];
-    if (s3_ready(&dialects.s3) != 0)
-        return error_set(err, -ENOMEM, "out of memory");
-    dialects.aws = (struct aws) { .services = aws_services, .region = cloud->plan->s3_region, .compiled = dialects.s3.compiled,
-                                  .identity = cloud->identity, .kms = cloud->kms, .oidc_sources = cloud->plan->oidc_sources };
-    dialects.cloud = cloud;
-    cloud->s3 = &dialects.s3;
-    cloud->aws = &dialects.aws;
-    logs.region = dialects.s3.region;
-    rc = logs_new(&logs, &cloud->s3->logs, err);
-    if (rc == 0)
-        rc = cloud_events_deliver(cloud, err);
-    if (rc != 0)
-        return rc;
-    rc = cloud_listen(cloud, &cloud->swift, &options, objects_handle, &dialects, RANK_OBJECT, err);
-    return rc ? rc : lifecycle_start(&lifecycle, err);
-}
-
 static int start_disks(struct cloud *cloud, struct error *err)
 {
     struct disk_service_options options = {
@@ -409,20 +337,9 @@ static int start_kms(struct cloud *cloud, struct error *err)
     return cloud->kms ? kms_start(cloud->kms, err) : error_set(err, -ENOMEM, "no memory");
 }
 
-static bool copies_may_share(void *ctx)
-{
-    return cluster_all_have(ctx, NODE_SHARES_BLOBS);
-}
-
 WAITS static int start_proxy(struct cloud *cloud, struct error *err)
 {
-    const struct cloud_plan      *plan = cloud->plan;
-    struct object_service_options options = {
-        .env = cloud->env, .rows = cloud->rows, .blobs = cloud->blobs, .directory = cloud->directory,
-        .policies = plan->policies, .policy_count = plan->policy_count, .account_replicas = cloud_root_replicas(plan),
-        .classes = plan->classes, .class_count = plan->class_count,
-        .index_ring = cloud_index_ring, .index_ring_ctx = cloud, .events = cloud->events,
-    };
+    const struct cloud_plan *plan = cloud->plan;
 
     if (!plan->proxy)
         return 0;
@@ -435,12 +352,10 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
         rc = crypt_keys_open(cloud->env, cloud->control, &cloud->object_keys, err);
     if (rc == 0 && plan->new_object_key)
         rc = crypt_keys_rotate(cloud->object_keys, err);
-    options.keys = cloud->object_keys;
-    options.copies_may_share = copies_may_share;
     if (rc == 0)
         rc = start_kms(cloud, err);
     if (rc == 0)
-        rc = object_service_new(&options, &cloud->objects, err);
+        rc = cloud_objects_start(cloud, err);
     if (rc == 0)
         rc = cloud_preset_buckets(cloud, err);
     if (rc == 0)
@@ -454,7 +369,7 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
     struct http_server_options keystone = { .name = "identity", .tls = cloud->tls, .access_log = true };
     rc = cloud_listen(cloud, &cloud->keystone, &keystone, keystone_handle, cloud->identity, RANK_IDENTITY, err);
     if (rc == 0)
-        rc = listen_objects(cloud, err);
+        rc = cloud_objects_listen(cloud, err);
     if (rc == 0)
         rc = cloud_volumes_start(cloud, err);
     if (rc == 0)
@@ -514,8 +429,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         return rc;
     if ((rc = start_rpc(cloud, err)) != 0)
         return rc;
-    /* Other roles have one without devices: it makes the answers of the storage role known to their RPC. */
-    if ((rc = storage_service_new(cloud->rpc, &cloud->hlc, &cloud->service)) != 0)
+    if ((rc = cloud_loops_serve(cloud)) != 0)
         return error_set(err, rc, "no memory");
     if ((rc = start_network(cloud, err)) != 0)
         return rc;
@@ -581,6 +495,13 @@ static void announce(const struct cloud *cloud)
     fflush(stdout);
 }
 
+WAITS static int stop_serving(struct cloud_loop *loop, void *began)
+{
+    int64_t at = *(const int64_t *)began;
+
+    return loop->rpc ? rpc_stop_serving(loop->rpc, at + CLOUD_GRACE_MS * NS_PER_MS, at + CLOUD_STOP_MS * NS_PER_MS) : 0;
+}
+
 WAITS static void stop(struct cloud *cloud)
 {
     uint32_t drain_ms = cloud->plan->drain_ms ? cloud->plan->drain_ms : CLOUD_DRAIN_MS;
@@ -619,7 +540,7 @@ WAITS static void stop(struct cloud *cloud)
     /* Background work and other nodes may call still: devices go only when no handler uses them. */
     int64_t now = env_now(cloud->env);
     cloud_guard_stop(cloud);
-    if (cloud->rpc && rpc_stop_serving(cloud->rpc, now + CLOUD_GRACE_MS * NS_PER_MS, now + CLOUD_STOP_MS * NS_PER_MS) != 0) {
+    if (cloud_on_loops(cloud, stop_serving, &now) != 0) {
         log_warn("cloud.stop_late", "why=\"calls are still being served; the next start replays\"");
         return;
     }
@@ -716,30 +637,22 @@ static void on_restart(void *arg)
 
 static void cloud_free(struct cloud *cloud)
 {
-    http_server_free(cloud->swift);
     http_server_free(cloud->keystone);
     http_server_free(cloud->metrics);
     http_server_free(cloud->operator_);
     http_server_free(cloud->join);
-    if (cloud->aws)
-        cloud->aws->web_keys = web_keys_free(cloud->aws->web_keys);
-    if (cloud->s3) {
-        logs_free(cloud->s3->logs);
-        s3_done(cloud->s3);
-    }
     cloud_events_free(cloud);
-    object_service_free(cloud->objects);
+    cloud_objects_free(cloud);
+    cloud_loops_free(cloud);
     kms_free(cloud->kms);
     crypt_keys_close(cloud->object_keys);
     identity_free(cloud->identity);
-    blob_client_free(cloud->blobs);
-    row_client_free(cloud->rows);
-    storage_service_free(cloud->service);
     rpc_tcp_close(cloud->tcp);
     rpc_free(cloud->rpc);
     rpc_tcp_close(cloud->seat_tcp);
     rpc_free(cloud->seat);
     cloud_rings_done(cloud);
+    cloud_open_done(cloud);
     tls_free(cloud->tls);
     tls_free(cloud->nbd_tls);
     tls_free(cloud->join_tls);
@@ -757,9 +670,8 @@ int cloud_run(struct cloud_plan *plan)
     cloud.plan = cloud.growing = plan;
     heir_init();
     budget_set(plan->memory_mib ? plan->memory_mib << 20 : budget_of_machine(plan->compute), machine_cores());
-    cloud.row_memory.limit = budget_share(BUDGET_ROW_CACHE);
     arena_init(&cloud.arena, ARENA_LIMIT_DEFAULT);
-    if (kernel_new(&options, &cloud.env, &err) != 0) {
+    if (kernel_new(&options, &cloud.env, &err) != 0 || cloud_loops_new(&cloud, &err) != 0) {
         fprintf(stderr, "ringstack: %s\n", err.text);
         return 1;
     }
@@ -770,8 +682,10 @@ int cloud_run(struct cloud_plan *plan)
         return 1;
     log_gather(true);
     kernel_run(cloud.env);
+    loops_halt(cloud.loops);
     log_gather(false);
     cloud_free(&cloud);
+    loops_free(cloud.loops);
     kernel_free(cloud.env);
     return cloud.again ? cloud_become_next() : cloud.status;
 }

@@ -80,6 +80,7 @@ struct cloud_plan {
     const char          *nbd_ca;          /* NBD clients over TCP show a certificate of this CA. NULL: anybody. */
     enum { NBD_AS_CLUSTER, NBD_CREDENTIALS, NBD_OPEN } nbd_access;   /* Over TCP without 'nbd_ca'. */
     uint64_t             disk_cache_mib;  /* Of blocks read from virtual disks; 0: its share of the budget. */
+    uint64_t             loops;           /* Event loops; 0: by the cores. */
     uint64_t             memory_mib;      /* The budget, base/budget.h; 0: by the machine. */
     const char          *rpc_ca, *rpc_cert, *rpc_key;    /* Between nodes: both sides show a certificate of this CA. NULL: plain TCP. */
     uint64_t             certificate_lifetime_s;         /* Of those that this node issues. */

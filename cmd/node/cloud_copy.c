@@ -59,7 +59,7 @@ static bool is_own(const struct cloud *cloud, uint32_t place)
 {
     const struct device *device = cloud->device[place];
 
-    return device && !device->failure[0];
+    return device && device->state == DEVICE_IN_SERVICE;
 }
 
 /* The revision at which a ring last changed. */

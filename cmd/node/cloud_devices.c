@@ -31,13 +31,13 @@ bool cloud_is_device(struct env *env, const char *path)
 
 static const struct ring *gc_index_ring(void *ctx, uint32_t replicas)
 {
-    return cloud_index_ring(ctx, (uint8_t)replicas);
+    return cloud_loop_index_ring(ctx, (uint8_t)replicas);
 }
 
 WAITS static int gc_named(void *ctx, const struct shard *shard, struct slice name, const Rs__Extent *extent,
                           int64_t deadline, bool *ret_named)
 {
-    return object_rows_name(((struct cloud *)ctx)->rows, shard, name, extent, deadline, ret_named);
+    return object_rows_name(((struct cloud_loop *)ctx)->rows, shard, name, extent, deadline, ret_named);
 }
 
 static struct slice gc_owner(void *ctx, struct slice name)
@@ -54,7 +54,7 @@ static size_t gc_heirs(void *ctx, struct slice name, uint8_t prefix[ROW_NAME_MAX
 
 WAITS static int gc_stray(void *ctx, const struct shard *shard, struct slice name, struct ballot ballot, int64_t deadline)
 {
-    struct row_client *rows = ((struct cloud *)ctx)->rows;
+    struct row_client *rows = ((struct cloud_loop *)ctx)->rows;
     int                rc = disk_stray(rows, shard, name, ballot, deadline);
 
     return rc ? rc : object_stray(rows, shard, name, ballot, deadline);
@@ -64,121 +64,152 @@ enum { EXPIRE_MS = 10000 };
 
 WAITS static int gc_expire(void *ctx, const struct shard *shard, struct slice name, struct ballot ballot)
 {
-    struct cloud *cloud = ctx;
+    struct cloud_loop *loop = ctx;
 
-    return event_expire(cloud->events, cloud->objects, shard, name, ballot, env_now(cloud->env) + EXPIRE_MS * NS_PER_MS);
+    return event_expire(loop->events, loop->objects, shard, name, ballot, env_now(loop->env) + EXPIRE_MS * NS_PER_MS);
 }
 
 WAITS static int mend_named(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named)
 {
-    return gc_blob_named(((struct cloud *)ctx)->gc, blob, owner, ret_named);
+    return gc_blob_named(((struct cloud_loop *)ctx)->gc, blob, owner, ret_named);
 }
 
 WAITS static int mend_named_now(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named)
 {
-    return gc_blob_current(((struct cloud *)ctx)->gc, blob, owner, ret_named);
-}
-
-static int start_mending(struct cloud *cloud)
-{
-    struct mend_options options = {
-        .rpc = cloud->rpc, .blobs = cloud->blobs, .service = cloud->service, .directory = cloud->directory, .ctx = cloud, .named = mend_named,
-        .current = mend_named_now,
-    };
-    struct scrub_options reading = { .env = cloud->env };
-    int                  rc = mend_new(&options, &cloud->mend);
-
-    if (rc == 0)
-        rc = scrub_new(&reading, &cloud->scrub);
-    for (uint32_t i = 0; i < cloud->plan->device_count && rc == 0; i++)
-        if (cloud->device[i]) {
-            rc = mend_add(cloud->mend, cloud->device[i]);
-            if (rc == 0)
-                rc = scrub_add(cloud->scrub, cloud->device[i]);
-        }
-    return rc ? rc : healing_start(cloud);
+    return gc_blob_current(((struct cloud_loop *)ctx)->gc, blob, owner, ret_named);
 }
 
 /* A node of an older version would look for all rows in one place. Among three nodes, each has a replica of every piece anyway. */
 static struct gc_piece_limits gc_piece_limits(void *ctx)
 {
-    const struct cloud *cloud = ctx;
+    const struct cloud *cloud = ((struct cloud_loop *)ctx)->cloud;
 
     return (struct gc_piece_limits) { .rows = cluster_all_have(cloud, NODE_PIECES) ? cloud->plan->shard_rows : 0,
                                       .requests_s = cloud->plan->node_count > 3 ? (uint32_t)cloud->plan->shard_requests : 0,
                                       .hidden = cluster_all_have(cloud, NODE_SPREADS_HIDDEN) };
 }
 
-/* Garbage, expiry, purge and repair of rows, mending of blobs, on each device that serves. */
-static int start_background(struct cloud *cloud)
+/* Garbage, expiry, purge and repair of rows, mending and scrubbing of blobs. Every loop has them, since it may be given a device later. */
+static int start_background(struct cloud_loop *loop, void *arg)
 {
+    struct cloud     *cloud = loop->cloud;
     struct gc_options options = {
-        .rpc = cloud->rpc, .hlc = &cloud->hlc, .rows = cloud->rows, .blobs = cloud->blobs, .ctx = cloud, .index_ring = gc_index_ring,
+        .rpc = loop->rpc, .hlc = &cloud->hlc, .rows = loop->rows, .blobs = loop->blobs, .ctx = loop, .index_ring = gc_index_ring,
         .named = gc_named, .heirs = gc_heirs, .owner = gc_owner, .expire = gc_expire, .stray = gc_stray,
         .piece_limits = gc_piece_limits,
     };
-    int rc = gc_new(&options, &cloud->gc);
+    struct mend_options mending = {
+        .rpc = loop->rpc, .blobs = loop->blobs, .service = loop->service, .first = cloud->loop[0].mend, .directory = cloud->directory,
+        .ctx = loop, .named = mend_named, .current = mend_named_now,
+    };
+    int rc = gc_new(&options, &loop->gc);
 
-    for (uint32_t i = 0; i < cloud->plan->device_count && rc == 0; i++)
-        if (cloud->device[i])
-            rc = gc_add(cloud->gc, cloud->device[i]);
-    return rc ? rc : start_mending(cloud);
+    (void)arg;
+    if (rc == 0)
+        rc = mend_new(&mending, &loop->mend);
+    if (rc == 0)
+        rc = scrub_new(&(struct scrub_options) { .env = loop->env }, &loop->scrub);
+    return rc;
+}
+
+WAITS static int add_to_background(struct cloud_loop *loop, struct device *device)
+{
+    struct task_visit visit;
+
+    task_visit(&visit, loop->env);
+    int rc = gc_add(loop->gc, device);
+    if (rc == 0)
+        rc = mend_add(loop->mend, device);
+    if (rc == 0)
+        rc = scrub_add(loop->scrub, device);
+    task_visit_end(&visit);
+    return rc;
+}
+
+WAITS int cloud_devices_serve(struct cloud *cloud, uint32_t place)
+{
+    struct cloud_loop *loop = cloud->device_loop[place];
+    int                rc = storage_service_add(loop->service, cloud->device[place]);
+
+    if (rc == 0)
+        rc = add_to_background(loop, cloud->device[place]);
+    return rc ? rc : cloud_motion_add(cloud, place);
 }
 
 WAITS int cloud_devices_open(struct cloud *cloud, struct error *err)
 {
     uint32_t mine = 0, open = 0;
+    bool     opened[CLOUD_DEVICES_MAX];
 
     if (!cloud->plan->storage)
         return 0;
-    int rc = cloud_open_drives(cloud, err);
+    cloud->moves_paused = true;   /* Until the store has said what is so. */
+    int rc = cloud_on_loops(cloud, start_background, NULL);
+    if (rc != 0)
+        return error_set(err, rc, "background work of devices: %s", error_text(rc));
+    rc = cloud_open_drives(cloud, err);
     if (rc != 0)
         return rc;
-    for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
+    uint32_t count = cloud->plan->device_count;
+    for (uint32_t i = 0; i < count; i++)   /* Those that open from now on put themselves to work. */
+        opened[i] = cloud->device[i] != NULL;
+    for (uint32_t i = 0; i < count; i++) {
         mine += cloud->plan->devices[i].node == cloud->plan->node_id && !cloud->plan->devices[i].left;
-        if (!cloud->device[i])
-            continue;
-        rc = storage_service_add(cloud->service, cloud->device[i]);
+        rc = opened[i] ? cloud_devices_serve(cloud, i) : 0;
         if (rc != 0)
             return error_set(err, rc, "device %u: %s", cloud->plan->devices[i].id, error_text(rc));
-        open++;
+        open += opened[i];
     }
     log_info("cloud.devices", "open=%u of=%u", open, mine);
     if (mine && !open)   /* The node's other roles go on, and the operator needs it to replace the drives. */
         log_error("cloud.no_devices", "why=\"none of this node's %u devices can serve; see the log lines above\"", mine);
-    rc = start_background(cloud);
+    rc = healing_start(cloud);
     return rc == 0 ? cloud_motion_start(cloud, err) : error_set(err, rc, "background work of devices: %s", error_text(rc));
 }
 
-/* --- One that comes while others serve. --- */
-
-WAITS int cloud_devices_serve(struct cloud *cloud, uint32_t place)
+WAITS static void stop_background(struct cloud_loop *loop)
 {
-    struct device *device = cloud->device[place];
-    int            rc = storage_service_add(cloud->service, device);
+    struct task_visit visit;
 
-    if (rc == 0)
-        rc = gc_add(cloud->gc, device);
-    if (rc == 0)
-        rc = mend_add(cloud->mend, device);
-    if (rc == 0)
-        rc = scrub_add(cloud->scrub, device);
-    return rc ? rc : cloud_motion_add(cloud, place);
+    task_visit(&visit, loop->env);
+    loop->scrub = scrub_free(loop->scrub);
+    loop->mend = mend_free(loop->mend);   /* It asks the next one. */
+    loop->gc = gc_free(loop->gc);
+    task_visit_end(&visit);
 }
 
 WAITS void cloud_devices_close(struct cloud *cloud)
 {
+    struct task_visit visit;
+
     healing_stop(cloud);
-    cloud->scrub = scrub_free(cloud->scrub);
-    cloud->mend = mend_free(cloud->mend);   /* It asks the next one. */
     cloud_motion_stop(cloud);
-    cloud->gc = gc_free(cloud->gc);
-    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
-        if (cloud->device[i])
-            cloud->device[i] = device_close(cloud->device[i]);
+    for (uint32_t i = cloud->loop_count; i-- > 0;)   /* The first one's limits are those of all. */
+        stop_background(&cloud->loop[i]);
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
+        struct device *device = cloud->device[i];
+
+        if (!device)
+            continue;
+        storage_service_remove(cloud->service, device);
+        cloud->device[i] = NULL;
+        task_visit(&visit, device->env);
+        device_close(device);
+        task_visit_end(&visit);
+    }
 }
 
 /* --- What is known of every device. --- */
+
+const char *cloud_device_failure(const struct cloud *cloud, uint32_t place)
+{
+    const struct device *here = cloud->device[place];
+
+    if (!here || here->state == DEVICE_IN_SERVICE)
+        return cloud->out[place];
+    task_exclusive();
+    return here->failure;
+}
 
 const struct cloud_device *cloud_find_device(const struct cloud *cloud, uint16_t id)
 {
@@ -205,7 +236,7 @@ static const struct ring *find_ring(void *ctx, uint16_t policy_index)
 static bool is_up(void *ctx, uint16_t id)
 {
     const struct cloud  *cloud = ctx;
-    const struct device *here = cloud->service ? storage_service_device(cloud->service, id) : NULL;
+    const struct device *here = cloud->service ? storage_service_anywhere(cloud->service, id) : NULL;
 
     return here ? here->state == DEVICE_IN_SERVICE : cloud->up[id];
 }
@@ -213,7 +244,7 @@ static bool is_up(void *ctx, uint16_t id)
 static bool is_full(void *ctx, uint16_t id)
 {
     const struct cloud  *cloud = ctx;
-    const struct device *here = cloud->service ? storage_service_device(cloud->service, id) : NULL;
+    const struct device *here = cloud->service ? storage_service_anywhere(cloud->service, id) : NULL;
 
     return here ? here->full : cloud->full[id];
 }
@@ -377,10 +408,17 @@ int cloud_devices_watch(struct cloud *cloud)
 
 struct pace_view cloud_device_pace(const struct cloud *cloud, uint16_t device)
 {
-    struct pace_view view = { 0 };
+    struct pace_view view = { 0 }, seen;
 
-    if (cloud->rows)
-        pace_look(row_client_paces(cloud->rows), device, &view);
+    task_exclusive();
+    for (uint32_t i = 0; i < cloud->loop_count && cloud->rows; i++) {   /* The worst that any loop has seen. */
+        if (!pace_look(row_client_paces(cloud->loop[i].rows), device, &seen))
+            continue;
+        view.slow = view.slow || seen.slow;
+        view.slow_ms = seen.slow_ms > view.slow_ms ? seen.slow_ms : view.slow_ms;
+        for (int kind = 0; kind < PACE_KINDS; kind++)
+            view.tail_ns[kind] = seen.tail_ns[kind] > view.tail_ns[kind] ? seen.tail_ns[kind] : view.tail_ns[kind];
+    }
     return view;
 }
 
@@ -406,7 +444,7 @@ void cloud_devices_metrics(void *ctx, struct text *text)
         text_add(text, slice_str(line));
         for (uint32_t i = 0; i < plan->device_count; i++) {
             const struct cloud_device *d = &plan->devices[i];
-            const struct device       *here = cloud->service ? storage_service_device(cloud->service, d->id) : NULL;
+            const struct device       *here = cloud->service ? storage_service_anywhere(cloud->service, d->id) : NULL;
             uint64_t size = here ? here->total_bytes : cloud->room[i].total_bytes, left = here ? here->free_bytes : cloud->room[i].free_bytes;
             struct pace_view  pace = cloud_device_pace(cloud, d->id);
             const uint64_t value[METRICS] = { is_up(cloud, d->id), size, left, pace.slow, (uint64_t)pace.tail_ns[PACE_ROW_READ] / 1000,

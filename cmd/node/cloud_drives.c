@@ -13,7 +13,7 @@ static json_t *outcome(const struct cloud *cloud, const char *path)
         const struct cloud_device *d = &plan->devices[i];
         if (d->left || d->node != plan->node_id || strcmp(d->path, path))
             continue;
-        bool serves = cloud->device[i] && storage_service_device(cloud->service, d->id);
+        bool serves = cloud->device[i] && storage_service_anywhere(cloud->service, d->id);
         return serves || cloud->out[i][0] ? json_pack("{s:i, s:s, s:s*}", "id", d->id, "path", path, "why",
                                                       serves ? NULL : cloud->out[i])
                                           : NULL;

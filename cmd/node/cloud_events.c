@@ -105,26 +105,33 @@ int cloud_read_webhooks(struct cloud_plan *plan, struct config *config, struct e
 
 static const struct ring *queue_ring(void *ctx)
 {
-    struct cloud *cloud = ctx;
+    struct cloud_loop *loop = ctx;
 
-    return cloud_index_ring(cloud, cloud_root_replicas(cloud->plan));
+    return cloud_loop_index_ring(loop, cloud_root_replicas(loop->cloud->plan));
 }
 
 int cloud_events_open(struct cloud *cloud, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
+    uint64_t process = env_random64(cloud->env);
 
     if (!plan->proxy && !plan->storage) /* Other roles may not read rows. */
         return 0;
-    cloud->events = malloc(sizeof *cloud->events);
-    if (!cloud->events)
-        return error_set(err, -ENOMEM, "no memory");
-    *cloud->events = (struct event_queues){.env = cloud->env,
-                                           .rows = cloud->rows,
-                                           .ring = queue_ring,
-                                           .ring_ctx = cloud,
-                                           .node = plan->node_id,
-                                           .process = env_random64(cloud->env)};
+    for (uint32_t i = 0; i < cloud->loop_count; i++) {
+        struct cloud_loop *loop = &cloud->loop[i];
+
+        loop->events = malloc(sizeof *loop->events);
+        if (!loop->events)
+            return error_set(err, -ENOMEM, "no memory");
+        *loop->events = (struct event_queues){.env = loop->env,
+                                              .rows = loop->rows,
+                                              .ring = queue_ring,
+                                              .ring_ctx = loop,
+                                              .first = cloud->events,
+                                              .node = plan->node_id,
+                                              .process = process};
+        cloud->events = cloud->loop[0].events;
+    }
     for (uint32_t i = 0; i < plan->webhook_count; i++)
         event_queue_set_limit(cloud->events, plan->webhooks[i]->name, plan->webhooks[i]->backlog);
     return 0;
@@ -158,6 +165,4 @@ void cloud_events_free(struct cloud *cloud)
 {
     if (cloud->s3)
         cloud->s3->notifier = notifier_free(cloud->s3->notifier);
-    free(cloud->events);
-    cloud->events = NULL;
 }

@@ -57,7 +57,7 @@ static void release_locks(const struct cloud *cloud, int64_t stalled_before)
     release_lock(plan->data, "control/index/LOCK");
     for (uint32_t i = 0; i < plan->device_count; i++) {
         const char *path = plan->devices[i].path;
-        const struct io_queue *queue = cloud->device[i] ? io_queue_find(cloud->env, path) : NULL;
+        const struct io_queue *queue = cloud->device[i] ? io_queue_find(cloud->device[i]->env, path) : NULL;
 
         if (queue && io_queue_oldest(queue, true) >= stalled_before)
             release_lock(path, "index/LOCK");
@@ -70,7 +70,8 @@ WAITS static void abandon(struct cloud *cloud, const char *drive)
               drive);
     cluster_etcd_stop(cloud);
     log_flush();
-    /* No waits from here on: the event loop must not run without its sockets. */
+    /* No waits from here on: the event loops must not run without their sockets. */
+    task_exclusive();
     close_matching("socket:", cloud->again);
     release_locks(cloud, env_now(cloud->env) - GRACE_MS * NS_PER_MS);
     int status = cloud->again ? cloud_spawn_next() : cloud->status;
@@ -87,8 +88,11 @@ WAITS static void guard_task(void *arg)
 
     while (cloud->env->group.count > 0 && task_sleep(POLL_MS * NS_PER_MS) == 0) {
         int64_t now = env_now(cloud->env);
-        const char *drive = io_queues_stalled(cloud->env, now - DEVICE_HANG_MS * NS_PER_MS);
+        const char *drive = NULL;
 
+        task_exclusive();
+        for (uint32_t i = 0; i < cloud->loop_count && !drive; i++)
+            drive = io_queues_stalled(cloud->loop[i].env, now - DEVICE_HANG_MS * NS_PER_MS);
         if (drive && now - began >= GRACE_MS * NS_PER_MS)
             abandon(cloud, drive);
     }

@@ -16,6 +16,7 @@ WAITS static int report(void *ctx, uint16_t device, uint32_t replicas, const str
     struct cloud        *cloud = ctx;
     struct ring_progress said = { .epoch = progress->epoch, .done = progress->done, .items_done = progress->rows,
                                   .items_left = progress->rows_left, .bytes_done = progress->bytes, .ms = progress->ms };
+    struct task_visit    visit;
     char                 ring[32];
 
     snprintf(ring, sizeof ring, "index-%u", replicas);
@@ -23,7 +24,10 @@ WAITS static int report(void *ctx, uint16_t device, uint32_t replicas, const str
         log_info("rows.taken_over", "ring=%s epoch=%llu device=%u shards=%llu rows=%llu bytes=%llu", ring,
                  (unsigned long long)progress->epoch, device, (unsigned long long)progress->shards,
                  (unsigned long long)progress->rows, (unsigned long long)progress->bytes);
-    return ring_progress_put(cloud->control, ring, device, &said);
+    task_visit(&visit, cloud->env);
+    int rc = ring_progress_put(cloud->control, ring, device, &said);
+    task_visit_end(&visit);
+    return rc;
 }
 
 bool cloud_ring_moves(const char *name)
@@ -101,10 +105,16 @@ static uint64_t bytes_s(void *ctx)
 
 int cloud_motion_add(struct cloud *cloud, uint32_t place)
 {
-    struct row_mover_options mover = { .device = cloud->device[place], .rows = cloud->rows, .ctx = cloud, .report = report, .limit = bytes_s,
-                                       .lost = recover_is_lost };
+    struct row_mover_options mover = { .device = cloud->device[place], .rows = cloud->device_loop[place]->rows, .ctx = cloud, .report = report,
+                                       .limit = bytes_s, .lost = recover_is_lost };
+    struct row_mover        *made = NULL;
+    struct task_visit        visit;
 
-    return row_mover_new(&mover, &cloud->mover[place]);
+    task_visit(&visit, mover.device->env);
+    int rc = row_mover_new(&mover, &made);
+    task_visit_end(&visit);
+    cloud->mover[place] = made;
+    return rc;
 }
 
 /* --- Blobs: what the devices here can tell of a ring of objects that moves. --- */
@@ -147,18 +157,35 @@ struct judgement {
     bool     done;       /* That was told last. */
 };
 
+struct inquiry {
+    uint16_t             policy;
+    struct ring_progress said;   /* Of the loops so far. */
+};
+
+static int ask_whole(struct cloud_loop *loop, void *arg)
+{
+    struct inquiry      *q = arg;
+    struct mend_progress progress;
+
+    q->said.done &= mend_whole(loop->mend, q->policy, q->said.epoch, &progress);
+    q->said.items_done += progress.items_done;
+    q->said.items_left += progress.items_left;
+    q->said.bytes_done += progress.bytes_done;
+    return 0;
+}
+
 WAITS static void judge(struct cloud *cloud, const struct policy *p, struct judgement *j)
 {
     struct ring         *ring = ring_ref(cloud->object_ring[p->index]);
-    struct mend_progress progress;
     int64_t              now = env_now(cloud->env);
 
     if (j->epoch != ring_epoch(ring))
         *j = (struct judgement) { .epoch = ring_epoch(ring), .began = now };
     if (ring_moving(ring)) {
-        struct ring_progress said = { .epoch = j->epoch, .done = mend_whole(cloud->mend, p->index, j->epoch, &progress),
-                                      .items_done = progress.items_done, .items_left = progress.items_left, .bytes_done = progress.bytes_done,
-                                      .ms = (uint64_t)((now - j->began) / NS_PER_MS) };
+        struct inquiry q = { p->index, { .epoch = j->epoch, .done = true, .ms = (uint64_t)((now - j->began) / NS_PER_MS) } };
+
+        cloud_on_loops(cloud, ask_whole, &q);
+        struct ring_progress said = q.said;
         if ((said.done && !j->done) || now - j->told > TELL_MS * NS_PER_MS) {
             j->told = now;
             j->done = tell(cloud, p, ring, &said) == 0 && said.done;
@@ -174,7 +201,7 @@ WAITS static void judge_task(void *arg)
 
     cloud->judge = task_self();
     while (!cloud->motion_ends && task_sleep(JUDGE_MS * NS_PER_MS) == 0)
-        for (uint32_t i = 0; i < cloud->plan->policy_count && cloud->mend && !cloud->motion_ends; i++)
+        for (uint32_t i = 0; i < cloud->plan->policy_count && !cloud->motion_ends; i++)
             judge(cloud, &cloud->plan->policies[i], &judgement[i]);
     cloud->judge = NULL;
     wait_group_done(&cloud->motion);
@@ -197,11 +224,7 @@ int cloud_motion_start(struct cloud *cloud, struct error *err)
     int                     rc;
 
     following = (struct following) { .cloud = cloud, .prefix = "ring-steward/", .anew = wishes_anew, .take = take_wish };
-    cloud->moves_paused = true;   /* Until the store has said what is so. */
     rc = cloud_follow(&following);
-    for (uint32_t i = 0; i < cloud->plan->device_count && rc == 0; i++)
-        if (cloud->device[i])
-            rc = cloud_motion_add(cloud, i);
     if (rc == 0)
         rc = steward_start(&options, &cloud->steward);
     if (rc == 0)
@@ -220,6 +243,15 @@ WAITS void cloud_motion_stop(struct cloud *cloud)
         task_cancel(cloud->rebuilder);
     wait_group_wait_shielded(&cloud->motion);
     cloud->steward = steward_stop(cloud->steward);
-    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
-        cloud->mover[i] = row_mover_free(cloud->mover[i]);
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
+        struct row_mover *mover = cloud->mover[i];
+        struct task_visit visit;
+
+        if (!mover)
+            continue;
+        cloud->mover[i] = NULL;
+        task_visit(&visit, cloud->device_loop[i]->env);
+        row_mover_free(mover);
+        task_visit_end(&visit);
+    }
 }

@@ -21,7 +21,7 @@ static struct opening {
     struct cloud *cloud;
     uint32_t place;
     const char *path;       /* As configured. */
-    struct io_queue *queue; /* Of that path, while the start waits for it. */
+    struct io_queue *queue; /* Of that path, for what the control loop does there. */
     uint16_t found;         /* The drive that is mounted there, or RING_NONE. */
     bool identifying, opening;
     bool late; /* The other drives serve already. */
@@ -62,12 +62,14 @@ WAITS static int check_identity(struct cloud *cloud, const struct device *device
 WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *arena, struct error *err)
 {
     const struct cloud_device *d = &cloud->plan->devices[place];
+    struct cloud_loop *loop = cloud->device_loop[place];
     struct device_options options = {.id = d->id,
                                      .path = d->path,
                                      .cluster_id = cloud->cluster_id,
-                                     .row_memory = &cloud->row_memory,
-                                     .rings = cloud->rings};
+                                     .row_memory = &loop->row_memory,
+                                     .rings = loop->rings};
     struct control_entry entry;
+    struct task_visit visit;
     struct device *device;
     uint64_t cluster;
     uint16_t id;
@@ -85,12 +87,16 @@ WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *
         return error_set(err, -ENOENT,
                          "the drive is missing or empty; it held data before; to give a new drive its place: "
                          "ringstack repair replace");
-    rc = device_open(cloud->env, &cloud->hlc, &options, &device, err);
+    task_visit(&visit, loop->env);
+    rc = device_open(loop->env, &cloud->hlc, &options, &device, err);
+    task_visit_end(&visit);
     if (rc)
         return rc;
     rc = check_identity(cloud, device, slice_str(key), known ? &entry : NULL, err);
     if (rc || d->left) {
+        task_visit(&visit, loop->env);
         device_close(device);
+        task_visit_end(&visit);
         return rc ? rc : -ECANCELED;
     }
     cloud->device[place] = device;
@@ -109,8 +115,11 @@ WAITS static void open_task(void *arg)
     struct opening *opening = arg;
     struct cloud *cloud = opening->cloud;
     uint32_t place = opening->place;
+    struct task_visit visit;
     int rc;
 
+    if (!cloud->device_loop[place])
+        cloud->device_loop[place] = cloud_loop_for_drive(cloud);
     do {
         struct error err = {0};
         struct arena arena;
@@ -127,27 +136,42 @@ WAITS static void open_task(void *arg)
         return;
     log_info("device.opened", "device=%u", cloud->device[place]->id);
     rc = cloud_devices_serve(cloud, place);
-    if (rc)
-        device_fail(cloud->device[place], rc, "it can't serve before the process is started again");
+    if (rc == 0)
+        return;
+    struct device *device = cloud->device[place];
+    task_visit(&visit, device->env);
+    device_fail(device, rc, "it can't serve before the process is started again");
+    task_visit_end(&visit);
 }
 
 int cloud_devices_bring(struct cloud *cloud, uint32_t place)
 {
-    openings[place] = (struct opening){.cloud = cloud, .place = place, .late = true};
+    struct io_queue *queue = io_queue_get(cloud->env, cloud->plan->devices[place].path);
+
+    io_queue_unref(openings[place].queue);
+    openings[place] = (struct opening){.cloud = cloud, .place = place, .queue = queue, .late = true};
     return env_spawn(cloud->env, "device.bring", open_task, &openings[place]);
 }
 
 /* --- All of them, at the start --- */
+
+static bool answers(struct env *env, const char *path)
+{
+    const struct io_queue *queue = io_queue_find(env, path);
+
+    return !queue || io_queue_oldest(queue, false) > env_now(env) - DEVICE_HANG_MS * NS_PER_MS;
+}
 
 /* Is it busy on a drive that still answers? */
 static bool worth_waiting(const struct opening *opening, bool opens)
 {
     if (!(opens ? opening->opening : opening->identifying))
         return false;
-    struct env *env = opening->cloud->env;
-    const struct io_queue *queue =
-        io_queue_find(env, opens ? opening->cloud->plan->devices[opening->place].path : opening->path);
-    return !queue || io_queue_oldest(queue, false) > env_now(env) - DEVICE_HANG_MS * NS_PER_MS;
+    const struct cloud *cloud = opening->cloud;
+    const struct cloud_loop *loop = cloud->device_loop[opening->place];
+    const char *path = opens ? cloud->plan->devices[opening->place].path : opening->path;
+    task_exclusive();
+    return answers(cloud->env, path) && (!loop || answers(loop->env, path));
 }
 
 WAITS static int await_drives(struct cloud *cloud, bool opens)
@@ -236,9 +260,14 @@ WAITS int cloud_open_drives(struct cloud *cloud, struct error *err)
 
     for (uint32_t i = 0; i < count; i++) {
         openings[i].late = true;
-        openings[i].queue = io_queue_unref(openings[i].queue);
         if (rc == 0 && openings[i].opening)
             keep_out(cloud, i, "it hangs or is slow to open; it will serve when it is open");
     }
     return rc ? error_set(err, rc, "the drives can't be opened: %s", error_text(rc)) : 0;
+}
+
+void cloud_open_done(struct cloud *cloud)
+{
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
+        openings[i].queue = io_queue_unref(openings[i].queue);
 }

@@ -5,6 +5,7 @@
 #include <limits.h>
 
 #include "base/hlc.h"
+#include "base/loops.h"
 #include "base/rpc.h"
 #include "base/text.h"
 #include "base/uuid.h"
@@ -35,7 +36,32 @@
 enum { CLOUD_INDEX_RINGS_MAX = 8 };
 #define CLOUD_REGION "RegionOne"
 
+/* What each event loop has for itself; only its own tasks use it. cloud_loops.c */
+struct cloud_loop {
+    struct cloud           *cloud;
+    struct env             *env;
+    struct rpc             *rpc;
+    struct rpc_tcp         *lanes;        /* Of a data loop in a cluster. */
+    struct storage_service *service;
+    struct row_rings       *rings;        /* The index rings, for rows. */
+    struct row_client      *rows;
+    struct blob_client     *blobs;
+    struct event_queues    *events;       /* On proxies and storage nodes. */
+    struct object_service  *objects;
+    struct dialects        *dialects;     /* cloud_objects.c */
+    struct row_memory       row_memory;   /* Hot rows of its devices. */
+    struct gc              *gc;           /* Background work of its devices: rows, garbage; ... */
+    struct mend            *mend;         /* ... fragments of blobs that are missing or misplaced; ... */
+    struct scrub           *scrub;        /* ... reading all of them. */
+    uint32_t                drives;       /* Given to it. The control loop's to use. */
+};
+
+/* The control loop's. Data loops read the plan, the members and their features, the rings and what is known of devices, so
+ * those change only after task_exclusive(). Members that struct cloud_loop has too are those of loop[0]. */
 struct cloud {
+    struct loops            *loops;
+    struct cloud_loop        loop[LOOPS_MAX];
+    uint32_t                 loop_count;
     const struct cloud_plan *plan;
     struct cloud_plan       *growing;        /* The same, for cluster_members.c. */
     struct env              *env;
@@ -63,23 +89,20 @@ struct cloud {
     struct row_rings *rings;                 /* The index rings, for rows. */
 
     struct storage_service *service;
-    struct row_memory       row_memory;                  /* Hot rows of all devices. */
     struct device          *device[CLOUD_DEVICES_MAX];   /* By place in the plan; NULL: elsewhere, or not opened. */
-    bool                    up[65536];                   /* By device id: in service as far as known here. */
-    bool                    full[65536];                 /* Likewise: it takes no new data. */
+    struct cloud_loop      *device_loop[CLOUD_DEVICES_MAX];   /* Likewise: the one that it belongs to. */
+    _Atomic bool            up[65536];                   /* By device id: in service as far as known here. */
+    _Atomic bool            full[65536];                 /* Likewise: it takes no new data. */
     struct {
         uint64_t free_bytes, total_bytes, blob_bytes;
     }                       room[CLOUD_DEVICES_MAX];     /* Of devices elsewhere, by place in the plan. */
     char                    out[CLOUD_DEVICES_MAX][ERROR_TEXT_MAX];   /* Why a device is not in service; "": it is, or nobody said. */
-    bool                    all_upgraded;                /* Every node was seen with NODE_LARGE_CHANGES, by any process. */
+    _Atomic bool            all_upgraded;                /* Every node was seen with NODE_LARGE_CHANGES, by any process. */
     struct node_view        view[CLOUD_NODES_MAX];       /* By place in the plan. */
     struct node_certificate certificate;                 /* The first to expire. */
     int64_t                 started_ms;                  /* By the wall clock. */
 
-    struct gc             *gc;                            /* Background work of this node's devices: rows, garbage; ... */
-    struct mend           *mend;                          /* ... fragments of blobs that are missing or misplaced; ... */
-    struct scrub          *scrub;                         /* ... reading all of them. */
-    struct wait_group      healing;                       /* What an operator says of the last two is followed: healing.h. */
+    struct wait_group      healing;                       /* What an operator says of mending and scrubbing is followed: healing.h. */
     struct task           *healing_task[3];
     struct quorum_loss     unavailable;                   /* As this node's devices counted last. */
     bool                   healing_ends, healing_known;
@@ -93,8 +116,8 @@ struct cloud {
     struct wait_group      motion;
     bool                   motion_ends;
     int64_t                operable_since;                /* By env_now(). */
-    bool                   moves_paused;                  /* By an operator... */
-    uint64_t               moves_limit;                   /* ...who wants no more bytes a second copied to a device; 0: he said nothing. */
+    _Atomic bool           moves_paused;                  /* By an operator... */
+    _Atomic uint64_t       moves_limit;                   /* ...who wants no more bytes a second copied to a device; 0: he said nothing. */
     uint64_t               moves_step;    /* Of weights, in one round; 0: all at once. */
 
     struct row_client     *rows;
@@ -152,6 +175,26 @@ const char *cloud_node_address(const struct cloud_plan *plan, uint32_t id);   /*
 int cloud_listen(struct cloud *cloud, struct http_server **ret_server, const struct http_server_options *options, http_handler handler,
                  void *ctx, unsigned rank, struct error *err);
 
+/* cloud_loops.c, in the order of the start. */
+int        cloud_loops_new(struct cloud *cloud, struct error *err);
+int        cloud_loops_serve(struct cloud *cloud);   /* Their ends of the RPC, and storage services. */
+int        cloud_loops_connect(struct cloud *cloud);
+void       cloud_loops_free(struct cloud *cloud);    /* What they have; after loops_halt(). */
+/* Runs fn(loop, arg) on each loop in turn, the control loop first, until one fails. */
+WAITS int  cloud_on_loops(struct cloud *cloud, int (*fn)(struct cloud_loop *loop, void *arg), void *arg);
+bool       cloud_control_serves(const struct cloud *cloud);   /* Has the control loop drives and object requests too? */
+struct cloud_loop *cloud_loop_for_drive(struct cloud *cloud);
+const struct ring *cloud_loop_index_ring(void *loop, uint8_t replicas);
+
+/* cloud_objects.c: the object service of each loop, and the port of Swift and S3. */
+WAITS int  cloud_objects_start(struct cloud *cloud, struct error *err);
+WAITS int  cloud_objects_listen(struct cloud *cloud, struct error *err);
+void       cloud_objects_free(struct cloud *cloud);
+/* cloud.c: cloud_listen() in two steps. */
+struct http_server *cloud_server_new(struct cloud *cloud, struct env *env, const struct http_server_options *options, http_handler handler,
+                                     void *ctx, unsigned rank);
+int        cloud_server_listen(struct cloud *cloud, struct http_server *server, unsigned rank, struct error *err);
+
 /* cloud_volumes.c: Cinder, over the disks. The second also before the first was called. */
 WAITS int  cloud_volumes_start(struct cloud *cloud, struct error *err);
 WAITS void cloud_volumes_stop(struct cloud *cloud, int64_t deadline);
@@ -194,7 +237,7 @@ void       cloud_compute_announce(const struct cloud *cloud);   /* How servers r
 
 /* cloud_motion.c: this node's devices follow the index rings; some process is the steward who changes them. */
 int        cloud_motion_start(struct cloud *cloud, struct error *err);
-int        cloud_motion_add(struct cloud *cloud, uint32_t place);   /* A device that came later. */
+WAITS int  cloud_motion_add(struct cloud *cloud, uint32_t place);
 WAITS void cloud_motion_stop(struct cloud *cloud);
 bool       cloud_heard_all(const struct cloud *cloud);   /* Has every drive that is up had the time to tell this process? */
 bool       cloud_ring_moves(const char *name);   /* Can data follow when this ring changes? */
@@ -240,6 +283,7 @@ int cloud_follow(struct following *following);   /* Borrowed for ever. */
 
 /* cloud_open.c: opens this node's drives. Those that cannot be opened have a reason in 'out'. */
 WAITS int  cloud_open_drives(struct cloud *cloud, struct error *err);
+void       cloud_open_done(struct cloud *cloud);
 int        cloud_devices_bring(struct cloud *cloud, uint32_t place);   /* A drive that this node got while it serves. */
 
 /* cloud_hung.c: from now on the process exits if its stop waits for a drive that hangs. */
@@ -258,6 +302,7 @@ int        cloud_devices_watch_node(struct cloud *cloud, uint32_t place);   /* O
 /* Waits, for a while, until so many devices are in service that every policy can be read; for a proxy whose storage is elsewhere. */
 WAITS int  cloud_devices_wait(struct cloud *cloud);
 bool       cloud_storage_seen(void *cloud);   /* Has that been so since the process started? */
+const char *cloud_device_failure(const struct cloud *cloud, uint32_t place);   /* Why it is out, until the next wait; "": not known. */
 void       cloud_directory_init(struct cloud *cloud);
 struct pace_view cloud_device_pace(const struct cloud *cloud, uint16_t device);   /* How quick it is; zeros: not known. */
 void       cloud_devices_metrics(void *cloud, struct text *text);   /* Of each device: where, in service, its room. */

@@ -119,6 +119,7 @@ WAITS static int load_ring(struct cloud *cloud, const struct ring_recipe *recipe
         arena_init(&arena, ARENA_LIMIT_DEFAULT);
         rc = large_value_get(cloud->control, key, &arena, &entry);
         if (rc == 0) {
+            task_exclusive();
             rc = ring_parse(entry.value, ret_ring, err);
             arena_done(&arena);
             return rc;
@@ -152,20 +153,26 @@ WAITS static int load_ring(struct cloud *cloud, const struct ring_recipe *recipe
 
 /* --- Following. --- */
 
-static int take_index(struct cloud *cloud, uint32_t i, struct ring *ring)
+static int set_index(struct cloud_loop *loop, void *ring)
+{
+    return row_rings_set(loop->rings, ring);
+}
+
+WAITS static int take_index(struct cloud *cloud, uint32_t i, struct ring *ring)
 {
     int rc = row_rings_set(cloud->rings, ring);
 
     if (rc)
         return rc;
+    task_exclusive();
     ring_unref(cloud->index_ring[i].ring);
     cloud->index_ring[i].ring = ring_ref(ring);
     disk_rings_changed(cloud->disks);
-    return 0;
+    return cloud_on_loops(cloud, set_index, ring);
 }
 
 /* Whoever works with the older one has a reference, or asks again after his next wait. */
-static void take_ring(struct cloud *cloud, const struct control_entry *entry, bool deleted)
+WAITS static void take_ring(struct cloud *cloud, const struct control_entry *entry, bool deleted)
 {
     char         name[RING_NAME_BYTES], of[RING_NAME_BYTES];
     struct ring *ring = NULL;
@@ -188,6 +195,7 @@ static void take_ring(struct cloud *cloud, const struct control_entry *entry, bo
         const struct policy *p = &cloud->plan->policies[i];
         snprintf(of, sizeof of, "object-%s", p->name);
         if (strcmp(name, of) == 0 && ring_epoch(ring) > ring_epoch(cloud->object_ring[p->index])) {
+            task_exclusive();
             ring_unref(cloud->object_ring[p->index]);
             cloud->object_ring[p->index] = ring_ref(ring);
             taken = true;
@@ -287,9 +295,10 @@ WAITS static int load_rings_of(struct cloud *cloud, const struct policy *p, stru
             return error_set(err, -E_LIMIT, "policies of more than %d kinds of durability", CLOUD_INDEX_RINGS_MAX);
         int rc = load_ring(cloud, &index, &cloud->index_ring[cloud->index_rings].ring, err);
         if (rc == 0)
-            rc = row_rings_set(cloud->rings, cloud->index_ring[cloud->index_rings].ring);
+            rc = cloud_on_loops(cloud, set_index, cloud->index_ring[cloud->index_rings].ring);
         if (rc != 0)
             return rc;
+        task_exclusive();
         cloud->index_ring[cloud->index_rings++].replicas = (uint8_t)index.replicas;
     }
     return load_ring(cloud, &object, &cloud->object_ring[p->index], err);
@@ -300,9 +309,6 @@ WAITS int cloud_rings_load(struct cloud *cloud, struct error *err)
     static struct following following;
 
     following = (struct following) { .cloud = cloud, .prefix = "ring/", .take = take_ring };
-    cloud->rings = row_rings_new();
-    if (!cloud->rings)
-        return error_set(err, -ENOMEM, "no memory");
     for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
         int rc = load_rings_of(cloud, &cloud->plan->policies[i], err);
         if (rc != 0)
@@ -334,6 +340,7 @@ WAITS int cloud_rings_add_policy(struct cloud *cloud, const struct policy *polic
 
     if (rc)
         return rc;
+    task_exclusive();
     cloud->growing->policies[cloud->growing->policy_count++] = *policy;
     while (rc == 0 && !cloud->stopping && catch_up(cloud) != 0)
         rc = task_sleep(RING_LOAD_TRIES_MS * NS_PER_MS);
@@ -342,7 +349,6 @@ WAITS int cloud_rings_add_policy(struct cloud *cloud, const struct policy *polic
 
 void cloud_rings_done(struct cloud *cloud)
 {
-    cloud->rings = row_rings_free(cloud->rings);
     for (uint32_t i = 0; i < cloud->index_rings; i++)
         ring_unref(cloud->index_ring[i].ring);
     for (uint32_t i = 0; i < POLICIES_MAX; i++)

@@ -18,8 +18,9 @@ enum { RETRY_MS = 1000, LOOK_MS = 20, OFFER_MS = 10000 };
 
 void cloud_policies_offer(struct cloud *cloud)
 {
-    if (cloud->objects)
-        object_service_set_policy_count(cloud->objects, cloud->plan->policy_count);
+    task_exclusive();
+    for (uint32_t i = 0; i < cloud->loop_count && cloud->loop[i].objects; i++)
+        object_service_set_policy_count(cloud->loop[i].objects, cloud->plan->policy_count);
     if (cloud->cinder)
         cinder_set_policy_count(cloud->cinder, cloud->plan->policy_count);
     if (cloud->glance)
@@ -47,6 +48,7 @@ WAITS static int take_policies(struct cloud *cloud, const Rs__ClusterSettings *s
     while (rc == 0 && wanted && !cloud->stopping && cloud->plan->policy_count < wanted->policy_count) {
         const struct policy *policy = &wanted->policies[cloud->plan->policy_count];
 
+        task_exclusive();
         cloud->growing->first_policies = wanted->first_policies;
         rc = cloud_rings_add_policy(cloud, policy, err);
         if (rc == 0)

@@ -20,14 +20,14 @@ WAITS static int check_rows(const struct device *device, struct error *err)
     return any ? error_set(err, -EAGAIN, "device %u has rows that are not in their new places yet: try again soon", device->id) : 0;
 }
 
-WAITS static int check_journal(struct cloud *cloud, const struct device *device, const uint8_t *disk, struct error *err)
+WAITS static int check_journal(struct cloud_loop *loop, const struct device *device, const uint8_t *disk, struct error *err)
 {
-    struct ring *ring = ring_ref((struct ring *)(uintptr_t)cloud_index_ring(cloud, cloud_root_replicas(cloud->plan)));
+    struct ring *ring = ring_ref((struct ring *)(uintptr_t)cloud_loop_index_ring(loop, cloud_root_replicas(loop->cloud->plan)));
     struct shard shard = { .ring = ring };
     bool         needed = true;
 
     memcpy(shard.id, disk, SHARD_ID_BYTES);
-    int rc = disk_needs_journal(cloud->rows, &shard, device->id, env_now(cloud->env) + HOLDS_CALL_MS * NS_PER_MS, &needed);
+    int rc = disk_needs_journal(loop->rows, &shard, device->id, env_now(loop->env) + HOLDS_CALL_MS * NS_PER_MS, &needed);
     ring_unref(ring);
     if (rc)
         return error_set(err, rc, "a virtual disk with a journal on device %u: %s", device->id, error_text(rc));
@@ -35,7 +35,7 @@ WAITS static int check_journal(struct cloud *cloud, const struct device *device,
                               "try again soon; if the disk is not in use, attach it once", device->id, disk[0], disk[1], disk[2], disk[3]) : 0;
 }
 
-WAITS static int check_journals(struct cloud *cloud, const struct device *device, struct error *err)
+WAITS static int check_journals(struct cloud_loop *loop, const struct device *device, struct error *err)
 {
     uint8_t (*disk)[DISK_ID_BYTES];
     uint32_t  count;
@@ -44,13 +44,13 @@ WAITS static int check_journals(struct cloud *cloud, const struct device *device
     if (rc)
         return error_set(err, rc, "no memory");
     for (uint32_t i = 0; i < count && rc == 0; i++)
-        rc = check_journal(cloud, device, disk[i], err);
+        rc = check_journal(loop, device, disk[i], err);
     free(disk);
     return rc;
 }
 
 /* Garbage, and what nobody finished, may stay behind: a row must name it. */
-WAITS static int check_blob(struct cloud *cloud, const struct device *device, const uint8_t *blob, struct error *err)
+WAITS static int check_blob(struct cloud_loop *loop, const struct device *device, const uint8_t *blob, struct error *err)
 {
     struct blob_owner owner;
     struct arena      arena;
@@ -61,7 +61,7 @@ WAITS static int check_blob(struct cloud *cloud, const struct device *device, co
     if (rc == -ENOENT)   /* It went meanwhile. */
         named = false;
     else if (rc == 0)
-        rc = gc_blob_named(cloud->gc, blob, &owner, &named);
+        rc = gc_blob_named(loop->gc, blob, &owner, &named);
     arena_done(&arena);
     if (rc && rc != -ENOENT)
         return error_set(err, -EAGAIN, "device %u has a blob of which is not known whether it is needed (%s): try again", device->id, error_text(rc));
@@ -69,7 +69,7 @@ WAITS static int check_blob(struct cloud *cloud, const struct device *device, co
                              device->id) : 0;
 }
 
-WAITS static int check_blobs(struct cloud *cloud, const struct device *device, struct error *err)
+WAITS static int check_blobs(struct cloud_loop *loop, const struct device *device, struct error *err)
 {
     struct blob_held *held = malloc(HOLDS_BATCH * sizeof *held);
     uint8_t           from[16] = { 0 };
@@ -82,7 +82,7 @@ WAITS static int check_blobs(struct cloud *cloud, const struct device *device, s
         if (rc)
             error_set(err, rc, "device %u: %s", device->id, error_text(rc));
         for (uint32_t i = 0; i < count && rc == 0; i++)
-            rc = check_blob(cloud, device, held[i].blob, err);
+            rc = check_blob(loop, device, held[i].blob, err);
         if (count)
             memcpy(from, held[count - 1].blob, sizeof from);
         for (int i = 15; i >= 0 && ++from[i] == 0; i--)
@@ -98,14 +98,18 @@ WAITS int cluster_holds_nothing(struct cloud *cloud, uint16_t only, struct error
 
     for (uint32_t i = 0; i < cloud->plan->device_count && rc == 0; i++) {
         const struct device *device = cloud->device[i];
+        struct cloud_loop   *loop = cloud->device_loop[i];
+        struct task_visit    visit;
 
         if (!device || (only != RING_NONE && device->id != only) || device->state != DEVICE_IN_SERVICE)   /* Nobody can read it anyway. */
             continue;
+        task_visit(&visit, loop->env);
         rc = check_rows(device, err);
         if (rc == 0)
-            rc = check_journals(cloud, device, err);
+            rc = check_journals(loop, device, err);
         if (rc == 0)
-            rc = check_blobs(cloud, device, err);
+            rc = check_blobs(loop, device, err);
+        task_visit_end(&visit);
     }
     return rc;
 }

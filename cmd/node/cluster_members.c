@@ -21,6 +21,7 @@ static int take_settings(struct cloud *cloud, struct slice value, struct error *
 {
     const Rs__ClusterSettings *s = record_unpack(&cloud->arena, &rs__cluster_settings__descriptor, value);
 
+    task_exclusive();
     if (!s)
         return error_set(err, -E_CORRUPT, "the cluster's settings can't be read");
     if (cloud->growing->policy_count)   /* Those that are added later come with rings: cluster_add_policy.c. */
@@ -37,6 +38,7 @@ static int take_node(struct cloud *cloud, struct slice value, struct error *err)
     const Rs__ClusterNode *n = record_unpack(&cloud->arena, &rs__cluster_node__descriptor, value);
     uint32_t               place = 0;
 
+    task_exclusive();
     if (!n || n->id == 0)
         return error_set(err, -E_CORRUPT, "the record of a node can't be read");
     access_note(cloud, n);
@@ -113,6 +115,7 @@ static int take_device(struct cloud *cloud, struct slice value, struct error *er
     const struct cloud_device *first = NULL;   /* Where the configuration lists the members, it knows the place. */
     uint32_t                 place = 0;
 
+    task_exclusive();
     if (!d || d->id >= RING_NONE)
         return error_set(err, -E_CORRUPT, "the record of a drive can't be read");
     for (uint32_t i = 0; i < plan->device_count && !plan->stored; i++)
@@ -170,6 +173,7 @@ WAITS static int read_all(struct cloud *cloud, uint64_t *ret_revision, struct er
             if (slice_starts(entries[i].key, SLICE("cluster/device/")) == drives)
                 rc = take(cloud, &entries[i], err);
     arena_done(&arena);
+    task_exclusive();
     cloud->members_known |= rc == 0;
     if (rc == 0)
         cluster_etcd_follow(cloud);

@@ -27,8 +27,7 @@ static int add_out(struct cloud *cloud, struct arena *arena, Rs__NodeStatusReply
     if (!reply->out)
         return -ENOMEM;
     for (uint32_t i = 0; i < plan->device_count; i++) {
-        const struct device *here = cloud->device[i];
-        const char          *why = here ? here->failure : cloud->out[i];
+        const char *why = cloud_device_failure(cloud, i);
         if (plan->devices[i].node != plan->node_id || !*why)
             continue;
         Rs__NodeDeviceOut *out = arena_new(arena, Rs__NodeDeviceOut);
@@ -156,7 +155,10 @@ static void take(struct cloud *cloud, uint32_t place, const Rs__NodeStatusReply 
     snprintf(v->certificate.file, sizeof v->certificate.file, "%s", reply->certificate_file);
     v->certificate.expires_s = reply->certificate_expires_s;
     v->roles = reply->roles;
-    v->features = reply->features;
+    if (v->features != reply->features) {
+        task_exclusive();
+        v->features = reply->features;
+    }
     v->ready = reply->ready;
     v->started_ms = (int64_t)reply->started_ms;
     take_out(cloud, cloud->plan->nodes[place].id, reply);

@@ -75,7 +75,7 @@ static json_t *device_json(const struct cloud *cloud, uint32_t place)
     bool                       up = cloud->directory.device_up && cloud->directory.device_up(cloud->directory.ctx, d->id);
     uint64_t                   size = here ? here->total_bytes : cloud->room[place].total_bytes;
     uint64_t                   left = here ? here->free_bytes : cloud->room[place].free_bytes;
-    const char                *why = here && here->failure[0] ? here->failure : cloud->out[place];
+    const char                *why = cloud_device_failure(cloud, place);
     bool                       node_up = d->node == cloud->plan->node_id;
     struct pace_view           pace = cloud_device_pace(cloud, d->id);
 

@@ -28,20 +28,36 @@ WAITS static int read_settings(struct cloud *cloud, struct arena *arena, Rs__Hea
     return *ret_settings ? 0 : -E_CORRUPT;
 }
 
-static void apply(struct cloud *cloud, const Rs__HealingSettings *s)
+struct orders {
+    const Rs__HealingSettings *settings;
+    bool                       repair_now, scrub_now;
+};
+
+static int apply_on(struct cloud_loop *loop, void *arg)
 {
-    mend_pause(cloud->mend, s->repair_paused);
-    mend_limit(cloud->mend, s->repair_bytes_per_s);
-    scrub_pause(cloud->scrub, s->scrub_paused);
-    scrub_limit(cloud->scrub, s->scrub_bytes_per_s);
+    const struct orders *orders = arg;
+
+    mend_pause(loop->mend, orders->settings->repair_paused);
+    mend_limit(loop->mend, orders->settings->repair_bytes_per_s);
+    scrub_pause(loop->scrub, orders->settings->scrub_paused);
+    scrub_limit(loop->scrub, orders->settings->scrub_bytes_per_s);
+    if (orders->repair_now)
+        mend_start(loop->mend);
+    if (orders->scrub_now)
+        scrub_start(loop->scrub);
+    return 0;
+}
+
+WAITS static void apply(struct cloud *cloud, const Rs__HealingSettings *s)
+{
     /* What was asked for before this process began is no news. */
-    if (cloud->healing_known && s->repair_start != cloud->repair_start)
-        mend_start(cloud->mend);
-    if (cloud->healing_known && s->scrub_start != cloud->scrub_start)
-        scrub_start(cloud->scrub);
+    struct orders orders = { s, cloud->healing_known && s->repair_start != cloud->repair_start,
+                             cloud->healing_known && s->scrub_start != cloud->scrub_start };
+
     cloud->healing_known = true;
     cloud->repair_start = s->repair_start;
     cloud->scrub_start = s->scrub_start;
+    cloud_on_loops(cloud, apply_on, &orders);
 }
 
 /* Until the watch ends, or the task. */
@@ -80,9 +96,16 @@ WAITS static void count_unavailable(struct cloud *cloud)
 {
     struct quorum_loss total = { 0 };
 
-    for (uint32_t i = 0; i < cloud->plan->device_count && !cloud->healing_ends; i++)
-        if (cloud->device[i] && cloud->device[i]->state == DEVICE_IN_SERVICE)
-            quorum_count_shards(cloud->device[i], cloud->rings, &cloud->directory, &total);
+    for (uint32_t i = 0; i < cloud->plan->device_count && !cloud->healing_ends; i++) {
+        struct device    *device = cloud->device[i];
+        struct task_visit visit;
+
+        if (!device || device->state != DEVICE_IN_SERVICE)
+            continue;
+        task_visit(&visit, device->env);
+        quorum_count_shards(device, device->rings, &cloud->directory, &total);
+        task_visit_end(&visit);
+    }
     cloud->unavailable = total;
     gauge_set(repair_shards_unavailable, total.shards);
     gauge_set(repair_objects_unavailable, total.entries);
@@ -217,39 +240,49 @@ int healing_set(struct cloud *cloud, const json_t *request, json_t **ret_answer,
 
 /* --- Status. --- */
 
-WAITS static int handle_status(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+/* The reply, as it is summed up over the loops. */
+struct report {
+    Rs__HealingStatusReply *r;
+    struct arena           *arena;
+    bool                    any;   /* A loop with a device in service was counted. */
+};
+
+static void add_mending(struct report *report, const struct mend_status *mend)
 {
-    struct cloud           *cloud = ctx;
-    Rs__HealingStatusReply *r = arena_new(&reply->arena, Rs__HealingStatusReply);
+    Rs__HealingStatusReply *r = report->r;
+
+    r->walking |= mend->walking;
+    if (mend->devices)
+        r->walks = report->any && r->walks < mend->walks ? r->walks : mend->walks;
+    report->any = report->any || mend->devices;
+    r->repair_paused = mend->paused;
+    r->blobs_queued += mend->blobs_queued;
+    r->blobs_endangered += mend->blobs_endangered;
+    r->blobs_degraded += mend->blobs_degraded;
+    r->blobs_lost += mend->blobs_lost;
+    r->estimated |= mend->estimated;
+    r->fragments_looked += mend->fragments_looked;
+    r->fragments_left += mend->fragments_left;
+    r->bytes_written += mend->bytes_written;
+    r->blobs_failed += mend->blobs_failed;
+    if (r->seconds_left >= 0 && (mend->seconds_left < 0 || mend->seconds_left > r->seconds_left))
+        r->seconds_left = mend->seconds_left;
+}
+
+static int add_status(struct cloud_loop *loop, void *arg)
+{
+    struct report          *report = arg;
+    Rs__HealingStatusReply *r = report->r;
     struct scrub_status     device;
     struct mend_status      mend;
 
-    (void)request;
-    if (!cloud->mend || !cloud->scrub || cloud->stopping)
-        return error_set(err, -E_UNAVAILABLE, "this node has no devices in service");
-    if (!r)
-        return -ENOMEM;
-    rs__healing_status_reply__init(r);
-    mend_status(cloud->mend, &mend);
-    r->walking = mend.walking;
-    r->walks = mend.walks;
-    r->repair_paused = mend.paused;
-    r->scrub_paused = scrub_paused(cloud->scrub);
-    r->blobs_queued = mend.blobs_queued;
-    r->blobs_endangered = mend.blobs_endangered;
-    r->blobs_degraded = mend.blobs_degraded;
-    r->blobs_lost = mend.blobs_lost;
-    r->estimated = mend.estimated;
-    r->shards_unavailable = cloud->unavailable.shards;
-    r->objects_unavailable = cloud->unavailable.entries;
-    r->fragments_looked = mend.fragments_looked;
-    r->fragments_left = mend.fragments_left;
-    r->bytes_written = mend.bytes_written;
-    r->blobs_failed = mend.blobs_failed;
-    r->seconds_left = mend.seconds_left;
-    r->scrub = arena_array(&reply->arena, Rs__ScrubbedDevice *, SCRUB_DEVICES_MAX);
-    for (uint32_t i = 0; r->scrub && scrub_status(cloud->scrub, i, &device); i++) {
-        Rs__ScrubbedDevice *d = arena_new(&reply->arena, Rs__ScrubbedDevice);
+    if (!loop->mend || !loop->scrub)
+        return -E_UNAVAILABLE;
+    mend_status(loop->mend, &mend);
+    add_mending(report, &mend);
+    r->scrub_paused = scrub_paused(loop->scrub);
+    for (uint32_t i = 0; r->n_scrub < SCRUB_DEVICES_MAX && scrub_status(loop->scrub, i, &device); i++) {
+        Rs__ScrubbedDevice *d = arena_new(report->arena, Rs__ScrubbedDevice);
         if (!d)
             return -ENOMEM;
         rs__scrubbed_device__init(d);
@@ -260,8 +293,31 @@ WAITS static int handle_status(void *ctx, const struct rpc_request *request, str
         d->seconds_left = device.seconds_left;
         d->round_began_s = device.round_began_s;
         d->chunks_quarantined = device.chunks_quarantined;
-        r->scrub[r->n_scrub++] = d;
+        size_t at = r->n_scrub++;
+        for (; at > 0 && r->scrub[at - 1]->device > d->device; at--)
+            r->scrub[at] = r->scrub[at - 1];
+        r->scrub[at] = d;
     }
+    return 0;
+}
+
+WAITS static int handle_status(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+{
+    struct cloud           *cloud = ctx;
+    Rs__HealingStatusReply *r = arena_new(&reply->arena, Rs__HealingStatusReply);
+
+    (void)request;
+    if (!r)
+        return -ENOMEM;
+    rs__healing_status_reply__init(r);
+    r->scrub = arena_array(&reply->arena, Rs__ScrubbedDevice *, SCRUB_DEVICES_MAX);
+    if (!r->scrub)
+        return -ENOMEM;
+    int rc = cloud->operable && !cloud->stopping ? cloud_on_loops(cloud, add_status, &(struct report) { r, &reply->arena, false }) : -E_UNAVAILABLE;
+    if (rc)
+        return rc == -ENOMEM ? rc : error_set(err, rc, "this node has no devices in service");
+    r->shards_unavailable = cloud->unavailable.shards;
+    r->objects_unavailable = cloud->unavailable.entries;
     reply->head = &r->base;
     return 0;
 }
@@ -270,7 +326,6 @@ void healing_init(struct cloud *cloud)
 {
     rpc_register(cloud->rpc, METHOD_HEALING_STATUS, "healing-status", &rs__healing_status__descriptor, &rs__healing_status_reply__descriptor,
                  handle_status, cloud);
-    lost_init(cloud);
 }
 
 static json_t *scrub_json(const Rs__HealingStatusReply *r)

@@ -224,14 +224,13 @@ static void check_drives_of(const struct judging *j, uint32_t node)
 
     for (uint32_t i = 0; i < j->plan->device_count; i++) {
         const struct cloud_device *d = &j->plan->devices[i];
-        const struct device *here = j->cloud->device[i];
         if (d->node != node || d->left)
             continue;
         if (directory->device_up(directory->ctx, d->id)) {
             check_space(j, i);
             continue;
         }
-        const char *why = here && here->failure[0] ? here->failure : j->cloud->out[i];
+        const char *why = cloud_device_failure(j->cloud, i);
         snprintf(fix, sizeof fix,
                  "mount an empty drive at its path, then run 'ringstack repair replace %u' on node %u", d->id,
                  node);

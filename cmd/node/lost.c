@@ -23,7 +23,7 @@ enum {
 };
 
 struct page {
-    struct cloud *cloud;
+    struct cloud_loop *loop;
     struct device *device;
     struct arena *reply_arena;
     Rs__LostListReply *reply;
@@ -85,7 +85,7 @@ static int add_entry(struct page *page, const struct batch *batch, struct slice 
 WAITS static int probe(struct page *page, struct batch *batch)
 {
     enum mend_fate fate[MEND_BATCH];
-    int rc = batch->extents ? mend_probe(page->cloud->mend, batch->extent, batch->extents, fate) : 0;
+    int rc = batch->extents ? mend_probe(page->loop->mend, batch->extent, batch->extents, fate) : 0;
 
     for (uint32_t i = 0; i < batch->extents && rc == 0; i++) {
         uint32_t row = batch->row_of[i];
@@ -116,7 +116,7 @@ WAITS static int add_parts(struct page *page, struct batch *batch, uint32_t row,
     if (parts.more)
         range.prefix = name_parts(&prefix, group->blob.data, -1);
     while (rc == 0 && parts.more) {
-        rc = row_list(page->cloud->rows, &batch->root, &range, page->deadline, &batch->arena, &parts, NULL);
+        rc = row_list(page->loop->rows, &batch->root, &range, page->deadline, &batch->arena, &parts, NULL);
         for (uint32_t i = 0; rc == 0 && i < parts.count; i++) {
             range.after = parts.entries[i].name;
             for (size_t e = 0; rc == 0 && e < parts.entries[i].value->n_extents; e++)
@@ -132,13 +132,13 @@ WAITS static int add_parts(struct page *page, struct batch *batch, uint32_t row,
 /* The blobs that a copy shares. */
 WAITS static int add_shared(struct page *page, struct batch *batch, uint32_t row, const Rs__Extent *holder)
 {
-    const struct row_view *view = row_rings_view(page->cloud->rings, blob_share_replicas(holder));
+    const struct row_view *view = row_rings_view(page->loop->rings, blob_share_replicas(holder));
     struct blob_share share = {.count = 0};
 
     if (!view)
         return -E_UNAVAILABLE;
     struct ring *ring = ring_ref(view->ring);
-    int rc = blob_share_read(page->cloud->rows, ring, pb_slice(holder->share), page->deadline, &batch->arena,
+    int rc = blob_share_read(page->loop->rows, ring, pb_slice(holder->share), page->deadline, &batch->arena,
                              &share, NULL);
     ring_unref(ring);
     if (rc == -E_UNAVAILABLE || rc == -ENOENT) {
@@ -160,7 +160,7 @@ WAITS static int add_extents(struct page *page, struct batch *batch, uint32_t ro
 
         if (disk_row(batch->name[row])) {
             const struct policy *policy =
-                page->cloud->directory.policy(page->cloud, (uint16_t)extent->policy);
+                page->loop->cloud->directory.policy(page->loop->cloud, (uint16_t)extent->policy);
 
             extent->k = policy ? disk_extent_k(batch->name[row], value, extent) : 0;
             extent->m = policy ? policy->m : 0;
@@ -180,7 +180,7 @@ WAITS static bool is_outdated(struct page *page, struct batch *batch, uint32_t r
 {
     struct row_state now;
 
-    return row_read(page->cloud->rows, &batch->root, batch->name[row], ROW_META, page->deadline,
+    return row_read(page->loop->rows, &batch->root, batch->name[row], ROW_META, page->deadline,
                     &batch->arena, &now, NULL) == 0 &&
            ballot_compare(now.ballot, batch->ballot[row]) != 0;
 }
@@ -239,15 +239,15 @@ WAITS static int check_rows(struct page *page, struct batch *batch, const struct
 /* Is the shard this drive's to check? Then references its ring. */
 WAITS static bool take_shard(struct page *page, struct batch *batch, bool *ret_quorum)
 {
-    struct cloud *cloud = page->cloud;
+    struct cloud *cloud = page->loop->cloud;
     struct shard_record record;
     struct ring_set set;
     bool member = false;
 
     if (gc_shard_record(page->device, batch->root.id, &record) ||
-        !row_rings_view(cloud->rings, record.replicas))
+        !row_rings_view(page->loop->rings, record.replicas))
         return false;
-    struct ring *ring = row_rings_view(cloud->rings, record.replicas)->ring;
+    struct ring *ring = row_rings_view(page->loop->rings, record.replicas)->ring;
     ring_lookup(ring, ring_partition(ring, slice_of(batch->root.id, SHARD_ID_BYTES)), &set);
     for (uint32_t i = 0; i < set.count; i++)
         member = member || set.device[i] == page->device->id;
@@ -294,13 +294,12 @@ WAITS static int check_batch(struct page *page, struct batch *batch, struct row_
 
 WAITS static int fill_page(struct page *page, struct row_key *cursor)
 {
-    struct cloud *cloud = page->cloud;
+    struct cloud *cloud = page->loop->cloud;
     struct batch *batch = malloc(sizeof *batch);
     int64_t until = env_now(cloud->env) + PAGE_MS * NS_PER_MS;
     int rc = batch ? 0 : -ENOMEM;
 
-    while (rc == 0 && cursor->size && page->reply->n_entries < ENTRIES_MAX && env_now(cloud->env) < until &&
-           !cloud->healing_ends) {
+    while (rc == 0 && cursor->size && page->reply->n_entries < ENTRIES_MAX && env_now(cloud->env) < until) {
         memset(batch, 0, sizeof *batch);
         arena_init(&batch->arena, ARENA_BYTES);
         rc = check_batch(page, batch, cursor);
@@ -313,17 +312,15 @@ WAITS static int fill_page(struct page *page, struct row_key *cursor)
 WAITS static int handle_list(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
                              struct error *err)
 {
-    struct cloud *cloud = ctx;
+    struct cloud_loop *loop = ctx;
     const Rs__LostList *head = (const Rs__LostList *)request->message->head;
-    struct page page = {.cloud = cloud, .reply_arena = &reply->arena, .deadline = request->deadline};
+    struct page page = {.loop = loop, .reply_arena = &reply->arena, .deadline = request->deadline};
     struct row_key cursor = {.bytes = {ROW_KEY_HEAD}, .size = 1};
 
     if (!head || head->device >= RING_NONE || head->from.len > ROW_KEY_MAX ||
         (head->from.len && head->from.data[0] != ROW_KEY_HEAD))
         return error_set(err, -E_SYNTAX, "malformed request for lost objects");
-    page.device = cloud->mend && !cloud->healing_ends
-                      ? storage_service_device(cloud->service, (uint16_t)head->device)
-                      : NULL;
+    page.device = loop->mend ? storage_service_device(loop->service, (uint16_t)head->device) : NULL;
     if (!page.device || page.device->state != DEVICE_IN_SERVICE)
         return error_set(err, -E_DEVICE, "the drive is not in service");
     page.reply = record_new(&reply->arena, &rs__lost_list_reply__descriptor);
@@ -334,9 +331,7 @@ WAITS static int handle_list(void *ctx, const struct rpc_request *request, struc
         memcpy(cursor.bytes, head->from.data, head->from.len);
         cursor.size = head->from.len;
     }
-    wait_group_add(&cloud->healing, 1); /* The drives stay open. */
     int rc = fill_page(&page, &cursor);
-    wait_group_done(&cloud->healing);
     if (rc)
         return rc;
     page.reply->next = pb_data(arena_dup(&reply->arena, slice_of(cursor.bytes, cursor.size)));
@@ -344,10 +339,10 @@ WAITS static int handle_list(void *ctx, const struct rpc_request *request, struc
     return page.reply->next.len == cursor.size ? 0 : -ENOMEM;
 }
 
-void lost_init(struct cloud *cloud)
+void lost_init(struct cloud_loop *loop)
 {
-    rpc_register(cloud->rpc, METHOD_LOST_LIST, "lost-list", &rs__lost_list__descriptor,
-                 &rs__lost_list_reply__descriptor, handle_list, cloud);
+    rpc_register(loop->rpc, METHOD_LOST_LIST, "lost-list", &rs__lost_list__descriptor,
+                 &rs__lost_list_reply__descriptor, handle_list, loop);
 }
 
 /* --- For the operator. --- */

@@ -28,6 +28,7 @@ static bool is_up(const struct cloud *cloud, uint16_t device)
 
 static void declared_anew(struct cloud *cloud)
 {
+    task_exclusive();
     memset(cloud->declared_lost, 0, sizeof cloud->declared_lost);
 }
 
@@ -35,6 +36,7 @@ static void take_declared(struct cloud *cloud, const struct control_entry *entry
 {
     uint64_t device;
 
+    task_exclusive();
     if (slice_u64(slice_from(entry->key, strlen(PREFIX)), &device) && device < RING_NONE)
         cloud->declared_lost[device] = !deleted;
 }

@@ -28,6 +28,7 @@ WAITS int recover_begin(struct cloud *cloud, const json_t *request, json_t **ret
 /* {"device": N, "from": [BYTE...]}, both optional at first. Answers "entries", and in "next" the request for the next page, if any. */
 WAITS int lost_list(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 /* Registers the RPC method behind lost_list(). */
-void lost_init(struct cloud *cloud);
+struct cloud_loop;
+void lost_init(struct cloud_loop *loop);
 
 #endif

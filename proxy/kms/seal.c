@@ -3,6 +3,7 @@
  * A blob: format (1 byte), number of the material (4, big-endian), project and id of the key (each with its length, 16 bits,
  * little-endian), salt (16 bytes), and a box (proxy/object/crypt.h) by the key that follows from material and salt, so that no
  * key ever seals twice. All before the salt, and the encryption context, are authenticated with it. */
+#include "base/loops.h"
 #include "proxy/kms/private.h"
 
 #include "base/bytes.h"
@@ -238,11 +239,15 @@ int kms_managed_key(struct kms *kms, struct slice project, const char *alias, co
 int kms_data_key_new(struct kms *kms, const struct kms_caller *caller, struct slice project, struct slice name,
                      struct slice context, struct arena *arena, struct kms_data_key *ret, struct error *err)
 {
-    struct kms_key key;
-    int            rc = !caller->who ? kms_fail(err, KMS_ACCESS_DENIED)
-                        : name.size  ? kms_find(kms, project, name, false, arena, &key, err)
-                                     : kms_managed_key(kms, project, "alias/" KMS_S3_ALIAS, S3_KEY_DESCRIPTION, arena, &key, err);
+    struct kms_key    key;
+    struct task_visit visit;
 
+    if (!caller->who)
+        return kms_fail(err, KMS_ACCESS_DENIED);
+    task_visit(&visit, kms->options.env);   /* The records are the control loop's. */
+    int rc = name.size ? kms_find(kms, project, name, false, arena, &key, err)
+                       : kms_managed_key(kms, project, "alias/" KMS_S3_ALIAS, S3_KEY_DESCRIPTION, arena, &key, err);
+    task_visit_end(&visit);
     if (rc == 0)
         rc = kms_allowed(caller, &key, KMS_DO_GENERATE_DATA_KEY, context, err);
     if (rc == 0)
@@ -261,8 +266,11 @@ int kms_data_key_open(struct kms *kms, const struct kms_caller *caller, struct s
 {
     struct kms_key key;
     struct slice   plain;
-    int            rc = kms_find_by_blob(kms, blob, arena, &key, err);
+    struct task_visit visit;
 
+    task_visit(&visit, kms->options.env);
+    int rc = kms_find_by_blob(kms, blob, arena, &key, err);
+    task_visit_end(&visit);
     if (rc == 0)
         rc = kms_allowed(caller, &key, KMS_DO_DECRYPT, context, err);
     if (rc == 0)

@@ -129,26 +129,23 @@ int account_update(struct object_service *s, struct slice account, const struct 
 
 /* --- Quota. --- */
 
-static struct quota_slot *quota_slot(struct object_service *s, struct slice account)
-{
-    return &s->quota[XXH3_64bits(account.data, account.size) % QUOTA_CACHE_SLOTS];
-}
-
 void quota_forget(struct object_service *s, struct slice account)
 {
-    quota_slot(s, account)->until = 0;
+    service_changed(s, XXH3_64bits(account.data, account.size));
 }
 
 int account_room(struct object_service *s, struct slice account, int64_t deadline, uint64_t *ret_room,
                  struct error *err)
 {
-    struct quota_slot *slot = quota_slot(s, account);
+    uint64_t           hash = XXH3_64bits(account.data, account.size);
+    struct quota_slot *slot = &s->quota[hash % QUOTA_CACHE_SLOTS];
+    uint32_t           stamp = service_stamp(s, hash);
     int64_t            now = env_now(s->options.env);
     struct shard_stats used;
     uint64_t           quota;
     int                rc;
 
-    if (slot->until <= now || !slice_equal(slice_str(slot->name), account)) {
+    if (slot->until <= now || slot->stamp != stamp || !slice_equal(slice_str(slot->name), account)) {
         Rs__AccountConfig *config;
         struct arena       arena;
 
@@ -159,6 +156,7 @@ int account_room(struct object_service *s, struct slice account, int64_t deadlin
         if (rc == 0) {
             memcpy(slot->name, account.data, account.size);
             slot->name[account.size] = 0;
+            slot->stamp = stamp;
             slot->limited = config->limited;
             slot->bytes = config->quota_bytes;
             slot->until = now + QUOTA_CACHE_MS * NS_PER_MS;

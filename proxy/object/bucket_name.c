@@ -75,7 +75,8 @@ static void forget(struct object_service *s, struct slice domain, struct slice n
 {
     uint64_t hash;
 
-    slot_of(s, domain, name, &hash)->until = 0;
+    slot_of(s, domain, name, &hash);
+    service_changed(s, hash);
 }
 
 WAITS static int claim_update(struct object_service *s, struct slice domain, struct slice name,
@@ -154,18 +155,20 @@ int bucket_account(struct object_service *s, struct slice domain, struct slice n
 {
     uint64_t            hash;
     struct bucket_slot *slot = slot_of(s, domain, name, &hash);
+    uint32_t            stamp = service_stamp(s, hash);
     uint64_t            claimed_us;
     int                 rc = 0;
 
     if (name.size == 0 || name.size > CONTAINER_NAME_MAX)
         return error_set(err, -ENOENT, "there is no such bucket");
-    if (!fresh && slot->hash == hash && slot->until > env_now(s->options.env)) {
+    if (!fresh && slot->hash == hash && slot->stamp == stamp && slot->until > env_now(s->options.env)) {
         *ret_account = arena_dup(arena, slice_of(slot->account, slot->size));
     } else {
         rc = bucket_claim_read(s, domain, name, deadline, arena, ret_account, &claimed_us, err);
         if (rc)
             return rc;
         slot->hash = hash;
+        slot->stamp = stamp;
         slot->until = env_now(s->options.env) + BUCKET_CACHE_MS * NS_PER_MS;
         slot->size = (uint16_t)ret_account->size;
         memcpy(slot->account, ret_account->data, ret_account->size);

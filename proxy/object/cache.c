@@ -56,6 +56,7 @@ void cache_put(struct object_service *s, struct container *container)
     struct cached  *c = *at;
 
     if (c) {
+        c->stamp = service_stamp(s, hash);
         /* Two readers may cross: the newer version of the same container wins. */
         if (memcmp(c->container->shard.id, container->shard.id, SHARD_ID_BYTES) == 0 &&
             ballot_compare(c->container->shard.config, container->shard.config) >= 0)
@@ -68,6 +69,7 @@ void cache_put(struct object_service *s, struct container *container)
     if (!c)
         return;   /* It is only a cache. */
     c->hash = hash;
+    c->stamp = service_stamp(s, hash);
     c->container = container_ref(container);
     *at = c;
     lru_in(s, c);
@@ -81,7 +83,7 @@ struct container *cache_get(struct object_service *s, struct slice account, stru
 {
     struct cached *c = *cache_find(s, account, name, cache_hash(account, name));
 
-    if (!c)
+    if (!c || c->stamp != service_stamp(s, c->hash))
         return NULL;
     if (s->newest != c) {
         lru_out(s, c);
@@ -92,8 +94,11 @@ struct container *cache_get(struct object_service *s, struct slice account, stru
 
 void cache_drop(struct object_service *s, struct slice account, struct slice name, const struct container *only)
 {
-    struct cached **at = cache_find(s, account, name, cache_hash(account, name));
+    uint64_t        hash = cache_hash(account, name);
+    struct cached **at = cache_find(s, account, name, hash);
 
+    if (!only)
+        service_changed(s, hash);
     if (*at && (!only || (*at)->container == only))
         cache_remove(s, at);
 }

@@ -6,6 +6,7 @@
 
 #include "base/hex.h"
 #include "base/log.h"
+#include "base/loops.h"
 
 enum { KEY_ARENA_MAX = 64 * 1024, OPEN_ATTEMPTS_MAX = 4 };
 #define PREFIX "object/master-keys/"
@@ -35,6 +36,7 @@ WAITS static int key_load(struct crypt_keys *keys, struct slice id, uint32_t *re
     char                 text[sizeof PREFIX + 2 * CRYPT_KEY_ID_BYTES];
     struct control_entry entry;
     struct arena         arena;
+    struct task_visit    visit;
     int                  rc;
 
     if (id.size != CRYPT_KEY_ID_BYTES)
@@ -44,6 +46,7 @@ WAITS static int key_load(struct crypt_keys *keys, struct slice id, uint32_t *re
             *ret_at = i;
             return 0;
         }
+    task_visit(&visit, keys->env);
     arena_init(&arena, KEY_ARENA_MAX);
     rc = control_get(keys->control, path_of(id.data, text), &arena, &entry);
     if (rc == 0 && entry.value.size != CRYPT_KEY_BYTES)
@@ -53,11 +56,13 @@ WAITS static int key_load(struct crypt_keys *keys, struct slice id, uint32_t *re
     if (rc == 0) {
         struct master_key *k = &keys->keys[keys->count];
 
+        task_exclusive();
         memcpy(k->id, id.data, CRYPT_KEY_ID_BYTES);
         memcpy(k->key.bytes, entry.value.data, CRYPT_KEY_BYTES);
         *ret_at = keys->count++;
     }
     arena_done(&arena);
+    task_visit_end(&visit);
     return rc;
 }
 

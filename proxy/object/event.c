@@ -243,8 +243,7 @@ WAITS static int put_for(struct event_change *change, const Rs__EventRule *rule,
     if (rc || change->event.intent)
         return rc;
     counter_inc(s3_events_queued);
-    if (queues->ready)
-        queues->ready(queues->ready_ctx, rule->target, key, &change->event);
+    event_queue_tell(queues, rule->target, key, &change->event);
     return 0;
 }
 

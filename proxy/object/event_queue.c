@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "base/bytes.h"
+#include "base/loops.h"
 #include "proxy/object/service.h"
 
 #define SHARD_SEED UINT64_C(0xe7e2750000)
@@ -238,8 +239,8 @@ WAITS static int recount(struct event_queues *queues, struct event_backlog *back
     return rc;
 }
 
-int event_queue_admit(struct event_queues *queues, const char *target, uint32_t percent, int64_t deadline,
-                      struct error *err)
+WAITS static int admit(struct event_queues *queues, const char *target, uint32_t percent, int64_t deadline,
+                       struct error *err)
 {
     struct event_backlog uncached = fresh_backlog(target), *backlog = backlog_of(queues, target);
 
@@ -258,6 +259,30 @@ int event_queue_admit(struct event_queues *queues, const char *target, uint32_t 
                          target, (unsigned long long)backlog->limit);
     backlog->count++;
     return 0;
+}
+
+int event_queue_admit(struct event_queues *queues, const char *target, uint32_t percent, int64_t deadline,
+                      struct error *err)
+{
+    struct event_queues *first = queues->first ? queues->first : queues;
+    struct task_visit visit;
+
+    task_visit(&visit, first->env);
+    int rc = admit(first, target, percent, deadline, err);
+    task_visit_end(&visit);
+    return rc;
+}
+
+void event_queue_tell(struct event_queues *queues, const char *target, const struct event_key *key,
+                      const Rs__Event *event)
+{
+    struct event_queues *first = queues->first ? queues->first : queues;
+    struct task_visit visit;
+
+    task_visit(&visit, first->env);
+    if (first->ready)
+        first->ready(first->ready_ctx, target, key, event);
+    task_visit_end(&visit);
 }
 
 /* --- Events --- */

@@ -33,6 +33,7 @@ struct event_queues {
     struct row_client *rows;
     const struct ring *(*ring)(void *ctx); /* The index ring of accounts; NULL while there is none. */
     void *ring_ctx;
+    struct event_queues *first; /* Of a data loop: the control loop's, which keeps the backlogs and is told. */
     uint32_t node;
     uint64_t process;
     /* Told of each event that this process has made ready. Both borrow. May be NULL. */
@@ -60,6 +61,9 @@ void event_queue_set_limit(struct event_queues *queues, const char *target, uint
  * old, so a queue can pass its limit by what other nodes add in that time. */
 WAITS int event_queue_admit(struct event_queues *queues, const char *target, uint32_t percent,
                             int64_t deadline, struct error *err);
+/* Calls 'ready'. */
+WAITS void event_queue_tell(struct event_queues *queues, const char *target, const struct event_key *key,
+                            const Rs__Event *event);
 WAITS int event_queue_count(struct event_queues *queues, const char *target, int64_t deadline,
                             uint64_t *ret_count);
 

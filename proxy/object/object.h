@@ -78,6 +78,7 @@ struct object_service_options {
     /* The index ring of so many replicas (policy_row_replicas()); NULL when there is none. */
     const struct ring *(*index_ring)(void *ctx, uint8_t replicas);
     void              *index_ring_ctx;
+    struct object_service *first;        /* Of another loop: each sees the other's changes at once. Borrowed; may be NULL. */
     struct crypt_keys *keys;             /* Borrowed. NULL: no encryption by the service's own keys. */
     uint64_t           part_size_min;        /* 0: PART_SIZE_MIN. The simulator's are small. */
     struct event_queues *events;         /* event.h; borrowed. NULL: changes raise no events. */

@@ -16,6 +16,7 @@ int object_service_new(const struct object_service_options *options, struct obje
     if (!s)
         return error_set(err, -ENOMEM, "out of memory");
     s->options = *options;
+    s->options.first = options->first ? options->first : s;
     md5_lanes_init(&s->md5, options->env);
     s->account_replicas = options->account_replicas;
     for (uint32_t i = 0; i < options->policy_count && !options->account_replicas; i++)
@@ -70,12 +71,12 @@ const struct policy *service_policy_index(const struct object_service *s, uint32
 
 uint64_t service_now_us(struct object_service *s)
 {
-    uint64_t now = (uint64_t)(env_wall(s->options.env) / NS_PER_US);
+    uint64_t wall = (uint64_t)(env_wall(s->options.env) / NS_PER_US), last = s->options.first->last_us, now;
 
     /* Dialects show 10 us: two changes in one moment still get different times. */
-    if (now < s->last_us + 10)
-        now = s->last_us + 10;
-    s->last_us = now;
+    do
+        now = wall < last + 10 ? last + 10 : wall;
+    while (!atomic_compare_exchange_weak(&s->options.first->last_us, &last, now));
     return now;
 }
 

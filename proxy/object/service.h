@@ -7,6 +7,7 @@
 
 enum {
     CACHE_BUCKETS = 8192,
+    CHANGE_SLOTS = 4096,
     QUOTA_CACHE_SLOTS = 256,
     QUOTA_CACHE_MS = 2000,               /* A changed account quota binds after that. */
     BUCKET_CACHE_SLOTS = 512,
@@ -17,12 +18,14 @@ enum {
 struct cached {
     struct cached    *hash_next, *newer, *older;
     uint64_t          hash;
+    uint32_t          stamp;             /* service_stamp() */
     struct container *container;
 };
 
 struct quota_slot {
     char     name[ACCOUNT_NAME_MAX + 1];
     int64_t  until;                      /* env_now() */
+    uint32_t stamp;
     bool     limited;
     uint64_t bytes;
 };
@@ -30,6 +33,7 @@ struct quota_slot {
 struct bucket_slot {
     uint64_t hash;                       /* Of domain and name. */
     int64_t  until;                      /* env_now() */
+    uint32_t stamp;
     char     account[ACCOUNT_NAME_MAX];
     uint16_t size;
 };
@@ -42,7 +46,8 @@ struct dirty {
 struct object_service {
     struct object_service_options options;
     uint8_t        account_replicas;     /* Of the widest index ring. */
-    uint64_t       last_us;              /* Times given out do not repeat. */
+    _Atomic uint64_t last_us;            /* Of the first: times given out do not repeat. */
+    _Atomic uint32_t changes[CHANGE_SLOTS];   /* Of the first: see service_stamp(). */
     struct cached *buckets[CACHE_BUCKETS];
     struct cached *newest, *oldest;
     uint32_t       cached_count;
@@ -53,6 +58,10 @@ struct object_service {
     struct md5_lanes md5;
     bool           flushing;             /* A task carries statistics upwards. */
 };
+
+/* What is cached under a hash holds while the stamp is the same: a change on any loop makes another. */
+static inline uint32_t service_stamp(struct object_service *s, uint64_t hash) { return s->options.first->changes[hash % CHANGE_SLOTS]; }
+static inline void service_changed(struct object_service *s, uint64_t hash) { s->options.first->changes[hash % CHANGE_SLOTS]++; }
 
 /* A shard with a ring that is held over waits. */
 struct held {

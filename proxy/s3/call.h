@@ -225,9 +225,9 @@ int  s3_copy_source(struct s3_call *c, struct s3_copy_from *ret_from);
 /* The object that the request is about. 'meta' may be NULL, 'size' UINT64_MAX: unknown. */
 void s3_log_object(struct s3_call *c, const Rs__ObjectMeta *meta, uint64_t size);
 /* A copy has read this object; told to the log of its bucket. */
-void s3_log_copied(struct s3_call *c, const struct container *source, struct slice key, uint64_t size);
+WAITS void s3_log_copied(struct s3_call *c, const struct container *source, struct slice key, uint64_t size);
 /* One key of DeleteObjects: the version that was asked for, the one that was deleted or made. 'code': S3_*, or 0. */
-void s3_log_deleted(struct s3_call *c, struct slice key, struct slice asked, struct slice version, int code);
+WAITS void s3_log_deleted(struct s3_call *c, struct slice key, struct slice asked, struct slice version, int code);
 /* The call's own bucket was deleted: its log is written before the client hears of that (but for S3_LOG_LAST_MS at most),
  * and what was to go into it is forgotten. */
 enum { S3_LOG_LAST_MS = 5000 };

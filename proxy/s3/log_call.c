@@ -182,7 +182,7 @@ static void describe(struct s3_call *c, const struct log_source *source, char ad
     conn_tls_names(c->rq->conn, &r->tls, &r->cipher);
 }
 
-static void add(struct s3_call *c, const Rs__LogSettings *settings, const struct log_source *source,
+WAITS static void add(struct s3_call *c, const Rs__LogSettings *settings, const struct log_source *source,
                 const struct log_record *r)
 {
     struct text  line = { .limit = LOG_RECORD_BYTES_MAX };
@@ -199,7 +199,7 @@ static void add(struct s3_call *c, const Rs__LogSettings *settings, const struct
     text_done(&line);
 }
 
-static void log_change(struct s3_call *c, const struct s3_logged *l, struct log_record *r)
+WAITS static void log_change(struct s3_call *c, const struct s3_logged *l, struct log_record *r)
 {
     r->operation = change_of(c);
     if (!r->operation.size || c->shown || r->status >= 400 || !logging_lists(l->settings, c->key))
@@ -209,7 +209,7 @@ static void log_change(struct s3_call *c, const struct s3_logged *l, struct log_
     add(c, l->settings, &l->source, r);
 }
 
-static void log_request(struct s3_call *c, const struct s3_logged *l)
+WAITS static void log_request(struct s3_call *c, const struct s3_logged *l)
 {
     struct http_outcome outcome = http_outcome(c->rq);
     char                address[CONN_ADDRESS_MAX];

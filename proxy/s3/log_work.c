@@ -5,6 +5,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "base/loops.h"
 #include "proxy/s3/call.h"
 
 COUNTER(s3_log_objects, "Objects with S3 server access logs that were written.");
@@ -339,16 +340,17 @@ void logs_add(struct s3_logs *logs, const Rs__LogSettings *settings, const struc
               struct slice record, struct arena *arena)
 {
     struct log_place place;
+    struct task_visit visit;
     bool             full = false;
 
+    task_visit(&visit, logs->env);
     if (!place_of(logs, settings, source, event_us, arena, &place) ||
-        log_queue_add(&logs->queue, &place, record, &full) != 0) {
+        log_queue_add(&logs->queue, &place, record, &full) != 0)
         counter_inc(s3_log_dropped);
-        return;
-    }
-    gauge_set(s3_log_bytes, logs->queue.bytes);
-    if (full || place.due < logs->wakes || log_queue_crowded(&logs->queue))
+    else if (full || place.due < logs->wakes || log_queue_crowded(&logs->queue))
         waitq_wake_all(&logs->wake);
+    gauge_set(s3_log_bytes, logs->queue.bytes);
+    task_visit_end(&visit);
 }
 
 static bool is_running(const struct s3_logs *logs, struct slice target)
@@ -374,8 +376,8 @@ WAITS static int may_log(const struct delivery *d, const struct log_source *sour
     return rc;
 }
 
-int logs_flush(struct s3_logs *logs, const Rs__LogSettings *settings, const struct log_source *source, bool always,
-               int64_t deadline, struct arena *arena, struct slice *ret_key, struct error *err)
+WAITS static int flush(struct s3_logs *logs, const Rs__LogSettings *settings, const struct log_source *source, bool always,
+                       int64_t deadline, struct arena *arena, struct slice *ret_key, struct error *err)
 {
     uint64_t        now = wall_us(logs);
     struct delivery d = { .logs = logs, .settings = settings, .deadline = deadline, .always = always };
@@ -403,24 +405,42 @@ int logs_flush(struct s3_logs *logs, const Rs__LogSettings *settings, const stru
     return rc;
 }
 
+int logs_flush(struct s3_logs *logs, const Rs__LogSettings *settings, const struct log_source *source, bool always,
+               int64_t deadline, struct arena *arena, struct slice *ret_key, struct error *err)
+{
+    struct task_visit visit;
+
+    task_visit(&visit, logs->env);
+    int rc = flush(logs, settings, source, always, deadline, arena, ret_key, err);
+    task_visit_end(&visit);
+    return rc;
+}
+
 int logs_change(struct s3_logs *logs, const Rs__LogSettings *from, const Rs__LogSettings *to, const struct log_source *source,
                 bool always, int64_t deadline, struct arena *arena, struct slice *ret_key, struct error *err)
 {
     uint64_t         now = wall_us(logs);
     struct slice     old = logging_target(arena, from, source, now);
     struct log_place place;
+    struct task_visit visit;
     int              rc = logs_flush(logs, from, source, always, deadline, arena, ret_key, err);
 
     if (rc != -E_FORBIDDEN || !to || to->journal != from->journal)
         return rc;
     if (!old.data || !place_of(logs, to, source, now, arena, &place))
         return -ENOMEM;
+    task_visit(&visit, logs->env);
     counter_add(s3_log_dropped, log_queue_move(&logs->queue, old, &place));
+    task_visit_end(&visit);
     return logs_flush(logs, to, source, always, deadline, arena, ret_key, err);
 }
 
 void logs_drop(struct s3_logs *logs, struct slice account, struct slice bucket)
 {
+    struct task_visit visit;
+
+    task_visit(&visit, logs->env);
     counter_add(s3_log_refused, log_queue_drop(&logs->queue, account, bucket));
     gauge_set(s3_log_bytes, logs->queue.bytes);
+    task_visit_end(&visit);
 }

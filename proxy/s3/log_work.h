@@ -31,8 +31,8 @@ struct logs_options {
 int  logs_new(const struct logs_options *options, struct s3_logs **ret_logs, struct error *err);
 uint32_t logs_roll_s(const struct s3_logs *logs);
 
-/* Copies the record of a request that came at 'event_us'; drops it when the queue is full. Never waits. */
-void logs_add(struct s3_logs *logs, const Rs__LogSettings *settings, const struct log_source *source, uint64_t event_us,
+/* Copies the record of a request that came at 'event_us'; drops it when the queue is full. Waits for nothing but the control loop. */
+WAITS void logs_add(struct s3_logs *logs, const Rs__LogSettings *settings, const struct log_source *source, uint64_t event_us,
               struct slice record, struct arena *arena);
 
 /* Writes what there is for the target of these settings, and waits for it; 'always': an object even if that is nothing.
@@ -46,7 +46,7 @@ WAITS int logs_change(struct s3_logs *logs, const Rs__LogSettings *from, const R
                       const struct log_source *source, bool always, int64_t deadline, struct arena *arena,
                       struct slice *ret_key, struct error *err);
 /* The bucket is gone: so is what was to go into it. */
-void logs_drop(struct s3_logs *logs, struct slice account, struct slice bucket);
+WAITS void logs_drop(struct s3_logs *logs, struct slice account, struct slice bucket);
 
 /* Writes everything, each once. Before the object service ends. */
 WAITS void logs_stop(struct s3_logs *logs, int64_t deadline);

@@ -461,8 +461,8 @@ static void describe_request(void *ctx, struct event_cause *cause)
         cause->created = EVENT_COPY;
 }
 
-void notifier_add_origin(struct notifier *notifier, struct http_request *rq, struct event_origin *origin)
+void notifier_add_origin(struct event_queues *queues, struct http_request *rq, struct event_origin *origin)
 {
     *origin = (struct event_origin){.request_id = rq->trace, .describe = describe_request, .ctx = rq};
-    event_origin_add(notifier->options.queues, origin);
+    event_origin_add(queues, origin);
 }

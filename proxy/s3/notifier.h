@@ -32,6 +32,6 @@ bool notifier_supported(const struct notifier *notifier);
 bool notifier_offers(const struct notifier *notifier, const char *target, struct slice project);
 
 /* Describes an S3 or Swift request to the events that it causes, until event_origin_remove(). */
-void notifier_add_origin(struct notifier *notifier, struct http_request *rq, struct event_origin *origin);
+void notifier_add_origin(struct event_queues *queues, struct http_request *rq, struct event_origin *origin);
 
 #endif

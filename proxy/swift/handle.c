@@ -179,6 +179,11 @@ WAITS static int plain_page(struct call *c)
     return dispatch(c);
 }
 
+WAITS static void log_in(void *identity, struct http_request *rq)
+{
+    identity_auth_v1(identity, rq);
+}
+
 void swift_handle(void *ctx, struct http_request *rq)
 {
     struct swift *swift = ctx;
@@ -190,7 +195,7 @@ void swift_handle(void *ctx, struct http_request *rq)
     rc = remap_path(&c);
     if (rc == 0 && (slice_equal(rq->path, SLICE("/auth/v1.0")) || slice_equal(rq->path, SLICE("/auth/v1")))) {
         rq->action = "auth.v1";
-        identity_auth_v1(swift->identity, rq);
+        http_serve_on_control(rq, log_in, swift->identity);
         return;
     }
     if (rc == 0)

@@ -1,0 +1,203 @@
+/* The object service and its port. Each loop has its own service, Swift and S3; what writes to the control store
+ * or works in the background (IAM, STS, KMS, lifecycle, access logs, notifications) is the control loop's alone. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cmd/node/cloud_aws.h"
+#include "cmd/node/cloud_events.h"
+#include "cmd/node/cloud_private.h"
+#include "proxy/aws/auth.h"
+#include "proxy/iam/web_keys.h"
+#include "proxy/s3/lifecycle_work.h"
+#include "proxy/s3/log_work.h"
+#include "proxy/s3/notifier.h"
+#include "proxy/swift/swift.h"
+
+static bool copies_may_share(void *loop)
+{
+    return cluster_all_have(((struct cloud_loop *)loop)->cloud, NODE_SHARES_BLOBS);
+}
+
+static int start_service(struct cloud_loop *loop, void *err)
+{
+    struct cloud *cloud = loop->cloud;
+    const struct cloud_plan *plan = cloud->plan;
+    struct object_service_options options = {.env = loop->env,
+                                             .rows = loop->rows,
+                                             .blobs = loop->blobs,
+                                             .directory = cloud->directory,
+                                             .policies = plan->policies,
+                                             .policy_count = plan->policy_count,
+                                             .account_replicas = cloud_root_replicas(plan),
+                                             .classes = plan->classes,
+                                             .class_count = plan->class_count,
+                                             .index_ring = cloud_loop_index_ring,
+                                             .index_ring_ctx = loop,
+                                             .events = loop->events,
+                                             .first = cloud->loop[0].objects,
+                                             .keys = cloud->object_keys,
+                                             .copies_may_share = copies_may_share};
+
+    return object_service_new(&options, &loop->objects, err);
+}
+
+int cloud_objects_start(struct cloud *cloud, struct error *err)
+{
+    int rc = cloud_on_loops(cloud, start_service, err);
+
+    cloud->objects = cloud->loop[0].objects;
+    return rc;
+}
+
+/* The two dialects share the object port, with what AWS has beside S3. */
+struct dialects {
+    struct cloud_loop *loop;
+    struct http_server *server;
+    struct swift swift;
+    struct s3 s3;
+    struct etag_slot etag_cache[ETAG_CACHE_SLOTS];
+};
+
+static bool is_aws_call(const struct dialects *dialects, const struct http_request *rq)
+{
+    struct slice bucket;
+
+    if (!aws_claims(rq))
+        return false;
+    (void)s3_host_bucket(&dialects->s3, rq->host, &bucket);
+    return bucket.size == 0;
+}
+
+WAITS static void objects_handle(void *ctx, struct http_request *rq)
+{
+    struct dialects *dialects = ctx;
+    struct event_origin origin;
+
+    notifier_add_origin(dialects->loop->events, rq, &origin);
+    if (swift_claims_host(&dialects->swift, rq) && !s3_auth_present(rq))
+        swift_handle(&dialects->swift, rq);
+    else if (is_aws_call(dialects, rq))
+        http_serve_on_control(rq, aws_handle, dialects->loop->cloud->aws);
+    else if (s3_claims(&dialects->s3, rq))
+        s3_handle(&dialects->s3, rq);
+    else
+        swift_handle(&dialects->swift, rq);
+    event_origin_remove(&origin);
+}
+
+/* As many requests at a time as keep the processor and all drives busy; more would only wait for them, and in no fair order. */
+enum { TURNS_A_DEVICE = 10, TURNS_MAX = HTTP_REQUESTS_MAX / 2 };
+
+static uint32_t turns_of(const struct cloud *cloud)
+{
+    uint32_t n = cloud->plan->device_count * TURNS_A_DEVICE;
+
+    return n < HTTP_TURNS ? HTTP_TURNS : n < TURNS_MAX ? n : TURNS_MAX;
+}
+
+/* Keystone's unified limits of the service swift. */
+static struct turn_rate rate_of(void *ctx, struct slice tenant)
+{
+    const struct dialects *dialects = ctx;
+    char project[TURN_TENANT_MAX + 1];
+
+    snprintf(project, sizeof project, "%.*s", SLICE_ARG(tenant));
+    int64_t requests = identity_limit(dialects->swift.identity, "swift", project, "requests_per_second");
+    int64_t mib = identity_limit(dialects->swift.identity, "swift", project, "mib_per_second");
+    return (struct turn_rate){requests > 0 ? (uint32_t)requests : requests == 0,
+                              mib > 0 ? (uint32_t)mib : mib == 0, turns_of(dialects->loop->cloud)};
+}
+
+static int make_dialects(struct cloud_loop *loop)
+{
+    struct cloud *cloud = loop->cloud;
+    const struct cloud_plan *plan = cloud->plan;
+    struct http_server_options options = {.name = "object",
+                                          .tls = cloud->tls,
+                                          .swift_trans_id = true,
+                                          .access_log = plan->access_log,
+                                          .serves_too = cloud_control_serves(cloud),
+                                          .rate = rate_of};
+    struct dialects *d = calloc(1, sizeof *d);
+
+    if (!d)
+        return -ENOMEM;
+    loop->dialects = d;
+    d->loop = loop;
+    d->swift = (struct swift){.objects = loop->objects,
+                              .identity = cloud->identity,
+                              .kms = cloud->kms,
+                              .etag_cache = d->etag_cache,
+                              .upgraded = cluster_upgraded,
+                              .upgraded_ctx = cloud,
+                              .domains = plan->swift_domains,
+                              .domain_count = plan->swift_domain_count};
+    d->s3 = (struct s3){.objects = loop->objects,
+                        .identity = cloud->identity,
+                        .kms = cloud->kms,
+                        .region = plan->s3_region ? plan->s3_region : CLOUD_REGION,
+                        .any_region = !plan->s3_region,
+                        .lifecycle_day_s = plan->s3_day_s};
+    for (uint32_t i = 0; i < plan->s3_host_count; i++)
+        d->s3.hosts[i] = plan->s3_hosts[i];
+    d->server = cloud_server_new(cloud, loop->env, &options, objects_handle, d, RANK_OBJECT);
+    return d->server ? s3_ready(&d->s3) : -ENOMEM;
+}
+
+static int start_control_side(struct cloud *cloud, struct error *err)
+{
+    static struct aws aws;
+    struct dialects *first = cloud->loop[0].dialects;
+    struct logs_options logs = {
+        .objects = cloud->objects, .region = first->s3.region, .roll_s = cloud->plan->s3_log_s};
+
+    aws = (struct aws){.services = aws_services,
+                       .region = cloud->plan->s3_region,
+                       .compiled = first->s3.compiled,
+                       .identity = cloud->identity,
+                       .kms = cloud->kms,
+                       .oidc_sources = cloud->plan->oidc_sources};
+    cloud->aws = &aws;
+    cloud->s3 = &first->s3;
+    cloud->swift = first->server;
+    int rc = logs_new(&logs, &cloud->s3->logs, err);
+    if (rc)
+        return rc;
+    return cloud_events_deliver(cloud, err);
+}
+
+int cloud_objects_listen(struct cloud *cloud, struct error *err)
+{
+    struct lifecycle_options lifecycle = {.objects = cloud->objects, .day_s = cloud->plan->s3_day_s};
+
+    for (uint32_t i = 0; i < cloud->loop_count; i++)
+        if (make_dialects(&cloud->loop[i]) != 0)
+            return error_set(err, -ENOMEM, "out of memory");
+    int rc = start_control_side(cloud, err);
+    if (rc)
+        return rc;
+    for (uint32_t i = 1; i < cloud->loop_count; i++) {
+        struct dialects *d = cloud->loop[i].dialects;
+
+        d->s3.logs = cloud->s3->logs;
+        d->s3.notifier = cloud->s3->notifier;
+        http_server_add_front(cloud->swift, d->server);
+    }
+    rc = cloud_server_listen(cloud, cloud->swift, RANK_OBJECT, err);
+    if (rc)
+        return rc;
+    return lifecycle_start(&lifecycle, err);
+}
+
+void cloud_objects_free(struct cloud *cloud)
+{
+    if (cloud->aws)
+        web_keys_free(cloud->aws->web_keys);
+    if (cloud->s3)
+        logs_free(cloud->s3->logs);
+    for (uint32_t i = 0; i < cloud->loop_count && cloud->loop[i].dialects; i++) {
+        http_server_free(cloud->loop[i].dialects->server);
+        s3_done(&cloud->loop[i].dialects->s3);
+        free(cloud->loop[i].dialects);
+    }
+}
