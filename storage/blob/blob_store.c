@@ -301,7 +301,7 @@ void open_blobs_expire(struct blob_store *store)
 /* --- Writing. --- */
 
 WAITS static int write_chunk(struct blob_store *store, struct open_blob *o, const struct volume_record *record,
-                             const struct buf_part *parts, uint32_t count)
+                             const struct buf_part *parts, uint32_t count, bool durable)
 {
     struct volume *v;
     uint64_t       position;
@@ -314,14 +314,16 @@ WAITS static int write_chunk(struct blob_store *store, struct open_blob *o, cons
     if (rc == 0) {
         /* 'chunk' may have moved while we waited: it is looked at anew. */
         v->pins++;
-        o->chunk[segment] = (struct open_chunk) { v, position, volume_record_bytes(record), CHUNK_WRITING, kind_of(record) };
+        o->chunk[segment] = (struct open_chunk) { v, position, volume_record_bytes(record), CHUNK_WRITING, kind_of(record), false };
         if (v->header.number < o->first_volume) {
             o->first_volume = v->header.number;
             o->first_position = position;
         } else if (v->header.number == o->first_volume && position < o->first_position) {
             o->first_position = position;
         }
-        rc = store_check(store, volume_write(v, position, record, parts, count), "write", v, position);
+        rc = durable ? volume_write_durable(v, position, record, parts, count) : volume_write(v, position, record, parts, count);
+        rc = store_check(store, rc, "write", v, position);
+        o->chunk[segment].durable = durable;
     }
     o->writing--;
     if (rc)
@@ -355,7 +357,7 @@ WAITS int blob_store_write(struct blob_store *store, const struct volume_record 
     while (rc == 0 && o->chunk[record->segment].state == CHUNK_WRITING)
         rc = waitq_wait(&o->q, TASK_FOREVER);   /* The same chunk came twice. */
     if (rc == 0 && o->chunk[record->segment].state == CHUNK_ABSENT) {
-        rc = write_chunk(store, o, record, parts, count);
+        rc = write_chunk(store, o, record, parts, count, sync && record->segment == 0);
         counter_inc(blob_chunks_written);
     } else if (rc == 0) {
         counter_inc(blob_chunks_repeated);
@@ -485,7 +487,7 @@ WAITS static int sync_open(struct blob_store *store, struct open_blob *o, uint32
     if (rc == 0)
         rc = all_done(o, chunks);
     for (uint32_t i = 0; i < chunks && rc == 0; i++)
-        if (o->chunk[i].volume != last) {
+        if (o->chunk[i].volume != last && !o->chunk[i].durable) {
             last = o->chunk[i].volume;
             rc = store_check(store, volume_sync(last), "sync", last, o->chunk[i].position);
         }

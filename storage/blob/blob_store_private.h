@@ -16,6 +16,7 @@ struct open_chunk {
     uint32_t         bytes;
     enum chunk_state state;
     struct blob_kind kind;
+    bool           durable;    /* Its write was synced. */
 };
 
 /* A fragment that is being written. */

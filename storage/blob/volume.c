@@ -15,7 +15,7 @@ COUNTER(volume_syncs_shared, "Requests that another one's sync made durable.");
 
 enum {
     SCAN_BYTES = 2 * 1024 * 1024,     /* Holds any record from its beginning. */
-    VERIFY_INLINE_BYTES = 64 * 1024   /* More is hashed on a worker. */
+    VERIFY_INLINE_BYTES = 512 * 1024  /* More is hashed on a worker; less takes less time than handing it over. */
 };
 
 static uint64_t round_up(uint64_t n, uint64_t to)
@@ -230,8 +230,8 @@ static int layout_record(struct layout *l, uint64_t seed, const struct volume_re
     return 0;
 }
 
-WAITS int volume_write(struct volume *v, uint64_t position, const struct volume_record *record,
-                       const struct buf_part *parts, uint32_t count)
+WAITS static int write_record(struct volume *v, uint64_t position, const struct volume_record *record,
+                              const struct buf_part *parts, uint32_t count, bool durable)
 {
     struct layout l;
     int           rc;
@@ -241,17 +241,29 @@ WAITS int volume_write(struct volume *v, uint64_t position, const struct volume_
     rc = layout_record(&l, v->header.seed, record, parts, count);
     if (rc)
         return rc;
-    rc = file_writev(v->file, l.iov, l.count, position);
+    rc = durable ? volume_commit(v, position, l.iov, l.count) : file_writev(v->file, l.iov, l.count, position);
     buf_unref(l.buf[0]);
     buf_unref(l.buf[1]);
     if (rc) {
         v->failed = v->failed || (rc != -E_OVERLOAD && rc != -ECANCELED && rc != -ENOSPC);
         return rc;
     }
-    v->written++;
+    v->written += !durable;
     counter_inc(volume_records);
     counter_add(volume_bytes, volume_record_bytes(record));
     return 0;
+}
+
+WAITS int volume_write(struct volume *v, uint64_t position, const struct volume_record *record,
+                       const struct buf_part *parts, uint32_t count)
+{
+    return write_record(v, position, record, parts, count, false);
+}
+
+WAITS int volume_write_durable(struct volume *v, uint64_t position, const struct volume_record *record,
+                               const struct buf_part *parts, uint32_t count)
+{
+    return write_record(v, position, record, parts, count, true);
 }
 
 WAITS int volume_sync(struct volume *v)

@@ -35,6 +35,7 @@ struct volume {
     bool                 syncing, failed;
     bool                 damaged;           /* Live chunks in it can't be read: it is never compacted. */
     struct waitq         sync_q;
+    struct volume_commit *commit_first, *commit_last;   /* Durable writes that wait, by position: volume_commit.c. */
     char                 path[ENV_PATH_MAX];
 };
 
@@ -55,6 +56,10 @@ WAITS int volume_trim(struct volume *volume);
 /* Writes the record at a reserved place; not durable yet. The payload's parts are borrowed. */
 WAITS int volume_write(struct volume *volume, uint64_t position, const struct volume_record *record,
                        const struct buf_part *parts, uint32_t count);
+/* The same, and makes the record durable. Records that wait meanwhile go out in one write. */
+WAITS int volume_write_durable(struct volume *volume, uint64_t position, const struct volume_record *record,
+                               const struct buf_part *parts, uint32_t count);
+WAITS int volume_commit(struct volume *volume, uint64_t position, const struct iovec *iov, int count);   /* For that. */
 /* Everything written before the call is durable on return. */
 WAITS int volume_sync(struct volume *volume);
 
