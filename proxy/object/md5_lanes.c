@@ -251,7 +251,7 @@ int md5_lanes_run(struct md5_lanes *lanes, uint32_t state[4], const uint8_t *dat
         lanes->first = &job;
     lanes->last = &job;
     while (!job.done) {
-        if (job.queued && lanes->running < budget_cores())   /* More batches at once would each be emptier. */
+        if (job.queued && lanes->running < (budget_cores() + 1) / 2)   /* More batches at once would each be emptier. */
             run_batch(lanes, &job);
         else
             task_park_shielded();

@@ -7,7 +7,7 @@
  *           that hold them - or, when one of those fails or is late,
  *   WHOLE - k whole fragments of any kind, decoded, the segment's checksum verified.
  *
- * A whole segment that is wanted is WHOLE from the start, data fragments first.
+ * A whole segment that is wanted is WHOLE from the start: this node's fragments, then data fragments.
  * Devices that are slow (pace.h) are asked when the others are not enough, and a
  * call that is later than usual is hedged by another fragment or copy. */
 #include <assert.h>
@@ -30,7 +30,7 @@ COUNTER(blob_segments_corrupt, "Segments whose checksum did not match after all 
 enum {
     SEGMENTS_AHEAD = 32,
     HANDOFFS_TRIED = 4,              /* Per fragment, after its usual places. */
-    INLINE_BYTES = 64 * 1024,        /* Smaller segments are verified on the loop. */
+    INLINE_BYTES = 256 * 1024,       /* Smaller segments are verified on the loop. */
     GENERATION_SHIFT = 8             /* In a call's tag. */
 };
 
@@ -184,6 +184,7 @@ static bool ask(struct blob_reader *r, struct segment_read *s, uint32_t fragment
     return true;
 }
 
+#define HERE 0
 #define FAR (INT64_MAX / 4)
 #define SLOW (INT64_MAX / 2)
 
@@ -201,7 +202,7 @@ static int64_t distance(struct blob_reader *r, const struct segment_read *s, uin
         return FAR + rpc_latency(r->client->rpc, device->node) / NS_PER_MS;
     if (pace_slow(r->client->paces, at))
         return SLOW;
-    return device->node == rpc_node(r->client->rpc) ? 0 : rpc_latency(r->client->rpc, device->node) / NS_PER_MS + 1;
+    return device->node == rpc_node(r->client->rpc) ? HERE : rpc_latency(r->client->rpc, device->node) / NS_PER_MS + 1;
 }
 
 /* --- Asking for a segment. --- */
@@ -224,10 +225,11 @@ static bool ask_within(struct blob_reader *r, struct segment_read *s, int64_t li
     return false;
 }
 
-/* One more fragment that neither flies nor is here; this region first, then quick devices, data before parity, untried before tried. */
+/* One more fragment that neither flies nor is here; this node first, since decoding costs less than the network; then this region, then
+ * quick devices; data before parity, untried before tried. */
 static bool ask_another(struct blob_reader *r, struct segment_read *s)
 {
-    if (ask_within(r, s, FAR) || ask_within(r, s, SLOW))
+    if (ask_within(r, s, HERE + 1) || ask_within(r, s, FAR) || ask_within(r, s, SLOW))
         return true;
     for (uint32_t tries = 0; tries < 4 + RING_SET_MAX + HANDOFFS_TRIED; tries++)
         for (uint32_t n = 0; n < fragments(s); n++) {
@@ -453,6 +455,15 @@ static void decode_work(void *arg)
         job->rc = -E_CORRUPT;
 }
 
+/* Was a data fragment left out for another reason than that a parity fragment is nearer? */
+static bool is_degraded(struct blob_reader *r, const struct segment_read *s, uint32_t missing)
+{
+    for (uint32_t f = 0; f < s->shape.k; f++)
+        if ((missing >> f & 1) && (s->tries[f] > 0 || (s->late >> f & 1) || distance(r, s, f) >= FAR))
+            return true;
+    return false;
+}
+
 WAITS static int segment_finish(struct blob_reader *r, struct segment_read *s, struct error *err)
 {
     struct decode_job job = { .s = s };
@@ -473,7 +484,7 @@ WAITS static int segment_finish(struct blob_reader *r, struct segment_read *s, s
         job.missing = ((UINT32_C(1) << s->shape.k) - 1) & ~s->good;
     }
     if (job.missing) {
-        counter_inc(blob_reads_degraded);
+        counter_add(blob_reads_degraded, is_degraded(r, s, job.missing));
         rc = blob_ec(r->client, s->shape.k, s->shape.m, &job.ec, err);
         for (uint32_t i = 0; i < s->shape.k && rc == 0; i++)
             if (job.missing >> i & 1) {

@@ -32,7 +32,7 @@ COUNTER(blob_writes_failed, "Blob writers that failed.");
 enum {
     SEGMENTS_IN_FLIGHT = 32,
     RUNS_AT_ONCE = 2,                           /* Blobs of a writer that are not stored yet, besides the one filling. */
-    INLINE_BYTES = 16 * 1024,                   /* Smaller segments are hashed on the loop. */
+    INLINE_BYTES = 128 * 1024,                  /* Smaller segments are hashed on the loop. */
     CHUNK_WAIT_MS = 30 * 1000,                  /* A device that takes longer is given up, ... */
     LOOK_MS = 250,                              /* ... or one that is silent, and by now known to be out of service. */
     MOVES_MAX = 4                               /* Of a blob's fragments to other devices. */
