@@ -103,6 +103,7 @@ static int make_context(struct tls *tls, SSL_CTX **ret_ctx, struct error *err)
     if (tls->options.members) {   /* Few connections, with much to carry: several records by one read. */
         SSL_CTX_set_default_read_buffer_len(ctx, MEMBER_READ_BYTES);
         SSL_CTX_clear_mode(ctx, SSL_MODE_RELEASE_BUFFERS);
+        SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256");
     }
     SSL_CTX_set_session_id_context(ctx, session_context, sizeof session_context - 1);
     if (tls->server)
@@ -220,6 +221,13 @@ static void call_note(struct tls_call *call, int result)
         ERR_clear_error();
 }
 
+/* SSL_get_error() needs an empty queue. Clearing takes far longer than looking. */
+static void clear_errors(void)
+{
+    if (ERR_peek_error())
+        ERR_clear_error();
+}
+
 /* Waits for what the call wanted, then 0: repeat it. Or its failure. The flag of
  * the direction was cleared when, or before, the call met EAGAIN. */
 WAITS static int call_wait(struct conn *conn, const struct tls_call *call, int64_t deadline)
@@ -318,7 +326,7 @@ int conn_tls_read(struct conn *conn, void *data, size_t capacity, int64_t deadli
             if (rc != 0)
                 return rc;
         }
-        ERR_clear_error();
+        clear_errors();
         int n = SSL_read(conn->ssl, data, capacity > INT32_MAX ? INT32_MAX : (int)capacity);
         if (n > 0) {
             *ret_size = (size_t)n;
@@ -342,7 +350,7 @@ WAITS static int write_record(struct conn *conn, const uint8_t *data, size_t siz
     while (size > 0) {
         if (conn->pfd.closed)
             return -E_CLOSED;
-        ERR_clear_error();
+        clear_errors();
         int n = SSL_write(conn->ssl, data, size > INT32_MAX ? INT32_MAX : (int)size);
         if (n > 0) {
             data += n;

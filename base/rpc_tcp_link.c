@@ -15,6 +15,7 @@ COUNTER(rpc_tcp_overload, "Frames refused because too many wait to be written to
 
 enum {
     READ_BYTES = 64 * 1024,        /* Read at once; more goes straight to where it belongs. */
+    TLS_DIRECT_BYTES = 1024,       /* The same with TLS, which has a buffer of its own. */
     SCRATCH_KEEP = 256 * 1024      /* A larger head's memory is given back. */
 };
 
@@ -223,7 +224,7 @@ static WAITS int read_exact(struct link *link, void *data, size_t size)
             size -= n;
             continue;
         }
-        if (size >= READ_BYTES) {
+        if (size >= READ_BYTES || (size >= TLS_DIRECT_BYTES && conn_is_tls(link->conn))) {
             rc = conn_read(link->conn, to, size, deadline, &n);
             if (rc == 0) {
                 to += n;
