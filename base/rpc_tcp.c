@@ -125,7 +125,9 @@ static int transport_send(void *ctx, uint32_t node, const struct rpc_frame *fram
 
     if (!peer || (!peer->made && !peer->accepted))
         return -E_UNAVAILABLE;
-    return tcp_link_push(peer->made ? peer->made : peer->accepted, frame);
+    /* Both prefer the connection that the lower id made: then replies carry the acknowledgements of requests. */
+    bool ours = peer->made && (!peer->accepted || rpc_node(((struct rpc_tcp *)ctx)->rpc) < node);
+    return tcp_link_push(ours ? peer->made : peer->accepted, frame);
 }
 
 /* --- Hello --- */

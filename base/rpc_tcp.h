@@ -2,7 +2,7 @@
  *
  * One outgoing connection to each peer that has an address, kept up with
  * back-off; incoming ones are accepted from any node of the cluster. Frames to a
- * node use the connection that we made, else the one that it made: so a node
+ * node use the connection that the lower id made, else the other one: so a node
  * without an address of its own can call, and gets its answers. Kernel env only.
  * When a connection breaks, all calls in flight to its node fail (-E_CLOSED).
  *
