@@ -1,89 +1,67 @@
 #!/usr/bin/python3
 """S3 PUT and GET on three nodes with ec-4-2, in turn with a MinIO cluster of the same shape. See docs/performance.md.
 
-    tools/isolate tests/bench/minio_bench.py [SIZE...]      T: seconds per measurement (3)
+    tools/isolate tests/bench/minio_bench.py [MODE...] [SIZE...]      T: seconds per measurement (3)
 
-Prints one JSON line per size and operation, with the medians of three alternating rounds."""
+  plain   HTTP; only Ringstack has TLS between its nodes
+  tls     HTTPS, and TLS between the nodes of both
+  cold    each object is read once, after a restart of both and with an empty page cache
+  limits  what the disk and one core's AES-GCM can do
+
+Prints one JSON line per mode, size and operation, with the medians of three alternating rounds."""
 import json
 import os
-import re
-import statistics
 import subprocess
 import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / 'api'))
-from cloud import PROGRAM, TOP, check, until   # noqa: E402
-from lab import Lab   # noqa: E402
+from systems import SECONDS, Cluster, Lab, Minio, compare, report
 
-ROUNDS = 3
-MINIO = Path(TOP, 'build/migration/bin/minio')
-MINIO_HOST, MINIO_PORT = '192.0.2.1', 9000   # A second address of the loopback: a MinIO cluster refuses 127.0.0.1.
+MODES = ('plain', 'tls', 'cold', 'limits')
 
 
-def target(port, key, secret, processes):
-    return [f'--url=http://127.0.0.1:{port}/bench', f'--s3-key={key}', f'--s3-secret={secret}',
-            *(f'--pid={process.pid}' for process in processes)]
+def warm(lab, mode, sizes):
+    systems = {'ringstack': Cluster(lab, mode == 'tls'), 'minio': Minio(lab, mode == 'tls')}
+    for size in sizes:
+        compare(systems, size, mode=mode)
 
 
-def start_ringstack(lab):
-    machines = [lab.machine(name, 0, 0) for name in 'abc']
-    lab.form(machines, '--policies', 'ec-4-2', roles='control storage proxy')
-    env = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(machines[0].data, 's3.env').read_text()))
-    return target(machines[0].base + 1, env['AWS_ACCESS_KEY_ID'], env['AWS_SECRET_ACCESS_KEY'],
-                  [machine.process.process for machine in machines])
+def cold(lab, mode, sizes):
+    systems = {'ringstack': Cluster(lab), 'minio': Minio(lab)}
+    stored = {(name, size): system.measure('--op=put', f'--size={size}', f'--prefix={size}-')['next']
+              for name, system in systems.items() for size in sizes}
+
+    def read_all(name):
+        systems[name].restart()
+        os.sync()
+        Path('/proc/sys/vm/drop_caches').write_text('3')
+        return {size: systems[name].measure('--op=get', '--sequential', f'--size={size}', f'--prefix={size}-',
+                                            f'--objects={stored[name, size]}') for size in sizes}
+
+    rounds = [{name: read_all(name) for name in systems} for _ in range(3)]
+    for size in sizes:
+        report([{name: r[name][size] for name in systems} for r in rounds], mode=mode, op='get', size=size)
 
 
-def start_minio(lab):
-    interfaces = json.loads(subprocess.check_output(['ip', '-json', 'link', 'show', 'up']))
-    check([link['ifname'] for link in interfaces] == ['lo'], 'run this under tools/isolate')
-    subprocess.run(['ip', 'address', 'add', MINIO_HOST + '/32', 'dev', 'lo'], check=True)
-    drives = [f'http://{MINIO_HOST}:{MINIO_PORT + i // 2}{lab.drive(f"minio{i}")}' for i in range(6)]
-    env = {'HOME': lab.top, 'MINIO_ROOT_USER': 'bench', 'MINIO_ROOT_PASSWORD': 'benchbench', 'MINIO_UPDATE': 'off',
-           'MINIO_BROWSER': 'off', 'MINIO_STORAGE_CLASS_STANDARD': 'EC:2',
-           'MINIO_CI_CD': '1'}   # Allows drives on the root file system.
-    nodes = []
-    for port in range(MINIO_PORT, MINIO_PORT + 3):
-        log = lab.enter_context(Path(lab.top, f'minio{port}.log').open('w'))
-        nodes.append(lab.enter_context(subprocess.Popen([MINIO, 'server', '--quiet', f'--address=:{port}', *drives],
-                                                        env=os.environ | env, stdout=log, stderr=log)))
-        lab.callback(nodes[-1].kill)
-    return target(MINIO_PORT, 'bench', 'benchbench', nodes)
+def limits(lab, mode, _):
+    def disk(direction):
+        job = json.loads(subprocess.check_output(
+            ['fio', '--name=limit', f'--directory={lab.top}', f'--rw={direction}', '--bs=256k', '--direct=1',
+             '--ioengine=io_uring', '--iodepth=32', '--size=2g', f'--runtime={SECONDS}', '--end_fsync=1',
+             '--output-format=json']))['jobs'][0]
+        return round(job[direction]['bw_bytes'] / 1e6)
 
-
-def bench(system, *options):
-    return subprocess.run([PROGRAM, 'bench', '--json', *system, *options], capture_output=True, text=True)
-
-
-def put_then_get(system, size, prefix):
-    def measure(*options):
-        done = bench(system, f'--size={size}', f'--prefix={prefix}', '--secs=' + os.environ.get('T', '3'), *options)
-        check(done.returncode == 0, done)
-        return json.loads(done.stdout)
-
-    put = measure('--op=put')
-    return {'put': put, 'get': measure('--op=get', f'--objects={put["next"]}')}
-
-
-def compare(systems, size):
-    rounds = [{name: put_then_get(system, size, f'{size}-{number}-') for name, system in systems.items()}
-              for number in range(ROUNDS)]
-    for op in 'put', 'get':
-        ratios = sorted(round(r['ringstack'][op]['ops_per_s'] / r['minio'][op]['ops_per_s'], 2) for r in rounds)
-        medians = {name: {figure: statistics.median(r[name][op][figure] for r in rounds)
-                          for figure in ('ops_per_s', 'server_cpu_us_per_op')} for name in systems}
-        print(json.dumps({'op': op, 'size': size, 'ratio': statistics.median(ratios), 'ratios': ratios, **medians}),
-              flush=True)
+    aes = subprocess.run(['openssl', 'speed', '-mr', '-seconds', '1', '-bytes', '16384', '-evp', 'aes-128-gcm'],
+                         capture_output=True, text=True, check=True).stdout
+    print(json.dumps({'mode': mode, 'disk_write_mb_s': disk('write'), 'disk_read_mb_s': disk('read'),
+                      'aes_gcm_mb_s': round(float(aes.strip().split(':')[-1]) / 1e6)}), flush=True)
 
 
 def main():
-    check(MINIO.exists(), 'run tools/install-deps migration')
-    with Lab() as lab:
-        systems = {'ringstack': start_ringstack(lab), 'minio': start_minio(lab)}
-        for name, system in systems.items():
-            until(name + ' takes writes', lambda one=system: bench(one, '--op=put', '--count=100').returncode == 0)
-        for size in sys.argv[1:] or ('4k', '64k', '1m', '16m'):
-            compare(systems, size)
+    sizes = [word for word in sys.argv[1:] if word not in MODES] or ['4k', '64k', '1m', '16m']
+    for mode in [word for word in sys.argv[1:] if word in MODES] or MODES:
+        with Lab() as lab:
+            {'plain': warm, 'tls': warm, 'cold': cold, 'limits': limits}[mode](lab, mode, sizes)
 
 
 main()

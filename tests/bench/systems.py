@@ -1,0 +1,146 @@
+"""Object stores for the benchmarks that compare them: each is started in a Lab, and loaded with `ringstack bench`."""
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / 'api'))
+from cloud import PROGRAM, TOP, Cloud, check, make_ca, openssl, until   # noqa: E402
+from lab import Lab, all_in_service   # noqa: E402, F401
+from members import start, wait   # noqa: E402
+
+MINIO = Path(TOP, 'build/migration/bin/minio')
+MINIO_HOST, MINIO_PORT = '192.0.2.1', 9000   # A second address of the loopback: a MinIO cluster refuses 127.0.0.1.
+SECONDS = os.environ.get('T', '3')
+
+
+def certificate(directory):
+    """public.crt and private.key for both addresses, by the CA in CAs/ca.pem: as MinIO wants them."""
+    Path(directory, 'CAs').mkdir()
+    make_ca(directory, 'ca')
+    openssl('req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-days', '2', '-subj',
+            '/CN=bench', '-CA', 'ca.pem', '-CAkey', 'ca-key.pem', '-keyout', 'private.key', '-out', 'public.crt',
+            '-addext', f'subjectAltName=IP:127.0.0.1,IP:{MINIO_HOST}', '-addext', 'basicConstraints=CA:FALSE',
+            cwd=directory)
+    shutil.copy(Path(directory, 'ca.pem'), Path(directory, 'CAs'))
+    return directory
+
+
+class System:
+    """A subclass sets port, key, secret and ca (None: plain HTTP), and has pids()."""
+
+    def command(self, *options):
+        url = f'{"https" if self.ca else "http"}://127.0.0.1:{self.port}/bench'
+        return [PROGRAM, 'bench', '--json', f'--url={url}', f'--s3-key={self.key}', f'--s3-secret={self.secret}',
+                *([f'--ca={self.ca}'] if self.ca else []), *(f'--pid={pid}' for pid in self.pids()), *options]
+
+    def await_writes(self):
+        until('the store takes writes',
+              lambda: subprocess.run(self.command('--op=put', '--count=100'), capture_output=True).returncode == 0)
+
+    def measure(self, *options):
+        done = subprocess.run(self.command('--secs=' + SECONDS, *options), capture_output=True, text=True)
+        check(done.returncode == 0, done)
+        return json.loads(done.stdout)
+
+    def take_keys(self, data):
+        env = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(data, 's3.env').read_text()))
+        self.key, self.secret = env['AWS_ACCESS_KEY_ID'], env['AWS_SECRET_ACCESS_KEY']
+
+
+class OneProcess(System):
+    def __init__(self, lab, *options, tls=False):
+        self.ca = None
+        if tls:
+            directory = certificate(lab.drive('certificate'))
+            self.ca = f'{directory}/ca.pem'
+            options += ('--tls-cert', f'{directory}/public.crt', '--tls-key', f'{directory}/private.key')
+        self.cloud = lab.enter_context(Cloud('--no-compute', '--policy', 'ec-4-2', *options))
+        self.port = self.cloud.base + 1
+        self.take_keys(self.cloud.data)
+        self.await_writes()
+
+    def pids(self):
+        return [self.cloud.process.process.pid]
+
+
+class Cluster(System):
+    def __init__(self, lab, tls=False):
+        self.machines = [lab.machine(name, 0, 0) for name in 'abc']
+        lab.form(self.machines, '--policies', 'ec-4-2', *(['--https'] if tls else []), roles='control storage proxy')
+        self.port = self.machines[0].base + 1
+        self.ca = Path(self.machines[0].data, 'tls/ca.pem') if tls else None
+        self.take_keys(self.machines[0].data)
+        self.await_writes()
+
+    def pids(self):
+        return [machine.process.process.pid for machine in self.machines]
+
+    def restart(self):
+        for machine in self.machines:
+            machine.process.stop()
+        wait(start(*self.machines))
+        all_in_service(self.machines[0], 6)
+        self.await_writes()
+
+
+class Minio(System):
+    port, key, secret = MINIO_PORT, 'bench', 'benchbench'
+
+    def __init__(self, lab, tls=False):
+        check(MINIO.exists(), 'run tools/install-deps migration')
+        interfaces = json.loads(subprocess.check_output(['ip', '-json', 'link', 'show', 'up']))
+        check([link['ifname'] for link in interfaces] == ['lo'], 'run this under tools/isolate')
+        subprocess.run(['ip', 'address', 'replace', MINIO_HOST + '/32', 'dev', 'lo'], check=True)
+        certificates = lab.drive('minio-certificates')
+        self.ca = certificate(certificates) + '/ca.pem' if tls else None
+        self.arguments = [f'--certs-dir={certificates}'] + [
+            f'{"https" if tls else "http"}://{MINIO_HOST}:{MINIO_PORT + i // 2}{lab.drive(f"minio{i}")}'
+            for i in range(6)]
+        self.env = os.environ | {'HOME': lab.top, 'MINIO_ROOT_USER': self.key, 'MINIO_ROOT_PASSWORD': self.secret,
+                                 'MINIO_UPDATE': 'off', 'MINIO_BROWSER': 'off', 'MINIO_STORAGE_CLASS_STANDARD': 'EC:2',
+                                 'MINIO_CI_CD': '1'}   # Allows drives on the root file system.
+        self.log, self.nodes = lab.enter_context(Path(lab.top, 'minio.log').open('w')), []
+        lab.callback(self.stop)
+        self.restart()
+
+    def pids(self):
+        return [node.pid for node in self.nodes]
+
+    def stop(self):
+        for node in self.nodes:
+            node.kill()
+            node.wait()
+
+    def restart(self):
+        self.stop()
+        self.nodes = [subprocess.Popen([MINIO, 'server', '--quiet', f'--address=:{port}', *self.arguments],
+                                       env=self.env, stdout=self.log, stderr=self.log)
+                      for port in range(MINIO_PORT, MINIO_PORT + 3)]
+        self.await_writes()
+
+
+def put_then_get(system, size, prefix):
+    put = system.measure('--op=put', f'--size={size}', f'--prefix={prefix}')
+    return {'put': put,
+            'get': system.measure('--op=get', f'--size={size}', f'--prefix={prefix}', f'--objects={put["next"]}')}
+
+
+def report(rounds, **labels):
+    """Each round has a result of two systems. Prints medians, and the first one's rate over the second's."""
+    ours, theirs = rounds[0]
+    ratios = sorted(round(r[ours]['ops_per_s'] / r[theirs]['ops_per_s'], 2) for r in rounds)
+    medians = {name: {figure: sorted(r[name][figure] for r in rounds)[len(rounds) // 2]
+                      for figure in ('ops_per_s', 'server_cpu_us_per_op')} for name in (ours, theirs)}
+    print(json.dumps({**labels, 'ratio': ratios[len(ratios) // 2], 'ratios': ratios, **medians}), flush=True)
+
+
+def compare(systems, size, **labels):
+    """PUT and GET on two systems, in three alternating rounds."""
+    rounds = [{name: put_then_get(system, size, f'{size}-{number}-') for name, system in systems.items()}
+              for number in range(3)]
+    for op in 'put', 'get':
+        report([{name: r[name][op] for name in systems} for r in rounds], **labels, op=op, size=size)
