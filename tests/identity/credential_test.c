@@ -118,7 +118,7 @@ static void key__moved_to_another_user_is_void(struct ks *f)
     assert_int_equal(check(f, key.access, &who, &secret), -E_UNAUTHORIZED);
     record->user_id = was;
     assert_int_equal(check(f, key.access, &who, &secret), 0);
-    access_key_cache_clear(f->identity);
+    access_key_cache_clear(identity_caches(f->identity));
     record->sealed.data[3] ^= 1;
     assert_int_equal(check(f, key.access, &who, &secret), -E_UNAUTHORIZED);
     record->sealed.data[3] ^= 1;
@@ -194,7 +194,7 @@ static void key__check_is_cheap_and_cache_is_bounded(struct ks *f)
                           project)), 403, "Forbidden");
     ks_assert_error(ks_as(f, f->token, "POST", "/v3/credentials", credential_body(f, "demo", "demo", "more", "s")), 403,
                     "Forbidden");
-    access_key_cache_clear(f->identity);
+    access_key_cache_clear(identity_caches(f->identity));
     start = env_now(f->env);
     for (int i = 1; i < KEYS; i++) {
         snprintf(access, sizeof access, "key-%d", i);

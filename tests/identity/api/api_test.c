@@ -215,8 +215,8 @@ static void token__expires(struct ks *f)
     assert_int_equal(identity_check_token(f->identity, slice_str(text), &who), 0);
     for (int set = 0; set < CACHE_SETS; set++) {
         for (int way = 0; way < CACHE_WAYS; way++) {
-            if (f->identity->cache[set][way])
-                f->identity->cache[set][way]->token.expires_us = now_us;
+            if (identity_caches(f->identity)->tokens[set][way])
+                identity_caches(f->identity)->tokens[set][way]->token.expires_us = now_us;
         }
     }
     assert_int_equal(identity_check_token(f->identity, slice_str(text), &who), -E_UNAUTHORIZED);
@@ -532,7 +532,7 @@ static void keys__rotate_without_ending_tokens(struct ks *f)
     object = mirror_find(&f->identity->model, MODEL_KEYS, "keys");
     assert_int_equal(MIRROR_MESSAGE(object, Rs__IdentityKeys)->n_keys, 2);
     assert_int_equal(identity_check_token(f->identity, slice_str(f->token), &who), 0);   /* Still in the cache. */
-    check_cache_clear(f->identity);
+    check_cache_clear(identity_caches(f->identity));
     assert_int_equal(identity_check_token(f->identity, slice_str(f->token), &who), -E_UNAUTHORIZED);
 }
 
