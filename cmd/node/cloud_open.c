@@ -58,6 +58,15 @@ WAITS static int check_identity(struct cloud *cloud, const struct device *device
     return cloud->stopping ? -ECANCELED : 0;
 }
 
+static uint32_t own_drives(const struct cloud_plan *plan)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < plan->device_count; i++)
+        count += plan->devices[i].node == plan->node_id && !plan->devices[i].left;
+    return count;
+}
+
 /* Opens a drive unless it was known and is gone or another one now. */
 WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *arena, struct error *err)
 {
@@ -66,6 +75,7 @@ WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *
     struct device_options options = {.id = d->id,
                                      .path = d->path,
                                      .cluster_id = cloud->cluster_id,
+                                     .drives = own_drives(cloud->plan),
                                      .row_memory = &loop->row_memory,
                                      .rings = loop->rings};
     struct control_entry entry;

@@ -50,6 +50,7 @@ struct device_options {
     uint64_t                 disk_segment_bytes;      /* The same for the journal of virtual disks. */
     uint32_t                 disk_segments;
     uint64_t                 volume_bytes;  /* Size of a volume file; 0: 1 GiB. */
+    uint32_t                 drives;        /* Of the process, which share its memory budget; 0: one. */
     struct row_memory       *row_memory;    /* Where hot rows are kept, shared by devices; NULL: its own, smaller. */
     struct row_rings        *rings;         /* Index rings whose epochs requests are held to; NULL: they are not. */
     uint64_t                 reserve_bytes; /* Kept free for the index and the journals; 0: device_default_reserve(). */

@@ -33,6 +33,23 @@ WAITS int kv_get(struct kv *kv, struct slice key, struct arena *arena, struct sl
     return kv->backend->get(kv, key, arena, ret_value);
 }
 
+WAITS int kv_read(struct kv *kv, const struct slice *key, uint32_t count, struct arena *arena, struct slice *ret_value)
+{
+    assert(count == 1 || count == 2);
+    for (uint32_t i = 0; i < count; i++) {
+        if (key[i].size == 0 || key[i].size > KV_KEY_MAX)
+            return -E_LIMIT;
+        ret_value[i] = SLICE_NONE;
+    }
+    if (kv->backend->read)
+        return kv->backend->read(kv, key, count, arena, ret_value);
+    int rc = kv->backend->get(kv, key[0], arena, &ret_value[0]);
+    if (rc || count == 1)
+        return rc;
+    rc = kv->backend->get(kv, key[1], arena, &ret_value[1]);
+    return rc == -ENOENT ? 0 : rc;
+}
+
 WAITS int kv_write(struct kv *kv, struct kv_batch *batch)
 {
     int rc;
@@ -81,7 +98,19 @@ WAITS int kv_flush(struct kv *kv)
     return kv->backend->flush(kv);
 }
 
-WAITS int kv_reclaim(struct kv *kv)
+WAITS int kv_reclaim(struct kv *kv, bool urgent, uint64_t free_bytes)
 {
-    return kv->backend->reclaim ? kv->backend->reclaim(kv) : 0;
+    return kv->backend->reclaim ? kv->backend->reclaim(kv, urgent, free_bytes) : 0;
+}
+
+WAITS void kv_warm(struct kv *kv, uint64_t bytes)
+{
+    if (kv->backend->warm)
+        kv->backend->warm(kv, bytes);
+}
+
+WAITS void kv_stop(struct kv *kv)
+{
+    if (kv && kv->backend->stop)
+        kv->backend->stop(kv);
 }

@@ -22,6 +22,7 @@ struct kv_batch;
 
 struct kv_options {
     size_t write_buffer_bytes;   /* Memtable; 0: the default (16 MiB). Compactions need about 16 times as much free space. */
+    bool   values_apart;         /* Large values are written once, not by every compaction. Then call kv_reclaim() regularly. */
     bool   read_only;            /* For inspection: nothing is created, locked or written. */
 };
 
@@ -40,7 +41,11 @@ struct kv_backend {
     WAITS int (*flush)(struct kv *kv);
     /* May be NULL: then scan() is called for each. */
     WAITS int (*scan_each)(struct kv *kv, const struct slice *prefix, uint32_t count, kv_visit visit, void *arg);
-    WAITS int (*reclaim)(struct kv *kv);   /* May be NULL. */
+    /* May be NULL: then get() is called for each. */
+    WAITS int (*read)(struct kv *kv, const struct slice *key, uint32_t count, struct arena *arena, struct slice *ret_value);
+    WAITS int (*reclaim)(struct kv *kv, bool urgent, uint64_t free_bytes);   /* May be NULL, like the following. */
+    WAITS void (*warm)(struct kv *kv, uint64_t bytes);
+    WAITS void (*stop)(struct kv *kv);
 };
 struct kv {
     const struct kv_backend *backend;
@@ -56,6 +61,9 @@ WAITS int kv_open(const struct kv_backend *backend, struct env *env, const char 
 WAITS void kv_close(struct kv *kv);   /* Accepts NULL. */
 /* -ENOENT; -ENOMEM when the arena is full; -EIO and -E_CORRUPT take the device out of service. */
 WAITS int kv_get(struct kv *kv, struct slice key, struct arena *arena, struct slice *ret_value);
+/* The same for a key that is likely to exist, and with 'count' 2 also for its companion, in at most one hop to a worker. If only the
+ * companion is missing, its value's 'data' is NULL. A write may come between the two lookups. */
+WAITS int kv_read(struct kv *kv, const struct slice *key, uint32_t count, struct arena *arena, struct slice *ret_value);
 /* Applies and clears the batch. Not durable before kv_flush(). */
 WAITS int kv_write(struct kv *kv, struct kv_batch *batch);
 /* Keys in [from, to), ascending, or descending when reverse; empty 'to': no end. A consistent snapshot. */
@@ -65,8 +73,12 @@ WAITS int kv_scan(struct kv *kv, struct slice from, struct slice to, bool revers
 enum { KV_PREFIX_MAX = 64 };
 WAITS int kv_scan_each(struct kv *kv, const struct slice *prefix, uint32_t count, kv_visit visit, void *arg);
 WAITS int kv_flush(struct kv *kv);
-/* Frees the space of deleted keys now, if there are enough of them; otherwise that waits for later writes. May take minutes. */
-WAITS int kv_reclaim(struct kv *kv);
+/* One step of freeing the space of replaced values, if there is enough of it, within the drive's 'free_bytes'. 'urgent': little is
+ * enough, and deleted keys do not wait for later writes. May take minutes. One caller at a time. */
+WAITS int kv_reclaim(struct kv *kv, bool urgent, uint64_t free_bytes);
+/* After opening: reads up to so many bytes of keys and small values into the page cache, in order rather than by a seek each. */
+WAITS void kv_warm(struct kv *kv, uint64_t bytes);
+WAITS void kv_stop(struct kv *kv);   /* Before closing: cuts these two short. Accepts NULL. */
 
 /* Batches: one representation for all backends, so that the simulator and tests can look inside. */
 struct kv_batch *kv_batch_new(void);

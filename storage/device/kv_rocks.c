@@ -16,42 +16,35 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/budget.h"
 #include "base/counter.h"
 #include "base/io_queue.h"
 #include "storage/device/kv.h"
+#include "storage/device/kv_rocks_private.h"
 
-COUNTER(kv_get_slow, "Index lookups that had to read from disk.");
 COUNTER(kv_write_slow, "Index writes that RocksDB wanted to delay.");
 
 enum {
     WRITE_BUFFER_BYTES = 16 * 1024 * 1024,
     LEVEL_BUFFERS = 8,                       /* Size of the first sorted level: as much as what comes down at once. */
     COMPACTION_BUFFERS = 12,                 /* Input of one compaction, which needs as much free space. */
-    RECLAIM_PART = 64,                       /* Of all entries: fewer deletions are not worth a compaction. */
+    APART_LEVEL_BUFFERS = 1,                 /* The same when flushes leave most of their bytes in blob files. */
+    APART_FILE_PART = 8,                     /* Of a memtable: a table of that level then. */
+    APART_BYTES = 1024,                      /* Values from this size on go into blob files. */
+    DELETIONS_WINDOW = 16 * 1024,            /* A table with half of so many neighbours deleted is compacted: scans step over each. */
     LEVEL0_FILES = 6,                        /* Flushed files that a compaction waits for. */
     ARENA_BYTES = 256 * 1024,                /* A memtable grows by this: idle devices stay small. */
-    OPEN_FILES_MAX = 512,                    /* Of a device: 8 GiB of rows. */
+    OPEN_FILES_MIN = 512,                    /* Of a device: 8 GiB of rows. */
+    OPEN_FILES_MAX = 8192,
+    OPEN_FILES_PART = 128,                   /* Of the process's limit. */
     BLOCK_BYTES = 4096,
     NO_ROOM_TRIES = 12,                      /* A second apart. */
     OPEN_ROOM_BYTES = 256 * 1024,            /* For the log's header, the options and a new manifest. */
     LOG_NOTHING = 6,                         /* rocksdb::NUM_INFO_LOG_LEVELS */
     READ_TIER_MEMORY = 1                     /* rocksdb::kBlockCacheTier */
-};
-
-struct rocks {
-    struct kv                kv;
-    struct io_queue         *queue;     /* Of its drive; may be NULL. */
-    rocksdb_t               *db;
-    rocksdb_options_t       *options;
-    rocksdb_readoptions_t   *read_memory, *read;
-    rocksdb_writeoptions_t  *write_now, *write;
-    rocksdb_writebatch_t    *batch;     /* Reused; belongs to the write that runs now. */
-    bool                     slow;      /* A write is on a worker. */
-    struct waitq             slow_q;
-    uint64_t                 deletions_kept;   /* By the last kv_reclaim(). */
 };
 
 /* --- What every instance shares. --- */
@@ -84,8 +77,8 @@ static void fit_threads(int more_drives)
     pthread_mutex_unlock(&lock);
 }
 
-/* RocksDB tells errors in words only; the prefixes are those of Status::ToString(). Frees 'text'. */
-static int code_of(char *text, struct error *err)
+/* RocksDB tells errors in words only; the prefixes are those of Status::ToString(). */
+int rocks_code(char *text, struct error *err)
 {
     int code = -EIO;
 
@@ -145,6 +138,26 @@ static void open_work(void *arg)
                                     : rocksdb_open(job->rocks->options, job->path, &job->error);
 }
 
+static int open_files(void)
+{
+    struct rlimit limit;
+    rlim_t        files = getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur / OPEN_FILES_PART : 0;
+
+    return files < OPEN_FILES_MIN ? OPEN_FILES_MIN : files > OPEN_FILES_MAX ? OPEN_FILES_MAX : (int)files;
+}
+
+/* RocksDB's own collection of blob files stays off: it would copy the oldest ones in every compaction, dead or not. */
+static void keep_values_apart(rocksdb_options_t *options, size_t buffer)
+{
+    rocksdb_options_set_enable_blob_files(options, 1);
+    rocksdb_options_set_min_blob_size(options, APART_BYTES);
+    rocksdb_options_set_blob_file_size(options, buffer);
+    rocksdb_options_set_blob_compression_type(options, rocksdb_lz4_compression);
+    rocksdb_options_set_max_bytes_for_level_base(options, APART_LEVEL_BUFFERS * buffer);
+    rocksdb_options_set_target_file_size_base(options, buffer / APART_FILE_PART);
+    rocksdb_options_set_target_file_size_multiplier(options, 2);
+}
+
 static rocksdb_options_t *options_new(const struct kv_options *o)
 {
     size_t                               buffer = o->write_buffer_bytes ? o->write_buffer_bytes : WRITE_BUFFER_BYTES;
@@ -160,12 +173,15 @@ static rocksdb_options_t *options_new(const struct kv_options *o)
     rocksdb_options_set_max_write_buffer_number(options, 2);
     rocksdb_options_set_arena_block_size(options, buffer / 8 < ARENA_BYTES ? buffer / 8 : ARENA_BYTES);
     rocksdb_options_set_max_background_jobs(options, 2);
-    rocksdb_options_set_max_open_files(options, OPEN_FILES_MAX);
+    rocksdb_options_set_max_open_files(options, open_files());
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
     rocksdb_options_set_target_file_size_base(options, buffer);
     rocksdb_options_set_max_bytes_for_level_base(options, LEVEL_BUFFERS * buffer);
     rocksdb_options_set_max_compaction_bytes(options, COMPACTION_BUFFERS * buffer);
     rocksdb_options_set_level0_file_num_compaction_trigger(options, LEVEL0_FILES);
+    rocksdb_options_add_compact_on_deletion_collector_factory(options, DELETIONS_WINDOW, DELETIONS_WINDOW / 2);
+    if (o->values_apart)
+        keep_values_apart(options, buffer);
     rocksdb_options_set_compression_per_level(options, compression, sizeof compression / sizeof compression[0]);
     /* Most lookups of a writer are for rows that are new: a filter saves it the search in the memtable. */
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.02);
@@ -234,11 +250,13 @@ WAITS static int rocks_open(struct env *env, const char *path, const struct kv_o
     if (rc == 0 && job.rc)
         rc = error_set(err, job.rc, "%s can't be written: %s", path, error_text(job.rc));
     if (rc == 0)
-        rc = code_of(job.error, err);
+        rc = rocks_code(job.error, err);
     if (rc) {
         rocks_free(r);
         return rc;
     }
+    r->file_bytes = rocksdb_options_get_write_buffer_size(r->options);
+    snprintf(r->path, sizeof r->path, "%s", path);
     *ret_kv = &r->kv;
     return 0;
 }
@@ -270,70 +288,20 @@ WAITS static int wait_slow(struct rocks *r)
     return rc;
 }
 
-struct get_job {
-    struct rocks           *rocks;
-    struct slice            key;
-    rocksdb_pinnableslice_t *value;
-    char                   *error;
-};
-
-static void get_work(void *arg)
-{
-    struct get_job *job = arg;
-
-    job->value = rocksdb_get_pinned(job->rocks->db, job->rocks->read, (const char *)job->key.data, job->key.size,
-                                    &job->error);
-}
-
-/* Without touching a disk; -EAGAIN: only the disk knows. A table that RocksDB has not open (it opens few at a start,
- * and keeps OPEN_FILES_MAX) may hold the key: then it claims to have found it, with an empty value. */
-static int get_now(struct get_job *job)
-{
-    size_t size = 0;
-
-    job->value = rocksdb_get_pinned(job->rocks->db, job->rocks->read_memory, (const char *)job->key.data,
-                                    job->key.size, &job->error);
-    int rc = code_of(job->error, NULL);
-    job->error = NULL;
-    if (rc != 0 || !job->value)
-        return rc;
-    rocksdb_pinnableslice_value(job->value, &size);
-    if (size > 0)
-        return 0;
-    rocksdb_pinnableslice_destroy(job->value);
-    job->value = NULL;
-    return -EAGAIN;
-}
-
 WAITS static int rocks_get(struct kv *kv, struct slice key, struct arena *arena, struct slice *ret_value)
 {
-    struct rocks  *r = (struct rocks *)kv;
-    struct get_job job = { .rocks = r, .key = key };
-    struct slice   value;
-    const char    *data;
-    int            rc;
+    struct rocks *r = (struct rocks *)kv;
+    int           rc = wait_slow(r);
 
-    rc = wait_slow(r);
-    if (rc)
-        return rc;
-    rc = get_now(&job);
-    if (rc == -EAGAIN) {
-        counter_inc(kv_get_slow);
-        rc = io_queue_work(kv->env, r->queue, get_work, &job);
-        if (rc == 0)
-            rc = code_of(job.error, NULL);
-    }
-    if (rc)
-        return rc;
-    if (!job.value)
-        return -ENOENT;
-    data = rocksdb_pinnableslice_value(job.value, &value.size);
-    value = arena_dup(arena, slice_of(data, value.size));
-    rocksdb_pinnableslice_destroy(job.value);
-    if (!value.data)
-        return -ENOMEM;
-    *ret_value = value;
-    return 0;
+    return rc ? rc : rocks_look_up(r, &key, 1, false, arena, ret_value);
+}
+
+WAITS static int rocks_read(struct kv *kv, const struct slice *key, uint32_t count, struct arena *arena, struct slice *ret_value)
+{
+    struct rocks *r = (struct rocks *)kv;
+    int           rc = wait_slow(r);
+
+    return rc ? rc : rocks_look_up(r, key, count, true, arena, ret_value);
 }
 
 struct scan_job {
@@ -412,7 +380,7 @@ WAITS static int rocks_scan(struct kv *kv, struct slice from, struct slice to, b
     rc = wait_slow(r);
     if (rc == 0)
         rc = io_queue_work(kv->env, r->queue, scan_work, &job);
-    return rc ? rc : code_of(job.error, NULL);
+    return rc ? rc : rocks_code(job.error, NULL);
 }
 
 struct scan_each_job {
@@ -453,14 +421,19 @@ WAITS static int rocks_scan_each(struct kv *kv, const struct slice *prefix, uint
 
     if (rc == 0)
         rc = io_queue_work(kv->env, r->queue, scan_each_work, &job);
-    return rc ? rc : code_of(job.error, NULL);
+    return rc ? rc : rocks_code(job.error, NULL);
 }
 
 /* --- Writing. --- */
 
+struct write_job {
+    struct rocks *rocks;
+    char         *error;
+};
+
 static void write_work(void *arg)
 {
-    struct get_job *job = arg;
+    struct write_job *job = arg;
 
     rocksdb_write(job->rocks->db, job->rocks->write, job->rocks->batch, &job->error);
 }
@@ -470,11 +443,11 @@ static void write_work(void *arg)
 WAITS static int write_with_room(struct rocks *r)
 {
     for (int tries = 1;; tries++) {
-        struct get_job job = { .rocks = r };
+        struct write_job job = { .rocks = r };
         int            rc = io_queue_work(r->kv.env, r->queue, write_work, &job);
 
         if (rc == 0)
-            rc = code_of(job.error, NULL);
+            rc = rocks_code(job.error, NULL);
         if (rc != -ENOSPC || tries == NO_ROOM_TRIES || task_sleep(NS_PER_S))
             return rc;
     }
@@ -483,7 +456,7 @@ WAITS static int write_with_room(struct rocks *r)
 WAITS static int rocks_write(struct kv *kv, struct kv_batch *batch)
 {
     struct rocks  *r = (struct rocks *)kv;
-    struct get_job job = { .rocks = r };
+    struct write_job job = { .rocks = r };
     int            rc;
 
     rc = wait_slow(r);
@@ -501,7 +474,7 @@ WAITS static int rocks_write(struct kv *kv, struct kv_batch *batch)
             rocksdb_writebatch_put(r->batch, (const char *)key.data, key.size, (const char *)value.data, value.size);
     }
     rocksdb_write(r->db, r->write_now, r->batch, &job.error);
-    rc = code_of(job.error, NULL);
+    rc = rocks_code(job.error, NULL);
     if (rc != -EAGAIN && rc != -ENOSPC)
         return rc;
 
@@ -515,7 +488,7 @@ WAITS static int rocks_write(struct kv *kv, struct kv_batch *batch)
 
 static void flush_work(void *arg)
 {
-    struct get_job         *job = arg;
+    struct write_job       *job = arg;
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
 
     rocksdb_flushoptions_set_wait(options, 1);
@@ -526,61 +499,13 @@ static void flush_work(void *arg)
 WAITS static int rocks_flush(struct kv *kv)
 {
     struct rocks  *r = (struct rocks *)kv;
-    struct get_job job = { .rocks = r };
+    struct write_job job = { .rocks = r };
     int            rc;
 
     rc = wait_slow(r);
     if (rc == 0)
         rc = io_queue_work(kv->env, r->queue, flush_work, &job);
-    return rc ? rc : code_of(job.error, NULL);
-}
-
-/* --- Reclaiming. --- */
-
-static uint64_t number_after(const char *text, const char *label)
-{
-    const char *at = text ? strstr(text, label) : NULL;
-
-    return at ? strtoull(at + strlen(label), NULL, 10) : 0;
-}
-
-static void count_entries(struct rocks *r, uint64_t *ret_entries, uint64_t *ret_deletions)
-{
-    char    *tables = rocksdb_property_value(r->db, "rocksdb.aggregated-table-properties");
-    uint64_t entries = 0, deletions = 0;
-
-    rocksdb_property_int(r->db, "rocksdb.num-entries-active-mem-table", &entries);
-    rocksdb_property_int(r->db, "rocksdb.num-deletes-active-mem-table", &deletions);
-    *ret_entries = entries + number_after(tables, "# entries=");
-    *ret_deletions = deletions + number_after(tables, "# deletions=");
-    rocksdb_free(tables);
-}
-
-static void reclaim_work(void *arg)
-{
-    struct rocks *r = arg;
-    uint64_t      entries, deletions;
-
-    count_entries(r, &entries, &deletions);
-    if (deletions < r->deletions_kept)
-        r->deletions_kept = deletions;
-    if (deletions - r->deletions_kept <= entries / RECLAIM_PART)
-        return;
-    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
-    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
-    rocksdb_compact_range_opt(r->db, options, NULL, 0, NULL, 0);   /* An error shows in the next write. */
-    rocksdb_compactoptions_destroy(options);
-    /* A file that overlaps no other is moved down with its deletions; those made meanwhile count next time. */
-    char *tables = rocksdb_property_value(r->db, "rocksdb.aggregated-table-properties-at-level6");
-    r->deletions_kept = number_after(tables, "# deletions=");
-    rocksdb_free(tables);
-}
-
-WAITS static int rocks_reclaim(struct kv *kv)
-{
-    struct rocks *r = (struct rocks *)kv;
-
-    return io_queue_work(kv->env, r->queue, reclaim_work, r);
+    return rc ? rc : rocks_code(job.error, NULL);
 }
 
 const struct kv_backend kv_rocks = {
@@ -592,5 +517,8 @@ const struct kv_backend kv_rocks = {
     .scan = rocks_scan,
     .scan_each = rocks_scan_each,
     .flush = rocks_flush,
+    .read = rocks_read,
     .reclaim = rocks_reclaim,
+    .warm = rocks_warm,
+    .stop = rocks_stop,
 };

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "base/budget.h"
 #include "base/hex.h"
 #include "base/io_queue.h"
 #include "base/log.h"
@@ -20,12 +21,14 @@
 
 enum {
     IDENTITY_BYTES_MAX = 512,
+    INDEX_WARM_MAX = 1024 * 1024 * 1024,   /* Some seconds of a hard disk. */
     INDEX_BUFFER_PART = 512,   /* Of the drive's size. */
     INDEX_BUFFER_MIN = 1024 * 1024,
-    INDEX_BUFFER_MAX = 16 * 1024 * 1024
+    INDEX_BUFFER_MAX = 20 * 1024 * 1024   /* The row journal forces a flush before a larger one is full. */
 };
 
 struct device_private {
+    uint64_t          warm_bytes;
     char           identity[IDENTITY_BYTES_MAX];   /* What device.id must say. */
     bool           closing;
     struct waitq   close_q;
@@ -252,19 +255,20 @@ WAITS static void watchdog_task(void *arg)
     wait_group_done(&private(device)->tasks);
 }
 
-/* Small objects live in the index, which would free their space only after more writes: a full drive gets none. */
+/* Small objects live in the index, which does not free all of their space by itself. */
 WAITS static void reclaim_task(void *arg)
 {
     struct device *device = arg;
     int64_t        rest = 0;
 
+    kv_warm(device->kv, private(device)->warm_bytes);
     while (watched(device)) {
         int64_t until = env_now(device->env) + BLOB_TICK_MS * NS_PER_MS + rest;
 
         if (waitq_wait(&private(device)->close_q, until) != -ETIMEDOUT)
             continue;
-        if (device->state == DEVICE_IN_SERVICE && device_space_short(device))
-            kv_reclaim(device->kv);
+        if (device->state == DEVICE_IN_SERVICE)
+            kv_reclaim(device->kv, device_space_short(device), device->free_bytes);
         rest = env_now(device->env) - until;
     }
     wait_group_done(&private(device)->tasks);
@@ -314,12 +318,22 @@ WAITS static int open_space(struct device *device, const struct device_options *
     return 0;
 }
 
-/* The index's own work must fit into the reserve, which is smaller on a small drive. */
-static size_t index_buffer_bytes(const struct device *device)
+/* The index's own work must fit into the reserve, which is smaller on a small drive. Each drive has two buffers. */
+static size_t index_buffer_bytes(const struct device *device, uint32_t drives)
 {
-    uint64_t bytes = device->total_bytes / INDEX_BUFFER_PART;
+    uint64_t bytes = device->total_bytes / INDEX_BUFFER_PART, share = budget_share(BUDGET_INDEX_WRITES) / 2 / (drives ? drives : 1);
 
+    if (bytes > share)
+        bytes = share;
     return bytes < INDEX_BUFFER_MIN ? INDEX_BUFFER_MIN : bytes > INDEX_BUFFER_MAX ? INDEX_BUFFER_MAX : bytes;
+}
+
+/* The page cache is outside the budget, and has at least as much room. */
+static uint64_t index_warm_bytes(uint32_t drives)
+{
+    uint64_t bytes = budget_bytes() / 2 / (drives ? drives : 1);
+
+    return bytes < INDEX_WARM_MAX ? bytes : INDEX_WARM_MAX;
 }
 
 WAITS static int open_parts(struct device *device, const struct device_options *o, struct error *err)
@@ -329,9 +343,10 @@ WAITS static int open_parts(struct device *device, const struct device_options *
                                        .segments = o->journal_segments };
     struct journal_options disks = { .path = path, .segment_bytes = o->disk_segment_bytes,
                                      .segments = o->disk_segments };
-    struct kv_options      index = { .write_buffer_bytes = index_buffer_bytes(device) };
+    struct kv_options      index = { .write_buffer_bytes = index_buffer_bytes(device, o->drives), .values_apart = true };
     int                    rc;
 
+    private(device)->warm_bytes = index_warm_bytes(o->drives);
     snprintf(path, sizeof path, "%s/index", device->path);
     rc = env_mkdir(device->env, path);
     if (rc == 0)
@@ -402,6 +417,7 @@ WAITS struct device *device_close(struct device *device)
     p = private(device);
     p->closing = true;
     waitq_wake_all(&p->close_q);
+    kv_stop(device->kv);
     wait_group_wait_shielded(&p->tasks);
     device->disk_log = disk_log_free(device->disk_log);
     device->blobs = blob_store_close(device->blobs);

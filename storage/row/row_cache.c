@@ -9,6 +9,8 @@
 COUNTER(row_cache_hits, "Row lookups answered from memory.");
 COUNTER(row_cache_misses, "Row lookups that went to the index.");
 
+enum { ROW_OVERHEAD_BYTES = 24 };   /* Its bucket, and the allocator's. */
+
 static uint64_t hash_of(struct slice key)
 {
     return XXH3_64bits(key.data, key.size);
@@ -16,12 +18,51 @@ static uint64_t hash_of(struct slice key)
 
 static size_t size_of(const struct cached_row *row)
 {
-    return sizeof *row + row->key_size + row->head.meta.size + row->data.size;
+    return ROW_OVERHEAD_BYTES + sizeof *row + row->key_size + row->head.meta.size + row->data.size;
+}
+
+static struct cached_row **bucket_of(struct row_cache *cache, uint64_t hash)
+{
+    size_t lower = hash & (cache->buckets / 2 - 1);
+
+    return &cache->bucket[lower < cache->split ? hash & (cache->buckets - 1) : lower];
+}
+
+/* Linear hashing: one bucket at a time, so that millions of rows never stall the loop. */
+static void split_bucket(struct row_cache *cache)
+{
+    if (cache->split == cache->buckets / 2) {
+        struct cached_row **more = reallocarray(cache->bucket == cache->first ? NULL : cache->bucket, 2 * cache->buckets, sizeof *more);
+
+        if (!more)
+            return;
+        if (cache->bucket == cache->first)
+            memcpy(more, cache->first, sizeof cache->first);
+        cache->bucket = more;
+        cache->buckets *= 2;
+        cache->split = 0;
+    }
+    struct cached_row *row = cache->bucket[cache->split], *next;
+
+    cache->bucket[cache->split] = cache->bucket[cache->split + cache->buckets / 2] = NULL;
+    cache->split++;
+    for (; row; row = next) {
+        struct cached_row **bucket = bucket_of(cache, row->hash);
+
+        next = row->next;
+        row->next = *bucket;
+        *bucket = row;
+    }
+}
+
+static size_t buckets_in_use(const struct row_cache *cache)
+{
+    return cache->buckets / 2 + cache->split;
 }
 
 static struct cached_row **find(struct row_cache *cache, struct slice key, uint64_t hash)
 {
-    struct cached_row **at = &cache->bucket[hash % ROW_CACHE_BUCKETS];
+    struct cached_row **at = bucket_of(cache, hash);
 
     while (*at && !((*at)->hash == hash && slice_equal(slice_of((*at)->bytes, (*at)->key_size), key)))
         at = &(*at)->next;
@@ -30,6 +71,9 @@ static struct cached_row **find(struct row_cache *cache, struct slice key, uint6
 
 void row_cache_init(struct row_cache *cache, struct row_memory *memory)
 {
+    cache->bucket = cache->first;
+    cache->buckets = ROW_CACHE_BUCKETS;
+    cache->split = ROW_CACHE_BUCKETS / 2;
     cache->own.limit = ROW_CACHE_BYTES;
     cache->memory = memory ? memory : &cache->own;
 }
@@ -53,6 +97,7 @@ static void remove_at(struct row_cache *cache, struct cached_row **at)
     struct cached_row *row = *at;
 
     *at = row->next;
+    cache->rows--;
     unlink_use(cache->memory, row);
     cache->memory->bytes -= size_of(row);
     free(row);
@@ -122,8 +167,10 @@ void row_cache_put(struct row_cache *cache, struct slice key, const struct row_h
     if (!row)
         return;
     row->cache = cache;
-    row->next = cache->bucket[hash % ROW_CACHE_BUCKETS];
-    cache->bucket[hash % ROW_CACHE_BUCKETS] = row;
+    if (++cache->rows > buckets_in_use(cache))
+        split_bucket(cache);
+    row->next = *bucket_of(cache, hash);
+    *bucket_of(cache, hash) = row;
     link_newest(cache->memory, row);
     cache->memory->bytes += size_of(row);
     while (cache->memory->bytes > cache->memory->limit)
@@ -155,7 +202,11 @@ void row_cache_drop(struct row_cache *cache, struct slice key)
 
 void row_cache_clear(struct row_cache *cache)
 {
-    for (uint32_t i = 0; i < ROW_CACHE_BUCKETS; i++)
+    for (size_t i = 0; i < buckets_in_use(cache); i++)
         while (cache->bucket[i])
             remove_at(cache, &cache->bucket[i]);
+    if (cache->bucket != cache->first)
+        free(cache->bucket);
+    memset(cache->first, 0, sizeof cache->first);
+    row_cache_init(cache, cache->memory);
 }

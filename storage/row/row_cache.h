@@ -15,7 +15,7 @@
 enum {
     ROW_CACHE_BYTES = 16 * 1024 * 1024,  /* Of a device by itself: the heads of some 35,000 rows. */
     ROW_CACHE_ENTRY_MAX = 64 * 1024,     /* Larger rows are not kept. */
-    ROW_CACHE_BUCKETS = 32 * 1024
+    ROW_CACHE_BUCKETS = 4096             /* At first; they double with the rows. */
 };
 
 struct row_cache;
@@ -39,7 +39,10 @@ struct row_memory {
 struct row_cache {
     struct row_memory *memory;
     struct row_memory  own;                  /* Without a shared one. */
-    struct cached_row *bucket[ROW_CACHE_BUCKETS];
+    struct cached_row **bucket;              /* 'first', until there are more rows. */
+    size_t             buckets, rows;
+    size_t             split;                /* Buckets of the lower half from this one on still have the rows of their twins. */
+    struct cached_row *first[ROW_CACHE_BUCKETS];
 };
 
 /* 'cache' is zeroed; 'memory' NULL: its own, of ROW_CACHE_BYTES. */

@@ -151,7 +151,7 @@ WAITS static int read_once(struct row_store *store, const uint8_t *shard, struct
 {
     uint64_t       commits = store->commits;
     struct row_key key, data_key;
-    struct slice   bytes, k = row_key_make(&key, ROW_KEY_HEAD, shard, name);
+    struct slice   value[2], k = row_key_make(&key, ROW_KEY_HEAD, shard, name);
     int            rc;
 
     found->head = (struct row_head) { 0 };
@@ -159,16 +159,15 @@ WAITS static int read_once(struct row_store *store, const uint8_t *shard, struct
     if (read_cached(store, k, want, arena, found))
         return 0;
     found->data = SLICE_NONE;
-    rc = kv_get(store->device->kv, k, arena, &bytes);
+    struct slice keys[2] = { k, want == ROW_FULL ? row_key_make(&data_key, ROW_KEY_DATA, shard, name) : SLICE_NONE };
+    rc = kv_read(store->device->kv, keys, want == ROW_FULL ? 2 : 1, arena, value);
     if (rc)
         return rc == -ENOENT ? 0 : rc;
-    rc = row_head_decode(k, bytes, &found->head);
+    rc = row_head_decode(k, value[0], &found->head);
     if (rc)
         return rc;
     if (want == ROW_FULL && found->head.data_size) {
-        rc = kv_get(store->device->kv, row_key_make(&data_key, ROW_KEY_DATA, shard, name), arena, &found->data);
-        if (rc)
-            return rc == -ENOENT ? -EAGAIN : rc;
+        found->data = value[1];
         if (found->data.size != found->head.data_size ||
             row_digest_of(SLICE_NONE, found->data).data != found->head.digest.data)
             return -EAGAIN;

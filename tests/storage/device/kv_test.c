@@ -295,7 +295,7 @@ static void reclaim_task(void *arg)
     teardown(w);
     setup(w);
     assert_true(index_bytes(w) > 1000 * sizeof value);
-    assert_int_equal(kv_reclaim(w->kv), 0);
+    assert_int_equal(kv_reclaim(w->kv, true, UINT32_MAX), 0);
     teardown(w);   /* Files are removed in the background. */
     assert_in_range(index_bytes(w), 400 * sizeof value, 500 * sizeof value);
 }

@@ -242,6 +242,14 @@ static void row_cache__stays_within_its_size_and_forgets_the_oldest(void **state
     }
     assert_null(row_cache_get(cache, row_key_make(&key, ROW_KEY_HEAD, shard, SLICE("k00001"))));
     assert_non_null(row_cache_get(cache, row_key_make(&key, ROW_KEY_HEAD, shard, slice_str(name))));
+    /* Rows are found while the buckets grow. */
+    for (int i = 0; i < 5 * ROW_CACHE_BUCKETS; i++) {
+        snprintf(name, sizeof name, "h%05d", i);
+        row_cache_put(cache, row_key_make(&key, ROW_KEY_HEAD, shard, slice_str(name)), &head, NULL);
+        snprintf(name, sizeof name, "h%05d", i / 2);
+        assert_non_null(row_cache_get(cache, row_key_make(&key, ROW_KEY_HEAD, shard, slice_str(name))));
+    }
+    assert_true(cache->buckets >= cache->rows);
     /* A promise keeps the data; a new value brings its own. */
     struct slice k = row_key_make(&key, ROW_KEY_HEAD, shard, SLICE("k00000"));
     head.promised = (struct ballot) { 9, 9 };

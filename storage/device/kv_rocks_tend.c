@@ -1,0 +1,210 @@
+/* storage/device/kv_rocks_tend.c - background work on a RocksDB index: warming it, and freeing dead values.
+ *
+ * Compactions count the dead bytes of each blob file, but free a file only when all of it is dead. A step of
+ * reclaiming copies the live values out of the oldest files, so that successive steps cycle through all of them. */
+#include "storage/device/kv_rocks_private.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/counter.h"
+
+COUNTER(kv_reclaim_steps, "Compactions that copied live values out of an index's oldest blob files.");
+
+enum {
+    DELETIONS_PART = 64,    /* Of all entries: fewer deletions are not worth a compaction. */
+    DEAD_PART = 4,          /* Of the index's bytes may be dead, ... */
+    DEAD_FILES = 2,         /* ... and always as much as so many files, ... */
+    URGENT_DEAD_PART = 32,  /* ... unless space is short. */
+    SMALL_FILES_MAX = 512,  /* So many blob files are merged if they average less than ... */
+    SMALL_FILE_PART = 8,    /* ... this fraction of a full one. */
+    STEP_PART = 8,          /* Of the blob files' bytes. */
+    STEP_TABLES = 4,        /* A step rewrites all tables, so it covers at least so many times their bytes. */
+    WARM_STEP = 128 * 1024, /* The kernel may read no more than this for one advice. */
+    BOTTOMMOST_FORCE_OPTIMIZED = 3
+};
+
+struct usage {
+    uint64_t table_bytes, blob_bytes, dead_bytes, blob_files;
+};
+
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t property(rocksdb_t *db, const char *name)
+{
+    uint64_t value = 0;
+
+    rocksdb_property_int(db, name, &value);
+    return value;
+}
+
+/* A number in a property that is text. */
+static uint64_t property_field(rocksdb_t *db, const char *name, const char *label)
+{
+    char *text = rocksdb_property_value(db, name);
+    const char *at = text ? strstr(text, label) : NULL;
+    uint64_t value = at ? strtoull(at + strlen(label), NULL, 10) : 0;
+
+    rocksdb_free(text);
+    return value;
+}
+
+static void compact(rocksdb_t *db, bool every_table)
+{
+    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
+
+    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
+    if (every_table)
+        rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_FORCE_OPTIMIZED);
+    rocksdb_compact_range_opt(db, options, NULL, 0, NULL, 0);
+    rocksdb_compactoptions_destroy(options);
+}
+
+/* A value counts as dead only once a compaction has met it together with its deletion. */
+static void apply_deletions(struct rocks *r)
+{
+    const char *tables = "rocksdb.aggregated-table-properties";
+    uint64_t entries =
+        property(r->db, "rocksdb.num-entries-active-mem-table") + property_field(r->db, tables, "# entries=");
+    uint64_t deletions = property(r->db, "rocksdb.num-deletes-active-mem-table") +
+                         property_field(r->db, tables, "# deletions=");
+
+    if (deletions < r->deletions_kept)
+        r->deletions_kept = deletions;
+    if (deletions - r->deletions_kept <= entries / DELETIONS_PART)
+        return;
+    compact(r->db, false);
+    /* A file that overlaps no other is moved down with its deletions; those made meanwhile count next time. */
+    r->deletions_kept =
+        property_field(r->db, "rocksdb.aggregated-table-properties-at-level6", "# deletions=");
+}
+
+static bool worth_a_step(const struct rocks *r, const struct usage *u, bool urgent)
+{
+    uint64_t bytes = u->table_bytes + u->blob_bytes;
+
+    if (u->blob_files == 0)
+        return false;
+    if (urgent)
+        return u->dead_bytes > bytes / URGENT_DEAD_PART;
+    if (u->blob_files > SMALL_FILES_MAX && bytes / u->blob_files < r->file_bytes / SMALL_FILE_PART)
+        return true;
+    return u->dead_bytes > larger(bytes / DEAD_PART, DEAD_FILES * r->file_bytes);
+}
+
+/* The old files go only at the end of the step, so their live values must fit beside them. */
+static uint64_t files_of_step(const struct rocks *r, const struct usage *u, uint64_t free_bytes)
+{
+    uint64_t bytes =
+        larger(larger(u->blob_bytes / STEP_PART, STEP_TABLES * u->table_bytes), DEAD_FILES * r->file_bytes);
+    uint64_t files = bytes / (u->blob_bytes / u->blob_files + 1) + 1;
+    uint64_t fitting = free_bytes / 2 / r->file_bytes;
+
+    if (u->blob_bytes - u->dead_bytes <= free_bytes / 2)
+        return files;
+    return files < fitting ? files : fitting;
+}
+
+static void set_collection(rocksdb_t *db, double oldest_fraction)
+{
+    const char *keys[] = {"enable_blob_garbage_collection", "blob_garbage_collection_age_cutoff"};
+    char cutoff[32], *error = NULL;
+    const char *values[] = {oldest_fraction > 0 ? "true" : "false", cutoff};
+
+    snprintf(cutoff, sizeof cutoff, "%.9f", oldest_fraction);
+    rocksdb_set_options(db, 2, keys, values, &error);
+    rocksdb_free(error); /* They take effect even if the options file cannot be written. */
+}
+
+static void step(struct rocks *r, bool urgent, uint64_t free_bytes)
+{
+    if (urgent)
+        apply_deletions(r);
+    struct usage usage = {
+        .table_bytes = property(r->db, "rocksdb.live-sst-files-size"),
+        .blob_bytes = property(r->db, "rocksdb.live-blob-file-size"),
+        .dead_bytes = property_field(r->db, "rocksdb.blob-stats", "garbage in blob files: "),
+        .blob_files = property(r->db, "rocksdb.num-blob-files"),
+    };
+    uint64_t files = worth_a_step(r, &usage, urgent) ? files_of_step(r, &usage, free_bytes) : 0;
+
+    if (files == 0)
+        return;
+    counter_inc(kv_reclaim_steps);
+    /* RocksDB rounds the fraction down to whole files. */
+    set_collection(r->db, files >= usage.blob_files ? 1 : ((double)files + 0.5) / (double)usage.blob_files);
+    compact(r->db, true);
+    set_collection(r->db, 0);
+}
+
+struct tend_job {
+    struct rocks *rocks;
+    bool urgent;
+    uint64_t bytes;
+};
+
+static void reclaim_work(void *arg)
+{
+    struct tend_job *job = arg;
+
+    step(job->rocks, job->urgent, job->bytes); /* An error shows in the next write. */
+}
+
+WAITS int rocks_reclaim(struct kv *kv, bool urgent, uint64_t free_bytes)
+{
+    struct tend_job job = {(struct rocks *)kv, urgent, free_bytes};
+
+    return io_queue_work(kv->env, job.rocks->queue, reclaim_work, &job);
+}
+
+static void warm_file(struct rocks *r, const char *name, uint64_t bytes)
+{
+    char path[2 * ENV_PATH_MAX];
+
+    snprintf(path, sizeof path, "%s/%s", r->path, name);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return; /* Compacted meanwhile. */
+    for (uint64_t at = 0; at < bytes && !atomic_load(&r->stopping); at += WARM_STEP)
+        posix_fadvise(fd, (off_t)at, WARM_STEP, POSIX_FADV_WILLNEED);
+    close(fd);
+}
+
+static void warm_work(void *arg)
+{
+    struct tend_job *job = arg;
+    const rocksdb_livefiles_t *tables = rocksdb_livefiles(job->rocks->db);
+
+    for (int i = 0; i < rocksdb_livefiles_count(tables) && rocksdb_livefiles_size(tables, i) <= job->bytes;
+         i++) {
+        warm_file(job->rocks, rocksdb_livefiles_name(tables, i), rocksdb_livefiles_size(tables, i));
+        job->bytes -= rocksdb_livefiles_size(tables, i);
+    }
+    rocksdb_livefiles_destroy(tables);
+}
+
+WAITS void rocks_warm(struct kv *kv, uint64_t bytes)
+{
+    struct tend_job job = {.rocks = (struct rocks *)kv, .bytes = bytes};
+
+    io_queue_work(kv->env, job.rocks->queue, warm_work, &job);
+}
+
+static void stop_work(void *db)
+{
+    rocksdb_disable_manual_compaction(db);
+}
+
+WAITS void rocks_stop(struct kv *kv)
+{
+    struct rocks *r = (struct rocks *)kv;
+
+    atomic_store(&r->stopping, true);
+    io_queue_work(kv->env, r->queue, stop_work, r->db); /* If it fails, a step runs to its end. */
+}
