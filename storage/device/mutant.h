@@ -33,6 +33,7 @@ enum mutant {
     MUTANT_DISK_MOVE_BLIND,        /* A block is moved though it was written meanwhile. */
     MUTANT_DISK_TRIM_EARLY,        /* Journals forget what is not in segments yet. */
     MUTANT_DISK_FREE_EARLY,        /* Segments go before the checkpoint that does without them counts. */
+    MUTANT_DISK_PAGE_LOST,         /* A page of the segment table is dropped, and what it said is not repeated. */
     MUTANT_DISK_LOCK_SKIPPED,      /* Writes of parts of a block don't wait for each other. */
     MUTANT_MEND_DROP_EARLY,        /* A fragment is dropped after one push, or one look, without a proof and whatever ring others know. */
     MUTANT_ORPHAN_PARTIAL,         /* A blob is garbage when none of the replicas that answer names it. */

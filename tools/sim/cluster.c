@@ -405,6 +405,10 @@ static void limits_shrink(struct cluster *cluster)
     l->delta_bytes = 1024u << rng_below(rng, 8);
     l->nodes_bytes = 1024u << rng_below(rng, 8);
     l->settle_ms = 256u << rng_below(rng, 6);
+    /* Derived, so that a seed's other choices stay. */
+    l->table_page_bytes = 64u << l->map_blocks % 4;
+    l->buffers_bytes = (uint64_t)l->pending_bytes >> l->indexes % 4;
+    l->changes_bytes = (uint64_t)l->delta_bytes << l->dead_blocks % 4;
 }
 
 void cluster_init(struct cluster *cluster, uint64_t seed, const struct cluster_options *options, bool verbose)

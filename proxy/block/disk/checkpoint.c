@@ -14,8 +14,11 @@
 COUNTER(disk_checkpoints, "Checkpoints of virtual disks.");
 COUNTER(disk_checkpoints_failed, "Checkpoints that failed and are tried again.");
 COUNTER(disk_leaves_written, "Leaves of disk maps written by checkpoints.");
+COUNTER(disk_table_bytes_written, "Bytes of segment tables written by checkpoints.");
+COUNTER(disk_tables_appended, "Checkpoints that kept pages of the segment table.");
+COUNTER(disk_tables_trimmed, "Of these, checkpoints that dropped its oldest pages.");
 
-enum { SLICE_NS = 300 * 1000, AGAIN_MS = 1000 };
+enum { SLICE_NS = 300 * 1000, AGAIN_MS = 1000, PREFETCH_LEAVES = 32 };
 
 struct merge {
     struct disk   *disk;
@@ -24,6 +27,9 @@ struct merge {
     uint32_t      *sum;
     uint32_t       roots;
     uint64_t       seq;              /* Covered. */
+    struct table_plan plan;
+    struct passage *base;            /* The table's pages, and room for the roots. */
+    uint32_t       pages;
     int64_t        since;            /* The loop was given to others. */
     struct segment *last;            /* Counted into, and its number: blocks come in runs. */
     uint64_t       last_number;
@@ -37,7 +43,7 @@ struct merge {
 static int count(struct merge *m, uint64_t segment, int n, struct error *err)
 {
     if (!m->last || m->last_number != segment) {
-        m->last = table_segment(&m->disk->table, segment);
+        m->last = table_change(&m->disk->table, segment);
         m->last_number = segment;
     }
     if (!m->last)
@@ -148,8 +154,13 @@ WAITS static int merge_root(struct merge *m, struct overlay **overlays, uint32_t
     uint64_t root = overlays[0]->leaf / NODE_SPOTS, before = m->ref[root];
     int      rc = load(m, before, m->sum[root], root, false, m->inner, m->inner_sums, err);
 
-    for (uint32_t i = 0; i < n && rc == 0; i++)
+    for (uint32_t i = 0; i < n && rc == 0; i++) {
+        if (i % PREFETCH_LEAVES == 0 && n - i > 1)
+            leaves_prefetch(m->disk, overlays + i, n - i < PREFETCH_LEAVES ? n - i : PREFETCH_LEAVES, m->inner, m->inner_sums);
         rc = merge_leaf(m, overlays[i], err);
+        if (++m->disk->map.merged % PREFETCH_LEAVES == 0)
+            waitq_wake_all(&m->disk->packed_q);   /* Writers keep step. */
+    }
     if (rc == 0)
         rc = store(m, root, false, m->inner, m->inner_sums, &m->ref[root], &m->sum[root], err);
     return rc ? rc : count_ref(m, before, -1, err);
@@ -161,6 +172,7 @@ WAITS static int merge_all(struct merge *m, struct error *err)
     struct overlay **overlays = delta_sorted(frozen);
     int              rc = overlays || frozen->count == 0 ? 0 : error_set(err, -ENOMEM, "no memory for a checkpoint");
 
+    m->disk->map.merged = 0;
     for (uint32_t i = 0, n; i < frozen->count && rc == 0; i += n) {
         for (n = 1; i + n < frozen->count && overlays[i + n]->leaf / NODE_SPOTS == overlays[i]->leaf / NODE_SPOTS; n++)
             ;
@@ -172,68 +184,93 @@ WAITS static int merge_all(struct merge *m, struct error *err)
 
 /* --- Table and roots. --- */
 
-WAITS static int write_table(struct merge *m, struct passage **ret_pages, uint32_t *ret_count, struct error *err)
+/* Of the oldest pages, so many have to go: a clone's that are its parent's, and those that a migration has outdated. */
+static uint32_t pages_unwanted(const struct disk *disk)
 {
-    struct passage *pages = NULL, *more;
-    uint32_t        n = 0, from = 0;
-    int             rc = 0;
+    for (uint32_t n = disk->bases ? disk->bases - 1 : 0; n > 0; n--) {
+        uint64_t group = disk->base[n - 1].segment / GROUP_SEGMENTS;
 
-    while (rc == 0 && from < m->disk->table.count) {
-        struct text page = { .limit = 2 * TABLE_PAGE_BYTES };
-
-        from = table_encode(&m->disk->table, from, m->seq, &page);
-        more = realloc(pages, (n + 2) * sizeof *pages);   /* And one for the roots. */
-        pages = more ? more : pages;
-        rc = page.failed || !more ? error_set(err, -ENOMEM, "no memory for a checkpoint")
-                                  : scribe_put(&m->scribe, text_slice(&page), &pages[n++], err);
-        text_done(&page);
+        if (group < disk->head.own_group || group_outdated(disk, group))
+            return n;
     }
-    if (rc) {
-        free(pages);
-        return rc;
-    }
-    *ret_pages = pages;
-    *ret_count = n;
     return 0;
 }
 
-/* It knows the group and the size of each segment that the checkpoint is in, but for those that have pages: the roots tell theirs. */
-WAITS static int write_tables(struct merge *m, struct passage **ret_pages, uint32_t *ret_count, struct error *err)
+static int pages_keep(struct merge *m, struct error *err)
 {
-    uint64_t groups;
-    uint32_t blocks;
-    int      rc;
+    const struct disk *disk = m->disk;
+    uint32_t           dropped = (uint32_t)(m->plan.dropped - disk->table.pages_dropped);
 
-    do {
-        rc = scribe_room(&m->scribe, TABLE_PAGE_BYTES, &blocks, err);
-        groups = m->disk->next_group;
-        if (rc == 0)
-            rc = write_table(m, ret_pages, ret_count, err);
-        if (rc)
-            return rc;
-        rc = scribe_room(&m->scribe, roots_size(m->roots, *ret_count), &blocks, err);
-        if (rc || groups != m->disk->next_group)   /* One was begun on the way. */
-            free(*ret_pages);
-    } while (rc == 0 && groups != m->disk->next_group);
+    m->pages = (uint32_t)(disk->table.pages - m->plan.dropped);
+    m->base = malloc((m->pages + 1) * sizeof *m->base);
+    if (!m->base)
+        return error_set(err, -ENOMEM, "no memory for a checkpoint");
+    if (m->pages == 0)
+        return 0;
+    memcpy(m->base, disk->base + dropped, m->pages * sizeof *m->base);
+    counter_inc(disk_tables_appended);
+    counter_add(disk_tables_trimmed, dropped > 0);
+    return 0;
+}
+
+/* The page tells the size of the segment that it is in too early. The roots tell it for those that have pages. */
+WAITS static int write_page(struct merge *m, struct error *err)
+{
+    struct text     page = { .limit = BUF_SIZE_MAX };
+    struct passage *more = realloc(m->base, (m->pages + 2) * sizeof *more);
+    uint32_t        blocks;
+
+    if (!more)
+        return error_set(err, -ENOMEM, "no memory for a checkpoint");
+    m->base = more;
+    int rc = scribe_room(&m->scribe, m->plan.page_bytes + TABLE_GROUP_BYTES_MAX, &blocks, err);
+    if (rc)
+        return rc;
+    table_encode(&m->disk->table, &m->plan, &page);
+    counter_add(disk_table_bytes_written, page.size);
+    if (page.failed)
+        rc = error_set(err, -ENOMEM, "no memory for a checkpoint");
+    else if (page.size)
+        rc = scribe_put(&m->scribe, text_slice(&page), &m->base[m->pages++], err);
+    text_done(&page);
+    return rc;
+}
+
+/* Afterwards the roots fit into the scribe's segment, which will have '*ret_blocks'. */
+WAITS static int write_table(struct merge *m, uint32_t *ret_blocks, struct error *err)
+{
+    struct table *t = &m->disk->table;
+    uint32_t      page_bytes = m->disk->service->o.limits.table_page_bytes;
+
+    m->plan = table_plan(t, m->seq, page_bytes, pages_unwanted(m->disk));
+    int rc = pages_keep(m, err);
+    /* Pages that stay must not keep dead nodes with them. */
+    if (rc == 0 && !m->plan.small)
+        rc = scribe_store(&m->scribe, err);
+    while (rc == 0) {
+        if (m->plan.next_group < t->count) {
+            rc = write_page(m, err);
+            continue;
+        }
+        rc = scribe_room(&m->scribe, roots_size(m->roots, m->pages), ret_blocks, err);
+        if (m->plan.next_group == t->count)   /* Else the roots may go into a group that no page has yet. */
+            break;
+    }
     return rc;
 }
 
 /* The passage that the head names. */
-WAITS static int write_roots(struct merge *m, struct passage *pages, uint32_t count, struct passage *ret_at, struct error *err)
+WAITS static int write_roots(struct merge *m, uint32_t blocks, struct passage *ret_at, struct error *err)
 {
     struct text roots = { .limit = ROOTS_BYTES_MAX };
-    uint32_t    blocks;
-    int         rc = scribe_room(&m->scribe, roots_size(m->roots, count), &blocks, err);
+    int         rc;
 
-    for (uint32_t i = 0; i < count && rc == 0; i++) {
+    for (struct passage *p = m->base; p < m->base + m->pages; p++) {
         /* Those in the segment that ends now: its size was not known when they were written. */
-        pages[i].blocks = pages[i].segment == m->scribe.about.number ? (uint16_t)blocks
-                                                                     : table_segment(&m->disk->table, pages[i].segment)->blocks;
-        pages[i].seq = m->seq;
+        p->blocks = p->segment == m->scribe.about.number ? (uint16_t)blocks : table_segment(&m->disk->table, p->segment)->blocks;
+        p->seq = m->seq;
     }
-    if (rc)
-        return rc;
-    roots_encode(&roots, m->ref, m->sum, m->roots, pages, count);
+    roots_encode(&roots, m->ref, m->sum, m->roots, m->base, m->pages);
     rc = roots.failed ? error_set(err, -ENOMEM, "no memory for a checkpoint") : scribe_put(&m->scribe, text_slice(&roots), ret_at, err);
     text_done(&roots);
     ret_at->blocks = (uint16_t)blocks;
@@ -242,20 +279,6 @@ WAITS static int write_roots(struct merge *m, struct passage *pages, uint32_t co
 }
 
 /* --- Taking effect. --- */
-
-static uint64_t stored_blocks(const struct disk *disk)
-{
-    uint64_t blocks = 0;
-
-    for (uint32_t i = 0; i < disk->table.count; i++)
-        for (uint32_t n = 0; n < GROUP_SEGMENTS && disk->table.group[i]->about.number >= disk->head.own_group; n++) {
-            const struct segment *s = &disk->table.group[i]->segment[n];
-
-            if (s->state != SEGMENT_NONE && s->leaf != SEGMENT_MAP)
-                blocks += segment_live(s, s->next);
-        }
-    return blocks;
-}
 
 struct naming_checkpoint {
     struct passage checkpoint;
@@ -274,7 +297,7 @@ static int name_checkpoint(void *ctx, bool exists, struct head *head, struct err
 }
 
 /* What the head says now is true in memory, too. */
-static void switch_over(struct merge *m, struct passage *base, uint32_t bases)
+static void switch_over(struct merge *m, const struct passage *roots)
 {
     struct disk  *disk = m->disk;
     struct table *t = &disk->table;
@@ -282,13 +305,22 @@ static void switch_over(struct merge *m, struct passage *base, uint32_t bases)
 
     memcpy(disk->map.ref, m->ref, m->roots * sizeof *m->ref);   /* There may be more by now. */
     memcpy(disk->map.sum, m->sum, m->roots * sizeof *m->sum);
+    for (uint32_t i = 0; i < disk->bases; i++)
+        table_set_base(t, disk->base[i].segment, false);
     free(disk->base);
-    disk->base = base;
-    disk->bases = bases;
+    disk->base = m->base;
+    disk->base[m->pages] = *roots;
+    disk->bases = m->pages + 1;
+    m->base = NULL;
+    for (uint32_t i = 0; i < disk->bases; i++)
+        table_set_base(t, disk->base[i].segment, true);
     disk->map.version++;
     disk->cleared_count = 0;
     delta_clear(&disk->map.frozen);
     table_settle(t, m->seq);
+    table_pages_settle(t, &m->plan);
+    disk->service->measure_due = true;
+    waitq_wake_all(&disk->packed_q);
     for (uint32_t i = 0; i < disk->indexes; i++)
         if (disk->index[i].seq > m->seq)
             disk->index[kept++] = disk->index[i];
@@ -313,8 +345,7 @@ WAITS static int freeze(struct disk *disk)
 WAITS static int checkpoint(struct disk *disk, struct merge *m, struct error *err)
 {
     struct naming_checkpoint n;
-    struct passage          *pages = NULL;
-    uint32_t                 count = 0;
+    uint32_t                 blocks = 0;
     int                      rc;
 
     rc = freeze(disk);
@@ -336,26 +367,21 @@ WAITS static int checkpoint(struct disk *disk, struct merge *m, struct error *er
     table_count_anew(&disk->table);
     rc = merge_all(m, err);
     if (rc == 0)
-        rc = write_tables(m, &pages, &count, err);
+        rc = write_table(m, &blocks, err);
     if (rc)
         return rc;
-    rc = write_roots(m, pages, count, &n.checkpoint, err);
-    n.stored_blocks = stored_blocks(disk);
+    rc = write_roots(m, blocks, &n.checkpoint, err);
+    n.stored_blocks = table_data_blocks(&disk->table, disk->head.own_group);
     if (rc == 0 && mutant(MUTANT_DISK_FREE_EARLY)) {
-        pages[count] = n.checkpoint;
-        switch_over(m, pages, count + 1);
+        switch_over(m, &n.checkpoint);
         disk_release_segments(disk, err);
         return own_head_update(disk, name_checkpoint, &n, env_now(disk->service->env) + CALL_MS * NS_PER_MS, err);
     }
     if (rc == 0)
         rc = own_head_update(disk, name_checkpoint, &n, env_now(disk->service->env) + CALL_MS * NS_PER_MS, err);
-    if (rc) {
-        free(pages);
-        return rc;
-    }
-    pages[count] = n.checkpoint;
-    switch_over(m, pages, count + 1);
-    return 0;
+    if (rc == 0)
+        switch_over(m, &n.checkpoint);
+    return rc;
 }
 
 /* What it made superfluous. When that does not work now, the next checkpoint comes upon it. */
@@ -382,7 +408,10 @@ WAITS int disk_checkpoint(struct disk *disk, struct error *err)
     if (m) {
         m->disk = m->scribe.disk = disk;
         m->since = env_now(disk->service->env);
+        disk->service->checkpoints++;
         rc = checkpoint(disk, m, err);
+        disk->service->checkpoints--;
+        free(m->base);
         scribe_done(&m->scribe);
         free(m->ref);
         free(m->sum);
@@ -414,6 +443,7 @@ WAITS static void checkpoint_task(void *arg)
         task_sleep(AGAIN_MS * NS_PER_MS);
     }
     disk->checkpointing = false;
+    waitq_wake_all(&disk->packed_q);   /* A writer that waits starts the next. */
     disk_task_ends(disk);
 }
 
@@ -425,12 +455,17 @@ bool checkpoint_start(struct disk *disk)
     return disk->checkpointing;
 }
 
-void checkpoint_if_due(struct disk *disk)
+bool checkpoint_due(const struct disk *disk)
 {
     const struct disk_limits *limits = &disk->service->o.limits;
     uint64_t                  fresh = disk->table.fresh_blocks;
 
-    if (disk->indexes >= limits->indexes || disk->map.now.bytes + disk->map.frozen.bytes >= limits->delta_bytes ||
-        fresh >= limits->fresh_blocks || (fresh >= FRESH_BLOCKS_MIN && fresh >= disk->head.view.stored_blocks / 4))
+    return disk->indexes >= limits->indexes || disk->map.now.bytes + disk->map.frozen.bytes >= pressure_changes_limit(disk) ||
+           fresh >= limits->fresh_blocks || (fresh >= FRESH_BLOCKS_MIN && fresh >= disk->head.view.stored_blocks / 4);
+}
+
+void checkpoint_if_due(struct disk *disk)
+{
+    if (checkpoint_due(disk))
         checkpoint_start(disk);
 }

@@ -24,12 +24,24 @@ struct victim {
 
 /* --- How much there is to win. --- */
 
-static bool taken(const struct disk *disk, uint64_t segment)
+static void cleared_add(struct disk *disk, uint64_t segment)
 {
-    for (uint32_t i = 0; i < disk->cleared_count; i++)
-        if (disk->cleared[i] == segment)
-            return true;
-    return false;
+    uint32_t at = disk->cleared_count++;
+
+    for (; at > 0 && disk->cleared[at - 1] > segment; at--)
+        disk->cleared[at] = disk->cleared[at - 1];
+    disk->cleared[at] = segment;
+}
+
+/* Bits of the group's segments that were cleared. For ascending groups, which share '*io_at'. */
+static uint64_t taken(const struct disk *disk, uint64_t group, uint32_t *io_at)
+{
+    uint64_t bits = 0;
+
+    for (; *io_at < disk->cleared_count && disk->cleared[*io_at] / GROUP_SEGMENTS <= group; ++*io_at)
+        if (disk->cleared[*io_at] / GROUP_SEGMENTS == group)
+            bits |= UINT64_C(1) << disk->cleared[*io_at] % GROUP_SEGMENTS;
+    return bits;
 }
 
 static int by_live(const void *a, const void *b)
@@ -54,45 +66,68 @@ struct garbage {
     uint64_t dead, allowed;   /* Blocks. */
 };
 
+struct choice {
+    struct victim *victims;
+    uint32_t       count, worst;
+    uint32_t       eighths;   /* A fuller segment is left alone. */
+    uint64_t       live, dead;
+};
+
+static struct victim victim_of(const struct group *g, uint32_t n)
+{
+    const struct segment *s = &g->segment[n];
+
+    return (struct victim) { g->about.number * GROUP_SEGMENTS + n, segment_live(s, s->live), s->blocks };
+}
+
+static bool better(const struct choice *c, struct victim v)
+{
+    return v.live <= v.blocks * c->eighths / 8 && (c->count < VICTIMS_MAX || by_live(&v, &c->victims[c->worst]) < 0);
+}
+
+static void choose_in(struct choice *c, const struct group *g, uint64_t candidates)
+{
+    if (candidates == g->summary.settled && !better(c, victim_of(g, g->summary.emptiest))) {
+        c->live += g->summary.live;
+        c->dead += g->summary.blocks - g->summary.live;
+        return;
+    }
+    for (; candidates; candidates &= candidates - 1) {
+        struct victim v = victim_of(g, (uint32_t)__builtin_ctzll(candidates));
+
+        c->live += v.live;
+        c->dead += v.blocks - v.live;
+        if (!better(c, v))
+            continue;
+        c->victims[c->count < VICTIMS_MAX ? c->count++ : c->worst] = v;
+        if (c->count == VICTIMS_MAX)
+            c->worst = fullest(c->victims, c->count);
+    }
+}
+
 /* The emptiest segments, as many as fill a new one; 0: there is not enough to win. */
 static uint32_t choose(const struct disk *disk, bool settling, struct victim *victims, struct garbage *ret_garbage)
 {
     const struct table *t = &disk->table;
-    uint64_t            live = 0, dead = 0, allowed, least = disk->service->o.limits.dead_blocks;
-    uint32_t            count = 0, worst = 0;
+    struct choice       c = { .victims = victims, .eighths = settling ? 7 : 6 };
+    uint64_t            allowed, least = disk->service->o.limits.dead_blocks;
 
-    for (uint32_t i = 0; i < t->count; i++) {
-        uint64_t pins = pinned(disk, t->group[i]->about.number);
+    for (uint32_t i = 0, at = 0; i < t->count; i++) {
+        const struct group *g = t->group[i];
+        uint64_t            number = g->about.number;
 
-        for (uint32_t n = 0; n < GROUP_SEGMENTS && t->group[i]->about.number >= disk->head.own_group; n++) {
-            const struct segment *s = &t->group[i]->segment[n];
-            struct victim v = { t->group[i]->about.number * GROUP_SEGMENTS + n, segment_live(s, s->live), s->blocks };
-
-            if (s->state != SEGMENT_SETTLED || (pins >> n & 1) || taken(disk, v.segment) || base_has(disk, v.segment))
-                continue;
-            live += v.live;
-            dead += v.blocks - v.live;
-            if (v.live > v.blocks * (settling ? 7 : 6) / 8)
-                continue;
-            if (count < VICTIMS_MAX)
-                victims[count++] = v;
-            else if (by_live(&v, &victims[worst]) < 0)
-                victims[worst] = v;
-            else
-                continue;
-            if (count == VICTIMS_MAX)
-                worst = fullest(victims, count);
-        }
+        if (number >= disk->head.own_group && g->summary.settled)
+            choose_in(&c, g, g->summary.settled & ~(g->base | pinned(disk, number) | taken(disk, number, &at)));
     }
-    allowed = live / (settling ? SETTLED_DEAD_PART : 2);
+    allowed = c.live / (settling ? SETTLED_DEAD_PART : 2);
     least /= settling ? SETTLED_DEAD_PART : 1;
     if (allowed < least)
         allowed = least;
-    *ret_garbage = (struct garbage) { dead, allowed };
-    if (dead <= allowed)
+    *ret_garbage = (struct garbage) { c.dead, allowed };
+    if (c.dead <= allowed)
         return 0;
-    qsort(victims, count, sizeof *victims, by_live);
-    return count;
+    qsort(victims, c.count, sizeof *victims, by_live);
+    return c.count;
 }
 
 /* --- What lives in a segment. --- */
@@ -190,7 +225,7 @@ WAITS static int turn(struct disk *disk, bool *ret_more, bool *ret_urgent, struc
     int            rc = victims ? 0 : error_set(err, -ENOMEM, "no memory to clean a disk");
 
     for (; i < count && rc == 0 && (i == 0 || m.count + victims[i].live <= MOVES_MAX) && disk->cleared_count < CLEARED_MAX; i++) {
-        disk->cleared[disk->cleared_count++] = victims[i].segment;
+        cleared_add(disk, victims[i].segment);
         rc = clear(disk, victims[i].segment, &m, err);
         counter_inc(disk_segments_cleared);
     }

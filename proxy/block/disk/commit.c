@@ -136,7 +136,7 @@ static int apply_one(struct disk *disk, const struct record *r, uint64_t seq)
     case RECORD_AT:
         s = table_segment(&disk->table, place_segment(r->place));
         if (s && s->leaf == SEGMENT_RUN && place_block(r->place) == 0)
-            s->leaf = (uint32_t)(r->first / NODE_SPOTS);
+            table_change(&disk->table, place_segment(r->place))->leaf = (uint32_t)(r->first / NODE_SPOTS);
         return delta_put(&disk->map.now, r->first, (uint32_t)r->count, r->place, r->sums);
     case RECORD_ZERO:
         return map_zero(&disk->map, r->first, r->count, r->place);
@@ -210,6 +210,7 @@ static void freeze_if_due(struct disk *disk)
         return;
     disk->map.frozen = disk->map.now;
     disk->map.now = (struct delta) { 0 };
+    disk->map.merged = 0;
     disk->frozen_seq = disk->seq;
     disk->freezing = false;
     waitq_wake_all(&disk->committed_q);

@@ -119,7 +119,7 @@ WAITS static int write_segment(struct disk *disk, uint64_t first, uint32_t count
     d->part_count = 0;
     rc = cut(d, data, count) ? store(d, &about, err) : -E_LIMIT;
     if (rc == 0)
-        rc = disk_room(disk, err);
+        rc = disk_room(disk, ROOM_ALL, err);
     if (rc == 0) {
         b = batch_get(disk, 0, count * sizeof(uint32_t) + 2 * RECORD_BYTES_MAX);
         if (b) {

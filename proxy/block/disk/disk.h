@@ -24,12 +24,14 @@ struct disk_limits {
     uint32_t batch_blocks;                    /* Of one append to the journals. */
     uint32_t draft_blocks;                    /* Of a segment that small writes fill; at least as many. */
     uint32_t direct_blocks;                   /* Writes of so many go straight into segments. */
-    uint32_t map_blocks;                      /* Of a segment that has parts of the map; more than its table's largest page. */
+    uint32_t map_blocks;                      /* Of a segment that has parts of the map. */
     uint32_t pending_bytes;                   /* In memory only; then writers wait. */
     uint32_t indexes, delta_bytes, fresh_blocks;   /* Since a checkpoint: indexes, memory of changes, blocks of segments; then the next one is due. */
     uint32_t dead_blocks;                     /* Dead space that is always allowed. */
     uint32_t settle_ms;                       /* With few writes for so long, garbage is freed. */
-    uint32_t nodes_bytes;                     /* Of the cache of maps. */
+    uint32_t table_page_bytes;                /* A segment table that fits one page is written whole. */
+    uint64_t nodes_bytes;                     /* Of the cache of maps. */
+    uint64_t buffers_bytes, changes_bytes;    /* Of all disks: data on its way into segments, and changes of maps. */
 };
 
 struct disk_service;

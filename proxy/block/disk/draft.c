@@ -48,15 +48,23 @@ struct draft *draft_room(struct disk *disk, uint32_t blocks, uint32_t record_byt
     return !draft || draft->sealed ? draft_new(disk) : draft;
 }
 
+void draft_count(struct disk *disk, struct draft *draft)
+{
+    uint32_t bytes = 0;
+
+    for (uint32_t i = 0; i < DRAFT_CHUNKS; i++)
+        bytes += (uint32_t)((draft->chunk[i] ? draft->chunk[i]->capacity : 0) + (draft->packed[i] ? draft->packed[i]->capacity : 0));
+    disk->draft_bytes = disk->draft_bytes - draft->bytes + bytes;
+    draft->bytes = bytes;
+    disk->service->measure_due = true;
+}
+
 int draft_grow(struct disk *disk, struct draft *draft, uint32_t blocks)
 {
-    int rc = 0;
-
-    while (draft->chunks * DRAFT_CHUNK_BLOCKS < blocks && rc == 0) {
-        rc = chunks_grow(draft->chunk, (draft->chunks + 1) * DRAFT_CHUNK_BLOCKS);
-        draft->chunks += rc == 0;
-        disk->draft_bytes += rc == 0 ? DRAFT_CHUNK_BYTES : 0;
-    }
+    if (blocks * BLOCK_BYTES <= draft->bytes)
+        return 0;
+    int rc = chunks_grow(draft->chunk, blocks);
+    draft_count(disk, draft);
     return rc;
 }
 
@@ -95,6 +103,6 @@ void draft_free(struct disk *disk, struct draft *draft)
         disk->draft_last = last;
     chunks_free(draft->chunk);
     chunks_free(draft->packed);
-    disk->draft_bytes -= draft->chunks * DRAFT_CHUNK_BYTES;
+    draft_count(disk, draft);
     free(draft);
 }

@@ -15,11 +15,10 @@ static bool foreign(const struct disk *disk, uint64_t segment)
 static bool needs_parent(const struct disk *disk)
 {
     for (uint32_t i = 0; i < disk->table.count && disk->table.group[i]->about.number < disk->head.own_group; i++) {
-        if (pinned(disk, disk->table.group[i]->about.number))
+        if (disk->table.group[i]->base || pinned(disk, disk->table.group[i]->about.number))
             return true;
         for (uint32_t n = 0; n < GROUP_SEGMENTS; n++)
-            if (disk->table.group[i]->segment[n].live > 0 ||
-                base_has(disk, disk->table.group[i]->about.number * GROUP_SEGMENTS + n))
+            if (disk->table.group[i]->segment[n].live > 0)
                 return true;
     }
     for (uint32_t i = 0; i < disk->indexes; i++)

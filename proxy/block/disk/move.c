@@ -164,7 +164,7 @@ WAITS static int commit(struct moving *m, struct error *err)
         struct filling f = { m, at, m->count - at < BATCH_MOVES ? m->count - at : BATCH_MOVES };
         struct batch  *b;
 
-        rc = disk_room(m->disk, err);
+        rc = disk_room(m->disk, ROOM_DRAFTS, err);
         if (rc)
             break;
         b = batch_special(m->disk, BATCH_RECORD_BYTES, fill, &f);
@@ -176,8 +176,11 @@ WAITS static int commit(struct moving *m, struct error *err)
 WAITS static int blocks_move(struct disk *disk, struct move *moves, uint32_t count, struct error *err)
 {
     struct moving m = { .disk = disk, .moves = moves, .count = count };
-    int           rc = segment_begin(disk, &m.about.number);
+    int           rc = credit_take(&disk->service->moving, count * BLOCK_BYTES, TASK_FOREVER);
 
+    if (rc)
+        return error_set(err, rc, "%s", error_text(rc));
+    rc = segment_begin(disk, &m.about.number);
     qsort(moves, count, sizeof *moves, by_block);
     for (uint32_t i = 0; i < count; i++)
         moves[i].to = i;
@@ -191,10 +194,9 @@ WAITS static int blocks_move(struct disk *disk, struct move *moves, uint32_t cou
     qsort(moves, count, sizeof *moves, by_block);
     if (rc == 0)
         rc = store(&m, err);
-    if (rc == 0)
-        rc = commit(&m, err);
     chunks_free(m.chunk);
-    return rc;
+    credit_give(&disk->service->moving, count * BLOCK_BYTES);
+    return rc ? rc : commit(&m, err);
 }
 
 int moves_add(struct moves *m, uint64_t block, uint64_t place, uint32_t sum)
@@ -255,8 +257,10 @@ WAITS static int find_unwanted(struct disk *disk, segment_test unwanted, uint64_
 WAITS int moves_rewrite(struct disk *disk, segment_test unwanted, uint64_t *io_leaf, uint64_t leaves, struct error *err)
 {
     struct moves m = { 0 };
-    int          rc = credit_take(&disk->checkpoint_lock, 1, TASK_FOREVER);
+    int          rc = disk_room(disk, ROOM_CHANGES, err);
 
+    if (rc == 0)
+        rc = credit_take(&disk->checkpoint_lock, 1, TASK_FOREVER);
     if (rc)
         return rc;
     for (; *io_leaf < leaves && m.count + NODE_SPOTS <= MOVES_MAX && rc == 0; ++*io_leaf) {

@@ -118,6 +118,7 @@ WAITS static int draft_store(struct disk *disk, struct draft *draft)
     struct segment_about about;
     int                  rc = draft_finish(disk, draft);
 
+    draft_count(disk, draft);
     if (rc)
         return rc;
     about = (struct segment_about) { .number = draft->number, .blocks = draft->index.blocks, .packed = draft->index.packed,

@@ -33,6 +33,7 @@ enum {
     FRESH_BLOCKS = 512 * 1024,                    /* ... or 2 GiB of new segments: what they replaced takes space until then. */
     FRESH_BLOCKS_MIN = 32 * 1024,                 /* Of a smaller disk: a quarter of what it stores, but 128 MiB at least. */
     HISTORY_BYTES_MAX = 8 * 1024 * 1024,          /* Records that are in no index yet; writers wait at half of it. */
+    ZERO_BLOCKS_MAX = 16 * 1024 * 1024,           /* Of one record: 64 GiB, which take 1 MiB of changes. */
     WINDOW_BLOCKS = 256,                          /* Of a read: how many are looked up at a time. */
     DRAFT_CHUNK_BLOCKS = DRAFT_CHUNK_BYTES / BLOCK_BYTES,
     RECORD_BYTES_MAX = 64,                        /* Without sums. */
@@ -79,6 +80,7 @@ struct map {
     uint32_t     roots;
     uint64_t     version;                         /* Another one when these change. */
     struct delta now, frozen;                     /* Since then; 'frozen' is what the checkpoint being made covers. */
+    uint32_t     merged;                          /* Leaves of that which it has written. */
 };
 
 /* --- A segment in memory, being filled or on its way to the devices. --- */
@@ -92,7 +94,7 @@ struct draft {
     bool          sealed;                         /* Nothing is added any more. */
     bool          written, stored;                /* The blob is durable; and the head knows. */
     struct passage index;                         /* When it has one. */
-    uint32_t      chunks;                         /* That count into disk->draft_bytes. */
+    uint32_t      bytes;                          /* That count into disk->draft_bytes. */
     struct buf   *chunk[DRAFT_CHUNKS];
     struct buf   *packed[DRAFT_CHUNKS];           /* What is written of it, if that is compressed. */
 };
@@ -205,6 +207,7 @@ struct disk {
     uint32_t             indexes, indexes_capacity;
     struct draft        *draft_first, *draft_last;
     uint64_t             draft_bytes;
+    size_t               changes_step;            /* Of map.now.bytes, when pressure.c last looked. */
     uint32_t             pack_now;
     struct waitq         pack_q, packed_q;
 
@@ -218,10 +221,11 @@ struct disk {
     bool                 cleaning;
     struct settling      settling;
     bool                 wanted;                  /* Somebody looked for it while it closes: it should hurry. */
-    uint64_t             cleared[CLEARED_MAX];    /* Segments that were cleared since the last checkpoint. */
+    uint64_t             cleared[CLEARED_MAX];    /* Segments that were cleared since the last checkpoint, ascending. */
     uint32_t             cleared_count;
     struct pins         *pins;                    /* Segments that snapshots need, as far as they were looked at. */
-    bool                 swept;                   /* Names that earlier writers have left are gone. */
+    bool                 swept;                   /* Names that earlier writers have left are gone, ... */
+    uint8_t              swept_to[GROUP_ROW_BYTES];   /* ... or those up to this row; zeros: none. */
     struct stream        streams[STREAMS_MAX];    /* Reads that follow each other. */
     uint64_t             stream_time;
     struct ahead        *aheads;                  /* Blocks on their way into the cache. */
@@ -247,6 +251,12 @@ struct disk {
     bool                 deaf;                    /* Nobody commits any more. */
 };
 
+/* Memory of one kind, over all writable disks; see pressure.c. */
+struct disk_pool {
+    uint64_t bytes;
+    uint64_t level;                               /* The most for one disk; 0: there is enough. */
+};
+
 struct disk_service {
     struct disk_service_options o;                /* No limit is 0, nor the cache. */
     struct env                 *env;
@@ -255,6 +265,10 @@ struct disk_service {
     uint32_t                    asked;            /* Calls of other processes being answered. */
     struct waitq                state_q;          /* One was opened or closed, or answered. */
     bool                        stopping;
+    struct disk_pool            drafts, changes;
+    bool                        measure_due;      /* They have changed. */
+    uint32_t                    checkpoints;      /* Being written. */
+    struct credit               moving;           /* Bytes of blocks that are copied into new segments. */
     struct nodes               *nodes;
     struct block_cache               *cache;            /* Of o.cache_bytes. */
     struct buf                 *zeros;            /* WINDOW_BLOCKS blocks. */
@@ -298,6 +312,7 @@ void      namings_free(struct disk *disk);
 /* The draft that is being filled, or a new one when that has no room. NULL: no memory. */
 struct draft   *draft_room(struct disk *disk, uint32_t blocks, uint32_t record_bytes);
 int             draft_grow(struct disk *disk, struct draft *draft, uint32_t blocks);   /* Memory for so many in all. */
+void            draft_count(struct disk *disk, struct draft *draft);   /* After its chunks have changed. */
 void            draft_seal(struct disk *disk);
 uint64_t        draft_border(struct disk *disk);   /* Seals; what comes from now on has its blocks and records in later drafts than this one. */
 uint8_t        *draft_block(const struct draft *draft, uint32_t block);
@@ -336,7 +351,7 @@ void      journals_drop(struct disk_service *s, const struct disk_id *id, const 
 
 /* --- segment.c --- */
 /* Bytes of a segment, in DRAFT_CHUNKS chunks that are there as far as they were needed. */
-int       chunks_grow(struct buf **chunk, uint32_t blocks);          /* -ENOMEM. */
+int       chunks_grow(struct buf **chunk, uint32_t blocks);          /* May replace the first by a larger copy. -ENOMEM. */
 void      chunks_free(struct buf **chunk);
 void      chunks_put(struct buf *const *chunk, uint32_t offset, struct slice bytes);
 void      chunks_zero(struct buf *const *chunk, uint32_t from, uint32_t to);
@@ -405,7 +420,7 @@ WAITS void pack_task(void *disk);
 struct scribe {
     struct disk         *disk;
     struct segment_about about;                   /* Of the one being filled; number 0: none. */
-    uint32_t             used;                    /* Bytes. */
+    uint32_t             used, room;              /* Bytes. */
     struct buf          *chunk[DRAFT_CHUNKS];
 };
 /* '*ret_at' has everything but 'blocks' and 'seq'. */
@@ -417,14 +432,25 @@ void      scribe_done(struct scribe *w);
 /* --- checkpoint.c --- */
 WAITS int disk_checkpoint(struct disk *disk, struct error *err);
 bool      checkpoint_start(struct disk *disk);    /* In the background. False: one is under way, or none can be. */
+bool      checkpoint_due(const struct disk *disk);
 void      checkpoint_if_due(struct disk *disk);
+
+/* --- prefetch.c: the leaves of these overlays, which are below one inner node with those references and sums. --- */
+WAITS void leaves_prefetch(struct disk *disk, struct overlay *const *overlays, uint32_t count, const uint64_t *refs, const uint32_t *sums);
+
+/* --- pressure.c --- */
+enum room { ROOM_DRAFTS = 1, ROOM_CHANGES = 2 /* Not with the checkpoint lock. */, ROOM_ALL = 3 };
+WAITS int disk_room(struct disk *disk, enum room room, struct error *err);   /* Until enough is stored to take more. */
+void      pressure_measure(struct disk_service *s);
+void      pressure_tick(struct disk *disk);       /* Every few seconds. */
+uint64_t  pressure_changes_limit(const struct disk *disk);
+uint32_t  pressure_scribe_bytes(const struct disk_service *s);   /* Of a segment of the map that is begun now. */
 
 /* --- release.c --- */
 WAITS int disk_release_segments(struct disk *disk, struct error *err);   /* After a checkpoint; its lock is held. */
 void      pins_free(struct disk *disk);
 void      pins_forget(struct disk *disk, const struct disk_id *snapshot);   /* It is made, perhaps anew. */
 uint64_t  pinned(const struct disk *disk, uint64_t group);    /* Bits of segments that snapshots need. */
-bool      base_has(const struct disk *disk, uint64_t segment);   /* It has a piece of the last checkpoint itself. */
 
 /* --- clean.c --- */
 void      clean_if_due(struct disk *disk);        /* After a checkpoint. */
@@ -578,7 +604,6 @@ struct cursor {                                   /* What comes, part by part. *
     uint32_t               at;                    /* In it. */
 };
 void      cursor_take(struct cursor *c, uint8_t *to, uint32_t size);
-WAITS int disk_room(struct disk *disk, struct error *err);    /* Until enough is packed to take more. */
 /* Through the journals; straight into a segment, up to DIRECT_BLOCKS_MAX. */
 WAITS int blocks_write(struct disk *disk, uint64_t first, uint64_t count, struct cursor *data, struct error *err);
 WAITS int direct_write(struct disk *disk, uint64_t first, uint32_t count, struct cursor *data, struct error *err);

@@ -57,19 +57,13 @@ void pins_forget(struct disk *disk, const struct disk_id *snapshot)
 }
 
 /* Segments that a view's table has, and that are not dead in it. */
-static uint64_t needed(const struct disk *view, const struct group *g)
+static uint64_t needed(const struct group *g)
 {
-    uint64_t bits = 0;
+    uint64_t bits = g->base | (g->summary.settled & ~g->summary.unused);
 
-    for (uint32_t i = 0; i < GROUP_SEGMENTS; i++) {
-        const struct segment *s = &g->segment[i];
-
-        if (s->state == SEGMENT_FRESH || (s->state == SEGMENT_SETTLED && s->live > 0))
+    for (uint32_t i = 0; i < GROUP_SEGMENTS && g->summary.settled != UINT64_MAX; i++)
+        if (g->segment[i].state == SEGMENT_FRESH)
             bits |= UINT64_C(1) << i;
-    }
-    for (uint32_t i = 0; i < view->bases; i++)
-        if (view->base[i].segment / GROUP_SEGMENTS == g->about.number)
-            bits |= UINT64_C(1) << view->base[i].segment % GROUP_SEGMENTS;
     return bits;
 }
 
@@ -114,7 +108,7 @@ WAITS static int pins_load(struct disk *disk, const struct disk_id *snapshot, st
     if (p) {
         *p = (struct pins) { .next = disk->pins, .snapshot = *snapshot };
         for (uint32_t i = 0; i < view->table.count; i++)
-            p->pin[p->count++] = (struct pin) { view->table.group[i]->about.number, needed(view, view->table.group[i]) };
+            p->pin[p->count++] = (struct pin) { view->table.group[i]->about.number, needed(view->table.group[i]) };
         pin_changes(p, &view->map.now);
         disk->pins = p;
     }
@@ -160,22 +154,10 @@ uint64_t pinned(const struct disk *disk, uint64_t group)
 
 /* --- What is dead. --- */
 
-bool base_has(const struct disk *disk, uint64_t segment)
-{
-    for (uint32_t i = 0; i < disk->bases; i++)
-        if (disk->base[i].segment == segment)
-            return true;
-    return false;
-}
-
 static uint64_t dead(const struct disk *disk, const struct group *g)
 {
-    uint64_t bits = 0;
+    uint64_t bits = g->summary.unused & ~g->base;
 
-    for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
-        if (g->segment[i].state == SEGMENT_SETTLED && g->segment[i].live == 0 &&
-            !base_has(disk, g->about.number * GROUP_SEGMENTS + i))
-            bits |= UINT64_C(1) << i;
     return bits && !mutant(MUTANT_DISK_RELEASE_EARLY) ? bits & ~pinned(disk, g->about.number) : bits;
 }
 
@@ -279,26 +261,28 @@ WAITS static int sweep_group(struct disk *disk, const Rs__RowValue *value, struc
     return gone ? give_back(disk, g, gone, names & keep, err) : 0;
 }
 
+/* A large disk has so many rows that it gives way to the next checkpoint, and goes on after that. */
 WAITS static int sweep(struct disk *disk, struct error *err)
 {
     struct row_range range = { .prefix = SLICE("\0bs"), .uncounted = true, .limit = SWEEP_ROWS };
-    struct row_page  page = { .more = true };
+    struct row_page  page;
     struct arena     arena;
-    uint8_t          after[GROUP_ROW_BYTES];
     int              rc = 0;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    while (rc == 0 && page.more && !disk->stopping) {
+    while (!disk->swept && !disk->stopping) {
         arena_reset(&arena);
+        range.after = slice_of(disk->swept_to, disk->swept_to[1] ? GROUP_ROW_BYTES : 0);
         rc = row_list(disk->service->o.rows, &disk->shard, &range, env_now(disk->service->env) + CALL_MS * NS_PER_MS, &arena, &page, err);
-        if (rc || page.count == 0)
-            break;
-        for (uint32_t i = 0; i < page.count && rc == 0; i++)
+        for (uint32_t i = 0; rc == 0 && i < page.count; i++)
             rc = sweep_group(disk, page.entries[i].value, err);
-        if (page.entries[page.count - 1].name.size != GROUP_ROW_BYTES)
+        if (rc)
             break;
-        memcpy(after, page.entries[page.count - 1].name.data, GROUP_ROW_BYTES);
-        range.after = slice_of(after, GROUP_ROW_BYTES);
+        disk->swept = !page.more || page.count == 0 || page.entries[page.count - 1].name.size != GROUP_ROW_BYTES;
+        if (!disk->swept)
+            memcpy(disk->swept_to, page.entries[page.count - 1].name.data, GROUP_ROW_BYTES);
+        if (checkpoint_due(disk))
+            break;
     }
     arena_done(&arena);
     return rc;
@@ -325,15 +309,8 @@ WAITS int disk_release_segments(struct disk *disk, struct error *err)
         rc = give_back(disk, g, bits, kept(disk, g, bits), err);
         if (rc)
             break;
-        g->gone |= bits;
-        for (uint32_t n = 0; n < GROUP_SEGMENTS; n++)
-            if (bits >> n & 1)
-                g->segment[n] = (struct segment) { 0 };
+        group_remove(g, bits);
     }
     table_shrink(t, disk->head.epoch);
-    if (rc == 0 && !disk->swept) {
-        rc = sweep(disk, err);
-        disk->swept = rc == 0;
-    }
-    return rc;
+    return rc == 0 && !disk->swept ? sweep(disk, err) : rc;
 }

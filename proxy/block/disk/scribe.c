@@ -17,6 +17,7 @@ static int begin(struct scribe *w)
 
     if (rc)
         return rc;
+    w->room = pressure_scribe_bytes(w->disk->service);
     w->about.blocks = SEGMENT_BLOCKS;   /* Until it is known. */
     w->about.k = segment_k(w->disk, w->about.number);
     return table_add_segment(&w->disk->table, &w->about, 0, SEGMENT_MAP);
@@ -32,9 +33,10 @@ static uint32_t units(size_t bytes)
     return (uint32_t)((bytes + NODE_UNIT - 1) / NODE_UNIT * NODE_UNIT);
 }
 
-static uint32_t room(const struct scribe *w)
+/* An empty segment takes anything. */
+static bool fits(const struct scribe *w, uint32_t bytes)
 {
-    return w->disk->service->o.limits.map_blocks * BLOCK_BYTES;
+    return w->used == 0 || w->used + bytes <= w->room;
 }
 
 WAITS int scribe_store(struct scribe *w, struct error *err)
@@ -49,14 +51,14 @@ WAITS int scribe_store(struct scribe *w, struct error *err)
     chunks_zero(w->chunk, w->used, w->about.blocks * BLOCK_BYTES);
     rc = segment_store_chunks(w->disk, &w->about, w->chunk, err);
     if (rc == 0)
-        table_segment(&w->disk->table, w->about.number)->blocks = w->about.blocks;
+        table_change(&w->disk->table, w->about.number)->blocks = w->about.blocks;
     scribe_done(w);
     return rc;
 }
 
 WAITS int scribe_room(struct scribe *w, size_t bytes, uint32_t *ret_blocks, struct error *err)
 {
-    int rc = w->used + units(bytes) > room(w) ? scribe_store(w, err) : 0;
+    int rc = fits(w, units(bytes)) ? 0 : scribe_store(w, err);
 
     if (rc == 0 && w->about.number == 0)
         rc = begin(w);
@@ -69,7 +71,7 @@ WAITS int scribe_room(struct scribe *w, size_t bytes, uint32_t *ret_blocks, stru
 WAITS int scribe_put(struct scribe *w, struct slice bytes, struct passage *ret_at, struct error *err)
 {
     uint32_t size = units(bytes.size);
-    int      rc = w->used + size > room(w) ? scribe_store(w, err) : 0;
+    int      rc = fits(w, size) ? 0 : scribe_store(w, err);
 
     if (rc == 0 && w->about.number == 0)
         rc = begin(w);

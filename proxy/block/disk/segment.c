@@ -8,13 +8,35 @@
 COUNTER(disk_segments, "Segments that virtual disks stored.");
 COUNTER(disk_segments_narrow, "Of these, segments with fewer data fragments than their policy says, because devices are missing.");
 
-enum { STORE_MS = 60 * 1000 };
+enum { STORE_MS = 60 * 1000, FIRST_CHUNK_BYTES = 64 * 1024, FIRST_CHUNK_GROWTH = 4 };
 
 /* --- Bytes in chunks of DRAFT_CHUNK_BYTES, as many as were needed so far. --- */
 
+/* The first starts small, for the many disks that write little. Whoever has a reference to the old one finds in it what he came for. */
+static int first_chunk_grow(struct buf **chunk, uint32_t blocks)
+{
+    size_t      bytes = FIRST_CHUNK_BYTES;
+    struct buf *larger;
+
+    while (bytes < DRAFT_CHUNK_BYTES && bytes < (size_t)blocks * BLOCK_BYTES)
+        bytes *= FIRST_CHUNK_GROWTH;
+    if (blocks == 0 || (*chunk && (*chunk)->capacity >= bytes))
+        return 0;
+    larger = buf_new(bytes);
+    if (!larger)
+        return -ENOMEM;
+    if (*chunk)
+        memcpy(larger->data, (*chunk)->data, (*chunk)->capacity);
+    buf_unref(*chunk);
+    *chunk = larger;
+    return 0;
+}
+
 int chunks_grow(struct buf **chunk, uint32_t blocks)
 {
-    for (uint32_t i = 0; i * DRAFT_CHUNK_BLOCKS < blocks; i++)
+    if (first_chunk_grow(chunk, blocks))
+        return -ENOMEM;
+    for (uint32_t i = 1; i * DRAFT_CHUNK_BLOCKS < blocks; i++)
         if (!chunk[i] && !(chunk[i] = buf_new(DRAFT_CHUNK_BYTES)))
             return -ENOMEM;
     return 0;

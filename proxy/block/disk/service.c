@@ -34,6 +34,9 @@ static struct disk_limits limits_of(const struct disk_limits *given)
         .dead_blocks = given->dead_blocks ? given->dead_blocks : DEAD_BLOCKS,
         .settle_ms = given->settle_ms ? given->settle_ms : SETTLE_MS,
         .nodes_bytes = given->nodes_bytes ? given->nodes_bytes : budget_share(BUDGET_DISK_MAPS),
+        .table_page_bytes = given->table_page_bytes ? given->table_page_bytes : TABLE_PAGE_BYTES,
+        .buffers_bytes = given->buffers_bytes ? given->buffers_bytes : budget_share(BUDGET_DISK_WRITES),
+        .changes_bytes = given->changes_bytes ? given->changes_bytes : budget_share(BUDGET_DISK_CHANGES),
     };
 }
 
@@ -54,6 +57,7 @@ int disk_service_new(const struct disk_service_options *options, struct disk_ser
     s->o.limits = limits;
     s->o.cache_bytes = cache_bytes;
     s->env = options->env;
+    credit_init(&s->moving, limits.buffers_bytes / 4 + SEGMENT_BLOCKS * BLOCK_BYTES, UINT32_MAX);
     for (uint8_t replicas = 1; replicas <= ROW_RING_MAX; replicas++)
         if (options->index_ring(options->index_ring_ctx, replicas))
             s->replicas = replicas;
@@ -162,6 +166,7 @@ static void disk_free(struct disk *disk)
         draft_free(disk, disk->draft_first);
     while (disk->watches)
         disk_watch(disk, NULL, disk->watches->ctx);
+    pressure_measure(disk->service);
     holds_free(disk);
     pins_free(disk);
     namings_free(disk);

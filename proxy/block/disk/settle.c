@@ -38,6 +38,7 @@ int64_t settle_if_due(struct disk *disk)
     bool calm = s->next_at != 0 && s->period_blocks <= CALM_BLOCKS && disk->state == DISK_OPEN;
     s->next_at = now + disk->service->o.limits.settle_ms * NS_PER_MS;
     s->period_blocks = 0;
+    pressure_tick(disk);
     if (!calm) {
         s->active = s->active && disk->state == DISK_CLOSING;
         return s->next_at;

@@ -3,8 +3,6 @@
 
 #include <stdlib.h>
 
-enum { GROUP_HEAD_BYTES = 43, SEGMENT_ENTRY_BYTES = 11, PACKED = 0x80 /* With k: the entry is so long; else it ends before 'packed'. */ };
-
 void table_clear(struct table *t)
 {
     for (uint32_t i = 0; i < t->count; i++)
@@ -86,6 +84,16 @@ struct segment *table_segment(const struct table *t, uint64_t segment)
     return s && s->state != SEGMENT_NONE ? s : NULL;
 }
 
+struct segment *table_change(struct table *t, uint64_t segment)
+{
+    struct group *g = table_group(t, segment / GROUP_SEGMENTS);
+
+    if (!g || g->segment[segment % GROUP_SEGMENTS].state == SEGMENT_NONE)
+        return NULL;
+    g->changed |= UINT64_C(1) << segment % GROUP_SEGMENTS;
+    return &g->segment[segment % GROUP_SEGMENTS];
+}
+
 int table_add_segment(struct table *t, const struct segment_about *about, uint64_t seq, uint32_t leaf)
 {
     struct segment *s = slot(t, about->number);
@@ -99,6 +107,7 @@ int table_add_segment(struct table *t, const struct segment_about *about, uint64
     t->fresh[t->fresh_count++] = (struct fresh) { about->number, seq, seq };
     t->fresh_blocks += about->blocks;
     *s = (struct segment) { .blocks = about->blocks, .packed = about->packed, .k = about->k, .state = SEGMENT_FRESH, .leaf = leaf };
+    table_change(t, about->number);
     return 0;
 }
 
@@ -123,6 +132,8 @@ uint32_t segment_live(const struct segment *s, uint32_t live)
 
 static bool empty(const struct group *g, uint64_t epoch)
 {
+    if (g->changed || g->summary.settled)   /* The next page tells that its segments are gone. */
+        return false;
     if (g->about.epoch == epoch)
         return g->gone == UINT64_MAX;   /* Of others some may just be written. */
     for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
@@ -143,117 +154,106 @@ void table_shrink(struct table *t, uint64_t epoch)
     t->count = kept;
 }
 
+void group_summarize(struct group *g)
+{
+    struct group_summary sum = { 0 };
+    uint32_t             least_live = 1, least_blocks = 0;
+
+    for (uint32_t n = 0; n < GROUP_SEGMENTS; n++) {
+        const struct segment *s = &g->segment[n];
+        uint32_t              live = segment_live(s, s->live);
+
+        sum.data += s->leaf == SEGMENT_MAP ? 0 : live;
+        if (s->state != SEGMENT_SETTLED)
+            continue;
+        sum.settled |= UINT64_C(1) << n;
+        sum.unused |= (uint64_t)(s->live == 0) << n;
+        sum.blocks += s->blocks;
+        sum.live += live;
+        if (live * least_blocks < least_live * s->blocks) {
+            sum.emptiest = (uint8_t)n;
+            least_live = live;
+            least_blocks = s->blocks;
+        }
+    }
+    g->summary = sum;
+}
+
+void group_remove(struct group *g, uint64_t segments)
+{
+    g->gone |= segments;
+    g->changed |= segments;
+    for (uint32_t n = 0; n < GROUP_SEGMENTS; n++)
+        if (segments >> n & 1)
+            g->segment[n] = (struct segment) { 0 };
+    group_summarize(g);
+}
+
+void table_set_base(struct table *t, uint64_t segment, bool base)
+{
+    struct group *g = table_group(t, segment / GROUP_SEGMENTS);
+    uint64_t      bit = UINT64_C(1) << segment % GROUP_SEGMENTS;
+
+    g->base = base ? g->base | bit : g->base & ~bit;
+}
+
+uint64_t table_data_blocks(const struct table *t, uint64_t first_group)
+{
+    uint64_t blocks = 0;
+
+    for (uint32_t i = group_at(t, first_group); i < t->count; i++) {
+        const struct group *g = t->group[i];
+
+        if (!(g->changed | g->writing))
+            blocks += g->summary.data;
+        for (uint32_t n = 0; (g->changed | g->writing) && n < GROUP_SEGMENTS; n++)
+            blocks += g->segment[n].leaf == SEGMENT_MAP ? 0 : segment_live(&g->segment[n], g->segment[n].next);
+    }
+    return blocks;
+}
+
 void table_count_anew(struct table *t)
 {
-    for (uint32_t i = 0; i < t->count; i++)
-        for (uint32_t n = 0; n < GROUP_SEGMENTS; n++)
-            t->group[i]->segment[n].next = t->group[i]->segment[n].live;
+    for (uint32_t i = 0; i < t->count; i++) {
+        struct group *g = t->group[i];
+
+        g->changed |= g->writing;   /* By a checkpoint that failed. */
+        g->writing = g->page_next = 0;
+        for (uint32_t n = 0; g->changed && n < GROUP_SEGMENTS; n++)
+            g->segment[n].next = g->segment[n].live;
+    }
 }
 
 void table_settle(struct table *t, uint64_t seq)
 {
     uint32_t kept = 0;
 
-    for (uint32_t i = 0; i < t->count; i++)
-        for (uint32_t n = 0; n < GROUP_SEGMENTS; n++)
-            t->group[i]->segment[n].live = t->group[i]->segment[n].next;
     t->fresh_blocks = 0;
     for (uint32_t i = 0; i < t->fresh_count; i++) {
-        struct segment *s = slot(t, t->fresh[i].number);
+        struct group   *g = table_group(t, t->fresh[i].number / GROUP_SEGMENTS);
+        struct segment *s = &g->segment[t->fresh[i].number % GROUP_SEGMENTS];
 
         if (t->fresh[i].last <= seq) {
             s->state = SEGMENT_SETTLED;
+            g->writing |= UINT64_C(1) << t->fresh[i].number % GROUP_SEGMENTS;   /* For the summary below. */
         } else {
             t->fresh[kept++] = t->fresh[i];
             t->fresh_blocks += s->blocks;
         }
     }
     t->fresh_count = kept;
-}
+    for (uint32_t i = 0; i < t->count; i++) {
+        struct group *g = t->group[i];
 
-/* --- Pages: groups, each with a bit per segment that it has, and these. --- */
-
-/* Those of the group that a checkpoint of 'seq' covers. */
-static uint64_t covered(const struct table *t, const struct group *g, uint64_t seq)
-{
-    uint64_t bits = 0;
-
-    for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
-        if (g->segment[i].state != SEGMENT_NONE)
-            bits |= UINT64_C(1) << i;
-    for (uint32_t i = 0; i < t->fresh_count; i++)
-        if (t->fresh[i].seq > seq && t->fresh[i].number / GROUP_SEGMENTS == g->about.number)
-            bits &= ~(UINT64_C(1) << t->fresh[i].number % GROUP_SEGMENTS);
-    return bits;
-}
-
-uint32_t table_encode(const struct table *t, uint32_t from, uint64_t seq, struct text *to)
-{
-    for (; from < t->count && to->size + GROUP_HEAD_BYTES + GROUP_SEGMENTS * SEGMENT_ENTRY_BYTES <= TABLE_PAGE_BYTES; from++) {
-        const struct group *g = t->group[from];
-        uint64_t            bits = covered(t, g, seq);
-        uint8_t             out[GROUP_HEAD_BYTES];
-
-        put_u64le(out, g->about.number);
-        put_u64le(out + 8, g->about.epoch);
-        memcpy(out + 16, g->about.blob, BLOB_ID_BYTES);
-        put_u16le(out + 32, g->about.policy);
-        out[34] = g->about.k;
-        put_u64le(out + 35, bits);
-        text_add(to, slice_of(out, sizeof out));
-        for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
-            if (bits >> i & 1) {
-                put_u16le(out, g->segment[i].blocks);
-                put_u16le(out + 2, g->segment[i].next);
-                out[4] = g->segment[i].k | (g->segment[i].packed ? PACKED : 0);
-                put_u32le(out + 5, g->segment[i].leaf);
-                put_u16le(out + 9, g->segment[i].packed);
-                text_add(to, slice_of(out, g->segment[i].packed ? SEGMENT_ENTRY_BYTES : SEGMENT_ENTRY_BYTES - 2));
-            }
+        if (g->page_next)
+            g->page = g->page_next;
+        if (!(g->changed | g->writing))
+            continue;
+        for (uint32_t n = 0; n < GROUP_SEGMENTS; n++)
+            g->segment[n].live = g->segment[n].next;
+        g->writing = 0;
+        group_summarize(g);
     }
-    return from;
-}
-
-int table_decode(struct table *t, struct slice page)
-{
-    struct bytes_reader r;
-
-    bytes_reader_init(&r, page);
-    while (!r.failed && bytes_left(&r) > 0) {
-        struct group_about about;
-        struct group      *g;
-        struct slice       id;
-        uint64_t           bits;
-
-        about.number = bytes_u64le(&r);
-        about.epoch = bytes_u64le(&r);
-        id = bytes_take(&r, BLOB_ID_BYTES);
-        about.policy = bytes_u16le(&r);
-        about.k = bytes_u8(&r);
-        bits = bytes_u64le(&r);
-        if (r.failed || about.number == 0)
-            return -E_CORRUPT;
-        memcpy(about.blob, id.data, BLOB_ID_BYTES);
-        if (table_add_group(t, &about))
-            return -E_CORRUPT;
-        g = table_group(t, about.number);
-        for (uint32_t i = 0; i < GROUP_SEGMENTS; i++) {
-            struct segment *s = &g->segment[i];
-
-            if (!(bits >> i & 1))
-                continue;
-            s->state = SEGMENT_SETTLED;
-            s->blocks = bytes_u16le(&r);
-            s->live = s->next = bytes_u16le(&r);
-            s->k = bytes_u8(&r);
-            s->leaf = bytes_u32le(&r);
-            s->packed = s->k & PACKED ? bytes_u16le(&r) : 0;
-            s->k &= (uint8_t)~PACKED;
-            if (s->blocks == 0 || s->blocks > SEGMENT_BLOCKS || s->packed > SEGMENT_BLOCKS || s->k == 0)
-                return -E_CORRUPT;
-        }
-    }
-    return r.failed ? -E_CORRUPT : 0;
 }
 
 /* --- Blobs. --- */

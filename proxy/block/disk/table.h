@@ -28,9 +28,23 @@ struct segment {
 uint32_t segment_live(const struct segment *segment, uint32_t live);
 static inline uint32_t segment_data(const struct segment *s) { return s->packed ? s->packed : s->blocks; }   /* Places in it are below. */
 
+/* Of a group as of the last checkpoint, so that a pass over the table need not look at each segment. */
+struct group_summary {
+    uint64_t settled, unused;    /* Bit per segment; 'unused': settled, with nothing live. */
+    uint32_t blocks, live;       /* Of the settled ones, by segment_live(). */
+    uint32_t data;               /* Live blocks of all segments but the map's. */
+    uint8_t  emptiest;           /* The settled one with the smallest part live. */
+};
+
 struct group {
     struct group_about about;
-    uint64_t           gone;     /* Bit per segment whose blob was deleted by this writer. */
+    uint64_t           gone;     /* Bit per segment whose blob was deleted by this writer, ... */
+    uint64_t           base;     /* ... that has a page or the roots of the last checkpoint, ... */
+    uint64_t           changed;  /* ... whose entry is not in a page yet, ... */
+    uint64_t           writing;  /* ... or only in one of the checkpoint being made. */
+    uint64_t           page;     /* No page before this one is needed to know the group; 0: it is in none. */
+    uint64_t           page_next;   /* The same once that checkpoint counts; 0: no change. */
+    struct group_summary summary;
     struct segment     segment[GROUP_SEGMENTS];
 };
 
@@ -45,6 +59,7 @@ struct table {
     struct fresh  *fresh;
     uint32_t       fresh_count, fresh_capacity;
     uint64_t       fresh_blocks;
+    uint64_t       pages, pages_dropped;   /* Numbered from 1 since it was read: the last checkpoint has (pages_dropped, pages]. */
 };
 
 void            table_clear(struct table *table);
@@ -57,6 +72,13 @@ int             table_add_segment(struct table *table, const struct segment_abou
 /* Batches up to 'last' may still come to name blocks of it. Directly after table_add_segment(). */
 void            table_expect(struct table *table, uint64_t segment, uint64_t last);
 
+/* The same as table_segment(), for who changes it. */
+struct segment *table_change(struct table *table, uint64_t segment);
+void            group_remove(struct group *group, uint64_t segments);   /* Bits; their blobs are deleted. */
+void            group_summarize(struct group *group);
+void            table_set_base(struct table *table, uint64_t segment, bool base);
+uint64_t        table_data_blocks(const struct table *table, uint64_t first_group);   /* Live, by 'next'. */
+
 /* Drops groups of which nothing is left. 'epoch': of who begins groups now. */
 void            table_shrink(struct table *table, uint64_t epoch);
 
@@ -64,10 +86,22 @@ void            table_shrink(struct table *table, uint64_t epoch);
 void table_count_anew(struct table *table);
 void table_settle(struct table *table, uint64_t seq);
 
-/* Pages of the table in a checkpoint that covers 'seq'. Groups [from, ...) as many as fit; returns the next one. */
-enum { TABLE_PAGE_BYTES = 1024 * 1024 };
-uint32_t table_encode(const struct table *table, uint32_t from, uint64_t seq, struct text *to);
-int      table_decode(struct table *table, struct slice page);   /* Adds. -E_CORRUPT, -ENOMEM. */
+/* --- table_pages.c --- */
+enum { TABLE_PAGE_BYTES = 256 * 1024, TABLE_GROUP_BYTES_MAX = 747 /* A page ends with the group that fills it. */ };
+/* What a checkpoint that covers 'seq' does to the pages. */
+struct table_plan {
+    uint64_t seq;
+    uint64_t dropped;            /* Pages up to this one. */
+    uint32_t page_bytes;
+    bool     small;              /* The table fits one page, which the next checkpoint will replace. */
+    uint64_t page;               /* The next to be written, ... */
+    uint32_t next_group;         /* ... from this index on. */
+};
+/* The oldest 'unwanted' pages go in any case. */
+struct table_plan table_plan(const struct table *table, uint64_t seq, uint32_t page_bytes, uint32_t unwanted);
+void table_encode(struct table *table, struct table_plan *plan, struct text *to);   /* The next page; empty only if it is the last. */
+void table_pages_settle(struct table *table, const struct table_plan *plan);        /* With table_settle(). */
+int  table_decode(struct table *table, struct slice page);                          /* Oldest first. -E_CORRUPT, -ENOMEM. */
 
 /* The blob of a segment. -E_CORRUPT: the table does not have it; -E_UNAVAILABLE: its policy is not known. */
 int table_blob(const struct table *table, const struct blob_directory *directory, uint64_t segment, struct blob_ref *ret_blob);

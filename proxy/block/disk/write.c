@@ -8,7 +8,6 @@
 
 COUNTER(disk_writes, "Writes to virtual disks.");
 COUNTER(disk_write_bytes, "Bytes written to virtual disks.");
-COUNTER(disk_writes_waited, "Writes that waited because too much was not packed yet.");
 COUNTER(disk_writes_partial, "Writes that did not consist of whole blocks.");
 
 /* --- Spans. --- */
@@ -68,30 +67,12 @@ void cursor_take(struct cursor *c, uint8_t *to, uint32_t size)
 
 /* --- Into a draft. --- */
 
-static bool too_much(const struct disk *disk)
-{
-    return disk->draft_bytes > disk->service->o.limits.pending_bytes || disk->history.size > HISTORY_BYTES_MAX / 2;
-}
-
-WAITS int disk_room(struct disk *disk, struct error *err)
-{
-    int rc = 0;
-
-    if (too_much(disk))
-        counter_inc(disk_writes_waited);
-    while (rc == 0 && !disk->failed && too_much(disk))
-        rc = waitq_wait(&disk->packed_q, TASK_FOREVER);
-    if (disk->failed)
-        rc = disk->failed;
-    return rc ? error_set(err, rc, "the disk can't take more now: %s", error_text(rc)) : 0;
-}
-
 WAITS static int write_some(struct disk *disk, uint64_t first, uint32_t count, struct cursor *data, struct error *err)
 {
     uint8_t       sums[BATCH_BLOCKS * sizeof(uint32_t)];
     uint32_t      block;
     struct batch *b;
-    int           rc = disk_room(disk, err);
+    int           rc = disk_room(disk, ROOM_ALL, err);
 
     if (rc)
         return rc;
@@ -249,19 +230,33 @@ WAITS int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *
     return 0;
 }
 
-WAITS static int zero_whole(struct disk *disk, uint64_t first, uint64_t count, struct cursor *data, void *ctx, struct error *err)
+WAITS static int zero_some(struct disk *disk, uint64_t first, uint64_t count, uint64_t place, struct error *err)
 {
     struct batch *b;
-    int           rc = disk_room(disk, err);
+    int           rc = disk_room(disk, ROOM_ALL, err);
 
-    (void)data;
     if (rc)
         return rc;
     b = batch_get(disk, 0, RECORD_BYTES_MAX);
     if (!b)
         return error_set(err, -ENOMEM, "no memory for a write");
-    record_put_zero(&b->records, first, count, *(const uint64_t *)ctx);
+    record_put_zero(&b->records, first, count, place);
     return batch_wait(disk, b, err);
+}
+
+WAITS static int zero_whole(struct disk *disk, uint64_t first, uint64_t count, struct cursor *data, void *ctx, struct error *err)
+{
+    int rc = 0;
+
+    (void)data;
+    while (count > 0 && rc == 0) {
+        uint64_t n = ZERO_BLOCKS_MAX - first % ZERO_BLOCKS_MAX < count ? ZERO_BLOCKS_MAX - first % ZERO_BLOCKS_MAX : count;
+
+        rc = zero_some(disk, first, n, *(const uint64_t *)ctx, err);
+        first += n;
+        count -= n;
+    }
+    return rc;
 }
 
 WAITS int disk_zero(struct disk *disk, uint64_t offset, uint64_t size, bool keep_allocated, struct error *err)

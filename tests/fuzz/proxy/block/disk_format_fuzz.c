@@ -79,9 +79,10 @@ static void table(struct slice in)
     struct text  page = { .limit = UINT32_MAX };
 
     if (table_decode(&t, in) == 0 && t.count > 0) {
-        uint32_t end = table_encode(&t, 0, UINT64_MAX, &page);
+        struct table_plan plan = table_plan(&t, UINT64_MAX, TABLE_PAGE_BYTES, 1);
 
-        assert(table_decode(&again, text_slice(&page)) == 0 && again.count == end);
+        table_encode(&t, &plan, &page);
+        assert(table_decode(&again, text_slice(&page)) == 0 && again.count == plan.next_group);
     }
     table_clear(&t);
     table_clear(&again);

@@ -182,7 +182,9 @@ static void tables__are_read_as_written(void **state)
         assert_int_equal(table_add_segment(&table, &segment, 10 + n, SEGMENT_INDEXED), 0);
     }
     table_settle(&table, 2);
-    assert_int_equal(table_encode(&table, 0, 3, &page), 3);
+    struct table_plan plan = table_plan(&table, 3, TABLE_PAGE_BYTES, 0);
+    table_encode(&table, &plan, &page);
+    assert_int_equal(plan.next_group, 3);
     assert_int_equal(table_decode(&got, text_slice(&page)), 0);
     for (uint64_t n = 1; n <= 3; n++) {
         const struct segment *s = table_segment(&got, n * GROUP_SEGMENTS + 63);

@@ -1,0 +1,185 @@
+/* proxy/block/disk/pressure.c - keeps the write buffers and map changes of all disks within their memory.
+ *
+ * While the disks hold more than a pool allows, the pool has a level: the most that a disk may hold so that all
+ * would fit. A disk above it empties its memory early and makes its own writers wait. No disk waits for another,
+ * so one whose drives are away does not stop the rest. */
+#include "base/counter.h"
+#include "proxy/block/disk/private.h"
+
+COUNTER(disk_writes_waited, "Writes that waited because too much was not packed yet.");
+COUNTER(disk_writes_paced, "Writes that waited for a checkpoint to make progress.");
+GAUGE(disk_write_buffer_bytes, "Memory of virtual disks' write buffers.");
+GAUGE(disk_map_change_bytes, "Memory of virtual disks' map changes that await a checkpoint.");
+
+enum {
+    DRAFTS_LEVEL_MIN = 512 * 1024,
+    CHANGES_LEVEL_MIN = 128 * 1024,
+    CHANGES_STEP = 32 * 1024, /* A disk's changes grow by this between two looks at all disks. */
+    HEAD_START_PART = 8,      /* Of its limit a disk may change before its checkpoint has made progress. */
+    SCRIBE_BYTES_MIN = 256 * 1024
+};
+
+typedef uint64_t (*held_fn)(const struct disk *disk);
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t drafts_held(const struct disk *disk)
+{
+    return disk->draft_bytes;
+}
+
+static uint64_t changes_held(const struct disk *disk)
+{
+    return disk->map.now.bytes + disk->map.frozen.bytes;
+}
+
+/* Readers have nowhere to put theirs. */
+static bool takes_part(const struct disk *disk)
+{
+    return !disk->read_only && !disk->failed && disk->state == DISK_OPEN;
+}
+
+/* --- Levels. --- */
+
+static uint64_t held_up_to(const struct disk_service *s, held_fn held, uint64_t level)
+{
+    uint64_t sum = 0;
+
+    for (const struct disk *disk = s->disks; disk; disk = disk->next)
+        sum += disk->read_only ? 0 : smaller(held(disk), level);
+    return sum;
+}
+
+/* Returns by how much the pool's use has grown. */
+static int64_t pool_measure(struct disk_pool *pool, const struct disk_service *s, held_fn held,
+                            uint64_t allowed, uint64_t level_min)
+{
+    uint64_t before = pool->bytes;
+
+    pool->bytes = held_up_to(s, held, UINT64_MAX);
+    pool->level = 0;
+    if (pool->bytes > allowed) {
+        pool->level = allowed > level_min ? allowed : level_min;
+        while (pool->level / 2 >= level_min && held_up_to(s, held, pool->level) > allowed)
+            pool->level /= 2;
+    }
+    return (int64_t)(pool->bytes - before);
+}
+
+/* A checkpoint is due at this. With those that it has frozen, a disk holds up to 2.6 times as many changes. */
+uint64_t pressure_changes_limit(const struct disk *disk)
+{
+    const struct disk_service *s = disk->service;
+
+    return s->changes.level ? smaller(s->o.limits.delta_bytes, s->changes.level / 2)
+                            : s->o.limits.delta_bytes;
+}
+
+/* One half is filled while the other is stored. */
+static void seal_if_large(struct disk *disk)
+{
+    uint64_t level = disk->service->drafts.level;
+
+    if (level && disk->draft_last && disk->draft_last->bytes > level / 2)
+        draft_seal(disk);
+}
+
+void pressure_measure(struct disk_service *s)
+{
+    const struct disk_limits *limits = &s->o.limits;
+
+    /* Disks overshoot a level that has just fallen, so each pool aims at a part of its memory. */
+    counter_add(disk_write_buffer_bytes,
+                pool_measure(&s->drafts, s, drafts_held, limits->buffers_bytes / 3, DRAFTS_LEVEL_MIN));
+    counter_add(disk_map_change_bytes,
+                pool_measure(&s->changes, s, changes_held, limits->changes_bytes / 2, CHANGES_LEVEL_MIN));
+    s->measure_due = false;
+}
+
+static void relieve(struct disk_service *s)
+{
+    pressure_measure(s);
+    if (!s->drafts.level && !s->changes.level)
+        return;
+    for (struct disk *disk = s->disks; disk; disk = disk->next) {
+        if (!takes_part(disk))
+            continue;
+        seal_if_large(disk);
+        if (changes_held(disk) >= pressure_changes_limit(disk))
+            checkpoint_start(disk);
+    }
+}
+
+void pressure_tick(struct disk *disk)
+{
+    struct disk_service *s = disk->service;
+
+    if (s->measure_due)
+        relieve(s);
+    /* Buffers that fill slowly leave their memory to the busy ones. */
+    if (s->drafts.bytes > s->o.limits.buffers_bytes / 6 && disk->draft_bytes > 0 && takes_part(disk))
+        draft_seal(disk);
+}
+
+uint32_t pressure_scribe_bytes(const struct disk_service *s)
+{
+    uint64_t bytes = s->o.limits.buffers_bytes / 4 / (s->checkpoints + 1);
+
+    return (uint32_t)smaller(bytes > SCRIBE_BYTES_MIN ? bytes : SCRIBE_BYTES_MIN,
+                             (uint64_t)s->o.limits.map_blocks * BLOCK_BYTES);
+}
+
+/* --- Waiting. --- */
+
+static bool drafts_full(const struct disk *disk)
+{
+    const struct disk_service *s = disk->service;
+
+    if (disk->draft_bytes > s->o.limits.pending_bytes || disk->history.size > HISTORY_BYTES_MAX / 2)
+        return true;
+    /* Only a sealed draft is sure to go. */
+    return s->drafts.level && disk->draft_bytes > s->drafts.level && disk->draft_first->sealed;
+}
+
+/* Writers keep step with the checkpoint, rather than run into a wall and wait for all of it. */
+static bool changes_full(const struct disk *disk)
+{
+    const struct map *map = &disk->map;
+    uint64_t limit = pressure_changes_limit(disk);
+
+    if (changes_held(disk) <= limit || disk->stopping)
+        return false;
+    if (map->frozen.count == 0)
+        return map->now.bytes > limit + limit / 2;
+    return map->now.bytes > limit / HEAD_START_PART + limit * map->merged / map->frozen.count;
+}
+
+WAITS int disk_room(struct disk *disk, enum room room, struct error *err)
+{
+    bool waited = false;
+    int rc = 0;
+
+    if (disk->map.now.bytes / CHANGES_STEP != disk->changes_step) {
+        disk->changes_step = disk->map.now.bytes / CHANGES_STEP;
+        disk->service->measure_due = true;
+    }
+    while (rc == 0 && !disk->failed) {
+        if (disk->service->measure_due)
+            relieve(disk->service);
+        if (changes_held(disk) >= pressure_changes_limit(disk))
+            checkpoint_start(disk);
+        bool drafts = (room & ROOM_DRAFTS) && drafts_full(disk);
+        if (!drafts && !((room & ROOM_CHANGES) && disk->checkpointing && changes_full(disk)))
+            return 0;
+        counter_add(disk_writes_waited, !waited && drafts);
+        counter_add(disk_writes_paced, !waited && !drafts);
+        waited = true;
+        rc = waitq_wait(&disk->packed_q, TASK_FOREVER);
+    }
+    if (disk->failed)
+        rc = disk->failed;
+    return error_set(err, rc, "the disk can't take more now: %s", error_text(rc));
+}

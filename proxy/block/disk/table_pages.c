@@ -1,0 +1,196 @@
+/* proxy/block/disk/table_pages.c - the segment table in checkpoints: a log of pages, in which later entries win.
+ *
+ * A checkpoint appends the entries of the segments that changed. To keep the log short it also drops the oldest
+ * pages, and repeats in full the groups that depended on them. See docs/formats/disk.md. */
+#include "proxy/block/disk/table.h"
+
+#include <assert.h>
+
+#include "storage/device/mutant.h"
+
+enum {
+    GROUP_HEAD_BYTES = 43,
+    ENTRY_BYTES = 9,
+    PACKED_ENTRY_BYTES = 11,
+    PACKED = 0x80, /* With k: the entry is the longer one. */
+    PAGE_BYTES_TOP = 1024 * 1024,
+    WHOLE_PAGES = 2048, /* A larger table has larger pages, so that the roots can list its log. */
+    SPARE_PAGES = 4,
+    LOG_PAGES_MAX = 12000
+};
+
+/* --- Planning. --- */
+
+static uint64_t entries_bytes(uint64_t segments)
+{
+    return GROUP_HEAD_BYTES + (uint64_t)__builtin_popcountll(segments) * ENTRY_BYTES;
+}
+
+struct table_plan table_plan(const struct table *t, uint64_t seq, uint32_t page_bytes, uint32_t unwanted)
+{
+    struct table_plan plan = {.seq = seq, .page = t->pages + 1, .dropped = t->pages};
+    uint64_t whole_bytes = 0, changed_bytes = 0, kept = t->pages - t->pages_dropped;
+
+    for (uint32_t i = 0; i < t->count; i++) {
+        const struct group *g = t->group[i];
+
+        whole_bytes += entries_bytes(g->summary.settled | g->changed);
+        changed_bytes += g->changed ? entries_bytes(g->changed) : 0;
+    }
+    uint64_t larger = whole_bytes / WHOLE_PAGES < PAGE_BYTES_TOP ? whole_bytes / WHOLE_PAGES : PAGE_BYTES_TOP;
+    plan.page_bytes = larger > page_bytes ? (uint32_t)larger : page_bytes;
+
+    uint64_t whole = whole_bytes / plan.page_bytes + 1, changed = changed_bytes / plan.page_bytes + 1;
+    uint64_t usual = 2 * whole + SPARE_PAGES;
+    plan.small = whole == 1;
+    if (plan.small || changed_bytes >= whole_bytes || kept > 2 * usual || kept + whole > LOG_PAGES_MAX)
+        return plan;
+    /* Dropping twice what is added keeps the log at about twice the table, and the work in proportion to the changes. */
+    uint64_t drop = kept > usual ? 2 * changed : 0;
+    if (drop < unwanted)
+        drop = unwanted;
+    if (drop < kept)
+        plan.dropped = t->pages_dropped + drop;
+    return plan;
+}
+
+/* --- Writing. --- */
+
+/* The segments of the group that a checkpoint of 'seq' covers; '*ret_later': those that it does not. */
+static uint64_t covered(const struct table *t, const struct group *g, uint64_t seq, uint64_t *ret_later)
+{
+    uint64_t bits = 0, later = 0;
+
+    for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
+        bits |= (uint64_t)(g->segment[i].state != SEGMENT_NONE) << i;
+    for (uint32_t i = 0; bits != g->summary.settled && i < t->fresh_count; i++)
+        if (t->fresh[i].seq > seq && t->fresh[i].number / GROUP_SEGMENTS == g->about.number)
+            later |= UINT64_C(1) << t->fresh[i].number % GROUP_SEGMENTS;
+    *ret_later = later;
+    return bits & ~later;
+}
+
+static void put_entry(struct text *to, const struct group *g, const struct segment *s)
+{
+    uint8_t out[PACKED_ENTRY_BYTES] = {0};
+
+    if (s->state == SEGMENT_NONE) {
+        /* A release that does not know removals sees an unused segment, and deletes it once more. */
+        put_u16le(out, 1);
+        out[4] = g->about.k | PACKED;
+    } else {
+        put_u16le(out, s->blocks);
+        put_u16le(out + 2, s->next);
+        out[4] = s->k | (s->packed ? PACKED : 0);
+        put_u32le(out + 5, s->leaf);
+        put_u16le(out + 9, s->packed);
+    }
+    text_add(to, slice_of(out, out[4] & PACKED ? PACKED_ENTRY_BYTES : ENTRY_BYTES));
+}
+
+static void put_group(struct text *to, const struct group *g, uint64_t segments)
+{
+    uint8_t out[GROUP_HEAD_BYTES];
+
+    put_u64le(out, g->about.number);
+    put_u64le(out + 8, g->about.epoch);
+    memcpy(out + 16, g->about.blob, BLOB_ID_BYTES);
+    put_u16le(out + 32, g->about.policy);
+    out[34] = g->about.k;
+    put_u64le(out + 35, segments);
+    text_add(to, slice_of(out, sizeof out));
+    for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
+        if (segments >> i & 1)
+            put_entry(to, g, &g->segment[i]);
+}
+
+static void encode_group(const struct table *t, const struct table_plan *plan, struct group *g,
+                         struct text *to)
+{
+    bool anew = plan->dropped == t->pages;
+    bool in_full = mutant(MUTANT_DISK_PAGE_LOST) ? anew || g->page == 0 : g->page <= plan->dropped;
+    uint64_t later;
+
+    if (!in_full && !g->changed)
+        return;
+    uint64_t present = covered(t, g, plan->seq, &later);
+    g->writing = g->changed & ~later;
+    g->changed &= later;
+    uint64_t segments = anew ? present : g->writing | (in_full ? present : 0);
+    if (!in_full && segments == 0)
+        return;
+    if ((segments & present) == present)
+        g->page_next = plan->page;
+    put_group(to, g, segments);
+}
+
+void table_encode(struct table *t, struct table_plan *plan, struct text *to)
+{
+    while (plan->next_group < t->count && to->size < plan->page_bytes)
+        encode_group(t, plan, t->group[plan->next_group++], to);
+    plan->page += to->size > 0;
+}
+
+void table_pages_settle(struct table *t, const struct table_plan *plan)
+{
+    assert(plan->dropped >= t->pages_dropped && plan->dropped <= t->pages);
+    t->pages_dropped = plan->dropped;
+    t->pages = plan->page - 1;
+}
+
+/* --- Reading. --- */
+
+static int decode_entry(struct bytes_reader *r, struct segment *s)
+{
+    *s = (struct segment){.state = SEGMENT_SETTLED};
+    s->blocks = bytes_u16le(r);
+    s->live = s->next = bytes_u16le(r);
+    uint8_t k = bytes_u8(r);
+    s->leaf = bytes_u32le(r);
+    s->packed = k & PACKED ? bytes_u16le(r) : 0;
+    s->k = k & (uint8_t)~PACKED;
+    if (s->blocks == 0 || s->blocks > SEGMENT_BLOCKS || s->packed > SEGMENT_BLOCKS || s->k == 0)
+        return -E_CORRUPT;
+    if ((k & PACKED) && s->packed == 0)
+        *s = (struct segment){0};
+    return 0;
+}
+
+static int decode_group(struct table *t, struct bytes_reader *r)
+{
+    struct group_about about;
+
+    about.number = bytes_u64le(r);
+    about.epoch = bytes_u64le(r);
+    struct slice id = bytes_take(r, BLOB_ID_BYTES);
+    about.policy = bytes_u16le(r);
+    about.k = bytes_u8(r);
+    uint64_t segments = bytes_u64le(r);
+    if (r->failed || about.number == 0)
+        return -E_CORRUPT;
+    memcpy(about.blob, id.data, BLOB_ID_BYTES);
+    int rc = table_add_group(t, &about);
+    if (rc)
+        return rc;
+
+    struct group *g = table_group(t, about.number);
+    if ((segments & g->summary.settled) == g->summary.settled)
+        g->page = t->pages;
+    for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
+        if ((segments >> i & 1) && decode_entry(r, &g->segment[i]))
+            return -E_CORRUPT;
+    group_summarize(g);
+    return r->failed ? -E_CORRUPT : 0;
+}
+
+int table_decode(struct table *t, struct slice page)
+{
+    struct bytes_reader r;
+    int rc = 0;
+
+    t->pages++;
+    bytes_reader_init(&r, page);
+    while (rc == 0 && bytes_left(&r) > 0)
+        rc = decode_group(t, &r);
+    return rc;
+}

@@ -1,0 +1,173 @@
+/* tests/proxy/block/disk/table_test.c - the log of pages always reads back as the table, also for release 3adf6de. */
+#include "tests/lib/test.h"
+
+#include <stdlib.h>
+
+#include "base/rng.h"
+#include "proxy/block/disk/table.h"
+
+enum { GROUPS = 400, SEGMENTS = GROUPS * GROUP_SEGMENTS, PAGES_MAX = 4096, PAGE_BYTES = 2048, EPOCH = 9 };
+
+struct world {
+    struct rng rng;
+    struct table table;
+    struct text page[PAGES_MAX];
+    uint32_t pages;
+    uint64_t next_segment, seq;
+    size_t written; /* By the last checkpoint. */
+};
+
+static void add_segments(struct world *w, uint32_t count)
+{
+    for (; count > 0 && w->next_segment < SEGMENTS; count--) {
+        struct group_about group = {.number = w->next_segment / GROUP_SEGMENTS, .epoch = EPOCH, .k = 4};
+        struct segment_about segment = {.number = w->next_segment++, .blocks = 256, .k = 3};
+
+        segment.packed = rng_chance(&w->rng, 1, 4) ? 300 : 0;
+        assert_int_equal(table_add_group(&w->table, &group), 0);
+        assert_int_equal(table_add_segment(&w->table, &segment, ++w->seq, (uint32_t)segment.number), 0);
+    }
+}
+
+static void count_anew(struct world *w, uint32_t overwritten)
+{
+    table_count_anew(&w->table);
+    for (uint32_t i = 0; i < w->table.fresh_count; i++)
+        table_change(&w->table, w->table.fresh[i].number)->next = 200;
+    for (uint32_t i = 0; i < overwritten; i++) {
+        /* Often among the oldest, so that whole groups go. */
+        uint64_t end = i % 2 ? w->next_segment : 4 * GROUP_SEGMENTS;
+        struct segment *s = table_change(&w->table, rng_below(&w->rng, end));
+
+        if (s && s->state == SEGMENT_SETTLED)
+            s->next = i % 2 ? s->next / 2 : 0;
+    }
+}
+
+static void checkpoint(struct world *w, uint32_t overwritten, bool succeeds)
+{
+    uint32_t end = w->pages;
+
+    count_anew(w, overwritten);
+    struct table_plan plan = table_plan(&w->table, w->seq, PAGE_BYTES, 0);
+    for (w->written = 0; plan.next_group<w->table.count; end += w->page[end].size> 0) {
+        assert_true(end < PAGES_MAX);
+        w->page[end] = (struct text){.limit = PAGE_BYTES + TABLE_GROUP_BYTES_MAX + 1};
+        table_encode(&w->table, &plan, &w->page[end]);
+        assert_false(w->page[end].failed);
+        w->written += w->page[end].size;
+    }
+    if (!succeeds) {
+        while (end > w->pages)
+            text_done(&w->page[--end]);
+        return;
+    }
+    uint32_t dropped = (uint32_t)(plan.dropped - w->table.pages_dropped);
+    for (uint32_t i = 0; i < dropped; i++)
+        text_done(&w->page[i]);
+    w->pages = end - dropped;
+    memmove(w->page, w->page + dropped, w->pages * sizeof *w->page);
+    table_settle(&w->table, w->seq);
+    table_pages_settle(&w->table, &plan);
+    assert_int_equal(w->table.pages - w->table.pages_dropped, w->pages);
+}
+
+static void release(struct world *w)
+{
+    for (uint32_t i = 0; i < w->table.count; i++)
+        group_remove(w->table.group[i], w->table.group[i]->summary.unused);
+    table_shrink(&w->table, EPOCH);
+}
+
+static struct table read_back(const struct world *w)
+{
+    struct table table = {0};
+
+    for (uint32_t i = 0; i < w->pages; i++)
+        assert_int_equal(table_decode(&table, text_slice(&w->page[i])), 0);
+    return table;
+}
+
+/* The format as that release reads it: it knows no removals, and each entry overwrites. */
+static void read_as_3adf6de(struct slice page, uint16_t *live)
+{
+    for (const uint8_t *at = page.data; at < page.data + page.size;) {
+        uint64_t group = get_u64le(at), bits = get_u64le(at + 35);
+
+        at += 43;
+        for (uint32_t n = 0; n < GROUP_SEGMENTS; n++) {
+            if (!(bits >> n & 1))
+                continue;
+            assert_true(get_u16le(at) > 0 && (at[4] & 0x7f) > 0);
+            live[group * GROUP_SEGMENTS + n] = get_u16le(at + 2);
+            at += at[4] & 0x80 ? 11 : 9;
+        }
+    }
+}
+
+static void check(const struct world *w)
+{
+    struct table got = read_back(w);
+    uint16_t *live = calloc(SEGMENTS, sizeof *live);
+
+    for (uint32_t i = 0; i < w->pages; i++)
+        read_as_3adf6de(text_slice(&w->page[i]), live);
+    for (uint64_t n = 0; n < w->next_segment; n++) {
+        const struct segment *a = table_segment(&w->table, n), *b = table_segment(&got, n);
+
+        assert_true(!a == !b && live[n] == (a ? a->live : 0));
+        assert_true(!a || (a->live == b->live && a->blocks == b->blocks && a->packed == b->packed &&
+                           a->k == b->k && a->leaf == b->leaf));
+    }
+    assert_int_equal(table_data_blocks(&got, 0), table_data_blocks(&w->table, 0));
+    table_clear(&got);
+    free(live);
+}
+
+static void run(uint64_t seed)
+{
+    struct world *w = calloc(1, sizeof *w);
+    size_t total = 0;
+    uint32_t rounds = 400;
+
+    rng_init(&w->rng, seed, 1);
+    w->next_segment = GROUP_SEGMENTS;
+    add_segments(w, SEGMENTS / 2);
+    checkpoint(w, 0, true);
+    size_t whole = w->written;
+    for (uint32_t i = 0; i < rounds; i++) {
+        add_segments(w, (uint32_t)rng_below(&w->rng, 30));
+        if (rng_chance(&w->rng, 1, 8))
+            checkpoint(w, 20, false);
+        checkpoint(w, 20, true);
+        check(w);
+        total += w->written;
+        assert_true(w->written < whole / 6);
+        assert_true(w->pages < 5 * whole / PAGE_BYTES);
+        if (rng_chance(&w->rng, 1, 16)) {
+            table_clear(&w->table);
+            w->table = read_back(w);
+        }
+        if (rng_chance(&w->rng, 3, 4))
+            release(w);
+    }
+    assert_true(total / rounds < whole / 20);
+    while (w->pages > 0)
+        text_done(&w->page[--w->pages]);
+    table_clear(&w->table);
+    free(w);
+}
+
+static void pages__read_back_and_stay_few(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 2; seed++)
+        run(seed);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(pages__read_back_and_stay_few)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
