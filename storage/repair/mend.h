@@ -19,15 +19,16 @@
 #ifndef STORAGE_MEND_H
 #define STORAGE_MEND_H
 
+#include "base/budget.h"
 #include "storage/blob/blob.h"
 #include "storage/blob/blob_store.h"
 #include "storage/device/device.h"
 
+#define MEND_ROOM_BYTES budget_share(BUDGET_REPAIR)   /* What all devices may decode in memory. */
 enum {
     MEND_BATCH = 512,                        /* Fragments looked at together. */
     MEND_QUEUE_MAX = 8192,                   /* Blobs that wait at one device; its walk waits for room. */
-    MEND_WORKERS = 8,                        /* Blobs worked on at once by one device, ... */
-    MEND_ROOM_BYTES = 96 * 1024 * 1024,      /* ... and what all devices may decode in memory: six large ones. */
+    MEND_WORKERS = 8,                        /* Blobs worked on at once by one device. */
     MEND_BYTES_PER_S = 64 * 1024 * 1024,     /* The default limit of what is read and written anew, for one device. */
     MEND_BLOB_COST_BYTES = 96 * 1024,        /* What each blob counts against it besides: its look-ups, syncs and proofs. */
     MEND_BLOBS_PER_S = 5000,                 /* Fragments that one device's walk looks at. */

@@ -11,6 +11,7 @@
  * after those that were runnable before it, sends what it finds by one call. */
 #include <stdlib.h>
 
+#include "base/budget.h"
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/block/nbd/private.h"
@@ -86,9 +87,10 @@ WAITS static bool shake_hands(struct nbd_connection *c)
 
 /* --- Requests. --- */
 
-static uint64_t share_of(const struct nbd_server *server)
+/* Half of the memory is shared out: connections that were busy before others came hold more than their share. */
+static uint64_t share_of(const struct nbd_connection *c)
 {
-    uint64_t share = NBD_MEMORY_MAX / (server->connection_count + 1);
+    uint64_t share = budget_share(BUDGET_NBD) / 2 / (c->server->busy + (c->requests == 0));
 
     return share < NBD_SHARE_MIN ? NBD_SHARE_MIN : share > NBD_SHARE_MAX ? NBD_SHARE_MAX : share;
 }
@@ -96,12 +98,13 @@ static uint64_t share_of(const struct nbd_server *server)
 /* Waits until the connection may have another request that holds so many bytes. */
 WAITS static int take_room(struct nbd_connection *c, uint32_t bytes, bool *ret_large)
 {
-    uint64_t share = share_of(c->server);
+    uint64_t share = share_of(c);
     int      rc = 0;
 
-    while (rc == 0 && (c->requests >= NBD_REQUESTS_MAX || (bytes <= share && c->bytes + bytes > share))) {
+    /* One large request at a time, so that a disk that hangs does not take all of their room. */
+    while (rc == 0 && (c->requests >= NBD_REQUESTS_MAX || (bytes > share ? c->has_large : c->bytes + bytes > share))) {
         rc = waitq_wait(&c->room, TASK_FOREVER);
-        share = share_of(c->server);
+        share = share_of(c);
     }
     *ret_large = bytes > share;
     return rc == 0 && *ret_large ? credit_take(&c->server->large, bytes, TASK_FOREVER) : rc;
@@ -113,7 +116,8 @@ static void give_room(struct nbd_connection *c, uint32_t bytes, bool large)
         credit_give(&c->server->large, bytes);
     else
         c->bytes -= bytes;
-    c->requests--;
+    c->has_large = c->has_large && !large;
+    c->server->busy -= --c->requests == 0;
     waitq_wake_all(&c->room);
 }
 
@@ -125,7 +129,8 @@ WAITS static int request_new(struct nbd_connection *c, const struct nbd_call *ca
     if (rc != 0)
         return rc;
     struct nbd_request *r = malloc(sizeof *r);
-    c->requests++;
+    c->server->busy += c->requests++ == 0;
+    c->has_large = c->has_large || large;
     if (!large)
         c->bytes += bytes;
     if (!r) {

@@ -16,7 +16,6 @@ enum {
     NBD_HANDSHAKE_MS = 30 * 1000,         /* From the first byte to the first request. */
     NBD_TRANSFER_MS = 60 * 1000           /* To send the rest of a request, or to take a reply. */
 };
-#define NBD_MEMORY_MAX (UINT64_C(1) << 30)   /* Bytes that all connections together have in flight, and a quarter more. */
 
 /* Limits of a front end, over one second; 0: none. Shared by all connections to one disk of this process. */
 struct nbd_limits {

@@ -14,7 +14,7 @@ enum {
     NBD_GATHER_PIECES = 64,              /* Of one write to the socket, ... */
     NBD_GATHER_BYTES = 128 * 1024,       /* ... which the loop does itself up to this size. */
     NBD_PAYLOAD_BYTES = 1024 * 1024,     /* Buffers of long payloads: whole chunks of blobs (storage/blob/blob.h). */
-    NBD_SHARE_MIN = 1024 * 1024,         /* Of NBD_MEMORY_MAX for a connection. */
+    NBD_SHARE_MIN = 1024 * 1024,         /* Of BUDGET_NBD, in flight for a busy connection. */
     NBD_SHARE_MAX = 64 * 1024 * 1024,
     NBD_EXTENTS_MAX = 1024               /* In a reply of BLOCK_STATUS. */
 };
@@ -44,6 +44,7 @@ struct nbd_server {
     bool                  stopping;
     struct nbd_connection *connections;
     uint32_t              connection_count;
+    uint32_t              busy;    /* Those with requests in flight. */
     struct nbd_disk      *disks;
     struct credit         large;   /* Bytes of requests that are more than their connection's share. */
     struct wait_group     live;    /* Doors and connections. */
@@ -64,7 +65,8 @@ struct nbd_connection {
     struct nbd_export      late;       /* as this says. */
     struct nbd_disk       *shared;
     uint32_t               requests;   /* In flight: until their reply was sent. */
-    uint64_t               bytes;      /* That they hold. */
+    uint64_t               bytes;      /* That they hold, ... */
+    bool                   has_large;  /* ... but for one that counts in server->large. */
     struct waitq           room;       /* The reader, until there are less. */
     struct nbd_request    *done, *done_last;   /* To be answered. */
     struct waitq           work;       /* The writer, until there is one. */

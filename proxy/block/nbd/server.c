@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/budget.h"
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/block/nbd/private.h"
@@ -183,7 +184,7 @@ int nbd_start(const struct nbd_options *options, struct nbd_server **ret_server,
         server->options.handshake_ms = NBD_HANDSHAKE_MS;
     if (server->options.transfer_ms == 0)
         server->options.transfer_ms = NBD_TRANSFER_MS;
-    credit_init(&server->large, NBD_MEMORY_MAX / 4, NBD_CONNECTIONS_MAX);
+    credit_init(&server->large, budget_share(BUDGET_NBD) / 4 + DISK_REQUEST_MAX, NBD_CONNECTIONS_MAX);
     if (options->unix_path) {
         snprintf(address, sizeof address, "unix:%s", options->unix_path);
         rc = door_open(server, &server->local, address, true, err);

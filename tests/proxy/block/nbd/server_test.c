@@ -135,10 +135,10 @@ TEST(bounds_what_is_in_flight)
     free(data);
 }
 
-/* With so many connections, 32 MiB are more than the share of one. */
+/* With so many busy connections, 32 MiB are more than the share of one. */
 TEST(large_requests_take_turns, .size = DISK_REQUEST_MAX)
 {
-    enum { CONNECTIONS = 40, ASKING = 11, AT_ONCE = NBD_MEMORY_MAX / 4 / DISK_REQUEST_MAX };
+    enum { CONNECTIONS = 16, ASKING = 11, BUSY = CONNECTIONS - ASKING - 1, AT_ONCE = 2 };
     struct event  gate = { 0 };
     struct client c[CONNECTIONS];
     uint8_t      *data = malloc(DISK_REQUEST_MAX);
@@ -147,13 +147,18 @@ TEST(large_requests_take_turns, .size = DISK_REQUEST_MAX)
     for (uint32_t i = 0; i < CONNECTIONS; i++)
         client_open(&c[i], f->env, f->unix_address, CLIENT_STRUCTURED, "disk");
     f->disk->gate = &gate;
+    for (uint32_t i = ASKING + 1; i < CONNECTIONS; i++)
+        client_ask(&c[i], NBD_CMD_READ, 0, i, 0, 4096);
+    while (f->disk->requests < BUSY)
+        assert_int_equal(task_sleep(NS_PER_MS), 0);
     for (uint32_t i = 0; i < ASKING; i++)
         client_ask(&c[i], NBD_CMD_READ, 0, i, 0, DISK_REQUEST_MAX);
     client_ask(&c[ASKING], NBD_CMD_READ, 0, 77, 0, 4096);   /* It does not stand behind them. */
     assert_int_equal(task_sleep(50 * NS_PER_MS), 0);
-    assert_int_equal(f->disk->requests, AT_ONCE + 1);
+    assert_int_equal(f->disk->requests, BUSY + AT_ONCE + 1);
     event_set(&gate);
-    assert_int_equal(client_reply(&c[ASKING], &cookie, data, 4096), 0);
+    for (uint32_t i = ASKING; i < CONNECTIONS; i++)
+        assert_int_equal(client_reply(&c[i], &cookie, data, 4096), 0);
     for (uint32_t i = 0; i < ASKING; i++)
         assert_int_equal(client_reply(&c[i], &cookie, data, DISK_REQUEST_MAX), 0);
     for (uint32_t i = 0; i < CONNECTIONS; i++)
