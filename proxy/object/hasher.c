@@ -22,6 +22,8 @@ struct hash_stream {
     uint8_t       value[CHECKSUM_BYTES_MAX];   /* Of 'checksum', after the end. */
     bool          tasked;
     bool          closed;
+    bool          urgent;         /* Something waits behind the piece at work. */
+    struct task  *in_lanes;       /* The task, while that piece is there. */
     bool          ended;          /* The task is through. */
     int           rc;
     struct piece  queue[HASH_QUEUE];
@@ -55,7 +57,10 @@ WAITS static int hash_piece(struct hash_stream *h)
     }
     if (size > HASH_ON_LOOP_MAX && h->md5.num == 0) {
         uint32_t state[4] = { h->md5.A, h->md5.B, h->md5.C, h->md5.D };
-        rc = md5_lanes_run(h->lanes, state, data, blocks);
+        h->urgent = !h->tasked || h->closed || h->count > 0;
+        h->in_lanes = task_self();
+        rc = md5_lanes_run(h->lanes, state, data, blocks, &h->urgent);
+        h->in_lanes = NULL;
         h->md5.A = state[0];
         h->md5.B = state[1];
         h->md5.C = state[2];
@@ -68,6 +73,15 @@ WAITS static int hash_piece(struct hash_stream *h)
     }
     MD5_Update(&h->md5, data, size);
     return rc;
+}
+
+/* There is more for the task: another piece, or the end. */
+static void hash_urge(struct hash_stream *h)
+{
+    if (h->in_lanes && !h->urgent)
+        task_unpark(h->in_lanes);
+    h->urgent = true;
+    waitq_wake_one(&h->wake_task);
 }
 
 static void hash_unref(struct hash_stream *h)
@@ -98,6 +112,7 @@ WAITS static void hash_task(void *arg)
         rc = hash_piece(h);   /* The buffer is ours until then. */
         buf_unref(h->at_work.buf);
     }
+    h->lanes->streams--;
     h->rc = rc;
     h->ended = true;
     waitq_wake_all(&h->wake_owner);
@@ -151,6 +166,7 @@ static int hash_start_task(struct hash_stream *h, struct error *err)
         return error_set(err, rc, "no task for the checksum");
     }
     h->tasked = true;
+    h->lanes->streams++;
     return 0;
 }
 
@@ -163,7 +179,7 @@ int hasher_add(struct hasher *hasher, struct buf *buf, uint32_t size, bool overl
     if (rc)
         return rc;
     h = hasher->stream;
-    if (overlap && !h->tasked) {
+    if (overlap && !h->tasked && size > HASH_ON_LOOP_MAX) {
         rc = hash_start_task(h, err);
         if (rc)
             return rc;
@@ -181,7 +197,7 @@ int hasher_add(struct hasher *hasher, struct buf *buf, uint32_t size, bool overl
     if (h->ended)
         return error_set(err, h->rc ? h->rc : -ECANCELED, "the checksum could not be computed");
     h->queue[(h->head + h->count++) % HASH_QUEUE] = (struct piece) { buf_ref(buf), size };
-    waitq_wake_one(&h->wake_task);
+    hash_urge(h);
     return 0;
 }
 
@@ -194,7 +210,7 @@ int hasher_end(struct hasher *hasher, uint8_t ret_digest[16], struct error *err)
         return rc;
     h = hasher->stream;
     h->closed = true;
-    waitq_wake_one(&h->wake_task);
+    hash_urge(h);
     while (h->tasked && !h->ended) {
         rc = waitq_wait(&h->wake_owner, TASK_FOREVER);
         if (rc)
@@ -215,6 +231,6 @@ void hasher_done(struct hasher *hasher)
         return;
     hasher->stream = NULL;
     h->closed = true;
-    waitq_wake_one(&h->wake_task);
+    hash_urge(h);
     hash_unref(h);
 }

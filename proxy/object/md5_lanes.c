@@ -214,6 +214,12 @@ static void take(struct md5_lanes *lanes, struct md5_job *job)
     if (lanes->last == job)
         lanes->last = before;
     job->queued = false;
+    lanes->waiting--;
+}
+
+static bool is_due(const struct md5_lanes *lanes, const struct md5_job *job)
+{
+    return *job->urgent || lanes->waiting >= MD5_LANES || lanes->waiting >= lanes->streams;
 }
 
 /* Runs the own job and takes waiting ones along, in order. The own one is always part of it: so nobody unparks this
@@ -237,21 +243,25 @@ WAITS static void run_batch(struct md5_lanes *lanes, struct md5_job *own)
         if (batch.job[i] != own)
             task_unpark(batch.job[i]->owner);
     }
-    if (lanes->first)
-        task_unpark(lanes->first->owner);   /* It may run the next batch. */
+    struct md5_job *next = lanes->first;
+    while (next && !is_due(lanes, next))
+        next = next->next;
+    if (next)
+        task_unpark(next->owner);   /* It may run the next batch. */
 }
 
-int md5_lanes_run(struct md5_lanes *lanes, uint32_t state[4], const uint8_t *data, size_t blocks)
+int md5_lanes_run(struct md5_lanes *lanes, uint32_t state[4], const uint8_t *data, size_t blocks, const bool *urgent)
 {
-    struct md5_job job = { .state = state, .data = data, .blocks = blocks, .owner = task_self(), .queued = true };
+    struct md5_job job = { .state = state, .data = data, .blocks = blocks, .owner = task_self(), .urgent = urgent, .queued = true };
 
     if (lanes->last)
         lanes->last->next = &job;
     else
         lanes->first = &job;
     lanes->last = &job;
+    lanes->waiting++;
     while (!job.done) {
-        if (job.queued && lanes->running < (budget_cores() + 1) / 2)   /* More batches at once would each be emptier. */
+        if (job.queued && is_due(lanes, &job) && lanes->running < budget_cores())
             run_batch(lanes, &job);
         else
             task_park_shielded();

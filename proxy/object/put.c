@@ -190,7 +190,7 @@ WAITS static int put_flush(struct object_put *put, struct error *err)
         if (rc)
             return rc;
     }
-    rc = hasher_add(&put->hasher, put->buf, put->filled, put->announced > put->unit, put->deadline, err);
+    rc = hasher_add(&put->hasher, put->buf, put->filled, true, put->deadline, err);
     if (rc == 0 && put->seal)
         rc = seal_add(put->seal, put->writer, put->buf, put->filled, err);
     else if (rc == 0)
