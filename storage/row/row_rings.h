@@ -1,4 +1,4 @@
-/* storage/row/row_rings.h - the index rings as this process knows them now.
+/* storage/row/row_rings.h - the index rings as this loop knows them now.
  *
  * Whoever follows the control store hands each new ring in (cmd/node/cloud_rings.c).
  * The client of rows takes the newest for each operation, so that shards may be
