@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "base/buf.h"
 #include "base/counter.h"
 #include "base/machine.h"
 
@@ -15,6 +16,8 @@ GAUGE(cpu_cores, "Cores that the process may use.");
 /* Not shared out: the program itself, stacks, connections, and the allocator's waste. */
 #define RESERVED_BYTES (192 * MIB)
 enum { RESERVED_PERCENT = 10 };
+/* So many streams can open their windows at once, before any of their buffers is counted. */
+enum { WINDOWS_AT_ONCE = 16 };
 
 static const struct {
     uint32_t percent;
@@ -28,6 +31,7 @@ static const struct {
 
 static uint64_t total_bytes = 2 * GIB;
 static uint32_t total_cores = 2;
+static bool is_set;
 
 uint64_t budget_default(uint64_t physical_bytes, uint64_t cgroup_bytes, bool hosts_guests)
 {
@@ -53,6 +57,7 @@ void budget_set(uint64_t bytes, uint32_t cores)
     assert(bytes >= BUDGET_MIB_MIN * MIB && cores > 0);
     total_bytes = bytes;
     total_cores = cores;
+    is_set = true;
     gauge_set(memory_budget_bytes, bytes);
     gauge_set(cpu_cores, cores);
 }
@@ -73,4 +78,19 @@ uint64_t budget_share(enum budget_share share)
     uint64_t bytes = shared / 100 * shares[share].percent;
 
     return shares[share].bytes_max && bytes > shares[share].bytes_max ? shares[share].bytes_max : bytes;
+}
+
+uint64_t budget_window(uint64_t bytes)
+{
+    if (!is_set)
+        return bytes;
+    uint64_t transfers = budget_share(BUDGET_TRANSFERS), live = buf_live_bytes();
+    /* Buffers do not say whose they are, and disks keep within their share by themselves. */
+    uint64_t limit = transfers + budget_share(BUDGET_DISK_WRITES);
+
+    if (bytes > transfers / WINDOWS_AT_ONCE)
+        bytes = transfers / WINDOWS_AT_ONCE;
+    if (live <= limit / 2)
+        return bytes;
+    return live < limit ? bytes * (limit - live) / (limit - limit / 2) : 0;
 }

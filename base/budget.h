@@ -34,5 +34,8 @@ void budget_set(uint64_t bytes, uint32_t cores);
 uint64_t budget_bytes(void);
 uint32_t budget_cores(void);
 uint64_t budget_share(enum budget_share share); /* Bytes. */
+/* How much a stream may have in flight now: 'bytes' while there is room, down to 0 as buffers fill their shares.
+ * A stream always goes on with one piece at a time. */
+uint64_t budget_window(uint64_t bytes);
 
 #endif

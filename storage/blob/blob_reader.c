@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/budget.h"
 #include "base/counter.h"
 #include "base/log.h"
 #include "storage/blob/blob_private.h"
@@ -618,7 +619,7 @@ WAITS int blob_read(struct blob_reader *r, struct buf_part *ret_part, struct err
         struct segment_read *s;
 
         while (rc == 0 && r->left > 0 && r->flights < SEGMENTS_AHEAD &&
-               (r->flights == 0 || r->window < BLOB_WINDOW_BYTES))
+               (r->flights == 0 || r->window < budget_window(BLOB_WINDOW_BYTES)))
             rc = segment_start(r);
         if (rc) {
             error_set(err, rc, "no memory to read ahead");

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/budget.h"
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "base/log.h"
@@ -547,7 +548,7 @@ WAITS static int segment_send(struct blob_writer *w, bool end)
     if (!w->last || w->last->state != RUN_FILLING)
         rc = start_run(w);
     while (rc == 0 && w->flights > 0 &&
-           (w->flights == SEGMENTS_IN_FLIGHT || w->flying + expected > BLOB_WINDOW_BYTES))
+           (w->flights == SEGMENTS_IN_FLIGHT || w->flying + expected > budget_window(BLOB_WINDOW_BYTES)))
         rc = settle_one(w);
     if (rc)
         return rc;

@@ -1,4 +1,5 @@
 /* tests/base/machine_test.c - cgroup limits, read from made-up file trees, and the budget that follows. */
+#include "base/buf.h"
 #include "base/machine.h"
 
 #include <ftw.h>
@@ -134,6 +135,26 @@ static void budget__shares_leave_a_reserve(void **state)
     }
 }
 
+static void budget__windows_close_as_buffers_fill(void **state)
+{
+    struct buf *bufs[512];
+    uint64_t last = 8 * MIB;
+    int count = 0;
+
+    (void)state;
+    budget_set(2 * GIB, 1);
+    assert_int_equal(budget_window(8 * MIB), 8 * MIB);
+    for (; last > 0 && count < 512; count++) {
+        bufs[count] = buf_new(MIB);
+        assert_true(budget_window(8 * MIB) <= last);
+        last = budget_window(8 * MIB);
+    }
+    assert_in_range(count, budget_share(BUDGET_TRANSFERS) / MIB, 511);
+    while (count > 0)
+        buf_unref(bufs[--count]);
+    assert_int_equal(budget_window(8 * MIB), 8 * MIB);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -141,6 +162,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(cgroup1__in_a_container, make_root, remove_root),
         cmocka_unit_test(cores__follow_the_affinity),
         cmocka_unit_test(budget__defaults),
+        cmocka_unit_test(budget__windows_close_as_buffers_fill),
         cmocka_unit_test(budget__shares_leave_a_reserve),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

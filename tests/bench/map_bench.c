@@ -15,7 +15,7 @@
 #include "tests/lib/test.h"
 
 enum { MIB = 1024 * 1024, RUN_BLOCKS = MIB / BLOCK_BYTES, LEAF_RUNS = NODE_SPOTS / RUN_BLOCKS };
-enum { LEAVES = 65536, LEAVES_AT_ONCE = 4096, CHECKPOINTS = 9, WRITES_BETWEEN = 512, DEPTH = 32 };
+enum { LEAVES = 262144, LEAVES_AT_ONCE = 4096, CHECKPOINTS = 9, WRITES_BETWEEN = 512, DEPTH = 32 };
 
 static uint64_t tib = 16, seconds = 20;
 

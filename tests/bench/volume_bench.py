@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """Volumes over NBD under the fio jobs of block.fio, and what a snapshot and a clone of 1 TiB cost.
 
-    RUNTIME=5 ROUNDS=3 tests/bench/volume_bench.py [snapshot] [POLICY...]
+    RUNTIME=5 ROUNDS=3 NODES=1 tests/bench/volume_bench.py [snapshot] [POLICY...]
 
 If RBD_REPLICATED or RBD_EC is the NBD URI of a 4 GiB RBD image, which is overwritten (PEER_PIDS: Ceph's processes),
 each round of a case is followed by one on RBD. CASES names sections of the job file.
+With NODES=3 the fio jobs go to the first of three nodes with two drives each, which needs root. GIB: volume size (4).
 Prints one JSON line a case, with the medians of its rounds. Figures of docs/performance.md."""
+import contextlib
 import json
 import os
 import statistics
@@ -16,12 +18,14 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), 'api'))
 from cinder_test import Api   # noqa: E402
 from cloud import TOP, Cloud, check, payload   # noqa: E402
+from lab import Lab   # noqa: E402
 from nbd_client import Disk   # noqa: E402
 
 JOBS = TOP + '/tests/bench/block.fio'
 RBD = {'replicated-3': os.environ.get('RBD_REPLICATED'), 'ec-4-2': os.environ.get('RBD_EC')}
 CASES = os.environ.get('CASES', 'seqwrite-1m-qd8 seqread-1m-qd8 randread-qd32 randwrite-qd1-fsync randwrite-qd32 randwrite-qd32-fsync').split()
 ROUNDS, GIB = int(os.environ.get('ROUNDS', '3')), 1 << 30
+NODES, SIZE_GIB = int(os.environ.get('NODES', '1')), int(os.environ.get('GIB', '4'))
 
 
 def read(path):
@@ -39,7 +43,7 @@ def bytes_written(pid):
 
 def fio(case, uri, pids):
     before, written = cpu_s(pids), sum(map(bytes_written, pids))
-    out = subprocess.run(['fio', '--section=' + case, '--output-format=json', JOBS], env={'RUNTIME': '5', **os.environ, 'URI': uri, 'SIZE': '4g'},
+    out = subprocess.run(['fio', '--section=' + case, '--output-format=json', JOBS], env={'RUNTIME': '5', **os.environ, 'URI': uri, 'SIZE': '%dg' % SIZE_GIB},
                          stdout=subprocess.PIPE, text=True, check=True).stdout
     done = json.loads(out[out.index('{'):])['jobs'][0]['read' if 'read' in case else 'write']
     return {'iops': done['iops'], 'mb_s': done['bw_bytes'] / 1e6, 'cpu_us': (cpu_s(pids) - before) * 1e6 / done['total_ios'],
@@ -50,17 +54,30 @@ def medians(rounds):
     return {name: round(statistics.median(r[name] for r in rounds), 1) for name in rounds[0]}
 
 
-def compare(cloud, api, policy):
+@contextlib.contextmanager
+def started(policy):
+    """Yields the node that serves NBD, its API, and all process ids."""
+    if NODES == 1:
+        with Cloud('--no-compute', '--no-access-log') as cloud:
+            yield cloud, Api(cloud), [cloud.process.process.pid]
+        return
+    with Lab() as lab:
+        machines = [lab.machine('node%d' % n, 0, 0) for n in range(NODES)]
+        lab.form(machines, '--policies', policy, roles='control storage proxy')
+        yield machines[0], Api(machines[0], password=lab.password), [machine.process.process.pid for machine in machines]
+
+
+def compare(cloud, api, pids, policy):
     api.ok(200, 'POST', '/types', {'volume_type': {'name': policy, 'extra_specs': {'ringstack:storage_policy': policy}}})
-    volume = api.volume(size=4, volume_type=policy)['id']
-    targets = {'ringstack': ('nbd+unix:///%s?socket=%s/nbd.sock' % (volume, cloud.data), [cloud.process.process.pid])}
+    volume = api.volume(size=SIZE_GIB, volume_type=policy)['id']
+    targets = {'ringstack': ('nbd+unix:///%s?socket=%s/nbd.sock' % (volume, cloud.data), pids)}
     if RBD[policy]:
         targets['rbd'] = (RBD[policy], [int(pid) for pid in os.environ.get('PEER_PIDS', '').split()])
     for target in targets.values():
         fio('fill', *target)
     for case in CASES:
         rounds = [{name: fio(case, *target) for name, target in targets.items()} for _ in range(ROUNDS)]
-        line = {'policy': policy, 'case': case, **{name: medians([r[name] for r in rounds]) for name in targets}}
+        line = {'nodes': NODES, 'policy': policy, 'case': case, **{name: medians([r[name] for r in rounds]) for name in targets}}
         if 'rbd' in targets:
             line['times'] = [round(r['ringstack']['iops'] / r['rbd']['iops'], 1) for r in rounds]
         print(json.dumps(line), flush=True)
@@ -97,8 +114,9 @@ def snapshots(cloud, api):
 
 
 for what in sys.argv[1:] or ['snapshot', *RBD]:
-    with Cloud('--no-compute', '--no-access-log') as running:
-        if what == 'snapshot':
+    if what == 'snapshot':
+        with Cloud('--no-compute', '--no-access-log') as running:
             snapshots(running, Api(running))
-        else:
-            compare(running, Api(running), what)
+    else:
+        with started(what) as running:
+            compare(*running, what)
