@@ -33,7 +33,6 @@ enum {
     COMPACTION_BUFFERS = 12,                 /* Input of one compaction, which needs as much free space. */
     APART_LEVEL_BUFFERS = 1,                 /* The same when flushes leave most of their bytes in blob files. */
     APART_FILE_PART = 8,                     /* Of a memtable: a table of that level then. */
-    APART_BYTES = 1024,                      /* Values from this size on go into blob files. */
     DELETIONS_WINDOW = 16 * 1024,            /* A table with half of so many neighbours deleted is compacted: scans step over each. */
     LEVEL0_FILES = 6,                        /* Flushed files that a compaction waits for. */
     ARENA_BYTES = 256 * 1024,                /* A memtable grows by this: idle devices stay small. */
@@ -41,6 +40,8 @@ enum {
     OPEN_FILES_MAX = 8192,
     OPEN_FILES_PART = 128,                   /* Of the process's limit. */
     BLOCK_BYTES = 4096,
+    FILTER_BITS = 16,                        /* For each key. A false hit makes the committer, and its whole batch, wait for a worker. */
+    CHECKSUM_XXH3 = 4,                       /* rocksdb::kXXH3: a portable build computes CRC32C without the CPU's help. */
     NO_ROOM_TRIES = 12,                      /* A second apart. */
     OPEN_ROOM_BYTES = 256 * 1024,            /* For the log's header, the options and a new manifest. */
     LOG_NOTHING = 6,                         /* rocksdb::NUM_INFO_LOG_LEVELS */
@@ -202,7 +203,8 @@ static rocksdb_options_t *options_new(const struct kv_options *o)
     rocksdb_block_based_options_set_block_size(table, BLOCK_BYTES);
     rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
     rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
-    rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom_full(10));
+    rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom_full(FILTER_BITS));
+    rocksdb_block_based_options_set_checksum(table, CHECKSUM_XXH3);
     rocksdb_block_based_options_set_format_version(table, 5);
     rocksdb_options_set_block_based_table_factory(options, table);
     rocksdb_block_based_options_destroy(table);
@@ -468,6 +470,8 @@ WAITS static int rocks_write(struct kv *kv, struct kv_batch *batch)
         bool         deletes;
 
         kv_batch_entry(batch, i, &deletes, &key, &value);
+        if (value.size >= APART_BYTES)
+            rocks_sample(&r->samples, value);
         if (deletes)
             rocksdb_writebatch_delete(r->batch, (const char *)key.data, key.size);
         else

@@ -8,6 +8,14 @@
 #include "base/io_queue.h"
 #include "storage/device/kv.h"
 
+enum { APART_BYTES = 1024 }; /* Values from this size on go into blob files. */
+
+/* How well such values compress. */
+struct samples {
+    uint32_t values, taken;
+    uint32_t bytes, packed_bytes;
+};
+
 /* Lookups that the block cache cannot answer. */
 struct lookups {
     struct lookup *first, *last; /* Waiting for a worker. */
@@ -28,6 +36,8 @@ struct rocks {
     bool slow;                   /* A write is on a worker. */
     struct waitq slow_q;
     struct lookups lookups;
+    struct samples samples;
+    bool plain_blobs;        /* New blob files are not compressed. */
     uint64_t file_bytes;     /* Of a full blob file. */
     uint64_t deletions_kept; /* By the last compaction for their sake. */
     atomic_bool stopping;
@@ -39,6 +49,7 @@ int rocks_code(char *text, struct error *err);
 /* kv_read() if 'likely', else kv_get(). */
 WAITS int rocks_look_up(struct rocks *r, const struct slice *key, uint32_t count, bool likely,
                         struct arena *arena, struct slice *ret_value);
+void rocks_sample(struct samples *samples, struct slice value);
 WAITS int rocks_reclaim(struct kv *kv, bool urgent, uint64_t free_bytes);
 WAITS void rocks_warm(struct kv *kv, uint64_t bytes);
 WAITS void rocks_stop(struct kv *kv);

@@ -5,6 +5,7 @@
 #include "storage/device/kv_rocks_private.h"
 
 #include <fcntl.h>
+#include <lz4.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,6 +25,11 @@ enum {
     STEP_PART = 8,          /* Of the blob files' bytes. */
     STEP_TABLES = 4,        /* A step rewrites all tables, so it covers at least so many times their bytes. */
     WARM_STEP = 128 * 1024, /* The kernel may read no more than this for one advice. */
+    SAMPLE_EVERY = 64,      /* Large values. */
+    SAMPLE_BYTES = 4096,
+    SAMPLES_MIN = 16,
+    SAMPLES_MAX = 1024,
+    WORTH_PART = 16, /* Compression has to save this fraction. */
     BOTTOMMOST_FORCE_OPTIMIZED = 3
 };
 
@@ -143,8 +149,32 @@ static void step(struct rocks *r, bool urgent, uint64_t free_bytes)
     set_collection(r->db, 0);
 }
 
+void rocks_sample(struct samples *s, struct slice value)
+{
+    char packed[LZ4_COMPRESSBOUND(SAMPLE_BYTES)];
+    int size = value.size < SAMPLE_BYTES ? (int)value.size : SAMPLE_BYTES;
+
+    if (s->values++ % SAMPLE_EVERY || s->taken == SAMPLES_MAX)
+        return;
+    s->taken++;
+    s->bytes += (uint32_t)size;
+    s->packed_bytes += (uint32_t)LZ4_compress_default((const char *)value.data, packed, size, sizeof packed);
+}
+
+/* RocksDB compresses every value of a blob file, which for media and encrypted objects only costs. */
+static void set_compression(struct rocks *r, bool plain)
+{
+    const char *key = "blob_compression_type", *value = plain ? "kNoCompression" : "kLZ4Compression";
+    char *error = NULL;
+
+    rocksdb_set_options(r->db, 1, &key, &value, &error);
+    rocksdb_free(error);
+    r->plain_blobs = plain;
+}
+
 struct tend_job {
     struct rocks *rocks;
+    bool plain_blobs;
     bool urgent;
     uint64_t bytes;
 };
@@ -153,13 +183,20 @@ static void reclaim_work(void *arg)
 {
     struct tend_job *job = arg;
 
+    if (job->plain_blobs != job->rocks->plain_blobs)
+        set_compression(job->rocks, job->plain_blobs);
     step(job->rocks, job->urgent, job->bytes); /* An error shows in the next write. */
 }
 
 WAITS int rocks_reclaim(struct kv *kv, bool urgent, uint64_t free_bytes)
 {
-    struct tend_job job = {(struct rocks *)kv, urgent, free_bytes};
+    struct rocks *r = (struct rocks *)kv;
+    struct tend_job job = {r, r->plain_blobs, urgent, free_bytes};
 
+    if (r->samples.taken >= SAMPLES_MIN) {
+        job.plain_blobs = r->samples.packed_bytes > r->samples.bytes - r->samples.bytes / WORTH_PART;
+        r->samples = (struct samples){0};
+    }
     return io_queue_work(kv->env, job.rocks->queue, reclaim_work, &job);
 }
 

@@ -173,6 +173,29 @@ static void either_way_task(void *arg)
     assert_true(counter_value("kv_get_shared") > shared);
 }
 
+/* Compression ends after values that do not shrink, and comes back. */
+static void compression_task(void *arg)
+{
+    static const uint8_t zeros[VALUE_BYTES];
+    struct world *w = arg;
+    struct kv_batch *batch = kv_batch_new();
+    char key[16];
+
+    fill(w, true);
+    for (uint32_t n = 0; n < KEYS / 10; n++)
+        set(w, n, 2);
+    reclaim(w, false, PLENTY);
+    for (uint32_t n = 0; n < 3 * KEYS; n++) {
+        assert_int_equal(kv_batch_put(batch, key_of('z', n, key), slice_of(zeros, sizeof zeros)), 0);
+        assert_int_equal(kv_write(w->kv, batch), 0);
+        if (n == KEYS)
+            reclaim(w, false, PLENTY);
+    }
+    kv_batch_free(batch);
+    assert_in_range(index_bytes(w), 2 * KEYS * VALUE_BYTES, 5 * KEYS * VALUE_BYTES / 2);
+    check_all(w);
+}
+
 static void run_task(void *arg)
 {
     struct world *w = arg;
@@ -195,6 +218,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         {"apart__overwritten_values_are_freed", run, NULL, NULL, overwritten_task},
         {"apart__a_nearly_full_drive_frees_in_small_steps", run, NULL, NULL, nearly_full_task},
+        {"apart__only_compressible_values_are_compressed", run, NULL, NULL, compression_task},
         {"apart__opens_with_or_without", run, NULL, NULL, either_way_task},
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -165,9 +165,34 @@ static void pages__read_back_and_stay_few(void **state)
         run(seed);
 }
 
+/* Stored bytes, which every later release has to read: two segments of group 1, then a removal and a new count. */
+static void pages__sample(void **state)
+{
+#define GROUP_1                                                                                              \
+    "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0"                                                                       \
+    "blob id 16 bytes"                                                                                       \
+    "\1\0\4"                                                                                                 \
+    "\3\0\0\0\0\0\0\0"
+    const struct slice older = SLICE(GROUP_1 "\0\1\0\1\4\7\0\0\0"
+                                             "\x10\0\x40\0\x84\x08\0\0\0\x40\0");
+    const struct slice newer = SLICE(GROUP_1 "\1\0\0\0\x84\0\0\0\0\0\0"
+                                             "\x10\0\x20\0\x84\x08\0\0\0\x40\0");
+    struct table table = {0};
+
+    (void)state;
+    assert_int_equal(table_decode(&table, older), 0);
+    assert_int_equal(table_segment(&table, GROUP_SEGMENTS)->live, 256);
+    assert_int_equal(table_decode(&table, newer), 0);
+    assert_null(table_segment(&table, GROUP_SEGMENTS));
+    const struct segment *s = table_segment(&table, GROUP_SEGMENTS + 1);
+    assert_true(s->blocks == 16 && s->live == 32 && s->packed == 64 && s->k == 4 && s->leaf == 8);
+    table_clear(&table);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(pages__read_back_and_stay_few)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(pages__read_back_and_stay_few),
+                                       cmocka_unit_test(pages__sample)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
