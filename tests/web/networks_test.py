@@ -344,7 +344,8 @@ def policy_groups(site):
     create(browser, '@policy.createGroup', name=app)
     do(browser, app, '@policy.editGroup', consumes=[sql])
     ids = [groups.named(app)['id'], contracts.named(sql)['id'], groups.named('db')['id']]
-    edges = 'return [...document.querySelectorAll("polyline[marker-end]:not([marker-start])")].map(e => [e.dataset.from, e.dataset.to])'
+    edges = '''return [...document.querySelectorAll("polyline[marker-end]:not([marker-start])")]
+               .map(e => [e.dataset.from, e.dataset.to])'''
     browser.until('app → sql → db', lambda: browser.js(edges) == [ids[:2], ids[1:]])
     browser.audit('policy-groups')
     do(browser, sql, '@policy.removeRule', rule='udp 53')

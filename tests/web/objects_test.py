@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The object pages, through Swift and, for a container with a bucket policy, through S3."""
 import base64
+import glob
 import json
 import os
 import urllib.error
@@ -9,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
 
 from selenium.webdriver.common.by import By
+from selenium.webdriver.common.keys import Keys
 
 from harness import awkward, check, main
 from tenant import create, do, follow, only_looks, remove
@@ -182,6 +184,24 @@ def paging(site):
         browser.gone('000')
 
 
+def keyboard(site):
+    browser, box = site.browser, Container(site, 'typed')
+    for name in 'a', 'b/c', 'b/d':
+        box.put(name)
+    box.show()
+    browser.row('b/')
+    browser.type('/', 0)
+    browser.type(Keys.TAB + Keys.DOWN + Keys.ENTER, 0)
+    browser.row('b/c')
+    browser.type('/', 0)
+    browser.type(Keys.TAB + Keys.SPACE, 0)
+    browser.find('.bar [data-action="@objects.delete"]').send_keys(Keys.ENTER)
+    browser.find('dialog .names', 'b/c')
+    browser.type(Keys.ENTER, 0)
+    browser.gone('b/c')
+    check(box.names() == ['a', 'b/d'])
+
+
 def names_in(site, box):
     """Every name is listed, opened, renamed and deleted as itself, and nothing outside its folder is touched."""
     browser = site.browser
@@ -238,9 +258,9 @@ def names(site):
 def remove_container(site, box, *named):
     browser = site.browser
     browser.open('objects')
-    browser.until('the count', lambda: browser.row(box.name).find_elements(By.TAG_NAME, 'td')[1].text != '0')
     browser.act(box.name, '@containers.delete')
-    browser.fill(typed=box.name)
+    if browser.find('dialog form').find_elements(By.NAME, 'typed'):  # The account's counts lag.
+        browser.fill(typed=box.name)
     browser.confirm(box.name, *named)
     check(not box.exists())
 
@@ -327,6 +347,11 @@ def sharing(site):
     check(fetch(site, url)[1]['Content-Disposition'].startswith('attachment'))
     check(fetch(site, share(browser, 'file', inline=True))[1]['Content-Disposition'].startswith('inline'))
     follow(browser, 'Settings')
+    create(browser, '@container.metadata', pairs={'Owner': awkward('me'), 'old': '1'})
+    browser.sees(awkward('me'))
+    create(browser, '@container.metadata', pairs={'old': None})
+    check(box.header('X-Container-Meta-Owner').encode('latin-1').decode() == awkward('me'))
+    check(box.header('X-Container-Meta-Old') is None and fetch(site, url)[0] == 200)
     browser.press('@container.revokeLinks')
     browser.confirm(box.name)
     check(fetch(site, url)[0] == 401)
@@ -380,16 +405,9 @@ def versions(site):
         box.put(name, b'second')
         box.show('object', name)
         browser.act(rows(2)[1], '@versions.download')
-        site.until(
-            'a download',
-            lambda: any(
-                f.startswith('doc') and 'crdownload' not in f for f in os.listdir(site.cloud.dir + '/downloads')
-            ),
-        )
-        check(
-            site.downloaded(next(f for f in os.listdir(site.cloud.dir + '/downloads') if f.startswith('doc')))
-            == b'first'
-        )
+        # The browser chooses the name, which ends in .crdownload until the file is whole.
+        [saved] = site.until('a download', lambda: glob.glob(site.cloud.dir + '/downloads/doc*[!d]'))
+        check(site.downloaded(os.path.basename(saved)) == b'first')
         do(browser, rows(2)[1], '@versions.restore')
         check(box.read(name) == b'first')
         remove(browser, rows(3)[1], '@versions.delete')
@@ -473,6 +491,19 @@ def roles(site):
 
 if __name__ == '__main__':
     main(
-        [uploads, paging, names, names_by_s3, previews, metadata, sharing, bucket_policy, versions, lifecycle, roles],
+        [
+            uploads,
+            paging,
+            keyboard,
+            names,
+            names_by_s3,
+            previews,
+            metadata,
+            sharing,
+            bucket_policy,
+            versions,
+            lifecycle,
+            roles,
+        ],
         role='member',
     )

@@ -59,8 +59,9 @@ def small_server(site):
     if not nova(site).named(awkward('small')):
         sector = guest_vm.small_image()
         coloured = b'\033[0;32ma line\033[0m of the \033[1mconsole\r\n'
-        at = sector.index(LINE.encode())
-        image = new_image(site, 'coloured', sector[:at] + coloured + sector[at + len(coloured) :])
+        plain = f'{LINE}\r\n'.encode().ljust(len(coloured), b'\0')
+        check(plain in sector)
+        image = new_image(site, 'coloured', sector.replace(plain, coloured))
         flavor = site.api.named('compute', '/flavors', 'm1.nano')
         nova(site).create(name=awkward('small'), imageRef=image['id'], flavorRef=flavor['id'], networks='none')
     return reaches(site, awkward('small'), 'ACTIVE')
@@ -139,11 +140,10 @@ def log_and_consoles(site):
     browser, server = site.browser, small_server(site)
     show(site, server, 'log')
     log = browser.until('the log', lambda: LINE in browser.find('.log').text and browser.find('.log').text, BOOT_S)
-    check('[' not in log[log.index(LINE) :], log)
+    check('[' not in log.partition(LINE)[2], log)
     browser.audit('server-log')
     follow(browser, 'Screen')
     browser.sees('Connected')
-    site.until('the whole boot', lambda: lines_said(site, server) % 60 == 0)
     before = lines_said(site, server)
     browser.press('@console.ctrlAltDel')
     site.until('another boot', lambda: lines_said(site, server) > before, BOOT_S)
@@ -160,6 +160,7 @@ def log_and_consoles(site):
     cut_and_connect('@console.screenAgain')
     browser.sees('Connected')
     follow(browser, 'Serial line')
+    browser.find('.xterm')
     browser.sees('Connected')
     cut_and_connect('@console.serialAgain')
     browser.sees('Connected')
@@ -307,6 +308,7 @@ def install_from_iso(site):
     remove(browser, name, '@servers.delete', 'Volume')
     nova(site).goes(server)
     cinder(site).becomes('system', status='available')
+    check(not site.api.named('network', '/grouppolicy/policy_targets', name))
 
 
 def screen_text(browser):
@@ -335,6 +337,7 @@ def real_guest(site):
     browser.driver.switch_to.window(page)
 
     follow(browser, 'Serial line')
+    browser.find('.xterm')
     browser.sees('Connected')
     browser.until(
         'login: on the serial line', lambda: browser.type('\n') or 'login:' in browser.find('.xterm-rows').text
@@ -346,8 +349,9 @@ def real_guest(site):
     browser.until('the server in the drawing', lambda: 'first' in browser.find('.topology svg').text)
     browser.audit('networks')
     browser.open('servers')
-    remove(browser, 'first', '@servers.delete', 'boot disk')
+    remove(browser, 'first', '@servers.delete', 'boot disk', 'Port: 10.8.0.')
     nova(site).goes(server)
+    check(not site.api.named('network', '/ports', 'first'))
 
 
 if __name__ == '__main__':

@@ -85,12 +85,7 @@ async function editMetadata(store: ObjectStore, e: Entry) {
             { name: 'type', word: 'contentType', required: true, initial: now.type },
             { name: 'pairs', word: 'objectMetadata', kind: 'pairs', initial: Object.fromEntries(now.pairs), hint: 'objectMetadataHint' },
         ],
-        submit: async v => {
-            const pairs = Object.entries<string>(v.pairs), keys = pairs.map(([key]) => key.toLowerCase())
-            const bad = keys.find((key, i) => !/^[\w!#$%&'*+.^`|~-]+$/.test(key) || keys.indexOf(key) < i)
-            if (bad) throw new Error(t('badMetadataKey', { name: bad }))
-            await store.setMetadata(e.name, { type: v.type, pairs })
-        },
+        submit: v => store.setMetadata(e.name, { type: v.type, pairs: Object.entries(v.pairs) }),
     })
 }
 

@@ -27,7 +27,7 @@ function useListing({ store, prefix }: Place, versions: boolean): Paged<Entry> {
     })
 }
 
-export function Crumbs({ container, prefix, tab }: { container: string, prefix: string, tab?: string }) {
+function Crumbs({ container, prefix, tab }: { container: string, prefix: string, tab?: string }) {
     const folders = prefix.split('/').slice(0, -1)
     return <nav class="crumbs" aria-label={t('folderPath')}>
         <a href={folderLink(container, '', tab)}>{container}/</a>
@@ -89,6 +89,10 @@ export function Versions({ store, prefix }: Place) {
     </>
 }
 
+export function PairList({ pairs }: { pairs: [string, string][] }) {
+    return <>{pairs.map(([key, value]) => <span key={key}><code>{key}</code> {value}<br /></span>)}</>
+}
+
 function About({ store, headers }: { store: ObjectStore, headers: Headers }) {
     const { type, pairs } = metadataOf(headers, store.metaPrefix), expiry = headers.get('X-Delete-At')
     const time = (date: string | number | null) => date ? when(new Date(date).toISOString()) : ''
@@ -97,7 +101,7 @@ function About({ store, headers }: { store: ObjectStore, headers: Headers }) {
             ['size', bytes(Number(headers.get('Content-Length')))], ['contentType', type], ['changed', time(headers.get('Last-Modified'))],
             ['etag', headers.get('ETag')?.replaceAll('"', '')], ['objectExpires', time(Number(expiry) * 1000)], ['storageClass', headers.get('x-amz-storage-class')],
             ['leadsTo', fromHeader(headers.get('X-Symlink-Target') ?? '')],
-            ['objectMetadata', pairs.length ? pairs.map(([key, value]) => <div key={key}><code>{key}</code> {value}</div>) : t('none')],
+            ['objectMetadata', pairs.length ? <PairList pairs={pairs} /> : t('none')],
         ]} />
     </section>
 }

@@ -85,8 +85,9 @@ export function Lifecycle({ container }: { container: string }) {
     return <>
         <Trouble error={error} />
         <Section word="rules" about={t('lifecycleText')} rows={data} actions={ruleActions(s3)} columns={[
-            { word: 'name', value: r => r.name + (r.on ? '' : ` (${t('turnedOff')})`) }, { word: 'namePrefix', value: r => r.prefix || t('all'), minor: true },
-            { word: 'action', value: () => '', wide: true, show: r => <div class="wrapped">{effectsOf(r).map(text => <div key={text}>{text}</div>)}</div> },
+            { word: 'name', value: r => r.name, show: r => <div class="wrapped">{r.name}{!r.on && ` (${t('turnedOff')})`}</div> },
+            { word: 'namePrefix', value: r => r.prefix || t('all'), minor: true },
+            { word: 'action', value: r => effectsOf(r).join(), show: r => <div class="wrapped">{effectsOf(r).map(text => <div key={text}>{text}</div>)}</div> },
         ]}><Create action="@lifecycle.add" word="addRule" form={() => ruleForm(s3)} /></Section>
     </>
 }

@@ -1,4 +1,4 @@
-// A container's settings: versioning, and who else may read it.
+// A container's settings: versioning, metadata, and who else may read it.
 import { bytes, number } from '../base/format'
 import { useLive } from '../base/live'
 import type { ActionId } from '../base/page'
@@ -8,12 +8,13 @@ import { kindOf } from '../pages/resource'
 import { ask, type Question } from '../ui/dialog'
 import { Trouble } from '../ui/notices'
 import { Button, Copy, Facts } from '../ui/parts'
+import { PairList } from './browse'
 import { element, S3Store } from './s3'
 import { objectEndpoint } from './share'
-import type { ObjectStore } from './store'
+import { metadataOf, type ObjectStore, pairHeaders } from './store'
 import { containerPath, swift, SwiftStore } from './swift'
 
-const ANYBODY = '.r:*'
+const ANYBODY = '.r:*', META = 'x-container-meta-'
 const VERSIONING: Record<ObjectStore['versioning'], Word> = { off: 'versioningOff', enabled: 'versioningOn', suspended: 'versioningSuspended' }
 
 interface SettingProps { action: ActionId, word: Word, container: string, question: Omit<Question, 'title' | 'button'> & { button?: Word } }
@@ -53,6 +54,20 @@ function Readers({ store }: { store: SwiftStore }) {
     </section>
 }
 
+// Quotas, CORS and websites are set through it too. The keys of temporary URLs are secrets, and left alone.
+function ContainerMetadata({ store: { container, headers } }: { store: SwiftStore }) {
+    const pairs = metadataOf(headers, META).pairs.filter(([key]) => !key.startsWith('temp-url-key'))
+    const removed = Object.fromEntries(pairs.map(([key]) => [META + key, '']))
+    return <section class="card setting">
+        <h2>{t('objectMetadata')}</h2>
+        <p>{pairs.length ? <PairList pairs={pairs} /> : t('none')}</p>
+        <Setting action="@container.metadata" word="editMetadata" container={container} question={{
+            button: 'save', fields: [{ name: 'pairs', word: 'objectMetadata', kind: 'pairs', initial: Object.fromEntries(pairs), hint: 'objectMetadataHint' }],
+            submit: v => swift('POST', containerPath(container), { headers: { ...removed, ...pairHeaders(Object.entries(v.pairs), META) } }),
+        }} />
+    </section>
+}
+
 const examplePolicy = (container: string): string => JSON.stringify({
     Version: '2012-10-17', Statement: [{ Effect: 'Deny', Principal: '*', Action: 's3:DeleteObject', Resource: `arn:aws:s3:::${container}/keep/*` }],
 }, null, 2)
@@ -82,5 +97,6 @@ export function Settings({ store }: { store: ObjectStore }) {
         <Versioning store={store} />
         {store instanceof SwiftStore && mayChange() && <Readers store={store} />}
         <BucketPolicy container={store.container} />
+        {store instanceof SwiftStore && <ContainerMetadata store={store} />}
     </>
 }

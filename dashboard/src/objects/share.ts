@@ -39,6 +39,7 @@ export async function presign(objectPath: string, { seconds, inline }: Sharing):
         'X-Amz-Algorithm': 'AWS4-HMAC-SHA256', 'X-Amz-Credential': [access, ...scope].join('/'), 'X-Amz-Date': time, 'X-Amz-Expires': seconds,
         'X-Amz-SignedHeaders': 'host', 'response-content-disposition': inline ? 'inline' : 'attachment',
     }).map(([name, value]) => `${name}=${strict(encodeURIComponent(value))}`).join('&')
+    // What is signed has its slashes plain, also those that hide a dot segment from the browser.
     const request = ['GET', path.replaceAll('%2F', '/'), query, `host:${host}\n`, 'host', 'UNSIGNED-PAYLOAD'].join('\n')
     const key = scope.reduce<Uint8Array | string>((signer, part) => hmac(sha256, signer, part), 'AWS4' + secret)
     const signature = hmac(sha256, key, ['AWS4-HMAC-SHA256', time, scope.join('/'), bytesToHex(sha256(request))].join('\n'))

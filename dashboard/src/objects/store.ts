@@ -1,5 +1,6 @@
 // What the object pages need of a container, whichever API reaches it.
 import { ApiError } from '../base/api'
+import { t } from '../base/words'
 
 export interface Entry {
     name: string
@@ -57,8 +58,14 @@ export const metadataOf = (headers: Headers, prefix: string): Metadata => ({
     pairs: [...headers].filter(([name]) => name.startsWith(prefix)).map(([name, value]) => [name.slice(prefix.length), fromHeader(value)]),
 })
 
-export const metadataHeaders = ({ type, pairs }: Metadata, prefix: string): Record<string, string> =>
-    Object.fromEntries([['content-type', toHeader(type)], ...pairs.map(([name, value]) => [prefix + name, toHeader(value)])])
+export function pairHeaders(pairs: [string, string][], prefix: string): Record<string, string> {
+    const keys = pairs.map(([key]) => key.toLowerCase())
+    const bad = keys.find((key, i) => !/^[\w!#$%&'*+.^`|~-]+$/.test(key) || keys.indexOf(key) < i)
+    if (bad) throw new Error(t('badMetadataKey', { name: bad }))
+    return Object.fromEntries(pairs.map(([, value], i) => [prefix + keys[i], toHeader(value)]))
+}
+
+export const metadataHeaders = ({ type, pairs }: Metadata, prefix: string): Record<string, string> => ({ 'content-type': toHeader(type), ...pairHeaders(pairs, prefix) })
 
 // Stops at the first failure, and returns only once nothing is under way.
 export async function inParallel<T>(items: T[], work: (item: T) => Promise<unknown>, signal?: AbortSignal): Promise<void> {

@@ -1,7 +1,7 @@
 // A container through the Swift API, which alone knows segments, symlinks, expiry and temporary URLs.
 import { ApiError, ask, type Json, type Options, send } from '../base/api'
 import { swiftPath } from '../base/path'
-import { session } from '../base/session'
+import { isAdmin, session } from '../base/session'
 import { t } from '../base/words'
 import { S3Store } from './s3'
 import { randomKey, temporaryUrl } from './share'
@@ -28,7 +28,7 @@ export function containerPath(container: string): string {
 export async function openContainer(container: string, signal?: AbortSignal): Promise<ObjectStore> {
     const s3 = new S3Store(container)
     const [head, policy] = await Promise.all([
-        swift('HEAD', containerPath(container), { signal }).catch(allow(403)), s3.config('policy', signal).catch(allow(403)),
+        swift('HEAD', containerPath(container), { signal }).catch(allow(403)), isAdmin() && s3.config('policy', signal).catch(allow(403)),
     ])
     return head && !policy ? new SwiftStore(s3, head.headers) : s3.readVersioning(signal)
 }

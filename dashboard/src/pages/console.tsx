@@ -52,7 +52,7 @@ export function Screen({ server }: { server: Json }) {
     }, [server.id, tries])
     return <section class="console" onKeyDownCapture={leave}>
         <div class="bar">
-            <span role="status">{error ? '' : t(state)} <small>{t('leaveConsole')}</small></span>
+            <span role="status">{error ? '' : t(state)} <small>· {t('leaveConsole')}</small></span>
             <button data-action="@console.ctrlAltDel" onClick={() => rfb.current?.sendCtrlAltDel()} disabled={state !== 'connected'}>Ctrl+Alt+Del</button>
             <button data-action="@console.fullScreen" onClick={() => box.current?.requestFullscreen()}>{t('fullScreen')}</button>
             {(state === 'ended' || !!error) && <button class="main" data-action="@console.screenAgain" onClick={() => setTries(n => n + 1)}>{t('again')}</button>}
@@ -96,7 +96,9 @@ export function Serial({ server }: { server: Json }) {
             const terminal = new Terminal({ fontSize: 13, cursorBlink: true }), fit = new FitAddon()
             terminal.loadAddon(fit)
             undo.push(withSheets(() => terminal.open(box.current!)), () => terminal.dispose())
-            fit.fit()
+            const resized = new ResizeObserver(() => fit.fit())
+            resized.observe(box.current)
+            undo.push(() => resized.disconnect())
             terminal.focus()
             const socket = new WebSocket(url), bytes = new TextEncoder()
             socket.binaryType = 'arraybuffer'
@@ -115,7 +117,7 @@ export function Serial({ server }: { server: Json }) {
         }
     }, [server.id, tries])
     return <section class="console" onKeyDownCapture={leave}>
-        <div class="bar"><span role="status">{error ? '' : t(state)} <small>{t('leaveConsole')}</small></span>
+        <div class="bar"><span role="status">{error ? '' : t(state)} <small>· {t('leaveConsole')}</small></span>
             {(state === 'ended' || !!error) && <button class="main" data-action="@console.serialAgain" onClick={() => setTries(n => n + 1)}>{t('again')}</button>}</div>
         <Trouble error={error} />
         <div class="terminal-box" ref={box} />

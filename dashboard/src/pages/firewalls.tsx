@@ -44,11 +44,10 @@ const groupActions = only(mine, [
     } },
 ])
 
-const side = (address: string | null, port: string | null): string => (address ?? t('anywhere')) + (port ? `, ${t('port')} ${port}` : '')
-const sourceOf = (r: Json): string => side(r.source_ip_address, r.source_port)
-const destinationOf = (r: Json): string => side(r.destination_ip_address, r.destination_port)
-const protocolOf = (r: Json): string => `${r.protocol ?? t('all')} (IPv${r.ip_version})`
-const ruleName = (r: Json): string => r.name || `${t(VERDICTS[r.action])} ${protocolOf(r)}: ${sourceOf(r)} → ${destinationOf(r)}`
+const side = (address: string | null, port: string | null): string => (address ?? t('anywhere')) + (port ? ` ${t('atPort', { port })}` : '')
+const matchOf = (r: Json): string =>
+    `${r.protocol ?? t('all')} (IPv${r.ip_version}): ${side(r.source_ip_address, r.source_port)} → ${side(r.destination_ip_address, r.destination_port)}`
+const ruleName = (r: Json): string => r.name || `${t(VERDICTS[r.action])} ${matchOf(r)}`
 // Whether a rule goes with its policy: it is the project's, and in no other.
 const belongsTo = (policy: string, r: Json, all: Json[]): boolean => mine(r) && !all.some(p => p.id !== policy && p.firewall_rules.includes(r.id))
 
@@ -133,7 +132,7 @@ function Policy({ id }: { id: string }) {
         <Trouble error={error} />
         <Section word="rules" about={t('firstMatchDecides')} rows={ordered} title={ruleName} actions={ruleActions(policy)} empty="noRules" columns={[
             { word: 'action', value: r => `${ordered.indexOf(r) + 1}. ${t(VERDICTS[r.action])}${r.enabled ? '' : ` (${t('turnedOff')})`}` },
-            { word: 'protocol', value: protocolOf }, { word: 'packetSource', value: sourceOf }, { word: 'packetDestination', value: destinationOf },
+            { word: 'ruleMatches', value: matchOf, wide: true, show: r => <div class="wrapped">{matchOf(r)}</div> },
             { word: 'name', value: r => r.name, minor: true },
         ]} />
     </>

@@ -17,7 +17,7 @@ import { addresses, busy, getServer, task } from './nova'
 import { byId, named, nameOf } from './resource'
 import { connect, createRouter } from './routers'
 import { createRule } from './security'
-import { flavorText, listFlavors, memoryOf } from './servers'
+import { flavorText, listFlavors, MADE_WITH_SERVER, memoryOf } from './servers'
 
 const LOOK_MS = 500
 const choice = (...pairs: [string, Word][]) => pairs.map(([value, word]) => ({ value, text: t(word) }))
@@ -134,10 +134,13 @@ async function newVolume(v: Values, image: Json): Promise<Json> {
 }
 
 async function newPort(v: Values, made: Made): Promise<Json> {
-    if (v.net === 'group') return { id: (await policyTargets.create({ name: v.name, policy_target_group_id: v.group })).port_id }
+    if (v.net === 'group') return { id: (await policyTargets.create({ name: v.name, description: MADE_WITH_SERVER, policy_target_group_id: v.group })).port_id }
     const subnet = made.subnet ?? await subnets.get(v.subnetId)
     const normal = (await securityGroups.own()).find(g => g.name === 'default')
-    return ports.create({ network_id: subnet.network_id, name: v.name, fixed_ips: [{ subnet_id: subnet.id }], security_groups: [normal, made.group].filter(Boolean).map(g => g.id) })
+    return ports.create({
+        network_id: subnet.network_id, name: v.name, description: MADE_WITH_SERVER, fixed_ips: [{ subnet_id: subnet.id }],
+        security_groups: [normal, made.group].filter(Boolean).map(g => g.id),
+    })
 }
 
 function partsOf(v: Values, image: Json, outside: Json[]): Part[] {

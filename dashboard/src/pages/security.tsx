@@ -12,15 +12,16 @@ import { Awaited, changing, Create, type Form, kindOf, literal, mine, named, nam
 export const createRule = (group: string, rule: object): Promise<Json> => securityRules.create({ security_group_id: group, ...rule })
 
 const direction = (r: Json): string => t(r.direction === 'ingress' ? 'in' : 'out')
-const ports = (r: Json): string => r.port_range_min === null ? t('all') : r.port_range_min === r.port_range_max ? String(r.port_range_min) : `${r.port_range_min} - ${r.port_range_max}`
-const peer = (r: Json, groups: Json[]): string => r.remote_ip_prefix ?? (nameIn(groups, r.remote_group_id ?? r.remote_address_group_id) || t('anywhere'))
-const ruleName = (r: Json, groups: Json[]): string => `${direction(r)} ${r.protocol ?? t('all')} ${ports(r)} (${r.ethertype}, ${peer(r, groups)})`
+const ports = (r: Json): string => r.port_range_min === null ? '' : r.port_range_min === r.port_range_max ? String(r.port_range_min) : `${r.port_range_min} - ${r.port_range_max}`
+const peer = (r: Json, groups: Json[]): string => r.remote_ip_prefix ?? (nameIn(groups, r.remote_group_id ?? r.remote_address_group_id) || (r.ethertype === 'IPv6' ? '::/0' : '0.0.0.0/0'))
+const traffic = (r: Json): string => [direction(r), r.protocol ?? t('all'), ports(r)].filter(Boolean).join(' ')
+const ruleName = (r: Json, groups: Json[]): string => `${traffic(r)} (${r.ethertype}, ${peer(r, groups)})`
 
 const groupActions = only((g: Json) => mine(g) && g.name !== 'default', [
     renaming('@security.rename', (g, name) => securityGroups.update(g.id, { name })),
     {
         id: '@security.delete', word: 'delete', sure: true, run: g => securityGroups.remove(g.id),
-        removes: g => g.security_group_rules.map((r: Json) => kindOf('firewallRule', ruleName(r, [g]))),
+        removes: async g => (await securityGroups.get(g.id)).security_group_rules.map((r: Json) => kindOf('firewallRule', ruleName(r, [g]))),
     },
 ])
 const ruleActions: Action<Json>[] = [{ id: '@security.deleteRule', word: 'delete', sure: true, run: r => securityRules.remove(r.id) }]
@@ -72,8 +73,7 @@ function Group({ id }: { id: string }) {
         <Head title={nameOf(group)} back={link('security')}>{mine(group) && <Create action="@security.addRule" word="addRule" form={() => newRule(group, groups)} />}</Head>
         <Table name="rules" live={{ data: group.security_group_rules as Json[], error, again: () => {} }} id={r => r.id} title={r => ruleName(r, groups)} empty="noRules"
             actions={mine(group) ? changing(ruleActions) : []} columns={[
-                { word: 'direction', value: direction }, { word: 'protocol', value: r => `${r.protocol ?? t('all')} (${r.ethertype})` },
-                { word: 'ports', value: ports }, { word: 'peer', value: r => peer(r, groups), wide: true },
+                { word: 'firewallRule', value: traffic }, { word: 'peer', value: r => peer(r, groups), wide: true }, { word: 'ethertype', value: r => r.ethertype, minor: true },
             ]} />
     </>
 }

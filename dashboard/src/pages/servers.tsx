@@ -11,7 +11,7 @@ import type { Option } from '../ui/form'
 import { Head, Icon, State } from '../ui/parts'
 import { type Action, begin, type Column, Table } from '../ui/table'
 import { attachVolume, gib, imageOptions, listVolumes, volumeOptions } from './cinder'
-import { networks, securityGroups } from './neutron'
+import { addressesOf, networks, policyTargets, ports, securityGroups } from './neutron'
 import { act, addresses, busy, listServers, task } from './nova'
 import { asking, changing, type Form, kindOf, literal, named, nameField, nameIn, nameOf, pick, renaming } from './resource'
 import './servers.css'
@@ -39,10 +39,30 @@ export const imageForm = (s: Json): Form => ({
     button: 'create', text: t('serverImageText'), fields: [nameField(`${nameOf(s)}-${new Date().toISOString().slice(0, 10)}`)], submit: ({ name }) => act(s, 'createImage', { name }),
 })
 
-async function disksLostWith(s: Json): Promise<string[]> {
+// The description of a port or policy target that the launch page made. The service deletes only the ports that it made itself.
+export const MADE_WITH_SERVER = 'Created by the dashboard for a server'
+
+async function portsMadeFor(s: Json): Promise<{ address: string, remove: () => Promise<unknown> }[]> {
+    if (!has('network')) return []
+    const [its, targets] = await Promise.all([ports.where({ device_id: s.id }), policyTargets.where({ description: MADE_WITH_SERVER })])
+    return its.flatMap(port => {
+        const target = targets.find(x => x.port_id === port.id), address = addressesOf(port).join(', ')
+        if (target) return [{ address, remove: () => policyTargets.remove(target.id) }]
+        return port.description === MADE_WITH_SERVER ? [{ address, remove: () => ports.remove(port.id) }] : []
+    })
+}
+
+async function removeServer(s: Json) {
+    const made = await portsMadeFor(s)
+    await call('compute', 'DELETE', '/servers/' + s.id)
+    for (const port of made) await port.remove()
+}
+
+async function lostWith(s: Json): Promise<string[]> {
     const doomed: Json[] = s['os-extended-volumes:volumes_attached'].filter((v: Json) => v.delete_on_termination)
     const volumes = doomed.length ? await listVolumes() : []
-    return [...s.image ? bootDiskOf(s) : [], ...doomed.map(v => kindOf('volume', nameIn(volumes, v.id)))]
+    const made = (await portsMadeFor(s)).map(port => kindOf('port', port.address))
+    return [...s.image ? bootDiskOf(s) : [], ...doomed.map(v => kindOf('volume', nameIn(volumes, v.id))), ...made]
 }
 
 export const serverActions: Action<Json>[] = [
@@ -93,7 +113,7 @@ export const serverActions: Action<Json>[] = [
     asking('@servers.resetState', 'resetState', s => ({
         fields: [pick('state', 'state', literal('active', 'error'))], submit: ({ state }) => act(s, 'os-resetState', { state }),
     }), administrator(s => !!task(s) || s.status === 'ERROR')),
-    { id: '@servers.delete', word: 'delete', sure: true, removes: disksLostWith, run: s => call('compute', 'DELETE', '/servers/' + s.id) },
+    { id: '@servers.delete', word: 'delete', sure: true, removes: lostWith, run: removeServer },
 ]
 
 function Power({ server }: { server: Json }) {
