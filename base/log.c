@@ -53,13 +53,18 @@ static void line_str(struct line *line, const char *text)
 
 static void format_time(char out[40])
 {
+    static _Thread_local struct { time_t second; size_t size; char text[40]; } last;
     struct timespec ts;
     struct tm       tm;
 
     clock_gettime(CLOCK_REALTIME, &ts);
-    gmtime_r(&ts.tv_sec, &tm);
-    size_t n = strftime(out, 40, "%Y-%m-%dT%H:%M:%S", &tm);
-    snprintf(out + n, 40 - n, ".%06ldZ", ts.tv_nsec / 1000);
+    if (ts.tv_sec != last.second || last.size == 0) {
+        last.second = ts.tv_sec;
+        last.size = strftime(last.text, sizeof last.text, "%Y-%m-%dT%H:%M:%S.000000Z", gmtime_r(&ts.tv_sec, &tm));
+    }
+    memcpy(out, last.text, sizeof last.text);
+    for (long us = ts.tv_nsec / 1000, at = (long)last.size - 2; us > 0; us /= 10)
+        out[at--] = (char)('0' + us % 10);
 }
 
 const char *log_escape(char *out, size_t capacity, const void *data, size_t size)
@@ -94,14 +99,16 @@ const char *log_escape(char *out, size_t capacity, const void *data, size_t size
 /* A line must stay one line whatever a caller forgot to escape. */
 static void line_add_safe(struct line *line, const char *text)
 {
-    for (; *text; text++) {
-        unsigned char c = (unsigned char)*text;
-        if (c < 0x20 || c == 0x7f) {
-            char escaped[8];
-            line_str(line, log_escape(escaped, sizeof escaped, text, 1));
-        } else {
-            line_add(line, text, 1);
-        }
+    while (*text) {
+        size_t plain = 0;
+        char   escaped[8];
+
+        while ((unsigned char)text[plain] >= 0x20 && text[plain] != 0x7f)
+            plain++;
+        line_add(line, text, plain);
+        text += plain;
+        if (*text)
+            line_str(line, log_escape(escaped, sizeof escaped, text++, 1));
     }
 }
 
@@ -264,9 +271,10 @@ void log_write(enum log_level level, const char *event, const char *format, ...)
         return;
 
     char        pairs[LOG_LINE_MAX], ts[40];
-    struct line line = { 0, { 0 } };
+    struct line line;
     va_list     args;
 
+    line.size = 0;
     va_start(args, format);
     vsnprintf(pairs, sizeof pairs, format, args);
     va_end(args);
