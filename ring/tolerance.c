@@ -124,39 +124,66 @@ struct ring_tolerance ring_tolerance_both(struct ring_tolerance a, struct ring_t
     return a;
 }
 
+/* The space of one drive, or of all that share a file system. */
+struct space {
+    uint64_t file_system, size_bytes;
+    uint32_t held;
+};
+
+/* Where the drive is counted: with the first one of its file system. */
+static struct space *space_of(struct space *spaces, uint32_t id)
+{
+    for (uint32_t other = 0; spaces[id].file_system && other < id; other++)
+        if (spaces[other].file_system == spaces[id].file_system)
+            return &spaces[other];
+    return &spaces[id];
+}
+
 int ring_capacity(const struct ring *ring, const struct ring_drives *drives, struct ring_capacity *ret)
 {
     struct ring_capacity result = {.first_full = RING_NONE};
-    uint32_t *held = calloc(ring_device_end(ring) + 1u, sizeof *held);
+    struct space *spaces = calloc(ring_device_end(ring) + 1u, sizeof *spaces);
     double slot_bytes = 0; /* What each replica of a partition holds when the first drive is full. */
     uint64_t slots = 0;
 
-    if (!held)
+    if (!spaces)
         return -ENOMEM;
     for (uint32_t partition = 0; partition < ring_partitions(ring); partition++) {
         struct ring_set set;
 
         ring_lookup(ring, partition, &set);
         for (unsigned slot = 0; slot < set.count; slot++)
-            held[future_device(&set, slot)]++;
+            spaces[future_device(&set, slot)].held++;
     }
     for (uint32_t id = 0; id < ring_device_end(ring); id++) {
         const struct ring_device *device = ring_device(ring, (uint16_t)id);
 
-        if (!device || (device->weight == 0 && held[id] == 0))
+        if (!device || (device->weight == 0 && spaces[id].held == 0))
             continue;
         uint64_t size = drives && drives->size_bytes ? drives->size_bytes(drives->ctx, device->id) : 0;
         result.unknown += size == 0;
-        result.total_bytes += size;
-        if (size == 0 || held[id] == 0)
+        if (size == 0)
             continue;
-        slots += held[id];
-        if (result.first_full == RING_NONE || (double)size / held[id] < slot_bytes) {
-            slot_bytes = (double)size / held[id];
-            result.first_full = device->id;
+        spaces[id].file_system = drives->file_system ? drives->file_system(drives->ctx, device->id) : 0;
+        struct space *space = space_of(spaces, id);
+        if (space == &spaces[id])
+            space->size_bytes = size;
+        else
+            space->held += spaces[id].held;
+    }
+    for (uint32_t id = 0; id < ring_device_end(ring); id++) {
+        const struct space *space = &spaces[id];
+
+        result.total_bytes += space->size_bytes;
+        if (space->size_bytes == 0 || space->held == 0)
+            continue;
+        slots += space->held;
+        if (result.first_full == RING_NONE || (double)space->size_bytes / space->held < slot_bytes) {
+            slot_bytes = (double)space->size_bytes / space->held;
+            result.first_full = (uint16_t)id;
         }
     }
-    free(held);
+    free(spaces);
     result.usable_bytes = (uint64_t)round(slot_bytes * (double)slots);
     if (result.usable_bytes > result.total_bytes)
         result.usable_bytes = result.total_bytes;

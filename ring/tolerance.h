@@ -11,11 +11,12 @@
 
 enum ring_domain { RING_REGION, RING_ZONE, RING_HOST, RING_DRIVE, RING_DOMAINS };
 
-/* What the caller knows of the drives. Either function may be NULL: all are up, no size is known. */
+/* What the caller knows of the drives. Each function may be NULL: all are up, no size is known, none shares. */
 struct ring_drives {
     void *ctx;
     bool (*up)(void *ctx, uint16_t id);
-    uint64_t (*size_bytes)(void *ctx, uint16_t id); /* 0: unknown. */
+    uint64_t (*size_bytes)(void *ctx, uint16_t id);  /* 0: unknown. */
+    uint64_t (*file_system)(void *ctx, uint16_t id); /* Drives with the same share one space. 0: its own. */
 };
 
 struct ring_tolerance {
@@ -35,7 +36,7 @@ struct ring_tolerance ring_tolerance(const struct ring *ring, unsigned losses,
 struct ring_tolerance ring_tolerance_both(struct ring_tolerance a, struct ring_tolerance b);
 
 struct ring_capacity {
-    uint64_t total_bytes;    /* Of the ring's drives that have weight or partitions. */
+    uint64_t total_bytes;    /* Of the ring's drives that have weight or partitions; a shared space once. */
     uint64_t usable_bytes;   /* Raw bytes stored when the first drive is full. */
     uint64_t unusable_bytes; /* The rest. */
     uint16_t first_full;     /* That drive, or RING_NONE. */

@@ -27,6 +27,7 @@
 #include "cmd/node/health.h"
 #include "cmd/node/operator.h"
 #include "cmd/node/ring_file.h"
+#include "cmd/node/traffic.h"
 #include "cmd/node/access.h"
 #include "control/guard.h"
 #include "base/http/metrics.h"
@@ -437,7 +438,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         return rc;
     if (!cloud->control && (rc = control_open_remote(cloud->rpc, cloud->plan->control_node, &cloud->control, err)) != 0)
         return rc;
-    if ((rc = health_start(cloud)) != 0 || (rc = certificates_follow(cloud)) != 0)
+    if ((rc = health_start(cloud)) != 0 || (rc = certificates_follow(cloud)) != 0 || (rc = traffic_start(cloud)) != 0)
         return error_set(err, rc, "no memory");
     if ((rc = operator_start(cloud, err)) != 0)   /* What follows may wait long for machines and devices: one can ask what for. */
         return rc;

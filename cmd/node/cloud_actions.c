@@ -20,8 +20,11 @@ const struct rest_api *cloud_api_at(uint32_t i)
 
 int cloud_declare_actions(struct policy_set *set, struct error *err)
 {
-    int rc = policy_declare(set, ACTION_CLUSTER_STATUS, POLICY_ADMIN, true, err);
+    static const char *const own[] = {ACTION_CLUSTER_STATUS, ACTION_CLUSTER_CHANGE, ACTION_CLUSTER_JOIN};
+    int rc = 0;
 
+    for (uint32_t i = 0; rc == 0 && i < REST_COUNT(own); i++)
+        rc = policy_declare(set, own[i], POLICY_ADMIN, true, err);
     for (uint32_t i = 0; rc == 0 && cloud_api_at(i); i++)
         rc = rest_declare_actions(cloud_api_at(i), set, err);
     return rc;

@@ -1,36 +1,15 @@
 /* cmd/node/cloud_dashboard.c - the dashboard of a process with the proxy role: web pages, and a way from there to the services. */
 #include <stdio.h>
 
-#include "cmd/node/cloud_actions.h"
+#include "cmd/node/admin_api.h"
 #include "cmd/node/cloud_private.h"
-#include "cmd/node/health.h"
-#include "cmd/node/operator.h"
-#include "cmd/node/usage.h"
-#include "identity/policy.h"
 #include "proxy/web/web.h"
 
 /* Made by dashboard/build. */
 extern const struct web_file web_files[];
 extern const uint32_t        web_file_count;
 
-/* The numbers of the whole cloud are for who administers it. */
-static bool is_admin(void *ctx, const struct http_request *rq)
-{
-    struct cloud           *cloud = ctx;
-    struct identity_context who;
-    struct policy_target    nothing = { 0 };
-
-    return identity_check_request(cloud->identity, rq, http_header(rq, "X-Auth-Token"), &who) == 0 &&
-           policy_allows(identity_policy(cloud->identity), ACTION_CLUSTER_STATUS, POLICY_ADMIN, &who, &nothing);
-}
-
 static struct web web;
-
-/* The operator's calls that an administrator's token may make too. */
-static const struct operator_call admin_calls[] = {
-    { "GET", "/health", health_call, true },
-    { "GET", "/usage", usage_call, false },
-};
 
 /* The page of a console's URL, at the console port. */
 void cloud_console_page(void *ctx, struct http_request *rq)
@@ -43,14 +22,12 @@ int cloud_dashboard_start(struct cloud *cloud, struct error *err)
 {
     struct http_server_options options = { .name = "dashboard", .tls = cloud->tls, .access_log = true };
     struct http_server_options admin = { .name = "cluster" };
-    static struct operator_door door;
 
-    door = (struct operator_door) { cloud, admin_calls, sizeof admin_calls / sizeof admin_calls[0] };
-    cloud->admin_api = http_server_new(cloud->env, &admin, operator_handle, &door);
+    cloud->admin_api = http_server_new(cloud->env, &admin, admin_api_handle, cloud);
     if (!cloud->admin_api)
         return error_set(err, -ENOMEM, "no memory");
     web = (struct web) {
-        .files = web_files, .file_count = web_file_count, .admin = is_admin, .ctx = cloud,
+        .files = web_files, .file_count = web_file_count, .admin = admin_api_may_read, .ctx = cloud,
         .services = {
             { "identity", &cloud->keystone, false }, { "object-store", &cloud->swift, false }, { "image", &cloud->images, false },
             { "volume", &cloud->volumes, false },    { "network", &cloud->networks, false },   { "compute", &cloud->servers, false },

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/uuid.h"
 #include "cmd/node/cloud_private.h"
+#include "cmd/node/file_system.h"
 
 enum {
     START_WAIT_MS = 30000, /* For drives that are slow but answer. */
@@ -102,6 +103,7 @@ WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *
     task_visit_end(&visit);
     if (rc)
         return rc;
+    cloud->room[place].file_system = file_system_id(cloud->env, d->path);
     rc = check_identity(cloud, device, slice_str(key), known ? &entry : NULL, err);
     if (rc || d->left) {
         task_visit(&visit, loop->env);

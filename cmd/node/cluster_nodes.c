@@ -8,6 +8,7 @@
 #include "base/version.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_ca.h"
+#include "cmd/node/node_calls.h"
 #include "proto/cluster.pb-c.h"
 
 enum { ASK_MS = 2000, OFFSET_ANSWERS = 16 /* So long the answer with the shortest way counts. */ };
@@ -43,6 +44,25 @@ static int add_out(struct cloud *cloud, struct arena *arena, Rs__NodeStatusReply
     return 0;
 }
 
+static int add_file_systems(const struct cloud *cloud, struct arena *arena, Rs__NodeStatusReply *reply)
+{
+    reply->file_systems = arena_array(arena, Rs__NodeFileSystem *, cloud->plan->device_count + 1);
+    if (!reply->file_systems)
+        return -ENOMEM;
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
+        if (!cloud->device[i])
+            continue;
+        Rs__NodeFileSystem *one = arena_new(arena, Rs__NodeFileSystem);
+        if (!one)
+            return -ENOMEM;
+        rs__node_file_system__init(one);
+        one->device = cloud->plan->devices[i].id;
+        one->id = cloud->room[i].file_system;
+        reply->file_systems[reply->n_file_systems++] = one;
+    }
+    return 0;
+}
+
 WAITS static int handle_status(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
 {
     struct cloud        *cloud = ctx;
@@ -60,7 +80,7 @@ WAITS static int handle_status(void *ctx, const struct rpc_request *request, str
     status->certificate_expires_s = cloud->certificate.expires_s;
     status->certificate_file = cloud->certificate.file;
     status->features = NODE_FEATURES;
-    if (!status->version || add_out(cloud, &reply->arena, status) != 0)
+    if (!status->version || add_out(cloud, &reply->arena, status) != 0 || add_file_systems(cloud, &reply->arena, status) != 0)
         return -ENOMEM;
     status->wall_ns = (uint64_t)env_wall(cloud->env);
     reply->head = &status->base;
@@ -114,6 +134,7 @@ void cluster_nodes_init(struct cloud *cloud, struct rpc *rpc)
     }
     rpc_register(rpc, METHOD_NODE_STATUS, "node-status", &rs__node_status__descriptor, &rs__node_status_reply__descriptor,
                  handle_status, cloud);
+    node_calls_init(cloud, rpc);
 }
 
 /* Of late answers that with the shortest way says most exactly how far the clocks are apart. */
@@ -144,6 +165,9 @@ static void take_out(struct cloud *cloud, uint32_t node, const Rs__NodeStatusRep
         for (size_t j = 0; j < reply->n_out; j++)
             if (reply->out[j]->device == plan->devices[i].id)
                 snprintf(cloud->out[i], sizeof cloud->out[i], "%s", reply->out[j]->why);
+        for (size_t j = 0; j < reply->n_file_systems; j++)
+            if (reply->file_systems[j]->device == plan->devices[i].id)
+                cloud->room[i].file_system = reply->file_systems[j]->id;
     }
 }
 

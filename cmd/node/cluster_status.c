@@ -7,6 +7,8 @@
 #include "cmd/node/rebuild.h"
 #include "cmd/node/health.h"
 #include "cmd/node/ring_report.h"
+#include "proto/cluster.pb-c.h"
+#include "storage/blob/blob_store.h"
 
 static uint32_t list_rings(const struct cloud *cloud, struct named_ring rings[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX])
 {
@@ -51,7 +53,20 @@ static json_t *time_json(int64_t ms)
     return json_sprintf("%sZ", text);
 }
 
-static json_t *node_json(const struct cloud *cloud, uint32_t place)
+/* Its --host, which is its failure domain. A cloud of one process has none to speak of. */
+static const char *node_name(struct cloud *cloud, const struct cloud_node *node)
+{
+    const struct cloud_plan *plan = cloud->plan;
+
+    if (node->record)
+        return node->record->host;
+    for (uint32_t i = 0; node->address && i < plan->device_count; i++)
+        if (plan->devices[i].node == node->id)
+            return plan->devices[i].host;
+    return node->id == plan->node_id ? cloud_host_name(cloud) : node->address;
+}
+
+static json_t *node_json(struct cloud *cloud, uint32_t place)
 {
     const struct cloud_node *node = &cloud->plan->nodes[place];
     struct node_view         v = cloud->view[place];
@@ -61,6 +76,7 @@ static json_t *node_json(const struct cloud *cloud, uint32_t place)
     json_t *json = json_pack("{s:I, s:s?, s:o, s:b, s:b, s:o, s:o, s:s}", "id", (json_int_t)node->id, "address", node->address, "roles",
                              roles_json(v.roles), "up", v.up, "ready", v.up && v.ready, "since", time_json(v.since_ms), "started",
                              time_json(v.started_ms), "version", v.version);
+    json_object_set_new(json, "name", json_string(node_name(cloud, node)));
     if (json && v.trip_ns) {
         json_object_set_new(json, "clock_offset_ms", json_real((double)v.offset_ns / 1e6));
         json_object_set_new(json, "round_trip_ms", json_real((double)v.trip_ns / 1e6));
@@ -81,10 +97,18 @@ static json_t *device_json(const struct cloud *cloud, uint32_t place)
 
     for (uint32_t i = 0; i < cloud->plan->node_count; i++)
         node_up |= cloud->plan->nodes[i].id == d->node && cloud->view[i].up;
-    return json_pack("{s:i, s:I, s:i, s:i, s:f, s:s, s:s, s:s, s:I, s:I}", "id", d->id, "node", (json_int_t)d->node, "region", (int)d->region,
+    json_t *json = json_pack("{s:i, s:I, s:i, s:i, s:f, s:s, s:s, s:s, s:I, s:I}", "id", d->id, "node", (json_int_t)d->node, "region", (int)d->region,
                      "zone", (int)d->zone, "weight", d->weight, "path", d->path, "state", up ? "in service" : "out of service", "why",
                      up ? pace.slow ? "much slower than its peers; it is asked last" : "" : node_up ? why : "its node does not answer", "size_bytes", (json_int_t)size, "used_bytes",
                      (json_int_t)(size - left));
+    struct blob_usage usage = { .live_bytes = cloud->room[place].blob_bytes };
+    uint64_t          file_system = cloud->room[place].file_system;
+
+    if (here && here->blobs)
+        blob_store_usage(here->blobs, &usage);
+    json_object_set_new(json, "blob_bytes", json_integer((json_int_t)usage.live_bytes));
+    json_object_set_new(json, "file_system", file_system ? json_sprintf("%016" PRIx64, file_system) : json_null());
+    return json;
 }
 
 /* Asks the store something, so that what is said of it is true now. */
@@ -128,6 +152,7 @@ int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
     snprintf(id, sizeof id, "%016" PRIx64, cloud->cluster_id);
     json_t *answer = json_pack("{s:s, s:I, s:o, s:o, s:o, s:o}", "cluster", id, "node", (json_int_t)plan->node_id, "control", control, "nodes",
                                nodes, "devices", devices, "rings", list);
+    rc |= json_object_set_new(answer, "joinable", json_boolean(plan->stored));
     rc |= json_object_set_new(answer, "policies", ring_report_policies(cloud));
     json_t *rebuild;
     if (answer && cloud->operable && json_is_true(json_object_get(control, "up")) && rebuild_status(cloud, NULL, &rebuild, NULL) == 0)

@@ -25,6 +25,8 @@ WAITS int healing_set(struct cloud *cloud, const json_t *request, json_t **ret_a
 /* {"device": N}: a drive of this node is lost, and an empty one is in its place. Answers "restart": true when the process must
  * be started again to open it. -E_CONFLICT: it is not so. replace.c */
 WAITS int healing_replace(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* Can a new drive be at this path? */
+WAITS int replace_check_empty(struct cloud *cloud, const char *path, struct error *err);
 /* Brings drives that are new in a place into the rings. Called again and again. */
 WAITS void replace_go_on(struct cloud *cloud);
 

@@ -74,12 +74,13 @@ WAITS static void answer_error(struct http_request *rq, int status, int code, co
 {
     json_t *json = json_pack("{s:i, s:s}", "code", code, "error", text);
 
+    if (!json)   /* A name in it is no UTF-8, or was cut within a character. */
+        json = json_pack("{s:i, s:s}", "code", code, "error", error_text(code));
     answer(rq, status, json);
     json_decref(json);
 }
 
-/* The body's members and the query's, in one object. */
-WAITS static int read_request(struct http_request *rq, json_t **ret_request, struct error *err)
+int operator_read_request(struct http_request *rq, json_t **ret_request, struct error *err)
 {
     struct slice body;
     json_t      *request = NULL;
@@ -110,18 +111,23 @@ WAITS static void run(struct cloud *cloud, const struct operator_call *call, str
 {
     struct error err = { 0 };
     json_t      *request = NULL, *result = NULL;
-    int          rc = read_request(rq, &request, &err);
+    int          rc = operator_read_request(rq, &request, &err);
 
     if (rc == 0) {
         rc = call->run(cloud, request, &result, &err);
         json_decref(request);
     }
+    operator_reply(cloud, rq, rc, result, &err);
+}
+
+void operator_reply(const struct cloud *cloud, struct http_request *rq, int rc, json_t *result, struct error *err)
+{
     if (rc == 0 && !result && !(result = json_object()))
         rc = -ENOMEM;
     if (rc == -E_FORBIDDEN && cloud->credential.node && !cloud->plan->control)
-        error_set(&err, rc, "this node's roles do not allow that; run the command on a control node");
+        error_set(err, rc, "this node's roles do not allow that; run the command on a control node");
     if (rc)
-        answer_error(rq, error_http(rc), rc, err.text[0] ? err.text : error_text(rc));
+        answer_error(rq, error_http(rc), rc, err->text[0] ? err->text : error_text(rc));
     else
         answer(rq, 200, result);
     json_decref(result);
@@ -147,6 +153,11 @@ void operator_handle(void *ctx, struct http_request *rq)
             answer_error(rq, 503, -E_UNAVAILABLE, "the process still waits for machines or devices; see its log, and ringstack cluster status");
         return;
     }
+    operator_reply_unknown(rq, known);
+}
+
+void operator_reply_unknown(struct http_request *rq, bool known)
+{
     answer_error(rq, known ? 405 : 404, -ENOSYS, known ? "this call has another method" : "this process knows no such call");
 }
 

@@ -36,6 +36,11 @@ struct operator_door {
     size_t                      count;
 };
 WAITS void operator_handle(void *door, struct http_request *rq);
+/* Its steps, for a door with rules of its own. The request is the body's members and the query's, in one object. The reply takes
+ * 'result', which may be NULL. 'known': the path is, but with another method. */
+WAITS int  operator_read_request(struct http_request *rq, json_t **ret_request, struct error *err);
+WAITS void operator_reply(const struct cloud *cloud, struct http_request *rq, int rc, json_t *result, struct error *err);
+WAITS void operator_reply_unknown(struct http_request *rq, bool known);
 
 /* The process's side. The cloud's devices and rings are there when a call comes that is not 'early', services of a proxy perhaps not yet. */
 WAITS int  operator_start(struct cloud *cloud, struct error *err);

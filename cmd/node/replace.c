@@ -22,7 +22,7 @@
 
 /* What looks like a new drive may be the empty directory below a missing mount: that is for the operator to know. But other files are a
  * sign that he errs. */
-WAITS static int check_empty(struct cloud *cloud, const char *path, struct error *err)
+int replace_check_empty(struct cloud *cloud, const char *path, struct error *err)
 {
     struct env_entry *entries = NULL;
     uint32_t          count = 0;
@@ -54,7 +54,7 @@ int healing_replace(struct cloud *cloud, const json_t *request, json_t **ret_ans
         return error_set(err, -E_CONFLICT, "device %u was replaced already", d->id);
     if (cloud->device[place] && cloud->device[place]->state == DEVICE_IN_SERVICE)
         return error_set(err, -E_CONFLICT, "device %u is in service", d->id);
-    int rc = check_empty(cloud, d->path, err);
+    int rc = replace_check_empty(cloud, d->path, err);
     for (uint32_t i = 0; i < plan->device_count; i++)
         next = plan->devices[i].id >= next ? plan->devices[i].id + 1u : next;
     if (rc == 0)

@@ -460,14 +460,14 @@ WAITS static int save(struct cloud *cloud, const struct plans *plans, int what, 
     return rc;
 }
 
-WAITS int ring_call_change(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+/* '*ret_plans' is the caller's to free, also after a failure. */
+WAITS static int plans_change(struct cloud *cloud, const json_t *request, struct plans **ret_plans, struct error *err)
 {
     struct change *c = malloc(sizeof *c);
     struct plans  *plans = NULL;
     bool           changed = false;
     int            rc = c ? change_read(cloud, request, c, err) : -ENOMEM;
 
-    (void)ret_answer;
     for (uint32_t i = 0; rc == 0 && i < c->count; i++)
         c->lost[i] = c->action == CHANGE_REMOVE && is_lost(cloud, c->id[i]);
     if (rc == 0)
@@ -476,10 +476,33 @@ WAITS int ring_call_change(struct cloud *cloud, const json_t *request, json_t **
         rc = change_plan(cloud, &plans->at[i], c, err);
         changed = changed || plans->at[i].changed;
     }
-    if (rc == 0)
-        rc = changed ? save(cloud, plans, SAVE_DRAFT, err) : -E_CONFLICT;   /* 'err' says why. */
-    plans_free(plans);
     free(c);
+    *ret_plans = plans;
+    return rc == 0 && !changed ? -E_CONFLICT : rc;   /* 'err' says why. */
+}
+
+WAITS int ring_call_change(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    struct plans *plans;
+    int           rc = plans_change(cloud, request, &plans, err);
+
+    (void)ret_answer;
+    if (rc == 0)
+        rc = save(cloud, plans, SAVE_DRAFT, err);
+    plans_free(plans);
+    return rc;
+}
+
+WAITS int ring_try_change(struct cloud *cloud, const json_t *request, ring_trial_fn visit, void *ctx, struct error *err)
+{
+    struct plans *plans;
+    int           rc = plans_change(cloud, request, &plans, err);
+
+    for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
+        const struct plan *p = &plans->at[i];
+        rc = visit(ctx, &(struct ring_trial) { p->name, p->ring, p->builder, p->outage, p->draft_revision != 0 }, err);
+    }
+    plans_free(plans);
     return rc;
 }
 

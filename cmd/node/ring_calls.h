@@ -6,6 +6,7 @@
 #define CMD_RING_CALLS_H
 
 #include <jansson.h>
+#include <stdbool.h>
 
 #include "base/error.h"
 
@@ -20,6 +21,16 @@ WAITS int ring_call_files(struct cloud *cloud, const json_t *request, json_t **r
 WAITS int ring_call_locate(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 /* POST /rings/change: action ("add", "remove", "set-weight"); devices (ids), or node: all of that node; weight. */
 WAITS int ring_call_change(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* The same change in memory only. 'visit' gets each ring, and may edit its builder. */
+struct ring_trial {
+    const char                  *name;
+    const struct ring           *ring;
+    struct builder              *builder;
+    const struct Rs__RingOutage *outage;
+    bool                         staged;   /* The builder also has earlier changes that are not applied yet. */
+};
+typedef WAITS int (*ring_trial_fn)(void *ctx, const struct ring_trial *trial, struct error *err);
+WAITS int ring_try_change(struct cloud *cloud, const json_t *request, ring_trial_fn visit, void *ctx, struct error *err);
 /* POST /rings/grow: part_power. -E_LIMIT: such a ring would not fit the control store; -E_CONFLICT: not every node could follow. */
 WAITS int ring_call_grow(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 /* POST /rings/overload: overload. */

@@ -26,15 +26,44 @@ static uint64_t drive_size(void *ctx, uint16_t id)
     return size ? size : device->size_bytes;
 }
 
+static uint64_t drive_file_system(void *ctx, uint16_t id)
+{
+    const struct cloud *cloud = ctx;
+    const struct cloud_device *device = cloud_find_device(cloud, id);
+
+    return device ? cloud->room[device - cloud->plan->devices].file_system : 0;
+}
+
+/* What it takes before it refuses data. A full drive has 1, since 0 would leave it out as a drive that is down is. */
+static uint64_t drive_room(void *ctx, uint16_t id)
+{
+    const struct cloud *cloud = ctx;
+    const struct cloud_device *device = cloud_find_device(cloud, id);
+
+    if (!device || !drive_up(ctx, id))
+        return 0;
+    ptrdiff_t place = device - cloud->plan->devices;
+    uint64_t left = cloud->device[place] ? cloud->device[place]->free_bytes : cloud->room[place].free_bytes;
+    uint64_t reserve = device_default_reserve(drive_size(ctx, id));
+    return left > reserve ? left - reserve : 1;
+}
+
 struct ring_drives cloud_ring_drives(const struct cloud *cloud)
 {
-    return (struct ring_drives){.ctx = (void *)cloud, .up = drive_up, .size_bytes = drive_size};
+    return (struct ring_drives){
+        .ctx = (void *)cloud, .up = drive_up, .size_bytes = drive_size, .file_system = drive_file_system};
 }
 
 /* As in `ringstack dev`. What is used of such a file system is not all the drive's. */
 static bool shares_file_system(const struct cloud *cloud, uint32_t place)
 {
-    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
+    uint64_t own = cloud->room[place].file_system;
+
+    for (uint32_t i = 0; own && i < cloud->plan->device_count; i++)
+        if (i != place && cloud->room[i].file_system == own)
+            return true;
+    /* Older nodes don't tell, so equal sizes have to. */
+    for (uint32_t i = 0; !own && i < cloud->plan->device_count; i++)
         if (i != place && cloud->room[i].total_bytes == cloud->room[place].total_bytes &&
             llabs((long long)(cloud->room[i].free_bytes - cloud->room[place].free_bytes)) < SAME_FREE_BYTES)
             return true;
@@ -109,24 +138,32 @@ static json_int_t undispersed(const struct cloud *cloud, const struct policy *po
     return sum;
 }
 
-static json_t *tolerance_json(struct ring_tolerance t)
+json_t *ring_report_tolerance(struct ring_tolerance t)
 {
     return json_pack("{s:i, s:i, s:i, s:i}", "drives", (int)t.domains[RING_DRIVE], "hosts",
                      (int)t.domains[RING_HOST], "zones", (int)t.domains[RING_ZONE], "regions",
                      (int)t.domains[RING_REGION]);
 }
 
-static json_t *capacity_json(const struct ring *ring, const struct policy *policy,
+static json_int_t data_bytes(const struct policy *policy, const struct ring_capacity *capacity)
+{
+    return (json_int_t)(capacity->usable_bytes / policy_fragments(policy) * policy->k);
+}
+
+json_t *ring_report_capacity(const struct ring *ring, const struct policy *policy,
                              const struct ring_drives *drives)
 {
-    struct ring_capacity capacity;
+    struct ring_drives rooms = *drives;
+    struct ring_capacity capacity, room;
 
-    if (ring_capacity(ring, drives, &capacity) != 0 || capacity.unknown)
+    rooms.size_bytes = drive_room;
+    if (ring_capacity(ring, drives, &capacity) != 0 || capacity.unknown ||
+        ring_capacity(ring, &rooms, &room) != 0)
         return json_null();
-    uint64_t data_bytes = capacity.usable_bytes / policy_fragments(policy) * policy->k;
-    return json_pack("{s:I, s:I, s:I, s:i}", "raw_bytes", (json_int_t)capacity.total_bytes,
+    return json_pack("{s:I, s:I, s:I, s:I, s:i}", "raw_bytes", (json_int_t)capacity.total_bytes,
                      "unusable_raw_bytes", (json_int_t)capacity.unusable_bytes, "data_bytes",
-                     (json_int_t)data_bytes, "first_full_device", (int)capacity.first_full);
+                     data_bytes(policy, &capacity), "free_data_bytes", data_bytes(policy, &room),
+                     "first_full_device", (int)capacity.first_full);
 }
 
 json_t *ring_report_policies(const struct cloud *cloud)
@@ -139,12 +176,12 @@ json_t *ring_report_policies(const struct cloud *cloud)
         struct ring_tolerance now = policy_tolerance(cloud, policy, &drives);
 
         json_array_append_new(
-            list,
-            json_pack("{s:s, s:b, s:o, s:o, s:I, s:I, s:o}", "name", policy->name, "default",
-                      policy->is_default, "tolerates", tolerance_json(policy_tolerance(cloud, policy, NULL)),
-                      "tolerates_now", tolerance_json(now), "unavailable_partitions",
-                      (json_int_t)now.unavailable, "undispersed_partitions", undispersed(cloud, policy),
-                      "capacity", capacity_json(cloud->object_ring[policy->index], policy, &drives)));
+            list, json_pack("{s:s, s:b, s:o, s:o, s:I, s:I, s:o}", "name", policy->name, "default",
+                            policy->is_default, "tolerates",
+                            ring_report_tolerance(policy_tolerance(cloud, policy, NULL)), "tolerates_now",
+                            ring_report_tolerance(now), "unavailable_partitions", (json_int_t)now.unavailable,
+                            "undispersed_partitions", undispersed(cloud, policy), "capacity",
+                            ring_report_capacity(cloud->object_ring[policy->index], policy, &drives)));
     }
     return list;
 }

@@ -24,6 +24,11 @@ WAITS int cloud_check_space(struct cloud *cloud, const struct ring *ring, struct
 struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct policy *policy,
                                        const struct ring_drives *drives);
 
+/* As the cluster's status gives them. 'drives' is of cloud_ring_drives(). */
+json_t *ring_report_tolerance(struct ring_tolerance tolerance);
+json_t *ring_report_capacity(const struct ring *ring, const struct policy *policy,
+                             const struct ring_drives *drives);
+
 /* The member "policies" of the cluster's status. */
 json_t *ring_report_policies(const struct cloud *cloud);
 

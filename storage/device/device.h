@@ -136,6 +136,7 @@ enum storage_method {
     METHOD_SERVER_ASK = 56,          /* Of hosts of servers (compute/server/tell.c). */
     METHOD_HOST_STEP,                /* Of proxies, by compute hosts that are none (compute/server/life/delegate.c). */
     METHOD_NODE_CERTIFY = 60,        /* cmd/node/certificates.c */
+    METHOD_NODE_CALL = 62,           /* cmd/node/node_calls.c */
     /* A new method needs a line in cmd/node/access.c, which says who may call it. */
     METHOD_CONTROL_FIRST = 64, METHOD_IDENTITY_FIRST = 96
 };

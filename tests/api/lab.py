@@ -74,6 +74,11 @@ class Lab(contextlib.ExitStack):
             self.callback(subprocess.run, ['umount', '--lazy', path], check=True)
         return path
 
+    def swap(self, path, mib):
+        """An empty drive in the place of the one that is mounted there."""
+        subprocess.run(['umount', '--lazy', path], check=True)
+        subprocess.run(['mount', '-t', 'tmpfs', '-o', 'size=%dm' % mib, 'tmpfs', path], check=True)
+
     def machine(self, name, *sizes):
         machine = Machine(self.top, name)
         machine.drives = [self.drive('%s-drive%d' % (name, i), mib) for i, mib in enumerate(sizes)]

@@ -109,6 +109,7 @@ def check_compute(control, proxy, compute):
             check(refused(peer.call(method)[0]), method)
     with Peer(compute, proxy) as peer:
         check(refused(peer.call(rpc.DISK_ASK)[0]) and refused(peer.call(rpc.SERVER_ASK)[0]), 'calls of proxies')
+        check(refused(peer.call(rpc.NODE_CALL)[0]), "an operator's calls")
 
 
 def api(machine, rank, path, body=None, token=''):

@@ -9,6 +9,7 @@ XXH = ctypes.CDLL('libxxhash.so.0').XXH3_64bits_withSeed
 XXH.argtypes, XXH.restype = [ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64], ctypes.c_uint64
 SUCCESSOR = 1 << 19   # A node's next process calls under this plus twice the node's id, beside the running one.
 ROW_READ, BLOB_READ, BLOB_DELETE, NODE_STATUS, DISK_LOG_READ = 1, 18, 19, 33, 42
+NODE_CALL = 62
 DISK_ASK, SERVER_ASK, HOST_STEP, CERTIFY = 48, 56, 57, 60
 STATUS, RANGE, TXN, LEASE_GRANT, WATCH = 64, 65, 66, 67, 70
 

@@ -43,10 +43,9 @@ with Cloud('--no-compute') as cloud:
     with report.test('usage: the table has a row for each project, and the total'):
         rows = {line.split()[-1]: line.split()[:-1] for line in usage(cloud).splitlines()}
         check(rows['Default/demo'] == rows['total'] == '3 0.00 1 7.00 1 0.00 0 0 0.00 0.00 1'.split(), rows)
-    with report.test('usage: the admin API gives the same, to administrators only, and changes nothing'):
+    with report.test('usage: the admin API gives the same, to administrators only'):
         admin, member = Api(cloud, rank=11), Api(cloud, 'demo', password, rank=11)
         check(by_name(admin.ok(200, 'GET', '/api/cluster/usage')) == projects)
         for path in '/api/cluster/usage', '/api/cluster/health':
             check(member.raw('GET', path)[0] == 403 and admin.raw('GET', path, headers={'X-Auth-Token': ''})[0] == 403)
-        check(admin.raw('POST', '/api/cluster/cluster/token', b'{}')[0] == 404)
 report.exit()

@@ -1,0 +1,10 @@
+/* cmd/node/file_system.h - tells which drives share a file system, and so its space. */
+#ifndef CMD_FILE_SYSTEM_H
+#define CMD_FILE_SYSTEM_H
+
+#include "base/env.h"
+
+/* The same for all paths on one file system of one running kernel, whichever process asks. 0: unknown. */
+WAITS uint64_t file_system_id(struct env *env, const char *path);
+
+#endif

@@ -1,0 +1,284 @@
+/* cmd/node/node_calls.c - see node_calls.h. */
+#include "cmd/node/node_calls.h"
+
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/json.h"
+#include "cmd/node/cloud_private.h"
+#include "cmd/node/cluster_join.h"
+#include "cmd/node/healing.h"
+#include "cmd/node/operator.h"
+#include "cmd/node/ring_report.h"
+#include "cmd/node/traffic.h"
+#include "proto/cluster.pb-c.h"
+
+enum { TRAFFIC_MS = 3000, RELOAD_DELAY_MS = 200 /* Lets the answer leave first. */ };
+
+/* --- At the node --- */
+
+/* Over the network, a mistyped path must not turn a directory in use into a drive. */
+WAITS static int add_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    const char *paths[MEMBER_DRIVES_MAX];
+    json_t *call = json_pack("{s:[O]}", "paths", json_object_get(request, "path"));
+
+    if (!call)
+        return error_set(err, -E_SYNTAX, "name the drive's path");
+    int rc = member_drives(json_object_get(call, "paths"), paths, err);
+    if (rc == 0 && cloud->plan->stored && !cloud_is_device(cloud->env, paths[0]))
+        rc = replace_check_empty(cloud, paths[0], err);
+    if (rc == 0)
+        rc = cluster_add_drive(cloud, call, ret_answer, err);
+    json_decref(call);
+    return rc;
+}
+
+struct without {
+    const struct cloud *cloud;
+    uint16_t id;
+};
+
+static bool up_without(void *ctx, uint16_t id)
+{
+    const struct without *without = ctx;
+
+    return id != without->id && without->cloud->directory.device_up(without->cloud->directory.ctx, id);
+}
+
+/* The rings don't know of blobs that were written while a drive was away, so repair is asked too. */
+WAITS static int check_dispensable(struct cloud *cloud, uint16_t id, struct error *err)
+{
+    struct without without = {cloud, id};
+    struct ring_drives now = cloud_ring_drives(cloud), then = {.ctx = &without, .up = up_without};
+    json_t *repair = NULL;
+    json_int_t endangered = 0;
+    int rc = healing_status(cloud, NULL, &repair, err);
+
+    if (rc)
+        return rc;
+    const json_t *nodes = json_object_get(repair, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        endangered += json_integer_value(json_object_get(json_array_get(nodes, i), "blobs_endangered"));
+    json_decref(repair);
+    for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
+        const struct policy *policy = &cloud->plan->policies[i];
+
+        if (policy_tolerance(cloud, policy, &then).unavailable >
+            policy_tolerance(cloud, policy, &now).unavailable)
+            return error_set(err, -E_CONFLICT,
+                             "without drive %u, data of policy %s could not be read; drain it instead", id,
+                             policy->name);
+    }
+    if (endangered)
+        return error_set(err, -E_CONFLICT, "%lld blobs have no fragment to spare; wait for repair",
+                         endangered);
+    return 0;
+}
+
+WAITS static int fail_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                            struct error *err)
+{
+    uint16_t id = (uint16_t)json_integer_value(json_object_get(request, "device"));
+    int rc = check_dispensable(cloud, id, err);
+    struct device *device = storage_service_device(cloud->service, id);
+
+    (void)ret_answer;
+    if (!device || device->state != DEVICE_IN_SERVICE)
+        return error_set(err, -E_CONFLICT, "drive %u is not in service", id);
+    if (rc == 0)
+        device_fail(device, -E_DEVICE, "an operator marked it as failed");
+    return rc;
+}
+
+WAITS static int remove_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                              struct error *err)
+{
+    json_t *call = json_pack("{s:O?}", "drive", json_object_get(request, "device"));
+    int rc = call ? cluster_remove_drive(cloud, call, ret_answer, err) : -ENOMEM;
+
+    json_decref(call);
+    return rc == -EBUSY ? -E_CONFLICT : rc;
+}
+
+WAITS static void reload_task(void *arg)
+{
+    (void)arg;
+    if (task_sleep(RELOAD_DELAY_MS * NS_PER_MS) == 0)
+        kill(getpid(), SIGUSR2);
+}
+
+static int reload(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    (void)request;
+    (void)ret_answer;
+    if (cloud->restarting)
+        return error_set(err, -E_CONFLICT, "node %u is being reloaded already", cloud->plan->node_id);
+    return env_spawn(cloud->env, "reload", reload_task, NULL);
+}
+
+/* All that a proxy may ask of another node. */
+static const struct {
+    const char *name;
+    WAITS int (*run)(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+} calls[] = {
+    {"add-drive", add_drive},       {"fail-drive", fail_drive}, {"replace-drive", healing_replace},
+    {"remove-drive", remove_drive}, {"reload", reload},         {"traffic", traffic_local},
+};
+
+WAITS static int run_here(struct cloud *cloud, const char *name, const json_t *request, json_t **ret_answer,
+                          struct error *err)
+{
+    if (!cloud->ready || cloud->stopping)
+        return error_set(err, -E_UNAVAILABLE, "node %u is starting or stopping", cloud->plan->node_id);
+    for (size_t i = 0; i < sizeof calls / sizeof calls[0]; i++)
+        if (strcmp(calls[i].name, name) == 0)
+            return calls[i].run(cloud, request, ret_answer, err);
+    return error_set(err, -ENOSYS, "no such call");
+}
+
+/* --- Between nodes --- */
+
+static int put_call(struct rpc_message *message, const char *name, const json_t *json)
+{
+    Rs__NodeCall *call = arena_new(&message->arena, Rs__NodeCall);
+    char *text = json ? json_dumps(json, JSON_COMPACT) : strdup("{}");
+
+    if (call && text) {
+        rs__node_call__init(call);
+        call->name = arena_str(&message->arena, slice_str(name));
+        call->json = arena_str(&message->arena, slice_str(text));
+        message->head = call->name && call->json ? &call->base : NULL;
+    }
+    free(text);
+    return message->head ? 0 : -ENOMEM;
+}
+
+static int take_json(const struct rpc_message *message, json_t **ret_json, struct error *err)
+{
+    if (!message || !message->head)
+        return error_set(err, -E_SYNTAX, "an empty message");
+    return json_parse(slice_str(((const Rs__NodeCall *)message->head)->json), RPC_HEAD_MAX, ret_json, err);
+}
+
+WAITS static int handle_call(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
+                             struct error *err)
+{
+    json_t *json = NULL, *answer = NULL;
+    int rc = take_json(request->message, &json, err);
+
+    if (rc == 0)
+        rc = run_here(ctx, ((const Rs__NodeCall *)request->message->head)->name, json, &answer, err);
+    if (rc == 0)
+        rc = put_call(reply, "", answer);
+    json_decref(json);
+    json_decref(answer);
+    return rc;
+}
+
+void node_calls_init(struct cloud *cloud, struct rpc *rpc)
+{
+    rpc_register(rpc, METHOD_NODE_CALL, "node-call", &rs__node_call__descriptor, &rs__node_call__descriptor,
+                 handle_call, cloud);
+}
+
+static bool answers(const struct cloud *cloud, uint32_t node)
+{
+    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
+        if (cloud->plan->nodes[i].id == node)
+            return node == cloud->plan->node_id || cloud->view[i].up;
+    return false;
+}
+
+WAITS static int run_at(struct cloud *cloud, json_int_t node, const char *name, int64_t timeout_ms,
+                        const json_t *request, json_t **ret_answer, struct error *err)
+{
+    if (node == cloud->plan->node_id)
+        return run_here(cloud, name, request, ret_answer, err);
+    if (node > UINT32_MAX || !cluster_is_member(cloud->plan, (uint32_t)node))
+        return error_set(err, -ENOENT, "there is no node %lld", node);
+    if (!answers(cloud, (uint32_t)node))
+        return error_set(err, -E_UNAVAILABLE, "node %lld does not answer", node);
+
+    struct rpc_message *message = rpc_message_new(), *reply = NULL;
+    int rc = message ? put_call(message, name, request) : -ENOMEM;
+    if (rc == 0)
+        rc = rpc_call(cloud->rpc, (uint32_t)node, METHOD_NODE_CALL, 1, message,
+                      env_now(cloud->env) + timeout_ms * NS_PER_MS, &reply, err);
+    if (rc == 0)
+        rc = take_json(reply, ret_answer, err);
+    rpc_message_unref(reply);
+    rpc_message_unref(message);
+    /* An older node's guard does not know the method either. */
+    if (rc == -ENOSYS || rc == -E_FORBIDDEN)
+        return error_set(err, -E_CONFLICT,
+                         "node %lld does not take this call; upgrade it, or run the command there", node);
+    return rc;
+}
+
+/* --- At the proxy --- */
+
+WAITS static int run_at_named(struct cloud *cloud, const char *name, const json_t *request,
+                              json_t **ret_answer, struct error *err)
+{
+    return run_at(cloud, json_integer_value(json_object_get(request, "node")), name, OPERATOR_CALL_MS,
+                  request, ret_answer, err);
+}
+
+static const struct cloud_device *named_drive(const struct cloud *cloud, const json_t *request,
+                                              struct error *err)
+{
+    json_int_t id = json_integer_value(json_object_get(request, "device"));
+    const struct cloud_device *device = id < RING_NONE ? cloud_find_device(cloud, (uint16_t)id) : NULL;
+
+    if (device && !device->left)
+        return device;
+    error_set(err, -ENOENT, "there is no drive %lld", id);
+    return NULL;
+}
+
+WAITS static int run_at_drive(struct cloud *cloud, const char *name, const json_t *request,
+                              json_t **ret_answer, struct error *err)
+{
+    const struct cloud_device *device = named_drive(cloud, request, err);
+
+    return device ? run_at(cloud, device->node, name, OPERATOR_CALL_MS, request, ret_answer, err) : -ENOENT;
+}
+
+int node_call_add_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    return run_at_named(cloud, "add-drive", request, ret_answer, err);
+}
+
+int node_call_fail_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    return run_at_drive(cloud, "fail-drive", request, ret_answer, err);
+}
+
+int node_call_replace_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                            struct error *err)
+{
+    return run_at_drive(cloud, "replace-drive", request, ret_answer, err);
+}
+
+int node_call_remove_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    const struct cloud_device *device = named_drive(cloud, request, err);
+
+    if (device && !answers(cloud, device->node)) /* Its node cannot be asked what it still holds. */
+        return remove_drive(cloud, request, ret_answer, err);
+    return run_at_drive(cloud, "remove-drive", request, ret_answer, err);
+}
+
+int node_call_reload(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    return run_at_named(cloud, "reload", request, ret_answer, err);
+}
+
+int node_ask_traffic(struct cloud *cloud, uint32_t node, const json_t *request, json_t **ret_answer,
+                     struct error *err)
+{
+    return run_at(cloud, node, "traffic", TRAFFIC_MS, request, ret_answer, err);
+}
