@@ -151,6 +151,7 @@ test-web: deps-build
 	$(Q)dashboard/check
 	$(Q)$(ISOLATE) rm -rf build/web-records
 	$(Q)$(RUN_TESTS) --log $(B)/logs $(WEB)
+	$(Q)$(RUN_TESTS) --log $(B)/logs tests/web/gate.py
 
 ## conformance-swift: the same random requests to a fresh cloud and to OpenStack Swift (ARGS='--requests N --proxies 3')
 conformance-swift: deps-build

@@ -1,12 +1,14 @@
 // app.tsx - the frame around all pages: the page in view, and the keys that work everywhere.
 import { Fragment } from 'preact'
 import { useEffect, useErrorBoundary, useRef } from 'preact/hooks'
+import { forgetAnswers } from './base/live'
 import type { Page } from './base/page'
 import { link, route } from './base/route'
-import { session } from './base/session'
+import { isAdmin, session } from './base/session'
 import { useStore } from './base/store'
 import { language, t, type Word } from './base/words'
 import { Navigation, shownPages as shown } from './navigation'
+import { Verdict } from './operator/verdict'
 import { LogIn } from './pages/login'
 import { Dialogs, tell } from './ui/dialog'
 import { Notices, Trouble } from './ui/notices'
@@ -42,7 +44,7 @@ function useKeys() {
 // A page that fails, for what a service answered or by a mistake of ours, takes nothing else along.
 function Safe({ page: Page, path }: { page: Page['show'], path: string[] }) {
     const [error, again] = useErrorBoundary()
-    return error ? <><Trouble error={error} /><button data-action="@frame.again" onClick={again}>{t('again')}</button></> : <Page path={path} />
+    return error ? <><Trouble error={error} /><button data-action="@frame.again" onClick={() => { forgetAnswers(); again() }}>{t('tryAgain')}</button></> : <Page path={path} />
 }
 
 function Frame() {
@@ -57,7 +59,8 @@ function Frame() {
         <button class="skip" data-action="@frame.skip" onClick={() => main.current?.focus()}>{t('skip')}</button>
         <Navigation current={page} />
         <main key={at.project?.id} ref={main} tabIndex={0}>
-            {at.project ? <Safe key={page.path} page={page.show} path={path.slice(1)} /> : <p class="empty">{t('chooseProjectFirst')}</p>}
+            {isAdmin() && <Verdict />}
+            {at.project || page.unscoped ? <Safe key={page.path} page={page.show} path={path.slice(1)} /> : <p class="empty">{t('chooseProjectFirst')}</p>}
         </main>
     </div>
 }

@@ -1,5 +1,6 @@
 // navigation.tsx - the side bar: pages in groups that fold. On a narrow screen it opens from a button.
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { admin } from './areas/admin'
 import { compute } from './areas/compute'
 import { home } from './areas/home'
 import { network } from './areas/network'
@@ -15,7 +16,7 @@ import { Choices } from './ui/choices'
 import { perform } from './ui/notices'
 import { Icon } from './ui/parts'
 
-const areas: Area[] = [compute, storage, network, operator]
+const areas: Area[] = [compute, storage, network, admin, operator]
 
 const allowed = (page: Page): boolean => (!page.needs || has(page.needs)) && (!page.admin || isAdmin())
 export const shownPages = (): Page[] => [...home, ...areas.flatMap(area => area.pages)].filter(allowed)

@@ -1,10 +1,13 @@
-// test/parts.test.ts - what can be tested without a browser: errors of all services, metrics, sizes, places in the drawing.
+// test/parts.test.ts - what can be tested without a browser: errors of all services, quoting, sizes, places in the drawing.
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 import { errorOf, url } from '../src/base/api'
 import { bytes, instant } from '../src/base/format'
 import { swiftPath } from '../src/base/path'
-import { parseDevices, parseMetrics } from '../src/pages/cluster'
+import { shellQuote } from '../src/base/save'
+import { timeLeft, toleranceText } from '../src/operator/cluster'
+import { csvCell } from '../src/operator/usage'
 import { place } from '../src/pages/topology'
 
 test('errors say the sentence of each service', () => {
@@ -15,6 +18,7 @@ test('errors say the sentence of each service', () => {
         ['{"message": "Not allowed.<br /><br />\\n\\n\\n", "code": "403 Forbidden", "title": "Forbidden"}', 'Not allowed.'],
         ['{"errors": [{"status": 409, "title": "Conflict", "detail": "Another one was quicker."}]}', 'Another one was quicker.'],
         ['<html><h1>Not Found</h1><p>The resource could not be found.</p></html>', 'The resource could not be found.'],
+        ['{"code": -2, "error": "there is no drive 9"}', 'there is no drive 9'],
         ['only administrators may see this\n', 'only administrators may see this'],
         ['', 'The service answered with status 500.'],
     ]
@@ -22,11 +26,16 @@ test('errors say the sentence of each service', () => {
     assert.equal(errorOf(500, '', 'req-1').request, 'req-1')
 })
 
-test('metrics are summed over labels, comments are passed over', () => {
-    const text = '# HELP ringstack_a x\nringstack_a{server="x"} 2\nringstack_a{server="y"} 3\nringstack_b_total 1.5e3\nother 7\n'
-    assert.deepEqual(parseMetrics(text), { a: 5, b_total: 1500 })
-    const devices = 'ringstack_device_up{device="1",node="2"} 1\nringstack_device_up{device="3",node="2"} 0\nringstack_device_free_bytes{device="1",node="2"} 9\n'
-    assert.deepEqual(parseDevices(devices), [{ device: 1, node: 2, up: 1, free_bytes: 9 }, { device: 3, node: 2, up: 0 }])
+test('names stay text in a shell and in a spreadsheet', () => {
+    for (const word of ['plain', '', "it's", 'a b', '$(id)', '`id`', '"\\', '한\n', '~', '*'])
+        assert.equal(execFileSync('sh', ['-c', 'printf %s ' + shellQuote(word)], { encoding: 'utf8' }), word)
+    assert.deepEqual(['=1+1', 'a,"b"', -1].map(csvCell), ['"\'=1+1"', '"a,""b"""', '-1'])
+})
+
+test('tolerances and times left in words', () => {
+    assert.equal(toleranceText({ drives: 2, hosts: 1, zones: 0, regions: 0 }), '2 drives or 1 machine')
+    assert.equal(toleranceText({ drives: 0, hosts: 0, zones: 0, regions: 0 }), 'no failure')
+    assert.deepEqual([-1, 90, 7200].map(timeLeft), ['time left not known yet', 'about 90 seconds left', 'about 2 hours left'])
 })
 
 test('every name reaches Swift unchanged after the browser has parsed its URL', () => {

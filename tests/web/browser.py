@@ -245,6 +245,14 @@ class Browser:
         self.type(Keys.ESCAPE, 0)
         return set(ids)
 
+    def clipboard(self):
+        self.driver.set_permissions('clipboard-read', 'granted')
+        self.find('.copy small', 'Copied')
+        return self.js('return navigator.clipboard.readText()')
+
+    def token(self):
+        return self.js('return JSON.parse(sessionStorage["ringstack.session"] ?? "{}").token ?? ""')
+
     def pressed(self):
         return self.js('return test.pressed()')
 

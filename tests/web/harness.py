@@ -92,10 +92,14 @@ class Site:
             self.log_in_as(*self.user(role))
             self.role = role
 
-    def log_in_as(self, name, password):
+    def log_out(self):
+        """By forgetting the session, whatever the page shows."""
         self.role = None
         self.browser.driver.execute_script('sessionStorage.clear(); location.hash = ""')
         self.browser.driver.refresh()
+
+    def log_in_as(self, name, password):
+        self.log_out()
         self.browser.fill(user=name, password=password + '\n')
         self.browser.find('.frame')
 

@@ -1,7 +1,9 @@
 // areas/home.tsx - the pages above the groups of the navigation.
+import { Account } from '../account/account'
 import type { Page } from '../base/page'
 import { Overview } from '../pages/overview'
 
 export const home: Page[] = [
     { path: 'overview', word: 'overview', icon: 'overview', key: 'o', show: Overview },
+    { path: 'account', word: 'account.title', icon: 'user', unscoped: true, key: 'a', show: Account },
 ]

@@ -1,9 +1,10 @@
 // base/api.ts - calls to the cloud's public APIs, by the way beneath /api/ that the dashboard's port has to them.
 import { hasDotSegment } from './path'
 import { session, signOut } from './session'
+import { Store } from './store'
 import { t } from './words'
 
-export type Service = 'identity' | 'image' | 'volume' | 'network' | 'compute' | 'load-balancer' | 'object-store' | 'metrics'
+export type Service = 'identity' | 'image' | 'volume' | 'network' | 'compute' | 'load-balancer' | 'object-store' | 'cluster'
 
 // Where a service's paths begin, and the microversion that these pages are written for.
 const roots: Record<Service, { path: string, version?: string }> = {
@@ -14,9 +15,11 @@ const roots: Record<Service, { path: string, version?: string }> = {
     compute: { path: '/api/compute/v2.1', version: 'compute 2.79' },
     'load-balancer': { path: '/api/load-balancer/v2/lbaas' },
     'object-store': { path: '/api/object-store' },
-    metrics: { path: '/api/metrics' },
+    cluster: { path: '/api/cluster' },
 }
-const PAGE = 1000, LIST_MAX = 20000
+const PAGE = 1000
+export const LIST_MAX = 20000
+export const lastCutList = new Store('')   // The frame tells the user.
 
 // What went wrong, in the service's own words, and the id by which its log can be searched.
 export class ApiError extends Error {
@@ -27,22 +30,23 @@ export class ApiError extends Error {
 function sentence(text: string): string {
     const look = (value: unknown): string => {
         if (!value || typeof value !== 'object') return ''
-        const { message, detail } = value as Record<string, unknown>
+        const { message, detail, error } = value as Record<string, unknown>
         if (typeof message === 'string' && message) return message
         if (typeof detail === 'string' && detail) return detail
+        if (typeof error === 'string' && error) return error
         return Object.values(value).map(look).find(Boolean) ?? ''
     }
     if (/<Error>.*<Message>/s.test(text)) return new DOMParser().parseFromString(text.trim(), 'application/xml').querySelector('Message')?.textContent ?? ''
-    let found = /<p>([\s\S]*?)<\/p>/.exec(text)?.[1] ?? text
-    try { found = look(JSON.parse(text)) } catch { /* Not JSON: a page, or a line of text. */ }
-    return found.replace(/<[^>]*>/g, ' ').replace(/\s+/g, ' ').trim().slice(0, 500)
+    let found = (/<p>([\s\S]*?)<\/p>/.exec(text)?.[1] ?? text).replace(/<[^>]*>/g, ' ')
+    try { found = look(JSON.parse(text)).replaceAll('<br />', ' ') } catch { /* Not JSON: a page, or a line of text. */ }
+    return found.replace(/\s+/g, ' ').trim().slice(0, 500)
 }
 
 export function errorOf(status: number, text: string, request: string): ApiError {
     return new ApiError(status, sentence(text) || t('answeredStatus', { status }), request)
 }
 
-export interface Options { json?: unknown, body?: BodyInit, headers?: Record<string, string>, signal?: AbortSignal }
+export interface Options { json?: unknown, body?: BodyInit, headers?: Record<string, string>, signal?: AbortSignal, anonymous?: boolean }
 
 export function url(service: Service, path: string): string {
     if (hasDotSegment(path)) throw new ApiError(0, t('badName'), '')
@@ -59,6 +63,7 @@ export function headersFor(service: Service): Record<string, string> {
 
 export async function ask(service: Service, method: string, path: string, options: Options = {}): Promise<Response> {
     const headers = headersFor(service)
+    if (options.anonymous) delete headers['X-Auth-Token']
     let { body } = options
     if (options.json !== undefined) {
         headers['Content-Type'] = 'application/json'
@@ -89,8 +94,12 @@ export async function list<T = Json>(service: Service, path: string, key: string
     for (let marker = ''; ;) {
         const page = await get(service, `${path}${path.includes('?') ? '&' : '?'}limit=${PAGE}${marker && `&marker=${encodeURIComponent(marker)}`}`, signal)
         items.push(...page[key])
-        const more = page.next || page[key + '_links']?.some((l: { rel: string }) => l.rel === 'next')
-        if (!more || !page[key].length || items.length >= LIST_MAX) return items
+        const more = page.next || page.links?.next || page[key + '_links']?.some((l: { rel: string }) => l.rel === 'next')
+        if (!more || !page[key].length) return items
+        if (items.length >= LIST_MAX) {
+            if (lastCutList.value !== path) lastCutList.set(path)
+            return items
+        }
         marker = page[key].at(-1)[id]
     }
 }

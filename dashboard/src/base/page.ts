@@ -10,6 +10,7 @@ export interface Page {
     icon: IconName
     needs?: Service     // Hidden unless the catalog has this service.
     admin?: boolean     // Hidden without the admin role.
+    unscoped?: boolean  // Also works before a project is chosen.
     key?: string        // Opens it after 'g'.
     show: ComponentType<{ path: string[] }>
 }

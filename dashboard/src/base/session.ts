@@ -40,7 +40,7 @@ function servicesOf(catalog: Json[]): Session['services'] {
 }
 
 async function issue(identity: object, scope: object | undefined): Promise<Session> {
-    const answer = await ask('identity', 'POST', '/auth/tokens', { json: { auth: { identity, ...scope && { scope } } } })
+    const answer = await ask('identity', 'POST', '/auth/tokens', { json: { auth: { identity, ...scope && { scope } } }, anonymous: true })
     const { token } = await answer.json()
     return {
         token: answer.headers.get('X-Subject-Token') ?? '', expires: token.expires_at,
@@ -49,8 +49,9 @@ async function issue(identity: object, scope: object | undefined): Promise<Sessi
     }
 }
 
-export async function logIn(user: string, password: string, domain: string, project: string) {
-    const identity = { methods: ['password'], password: { user: { name: user, domain: { name: domain }, password } } }
+export async function logIn(user: string, password: string, domain: string, project: string, passcode: string) {
+    const who = { name: user, domain: { name: domain } }
+    const identity = { methods: passcode ? ['password', 'totp'] : ['password'], password: { user: { ...who, password } }, ...passcode && { totp: { user: { ...who, passcode } } } }
     const next = await issue(identity, project ? { project: { name: project, domain: { name: domain } } } : undefined)
     farewell.set('')
     keep(next)
@@ -58,6 +59,14 @@ export async function logIn(user: string, password: string, domain: string, proj
         const [only, ...more] = await projects()
         if (only && !more.length) await enter(only.id)
     }
+}
+
+// A change revokes the user's tokens, so this logs in again. Who needs a second factor has to do that by hand.
+export async function changePassword(old: string, password: string) {
+    const { user, project } = session.value!
+    await call('identity', 'POST', `/users/${user.id}/password`, { user: { original_password: old, password } }, { anonymous: true })
+    const identity = { methods: ['password'], password: { user: { id: user.id, password } } }
+    keep(await issue(identity, project ? { project: { id: project.id } } : undefined).catch(() => null))
 }
 
 export const projects = async (): Promise<Project[]> => (await call('identity', 'GET', '/auth/projects')).projects

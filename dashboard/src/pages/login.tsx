@@ -9,12 +9,13 @@ import { Fields, type Field, initialOf } from '../ui/form'
 import { Trouble } from '../ui/notices'
 
 const fields: Field[] = [
-    { name: 'user', word: 'userName', required: true },
-    { name: 'password', word: 'password', kind: 'password', required: true },
+    { name: 'user', word: 'userName', autocomplete: 'username', required: true },
+    { name: 'password', word: 'password', kind: 'password', autocomplete: 'current-password', required: true },
 ]
 const more: Field[] = [
     { name: 'domain', word: 'domain', initial: 'Default', required: true },
     { name: 'project', word: 'project', hint: 'projectHint' },
+    { name: 'code', word: 'account.oneTimeCode', hint: 'account.oneTimeCodeHint' },
 ]
 
 export function LogIn() {
@@ -26,14 +27,14 @@ export function LogIn() {
         event.preventDefault()
         setBusy(true)
         setError(undefined)
-        await logIn(values.user, values.password, values.domain, values.project).catch(error => {
+        await logIn(values.user, values.password, values.domain, values.project, values.code.trim()).catch(error => {
             // The service only says that one has to log in.
             setError(error instanceof ApiError && error.status === 401 ? new ApiError(401, t('wrongPassword'), error.request) : error)
             setBusy(false)
         })
     }
     return <main class="login">
-        <form onSubmit={submit}>
+        <form data-action="@login.submit" onSubmit={submit}>
             <h1><img src="/icon.svg" alt="" />Ringstack</h1>
             {why && !error && <p>{why}</p>}
             <Fields fields={fields} values={values} change={setValues} />

@@ -1,10 +1,12 @@
-// pages/overview.tsx - how much of its quotas the project uses.
+// pages/overview.tsx - how much of its quotas the project uses, and for administrators how much the cluster holds.
 import { ask, get, type Json } from '../base/api'
 import { bytes, number } from '../base/format'
 import { useLive } from '../base/live'
 import { link } from '../base/route'
-import { has, mayChange, session } from '../base/session'
+import { has, isAdmin, mayChange, session } from '../base/session'
 import { t, type Word } from '../base/words'
+import { useStatus } from '../operator/cluster'
+import { PolicyCards } from '../operator/health'
 import { Trouble } from '../ui/notices'
 import { Head, Icon, Meter } from '../ui/parts'
 
@@ -53,6 +55,11 @@ function Group({ word, load }: { word: Word, load: (signal: AbortSignal) => Prom
     </section>
 }
 
+function Capacity() {
+    const { data, error } = useStatus()
+    return data ? <PolicyCards status={data} /> : <Trouble error={error} />
+}
+
 export function Overview() {
     return <>
         <Head title={t('overview')}>{has('compute') && mayChange() && <a class="button main" data-create href={link('launch')}><Icon name="launch" />{t('launch')}</a>}</Head>
@@ -62,5 +69,6 @@ export function Overview() {
             {has('network') && <Group word="network" load={network} />}
             {has('object-store') && <Group word="objectStorage" load={objects} />}
         </div>
+        {isAdmin() && <Capacity />}
     </>
 }

@@ -2,13 +2,14 @@
 import { type ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { changed } from '../base/live'
+import { session } from '../base/session'
 import { Store, useStore } from '../base/store'
 import { t, type Word } from '../base/words'
 import { Fields, type Field, initialOf, type Values } from './form'
 import { Trouble } from './notices'
 
 const open = new Store<{ id: number, show: (close: () => void) => ComponentChildren }[]>([])
-const NAMES_MAX = 100
+const NAMES_MAX = 100, TYPING_MS = 200
 let last = 0
 
 export function show(dialog: (close: () => void) => ComponentChildren) {
@@ -37,6 +38,8 @@ export function tell(title: string, body: ComponentChildren) {
     </>)
 }
 
+session.follow(() => session.value || open.set([]))
+
 export function Dialogs() {
     return <>{useStore(open).map(({ id, show }) => {
         const close = () => open.set(open.value.filter(d => d.id !== id))
@@ -51,7 +54,8 @@ export interface Question {
     affects?: string[]                               // Or what is changed without being removed.
     typed?: string                                   // Must be typed first, where much can be lost.
     fields?: Field[]
-    body?: (values: Values) => ComponentChildren     // Beneath the fields, such as a preview.
+    body?: (values: Values) => ComponentChildren     // Beneath the fields.
+    preview?: (values: Values) => Promise<ComponentChildren>   // The same from the server. Nothing is submitted before it is shown.
     button: Word
     danger?: boolean
     // May report how much is done, from 0 to 1; the signal says that nobody waits any more.
@@ -72,6 +76,21 @@ function Names({ word, names }: { word: Word, names: string[] }) {
     </>
 }
 
+function usePreview({ preview }: Question, values: Values): { ready: boolean, shown?: ComponentChildren, error?: unknown } {
+    const [result, setResult] = useState<{ of: Values, shown?: ComponentChildren, error?: unknown }>()
+    useEffect(() => {
+        if (!preview) return undefined
+        let current = true
+        const load = () => preview(values).then(shown => ({ shown }), error => ({ error })).then(loaded => current && setResult({ of: values, ...loaded }))
+        const timer = setTimeout(load, result ? TYPING_MS : 0)
+        return () => {
+            current = false
+            clearTimeout(timer)
+        }
+    }, [values])
+    return { ...result, ready: !preview || (result?.of === values && !result.error) }
+}
+
 function Form({ question, close }: { question: Question, close: () => void }) {
     const { title, text, fields = [], button, danger, removes, affects, typed, body, submit } = question
     const [doomed, setDoomed] = useState(typeof removes === 'function' ? undefined : removes ?? [])
@@ -85,7 +104,14 @@ function Form({ question, close }: { question: Question, close: () => void }) {
         if (typeof removes === 'function') removes().then(setDoomed, setError)
         return () => stop.current.abort()
     }, [])
-    const ready = !busy && !!doomed && (typed === undefined || echo === typed)
+    const preview = usePreview(question, values)
+    const ready = !busy && preview.ready && !!doomed && (typed === undefined || echo === typed)
+
+    // A disabled button can't take the focus when the dialog opens.
+    const submitter = useRef<HTMLButtonElement>(null)
+    useLayoutEffect(() => {
+        if (ready && !fields.length && typed === undefined) submitter.current?.focus()
+    }, [ready])
 
     const run = async (event: Event) => {
         event.preventDefault()
@@ -109,6 +135,9 @@ function Form({ question, close }: { question: Question, close: () => void }) {
         {text && <p>{text}</p>}
         <Fields fields={fields} values={values} change={setValues} />
         {body?.(values)}
+        {question.preview && <div aria-live="polite" aria-busy={!preview.ready && !preview.error}>
+            {preview.shown ?? (!preview.ready && !preview.error && <p>{t('loading')}</p>)}<Trouble error={preview.error} />
+        </div>}
         {typed !== undefined && <label class="field typed">{t('typeToConfirm', { name: typed })}
             <input type="text" name="typed" value={echo} autocomplete="off" spellcheck={false} onInput={event => setEcho(event.currentTarget.value)} />
         </label>}
@@ -116,7 +145,7 @@ function Form({ question, close }: { question: Question, close: () => void }) {
         {share !== undefined && <progress value={share} max={1} aria-label={t('progress')} />}
         <footer>
             <button type="button" class="quiet" data-action="@dialog.cancel" onClick={close}>{t('cancel')}</button>
-            <button type="submit" class={danger ? 'danger' : 'main'} disabled={!ready} autofocus={!fields.length && typed === undefined}>{t(button)}</button>
+            <button ref={submitter} type="submit" class={danger ? 'danger' : 'main'} disabled={!ready} autofocus={!fields.length && typed === undefined}>{t(button)}</button>
         </footer>
     </form>
 }

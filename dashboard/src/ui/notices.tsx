@@ -1,5 +1,6 @@
 // ui/notices.tsx - what happened, in the corner of the page; errors stay until they are closed.
-import { ApiError } from '../base/api'
+import { ApiError, lastCutList, LIST_MAX } from '../base/api'
+import { number } from '../base/format'
 import { changed } from '../base/live'
 import { Store, useStore } from '../base/store'
 import { t } from '../base/words'
@@ -16,6 +17,8 @@ export function notify(text: string, bad = false, request?: string) {
     if (!bad) setTimeout(() => drop(notice.id), SHOWN_MS)
 }
 const drop = (id: number) => notices.set(notices.value.filter(n => n.id !== id))
+
+lastCutList.follow(() => notify(t('listCut', { count: number(LIST_MAX) }), true))
 
 export function complain(error: unknown) {
     if ((error as Error).name === 'AbortError') return

@@ -27,7 +27,7 @@ export interface Column<T> {
 export const cellClass = <T,>(c: Column<T>): string => [c.wide && 'wide', c.right && 'right', c.minor && 'minor'].filter(Boolean).join(' ')
 
 export interface Action<T> {
-    id?: ActionId
+    id: ActionId
     word: Word
     when?: (row: T) => boolean
     run?: (row: T) => Promise<unknown>   // At once; for all rows that are chosen, too.
@@ -196,7 +196,7 @@ export function Actions<T>({ row, actions, title, buttons }: { row: T, actions: 
     </>
 }
 
-export interface Item { id?: ActionId, word: Word, run: () => void }
+export interface Item { id: ActionId, word: Word, run: () => void }
 
 export function Menu({ name, items }: { name: string, items: Item[] }) {
     const [place, setPlace] = useState<{ top: number, right: number } | null>(null)

@@ -1,0 +1,12 @@
+// base/save.ts - text that leaves the browser: files that it saves, and words for a shell.
+const KEEP_MS = 60000
+
+export function saveText(name: string, text: string) {
+    const link = document.createElement('a')
+    link.href = URL.createObjectURL(new Blob([text], { type: 'application/octet-stream' }))
+    link.download = name
+    link.click()
+    setTimeout(() => URL.revokeObjectURL(link.href), KEEP_MS)
+}
+
+export const shellQuote = (word: string): string => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`

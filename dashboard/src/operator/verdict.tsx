@@ -1,0 +1,73 @@
+// operator/verdict.tsx - the cluster's health, above every page of an administrator.
+import { get } from '../base/api'
+import { useLive } from '../base/live'
+import { link } from '../base/route'
+import { t, type Word } from '../base/words'
+import type { Health, Level } from './cluster'
+import './operator.css'
+
+const levels: Record<Level, [Word, string]> = { OK: ['ops.healthy', 'good'], WARN: ['ops.warning', 'warn'], ERROR: ['ops.error', 'bad'] }
+
+const DRIVES = ['drives', 'ops.drives'] as const, MACHINES = ['machines', 'ops.machines'] as const, REPAIR = ['repair', 'ops.repairPage'] as const
+
+// The server words causes and fixes in English. This adds a title in the user's language, and the page that has the remedy.
+const checks: Record<string, [Word, (readonly [string, Word])?]> = {
+    starting: ['ops.check.starting', MACHINES],
+    control_store_down: ['ops.check.controlStoreDown', MACHINES],
+    data_unavailable: ['ops.check.dataUnavailable', DRIVES],
+    data_endangered: ['ops.check.dataEndangered', DRIVES],
+    data_degraded: ['ops.check.dataDegraded', REPAIR],
+    node_down: ['ops.check.nodeDown', MACHINES],
+    drive_down: ['ops.check.driveDown', DRIVES],
+    drive_full: ['ops.check.driveFull', DRIVES],
+    drive_nearly_full: ['ops.check.driveNearlyFull', DRIVES],
+    dispersion: ['ops.check.dispersion'],
+    repair_paused: ['ops.check.repairPaused', REPAIR],
+    rebuild_held_back: ['ops.check.rebuildHeldBack', DRIVES],
+    maintenance: ['ops.check.maintenance', MACHINES],
+    single_control_node: ['ops.check.singleControlNode', MACHINES],
+    single_proxy: ['ops.check.singleProxy', MACHINES],
+    clock_skew: ['ops.check.clockSkew'],
+    certificate_expiry: ['ops.check.certificateExpiry'],
+    etcd_quota: ['ops.check.etcdQuota'],
+    scrub_overdue: ['ops.check.scrubOverdue'],
+    backup_overdue: ['ops.check.backupOverdue'],
+    policy_file: ['ops.check.policyFile'],
+    webhook_behind: ['ops.check.webhookBehind'],
+    webhook_full: ['ops.check.webhookFull'],
+}
+const titleOf = (name: string): string => checks[name] ? t(checks[name][0]) : name
+
+export function Mark({ kind, children }: { kind: string, children: string }) {
+    return <span class={`state ${kind}`}>{children}</span>
+}
+
+// One entry for each check, with all its causes.
+export function Findings({ health }: { health: Health }) {
+    const names = [...new Set(health.checks.map(check => check.name))]
+    if (!names.length) return <p>{t('ops.allChecksPass')}</p>
+    return <ul class="findings">{names.map(name => {
+        const found = health.checks.filter(check => check.name === name), page = checks[name]?.[1]
+        return <li key={name}>
+            <b><Mark kind={levels[found[0].status][1]}>{titleOf(name)}</Mark></b>
+            {page && <a href={link(page[0])}>{t(page[1])}</a>}
+            {found.map((check, i) => <div key={i}>
+                <div lang="en">{check.cause}</div>
+                {check.fix !== found[i + 1]?.fix && <small>{t('ops.fix')} <span lang="en">{check.fix}</span></small>}
+            </div>)}
+        </li>
+    })}</ul>
+}
+
+export function Verdict() {
+    const { data: health, error } = useLive<Health>('cluster verdict', signal => get('cluster', '/verdict', signal))
+    if (error) return <div class="verdict warn"><Mark kind="warn">{t('ops.healthUnknown')}</Mark> {error.message}</div>
+    if (!health) return <div class="verdict">{t('loading')}</div>
+    const [word, kind] = levels[health.status]
+    return <details class={`verdict ${kind}`}>
+        <summary data-action="@verdict.open">
+            <span role="status"><b><Mark kind={kind}>{t(word)}</Mark></b> {[...new Set(health.checks.map(check => titleOf(check.name)))].join(' · ')}</span>
+        </summary>
+        <Findings health={health} />
+    </details>
+}

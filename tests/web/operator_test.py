@@ -1,0 +1,252 @@
+#!/usr/bin/python3
+"""The operator's pages, on a cluster of three machines whose drives are file systems of their own."""
+import csv
+import io
+import shlex
+import subprocess
+
+from harness import Report, awkward, check, run_tests, site_of
+from lab import PROGRAM, Lab, on, rings, settle
+
+MIB = 1 << 20
+SLOW_S = 240   # For rounds of a rebalance on a busy machine.
+
+
+def status(site):
+    return site.api.get('cluster', '/status')
+
+
+def drive_named(site, machine, index):
+    """(title in the pages, id)"""
+    path = machine.drives[index]
+    return f'{machine.name}:{path}', next(d['id'] for d in status(site)['devices'] if d['path'] == path)
+
+
+def weights(site, number):
+    """What is wanted of the drive in the rings; None where it has no place."""
+    found = [next((d for d in ring['devices'] if d['id'] == number), {}) for ring in rings(site.cloud).values()]
+    return {d.get('wanted_weight', d.get('weight')) for d in found}
+
+
+def health(site):
+    browser = site.browser
+    browser.open('cluster')
+    card = browser.find('[data-policy="replicated-3"]').text
+    check('from 3 GiB raw' in card and '1 drive or 1 machine' in card, card)
+    fits = status(site)['policies'][0]['capacity']['free_data_bytes'] // MIB
+    check(abs(int(card.split('\n')[1].split()[0]) - fits) < 64, (card, fits))
+    for finding in site.api.get('cluster', '/health')['checks']:
+        browser.sees(finding['cause'])
+        browser.sees(finding['fix'])
+    browser.audit('health')
+
+
+def maintenance(site):
+    browser = site.browser
+
+    def becomes(nodes):
+        site.until(f'maintenance of {nodes}', lambda: status(site)['rebuild']['maintenance'] == nodes)
+    browser.open('machines')
+    browser.act('b', '@machines.maintain')
+    browser.confirm('b')
+    becomes([2])
+    browser.row_says('b', 'maintenance')
+    browser.audit('machines')
+    browser.act('b', '@machines.release')
+    becomes([])
+    browser.press('@machines.maintainAll')
+    browser.confirm('a', 'b', 'c')
+    becomes([0])
+    browser.press('@machines.releaseAll')
+    becomes([])
+
+
+def repair_settings(site):
+    browser = site.browser
+
+    def repair():
+        return site.api.get('cluster', '/repair')
+    browser.open('repair')
+    browser.press('@repair.limit')
+    browser.fill(limit=300)
+    browser.submit()
+    browser.press('@rings.limit')
+    browser.fill(limit=200)
+    browser.submit()
+    check(repair()['repair']['bytes_per_s'] == 300 * MIB)
+    site.until('the limit', lambda: site.api.get('cluster', '/rings')['bytes_s'] == 200 * MIB)
+    browser.press('@repair.pause')
+    site.until('the pause', lambda: repair()['repair']['paused'])
+    browser.press('@repair.resume')
+    site.until('the end of the pause', lambda: not repair()['repair']['paused'])
+    walks = sum(node['walks'] for node in repair()['nodes'])
+    browser.press('@repair.scan')
+    site.until('a scan', lambda: sum(node['walks'] for node in repair()['nodes']) > walks)
+
+
+def fail_and_replace(site):
+    """By clicks alone, but for the hands that change the disk."""
+    browser, (a, _, c) = site.browser, site.machines
+    name, old = drive_named(site, c, 0)
+    browser.open('drives')
+    browser.act(name, '@drives.fail')
+    browser.confirm(name)
+    browser.row_says(name, 'an operator marked it as failed')
+    browser.audit('drives-failed')
+    browser.open('overview')
+    browser.sees('Drive out of service')
+    browser.press('@verdict.open')
+    browser.sees(f'drive {old} ({c.drives[0]} on node 3) is out of service')
+    browser.audit('overview-warning')
+    browser.click('Drives', '.verdict a')
+    browser.press('@verdict.open')
+
+    site.lab.swap(c.drives[0], 512)
+    browser.act(name, '@drives.replace')
+    browser.sees('16.7% of the data moves')
+    browser.fill(mounted=True)
+    browser.confirm(f'Drive {old}, {name}')
+    browser.sees('opens the new drive after a reload')
+    browser.confirm('c')
+    site.until('the old drive has left the rings', lambda: weights(site, old) == {None}, SLOW_S)
+    settle(a)
+    browser.row_says(name, 'in service')
+    site.until('all is repaired', lambda: not any(
+        finding['name'].startswith('d') for finding in site.api.get('cluster', '/health')['checks']), SLOW_S)
+    check(next(d for d in status(site)['devices'] if d['path'] == c.drives[0])['blob_bytes'] > 0, 'it is empty')
+    site.lab.read_all(a)
+
+
+def add_and_drain(site):
+    browser, (a, b, _) = site.browser, site.machines
+    b.drives.append(site.lab.drive('disk <b>한&%', 512))
+    browser.open('repair')
+    browser.press('@rings.pause')
+    site.until('the pause', lambda: site.api.get('cluster', '/rings')['paused'])
+    browser.open('drives')
+    browser.press('@drives.add')
+    browser.fill(node='b', path=site.lab.top)
+    browser.send()
+    browser.sees('is not empty')
+    browser.fill(path=b.drives[2])
+    browser.submit()
+    browser.sees('11.1% of the data moves')
+    browser.cancel()
+    name, number = drive_named(site, b, 2)
+    check(weights(site, number) == {None}, 'the preview changed the rings')
+    browser.act(name, '@drives.fill')
+    browser.sees('The rebalance is paused')
+    browser.submit()
+    check(weights(site, number) == {100})
+    browser.act(name, '@drives.weight')
+    browser.fill(weight=50)
+    browser.sees('0% → 6.7%')
+    browser.submit()
+    check(weights(site, number) == {50})
+    browser.audit('drives')
+    browser.act(name, '@drives.drain')
+    browser.submit()
+    check(weights(site, number) <= {0, None})
+    browser.act(name, '@drives.remove')
+    browser.confirm(name)
+    browser.gone(name)
+    check(number not in [d['id'] for d in status(site)['devices']])
+
+
+def staged_changes(site):
+    browser, a = site.browser, site.machines[0]
+    name, number = drive_named(site, a, 0)
+    for action, weight in ('@rings.discard', 100), ('@rings.apply', 80):
+        on(a, 'ring', 'set-weight', str(number), '80')
+        browser.open('overview')
+        browser.open('repair')
+        browser.press(action)
+        browser.confirm(f'{name}: Weight 100 → 80')
+        check(weights(site, number) == {weight} and not any(ring['draft'] for ring in rings(a).values()))
+    browser.press('@rings.resume')
+    site.until('the end of the pause', lambda: not site.api.get('cluster', '/rings')['paused'])
+    browser.row_says('object-replicated-3', 'Moving data')
+    browser.audit('repair')
+
+
+def charts(site):
+    browser = site.browser
+    browser.open('charts')
+    browser.until('five charts', lambda: len(browser.driver.find_elements('css selector', '.plot canvas')) == 5)
+    site.until('requests are counted', lambda: any(site.api.get('cluster', '/traffic')['series']['requests']))
+    browser.until('a rate', lambda: browser.find('.chart:first-child .legend b').text.endswith('/s'))
+    browser.audit('charts')
+    browser.click('24 hours')
+    browser.find('.tabs [aria-current]', '24 hours')
+
+
+def usage(site):
+    browser, name = site.browser, '=' + awkward('sum')
+    site.api.call('POST', 'identity', '/projects', {'project': {'name': name}})
+    browser.open('usage')
+    browser.row(name)
+    browser.row_says('admin', '\t40\t')
+    browser.audit('usage')
+    browser.press('@usage.csv')
+    rows = {row['name']: row for row in csv.DictReader(io.StringIO(site.downloaded('usage.csv').decode()))}
+    check(rows['admin']['objects'] == '40' and "'" + name in rows, rows)
+
+
+def copied_join_command(site):
+    site.browser.submit()
+    site.browser.click(None, 'dialog [data-action="@text.copy"]')
+    command = site.browser.clipboard()
+    site.browser.dismiss()
+    return shlex.split(command.split('&&\n')[0])
+
+
+def join(site):
+    browser, d = site.browser, site.lab.machine('d')
+    path = site.lab.drive('new drive $x', 512)
+    browser.open('machines')
+    browser.press('@machines.join')
+    browser.fill(drives=path)
+    words = copied_join_command(site)
+    subprocess.run([PROGRAM, *words[1:], *d.options()], check=True, capture_output=True)
+    browser.row_says('d', 'does not answer')
+    check([drive['path'] for drive in status(site)['devices'] if drive['node'] == 4] == [path])
+
+
+def reload_and_lose(site):
+    browser, (_, b, _) = site.browser, site.machines
+    reloads = b.log().count('event=cloud.restart ')
+    browser.open('machines')
+    browser.act('b', '@machines.reload')
+    browser.confirm('b')
+    site.until('the reload', lambda: b.log().count('event=cloud.restart ') > reloads)
+    b.process.kill()
+    browser.act('b', '@machines.replace')
+    words = copied_join_command(site)
+    check(words[words.index('--replace') + 1] == '2' and b.drives[0] in words, words)
+    name, number = drive_named(site, b, 0)
+    browser.open('drives')
+    browser.act(name, '@drives.abandon')
+    browser.submit()
+    check(weights(site, number) == {None})
+    browser.open('cluster')
+    browser.sees('no failure')
+    browser.sees('Machine down')
+    browser.audit('health-warning')
+
+
+def main():
+    report = Report()
+    with Lab() as lab:
+        machines = [lab.machine(name, 512, 512) for name in 'abc']
+        lab.form(machines, '--etcd', 'none')
+        lab.write(machines[0], 'replicated-3', 40)
+        machines[0].dir = lab.top
+        with site_of(machines[0], lab.password) as site:
+            site.lab, site.machines = lab, machines
+            run_tests(report, site, [health, maintenance, repair_settings, fail_and_replace, add_and_drain,
+                                     staged_changes, charts, usage, join, reload_and_lose])
+    report.exit()
+
+
+if __name__ == '__main__':
+    main()
