@@ -16,7 +16,7 @@ import { Choices } from './ui/choices'
 import { perform } from './ui/notices'
 import { Icon } from './ui/parts'
 
-const areas: Area[] = [compute, storage, network, admin, operator]
+const areas: Area[] = [operator, admin, compute, storage, network]
 
 const allowed = (page: Page): boolean => (!page.needs || has(page.needs)) && (!page.admin || isAdmin())
 export const shownPages = (): Page[] => [...home, ...areas.flatMap(area => area.pages)].filter(allowed)

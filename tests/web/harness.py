@@ -78,13 +78,16 @@ class Site:
     def user(self, role):
         """(name, password) of the user who has this role alone."""
         if role not in self.users:
-            name, password = awkward(role), awkward('password')
-            user = {'name': name, 'password': password, 'default_project_id': self.api.project}
-            made = self.api.call('POST', 'identity', '/users', {'user': user})['user']
-            granted = self.api.named('identity', '/roles', role)
-            self.api.call('PUT', 'identity', f'/projects/{self.api.project}/users/{made["id"]}/roles/{granted["id"]}')
-            self.users[role] = name, password
+            self.users[role] = awkward(role), awkward('password')
+            self.add_user(role)
         return self.users[role]
+
+    def add_user(self, role):
+        name, password = self.users[role]
+        user = {'name': name, 'password': password, 'default_project_id': self.api.project}
+        made = self.api.call('POST', 'identity', '/users', {'user': user})['user']
+        granted = self.api.named('identity', '/roles', role)
+        self.api.call('PUT', 'identity', f'/projects/{self.api.project}/users/{made["id"]}/roles/{granted["id"]}')
 
     def log_in(self, role):
         """As 'admin', 'member' or 'reader', unless that one is logged in."""

@@ -36,7 +36,7 @@ def health(site):
     fits = status(site)['policies'][0]['capacity']['free_data_bytes'] // MIB
     check(abs(int(card.split('\n')[1].split()[0]) - fits) < 64, (card, fits))
     for finding in site.api.get('cluster', '/health')['checks']:
-        browser.sees(finding['cause'])
+        browser.sees(finding['cause'].replace('node 1', 'node 1 “a”'))
         browser.sees(finding['fix'])
     browser.audit('health')
 
@@ -96,7 +96,7 @@ def fail_and_replace(site):
     browser.open('overview')
     browser.sees('Drive out of service')
     browser.press('@verdict.open')
-    browser.sees(f'drive {old} ({c.drives[0]} on node 3) is out of service')
+    browser.sees(f'drive {old} ({c.drives[0]} on node 3 “c”) is out of service')
     browser.audit('overview-warning')
     browser.click('Drives', '.verdict a')
     browser.press('@verdict.open')
@@ -163,10 +163,11 @@ def staged_changes(site):
         browser.press(action)
         browser.confirm(f'{name}: Weight 100 → 80')
         check(weights(site, number) == {weight} and not any(ring['draft'] for ring in rings(a).values()))
+    browser.row_says('object-replicated-3', 'Paused')
+    browser.row_says('object-replicated-3', 'more replicas')
+    browser.audit('repair')
     browser.press('@rings.resume')
     site.until('the end of the pause', lambda: not site.api.get('cluster', '/rings')['paused'])
-    browser.row_says('object-replicated-3', 'Moving data')
-    browser.audit('repair')
 
 
 def charts(site):

@@ -11,7 +11,7 @@ import { Detail, removeAndLeave } from './detail'
 import { grantNames, Grants } from './grants'
 import { all, create, descriptionField, labelOf, nameField, optionsOf, pathOf, titled, update } from './identity'
 
-const BUILT_IN = ['admin', 'manager', 'member', 'reader', 'service']   // The policy rules name them.
+const BUILT_IN = ['admin', 'manager', 'member', 'reader', 'service', 'ResellerAdmin']   // The policy rules name them.
 const isCustom = (role: Json): boolean => !BUILT_IN.includes(role.name)
 
 async function listRoles(signal: AbortSignal): Promise<Json[]> {

@@ -104,12 +104,14 @@ async function onceKnown(id: number) {
     }
 }
 
+const usedText = (drive: Row): string => t('usedOf', { used: bytes(drive.used_bytes), limit: bytes(drive.size_bytes) })
+
 function Fill({ drive }: { drive: Row }) {
     if (!isUp(drive)) return <span lang={drive.why ? 'en' : undefined} title={drive.why}>{drive.why || t('ops.notOpen')}</span>
     const share = drive.used_bytes / (drive.size_bytes || 1)
     return <div class="fill">
         <progress class={share > 0.85 ? 'full' : ''} value={share} max={1} aria-label={t('used')} />
-        {t('usedOf', { used: bytes(drive.used_bytes), limit: bytes(drive.size_bytes) })}
+        {usedText(drive)}
         {sharesSpace(drive.status, drive) && <small>{t('ops.sharedSpace')}</small>}
     </div>
 }
@@ -124,10 +126,14 @@ export function Drives() {
         {rings.data?.rings.some(isMoving) && <section class="card"><Movement rings={rings.data.rings} paused={rings.data.paused} /></section>}
         <Table<Row> name="drives" live={{ ...live, data: rows }} id={d => String(d.id)} title={title} actions={actions} empty="none" columns={[
             { word: 'ops.machine', value: d => machineName(d.status, d.node), minor: true },
-            { word: 'ops.path', value: d => d.path, show: d => <span class="path" title={title(d)}><bdi><span class="narrow-only">{machineName(d.status, d.node)}:</span>{d.path}</bdi></span> },
+            { word: 'ops.path', value: d => d.path, show: d => <>
+                <small class="narrow-only">{machineName(d.status, d.node)}</small><span class="path" title={title(d)}><bdi>{d.path}</bdi></span>
+            </> },
             { word: 'id', value: d => d.id, right: true, minor: true },
-            { word: 'state', value: d => t(stateOf(d)[0]), show: d => <Mark kind={stateOf(d)[1]}>{t(stateOf(d)[0])}</Mark> },
-            { word: 'used', value: d => d.used_bytes / (d.size_bytes || 1), show: d => <Fill drive={d} />, wide: true },
+            { word: 'state', value: d => t(stateOf(d)[0]), show: d => <>
+                <Mark kind={stateOf(d)[1]}>{t(stateOf(d)[0])}</Mark><small class="narrow-only">{isUp(d) ? usedText(d) : d.why}</small>
+            </> },
+            { word: 'used', value: d => d.used_bytes / (d.size_bytes || 1), show: d => <Fill drive={d} />, wide: true, minor: true },
             { word: 'ops.weight', value: d => d.share?.weight, show: d => d.share && number(d.share.weight, 1), right: true, minor: true },
         ]} />
     </>

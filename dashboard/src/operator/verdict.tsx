@@ -1,9 +1,10 @@
 // operator/verdict.tsx - the cluster's health, above every page of an administrator.
+import { useState } from 'preact/hooks'
 import { get } from '../base/api'
 import { useLive } from '../base/live'
 import { link } from '../base/route'
 import { t, type Word } from '../base/words'
-import type { Health, Level } from './cluster'
+import { type Health, type Level, machineName, useStatus } from './cluster'
 import './operator.css'
 
 const levels: Record<Level, [Word, string]> = { OK: ['ops.healthy', 'good'], WARN: ['ops.warning', 'warn'], ERROR: ['ops.error', 'bad'] }
@@ -44,7 +45,8 @@ export function Mark({ kind, children }: { kind: string, children: string }) {
 
 // One entry for each check, with all its causes.
 export function Findings({ health }: { health: Health }) {
-    const names = [...new Set(health.checks.map(check => check.name))]
+    const names = [...new Set(health.checks.map(check => check.name))], status = useStatus().data
+    const named = (text: string) => status ? text.replace(/\bnode (\d+)/g, (words, id) => `${words} “${machineName(status, Number(id))}”`) : text
     if (!names.length) return <p>{t('ops.allChecksPass')}</p>
     return <ul class="findings">{names.map(name => {
         const found = health.checks.filter(check => check.name === name), page = checks[name]?.[1]
@@ -52,7 +54,7 @@ export function Findings({ health }: { health: Health }) {
             <b><Mark kind={levels[found[0].status][1]}>{titleOf(name)}</Mark></b>
             {page && <a href={link(page[0])}>{t(page[1])}</a>}
             {found.map((check, i) => <div key={i}>
-                <div lang="en">{check.cause}</div>
+                <div lang="en">{named(check.cause)}</div>
                 {check.fix !== found[i + 1]?.fix && <small>{t('ops.fix')} <span lang="en">{check.fix}</span></small>}
             </div>)}
         </li>
@@ -61,13 +63,14 @@ export function Findings({ health }: { health: Health }) {
 
 export function Verdict() {
     const { data: health, error } = useLive<Health>('cluster verdict', signal => get('cluster', '/verdict', signal))
+    const [open, setOpen] = useState(false)
     if (error) return <div class="verdict warn"><Mark kind="warn">{t('ops.healthUnknown')}</Mark> {error.message}</div>
     if (!health) return <div class="verdict">{t('loading')}</div>
     const [word, kind] = levels[health.status]
-    return <details class={`verdict ${kind}`}>
+    return <details class={`verdict ${kind}`} open={open} onToggle={event => setOpen(event.currentTarget.open)}>
         <summary data-action="@verdict.open">
             <span role="status"><b><Mark kind={kind}>{t(word)}</Mark></b> {[...new Set(health.checks.map(check => titleOf(check.name)))].join(' · ')}</span>
         </summary>
-        <Findings health={health} />
+        {open && <Findings health={health} />}
     </details>
 }
