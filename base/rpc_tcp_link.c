@@ -14,34 +14,34 @@ COUNTER(rpc_tcp_lost, "RPC connections that broke.");
 COUNTER(rpc_tcp_overload, "Frames refused because too many wait to be written to a peer.");
 
 enum {
-    READ_BYTES = 64 * 1024,        /* Read at once; more goes straight to where it belongs. */
-    TLS_DIRECT_BYTES = 1024,       /* The same with TLS, which has a buffer of its own. */
-    SCRATCH_KEEP = 256 * 1024      /* A larger head's memory is given back. */
+    READ_BYTES = 64 * 1024,   /* Read at once; more goes straight to where it belongs. */
+    TLS_DIRECT_BYTES = 1024,  /* The same with TLS, which has a buffer of its own. */
+    SCRATCH_KEEP = 256 * 1024 /* A larger head's memory is given back. */
 };
 
 struct out_frame {
     struct out_frame *next;
-    uint8_t          *head;         /* Behind the parts. */
-    size_t            head_size, bytes;
-    uint32_t          parts_count;
-    uint8_t           tail[8];
-    struct buf_part   parts[];
+    uint8_t *head; /* Behind the parts. */
+    size_t head_size, bytes;
+    uint32_t parts_count;
+    uint8_t tail[8];
+    struct buf_part parts[];
 };
 
 struct link {
-    struct rpc_tcp   *tcp;
-    struct conn      *conn;
+    struct rpc_tcp *tcp;
+    struct conn *conn;
     struct rpc_credential credential;
-    uint32_t          node;
-    uint32_t          refs;
-    bool              closed;
+    uint32_t node;
+    uint32_t refs;
+    bool closed;
     struct out_frame *first, *last;
-    uint32_t          frames;
-    size_t            bytes;
-    struct waitq      writer;
+    uint32_t frames;
+    size_t bytes;
+    struct waitq writer;
     /* The reader's. */
-    uint8_t          *input, *scratch;
-    size_t            at, end, scratch_size;
+    uint8_t *input, *scratch;
+    size_t at, end, scratch_size;
 };
 
 /* --- Links --- */
@@ -52,7 +52,7 @@ static struct link *link_new(struct rpc_tcp *tcp, struct conn *conn, uint32_t no
 
     if (!link)
         return NULL;
-    *link = (struct link) { .tcp = tcp, .conn = conn, .node = node, .refs = 1 };
+    *link = (struct link){.tcp = tcp, .conn = conn, .node = node, .refs = 1};
     link->input = malloc(READ_BYTES);
     if (!link->input) {
         free(link);
@@ -103,7 +103,7 @@ void tcp_link_shut(struct link *link)
 
 int tcp_link_push(struct link *link, const struct rpc_frame *frame)
 {
-    size_t            parts_bytes = frame->parts_count * sizeof(struct buf_part);
+    size_t parts_bytes = frame->parts_count * sizeof(struct buf_part);
     struct out_frame *out;
 
     if (link->frames >= RPC_TCP_QUEUE_FRAMES || link->bytes >= RPC_TCP_QUEUE_BYTES) {
@@ -113,7 +113,7 @@ int tcp_link_push(struct link *link, const struct rpc_frame *frame)
     out = malloc(sizeof *out + parts_bytes + frame->head.size);
     if (!out)
         return -ENOMEM;
-    *out = (struct out_frame) { .head_size = frame->head.size, .parts_count = frame->parts_count };
+    *out = (struct out_frame){.head_size = frame->head.size, .parts_count = frame->parts_count};
     out->head = (uint8_t *)out->parts + parts_bytes;
     memcpy(out->head, frame->head.data, frame->head.size);
     out->bytes = frame->head.size + sizeof out->tail;
@@ -140,10 +140,10 @@ static int frame_iov(const struct out_frame *frame, struct iovec *iov)
 {
     int n = 0;
 
-    iov[n++] = (struct iovec) { frame->head, frame->head_size };
+    iov[n++] = (struct iovec){frame->head, frame->head_size};
     for (uint32_t i = 0; i < frame->parts_count; i++)
-        iov[n++] = (struct iovec) { frame->parts[i].buf->data + frame->parts[i].offset, frame->parts[i].size };
-    iov[n++] = (struct iovec) { (void *)(uintptr_t)frame->tail, sizeof frame->tail };
+        iov[n++] = (struct iovec){frame->parts[i].buf->data + frame->parts[i].offset, frame->parts[i].size};
+    iov[n++] = (struct iovec){(void *)(uintptr_t)frame->tail, sizeof frame->tail};
     return n;
 }
 
@@ -151,9 +151,9 @@ static int frame_iov(const struct out_frame *frame, struct iovec *iov)
 static WAITS int write_some(struct link *link)
 {
     enum { IOV_MAX_ = ENV_IOV_MAX, FRAME_IOV_MAX = RPC_PARTS_MAX + 2 };
-    struct iovec      iov[IOV_MAX_];
+    struct iovec iov[IOV_MAX_];
     struct out_frame *batch[IOV_MAX_];
-    int               n = 0, count = 0, rc;
+    int n = 0, count = 0, rc;
 
     while (link->first && n + FRAME_IOV_MAX <= IOV_MAX_) {
         batch[count] = frame_pop(link);
@@ -169,11 +169,14 @@ static WAITS int write_some(struct link *link)
 static int push_ping(struct link *link)
 {
     struct rpc_header header = {
-        .kind = RPC_PING, .from = rpc_node(link->tcp->rpc), .to = link->node, .cluster_id = link->tcp->cluster_id,
+        .kind = RPC_PING,
+        .from = rpc_node(link->tcp->rpc),
+        .to = link->node,
+        .cluster_id = link->tcp->cluster_id,
     };
     struct rpc_frame frame;
-    uint8_t         *memory;
-    int              rc = rpc_frame_pack(&header, SLICE_NONE, NULL, &frame, &memory);
+    uint8_t *memory;
+    int rc = rpc_frame_pack(&header, SLICE_NONE, NULL, &frame, &memory);
 
     if (rc < 0)
         return rc;
@@ -184,10 +187,10 @@ static int push_ping(struct link *link)
 
 static WAITS void writer_task(void *arg)
 {
-    struct link    *link = arg;
+    struct link *link = arg;
     struct rpc_tcp *tcp = link->tcp;
     struct tcp_task self;
-    int             rc = 0;
+    int rc = 0;
 
     tcp_task_enter(tcp, &self);
     task_set_trace("");
@@ -213,8 +216,8 @@ static WAITS int read_exact(struct link *link, void *data, size_t size)
 
     while (size > 0) {
         int64_t deadline = tcp_in_ms(link->tcp, RPC_TCP_SILENCE_MS);
-        size_t  have = link->end - link->at, n;
-        int     rc;
+        size_t have = link->end - link->at, n;
+        int rc;
 
         if (have > 0) {
             n = have < size ? have : size;
@@ -260,49 +263,51 @@ static int scratch_reserve(struct link *link, size_t size)
 
 static WAITS int read_frame(struct link *link)
 {
-    uint8_t         header[RPC_FRAME_HEADER_BYTES], tail[8];
+    uint8_t header[RPC_FRAME_HEADER_BYTES], tail[8];
     struct buf_part parts[RPC_PAYLOAD_MAX / BUF_SIZE_MAX + 1];
-    uint32_t        count = 0;
-    size_t          head_size, payload_size;
-    int             rc = read_exact(link, header, sizeof header);
+    uint32_t count = 0;
+    size_t head_size, payload_size;
+    int rc = read_exact(link, header, sizeof header);
 
     if (rc == 0)
         rc = rpc_frame_sizes(slice_of(header, sizeof header), &head_size, &payload_size);
     if (rc == 0)
         rc = scratch_reserve(link, sizeof header + head_size);
-    if (rc < 0)
+    if (rc)
         return rc;
     memcpy(link->scratch, header, sizeof header);
     rc = read_exact(link, link->scratch + sizeof header, head_size);
     while (rc == 0 && payload_size > 0) {
-        size_t      n = payload_size < BUF_SIZE_MAX ? payload_size : BUF_SIZE_MAX;
+        size_t n = payload_size < BUF_SIZE_MAX ? payload_size : BUF_SIZE_MAX;
         struct buf *buf = buf_new(n);
 
         if (!buf) {
             rc = -ENOMEM;
             break;
         }
-        parts[count++] = (struct buf_part) { .buf = buf, .size = (uint32_t)n };
+        parts[count++] = (struct buf_part){.buf = buf, .size = (uint32_t)n};
         rc = read_exact(link, buf->data, n);
         payload_size -= n;
     }
     if (rc == 0)
         rc = read_exact(link, tail, sizeof tail);
     if (rc == 0 && !link->tcp->closed)
-        rc = rpc_deliver_as(link->tcp->rpc, link->node, &link->credential, slice_of(link->scratch, sizeof header + head_size), parts,
-                         count, get_u64le(tail));
+        rc =
+            rpc_deliver_as(link->tcp->rpc, link->node, &link->credential,
+                           slice_of(link->scratch, sizeof header + head_size), parts, count, get_u64le(tail));
     for (uint32_t i = 0; i < count; i++)
         buf_unref(parts[i].buf);
     return rc;
 }
 
 /* Serves an established link until it breaks; takes over the conn. */
-WAITS int tcp_link_run(struct tcp_peer *peer, struct conn *conn, const struct rpc_credential *credential, bool made)
+WAITS int tcp_link_run(struct tcp_peer *peer, struct conn *conn, const struct rpc_credential *credential,
+                       bool made)
 {
     struct rpc_tcp *tcp = peer->tcp;
-    struct link    *link = link_new(tcp, conn, peer->node), **place = made ? &peer->made : &peer->accepted;
-    bool            lane = peer->lane || tcp->lane;   /* The node's main connections tell of its coming and going. */
-    int             rc;
+    struct link *link = link_new(tcp, conn, peer->node), **place = made ? &peer->made : &peer->accepted;
+    bool lane = peer->lane || tcp->lane; /* The node's main connections tell of its coming and going. */
+    int rc;
 
     if (!link) {
         conn_free(conn);
@@ -317,7 +322,7 @@ WAITS int tcp_link_run(struct tcp_peer *peer, struct conn *conn, const struct rp
     }
     link->refs++;
     if (*place)
-        tcp_link_shut(*place);   /* The peer connected anew before we saw the old connection break. */
+        tcp_link_shut(*place); /* The peer connected anew before we saw the old connection break. */
     *place = link;
     counter_inc(rpc_tcp_connected);
     if (!lane)
@@ -328,7 +333,7 @@ WAITS int tcp_link_run(struct tcp_peer *peer, struct conn *conn, const struct rp
     if (*place == link)
         *place = NULL;
     counter_inc(rpc_tcp_lost);
-    if (!tcp->closed && !peer->lane) {   /* No call of ours goes by a lane that the peer opened. */
+    if (!tcp->closed && !peer->lane) { /* No call of ours goes by a lane that the peer opened. */
         if (!task_cancelled() && !lane)
             log_warn("rpc.lost", "node=%u by=%s code=%s", peer->node, made ? "us" : "peer", error_name(rc));
         rpc_peer_lost(tcp->rpc, peer->node);

@@ -304,7 +304,7 @@ void indexes_free(struct indexes *indexes)
 
 /* NULL: the caller has to scan. */
 static struct index *index_find_or_make(const struct mirror *mirror, int kind, const char *field,
-                               enum index_order order, const struct mirror_counter *counter)
+                                        enum index_order order, const struct mirror_counter *counter)
 {
     struct indexes *all = mirror->indexes;
     struct index *index = all->of_kind[kind];
@@ -326,8 +326,8 @@ static struct index *index_find_or_make(const struct mirror *mirror, int kind, c
     return index->failed ? NULL : index;
 }
 
-static struct index *index_get(const struct mirror *mirror, int kind, const char *field, enum index_order order,
-                               const struct mirror_counter *counter)
+static struct index *index_get(const struct mirror *mirror, int kind, const char *field,
+                               enum index_order order, const struct mirror_counter *counter)
 {
     pthread_mutex_lock(&mirror->indexes->lock);
     struct index *index = index_find_or_make(mirror, kind, field, order, counter);

@@ -74,11 +74,10 @@ WAITS static void objects_handle(void *ctx, struct http_request *rq)
     struct event_origin origin;
 
     notifier_add_origin(dialects->loop->events, rq, &origin);
-    if (swift_claims_host(&dialects->swift, rq) && !s3_auth_present(rq))
-        swift_handle(&dialects->swift, rq);
-    else if (is_aws_call(dialects, rq))
+    bool swift_host = swift_claims_host(&dialects->swift, rq) && !s3_auth_present(rq);
+    if (!swift_host && is_aws_call(dialects, rq))
         http_serve_on_control(rq, aws_handle, dialects->loop->cloud->aws);
-    else if (s3_claims(&dialects->s3, rq))
+    else if (!swift_host && s3_claims(&dialects->s3, rq))
         s3_handle(&dialects->s3, rq);
     else
         swift_handle(&dialects->swift, rq);

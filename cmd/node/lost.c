@@ -180,8 +180,8 @@ WAITS static bool is_outdated(struct page *page, struct batch *batch, uint32_t r
 {
     struct row_state now;
 
-    return row_read(page->loop->rows, &batch->root, batch->name[row], ROW_META, page->deadline,
-                    &batch->arena, &now, NULL) == 0 &&
+    return row_read(page->loop->rows, &batch->root, batch->name[row], ROW_META, page->deadline, &batch->arena,
+                    &now, NULL) == 0 &&
            ballot_compare(now.ballot, batch->ballot[row]) != 0;
 }
 

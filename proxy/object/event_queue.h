@@ -33,7 +33,8 @@ struct event_queues {
     struct row_client *rows;
     const struct ring *(*ring)(void *ctx); /* The index ring of accounts; NULL while there is none. */
     void *ring_ctx;
-    struct event_queues *first; /* Of a data loop: the control loop's, which keeps the backlogs and is told. */
+    struct event_queues
+        *first; /* Of a data loop: the control loop's, which keeps the backlogs and is told. */
     uint32_t node;
     uint64_t process;
     /* Told of each event that this process has made ready. Both borrow. May be NULL. */

@@ -96,7 +96,7 @@ static struct world run(WAITS void (*body)(struct world *w))
     }
     loops_free(w.loops);
     kernel_free(w.env);
-    assert_int_equal(w.wrong, 0);
+    assert_int_equal(atomic_load(&w.wrong), 0);
     assert_int_equal(w.running.count, 0);
     assert_int_equal(buf_live_bytes(), 0);
     return w;
@@ -188,7 +188,9 @@ WAITS static void stop_body(struct world *w)
 static void a_stop_unwinds_the_tasks_of_all_loops(void **state)
 {
     (void)state;
-    assert_int_equal(run(stop_body).unwound, LOOPS * TASKS);
+    struct world w = run(stop_body);
+
+    assert_int_equal(atomic_load(&w.unwound), LOOPS * TASKS);
 }
 
 /* --- Calls. The epoch names the loop that has to serve one. --- */
@@ -326,7 +328,9 @@ WAITS static void hanging_body(struct world *w)
 static void a_stop_frees_the_calls_on_their_way(void **state)
 {
     (void)state;
-    assert_int_equal(run(hanging_body).unwound, LOOPS * TASKS);
+    struct world w = run(hanging_body);
+
+    assert_int_equal(atomic_load(&w.unwound), LOOPS * TASKS);
 }
 
 int main(void)

@@ -39,7 +39,8 @@ def spread(lab):
     total = process_time(pid) - began
     shares = sorted(((ns - before.get(tid, (name, 0))[1]) / total, name)
                     for tid, (name, ns) in thread_times(pid).items())[::-1]
-    print(json.dumps({'mode': 'spread', 'busiest': [[name, round(share, 3)] for share, name in shares[:9]]}), flush=True)
+    busiest = [[name, round(share, 3)] for share, name in shares[:9]]
+    print(json.dumps({'mode': 'spread', 'busiest': busiest}), flush=True)
     check(shares[0][0] <= SHARE_MAX, f'a thread has more than {SHARE_MAX:.0%}')
 
 
