@@ -1,6 +1,7 @@
 // pages/keypairs.tsx - keys that servers let in over SSH. A private key is made once, given to its owner, and kept nowhere.
 import { call, type Json, list } from '../base/api'
 import { useLive } from '../base/live'
+import { saveText } from '../base/save'
 import { t } from '../base/words'
 import type { Option } from '../ui/form'
 import { Head } from '../ui/parts'
@@ -11,17 +12,9 @@ export const listKeys = async (signal?: AbortSignal): Promise<Json[]> =>
     (await list('compute', '/os-keypairs', 'keypairs', signal, 'name')).map((k: Json) => k.keypair)
 export const keyOptions = async (): Promise<Option[]> => (await listKeys()).map(k => ({ value: k.name, text: k.name }))
 
-export function save(name: string, text: string) {
-    const link = document.createElement('a')
-    link.href = URL.createObjectURL(new Blob([text], { type: 'application/octet-stream' }))
-    link.download = name
-    link.click()
-    setTimeout(() => URL.revokeObjectURL(link.href), 60000)
-}
-
 export async function createKey(name: string, publicKey?: string): Promise<Json> {
     const { keypair } = await call('compute', 'POST', '/os-keypairs', { keypair: { name, type: 'ssh', ...publicKey && { public_key: publicKey.trim() } } })
-    if (keypair.private_key) save(name + '.pem', keypair.private_key)
+    if (keypair.private_key) saveText(name + '.pem', keypair.private_key)
     return { name }
 }
 

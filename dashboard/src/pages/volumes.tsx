@@ -84,7 +84,7 @@ function AllVolumes() {
         <Head title={t('volumes')}><Create action="@volumes.create" word="createVolume" form={volumeForm} /></Head>
         <Table name="volumes" live={live} id={v => v.id} title={nameOf} href={v => link('volumes', v.id)} actions={changing(volumeActions)} empty="noVolumes" columns={[
             { word: 'name', value: nameOf, wide: true }, stateColumn,
-            { word: 'size', value: v => v.size, show: v => gib(v.size), right: true },
+            { word: 'size', value: v => v.size, show: v => gib(v.size), right: true, minor: true },
             { word: 'volumeType', value: v => v.volume_type, minor: true },
             { word: 'attachedTo', value: v => serversOf(v).map(nameOf).join(' '), show: v => <Attachments of={v} />, minor: true },
             { word: 'created', value: v => v.created_at, show: v => ago(v.created_at), minor: true },
