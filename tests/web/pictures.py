@@ -5,7 +5,9 @@ import subprocess
 
 from harness import TOP, Cloud, check, site_of
 from lab import Lab
-from servers_test import BOOT_S, images, new_image, next_step, reaches, screen_text, show
+from objects_test import Container
+from servers_test import BOOT_S, act, images, new_image, next_step, reaches, screen_text, show
+from tenant import create
 
 DRIVE_MIB = 4 << 20   # A tmpfs takes memory only for what is written.
 
@@ -14,6 +16,29 @@ def take(browser, name):
     browser.until('the end of loading', lambda: browser.js('return test.loaded()'))
     browser.until('no notice', lambda: not browser.js('return document.querySelector(".notice")'))
     check(browser.driver.save_screenshot(os.path.join(TOP, 'docs/pictures', name + '.png')))
+
+
+def objects(site):
+    box = Container(site, 'reports', X_Versions_Enabled='true')
+    sizes = {'2026/q1.pdf': 90, 'budget.ods': 47, 'drafts/plan.md': 2, 'logo.png': 180, 'site.tar': 9200}
+    for name, kib in sizes.items():
+        box.put(name, bytes(kib << 10))
+    box.show()
+    site.browser.row('site.tar')
+    take(site.browser, 'objects')
+
+
+def policy_groups(site):
+    browser = site.browser
+    browser.open('policy')
+    for name, port in ('http', 8080), ('sql', 5432):
+        create(browser, '@policy.createContract', name=name, port=port)
+    create(browser, '@policy.createGroup', name='front', consumes=['http'])
+    create(browser, '@policy.createGroup', name='app', provides=['http'], consumes=['sql'])
+    create(browser, '@policy.createGroup', name='reports', consumes=['sql'])
+    create(browser, '@policy.createGroup', name='db', provides=['sql'])
+    browser.row('db')
+    take(browser, 'policy-groups')
 
 
 def tenant():
@@ -33,12 +58,18 @@ def tenant():
         next_step(browser)
         browser.fill(name='first')
         browser.click('Create', 'form button')
-        show(site, reaches(site, 'first', 'ACTIVE'), 'screen')
+        server = reaches(site, 'first', 'ACTIVE')
+        show(site, server)
+        site.until('the boot', lambda: 'login:' in act(site, server, 'os-getConsoleOutput', {})['output'], BOOT_S)
+        take(browser, 'server')
+        show(site, server, 'screen')
         browser.until('login: on the screen', lambda: 'login:' in screen_text(browser), BOOT_S)
         take(browser, 'screen')
         browser.open('networks')
         browser.sees('first')
         take(browser, 'networks')
+        objects(site)
+        policy_groups(site)
 
 
 def operator():
