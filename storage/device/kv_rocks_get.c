@@ -97,28 +97,30 @@ static uint32_t share_size(const struct lookups *q)
 
 static bool worker_due(const struct lookups *q)
 {
-    return q->first && (q->running == 0 || q->waiting >= share_size(q));
+    return q->running == 0 || q->waiting >= share_size(q);
 }
 
 static void call_first(struct lookups *q)
 {
-    if (!worker_due(q) || q->first->called) /* A second wake-up would be kept for its task's next wait. */
+    if (!q->first || !worker_due(q) ||
+        q->first->called) /* A second wake-up would be kept for its task's next wait. */
         return;
     q->first->called = true;
     task_unpark(q->first->owner);
 }
 
-/* The caller owns the first that waits. */
-WAITS static void run_waiting(struct rocks *r)
+WAITS static void run_waiting(struct lookup *first)
 {
+    struct rocks *r = first->rocks;
     struct lookups *q = &r->lookups;
-    struct lookup *first = q->first, *last = first;
+    struct lookup *last = first;
 
-    for (uint32_t n = share_size(q); n > 0 && q->first; n--) {
-        last = q->first;
-        q->first = last->next;
+    q->waiting--;
+    for (uint32_t n = share_size(q); n > 1 && last->next; n--) {
+        last = last->next;
         q->waiting--;
     }
+    q->first = last->next;
     last->next = NULL;
     q->running++;
     call_first(q);
@@ -147,7 +149,7 @@ WAITS static void wait_for_worker(struct lookups *q, struct lookup *l)
     while (!l->done) {
         l->called = false;
         if (q->first == l && worker_due(q))
-            run_waiting(l->rocks);
+            run_waiting(l);
         else
             task_park_shielded();
     }

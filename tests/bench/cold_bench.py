@@ -75,7 +75,8 @@ def compare_gets(clouds, page_cache):
     ratios = sorted(round(large['server_cpu_us_per_op'] / small['server_cpu_us_per_op'], 2) for small, large in rounds)
     medians = {name: [statistics.median(r[i][figure] for r in rounds) for i in range(len(clouds))]
                for name, figure in (('cpu_us', 'server_cpu_us_per_op'), ('ops_per_s', 'ops_per_s'))}
-    report('get', page_cache=page_cache, objects=list(clouds), **medians, ratio=statistics.median(ratios), ratios=ratios)
+    report('get', page_cache=page_cache, objects=list(clouds), **medians,
+           ratio=statistics.median(ratios), ratios=ratios)
 
 
 def list_ms(client, query, names):

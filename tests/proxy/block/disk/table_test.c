@@ -116,8 +116,9 @@ static void check(const struct world *w)
         const struct segment *a = table_segment(&w->table, n), *b = table_segment(&got, n);
 
         assert_true(!a == !b && live[n] == (a ? a->live : 0));
-        assert_true(!a || (a->live == b->live && a->blocks == b->blocks && a->packed == b->packed &&
-                           a->k == b->k && a->leaf == b->leaf));
+        assert_true(!a || !b ||
+                    (a->live == b->live && a->blocks == b->blocks && a->packed == b->packed && a->k == b->k &&
+                     a->leaf == b->leaf));
     }
     assert_int_equal(table_data_blocks(&got, 0), table_data_blocks(&w->table, 0));
     table_clear(&got);
