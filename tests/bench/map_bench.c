@@ -166,6 +166,7 @@ WAITS static void run(struct disk_cluster *f)
     assert_int_equal(disk_create(f->service, &id, &(struct disk_shape){.size = tib << 40}, f->soon, NULL), 0);
     assert_int_equal(disk_open(f->service, &id, NULL, 0, f->soon, &b.disk, NULL), 0);
     make_map(&b);
+    f->limits.delta_bytes = DELTA_BYTES / 6; /* So that a short run has several checkpoints. */
     disk_cluster_kill(f);
     int64_t begun = now(&b);
     assert_int_equal(disk_open(f->service, &id, NULL, 0, f->soon, &b.disk, NULL), 0);
@@ -187,7 +188,7 @@ int main(int argc, char **argv)
     }
     row_cluster_journal_bytes = 16 << 20;
     row_cluster_volume_bytes = 1 << 30;
-    log_set_level(LOG_WARN);
+    log_set_level(LOG_ERROR);
     disk_cluster_run(run);
     return 0;
 }
