@@ -75,7 +75,9 @@ CLUSTER  = tests/cluster/load_test.py tests/cluster/cluster_test.py
 ROUTES   = $(B)/tests/api/routes
 FAULTS   = $(B)/tests/cluster/faults.so
 PAGES   := $(sort $(wildcard tests/dashboard/*_test.*))
-WEB     := $(sort $(wildcard tests/web/*_test.py))
+# Those that wait longest start first.
+WEB     := tests/web/servers_test.py tests/web/operator_test.py
+WEB     += $(filter-out $(WEB),$(sort $(wildcard tests/web/*_test.py)))
 T       ?=
 N       ?= 200
 J       ?= 2
@@ -150,7 +152,7 @@ test-web: deps-build
 	$(Q)$(MAKE) --no-print-directory -j$(J) all build/guest/guest.qcow2
 	$(Q)dashboard/check
 	$(Q)$(ISOLATE) rm -rf build/web-records
-	$(Q)$(RUN_TESTS) --log $(B)/logs $(WEB)
+	$(Q)$(RUN_TESTS) --jobs 3 --log $(B)/logs $(WEB)
 	$(Q)$(RUN_TESTS) --log $(B)/logs tests/web/gate.py
 
 ## conformance-swift: the same random requests to a fresh cloud and to OpenStack Swift (ARGS='--requests N --proxies 3')

@@ -8,7 +8,6 @@
 #include "cmd/node/health.h"
 #include "cmd/node/ring_report.h"
 #include "proto/cluster.pb-c.h"
-#include "storage/blob/blob_store.h"
 
 static uint32_t list_rings(const struct cloud *cloud, struct named_ring rings[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX])
 {
@@ -101,12 +100,9 @@ static json_t *device_json(const struct cloud *cloud, uint32_t place)
                      "zone", (int)d->zone, "weight", d->weight, "path", d->path, "state", up ? "in service" : "out of service", "why",
                      up ? pace.slow ? "much slower than its peers; it is asked last" : "" : node_up ? why : "its node does not answer", "size_bytes", (json_int_t)size, "used_bytes",
                      (json_int_t)(size - left));
-    struct blob_usage usage = { .live_bytes = cloud->room[place].blob_bytes };
-    uint64_t          file_system = cloud->room[place].file_system;
+    uint64_t file_system = cloud->room[place].file_system;
 
-    if (here && here->blobs)
-        blob_store_usage(here->blobs, &usage);
-    json_object_set_new(json, "blob_bytes", json_integer((json_int_t)usage.live_bytes));
+    json_object_set_new(json, "blob_bytes", json_integer((json_int_t)cloud->room[place].blob_bytes));
     json_object_set_new(json, "file_system", file_system ? json_sprintf("%016" PRIx64, file_system) : json_null());
     return json;
 }
@@ -132,6 +128,9 @@ WAITS static json_t *control_json(struct cloud *cloud)
 
 int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
+    if (cloud->operable)
+        cloud_ask_own_drives(cloud);
+
     const struct cloud_plan *plan = cloud->plan;
     struct named_ring        rings[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX];
     json_t                  *control = control_json(cloud);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/json.h"
+#include "base/loops.h"
 #include "cmd/node/cloud_private.h"
 #include "cmd/node/cluster_join.h"
 #include "cmd/node/healing.h"
@@ -36,23 +37,42 @@ WAITS static int add_drive(struct cloud *cloud, const json_t *request, json_t **
     return rc;
 }
 
-struct without {
-    const struct cloud *cloud;
-    uint16_t id;
-};
-
-static bool up_without(void *ctx, uint16_t id)
+static bool is_listed_up(void *up, uint16_t id)
 {
-    const struct without *without = ctx;
+    return ((const bool *)up)[id];
+}
 
-    return id != without->id && without->cloud->directory.device_up(without->cloud->directory.ctx, id);
+/* Asks every drive now: another one may have been marked as failed a moment ago. */
+WAITS static int check_partitions(struct cloud *cloud, uint16_t id, struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    bool *up = calloc(UINT16_MAX + 1, sizeof *up);
+    struct ring_drives drives = {.ctx = up, .up = is_listed_up};
+    int rc = 0;
+
+    if (!up)
+        return error_set(err, -ENOMEM, "no memory");
+    for (uint32_t i = 0; i < plan->device_count; i++) {
+        const struct cloud_device *d = &plan->devices[i];
+
+        up[d->id] = cloud->directory.device_up(cloud->directory.ctx, d->id) && cloud_device_ask(cloud, d);
+    }
+    for (uint32_t i = 0; rc == 0 && i < plan->policy_count; i++) {
+        up[id] = true;
+        uint32_t before = policy_tolerance(cloud, &plan->policies[i], &drives).unavailable;
+        up[id] = false;
+        if (policy_tolerance(cloud, &plan->policies[i], &drives).unavailable > before)
+            rc = error_set(err, -E_CONFLICT,
+                           "without drive %u, data of policy %s could not be read; drain it instead", id,
+                           plan->policies[i].name);
+    }
+    free(up);
+    return rc;
 }
 
 /* The rings don't know of blobs that were written while a drive was away, so repair is asked too. */
 WAITS static int check_dispensable(struct cloud *cloud, uint16_t id, struct error *err)
 {
-    struct without without = {cloud, id};
-    struct ring_drives now = cloud_ring_drives(cloud), then = {.ctx = &without, .up = up_without};
     json_t *repair = NULL;
     json_int_t endangered = 0;
     int rc = healing_status(cloud, NULL, &repair, err);
@@ -63,34 +83,31 @@ WAITS static int check_dispensable(struct cloud *cloud, uint16_t id, struct erro
     for (size_t i = 0; i < json_array_size(nodes); i++)
         endangered += json_integer_value(json_object_get(json_array_get(nodes, i), "blobs_endangered"));
     json_decref(repair);
-    for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
-        const struct policy *policy = &cloud->plan->policies[i];
-
-        if (policy_tolerance(cloud, policy, &then).unavailable >
-            policy_tolerance(cloud, policy, &now).unavailable)
-            return error_set(err, -E_CONFLICT,
-                             "without drive %u, data of policy %s could not be read; drain it instead", id,
-                             policy->name);
-    }
-    if (endangered)
+    rc = check_partitions(cloud, id, err);
+    if (rc == 0 && endangered)
         return error_set(err, -E_CONFLICT, "%lld blobs have no fragment to spare; wait for repair",
                          endangered);
-    return 0;
+    return rc;
 }
 
 WAITS static int fail_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                             struct error *err)
 {
     uint16_t id = (uint16_t)json_integer_value(json_object_get(request, "device"));
-    int rc = check_dispensable(cloud, id, err);
-    struct device *device = storage_service_device(cloud->service, id);
+    const struct cloud_device *planned = cloud_find_device(cloud, id);
+    struct device *device = planned ? cloud->device[planned - cloud->plan->devices] : NULL;
+    struct task_visit visit;
 
     (void)ret_answer;
     if (!device || device->state != DEVICE_IN_SERVICE)
         return error_set(err, -E_CONFLICT, "drive %u is not in service", id);
-    if (rc == 0)
-        device_fail(device, -E_DEVICE, "an operator marked it as failed");
-    return rc;
+    int rc = check_dispensable(cloud, id, err);
+    if (rc)
+        return rc;
+    task_visit(&visit, device->env);
+    device_fail(device, -E_DEVICE, "an operator marked it as failed");
+    task_visit_end(&visit);
+    return 0;
 }
 
 WAITS static int remove_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer,

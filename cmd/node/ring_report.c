@@ -70,11 +70,16 @@ static bool shares_file_system(const struct cloud *cloud, uint32_t place)
     return false;
 }
 
-struct outage_drive *cloud_survey_drives(struct cloud *cloud)
+void cloud_ask_own_drives(struct cloud *cloud)
 {
     for (uint32_t i = 0; i < cloud->plan->device_count; i++) /* Other nodes' drives are asked every second. */
         if (cloud->device[i] && drive_up(cloud, cloud->plan->devices[i].id))
             cloud_device_ask(cloud, &cloud->plan->devices[i]);
+}
+
+struct outage_drive *cloud_survey_drives(struct cloud *cloud)
+{
+    cloud_ask_own_drives(cloud);
 
     struct outage_drive *drives = calloc(RING_DEVICES_MAX, sizeof *drives);
     for (uint32_t i = 0; drives && i < cloud->plan->device_count; i++) {

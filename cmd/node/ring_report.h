@@ -14,7 +14,9 @@ struct policy;
 /* The state and size of every drive. Borrows 'cloud'. */
 struct ring_drives cloud_ring_drives(const struct cloud *cloud);
 
-/* The same with their fill, by id, to free(). NULL without memory. */
+/* Brings cloud->room up to date for this node's drives. */
+WAITS void cloud_ask_own_drives(struct cloud *cloud);
+/* All drives with their fill, by id, to free(). NULL without memory. */
 WAITS struct outage_drive *cloud_survey_drives(struct cloud *cloud);
 /* As outage_check_space(), with the drives as they are now. */
 WAITS int cloud_check_space(struct cloud *cloud, const struct ring *ring, struct builder *trial,

@@ -131,9 +131,9 @@ def test_drives(lab, cluster, machines):
         cluster.refuses(409, 'rings put data', '/drives/remove', device=6)
     with report.test('fail: not the drive that data depends on'):
         cluster.post('/drives/fail', device=4)
+        cluster.refuses(409, 'could not be read', '/drives/fail', device=0)
         eventually(lambda: 'operator' in cluster.drive(4)['why'], 'the proxy knows why')
         cluster.refuses(409, 'not in service', '/drives/fail', device=4)
-        cluster.refuses(409, 'could not be read', '/drives/fail', device=0)
         lab.read_all(a)
     with report.test('replace and reload: on another node, with all data read afterwards'):
         cluster.refuses(409, 'not empty', '/drives/replace', device=4)

@@ -260,7 +260,8 @@ def image_properties(site):
     path = '/images/' + site.api.call('POST', 'image', '/images', {'name': name, 'old': '1', 'kept': '2'})['id']
     browser.open('image-properties')
     browser.act(name, '@properties.edit')
-    browser.fill(properties={'old': None, 'hw_firmware_type': 'uefi', 'a/b~c': awkward('v')}, min_ram=64, protected=True)
+    browser.fill(properties={'old': None, 'hw_firmware_type': 'uefi', 'a/b~c': awkward('v')})
+    browser.fill(min_ram=64, protected=True)
     browser.submit()
     image = site.api.get('image', path)
     wanted = {'hw_firmware_type': 'uefi', 'a/b~c': awkward('v'), 'kept': '2', 'min_ram': 64, 'protected': True}

@@ -21,6 +21,7 @@ class Browser:
     def __init__(self, url, downloads, width=1280, height=800):
         options = webdriver.ChromeOptions()
         for argument in ('--headless=new', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage', '--lang=en',
+                         '--force-prefers-reduced-motion', '--disable-smooth-scrolling',   # Animations are drawn by the CPU.
                          '--window-size=%d,%d' % (width, height)):
             options.add_argument(argument)
         options.set_capability('goog:loggingPrefs', {'browser': 'ALL'})
@@ -41,7 +42,7 @@ class Browser:
 
     def until(self, what, look, seconds=WAIT_S):
         """The first thing that look() gives which counts as true. Pages draw themselves anew: what is gone in the middle is looked for again."""
-        end, last = time.monotonic() + seconds, ''
+        end, last, pause = time.monotonic() + seconds, '', 0.02
         while True:
             try:
                 found = look()
@@ -53,7 +54,8 @@ class Browser:
                 last = ' (%s)' % e.msg
             if time.monotonic() > end:
                 raise AssertionError('%s: not there after %d s%s. The page says:\n%s' % (what, seconds, last, self.text()[:2000]))
-            time.sleep(0.04)   # Of the look, not of the program.
+            time.sleep(pause)   # Of the look, not of the program.
+            pause = min(0.3, pause * 1.3)
 
     def js(self, script, *arguments):
         return self.driver.execute_script(script, *arguments)

@@ -118,7 +118,7 @@ def fail_and_replace(site):
 
 
 def add_and_drain(site):
-    browser, (a, b, _) = site.browser, site.machines
+    browser, b = site.browser, site.machines[1]
     b.drives.append(site.lab.drive('disk <b>한&%', 512))
     browser.open('repair')
     browser.press('@rings.pause')

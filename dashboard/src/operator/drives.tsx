@@ -68,13 +68,19 @@ function replaceQuestion(drive: Row): Question {
     }
 }
 
+// A form, so that it is not offered for several drives at once: the server judges each by itself.
+const failQuestion = (drive: Row): Question => ({
+    title: `${t('ops.fail')}: ${title(drive)}`, affects: [title(drive)], text: t('ops.failText'), button: 'ops.fail', danger: true,
+    submit: () => change('/drives/fail', { device: drive.id }),
+})
+
 const actions: Action<Row>[] = [
     { id: '@drives.replace', word: 'ops.replace', when: d => !isUp(d) && machineUp(d), form: replaceQuestion },
     ringAction('@drives.fill', 'ops.fill', 'ops.fillText', 'add', d => isUp(d) && !!d.share && !wanted(d)),
     ringAction('@drives.drain', 'ops.drain', 'ops.drainText', 'remove', d => isUp(d) && wanted(d)),
     ringAction('@drives.abandon', 'ops.abandon', 'ops.abandonText', 'remove', d => !isUp(d) && !!d.share && !empty(d)),
     { id: '@drives.weight', word: 'ops.setWeight', when: d => isUp(d) && wanted(d), form: weightQuestion },
-    { id: '@drives.fail', word: 'ops.fail', when: isUp, sure: true, keeps: 'ops.failText', run: d => change('/drives/fail', { device: d.id }) },
+    { id: '@drives.fail', word: 'ops.fail', when: isUp, form: failQuestion },
     { id: '@drives.remove', word: 'ops.remove', when: d => empty(d) && d.status.joinable, sure: true, run: d => change('/drives/remove', { device: d.id }) },
 ]
 

@@ -22,6 +22,7 @@ export function reloadQuestion(status: Status, node: number, reason = ''): Quest
     return {
         title: `${t('ops.reload')}: ${name}`, affects: [name], button: 'ops.reload', danger: true,
         text: `${reason} ${t(status.nodes.length > 1 ? 'ops.reloadText' : 'ops.reloadOnlyText')}`,
+        body: () => status.devices.some(d => d.node !== node && !isUp(d)) && <p class="caution">{t('ops.othersDown')}</p>,
         submit: () => change('/nodes/reload', { node }),
     }
 }

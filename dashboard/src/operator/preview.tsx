@@ -51,6 +51,7 @@ export async function previewOf(request: RingChange) {
     const rings: RingPreview[] = preview.rings
     const moves = sum(rings.map(ring => ring.moves)), slots = sum(rings.map(ring => ring.slots))
     const warnings = [...new Set(rings.flatMap(warningsOf)), ...preview.staged ? [t('ops.stagedToo')] : [], ...now.paused ? [t('ops.pausedToo')] : []]
+    if (status.policies.some(policy => policy.unavailable_partitions)) warnings.unshift(t('ops.unavailableNow'))
     return <div class="preview">
         <p><b>{t('ops.moves', { share: percent(moves / slots), count: number(moves), size: bytes(moves * bytesPerReplica(status, now.rings)) })}</b></p>
         {warnings.map(text => <p key={text} class="caution">{text}</p>)}

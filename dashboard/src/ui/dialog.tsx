@@ -139,7 +139,7 @@ function Form({ question, close }: { question: Question, close: () => void }) {
             {preview.shown ?? (!preview.ready && !preview.error && <p>{t('loading')}</p>)}<Trouble error={preview.error} />
         </div>}
         {typed !== undefined && <label class="field typed">{t('typeToConfirm', { name: typed })}
-            <input type="text" name="typed" value={echo} autocomplete="off" spellcheck={false} onInput={event => setEcho(event.currentTarget.value)} />
+            <input type="text" name="typed" data-action="@dialog.typed" value={echo} autocomplete="off" spellcheck={false} onInput={event => setEcho(event.currentTarget.value)} />
         </label>}
         <Trouble error={error} />
         {share !== undefined && <progress value={share} max={1} aria-label={t('progress')} />}
