@@ -110,6 +110,21 @@ WAITS static int fail_drive(struct cloud *cloud, const json_t *request, json_t *
     return 0;
 }
 
+/* The drives of `ringstack dev` are directories that it made itself, so there is no mount that could be missing. */
+WAITS static int replace_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                               struct error *err)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    const struct cloud_device *d =
+        cloud_find_device(cloud, (uint16_t)json_integer_value(json_object_get(request, "device")));
+    bool dev = !plan->stored && !cloud_node_address(plan, plan->node_id) && plan->cluster_id == 0;
+    int rc = dev && d ? env_mkdir(cloud->env, d->path) : 0;
+
+    if (rc)
+        return error_set(err, rc, "%s can't be made: %s", d->path, error_text(rc));
+    return healing_replace(cloud, request, ret_answer, err);
+}
+
 WAITS static int remove_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                               struct error *err)
 {
@@ -141,7 +156,7 @@ static const struct {
     const char *name;
     WAITS int (*run)(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 } calls[] = {
-    {"add-drive", add_drive},       {"fail-drive", fail_drive}, {"replace-drive", healing_replace},
+    {"add-drive", add_drive},       {"fail-drive", fail_drive}, {"replace-drive", replace_drive},
     {"remove-drive", remove_drive}, {"reload", reload},         {"traffic", traffic_local},
 };
 

@@ -152,7 +152,9 @@ json_t *ring_report_tolerance(struct ring_tolerance t)
 
 static json_int_t data_bytes(const struct policy *policy, const struct ring_capacity *capacity)
 {
-    return (json_int_t)(capacity->usable_bytes / policy_fragments(policy) * policy->k);
+    uint64_t bytes = capacity->usable_bytes / policy_fragments(policy) * policy->k;
+
+    return (json_int_t)bytes;
 }
 
 json_t *ring_report_capacity(const struct ring *ring, const struct policy *policy,

@@ -5,7 +5,7 @@ import json
 import os
 import shutil
 
-from cloud import Cloud, Report, check
+from cloud import Cloud, Report, check, lose
 from glance_test import Api
 from lab import Lab, all_in_service, eventually, on, rings, settle
 from members import start, wait
@@ -74,6 +74,14 @@ def test_one_process(cloud):
             check(capacity['raw_bytes'] == disk.total, capacity)
             check(abs(capacity['data_bytes'] - disk.total * ratio) < MIB, capacity)
             check(0 < capacity['free_data_bytes'] <= capacity['data_bytes'], capacity)
+    with report.test('dev: a drive whose directory is gone is replaced, through a reload of the serving process'):
+        lose(cloud.data + '/drive3')
+        eventually(lambda: admin.drive(2)['state'] == 'out of service', 'the loss is noticed')
+        check(admin.post('/drives/replace', device=2) == {'restart': True})
+        admin.post('/nodes/reload', node=1)
+        eventually(lambda: cloud.log().count('event=cloud.devices ') == 2, 'it starts again')
+        eventually(lambda: all(d['id'] != 2 for r in admin.get('/rings')['rings'] for d in r['devices']), 'it has left')
+        check(admin.drive(6)['state'] == 'in service' and admin.drive(6)['path'].endswith('/drive3'))
 
 
 def test_status(lab, cluster, machines):

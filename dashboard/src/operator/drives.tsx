@@ -10,7 +10,7 @@ import { type Action, Table } from '../ui/table'
 import { change, type Drive, driveName, getStatus, isMoving, isUp, machineName, type Share, shareOf, sharesSpace, type Status, useRings, useStatus } from './cluster'
 import { reloadQuestion } from './machines'
 import { applyChange, previewOf, replacementPreview, type RingChange } from './preview'
-import { Movement } from './repair'
+import { Movement, useRepair } from './repair'
 import { Mark } from './verdict'
 
 const WEIGHT_MAX = 1000000
@@ -123,13 +123,13 @@ function Fill({ drive }: { drive: Row }) {
 }
 
 export function Drives() {
-    const live = useStatus(), rings = useRings(), status = live.data
+    const live = useStatus(), rings = useRings(), repair = useRepair().data, status = live.data
     const rows = useMemo(() => status?.devices.map(d => ({ ...d, status, share: rings.data && shareOf(rings.data.rings, d.id) })), [status, rings.data])
     const add = () => status!.joinable ? ask(addQuestion(status!)) : tell(t('ops.addDrive'), <p>{t('ops.fixedDrives')}</p>)
     return <>
         <Head title={t('ops.drives')}><Button action="@drives.add" word="ops.addDrive" create disabled={!status} onClick={add} /></Head>
         <Trouble error={live.error ? undefined : rings.error} />
-        {rings.data?.rings.some(isMoving) && <section class="card"><Movement rings={rings.data.rings} paused={rings.data.paused} /></section>}
+        {rings.data?.rings.some(isMoving) && <section class="card"><Movement rings={rings.data.rings} paused={rings.data.paused} repair={repair} /></section>}
         <Table<Row> name="drives" live={{ ...live, data: rows }} id={d => String(d.id)} title={title} actions={actions} empty="none" columns={[
             { word: 'ops.machine', value: d => machineName(d.status, d.node), minor: true },
             { word: 'ops.path', value: d => d.path, show: d => <>

@@ -7,7 +7,7 @@ import { t } from '../base/words'
 import { Trouble } from '../ui/notices'
 import { Facts, Head } from '../ui/parts'
 import { type Health, isUp, type Policy, sharesSpace, type Status, toleranceText, useRings, useStatus } from './cluster'
-import { Movement } from './repair'
+import { Movement, useRepair } from './repair'
 import { Findings, Mark } from './verdict'
 
 function PolicyCard({ policy }: { policy: Policy }) {
@@ -39,7 +39,7 @@ export function PolicyCards({ status }: { status: Status }) {
 
 export function ClusterHealth() {
     const health = useLive<Health>('cluster health', signal => get('cluster', '/health', signal))
-    const { data: status, error } = useStatus(), rings = useRings()
+    const { data: status, error } = useStatus(), rings = useRings(), repair = useRepair().data
     const count = (some: unknown[], all: unknown[]) => t('usedOf', { used: number(some.length), limit: number(all.length) })
     return <div class="scroll">
         <Head title={t('ops.health')} />
@@ -52,7 +52,7 @@ export function ClusterHealth() {
                 <section class="card"><h2><a href={link('drives')}>{t('ops.drives')}</a></h2>
                     <p class="big">{count(status.devices.filter(isUp), status.devices)} <small>{t('inService')}</small></p></section>
                 <section class="card"><h2><a href={link('repair')}>{t('ops.rebalance')}</a></h2>
-                    {rings.data && <Movement rings={rings.data.rings} paused={rings.data.paused} />}</section>
+                    {rings.data && <Movement rings={rings.data.rings} paused={rings.data.paused} repair={repair} />}</section>
             </div>
             <PolicyCards status={status} />
         </>}

@@ -1,13 +1,13 @@
 // operator/repair.tsx - data on its way: the rebalance of rings and the repair of blobs, with progress and time left.
 import { get } from '../base/api'
 import { bytes, number } from '../base/format'
-import { useLive } from '../base/live'
+import { type Live, useLive } from '../base/live'
 import { t, type Word } from '../base/words'
 import { ask } from '../ui/dialog'
 import { List } from '../ui/list'
 import { perform, Trouble } from '../ui/notices'
 import { Button, Head } from '../ui/parts'
-import { change, driveName, isMoving, machineName, type Ring, type Rings, type Status, timeLeft, useRings, useStatus } from './cluster'
+import { change, driveName, isMoving, machineName, type Ring, type RingDrive, type Rings, type Status, timeLeft, useRings, useStatus } from './cluster'
 import { Mark } from './verdict'
 
 const MIB = 1024 ** 2
@@ -37,14 +37,24 @@ function Progress({ done, left, seconds }: { done: number, left: number, seconds
     </div>
 }
 
-// Of the current round. A drive's part counts by the partitions that it receives.
-export function Movement({ rings, paused }: { rings: Ring[], paused: boolean }) {
+const isRepairing = (node: NodeRepair): boolean => node.walking || node.blobs_queued > 0
+const sum = (values: number[]): number => values.reduce((all, value) => all + value, 0)
+
+export const useRepair = (): Live<Repair> => useLive('cluster repair', signal => get('cluster', '/repair', signal), ({ nodes }) => nodes.some(isRepairing))
+
+// Of the current round. A drive's part counts by the partitions that it receives. Repair moves the data of object rings, so its progress is theirs.
+export function Movement({ rings, paused: held, repair }: { rings: Ring[], paused: boolean, repair?: Repair }) {
     const moving = rings.filter(isMoving)
     if (!moving.length) return <Mark kind="good">{t('ops.balanced')}</Mark>
-    const parts = moving.flatMap(ring => ring.devices).filter(d => d.joining)
-    const total = parts.reduce((sum, d) => sum + d.joining, 0)
-    const done = parts.reduce((sum, { joining, progress: p }) => sum + joining * (p?.done ? 1 : p?.items_done ? p.items_done / (p.items_done + p.items_left) : 0), 0)
-    const times = moving.map(ring => ring.seconds_left ?? -1), later = moving.reduce((sum, ring) => sum + (ring.moves_later ?? 0), 0)
+    const ofObjects = (ring: Ring) => ring.name.startsWith('object-') && ring.moving > 0
+    const working = moving.some(ofObjects) ? repair?.nodes.filter(isRepairing) ?? [] : []
+    const looked = sum(working.map(n => n.fragments_looked)), left = sum(working.map(n => n.fragments_left + n.blobs_queued))
+    const repaired = left ? looked / (looked + left) : 1
+    const shareOf = ({ progress: p }: RingDrive) => p?.done ? 1 : p?.items_done ? p.items_done / (p.items_done + p.items_left) : 0
+    const total = sum(moving.flatMap(ring => ring.devices).map(d => d.joining))
+    const done = sum(moving.flatMap(ring => ring.devices.map(d => d.joining * Math.min(shareOf(d), ofObjects(ring) ? repaired : 1))))
+    const times = [...moving.map(ring => ring.seconds_left ?? -1), ...working.map(n => n.seconds_left)]
+    const later = sum(moving.map(ring => ring.moves_later ?? 0)), paused = held || (moving.some(ofObjects) && !!repair?.repair.paused)
     return <div class="movement">
         <Mark kind={paused ? 'warn' : 'busy'}>{t(paused ? 'ops.paused' : 'ops.moving')}</Mark>
         <Progress done={done} left={total - done} seconds={paused ? undefined : times.some(s => s < 0) ? -1 : Math.max(...times)} />
@@ -75,12 +85,12 @@ function Staged({ rings, status }: { rings: Ring[], status: Status }) {
     </section>
 }
 
-function Rebalance({ state }: { state: Rings | undefined }) {
+function Rebalance({ state, repair }: { state: Rings | undefined, repair: Repair | undefined }) {
     const pace = (body: object) => change('/rings/pace', body)
     return <List word="ops.rebalance" rows={state?.rings} id={ring => ring.name} title={ring => ring.name} columns={[
         { word: 'ops.ring', value: ring => ring.name },
         { word: 'progress', value: ring => ring.moving, wide: true,
-            show: ring => ring.stuck ? <Mark kind="bad">{ring.stuck}</Mark> : <Movement rings={[ring]} paused={state!.paused} /> },
+            show: ring => ring.stuck ? <Mark kind="bad">{ring.stuck}</Mark> : <Movement rings={[ring]} paused={state!.paused} repair={repair} /> },
         { word: 'ops.replicasMoving', value: ring => number(ring.moving), right: true, minor: true },
     ]}>{state && <>
         <small>{t('ops.limitPerDrive', { size: bytes(state.bytes_s) })}</small>
@@ -90,8 +100,6 @@ function Rebalance({ state }: { state: Rings | undefined }) {
             : <Button action="@rings.pause" word="pause" onClick={() => perform(() => pace({ paused: true }))} />}
     </>}</List>
 }
-
-const isRepairing = (node: NodeRepair): boolean => node.walking || node.blobs_queued > 0
 
 function RepairState({ node }: { node: NodeRepair }) {
     if (node.error) return <Mark kind="bad">{t('ops.noAnswer')}</Mark>
@@ -104,8 +112,7 @@ function RepairState({ node }: { node: NodeRepair }) {
     </div>
 }
 
-function Mending({ status }: { status: Status | undefined }) {
-    const { data, error } = useLive<Repair>('cluster repair', signal => get('cluster', '/repair', signal), ({ nodes }) => nodes.some(isRepairing))
+function Mending({ status, live: { data, error } }: { status: Status | undefined, live: Live<Repair> }) {
     const set = (body: object) => change('/repair', { what: 'repair', ...body })
     const count = (value: number | undefined) => value === undefined ? '' : number(value)
     const limit = data?.repair.bytes_per_s ?? 0, own = data && !data.limit_per_drive && limit > 0 ? limit : undefined
@@ -114,6 +121,7 @@ function Mending({ status }: { status: Status | undefined }) {
         <List word="ops.repair" rows={data?.nodes.toSorted((a, b) => a.node - b.node)} id={n => String(n.node)} title={n => machineName(status, n.node)} columns={[
             { word: 'ops.machine', value: n => machineName(status, n.node) },
             { word: 'progress', value: n => n.fragments_left, show: n => <RepairState node={n} />, wide: true },
+            { word: 'ops.queued', value: n => count(n.blobs_queued), right: true, minor: true },
             { word: 'ops.degraded', value: n => count(n.blobs_degraded), right: true },
             { word: 'ops.endangered', value: n => count(n.blobs_endangered), right: true, minor: true },
             { word: 'ops.unreadable', value: n => count(n.blobs_lost), right: true, minor: true },
@@ -130,13 +138,13 @@ function Mending({ status }: { status: Status | undefined }) {
 }
 
 export function RepairPage() {
-    const status = useStatus().data, rings = useRings()
+    const status = useStatus().data, rings = useRings(), repair = useRepair()
     return <div class="scroll">
         <Head title={t('ops.repairPage')} />
         <p class="note">{t('ops.repairNote')}</p>
         <Trouble error={rings.error} />
         {rings.data && status && <Staged rings={rings.data.rings} status={status} />}
-        <Rebalance state={rings.data} />
-        <Mending status={status} />
+        <Rebalance state={rings.data} repair={repair.data} />
+        <Mending status={status} live={repair} />
     </div>
 }
