@@ -27,6 +27,7 @@ export function useLive<T>(key: string, load: (signal: AbortSignal, before: T | 
 
     useEffect(() => {
         let timer: ReturnType<typeof setTimeout> | undefined, running: AbortController | undefined
+        let lastMs = 0   // One slow answer, as during a restart, says nothing about the list.
         const run = async () => {
             clearTimeout(timer)
             running?.abort()
@@ -46,7 +47,8 @@ export function useLive<T>(key: string, load: (signal: AbortSignal, before: T | 
             const data = seen.get(name) as T | undefined
             const quick = Date.now() - changes.value < QUICK_FOR_MS || (data !== undefined && busy?.(data))
             const pause = quick ? Math.min(QUICK_MS, Math.max(SOON_MS, (Date.now() - changes.value) / 2)) : CALM_MS
-            timer = setTimeout(() => document.hidden ? undefined : run(), Math.max(pause, (Date.now() - began) * SHARE))
+            timer = setTimeout(() => document.hidden ? undefined : run(), Math.max(pause, Math.min(lastMs, Date.now() - began) * SHARE))
+            lastMs = Date.now() - began
         }
         const look = () => { if (!document.hidden) run() }
         const stop = changes.follow(run)

@@ -32,7 +32,7 @@ interface Repair { limit_per_drive: boolean, repair: { paused: boolean, bytes_pe
 function Progress({ done, left, seconds }: { done: number, left: number, seconds?: number }) {
     const share = done + left ? done / (done + left) : 0
     return <div class="fill">
-        <progress value={share} max={1} aria-label={t('progress')} />{number(Math.floor(share * 100))}%
+        <progress value={share} max={1} aria-label={t('progress')} />{number(Math.min(99, Math.floor(share * 100)))}%
         {seconds !== undefined && <small>{timeLeft(seconds)}</small>}
     </div>
 }
@@ -53,7 +53,7 @@ export function Movement({ rings, paused: held, repair }: { rings: Ring[], pause
     const shareOf = ({ progress: p }: RingDrive) => p?.done ? 1 : p?.items_done ? p.items_done / (p.items_done + p.items_left) : 0
     const total = sum(moving.flatMap(ring => ring.devices).map(d => d.joining))
     const done = sum(moving.flatMap(ring => ring.devices.map(d => d.joining * Math.min(shareOf(d), ofObjects(ring) ? repaired : 1))))
-    const times = [...moving.map(ring => ring.seconds_left ?? -1), ...working.map(n => n.seconds_left)]
+    const times = [...moving.map(ring => ring.seconds_left ?? -1), ...working.map(n => n.seconds_left), ...moving.some(ofObjects) && !working.length ? [-1] : []]
     const later = sum(moving.map(ring => ring.moves_later ?? 0)), paused = held || (moving.some(ofObjects) && !!repair?.repair.paused)
     return <div class="movement">
         <Mark kind={paused ? 'warn' : 'busy'}>{t(paused ? 'ops.paused' : 'ops.moving')}</Mark>
