@@ -280,6 +280,10 @@ void clean_if_due(struct disk *disk)
     /* Indexes and padding count as dead, so a small disk may never reach the tighter limit. */
     if (disk->settling.active && (!due || garbage.dead >= disk->settling.dead_blocks))
         disk->settling.active = due = false;
+    /* The checkpoint after a round makes garbage too. If that is all that was won, another round would win no more. */
+    if (disk->settling.only_cleaned && garbage.dead >= disk->settling.dead_blocks)
+        due = false;
+    disk->settling.only_cleaned = due;
     disk->settling.dead_blocks = garbage.dead;
     if (due)
         disk->cleaning = disk_task_begin(disk, "disk-clean", clean_task, disk) == 0;

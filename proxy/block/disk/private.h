@@ -166,6 +166,7 @@ struct settling {
     uint64_t dead_blocks;                         /* After the last round of cleaning. */
     int64_t  next_at;                             /* The period's end. */
     bool     active;
+    bool     only_cleaned;                        /* No client has written since the last round began. */
     bool     inherited_checked;                   /* The garbage that it was opened with. */
 };
 

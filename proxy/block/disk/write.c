@@ -158,6 +158,7 @@ WAITS static int change(struct disk *disk, uint64_t offset, uint64_t size, struc
 
     disk->settling.period_blocks += span.end - first;
     disk->settling.changed_blocks += span.end - first;
+    disk->settling.only_cleaned = false;
     span.exclusive = head || end % BLOCK_BYTES;
     if (span.exclusive)
         counter_inc(disk_writes_partial);
