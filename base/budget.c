@@ -94,3 +94,10 @@ uint64_t budget_window(uint64_t bytes)
         return bytes;
     return live < limit ? bytes * (limit - live) / (limit - limit / 2) : 0;
 }
+
+bool budget_exhausted(void)
+{
+    return is_set && buf_live_bytes() > budget_share(BUDGET_TRANSFERS) + budget_share(BUDGET_DISK_WRITES) +
+                                            budget_share(BUDGET_NBD) + budget_share(BUDGET_REPAIR) +
+                                            budget_share(BUDGET_FREE_BUFFERS);
+}

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 enum { BUDGET_MIB_MIN = 512, BUDGET_MIB_MAX = 16 * 1024 * 1024 };
+enum { BUDGET_SMALL_BYTES = 64 * 1024 }; /* A transfer of up to this size is never refused. */
 
 /* Each is for the whole process: a user with several instances divides it. */
 enum budget_share {
@@ -37,5 +38,7 @@ uint64_t budget_share(enum budget_share share); /* Bytes. */
 /* How much a stream may have in flight now: 'bytes' while there is room, down to 0 as buffers fill their shares.
  * A stream always goes on with one piece at a time. */
 uint64_t budget_window(uint64_t bytes);
+/* Have buffers filled every share that is theirs? Then no transfer begins: each holds some, however slow its client. */
+bool budget_exhausted(void);
 
 #endif

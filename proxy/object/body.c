@@ -6,6 +6,7 @@
  * unseal.c, which says which stored bytes a range needs. */
 #include <stdlib.h>
 
+#include "base/budget.h"
 #include "proxy/object/seal.h"
 #include "proxy/object/share.h"
 #include "proxy/object/version.h"
@@ -214,6 +215,8 @@ WAITS static int body_open(struct object_service *s, const struct object *o, uin
         return rc;
     if (!parts && o->value->n_extents == 0)
         return open_inline(body, o, offset, size, err);
+    if (size > BUDGET_SMALL_BYTES && budget_exhausted())
+        return error_set(err, -E_OVERLOAD, "too many transfers are in progress");
     body->at = offset;
     body->end = offset + size;
     pin(body);

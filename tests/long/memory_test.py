@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """A process with 2,000 connections and 100 busy volumes stays within its memory budget.
 
-MEMORY: the budget in MiB (1024). SECONDS_EACH: of each kind of load (20). STALLED: clients that stall (200)."""
+MEMORY: the budget in MiB (1024). SECONDS_EACH: of each kind of load (20). STALLED: clients that stall (2000)."""
 import contextlib
 import json
 import os
@@ -15,11 +15,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / 'api'))
 from cinder_test import Api   # noqa: E402
-from cloud import PASSWORD, PROGRAM, Cloud, Report, check   # noqa: E402
+from cloud import PASSWORD, PROGRAM, Cloud, Report, check, until   # noqa: E402
 
 MEMORY, SECONDS = int(os.environ.get('MEMORY', '1024')), os.environ.get('SECONDS_EACH', '20')
 CONNECTIONS, VOLUMES = 2000, 100
-STALLED = int(os.environ.get('STALLED', '200'))
+STALLED = int(os.environ.get('STALLED', '2000'))
 # Operation, size and number of objects; then fio's options for each volume.
 LOADS = [('mixed', '4k', 20000, ['--rw=randrw', '--bs=4k', '--iodepth=8']),
          ('mixed', '1m', 200, ['--rw=write', '--bs=64k', '--iodepth=8']),
@@ -68,9 +68,11 @@ def stall(cloud):
             connection.connect(('127.0.0.1', cloud.base + 1))
             line, length = (f'PUT {client.path}/stalled/{i}', size) if i % 2 else (f'GET {client.path}/stalled/o', 0)
             head = f'{line} HTTP/1.1\r\nHost: h\r\nX-Auth-Token: {client.token}\r\nContent-Length: {length}\r\n\r\n'
-            connection.sendall(head.encode() + bytes(min(length, 3 << 19)))
+            with contextlib.suppress(ConnectionError):   # Refused.
+                connection.sendall(head.encode() + bytes(min(length, 3 << 19)))
         time.sleep(2)
-        check(client.call('GET', '/stalled/o')[2] == bytes(size), 'another client is served')
+        check(client.call('PUT', '/stalled/small', b'small')[0] == 201, 'small requests are served')
+    until('large ones are served again', lambda: client.call('GET', '/stalled/o')[2] == bytes(size))
     print(f'# peak {peak_mib(cloud)} of {MEMORY} MiB')
     check(peak_mib(cloud) <= MEMORY, f'{peak_mib(cloud)} MiB')
 
