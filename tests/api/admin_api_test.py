@@ -98,8 +98,8 @@ def test_status(lab, cluster, machines):
         def room():
             return cluster.get('/status')['policies'][0]['capacity']['free_data_bytes']
         eventually(lambda: room() < 512 * MIB, 'the fullest drive bounds what fits')
-        left = shutil.disk_usage(machines[2].drives[0]).free - RESERVE
-        eventually(lambda: abs(room() - 2 * left) < 8 * MIB, 'each drive takes half of all data')
+        eventually(lambda: abs(room() - 2 * (shutil.disk_usage(filler).free - RESERVE)) < 8 * MIB,
+                   'each drive takes half of all data')
         os.remove(filler)
     with report.test('traffic: the sum over all nodes'):
         def sent():

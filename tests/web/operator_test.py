@@ -33,8 +33,11 @@ def health(site):
     browser.open('cluster')
     card = browser.find('[data-policy="replicated-3"]').text
     check('from 3 GiB raw' in card and '1 drive or 1 machine' in card, card)
-    fits = status(site)['policies'][0]['capacity']['free_data_bytes'] // MIB
-    check(abs(int(card.split('\n')[1].split()[0]) - fits) < 64, (card, fits))
+
+    def agrees():
+        fits = status(site)['policies'][0]['capacity']['free_data_bytes'] // MIB
+        return abs(int(browser.find('[data-policy] .big').text.split()[0]) - fits) < 16
+    site.until('the space that the API gives', agrees)
     for finding in site.api.get('cluster', '/health')['checks']:
         browser.sees(finding['cause'].replace('node 1', 'node 1 “a”'))
         browser.sees(finding['fix'])
