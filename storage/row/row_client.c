@@ -89,7 +89,7 @@ void row_target_failed(struct row_target *target, uint8_t replica)
 uint32_t row_target_out(const struct row_target *target)
 {
     const struct row_client *client = target->client;
-    uint32_t                 out = 0;
+    uint32_t                 out = 0, failing = 0;
 
     for (uint8_t i = 0; client->device_up && i < target->members.count; i++) {
         uint16_t device = target->device[i];
@@ -97,8 +97,11 @@ uint32_t row_target_out(const struct row_target *target)
         if (client->bad[device % ROW_BAD_SLOTS].until && client->bad[device % ROW_BAD_SLOTS].device == device &&
             !client->device_up(client->device_ctx, device))
             out |= UINT32_C(1) << i;
+        else if (is_bad(client, device, env_now(client->env)))
+            failing |= UINT32_C(1) << i;
     }
-    return row_quorum(&target->members, ~out & ~target->skip) ? out : 0;
+    /* What is known lags: one device may be back while another has just gone. */
+    return row_quorum(&target->members, ~out & ~failing & ~target->skip) ? out : 0;
 }
 
 static void add_member(struct row_target *target, const struct ring *ring, uint16_t device)

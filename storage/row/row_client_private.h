@@ -71,7 +71,7 @@ void row_target_failed(struct row_target *target, uint8_t replica);   /* Ask it 
 /* As row_turn_take(). Work on just these replicas takes no turn: its holder may be waiting for that work to end. */
 WAITS int row_target_turn(const struct row_target *target, struct row_turn *turn, enum row_turn_scope scope, int64_t deadline);
 
-/* Bits: replicas that have failed a request and are known to be out of service; none if the others are no quorum. */
+/* Bits: replicas that have failed a request and are known to be out of service; none unless a quorum of the others answers. */
 uint32_t row_target_out(const struct row_target *target);
 
 /* A value on its way to replicas: packed once, shared by all messages. */

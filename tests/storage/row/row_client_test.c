@@ -424,6 +424,33 @@ static void row_client__takes_no_new_ballot_while_a_duplicate_could_be_accepted(
     row_cluster_run(3, 3, stale_and_not_now, NULL);
 }
 
+static bool all_but_the_first(void *ctx, uint16_t device)
+{
+    struct row_cluster *c = ctx;
+
+    return c->device[device] != row_cluster_holder(c, 0);
+}
+
+/* As in a rolling restart, between two looks at the devices. */
+static void one_back_another_gone(struct row_cluster *c, void *arg)
+{
+    (void)arg;
+    row_client_devices(c->client, all_but_the_first, c);
+    row_cluster_down(row_cluster_holder(c, 0));
+    assert_int_equal(put(c, "a", "one", 0), 0);
+    row_cluster_quiet(c);
+    row_cluster_up(row_cluster_holder(c, 0));
+    row_cluster_down(row_cluster_holder(c, 1));
+    assert_string_equal(get(c, "a"), "one");   /* It has to be written back to the first. */
+    row_cluster_up(row_cluster_holder(c, 1));
+}
+
+static void row_client__asks_a_device_thought_out_when_the_others_fail(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, one_back_another_gone, NULL);
+}
+
 static void row_client__requests_are_bound_by_the_configuration(void **state)
 {
     (void)state;
@@ -437,6 +464,7 @@ int main(void)
         cmocka_unit_test(row_client__clock_that_jumped_is_followed_back),
         cmocka_unit_test(row_client__refuses_what_is_too_large),
         cmocka_unit_test(row_client__survives_one_of_three),
+        cmocka_unit_test(row_client__asks_a_device_thought_out_when_the_others_fail),
         cmocka_unit_test(row_client__says_unsure_only_when_it_is),
         cmocka_unit_test(row_update__writes_only_if_the_condition_holds),
         cmocka_unit_test(row_update__concurrent_increments_are_not_lost),
