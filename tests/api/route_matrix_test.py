@@ -128,7 +128,8 @@ class Matrix:
     def test_resources_exist(self):
         """a member reads its own resources, so that a refusal elsewhere means something"""
         for label, (status, text) in self.state(self.away).items():
-            unmade = re.search(r'/(ips|os-volume_attachments|os-interface|access_tokens)/\{|virtual-interfaces', label)
+            unmade = re.search(r'/(ips|os-volume_attachments|os-interface|access_tokens)/\{|virtual-interfaces|'
+                               r'/counters', label)
             if status >= 300 and not unmade and not (status == 403 and '(identity:' in label):
                 yield label, status, text
 

@@ -53,6 +53,7 @@ static void run_task(struct env *env, void *arg)
     struct fixture f = { .control = NULL };
 
     real = env;
+    moved.sched = env->sched;
     later_s = 0;
     assert_non_null(mkdtemp(dir));
     assert_int_equal(control_open_embedded(env, dir, NULL, &f.control, NULL), 0);
