@@ -50,6 +50,7 @@ struct mend_walk {
     bool            repaired, unsettled;   /* Its counts are worth taking again: at once, or when writes in flight have ended. */
     uint8_t         next[16], first_deferred[16];
     int64_t         began;
+    int64_t         asked_at;    /* About the batch at hand. */
     uint64_t        since_ms;    /* The cursor's, once it has ended. */
     uint64_t        looked, looked_bytes, failed, deferred;
     uint64_t        tally[MEND_HEALTHS];

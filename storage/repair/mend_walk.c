@@ -18,6 +18,7 @@ COUNTER(mend_catch_ups, "Completed checks of a drive's recent blobs and repair b
 COUNTER(mend_blobs_checked, "Blobs looked at by scans and catch-ups.");
 
 enum {
+    SETTLE_MS = 1000,    /* For a write or a deletion that was seen half done. */
     RECENT_CHECKERS = 2, /* Drives that check each new blob: the first may lack it. */
     CATCH_UP_REST = 4,   /* After a catch-up a drive rests at least so many times as long as it took, ... */
     SCAN_REST = 20       /* ... and after a scan. */
@@ -103,6 +104,21 @@ static bool is_ours(const struct mend *mend, const struct mend_device *d, const 
     return is_among_first(mend, d, look, d->scans, 1);
 }
 
+/* A virtual disk's row names a blob while it is written and deleted, and its id does not tell when that is.
+ * So unless missing drives explain it, a blob counts as lost only if it still looks so a moment later. */
+WAITS static bool stays_lost(struct mend *mend, struct mend_device *d, const struct mend_look *look)
+{
+    int64_t wait = d->walk.asked_at + SETTLE_MS * NS_PER_MS - env_now(mend->env);
+    struct mend_look again;
+
+    if (__builtin_popcount(look->answered) < look->kind.k)
+        return true;
+    if (wait > 0 && task_sleep(wait))
+        return false;
+    return mend_look_again(mend, d, look->blob, &again) == 0 &&
+           mend_health_of(&again, d->device->id) == MEND_LOST;
+}
+
 /* What this drive counts the blob as. A write or a deletion in progress is no damage. */
 WAITS static enum mend_health count(struct mend *mend, struct mend_device *d, const struct mend_look *look,
                                     enum mend_health health)
@@ -119,6 +135,10 @@ WAITS static enum mend_health count(struct mend *mend, struct mend_device *d, co
     }
     if (health == MEND_LOST && !mend_current(mend, d, look->blob))
         return MEND_HEALTHY;
+    if (health == MEND_LOST && !stays_lost(mend, d, look)) {
+        d->walk.unsettled = true;
+        return MEND_HEALTHY;
+    }
     d->walk.tally[health]++;
     return health;
 }
@@ -258,6 +278,7 @@ WAITS int mend_walk_batch(struct mend *mend, struct mend_device *d)
         rc = d->walk.phase == MEND_BACKLOG ? gather_backlog(mend, d, b) : gather_index(mend, d, b);
     if (rc == 0 && b->looks)
         rc = mend_ask(mend, d, b->look, b->looks);
+    d->walk.asked_at = env_now(mend->env);
     if (rc == 0)
         rc = update_backlog(d, b);
     for (uint32_t i = 0; rc == 0 && d->walk.phase != MEND_RECENT && i < b->looks; i++)

@@ -46,10 +46,73 @@ static void catch_up__costs_what_was_missed(void **state)
     run("replicated-3", 3, outage_task);
 }
 
+static const uint8_t named_ahead[BLOB_ID_BYTES] = {[7] = 1}; /* Far older than its fragments. */
+
+WAITS static void write_named_ahead(struct world *w)
+{
+    struct shard shard = {.id = {1}};
+    struct blob_writer *writer;
+    struct buf *buf = buf_new(BUF_ALIGN);
+    Rs__Extent **extents;
+    size_t count;
+
+    memset(buf->data, 7, BUF_ALIGN);
+    assert_int_equal(blob_writer_new(w->client, &w->policy, &shard, SLICE("row"), soon(w), &writer, NULL), 0);
+    blob_writer_id(writer, named_ahead);
+    assert_int_equal(blob_write(writer, buf, 0, BUF_ALIGN, NULL), 0);
+    assert_int_equal(blob_writer_finish(writer, &w->arena, &extents, &count, NULL), 0);
+    blob_writer_free(writer);
+    buf_unref(buf);
+}
+
+WAITS static int named_and_arriving(void *ctx, const uint8_t blob[BLOB_ID_BYTES],
+                                    const struct blob_owner *owner, bool *ret_named)
+{
+    (void)blob;
+    (void)owner;
+    write_named_ahead(ctx);
+    *ret_named = true;
+    return 0;
+}
+
+WAITS static uint64_t count_lost(struct world *w, struct mend_options options)
+{
+    options.manual = true;
+    struct mend *mend = outage_mend(w, options);
+
+    mend_run(mend);
+    uint64_t lost = outage_status(mend).blobs_lost;
+    mend_free(mend);
+    return lost;
+}
+
+/* With a drive out, only one has its fragment when repair looks. Once the others never come, once they do. */
+static void in_flight_task(void *arg)
+{
+    struct world *w = arg;
+    uint32_t chunks;
+
+    setup(w);
+    write_named_ahead(w);
+    for (uint32_t d = 2; d < w->devices; d++)
+        assert_int_equal(blob_store_delete(w->device[d]->blobs, named_ahead, &chunks), 0);
+    outage_set(w, true);
+    assert_int_equal(count_lost(w, (struct mend_options){0}), 1);
+    assert_int_equal(count_lost(w, (struct mend_options){.ctx = w, .current = named_and_arriving}), 0);
+    teardown(w);
+}
+
+static void count__a_blob_being_written_is_not_lost(void **state)
+{
+    (void)state;
+    run("ec-4-2", 6, in_flight_task);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(catch_up__costs_what_was_missed),
+        cmocka_unit_test(count__a_blob_being_written_is_not_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
