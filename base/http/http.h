@@ -69,6 +69,7 @@ struct http_request {
     struct slice       host;
     uint64_t           content_length; /* Valid if has_length. */
     bool               has_length, chunked, expect_continue;
+    bool               mounted;        /* Under another site's path: 'host' is that site's, and names no bucket. */
     bool               head;           /* HEAD: reply bodies are counted, not sent. */
     char               trace[TASK_TRACE_MAX];   /* "tx" + 21 hex + "-" + 10 hex, as Swift's. */
     int64_t            started;        /* env_now() when the headers were complete. */

@@ -19,7 +19,7 @@ bool s3_claims(const struct s3 *s3, const struct http_request *rq)
 {
     struct slice bucket;
 
-    if (s3_auth_present(rq) || (s3_host_bucket(s3, rq->host, &bucket) && bucket.size))
+    if (s3_auth_present(rq) || (!rq->mounted && s3_host_bucket(s3, rq->host, &bucket) && bucket.size))
         return true;
     return !path_is_under(rq->path, SLICE("/v1")) && !path_is_under(rq->path, SLICE("/v1.0")) &&
            !path_is_under(rq->path, SLICE("/auth")) && !slice_equal(rq->path, SLICE("/info")) &&
@@ -30,12 +30,13 @@ bool s3_claims(const struct s3 *s3, const struct http_request *rq)
 
 static int find_names(struct s3_call *c)
 {
-    struct slice path = c->rq->path, front;
+    struct slice path = c->rq->path, front = SLICE_NONE;
 
     if (path.size == 0 || path.data[0] != '/')
         return s3_error(c, S3_INVALID_URI);
     path = slice_from(path, 1);
-    (void)s3_host_bucket(c->s3, c->rq->host, &front);
+    if (!c->rq->mounted)
+        (void)s3_host_bucket(c->s3, c->rq->host, &front);
     if (front.size) {
         c->virtual_host = true;
         c->bucket = front;

@@ -110,6 +110,7 @@ static const struct web_service *take_service(const struct web *web, struct http
         rq->target = slice_from(rq->target, prefix.size + size);
         rq->raw_path = slice_from(rq->raw_path, prefix.size + size);
         rq->path = slice_from(rq->path, prefix.size + size);
+        rq->mounted = true;
         return service;
     }
     return NULL;

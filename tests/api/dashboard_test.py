@@ -102,6 +102,12 @@ def main():
             check(ask('POST', '/download/object-store/c/yes', *form(user.token))[2] == b'1')
             check(ask('DELETE', bucket + '?policy', headers=mine)[0] == 204)
 
+        with report.test("the dashboard's host name is not taken for a bucket's"):
+            for host in 'console.localhost', 'console.s3.example.org':
+                there = {'X-Auth-Token': user.token, 'Host': host}
+                check(ask('GET', '/api/object-store/c/yes', headers=there)[2] == b'1', host)
+                check(ask('GET', '/api/object-store' + user.path + '/c/yes', headers=there)[2] == b'1', host)
+
         with report.test('load balancers are reached too'):
             check(b'"loadbalancers"' in ask('GET', '/api/load-balancer/v2/lbaas/loadbalancers', headers={'X-Auth-Token': demo.token})[2])
 
