@@ -40,6 +40,7 @@ struct agent {
     struct event           news;
     uint64_t               lease, fence;   /* Of the lock; 'fence' is its revision, 0: it is not ours. */
     int64_t                alive;       /* When the lease was kept last. */
+    struct control_watch  *lock_watch;  /* While another node has the lock. */
 };
 
 /* --- Jobs. --- */
@@ -279,18 +280,26 @@ WAITS static int take_lock(struct agent *a)
     return 0;
 }
 
-/* Until somebody else's lock goes, or it is time to ask again. */
+static void end_lock_watch(struct agent *a)
+{
+    if (a->lock_watch)
+        control_watch_free(a->lock_watch);
+    a->lock_watch = NULL;
+}
+
+/* Until somebody else's lock goes, or it is time to ask again. The watch is kept: with etcd, each new one is a TLS handshake. */
 WAITS static int wait_for_lock(struct agent *a)
 {
-    struct control_watch *watch;
     struct control_change change;
     char                  text[CONTROL_KEY_MAX];
-    int                   rc = control_watch(a->options.mirror->control, lock_key(a, text), a->options.mirror->revision, &watch);
+    int                   rc = 0;
 
-    if (rc == 0) {
-        rc = control_watch_next(watch, env_now(a->env) + AGENT_KEEP_MS * NS_PER_MS, &change);
-        control_watch_free(watch);
-    }
+    if (!a->lock_watch)
+        rc = control_watch(a->options.mirror->control, lock_key(a, text), a->options.mirror->revision, &a->lock_watch);
+    if (rc == 0)
+        rc = control_watch_next(a->lock_watch, env_now(a->env) + AGENT_KEEP_MS * NS_PER_MS, &change);
+    if (rc != -ETIMEDOUT)
+        end_lock_watch(a);
     /* While the mirror lags, the same change comes at once each time. An embedded store never suspends either, so without
      * a pause no other task would run again, the mirror's included. */
     if (rc == 0)
@@ -348,10 +357,12 @@ WAITS static void run(void *arg)
 
     while (rc != -ECANCELED && rc != -E_CLOSED) {
         rc = a->options.alone ? take_lock(a) : 0;
-        if (rc == 0)
+        if (rc == 0) {
+            end_lock_watch(a);
             rc = serve(a);
-        else if (rc != -ECANCELED && rc != -E_CLOSED)
+        } else if (rc != -ECANCELED && rc != -E_CLOSED) {
             rc = wait_for_lock(a);
+        }
         if (a->fence && rc == -E_FENCED) {
             log_warn("agent.stops", "agent=%s why=\"its lock is lost\"", a->options.name);
             a->fence = 0;
@@ -360,6 +371,7 @@ WAITS static void run(void *arg)
             forget_all(a);
         }
     }
+    end_lock_watch(a);
 }
 
 int agent_start(const struct agent_options *options, struct agent **ret_agent)

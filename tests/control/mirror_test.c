@@ -6,6 +6,7 @@
 #include "base/env_kernel.h"
 #include "base/log.h"
 #include "control/agent.h"
+#include "control/internal.h"
 #include "proto/identity.pb-c.h"
 #include "tests/lib/test.h"
 
@@ -340,6 +341,34 @@ static void agent__leaves_the_work_to_who_has_the_lock(struct fixture *f)
     agent_stop(w.agent);
 }
 
+static const struct control_ops *real_ops;
+static uint32_t                  lock_watches;
+
+static int counted_watch(struct control *control, struct slice prefix, uint64_t after, struct control_watch **ret_watch)
+{
+    lock_watches += slice_equal(prefix, SLICE("test/agent/things"));
+    return real_ops->watch(control, prefix, after, ret_watch);
+}
+
+static void agent__waits_for_the_lock_on_one_watch(struct fixture *f)
+{
+    static struct control_ops ops;
+    struct worker             w = { 0 };
+
+    real_ops = f->control->ops;
+    ops = *real_ops;
+    ops.watch = counted_watch;
+    f->control->ops = &ops;
+    assert_int_equal(control_put(f->control, SLICE("test/agent/things"), SLICE("2"), NULL), 0);
+    create(f, "a", "x", true);
+    start(f, &w, true);
+    assert_int_equal(task_sleep((AGENT_KEEP_MS + 200) * NS_PER_MS), 0);
+    assert_int_equal(lock_watches, 1);
+    assert_int_equal(control_delete(f->control, SLICE("test/agent/things"), NULL), 0);
+    until_done(f, "a");
+    agent_stop(w.agent);
+}
+
 #define TEST(test) { #test, run_in_loop, NULL, NULL, &(struct run) { test } }
 
 int main(void)
@@ -354,6 +383,7 @@ int main(void)
         TEST(agent__tries_again_later),
         TEST(agent__of_an_earlier_life_is_followed_at_once),
         TEST(agent__leaves_the_work_to_who_has_the_lock),
+        TEST(agent__waits_for_the_lock_on_one_watch),
     };
 
     log_set_debug("");
