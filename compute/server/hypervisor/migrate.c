@@ -2,6 +2,8 @@
 #include "compute/server/hypervisor/relay.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 enum { DOWNTIME_MAX_MS = 2000 * 1000 };   /* QEMU's. */
@@ -13,17 +15,32 @@ struct move {
     struct wait_group watcher;
 };
 
+/* Before version 9, QEMU's emulator overlooks some writes to memory that it has already sent, and the guest arrives corrupt. */
+static bool can_run_while_copied(virConnectPtr c, virDomainPtr domain)
+{
+    enum { QEMU_9 = 9 * 1000 * 1000 };
+    unsigned long version = 0;
+
+    if (virConnectGetVersion(c, &version) == 0 && version >= QEMU_9)
+        return true;
+    char *xml = virDomainGetXMLDesc(domain, 0);
+    bool  kvm = xml && strstr(xml, "<domain type='kvm'") == xml;
+    free(xml);
+    return kvm;
+}
+
 static int move(struct hypervisor *h, virConnectPtr c, virDomainPtr domain, void *arg, struct error *err)
 {
-    const unsigned     flags = VIR_MIGRATE_LIVE | VIR_MIGRATE_PAUSED | VIR_MIGRATE_PERSIST_DEST | VIR_MIGRATE_AUTO_CONVERGE | VIR_MIGRATE_ABORT_ON_ERROR;
+    unsigned           flags = VIR_MIGRATE_PAUSED | VIR_MIGRATE_PERSIST_DEST | VIR_MIGRATE_ABORT_ON_ERROR;
     struct move       *m = arg;
     char               peer[sizeof "qemu:///system?socket=" + HYPERVISOR_RUN_MAX + 64], uri[128];
     virTypedParameterPtr params = NULL;
     int                count = 0, max = 0;
 
-    (void)c;
     if (guest_state_of(domain, NULL) != GUEST_RUNNING && guest_state_of(domain, NULL) != GUEST_PAUSED)
         return error_set(err, domain ? -E_CONFLICT : -ENOENT, "the server does not run");
+    if (can_run_while_copied(c, domain))
+        flags |= VIR_MIGRATE_LIVE | VIR_MIGRATE_AUTO_CONVERGE;
     snprintf(peer, sizeof peer, "qemu:///system?socket=%s/guests/%s.peer", h->run, m->way.id);
     snprintf(uri, sizeof uri, "unix://" GUEST_RUN "%s.move", m->way.id);
     virConnectPtr there = virConnectOpen(peer);
