@@ -79,6 +79,19 @@ def compare_gets(clouds, page_cache):
            ratio=statistics.median(ratios), ratios=ratios)
 
 
+def read_limit(cloud, page_cache):
+    """What one random 4 KiB read costs with nothing but the kernel in the way."""
+    path = Path(cloud.data, 'limit')
+    subprocess.run(['fio', '--name=fill', f'--filename={path}', '--rw=write', '--bs=1m', '--size=1g', '--end_fsync=1'],
+                   check=True, stdout=subprocess.DEVNULL)
+    job = json.loads(subprocess.check_output(
+        ['fio', '--name=limit', f'--filename={path}', '--rw=randread', f'--number_ios={GETS}', '--output-format=json',
+         f'--invalidate={int(page_cache == "dropped")}']))['jobs'][0]
+    path.unlink()
+    cpu_us = (job['usr_cpu'] + job['sys_cpu']) / 100 * job['job_runtime'] * 1000
+    report('limit', page_cache=page_cache, read_cpu_us=round(cpu_us / GETS, 1))
+
+
 def list_ms(client, query, names):
     times = []
     for _ in range(5):
@@ -108,6 +121,7 @@ def main():
             cloud.process.stop()
         for page_cache in 'kept', 'dropped':
             compare_gets(clouds, page_cache)
+            read_limit(small, page_cache)
         list_after_delete(small, OBJECTS // 10)
 
 

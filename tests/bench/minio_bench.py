@@ -6,16 +6,18 @@
   plain   HTTP; only Ringstack has TLS between its nodes
   tls     HTTPS, and TLS between the nodes of both
   cold    each object is read once, after a restart of both and with an empty page cache
-  limits  what the disk and one core's AES-GCM can do
+  limits  what the disk, AES-GCM and TCP on the loopback can do, with nothing else in the way
 
 Prints one JSON line per mode, size and operation, with the medians of three alternating rounds."""
 import json
 import os
+import socket
 import subprocess
 import sys
+import time
 from pathlib import Path
 
-from systems import SECONDS, Cluster, Lab, Minio, compare, report
+from systems import SECONDS, Cluster, Lab, Minio, check, compare, report
 
 MODES = ('plain', 'tls', 'cold', 'limits')
 
@@ -43,6 +45,30 @@ def cold(lab, mode, sizes):
         report([{name: r[name][size] for name in systems} for r in rounds], mode=mode, op='get', size=size)
 
 
+def loopback_cpu_us(size):
+    """CPU time of both ends for a one-byte request and its reply of this size."""
+    with socket.create_server(('127.0.0.1', 0)) as listener:
+        client = socket.create_connection(listener.getsockname())
+        server, _ = listener.accept()
+    body, count, before = bytearray(size), 0, sum(os.times()[:4])
+    child = os.fork()
+    if child == 0:
+        client.close()
+        server.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        while server.recv(1):
+            server.sendall(body)
+        os._exit(0)
+    server.close()
+    end = time.monotonic() + int(SECONDS)
+    with client:
+        while time.monotonic() < end:
+            client.send(b'?')
+            check(client.recv_into(body, size, socket.MSG_WAITALL) == size)
+            count += 1
+    os.waitpid(child, 0)
+    return round((sum(os.times()[:4]) - before) * 1e6 / count, 1)
+
+
 def limits(lab, mode, _):
     def disk(direction):
         job = json.loads(subprocess.check_output(
@@ -54,7 +80,9 @@ def limits(lab, mode, _):
     aes = subprocess.run(['openssl', 'speed', '-mr', '-seconds', '1', '-bytes', '16384', '-evp', 'aes-128-gcm'],
                          capture_output=True, text=True, check=True).stdout
     print(json.dumps({'mode': mode, 'disk_write_mb_s': disk('write'), 'disk_read_mb_s': disk('read'),
-                      'aes_gcm_mb_s': round(float(aes.strip().split(':')[-1]) / 1e6)}), flush=True)
+                      'aes_gcm_mb_s': round(float(aes.strip().split(':')[-1]) / 1e6),
+                      'loopback_cpu_us': {size: loopback_cpu_us(size) for size in (4096, 1 << 16, 1 << 20, 1 << 24)}}),
+          flush=True)
 
 
 def main():
