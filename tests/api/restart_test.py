@@ -12,7 +12,7 @@ import subprocess
 import threading
 import time
 
-from cloud import PROGRAM, RANKS, Client, Cloud, Nodes, Process, Report, check, free_base, payload
+from cloud import PROGRAM, RANKS, Client, Cloud, Nodes, Process, Report, check, free_base, payload, until
 
 RESTARTS = int(os.environ.get('RESTARTS', '3'))
 CLIENTS, ENOUGH = 6, 60
@@ -54,6 +54,7 @@ class Load:
 
     def slowly(self, client, _, i):
         """An upload that takes longer than a restart would like."""
+        client.close()   # A restart closes it once it was idle for a second, which http.client would not notice.
         data = payload('slow%d' % i, 8 * 65536)
         connection = http.client.HTTPConnection('127.0.0.1', self.base + 1, timeout=60)
         connection.putrequest('PUT', client.path + '/load/slow')
@@ -156,6 +157,11 @@ def with_proxy(nodes, base):
     return config
 
 
+def successors(log):
+    with open(log) as f:
+        return [int(pid) for pid in re.findall(r'event=cloud.restart .*next=(\d+)', f.read())]
+
+
 def beside():
     nodes, base = Nodes(), free_base()
     config, log = with_proxy(nodes, base), os.path.join(nodes.dir, 'log5')
@@ -169,8 +175,8 @@ def beside():
                     os.kill(pids[-1], signal.SIGUSR2)
                     next_ready(proxy.process)
                     load.more(ENOUGH)
-                    with open(log) as f:
-                        pids = [pids[0]] + [int(pid) for pid in re.findall(r'event=cloud.restart .*next=(\d+)', f.read())]
+                    until('the successor is in the log', lambda: len(successors(log)) > n)
+                    pids = [pids[0]] + successors(log)
                     check(len(pids) == n + 2, 'successors: %r' % pids)
             report_load(load)
             check(proxy.process.wait(60) == 0, 'the first process ended with %r' % proxy.process.returncode)
