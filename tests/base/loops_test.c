@@ -261,7 +261,9 @@ WAITS static int call(struct world *w, uint32_t loop, uint32_t node, uint16_t me
     int rc =
         rpc_call(w->node[0].end[loop], node, method, number % LOOPS, request, TASK_FOREVER, &reply, NULL);
     if (rc == 0)
-        expect(w, slice_equal(buf_part_slice(&reply->parts[0]), slice_of(&number, sizeof number)));
+        expect(w,
+               reply->parts[0].size == sizeof number &&
+                   memcmp(reply->parts[0].buf->data + reply->parts[0].offset, &number, sizeof number) == 0);
     rpc_message_unref(request);
     rpc_message_unref(reply);
     return rc;
