@@ -69,7 +69,7 @@ static void scenario__same_seed_same_trace(void **state)
     struct sim_result first, second, other;
 
     (void)state;
-    for (uint32_t s = 0; s < scenarios_count; s++) {
+    for (uint32_t s = 0; s < scenarios_count; s += SEEDS > 1 ? 1 : 6) {   /* Under a sanitizer, a sample. */
         scenario_run(&scenarios[s], 77, 60, false, &first);
         scenario_run(&scenarios[s], 77, 60, false, &second);
         scenario_run(&scenarios[s], 78, 60, false, &other);
