@@ -202,6 +202,8 @@ WAITS static void worked(struct mend *m, struct mend_device *d, const struct men
 
     if (outcome->complete)
         mend_backlog_set(d, item->blob, false);
+    else if (outcome->unneeded)
+        mend_forget(m, d, item->blob);
     if (item->walk == walk->number) {   /* Else a later walk meets it in the backlog. */
         walk->failed += outcome->failed;
         walk->repaired = walk->repaired || outcome->wrote || outcome->complete;

@@ -16,7 +16,7 @@ COUNTER(mend_blobs_unnamed, "Blobs with fragments missing that were left alone b
 COUNTER(mend_blobs_short, "Blobs that a row names, seen with too few fragments to compute the others.");
 COUNTER(mend_blobs_failed, "Tries to make a blob whole that failed and are repeated.");
 
-enum { PUSH_WINDOW = 4 };
+enum { PUSH_WINDOW = 4, ASK_WRITER_MS = 1000 };
 
 static int64_t blob_deadline(const struct mend *mend)
 {
@@ -352,6 +352,19 @@ WAITS bool mend_needed(struct mend *mend, const struct mend_device *d, const uin
     int rc = find_owner(mend, d, blob, &arena, &owner, &named);
     arena_done(&arena);
     return rc || named;
+}
+
+/* Garbage stays for minutes, and is costly to prove. The writer is asked first: an upload has no row until it ends. */
+WAITS bool mend_forget(struct mend *mend, struct mend_device *d, const uint8_t blob[16])
+{
+    int64_t           deadline = env_now(mend->env) + ASK_WRITER_MS * NS_PER_MS;
+    struct blob_floor writers;
+
+    if (!mend->o.named || blob_id_node(blob) == 0 || blob_floor(mend->o.blobs, blob_id_node(blob), deadline, &writers, NULL))
+        return false;
+    if (blob_id_time(blob) >= writers.before || mend_needed(mend, d, blob))
+        return false;
+    return mend_backlog_set(d, blob, false) == 0;
 }
 
 WAITS enum mend_need mend_current(struct mend *mend, const struct mend_device *d, const uint8_t blob[16])

@@ -193,6 +193,8 @@ enum mend_need {
 WAITS enum mend_need mend_current(struct mend *mend, const struct mend_device *d, const uint8_t blob[16]);
 /* False: no row names the blob, so whoever should mend it won't. */
 WAITS bool mend_needed(struct mend *mend, const struct mend_device *d, const uint8_t blob[16]);
+/* Takes the blob off the backlog if no row names it and its writer has ended. Returns whether it did. */
+WAITS bool mend_forget(struct mend *mend, struct mend_device *d, const uint8_t blob[16]);
 /* Written since the ring began to move. */
 bool mend_is_young(const struct mend *mend, uint16_t policy, const uint8_t blob[16]);
 

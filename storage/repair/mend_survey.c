@@ -148,7 +148,14 @@ WAITS static int confirm(struct mend *mend, struct mend_device *d, const struct 
 
     if (is_out_of_reach(mend, suspect))
         note_out_of_reach(mend, d, suspect);
-    if (!is_readable(suspect) || !seems_worse(mend, d, suspect, &found) || !is_named(mend, d, suspect->blob))
+    if (!is_readable(suspect) || !seems_worse(mend, d, suspect, &found))
+        return 0;
+    /* While a drive is away, no blob can be proved to be garbage. */
+    if (suspect->answered == mend_all(suspect) && mend_forget(mend, d, suspect->blob)) {
+        d->walk.repaired = true;
+        return 0;
+    }
+    if (!is_named(mend, d, suspect->blob))
         return 0;
     int rc = task_sleep_until(d->walk.asked_at + CONFIRM_AFTER_MS * NS_PER_MS);
     if (rc == 0)

@@ -3,7 +3,7 @@
  *   scan       every blob of the drive: after a ring change, on request, and now and then. Resumes from a durable cursor.
  *   catch-up   the blobs written since the last one, then the backlog: when a drive comes or goes, and every minute.
  *
- * Whatever is found incomplete goes into the backlog and stays there until it is seen complete. So a catch-up costs what was
+ * Whatever is found incomplete goes into the backlog and stays there until it is complete or garbage. So a catch-up costs what was
  * damaged, and a walk may be dropped at any moment. Blob ids begin with their time, which makes the recent ones a key range. */
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,5 @@
 /* Counts and surveys claim only what is known: nothing from before a drive returned, and no loss that nobody confirms. */
+#include "storage/blob/blob_private.h"
 #include "tests/storage/repair/outage.h"
 
 enum { BLOBS = 10, DRIVES = 6 };
@@ -183,6 +184,63 @@ static void silent_drive_task(void *arg)
     teardown(w);
 }
 
+static int name_nothing(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner,
+                        bool *ret_named)
+{
+    (void)ctx;
+    (void)blob;
+    (void)owner;
+    *ret_named = false;
+    return 0;
+}
+
+static bool count_entry(void *arg, struct slice key, struct slice value)
+{
+    (void)key;
+    (void)value;
+    ++*(uint32_t *)arg;
+    return true;
+}
+
+WAITS static uint32_t backlogs(struct world *w)
+{
+    uint32_t count = 0;
+
+    for (uint32_t d = 0; d < DRIVES; d++)
+        assert_int_equal(kv_scan(w->device[d]->kv, SLICE("Bm"), SLICE("Bn"), false, count_entry, &count), 0);
+    return count;
+}
+
+static void garbage_task(void *arg)
+{
+    struct world *w = arg;
+    struct blob_alive upload;
+    struct survey survey;
+    uint8_t id[BLOB_ID_BYTES];
+
+    setup(w);
+    outage_set(w, true);
+    outage_write(w, BLOBS);
+    blob_alive_enter(w->client, &upload);
+    blob_alive_make_id(w->client, &upload, id);
+    outage_write(w, 1); /* Nobody can tell it from a blob of that upload. */
+    outage_set(w, false);
+
+    struct mend *mend = outage_mend(w, (struct mend_options){.manual = true, .named = name_nothing});
+    int64_t repaired = outage_repaired();
+    mend_run(mend);
+    assert_int_equal(backlogs(w), DRIVES - 1);
+    blob_alive_leave(w->client, &upload);
+    mend_run(mend);
+    assert_int_equal(backlogs(w), 0);
+    assert_int_equal(outage_repaired(), repaired);
+    assert_int_equal(outage_status(mend).blobs_degraded, 0);
+    assert_true(is_surveyed(mend, &survey));
+    assert_int_equal(survey.policy[0].tolerates[RING_DRIVE], SURVEY_UNLIMITED);
+    mend_free(mend);
+    teardown(w);
+}
+
 static void run(void (*fn)(void *))
 {
     struct world w = {.t = test_env_new(), .name = "ec-4-2", .devices = DRIVES};
@@ -215,6 +273,12 @@ static void survey__waits_for_a_silent_drive(void **state)
     run(silent_drive_task);
 }
 
+static void backlog__loses_garbage_and_keeps_uploads(void **state)
+{
+    (void)state;
+    run(garbage_task);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -222,6 +286,7 @@ int main(void)
         cmocka_unit_test(survey__leaves_out_what_old_proxies_cannot_confirm),
         cmocka_unit_test(survey__waits_for_the_row_of_an_unreadable_blob),
         cmocka_unit_test(survey__waits_for_a_silent_drive),
+        cmocka_unit_test(backlog__loses_garbage_and_keeps_uploads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
