@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "base/task_each.h"
+
 /* --- What the jobs share. --- */
 
 uint64_t gc_wall_ms(const struct gc *gc)
@@ -26,33 +28,9 @@ bool gc_device_up(const struct gc *gc, uint16_t device)
     return device != RING_NONE && (!rows->device_up || rows->device_up(rows->device_ctx, device));
 }
 
-struct each {
-    gc_each_fn *fn;
-    void       *arg;
-    uint32_t    next, count;
-};
-
-WAITS static void each_task(void *arg)
-{
-    struct each *each = arg;
-
-    while (each->next < each->count && !task_cancelled())
-        each->fn(each->arg, each->next++);
-}
-
-/* Not env_parallel(): its helpers would outlast gc_free() by their deadlines. */
 WAITS void gc_each(struct gc *gc, uint32_t count, uint32_t width, gc_each_fn *fn, void *arg)
 {
-    struct each       each = { .fn = fn, .arg = arg, .count = count };
-    struct task_group helpers;
-
-    task_group_init(&helpers, gc->env->sched);
-    for (uint32_t i = 1; i < width && i < count && !task_cancelled(); i++)
-        if (task_spawn(gc->env->sched, &helpers, "gc", each_task, &each))
-            break;
-    each_task(&each);
-    task_group_wait(&helpers, TASK_FOREVER);
-    task_group_close(&helpers);
+    task_each(gc->env->sched, "gc", count, width, fn, arg);
 }
 
 bool gc_shard(struct gc *gc, const uint8_t *id, uint32_t replicas, struct shard *ret_shard)

@@ -7,12 +7,14 @@
  * A walk that could not judge a blob gives no survey, and is repeated. When that has lasted DOUBT_TIMES as long as
  * 'again_ms', a blob that is out of reach on silent drives counts as unreadable. One that has too few fragments although
  * all drives answer is then left to the counts: whether or not it is garbage, no stop makes it worse. */
+#include <assert.h>
 #include <stdlib.h>
 
+#include "base/task_each.h"
 #include "storage/device/mutant.h"
 #include "storage/repair/mend_private.h"
 
-enum { CONFIRM_AFTER_MS = 1000, DOUBT_TIMES = 4 };
+enum { CONFIRM_AFTER_MS = 1000, DOUBT_TIMES = 4, SIFT_WIDTH = 16 };
 
 static const struct ring *ring_of(const struct mend *mend, const struct mend_look *look)
 {
@@ -148,14 +150,7 @@ WAITS static int confirm(struct mend *mend, struct mend_device *d, const struct 
 
     if (is_out_of_reach(mend, suspect))
         note_out_of_reach(mend, d, suspect);
-    if (!is_readable(suspect) || !seems_worse(mend, d, suspect, &found))
-        return 0;
-    /* While a drive is away, no blob can be proved to be garbage. */
-    if (suspect->answered == mend_all(suspect) && mend_forget(mend, d, suspect->blob)) {
-        d->walk.repaired = true;
-        return 0;
-    }
-    if (!is_named(mend, d, suspect->blob))
+    if (!is_readable(suspect) || !seems_worse(mend, d, suspect, &found) || !is_named(mend, d, suspect->blob))
         return 0;
     int rc = task_sleep_until(d->walk.asked_at + CONFIRM_AFTER_MS * NS_PER_MS);
     if (rc == 0)
@@ -173,13 +168,32 @@ WAITS static int confirm(struct mend *mend, struct mend_device *d, const struct 
     return 0;
 }
 
+struct sifting {
+    struct mend *mend;
+    struct mend_device *d;
+    const struct mend_look *suspects;
+    bool garbage[MEND_BATCH];
+};
+
+WAITS static void sift(void *arg, uint32_t at)
+{
+    struct sifting *s = arg;
+    const struct mend_look *suspect = &s->suspects[at];
+
+    /* While a drive is away, no blob can be proved to be garbage. */
+    s->garbage[at] = suspect->answered == mend_all(suspect) && mend_forget(s->mend, s->d, suspect->blob);
+    s->d->walk.repaired = s->d->walk.repaired || s->garbage[at];
+}
+
 WAITS int mend_survey_batch(struct mend *mend, struct mend_device *d, const struct mend_look *looks,
                             uint32_t count)
 {
     struct mend_look *suspects = malloc((count + 1) * sizeof *suspects);
+    struct sifting sifting = {.mend = mend, .d = d, .suspects = suspects};
     struct survey_policy found;
     uint32_t n = 0;
 
+    assert(count <= MEND_BATCH);
     if (!suspects)
         return -ENOMEM;
     for (uint32_t i = 0; i < count && !mutant(MUTANT_SURVEY_TRUSTS_RING); i++) {
@@ -189,8 +203,10 @@ WAITS int mend_survey_batch(struct mend *mend, struct mend_device *d, const stru
         widen(mend, &suspects[n++]);
     }
     int rc = n ? mend_ask(mend, d, suspects, n) : 0;
+    if (rc == 0)
+        task_each(mend->env->sched, "mend-sift", n, SIFT_WIDTH, sift, &sifting);
     for (uint32_t i = 0; i < n && rc == 0; i++)
-        rc = confirm(mend, d, &suspects[i]);
+        rc = sifting.garbage[i] ? 0 : confirm(mend, d, &suspects[i]);
     free(suspects);
     return rc;
 }
