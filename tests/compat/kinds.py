@@ -39,6 +39,7 @@ def census(data, names):
         'a share row of a multipart object': any(extent[EXTENT_OWNER_SUFFIX] for extent in extents),
         'a copy that holds a share': any(extent[EXTENT_SHARE] for extent in extents),
         'a queued event': any(not event[EVENT_INTENT] for event in events(stored)),
+        'an event with an intent': has_intent(stored),
         'a webhook target': any(name == b'hook' and row.live for (_, name), row in stored.rows.items()),
         'inline data in blob files': all(any(drive.glob('index/*.blob')) for drive in stored.drives) and
         any(len(value) >= 1024 for _, value in stored.entries(b'd')),
