@@ -321,7 +321,7 @@ void rebuild_task(void *arg)
     static struct watcher watcher;
     struct cloud *cloud = arg;
 
-    watcher.cloud = cloud;
+    watcher = (struct watcher){.cloud = cloud};
     cloud->rebuilder = task_self();
     while (!cloud->motion_ends && task_sleep(TICK_MS * NS_PER_MS) == 0)
         tick(&watcher);

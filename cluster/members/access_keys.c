@@ -1,7 +1,7 @@
 /* cluster/members/access_keys.c - which records of the control store a role may read and write.
  *
  * The rule with the longest prefix counts for a key. The control role may do everything. To let a role at new
- * records, add a line to the table, and one to tests/api/cluster/node_roles_test.py. */
+ * records, add a line to the table, and one to tests/cluster/members/access_keys_test.c. */
 #include <stdio.h>
 
 #include "base/counter.h"
