@@ -39,6 +39,9 @@ ifneq ($(SAN),)
 # Line numbers are all that a report needs. At -O1 the compiler knows too little of ranges to judge truncation.
 SANFLAGS = -fsanitize=$(SAN) -fno-sanitize-recover=all -g1 -Wno-format-truncation
 B       := $(B)/san-$(subst $(comma),-,$(SAN))
+# Where no data flows, compiling takes longer than running. -Og is quicker and has the same checks, but its warnings are guesses.
+$(foreach d,cluster cmd compute identity proxy/aws proxy/block/api proxy/iam proxy/kms proxy/s3 proxy/swift,$(B)/obj/$(d)/%.o $(B)/obj/tests/$(d)/%.o): \
+  SANFLAGS += -Og -Wno-error
 endif
 LDFLAGS  = -pie -Wl,-z,relro,-z,now,-z,noexecstack $(SANFLAGS) $(EXTRA_LDFLAGS)
 
@@ -57,7 +60,9 @@ LIB      = $(B)/libringstack.a
 TESTLIB_O = $(patsubst %.c,$(B)/obj/%.o,$(filter-out tests/lib/replay_main.c tests/lib/fake_%.c,$(wildcard tests/lib/*.c)))
 TESTLIB  = $(B)/libtests.a
 # The slowest come first, so that no core waits for them at the end.
-SLOW_C  := $(wildcard tests/tools/sim/scenario_test.c tests/control/etcd_test.c tests/proxy/block/disk/disk_test.c)
+SLOW_C  := $(wildcard tests/tools/sim/scenario_test.c tests/control/etcd_test.c tests/proxy/block/disk/disk_test.c \
+                      tests/storage/repair/mend_test.c tests/compute/server/hypervisor/guest_test.c tests/storage/device/kv_repair_test.c \
+                      tests/storage/repair/catch_up_test.c)
 TESTS_C := $(SLOW_C) $(filter-out $(SLOW_C),$(shell find tests -name '*_test.c' 2>/dev/null | sort))
 TESTS    = $(TESTS_C:tests/%.c=$(B)/tests/%)
 
@@ -74,7 +79,7 @@ ROUTES   = $(B)/tests/api/common/routes
 FAULTS   = $(B)/tests/cluster/faults.so
 PAGES   := $(sort $(wildcard tests/dashboard/*_test.*))
 # Those that wait longest start first.
-WEB     := tests/web/servers_test.py tests/web/operator_test.py
+WEB     := tests/web/servers_test.py tests/web/networks_test.py tests/web/admin_test.py tests/web/objects_test.py tests/web/operator_test.py
 WEB     += $(filter-out $(WEB),$(sort $(wildcard tests/web/*_test.py)))
 T       ?=
 N       ?= 200
@@ -102,7 +107,7 @@ run:
 
 ## test: install what is missing, build, run all but the long tests (T=pattern picks; SAN=address or undefined)
 test: deps-build deps-test
-	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 test-images all programs
+	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 build/guest/guest.qcow2 all programs
 	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(PROJECT) $(API) $(TESTS) $(PAGES) $(REPLAY) $(CLUSTER))
 
 ## test-long: drills that take minutes each: three hosts from the package, UEFI, the golden path (T=pattern picks)
@@ -115,7 +120,7 @@ test-unit:
 	$(Q)$(MAKE) --no-print-directory -j$(J) build/guest/guest.qcow2 programs
 	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(TESTS) $(PAGES) $(REPLAY))
 
-test-api: all test-images $(ROUTES)
+test-api: all build/guest/guest.qcow2 $(ROUTES)
 	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(API))
 
 ## test-api-san: the API tests that stress the program most, on one built with AddressSanitizer and UndefinedBehaviorSanitizer

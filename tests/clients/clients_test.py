@@ -2,6 +2,7 @@
 """Stock S3, Swift and NBD clients, and a Linux guest, do real work against a real cloud; every byte is compared.
 
   clients_test.py [NAME]...      (default: all of aws boto3 s3cmd rclone-s3 rclone-swift s3fs restic swift nbd guest)
+  clients_test.py boot-time      compares boots from a volume and from a file, which takes minutes
 
 A client that is not installed is skipped, and so is s3fs where there is no FUSE."""
 import filecmp
@@ -340,6 +341,7 @@ CLIENTS = {   # Name: program that must be there (None: checked inside), functio
     's3fs': ('s3fs', test_s3fs, False), 'restic': ('restic', test_restic, False), 'swift': ('swift', test_swift, True),
     'nbd': ('nbdcopy', lambda b, cloud: nbd_work.test_nbd(report, b, cloud), True),
     'guest': (None, lambda b, cloud: guest_work.test_guest(report, b, cloud), True),
+    'boot-time': (None, lambda b, cloud: guest_work.test_boot_time(report, b, cloud), True),
 }
 
 
@@ -354,7 +356,7 @@ def installed(program):
 
 
 def main():
-    names = sys.argv[1:] or list(CLIENTS)
+    names = sys.argv[1:] or [name for name in CLIENTS if name != 'boot-time']
     with Cloud() as cloud:
         for name in names:
             program, function, wants_cloud = CLIENTS[name]

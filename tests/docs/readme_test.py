@@ -1,5 +1,7 @@
 #!/usr/bin/env tests/python
-"""Runs the commands of the README and the quickstart as written, with default ports, and boots Debian by them.
+"""Runs the commands of the README and the quickstart as written, with default ports.
+
+  readme_test.py [--server]     also boots Debian by them, which takes minutes
 
 They run in a directory of links to this tree, so `make` finds everything built and ./data is a new one."""
 import os
@@ -16,6 +18,7 @@ from testkit.terminal import Terminal
 
 QUICKSTART = TOP + '/docs/quickstart.md'
 BANNER_LINES = 20
+SERVER = '--server' in sys.argv
 # Other tests are running the program, so it must not be rebuilt. The test is root already.
 PRELUDE = '''sudo() { "$@"; }
 make() { command make -o build/guest/debian.qcow2 MAKE='make -o bin/ringstack' "$@"; }
@@ -38,6 +41,9 @@ def follow_the_pages(report, terminal):
         check(all(text in output for text in ('hello, ring', '"hello.txt"', 'read 1048576/1048576')), output)
     with report.test('quickstart: its first server is that of the README'):
         check(commands(QUICKSTART, 'First server') == ''.join(first_server.COMMANDS).replace('. data/openrc\n', ''))
+
+
+def boot_debian(report, terminal):
     with report.test('readme: Debian boots with SSH, hostname, user-data, a grown disk, the MTU and a volume'):
         terminal.run(''.join(first_server.COMMANDS))
         first_server.check_guest(terminal, int(terminal.run('openstack network show private -f value -c mtu')))
@@ -54,8 +60,8 @@ def check_output(terminal, log):
 
 
 def main():
-    if sys.argv[1:] != ['--isolated']:
-        os.execv(TOP + '/tools/isolate', ['isolate', os.path.abspath(__file__), '--isolated'])
+    if '--isolated' not in sys.argv:
+        os.execv(TOP + '/tools/isolate', ['isolate', os.path.abspath(__file__), '--isolated', *sys.argv[1:]])
     report = Report()
     with tempfile.TemporaryDirectory(prefix='ringstack-test-') as clone:
         for name in ('Makefile', 'tools', 'tests', 'dashboard', 'cmd', 'bin', 'build'):
@@ -70,15 +76,19 @@ def main():
             check(cloud.poll() is None, log.read_text())
             with Terminal(clone) as terminal:
                 follow_the_pages(report, terminal)
+                if SERVER:
+                    boot_debian(report, terminal)
         finally:
             if cloud.poll() is None:
                 os.killpg(cloud.pid, signal.SIGINT)
                 cloud.wait(120)
         with report.test('readme: the terminal gets a banner and the warnings, and the log file gets everything'):
             check_output(log.read_text(), Path(clone, 'data/ringstack.log').read_text())
-        consoles = ''.join(path.read_text(errors='replace') for path in Path(clone).glob('data/servers/log/guests/*'))
-        with report.test('readme: Ctrl-C lets the guest shut down'):
-            check('reboot: Power down' in consoles, consoles[-2000:])
+        if SERVER:
+            with report.test('readme: Ctrl-C lets the guest shut down'):
+                logs = Path(clone).glob('data/servers/log/guests/*')
+                consoles = ''.join(path.read_text(errors='replace') for path in logs)
+                check('reboot: Power down' in consoles, consoles[-2000:])
     report.exit()
 
 

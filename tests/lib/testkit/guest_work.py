@@ -171,8 +171,7 @@ def killed_hosts(b, image):
 
 
 def test_guest(report, b, cloud):
-    tests = (('guest: from a clone of a volume to the login prompt', lambda: boot_times(b, cloud, Api(cloud), image)),
-             ('guest: works on when the server is killed', lambda: killed_server(b, cloud, image)),
+    tests = (('guest: works on when the server is killed', lambda: killed_server(b, cloud, image)),
              ('guest: works on when storage hosts are killed', lambda: killed_hosts(b, image)))
     absent = guest_vm.missing()
     if absent:
@@ -186,3 +185,10 @@ def test_guest(report, b, cloud):
     for name, function in tests if os.path.exists(b.path('tools')) else ():
         with report.test(name):
             function()
+
+
+def test_boot_time(report, b, cloud):
+    with report.test('guest: from a clone of a volume to the login prompt'):
+        image = b.path('guest.raw')
+        guest_vm.build_image(image)
+        boot_times(b, cloud, Api(cloud), image)
