@@ -55,6 +55,23 @@ def test_progress(folder):
     check(run.returncode == 0 and lines[-1] == '2 passed, 0 failed, 0 skipped\n', lines)
 
 
+def test_cluster_order(folder):
+    """small clusters run two at a time after the other programs, and ten hosts alone after them"""
+    def marks(name, after, meets):
+        return program(folder, name, f'''
+            with report.test('in its turn'):
+                check(all(os.path.exists('{folder}/ended-' + other) for other in {after}))
+                open('{folder}/began-{Path(name).stem}', 'w').close()
+                until('the other runs', lambda: os.path.exists('{folder}/began-{meets}'), 60)
+                open('{folder}/ended-{Path(name).stem}', 'w').close()''')
+    Path(folder, 'tests').mkdir()
+    programs = [marks('cluster/cluster_test.py', ['a', 'b'], 'cluster_test'), marks('cluster/a.py', ['plain'], 'b'),
+                marks('cluster/b.py', ['plain'], 'a'), marks('plain', [], 'plain')]
+    with runner(folder, '--jobs', '4', *programs) as run:
+        text = run.stdout.read()
+    check(text.endswith('4 passed, 0 failed, 0 skipped\n'), text)
+
+
 def test_silent_failure(folder):
     """a program that dies after its last case fails the run"""
     text = fails(folder, "with report.test('a'): pass\nos._exit(3)", '1 passed, 1 failed, 0 skipped')
