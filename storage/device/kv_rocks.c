@@ -252,6 +252,7 @@ WAITS static int rocks_open(struct env *env, const char *path, const struct kv_o
         return error_set(err, -ENOMEM, "no memory for an index");
     snprintf(r->path, sizeof r->path, "%s", path);
     r->read_only = o->read_only;
+    r->checked_kind = o->checked_kind;
     pthread_mutex_init(&r->protecting, NULL);
     pthread_mutex_init(&r->repairing, NULL);
     r->queue = io_queue_ref(io_queue_find(env, path));
@@ -405,50 +406,13 @@ struct scan_job {
     char         *error;
 };
 
-static bool in_range(const struct scan_job *job, struct slice key)
+static void scan_once(struct scan_job *job, rocksdb_readoptions_t *options, struct progress *progress)
 {
-    if (job->reverse)
-        return slice_compare(key, job->from) >= 0;
-    return job->to.size == 0 || slice_compare(key, job->to) < 0;
-}
+    rocksdb_iterator_t *it = rocks_iterate(job->rocks, options, job->from, job->to, job->reverse);
+    struct slice        key, value;
 
-/* Without a bound, the step past the last key of a range walks over every deleted key behind it. */
-static rocksdb_readoptions_t *bounded(const struct scan_job *job)
-{
-    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
-
-    rocksdb_readoptions_set_verify_checksums(options, 1);
-    if (job->reverse && job->from.size)
-        rocksdb_readoptions_set_iterate_lower_bound(options, (const char *)job->from.data, job->from.size);
-    if (!job->reverse && job->to.size)
-        rocksdb_readoptions_set_iterate_upper_bound(options, (const char *)job->to.data, job->to.size);
-    return options;
-}
-
-static void scan_once(struct scan_job *job, const rocksdb_snapshot_t *snapshot, struct progress *progress)
-{
-    rocksdb_readoptions_t *options = bounded(job);
-    struct slice           key, value;
-
-    rocksdb_readoptions_set_snapshot(options, snapshot);
-    rocksdb_iterator_t *it = rocksdb_create_iterator(job->rocks->db, options);
-    if (!job->reverse) {
-        rocksdb_iter_seek(it, job->from.size ? (const char *)job->from.data : "", job->from.size);
-    } else if (job->to.size == 0) {
-        rocksdb_iter_seek_to_last(it);
-    } else {
-        rocksdb_iter_seek_for_prev(it, (const char *)job->to.data, job->to.size);
-        /* 'to' itself is outside. */
-        if (rocksdb_iter_valid(it)) {
-            key.data = (const uint8_t *)rocksdb_iter_key(it, &key.size);
-            if (slice_equal(key, job->to))
-                rocksdb_iter_prev(it);
-        }
-    }
     while (rocksdb_iter_valid(it)) {
         key.data = (const uint8_t *)rocksdb_iter_key(it, &key.size);
-        if (!in_range(job, key))
-            break;
         value.data = (const uint8_t *)rocksdb_iter_value(it, &value.size);
         if (!job->visit(job->arg, key, value))
             break;
@@ -460,16 +424,37 @@ static void scan_once(struct scan_job *job, const rocksdb_snapshot_t *snapshot, 
     }
     rocksdb_iter_get_error(it, &job->error);
     rocksdb_iter_destroy(it);
-    rocksdb_readoptions_destroy(options);
+}
+
+/* Visits a damaged value as empty, if its owner can tell. Returns whether the scan goes on. */
+static bool pass_unreadable(struct scan_job *job, rocksdb_readoptions_t *options, struct progress *progress)
+{
+    uint8_t bytes[KV_KEY_MAX + 1];
+
+    if (!job->rocks->checked_kind || !rocks_is_value_damage(job->error))
+        return false;
+    progress_narrow(progress, job->reverse, &job->from, &job->to);
+    struct slice key = rocks_find_unreadable(job->rocks, options, job->from, job->to, job->reverse, bytes);
+    if (!rocks_is_checked(job->rocks, key))
+        return false;
+    rocksdb_free(job->error);
+    job->error = NULL;
+    progress_note(progress, key);
+    return job->visit(job->arg, key, SLICE(""));
 }
 
 /* An iterator that has met damage is of no further use. The snapshot lets its successor see the same. */
 static void scan_repairing(struct scan_job *job, const rocksdb_snapshot_t *snapshot, struct progress *progress)
 {
+    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
+
+    rocksdb_readoptions_set_verify_checksums(options, 1);
+    rocksdb_readoptions_set_snapshot(options, snapshot);
     do {
         progress_narrow(progress, job->reverse, &job->from, &job->to);
-        scan_once(job, snapshot, progress);
-    } while (rocks_repair(job->rocks, &job->error, &progress->tries));
+        scan_once(job, options, progress);
+    } while (pass_unreadable(job, options, progress) || rocks_repair(job->rocks, &job->error, &progress->tries));
+    rocksdb_readoptions_destroy(options);
 }
 
 static void scan_work(void *arg)
@@ -532,7 +517,9 @@ static void ranges_work(void *arg)
             progress_note(&progress, key);
         }
         rocksdb_iter_get_error(it, &job->error);
-        if (!rocks_repair(job->rocks, &job->error, &progress.tries))
+        if (rocks_is_value_damage(job->error))
+            rocksdb_free(job->error);   /* The scan below meets it again. */
+        else if (!rocks_repair(job->rocks, &job->error, &progress.tries))
             continue;
         struct scan_job rest = { .rocks = job->rocks, .from = r->from, .to = r->to, .visit = job->visit, .arg = r->arg };
         rocksdb_iter_destroy(it);

@@ -31,6 +31,7 @@ struct lookup {
     char *error;
     int64_t took_ns;
     bool called, done;
+    bool unreadable; /* The first key's value is damaged, and its owner will notice. */
     int rc;
 };
 
@@ -43,6 +44,7 @@ static rocksdb_pinnableslice_t *get_next(struct lookup *l, const rocksdb_readopt
 
 static int take_error(struct lookup *l)
 {
+    l->unreadable = l->found == 0 && rocks_is_checked(l->rocks, l->key[0]) && rocks_is_value_damage(l->error);
     int rc = rocks_code(l->error, NULL);
 
     l->error = NULL;
@@ -185,6 +187,10 @@ WAITS int rocks_look_up(struct rocks *r, const struct slice *key, uint32_t count
     struct lookup l = {.rocks = r, .owner = task_self(), .key = key, .count = count};
     int rc = look_up(&l, likely);
 
+    if (l.unreadable) {
+        ret_value[0] = SLICE("");
+        return 0;
+    }
     if (rc == 0 && l.found == 0)
         return -ENOENT;
     for (uint32_t i = 0; i < l.found; i++) {

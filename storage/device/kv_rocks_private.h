@@ -57,6 +57,7 @@ struct rocks {
     uint64_t deletions_kept; /* By the last compaction for their sake. */
     atomic_bool stopping;
     bool read_only, reopening;
+    uint8_t checked_kind; /* See kv_options. */
     uint32_t users; /* Calls between rocks_enter() and rocks_leave(). */
     struct waitq unused_q;
     pthread_mutex_t protecting, repairing;
@@ -93,6 +94,7 @@ void rocks_deleted_free(struct rocks *r);
 /* --- Damaged tables (kv_rocks_repair.c). On a worker, except for the first. --- */
 
 bool rocks_is_damage(const char *error);
+bool rocks_is_value_damage(const char *error); /* Of a single value in a blob file, which its owner restores. */
 /* Gives about so many bytes of tables the parity files that they lack. */
 void rocks_protect(struct rocks *r, uint64_t bytes);
 /* Repairs what the error, if any, complains of. True: it is freed, and the call is worth repeating. '*io_tries' begins at 0. */
@@ -100,5 +102,18 @@ bool rocks_repair(struct rocks *r, char **io_error, uint32_t *io_tries);
 rocksdb_t *rocks_open_repairing(struct rocks *r, bool read_only, char **ret_error);
 /* After a write was refused with this error, which is freed. Keeps the content. Nobody else may use 'db' meanwhile. */
 int rocks_reopen(struct rocks *r, char *error);
+
+/* --- Damaged values (kv_rocks_unreadable.c). --- */
+
+static inline bool rocks_is_checked(const struct rocks *r, struct slice key)
+{
+    return r->checked_kind && key.size && key.data[0] == r->checked_kind;
+}
+/* On a worker: at the first key of [from, to), or the last. 'options' gets the bounds, which must outlive it. */
+rocksdb_iterator_t *rocks_iterate(struct rocks *r, rocksdb_readoptions_t *options, struct slice from,
+                                  struct slice to, bool reverse);
+/* The key at which that would be, if its value is damaged; else empty. */
+struct slice rocks_find_unreadable(struct rocks *r, rocksdb_readoptions_t *options, struct slice from,
+                                   struct slice to, bool reverse, uint8_t key[KV_KEY_MAX + 1]);
 
 #endif

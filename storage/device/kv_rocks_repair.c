@@ -61,8 +61,7 @@ static uint64_t table_named(const char *error)
     return strtoull(at, NULL, 10);
 }
 
-/* Of a single value in a blob file, which its owner restores. */
-static bool is_value_damage(const char *error)
+bool rocks_is_value_damage(const char *error)
 {
     return rocks_is_damage(error) && !table_named(error) && strcasestr(error, "blob");
 }
@@ -75,7 +74,7 @@ static int repair(struct rocks *r, const char *error)
         return -E_LIMIT;
     if (table)
         return table_parity_repair(r->path, table);
-    if (is_value_damage(error))
+    if (rocks_is_value_damage(error))
         return -E_CORRUPT;
     return table_parity_repair_all(r->path); /* Complaints about a footer name no file. */
 }
@@ -133,7 +132,7 @@ static int carry_deletion(void *arg, struct slice key)
         rocksdb_pinnableslice_destroy(value);
     else if (!error)
         rocksdb_writebatch_delete(c->changes, (const char *)key.data, key.size);
-    bool unreadable_value = is_value_damage(error);
+    bool unreadable_value = rocks_is_value_damage(error);
     int rc = rocks_code(error, NULL);
     return unreadable_value ? 0 : rc;
 }
@@ -186,7 +185,7 @@ static int reopen_with(struct rocks *r, rocksdb_writebatch_t *changes)
 
 int rocks_reopen(struct rocks *r, char *error)
 {
-    bool value_damaged = r->copied_values && is_value_damage(error);
+    bool value_damaged = r->copied_values && rocks_is_value_damage(error);
     uint32_t tries = 0;
 
     rocks_repair(r, &error, &tries);

@@ -144,14 +144,19 @@ def test_damaged_records(rack):
     check(client.call('PUT', '/rot')[0] == 201)
     for name, body in bodies.items():
         check(client.call('PUT', '/rot/' + name, body)[0] == 201)
+    bodies['long'], note = payload('long', 100), payload('note', 120).hex()
+    notes = {'X-Object-Meta-%d' % i: payload('note%d' % i, 120).hex() for i in range(12)}
+    check(client.call('PUT', '/rot/long', bodies['long'], {**notes, 'X-Object-Meta-Note': note})[0] == 201)
     with report.test('damaged metadata records come back from their replicas, and their drive stays in service'):
         b.stop()
         check(sum(spoil_records(drive, [b'head']) for drive in b.drives) == 1)
         check(sum(flip(drive + '/index/*.blob', bodies['inline'][2000:2032]) for drive in b.drives) == 1)
+        pieces = (note[at:at + 8].encode() for at in range(0, len(note), 8))   # The file may be compressed.
+        check(any(flip(drive + '/index/*.blob', piece) for piece in pieces for drive in b.drives))
         b.start()
         check(b.client().listing('rot') == sorted(bodies))
         a.command('scrub', 'start')
-        until('both are restored', lambda: b.counter('row_restored') == 2 and b.counter('row_damaged') == 0)
+        until('all are restored', lambda: b.counter('row_restored') == 3 and b.counter('row_damaged') == 0)
         rack.in_service()
         check('device.failed' not in b.log())
     with report.test('a flipped byte in a table of the index is repaired, and its drive stays in service'):

@@ -19,13 +19,15 @@ struct world {
     struct kv *kv;
     char path[128];
     uint32_t version[KEYS]; /* 0: deleted. */
+    uint8_t checked_kind;
     uint32_t next_reader;
     struct wait_group readers;
 };
 
 static void reopen(struct world *w, bool apart)
 {
-    struct kv_options options = {.write_buffer_bytes = BUFFER_BYTES, .values_apart = apart};
+    struct kv_options options = {
+        .write_buffer_bytes = BUFFER_BYTES, .values_apart = apart, .checked_kind = w->checked_kind};
 
     kv_close(w->kv);
     snprintf(w->path, sizeof w->path, "%s/index", w->t->dir);
@@ -198,6 +200,55 @@ static void damaged_value_task(void *arg)
     check_all(w);
 }
 
+struct seen {
+    uint32_t keys, empty_sum;
+};
+
+static bool see(void *arg, struct slice key, struct slice value)
+{
+    struct seen *seen = arg;
+    uint32_t n = 0;
+
+    for (size_t i = 1; i < key.size; i++)
+        n = n * 10 + key.data[i] - '0';
+    seen->keys++;
+    seen->empty_sum += value.size ? 0 : n;
+    return true;
+}
+
+static void checked_kind_task(void *arg)
+{
+    static const uint32_t damaged[] = {1, 500, 501, KEYS - 1};
+    struct seen forward = {0}, backward = {0}, between = {0}, ranges = {0};
+    struct kv_range halves[] = {{SLICE("d"), SLICE("d00501"), &ranges}, {SLICE("d00501"), SLICE("e"), &ranges}};
+    struct world *w = arg;
+    struct arena arena;
+    struct slice value;
+
+    fill(w, true);
+    reopen(w, true);
+    for (size_t i = 0; i < sizeof damaged / sizeof *damaged; i++)
+        damage_value(w, damaged[i]);
+    assert_int_equal(kv_scan(w->kv, SLICE("d"), SLICE("e"), false, see, &(struct seen){0}), -E_CORRUPT);
+
+    w->checked_kind = 'd';
+    reopen(w, true);
+    assert_int_equal(kv_scan(w->kv, SLICE_NONE, SLICE("e"), false, see, &forward), 0);
+    assert_int_equal(kv_scan(w->kv, SLICE_NONE, SLICE("e"), true, see, &backward), 0);
+    assert_int_equal(kv_scan_ranges(w->kv, halves, 2, see), 0);
+    assert_int_equal(forward.keys, KEYS);
+    assert_int_equal(forward.empty_sum, 1 + 500 + 501 + KEYS - 1);
+    assert_memory_equal(&backward, &forward, sizeof forward);
+    assert_memory_equal(&ranges, &forward, sizeof forward);
+    assert_int_equal(kv_scan(w->kv, SLICE("d00002"), SLICE("d00500"), true, see, &between), 0);
+    assert_int_equal(between.keys, 498);
+    assert_int_equal(between.empty_sum, 0);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    assert_int_equal(kv_get(w->kv, SLICE("d00500"), &arena, &value), 0);
+    assert_int_equal(value.size, 0);
+    arena_done(&arena);
+}
+
 static void nearly_full_task(void *arg)
 {
     struct world *w = arg;
@@ -276,6 +327,7 @@ int main(void)
         {"apart__overwritten_values_are_freed", run, NULL, NULL, overwritten_task},
         {"apart__a_nearly_full_drive_frees_in_small_steps", run, NULL, NULL, nearly_full_task},
         {"apart__a_damaged_value_only_holds_up_freeing", run, NULL, NULL, damaged_value_task},
+        {"apart__damaged_values_of_the_checked_kind_read_as_empty", run, NULL, NULL, checked_kind_task},
         {"apart__only_compressible_values_are_compressed", run, NULL, NULL, compression_task},
         {"apart__opens_with_or_without", run, NULL, NULL, either_way_task},
     };
