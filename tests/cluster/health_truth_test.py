@@ -189,11 +189,11 @@ def test_volumes(rack, bodies):
     disk.write(0, first)
     named = time.monotonic()
     with report.test('a proxy killed in the middle of a write leaves no alarm, and an intact volume'):
-        before = a.counter('blob_chunks_written')
+        before = a.counter('volume_bytes')   # Probes write too, but only a few bytes.
         b.freeze()
         c.freeze()
         disk.socket.sendall(struct.pack('>IHHQQI', 0x25609513, 0, 1, 7, 8 * MIB, MIB) + second)
-        until('its own drives have fragments', lambda: a.counter('blob_chunks_written') - before >= 2)
+        until('its own drives have fragments', lambda: a.counter('volume_bytes') - before >= 2 * MIB // 4)
         for machine in rack.machines:   # What is on its way to the others must never arrive.
             machine.kill()
         for start in [m.launch() for m in rack.machines]:
