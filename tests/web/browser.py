@@ -14,6 +14,7 @@ from testkit.cloud import until
 WAIT_S = int(os.environ.get('WEB_WAIT_S', 40))
 HERE = os.path.dirname(os.path.abspath(__file__))
 AXE = os.path.join(HERE, '../../dashboard/node_modules/axe-core/axe.min.js')
+HEADLESS_SHELL = '/usr/lib/chromium/chromium-headless-shell'   # Chromium without its own window and services, which cost CPU.
 PICTURES = os.environ.get('WEB_PICTURES')
 WIDE, NARROW = (1280, 800), (390, 800)
 
@@ -21,14 +22,15 @@ WIDE, NARROW = (1280, 800), (390, 800)
 class Browser:
     def __init__(self, url, downloads, width=1280, height=800):
         options = webdriver.ChromeOptions()
-        for argument in ('--headless=new', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage', '--lang=en',
+        options.binary_location = HEADLESS_SHELL
+        for argument in ('--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage', '--lang=en', '--accept-lang=en',
                          '--force-prefers-reduced-motion', '--disable-smooth-scrolling',   # Animations are drawn by the CPU.
                          '--window-size=%d,%d' % (width, height)):
             options.add_argument(argument)
         options.set_capability('goog:loggingPrefs', {'browser': 'ALL'})
-        options.add_experimental_option('prefs', {'download.default_directory': downloads, 'intl.accept_languages': 'en'})
         self.driver = webdriver.Chrome(options=options, service=Service('/usr/bin/chromedriver'))
         self.driver.set_script_timeout(120)
+        self.driver.execute_cdp_cmd('Browser.setDownloadBehavior', {'behavior': 'allow', 'downloadPath': downloads})
         self.findings, self.audited_pages, self.audited_dialogs = [], set(), set()
         with open(os.path.join(HERE, 'page.js')) as f:
             self.driver.execute_cdp_cmd('Page.addScriptToEvaluateOnNewDocument', {'source': f.read()})
