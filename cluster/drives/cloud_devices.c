@@ -352,6 +352,8 @@ void cloud_devices_metrics(void *ctx, struct text *text)
         text_add(text, slice_str(line));
         for (uint32_t i = 0; i < plan->device_count; i++) {
             const struct cloud_device *d = &plan->devices[i];
+            if (d->left)
+                continue;
             const struct device       *here = cloud->service ? storage_service_anywhere(cloud->service, d->id) : NULL;
             uint64_t size = here ? here->total_bytes : cloud->room[i].total_bytes, left = here ? here->free_bytes : cloud->room[i].free_bytes;
             struct pace_view  pace = cloud_device_pace(cloud, d->id);

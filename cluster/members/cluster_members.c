@@ -112,18 +112,20 @@ static int take_device(struct cloud *cloud, struct slice value, struct error *er
         settle_slots(plan);
         return 0;
     }
-    if ((!node && !first) || d->left)
+    if ((!node && !first) || (d->left && !d->slot))   /* One that left still tells that those before it in its slot are gone. */
         return 0;
     if (place == CLOUD_DEVICES_MAX)
         return error_set(err, -E_LIMIT, "more than %d drives", CLOUD_DEVICES_MAX);
     plan->devices[place] = (struct cloud_device) {
         .id = (uint16_t)d->id, .node = d->node, .region = node ? node->region : first->region, .zone = node ? node->zone : first->zone,
         .weight = first ? first->weight : d->weight, .host = node ? node->host : first->host, .path = first ? first->path : d->path, .slot = d->slot,
-        .size_bytes = d->size_bytes,
+        .size_bytes = d->size_bytes, .left = d->left,
     };
     plan->device_count += !carried;
     cloud->out[place][0] = '\0';   /* Of a drive that was carried: why its last machine missed it. */
     settle_slots(plan);
+    if (d->left)
+        return 0;
     log_info("cloud.member", "device=%u node=%u path=\"%s\"", d->id, d->node, d->path);
     return cloud->operable && d->node == plan->node_id && !is_taken(cloud, place) ? cloud->drive_added(cloud, place) : 0;
 }
