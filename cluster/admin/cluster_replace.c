@@ -37,7 +37,7 @@ struct swap {
     const struct new_member *member;  /* Its id is 0 until it is added. */
     const Rs__ClusterDevice **drives; /* All that the cluster ever had. */
     uint32_t drive_count;
-    uint32_t removed; /* From any builder. */
+    uint32_t removed; /* From any builder. Drained ones do not count: they need no successor. */
 };
 
 WAITS static int read_drives(struct cloud *cloud, struct arena *arena, struct swap *swap, struct error *err)
@@ -84,9 +84,11 @@ static int swap_drives(void *ctx, struct builder *builder, struct error *err)
 
     for (uint32_t i = 0; i < swap->drive_count && rc == 0; i++) {
         const Rs__ClusterDevice *drive = swap->drives[i];
+        const struct ring_device *listed = builder_device(builder, (uint16_t)drive->id);
+        bool has_weight = listed && listed->weight > 0;
 
         if (drive->left || drive->node == swap->dead)
-            swap->removed += builder_remove(builder, (uint16_t)drive->id, NULL) == 0;
+            swap->removed += builder_remove(builder, (uint16_t)drive->id, NULL) == 0 && has_weight;
         else if (drive->node == node->id)
             rc = add_drive(builder, node, drive->id, drive->weight, err);
     }
