@@ -63,10 +63,11 @@ class Machine(Host):
         with open(self.dir + '/conf', 'w') as f:
             f.write(text.replace('[self]\n', '[self]\n' + lines))
 
-    def command(self, *args, status=0, timeout=COMMAND_S):
+    def command(self, *args, status=0, timeout=COMMAND_S, program=None):
         """Runs `ringstack ARGS --data DIR` here, with this machine's clock. status=None accepts any exit status."""
-        done = subprocess.run([*self.process.before, self.process.program, *map(str, args), '--data', self.data],
-                              capture_output=True, text=True, timeout=timeout, stdin=subprocess.DEVNULL)
+        words = [program or self.process.program, *map(str, args), '--data', self.data]
+        done = subprocess.run([*self.process.before, *words], capture_output=True, text=True, timeout=timeout,
+                              stdin=subprocess.DEVNULL)
         check(status in (None, done.returncode), 'ringstack %s on machine %d: exit status %d: %s%s' % (
             ' '.join(map(str, args)), self.node, done.returncode, done.stdout, done.stderr))
         return done
