@@ -37,7 +37,7 @@
     X(E_SYNTAX, 400, "malformed input")                                                            \
     X(E_CONFLICT, 409, "it conflicts with the current state")                                      \
     X(E_COMPACTED, 410, "history before this point is gone; start over")                           \
-    X(E_FENCED, 503, "this writer is shut out: a newer one took over, or its clock strayed")
+    X(E_FENCED, 503, "the write was refused because its writer is fenced")
 
 enum {
     E_BASE_ = 1000, /* Above every errno. */

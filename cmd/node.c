@@ -185,7 +185,7 @@ static int parse_plan(struct cloud_plan *plan, struct config *config, struct err
     TRY(parse_etcd(plan, config, err));
     TRY(cloud_read_webhooks(plan, config, err));
     /* With an operator's etcd one node has the CA's key, and the cluster has to outlive it. */
-    TRY(config_u64(config_find(config, "tls", ""), "lifetime", plan->etcd.members && !plan->etcd_own ? CA_DAYS * 24 * 3600 : CA_LIFETIME_S, 10,
+    TRY(config_seconds(config_find(config, "tls", ""), "lifetime", plan->etcd.members && !plan->etcd_own ? CA_DAYS * 24 * 3600 : CA_LIFETIME_S, 10,
                    CA_DAYS * 24 * 3600, &plan->certificate_lifetime_s, err));
     if (!plan->etcd.members && plan->control != (plan->node_id == plan->control_node))
         return error_set(err, -E_SYNTAX, "the control role belongs to node %u (control-node), and to it alone", plan->control_node);

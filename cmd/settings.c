@@ -148,7 +148,7 @@ static const struct setting settings[] = {
      .more = "Applied only at the cloud's first start, but must be readable at every start"},
     {"policy-file", DEV, "authorization rules that override the built-in ones; see 'ringstack policy'", TEXT(P.policy_file, "FILE", NULL),
      .more = "[Security](../operations/security.md#authorization-policy) has the format"},
-    {"password-rules", DEV, "account lockout and password reuse: 'failures=N lock=SECONDS history=N'", TEXT(P.password_rules, "RULES", NULL),
+    {"password-rules", DEV, "account lockout and password reuse: 'failures=N lock=TIME history=N'", TEXT(P.password_rules, "RULES", NULL),
      .more = "`failures=6 lock=1800 history=5` locks a user for 1,800 seconds after six failed logins, and forbids reusing the last five passwords. Each part is optional"},
     {"access-log", DEV, "log each Swift and S3 request", SWITCH(P.access_log, true), .more = "The other APIs always log requests"},
     {"trusted-proxy", DEV, "reverse proxies whose X-Forwarded-* headers count", LIST(cloud_add_trusted_proxy, "CIDR"),
