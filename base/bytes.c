@@ -87,16 +87,6 @@ WRITE(u16be, uint16_t)
 WRITE(u32be, uint32_t)
 WRITE(u64be, uint64_t)
 
-void bytes_put_slice32(struct bytes_writer *writer, struct slice s)
-{
-    if (s.size > UINT32_MAX) {
-        writer->failed = true;
-        return;
-    }
-    bytes_put_u32le(writer, (uint32_t)s.size);
-    bytes_put(writer, s.data, s.size);
-}
-
 void bytes_put_slice16(struct bytes_writer *writer, struct slice s)
 {
     if (s.size > UINT16_MAX) {

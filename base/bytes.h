@@ -64,7 +64,6 @@ void bytes_put_u64le(struct bytes_writer *writer, uint64_t v);
 void bytes_put_u16be(struct bytes_writer *writer, uint16_t v);
 void bytes_put_u32be(struct bytes_writer *writer, uint32_t v);
 void bytes_put_u64be(struct bytes_writer *writer, uint64_t v);
-void bytes_put_slice32(struct bytes_writer *writer, struct slice s);
 void bytes_put_slice16(struct bytes_writer *writer, struct slice s);
 
 #endif

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "base/typed.h"
 
 struct config_key {
@@ -353,17 +354,7 @@ int config_path(struct config_section *section, const char *key, const char *fal
 
 bool config_parse_u64(const char *text, uint64_t *ret_value)
 {
-    uint64_t v = 0;
-
-    if (!*text)
-        return false;
-    for (; *text; text++) {
-        if (*text < '0' || *text > '9' || __builtin_mul_overflow(v, 10, &v) ||
-            __builtin_add_overflow(v, (uint64_t)(*text - '0'), &v))
-            return false;
-    }
-    *ret_value = v;
-    return true;
+    return slice_u64(slice_str(text), ret_value);
 }
 
 static int number(struct config_section *section, const char *key, uint64_t fallback, uint64_t min, uint64_t max,
@@ -391,12 +382,6 @@ int config_u64(struct config_section *section, const char *key, uint64_t fallbac
                uint64_t *ret_value, struct error *err)
 {
     return number(section, key, fallback, min, max, typed_integer, "digits only", "", ret_value, err);
-}
-
-int config_size(struct config_section *section, const char *key, uint64_t fallback, uint64_t min, uint64_t max,
-                uint64_t *ret_value, struct error *err)
-{
-    return number(section, key, fallback, min, max, typed_size, "a size such as 512M or 4G", " bytes", ret_value, err);
 }
 
 int config_mib(struct config_section *section, const char *key, uint64_t fallback, uint64_t min, uint64_t max,

@@ -19,7 +19,6 @@ GAUGE(conn_open, "Connections open now.");
 
 enum {
     CALLS_WITHOUT_WAIT = 16,
-    IOV_PIECES = 64,
     SEND_ON_LOOP_MAX = 128 * 1024,   /* Copying more into the socket would hold up the others. */
     ACCEPT_PAUSE_MS = 100
 };
@@ -353,7 +352,7 @@ int conn_read(struct conn *conn, void *data, size_t capacity, int64_t deadline, 
     }
 }
 
-static size_t iov_total(const struct iovec *iov, int count)
+size_t iov_total(const struct iovec *iov, int count)
 {
     size_t size = 0;
     for (int i = 0; i < count; i++)
@@ -362,11 +361,11 @@ static size_t iov_total(const struct iovec *iov, int count)
 }
 
 /* Fills 'rest' with what follows after 'skip' bytes, as far as it has room. */
-static int iov_after(const struct iovec *iov, int count, size_t skip, struct iovec rest[IOV_PIECES])
+int iov_after(const struct iovec *iov, int count, size_t skip, struct iovec rest[ENV_IOV_MAX])
 {
     int n = 0;
 
-    for (int i = 0; i < count && n < IOV_PIECES; i++) {
+    for (int i = 0; i < count && n < ENV_IOV_MAX; i++) {
         if (skip >= iov[i].iov_len) {
             skip -= iov[i].iov_len;
             continue;
@@ -418,7 +417,7 @@ WAITS static ssize_t send_some(struct conn *conn, const struct msghdr *message, 
 int conn_write(struct conn *conn, const struct iovec *iov, int count, int64_t deadline)
 {
     size_t       total = iov_total(iov, count), sent = 0;
-    struct iovec rest[IOV_PIECES];
+    struct iovec rest[ENV_IOV_MAX];
 
     int rc = conn_breathe(conn, deadline);
     if (rc != 0)
@@ -431,7 +430,7 @@ int conn_write(struct conn *conn, const struct iovec *iov, int count, int64_t de
         rc = poller_wait_writable(&conn->pfd, deadline);
         if (rc != 0)
             return rc;
-        if (sent > 0 || count > IOV_PIECES) {
+        if (sent > 0 || count > ENV_IOV_MAX) {
             message.msg_iovlen = (size_t)iov_after(iov, count, sent, rest);
             message.msg_iov = rest;
         }

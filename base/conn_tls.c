@@ -10,7 +10,6 @@
 #include <openssl/x509.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -218,12 +217,10 @@ struct tls_call {
     SSL *ssl;
     int  result;    /* As the call returned it. */
     int  error;     /* SSL_get_error(). */
-    int  sys_errno;
 };
 
 static void call_note(struct tls_call *call, int result)
 {
-    call->sys_errno = errno;
     call->result = result;
     call->error = SSL_get_error(call->ssl, result);
     /* The stream ended without the goodbye of TLS: cut off, as far as anybody can tell. */

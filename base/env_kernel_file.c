@@ -4,10 +4,8 @@
  * that leaves over, and all else, is a worker's. A read whose bytes are in the page
  * cache is answered on the loop thread, at once (RWF_NOWAIT). FILE_DIRECT falls back to the page cache where
  * the file system refuses O_DIRECT; durability is the same. */
-#include <assert.h>
 #include <fcntl.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -54,31 +52,6 @@ struct file_job {
 /* Read by the kernel only, so its pages stay the shared zero page. */
 static uint8_t zeros[ZERO_PIECE] __attribute__((aligned(4096)));
 
-static size_t iov_bytes(const struct iovec *iov, int count)
-{
-    size_t size = 0;   /* env.c checked that the sum fits. */
-    for (int i = 0; i < count; i++)
-        size += iov[i].iov_len;
-    return size;
-}
-
-/* The rest of 'iov' after 'skip' bytes; returns how many pieces. */
-static int iov_rest(const struct iovec *iov, int count, size_t skip, struct iovec rest[ENV_IOV_MAX])
-{
-    int n = 0;
-
-    for (int i = 0; i < count; i++) {
-        if (skip >= iov[i].iov_len) {
-            skip -= iov[i].iov_len;
-            continue;
-        }
-        rest[n].iov_base = (uint8_t *)iov[i].iov_base + skip;
-        rest[n++].iov_len = iov[i].iov_len - skip;
-        skip = 0;
-    }
-    return n;
-}
-
 /* After a short read. Asking once more would be no way to know: a direct read
  * must not start at an end that is not aligned. */
 static bool at_end(const struct file_job *job)
@@ -90,7 +63,7 @@ static bool at_end(const struct file_job *job)
 /* Moves all bytes, or up to the end of the file, from 'job->done' on. */
 static int move_all(struct file_job *job)
 {
-    size_t       size = iov_bytes(job->iov, job->count);
+    size_t       size = iov_total(job->iov, job->count);
     struct iovec rest[ENV_IOV_MAX];
 
     if (job->op == OP_READ && job->done > 0 && at_end(job))
@@ -102,7 +75,7 @@ static int move_all(struct file_job *job)
         ssize_t             n;
 
         if (job->done > 0) {
-            count = iov_rest(job->iov, job->count, job->done, rest);
+            count = iov_after(job->iov, job->count, job->done, rest);
             iov = rest;
         }
         if (job->op == OP_READ)
@@ -204,10 +177,10 @@ WAITS static int move_by_uring(struct file *file, struct file_job *job)
     struct iovec        rest[ENV_IOV_MAX];
     const struct iovec *iov = job->iov;
     int                 count = job->count;
-    size_t              left = iov_bytes(job->iov, job->count) - job->done;
+    size_t              left = iov_total(job->iov, job->count) - job->done;
 
     if (job->done > 0) {
-        count = iov_rest(job->iov, job->count, job->done, rest);
+        count = iov_after(job->iov, job->count, job->done, rest);
         iov = rest;
     }
     if (left == 0 || left > UINT32_MAX / 2)
@@ -365,7 +338,7 @@ static bool read_cached(struct kernel_file *file, struct file_job *job, size_t s
     job->done = (size_t)n;
     if (job->done < size && n > 0) {
         /* The end of the file, or of what is cached? */
-        int count = iov_rest(job->iov, job->count, job->done, rest);
+        int count = iov_after(job->iov, job->count, job->done, rest);
         n = preadv2(file->fd, rest, count, (off_t)(job->offset + job->done), RWF_NOWAIT);
         if (n > 0)
             job->done += (size_t)n;
@@ -376,7 +349,7 @@ static bool read_cached(struct kernel_file *file, struct file_job *job, size_t s
 int kernel_file_read(struct file *file, const struct iovec *iov, int count, uint64_t offset, size_t *ret_size)
 {
     struct file_job job = { .op = OP_READ, .iov = iov, .count = count, .offset = offset };
-    size_t          size = iov_bytes(iov, count);
+    size_t          size = iov_total(iov, count);
     int             rc = check_aligned(file_of(file), iov, count, offset);
 
     if (rc != 0)

@@ -81,5 +81,7 @@ WAITS int kernel_unlink(struct env *env, const char *path);
 WAITS int kernel_list(struct env *env, const char *path, struct env_entry **ret_entries, uint32_t *ret_count);
 WAITS int kernel_sync_dir(struct env *env, const char *path);
 WAITS int kernel_space(struct env *env, const char *path, uint64_t *ret_free, uint64_t *ret_total);
+int iov_after(const struct iovec *iov, int count, size_t skip, struct iovec rest[ENV_IOV_MAX]);
+size_t iov_total(const struct iovec *iov, int count);
 
 #endif

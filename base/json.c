@@ -30,3 +30,28 @@ struct slice json_text(const json_t *object, const char *name, bool *ret_bad)
     }
     return slice_of(json_string_value(member), json_string_length(member));
 }
+
+const char *json_text_of(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text ? text : "";
+}
+
+json_t *json_texts(char *const *texts, size_t count)
+{
+    json_t *array = json_array();
+
+    for (size_t i = 0; i < count; i++)
+        json_array_append_new(array, json_string(texts[i]));
+    return array;
+}
+
+bool json_has_text(const json_t *array, const char *text)
+{
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        const char *one = json_string_value(json_array_get(array, i));
+        if (one && strcmp(one, text) == 0)
+            return true;
+    }
+    return false;
+}

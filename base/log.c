@@ -3,7 +3,6 @@
  * The settings are process-wide, like the stderr they describe. */
 #include "base/log.h"
 
-#include <ctype.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>

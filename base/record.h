@@ -20,6 +20,8 @@ static inline ProtobufCBinaryData pb_data(struct slice s)
 
 /* NULL: malformed, or no memory. */
 void             *record_unpack(struct arena *arena, const ProtobufCMessageDescriptor *type, struct slice bytes);
+/* The same with its type: RECORD_UNPACK(arena, rs__part, bytes). */
+#define RECORD_UNPACK(arena, name, bytes) ((__typeof__(name##__unpack(NULL, 0, NULL)))record_unpack(arena, &name##__descriptor, bytes))
 /* A deep copy; NULL without memory. */
 void             *record_copy(struct arena *arena, const ProtobufCMessage *record);
 struct slice      record_pack(struct arena *arena, const ProtobufCMessage *record);   /* data NULL without memory. */

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "base/counter.h"
-#include "base/log.h"
 #include "base/rpc_private.h"
 
 COUNTER(rpc_serving_refused, "Calls that came in while too many handlers ran, or while the node was stopping.");

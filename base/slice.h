@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
+#include <strings.h>
 
 struct slice {
     const uint8_t *data;   /* May be NULL when size is 0. */
@@ -49,6 +50,44 @@ static inline bool slice_starts(struct slice s, struct slice prefix)
 static inline struct slice slice_from(struct slice s, size_t from)
 {
     return slice_of(s.data ? s.data + from : NULL, s.size - from);
+}
+
+static inline bool slice_is(struct slice s, const char *text) { return slice_equal(s, slice_str(text)); }
+/* 'texts' ends with NULL. */
+static inline bool slice_is_one_of(struct slice s, const char *const *texts)
+{
+    while (*texts && !slice_is(s, *texts))
+        texts++;
+    return *texts != NULL;
+}
+
+/* Comparisons that ignore the case of ASCII letters. */
+static inline bool slice_equal_nocase(struct slice a, struct slice b)
+{
+    return a.size == b.size && (a.size == 0 || strncasecmp((const char *)a.data, (const char *)b.data, a.size) == 0);
+}
+static inline bool slice_is_nocase(struct slice s, const char *text) { return slice_equal_nocase(s, slice_str(text)); }
+static inline bool slice_starts_nocase(struct slice s, struct slice prefix)
+{
+    return s.size >= prefix.size && slice_equal_nocase(slice_of(s.data, prefix.size), prefix);
+}
+
+/* What comes before the first 'mark', or all there is; '*rest' becomes what follows. */
+static inline struct slice slice_cut(struct slice *rest, char mark)
+{
+    const uint8_t *at = rest->size ? memchr(rest->data, mark, rest->size) : NULL;
+    struct slice   part = slice_of(rest->data, at ? (size_t)(at - rest->data) : rest->size);
+
+    *rest = slice_from(*rest, part.size + (at != NULL));
+    return part;
+}
+
+/* Copies it to 'out', which has room; returns the end. */
+static inline uint8_t *slice_put(uint8_t *out, struct slice s)
+{
+    if (s.size)
+        memcpy(out, s.data, s.size);
+    return out + s.size;
 }
 
 static inline bool size_add(size_t a, size_t b, size_t *ret) { return !__builtin_add_overflow(a, b, ret); }

@@ -3,7 +3,6 @@
  * A visiting task has two records. Its own stays parked at home. A second one, the guest, is a task of the host
  * loop that runs on the same stack. The saved context passes between them by the loops' mailboxes. */
 #include <assert.h>
-#include <string.h>
 
 #include "base/sanitize.h"
 #include "base/task_private.h"

@@ -278,3 +278,36 @@ bool time_parse(struct slice text, uint64_t *ret_us)
     *ret_us = (uint64_t)s * 1000000 + (uint64_t)us;
     return true;
 }
+
+size_t texts_find(char *const *list, size_t count, const char *text)
+{
+    size_t i = 0;
+
+    while (i < count && strcmp(list[i], text) != 0)
+        i++;
+    return i;
+}
+
+bool texts_drop(char **list, size_t *count, const char *text)
+{
+    size_t kept = 0, before = *count;
+
+    for (size_t i = 0; i < before; i++)
+        if (strcmp(list[i], text) != 0)
+            list[kept++] = list[i];
+    *count = kept;
+    return kept < before;
+}
+
+int texts_add(struct arena *arena, char ***list, size_t *count, const char *text)
+{
+    char **more = arena_array(arena, char *, *count + 1);
+
+    if (!more)
+        return -ENOMEM;
+    if (*count)
+        memcpy(more, *list, *count * sizeof *more);
+    more[(*count)++] = (char *)(uintptr_t)text;
+    *list = more;
+    return 0;
+}

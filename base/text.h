@@ -5,7 +5,7 @@
 #ifndef BASE_TEXT_H
 #define BASE_TEXT_H
 
-#include "base/slice.h"
+#include "base/arena.h"
 
 struct text {
     char  *data;
@@ -29,5 +29,12 @@ bool slice_u64(struct slice text, uint64_t *ret);
 #define text_lit(text, literal) text_add((text), SLICE(literal))
 /* Does JSON text nest at most 'depth_max' deep? To be asked before jansson, which parses nesting by recursion, sees it. */
 bool json_is_flat(struct slice json, int depth_max);
+
+/* Lists of texts, as records have them. */
+size_t texts_find(char *const *list, size_t count, const char *text);   /* Its position; 'count' if it is not there. */
+static inline bool texts_have(char *const *list, size_t count, const char *text) { return texts_find(list, count, text) < count; }
+bool   texts_drop(char **list, size_t *count, const char *text);        /* False: it was not there. */
+/* Makes a longer list in the arena, which borrows 'text'. -ENOMEM. */
+int    texts_add(struct arena *arena, char ***list, size_t *count, const char *text);
 
 #endif

@@ -12,8 +12,8 @@
 
 const struct rest_api *cloud_api_at(uint32_t i)
 {
-    const struct rest_api *const apis[] = {cinder_api(),    glance_api(),  neutron_api(), nova_api(),
-                                           placement_api(), octavia_api(), barbican_api()};
+    const struct rest_api *const apis[] = {&cinder_api,    &glance_api,  neutron_api(), &nova_api,
+                                           &placement_api, &octavia_api, &barbican_api};
 
     return i < REST_COUNT(apis) ? apis[i] : NULL;
 }

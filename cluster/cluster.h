@@ -11,11 +11,8 @@
 
 #include "base/error.h"
 
-struct arena;
 struct cloud;
 struct rpc;
-struct slice;
-struct text;
 
 enum {
     NODE_VERSION_MAX = 32,

@@ -4,7 +4,6 @@
  * A closed loop: each of --concurrency workers has one request in flight. What
  * object 'number' holds follows from the number and --seed, so that any later
  * run can check every byte without stored checksums. */
-#include <ctype.h>
 #include <jansson.h>
 #include <math.h>
 #include <signal.h>
@@ -15,7 +14,6 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "base/config.h"
 #include "base/typed.h"
 #include "base/env_kernel.h"
 #include "base/log.h"

@@ -53,7 +53,8 @@ static uint64_t mix(uint64_t x)
     return x ^ (x >> 32);
 }
 
-uint64_t bench_content(const struct bench *b, uint64_t number, uint32_t generation)
+/* Object 'number' in its 'generation' is this many bytes from that place of the pool, wrapping. */
+static uint64_t bench_content(const struct bench *b, uint64_t number, uint32_t generation)
 {
     return mix(number + mix(b->options.seed + ((uint64_t)generation << 32) + 1)) % BENCH_POOL_BYTES;
 }

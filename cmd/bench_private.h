@@ -75,9 +75,6 @@ struct bench {
     int                  exit_status;
 };
 
-/* --- Content: object 'number' in its 'generation' is this many bytes from that place of the pool, wrapping. --- */
-uint64_t bench_content(const struct bench *b, uint64_t number, uint32_t generation);
-
 /* --- One connection. --- */
 struct bench_call {
     const char *method;

@@ -1,6 +1,5 @@
 /* cmd/bench_stats.c - latencies, and what the server's processes used. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

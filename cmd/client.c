@@ -210,9 +210,7 @@ json_int_t number_of(const json_t *object, const char *name)
 
 const char *string_of(const json_t *object, const char *name)
 {
-    const char *text = json_string_value(json_object_get(object, name));
-
-    return text ? text : "";
+    return json_text_of(object, name);
 }
 
 bool flag_of(const json_t *object, const char *name)

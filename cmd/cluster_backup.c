@@ -17,7 +17,6 @@
 #include "cmd/cluster_form.h"
 #include "cluster/cloud_private.h"
 #include "cluster/members/cluster_revive.h"
-#include "cmd/commands.h"
 #include "cluster/admin/handlers.h"
 #include "control/dump.h"
 

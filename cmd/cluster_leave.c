@@ -3,7 +3,6 @@
  * The steward moves the data, whether somebody waits here or not: who ends the command and runs it again goes on where it was. */
 #include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/daemon.h"
 #include "cluster/drives/stop.h"
 
 enum {
@@ -25,14 +26,6 @@ struct asking {
     int64_t deadline_ms, told_ms;
 };
 
-static int64_t now_ms(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 static void pause_ms(int64_t ms)
 {
     nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000}, NULL);
@@ -42,7 +35,7 @@ static int fetch_obstacles(struct asking *a)
 {
     json_t *status = NULL;
     int rc = client_call(a->client, "GET", "/cluster/stop-obstacles",
-                         stop_inquiry_request(&a->inquiry, now_ms()), &a->obstacles);
+                         stop_inquiry_request(&a->inquiry, daemon_now_ms()), &a->obstacles);
 
     a->old_node = rc == -ENOSYS;
     if (!a->old_node)
@@ -65,7 +58,7 @@ static int judge(struct asking *a)
     }
     if (stop_inquiry_needs_repair(a->obstacles))
         client_call(a->client, "GET", "/healing/status", NULL, &repair);
-    a->verdict = stop_inquiry_judge(&a->inquiry, a->obstacles, repair, now_ms());
+    a->verdict = stop_inquiry_judge(&a->inquiry, a->obstacles, repair, daemon_now_ms());
     a->deferred = a->verdict == STOP_SCAN && a->may_defer && !a->old_node;
     if (a->verdict == STOP_SCAN && !a->deferred)
         rc = client_call(a->client, "POST", "/healing/set", stop_scan_request(), NULL);
@@ -89,7 +82,7 @@ static int ask_once(struct asking *a)
     if (!a->obstacles)
         a->obstacles = stop_obstacles_new(a->inquiry.node);
     stop_note(a->obstacles, "causes", "%s", a->client->err.text);
-    stop_inquiry_reset(&a->inquiry, now_ms());
+    stop_inquiry_reset(&a->inquiry, daemon_now_ms());
     a->verdict = STOP_NO;
     return 0;
 }
@@ -117,20 +110,20 @@ static void print_lines(FILE *out, const char *before, const json_t *lines)
 
 static void tell_wait(struct asking *a)
 {
-    if (now_ms() - a->told_ms < TELL_MS)
+    if (daemon_now_ms() - a->told_ms < TELL_MS)
         return;
     json_t *causes = causes_of(a);
     print_lines(stderr, "waiting: ", causes);
     json_decref(causes);
-    a->told_ms = now_ms();
+    a->told_ms = daemon_now_ms();
 }
 
 static int inquire(struct asking *a)
 {
     int rc;
 
-    stop_inquiry_reset(&a->inquiry, now_ms());
-    while ((rc = ask_once(a)) == 0 && !a->deferred && now_ms() < a->deadline_ms) {
+    stop_inquiry_reset(&a->inquiry, daemon_now_ms());
+    while ((rc = ask_once(a)) == 0 && !a->deferred && daemon_now_ms() < a->deadline_ms) {
         if (a->verdict < STOP_CHECKING && !(a->verdict == STOP_NO && a->options->wait))
             break;
         if (a->options->wait)
@@ -149,8 +142,8 @@ static struct asking asking_of(struct client *client, const struct stop_options 
         .client = client,
         .options = options,
         .inquiry = {.node = (uint32_t)options->node, .allow_outage = options->allow_outage},
-        .deadline_ms = now_ms() + (options->wait ? wait_ms : STOP_ANSWER_MS),
-        .told_ms = now_ms() - TELL_MS};
+        .deadline_ms = daemon_now_ms() + (options->wait ? wait_ms : STOP_ANSWER_MS),
+        .told_ms = daemon_now_ms() - TELL_MS};
 }
 
 static void print_verdict(FILE *out, const struct asking *a)
@@ -278,7 +271,7 @@ json_t *cluster_begin_maintenance(struct client *client, const struct stop_optio
     a.accept_down = true;
     a.may_defer = !options->wait;
     while ((rc = inquire(&a)) == 0 && a.verdict == STOP_YES && (rc = take_turn(&a, &answer)) == -E_CONFLICT &&
-           options->wait && now_ms() < a.deadline_ms)
+           options->wait && daemon_now_ms() < a.deadline_ms)
         pause_ms((int64_t)(options->node % 8) *
                  STOP_POLL_MS); /* Two that both stepped back do not meet again. */
     if (a.deferred)

@@ -7,14 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/bytes.h"
 #include "base/cli.h"
 #include "base/env_kernel.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "base/record.h"
 #include "cmd/cluster_form.h"
-#include "cluster/cluster.h"
 #include "cmd/commands.h"
 #include "proto/object.pb-c.h"
 #include "storage/blob/blob_store_private.h"

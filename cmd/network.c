@@ -6,6 +6,7 @@
 
 #include "base/cli.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "cmd/commands.h"
 
@@ -98,13 +99,6 @@ static json_t *credentials(void)
     return json_pack("{s:{s:o, s:{s:o}}}", "auth", "identity", identity, "scope", "project", project);
 }
 
-static bool has_text(const json_t *object, const char *member, const char *wanted)
-{
-    const char *text = json_string_value(json_object_get(object, member));
-
-    return text && strcmp(text, wanted) == 0;
-}
-
 static const char *network_endpoint(const json_t *catalog)
 {
     const char *region = variable("OS_REGION_NAME"), *interface = variable("OS_INTERFACE");
@@ -112,10 +106,11 @@ static const char *network_endpoint(const json_t *catalog)
     for (size_t s = 0; s < json_array_size(catalog); s++) {
         const json_t *service = json_array_get(catalog, s),
                      *endpoints = json_object_get(service, "endpoints");
-        for (size_t i = 0; has_text(service, "type", "network") && i < json_array_size(endpoints); i++) {
+        for (size_t i = 0;
+             strcmp(json_text_of(service, "type"), "network") == 0 && i < json_array_size(endpoints); i++) {
             const json_t *endpoint = json_array_get(endpoints, i);
-            if (has_text(endpoint, "interface", interface ? interface : "public") &&
-                (!region || has_text(endpoint, "region", region)))
+            if (strcmp(json_text_of(endpoint, "interface"), interface ? interface : "public") == 0 &&
+                (!region || strcmp(json_text_of(endpoint, "region"), region) == 0))
                 return json_string_value(json_object_get(endpoint, "url"));
         }
     }
@@ -266,7 +261,7 @@ static int run_trace(int argc, char **argv)
     } else {
         print_trace(trace);
     }
-    status = has_text(trace, "verdict", "pass") ? 0 : EXIT_BLOCKED;
+    status = strcmp(json_text_of(trace, "verdict"), "pass") == 0 ? 0 : EXIT_BLOCKED;
     json_decref(answer);
     return status;
 }

@@ -59,7 +59,7 @@ int ring_read_builder(const char *path, struct builder **ret_builder, struct err
     return rc;
 }
 
-int ring_read_ring(const char *path, struct ring **ret_ring, struct error *err)
+static int ring_read_ring(const char *path, struct ring **ret_ring, struct error *err)
 {
     uint8_t *data;
     size_t   size;
@@ -72,7 +72,7 @@ int ring_read_ring(const char *path, struct ring **ret_ring, struct error *err)
     return rc;
 }
 
-int ring_edit_open(struct ring_edit *edit, const char *path, struct error *err)
+static int ring_edit_open(struct ring_edit *edit, const char *path, struct error *err)
 {
     int rc;
 
@@ -83,7 +83,7 @@ int ring_edit_open(struct ring_edit *edit, const char *path, struct error *err)
     return rc;
 }
 
-int ring_edit_save(struct ring_edit *edit, struct error *err)
+static int ring_edit_save(struct ring_edit *edit, struct error *err)
 {
     uint8_t *data;
     size_t   size;
@@ -96,7 +96,7 @@ int ring_edit_save(struct ring_edit *edit, struct error *err)
     return rc;
 }
 
-void ring_edit_close(struct ring_edit *edit)
+static void ring_edit_close(struct ring_edit *edit)
 {
     edit->builder = builder_free(edit->builder);
     if (edit->lock >= 0)

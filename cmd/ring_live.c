@@ -1,9 +1,7 @@
 /* cmd/ring_live.c - `ringstack ring` on a live cluster: what it asks for and prints. The work is in ring_calls.c. */
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/config.h"
 #include "base/typed.h"
 #include "cmd/client.h"
 #include "cmd/commands.h"

@@ -15,12 +15,7 @@ struct ring_edit {
     struct builder *builder;
 };
 
-int  ring_edit_open(struct ring_edit *edit, const char *path, struct error *err);
-int  ring_edit_save(struct ring_edit *edit, struct error *err);
-void ring_edit_close(struct ring_edit *edit);
-
 int ring_read_builder(const char *path, struct builder **ret_builder, struct error *err);
-int ring_read_ring(const char *path, struct ring **ret_ring, struct error *err);
 
 /* Whole texts only. Return false when 'text' is not such a number. */
 bool ring_number(const char *text, double *ret_value);

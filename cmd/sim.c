@@ -116,7 +116,6 @@ struct options {
     uint64_t    seed, count, steps, jobs;
     const char *scenario, *mutant;
     bool        json, verbose, list;
-    bool        seed_given;
 };
 
 /* What a run's child sends its parent. */

@@ -142,7 +142,9 @@ WAITS static int next_chunk(struct http_connection *c)
         c->in_start += (uint32_t)size;
     }
     if (chunks->state == HTTP_CHUNK_DONE) {
-        int rc = http_chunks_trailers(chunks, &c->rq.arena, &c->body.trailers, &c->body.trailer_count);
+        struct http_header *trailers;   /* Only checked. */
+        uint32_t            count;
+        int                 rc = http_chunks_trailers(chunks, &c->rq.arena, &trailers, &count);
         if (rc)
             return rc == -E_LIMIT ? -E_SYNTAX : rc;
         body_end(c);
@@ -225,17 +227,6 @@ WAITS int http_body_all(struct http_request *rq, size_t limit, struct slice *ret
     }
     *ret_body = slice_of(bytes, used);
     return 0;
-}
-
-struct slice http_trailer(const struct http_request *rq, const char *name)
-{
-    const struct http_connection *c = http_connection_of(rq);
-    size_t                        size = strlen(name);
-
-    for (uint32_t i = 0; i < c->body.trailer_count; i++)
-        if (http_name_is(c->body.trailers[i].name, name, size))
-            return c->body.trailers[i].value;
-    return SLICE_NONE;
 }
 
 WAITS bool http_body_drain(struct http_connection *c)

@@ -2,7 +2,6 @@
 #include "base/http/forwarded.h"
 
 #include <arpa/inet.h>
-#include <strings.h>
 
 #include "base/http/private.h"
 #include "base/text.h"
@@ -72,11 +71,6 @@ bool http_proxies_trust(const struct http_proxies *proxies, const char *peer)
     return proxies && proxies->count && parse_peer(slice_str(peer), address) && is_trusted(proxies, address);
 }
 
-static bool is_named(struct slice text, const char *name)
-{
-    return text.size == strlen(name) && strncasecmp((const char *)text.data, name, text.size) == 0;
-}
-
 /* Takes the last item off a list that commas part. */
 static struct slice take_last(struct slice *list)
 {
@@ -100,7 +94,7 @@ void http_forwarded_for(const struct http_request *rq, const struct http_proxies
         return;
     for (uint32_t i = rq->header_count; i-- > 0 && is_trusted(proxies, address);) {
         struct slice list =
-            is_named(rq->headers[i].name, "X-Forwarded-For") ? rq->headers[i].value : SLICE_NONE;
+            slice_is_nocase(rq->headers[i].name, "X-Forwarded-For") ? rq->headers[i].value : SLICE_NONE;
         while (list.size && is_trusted(proxies, address))
             if (!parse_peer(take_last(&list), address))
                 return;
@@ -135,7 +129,7 @@ static struct slice forwarded(const struct http_request *rq, const char *name)
     conn_peer(rq->conn, peer, sizeof peer);
     for (uint32_t i = http_proxies_trust(proxies_of(rq), peer) ? rq->header_count : 0; i-- > 0;) {
         struct slice list = rq->headers[i].value;
-        if (is_named(rq->headers[i].name, name))
+        if (slice_is_nocase(rq->headers[i].name, name))
             return take_last(&list);
     }
     return SLICE_NONE;
@@ -145,7 +139,7 @@ bool http_is_secure(const struct http_request *rq)
 {
     struct slice scheme = forwarded(rq, "X-Forwarded-Proto");
 
-    return scheme.size ? is_named(scheme, "https") : rq->conn && conn_is_tls(rq->conn);
+    return scheme.size ? slice_is_nocase(scheme, "https") : rq->conn && conn_is_tls(rq->conn);
 }
 
 const char *http_origin(const struct http_request *rq, struct arena *arena)

@@ -96,8 +96,6 @@ uint64_t http_body_left(const struct http_request *rq);
 WAITS int http_body_read(struct http_request *rq, void *data, size_t capacity, size_t *ret_size);
 /* The whole body, up to 'limit' bytes, in the arena. -E_LIMIT. */
 WAITS int http_body_all(struct http_request *rq, size_t limit, struct slice *ret_body);
-/* Trailers of a chunked body, after its end. */
-struct slice http_trailer(const struct http_request *rq, const char *name);
 
 /* --- Taking turns (turn.h). A handler calls this once it knows whose request it is, before any work: 'tenant' is the project's id. -E_OVERLOAD: answer
  * 503 with Retry-After. Handlers that never call it are not held up, and hold up nobody. --- */
@@ -109,6 +107,7 @@ WAITS int http_admit(struct http_request *rq, struct slice tenant);
  * request ids. A handler that returns without a reply has replied 500. --- */
 void http_reply_begin(struct http_request *rq, int status);
 int  http_reply_header(struct http_request *rq, const char *name, struct slice value);
+void http_reply_number(struct http_request *rq, const char *name, uint64_t n);
 /* No other request is taken from this connection: client and server may disagree about where the body ended. */
 void http_reply_last(struct http_request *rq);
 int  http_reply_headerf(struct http_request *rq, const char *name, const char *format, ...) PRINTF_LIKE(3, 4);
@@ -205,7 +204,7 @@ WAITS void http_route(const struct http_route *routes, size_t count, void *ctx, 
                       void (*fail)(void *ctx, struct http_request *rq, int status, const char *why));
 
 /* --- Helpers shared by dialects. --- */
-struct tm;
+struct slice http_trim(struct slice text);                              /* Without blanks and tabs around. */
 void         http_date(int64_t unix_s, char out[32]);                   /* IMF-fixdate. */
 bool         http_date_parse(struct slice text, int64_t *ret_unix_s);   /* The three forms of RFC 9110. */
 /* "bytes=..." against a size. 0 and *ret_count 0: no or ignorable range; -ERANGE: none satisfiable (416). */

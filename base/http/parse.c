@@ -48,11 +48,6 @@ struct slice http_trim(struct slice text)
     return text;
 }
 
-bool http_name_is(struct slice name, const char *lower, size_t size)
-{
-    return name.size == size && strncasecmp((const char *)name.data, lower, size) == 0;
-}
-
 int http_head_scan(struct http_head *head, struct slice bytes, struct http_refusal *err)
 {
     while (head->scanned < bytes.size) {
@@ -256,20 +251,20 @@ static int parse_headers(const struct http_head *head, struct http_request *rq, 
 
         if (!http_is_token(name) || !http_is_value(value))
             return refuse(err, 400, "A header has a byte that is not allowed.");
-        if (http_name_is(name, "host", 4)) {
+        if (slice_is_nocase(name, "host")) {
             hosts++;
             rq->host = value;
-        } else if (http_name_is(name, "content-length", 14)) {
+        } else if (slice_is_nocase(name, "content-length")) {
             rc = parse_length(rq, value, err);
-        } else if (http_name_is(name, "transfer-encoding", 17)) {
+        } else if (slice_is_nocase(name, "transfer-encoding")) {
             if (rq->chunked)
                 return refuse(err, 400, "Transfer-Encoding is given twice.");
-            if (!http_name_is(value, "chunked", 7))
+            if (!slice_is_nocase(value, "chunked"))
                 return refuse(err, 501, "The only transfer coding is chunked.");
             rq->chunked = true;
-        } else if (http_name_is(name, "expect", 6)) {
+        } else if (slice_is_nocase(name, "expect")) {
             /* Another expectation may be refused (RFC 9110, 10.1.1), or passed over, as S3's clients expect. */
-            if (http_name_is(value, "100-continue", 12))
+            if (slice_is_nocase(value, "100-continue"))
                 rq->expect_continue = true;
         }
         if (rc)
@@ -302,9 +297,7 @@ int http_form_parse(struct arena *arena, struct slice text, uint32_t max, struct
     if (count && !fields)
         return -ENOMEM;
     while (text.size > 0) {
-        const uint8_t *amp = memchr(text.data, '&', text.size);
-        struct slice   pair = slice_of(text.data, amp ? (size_t)(amp - text.data) : text.size);
-        text = slice_from(text, pair.size + (amp != NULL));
+        struct slice pair = slice_cut(&text, '&');
         if (pair.size == 0)
             continue;
         const uint8_t *equals = memchr(pair.data, '=', pair.size);

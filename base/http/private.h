@@ -34,8 +34,6 @@ int http_head_scan(struct http_head *head, struct slice bytes, struct http_refus
  * rq->arena must be set up before. -E_SYNTAX with '*err'; -ENOMEM likewise. */
 int http_head_parse(struct http_head *head, struct slice bytes, bool swift, struct http_request *rq,
                     struct http_refusal *err);
-struct slice http_trim(struct slice text);
-bool http_name_is(struct slice name, const char *lower, size_t size);   /* Case-insensitive. */
 
 /* --- Connections. --- */
 enum { HTTP_IN_BYTES = 8192, HTTP_IN_ROOM_MIN = 1024 };
@@ -47,8 +45,6 @@ struct http_body {
     int      rc;                 /* Sticky failure. */
     int64_t  ended;              /* When its last byte was read; 0: not yet. */
     struct http_chunks chunks;
-    struct http_header *trailers;
-    uint32_t trailer_count;
 };
 
 struct http_reply {
@@ -90,7 +86,6 @@ struct http_connection {
     struct turn turn;
     uint64_t received;           /* Bytes of this request, head included. */
     uint64_t paid;               /* Of those and the answer's, for the tenant's rate. */
-    const char *peer_end;        /* Of the access log: "" or why it ended early. */
 };
 
 static inline struct http_connection *http_connection_of(const struct http_request *rq)

@@ -29,15 +29,6 @@ static bool parse_number(struct slice text, uint64_t *ret)
     return text.size > 0;
 }
 
-static struct slice trim(struct slice text)
-{
-    while (text.size > 0 && (*text.data == ' ' || *text.data == '\t'))
-        text = slice_from(text, 1);
-    while (text.size > 0 && (text.data[text.size - 1] == ' ' || text.data[text.size - 1] == '\t'))
-        text.size--;
-    return text;
-}
-
 static bool parse_spec(struct slice text, struct spec *ret)
 {
     const uint8_t *dash = text.size ? memchr(text.data, '-', text.size) : NULL;
@@ -93,7 +84,7 @@ static bool abusive(const struct http_range *ranges, uint32_t count)
 
 int http_ranges(struct slice header, uint64_t size, struct http_range ranges[HTTP_RANGES_MAX], uint32_t *ret_count)
 {
-    struct slice rest = trim(header);
+    struct slice rest = http_trim(header);
     uint32_t     count = 0, specs = 0;
     bool         too_many = false, suffix_of_nothing = false;
 
@@ -110,7 +101,7 @@ int http_ranges(struct slice header, uint64_t size, struct http_range ranges[HTT
 
         more = comma != NULL;
         rest = slice_from(rest, text.size + more);
-        if (!parse_spec(trim(text), &spec)) {
+        if (!parse_spec(http_trim(text), &spec)) {
             *ret_count = 0;   /* One malformed range spoils the header. */
             return 0;
         }

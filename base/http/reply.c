@@ -134,15 +134,15 @@ static bool is_framing(struct slice name)
 {
     switch (name.size) {
     case 4:
-        return http_name_is(name, "date", 4);
+        return slice_is_nocase(name, "date");
     case 10:
-        return http_name_is(name, "connection", 10) || http_name_is(name, "x-trans-id", 10);
+        return slice_is_nocase(name, "connection") || slice_is_nocase(name, "x-trans-id");
     case 14:
-        return http_name_is(name, "content-length", 14);
+        return slice_is_nocase(name, "content-length");
     case 17:
-        return http_name_is(name, "transfer-encoding", 17);
+        return slice_is_nocase(name, "transfer-encoding");
     case 22:
-        return http_name_is(name, "x-openstack-request-id", 22);
+        return slice_is_nocase(name, "x-openstack-request-id");
     default:
         return false;
     }
@@ -468,4 +468,15 @@ WAITS int http_reply_continue(struct http_connection *c)
     if (c->reply.head_sent)
         return 0;
     return send_all(c, &iov, 1);
+}
+
+void http_reply_number(struct http_request *rq, const char *name, uint64_t n)
+{
+    char  digits[24];
+    char *at = digits + sizeof digits;
+
+    do
+        *--at = (char)('0' + n % 10);
+    while (n /= 10);
+    http_reply_header(rq, name, slice_of(at, (size_t)(digits + sizeof digits - at)));
 }

@@ -9,7 +9,7 @@ struct slice http_header(const struct http_request *rq, const char *name)
     size_t size = strlen(name);
 
     for (uint32_t i = 0; i < rq->header_count; i++)
-        if (http_name_is(rq->headers[i].name, name, size))
+        if (slice_equal_nocase(rq->headers[i].name, slice_of(name, size)))
             return rq->headers[i].value;
     return SLICE_NONE;
 }

@@ -49,11 +49,6 @@ bool http_path_match(const char *pattern, const struct http_path *path, struct h
     return i == path->count;
 }
 
-static bool method_is(struct slice method, const char *name)
-{
-    return slice_equal(method, slice_str(name));
-}
-
 /* Names the methods of all rows whose pattern fits. */
 static const char *allowed(const struct http_route *routes, size_t count, const struct http_path *path,
                            struct http_request *rq)
@@ -86,7 +81,7 @@ WAITS void http_route(const struct http_route *routes, size_t count, void *ctx, 
     }
     for (int pass = 0; pass < (rq->head ? 2 : 1); pass++)
         for (size_t i = 0; i < count; i++) {
-            bool fits = pass == 0 ? method_is(rq->method, routes[i].method) : strcmp(routes[i].method, "GET") == 0;
+            bool fits = pass == 0 ? slice_is(rq->method, routes[i].method) : strcmp(routes[i].method, "GET") == 0;
             if (fits && http_path_match(routes[i].pattern, &path, &params)) {
                 rq->action = routes[i].action;
                 routes[i].handler(ctx, rq, &params);

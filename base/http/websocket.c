@@ -93,14 +93,9 @@ int websocket_parse(struct websocket_parser *p, uint8_t *bytes, size_t size, siz
 
 static bool has_word(struct slice list, const char *word)
 {
-    while (list.size) {
-        const uint8_t *comma = memchr(list.data, ',', list.size);
-        struct slice   one = comma ? slice_of(list.data, (size_t)(comma - list.data)) : list;
-
-        if (http_name_is(http_trim(one), word, strlen(word)))
+    while (list.size)
+        if (slice_is_nocase(http_trim(slice_cut(&list, ',')), word))
             return true;
-        list = comma ? slice_from(list, one.size + 1) : SLICE_NONE;
-    }
     return false;
 }
 

@@ -8,7 +8,6 @@
 
 #include "base/base64.h"
 #include "base/hex.h"
-#include "base/json.h"
 #include "base/log.h"
 #include "cluster/members/certificates.h"
 #include "cluster/cloud_host.h"
@@ -17,7 +16,6 @@
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/admin/cluster_replace.h"
 #include "cluster/admin/operator.h"
-#include "cluster/ring_file.h"
 #include "cluster/members/access.h"
 #include "identity/token.h"
 

@@ -2,6 +2,7 @@
 #ifndef CLUSTER_ADMIN_HANDLERS_H
 #define CLUSTER_ADMIN_HANDLERS_H
 
+#include "base/text.h"
 #include "cluster/cluster.h"
 
 /* GET /cluster/status (operator.h). */

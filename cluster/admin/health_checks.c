@@ -97,11 +97,6 @@ __attribute__((format(printf, 5, 6))) static void found(const struct judging *j,
                                     text ? text : json_string("see 'ringstack cluster status'"), "fix", fix));
 }
 
-static int64_t number(const json_t *object, const char *name)
-{
-    return json_integer_value(json_object_get(object, name));
-}
-
 static struct node_view view_of(const struct judging *j, uint32_t place)
 {
     return j->plan->nodes[place].id == j->plan->node_id ? cluster_own_view(j->cloud) : j->cloud->view[place];
@@ -154,9 +149,9 @@ static void check_repair(const struct judging *j)
 
     json_array_foreach(json_object_get(status, "nodes"), i, node)
     {
-        degraded += number(node, "blobs_degraded");
-        endangered += number(node, "blobs_endangered");
-        unreadable += number(node, "blobs_lost");
+        degraded += json_number_of(node, "blobs_degraded");
+        endangered += json_number_of(node, "blobs_endangered");
+        unreadable += json_number_of(node, "blobs_lost");
     }
     if (unreadable)
         found(j, CHECK_DATA_UNAVAILABLE, HEALTH_ERROR,
@@ -202,12 +197,12 @@ static void check_scrub(const struct judging *j)
     {
         json_array_foreach(json_object_get(node, "scrub"), k, drive)
         {
-            int64_t began_s = number(drive, "round_began"), days = (j->now_s - began_s) / DAY_S;
+            int64_t began_s = json_number_of(drive, "round_began"), days = (j->now_s - began_s) / DAY_S;
             if (began_s && days >= SCRUB_OVERDUE_DAYS)
                 found(j, CHECK_SCRUB_OVERDUE, HEALTH_WARN,
                       paused ? "ringstack scrub resume" : "ringstack scrub limit default",
-                      "the last scrub of drive %lld began %lld days ago", (long long)number(drive, "device"),
-                      (long long)days);
+                      "the last scrub of drive %lld began %lld days ago",
+                      (long long)json_number_of(drive, "device"), (long long)days);
         }
     }
 }
@@ -225,8 +220,8 @@ static void check_failures(const struct judging *j)
     {
         const char *subject = json_string_value(json_object_get(failure, "subject"));
         const char *cause = json_string_value(json_object_get(failure, "cause"));
-        long long node = number(failure, "node"), seconds = number(failure, "seconds");
-        long long requests = number(failure, "requests");
+        long long node = json_number_of(failure, "node"), seconds = json_number_of(failure, "seconds");
+        long long requests = json_number_of(failure, "requests");
 
         if (requests == 0)
             found(j, CHECK_PROBE_FAILING, HEALTH_ERROR, fix,

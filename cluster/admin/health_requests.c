@@ -12,12 +12,10 @@ enum { ASK_MS = 1000 };
 /* The others answer 503 to say how a node or a guest is, which is no failure of theirs. */
 static bool serves_tenants(const char *service)
 {
-    static const char *const others[] = {"metrics", "operator", "cluster", "dashboard", "join", "console"};
+    static const char *const others[] = {"metrics", "operator", "cluster", "dashboard",
+                                         "join",    "console",  NULL};
 
-    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
-        if (strcmp(service, others[i]) == 0)
-            return false;
-    return true;
+    return !slice_is_one_of(slice_str(service), others);
 }
 
 static int add_failure(Rs__ProxyFailuresReply *reply, struct arena *arena, const char *subject,

@@ -13,8 +13,6 @@
 #include "base/error.h"
 #include "cluster/admin/calls.h"
 
-struct cloud;
-
 #define OPERATOR_SOCKET "operator.sock"
 enum {
     OPERATOR_REQUEST_MAX = 2 * 1024 * 1024,    /* Bytes of JSON: a builder of many devices, in base64. */

@@ -7,7 +7,6 @@
 #include "base/log.h"
 #include "base/record.h"
 #include "cluster/drives/drives.h"
-#include "storage/row/row_record.h"
 
 COUNTER(health_probes, "Probes of storage policies and of the control store that this proxy completed.");
 COUNTER(health_probes_failed, "Of these, probes that failed.");

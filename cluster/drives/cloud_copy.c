@@ -4,7 +4,6 @@
  * that tell: rings, machines, drives, the cluster's id. No users, no keys, no tokens: drives are thrown away some day. The file is what
  * `ringstack cluster restore` takes (control/dump.h). */
 #include <stdio.h>
-#include <xxhash.h>
 
 #include "base/log.h"
 #include "base/version.h"

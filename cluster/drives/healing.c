@@ -1,7 +1,6 @@
 /* cluster/drives/healing.c - see healing.h. */
 #include "cluster/drives/healing.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/counter.h"

@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/json.h"
 #include "cluster/drives/stop.h"
 
 enum {
@@ -53,11 +54,6 @@ json_t *stop_scan_request(void)
     return json_pack("{s:s, s:b}", "what", "repair", "start", true);
 }
 
-static json_int_t number(const json_t *object, const char *name)
-{
-    return json_integer_value(json_object_get(object, name));
-}
-
 json_t *stop_inquiry_request(const struct stop_inquiry *inquiry, int64_t now_ms)
 {
     return json_pack("{s:o*, s:I}", "node", inquiry->node ? json_integer(inquiry->node) : NULL, "max_age_ms",
@@ -87,8 +83,8 @@ static void check_counts(json_t *obstacles, const json_t *repair)
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
 
-        degraded += number(node, "blobs_degraded");
-        failed += number(node, "blobs_failed");
+        degraded += json_number_of(node, "blobs_degraded");
+        failed += json_number_of(node, "blobs_failed");
     }
     if (degraded || failed)
         stop_note(obstacles, "causes",
@@ -103,7 +99,7 @@ static void check_counts(json_t *obstacles, const json_t *repair)
 
 static const char *key_of(const json_t *node, char key[24])
 {
-    snprintf(key, 24, "%lld", number(node, "node"));
+    snprintf(key, 24, "%lld", json_number_of(node, "node"));
     return key;
 }
 
@@ -111,8 +107,8 @@ static const char *key_of(const json_t *node, char key[24])
 static json_int_t repaired_bytes(const json_t *obstacles, const json_t *nodes)
 {
     for (size_t i = 0; i < json_array_size(nodes); i++)
-        if (number(json_array_get(nodes, i), "node") == number(obstacles, "node"))
-            return number(json_array_get(nodes, i), "bytes_written");
+        if (json_number_of(json_array_get(nodes, i), "node") == json_number_of(obstacles, "node"))
+            return json_number_of(json_array_get(nodes, i), "bytes_written");
     return 0;
 }
 
@@ -126,7 +122,7 @@ static bool begin_scan(struct stop_inquiry *inquiry, json_t *obstacles, const js
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
 
-        if (stop_lists(serving, number(node, "node")))
+        if (stop_lists(serving, json_number_of(node, "node")))
             json_object_set(scans, key_of(node, key), json_object_get(node, "walks"));
     }
     if (!scans || json_object_size(scans) != json_array_size(serving)) {
@@ -151,12 +147,13 @@ static void follow_scan(struct stop_inquiry *inquiry, json_t *obstacles, const j
         const json_t *node = json_array_get(nodes, i),
                      *before = json_object_get(inquiry->scans, key_of(node, key));
 
-        if (!stop_lists(serving, number(node, "node")) || json_object_get(node, "error"))
+        if (!stop_lists(serving, json_number_of(node, "node")) || json_object_get(node, "error"))
             continue;
-        bool busy = number(node, "blobs_queued") > 0;
-        idle += !busy || number(node, "node") != number(obstacles, "node");
+        bool busy = json_number_of(node, "blobs_queued") > 0;
+        idle += !busy || json_number_of(node, "node") != json_number_of(obstacles, "node");
         if (before && !busy && now_ms - inquiry->scan_ms >= SCAN_BEGUN_MS &&
-            number(node, "walks") > json_integer_value(before) && number(node, "fragments_left") == 0)
+            json_number_of(node, "walks") > json_integer_value(before) &&
+            json_number_of(node, "fragments_left") == 0)
             json_object_del(inquiry->scans, key);
     }
     if (repaired_bytes(obstacles, nodes) != inquiry->repaired_bytes) {

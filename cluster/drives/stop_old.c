@@ -4,40 +4,16 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "cluster/drives/stop.h"
-
-static json_int_t number(const json_t *object, const char *name)
-{
-    return json_integer_value(json_object_get(object, name));
-}
-
-static bool says(const json_t *object, const char *name, const char *text)
-{
-    const char *value = json_string_value(json_object_get(object, name));
-
-    return value && strcmp(value, text) == 0;
-}
-
-static bool is_control(const json_t *node)
-{
-    const json_t *roles = json_object_get(node, "roles");
-
-    for (size_t i = 0; i < json_array_size(roles); i++) {
-        const char *role = json_string_value(json_array_get(roles, i));
-
-        if (role && strcmp(role, "control") == 0)
-            return true;
-    }
-    return false;
-}
 
 static const json_t *find_node(const json_t *status, json_int_t id)
 {
     const json_t *nodes = json_object_get(status, "nodes");
 
     for (size_t i = 0; i < json_array_size(nodes); i++)
-        if (number(json_array_get(nodes, i), "id") == id)
+        if (json_number_of(json_array_get(nodes, i), "id") == id)
             return json_array_get(nodes, i);
     return NULL;
 }
@@ -49,7 +25,8 @@ static bool is_down(const json_t *status, const json_t *node)
     uint64_t since_us;
 
     if (!since)
-        since = json_string_value(json_object_get(find_node(status, number(status, "node")), "started"));
+        since =
+            json_string_value(json_object_get(find_node(status, json_number_of(status, "node")), "started"));
     return !json_is_true(json_object_get(node, "up")) && since && time_parse(slice_str(since), &since_us) &&
            time(NULL) - (time_t)(since_us / 1000000) > STOP_DOWN_MS / 1000;
 }
@@ -68,10 +45,10 @@ static bool list_drives(const json_t *status, json_t *obstacles)
         for (size_t d = 0; d < json_array_size(drives); d++) {
             const json_t *drive = json_array_get(drives, d);
 
-            if (number(drive, "node") != number(node, "id"))
+            if (json_number_of(drive, "node") != json_number_of(node, "id"))
                 continue;
-            has_drives = has_drives || number(node, "id") == number(obstacles, "node");
-            serves = serves || says(drive, "state", "in service");
+            has_drives = has_drives || json_number_of(node, "id") == json_number_of(obstacles, "node");
+            serves = serves || strcmp(json_text_of(drive, "state"), "in service") == 0;
             json_array_append(topology, json_object_get(drive, "state"));
             json_array_append(topology, json_object_get(node, "started"));
         }
@@ -92,7 +69,7 @@ static void check_others(const json_t *status, json_t *obstacles, bool has_drive
     for (size_t i = 0; i < json_array_size(maintenance); i++) {
         json_int_t id = json_integer_value(json_array_get(maintenance, i));
 
-        if (id == 0 || id == number(obstacles, "node"))
+        if (id == 0 || id == json_number_of(obstacles, "node"))
             continue;
         json_array_append_new(json_object_get(obstacles, "maintenance"), json_integer(id));
         if (has_drives || control)
@@ -101,12 +78,14 @@ static void check_others(const json_t *status, json_t *obstacles, bool has_drive
     for (size_t i = 0; i < json_array_size(nodes) && (has_drives || control); i++) {
         const json_t *node = json_array_get(nodes, i);
 
-        if (number(node, "id") == number(obstacles, "node") || json_is_true(json_object_get(node, "ready")))
+        if (json_number_of(node, "id") == json_number_of(obstacles, "node") ||
+            json_is_true(json_object_get(node, "ready")))
             continue;
         if (json_is_true(json_object_get(node, "up")))
-            stop_note(obstacles, "causes", "node %lld is starting or stopping", number(node, "id"));
-        else if (is_control(node) || json_array_size(json_object_get(node, "roles")) == 0)
-            stop_note(obstacles, "causes", "node %lld is down", number(node, "id"));
+            stop_note(obstacles, "causes", "node %lld is starting or stopping", json_number_of(node, "id"));
+        else if (json_has_text(json_object_get(node, "roles"), "control") ||
+                 json_array_size(json_object_get(node, "roles")) == 0)
+            stop_note(obstacles, "causes", "node %lld is down", json_number_of(node, "id"));
     }
 }
 
@@ -116,8 +95,8 @@ static void check_control(const json_t *status, json_t *obstacles)
     uint32_t controls = 0;
 
     for (size_t i = 0; i < json_array_size(nodes); i++)
-        controls += is_control(json_array_get(nodes, i));
-    if (says(json_object_get(status, "control"), "kind", "embedded") ||
+        controls += json_has_text(json_object_get(json_array_get(nodes, i), "roles"), "control");
+    if (strcmp(json_text_of(json_object_get(status, "control"), "kind"), "embedded") == 0 ||
         (controls < 3 && !stop_has(obstacles, "causes")))
         stop_note(obstacles, "outage", "the control store may not have a majority without this node");
 }
@@ -130,7 +109,7 @@ static void check_data(const json_t *status, json_t *obstacles)
 
     /* First, since the end of a move may spare an outage that the rings show now. */
     for (size_t i = 0; i < json_array_size(rings); i++) {
-        if (number(json_array_get(rings, i), "moving") == 0)
+        if (json_number_of(json_array_get(rings, i), "moving") == 0)
             continue;
         stop_note(obstacles, "causes", "a ring is moving; 'ringstack ring status' shows the progress");
         return;
@@ -141,12 +120,12 @@ static void check_data(const json_t *status, json_t *obstacles)
     for (size_t i = 0; i < json_array_size(policies); i++) {
         const json_t *policy = json_array_get(policies, i);
         const char *name = json_string_value(json_object_get(policy, "name"));
-        bool by_design = number(json_object_get(policy, "tolerates"), "hosts") > 0;
+        bool by_design = json_number_of(json_object_get(policy, "tolerates"), "hosts") > 0;
 
         if (!by_design)
             stop_note(obstacles, "outage", "policy %s does not tolerate the loss of a host",
                       name ? name : "");
-        else if (number(json_object_get(policy, "tolerates_now"), "hosts") == 0)
+        else if (json_number_of(json_object_get(policy, "tolerates_now"), "hosts") == 0)
             stop_note(obstacles, "causes",
                       "policy %s tolerates no further host while others' drives are down", name ? name : "");
         verify = verify || by_design;
@@ -157,14 +136,14 @@ static void check_data(const json_t *status, json_t *obstacles)
     for (size_t i = 0; i < json_array_size(drives); i++) {
         const json_t *drive = json_array_get(drives, i);
 
-        if (!policies && !says(drive, "state", "in service"))
-            stop_note(obstacles, "causes", "drive %lld is out of service", number(drive, "id"));
+        if (!policies && strcmp(json_text_of(drive, "state"), "in service") != 0)
+            stop_note(obstacles, "causes", "drive %lld is out of service", json_number_of(drive, "id"));
     }
 }
 
 int stop_obstacles_of_status(const json_t *status, uint32_t id, json_t **ret_obstacles, struct error *err)
 {
-    id = id ? id : (uint32_t)number(status, "node");
+    id = id ? id : (uint32_t)json_number_of(status, "node");
 
     const json_t *node = find_node(status, id);
     if (!node)
@@ -178,11 +157,11 @@ int stop_obstacles_of_status(const json_t *status, uint32_t id, json_t **ret_obs
         stop_note(obstacles, "causes", "the control store does not answer");
     else if (json_array_size(json_object_get(status, "rings")) == 0 ||
              (json_object_get(status, "policies") && !json_object_get(status, "rebuild")))
-        stop_note(obstacles, "causes", "node %lld has not finished starting", number(status, "node"));
+        stop_note(obstacles, "causes", "node %lld has not finished starting", json_number_of(status, "node"));
 
     bool has_drives = list_drives(status, obstacles);
-    check_others(status, obstacles, has_drives, is_control(node));
-    if (is_control(node))
+    check_others(status, obstacles, has_drives, json_has_text(json_object_get(node, "roles"), "control"));
+    if (json_has_text(json_object_get(node, "roles"), "control"))
         check_control(status, obstacles);
     if (has_drives)
         check_data(status, obstacles);

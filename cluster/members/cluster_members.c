@@ -1,9 +1,7 @@
 /* cluster/members/cluster_members.c - see cluster_members.h: the process's side. */
 #include "cluster/members/cluster_members.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/log.h"
 #include "base/record.h"

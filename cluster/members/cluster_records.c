@@ -1,6 +1,5 @@
 /* cluster/members/cluster_records.c - changes of the records of nodes, drives and join tokens; for the join service and for offline commands. */
 #include <inttypes.h>
-#include <openssl/crypto.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,6 @@
 /* cluster/members/cluster_revive.c - the control store of a cluster that keeps it in an etcd of its own, anew from a dump: on one node, which the others join. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -1,7 +1,6 @@
 /* Bucket notifications in a node; see cloud_events.h. */
 #include "cmd/node/cloud_events.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/typed.h"

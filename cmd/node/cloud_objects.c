@@ -134,8 +134,7 @@ static int make_dialects(struct cloud_loop *loop)
                         .identity = cloud->identity,
                         .kms = cloud->kms,
                         .region = plan->s3_region ? plan->s3_region : CLOUD_REGION,
-                        .any_region = !plan->s3_region,
-                        .lifecycle_day_s = plan->s3_day_s};
+                        .any_region = !plan->s3_region};
     for (uint32_t i = 0; i < plan->s3_host_count; i++)
         d->s3.hosts[i] = plan->s3_hosts[i];
     d->server = cloud_server_new(cloud, loop->env, &options, objects_handle, d, RANK_OBJECT);

@@ -4,7 +4,6 @@
 #include "compute/image/bytes.h"
 
 #include <openssl/evp.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/counter.h"

@@ -5,8 +5,6 @@
  *       '---- it failed ----'
  *
  * The record names the disk before there is one, and the process that writes to it: so a crash leaves nothing behind (store.c). */
-#include <stdio.h>
-
 #include "base/log.h"
 #include "compute/image/private.h"
 
@@ -57,7 +55,7 @@ WAITS static int begin(struct upload *u)
     image->status = u->stage ? "uploading" : "saving";
     image->incoming = u->copy;
     image->writer = u->glance->life;
-    glance_put(call, record, image);
+    rest_put(call, record, &image->base);
     int rc = txn_commit(call->txn);
     txn_begin(call->txn, call->mirror, call->arena);
     return rc;
@@ -146,7 +144,7 @@ WAITS static int receive(struct upload *u, struct image_sink *sink, struct error
 WAITS static int store(struct upload *u, struct error *err)
 {
     struct glance_options *o = &u->glance->options;
-    struct disk_id         disk = glance_disk_of(u->copy->disk);
+    struct disk_id         disk = disk_id_of(u->copy->disk);
     struct image_sink     *sink = NULL;
     uint64_t               left = http_body_left(u->call->rq);
 
@@ -262,7 +260,7 @@ WAITS int glance_download(struct rest_call *call)
         call->code = 204;
         return 0;
     }
-    struct disk_id disk = glance_disk_of(image->copies[0]->disk);
+    struct disk_id disk = disk_id_of(image->copies[0]->disk);
     d.size = (uint64_t)image->size;
     d.checksum = rest_str(call, image->checksum);
     if (range.data && !call->rq->head && http_ranges(range, d.size, d.range, &d.ranges) == -ERANGE)

@@ -26,17 +26,6 @@ const struct rest_object glance_image_body = { REST_TABLE(fields), .open = true 
 
 /* --- Out. --- */
 
-json_t *glance_time(int64_t us)
-{
-    char text[TIME_ISO_MAX];
-
-    time_iso((uint64_t)us, text);
-    memcpy(text + 19, "Z", 2);
-    return json_string(text);
-}
-
-static json_t *text_or_null(const char *text) { return text[0] ? json_string(text) : json_null(); }
-
 static int by_name(const void *a, const void *b)
 {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
@@ -76,30 +65,28 @@ static void add_import(struct rest_call *call, json_t *object, const Rs__GlanceI
 
 json_t *glance_image_json(struct rest_call *call, const Rs__GlanceImage *image)
 {
-    json_t *object = rest_pairs_json(image->properties, image->n_properties), *tags = json_array();
+    json_t *object = rest_pairs_json(image->properties, image->n_properties), *tags = json_texts(image->tags, image->n_tags);
     bool    bytes = image->n_copies || image->staged, summed = image->n_copies > 0;
     char   *self = rest_str(call, arena_printf(call->arena, "/v2/images/%s", image->id));
 
-    for (size_t i = 0; i < image->n_tags; i++)
-        json_array_append_new(tags, json_string(image->tags[i]));
     json_object_set_new(object, "id", json_string(image->id));
-    json_object_set_new(object, "name", text_or_null(image->name));
-    json_object_set_new(object, "owner", text_or_null(image->owner));
+    json_object_set_new(object, "name", json_text_or_null(image->name));
+    json_object_set_new(object, "owner", json_text_or_null(image->owner));
     json_object_set_new(object, "visibility", json_string(image->visibility));
     json_object_set_new(object, "status", json_string(image->status));
     json_object_set_new(object, "protected", json_boolean(image->protected_));
     json_object_set_new(object, "os_hidden", json_boolean(image->hidden));
-    json_object_set_new(object, "disk_format", text_or_null(image->disk_format));
-    json_object_set_new(object, "container_format", text_or_null(image->container_format));
+    json_object_set_new(object, "disk_format", json_text_or_null(image->disk_format));
+    json_object_set_new(object, "container_format", json_text_or_null(image->container_format));
     json_object_set_new(object, "min_disk", json_integer(image->min_disk));
     json_object_set_new(object, "min_ram", json_integer(image->min_ram));
     json_object_set_new(object, "size", bytes ? json_integer(image->size) : json_null());
     json_object_set_new(object, "virtual_size", image->virtual_size ? json_integer(image->virtual_size) : json_null());
-    json_object_set_new(object, "checksum", summed ? text_or_null(image->checksum) : json_null());
+    json_object_set_new(object, "checksum", summed ? json_text_or_null(image->checksum) : json_null());
     json_object_set_new(object, "os_hash_algo", summed && image->hash[0] ? json_string("sha512") : json_null());
-    json_object_set_new(object, "os_hash_value", summed ? text_or_null(image->hash) : json_null());
-    json_object_set_new(object, "created_at", glance_time(image->created_at));
-    json_object_set_new(object, "updated_at", glance_time(image->updated_at));
+    json_object_set_new(object, "os_hash_value", summed ? json_text_or_null(image->hash) : json_null());
+    json_object_set_new(object, "created_at", rest_short_time(image->created_at));
+    json_object_set_new(object, "updated_at", rest_short_time(image->updated_at));
     json_object_set_new(object, "tags", tags);
     json_object_set_new(object, "self", json_string(self));
     json_object_set_new(object, "file", json_string(rest_str(call, arena_printf(call->arena, "%s/file", self))));
@@ -113,22 +100,15 @@ json_t *glance_image_json(struct rest_call *call, const Rs__GlanceImage *image)
 
 /* --- In. --- */
 
-static bool is_one_of(const char *name, const char *const *names)
-{
-    while (*names && strcmp(*names, name) != 0)
-        names++;
-    return *names != NULL;
-}
-
 int glance_check_name(struct rest_call *call, const char *name)
 {
     static const char *const read_only[] = { "created_at", "updated_at", "status", "checksum", "size", "virtual_size", "direct_url", "self",
                                              "file", "schema", "stores", "os_hash_algo", "os_hash_value", NULL };
     static const char *const reserved[] = { "location", "deleted", "deleted_at", NULL };
 
-    if (is_one_of(name, read_only))
+    if (slice_is_one_of(slice_str(name), read_only))
         return rest_fail(call, 403, "Attribute '%s' is read-only.", name);
-    if (is_one_of(name, reserved) || strncmp(name, "os_glance", 9) == 0)
+    if (slice_is_one_of(slice_str(name), reserved) || strncmp(name, "os_glance", 9) == 0)
         return rest_fail(call, 403, "Attribute '%.100s' is reserved.", name);
     if (strcmp(name, "locations") == 0)
         return rest_fail(call, 403, "It's not allowed to update locations if locations are invisible.");
@@ -201,7 +181,7 @@ static int set_property(struct rest_call *call, Rs__GlanceImage *image, const ch
 /* What not everybody, or not at any time, may say. */
 static int may_set(struct rest_call *call, const Rs__GlanceImage *image, const char *name, const json_t *value)
 {
-    bool queued = image->status[0] == '\0' || glance_status_is(image, "queued importing");
+    bool queued = image->status[0] == '\0' || rest_is_word("queued importing", slice_str(image->status));
 
     if (strcmp(name, "visibility") == 0 && strcmp(json_string_value(value), "public") == 0 && !rest_privileged(call, "publicize_image") &&
         strcmp(image->visibility, "public") != 0)

@@ -31,7 +31,6 @@ void glance_usage(const struct glance *glance, const char *project, int64_t *ret
 WAITS void glance_handle(void *glance, struct http_request *rq);   /* An http_handler. */
 
 /* Its tables, for who lists what services do. */
-struct rest_api;
-const struct rest_api *glance_api(void);
+extern const struct rest_api glance_api;
 
 #endif

@@ -1,16 +1,6 @@
 /* compute/image/image.c - records of images: who may see and change them. */
 #include "compute/image/private.h"
 
-bool glance_status_is(const Rs__GlanceImage *image, const char *words)
-{
-    size_t size = strlen(image->status);
-
-    for (const char *at = words; size && (at = strstr(at, image->status)) != NULL; at += size)
-        if ((at == words || at[-1] == ' ') && (at[size] == ' ' || at[size] == '\0'))
-            return true;
-    return false;
-}
-
 bool glance_is_member(const Rs__GlanceImage *image, const char *project, const char *status)
 {
     for (size_t i = 0; i < image->n_members && project[0]; i++)
@@ -52,13 +42,6 @@ Rs__GlanceImage *glance_copy(struct rest_call *call, const char *id, const struc
     }
     *ret_record = record;
     return rest_copy(call, record);
-}
-
-int glance_put(struct rest_call *call, const struct mirror_record *record, Rs__GlanceImage *image)
-{
-    image->updated_at = rest_now_us(call);
-    txn_replace(call->txn, record, &image->base);
-    return 0;
 }
 
 int glance_change(struct glance *glance, const char *id, glance_edit edit, void *ctx, struct arena *arena)

@@ -1,6 +1,7 @@
 /* compute/image/image_api.c - /images: creation, one image, deletion, tags, and whether an image may be used. */
 #include <stdio.h>
 
+#include "base/text.h"
 #include "compute/image/private.h"
 
 /* --- Creation. --- */
@@ -80,22 +81,13 @@ static int move(struct rest_call *call, const char *from, char *to, const char *
     if (strcmp(image->status, from) != 0)
         return rest_fail(call, 403, "Not allowed to %s image in status '%s'", verb, image->status);
     image->status = to;
-    return glance_put(call, record, image);
+    return rest_put(call, record, &image->base);
 }
 
 int glance_image_deactivate(struct rest_call *call) { return move(call, "active", "deactivated", "deactivate"); }
 int glance_image_reactivate(struct rest_call *call) { return move(call, "deactivated", "active", "reactivate"); }
 
 /* --- Tags. --- */
-
-static size_t find_tag(const Rs__GlanceImage *image, const char *tag)
-{
-    size_t i = 0;
-
-    while (i < image->n_tags && strcmp(image->tags[i], tag) != 0)
-        i++;
-    return i;
-}
 
 int glance_tag_add(struct rest_call *call)
 {
@@ -107,7 +99,7 @@ int glance_tag_add(struct rest_call *call)
         json_array_append_new(tags, json_string(image->tags[i]));
     json_array_append_new(tags, json_string(call->param[1]));
     if (image && glance_set(call, image, "tags", tags) == 0)
-        glance_put(call, record, image);
+        rest_put(call, record, &image->base);
     json_decref(tags);
     return call->status;
 }
@@ -116,12 +108,12 @@ int glance_tag_delete(struct rest_call *call)
 {
     const struct mirror_record *record;
     Rs__GlanceImage            *image = glance_copy(call, call->param[0], &record);
-    size_t                      at = image ? find_tag(image, call->param[1]) : 0;
+    size_t                      at = image ? texts_find(image->tags, image->n_tags, call->param[1]) : 0;
 
     if (image == NULL)
         return call->status;
     if (at == image->n_tags)
         return rest_fail(call, 404, "Image %s has no tag '%.100s'.", image->id, call->param[1]);
     image->tags[at] = image->tags[--image->n_tags];
-    return glance_put(call, record, image);
+    return rest_put(call, record, &image->base);
 }

@@ -2,8 +2,6 @@
  *
  * The record says what is left to do, so that a process may die anywhere. The first store gets them from where they are: staged, at a URL, in
  * another image; the others from the first, and what comes out must have the same sums. */
-#include <strings.h>
-
 #include "base/log.h"
 #include "compute/image/import.h"
 #include "base/http/fetch.h"
@@ -178,7 +176,7 @@ WAITS static int download(struct step *s)
 WAITS static int copy_from(struct step *s, const Rs__GlanceImage *image, const Rs__GlanceCopy *copy)
 {
     struct glance_options *o = &s->glance->options;
-    struct disk_id         disk = glance_disk_of(copy->disk);
+    struct disk_id         disk = disk_id_of(copy->disk);
     struct image_source    source = { 0 };
     struct slice           bytes;
     int rc = image_source_open(o->disks, &disk, 0, (uint64_t)image->size, env_now(o->env) + GLANCE_CALL_MS * NS_PER_MS, &source, &s->err);
@@ -227,7 +225,7 @@ WAITS static int store(struct step *s, struct arena *arena)
 {
     struct glance_options *o = &s->glance->options;
     const struct policy   *policy = glance_store(s->glance, slice_str(s->copy->store));
-    struct disk_id         disk = glance_disk_of(s->copy->disk);
+    struct disk_id         disk = disk_id_of(s->copy->disk);
     bool                   known = s->image->n_copies || s->image->staged;
 
     if (policy == NULL)

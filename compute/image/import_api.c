@@ -114,10 +114,8 @@ static void drop_old(struct txn *txn, int64_t now)
 static void add_task(struct rest_call *call, const Rs__GlanceImage *image, const Rs__GlanceImport *import)
 {
     Rs__GlanceTask task = RS__GLANCE_TASK__INIT;
-    json_t        *stores = json_array(), *input;
+    json_t        *stores = json_texts(import->left, import->n_left), *input;
 
-    for (size_t i = 0; i < import->n_left; i++)
-        json_array_append_new(stores, json_string(import->left[i]));
     input = json_pack("{s:s, s:O, s:o}", "image_id", image->id, "import_req", call->body, "backend", stores);
     char *text = json_dumps(input, JSON_COMPACT);
     json_decref(input);
@@ -149,13 +147,11 @@ void import_task_end(struct txn *txn, struct env *env, const char *id, const cha
     txn_put(txn, &task->base, "task/%s", task->id);
 }
 
-static json_t *time_or_null(int64_t us) { return us ? glance_time(us) : json_null(); }
-
 static json_t *task_json(const Rs__GlanceTask *t, bool whole)
 {
     json_t *object = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:o, s:o, s:o}", "id", t->id, "type", "api_image_import", "status", t->status,
                                "owner", t->owner, "image_id", t->image_id, "request_id", t->request_id, "user_id", t->user_id, "created_at",
-                               glance_time(t->created_at), "updated_at", glance_time(t->updated_at), "expires_at", time_or_null(t->expires_at));
+                               rest_short_time(t->created_at), "updated_at", rest_short_time(t->updated_at), "expires_at", rest_short_time(t->expires_at));
     json_t *input = NULL;
 
     if (whole) {
@@ -212,7 +208,7 @@ static int import_image(struct rest_call *call)
     if (strcmp(image->status, "active") != 0)
         image->status = "importing";
     add_task(call, image, import);
-    return glance_put(call, record, image);
+    return rest_put(call, record, &image->base);
 }
 
 /* DELETE /stores/STORE/IMAGE */
@@ -234,7 +230,7 @@ static int delete_copy(struct rest_call *call)
             return rest_fail(call, 403, "Cannot delete image data from the only store containing it. Consider deleting the image instead.");
         glance_trash(call->txn, call->rest->env, image->copies[i], "");
         image->copies[i] = image->copies[--image->n_copies];
-        return glance_put(call, record, image);
+        return rest_put(call, record, &image->base);
     }
     return rest_fail(call, 404, "Image %s is not stored in store %.100s.", image->id, call->param[0]);
 }

@@ -7,7 +7,7 @@
 #include "compute/image/private.h"
 #include "proxy/rest/scan.h"
 
-enum { FILTERS_MAX = 64, SORTS_MAX = 8, WORDS_MAX = 64 };
+enum { FILTERS_MAX = 64, WORDS_MAX = 64 };
 
 enum how { EQUAL, ONE_OF, LEAST, MOST, BETWEEN, PROPERTY, TAG };
 struct filter {
@@ -19,17 +19,10 @@ struct filter {
     uint32_t      word_count;
     int64_t       number, from, to, not; /* Times are in seconds. */
 };
-struct sort {
-    ptrdiff_t     offset;
-    ProtobufCType type;
-    bool          down;
-};
 struct page {
     struct rest_call       *call;
     struct filter           filter[FILTERS_MAX];
     uint32_t                filters;
-    struct sort             sort[SORTS_MAX + 2];
-    uint32_t                sorts;
     struct slice            visibility;  /* Empty: not asked for. */
     const char             *member_status;   /* NULL: any. */
     bool                    hidden;
@@ -39,35 +32,11 @@ struct page {
     struct rest_found       found;
 };
 
-static struct slice until(struct slice *text, char c)
-{
-    const uint8_t *at = text->size ? memchr(text->data, c, text->size) : NULL;
-    size_t         size = at ? (size_t)(at - text->data) : text->size;
-    struct slice   part = slice_of(text->data, size);
-
-    *text = slice_from(*text, at ? size + 1 : size);
-    return part;
-}
-
-static bool is(struct slice text, const char *word) { return slice_equal(text, slice_str(word)); }
-
-static bool is_one_of(struct slice text, const char *words)
-{
-    while (*words) {
-        size_t size = strcspn(words, " ");
-        if (slice_equal(slice_of(words, size), text))
-            return true;
-        words += size + (words[size] == ' ');
-    }
-    return false;
-}
-
 /* --- Order. --- */
 
 static void add_sort(struct page *p, const char *name, bool down)
 {
     const ProtobufCFieldDescriptor *d = protobuf_c_message_descriptor_get_field_by_name(&rs__glance_image__descriptor, name);
-    p->sort[p->sorts++] = (struct sort) { .offset = (ptrdiff_t)d->offset, .type = d->type, .down = down };
     rest_scan_sort(&p->scan, d, down);
 }
 
@@ -75,14 +44,14 @@ static int read_sort_key(struct page *p, struct slice key, struct slice way)
 {
     struct slice name = slice_trim(key), dir = slice_trim(way);
 
-    if (!is_one_of(name, "name status container_format disk_format size id created_at updated_at"))
+    if (!rest_is_word("name status container_format disk_format size id created_at updated_at", name))
         return rest_fail(p->call, 400, "Invalid sort key: %.*s. It must be one of the following: name, status, container_format, disk_format, "
                          "size, id, created_at, updated_at.", (int)(name.size < 50 ? name.size : 50), name.size ? (const char *)name.data : "");
-    if (!is_one_of(dir, "asc desc"))
+    if (!rest_is_word("asc desc", dir))
         return rest_fail(p->call, 400, "Invalid sort direction: %.*s", (int)(dir.size < 50 ? dir.size : 50), dir.size ? (const char *)dir.data : "");
-    if (p->sorts == SORTS_MAX)
-        return rest_fail(p->call, 400, "There are more than %d sort keys.", SORTS_MAX);
-    add_sort(p, rest_str(p->call, arena_str(p->call->arena, name)), is(dir, "desc"));
+    if (p->scan.sorts == REST_SORTS_MAX)
+        return rest_fail(p->call, 400, "There are more than %d sort keys.", REST_SORTS_MAX);
+    add_sort(p, rest_str(p->call, arena_str(p->call->arena, name)), slice_is(dir, "desc"));
     return 0;
 }
 
@@ -90,13 +59,13 @@ static int read_sort_key(struct page *p, struct slice key, struct slice way)
 static int read_sort(struct page *p)
 {
     const struct http_request *rq = p->call->rq;
-    struct slice               sort = http_query(rq, "sort"), keys[SORTS_MAX], ways[SORTS_MAX];
+    struct slice               sort = http_query(rq, "sort"), keys[REST_SORTS_MAX], ways[REST_SORTS_MAX];
     uint32_t                   key_count = 0, way_count = 0;
 
     for (uint32_t i = 0; i < rq->query_count; i++) {
-        if (is(rq->query[i].name, "sort_key") && key_count < SORTS_MAX)
+        if (slice_is(rq->query[i].name, "sort_key") && key_count < REST_SORTS_MAX)
             keys[key_count++] = rq->query[i].value;
-        if (is(rq->query[i].name, "sort_dir") && way_count < SORTS_MAX)
+        if (slice_is(rq->query[i].name, "sort_dir") && way_count < REST_SORTS_MAX)
             ways[way_count++] = rq->query[i].value;
     }
     if (sort.data && (key_count || way_count))
@@ -109,11 +78,11 @@ static int read_sort(struct page *p)
         if (read_sort_key(p, keys[i], way_count == 0 ? SLICE("desc") : ways[way_count > 1 ? i : 0]))
             return p->call->status;
     while (sort.size) {
-        struct slice one = until(&sort, ','), name = until(&one, ':');
+        struct slice one = slice_cut(&sort, ','), name = slice_cut(&one, ':');
         if (read_sort_key(p, name, one.size ? one : SLICE("desc")))
             return p->call->status;
     }
-    bool down = p->sorts == 0 || p->sort[0].down;
+    bool down = p->scan.sorts == 0 || p->scan.sort[0].down;
     add_sort(p, "created_at", down);
     add_sort(p, "id", down);   /* So that pages have one order. */
     return 0;
@@ -132,28 +101,28 @@ static int read_words(struct page *p, struct filter *f, struct slice text)
             return rest_fail(p->call, 400, "'in:' takes up to %d values.", WORDS_MAX);
         if (quoted)
             text = slice_from(text, 1);
-        f->words[f->word_count++] = until(&text, quoted ? '"' : ',');
+        f->words[f->word_count++] = slice_cut(&text, quoted ? '"' : ',');
         if (quoted && text.size)
-            until(&text, ',');
+            slice_cut(&text, ',');
     }
     return f->words ? 0 : -ENOMEM;
 }
 
 static int read_times(struct page *p, struct filter *f, struct slice text)
 {
-    struct slice how = until(&text, ':');
+    struct slice how = slice_cut(&text, ':');
     uint64_t     us;
 
-    if (!is_one_of(how, "gt gte lt lte eq neq") || !time_parse(text, &us))
+    if (!rest_is_word("gt gte lt lte eq neq", how) || !time_parse(text, &us))
         return rest_fail(p->call, 400, "A time is looked for by gt, gte, lt, lte, eq or neq, a colon, and a time.");
     int64_t at = (int64_t)(us / 1000000);
     *f = (struct filter) { .how = BETWEEN, .offset = f->offset, .type = f->type, .from = INT64_MIN, .to = INT64_MAX, .not = INT64_MIN };
-    if (is(how, "neq"))
+    if (slice_is(how, "neq"))
         f->not = at;
-    if (how.data[0] == 'g' || is(how, "eq"))
-        f->from = is(how, "gt") ? at + 1 : at;
-    if (how.data[0] == 'l' || is(how, "eq"))
-        f->to = is(how, "lt") ? at - 1 : at;
+    if (how.data[0] == 'g' || slice_is(how, "eq"))
+        f->from = slice_is(how, "gt") ? at + 1 : at;
+    if (how.data[0] == 'l' || slice_is(how, "eq"))
+        f->to = slice_is(how, "lt") ? at - 1 : at;
     return 0;
 }
 
@@ -164,19 +133,19 @@ static int read_filter(struct page *p, const struct http_query *q)
     struct slice      name = q->name, value = q->value;
     uint64_t          number;
 
-    if (is_one_of(name, own))
+    if (rest_is_word(own, name))
         return 0;
     if (p->filters++ == FILTERS_MAX)
         return rest_fail(p->call, 400, "There are more than %d filters.", FILTERS_MAX);
     *f = (struct filter) { .how = EQUAL, .name = name, .text = value };
-    bool least = is(name, "size_min"), most = is(name, "size_max");
-    if (is(name, "tag")) {
+    bool least = slice_is(name, "size_min"), most = slice_is(name, "size_max");
+    if (slice_is(name, "tag")) {
         f->how = TAG;
         f->text = slice_trim(value);
         return 0;
     }
-    if (!least && !most && !is_one_of(name, "id name status owner container_format disk_format min_ram min_disk size checksum protected "
-                                            "created_at updated_at")) {
+    if (!least && !most && !rest_is_word("id name status owner container_format disk_format min_ram min_disk size checksum protected "
+                                            "created_at updated_at", name)) {
         f->how = PROPERTY;
         return 0;
     }
@@ -184,9 +153,9 @@ static int read_filter(struct page *p, const struct http_query *q)
     const ProtobufCFieldDescriptor *d = protobuf_c_message_descriptor_get_field_by_name(&rs__glance_image__descriptor, member);
     f->offset = (ptrdiff_t)d->offset;
     f->type = d->type;
-    if (is_one_of(name, "created_at updated_at"))
+    if (rest_is_word("created_at updated_at", name))
         return read_times(p, f, value);
-    if (f->type == PROTOBUF_C_TYPE_BOOL && !is_one_of(value, "true false"))
+    if (f->type == PROTOBUF_C_TYPE_BOOL && !rest_is_word("true false", value))
         return rest_fail(p->call, 400, "Invalid value for 'protected' filter. Valid values are 'true' or 'false'.");
     if (f->type == PROTOBUF_C_TYPE_INT64 && (!slice_u64(value, &number) || number > INT64_MAX))
         return rest_fail(p->call, 400, "Unable to filter by a range with a non-numeric value.");
@@ -207,13 +176,13 @@ static int read_query(struct page *p)
     if (limit.data && !slice_u64(limit, &p->limit))
         return rest_fail(call, 400, "limit param must be an integer, and positive");
     p->limit = p->limit < REST_PAGE_MAX ? p->limit : REST_PAGE_MAX;
-    if (status.data && !is_one_of(status, "pending accepted rejected all"))
+    if (status.data && !rest_is_word("pending accepted rejected all", status))
         return rest_fail(call, 400, "Invalid status: %.*s", (int)(status.size < 50 ? status.size : 50), (const char *)status.data);
-    p->member_status = status.data == NULL ? "accepted" : is(status, "all") ? NULL : rest_str(call, arena_str(call->arena, status));
+    p->member_status = status.data == NULL ? "accepted" : slice_is(status, "all") ? NULL : rest_str(call, arena_str(call->arena, status));
     p->visibility = http_query(call->rq, "visibility");
-    if (p->visibility.size && !is_one_of(p->visibility, "community public private shared all"))
+    if (p->visibility.size && !rest_is_word("community public private shared all", p->visibility))
         return rest_fail(call, 400, "Invalid visibility value.");
-    if (hidden.data && !is_one_of(hidden, "true false True False"))
+    if (hidden.data && !rest_is_word("true false True False", hidden))
         return rest_fail(call, 400, "Invalid value for 'os_hidden' filter. Valid values are 'true' or 'false'.");
     p->hidden = hidden.size == 4;
     if (read_sort(p))
@@ -243,12 +212,12 @@ static bool listed(const struct page *p, const Rs__GlanceImage *image)
 
     if ((image->hidden != 0) != p->hidden)
         return false;
-    if (p->visibility.size && !is(p->visibility, "all") && !slice_equal(p->visibility, visibility))
+    if (p->visibility.size && !slice_is(p->visibility, "all") && !slice_equal(p->visibility, visibility))
         return false;
-    if (p->visibility.size == 0 && !own && is(visibility, "community"))
+    if (p->visibility.size == 0 && !own && slice_is(visibility, "community"))
         return false;
-    return own || call->admin || is_one_of(visibility, "public community") ||
-           (is(visibility, "shared") && glance_is_member(image, call->project, p->member_status));
+    return own || call->admin || rest_is_word("public community", visibility) ||
+           (slice_is(visibility, "shared") && glance_is_member(image, call->project, p->member_status));
 }
 
 static bool has_tag(const Rs__GlanceImage *image, struct slice tag)
@@ -293,35 +262,15 @@ static bool fits(const struct filter *f, const Rs__GlanceImage *image)
     if (f->type == PROTOBUF_C_TYPE_INT64)
         return n == f->number;
     if (f->type == PROTOBUF_C_TYPE_BOOL)
-        return (*(const protobuf_c_boolean *)at != 0) == is(f->text, "true");
+        return (*(const protobuf_c_boolean *)at != 0) == slice_is(f->text, "true");
     return fits_text(f, slice_str(*(const char *const *)at));
-}
-
-static int compare(const struct page *p, const Rs__GlanceImage *a, const Rs__GlanceImage *b)
-{
-    int order = 0;
-
-    for (uint32_t i = 0; i < p->sorts && order == 0; i++) {
-        const void *x = (const uint8_t *)a + p->sort[i].offset, *y = (const uint8_t *)b + p->sort[i].offset;
-        if (p->sort[i].type == PROTOBUF_C_TYPE_STRING)
-            order = strcmp(*(const char *const *)x, *(const char *const *)y);
-        else
-            order = (*(const int64_t *)x > *(const int64_t *)y) - (*(const int64_t *)x < *(const int64_t *)y);
-        order = p->sort[i].down ? -order : order;
-    }
-    return order;
-}
-
-static int by_sort(const void *a, const void *b, void *page)
-{
-    return compare(page, *(const Rs__GlanceImage *const *)a, *(const Rs__GlanceImage *const *)b);
 }
 
 static bool consider(void *page, const struct mirror_record *record)
 {
     const struct page     *p = page;
     const Rs__GlanceImage *image = IMAGE_OF(record);
-    bool                   good = listed(p, image) && (p->marker == NULL || compare(p, image, IMAGE_OF(p->marker)) > 0);
+    bool                   good = listed(p, image) && (p->marker == NULL || rest_scan_compare(&p->scan, &image->base, &IMAGE_OF(p->marker)->base) > 0);
 
     for (uint32_t i = 0; good && i < p->filters; i++)
         good = fits(&p->filter[i], image);
@@ -346,7 +295,7 @@ static int collect(struct page *p)
         rest_scan_offer(scan);
     }
     int rc = rest_scan_run(scan, p->marker, (size_t)p->limit, consider, p, &p->found);
-    rest_found_sort(&p->found, by_sort, p);
+    rest_found_sort(&p->found, &p->scan);
     return rc;
 }
 
@@ -359,7 +308,7 @@ static const char *link_to(struct rest_call *call, const char *marker)
 
     for (uint32_t i = 0; i < call->rq->query_count; i++) {
         const struct http_query *q = &call->rq->query[i];
-        if (is(q->name, "marker"))
+        if (slice_is(q->name, "marker"))
             continue;
         struct slice name = http_quote(call->arena, q->name, ""), value = http_quote(call->arena, q->value, "");
         url = rest_str(call, arena_printf(call->arena, "%s%c%.*s=%.*s", url, separator, SLICE_ARG(name), SLICE_ARG(value)));

@@ -4,7 +4,7 @@
 static json_t *show(const Rs__GlanceImage *image, const Rs__GlanceMember *m)
 {
     return json_pack("{s:s, s:s, s:s, s:o, s:o, s:s}", "image_id", image->id, "member_id", m->project_id, "status", m->status, "created_at",
-                     glance_time(m->created_at), "updated_at", glance_time(m->updated_at), "schema", "/v2/schemas/member");
+                     rest_short_time(m->created_at), "updated_at", rest_short_time(m->updated_at), "schema", "/v2/schemas/member");
 }
 
 static bool owns(const struct rest_call *call, const Rs__GlanceImage *image)

@@ -72,9 +72,7 @@ static int put_namespace(struct rest_call *call, const struct mirror_record *rec
 {
     if (n->n_definitions > DEFINITIONS_MAX || protobuf_c_message_get_packed_size(&n->base) > NAMESPACE_BYTES_MAX)
         return rest_fail(call, 413, "A namespace has up to %d definitions and %d bytes.", DEFINITIONS_MAX, NAMESPACE_BYTES_MAX);
-    n->updated_at = rest_now_us(call);
-    txn_replace(call->txn, record, &n->base);
-    return 0;
+    return rest_put(call, record, &n->base);
 }
 
 static Rs__GlanceDefinition *find(const Rs__GlanceNamespace *n, uint32_t kind, const char *name)
@@ -120,7 +118,7 @@ static Rs__GlanceDefinition *add(struct rest_call *call, Rs__GlanceNamespace *n,
     Rs__GlanceDefinition **all = arena_array(call->arena, Rs__GlanceDefinition *, n->n_definitions + 1);
 
     if (d == NULL || all == NULL) {
-        rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        rest_no_memory(call);
         return NULL;
     }
     rs__glance_definition__init(d);
@@ -156,8 +154,8 @@ static json_t *definition_json(struct rest_call *call, const Rs__GlanceNamespace
     json_object_set_new(object, "name", json_string(d->name));
     if (d->kind == PROPERTY)
         return object;
-    json_object_set_new(object, "created_at", glance_time(d->created_at));
-    json_object_set_new(object, "updated_at", glance_time(d->updated_at));
+    json_object_set_new(object, "created_at", rest_short_time(d->created_at));
+    json_object_set_new(object, "updated_at", rest_short_time(d->updated_at));
     if (d->kind != OBJECT)
         return object;
     json_object_set_new(object, "schema", json_string("/v2/schemas/metadefs/object"));
@@ -184,7 +182,7 @@ static json_t *namespace_json(struct rest_call *call, const Rs__GlanceNamespace 
 {
     json_t *object = json_pack("{s:s, s:s, s:s, s:s, s:b, s:s, s:o, s:o, s:s, s:s}", "namespace", n->name, "display_name", n->display_name, "description",
                                n->description, "visibility", n->visibility, "protected", n->protected_, "owner", n->owner, "created_at",
-                               glance_time(n->created_at), "updated_at", glance_time(n->updated_at), "schema", "/v2/schemas/metadefs/namespace",
+                               rest_short_time(n->created_at), "updated_at", rest_short_time(n->updated_at), "schema", "/v2/schemas/metadefs/namespace",
                                "self", rest_str(call, arena_printf(call->arena, "/v2/metadefs/namespaces/%s", n->name)));
 
     for (uint32_t kind = 0; kind < KINDS; kind++)

@@ -136,6 +136,6 @@ WAITS int glance_image_patch(struct rest_call *call)
             return rc;
     }
     if (json_array_size(call->root))
-        glance_put(call, record, image);
+        rest_put(call, record, &image->base);
     return rest_answer(call, glance_image_json(call, image));
 }

@@ -53,9 +53,6 @@ bool glance_sees(const struct rest_call *call, const Rs__GlanceImage *image);   
 const struct mirror_record *glance_find(struct rest_call *call, const char *id);
 /* The same with a copy to change, if it is the caller's own. NULL: call->status is 404 or 403. */
 Rs__GlanceImage *glance_copy(struct rest_call *call, const char *id, const struct mirror_record **ret_record);
-int  glance_put(struct rest_call *call, const struct mirror_record *record, Rs__GlanceImage *image);   /* Into call->txn. */
-bool glance_status_is(const Rs__GlanceImage *image, const char *words);
-json_t *glance_time(int64_t us);         /* "2026-01-31T12:00:00Z" */
 
 /* Changes an image outside of a request's transaction, as it is at that moment; 'edit' is called again when somebody else was faster. It
  * returns 0, or what ends the attempt. -ENOENT: the image is gone. */
@@ -74,7 +71,6 @@ bool glance_is_base(const char *name);   /* A member that every image has. */
 /* --- Stores and disks (store.c). --- */
 const struct policy *glance_store_default(const struct glance *glance);
 const struct policy *glance_store(const struct glance *glance, struct slice name);   /* NULL: there is none. */
-struct disk_id glance_disk_of(const char *id);
 Rs__GlanceCopy *glance_copy_new(struct arena *arena, const char *store, const char *disk);   /* NULL: no memory. */
 /* The disk is given up in this transaction; an agent deletes it, unless somebody still writes to it ('writer'): then he says when. */
 void glance_trash(struct txn *txn, struct env *env, const Rs__GlanceCopy *copy, const char *writer);

@@ -15,7 +15,7 @@ static int64_t count(const Rs__GlanceImage *i, enum glance_quota quota)
     case GLANCE_ROOM: return i->size * (int64_t)i->n_copies;
     case GLANCE_STAGING: return i->staged ? i->size : 0;
     case GLANCE_IMAGES: return 1;
-    default: return glance_status_is(i, "saving uploading importing") || (i->import && !i->import->over);
+    default: return rest_is_word("saving uploading importing", slice_str(i->status)) || (i->import && !i->import->over);
     }
 }
 

@@ -53,7 +53,7 @@ static const struct rest_privilege privileges[] = {
     { 0 }
 };
 
-static const struct rest_api api = {
+const struct rest_api glance_api = {
     .name = "glance", .records = "glance/", .path = "/v2", .major = 2, .routes = routes, .route_count = REST_COUNT(routes), .kinds = kinds,
     .kind_count = GLANCE_KINDS, .more_routes = more_routes, .discover = glance_discover, .fault = glance_fault,
     .owner_field = "owner", .aliases = glance_aliases, .privileges = privileges,
@@ -91,11 +91,6 @@ int glance_info_stores(struct rest_call *call)
     return rest_answer_one(call, "stores", stores);
 }
 
-const struct rest_api *glance_api(void)
-{
-    return &api;
-}
-
 /* --- Beginning and end. --- */
 
 int glance_start(const struct glance_options *options, struct glance **ret_glance, struct error *err)
@@ -110,7 +105,7 @@ int glance_start(const struct glance_options *options, struct glance **ret_glanc
     if (options->socket)
         snprintf(g->socket, sizeof g->socket, "%s", options->socket);
     glance_volumes_init(g);
-    int rc = rest_start(&g->rest, &api, options->env, options->control, options->identity, g, err);
+    int rc = rest_start(&g->rest, &glance_api, options->env, options->control, options->identity, g, err);
     if (rc == 0) {
         rc = glance_recover(g);
         if (rc)

@@ -1,6 +1,4 @@
 /* compute/image/store.c - stores are storage policies; disks that are no image's any more are deleted by an agent. */
-#include <stdio.h>
-
 #include "base/log.h"
 #include "compute/image/import.h"
 
@@ -18,14 +16,6 @@ const struct policy *glance_store_default(const struct glance *g)
         if (g->options.policies[i].is_default)
             return &g->options.policies[i];
     return &g->options.policies[0];
-}
-
-struct disk_id glance_disk_of(const char *id)
-{
-    struct disk_id disk = { { 0 } };
-
-    uuid_parse(slice_str(id), disk.bytes);
-    return disk;
 }
 
 Rs__GlanceCopy *glance_copy_new(struct arena *arena, const char *store, const char *disk)
@@ -87,7 +77,7 @@ WAITS static int empty_trash(void *ctx, const char *key, uint32_t tries, struct 
     (void)tries;
     if (record == NULL || txn == NULL)
         return record ? -ENOMEM : 0;
-    struct disk_id disk = glance_disk_of(MIRROR_MESSAGE(record, Rs__GlanceTrash)->disk);
+    struct disk_id disk = disk_id_of(MIRROR_MESSAGE(record, Rs__GlanceTrash)->disk);
     int            rc = disk_delete(g->options.disks, &disk, deadline, err);
     if (rc && rc != -ENOENT)
         return rc == -EBUSY ? -EAGAIN : rc;

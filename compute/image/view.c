@@ -174,7 +174,7 @@ static int finish(void *ctx, struct txn *txn, Rs__GlanceImage *image)
 WAITS static int unpack(struct view *v, const Rs__GlanceImage *image, struct arena *arena, struct error *err)
 {
     struct glance_options *o = &v->glance->options;
-    struct conversion      c = { .source = glance_disk_of(image->copies[0]->disk), .target = glance_disk_of(image->view->disk) };
+    struct conversion      c = { .source = disk_id_of(image->copies[0]->disk), .target = disk_id_of(image->view->disk) };
     int64_t                soon = env_now(o->env) + GLANCE_CALL_MS * NS_PER_MS;
     uint64_t               size = (uint64_t)image->size < INSPECT_BYTES ? (uint64_t)image->size : INSPECT_BYTES;
     const struct policy   *policy = glance_store(v->glance, slice_str(image->view->store));
@@ -285,7 +285,7 @@ WAITS static int make_sums(void *ctx, const char *key, uint32_t tries, struct ar
         return record ? -ENOMEM : 0;
     if (!wants_sums(g, record))
         return 0;
-    struct disk_id disk = glance_disk_of(image->copies[0]->disk);
+    struct disk_id disk = disk_id_of(image->copies[0]->disk);
     int            rc = image_sums_of(g->options.env, g->options.disks, &disk, (uint64_t)image->size, &sums, err);
     if (rc == 0)
         rc = glance_change(g, image->id, set_sums, &sums, arena);

@@ -49,7 +49,7 @@ WAITS static int disk(void *ctx, const char *id, const char *policy, struct disk
         const struct mirror_record *record = mirror_get(&g->rest.mirror, IMAGE, id);
         const char                 *view = record ? glance_view(IMAGE_OF(record), policy) : NULL;
         if (view) {
-            *ret = glance_disk_of(view);
+            *ret = disk_id_of(view);
             return 0;
         }
         if (record == NULL)
@@ -194,7 +194,7 @@ WAITS static int fill(void *ctx, const char *id, const struct disk_id *volume, i
     if (policy == NULL)
         return error_set(err, -EINVAL, "there is no store '%s'", copy->store);
     bool           converts = IMAGE_OF(record)->view != NULL;
-    struct disk_id target = glance_disk_of(copy->disk), inside = converts ? glance_disk_of(IMAGE_OF(record)->view->disk) : target;
+    struct disk_id target = disk_id_of(copy->disk), inside = converts ? disk_id_of(IMAGE_OF(record)->view->disk) : target;
     int            rc = clone(g, volume, &inside, policy->index, deadline, &filled.disk_size, err);
     if (rc == 0 && converts)
         rc = convert(g, &inside, &target, policy->index, deadline, &filled.sums, err);

@@ -1,4 +1,5 @@
 /* compute/network/address_api.c - /address-groups: lists of prefixes that rules may name; and /address-scopes: subnet pools of one do not overlap. */
+#include "base/text.h"
 #include "compute/network/ip.h"
 #include "compute/network/private.h"
 
@@ -49,15 +50,6 @@ static int group_get(struct rest_call *call)
     return record ? rest_answer_one(call, "address_group", show_group(call, record->message)) : call->status;
 }
 
-static size_t find(char *const *texts, size_t count, const char *text)
-{
-    size_t i = 0;
-
-    while (i < count && strcmp(texts[i], text) != 0)
-        i++;
-    return i;
-}
-
 /* The body's "addresses" in their one form, each once. 'single': an address without a length is meant, too. */
 static int read_addresses(struct rest_call *call, bool single, char ***ret, size_t *ret_count)
 {
@@ -76,7 +68,7 @@ static int read_addresses(struct rest_call *call, bool single, char ***ret, size
         else if (text == NULL || !prefix_parse(text, &p, NULL))
             return rest_fail_as(call, 400, "InvalidInput", "Invalid input for addresses. Reason: '%.60s' is not a valid IP subnet.", text ? text : "");
         prefix_text(p, shown);
-        if (find(texts, count, shown) == count)
+        if (texts_find(texts, count, shown) == count)
             texts[count++] = rest_str(call, shown);
     }
     if (texts == NULL)
@@ -128,7 +120,7 @@ static int group_add(struct rest_call *call)
         return -ENOMEM;
     memcpy(all, group->addresses, group->n_addresses * sizeof *all);
     for (size_t i = 0; i < count; i++) {
-        if (find(all, group->n_addresses, more[i]) < group->n_addresses)
+        if (texts_find(all, group->n_addresses, more[i]) < group->n_addresses)
             return rest_fail_as(call, 400, "AddressesAlreadyExist", "Addresses %s already exist in the address group %s.", more[i], group->id);
         all[group->n_addresses++] = more[i];
     }
@@ -152,7 +144,7 @@ static int group_remove(struct rest_call *call)
     if (rc)
         return rc;
     for (size_t i = 0; i < count; i++) {
-        size_t at = find(group->addresses, group->n_addresses, gone[i]);
+        size_t at = texts_find(group->addresses, group->n_addresses, gone[i]);
         if (at == group->n_addresses)
             return rest_fail_as(call, 404, "AddressesNotFound", "Addresses %s not found in the address group %s.", gone[i], group->id);
         memmove(group->addresses + at, group->addresses + at + 1, (--group->n_addresses - at) * sizeof *group->addresses);

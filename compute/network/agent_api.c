@@ -1,5 +1,6 @@
 /* compute/network/agent_api.c - /agents: OpenStack shows a host as an L3, a DHCP and an L2 agent. They follow from the records of hosts, and what
  * admins say of them is kept there. Which networks and routers they have; and the availability zones. */
+#include "base/text.h"
 #include "compute/network/firewall.h"
 #include "compute/network/host.h"
 #include "compute/network/vpn.h"
@@ -42,15 +43,6 @@ static bool derive(struct rest_call *call, const Rs__NeutronHost *host, const st
     return call->status == 0;
 }
 
-static json_t *texts(char *const *text, size_t count)
-{
-    json_t *array = json_array();
-
-    for (size_t i = 0; i < count; i++)
-        json_array_append_new(array, json_string(text[i]));
-    return array;
-}
-
 static json_t *show(struct rest_call *call, const ProtobufCMessage *message)
 {
     const Rs__NeutronAgent     *agent = (const void *)message;
@@ -62,7 +54,7 @@ static json_t *show(struct rest_call *call, const ProtobufCMessage *message)
     if (host && strcmp(agent->agent_type, HOST_L2) == 0) {
         json_object_set_new(more, "tunnel_types", json_pack("[s]", "vxlan"));
         json_object_set_new(more, "tunneling_ip", json_string(NETWORK_HOST_OF(host)->tunnel_ip));
-        json_object_set_new(more, "physical_networks", texts(NETWORK_HOST_OF(host)->physical_networks, NETWORK_HOST_OF(host)->n_physical_networks));
+        json_object_set_new(more, "physical_networks", json_texts(NETWORK_HOST_OF(host)->physical_networks, NETWORK_HOST_OF(host)->n_physical_networks));
     }
     json_object_set_new(object, "configurations", more);
     return object;
@@ -75,7 +67,7 @@ static int each(struct rest_call *call, int (*take)(void *arg, const ProtobufCMe
         for (uint32_t i = 0; i < REST_COUNT(types); i++) {
             Rs__NeutronAgent *agent = arena_new(call->arena, Rs__NeutronAgent);
             if (agent == NULL)
-                return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+                return rest_no_memory(call);
             if (!derive(call, NETWORK_HOST_OF(r), &types[i], agent) || take(arg, &agent->base))
                 return call->status;
         }
@@ -237,10 +229,7 @@ static int router_agents(struct rest_call *call)
 
 static bool serves(const Rs__NeutronHost *host, const Rs__NeutronNetwork *network)
 {
-    for (size_t i = 0; i < network->n_without_dhcp; i++)
-        if (strcmp(network->without_dhcp[i], host->name) == 0)
-            return false;
-    return true;
+    return !texts_have(network->without_dhcp, network->n_without_dhcp, host->name);
 }
 
 static int network_list(struct rest_call *call)

@@ -1,8 +1,6 @@
 /* compute/network/availability.c - /network-ip-availabilities: how many addresses networks have, and how many are taken.
  *
  * An IPv6 subnet has more than fit into a JSON integer of jansson's: these answers are written by hand. */
-#include <stdio.h>
-
 #include "base/text.h"
 #include "compute/network/ipam.h"
 

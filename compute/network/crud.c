@@ -2,6 +2,7 @@
 #include "compute/network/crud.h"
 
 #include "base/record.h"
+#include "base/text.h"
 #include "compute/network/port_range.h"
 
 json_t *crud_show(struct rest_call *call, const struct crud *crud, const void *record)
@@ -114,21 +115,12 @@ json_t *crud_referrers(struct rest_call *call, int kind, const char *field, cons
     return ids;
 }
 
-size_t crud_position(char *const *ids, size_t count, const char *id)
-{
-    size_t i = 0;
-
-    while (i < count && strcmp(ids[i], id) != 0)
-        i++;
-    return i;
-}
-
 void crud_unique(char **ids, size_t *count)
 {
     size_t kept = 0;
 
     for (size_t i = 0; i < *count; i++)
-        if (crud_position(ids, kept, ids[i]) == kept)
+        if (texts_find(ids, kept, ids[i]) == kept)
             ids[kept++] = ids[i];
     *count = kept;
 }

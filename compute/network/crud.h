@@ -30,8 +30,6 @@ int crud_delete(struct rest_call *call, const struct crud *crud);
 
 /* The IDs of the records that refer to `id` by `field`, as far as the caller sees them. */
 json_t *crud_referrers(struct rest_call *call, int kind, const char *field, const char *id);
-/* The position of `id`; `count` if it is not there. */
-size_t crud_position(char *const *ids, size_t count, const char *id);
 void crud_unique(char **ids, size_t *count); /* Keeps the first of each. */
 /* Reads a body's member that is a port or "FIRST:LAST" into its canonical text. False: it is neither. */
 bool crud_read_ports(struct rest_call *call, const char *name, char **ports);

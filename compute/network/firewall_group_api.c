@@ -1,5 +1,6 @@
 /* /fwaas/firewall_groups. A group's status is not stored: it follows from what the hosts of its routers report. */
 #include "base/record.h"
+#include "base/text.h"
 #include "compute/network/crud.h"
 #include "compute/network/firewall.h"
 #include "compute/network/host.h"
@@ -178,7 +179,7 @@ static bool is_taken(struct rest_call *call, const char *port_id)
     const Rs__FirewallGroup *pending;
 
     for (uint32_t at = 0; call->items && (pending = rest_pending(call, FIREWALL_GROUP, &at)) != NULL;)
-        if (crud_position(pending->ports, pending->n_ports, port_id) < pending->n_ports)
+        if (texts_find(pending->ports, pending->n_ports, port_id) < pending->n_ports)
             return true;
     return mirror_count_by(call->mirror, FIREWALL_GROUP, "ports", port_id) > 0;
 }
@@ -210,7 +211,7 @@ static int check_ports(struct rest_call *call, Rs__FirewallGroup *group, const R
 
     crud_unique(group->ports, &group->n_ports);
     for (size_t i = 0; i < group->n_ports; i++) {
-        bool had = old && crud_position(old->ports, old->n_ports, group->ports[i]) < old->n_ports;
+        bool had = old && texts_find(old->ports, old->n_ports, group->ports[i]) < old->n_ports;
         if (!had && check_new_port(call, group, group->ports[i]))
             return call->status;
         if (mirror_get(call->mirror, PORT, group->ports[i]))

@@ -1,4 +1,5 @@
 /* /fwaas/firewall_rules and /fwaas/firewall_policies. */
+#include "base/text.h"
 #include "compute/network/crud.h"
 #include "compute/network/firewall.h"
 
@@ -254,7 +255,7 @@ static int find_member(struct rest_call *call, const Rs__FirewallPolicy *policy,
 {
     if (!rest_find(call, FIREWALL_RULE, id, rules.noun))
         return call->status;
-    *ret_at = crud_position(policy->firewall_rules, policy->n_firewall_rules, id);
+    *ret_at = texts_find(policy->firewall_rules, policy->n_firewall_rules, id);
     if (*ret_at == policy->n_firewall_rules)
         return rest_fail_as(call, 400, "FirewallRuleNotAssociatedWithPolicy",
                             "Firewall rule %s is not associated with firewall policy %s.", id, policy->id);
@@ -273,7 +274,7 @@ static int insert_rule(struct rest_call *call)
     if (!policy || check_member(call, policy, id))
         return call->status;
     size_t count = policy->n_firewall_rules;
-    if (crud_position(policy->firewall_rules, count, id) < count)
+    if (texts_find(policy->firewall_rules, count, id) < count)
         return rest_fail_as(call, 409, "FirewallRuleAlreadyAssociated",
                             "Firewall rule %s is already associated with firewall policy %s.", id,
                             policy->id);

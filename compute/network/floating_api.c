@@ -67,17 +67,7 @@ static int get(struct rest_call *call)
 
 /* --- Where it leads to. --- */
 
-static int fail(struct rest_call *call, const char *format, ...) PRINTF_LIKE(2, 3);
-static int fail(struct rest_call *call, const char *format, ...)
-{
-    char    text[REST_MESSAGE_MAX];
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(text, sizeof text, format, args);
-    va_end(args);
-    return rest_fail_as(call, 400, "BadRequest", "Bad floatingip request: %s", text);
-}
+#define fail(call, ...) rest_fail_as(call, 400, "BadRequest", "Bad floatingip request: " __VA_ARGS__)
 
 /* The port's address of this text, or its only IPv4 address; NULL: the call failed. */
 static const Rs__NeutronFixedIp *choose_ip(struct rest_call *call, const Rs__NeutronPort *port, const char *ip)

@@ -3,6 +3,7 @@
  * Members may send anything and receive from each other. Every rule of a contract becomes an ingress rule that names
  * the group on the other side, so members can come and go without a new compilation. */
 #include "base/record.h"
+#include "base/text.h"
 #include "compute/network/gbp.h"
 #include "compute/network/group.h"
 #include "compute/network/port_range.h"
@@ -87,7 +88,7 @@ static int add_contracts(struct compiler *c, const Rs__GbpGroup *group, bool pro
     for (size_t g = 0; count && g < c->group_count; g++) {
         char **theirs = rest_texts(&c->groups[g]->base, provides ? GBP_CONSUMED : GBP_PROVIDED, &peer_count);
         for (size_t i = 0; c->groups[g] != group && i < count; i++) {
-            if (crud_position(theirs, peer_count, sets[i]) == peer_count)
+            if (texts_find(theirs, peer_count, sets[i]) == peer_count)
                 continue;
             const Rs__GbpRuleSet *set = lookup(c, GBP_RULE_SET, sets[i]);
             if (set && add_contract(c, set, c->groups[g], provides))

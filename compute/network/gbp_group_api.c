@@ -1,5 +1,6 @@
 /* /grouppolicy/policy_target_groups and /grouppolicy/policy_targets. */
 #include "base/record.h"
+#include "base/text.h"
 #include "compute/network/gbp.h"
 #include "compute/network/port.h"
 
@@ -20,7 +21,7 @@ static int read_rule_sets(struct rest_call *call, const char *member, const char
                          REST_TEXTS_MAX);
     *ids = arena_array(call->arena, char *, size + 1);
     if (!*ids)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     for (*count = 0; *count < size; ++*count, at = json_object_iter_next(value, at)) {
         const char *id = at ? json_object_iter_key(at) : json_string_value(json_array_get(value, *count));
         if (!id || strlen(id) >= UUID_TEXT_MAX)
@@ -212,7 +213,7 @@ static int target_remove(struct rest_call *call, const void *record)
     Rs__NeutronPort *port = rest_copy(call, old);
     if (!port)
         return call->status;
-    size_t at = crud_position(port->security_groups, port->n_security_groups, target->policy_target_group_id);
+    size_t at = texts_find(port->security_groups, port->n_security_groups, target->policy_target_group_id);
     if (at < port->n_security_groups)
         port->security_groups[at] = port->security_groups[--port->n_security_groups];
     neutron_save(call, old, &port->base);
@@ -226,8 +227,8 @@ static void target_decorate(struct rest_call *call, const void *record, json_t *
     const char *trouble = port ? NULL : "Its port was deleted.";
     json_t *ips = json_array();
 
-    if (port && crud_position(port->security_groups, port->n_security_groups,
-                              target->policy_target_group_id) == port->n_security_groups)
+    if (port && texts_find(port->security_groups, port->n_security_groups, target->policy_target_group_id) ==
+                    port->n_security_groups)
         trouble = "Its port no longer has the group's security group.";
     for (size_t i = 0; port && i < port->n_fixed_ips; i++)
         json_array_append_new(ips, json_pack("{s:s, s:s}", "subnet_id", port->fixed_ips[i]->subnet_id,

@@ -52,7 +52,7 @@ static void *new_implicit(struct rest_call *call, int kind, const char *quota, c
     ProtobufCMessage *record = record_new(call->arena, neutron_kinds[kind].type);
 
     if (!record)
-        rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        rest_no_memory(call);
     if (!record || (quota && neutron_claim(call, project, quota, 1)))
         return NULL;
     *(char **)record_field(record, "id", NULL) = rest_new_id(call);

@@ -253,7 +253,7 @@ static Rs__NeutronSecurityGroup *draft_group(struct rest_call *call, const char 
     struct draft     *draft = arena_new(call->arena, struct draft);
     Rs__NeutronRule **rules = arena_array(call->arena, Rs__NeutronRule *, group->n_rules + json_array_size(call->items) + 1);
     if (draft == NULL || rules == NULL) {
-        rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        rest_no_memory(call);
         return NULL;
     }
     for (size_t i = 0; i < group->n_rules; i++)

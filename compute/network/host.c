@@ -2,6 +2,7 @@
 #include "compute/network/host.h"
 
 #include "base/log.h"
+#include "base/text.h"
 #include "compute/network/firewall.h"
 #include "compute/network/starter.h"
 #include "compute/network/vpn.h"
@@ -57,17 +58,9 @@ const Rs__NeutronAgent *host_agent(const Rs__NeutronHost *host, const char *type
     return NULL;
 }
 
-static bool has(char *const *texts, size_t count, const char *text)
-{
-    while (count-- > 0)
-        if (strcmp(texts[count], text) == 0)
-            return true;
-    return false;
-}
-
 bool host_has_feature(const Rs__NeutronHost *host, const char *feature)
 {
-    return host->features_at == host->seen_at && has(host->features, host->n_features, feature);
+    return host->features_at == host->seen_at && texts_have(host->features, host->n_features, feature);
 }
 
 bool host_reaches(const struct mirror *mirror, const Rs__NeutronHost *host, const char *network_id)
@@ -75,7 +68,7 @@ bool host_reaches(const struct mirror *mirror, const Rs__NeutronHost *host, cons
     const struct mirror_record *outside = mirror_get(mirror, NETWORK, network_id);
 
     return outside == NULL || NETWORK_OF(outside)->physical_network[0] == '\0' ||
-           has(host->physical_networks, host->n_physical_networks, NETWORK_OF(outside)->physical_network);
+           texts_have(host->physical_networks, host->n_physical_networks, NETWORK_OF(outside)->physical_network);
 }
 
 static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, const Rs__NeutronRouter *router)
@@ -86,7 +79,7 @@ static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, 
         return false;
     if (!host_has_filters(host) && (firewall_on_router(mirror, router->id) || vpn_on_router(mirror, router->id)))
         return false;
-    if (router->n_availability_zone_hints && !has(router->availability_zone_hints, router->n_availability_zone_hints, host->zone))
+    if (router->n_availability_zone_hints && !texts_have(router->availability_zone_hints, router->n_availability_zone_hints, host->zone))
         return false;
     return host_reaches(mirror, host, router->gateway_network_id);
 }

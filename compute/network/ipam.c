@@ -1,4 +1,5 @@
 /* compute/network/ipam.c - see ipam.h. */
+#include "base/text.h"
 #include "compute/network/ipam.h"
 
 #include <stdio.h>
@@ -44,17 +45,12 @@ struct taker {
     uint32_t          room;                   /* Of port->fixed_ips. */
 };
 
-static int no_memory(struct rest_call *call)
-{
-    return rest_fail(call, 503, "%s", error_text(-ENOMEM));
-}
-
 static int add(struct taker *t, const Rs__NeutronSubnet *subnet, const char *ip)
 {
     Rs__NeutronFixedIp *fixed = arena_new(t->call->arena, Rs__NeutronFixedIp);
 
     if (fixed == NULL)
-        return no_memory(t->call);
+        return rest_no_memory(t->call);
     if (t->port->n_fixed_ips == t->room)
         return rest_fail_as(t->call, 400, "InvalidInput", "Invalid input for operation: Exceeded maximum amount of fixed ips per port.");
     rs__neutron_fixed_ip__init(fixed);
@@ -128,10 +124,7 @@ static bool take_any(struct taker *t, const Rs__NeutronSubnet *subnet, char text
 /* Subnets may be for some kinds of ports only; those for this kind come before those for all. */
 static bool serves(const Rs__NeutronSubnet *subnet, const char *owner)
 {
-    for (size_t i = 0; i < subnet->n_service_types; i++)
-        if (strcmp(subnet->service_types[i], owner) == 0)
-            return true;
-    return false;
+    return texts_have(subnet->service_types, subnet->n_service_types, owner);
 }
 
 static bool is_usable(const struct taker *t, const Rs__NeutronSubnet *subnet, int version)
@@ -274,14 +267,6 @@ bool port_is_dhcp(const Rs__NeutronPort *port)
     return strcmp(port->device_owner, "network:dhcp") == 0;
 }
 
-static bool has_address_in(const Rs__NeutronPort *port, const Rs__NeutronSubnet *subnet)
-{
-    for (size_t i = 0; i < port->n_fixed_ips; i++)
-        if (strcmp(port->fixed_ips[i]->subnet_id, subnet->id) == 0)
-            return true;
-    return false;
-}
-
 static int take_all(struct taker *t, const struct ip_want *wants, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++)   /* First what is named, lest chance takes it. */
@@ -293,7 +278,7 @@ static int take_all(struct taker *t, const struct ip_want *wants, uint32_t count
     if (wants == NULL && (take_version(t, 4, false) || take_version(t, 6, false)))
         return t->call->status;
     for (uint32_t i = 0; i < t->subnets.count && !port_is_router(t->port) && !port_is_dhcp(t->port); i++)
-        if (subnet_is_auto(t->subnets.subnet[i]) && !has_address_in(t->port, t->subnets.subnet[i]) && take_auto(t, t->subnets.subnet[i]))
+        if (subnet_is_auto(t->subnets.subnet[i]) && !port_is_in(t->port, t->subnets.subnet[i]) && take_auto(t, t->subnets.subnet[i]))
             return t->call->status;
     return 0;
 }
@@ -312,7 +297,7 @@ int port_address(struct rest_call *call, Rs__NeutronPort *port, const struct ip_
     port->n_fixed_ips = 0;
     port->fixed_ips = arena_array(call->arena, Rs__NeutronFixedIp *, t->room);
     if (port->fixed_ips == NULL)
-        return no_memory(call);
+        return rest_no_memory(call);
     if (!txn_has(call->txn, CONTROL_IF_EXISTS, "network/%s", port->network_id))
         txn_require(call->txn, CONTROL_IF_EXISTS, 0, "network/%s", port->network_id);
     rest_pass(call, port->network_id);
@@ -333,7 +318,7 @@ int port_join(struct rest_call *call, Rs__NeutronPort *port, const Rs__NeutronSu
     t->room = (uint32_t)port->n_fixed_ips + 1;
     Rs__NeutronFixedIp **more = arena_array(call->arena, Rs__NeutronFixedIp *, t->room);
     if (more == NULL)
-        return no_memory(call);
+        return rest_no_memory(call);
     if (port->n_fixed_ips)
         memcpy(more, port->fixed_ips, port->n_fixed_ips * sizeof *more);
     port->fixed_ips = more;

@@ -80,7 +80,5 @@ struct neutron_nic {                    /* All in the arena. */
 int neutron_nic_get(struct neutron *neutron, const char *port_id, struct arena *arena, struct neutron_nic *ret);
 /* Is a router on the port's network, and on that host? */
 bool neutron_nic_routed_by(struct neutron *neutron, const char *port_id, const char *host);
-/* The next port of a server behind 'after' (its id); NULL: the first; returns NULL at the end. */
-const char *neutron_nic_next(struct neutron *neutron, const char *server_id, const char *after);
 
 #endif

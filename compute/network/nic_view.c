@@ -93,13 +93,3 @@ int neutron_nic_get(struct neutron *n, const char *port_id, struct arena *arena,
     *ret = nic;
     return 0;
 }
-
-const char *neutron_nic_next(struct neutron *n, const char *server_id, const char *after)
-{
-    const struct mirror        *mirror = &n->rest.mirror;
-    const struct mirror_record *r = after ? mirror_get(mirror, PORT, after) : NULL;
-
-    if ((r || !after) && (r = mirror_by(mirror, PORT, "device_id", server_id, r)) != NULL)
-        return PORT_OF(r)->id;
-    return NULL;
-}

@@ -6,7 +6,7 @@ Rs__NeutronPort *port_make(struct rest_call *call, const struct port_want *want)
     Rs__NeutronPort *port = arena_new(call->arena, Rs__NeutronPort);
 
     if (port == NULL) {
-        rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        rest_no_memory(call);
         return NULL;
     }
     rs__neutron_port__init(port);
@@ -135,7 +135,7 @@ bool port_any_bound(const struct mirror *mirror, const char *network_id)
     return mirror_sum(mirror, &bound, "%s", network_id) > 0;
 }
 
-static bool is_in(const Rs__NeutronPort *port, const Rs__NeutronSubnet *subnet)
+bool port_is_in(const Rs__NeutronPort *port, const Rs__NeutronSubnet *subnet)
 {
     for (size_t i = 0; i < port->n_fixed_ips; i++)
         if (strcmp(port->fixed_ips[i]->subnet_id, subnet->id) == 0)
@@ -150,7 +150,7 @@ static int join(struct rest_call *call, const struct mirror_record *record, cons
     Rs__NeutronPort *port = txn_edit(call->txn, PORT, PORT_OF(record)->id);
 
     if (port == NULL)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     if (port_join(call, port, subnet))
         return call->status;
     if (again)
@@ -173,7 +173,7 @@ int port_follow_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet)
     while ((r = mirror_owned(call->mirror, PORT, subnet->network_id, r)) != NULL) {
         if (own ? port_is_router(PORT_OF(r)) || port_is_dhcp(PORT_OF(r)) : !port_is_dhcp(PORT_OF(r)))
             continue;
-        if (is_in(PORT_OF(r), subnet))
+        if (port_is_in(PORT_OF(r), subnet))
             continue;
         if (join(call, r, subnet))
             return call->status;

@@ -1,20 +1,10 @@
 /* compute/network/port_body.c - what bodies say of a port in lists and objects: addresses, address pairs, DHCP options, security groups. */
+#include "base/text.h"
 #include "compute/network/port.h"
-
-static int no_memory(struct rest_call *call)
-{
-    return rest_fail(call, 503, "%s", error_text(-ENOMEM));
-}
 
 static int invalid(struct rest_call *call, const char *what, const char *why)
 {
     return rest_fail_as(call, 400, "InvalidInput", "Invalid input for %s. Reason: %s.", what, why);
-}
-
-static const char *text_in(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text ? text : "";
 }
 
 int port_read_ips(struct rest_call *call, const struct ip_want **ret, uint32_t *ret_count)
@@ -26,12 +16,12 @@ int port_read_ips(struct rest_call *call, const struct ip_want **ret, uint32_t *
     if (array && !json_is_array(array) && !json_is_null(array))
         return invalid(call, "fixed_ips", "it is not a list");
     if (wants == NULL)
-        return no_memory(call);
+        return rest_no_memory(call);
     for (size_t i = 0; i < count; i++) {
         const json_t *entry = json_array_get(array, i), *subnet = json_object_get(entry, "subnet_id"), *ip = json_object_get(entry, "ip_address");
         if (subnet == NULL && ip == NULL)
             return invalid(call, "fixed_ips", "each has a subnet_id, an ip_address, or both");
-        wants[i] = (struct ip_want) { .subnet_id = text_in(entry, "subnet_id"), .ip = text_in(entry, "ip_address") };
+        wants[i] = (struct ip_want) { .subnet_id = json_text_of(entry, "subnet_id"), .ip = json_text_of(entry, "ip_address") };
         for (size_t k = 0; k < i; k++)
             if (wants[i].ip[0] && strcmp(wants[i].ip, wants[k].ip) == 0)
                 return invalid(call, "fixed_ips", "an IP address is there twice");
@@ -43,7 +33,7 @@ int port_read_ips(struct rest_call *call, const struct ip_want **ret, uint32_t *
 
 static int read_pair(struct rest_call *call, const json_t *entry, const char *own_mac, Rs__NeutronAddressPair *pair)
 {
-    const char   *ip = text_in(entry, "ip_address"), *mac = text_in(entry, "mac_address");
+    const char   *ip = json_text_of(entry, "ip_address"), *mac = json_text_of(entry, "mac_address");
     char          text[PREFIX_TEXT_MAX], shown[MAC_TEXT_MAX];
     struct ip     address;
 
@@ -76,7 +66,7 @@ int port_read_pairs(struct rest_call *call, Rs__NeutronPort *port)
         return rest_fail_as(call, 400, "AddressPairsExhausted", "The number of allowed address pair exceeds the maximum %d.", PORT_PAIRS_MAX);
     for (size_t i = 0; i < count; i++) {
         if (pairs == NULL || (pairs[i] = arena_new(call->arena, Rs__NeutronAddressPair)) == NULL)
-            return no_memory(call);
+            return rest_no_memory(call);
         if (read_pair(call, json_array_get(array, i), port->mac, pairs[i]))
             return call->status;
         for (size_t k = 0; k < i; k++)
@@ -99,15 +89,15 @@ int port_read_options(struct rest_call *call, Rs__NeutronPort *port)
     if (array == NULL)
         return 0;
     if (options == NULL)
-        return no_memory(call);
+        return rest_no_memory(call);
     if (!json_is_array(array) && !json_is_null(array))
         return invalid(call, "extra_dhcp_opts", "it is not a list");
     if (count)
         memcpy(options, port->dhcp_options, count * sizeof *options);
     for (size_t i = 0; i < size; i++) {
         const json_t *entry = json_array_get(array, i), *version = json_object_get(entry, "ip_version");
-        const char   *name = text_in(entry, "opt_name"), *value = json_string_value(json_object_get(entry, "opt_value"));
-        int64_t       ip_version = json_is_integer(version) ? json_integer_value(version) : strcmp(text_in(entry, "ip_version"), "6") == 0 ? 6 : 4;
+        const char   *name = json_text_of(entry, "opt_name"), *value = json_string_value(json_object_get(entry, "opt_value"));
+        int64_t       ip_version = json_is_integer(version) ? json_integer_value(version) : strcmp(json_text_of(entry, "ip_version"), "6") == 0 ? 6 : 4;
         if (name[0] == '\0' || strlen(name) > 64 || (value && strlen(value) > REST_TEXT_MAX) || (ip_version != 4 && ip_version != 6))
             return invalid(call, "extra_dhcp_opts", "each has an opt_name, an opt_value and perhaps an ip_version");
         for (size_t k = 0; k < count; k++)
@@ -116,7 +106,7 @@ int port_read_options(struct rest_call *call, Rs__NeutronPort *port)
         if (value == NULL)
             continue;
         if (count == PORT_OPTIONS_MAX || (options[count] = arena_new(call->arena, Rs__NeutronDhcpOption)) == NULL)
-            return count == PORT_OPTIONS_MAX ? invalid(call, "extra_dhcp_opts", "there are too many") : no_memory(call);
+            return count == PORT_OPTIONS_MAX ? invalid(call, "extra_dhcp_opts", "there are too many") : rest_no_memory(call);
         rs__neutron_dhcp_option__init(options[count]);
         options[count]->name = rest_str(call, name);
         options[count]->value = rest_str(call, value);
@@ -145,15 +135,12 @@ static int set_groups(struct rest_call *call, Rs__NeutronPort *port, const json_
     char **groups = arena_array(call->arena, char *, size + 1);
 
     if (groups == NULL)
-        return no_memory(call);
+        return rest_no_memory(call);
     for (size_t i = 0; i < size; i++) {
         const char *id = json_string_value(json_array_get(array, i));
-        size_t      k = 0;
         if (use_group(call, id))
             return call->status;
-        while (k < count && strcmp(groups[k], id) != 0)
-            k++;
-        if (k == count)
+        if (!texts_have(groups, count, id))
             groups[count++] = rest_str(call, id);
     }
     port->security_groups = groups;
@@ -172,7 +159,7 @@ int port_read_groups(struct rest_call *call, Rs__NeutronPort *port, bool fresh)
         const char *id = neutron_default_group(call->txn, port->project_id);
         char      **groups = arena_array(call->arena, char *, 1);
         if (id == NULL || groups == NULL)
-            return no_memory(call);
+            return rest_no_memory(call);
         groups[0] = rest_str(call, id);
         port->security_groups = groups;
         port->n_security_groups = 1;

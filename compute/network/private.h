@@ -140,5 +140,7 @@ json_t *neutron_network_show(struct rest_call *call, const ProtobufCMessage *rec
 int64_t neutron_mtu_max(const struct neutron *neutron, const char *network_type);
 /* A new cloud's external network. */
 WAITS int neutron_first_network(struct neutron *neutron, struct error *err);
+const Rs__NeutronSubnet *neutron_subnet(struct rest_call *call, const char *id);
+bool port_is_in(const Rs__NeutronPort *port, const Rs__NeutronSubnet *subnet);
 
 #endif

@@ -1,4 +1,5 @@
 /* compute/network/rbac_api.c - /rbac-policies: owners let other projects use their things. Asked by grant.c. */
+#include "base/text.h"
 #include "compute/network/private.h"
 
 static const struct rest_field fields[] = {
@@ -79,14 +80,6 @@ static bool loses(const struct loss *loss, const char *project)
     return true;
 }
 
-static bool has(char *const *texts, size_t count, const char *text)
-{
-    while (count-- > 0)
-        if (strcmp(texts[count], text) == 0)
-            return true;
-    return false;
-}
-
 static bool group_uses(const Rs__NeutronSecurityGroup *group, const char *id)
 {
     for (size_t i = 0; i < group->n_rules; i++)
@@ -104,7 +97,7 @@ static bool uses(const Rs__NeutronRbac *policy, const struct mirror_record *r)
     if (strcmp(record_text(r->message, "qos_policy_id"), id) == 0)
         return true;
     switch (r->kind) {
-    case PORT: return (!external && strcmp(PORT_OF(r)->network_id, id) == 0) || has(PORT_OF(r)->security_groups, PORT_OF(r)->n_security_groups, id);
+    case PORT: return (!external && strcmp(PORT_OF(r)->network_id, id) == 0) || texts_have(PORT_OF(r)->security_groups, PORT_OF(r)->n_security_groups, id);
     case SUBNET: return !external && (strcmp(SUBNET_OF(r)->network_id, id) == 0 || strcmp(SUBNET_OF(r)->subnetpool_id, id) == 0);
     case ROUTER: return external && strcmp(ROUTER_OF(r)->gateway_network_id, id) == 0;
     case FLOATING_IP: return external && strcmp(FLOATING_IP_OF(r)->network_id, id) == 0;

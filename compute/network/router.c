@@ -11,7 +11,7 @@ const struct mirror_record *router_port(const struct mirror *mirror, const char 
     return NULL;
 }
 
-static const Rs__NeutronSubnet *subnet_of(struct rest_call *call, const char *id)
+const Rs__NeutronSubnet *neutron_subnet(struct rest_call *call, const char *id)
 {
     const struct mirror_record *record = mirror_get(call->mirror, SUBNET, id);
     return record ? SUBNET_OF(record) : NULL;
@@ -22,13 +22,13 @@ struct router_links *router_links(struct rest_call *call, const char *router_id)
     struct router_links *links = arena_new(call->arena, struct router_links);
 
     if (links == NULL) {
-        rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        rest_no_memory(call);
         return NULL;
     }
     for (const struct mirror_record *r = NULL; (r = router_port(call->mirror, router_id, r)) != NULL;) {
         const Rs__NeutronPort *port = PORT_OF(r);
         for (size_t i = 0; i < port->n_fixed_ips; i++) {
-            const Rs__NeutronSubnet *subnet = subnet_of(call, port->fixed_ips[i]->subnet_id);
+            const Rs__NeutronSubnet *subnet = neutron_subnet(call, port->fixed_ips[i]->subnet_id);
             struct route_link       *link = &links->link[links->count];
             if (subnet == NULL || !prefix_parse(subnet->cidr, &link->subnet, NULL) || !ip_parse(port->fixed_ips[i]->ip, &link->own))
                 continue;
@@ -105,7 +105,7 @@ int router_check_outside(struct rest_call *call, const char *network_id)
 const struct mirror_record *router_between(struct rest_call *call, const Rs__NeutronPort *port, const char *subnet_id, const char *outside)
 {
     const struct mirror_record *r = NULL, *router, *found = NULL;
-    const Rs__NeutronSubnet    *subnet = subnet_of(call, subnet_id);
+    const Rs__NeutronSubnet    *subnet = neutron_subnet(call, subnet_id);
 
     while (subnet && (r = mirror_by_both(call->mirror, PORT, "network_id", port->network_id, "device_owner", ROUTER_INTERFACE, r)) != NULL) {
         const Rs__NeutronPort *by = PORT_OF(r);
@@ -144,7 +144,7 @@ static int drop_gateway(struct rest_call *call, Rs__NeutronRouter *router, const
     if (router_check_free(call, router, NULL))
         return call->status;
     for (size_t i = 0; i < PORT_OF(port)->n_fixed_ips; i++) {
-        const Rs__NeutronSubnet *subnet = subnet_of(call, PORT_OF(port)->fixed_ips[i]->subnet_id);
+        const Rs__NeutronSubnet *subnet = neutron_subnet(call, PORT_OF(port)->fixed_ips[i]->subnet_id);
         if (subnet && router_check_free(call, router, subnet))   /* Its routes. */
             return call->status;
     }
@@ -166,7 +166,7 @@ static int make_gateway(struct rest_call *call, Rs__NeutronRouter *router, const
     if (*ret_port == NULL)
         return call->status;
     for (size_t i = 0; i < (*ret_port)->n_fixed_ips; i++) {
-        const Rs__NeutronSubnet *subnet = subnet_of(call, (*ret_port)->fixed_ips[i]->subnet_id);
+        const Rs__NeutronSubnet *subnet = neutron_subnet(call, (*ret_port)->fixed_ips[i]->subnet_id);
         for (uint32_t k = 0; subnet && k < links->count; k++)
             if (strcmp(links->link[k].subnet_id, subnet->id) == 0 && !links->link[k].gateway && prefix_parse(subnet->cidr, &prefix, NULL) &&
                 route_check_subnet(&links->link[k], 1, subnet->id, prefix, wrong))

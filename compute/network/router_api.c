@@ -125,12 +125,6 @@ static int delete(struct rest_call *call)
 
 /* --- Interfaces. --- */
 
-static const Rs__NeutronSubnet *subnet_of(struct rest_call *call, const char *id)
-{
-    const struct mirror_record *record = mirror_get(call->mirror, SUBNET, id);
-    return record ? SUBNET_OF(record) : NULL;
-}
-
 static int answer_interface(struct rest_call *call, const Rs__NeutronRouter *router, const Rs__NeutronPort *port, const char *subnet_id)
 {
     json_t *subnets = json_array();
@@ -173,7 +167,7 @@ static const Rs__NeutronPort *add_port(struct rest_call *call, const Rs__Neutron
     else if (port->n_fixed_ips == 0)
         fail_router(call, "Router port must have at least one fixed IP");
     for (size_t i = 0; i < port->n_fixed_ips && call->status == 0; i++) {
-        const Rs__NeutronSubnet *subnet = subnet_of(call, port->fixed_ips[i]->subnet_id);
+        const Rs__NeutronSubnet *subnet = neutron_subnet(call, port->fixed_ips[i]->subnet_id);
         v4 += subnet && subnet->ip_version == 4;
         check_subnet(call, links, subnet);
     }
@@ -303,7 +297,7 @@ static int interface_remove(struct rest_call *call)
         return call->status;
     for (size_t i = 0; i < PORT_OF(port)->n_fixed_ips; i++) {
         const char              *id = PORT_OF(port)->fixed_ips[i]->subnet_id;
-        const Rs__NeutronSubnet *subnet = subnet_of(call, id);
+        const Rs__NeutronSubnet *subnet = neutron_subnet(call, id);
         if (port_id[0] == '\0' && strcmp(id, subnet_id) != 0)
             rest = true;
         else if (subnet && router_check_free(call, router, subnet))

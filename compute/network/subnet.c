@@ -3,11 +3,6 @@
 
 #include <stdlib.h>
 
-static int no_memory(struct rest_call *call)
-{
-    return rest_fail(call, 503, "%s", error_text(-ENOMEM));
-}
-
 static int invalid(struct rest_call *call, const char *what, const char *value, const char *why)
 {
     return rest_fail_as(call, 400, "InvalidInput", "Invalid input for %s. Reason: '%.60s' %s.", what, value ? value : "", why);
@@ -83,7 +78,7 @@ static int set_pools(struct rest_call *call, Rs__NeutronSubnet *subnet, const st
     char               text[IP_TEXT_MAX];
 
     if (pools == NULL || pool == NULL)
-        return no_memory(call);
+        return rest_no_memory(call);
     for (uint32_t i = 0; i < count; i++) {
         rs__neutron_range__init(pools[i] = &pool[i]);
         pool[i].start = rest_str(call, ip_text(ranges[i].first, text));
@@ -151,7 +146,7 @@ static int read_dns(struct rest_call *call, Rs__NeutronSubnet *subnet)
     if (array == NULL)
         return 0;
     if (texts == NULL)
-        return no_memory(call);
+        return rest_no_memory(call);
     if (count > SUBNET_DNS_MAX)
         return rest_fail_as(call, 400, "DNSNameServersExhausted", "Unable to complete operation for %s. The number of DNS nameservers exceeds the limit %d.",
                             subnet->id, SUBNET_DNS_MAX);
@@ -182,7 +177,7 @@ static int read_routes(struct rest_call *call, Rs__NeutronSubnet *subnet)
     if (array == NULL)
         return 0;
     if (routes == NULL || route == NULL)
-        return no_memory(call);
+        return rest_no_memory(call);
     if (!json_is_array(array) && !json_is_null(array))
         return invalid(call, "host_routes", json_string_value(array), "is not a list of routes");
     if (count > SUBNET_ROUTES_MAX)

@@ -97,7 +97,7 @@ static int set_prefixes(struct rest_call *call, Rs__NeutronSubnetPool *pool, str
     count = prefixes_merge(set, count);
     pool->prefixes = arena_array(call->arena, char *, count + 1);
     if (pool->prefixes == NULL)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     for (uint32_t i = 0; i < count; i++)
         pool->prefixes[i] = rest_str(call, prefix_text(set[i], text));
     pool->n_prefixes = count;
@@ -284,12 +284,8 @@ static int delete(struct rest_call *call)
 
 static int answer_prefixes(struct rest_call *call, const struct mirror_record *record, Rs__NeutronSubnetPool *pool)
 {
-    json_t *array = json_array();
-
     neutron_save(call, record, &pool->base);
-    for (size_t i = 0; i < pool->n_prefixes; i++)
-        json_array_append_new(array, json_string(pool->prefixes[i]));
-    return rest_answer_one(call, "prefixes", array);
+    return rest_answer_one(call, "prefixes", json_texts(pool->prefixes, pool->n_prefixes));
 }
 
 static int add_prefixes(struct rest_call *call)

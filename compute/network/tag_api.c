@@ -1,4 +1,5 @@
 /* compute/network/tag_api.c - tags of everything that has some: /networks/ID/tags, /ports/ID/tags/TAG, ... */
+#include "base/text.h"
 #include "compute/network/private.h"
 
 enum { TAGS_MAX = 128, TAG_MAX = 255 };
@@ -46,7 +47,7 @@ static int find(struct rest_call *call, bool change, struct tagged *ret)
     char **tags = rest_texts(ret->record->message, "tags", &ret->count);
     ret->tags = arena_array(call->arena, char *, ret->count + 1);
     if (ret->tags == NULL)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     if (ret->count)
         memcpy(ret->tags, tags, ret->count * sizeof *tags);
     return 0;
@@ -61,24 +62,6 @@ static void save(struct rest_call *call, struct tagged *t)
     neutron_save(call, t->record, t->copy);
 }
 
-static size_t place_of(const struct tagged *t, const char *tag)
-{
-    size_t i = 0;
-
-    while (i < t->count && strcmp(t->tags[i], tag) != 0)
-        i++;
-    return i;
-}
-
-static int answer(struct rest_call *call, const struct tagged *t)
-{
-    json_t *array = json_array();
-
-    for (size_t i = 0; i < t->count; i++)
-        json_array_append_new(array, json_string(t->tags[i]));
-    return rest_answer_one(call, "tags", array);
-}
-
 static int missing(struct rest_call *call)
 {
     return rest_fail_as(call, 404, "TagNotFound", "Tag %.100s could not be found.", call->param[2]);
@@ -89,7 +72,7 @@ static int missing(struct rest_call *call)
 static int list(struct rest_call *call)
 {
     struct tagged t;
-    return find(call, false, &t) ? call->status : answer(call, &t);
+    return find(call, false, &t) ? call->status : rest_answer_one(call, "tags", json_texts(t.tags, t.count));
 }
 
 static int replace(struct rest_call *call)
@@ -105,11 +88,11 @@ static int replace(struct rest_call *call)
         return -ENOMEM;
     for (size_t i = 0; i < json_array_size(array); i++) {
         const char *tag = json_string_value(json_array_get(array, i));
-        if (place_of(&t, tag) == t.count)
+        if (texts_find(t.tags, t.count, tag) == t.count)
             t.tags[t.count++] = rest_str(call, tag);
     }
     save(call, &t);
-    return answer(call, &t);
+    return rest_answer_one(call, "tags", json_texts(t.tags, t.count));
 }
 
 static int clear(struct rest_call *call)
@@ -129,7 +112,7 @@ static int check(struct rest_call *call)
 
     if (find(call, false, &t))
         return call->status;
-    return place_of(&t, call->param[2]) < t.count ? 0 : missing(call);
+    return texts_find(t.tags, t.count, call->param[2]) < t.count ? 0 : missing(call);
 }
 
 static int add(struct rest_call *call)
@@ -138,7 +121,7 @@ static int add(struct rest_call *call)
 
     if (find(call, true, &t))
         return call->status;
-    if (place_of(&t, call->param[2]) < t.count)
+    if (texts_find(t.tags, t.count, call->param[2]) < t.count)
         return 0;
     if (t.count >= TAGS_MAX || strlen(call->param[2]) > TAG_MAX)
         return rest_fail_as(call, 400, "InvalidInput", "Invalid input for tags. Reason: a thing has up to %d of up to %d bytes.", TAGS_MAX, TAG_MAX);
@@ -153,7 +136,7 @@ static int take_off(struct rest_call *call)
 
     if (find(call, true, &t))
         return call->status;
-    size_t at = place_of(&t, call->param[2]);
+    size_t at = texts_find(t.tags, t.count, call->param[2]);
     if (at == t.count)
         return missing(call);
     memmove(t.tags + at, t.tags + at + 1, (--t.count - at) * sizeof *t.tags);

@@ -27,7 +27,7 @@ int vpn_read_list(struct rest_call *call, const char *name, char ***list, size_t
                          VPN_ENDPOINTS_MAX);
     char **texts = arena_array(call->arena, char *, size + 1);
     if (!texts)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     for (size_t i = 0; i < size; i++) {
         const char *text = json_string_value(single ? value : json_array_get(value, i));
         if (!text || strlen(text) > REST_TEXT_MAX)

@@ -1,4 +1,5 @@
 /* compute/placement/candidate.c - the search; see candidate.h. Tree by tree, a provider is tried for each slot, and given up as soon as it does not fit. */
+#include "base/text.h"
 #include "compute/placement/candidate.h"
 
 #include <stdlib.h>
@@ -180,7 +181,7 @@ static bool is_linked(const Rs__PlacementProvider *const *tree, size_t count, co
 {
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < shared->n_aggregates; k++)
-            if (wish_has(tree[i]->aggregates, tree[i]->n_aggregates, shared->aggregates[k]))
+            if (texts_have(tree[i]->aggregates, tree[i]->n_aggregates, shared->aggregates[k]))
                 return true;
     return false;
 }
@@ -218,7 +219,7 @@ static void search(struct search *s)
 {
     for (const struct mirror_record *r = s->mirror->first[PROVIDER]; r; r = r->after) {
         s->all[s->count++] = PROVIDER_OF(r);
-        if (wish_has(PROVIDER_OF(r)->traits, PROVIDER_OF(r)->n_traits, SHARES))
+        if (texts_have(PROVIDER_OF(r)->traits, PROVIDER_OF(r)->n_traits, SHARES))
             s->shared[s->shared_count++] = PROVIDER_OF(r);
     }
     if (s->count)

@@ -131,7 +131,7 @@ static const char *conflict(const struct wish_names *names)
     for (uint32_t i = 0; i < names->sets; i++) {
         uint32_t refused = 0;
         for (uint32_t k = 0; k < names->set[i].count; k++)
-            refused += wish_has((char *const *)(uintptr_t)names->none, names->nones, names->set[i].names[k]);
+            refused += texts_have((char *const *)(uintptr_t)names->none, names->nones, names->set[i].names[k]);
         if (refused == names->set[i].count)
             return names->set[i].names[0];
     }
@@ -141,7 +141,7 @@ static const char *conflict(const struct wish_names *names)
 static bool is_in_subtree(const struct candidate_request *r, const char *suffix)
 {
     for (uint32_t i = 0; i < r->subtree_count; i++)
-        if (wish_has((char *const *)(uintptr_t)r->subtrees[i].names, r->subtrees[i].count, suffix))
+        if (texts_have((char *const *)(uintptr_t)r->subtrees[i].names, r->subtrees[i].count, suffix))
             return true;
     return false;
 }
@@ -290,12 +290,8 @@ static json_t *summary(const struct answer *a, const Rs__PlacementProvider *p)
             json_object_set_new(resources, p->inventories[i]->resource_class,
                                 json_pack("{s:I, s:I}", "capacity", (json_int_t)placement_capacity(p->inventories[i]), "used",
                                           (json_int_t)placement_used(p, p->inventories[i]->resource_class)));
-    if (a->call->version >= 17) {
-        json_t *traits = json_array();
-        for (size_t i = 0; i < p->n_traits; i++)
-            json_array_append_new(traits, json_string(p->traits[i]));
-        json_object_set_new(json, "traits", traits);
-    }
+    if (a->call->version >= 17)
+        json_object_set_new(json, "traits", json_texts(p->traits, p->n_traits));
     if (a->call->version >= 29) {
         json_object_set_new(json, "parent_provider_uuid", p->parent_id[0] ? json_string(p->parent_id) : json_null());
         json_object_set_new(json, "root_provider_uuid", json_string(p->root_id));

@@ -76,7 +76,7 @@ static Rs__PlacementInventory *read_one(struct rest_call *call, const Rs__Placem
     const json_t           *ratio = json_object_get(body, "allocation_ratio"), *whole = call->body;
 
     if (i == NULL) {
-        rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        rest_no_memory(call);
         return NULL;
     }
     call->body = body;
@@ -161,7 +161,7 @@ static int replace(struct rest_call *call, Rs__PlacementProvider *p, const char 
     size_t                   count = 0;
 
     if (all == NULL)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     for (size_t i = 0; i < p->n_inventories; i++)
         if (strcmp(p->inventories[i]->resource_class, resource_class) != 0)
             all[count++] = p->inventories[i];

@@ -1,4 +1,5 @@
 /* compute/placement/name_api.c - traits and resource classes: the standard ones, and those that users add ("CUSTOM_..."). */
+#include "base/text.h"
 #include "compute/placement/private.h"
 
 static int64_t made_at(const struct rest_call *call, bool trait, const char *name)
@@ -20,7 +21,7 @@ static void make(struct rest_call *call, bool trait, const char *name)
 static bool is_used(const struct mirror *mirror, bool trait, const char *name)
 {
     for (const struct mirror_record *r = mirror->first[PROVIDER]; r; r = r->after)
-        if (trait ? wish_has(PROVIDER_OF(r)->traits, PROVIDER_OF(r)->n_traits, name) : placement_inventory(PROVIDER_OF(r), name) != NULL)
+        if (trait ? texts_have(PROVIDER_OF(r)->traits, PROVIDER_OF(r)->n_traits, name) : placement_inventory(PROVIDER_OF(r), name) != NULL)
             return true;
     return false;
 }
@@ -140,13 +141,9 @@ static bool is_wanted(struct slice filter, const char *name)
         return slice_starts(text, slice_from(filter, strlen("startswith:")));
     if (!slice_starts(filter, SLICE("in:")))
         return true;
-    for (filter = slice_from(filter, strlen("in:")); filter.size;) {
-        const uint8_t *comma = memchr(filter.data, ',', filter.size);
-        size_t         size = comma ? (size_t)(comma - filter.data) : filter.size;
-        if (slice_equal(slice_of(filter.data, size), text))
+    for (filter = slice_from(filter, strlen("in:")); filter.size;)
+        if (slice_equal(slice_cut(&filter, ','), text))
             return true;
-        filter = slice_from(filter, comma ? size + 1 : size);
-    }
     return false;
 }
 

@@ -20,7 +20,7 @@ WAITS int  placement_start(const struct placement_options *options, struct place
 WAITS struct placement *placement_stop(struct placement *placement);   /* Accepts NULL; returns NULL. */
 WAITS void placement_handle(void *placement, struct http_request *rq);   /* An http_handler. */
 
-const struct rest_api *placement_api(void);
+extern const struct rest_api placement_api;
 
 /* For whoever has a mirror of these records, too: its kinds of providers and consumers. */
 #define PLACEMENT_KIND_PROVIDER { "provider/", &rs__placement_provider__descriptor, NULL, NULL }

@@ -73,7 +73,6 @@ int  wish_resources(struct rest_call *call, struct wish *wish, struct slice valu
 int  wish_traits(struct rest_call *call, struct wish_names *names, struct slice value);
 int  wish_aggregates(struct rest_call *call, struct wish_names *names, struct slice value);
 bool wish_fits(const struct wish_names *wanted, char *const *names, size_t count);
-bool wish_has(char *const *names, size_t count, const char *name);
 
 extern const struct rest_routes placement_provider_routes, placement_inventory_routes, placement_allocation_routes, placement_name_routes,
     placement_candidate_routes;

@@ -1,4 +1,5 @@
 /* compute/placement/provider_api.c - resource providers: trees of what can give resources, with their traits and aggregates. */
+#include "base/text.h"
 #include "compute/placement/private.h"
 
 #define GATE "providers"   /* Whoever makes or names one passes it, so that names are unique. */
@@ -31,8 +32,7 @@ Rs__PlacementProvider *provider_change(struct rest_call *call, const struct mirr
 void provider_put(struct rest_call *call, const struct mirror_record *record, Rs__PlacementProvider *provider)
 {
     provider->generation++;
-    provider->updated_at = rest_now_us(call);
-    txn_replace(call->txn, record, &provider->base);
+    rest_put(call, record, &provider->base);
 }
 
 /* --- As clients see them. --- */
@@ -274,15 +274,6 @@ static int provider_delete(struct rest_call *call)
 
 /* --- Aggregates and traits. --- */
 
-static json_t *texts_json(char *const *texts, size_t count)
-{
-    json_t *array = json_array();
-
-    for (size_t i = 0; i < count; i++)
-        json_array_append_new(array, json_string(texts[i]));
-    return array;
-}
-
 /* Each of the array once. Fails with 400 when it has other things than texts, or what 'check' refuses. */
 static int read_texts(struct rest_call *call, const json_t *array, bool unique, bool (*check)(struct rest_call *call, const char *text), const char *what, char ***ret,
                       size_t *ret_count)
@@ -298,9 +289,9 @@ static int read_texts(struct rest_call *call, const json_t *array, bool unique, 
         const char *text = json_string_value(json_array_get(array, i));
         if (text == NULL || !check(call, text))
             return rest_fail(call, 400, "%s %.255s", what, text ? text : "");
-        if (wish_has(texts, count, text) && unique)
+        if (texts_have(texts, count, text) && unique)
             return rest_fail(call, 400, "JSON does not validate: %s has non-unique elements", text);
-        if (!wish_has(texts, count, text))
+        if (!texts_have(texts, count, text))
             texts[count++] = rest_str(call, text);
     }
     *ret = texts;
@@ -310,7 +301,7 @@ static int read_texts(struct rest_call *call, const json_t *array, bool unique, 
 
 static json_t *aggregates_json(const struct rest_call *call, const Rs__PlacementProvider *p)
 {
-    json_t *json = json_pack("{s:o}", "aggregates", texts_json(p->aggregates, p->n_aggregates));
+    json_t *json = json_pack("{s:o}", "aggregates", json_texts(p->aggregates, p->n_aggregates));
 
     if (call->version >= 19)
         json_object_set_new(json, "resource_provider_generation", json_integer((json_int_t)p->generation));
@@ -350,7 +341,7 @@ static int aggregates_put(struct rest_call *call)
 
 static int traits_answer(struct rest_call *call, const Rs__PlacementProvider *p)
 {
-    return placement_answer(call, json_pack("{s:o, s:I}", "traits", texts_json(p->traits, p->n_traits), "resource_provider_generation", (json_int_t)p->generation), 0);
+    return placement_answer(call, json_pack("{s:o, s:I}", "traits", json_texts(p->traits, p->n_traits), "resource_provider_generation", (json_int_t)p->generation), 0);
 }
 
 static int traits_get(struct rest_call *call)

@@ -70,26 +70,17 @@ static const char *fault(struct rest_call *call, const char **ret_type)
         json_object_set_new(error, "min_version", json_string("1.0"));
         json_object_set_new(error, "max_version", json_string("1.39"));
     }
-    json_t *all = json_pack("{s:[o]}", "errors", error);
-    char   *text = all ? json_dumps(all, JSON_COMPACT) : NULL, *kept = text ? arena_str(call->arena, slice_str(text)) : NULL;
-    json_decref(all);
-    free(text);
     *ret_type = "application/json";
-    return kept;
+    return rest_dump(call, json_pack("{s:[o]}", "errors", error));
 }
 
 static const struct rest_routes *const routes[] = {
     &placement_provider_routes, &placement_inventory_routes, &placement_allocation_routes, &placement_name_routes, &placement_candidate_routes, NULL,
 };
-static const struct rest_api api = {
+const struct rest_api placement_api = {
     .name = "placement", .type = "placement", .records = "nova/", .path = "", .major = 1, .newest = 39, .strict = true, .more_routes = routes,
     .kinds = kinds, .kind_count = PLACEMENT_KINDS, .large_bodies = true, .discover = discover, .fault = fault,
 };
-
-const struct rest_api *placement_api(void)
-{
-    return &api;
-}
 
 /* --- Beginning and end. --- */
 
@@ -99,7 +90,7 @@ int placement_start(const struct placement_options *options, struct placement **
 
     if (placement == NULL)
         return error_set(err, -ENOMEM, "no memory");
-    int rc = rest_start(&placement->rest, &api, options->env, options->control, options->identity, placement, err);
+    int rc = rest_start(&placement->rest, &placement_api, options->env, options->control, options->identity, placement, err);
     if (rc)
         placement_stop(placement);
     else

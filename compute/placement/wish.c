@@ -4,16 +4,6 @@
 #include "base/text.h"
 #include "compute/placement/private.h"
 
-static struct slice until(struct slice *text, char c)
-{
-    const uint8_t *at = text->size ? memchr(text->data, c, text->size) : NULL;
-    size_t         size = at ? (size_t)(at - text->data) : text->size;
-    struct slice   part = slice_of(text->data, size);
-
-    *text = slice_from(*text, at ? size + 1 : size);
-    return part;
-}
-
 #define SHOWN(text) (int)((text).size < 100 ? (text).size : 100), (text).size ? (const char *)(text).data : ""
 
 /* "VCPU:2,MEMORY_MB:512" */
@@ -24,7 +14,7 @@ int wish_resources(struct rest_call *call, struct wish *wish, struct slice value
         return rest_fail(call, 400, "Badly formed resources parameter. Expected resources query string parameter in form: ?resources=VCPU:2,MEMORY_MB:1024. Got: empty string.");
     for (bool more = true; more;) {
         more = memchr(value.data, ',', value.size) != NULL;
-        struct slice part = value.size ? until(&value, ',') : value, amount = part, name = slice_trim(until(&amount, ':'));
+        struct slice part = value.size ? slice_cut(&value, ',') : value, amount = part, name = slice_trim(slice_cut(&amount, ':'));
         amount = slice_trim(amount);
         uint64_t     n = 0;
         if (part.size == 0 || memchr(part.data, ':', part.size) == NULL || name.size == 0 || (amount.size && memchr(amount.data, ':', amount.size)))
@@ -57,10 +47,10 @@ static const char **words(struct rest_call *call, struct slice value, uint32_t *
         count += value.data[i] == ',';
     const char **all = arena_array(call->arena, const char *, count);
     for (size_t i = 0; all && i < count; i++)
-        all[i] = rest_str(call, arena_str(call->arena, slice_trim(until(&value, ','))));
+        all[i] = rest_str(call, arena_str(call->arena, slice_trim(slice_cut(&value, ','))));
     *ret_count = all ? (uint32_t)count : 0;
     if (all == NULL)
-        rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        rest_no_memory(call);
     return all;
 }
 
@@ -77,7 +67,7 @@ static int add_none(struct rest_call *call, struct wish_names *names, const char
     const char **all = arena_array(call->arena, const char *, names->nones + count);
 
     if (all == NULL)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     if (names->nones)
         memcpy(all, names->none, names->nones * sizeof *all);
     memcpy(all + names->nones, none, count * sizeof *all);
@@ -145,25 +135,17 @@ int wish_aggregates(struct rest_call *call, struct wish_names *names, struct sli
 
 /* --- Judging. --- */
 
-bool wish_has(char *const *names, size_t count, const char *name)
-{
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(names[i], name) == 0)
-            return true;
-    return false;
-}
-
 bool wish_fits(const struct wish_names *wanted, char *const *names, size_t count)
 {
     for (uint32_t i = 0; i < wanted->sets; i++) {
         bool has = false;
         for (uint32_t k = 0; k < wanted->set[i].count && !has; k++)
-            has = wish_has(names, count, wanted->set[i].names[k]);
+            has = texts_have(names, count, wanted->set[i].names[k]);
         if (!has)
             return false;
     }
     for (uint32_t i = 0; i < wanted->nones; i++)
-        if (wish_has(names, count, wanted->none[i]))
+        if (texts_have(names, count, wanted->none[i]))
             return false;
     return true;
 }

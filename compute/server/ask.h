@@ -7,6 +7,5 @@
 /* The member of the other's answer, the caller's to json_decref(). NULL: the call has failed. */
 WAITS json_t *ask(struct rest_call *call, struct rest *rest, const char *method, const char *path, json_t *body, const char *member);
 #define ask_neutron(call, method, path, body, member) ask(call, neutron_rest(nova_of(call)->options.neutron), method, path, body, member)
-const char *text_of(const json_t *object, const char *name);   /* "" when it is missing. */
 
 #endif

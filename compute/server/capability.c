@@ -1,4 +1,5 @@
 /* compute/server/capability.c - whether a host can start a machine or take over a running one; see machine.h. */
+#include "base/text.h"
 #include "compute/server/machine.h"
 
 static const Rs__NovaHost *find_host(const struct mirror *mirror, const char *name)
@@ -10,10 +11,7 @@ static const Rs__NovaHost *find_host(const struct mirror *mirror, const char *na
 
 bool provider_has_trait(const Rs__PlacementProvider *provider, const char *trait)
 {
-    for (size_t i = 0; i < provider->n_traits; i++)
-        if (strcmp(provider->traits[i], trait) == 0)
-            return true;
-    return false;
+    return texts_have(provider->traits, provider->n_traits, trait);
 }
 
 const char *host_lacks_for_machine(const struct mirror *mirror, const char *host, const struct machine *m)

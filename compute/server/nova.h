@@ -15,7 +15,6 @@
 enum { SERVER_ALIVE_S = 20, SERVER_DEAD_S = 60 };
 
 struct nova;
-struct tls;
 struct nova_options {
     struct env          *env;
     struct control      *control;
@@ -45,7 +44,7 @@ WAITS int  nova_start(const struct nova_options *options, struct nova **ret_nova
 WAITS struct nova *nova_stop(struct nova *nova);     /* After the last request. Accepts NULL; returns NULL. */
 struct rest *nova_rest(struct nova *nova);
 WAITS void nova_handle(void *nova, struct http_request *rq);   /* An http_handler. */
-const struct rest_api *nova_api(void);
+extern const struct rest_api nova_api;
 /* For the NBD server: servers' own disks, by their ids. -ENOENT: it is none. */
 WAITS int nova_find_disk(void *nova, struct slice name, struct nbd_export *ret, struct error *err);
 /* May this process have the disk or volume of the export now? -EBUSY: its server is on another host. -E_UNAVAILABLE, ...: that cannot be known now.

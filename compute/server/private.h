@@ -31,7 +31,6 @@ void nova_migration_note(struct txn *txn, const Rs__NovaServer *server, const ch
 /* view.c: "links" of a thing; the one without a version; and a time as most of Nova has it, "2026-01-31T12:00:00Z". */
 json_t     *nova_links_json(struct rest_call *call, const char *collection, const char *id);
 const char *nova_bookmark(struct rest_call *call, const char *collection, const char *id);
-json_t     *nova_time(int64_t us);
 json_t     *nova_host_id(const char *project, const char *host);   /* "hostId" */
 
 /* page.c: ?limit and ?marker, for lists that are not made by rest_list(); of microversions before 'since' they are ignored. Fails with 400. */
@@ -54,7 +53,6 @@ extern const struct rest_routes nova_flavor_routes, nova_keypair_routes, nova_gr
 /* A flavor that the caller may use; NULL: call->status is 404. */
 const struct mirror_record *nova_flavor_find(struct rest_call *call, const char *id);
 int nova_spec_check(struct rest_call *call, const char *name, const char *value);   /* One that is wrong fails with 400. */
-struct nova;
 WAITS int nova_flavors_first(struct nova *nova);   /* Makes those of a new cloud. */
 
 /* quota.c */
@@ -75,7 +73,6 @@ void       nova_delegate_start(struct nova *nova);
 WAITS void nova_delegate_stop(struct nova *nova);
 
 /* delegate_call.c */
-struct rpc_message;
 WAITS int nova_delegate_call(struct nova *nova, const Rs__NovaStep *step, int64_t ms, struct rpc_message **ret_reply, struct error *err);
 /* For a guest on another host that asks this host's router for metadata. In the arena; NULL: none. */
 WAITS const Rs__NovaServer *nova_delegate_metadata(struct nova *nova, const char *server_id, const char *port_id, struct arena *arena);
@@ -95,5 +92,6 @@ struct nova {
     struct wait_group        delegating;
 };
 static inline struct nova *nova_of(const struct rest_call *call) { return call->ctx; }
+int nova_query_time(struct rest_call *call, const char *name, int64_t *ret);
 
 #endif

@@ -59,9 +59,7 @@ int server_begin(struct rest_call *call, enum server_act act, struct server_edit
 
 int server_put(struct rest_call *call, struct server_edit *edit)
 {
-    edit->server->updated_at = rest_now_us(call);
-    txn_replace(call->txn, edit->record, &edit->server->base);
-    return 0;
+    return rest_put(call, edit->record, &edit->server->base);
 }
 
 /* --- Names. --- */

@@ -1,5 +1,6 @@
 /* compute/server/state.c - see state.h. */
 #include "compute/server/state.h"
+#include "proxy/rest/rest.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -51,16 +52,6 @@ const struct server_rule server_rules[ACTS] = {
     [ACT_NETWORK] = { "resetNetwork", NULL, NULL, NULL, LOCK, JOB(NOTHING), "" },
 };
 
-static bool has_word(const char *words, const char *word)
-{
-    size_t size = strlen(word);
-
-    for (const char *at = words; size && (at = strstr(at, word)) != NULL; at += size)
-        if ((at == words || at[-1] == ' ') && (at[size] == ' ' || at[size] == '\0'))
-            return true;
-    return false;
-}
-
 bool server_lets(const Rs__NovaServer *s, enum server_act act, bool admin, char why[SERVER_WHY_MAX])
 {
     const struct server_rule *rule = &server_rules[act];
@@ -70,10 +61,10 @@ bool server_lets(const Rs__NovaServer *s, enum server_act act, bool admin, char 
         snprintf(why, SERVER_WHY_MAX, "Instance %s is locked", s->id);
         return false;
     }
-    if (rule->states && !has_word(rule->states, s->vm_state)) {
+    if (rule->states && !rest_is_word(rule->states, slice_str(s->vm_state))) {
         what = "vm_state";
         is = s->vm_state;
-    } else if (rule->tasks && s->task_state[0] && !has_word(rule->tasks, s->task_state)) {
+    } else if (rule->tasks && s->task_state[0] && !rest_is_word(rule->tasks, slice_str(s->task_state))) {
         what = "task_state";
         is = s->task_state;
     }
@@ -105,7 +96,7 @@ static const struct { const char *vm_state, *task_states, *status; } statuses[] 
 const char *server_status(const char *vm_state, const char *task_state)
 {
     for (size_t i = 0; i < sizeof statuses / sizeof statuses[0]; i++)
-        if (has_word(statuses[i].vm_state, vm_state) && (statuses[i].task_states == NULL || has_word(statuses[i].task_states, task_state)))
+        if (rest_is_word(statuses[i].vm_state, slice_str(vm_state)) && (statuses[i].task_states == NULL || rest_is_word(statuses[i].task_states, slice_str(task_state))))
             return statuses[i].status;
     return "UNKNOWN";
 }

@@ -1,27 +1,21 @@
 /* proxy/aws/auth.c - see auth.h: which kind of signature, times, forms of the body. */
 #include "proxy/aws/auth.h"
 
-#include <stdio.h>
-#include <strings.h>
 #include <time.h>
 
 #include "base/hex.h"
+#include "base/text.h"
 #include "identity/iam.h"
 
 /* --- Times. --- */
 
 static bool digits(struct slice text, size_t at, size_t count, int *ret)
 {
-    int value = 0;
+    uint64_t value;
 
-    if (at + count > text.size)
+    if (at + count > text.size || !slice_u64(slice_of(text.data + at, count), &value))
         return false;
-    for (size_t i = at; i < at + count; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return false;
-        value = value * 10 + (text.data[i] - '0');
-    }
-    *ret = value;
+    *ret = (int)value;
     return true;
 }
 
@@ -157,18 +151,11 @@ static enum s3_auth_kind query_kind(const struct http_request *rq)
     return S3_AUTH_NONE;
 }
 
-static bool starts_with_word(struct slice text, const char *word)
-{
-    size_t size = strlen(word);
-
-    return text.size >= size && strncasecmp((const char *)text.data, word, size) == 0;
-}
-
 bool s3_auth_present(const struct http_request *rq)
 {
     struct slice header = http_header(rq, "Authorization");
 
-    return starts_with_word(header, "AWS4-") || starts_with_word(header, "AWS ") || query_kind(rq) != S3_AUTH_NONE;
+    return slice_starts_nocase(header, slice_str("AWS4-")) || slice_starts_nocase(header, slice_str("AWS ")) || query_kind(rq) != S3_AUTH_NONE;
 }
 
 /* Without a signature over the headers nothing can be said of signed chunks. */
@@ -192,11 +179,11 @@ int s3_authenticate(const struct s3_auth_options *options, struct http_request *
     if (header.size && kind != S3_AUTH_NONE)
         return error_set(err, S3_INVALID_ARGUMENT, "Only one way of authentication is allowed: the Authorization "
                                                    "header or the query.");
-    if (starts_with_word(header, "AWS4-HMAC-SHA256"))
+    if (slice_starts_nocase(header, slice_str("AWS4-HMAC-SHA256")))
         kind = S3_AUTH_V4_HEADER;
-    else if (starts_with_word(header, "AWS4-"))
+    else if (slice_starts_nocase(header, slice_str("AWS4-")))
         return error_set(err, S3_NOT_IMPLEMENTED, "Only the algorithm AWS4-HMAC-SHA256 is implemented.");
-    else if (starts_with_word(header, "AWS "))
+    else if (slice_starts_nocase(header, slice_str("AWS ")))
         kind = S3_AUTH_V2_HEADER;
     else if (header.size)
         return error_set(err, S3_INVALID_ARGUMENT, "Unsupported Authorization Type");
@@ -269,10 +256,6 @@ struct s3_keys s3_keys_of(struct s3_key_source *source)
 
 void s3_iso_time(uint64_t us, char out[40])
 {
-    time_t    s = (time_t)(us / 1000000);
-    struct tm tm;
-
-    gmtime_r(&s, &tm);
-    snprintf(out, 40, "%04d-%02d-%02dT%02d:%02d:%02d.%03uZ", (tm.tm_year + 1900) % 10000, tm.tm_mon + 1, tm.tm_mday,
-             tm.tm_hour, tm.tm_min, tm.tm_sec, (unsigned)(us % 1000000 / 1000));
+    time_iso(us, out);
+    memcpy(out + 23, "Z", 2);
 }

@@ -13,7 +13,6 @@ enum {
     AWS_BODY_MAX = 256 * 1024,           /* The longest policy of IAM, percent-encoded, takes 25 KiB; SNS has 256 KiB. */
     AWS_FIELDS_MAX = 1024,               /* Of a form: lists and tags have two or three for each item. */
     AWS_REPLY_MAX = 4 * 1024 * 1024,
-    AWS_TIMEOUT_MS = 20000,
     AWS_FAILED = 1                       /* aws_error() said why. */
 };
 
@@ -52,10 +51,6 @@ struct aws_call {
     const char                 *code;
 };
 
-static inline int64_t aws_deadline(const struct aws_call *c)
-{
-    return env_now(c->rq->env) + AWS_TIMEOUT_MS * NS_PER_MS;
-}
 /* A field of the form; data NULL: it is not there. */
 struct slice aws_field(const struct aws_call *c, const char *name);
 

@@ -2,13 +2,14 @@
 #include "proxy/aws/compiled.h"
 
 #include <stdlib.h>
+#include <sys/queue.h>
 #include <xxhash.h>
 
 enum { SLOTS = 2048 };   /* Of the hash table: a power of two, twice the entries. */
 
 struct entry {
     struct entry *next;             /* In its slot. */
-    struct entry *newer, *older;    /* By use. */
+    TAILQ_ENTRY(entry) by_use;
     compile_fn    compile;
     uint64_t      hash;
     struct slice  document, bucket; /* In the arena; bucket empty but for policies. */
@@ -18,27 +19,17 @@ struct entry {
 
 struct compiled {
     struct entry         *slots[SLOTS];
-    struct entry         *newest, *oldest;
+    TAILQ_HEAD(, entry)   by_use;   /* The oldest first. */
     struct compiled_stats stats;
 };
 
 struct compiled *compiled_new(void)
 {
-    return calloc(1, sizeof(struct compiled));
-}
+    struct compiled *c = calloc(1, sizeof *c);
 
-static void unlink_use(struct compiled *c, struct entry *e)
-{
-    *(e->newer ? &e->newer->older : &c->newest) = e->older;
-    *(e->older ? &e->older->newer : &c->oldest) = e->newer;
-}
-
-static void link_newest(struct compiled *c, struct entry *e)
-{
-    e->newer = NULL;
-    e->older = c->newest;
-    *(c->newest ? &c->newest->newer : &c->oldest) = e;
-    c->newest = e;
+    if (c)
+        TAILQ_INIT(&c->by_use);
+    return c;
 }
 
 static void entry_free(struct entry *e)
@@ -54,7 +45,7 @@ static void drop(struct compiled *c, struct entry *e)
     while (*at != e)
         at = &(*at)->next;
     *at = e->next;
-    unlink_use(c, e);
+    TAILQ_REMOVE(&c->by_use, e, by_use);
     c->stats.count--;
     c->stats.bytes -= e->arena.used;
     entry_free(e);
@@ -62,8 +53,8 @@ static void drop(struct compiled *c, struct entry *e)
 
 struct compiled *compiled_free(struct compiled *c)
 {
-    while (c && c->oldest)
-        drop(c, c->oldest);
+    while (c && TAILQ_FIRST(&c->by_use))
+        drop(c, TAILQ_FIRST(&c->by_use));
     free(c);
     return NULL;
 }
@@ -99,14 +90,14 @@ static int add(struct compiled *c, compile_fn compile, uint64_t hash, struct sli
         entry_free(e);
         return rc;
     }
-    while (c->oldest && (c->stats.count == COMPILED_COUNT_MAX ||
+    while (TAILQ_FIRST(&c->by_use) && (c->stats.count == COMPILED_COUNT_MAX ||
                          c->stats.bytes + e->arena.used > COMPILED_BYTES_MAX)) {
         c->stats.dropped++;
-        drop(c, c->oldest);
+        drop(c, TAILQ_FIRST(&c->by_use));
     }
     e->next = c->slots[hash % SLOTS];
     c->slots[hash % SLOTS] = e;
-    link_newest(c, e);
+    TAILQ_INSERT_TAIL(&c->by_use, e, by_use);
     c->stats.count++;
     c->stats.bytes += e->arena.used;
     *ret = e;
@@ -122,8 +113,8 @@ int compiled_get(struct compiled *c, compile_fn compile, struct slice document, 
 
     if (e) {
         c->stats.hits++;
-        unlink_use(c, e);
-        link_newest(c, e);
+        TAILQ_REMOVE(&c->by_use, e, by_use);
+        TAILQ_INSERT_TAIL(&c->by_use, e, by_use);
     } else {
         c->stats.misses++;
         rc = add(c, compile, hash, document, bucket, &e, err);

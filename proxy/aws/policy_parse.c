@@ -1,6 +1,5 @@
 /* proxy/aws/policy_parse.c - from the JSON of a policy to its compiled form; see policy.h. */
 #include <stdlib.h>
-#include <strings.h>
 
 #include "base/json.h"
 #include "proxy/aws/policy_private.h"
@@ -20,11 +19,6 @@ static int malformed(struct parser *p, const char *why)
     return error_set(p->err, S3_MALFORMED_POLICY, "%s", why);
 }
 
-static struct slice json_slice(const json_t *value)
-{
-    return slice_of(json_string_value(value), json_string_length(value));
-}
-
 static struct slice lower_dup(struct arena *arena, struct slice text)
 {
     struct slice copy = arena_dup(arena, text);
@@ -34,11 +28,6 @@ static struct slice lower_dup(struct arena *arena, struct slice text)
         if (bytes[i] >= 'A' && bytes[i] <= 'Z')
             bytes[i] |= 32;
     return copy;
-}
-
-static bool is(struct slice text, const char *name)
-{
-    return slice_equal(text, slice_str(name));
 }
 
 /* A value that may stand alone or in a list: how many there are, and the i-th. */
@@ -105,7 +94,7 @@ static int read_variable(struct parser *p, struct slice text, uint16_t *ret_code
         return malformed(p, "A policy variable is not closed.");
     struct slice inside = slice_of(text.data + 2, (size_t)(end - text.data) - 2);
     *ret_size = (size_t)(end - text.data) + 1;
-    if (is(inside, "*") || is(inside, "?") || is(inside, "$")) {
+    if (slice_is(inside, "*") || slice_is(inside, "?") || slice_is(inside, "$")) {
         *ret_code = inside.data[0];
         return 0;
     }
@@ -150,7 +139,7 @@ static bool split_arn(struct slice arn, struct slice parts[6])
         arn = slice_from(arn, parts[i].size + 1);
     }
     parts[5] = arn;
-    return is(parts[0], "arn") && parts[1].size && arn.size;
+    return slice_is(parts[0], "arn") && parts[1].size && arn.size;
 }
 
 /* What follows the last '/': users and roles may have a path. */
@@ -166,7 +155,7 @@ static int read_aws_principal(struct parser *p, struct slice text, struct policy
 {
     struct slice part[6];
 
-    if (is(text, "*")) {
+    if (slice_is(text, "*")) {
         ret->kind = PRINCIPAL_ANYBODY;
         return 0;
     }
@@ -178,16 +167,16 @@ static int read_aws_principal(struct parser *p, struct slice text, struct policy
         *ret = (struct policy_principal) { PRINCIPAL_ID, .name = text };
         return 0;
     }
-    if (!split_arn(text, part) || (!is(part[2], "iam") && !is(part[2], "sts")))
+    if (!split_arn(text, part) || (!slice_is(part[2], "iam") && !slice_is(part[2], "sts")))
         return malformed(p, "A principal is not valid.");
     ret->project = part[4];
     ret->arn_end = part[5];
     ret->kind = PRINCIPAL_NOBODY;
     if (slice_starts(part[5], SLICE("assumed-role/"))) {
         ret->kind = PRINCIPAL_SESSION;
-    } else if (is(part[2], "sts")) {
+    } else if (slice_is(part[2], "sts")) {
         return 0;
-    } else if (is(part[5], "root")) {
+    } else if (slice_is(part[5], "root")) {
         if (part[4].size)
             ret->kind = PRINCIPAL_PROJECT;
     } else if (slice_starts(part[5], SLICE("user/")) && part[5].size > 5) {
@@ -233,7 +222,7 @@ static int read_principals(struct parser *p, const json_t *value, struct policy_
         s->principals = arena_array(p->arena, struct policy_principal, 1);
         if (!s->principals)
             return -ENOMEM;
-        if (value && !is(json_slice(value), "*"))
+        if (value && !slice_is(json_slice(value), "*"))
             return malformed(p, "The principal is not valid.");
         s->principals[s->principal_count++].kind = PRINCIPAL_ANYBODY;
         return 0;
@@ -279,7 +268,7 @@ static int read_action(struct parser *p, const json_t *value, struct policy_stat
     struct slice         text = json_slice(value), name = text;
     struct policy_string service, pattern;
     const uint8_t       *colon = text.size ? memchr(text.data, ':', text.size) : NULL;
-    bool                 of_s3 = is(text, "*");
+    bool                 of_s3 = slice_is(text, "*");
     int                  rc = 0;
 
     if (!json_is_string(value))
@@ -330,9 +319,9 @@ static int read_any_resource(struct parser *p, struct slice text, struct slice p
     int                  rc = compile_string(p, part[2], true, &service);
 
     if (rc == 0 && s3_policy_fits(service.codes, service.count, SLICE("s3"), false) &&
-        (!part[3].size || is(part[3], "*")) && (!part[4].size || is(part[4], "*")))
+        (!part[3].size || slice_is(part[3], "*")) && (!part[4].size || slice_is(part[4], "*")))
         rc = add_resource(p, s, part[5], RESOURCE_OF_S3);
-    if (rc == 0 && !is(part[2], "s3"))
+    if (rc == 0 && !slice_is(part[2], "s3"))
         rc = add_resource(p, s, text, RESOURCE_OF_OTHERS);
     return rc;
 }
@@ -345,13 +334,13 @@ static int read_resource(struct parser *p, const json_t *value, struct policy_st
 
     if (!json_is_string(value))
         return malformed(p, "A resource is not a string.");
-    if (is(text, "*"))
+    if (slice_is(text, "*"))
         return add_resource(p, s, text, RESOURCE_OF_S3 | RESOURCE_OF_OTHERS);
     if (!split_arn(text, part))
         return malformed(p, "Policy has invalid resource.");
     if (p->use != POLICY_OF_BUCKET)
         return read_any_resource(p, text, part, s);
-    if (!is(part[2], "s3") || (part[3].size && !is(part[3], "*")) || (part[4].size && !is(part[4], "*")))
+    if (!slice_is(part[2], "s3") || (part[3].size && !slice_is(part[3], "*")) || (part[4].size && !slice_is(part[4], "*")))
         return malformed(p, "Policy has invalid resource.");
     int rc = add_resource(p, s, part[5], RESOURCE_OF_S3);
     if (rc || compiled->variables)
@@ -430,7 +419,7 @@ static int read_operator(struct parser *p, const char *text, struct policy_condi
         name.size -= 8;
     }
     for (size_t i = 0; i < sizeof operators / sizeof *operators; i++)
-        if (is(name, operators[i].name)) {
+        if (slice_is(name, operators[i].name)) {
             if (operators[i].family == FAMILY_NULL && (ret->if_exists || ret->set))
                 break;
             ret->op = &operators[i];
@@ -510,7 +499,7 @@ static bool key_known(struct slice key)
         return memchr(key.data, ':', key.size) != NULL;
     key = slice_from(key, 3);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        if (is(key, names[i]))
+        if (slice_is(key, names[i]))
             return true;
     for (size_t i = 0; i < sizeof starts / sizeof *starts; i++)
         if (slice_starts(key, starts[i]) && key.size > starts[i].size)
@@ -606,7 +595,7 @@ static int check_elements(struct parser *p, const json_t *principal, const json_
     if (resource && p->use == POLICY_OF_TRUST)
         return malformed(p, "Has prohibited field Resource");
     /* "Everybody" says nothing here; Ceph's gateway takes it, too. */
-    if (principal && p->use == POLICY_OF_PRINCIPAL && !is(json_slice(principal), "*"))
+    if (principal && p->use == POLICY_OF_PRINCIPAL && !slice_is(json_slice(principal), "*"))
         return malformed(p, "Policy document should not specify a principal.");
     return 0;
 }
@@ -626,9 +615,9 @@ static int read_statement(struct parser *p, json_t *object, struct policy_statem
     condition = json_object_get(object, "Condition");
     if (sid && !json_is_string(sid))
         return malformed(p, "A statement's Sid is not a string.");
-    if (!json_is_string(effect) || (!is(json_slice(effect), "Allow") && !is(json_slice(effect), "Deny")))
+    if (!json_is_string(effect) || (!slice_is(json_slice(effect), "Allow") && !slice_is(json_slice(effect), "Deny")))
         return malformed(p, "A statement's effect is neither Allow nor Deny.");
-    s->allow = is(json_slice(effect), "Allow");
+    s->allow = slice_is(json_slice(effect), "Allow");
     principal = one_of(object, "Principal", "NotPrincipal", &s->not_principal);
     action = one_of(object, "Action", "NotAction", &not_action);
     resource = one_of(object, "Resource", "NotResource", &s->not_resource);
@@ -681,11 +670,11 @@ static int read_policy(struct parser *p, json_t *root)
     id = json_object_get(root, "Id");
     list = json_object_get(root, "Statement");
     if (version && !(json_is_string(version) &&
-                     (is(json_slice(version), "2012-10-17") || is(json_slice(version), "2008-10-17"))))
+                     (slice_is(json_slice(version), "2012-10-17") || slice_is(json_slice(version), "2008-10-17"))))
         return malformed(p, "The policy must contain a valid version string.");
     if (id && !json_is_string(id))
         return malformed(p, "The policy's Id is not a string.");
-    p->variables = version && is(json_slice(version), "2012-10-17");
+    p->variables = version && slice_is(json_slice(version), "2012-10-17");
     count = list ? list_size(list) : 0;
     if (count == 0)
         return malformed(p, "The policy has no statement.");

@@ -12,26 +12,12 @@ WAITS static int read_http(void *ctx, void *data, size_t capacity, size_t *ret_s
     return http_body_read(ctx, data, capacity, ret_size);
 }
 
-static bool same_name(struct slice a, struct slice b)
-{
-    return a.size == b.size && (a.size == 0 || strncasecmp((const char *)a.data, (const char *)b.data, a.size) == 0);
-}
-
 static int malformed(struct error *err)
 {
     return s3_fail(err, S3_MALFORMED_POST_REQUEST);
 }
 
 /* --- Parameters of header values: name=token or name="quoted". --- */
-
-static struct slice trim(struct slice text)
-{
-    while (text.size && (text.data[0] == ' ' || text.data[0] == '\t'))
-        text = slice_from(text, 1);
-    while (text.size && (text.data[text.size - 1] == ' ' || text.data[text.size - 1] == '\t'))
-        text.size--;
-    return text;
-}
 
 /* Where the value that starts 'text' ends. A backslash before a quote escapes it; any other one is a path's. */
 static bool value_end(struct slice text, size_t *ret_end)
@@ -60,7 +46,7 @@ static struct slice unquote(struct slice text, struct arena *arena)
     uint8_t *out;
     size_t   n = 0;
 
-    text = trim(text);
+    text = http_trim(text);
     if (text.size < 2 || text.data[0] != '"')
         return text;
     text = slice_of(text.data + 1, text.size - 2);
@@ -84,18 +70,18 @@ static int parameter(struct slice value, struct slice name, struct arena *arena,
         size_t         end;
 
         if (!equals)
-            return trim(value).size ? -E_SYNTAX : -ENOENT;
-        found = trim(slice_of(value.data, (size_t)(equals - value.data)));
+            return http_trim(value).size ? -E_SYNTAX : -ENOENT;
+        found = http_trim(slice_of(value.data, (size_t)(equals - value.data)));
         rest = slice_from(value, (size_t)(equals - value.data) + 1);
         while (rest.size && rest.data[0] == ' ')
             rest = slice_from(rest, 1);
         if (!value_end(rest, &end))
             return -E_SYNTAX;
-        if (same_name(found, name)) {
+        if (slice_equal_nocase(found, name)) {
             *ret = unquote(slice_of(rest.data, end), arena);
             return ret->data ? 0 : -ENOMEM;
         }
-        rest = trim(slice_from(rest, end));
+        rest = http_trim(slice_from(rest, end));
         if (rest.size && rest.data[0] != ';')
             return -E_SYNTAX;
         value = rest.size ? slice_from(rest, 1) : rest;
@@ -107,14 +93,14 @@ static int parameter(struct slice value, struct slice name, struct arena *arena,
 
 int s3_form_open(struct s3_form *form, struct http_request *rq, struct error *err)
 {
-    struct slice   type = trim(http_header(rq, "Content-Type")), boundary;
+    struct slice   type = http_trim(http_header(rq, "Content-Type")), boundary;
     const uint8_t *semicolon = type.size ? memchr(type.data, ';', type.size) : NULL;
     uint8_t       *delimiter;
     int            rc;
 
     memset(form, 0, sizeof *form);
-    if (!semicolon || !same_name(trim(slice_of(type.data, (size_t)(semicolon - type.data))),
-                                 SLICE("multipart/form-data")))
+    if (!semicolon || !slice_equal_nocase(http_trim(slice_of(type.data, (size_t)(semicolon - type.data))),
+                                          SLICE("multipart/form-data")))
         return s3_fail(err, S3_REQUEST_IS_NOT_MULTIPART);
     rc = parameter(slice_from(type, (size_t)(semicolon - type.data) + 1), SLICE("boundary"), &rq->arena, &boundary);
     if (rc == -ENOMEM)
@@ -210,7 +196,7 @@ static int parse_disposition(struct slice value, struct arena *arena, struct par
     struct slice   extended;
     int            rc;
 
-    if (!semicolon || !same_name(trim(slice_of(value.data, (size_t)(semicolon - value.data))), SLICE("form-data")))
+    if (!semicolon || !slice_equal_nocase(http_trim(slice_of(value.data, (size_t)(semicolon - value.data))), SLICE("form-data")))
         return -E_SYNTAX;
     value = slice_from(value, (size_t)(semicolon - value.data) + 1);
     rc = parameter(value, SLICE("name"), arena, &part->name);
@@ -237,15 +223,15 @@ static int parse_head(struct slice head, struct arena *arena, struct part *part)
         head = slice_from(head, end + 2 <= head.size ? end + 2 : head.size);
         if (!find(line, SLICE(":"), &colon))
             return -E_SYNTAX;
-        value = trim(slice_from(line, colon + 1));
+        value = http_trim(slice_from(line, colon + 1));
         line = slice_of(line.data, colon);
-        if (same_name(line, SLICE("Content-Disposition"))) {
+        if (slice_equal_nocase(line, SLICE("Content-Disposition"))) {
             int rc = value.size ? parse_disposition(value, arena, part) : -E_SYNTAX;
             if (rc)
                 return rc;
-        } else if (same_name(line, SLICE("Content-Type"))) {
+        } else if (slice_equal_nocase(line, SLICE("Content-Type"))) {
             part->type = value;
-        } else if (same_name(line, SLICE("Content-Encoding"))) {
+        } else if (slice_equal_nocase(line, SLICE("Content-Encoding"))) {
             part->encoding = value;
         }
     }
@@ -275,7 +261,7 @@ static int parse_part(struct s3_form *form, bool *ret_file, struct error *err)
         return rc == -ENOMEM ? error_set(err, rc, "out of memory") : malformed(err);
     text = slice_from(text, head + head_end + 4);
     name = arena_dup(form->arena, part.name);
-    if (form->many_files ? part.file_name.size > 0 : same_name(part.name, SLICE("file"))) {
+    if (form->many_files ? part.file_name.size > 0 : slice_equal_nocase(part.name, SLICE("file"))) {
         form->file_name = arena_dup(form->arena, form->many_files ? part.file_name : base_name(part.file_name));
         form->file_encoding = arena_dup(form->arena, part.encoding);
         form->file_type = arena_dup(form->arena, part.type);
@@ -372,7 +358,7 @@ int s3_form_next_file(struct s3_form *form, bool *ret_found, struct error *err)
 struct slice s3_form_field(const struct s3_form *form, const char *name)
 {
     for (uint32_t i = 0; i < form->field_count; i++)
-        if (same_name(form->fields[i].name, slice_str(name)))
+        if (slice_equal_nocase(form->fields[i].name, slice_str(name)))
             return form->fields[i].value;
     return SLICE_NONE;
 }

@@ -4,29 +4,13 @@
  *  ["starts-with", "$key", "a"], ["content-length-range", 1, 10]]}. Names of fields and operators in any case. Every
  * field of the form must be named by a condition, but those that carry the policy and its signature, x-ignore-*, and
  * checksums of the file, which can only make an upload fail. */
-#include <strings.h>
-
 #include <jansson.h>
 
+#include "base/json.h"
 #include "base/text.h"
 #include "proxy/aws/postform.h"
 
 enum { POLICY_DEPTH_MAX = 8 };
-
-static struct slice text_of(const json_t *string)
-{
-    return slice_of(json_string_value(string), json_string_length(string));
-}
-
-static bool same_name(struct slice a, struct slice b)
-{
-    return a.size == b.size && strncasecmp((const char *)a.data, (const char *)b.data, a.size) == 0;
-}
-
-static bool starts_with(struct slice text, struct slice prefix)
-{
-    return text.size >= prefix.size && same_name(slice_of(text.data, prefix.size), prefix);
-}
 
 struct check {
     struct s3_form *form;
@@ -53,14 +37,14 @@ static struct slice value_of(struct check *check, struct slice name)
 {
     struct slice value = SLICE_NONE;
 
-    if (same_name(name, SLICE("bucket"))) {
+    if (slice_equal_nocase(name, SLICE("bucket"))) {
         check->bucket_covered = true;
         value = check->bucket;
-    } else if (same_name(name, SLICE("key"))) {
+    } else if (slice_equal_nocase(name, SLICE("key"))) {
         value = check->form->key;
     }
     for (uint32_t i = 0; i < check->form->field_count; i++) {
-        if (!same_name(check->form->fields[i].name, name))
+        if (!slice_equal_nocase(check->form->fields[i].name, name))
             continue;
         check->covered[i] = true;
         if (!value.data)
@@ -73,32 +57,18 @@ static int check_equal(struct check *check, struct slice name, const json_t *wan
 {
     if (!json_is_string(wanted))
         return invalid(err, "a condition's value is no string");
-    return slice_equal(value_of(check, name), text_of(wanted)) ? 0 : failed(err, name);
+    return slice_equal(value_of(check, name), json_slice(wanted)) ? 0 : failed(err, name);
 }
 
 static bool whole_number(const json_t *value, uint64_t *ret)
 {
-    uint64_t     number = 0;
-    struct slice text;
-
     if (json_is_integer(value)) {
         if (json_integer_value(value) < 0)
             return false;
         *ret = (uint64_t)json_integer_value(value);
         return true;
     }
-    if (!json_is_string(value))
-        return false;
-    text = text_of(value);
-    if (text.size == 0 || text.size > 15)
-        return false;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return false;
-        number = number * 10 + (text.data[i] - '0');
-    }
-    *ret = number;
-    return true;
+    return json_string_length(value) <= 15 && slice_u64(json_slice(value), ret);
 }
 
 static int check_range(struct check *check, const json_t *low, const json_t *high, struct error *err)
@@ -122,19 +92,19 @@ static int check_array(struct check *check, const json_t *condition, struct erro
 
     if (json_array_size(condition) != 3 || !json_is_string(first))
         return invalid(err, "a condition is an object or an array of three");
-    operator = text_of(first);
-    if (same_name(operator, SLICE("content-length-range")))
+    operator = json_slice(first);
+    if (slice_equal_nocase(operator, SLICE("content-length-range")))
         return check_range(check, second, third, err);
     if (!json_is_string(second) || json_string_length(second) < 2 || json_string_value(second)[0] != '$' ||
         !json_is_string(third))
         return invalid(err, "a condition needs an operator, \"$field\" and a value");
-    name = slice_from(text_of(second), 1);
-    if (same_name(operator, SLICE("eq")))
+    name = slice_from(json_slice(second), 1);
+    if (slice_equal_nocase(operator, SLICE("eq")))
         return check_equal(check, name, third, err);
-    if (!same_name(operator, SLICE("starts-with")))
+    if (!slice_equal_nocase(operator, SLICE("starts-with")))
         return invalid(err, "a condition's operator is not known");
     value = value_of(check, name);
-    return slice_starts(value, text_of(third)) ? 0 : failed(err, name);
+    return slice_starts(value, json_slice(third)) ? 0 : failed(err, name);
 }
 
 static int check_condition(struct check *check, json_t *condition, struct error *err)
@@ -158,9 +128,9 @@ static bool exempt(struct slice name)
     static const char *const names[] = { "policy", "signature", "x-amz-signature", "awsaccesskeyid", "file" };
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        if (same_name(name, slice_str(names[i])))
+        if (slice_equal_nocase(name, slice_str(names[i])))
             return true;
-    return starts_with(name, SLICE("x-ignore-")) || starts_with(name, SLICE("x-amz-checksum-"));
+    return slice_starts_nocase(name, SLICE("x-ignore-")) || slice_starts_nocase(name, SLICE("x-amz-checksum-"));
 }
 
 static int check_document(struct check *check, const json_t *document, int64_t now_s, struct error *err)
@@ -173,7 +143,7 @@ static int check_document(struct check *check, const json_t *document, int64_t n
     if (!json_is_object(document) || !json_is_string(expiration) || !json_is_array(conditions))
         return invalid(err, "it needs \"expiration\" and a list of \"conditions\"");
     if (json_string_value(expiration)[0] < '0' || json_string_value(expiration)[0] > '9' ||
-        !s3_time_parse(text_of(expiration), &until))
+        !s3_time_parse(json_slice(expiration), &until))
         return invalid(err, "the expiration is no ISO 8601 time in UTC");
     if (now_s > until)
         return error_set(err, S3_ACCESS_DENIED, "Invalid according to Policy: Policy expired.");

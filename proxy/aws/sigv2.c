@@ -36,22 +36,6 @@ static int line_compare(const void *a, const void *b)
     return c ? c : (x->header > y->header) - (x->header < y->header);
 }
 
-static uint8_t *put(uint8_t *out, struct slice text)
-{
-    if (text.size)
-        memcpy(out, text.data, text.size);
-    return out + text.size;
-}
-
-static struct slice trim(struct slice text)
-{
-    while (text.size && (text.data[0] == ' ' || text.data[0] == '\t'))
-        text = slice_from(text, 1);
-    while (text.size && (text.data[text.size - 1] == ' ' || text.data[text.size - 1] == '\t'))
-        text.size--;
-    return text;
-}
-
 /* The x-amz- headers, sorted; equal names joined by commas. A presigned URL has the session's token in its query, and signs it as
  * a header. NULL: no memory. */
 static uint8_t *put_headers(uint8_t *out, struct http_request *rq)
@@ -82,10 +66,10 @@ static uint8_t *put_headers(uint8_t *out, struct http_request *rq)
         if (i && slice_equal(lines[i].name, lines[i - 1].name)) {
             out[-1] = ',';
         } else {
-            out = put(out, lines[i].name);
+            out = slice_put(out, lines[i].name);
             *out++ = ':';
         }
-        out = put(out, trim(lines[i].value));
+        out = slice_put(out, http_trim(lines[i].value));
         *out++ = '\n';
     }
     return out;
@@ -105,9 +89,9 @@ static uint8_t *put_resource(uint8_t *out, const struct s3_auth_options *options
 
     if (options->bucket.size) {
         *out++ = '/';
-        out = put(out, options->bucket);
+        out = slice_put(out, options->bucket);
     }
-    out = put(out, rq->raw_path);
+    out = slice_put(out, rq->raw_path);
     if (slash)
         *out++ = '/';
     for (size_t i = 0; i < sizeof resource_names / sizeof *resource_names; i++) {
@@ -117,10 +101,10 @@ static uint8_t *put_resource(uint8_t *out, const struct s3_auth_options *options
                 continue;
             *out++ = (uint8_t)mark;
             mark = '&';
-            out = put(out, name);
+            out = slice_put(out, name);
             if (rq->query[j].value.size) {
                 *out++ = '=';
-                out = put(out, rq->query[j].value);
+                out = slice_put(out, rq->query[j].value);
             }
         }
     }
@@ -150,13 +134,13 @@ static int verify(const struct s3_auth_options *options, struct http_request *rq
     text = arena_alloc(&rq->arena, size);
     if (!text)
         return error_set(err, -ENOMEM, "out of memory");
-    out = put(text, rq->method);
+    out = slice_put(text, rq->method);
     *out++ = '\n';
-    out = put(out, trim(http_header(rq, "Content-MD5")));
+    out = slice_put(out, http_trim(http_header(rq, "Content-MD5")));
     *out++ = '\n';
-    out = put(out, trim(http_header(rq, "Content-Type")));
+    out = slice_put(out, http_trim(http_header(rq, "Content-Type")));
     *out++ = '\n';
-    out = put(out, date);
+    out = slice_put(out, date);
     *out++ = '\n';
     out = put_headers(out, rq);
     if (!out)
@@ -181,8 +165,8 @@ static int verify(const struct s3_auth_options *options, struct http_request *rq
 int sigv2_header(const struct s3_auth_options *options, struct http_request *rq, struct s3_auth *auth,
                  struct error *err)
 {
-    struct slice   text = trim(slice_from(http_header(rq, "Authorization"), strlen("AWS ")));
-    struct slice   date = http_header(rq, "x-amz-date").data ? SLICE_NONE : trim(http_header(rq, "Date"));
+    struct slice   text = http_trim(slice_from(http_header(rq, "Authorization"), strlen("AWS ")));
+    struct slice   date = http_header(rq, "x-amz-date").data ? SLICE_NONE : http_trim(http_header(rq, "Date"));
     size_t         colon = text.size;
     int            rc;
 

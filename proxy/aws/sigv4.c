@@ -57,13 +57,6 @@ int sigv4_key(const struct s3_auth_options *options, const struct sigv4_credenti
 
 /* --- The canonical request. --- */
 
-static uint8_t *put(uint8_t *out, struct slice text)
-{
-    if (text.size)
-        memcpy(out, text.data, text.size);
-    return out + text.size;
-}
-
 static bool blank(uint8_t c)
 {
     return c == ' ' || c == '\t';
@@ -99,19 +92,10 @@ static bool name_is(struct slice name, struct slice lower)
     return true;
 }
 
-static struct slice next_name(struct slice *list)
-{
-    const uint8_t *end = list->size ? memchr(list->data, ';', list->size) : NULL;
-    struct slice   name = slice_of(list->data, end ? (size_t)(end - list->data) : list->size);
-
-    *list = slice_from(*list, name.size + (end != NULL));
-    return name;
-}
-
 static bool is_signed(struct slice list, struct slice name)
 {
     while (list.size)
-        if (name_is(name, next_name(&list)))
+        if (name_is(name, slice_cut(&list, ';')))
             return true;
     return false;
 }
@@ -121,10 +105,10 @@ static uint8_t *put_headers(uint8_t *out, const struct claim *claim, const struc
     struct slice list = claim->signed_headers;
 
     while (list.size) {
-        struct slice name = next_name(&list);
+        struct slice name = slice_cut(&list, ';');
         bool         first = true;
 
-        out = put(out, name);
+        out = slice_put(out, name);
         *out++ = ':';
         if (slice_equal(name, SLICE("host"))) {   /* The one that chooses the bucket; an absolute target may name another than the header. */
             out = put_trimmed(out, rq->host);
@@ -141,9 +125,9 @@ static uint8_t *put_headers(uint8_t *out, const struct claim *claim, const struc
         }
         /* Some clients sign these, and a reverse proxy drops them. */
         if (first && slice_equal(name, SLICE("transfer-encoding")))
-            out = put(out, SLICE("chunked"));
+            out = slice_put(out, SLICE("chunked"));
         if (first && slice_equal(name, SLICE("expect")))
-            out = put(out, SLICE("100-continue"));
+            out = slice_put(out, SLICE("100-continue"));
         *out++ = '\n';
     }
     return out;
@@ -155,7 +139,7 @@ static int check_signed_headers(const struct claim *claim, const struct http_req
     struct slice list = claim->signed_headers, last = SLICE_NONE;
 
     for (int count = 0; list.size; count++) {
-        struct slice name = next_name(&list);
+        struct slice name = slice_cut(&list, ';');
         if (count == S3_SIGNED_HEADERS_MAX || name.size == 0 || slice_compare(last, name) >= 0)
             return error_set(err, claim->malformed, "SignedHeaders must be up to %d sorted names in lower case.",
                              S3_SIGNED_HEADERS_MAX);
@@ -248,10 +232,8 @@ static int parse_header(struct slice text, struct claim *claim, struct error *er
 
     text = slice_trim(slice_from(text, strlen("AWS4-HMAC-SHA256")));
     while (text.size) {
-        const uint8_t *comma = memchr(text.data, ',', text.size);
-        struct slice   field = slice_of(text.data, comma ? (size_t)(comma - text.data) : text.size);
+        struct slice field = slice_cut(&text, ',');
 
-        text = slice_from(text, field.size + (comma != NULL));
         field = slice_trim(field);
         if (!take(field, SLICE("Credential="), &credential) &&
             !take(field, SLICE("SignedHeaders="), &claim->signed_headers) &&
@@ -299,19 +281,14 @@ int sigv4_header(const struct s3_auth_options *options, struct http_request *rq,
 
 static bool number(struct slice text, int64_t *ret)
 {
-    bool    minus = text.size && text.data[0] == '-';
-    int64_t value = 0;
+    bool     minus = text.size && text.data[0] == '-';
+    uint64_t value;
 
     if (minus)
         text = slice_from(text, 1);
-    if (text.size == 0 || text.size > 15)
+    if (text.size > 15 || !slice_u64(text, &value))
         return false;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return false;
-        value = value * 10 + (text.data[i] - '0');
-    }
-    *ret = minus ? -value : value;
+    *ret = minus ? -(int64_t)value : (int64_t)value;
     return true;
 }
 

@@ -193,16 +193,6 @@ const struct xml_node *xml_again(const struct xml_node *node)
     return node ? find(node->next, node->name) : NULL;
 }
 
-const struct xml_node *xml_at(const struct xml_node *node, const char *path)
-{
-    while (node && *path) {
-        size_t size = strcspn(path, "/");
-        node = find(node->child, slice_of(path, size));
-        path += size + (path[size] == '/');
-    }
-    return node;
-}
-
 uint32_t xml_count(const struct xml_node *node, const char *name)
 {
     uint32_t count = 0;

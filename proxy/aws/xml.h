@@ -30,11 +30,10 @@ struct xml_node {
 MUST_CHECK int xml_parse(struct arena *arena, struct slice document, const char *root, struct xml_node **ret_root,
                          struct error *err);
 
-/* First child of that name; first sibling after 'node' with the same name; what "A/B/C" leads to. NULL when there is
+/* First child of that name; first sibling after 'node' with the same name. NULL when there is
  * none, or 'node' is NULL. */
 const struct xml_node *xml_child(const struct xml_node *node, const char *name);
 const struct xml_node *xml_again(const struct xml_node *node);
-const struct xml_node *xml_at(const struct xml_node *node, const char *path);
 uint32_t xml_count(const struct xml_node *node, const char *name);   /* Children of that name. */
 bool     xml_is(const struct xml_node *node, const char *name);
 

@@ -87,10 +87,6 @@ void iam_write_tags(struct text *xml, Rs__IamTag *const *tags, size_t count);
 void iam_write_document(struct aws_call *c, struct text *xml, const char *element, const char *document);
 /* Of an account, sorted by name; in the arena. */
 int iam_sorted(struct aws_call *c, enum iam_kind kind, const Rs__IamEntity ***ret, size_t *ret_count);
-/* Lists of a record. */
-int  iam_list_add(struct arena *arena, char ***list, size_t *count, const char *text);
-bool iam_list_drop(char **list, size_t *count, const char *text);
-bool iam_list_has(char *const *list, size_t count, const char *text);
 
 WAITS int iam_create_entity(struct aws_call *c);
 WAITS int iam_get_entity(struct aws_call *c);
@@ -147,5 +143,6 @@ WAITS int iam_list_providers(struct aws_call *c);
 WAITS int iam_add_client(struct aws_call *c);
 WAITS int iam_remove_client(struct aws_call *c);
 WAITS int iam_update_thumbprints(struct aws_call *c);
+Rs__IamPolicy *iam_policy_named(const Rs__IamEntity *entity, const char *name);
 
 #endif

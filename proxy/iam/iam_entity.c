@@ -1,7 +1,6 @@
 /* proxy/iam/iam_entity.c - what users, groups, roles, policies and providers have alike: finding, making, showing, changing,
  * deleting; tags. */
 #include <stdlib.h>
-#include <strings.h>
 
 #include "proxy/iam/iam.h"
 
@@ -218,7 +217,7 @@ WAITS static int reply_group(struct aws_call *c, const Rs__IamEntity *group)
     xml_close(&xml, "Group");
     xml_open(&xml, "Users");
     for (size_t i = 0; i < count && !page.more; i++) {
-        if (!iam_list_has(users[i]->groups, users[i]->n_groups, group->id) || !iam_page_takes(&page, users[i]->name))
+        if (!texts_have(users[i]->groups, users[i]->n_groups, group->id) || !iam_page_takes(&page, users[i]->name))
             continue;
         xml_open(&xml, "member");
         iam_write(c, &xml, users[i], false);
@@ -429,7 +428,7 @@ static int is_free(void *arg, const Rs__IamEntity *entity)
     if (kind == IAM_USER && iam_key_count(c->aws->identity, entity->id))
         first = "delete its access keys";
     for (const Rs__IamEntity *e = NULL; kind == IAM_GROUP && (e = iam_next(c->aws->identity, IAM_USER, entity->account, e)) != NULL;)
-        if (iam_list_has(e->groups, e->n_groups, entity->id))
+        if (texts_have(e->groups, e->n_groups, entity->id))
             first = "remove its users";
     return first ? aws_error(c, 409, "DeleteConflict", "Cannot delete entity, must %s first.", first) : 0;
 }

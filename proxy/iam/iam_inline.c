@@ -1,7 +1,7 @@
 /* proxy/iam/iam_inline.c - the policies of users, groups and roles: those inside of them, those attached, and the boundary. */
 #include "proxy/iam/iam.h"
 
-static Rs__IamPolicy *find(const Rs__IamEntity *entity, const char *name)
+Rs__IamPolicy *iam_policy_named(const Rs__IamEntity *entity, const char *name)
 {
     for (size_t i = 0; i < entity->n_policies; i++)
         if (strcmp(entity->policies[i]->name, name) == 0)
@@ -81,7 +81,7 @@ static int drop(void *arg, struct arena *arena, Rs__IamEntity *entity)
     size_t                    kept = 0;
 
     (void)arena;
-    if (!find(entity, e->name))
+    if (!iam_policy_named(entity, e->name))
         return no_policy(e->c, e->name);
     for (size_t i = 0; i < entity->n_policies; i++)
         if (strcmp(entity->policies[i]->name, e->name) != 0)
@@ -113,7 +113,7 @@ int iam_get_inline(struct aws_call *c)
         rc = iam_target(c, c->op->kind, &entity);
     if (rc)
         return rc;
-    policy = entity ? find(entity, name) : NULL;
+    policy = entity ? iam_policy_named(entity, name) : NULL;
     if (!policy)
         return no_policy(c, name);
     aws_result_begin(c, &xml);
@@ -187,12 +187,12 @@ static int attach(void *arg, struct arena *arena, Rs__IamEntity *entity)
         entity->boundary = (char *)(uintptr_t)a->id;
         return 0;
     }
-    if (iam_list_has(entity->attached, entity->n_attached, a->id))
+    if (texts_have(entity->attached, entity->n_attached, a->id))
         return 0;
     if (entity->n_attached == IAM_ATTACHED_MAX)
         return aws_error(a->c, 409, "LimitExceeded", "Cannot exceed quota for PoliciesPer%s: %d", iam_noun(a->c)->name,
                          IAM_ATTACHED_MAX);
-    return iam_list_add(arena, &entity->attached, &entity->n_attached, a->id);
+    return texts_add(arena, &entity->attached, &entity->n_attached, a->id);
 }
 
 static int detach(void *arg, struct arena *arena, Rs__IamEntity *entity)
@@ -204,7 +204,7 @@ static int detach(void *arg, struct arena *arena, Rs__IamEntity *entity)
         entity->boundary = (char *)(uintptr_t)"";
         return 0;
     }
-    if (!a->boundary && iam_list_drop(entity->attached, &entity->n_attached, a->id))
+    if (!a->boundary && texts_drop(entity->attached, &entity->n_attached, a->id))
         return 0;
     return aws_error(a->c, 404, "NoSuchEntity", "Policy %s was not found.", a->boundary ? "for the boundary" : a->arn);
 }

@@ -180,7 +180,7 @@ int iam_list_policy_users(struct aws_call *c)
         char *list = arena_printf(c->arena, "Policy%s", iam_nouns[kind].plural);
         xml_open(&xml, list);
         for (const Rs__IamEntity *e = NULL; (e = iam_next(c->aws->identity, kind, c->who->project_id, e)) != NULL;) {
-            if (!iam_list_has(e->attached, e->n_attached, policy->id))
+            if (!texts_have(e->attached, e->n_attached, policy->id))
                 continue;
             xml_open(&xml, "member");
             xml_leaf(&xml, iam_nouns[kind].field, slice_str(e->name));
@@ -201,14 +201,6 @@ struct version_edit {
     bool             make_default;
     Rs__IamPolicy   *made;
 };
-
-static Rs__IamPolicy *find(const Rs__IamEntity *policy, const char *name)
-{
-    for (size_t i = 0; i < policy->n_policies; i++)
-        if (strcmp(policy->policies[i]->name, name) == 0)
-            return policy->policies[i];
-    return NULL;
-}
 
 static int no_version(struct aws_call *c, const char *name)
 {
@@ -281,7 +273,7 @@ int iam_get_version(struct aws_call *c)
         rc = iam_target(c, IAM_POLICY, &policy);
     if (rc)
         return rc;
-    version = find(policy, name);
+    version = iam_policy_named(policy, name);
     if (!version)
         return no_version(c, name);
     aws_result_begin(c, &xml);
@@ -312,7 +304,7 @@ static int drop_version(void *arg, struct arena *arena, Rs__IamEntity *policy)
     size_t                     kept = 0;
 
     (void)arena;
-    if (!find(policy, e->name))
+    if (!iam_policy_named(policy, e->name))
         return no_version(e->c, e->name);
     if (strcmp(policy->version, e->name) == 0)
         return aws_error(e->c, 409, "DeleteConflict", "Cannot delete the default version of a policy.");
@@ -328,7 +320,7 @@ static int set_default(void *arg, struct arena *arena, Rs__IamEntity *policy)
     const struct version_edit *e = arg;
 
     (void)arena;
-    if (!find(policy, e->name))
+    if (!iam_policy_named(policy, e->name))
         return no_version(e->c, e->name);
     policy->version = (char *)(uintptr_t)e->name;
     policy->changed_s = env_wall(e->c->rq->env) / NS_PER_S;

@@ -12,11 +12,11 @@ static int join(void *arg, struct arena *arena, Rs__IamEntity *user)
 {
     const struct membership *m = arg;
 
-    if (iam_list_has(user->groups, user->n_groups, m->group))
+    if (texts_have(user->groups, user->n_groups, m->group))
         return 0;
     if (user->n_groups == IAM_GROUPS_MAX)
         return aws_error(m->c, 409, "LimitExceeded", "Cannot exceed quota for GroupsPerUser: %d", IAM_GROUPS_MAX);
-    return iam_list_add(arena, &user->groups, &user->n_groups, m->group);
+    return texts_add(arena, &user->groups, &user->n_groups, m->group);
 }
 
 static int leave(void *arg, struct arena *arena, Rs__IamEntity *user)
@@ -24,7 +24,7 @@ static int leave(void *arg, struct arena *arena, Rs__IamEntity *user)
     const struct membership *m = arg;
 
     (void)arena;
-    return iam_list_drop(user->groups, &user->n_groups, m->group)
+    return texts_drop(user->groups, &user->n_groups, m->group)
                ? 0 : aws_error(m->c, 404, "NoSuchEntity", "The user %s is not in the group.", user->name);
 }
 

@@ -124,11 +124,11 @@ static int add_client(void *arg, struct arena *arena, Rs__IamEntity *provider)
 {
     const struct provider_edit *e = arg;
 
-    if (iam_list_has(provider->clients, provider->n_clients, e->client))
+    if (texts_have(provider->clients, provider->n_clients, e->client))
         return 0;
     if (provider->n_clients == IAM_CLIENTS_MAX)
         return aws_error(e->c, 409, "LimitExceeded", "A provider can have %d client ids.", IAM_CLIENTS_MAX);
-    return iam_list_add(arena, &provider->clients, &provider->n_clients, e->client);
+    return texts_add(arena, &provider->clients, &provider->n_clients, e->client);
 }
 
 /* Removing one that is not there is no error at AWS either. */
@@ -137,7 +137,7 @@ static int remove_client(void *arg, struct arena *arena, Rs__IamEntity *provider
     const struct provider_edit *e = arg;
 
     (void)arena;
-    (void)iam_list_drop(provider->clients, &provider->n_clients, e->client);
+    (void)texts_drop(provider->clients, &provider->n_clients, e->client);
     return 0;
 }
 

@@ -5,38 +5,6 @@
 
 /* --- Lists of texts in a record. --- */
 
-bool iam_list_has(char *const *list, size_t count, const char *text)
-{
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(list[i], text) == 0)
-            return true;
-    return false;
-}
-
-int iam_list_add(struct arena *arena, char ***list, size_t *count, const char *text)
-{
-    char **more = arena_array(arena, char *, *count + 1);
-
-    if (!more)
-        return -ENOMEM;
-    if (*count)
-        memcpy(more, *list, *count * sizeof *more);
-    more[(*count)++] = (char *)(uintptr_t)text;
-    *list = more;
-    return 0;
-}
-
-bool iam_list_drop(char **list, size_t *count, const char *text)
-{
-    size_t kept = 0, before = *count;
-
-    for (size_t i = 0; i < before; i++)
-        if (strcmp(list[i], text) != 0)
-            list[kept++] = list[i];
-    *count = kept;
-    return kept < before;
-}
-
 /* --- Tags. --- */
 
 struct tagging {

@@ -27,12 +27,6 @@ static const struct algorithm {
     { "ES384", "EC", "SHA384", "P-384", "secp384r1", 48 },
 };
 
-static const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text ? text : "";
-}
-
 /* --- Reading. --- */
 
 static int part(struct arena *arena, struct slice *rest, struct slice *ret)
@@ -90,14 +84,14 @@ void jwt_done(struct jwt *jwt)
 
 const char *jwt_text(const struct jwt *jwt, const char *claim)
 {
-    return text_of(jwt->claims, claim);
+    return json_text_of(jwt->claims, claim);
 }
 
 /* --- Keys. --- */
 
 static bool member_bytes(const json_t *key, const char *name, uint8_t *out, size_t capacity, size_t *ret_size)
 {
-    return base64url_decode(out, capacity, slice_str(text_of(key, name)), ret_size) == 0 && *ret_size > 0;
+    return base64url_decode(out, capacity, slice_str(json_text_of(key, name)), ret_size) == 0 && *ret_size > 0;
 }
 
 static EVP_PKEY *build(const char *type, OSSL_PARAM_BLD *builder)
@@ -139,7 +133,7 @@ static EVP_PKEY *ec_key(const json_t *jwk, const struct algorithm *a)
     OSSL_PARAM_BLD *builder = OSSL_PARAM_BLD_new();
     EVP_PKEY       *key = NULL;
 
-    if (builder && strcmp(text_of(jwk, "crv"), a->curve) == 0 && member_bytes(jwk, "x", point + 1, a->half, &x) && x == a->half &&
+    if (builder && strcmp(json_text_of(jwk, "crv"), a->curve) == 0 && member_bytes(jwk, "x", point + 1, a->half, &x) && x == a->half &&
         member_bytes(jwk, "y", point + 1 + a->half, a->half, &y) && y == a->half &&
         OSSL_PARAM_BLD_push_utf8_string(builder, OSSL_PKEY_PARAM_GROUP_NAME, a->group, 0) == 1 &&
         OSSL_PARAM_BLD_push_octet_string(builder, OSSL_PKEY_PARAM_PUB_KEY, point, 1 + 2 * a->half) == 1)
@@ -209,7 +203,7 @@ static bool signed_by(const struct jwt *jwt, const struct algorithm *a, EVP_PKEY
 
 int jwt_verify(const struct jwt *jwt, const json_t *set, char *const *thumbprints, size_t count)
 {
-    const char             *name = text_of(jwt->header, "alg"), *id = text_of(jwt->header, "kid");
+    const char             *name = json_text_of(jwt->header, "alg"), *id = json_text_of(jwt->header, "kid");
     const json_t           *keys = json_object_get(set, "keys"), *jwk;
     const struct algorithm *a = NULL;
     size_t                  i;
@@ -221,8 +215,8 @@ int jwt_verify(const struct jwt *jwt, const json_t *set, char *const *thumbprint
     if (!a)
         return -E_UNAUTHORIZED;
     json_array_foreach (keys, i, jwk) {
-        const char *its = text_of(jwk, "kid"), *use = text_of(jwk, "use");
-        if (strcmp(text_of(jwk, "kty"), a->type) != 0 || (id[0] && its[0] && strcmp(id, its) != 0) || (use[0] && strcmp(use, "sig") != 0))
+        const char *its = json_text_of(jwk, "kid"), *use = json_text_of(jwk, "use");
+        if (strcmp(json_text_of(jwk, "kty"), a->type) != 0 || (id[0] && its[0] && strcmp(id, its) != 0) || (use[0] && strcmp(use, "sig") != 0))
             continue;
         if (++tries > JWT_TRIES_MAX)
             break;

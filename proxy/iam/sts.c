@@ -92,7 +92,7 @@ static int read_managed(struct aws_call *c, const struct sts_role *r, Rs__IamSes
             (strcmp(policy->account, r->role->account) != 0 && strcmp(policy->account, "aws") != 0))
             return aws_error(c, 400, "MalformedPolicyDocument", "PolicyArns: one of them cannot be found.");
         id = arena_str(c->arena, slice_str(policy->id));
-        if (!id || iam_list_add(c->arena, &session->attached, &session->n_attached, id))
+        if (!id || texts_add(c->arena, &session->attached, &session->n_attached, id))
             return -ENOMEM;
     }
 }
@@ -209,7 +209,7 @@ static int inherit_tags(struct aws_call *c, Rs__IamSession *session)
     if (count)
         memcpy(all, session->tags, count * sizeof *all);
     for (size_t i = 0; i < from->n_tags; i++) {
-        if (!iam_list_has(from->transitive, from->n_transitive, from->tags[i]->key))
+        if (!texts_have(from->transitive, from->n_transitive, from->tags[i]->key))
             continue;
         for (size_t k = 0; k < session->n_tags; k++)
             if (strcasecmp(session->tags[k]->key, from->tags[i]->key) == 0)
@@ -218,7 +218,7 @@ static int inherit_tags(struct aws_call *c, Rs__IamSession *session)
         all[count++] = from->tags[i];
     }
     for (size_t i = 0; i < from->n_transitive; i++)
-        if (iam_list_add(c->arena, &session->transitive, &session->n_transitive, from->transitive[i]))
+        if (texts_add(c->arena, &session->transitive, &session->n_transitive, from->transitive[i]))
             return -ENOMEM;
     session->tags = all;
     session->n_tags = count;

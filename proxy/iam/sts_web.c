@@ -82,7 +82,7 @@ static int read_tags(struct web *w)
     for (size_t i = 0; i < json_array_size(keys) && i < IAM_TAGS_MAX; i++) {
         const char *text = json_string_value(json_array_get(keys, i));
         char       *copy = text ? arena_str(w->c->arena, slice_str(text)) : NULL;
-        if (copy && iam_list_add(w->c->arena, &session->transitive, &session->n_transitive, copy))
+        if (copy && texts_add(w->c->arena, &session->transitive, &session->n_transitive, copy))
             return -ENOMEM;
     }
     return 0;
@@ -109,10 +109,10 @@ static bool for_client(const struct web *w)
     const char *text;
 
     for (size_t i = 0; i < VALUES_MAX && (text = claim_at(w, "aud", i)) != NULL; i++)
-        if (iam_list_has(w->provider->clients, w->provider->n_clients, text))
+        if (texts_have(w->provider->clients, w->provider->n_clients, text))
             return true;
     text = claim_at(w, "azp", 0);
-    return w->provider->n_clients == 0 || (text && iam_list_has(w->provider->clients, w->provider->n_clients, text));
+    return w->provider->n_clients == 0 || (text && texts_have(w->provider->clients, w->provider->n_clients, text));
 }
 
 /* The provider that the token names, as the role's account has it. */
@@ -143,7 +143,7 @@ WAITS static int check_signature(struct web *w)
     /* The provider's record may go while we wait. */
     for (size_t i = 0; plain && i < w->provider->n_thumbprints; i++) {
         char *copy = arena_str(c->arena, slice_str(w->provider->thumbprints[i]));
-        if (!copy || iam_list_add(c->arena, &thumbprints, &count, copy))
+        if (!copy || texts_add(c->arena, &thumbprints, &count, copy))
             return -ENOMEM;
     }
     if (plain && count == 0)

@@ -18,7 +18,6 @@
     X(INVALID_ARN, "InvalidArnException", 400, "The ARN is not valid here.")                                       \
     X(INVALID_CIPHERTEXT, "InvalidCiphertextException", 400,                                                       \
       "The ciphertext is damaged, or the encryption context differs.")                                             \
-    X(INVALID_GRANT_ID, "InvalidGrantIdException", 400, "The grant id is not valid.")                              \
     X(INVALID_GRANT_TOKEN, "InvalidGrantTokenException", 400, "The grant token is not valid.")                     \
     X(INVALID_MARKER, "InvalidMarkerException", 400, "The marker is not one that a listing gave.")                 \
     X(INVALID_STATE, "KMSInvalidStateException", 409, "The state of the key does not allow this.")                 \

@@ -11,7 +11,6 @@
 #define KMS_S3_ALIAS "aws/s3"            /* Of the project's own key for S3. */
 
 enum {
-    KMS_PATH_MAX = 512,
     KMS_CACHE_SLOTS = 512,
     KMS_CACHED_BYTES_MAX = 16 * 1024,    /* Longer records (of many grants) are read each time. */
     KMS_ATTEMPTS_MAX = 256,              /* At a record that others change, too. */

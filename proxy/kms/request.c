@@ -4,6 +4,7 @@
 #include <jansson.h>
 
 #include "base/base64.h"
+#include "base/json.h"
 #include "base/text.h"
 
 enum { TAG_KEY_MAX = 128, TAG_VALUE_MAX = 256 };
@@ -46,11 +47,6 @@ static int no_memory(struct error *err)
 
 /* --- Types. --- */
 
-static struct slice string_of(const json_t *value)
-{
-    return slice_of(json_string_value(value), json_string_length(value));
-}
-
 static bool is_word(struct slice text)
 {
     for (size_t i = 0; i < text.size; i++) {
@@ -63,7 +59,7 @@ static bool is_word(struct slice text)
 
 static int read_text(struct arena *arena, const struct field *f, const json_t *json, struct slice *ret, struct error *err)
 {
-    struct slice text = string_of(json);
+    struct slice text = json_slice(json);
 
     if (!json_is_string(json) || text.size < f->min || text.size > f->max || (f->type == KMS_WORD && !is_word(text)))
         return wrong(f, err);
@@ -73,7 +69,7 @@ static int read_text(struct arena *arena, const struct field *f, const json_t *j
 
 static int read_blob(struct arena *arena, const struct field *f, const json_t *json, struct slice *ret, struct error *err)
 {
-    struct slice text = string_of(json);
+    struct slice text = json_slice(json);
     uint8_t     *bytes;
     size_t       size;
 
@@ -102,7 +98,7 @@ static int read_context(struct arena *arena, const struct field *f, json_t *json
     json_object_foreach(json, name, value) {
         if (!json_is_string(value))
             return wrong(f, err);
-        pairs[count++] = (struct kms_pair) { slice_str(name), string_of(value) };
+        pairs[count++] = (struct kms_pair) { slice_str(name), json_slice(value) };
     }
     return kms_context_pack(pairs, count, arena, ret, err);   /* Copies them. */
 }
@@ -134,7 +130,7 @@ static int read_tags(struct arena *arena, const json_t *json, struct kms_value *
     for (size_t i = 0; i < count; i++) {
         const json_t *tag = json_array_get(json, i), *key = json_object_get(tag, "TagKey"),
                      *value = json_object_get(tag, "TagValue");
-        struct slice  k = string_of(key), v = string_of(value);
+        struct slice  k = json_slice(key), v = json_slice(value);
 
         if (!json_is_string(key) || !json_is_string(value) || k.size == 0 || k.size > TAG_KEY_MAX || v.size > TAG_VALUE_MAX ||
             slice_starts(k, SLICE("aws:")))

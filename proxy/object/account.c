@@ -23,10 +23,9 @@ WAITS static int account_sum(struct object_service *s, struct slice account, enu
 int account_settings(struct object_service *s, struct slice account, int64_t deadline, struct arena *arena,
                      Rs__AccountConfig **ret_config, struct error *err)
 {
-    ProtobufCAllocator allocator = arena_allocator(arena);
-    struct row_state   row;
-    struct held        held;
-    int                rc = held_account(s, account, ACCOUNT_CONTAINERS, &held, err);
+    struct row_state row;
+    struct held      held;
+    int              rc = held_account(s, account, ACCOUNT_CONTAINERS, &held, err);
 
     if (rc)
         return rc;
@@ -35,7 +34,7 @@ int account_settings(struct object_service *s, struct slice account, int64_t dea
     if (rc)
         return rc;
     if (row.exists) {
-        *ret_config = rs__account_config__unpack(&allocator, row.value->meta.len, row.value->meta.data);
+        *ret_config = RECORD_UNPACK(arena, rs__account_config, pb_slice(row.value->meta));
         return *ret_config ? 0 : error_set(err, -E_CORRUPT, "the account's configuration can't be read");
     }
     *ret_config = arena_new(arena, Rs__AccountConfig);
@@ -79,7 +78,6 @@ static int account_decide(void *ctx, const struct row_state *now, struct arena *
 {
     const struct account_edit   *edit = ctx;
     const struct config_changes *changes = edit->changes;
-    ProtobufCAllocator           allocator = arena_allocator(arena);
     Rs__AccountConfig            fresh = RS__ACCOUNT_CONFIG__INIT, *config = &fresh;
     Rs__RowValue                *value = arena_new(arena, Rs__RowValue);
     struct slice                 meta;
@@ -87,7 +85,7 @@ static int account_decide(void *ctx, const struct row_state *now, struct arena *
 
     fresh.created_us = edit->now_us;
     if (now->exists)
-        config = rs__account_config__unpack(&allocator, now->value->meta.len, now->value->meta.data);
+        config = RECORD_UNPACK(arena, rs__account_config, pb_slice(now->value->meta));
     if (!config || !value)
         return error_set(err, -E_CORRUPT, "the account's configuration can't be read");
     config->modified_us = edit->now_us;
@@ -103,7 +101,7 @@ static int account_decide(void *ctx, const struct row_state *now, struct arena *
                     &config->n_meta, err);
     if (rc)
         return rc;
-    meta = pack_in(arena, &config->base);
+    meta = record_pack(arena, &config->base);
     if (!meta.data)
         return error_set(err, -ENOMEM, "too much metadata");
     rs__row_value__init(value);
@@ -182,10 +180,9 @@ WAITS static int list_stats(struct object_service *s, struct slice account, cons
                             struct container_item *items, uint32_t count, int64_t deadline, struct arena *arena,
                             struct error *err)
 {
-    struct row_range   r = *range;
-    struct row_page    page = { .more = true };
-    ProtobufCAllocator allocator = arena_allocator(arena);
-    uint32_t           at = 0;
+    struct row_range r = *range;
+    struct row_page  page = { .more = true };
+    uint32_t         at = 0;
 
     r.delimiter = SLICE_NONE;
     r.limit = STATS_PAGE;
@@ -206,7 +203,7 @@ WAITS static int list_stats(struct object_service *s, struct slice account, cons
                 at++;
             if (at < count && c == 0 && !items[at].folded) {
                 Rs__ContainerStats *stats =
-                    rs__container_stats__unpack(&allocator, e->value->meta.len, e->value->meta.data);
+                    RECORD_UNPACK(arena, rs__container_stats, pb_slice(e->value->meta));
                 if (!stats)
                     return error_set(err, -E_CORRUPT, "a container's statistics can't be read");
                 items[at].count = stats->count;
@@ -224,7 +221,6 @@ int account_list(struct object_service *s, struct slice account, const struct ro
                  struct arena *arena, struct container_item **ret_items, uint32_t *ret_count, bool *ret_more,
                  struct error *err)
 {
-    ProtobufCAllocator     allocator = arena_allocator(arena);
     struct container_item *items;
     struct row_page        page;
     struct held            held;
@@ -247,7 +243,7 @@ int account_list(struct object_service *s, struct slice account, const struct ro
         items[i].folded = e->folded;
         if (e->folded)
             continue;
-        entry = rs__container_entry__unpack(&allocator, e->value->meta.len, e->value->meta.data);
+        entry = RECORD_UNPACK(arena, rs__container_entry, pb_slice(e->value->meta));
         if (!entry)
             return error_set(err, -E_CORRUPT, "a container's entry can't be read");
         items[i].modified_us = entry->created_us;

@@ -77,10 +77,9 @@ WAITS static int table_row(struct object_service *s, const struct object *o, int
 int object_parts(struct object_service *s, const struct object *o, int64_t deadline, struct arena *arena,
                  Rs__PartTable **ret_table, struct error *err)
 {
-    ProtobufCAllocator allocator = arena_allocator(arena);
-    struct slice       bytes = pb_slice(o->value->data);
-    Rs__PartTable     *table;
-    int                rc = 0;
+    struct slice   bytes = pb_slice(o->value->data);
+    Rs__PartTable *table;
+    int            rc = 0;
 
     if (o->meta->upload.len != UPLOAD_ID_BYTES)
         return error_set(err, -EINVAL, "the object has no parts");
@@ -90,7 +89,7 @@ int object_parts(struct object_service *s, const struct object *o, int64_t deadl
         rc = table_row(s, o, deadline, arena, &bytes, err);
     if (rc)
         return rc;
-    table = rs__part_table__unpack(&allocator, bytes.size, bytes.data);
+    table = RECORD_UNPACK(arena, rs__part_table, bytes);
     if (!table)
         return error_set(err, -E_CORRUPT, "the object's part table can't be read");
     *ret_table = table;

@@ -20,8 +20,7 @@ struct claim_edit {
 static int claim_of(const struct row_state *row, struct arena *arena, struct slice *ret_account,
                     uint64_t *ret_claimed_us, struct error *err)
 {
-    ProtobufCAllocator allocator = arena_allocator(arena);
-    Rs__BucketClaim   *claim = rs__bucket_claim__unpack(&allocator, row->value->meta.len, row->value->meta.data);
+    Rs__BucketClaim *claim = RECORD_UNPACK(arena, rs__bucket_claim, pb_slice(row->value->meta));
 
     if (!claim || claim->account.len == 0 || claim->account.len > ACCOUNT_NAME_MAX)
         return error_set(err, -E_CORRUPT, "the bucket's directory entry can't be read");
@@ -57,7 +56,7 @@ static int claim_decide(void *ctx, const struct row_state *now, struct arena *ar
         return error_set(err, -EEXIST, "another account has the bucket's name");
     claim.account = pb_data(edit->account);
     claim.claimed_us = edit->now_us;
-    packed = pack_in(arena, &claim.base);
+    packed = record_pack(arena, &claim.base);
     if (!packed.data)
         return error_set(err, -ENOMEM, "out of memory");
     value->meta = pb_data(packed);
@@ -112,15 +111,6 @@ int bucket_claim(struct object_service *s, struct slice domain, struct slice nam
     if (rc == 0 || rc == -EEXIST)
         *ret_mine = edit.mine;
     return rc;
-}
-
-int bucket_release(struct object_service *s, struct slice domain, struct slice name, struct slice account,
-                   int64_t deadline, struct error *err)
-{
-    struct claim_edit edit = { .account = account, .release = true };
-    int               rc = claim_update(s, domain, name, &edit, deadline, err);
-
-    return rc == -ENOENT ? 0 : rc;
 }
 
 int bucket_release_claim(struct object_service *s, struct slice domain, struct slice name, struct slice account,

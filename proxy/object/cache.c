@@ -24,26 +24,12 @@ static struct cached **cache_find(struct object_service *s, struct slice account
     return at;
 }
 
-static void lru_out(struct object_service *s, struct cached *c)
-{
-    *(c->newer ? &c->newer->older : &s->newest) = c->older;
-    *(c->older ? &c->older->newer : &s->oldest) = c->newer;
-}
-
-static void lru_in(struct object_service *s, struct cached *c)
-{
-    c->newer = NULL;
-    c->older = s->newest;
-    *(s->newest ? &s->newest->newer : &s->oldest) = c;
-    s->newest = c;
-}
-
 static void cache_remove(struct object_service *s, struct cached **at)
 {
     struct cached *c = *at;
 
     *at = c->hash_next;
-    lru_out(s, c);
+    TAILQ_REMOVE(&s->by_use, c, by_use);
     container_unref(c->container);
     free(c);
     s->cached_count--;
@@ -72,10 +58,10 @@ void cache_put(struct object_service *s, struct container *container)
     c->stamp = service_stamp(s, hash);
     c->container = container_ref(container);
     *at = c;
-    lru_in(s, c);
+    TAILQ_INSERT_TAIL(&s->by_use, c, by_use);
     if (++s->cached_count > CONTAINER_CACHE_MAX) {
-        struct container *old = s->oldest->container;
-        cache_remove(s, cache_find(s, old->account, old->name, s->oldest->hash));
+        struct container *old = TAILQ_FIRST(&s->by_use)->container;
+        cache_remove(s, cache_find(s, old->account, old->name, TAILQ_FIRST(&s->by_use)->hash));
     }
 }
 
@@ -85,9 +71,9 @@ struct container *cache_get(struct object_service *s, struct slice account, stru
 
     if (!c || c->stamp != service_stamp(s, c->hash))
         return NULL;
-    if (s->newest != c) {
-        lru_out(s, c);
-        lru_in(s, c);
+    if (TAILQ_NEXT(c, by_use)) {
+        TAILQ_REMOVE(&s->by_use, c, by_use);
+        TAILQ_INSERT_TAIL(&s->by_use, c, by_use);
     }
     return container_ref(c->container);
 }
@@ -105,9 +91,9 @@ void cache_drop(struct object_service *s, struct slice account, struct slice nam
 
 void cache_clear(struct object_service *s)
 {
-    while (s->oldest) {
-        struct container *c = s->oldest->container;
-        cache_remove(s, cache_find(s, c->account, c->name, s->oldest->hash));
+    while (TAILQ_FIRST(&s->by_use)) {
+        struct container *c = TAILQ_FIRST(&s->by_use)->container;
+        cache_remove(s, cache_find(s, c->account, c->name, TAILQ_FIRST(&s->by_use)->hash));
     }
     assert(s->cached_count == 0);
 }

@@ -102,7 +102,7 @@ static int config_move(Rs__ContainerConfig *config, const struct config_edit *ed
 int config_value(const Rs__ContainerConfig *config, struct arena *arena, Rs__RowValue **ret_value,
                  struct error *err)
 {
-    struct slice  meta = pack_in(arena, &config->base);
+    struct slice  meta = record_pack(arena, &config->base);
     Rs__RowValue *value = arena_new(arena, Rs__RowValue);
 
     if (!meta.data || !value)
@@ -118,13 +118,12 @@ static int config_decide(void *ctx, const struct row_state *now, struct arena *a
                          struct error *err)
 {
     const struct config_edit *edit = ctx;
-    ProtobufCAllocator        allocator = arena_allocator(arena);
     Rs__ContainerConfig      *config;
     int                       rc;
 
     if (!now->exists)
         return error_set(err, -ENOENT, "there is no such container");
-    config = rs__container_config__unpack(&allocator, now->value->meta.len, now->value->meta.data);
+    config = RECORD_UNPACK(arena, rs__container_config, pb_slice(now->value->meta));
     if (!config)
         return error_set(err, -E_CORRUPT, "the container's configuration can't be read");
     if (config->state == RS__CONTAINER_CONFIG__STATE__DEAD)

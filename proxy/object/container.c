@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/log.h"
+#include "base/text.h"
 #include "proxy/object/service.h"
 
 COUNTER(container_delete_finished, "Deletions of containers that another request had to finish.");
@@ -30,17 +30,11 @@ struct container *container_unref(struct container *container)
 
 static uint64_t quota_of(const Rs__ContainerConfig *config, struct slice name)
 {
-    for (size_t i = 0; i < config->n_meta; i++) {
-        struct slice value = pb_slice(config->meta[i]->value);
-        uint64_t     n = 0;
-        size_t       at = 0;
+    uint64_t n;
 
-        if (!slice_equal(pb_slice(config->meta[i]->name), name))
-            continue;
-        while (at < value.size && at < 18 && value.data[at] >= '0' && value.data[at] <= '9')
-            n = n * 10 + (uint64_t)(value.data[at++] - '0');
-        return at > 0 && at == value.size ? n : UINT64_MAX;
-    }
+    for (size_t i = 0; i < config->n_meta; i++)
+        if (slice_equal(pb_slice(config->meta[i]->name), name))
+            return config->meta[i]->value.len <= 18 && slice_u64(pb_slice(config->meta[i]->value), &n) ? n : UINT64_MAX;
     return UINT64_MAX;
 }
 
@@ -82,12 +76,11 @@ struct entry_edit {
 
 static bool entry_is(const struct row_state *row, const uint8_t *id, struct arena *arena, Rs__ContainerEntry **ret)
 {
-    ProtobufCAllocator  allocator = arena_allocator(arena);
     Rs__ContainerEntry *entry;
 
     if (!row->exists)
         return false;
-    entry = rs__container_entry__unpack(&allocator, row->value->meta.len, row->value->meta.data);
+    entry = RECORD_UNPACK(arena, rs__container_entry, pb_slice(row->value->meta));
     if (!entry || entry->id.len != SHARD_ID_BYTES)
         return false;
     if (ret)
@@ -256,7 +249,7 @@ WAITS static int create_rows(struct object_service *s, struct creation *n, const
                              struct arena *arena, int64_t deadline, struct error *err)
 {
     Rs__RowValue *value, entry = RS__ROW_VALUE__INIT;
-    struct slice  packed = pack_in(arena, &n->entry.base);
+    struct slice  packed = record_pack(arena, &n->entry.base);
     struct held   held;
     int           rc;
 

@@ -53,8 +53,7 @@ WAITS static int must_be_unnamed(struct object_service *s, const struct shard *s
 
 static bool version_counts(const struct row_entry *e, struct arena *arena)
 {
-    ProtobufCAllocator allocator = arena_allocator(arena);
-    Rs__ObjectMeta    *meta = rs__object_meta__unpack(&allocator, e->value->meta.len, e->value->meta.data);
+    Rs__ObjectMeta *meta = RECORD_UNPACK(arena, rs__object_meta, pb_slice(e->value->meta));
 
     return !meta || !meta->null_version;   /* No head names it, for there is none. */
 }

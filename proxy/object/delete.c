@@ -14,10 +14,9 @@ struct deleting {
 
 static int remember(struct deleting *d, const Rs__ObjectMeta *meta, struct error *err)
 {
-    ProtobufCAllocator allocator = arena_allocator(d->arena);
-    struct slice       packed = pack_in(d->arena, &meta->base);
+    struct slice packed = record_pack(d->arena, &meta->base);
 
-    d->meta = packed.data ? rs__object_meta__unpack(&allocator, packed.size, packed.data) : NULL;
+    d->meta = packed.data ? RECORD_UNPACK(d->arena, rs__object_meta, packed) : NULL;
     d->marker = meta->delete_marker;
     return d->meta ? 0 : error_set(err, -ENOMEM, "out of memory");
 }
@@ -42,16 +41,15 @@ struct plain {
 static int plain_decide(void *ctx, const struct row_state *now, struct arena *arena, Rs__RowValue **ret_value,
                         struct error *err)
 {
-    struct plain       *p = ctx;
-    ProtobufCAllocator  allocator = arena_allocator(arena);
-    Rs__RowValue       *value = arena_new(arena, Rs__RowValue);
-    Rs__ObjectMeta     *meta;
-    int                 rc;
+    struct plain   *p = ctx;
+    Rs__RowValue   *value = arena_new(arena, Rs__RowValue);
+    Rs__ObjectMeta *meta;
+    int             rc;
 
     if (!now->exists)
         return error_set(err, -ENOENT, "there is no such object");
     p->expired = value_expired(p->d->w.service, now->value);
-    meta = rs__object_meta__unpack(&allocator, now->value->meta.len, now->value->meta.data);
+    meta = RECORD_UNPACK(arena, rs__object_meta, pb_slice(now->value->meta));
     if (!meta || !value)
         return error_set(err, -E_CORRUPT, "the object's metadata can't be read");
     rc = p->expired ? 0 : judge(p->d, meta, now->value, err);
@@ -145,18 +143,17 @@ WAITS static int delete_head(struct deleting *d, struct head *head, struct error
 /* A noncurrent version: its row goes. -EAGAIN: it was changed meanwhile, or is the head by now. */
 WAITS static int delete_archived(struct deleting *d, const struct head *head, struct error *err)
 {
-    struct name_work  *w = &d->w;
-    ProtobufCAllocator allocator = arena_allocator(&w->arena);
-    struct row_state   row = { 0 };
-    Rs__ObjectMeta    *meta = NULL;
-    struct row_name    name;
-    struct slice       row_name;
-    int                rc = 0;
+    struct name_work *w = &d->w;
+    struct row_state  row = { 0 };
+    Rs__ObjectMeta   *meta = NULL;
+    struct row_name   name;
+    struct slice      row_name;
+    int               rc = 0;
 
     if (version_row(head, w->name, &d->deletion->version, &name, &row_name))
         rc = row_read(w->service->options.rows, &w->held.shard, row_name, ROW_META, w->deadline, &w->arena, &row, err);
     if (rc == 0 && row.exists)
-        meta = rs__object_meta__unpack(&allocator, row.value->meta.len, row.value->meta.data);
+        meta = RECORD_UNPACK(&w->arena, rs__object_meta, pb_slice(row.value->meta));
     if (rc == 0 && (!meta || !version_is(meta, &d->deletion->version))) {
         rc = version_missed(w, head, &d->deletion->version, err);
         return rc ? rc : error_set(err, -ENOENT, "there is no such version");
@@ -255,7 +252,6 @@ WAITS static int expire_version(struct object_service *s, const Rs__ContainerCon
 int object_expire(struct object_service *s, struct row_client *rows, const struct shard *shard, struct slice name,
                   struct ballot ballot, int64_t deadline)
 {
-    ProtobufCAllocator   allocator;
     Rs__ContainerConfig *config = NULL;
     struct row_state     row;
     struct shard         of = *shard;
@@ -263,10 +259,9 @@ int object_expire(struct object_service *s, struct row_client *rows, const struc
     int                  rc;
 
     arena_init(&arena, CONTAINER_ARENA_MAX);
-    allocator = arena_allocator(&arena);
     rc = row_read(rows, shard, SLICE_NONE, ROW_META, deadline, &arena, &row, NULL);
     if (rc == 0 && row.exists)
-        config = rs__container_config__unpack(&allocator, row.value->meta.len, row.value->meta.data);
+        config = RECORD_UNPACK(&arena, rs__container_config, pb_slice(row.value->meta));
     if (rc == 0 && !config)
         rc = -E_CORRUPT;
     of.config = row.ballot;

@@ -114,10 +114,9 @@ WAITS static int all_sink(void *ctx, struct slice bytes)
 int manifest_segments(struct object_service *s, const struct object *object, int64_t deadline, struct arena *arena,
                       Rs__SegmentList **ret_list, struct error *err)
 {
-    ProtobufCAllocator allocator = arena_allocator_of(arena);
-    struct all         all = { .data = arena_alloc(arena, object->size + 1), .size = object->size };
-    Rs__SegmentList   *list;
-    int                rc;
+    struct all       all = { .data = arena_alloc(arena, object->size + 1), .size = object->size };
+    Rs__SegmentList *list;
+    int              rc;
 
     if (!all.data)
         return error_set(err, -ENOMEM, "the manifest is too large");
@@ -126,7 +125,7 @@ int manifest_segments(struct object_service *s, const struct object *object, int
         rc = error_set(err, -E_CORRUPT, "fewer bytes than the row says");
     if (rc)
         return rc;
-    list = rs__segment_list__unpack(&allocator, all.at, all.data);
+    list = RECORD_UNPACK(arena, rs__segment_list, slice_of(all.data, all.at));
     if (!list)
         return error_set(err, -E_CORRUPT, "the manifest can't be read");
     *ret_list = list;
@@ -171,9 +170,8 @@ struct dlo_list {
 WAITS static int dlo_piece(struct dlo_list *d, const struct row_entry *e, struct error *err)
 {
     struct manifest       *m = d->manifest;
-    ProtobufCAllocator     allocator = arena_allocator_of(&d->step);
     struct manifest_piece *p = &m->pieces[m->piece_count];
-    struct object          o = { .value = e->value, .meta = rs__object_meta__unpack(&allocator, e->value->meta.len, e->value->meta.data) };
+    struct object          o = { .value = e->value, .meta = RECORD_UNPACK(&d->step, rs__object_meta, pb_slice(e->value->meta)) };
     struct slice           tag, account = m->account;
     struct arena           target;
     char                   hex[33];

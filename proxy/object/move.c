@@ -136,22 +136,21 @@ WAITS static int edit(struct moving *m, value_edit how, struct error *err)
  * keep the old ones. */
 WAITS static void own_row_follows(struct moving *m)
 {
-    ProtobufCAllocator allocator = arena_allocator(&m->arena);
-    struct row_state   row;
-    struct row_name    name;
-    uint8_t            key[VERSION_BYTES];
-    Rs__ObjectMeta    *meta;
+    struct row_state row;
+    struct row_name  name;
+    uint8_t          key[VERSION_BYTES];
+    Rs__ObjectMeta  *meta;
 
     meta_key(m->object.meta, key);
     if (row_read(m->service->options.rows, &m->held.shard, name_version(&name, m->name, key), ROW_FULL, step_until(m),
                  &m->arena, &row, NULL) || !row.exists)
         return;
-    meta = rs__object_meta__unpack(&allocator, row.value->meta.len, row.value->meta.data);
+    meta = RECORD_UNPACK(&m->arena, rs__object_meta, pb_slice(row.value->meta));
     if (!meta || !as_judged(m, meta) || !names(row.value, 0, m->object.value->extents[0]))
         return;
     set_class(m, meta);
     replace(m, meta, row.value);
-    row.value->meta = pb_data(pack_in(&m->arena, &meta->base));
+    row.value->meta = pb_data(record_pack(&m->arena, &meta->base));
     if (row.value->meta.data)
         (void)row_swap_if(m->service->options.rows, &m->held.shard, name_slice(&name), row.ballot, row.value, step_until(m),
                           NULL);

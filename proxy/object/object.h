@@ -39,7 +39,6 @@
 enum {
     ACCOUNT_NAME_MAX = 256, CONTAINER_NAME_MAX = 256, OBJECT_NAME_MAX = 1024,   /* Bytes, as Swift's. */
     META_NAME_MAX = 128, META_VALUE_MAX = 256, META_COUNT_MAX = 90, META_TOTAL_MAX = 4096,   /* As Swift's. */
-    ACL_BYTES_MAX = 8192,
     CONTAINER_CACHE_MAX = 16384,         /* Configurations kept. */
     CONTAINER_SEAL_TIMEOUT_MS = 15000,   /* After that a sealed container's deleter counts as dead. */
     STATS_DELAY_MS = 1000,               /* Changes of a container are gathered before they flow to its account. */
@@ -197,13 +196,10 @@ WAITS int container_update(struct object_service *service, struct container *con
 WAITS int container_delete(struct object_service *service, struct slice account, struct slice name, int64_t deadline,
                            struct error *err);
 /* --- Names of buckets: one name space per domain, beside the accounts' own lists of containers. --- */
-/* Claims the name for the account, for good or until bucket_release(). -EEXIST: another account has it
+/* Claims the name for the account, for good or until bucket_release_claim(). -EEXIST: another account has it
  * (*ret_mine false) or this one has it already (*ret_mine true). Linearizable. */
 WAITS int bucket_claim(struct object_service *service, struct slice domain, struct slice name, struct slice account,
                        int64_t deadline, bool *ret_mine, struct error *err);
-/* Gives it back if the account has it. */
-WAITS int bucket_release(struct object_service *service, struct slice domain, struct slice name, struct slice account,
-                         int64_t deadline, struct error *err);
 /* Which account has it; in the arena. -ENOENT. Answers of the last seconds are cached; 'fresh' asks again. */
 WAITS int bucket_account(struct object_service *service, struct slice domain, struct slice name, bool fresh,
                          int64_t deadline, struct arena *arena, struct slice *ret_account, struct error *err);

@@ -310,7 +310,6 @@ static int put_decide(void *ctx, const struct row_state *now, struct arena *aren
                       struct error *err)
 {
     const struct put_decision *d = ctx;
-    ProtobufCAllocator         allocator = arena_allocator(arena);
     bool                       present = now->exists && !value_expired(d->service, now->value);
     Rs__ObjectMeta            *meta = NULL;
     Rs__RowValue              *value = arena_new(arena, Rs__RowValue);
@@ -319,7 +318,7 @@ static int put_decide(void *ctx, const struct row_state *now, struct arena *aren
     if (!value)
         return error_set(err, -ENOMEM, "out of memory");
     if (present) {
-        meta = rs__object_meta__unpack(&allocator, now->value->meta.len, now->value->meta.data);
+        meta = RECORD_UNPACK(arena, rs__object_meta, pb_slice(now->value->meta));
         if (!meta)
             return error_set(err, -E_CORRUPT, "the object's metadata can't be read");
     }
@@ -336,7 +335,7 @@ WAITS static int commit_plain(struct object_put *put, struct container *c, Rs__R
                               const struct object_condition *condition, int64_t deadline, struct error *err)
 {
     struct object_service *s = put->service;
-    struct slice           packed = pack_in(put->arena, &meta->base);
+    struct slice           packed = record_pack(put->arena, &meta->base);
     struct held            held;
     int                    rc;
 

@@ -9,11 +9,10 @@ COUNTER(object_expired_seen, "Reads that met an expired object.");
 WAITS static int read_row(struct object_service *s, struct container *c, struct slice name, enum row_want want,
                           int64_t deadline, struct arena *arena, struct object *ret_object, struct error *err)
 {
-    ProtobufCAllocator allocator = arena_allocator(arena);
-    struct row_state   row;
-    struct object      o;
-    struct held        held;
-    int                rc = held_container(s, c->shard.id, c->policy, c->shard.config, &held, err);
+    struct row_state row;
+    struct object    o;
+    struct held      held;
+    int              rc = held_container(s, c->shard.id, c->policy, c->shard.config, &held, err);
 
     ret_object->meta = NULL;
     if (rc)
@@ -34,7 +33,7 @@ WAITS static int read_row(struct object_service *s, struct container *c, struct 
     o.ballot = row.ballot;
     o.policy = c->policy;
     memcpy(o.shard, c->shard.id, SHARD_ID_BYTES);
-    o.meta = rs__object_meta__unpack(&allocator, row.value->meta.len, row.value->meta.data);
+    o.meta = RECORD_UNPACK(arena, rs__object_meta, pb_slice(row.value->meta));
     if (!o.meta)
         return error_set(err, -E_CORRUPT, "the object's metadata can't be read");
     row.value->size = meta_stored(o.meta, row.value->size);

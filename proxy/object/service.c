@@ -15,6 +15,7 @@ int object_service_new(const struct object_service_options *options, struct obje
     s = calloc(1, sizeof *s);
     if (!s)
         return error_set(err, -ENOMEM, "out of memory");
+    TAILQ_INIT(&s->by_use);
     s->options = *options;
     s->options.first = options->first ? options->first : s;
     md5_lanes_init(&s->md5, options->env);
@@ -117,11 +118,6 @@ void held_drop(struct held *held)
 {
     ring_unref((struct ring *)(uintptr_t)held->shard.ring);
     held->shard.ring = NULL;
-}
-
-struct slice pack_in(struct arena *arena, const ProtobufCMessage *message)
-{
-    return record_pack(arena, message);
 }
 
 /* --- Metadata. --- */

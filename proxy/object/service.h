@@ -2,6 +2,8 @@
 #ifndef PROXY_OBJECT_SERVICE_H
 #define PROXY_OBJECT_SERVICE_H
 
+#include <sys/queue.h>
+
 #include "proxy/object/md5_lanes.h"
 #include "proxy/object/object.h"
 
@@ -16,7 +18,8 @@ enum {
 };
 
 struct cached {
-    struct cached    *hash_next, *newer, *older;
+    struct cached    *hash_next;
+    TAILQ_ENTRY(cached) by_use;
     uint64_t          hash;
     uint32_t          stamp;             /* service_stamp() */
     struct container *container;
@@ -49,7 +52,7 @@ struct object_service {
     _Atomic uint64_t last_us;            /* Of the first: times given out do not repeat. */
     _Atomic uint32_t changes[CHANGE_SLOTS];   /* Of the first: see service_stamp(). */
     struct cached *buckets[CACHE_BUCKETS];
-    struct cached *newest, *oldest;
+    TAILQ_HEAD(, cached) by_use;   /* The oldest first. */
     uint32_t       cached_count;
     struct quota_slot quota[QUOTA_CACHE_SLOTS];
     struct bucket_slot bucket[BUCKET_CACHE_SLOTS];
@@ -82,15 +85,11 @@ WAITS int container_settled(const struct container *c);
 uint64_t service_now_us(struct object_service *s);   /* Wall clock; strictly growing, unless that is set far back. */
 const struct policy *service_policy_index(const struct object_service *s, uint32_t index);
 
-/* protobuf-c messages in arenas. */
-#define arena_allocator arena_allocator_of
 /* Of a multipart object: the upload that made it, also when its parts were moved since. Empty: of none. */
 static inline struct slice meta_first_upload(const Rs__ObjectMeta *meta)
 {
     return pb_slice(meta->first_upload.len ? meta->first_upload : meta->upload);
 }
-/* Packs into the arena; data NULL when it is full. */
-struct slice pack_in(struct arena *arena, const ProtobufCMessage *message);
 
 /* Applies changes to an array of items; -E_LIMIT, -ENOMEM. The result is in the arena. */
 int meta_merge(Rs__MetaItem **items, size_t count, const struct meta_change *changes, uint32_t change_count,

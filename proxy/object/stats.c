@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/log.h"
 #include "proxy/object/service.h"
 
 COUNTER(stats_flowed, "Statistics of containers written to their accounts.");
@@ -25,7 +24,6 @@ static int stats_decide(void *ctx, const struct row_state *now, struct arena *ar
 {
     const struct stats_edit  *edit = ctx;
     const Rs__ContainerStats *mine = edit->stats;
-    ProtobufCAllocator        allocator = arena_allocator(arena);
     Rs__ContainerStats       *old = NULL;
     Rs__RowValue             *value = arena_new(arena, Rs__RowValue);
 
@@ -33,7 +31,7 @@ static int stats_decide(void *ctx, const struct row_state *now, struct arena *ar
         return error_set(err, -ENOMEM, "out of memory");
     rs__row_value__init(value);
     if (now->exists)
-        old = rs__container_stats__unpack(&allocator, now->value->meta.len, now->value->meta.data);
+        old = RECORD_UNPACK(arena, rs__container_stats, pb_slice(now->value->meta));
     bool same = old && slice_equal(pb_slice(old->id), pb_slice(mine->id));
     if (edit->remove) {
         if (!same)
@@ -48,7 +46,7 @@ static int stats_decide(void *ctx, const struct row_state *now, struct arena *ar
         return error_set(err, -E_CONDITION, "known already");
     if (same && ballot_compare(was, is) > 0)
         return error_set(err, -E_CONDITION, "newer ones are there");
-    struct slice meta = pack_in(arena, &mine->base);
+    struct slice meta = record_pack(arena, &mine->base);
     if (!meta.data)
         return error_set(err, -ENOMEM, "out of memory");
     value->meta = pb_data(meta);
@@ -89,9 +87,8 @@ WAITS static int stats_dead(struct object_service *s, struct container *c, int64
     arena_init(&arena, STATS_ARENA_MAX);
     rc = row_read(s->options.rows, &held.shard, SLICE_NONE, ROW_META, deadline, &arena, &row, NULL);
     if (rc == 0) {
-        ProtobufCAllocator   allocator = arena_allocator(&arena);
         Rs__ContainerConfig *config =
-            row.exists ? rs__container_config__unpack(&allocator, row.value->meta.len, row.value->meta.data) : NULL;
+            row.exists ? RECORD_UNPACK(&arena, rs__container_config, pb_slice(row.value->meta)) : NULL;
         *ret_dead = !config || config->state == RS__CONTAINER_CONFIG__STATE__DEAD;
     }
     held_drop(&held);

@@ -33,13 +33,12 @@ WAITS static int erase(struct stray *s)
 
 WAITS static int read_meta(struct stray *s, struct slice name, struct row_state *ret_row, Rs__ObjectMeta **ret_meta)
 {
-    ProtobufCAllocator allocator = arena_allocator(&s->arena);
     int rc = row_read(s->rows, s->shard, name, ROW_FULL, s->deadline, &s->arena, ret_row, NULL);
 
     *ret_meta = NULL;
     if (rc || !ret_row->exists)
         return rc;
-    *ret_meta = rs__object_meta__unpack(&allocator, ret_row->value->meta.len, ret_row->value->meta.data);
+    *ret_meta = RECORD_UNPACK(&s->arena, rs__object_meta, pb_slice(ret_row->value->meta));
     return *ret_meta ? 0 : -E_CORRUPT;
 }
 
@@ -51,7 +50,7 @@ WAITS static int count_once(struct stray *s, struct slice object, const struct r
 
     meta->kept_size = value.size;
     value.size = 0;
-    value.meta = pb_data(pack_in(&s->arena, &meta->base));
+    value.meta = pb_data(record_pack(&s->arena, &meta->base));
     if (!value.meta.data)
         return -ENOMEM;
     rc = row_swap_if(s->rows, s->shard, object, head->ballot, &value, s->deadline, NULL);
@@ -91,15 +90,14 @@ WAITS static int stray_upload(struct stray *s, struct slice object, const uint8_
 
 WAITS static int stray_part(struct stray *s, const uint8_t id[UPLOAD_ID_BYTES])
 {
-    ProtobufCAllocator allocator = arena_allocator(&s->arena);
-    struct row_state   row;
-    Rs__Part          *part;
-    bool               named = true;
-    int                rc = row_read(s->rows, s->shard, s->name, ROW_META, s->deadline, &s->arena, &row, NULL);
+    struct row_state row;
+    Rs__Part        *part;
+    bool             named = true;
+    int              rc = row_read(s->rows, s->shard, s->name, ROW_META, s->deadline, &s->arena, &row, NULL);
 
     if (rc || !row.exists)
         return rc;
-    part = rs__part__unpack(&allocator, row.value->meta.len, row.value->meta.data);
+    part = RECORD_UNPACK(&s->arena, rs__part, pb_slice(row.value->meta));
     if (!part || part->object.len == 0)   /* Of an early version: not known whose. */
         return part ? 0 : -E_CORRUPT;
     rc = group_named(s->rows, s->shard, pb_slice(part->object), id, s->deadline, &named);

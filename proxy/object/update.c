@@ -34,7 +34,6 @@ static int update_decide(void *ctx, const struct row_state *now, struct arena *a
                          struct error *err)
 {
     const struct update *u = ctx;
-    ProtobufCAllocator   allocator = arena_allocator(arena);
     Rs__ObjectMeta      *meta;
     Rs__RowValue        *value = arena_new(arena, Rs__RowValue);
     struct slice         packed;
@@ -42,7 +41,7 @@ static int update_decide(void *ctx, const struct row_state *now, struct arena *a
 
     if (!now->exists || value_expired(u->service, now->value))
         return error_set(err, -ENOENT, "there is no such object");
-    meta = rs__object_meta__unpack(&allocator, now->value->meta.len, now->value->meta.data);
+    meta = RECORD_UNPACK(arena, rs__object_meta, pb_slice(now->value->meta));
     if (!meta || !value)
         return error_set(err, -E_CORRUPT, "the object's metadata can't be read");
     if (meta->delete_marker)
@@ -51,7 +50,7 @@ static int update_decide(void *ctx, const struct row_state *now, struct arena *a
     rc = edit_checked(u, arena, meta, value, err);
     if (rc)
         return rc;
-    packed = pack_in(arena, &meta->base);
+    packed = record_pack(arena, &meta->base);
     if (!packed.data)
         return error_set(err, -ENOMEM, "too much metadata");
     value->meta = pb_data(packed);
@@ -96,12 +95,11 @@ WAITS static int edit_head(struct name_work *w, struct head *head, const struct 
 WAITS static int edit_archived(struct name_work *w, const struct head *head, const struct version_ref *version,
                                const struct update *u, Rs__ObjectMeta **ret_meta, struct error *err)
 {
-    ProtobufCAllocator allocator = arena_allocator(&w->arena);
-    struct row_name    row;
-    struct slice       name;
-    struct head        archived = { .read_at = head->read_at };
-    Rs__RowValue       value;
-    int                rc;
+    struct row_name row;
+    struct slice    name;
+    struct head     archived = { .read_at = head->read_at };
+    Rs__RowValue    value;
+    int             rc;
 
     if (!version_row(head, w->name, version, &row, &name))
         return error_set(err, -ENOENT, "there is no such version");
@@ -110,7 +108,7 @@ WAITS static int edit_archived(struct name_work *w, const struct head *head, con
     if (rc)
         return rc;
     if (archived.row.exists)
-        archived.meta = rs__object_meta__unpack(&allocator, archived.row.value->meta.len, archived.row.value->meta.data);
+        archived.meta = RECORD_UNPACK(&w->arena, rs__object_meta, pb_slice(archived.row.value->meta));
     if (!archived.meta || !version_is(archived.meta, version) || archived.meta->delete_marker) {
         rc = version_missed(w, head, version, err);
         return rc ? rc : error_set(err, -ENOENT, "there is no such version");
@@ -127,9 +125,8 @@ WAITS static int edit_archived(struct name_work *w, const struct head *head, con
 /* A copy that outlives the work's arena. */
 static int meta_keep(const Rs__ObjectMeta *meta, struct arena *arena, Rs__ObjectMeta **ret_meta, struct error *err)
 {
-    ProtobufCAllocator allocator = arena_allocator(arena);
-    struct slice       packed = pack_in(arena, &meta->base);
-    Rs__ObjectMeta    *copy = packed.data ? rs__object_meta__unpack(&allocator, packed.size, packed.data) : NULL;
+    struct slice    packed = record_pack(arena, &meta->base);
+    Rs__ObjectMeta *copy = packed.data ? RECORD_UNPACK(arena, rs__object_meta, packed) : NULL;
 
     if (!copy)
         return error_set(err, -ENOMEM, "out of memory");

@@ -9,14 +9,13 @@
 WAITS int upload_state_read(struct object_service *s, const struct shard *shard, struct slice row, int64_t deadline,
                             struct arena *arena, struct upload_state *ret_state, struct error *err)
 {
-    ProtobufCAllocator  allocator = arena_allocator(arena);
     struct upload_state u = { .upload = NULL };
-    int rc = row_read(s->options.rows, shard, row, ROW_FULL, deadline, arena, &u.row, err);
+    int                 rc = row_read(s->options.rows, shard, row, ROW_FULL, deadline, arena, &u.row, err);
 
     if (rc)
         return rc;
     if (u.row.exists) {
-        u.upload = rs__upload__unpack(&allocator, u.row.value->meta.len, u.row.value->meta.data);
+        u.upload = RECORD_UNPACK(arena, rs__upload, pb_slice(u.row.value->meta));
         if (!u.upload || !u.upload->meta)
             return error_set(err, -E_CORRUPT, "the upload's row can't be read");
     }
@@ -87,7 +86,7 @@ int upload_create(struct object_service *s, struct container *c, struct slice na
     put_u64be(id, u.started_us);
     env_random(s->options.env, id + 8, UPLOAD_ID_BYTES - 8);
     rc = default_encryption(&w, u.meta, arena, err);
-    packed = pack_in(&w.arena, &u.base);
+    packed = record_pack(&w.arena, &u.base);
     value.extents = group_extent(id, &w.arena);
     value.n_extents = 1;
     value.meta = pb_data(packed);
@@ -182,7 +181,6 @@ struct upload_listing {
 /* 1: the page is full. */
 static int upload_item_of(struct upload_listing *l, const struct row_entry *e, struct error *err)
 {
-    ProtobufCAllocator  allocator = arena_allocator(l->arena);
     struct upload_item *item = &l->items[l->count];
     struct slice        object, rest;
     const uint8_t      *at;
@@ -200,7 +198,7 @@ static int upload_item_of(struct upload_listing *l, const struct row_entry *e, s
     *item = (struct upload_item) { .name = arena_dup(l->arena, object), .folded = at != NULL };
     if (!at) {
         memcpy(item->id, id, sizeof id);
-        item->upload = rs__upload__unpack(&allocator, e->value->meta.len, e->value->meta.data);
+        item->upload = RECORD_UNPACK(l->arena, rs__upload, pb_slice(e->value->meta));
     }
     if (!item->name.data || (!at && !item->upload))
         return error_set(err, -ENOMEM, "the page is too large");

@@ -44,9 +44,8 @@ struct gathering {
 
 static int gather(void *ctx, const struct row_entry *e, uint32_t number, struct slice suffix)
 {
-    struct gathering  *g = ctx;
-    ProtobufCAllocator allocator = arena_allocator(g->arena);
-    Rs__Part          *part = rs__part__unpack(&allocator, e->value->meta.len, e->value->meta.data);
+    struct gathering *g = ctx;
+    Rs__Part         *part = RECORD_UNPACK(g->arena, rs__part, pb_slice(e->value->meta));
 
     if (!part || part->etag.len != 16 || number > PART_NUMBER_MAX)
         return -E_CORRUPT;
@@ -212,12 +211,11 @@ WAITS static int quota_of(struct completion *c, uint64_t counted, struct error *
 /* Everything about the object that does not depend on what it replaces. */
 WAITS static int prepare(struct completion *c, const struct upload_state *u, struct error *err)
 {
-    ProtobufCAllocator allocator = arena_allocator(&c->parts);
-    struct slice       packed = pack_in(&c->parts, &u->upload->meta->base);
-    struct gathering   g = { .arena = &c->parts };
-    int                rc;
+    struct slice     packed = record_pack(&c->parts, &u->upload->meta->base);
+    struct gathering g = { .arena = &c->parts };
+    int              rc;
 
-    c->meta = packed.data ? rs__object_meta__unpack(&allocator, packed.size, packed.data) : NULL;
+    c->meta = packed.data ? RECORD_UNPACK(&c->parts, rs__object_meta, packed) : NULL;
     g.parts = arena_array(&c->parts, struct gathered, PART_NUMBER_MAX + 1);
     if (!c->meta || !g.parts)
         return error_set(err, -ENOMEM, "out of memory");
@@ -276,7 +274,7 @@ WAITS static int upload_swap(struct name_work *w, const uint8_t *id, const Rs__U
 {
     Rs__RowValue       value = RS__ROW_VALUE__INIT;
     struct upload_swap swap = { *io_ballot, &value };
-    struct slice       packed = pack_in(&w->arena, &upload->base);
+    struct slice       packed = record_pack(&w->arena, &upload->base);
     struct row_name    row;
     int                rc;
 
@@ -321,14 +319,12 @@ WAITS static void upload_over(struct name_work *w, const uint8_t *id)
 
 static int keep_meta(const Rs__ObjectMeta *meta, struct arena *arena, Rs__ObjectMeta **ret_meta, struct error *err)
 {
-    ProtobufCAllocator allocator;
-    struct slice       packed;
+    struct slice packed;
 
     if (!ret_meta)
         return 0;
-    allocator = arena_allocator(arena);
-    packed = pack_in(arena, &meta->base);
-    *ret_meta = packed.data ? rs__object_meta__unpack(&allocator, packed.size, packed.data) : NULL;
+    packed = record_pack(arena, &meta->base);
+    *ret_meta = packed.data ? RECORD_UNPACK(arena, rs__object_meta, packed) : NULL;
     return *ret_meta ? 0 : error_set(err, -ENOMEM, "out of memory");
 }
 

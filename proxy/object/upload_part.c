@@ -51,7 +51,7 @@ WAITS int part_write(struct object_service *s, const struct shard *shard, struct
                      struct error *err)
 {
     Rs__RowValue value = RS__ROW_VALUE__INIT;
-    struct slice packed = pack_in(arena, &part->base);
+    struct slice packed = record_pack(arena, &part->base);
 
     if (!packed.data)
         return error_set(err, -ENOMEM, "out of memory");
@@ -89,7 +89,7 @@ WAITS int table_place(struct object_service *s, const struct policy *policy, con
                       struct arena *arena, Rs__ObjectMeta *meta, struct slice *ret_inline, struct error *err)
 {
     size_t              size = rs__part_table__get_packed_size(table), count = 0;
-    struct slice        packed = size <= UPLOAD_TABLE_BYTES_MAX ? pack_in(arena, &table->base) : SLICE_NONE;
+    struct slice        packed = size <= UPLOAD_TABLE_BYTES_MAX ? record_pack(arena, &table->base) : SLICE_NONE;
     uint8_t             newest[PART_SUFFIX_BYTES] = { 0 }, *suffix = arena_alloc(arena, PART_SUFFIX_BYTES);
     Rs__Part            part = RS__PART__INIT;
     Rs__Extent        **extents = NULL;
@@ -204,13 +204,12 @@ static int count_decide(void *ctx, const struct row_state *now, struct arena *ar
                         struct error *err)
 {
     const struct counting *c = ctx;
-    ProtobufCAllocator     allocator = arena_allocator(arena);
     Rs__RowValue          *value = arena_new(arena, Rs__RowValue);
     Rs__Upload            *upload;
 
     if (!now->exists)
         return error_set(err, -ENOENT, "there is no such upload");
-    upload = rs__upload__unpack(&allocator, now->value->meta.len, now->value->meta.data);
+    upload = RECORD_UNPACK(arena, rs__upload, pb_slice(now->value->meta));
     if (!value || !upload)
         return error_set(err, value ? -E_CORRUPT : -ENOMEM, "the upload's row can't be read");
     if (upload->state != RS__UPLOAD__STATE__OPEN)
@@ -333,14 +332,13 @@ struct part_listing {
 static int part_item_of(void *ctx, const struct row_entry *e, uint32_t number, struct slice suffix)
 {
     struct part_listing *l = ctx;
-    ProtobufCAllocator   allocator = arena_allocator(l->arena);
     bool                 again = l->count && l->items[l->count - 1].number == number;
     Rs__Part            *part;
 
     (void)suffix;
     if (!again && l->count == l->limit)
         return 1;
-    part = rs__part__unpack(&allocator, e->value->meta.len, e->value->meta.data);
+    part = RECORD_UNPACK(l->arena, rs__part, pb_slice(e->value->meta));
     if (!part)
         return -ENOMEM;
     if (!again)

@@ -82,15 +82,14 @@ bool value_expired(struct object_service *s, const Rs__RowValue *value)
 
 WAITS int head_read(struct name_work *w, enum row_want want, struct head *ret_head, struct error *err)
 {
-    ProtobufCAllocator allocator = arena_allocator(&w->arena);
-    struct head        h = { .read_at = env_now(w->service->options.env) };
-    int                rc;
+    struct head h = { .read_at = env_now(w->service->options.env) };
+    int         rc;
 
     rc = row_read(w->service->options.rows, &w->held.shard, w->name, want, w->deadline, &w->arena, &h.row, err);
     if (rc)
         return rc;
     if (h.row.exists) {
-        h.meta = rs__object_meta__unpack(&allocator, h.row.value->meta.len, h.row.value->meta.data);
+        h.meta = RECORD_UNPACK(&w->arena, rs__object_meta, pb_slice(h.row.value->meta));
         if (!h.meta)
             return error_set(err, -E_CORRUPT, "the object's metadata can't be read");
         h.row.value->size = meta_stored(h.meta, h.row.value->size);
@@ -161,7 +160,7 @@ WAITS int head_swap_row(struct name_work *w, struct slice name, const struct hea
                         Rs__ObjectMeta *meta, struct error *err)
 {
     if (meta) {
-        struct slice packed = pack_in(&w->arena, &meta->base);
+        struct slice packed = record_pack(&w->arena, &meta->base);
         if (!packed.data)
             return error_set(err, -ENOMEM, "too much metadata");
         value->meta = pb_data(packed);
@@ -188,7 +187,6 @@ static int archive_decide(void *ctx, const struct row_state *now, struct arena *
                           struct error *err)
 {
     const struct archiving *a = ctx;
-    ProtobufCAllocator      allocator = arena_allocator(arena);
     Rs__RowValue           *value = arena_new(arena, Rs__RowValue);
     Rs__ObjectMeta         *old;
 
@@ -197,7 +195,7 @@ static int archive_decide(void *ctx, const struct row_state *now, struct arena *
     if (!now->exists && now->ballot.time && !mutant(MUTANT_ARCHIVE_BLIND))
         return error_set(err, -EAGAIN, "the version is being deleted");
     if (now->exists) {
-        old = rs__object_meta__unpack(&allocator, now->value->meta.len, now->value->meta.data);
+        old = RECORD_UNPACK(arena, rs__object_meta, pb_slice(now->value->meta));
         if (!old)
             return error_set(err, -E_CORRUPT, "a version's metadata can't be read");
         /* A copy of the same head, or of a later state of it: a slow one must not undo it. */
@@ -230,7 +228,7 @@ WAITS static int archive(struct name_work *w, const struct head *head, struct er
     meta->kept_size = 0;
     meta->source_time = head->row.ballot.time;
     meta->source_node = head->row.ballot.node;
-    packed = pack_in(&w->arena, &meta->base);
+    packed = record_pack(&w->arena, &meta->base);
     if (!packed.data)
         return error_set(err, -ENOMEM, "too much metadata");
     *value = *head->row.value;
@@ -328,19 +326,18 @@ WAITS int version_missed(struct name_work *w, const struct head *head, const str
 static int claim_decide(void *ctx, const struct row_state *now, struct arena *arena, Rs__RowValue **ret_value,
                         struct error *err)
 {
-    ProtobufCAllocator allocator = arena_allocator(arena);
-    Rs__RowValue      *value = arena_new(arena, Rs__RowValue);
-    Rs__ObjectMeta    *meta;
-    struct slice       packed;
+    Rs__RowValue   *value = arena_new(arena, Rs__RowValue);
+    Rs__ObjectMeta *meta;
+    struct slice    packed;
 
     (void)ctx;
     if (!now->exists)
         return error_set(err, -EAGAIN, "the version was deleted meanwhile");
-    meta = rs__object_meta__unpack(&allocator, now->value->meta.len, now->value->meta.data);
+    meta = RECORD_UNPACK(arena, rs__object_meta, pb_slice(now->value->meta));
     if (!meta || !value)
         return error_set(err, -E_CORRUPT, "a version's metadata can't be read");
     meta->returning = true;
-    packed = pack_in(arena, &meta->base);
+    packed = record_pack(arena, &meta->base);
     if (!packed.data)
         return error_set(err, -ENOMEM, "too much metadata");
     *value = *now->value;
@@ -354,11 +351,10 @@ static int claim_decide(void *ctx, const struct row_state *now, struct arena *ar
  * there is none. -EAGAIN: it went. */
 WAITS static int claim_newest(struct name_work *w, const struct head *head, struct row_state *ret_row, struct error *err)
 {
-    ProtobufCAllocator allocator = arena_allocator(&w->arena);
-    struct row_range   range = { .limit = RESTORE_PAGE, .uncounted = true };
-    struct row_page    page = { .more = true };
-    struct row_name   *prefix = arena_new(&w->arena, struct row_name);
-    uint8_t            own[VERSION_BYTES], key[VERSION_BYTES];
+    struct row_range range = { .limit = RESTORE_PAGE, .uncounted = true };
+    struct row_page  page = { .more = true };
+    struct row_name *prefix = arena_new(&w->arena, struct row_name);
+    uint8_t          own[VERSION_BYTES], key[VERSION_BYTES];
 
     if (!prefix)
         return error_set(err, -ENOMEM, "out of memory");
@@ -369,7 +365,7 @@ WAITS static int claim_newest(struct name_work *w, const struct head *head, stru
 
         for (uint32_t i = 0; rc == 0 && i < page.count; i++) {
             struct row_entry *e = &page.entries[i];
-            Rs__ObjectMeta   *meta = rs__object_meta__unpack(&allocator, e->value->meta.len, e->value->meta.data);
+            Rs__ObjectMeta   *meta = RECORD_UNPACK(&w->arena, rs__object_meta, pb_slice(e->value->meta));
 
             if (!meta)
                 return error_set(err, -E_CORRUPT, "a version's metadata can't be read");
@@ -405,11 +401,10 @@ WAITS int version_stays(struct name_work *w, const struct head *head, Rs__Object
  * bytes go on to count there. */
 WAITS static int restore(struct name_work *w, const struct head *head, struct error *err)
 {
-    ProtobufCAllocator allocator = arena_allocator(&w->arena);
-    Rs__RowValue      *value = arena_new(&w->arena, Rs__RowValue);
-    struct row_state   row = { 0 };
-    Rs__ObjectMeta    *meta = NULL;
-    int                rc = claim_newest(w, head, &row, err);
+    Rs__RowValue    *value = arena_new(&w->arena, Rs__RowValue);
+    struct row_state row = { 0 };
+    Rs__ObjectMeta  *meta = NULL;
+    int              rc = claim_newest(w, head, &row, err);
 
     if (!value)
         return error_set(err, -ENOMEM, "out of memory");
@@ -420,7 +415,7 @@ WAITS static int restore(struct name_work *w, const struct head *head, struct er
     }
     if (rc)
         return rc;
-    meta = rs__object_meta__unpack(&allocator, row.value->meta.len, row.value->meta.data);
+    meta = RECORD_UNPACK(&w->arena, rs__object_meta, pb_slice(row.value->meta));
     if (!meta)
         return error_set(err, -E_CORRUPT, "a version's metadata can't be read");
     *value = *row.value;

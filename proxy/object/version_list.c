@@ -97,7 +97,6 @@ static bool behind(struct version_listing *l, const Rs__ObjectMeta *meta)
 
 static int emit_version(struct version_listing *l, const struct row_entry *e, const Rs__ObjectMeta *meta, bool current)
 {
-    ProtobufCAllocator   allocator = arena_allocator(l->arena);
     struct version_item *item;
     int                  rc = 0;
 
@@ -109,7 +108,7 @@ static int emit_version(struct version_listing *l, const struct row_entry *e, co
     item->current = current;
     item->stored = e->value->size;
     item->ballot = e->ballot;
-    item->meta = rs__object_meta__unpack(&allocator, e->value->meta.len, e->value->meta.data);
+    item->meta = RECORD_UNPACK(l->arena, rs__object_meta, pb_slice(e->value->meta));
     return item->meta ? 0 : -ENOMEM;
 }
 
@@ -146,7 +145,6 @@ WAITS static int set_name(struct version_listing *l, struct slice name)
 WAITS static int take_head(struct version_listing *l)
 {
     const struct row_entry *e = &l->heads.entries[l->at++];
-    ProtobufCAllocator      allocator = arena_allocator(&l->heads_arena);
     int                     rc = e->folded ? leave_name(l) : set_name(l, e->name);
 
     if (rc)
@@ -154,24 +152,23 @@ WAITS static int take_head(struct version_listing *l)
     if (e->folded)
         return emit_fold(l, e->name);
     l->head_ballot = e->ballot;
-    l->head = rs__object_meta__unpack(&allocator, e->value->meta.len, e->value->meta.data);
+    l->head = RECORD_UNPACK(&l->heads_arena, rs__object_meta, pb_slice(e->value->meta));
     return l->head ? emit_version(l, e, l->head, true) : -E_CORRUPT;
 }
 
 /* One row of a version, whose name is 'object'. '*ret_skip': go on behind this fold. */
 WAITS static int take_row(struct version_listing *l, const struct row_entry *e, struct slice object, struct slice *ret_skip)
 {
-    ProtobufCAllocator allocator = arena_allocator(&l->rows_arena);
-    struct slice       fold = fold_of(l, object);
-    Rs__ObjectMeta    *meta;
-    uint8_t            key[VERSION_BYTES], head_key[VERSION_BYTES];
-    int                rc = 0;
+    struct slice    fold = fold_of(l, object);
+    Rs__ObjectMeta *meta;
+    uint8_t         key[VERSION_BYTES], head_key[VERSION_BYTES];
+    int             rc = 0;
 
     while (rc == 0 && !l->more && l->at < l->heads.count && slice_compare(l->heads.entries[l->at].name, object) <= 0)
         rc = take_head(l);
     if (rc || l->more)
         return rc;
-    meta = rs__object_meta__unpack(&allocator, e->value->meta.len, e->value->meta.data);
+    meta = RECORD_UNPACK(&l->rows_arena, rs__object_meta, pb_slice(e->value->meta));
     if (!meta)
         return -E_CORRUPT;
     if (fold.size) {
@@ -273,10 +270,9 @@ WAITS static int take_window(struct version_listing *l, struct slice after, bool
 /* The name at which the page before ended, in the middle of its versions. */
 WAITS static int take_first(struct version_listing *l, bool versions)
 {
-    ProtobufCAllocator allocator = arena_allocator(&l->heads_arena);
-    struct slice       after = l->range->after;
-    struct row_state   row;
-    int rc = row_read(l->s->options.rows, l->shard, after, ROW_META, l->deadline, &l->heads_arena, &row, NULL);
+    struct slice     after = l->range->after;
+    struct row_state row;
+    int              rc = row_read(l->s->options.rows, l->shard, after, ROW_META, l->deadline, &l->heads_arena, &row, NULL);
 
     if (rc)
         return rc;
@@ -288,7 +284,7 @@ WAITS static int take_first(struct version_listing *l, bool versions)
         struct row_entry e = { .name = after, .ballot = row.ballot, .value = row.value };
 
         l->head_ballot = row.ballot;
-        l->head = rs__object_meta__unpack(&allocator, row.value->meta.len, row.value->meta.data);
+        l->head = RECORD_UNPACK(&l->heads_arena, rs__object_meta, pb_slice(row.value->meta));
         rc = l->head ? emit_version(l, &e, l->head, true) : -E_CORRUPT;
     }
     if (rc == 0 && versions)

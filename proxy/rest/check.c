@@ -15,15 +15,10 @@ size_t rest_characters(struct slice text)
     return count;
 }
 
-static struct slice text_of(const json_t *value)
-{
-    return json_is_string(value) ? slice_of(json_string_value(value), json_string_length(value)) : SLICE_NONE;
-}
-
 /* -12, "-12", " +12 " or -12.0 */
 static bool number_of(const json_t *value, int64_t *ret)
 {
-    struct slice text = slice_trim(text_of(value));
+    struct slice text = slice_trim(json_slice(value));
     double       real = json_real_value(value);
     uint64_t     n;
 
@@ -71,7 +66,7 @@ static bool bool_of(const json_t *value, bool *ret)
         *ret = json_integer_value(value);
         return true;
     }
-    return rest_bool_parse(slice_trim(text_of(value)), ret);
+    return rest_bool_parse(slice_trim(json_slice(value)), ret);
 }
 
 /* --- Checking. --- */
@@ -104,7 +99,7 @@ bool rest_is_word(const char *words, struct slice text)
 /* In the body itself, so that handlers see only this form. */
 static void lower(struct rest_call *call, const json_t *value)
 {
-    struct slice text = text_of(value);
+    struct slice text = json_slice(value);
     char        *copy = text.size ? arena_alloc(call->arena, text.size) : NULL;
 
     for (size_t i = 0; copy && i < text.size; i++)
@@ -130,7 +125,7 @@ static int check_text(struct rest_call *call, const struct rest_field *f, const 
     if (f->flags & REST_LOWER)
         lower(call, value);
 
-    struct slice text = text_of(value);
+    struct slice text = json_slice(value);
     size_t       size = rest_characters(slice_trim(text));
 
     if (!json_is_string(value))
@@ -179,7 +174,7 @@ static int check_pairs(struct rest_call *call, const struct rest_field *f, const
             return refuse(call, f->name, value, "A name has 1 to %d characters", REST_TEXT_MAX);
         if (json_is_null(text) && (f->flags & REST_NULL))
             continue;
-        if (!json_is_string(text) || rest_characters(text_of(text)) > REST_TEXT_MAX || strlen(json_string_value(text)) != json_string_length(text))
+        if (!json_is_string(text) || rest_characters(json_slice(text)) > REST_TEXT_MAX || strlen(json_string_value(text)) != json_string_length(text))
             return refuse(call, name, text, "It is not a text of up to %d characters", REST_TEXT_MAX);
     }
     return 0;
@@ -276,7 +271,7 @@ bool rest_has(const struct rest_call *call, const char *name)
 
 char *rest_text(struct rest_call *call, const char *name)
 {
-    struct slice text = slice_trim(text_of(json_object_get(call->body, name)));
+    struct slice text = slice_trim(json_slice(json_object_get(call->body, name)));
     return text.size ? rest_str(call, arena_str(call->arena, text)) : "";
 }
 
@@ -302,7 +297,7 @@ static void fill_texts(struct rest_call *call, const json_t *array, ProtobufCMes
     *(char ***)(void *)((uint8_t *)record + d->offset) = texts;
     *(size_t *)(void *)((uint8_t *)record + d->quantifier_offset) = texts ? count : 0;
     if (texts == NULL)
-        rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        rest_no_memory(call);
 }
 
 void rest_fill(struct rest_call *call, const struct rest_object *object, ProtobufCMessage *record)

@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "proxy/rest/scan.h"
 
-enum { FILTERS_MAX = 32, SORTS_MAX = 8 };
+enum { FILTERS_MAX = 32 };
 
 enum how { EQUAL, LIKE, BETWEEN };
 struct filter {
@@ -21,18 +21,11 @@ struct filter {
     int64_t                  from, to;    /* Times in [from, to]. */
     int64_t                  not;         /* And not this one. */
 };
-struct sort {
-    ptrdiff_t     offset;                 /* In the record. */
-    ProtobufCType type;
-    bool          down;
-};
 struct page {
     struct rest_call       *call;
     const struct rest_list *list;
     struct filter           filter[FILTERS_MAX];
     uint32_t                filters;
-    struct sort             sort[SORTS_MAX];
-    uint32_t                sorts;
     uint32_t                limit, offset;
     bool                    all, none, count;   /* Of all projects; nothing fits; the total is asked for. */
     const struct mirror_record *marker;
@@ -97,16 +90,6 @@ bool rest_dict_parse(struct arena *arena, struct slice text, struct http_query *
 
 /* --- Reading the query. --- */
 
-static struct slice until(struct slice *text, char c)
-{
-    const uint8_t *at = text->size ? memchr(text->data, c, text->size) : NULL;
-    size_t         size = at ? (size_t)(at - text->data) : text->size;
-    struct slice   part = slice_of(text->data, size);
-
-    *text = slice_from(*text, at ? size + 1 : size);
-    return part;
-}
-
 static int read_number(struct rest_call *call, const char *name, uint32_t max, uint32_t *ret)
 {
     struct slice text = http_query(call->rq, name);
@@ -140,9 +123,8 @@ static bool add_sort(struct page *p, const char *name, bool down)
     const ProtobufCFieldDescriptor *d =
         protobuf_c_message_descriptor_get_field_by_name(p->call->mirror->kinds[p->list->kind].type, name);
 
-    if (d == NULL || d->label == PROTOBUF_C_LABEL_REPEATED || p->sorts == SORTS_MAX)
+    if (d == NULL || d->label == PROTOBUF_C_LABEL_REPEATED || p->scan.sorts == REST_SORTS_MAX)
         return false;
-    p->sort[p->sorts++] = (struct sort) { .offset = (ptrdiff_t)d->offset, .type = d->type, .down = down };
     rest_scan_sort(&p->scan, d, down);
     return true;
 }
@@ -177,19 +159,19 @@ static int read_sort(struct page *p)
 
     if (sort.data && (key.data || way.data))
         return rest_fail(p->call, 400, "The 'sort_key' and 'sort_dir' parameters are deprecated and cannot be used with the 'sort' parameter.");
-    while (sort.size && p->sorts < SORTS_MAX - 2) {
-        struct slice one = until(&sort, ','), name = until(&one, ':');
+    while (sort.size && p->scan.sorts < REST_SORTS_MAX - 2) {
+        struct slice one = slice_cut(&sort, ','), name = slice_cut(&one, ':');
         if (read_sort_key(p, name, one))
             return p->call->status;
     }
     if (key.data == NULL && way.data && read_sort_key(p, SLICE("created_at"), way))
         return p->call->status;
-    for (uint32_t i = 0; key.data && i < p->call->rq->query_count && p->sorts < SORTS_MAX - 2; i++)
-        if (slice_equal(p->call->rq->query[i].name, SLICE("sort_key")) && read_sort_key(p, p->call->rq->query[i].value, nth_query(p->call, "sort_dir", p->sorts)))
+    for (uint32_t i = 0; key.data && i < p->call->rq->query_count && p->scan.sorts < REST_SORTS_MAX - 2; i++)
+        if (slice_equal(p->call->rq->query[i].name, SLICE("sort_key")) && read_sort_key(p, p->call->rq->query[i].value, nth_query(p->call, "sort_dir", p->scan.sorts)))
             return p->call->status;
-    if (p->sorts == 0 && p->list->order && read_sort_key(p, slice_str(p->list->order), SLICE("asc")))
+    if (p->scan.sorts == 0 && p->list->order && read_sort_key(p, slice_str(p->list->order), SLICE("asc")))
         return p->call->status;
-    bool down = p->sorts == 0 || p->sort[0].down;
+    bool down = p->scan.sorts == 0 || p->scan.sort[0].down;
     add_sort(p, "created_at", down);
     add_sort(p, "id", down);
     return 0;
@@ -203,7 +185,7 @@ static int read_times(struct page *p, struct filter *filter, struct slice text)
     filter->to = INT64_MAX;
     filter->not = INT64_MIN;
     while (text.size) {
-        struct slice one = until(&text, ','), how = until(&one, ':');
+        struct slice one = slice_cut(&text, ','), how = slice_cut(&one, ':');
         uint64_t     us;
         if (!time_parse(one, &us))
             return rest_fail(p->call, 400, "Invalid %s value", filter->field->name);
@@ -344,34 +326,6 @@ static bool fits(const struct filter *f, const ProtobufCMessage *record)
     }
 }
 
-static int compare_field(const struct sort *s, const ProtobufCMessage *a, const ProtobufCMessage *b)
-{
-    const void *x = (const uint8_t *)a + s->offset, *y = (const uint8_t *)b + s->offset;
-
-    switch (s->type) {
-    case PROTOBUF_C_TYPE_STRING: return strcmp(*(const char *const *)x, *(const char *const *)y);
-    case PROTOBUF_C_TYPE_INT64: return (*(const int64_t *)x > *(const int64_t *)y) - (*(const int64_t *)x < *(const int64_t *)y);
-    case PROTOBUF_C_TYPE_BOOL: return !!*(const protobuf_c_boolean *)x - !!*(const protobuf_c_boolean *)y;
-    default: return 0;
-    }
-}
-
-static int compare(const struct page *p, const ProtobufCMessage *a, const ProtobufCMessage *b)
-{
-    int order = 0;
-
-    for (uint32_t i = 0; i < p->sorts && order == 0; i++) {
-        order = compare_field(&p->sort[i], a, b);
-        order = p->sort[i].down ? -order : order;
-    }
-    return order;
-}
-
-static int by_sort(const void *a, const void *b, void *page)
-{
-    return compare(page, *(const ProtobufCMessage *const *)a, *(const ProtobufCMessage *const *)b);
-}
-
 static const char *owner_field(const struct page *p, int kind)
 {
     return p->all ? NULL : p->call->mirror->kinds[kind].owner;
@@ -390,7 +344,7 @@ static bool consider(void *page, const struct mirror_record *record)
     if (p->list->listed && !p->list->listed(p->call, record->message))
         return false;
     p->total++;
-    return p->marker == NULL || compare(p, record->message, p->marker->message) > 0;
+    return p->marker == NULL || rest_scan_compare(&p->scan, record->message, p->marker->message) > 0;
 }
 
 static int collect_kind(struct page *p, int kind)
@@ -415,7 +369,7 @@ static int collect(struct page *p)
     int rc = collect_kind(p, p->list->kind);
     if (rc == 0 && p->list->also)
         rc = collect_kind(p, p->list->also);
-    rest_found_sort(&p->found, by_sort, p);
+    rest_found_sort(&p->found, &p->scan);
     return rc;
 }
 

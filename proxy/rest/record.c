@@ -30,7 +30,7 @@ const struct mirror_record *rest_find(struct rest_call *call, int kind, const ch
 static void *checked(struct rest_call *call, void *pointer)
 {
     if (pointer == NULL)
-        rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        rest_no_memory(call);
     return pointer;
 }
 
@@ -53,6 +53,13 @@ char *rest_new_id(struct rest_call *call)
         return rest_str(call, call->inside->id);
     uuid_new(call->rest->env, id);
     return rest_str(call, id);
+}
+
+int rest_put(struct rest_call *call, const struct mirror_record *record, ProtobufCMessage *copy)
+{
+    *(int64_t *)record_field(copy, "updated_at", NULL) = rest_now_us(call);
+    txn_replace(call->txn, record, copy);
+    return 0;
 }
 
 int64_t rest_now_us(const struct rest_call *call)
@@ -111,16 +118,21 @@ json_t *rest_time(int64_t us)
     return json_string(text);
 }
 
-json_t *rest_time_of(const struct rest_call *call, int64_t us)
+json_t *rest_short_time(int64_t us)
 {
     char text[TIME_ISO_MAX];
 
-    if (us <= 0 || !call->rest->api->short_times)
-        return rest_time(us);
+    if (us <= 0)
+        return json_null();
     time_iso((uint64_t)us, text);
-    text[19] = 'Z';
-    text[20] = '\0';
+    memcpy(text + 19, "Z", 2);
     return json_string(text);
+}
+
+/* As the service writes times. */
+static json_t *rest_time_of(const struct rest_call *call, int64_t us)
+{
+    return call->rest->api->short_times ? rest_short_time(us) : rest_time(us);
 }
 
 char **rest_texts(const ProtobufCMessage *record, const char *name, size_t *ret_count)
@@ -139,11 +151,8 @@ static json_t *show_texts(const ProtobufCMessage *record, const char *name)
 {
     size_t  count;
     char  **texts = rest_texts(record, name, &count);
-    json_t *array = json_array();
 
-    for (size_t i = 0; i < count; i++)
-        json_array_append_new(array, json_string(texts[i]));
-    return array;
+    return json_texts(texts, count);
 }
 
 static json_t *show_text(const struct rest_field *f, const char *text)

@@ -27,6 +27,11 @@ int rest_fail(struct rest_call *call, int status, const char *format, ...)
     return call->status = status;
 }
 
+int rest_no_memory(struct rest_call *call)
+{
+    return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+}
+
 int rest_fail_as(struct rest_call *call, int status, const char *type, const char *format, ...)
 {
     char    text[REST_MESSAGE_MAX];

@@ -269,6 +269,7 @@ WAITS int rest_ask_as(struct rest *rest, struct rest_call *caller, const char *m
 int  rest_fail(struct rest_call *call, int status, const char *format, ...) PRINTF_LIKE(3, 4);
 /* The same with the failure's name ("NetworkInUse"), a constant. */
 int  rest_fail_as(struct rest_call *call, int status, const char *type, const char *format, ...) PRINTF_LIKE(4, 5);
+int  rest_no_memory(struct rest_call *call);   /* Fails with 503. */
 /* May the caller do this as well? For what a request does beside its route's action; the operator may have a rule for it. */
 bool rest_may(const struct rest_call *call, const char *action, enum policy_rule usual);
 /* The same for what only admins may do unless the operator has a rule for it. List the action in the service's 'privileges'. */
@@ -301,6 +302,8 @@ bool rest_sees(const struct rest_call *call, const struct mirror_record *record)
 const struct mirror_record *rest_find(struct rest_call *call, int kind, const char *id, const char *noun);
 /* A copy to change; NULL: call->status is set. */
 void   *rest_copy(struct rest_call *call, const struct mirror_record *record);
+/* Replaces the record by its changed copy, whose "updated_at" becomes now. Returns 0. */
+int     rest_put(struct rest_call *call, const struct mirror_record *record, ProtobufCMessage *copy);
 int64_t rest_now_us(const struct rest_call *call);
 char   *rest_new_id(struct rest_call *call);   /* Never NULL. */
 char   *rest_str(struct rest_call *call, const char *text);   /* A copy in the arena; never NULL. */
@@ -308,7 +311,7 @@ char   *rest_str(struct rest_call *call, const char *text);   /* A copy in the a
 json_t *rest_show(const struct rest_call *call, const struct rest_field *fields, uint32_t count, const ProtobufCMessage *record,
                   bool brief);
 json_t *rest_time(int64_t us);                 /* "2026-01-31T12:00:00.123456"; 0: null. */
-json_t *rest_time_of(const struct rest_call *call, int64_t us);   /* As the service writes times. */
+json_t *rest_short_time(int64_t us);           /* "2026-01-31T12:00:00Z"; 0: null. */
 /* The texts of a "repeated string" field; NULL and 0 when there is none of this name. */
 char  **rest_texts(const ProtobufCMessage *record, const char *name, size_t *ret_count);
 /* Records that this call's transaction puts, after the '*at'-th (0 first); NULL behind the last. For a request that makes many. */

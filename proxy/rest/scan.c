@@ -12,6 +12,7 @@ struct rest_cover_part {
 
 void rest_scan_sort(struct rest_scan *scan, const ProtobufCFieldDescriptor *field, bool descending)
 {
+    scan->sort[scan->sorts++] = (struct rest_sort){(ptrdiff_t)field->offset, field->type, descending};
     bool id = field->type == PROTOBUF_C_TYPE_STRING && strcmp(field->name, "id") == 0;
     bool age = field->type == PROTOBUF_C_TYPE_INT64 && strcmp(field->name, "created_at") == 0;
 
@@ -83,7 +84,7 @@ int rest_found_add(struct rest_call *call, struct rest_found *found, const Proto
         size_t capacity = found->capacity ? found->capacity * 2 : 256;
         void *more = reallocarray(found->message, capacity, sizeof(ProtobufCMessage *));
         if (!more)
-            return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+            return rest_no_memory(call);
         found->message = more;
         found->capacity = capacity;
     }
@@ -91,13 +92,44 @@ int rest_found_add(struct rest_call *call, struct rest_found *found, const Proto
     return 0;
 }
 
-void rest_found_sort(struct rest_found *found, int (*compare)(const void *, const void *, void *), void *arg)
+static int compare_field(const struct rest_sort *s, const ProtobufCMessage *a, const ProtobufCMessage *b)
+{
+    const void *x = (const uint8_t *)a + s->offset, *y = (const uint8_t *)b + s->offset;
+
+    switch (s->type) {
+    case PROTOBUF_C_TYPE_STRING:
+        return strcmp(*(const char *const *)x, *(const char *const *)y);
+    case PROTOBUF_C_TYPE_INT64:
+        return (*(const int64_t *)x > *(const int64_t *)y) - (*(const int64_t *)x < *(const int64_t *)y);
+    case PROTOBUF_C_TYPE_BOOL:
+        return !!*(const protobuf_c_boolean *)x - !!*(const protobuf_c_boolean *)y;
+    default:
+        return 0;
+    }
+}
+
+int rest_scan_compare(const struct rest_scan *scan, const ProtobufCMessage *a, const ProtobufCMessage *b)
+{
+    for (uint32_t i = 0; i < scan->sorts; i++) {
+        int order = compare_field(&scan->sort[i], a, b);
+        if (order)
+            return scan->sort[i].down ? -order : order;
+    }
+    return 0;
+}
+
+static int by_sort(const void *a, const void *b, void *scan)
+{
+    return rest_scan_compare(scan, *(const ProtobufCMessage *const *)a, *(const ProtobufCMessage *const *)b);
+}
+
+void rest_found_sort(struct rest_found *found, struct rest_scan *scan)
 {
     size_t kept = 1;
 
     if (found->count == 0)
         return;
-    qsort_r(found->message, found->count, sizeof(ProtobufCMessage *), compare, arg);
+    qsort_r(found->message, found->count, sizeof(ProtobufCMessage *), by_sort, scan);
     for (size_t i = 1; i < found->count; i++)
         if (found->message[i] != found->message[kept - 1])
             found->message[kept++] = found->message[i];

@@ -13,16 +13,27 @@ struct rest_cover {
     uint64_t cost;
 };
 
+enum { REST_SORTS_MAX = 8 };
+
+struct rest_sort {
+    ptrdiff_t offset; /* In the record. */
+    ProtobufCType type;
+    bool down;
+};
+
 /* Zero-initialise, then call rest_scan_sort() and rest_scan_start() in this order. */
 struct rest_scan {
     struct rest_call *call;
     struct index_query query;
     enum { SCAN_UNSORTED, SCAN_BY_AGE_SO_FAR, SCAN_INDEX_ORDER, SCAN_OTHER_ORDER } sorting;
     struct rest_cover best, offered;
+    struct rest_sort sort[REST_SORTS_MAX + 2]; /* Two more break ties. */
+    uint32_t sorts;
 };
 
 /* Call it for each sort key, most significant first. */
 void rest_scan_sort(struct rest_scan *scan, const ProtobufCFieldDescriptor *field, bool descending);
+int rest_scan_compare(const struct rest_scan *scan, const ProtobufCMessage *a, const ProtobufCMessage *b);
 void rest_scan_start(struct rest_scan *scan, struct rest_call *call, int kind);
 
 /* Adds to the cover that is being offered. False: that cover is already too large to be chosen. */
@@ -38,8 +49,8 @@ struct rest_found {
     size_t count, capacity;
 };
 int rest_found_add(struct rest_call *call, struct rest_found *found, const ProtobufCMessage *message);
-/* Sorts by a total order, and drops what was found twice. */
-void rest_found_sort(struct rest_found *found, int (*compare)(const void *, const void *, void *), void *arg);
+/* Sorts by the scan's keys, which must be a total order, and drops what was found twice. */
+void rest_found_sort(struct rest_found *found, struct rest_scan *scan);
 
 /* Adds to `found` at least the first `wanted` records after `marker` (may be NULL) for which fits() holds; with
  * SIZE_MAX, all. It may also pass fits() records before the marker. Returns 0 or call->status. */

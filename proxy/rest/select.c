@@ -7,16 +7,11 @@
 #include "base/text.h"
 #include "proxy/rest/scan.h"
 
-enum { FILTERS_MAX = 32, SORTS_MAX = 8 };
+enum { FILTERS_MAX = 32 };
 
 struct filter {
     const struct rest_field *field;
     uint32_t                 first, count;   /* Its values are in select.value. */
-};
-struct sort {
-    ptrdiff_t     offset;                    /* In the record. */
-    ProtobufCType type;
-    bool          down;
 };
 struct select {
     struct rest_call        *call;
@@ -26,8 +21,6 @@ struct select {
     uint32_t                 values;
     struct filter            filter[FILTERS_MAX];
     uint32_t                 filters;
-    struct sort              sort[SORTS_MAX];
-    uint32_t                 sorts;
     uint32_t                 limit;
     bool                     limited, reverse;   /* A limit was asked for; the page before the marker. */
     int64_t                  since;              /* Changed at this time or later. */
@@ -53,12 +46,9 @@ static void look_for_tags(char *const *tags, size_t count, struct slice wanted, 
     *ret_all = true;
     *ret_any = false;
     while (wanted.size) {
-        const uint8_t *comma = memchr(wanted.data, ',', wanted.size);
-        size_t         size = comma ? (size_t)(comma - wanted.data) : wanted.size;
-        bool           found = has_tag(tags, count, slice_of(wanted.data, size));
+        bool found = has_tag(tags, count, slice_cut(&wanted, ','));
         *ret_all &= found;
         *ret_any |= found;
-        wanted = slice_from(wanted, size + (comma != NULL));
     }
 }
 
@@ -91,17 +81,6 @@ static const struct rest_field *field_of(const struct rest_list *list, struct sl
     return NULL;
 }
 
-static bool is_word(const char *words, struct slice text)
-{
-    while (words && *words) {
-        size_t size = strcspn(words, " ");
-        if (slice_equal(slice_of(words, size), text))
-            return true;
-        words += size + (words[size] == ' ');
-    }
-    return false;
-}
-
 static const char *cut(struct rest_call *call, struct slice text)
 {
     return rest_str(call, arena_str(call->arena, slice_of(text.data, text.size < 100 ? text.size : 100)));
@@ -132,9 +111,8 @@ static bool add_sort(struct select *s, const char *name, bool down)
 {
     const ProtobufCFieldDescriptor *d = protobuf_c_message_descriptor_get_field_by_name(s->kind ? s->kind->type : s->list->type, name);
 
-    if (d == NULL || d->label == PROTOBUF_C_LABEL_REPEATED || s->sorts == SORTS_MAX)
+    if (d == NULL || d->label == PROTOBUF_C_LABEL_REPEATED || s->scan.sorts == REST_SORTS_MAX)
         return false;
-    s->sort[s->sorts++] = (struct sort) { .offset = (ptrdiff_t)d->offset, .type = d->type, .down = down };
     rest_scan_sort(&s->scan, d, down);
     return true;
 }
@@ -155,19 +133,9 @@ static int add_key(struct select *s, struct slice key, struct slice way)
 
     if (way.size && !down && !slice_equal(way, SLICE("asc")))
         return rest_fail(s->call, 400, "%s is invalid value for sort_dirs, valid value is 'asc' and 'desc'", cut(s->call, way));
-    if (f == NULL || !(f->flags & REST_SORT) || s->sorts == SORTS_MAX - 1 || !add_sort(s, f->at ? f->at : f->name, down))
+    if (f == NULL || !(f->flags & REST_SORT) || s->scan.sorts == REST_SORTS_MAX - 1 || !add_sort(s, f->at ? f->at : f->name, down))
         return rest_fail(s->call, 400, "%s is invalid attribute for sort_keys", cut(s->call, key));
     return 0;
-}
-
-/* Cuts off what comes before the mark. */
-static struct slice take_until(struct slice *rest, char mark)
-{
-    const uint8_t *end = memchr(rest->data, mark, rest->size);
-    struct slice   head = slice_of(rest->data, end ? (size_t)(end - rest->data) : rest->size);
-
-    *rest = slice_from(*rest, head.size + (end != NULL));
-    return head;
 }
 
 /* Ids come last, so that pages have one order. */
@@ -179,12 +147,12 @@ static int read_sort(struct select *s)
         if (add_key(s, key, nth(s->call->rq, "sort_dir", n)))
             return s->call->status;
     for (struct slice keys = s->list->order ? http_query(s->call->rq, "sort") : SLICE_NONE; keys.size;) {
-        struct slice way = take_until(&keys, ',');
-        key = take_until(&way, ':');
+        struct slice way = slice_cut(&keys, ',');
+        key = slice_cut(&way, ':');
         if (add_key(s, key, way))
             return s->call->status;
     }
-    if (s->sorts == 0 && s->list->order)
+    if (s->scan.sorts == 0 && s->list->order)
         add_sort(s, s->list->order, false);
     add_sort(s, "id", false);
     return 0;
@@ -237,7 +205,7 @@ static int read_query(struct select *s)
     s->since = (int64_t)us;
     for (uint32_t i = 0; i < call->rq->query_count; i++) {
         struct slice name = call->rq->query[i].name;
-        if (!is_word(own, name) && !is_word(s->list->ignored, name) && add_filter(s, name))
+        if (!rest_is_word(own, name) && !rest_is_word(s->list->ignored, name) && add_filter(s, name))
             return call->status;
     }
     return read_sort(s) ? call->status : read_page(s);
@@ -290,37 +258,9 @@ static bool fits(const struct select *s, const ProtobufCMessage *record)
     return rest_tags_fit(s->call, tags, count) && (s->list->listed == NULL || s->list->listed(s->call, record));
 }
 
-static int compare_field(const struct sort *s, const ProtobufCMessage *a, const ProtobufCMessage *b)
-{
-    const void *x = (const uint8_t *)a + s->offset, *y = (const uint8_t *)b + s->offset;
-
-    switch (s->type) {
-    case PROTOBUF_C_TYPE_STRING: return strcmp(*(const char *const *)x, *(const char *const *)y);
-    case PROTOBUF_C_TYPE_INT64: return (*(const int64_t *)x > *(const int64_t *)y) - (*(const int64_t *)x < *(const int64_t *)y);
-    case PROTOBUF_C_TYPE_BOOL: return !!*(const protobuf_c_boolean *)x - !!*(const protobuf_c_boolean *)y;
-    default: return 0;
-    }
-}
-
-static int compare(const struct select *s, const ProtobufCMessage *a, const ProtobufCMessage *b)
-{
-    int order = 0;
-
-    for (uint32_t i = 0; i < s->sorts && order == 0; i++) {
-        order = compare_field(&s->sort[i], a, b);
-        order = s->sort[i].down ? -order : order;
-    }
-    return order;
-}
-
-static int by_sort(const void *a, const void *b, void *select)
-{
-    return compare(select, *(const ProtobufCMessage *const *)a, *(const ProtobufCMessage *const *)b);
-}
-
 static bool on_page(const struct select *s, const ProtobufCMessage *m)
 {
-    if (s->marker && (s->reverse ? compare(s, m, s->marker) >= 0 : compare(s, m, s->marker) <= 0))
+    if (s->marker && (s->reverse ? rest_scan_compare(&s->scan, m, s->marker) >= 0 : rest_scan_compare(&s->scan, m, s->marker) <= 0))
         return false;
     return fits(s, m);
 }
@@ -409,7 +349,7 @@ int rest_select(struct rest_call *call, const struct rest_list *list)
         free(s->found.message);
         return call->status;
     }
-    rest_found_sort(&s->found, by_sort, s);
+    rest_found_sort(&s->found, &s->scan);
     size_t  count = s->found.count < s->limit ? s->found.count : s->limit, first = s->reverse ? s->found.count - count : 0;
     json_t *array = json_array(), *answer = json_object();
     for (size_t i = first; i < first + count; i++)

@@ -1,5 +1,4 @@
 /* proxy/rest/strict.c - what some services tell apart that others take as it comes: methods, types of bodies, types of answers. */
-#include "base/text.h"
 #include "proxy/rest/rest.h"
 
 int rest_strict_accept(struct rest_call *call)

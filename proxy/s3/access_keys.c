@@ -7,8 +7,6 @@
 
 #include "proxy/s3/access.h"
 #include "proxy/s3/docs.h"
-#include "proxy/s3/object.h"
-#include "proxy/aws/xml.h"
 
 enum { TAGS_MAX = 50 };
 
@@ -31,13 +29,8 @@ static void add_request_tags(struct policy_keys *k, const struct s3_call *c)
     struct slice text = s3_header(c, "x-amz-tagging");
 
     for (uint32_t i = 0; text.size && i < TAGS_MAX; i++) {
-        const uint8_t *end = memchr(text.data, '&', text.size);
-        struct slice   pair = slice_of(text.data, end ? (size_t)(end - text.data) : text.size), key, value;
-        const uint8_t *equals = pair.size ? memchr(pair.data, '=', pair.size) : NULL;
+        struct slice value = slice_cut(&text, '&'), key = slice_cut(&value, '=');
 
-        text = end ? slice_from(text, pair.size + 1) : SLICE_NONE;
-        key = slice_of(pair.data, equals ? (size_t)(equals - pair.data) : pair.size);
-        value = equals ? slice_from(pair, key.size + 1) : SLICE_NONE;
         if (http_unquote(k->arena, key, true, &key) || http_unquote(k->arena, value, true, &value)) {
             k->full = true;
             return;

@@ -1,7 +1,6 @@
 /* proxy/s3/acl.c - see acl.h. */
+#include "base/record.h"
 #include "proxy/s3/acl.h"
-
-#include <strings.h>
 
 #define GROUP_URI "http://acs.amazonaws.com/groups/"
 
@@ -24,16 +23,6 @@ static const struct {
     { ACL_FULL_CONTROL, "FULL_CONTROL" },
 };
 enum { PERMISSION_COUNT = sizeof permissions / sizeof *permissions };
-
-static bool is(struct slice text, const char *name)
-{
-    return slice_equal(text, slice_str(name));
-}
-
-static struct slice bytes_of(ProtobufCBinaryData data)
-{
-    return slice_of(data.data, data.len);
-}
 
 static int keep(struct arena *arena, struct slice text, ProtobufCBinaryData *ret)
 {
@@ -108,9 +97,9 @@ int s3_acl_canned(struct arena *arena, struct slice name, bool of_bucket, const 
     size_t   i = 0;
     int      rc;
 
-    if (is(name, "aws-exec-read"))
+    if (slice_is(name, "aws-exec-read"))
         return s3_fail(err, S3_NOT_IMPLEMENTED);
-    while (name.size && i < sizeof canned / sizeof *canned && !is(name, canned[i].name))
+    while (name.size && i < sizeof canned / sizeof *canned && !slice_is(name, canned[i].name))
         i++;
     if (i == sizeof canned / sizeof *canned || (canned[i].buckets_only && !of_bucket))
         return error_set(err, S3_INVALID_ARGUMENT, "The canned ACL is not known.");
@@ -156,7 +145,7 @@ static int add_by_email(struct arena *arena, Rs__Acl *acl, const struct acl_name
 static int add_by_uri(struct arena *arena, Rs__Acl *acl, struct slice uri, uint32_t permission, struct error *err)
 {
     for (int i = 0; i < GROUP_COUNT; i++)
-        if (is(uri, groups[i].uri))
+        if (slice_is(uri, groups[i].uri))
             return add_grant(arena, acl, groups[i].grantee, NULL, permission, err);
     return error_set(err, S3_INVALID_ARGUMENT, "Invalid group uri");
 }
@@ -167,11 +156,6 @@ bool s3_acl_headers_given(const struct acl_headers *h)
 {
     return h->canned.data || h->read.data || h->write.data || h->read_acp.data || h->write_acp.data ||
            h->full_control.data;
-}
-
-static bool name_is(struct slice text, const char *name)
-{
-    return text.size == strlen(name) && strncasecmp((const char *)text.data, name, text.size) == 0;
 }
 
 /* The next 'id="..."' of a grant header, with or without quotes; false at the end. A value cannot hold a comma
@@ -198,10 +182,7 @@ static bool next_grantee(struct slice *rest, struct slice *ret_key, struct slice
         *rest = slice_from(*rest, rest->size > 0);
         return true;
     }
-    const uint8_t *comma = rest->size ? memchr(rest->data, ',', rest->size) : NULL;
-    size_t         size = comma ? (size_t)(comma - rest->data) : rest->size;
-    *ret_value = slice_trim(slice_of(rest->data, size));
-    *rest = slice_from(*rest, size + (comma != NULL));
+    *ret_value = slice_trim(slice_cut(rest, ','));
     return true;
 }
 
@@ -217,11 +198,11 @@ static int add_header(struct arena *arena, Rs__Acl *acl, const struct acl_names 
     while (rc == 0 && next_grantee(&header, &key, &value, &bad)) {
         if (bad)
             return error_set(err, S3_INVALID_ARGUMENT, "Argument format not recognized");
-        if (name_is(key, "id"))
+        if (slice_is_nocase(key, "id"))
             rc = add_by_id(arena, acl, names, value, permission, err);
-        else if (name_is(key, "emailaddress"))
+        else if (slice_is_nocase(key, "emailaddress"))
             rc = add_by_email(arena, acl, names, value, permission, err);
-        else if (name_is(key, "uri"))
+        else if (slice_is_nocase(key, "uri"))
             rc = add_by_uri(arena, acl, value, permission, err);
         else
             return error_set(err, S3_INVALID_ARGUMENT, "Argument format not recognized");
@@ -268,17 +249,17 @@ static int add_node(struct arena *arena, Rs__Acl *acl, const struct acl_names *n
         !xml_fits(grantee, "ID? DisplayName? EmailAddress? URI?"))
         return s3_fail(err, S3_MALFORMED_ACL);
     for (int i = 0; i < PERMISSION_COUNT; i++)
-        if (is(word, permissions[i].name))
+        if (slice_is(word, permissions[i].name))
             permission = permissions[i].permission;
     if (permission == 0)
         return s3_fail(err, S3_MALFORMED_ACL);
     /* The type is an attribute that some clients leave out; the element tells as much. */
-    if (grantee->type.size && !is(grantee->type, "CanonicalUser") && !is(grantee->type, "Group") &&
-        !is(grantee->type, "AmazonCustomerByEmail"))
+    if (grantee->type.size && !slice_is(grantee->type, "CanonicalUser") && !slice_is(grantee->type, "Group") &&
+        !slice_is(grantee->type, "AmazonCustomerByEmail"))
         return s3_fail(err, S3_MALFORMED_ACL);
-    if (is(grantee->type, "Group") || (grantee->type.size == 0 && xml_child(grantee, "URI")))
+    if (slice_is(grantee->type, "Group") || (grantee->type.size == 0 && xml_child(grantee, "URI")))
         return add_by_uri(arena, acl, xml_word(grantee, "URI"), permission, err);
-    if (is(grantee->type, "AmazonCustomerByEmail") ||
+    if (slice_is(grantee->type, "AmazonCustomerByEmail") ||
         (grantee->type.size == 0 && xml_child(grantee, "EmailAddress")))
         return add_by_email(arena, acl, names, xml_word(grantee, "EmailAddress"), permission, err);
     return add_by_id(arena, acl, names, xml_word(grantee, "ID"), permission, err);
@@ -337,9 +318,9 @@ static void write_grant(struct text *t, const Rs__Grant *grant)
     text_lit(t, "<Grant><Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type=\"");
     text_add(t, grant->grantee == ACL_USER ? SLICE("CanonicalUser\">") : SLICE("Group\">"));
     if (grant->grantee == ACL_USER) {
-        xml_leaf(t, "ID", bytes_of(grant->id));
+        xml_leaf(t, "ID", pb_slice(grant->id));
         if (grant->display_name.len)
-            xml_leaf(t, "DisplayName", bytes_of(grant->display_name));
+            xml_leaf(t, "DisplayName", pb_slice(grant->display_name));
     }
     for (int i = 0; i < GROUP_COUNT; i++)
         if (grant->grantee == groups[i].grantee)
@@ -361,9 +342,9 @@ void s3_acl_write(struct text *t, const Rs__Acl *acl)
 {
     xml_begin(t, "AccessControlPolicy");
     xml_open(t, "Owner");
-    xml_leaf(t, "ID", bytes_of(acl->owner));
+    xml_leaf(t, "ID", pb_slice(acl->owner));
     if (acl->owner_name.len)
-        xml_leaf(t, "DisplayName", bytes_of(acl->owner_name));
+        xml_leaf(t, "DisplayName", pb_slice(acl->owner_name));
     xml_close(t, "Owner");
     xml_open(t, "AccessControlList");
     s3_acl_write_grants(t, acl);
@@ -376,7 +357,7 @@ void s3_acl_write(struct text *t, const Rs__Acl *acl)
 static bool grantee_is(const Rs__Grant *grant, struct slice project_id, bool ignore_public)
 {
     switch (grant->grantee) {
-    case ACL_USER: return project_id.size && slice_equal(bytes_of(grant->id), project_id);
+    case ACL_USER: return project_id.size && slice_equal(pb_slice(grant->id), project_id);
     case ACL_ALL_USERS: return !ignore_public;
     case ACL_AUTHENTICATED_USERS: return !ignore_public && project_id.size;
     default: return false;
@@ -387,7 +368,7 @@ bool s3_acl_allows(const Rs__Acl *acl, struct slice project_id, uint32_t permiss
 {
     uint32_t have = 0;
 
-    if (project_id.size && slice_equal(bytes_of(acl->owner), project_id))
+    if (project_id.size && slice_equal(pb_slice(acl->owner), project_id))
         have |= ACL_READ_ACP | ACL_WRITE_ACP;
     for (size_t i = 0; i < acl->n_grants; i++)
         if (grantee_is(acl->grants[i], project_id, ignore_public))
@@ -416,7 +397,7 @@ bool s3_acl_is_public(const Rs__Acl *acl)
 bool s3_acl_grants_others(const Rs__Acl *acl, struct slice owner_id)
 {
     for (size_t i = 0; i < acl->n_grants; i++)
-        if (acl->grants[i]->grantee != ACL_USER || !slice_equal(bytes_of(acl->grants[i]->id), owner_id))
+        if (acl->grants[i]->grantee != ACL_USER || !slice_equal(pb_slice(acl->grants[i]->id), owner_id))
             return true;
     return false;
 }
@@ -437,7 +418,7 @@ const char *s3_ownership_name(enum s3_ownership ownership)
 bool s3_ownership_of(struct slice name, enum s3_ownership *ret)
 {
     for (size_t i = 0; i < sizeof ownerships / sizeof *ownerships; i++)
-        if (is(name, ownerships[i])) {
+        if (slice_is(name, ownerships[i])) {
             *ret = (enum s3_ownership)i;
             return true;
         }
@@ -453,10 +434,10 @@ int s3_ownership_check(enum s3_ownership ownership, const struct acl_headers *h,
     if (ownership != OWNERSHIP_BUCKET_OWNER_ENFORCED || !s3_acl_headers_given(h))
         return 0;
     if (h->read.data || h->write.data || h->read_acp.data || h->write_acp.data ||
-        (h->canned.data && !is(h->canned, "bucket-owner-full-control")))
+        (h->canned.data && !slice_is(h->canned, "bucket-owner-full-control")))
         return s3_fail(err, S3_ACCESS_CONTROL_LIST_NOT_SUPPORTED);
     while (next_grantee(&rest, &key, &value, &bad))
-        if (bad || !name_is(key, "id") || !slice_equal(value, bucket_owner_id))
+        if (bad || !slice_is_nocase(key, "id") || !slice_equal(value, bucket_owner_id))
             return s3_fail(err, S3_ACCESS_CONTROL_LIST_NOT_SUPPORTED);
     return 0;
 }
@@ -464,5 +445,5 @@ int s3_ownership_check(enum s3_ownership ownership, const struct acl_headers *h,
 bool s3_ownership_takes(enum s3_ownership ownership, const struct acl_headers *h)
 {
     return ownership == OWNERSHIP_BUCKET_OWNER_ENFORCED ||
-           (ownership == OWNERSHIP_BUCKET_OWNER_PREFERRED && is(h->canned, "bucket-owner-full-control"));
+           (ownership == OWNERSHIP_BUCKET_OWNER_PREFERRED && slice_is(h->canned, "bucket-owner-full-control"));
 }

@@ -2,6 +2,7 @@
 #include "proxy/object/checksum.h"
 #include "proxy/s3/large.h"
 #include "proxy/aws/xml.h"
+#include "proxy/s3/multipart.h"
 
 enum { WANT_ETAG = 1, WANT_CHECKSUM = 2, WANT_PARTS = 4, WANT_CLASS = 8, WANT_SIZE = 16 };
 static const struct { const char *name; uint32_t bit; } wants[] = {
@@ -35,9 +36,7 @@ static int read_wants(struct s3_call *c, uint32_t *want)
     while (rc == 0 && http_header_prefix(c->rq, "x-amz-object-attributes", &at, &h)) {
         struct slice list = h.value;
         while (rc == 0 && list.size) {
-            const uint8_t *comma = memchr(list.data, ',', list.size);
-            struct slice   name = slice_of(list.data, comma ? (size_t)(comma - list.data) : list.size);
-            list = comma ? slice_from(list, name.size + 1) : SLICE_NONE;
+            struct slice name = slice_cut(&list, ',');
             name = slice_trim(name);
             if (name.size)
                 rc = want_one(c, name, want);
@@ -63,18 +62,6 @@ static int read_number(struct s3_call *c, const char *header, uint64_t absent, u
     return 0;
 }
 
-static void checksum_leaf(struct text *xml, uint32_t kind, struct slice value, uint32_t parts)
-{
-    char        text[CHECKSUM_TEXT_MAX], element[32] = "Checksum";
-    const char *name = checksum_name((enum checksum_kind)kind);
-
-    if (!name || !value.size)
-        return;
-    memcpy(element + 8, name, strlen(name) + 1);
-    checksum_text(text, value, parts);
-    xml_leaf(xml, element, slice_str(text));
-}
-
 static void parts_element(struct text *xml, const struct attributes *a, const Rs__ObjectMeta *meta,
                           const Rs__PartTable *table)
 {
@@ -95,7 +82,7 @@ static void parts_element(struct text *xml, const struct attributes *a, const Rs
     for (size_t i = first; i < first + shown; i++) {
         const Rs__PartEntry *part = table->parts[i];
         xml_open(xml, "Part");
-        checksum_leaf(xml, meta->checksum_kind, s3_pb(part->checksum), 0);
+        checksum_element(xml, meta->checksum_kind, s3_pb(part->checksum), 0);
         xml_leaf_number(xml, "PartNumber", part->number);
         xml_leaf_number(xml, "Size", part->size);
         xml_close(xml, "Part");
@@ -113,7 +100,7 @@ static void write_document(struct text *xml, const struct attributes *a, const s
         xml_leaf(xml, "ETag", content->etag);
     if ((a->want & WANT_CHECKSUM) && meta->checksum_kind && meta->checksum.len) {
         xml_open(xml, "Checksum");
-        checksum_leaf(xml, meta->checksum_kind, s3_pb(meta->checksum), meta->checksum_composite ? meta->part_count : 0);
+        checksum_element(xml, meta->checksum_kind, s3_pb(meta->checksum), meta->checksum_composite ? meta->part_count : 0);
         xml_leaf(xml, "ChecksumType", meta->checksum_composite ? SLICE("COMPOSITE") : SLICE("FULL_OBJECT"));
         xml_close(xml, "Checksum");
     }

@@ -6,9 +6,8 @@
 #define OPENSSL_SUPPRESS_DEPRECATED   /* SHA256_Init() and so on: EVP allocates at each use. */
 #include "proxy/s3/body.h"
 
-#include <strings.h>
-
 #include "base/hex.h"
+#include "base/text.h"
 
 static const char sha256_of_nothing[] = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 static const char payload_name[] = "AWS4-HMAC-SHA256-PAYLOAD\n", trailer_name[] = "AWS4-HMAC-SHA256-TRAILER\n";
@@ -34,16 +33,11 @@ static bool chunked(const struct s3_body *body)
 static int decoded_length(const struct http_request *rq, uint64_t *ret, struct error *err)
 {
     struct slice text = http_header(rq, "x-amz-decoded-content-length");
-    uint64_t     value = 0;
 
     if (!text.size)
         return s3_fail(err, S3_MISSING_CONTENT_LENGTH);
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9' || i == 15)
-            return error_set(err, S3_INVALID_ARGUMENT, "x-amz-decoded-content-length is not a length.");
-        value = value * 10 + (text.data[i] - '0');
-    }
-    *ret = value;
+    if (text.size > 15 || !slice_u64(text, ret))
+        return error_set(err, S3_INVALID_ARGUMENT, "x-amz-decoded-content-length is not a length.");
     return 0;
 }
 
@@ -187,31 +181,12 @@ static bool trailer_is_signed(struct s3_body *body)
 
 /* --- Trailers. --- */
 
-static bool same_name(struct slice a, struct slice b)
-{
-    return a.size == b.size && strncasecmp((const char *)a.data, (const char *)b.data, a.size) == 0;
-}
-
-/* The next name of a list that commas part. */
-static struct slice next_item(struct slice *list)
-{
-    const uint8_t *comma = memchr(list->data, ',', list->size);
-    struct slice   item = slice_of(list->data, comma ? (size_t)(comma - list->data) : list->size);
-
-    *list = slice_from(*list, item.size + (comma != NULL));
-    while (item.size && (item.data[0] == ' ' || item.data[0] == '\t'))
-        item = slice_from(item, 1);
-    while (item.size && (item.data[item.size - 1] == ' ' || item.data[item.size - 1] == '\t'))
-        item.size--;
-    return item;
-}
-
 static bool announces(const struct s3_body *body, struct slice name)
 {
     struct slice list = body->announced;
 
     while (list.size)
-        if (same_name(next_item(&list), name))
+        if (slice_equal_nocase(http_trim(slice_cut(&list, ',')), name))
             return true;
     return false;
 }
@@ -224,7 +199,7 @@ bool s3_body_announces(const struct s3_body *body, const char *name)
 struct slice s3_body_trailer(const struct s3_body *body, const char *name)
 {
     for (uint32_t i = 0; i < body->chunks.trailer_count; i++)
-        if (same_name(body->chunks.trailer[i].name, slice_str(name)))
+        if (slice_equal_nocase(body->chunks.trailer[i].name, slice_str(name)))
             return body->chunks.trailer[i].value;
     return SLICE_NONE;
 }
@@ -239,10 +214,10 @@ static int check_trailers(struct s3_body *body, struct error *err)
     if (body->chunks.sign && !trailer_is_signed(body))
         return s3_fail(err, S3_SIGNATURE_DOES_NOT_MATCH);
     while (list.size) {
-        struct slice item = next_item(&list);
+        struct slice item = http_trim(slice_cut(&list, ','));
         uint32_t     count = 0;
         for (uint32_t i = 0; i < body->chunks.trailer_count; i++)
-            count += same_name(body->chunks.trailer[i].name, item);
+            count += slice_equal_nocase(body->chunks.trailer[i].name, item);
         if (item.size && count != 1)
             return s3_fail(err, S3_MALFORMED_TRAILER);
     }
@@ -463,8 +438,8 @@ int s3_content_encoding(struct slice value, struct arena *arena, struct slice *r
     if (!text)
         return -ENOMEM;
     while (value.size) {
-        struct slice item = next_item(&value);
-        if (item.size == 0 || same_name(item, SLICE("aws-chunked")))
+        struct slice item = http_trim(slice_cut(&value, ','));
+        if (item.size == 0 || slice_equal_nocase(item, SLICE("aws-chunked")))
             continue;
         if (size) {
             memcpy(text + size, ", ", 2);

@@ -49,7 +49,7 @@ bool s3_bucket_name_valid(struct slice name)
 
 struct buckets {
     struct s3_call *c;
-    struct slice    prefix, token;
+    struct slice    prefix;
     uint64_t        max;
     struct text     xml;
     uint32_t        count;
@@ -167,7 +167,6 @@ struct creation {
     const struct policy  *policy;
     Rs__Acl              *acl;          /* NULL: private. */
     enum s3_ownership     ownership;
-    bool                  ownership_given;
     struct meta_change    documents[4];
     struct config_changes changes;
     enum versioning       versioning;
@@ -204,8 +203,6 @@ static int read_ownership(struct s3_call *c, struct creation *n)
     struct acl_headers acl = s3_acl_headers(c);
     struct acl_person  me = { slice_str(c->who->project_id), slice_str(c->who->project_name) };
     struct acl_names   names = s3_acl_names(c);
-    struct slice       packed;
-    uint8_t           *bytes;
     int                rc;
 
     if (name.data) {
@@ -228,9 +225,7 @@ static int read_ownership(struct s3_call *c, struct creation *n)
     rc = s3_acl_from_headers(c->arena, &acl, true, &me, &me, &names, &n->acl, &c->err);
     if (rc)
         return rc;
-    bytes = arena_alloc(c->arena, rs__acl__get_packed_size(n->acl));
-    packed = slice_of(bytes, bytes ? rs__acl__pack(n->acl, bytes) : 0);
-    return add_document(n, S3_DOC_ACL, packed);
+    return add_document(n, S3_DOC_ACL, record_pack(c->arena, &n->acl->base));
 }
 
 static int read_lock(struct s3_call *c, struct creation *n)
@@ -354,7 +349,7 @@ int s3_create_bucket(struct s3_call *c)
 /* --- HeadBucket, GetBucketLocation, DeleteBucket. --- */
 
 /* The counts are those that Ceph's gateway gives, when asked for as it is. */
-WAITS static int head_in(struct s3_call *c, struct container *container, void *arg)
+int s3_head_bucket(struct s3_call *c, struct container *container, void *arg)
 {
     struct shard_stats stats = { 0 };
     bool               counts = slice_equal(s3_query(c, "read-stats"), SLICE("true"));
@@ -366,22 +361,16 @@ WAITS static int head_in(struct s3_call *c, struct container *container, void *a
     s3_begin(c, 200);
     http_reply_header(c->rq, "x-amz-bucket-region", s3_region(c));
     if (counts) {
-        s3_header_number(c, "x-rgw-object-count", stats.count);
-        s3_header_number(c, "x-rgw-bytes-used", stats.bytes);
+        http_reply_number(c->rq, "x-rgw-object-count", stats.count);
+        http_reply_number(c->rq, "x-rgw-bytes-used", stats.bytes);
     }
     http_reply_empty(c->rq);
     return 0;
 }
 
-int s3_head_bucket(struct s3_call *c)
-{
-    return s3_with_bucket(c, head_in, NULL);
-}
-
-WAITS static int location_in(struct s3_call *c, struct container *container, void *arg)
+int s3_get_bucket_location(struct s3_call *c, struct container *container, void *arg)
 {
     struct text xml = { .limit = S3_REPLY_MAX };
-    int         rc;
 
     (void)container;
     (void)arg;
@@ -390,17 +379,10 @@ WAITS static int location_in(struct s3_call *c, struct container *container, voi
     if (!slice_equal(s3_region(c), SLICE("us-east-1")))
         xml_escape(&xml, s3_region(c));
     text_lit(&xml, "</LocationConstraint>");
-    rc = s3_reply_xml(c, 200, &xml);
-    text_done(&xml);
-    return rc;
+    return s3_reply_document(c, &xml);
 }
 
-int s3_get_bucket_location(struct s3_call *c)
-{
-    return s3_with_bucket(c, location_in, NULL);
-}
-
-WAITS static int delete_in(struct s3_call *c, struct container *container, void *arg)
+int s3_delete_bucket(struct s3_call *c, struct container *container, void *arg)
 {
     int rc = container_delete(c->os, container->account, container->name, s3_deadline(c), &c->err);
 
@@ -411,9 +393,4 @@ WAITS static int delete_in(struct s3_call *c, struct container *container, void 
         return rc;
     s3_log_bucket_deleted(c, container);
     return s3_reply_empty(c, 204);
-}
-
-int s3_delete_bucket(struct s3_call *c)
-{
-    return s3_with_bucket(c, delete_in, NULL);
 }

@@ -35,7 +35,6 @@ WAITS static int get_in(struct s3_call *c, struct container *container, void *ar
     const struct document *d = arg;
     struct slice           value = container_document(container, d->name);
     struct text            xml = { .limit = S3_REPLY_MAX };
-    int                    rc;
 
     if (value.size == 0)
         return s3_error(c, d->missing);
@@ -44,9 +43,7 @@ WAITS static int get_in(struct s3_call *c, struct container *container, void *ar
     if (d->json)
         return s3_reply_json(c, 200, value);
     text_add(&xml, value);
-    rc = s3_reply_xml(c, 200, &xml);
-    text_done(&xml);
-    return rc;
+    return s3_reply_document(c, &xml);
 }
 
 int config_body(struct s3_call *c, struct config_body *body, size_t limit)

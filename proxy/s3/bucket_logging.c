@@ -54,8 +54,8 @@ static int check_target(struct s3_call *c, const struct container *container, co
     uint64_t          now = (uint64_t)(env_wall(c->rq->env) / NS_PER_US);
     struct slice      account = arena_dup(c->arena, target->account), name = arena_dup(c->arena, target->name), key;
 
-    settings->account = s3_pb_of(account);
-    settings->bucket = s3_pb_of(name);
+    settings->account = pb_data(account);
+    settings->bucket = pb_data(name);
     settings->modified_us = now;
     key = logging_key(c->arena, settings, &source, slice_str(c->s3->region), now, now, 0);
     if (!account.data || !name.data || !key.data)
@@ -74,8 +74,8 @@ static int check_target(struct s3_call *c, const struct container *container, co
                          "Target grants not allowed for bucket owner enforced buckets");
     if (s3_bucket_block(target).block_acls && s3_acl_is_public(settings->grants))
         return s3_errorf(c, S3_ACCESS_DENIED, "The target bucket blocks public ACLs.");
-    settings->grants->owner = s3_pb_of(arena_dup(c->arena, owner.id));
-    settings->grants->owner_name = s3_pb_of(arena_dup(c->arena, owner.name));
+    settings->grants->owner = pb_data(arena_dup(c->arena, owner.id));
+    settings->grants->owner_name = pb_data(arena_dup(c->arena, owner.name));
     return 0;
 }
 
@@ -95,27 +95,19 @@ WAITS static int find_target(struct s3_call *c, const struct container *containe
 
 WAITS static int store(struct s3_call *c, struct container *container, const Rs__LogSettings *settings)
 {
-    size_t   size = settings ? rs__log_settings__get_packed_size(settings) : 0;
-    uint8_t *packed = arena_alloc(c->arena, size + 1);
+    struct slice packed = settings ? record_pack(c->arena, &settings->base) : SLICE("");
 
-    if (!packed)
-        return -ENOMEM;
-    if (settings)
-        rs__log_settings__pack(settings, packed);
-    return config_store_document(c, container, S3_DOC_LOGGING, slice_of(packed, size));
+    return packed.data ? config_store_document(c, container, S3_DOC_LOGGING, packed) : -ENOMEM;
 }
 
 WAITS static int reply_flushed(struct s3_call *c, const char *root, struct slice key)
 {
     struct text xml = { .limit = S3_REPLY_MAX };
-    int         rc;
 
     xml_begin(&xml, root);
     xml_leaf(&xml, "FlushedLoggingObject", key);
     xml_close(&xml, root);
-    rc = s3_reply_xml(c, 200, &xml);
-    text_done(&xml);
-    return rc;
+    return s3_reply_document(c, &xml);
 }
 
 /* What was gathered until now is written; what fails is tried again in the background. */

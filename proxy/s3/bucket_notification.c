@@ -1,12 +1,11 @@
 /* PutBucketNotificationConfiguration and GetBucketNotificationConfiguration. */
-#include "proxy/aws/xml.h"
 #include "proxy/s3/config.h"
 #include "proxy/s3/notifier.h"
 #include "proxy/s3/notify.h"
 
 enum { NOTIFICATION_BYTES_MAX = 256 * 1024 };
 
-WAITS static int get_in(struct s3_call *c, struct container *container, void *arg)
+int s3_get_bucket_notification(struct s3_call *c, struct container *container, void *arg)
 {
     struct text xml = {.limit = S3_REPLY_MAX};
     const Rs__EventRules *rules = record_unpack(c->arena, &rs__event_rules__descriptor,
@@ -16,14 +15,7 @@ WAITS static int get_in(struct s3_call *c, struct container *container, void *ar
     if (!rules)
         return -ENOMEM;
     notify_write(&xml, rules);
-    int rc = s3_reply_xml(c, 200, &xml);
-    text_done(&xml);
-    return rc;
-}
-
-int s3_get_bucket_notification(struct s3_call *c)
-{
-    return s3_with_bucket(c, get_in, NULL);
+    return s3_reply_document(c, &xml);
 }
 
 /* A target that is reserved for other projects looks like none. */
@@ -43,7 +35,7 @@ static int check_targets(struct s3_call *c, const struct container *container, c
     return 0;
 }
 
-WAITS static int put_in(struct s3_call *c, struct container *container, void *arg)
+int s3_put_bucket_notification(struct s3_call *c, struct container *container, void *arg)
 {
     struct config_body *body = arg;
     Rs__EventRules *rules;
@@ -62,11 +54,4 @@ WAITS static int put_in(struct s3_call *c, struct container *container, void *ar
         return -ENOMEM;
     rc = config_store_document(c, container, EVENT_RULES_DOCUMENT, packed);
     return rc ? rc : s3_reply_empty(c, 200);
-}
-
-int s3_put_bucket_notification(struct s3_call *c)
-{
-    struct config_body body = {0};
-
-    return s3_with_bucket(c, put_in, &body);
 }

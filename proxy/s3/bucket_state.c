@@ -7,31 +7,18 @@
 
 enum { STATE_DOCUMENT_MAX = 64 * 1024 };
 
-WAITS static int reply_text(struct s3_call *c, struct text *xml)
-{
-    int rc = s3_reply_xml(c, 200, xml);
-
-    text_done(xml);
-    return rc;
-}
-
 /* --- Versioning. --- */
 
-WAITS static int get_versioning_in(struct s3_call *c, struct container *container, void *arg)
+int s3_get_bucket_versioning(struct s3_call *c, struct container *container, void *arg)
 {
     struct text xml = { .limit = S3_REPLY_MAX };
 
     (void)arg;
     docs_versioning_write(&xml, (enum versioning)container->config->versioning);
-    return reply_text(c, &xml);
+    return s3_reply_document(c, &xml);
 }
 
-int s3_get_bucket_versioning(struct s3_call *c)
-{
-    return s3_with_bucket(c, get_versioning_in, NULL);
-}
-
-WAITS static int put_versioning_in(struct s3_call *c, struct container *container, void *arg)
+int s3_put_bucket_versioning(struct s3_call *c, struct container *container, void *arg)
 {
     struct config_changes changes = { .versioning = NULL };
     enum versioning       wanted;
@@ -49,16 +36,9 @@ WAITS static int put_versioning_in(struct s3_call *c, struct container *containe
     return rc ? rc : s3_reply_empty(c, 200);
 }
 
-int s3_put_bucket_versioning(struct s3_call *c)
-{
-    struct config_body body = { .read = false };
-
-    return s3_with_bucket(c, put_versioning_in, &body);
-}
-
 /* --- Object lock. --- */
 
-WAITS static int get_lock_in(struct s3_call *c, struct container *container, void *arg)
+int s3_get_object_lock_config(struct s3_call *c, struct container *container, void *arg)
 {
     const Rs__ContainerConfig *config = container->config;
     struct lock_config         lock = { .mode = (enum object_lock_mode)config->lock_mode, .days = config->lock_days,
@@ -69,15 +49,10 @@ WAITS static int get_lock_in(struct s3_call *c, struct container *container, voi
     if (!config->lock)
         return s3_error(c, S3_OBJECT_LOCK_NOT_FOUND);
     docs_lock_write(&xml, &lock);
-    return reply_text(c, &xml);
+    return s3_reply_document(c, &xml);
 }
 
-int s3_get_object_lock_config(struct s3_call *c)
-{
-    return s3_with_bucket(c, get_lock_in, NULL);
-}
-
-WAITS static int put_lock_in(struct s3_call *c, struct container *container, void *arg)
+int s3_put_object_lock_config(struct s3_call *c, struct container *container, void *arg)
 {
     struct config_changes changes = { .lock = NULL };
     struct lock_config    lock;
@@ -95,16 +70,9 @@ WAITS static int put_lock_in(struct s3_call *c, struct container *container, voi
     return rc ? rc : s3_reply_empty(c, 200);
 }
 
-int s3_put_object_lock_config(struct s3_call *c)
-{
-    struct config_body body = { .read = false };
-
-    return s3_with_bucket(c, put_lock_in, &body);
-}
-
 /* --- ACL of the bucket. --- */
 
-WAITS static int get_acl_in(struct s3_call *c, struct container *container, void *arg)
+int s3_get_bucket_acl(struct s3_call *c, struct container *container, void *arg)
 {
     struct text xml = { .limit = S3_REPLY_MAX };
     Rs__Acl    *acl = s3_bucket_acl(c, container);
@@ -113,12 +81,7 @@ WAITS static int get_acl_in(struct s3_call *c, struct container *container, void
     if (!acl)
         return -ENOMEM;
     s3_acl_write(&xml, acl);
-    return reply_text(c, &xml);
-}
-
-int s3_get_bucket_acl(struct s3_call *c)
-{
-    return s3_with_bucket(c, get_acl_in, NULL);
+    return s3_reply_document(c, &xml);
 }
 
 int config_new_acl(struct s3_call *c, const struct container *container, struct slice document, bool of_bucket,
@@ -151,38 +114,25 @@ int config_new_acl(struct s3_call *c, const struct container *container, struct 
     return 0;
 }
 
-WAITS static int put_acl_in(struct s3_call *c, struct container *container, void *arg)
+int s3_put_bucket_acl(struct s3_call *c, struct container *container, void *arg)
 {
     struct config_body *body = arg;
     struct acl_person   owner = s3_person(c, s3_project_of(container));
     Rs__Acl            *acl;
-    uint8_t            *packed;
-    size_t              size;
     int                 rc = config_body(c, body, STATE_DOCUMENT_MAX);
 
     if (rc == 0)
         rc = config_new_acl(c, container, body->bytes, true, &owner, &acl);
     if (rc)
         return rc;
-    size = rs__acl__get_packed_size(acl);
-    packed = arena_alloc(c->arena, size + 1);
-    if (!packed)
-        return -ENOMEM;
-    rs__acl__pack(acl, packed);
-    rc = config_store_document(c, container, S3_DOC_ACL, slice_of(packed, size));
+    struct slice packed = record_pack(c->arena, &acl->base);
+    rc = packed.data ? config_store_document(c, container, S3_DOC_ACL, packed) : -ENOMEM;
     return rc ? rc : s3_reply_empty(c, 200);
-}
-
-int s3_put_bucket_acl(struct s3_call *c)
-{
-    struct config_body body = { .read = false };
-
-    return s3_with_bucket(c, put_acl_in, &body);
 }
 
 /* --- Is the bucket public? --- */
 
-WAITS static int get_status_in(struct s3_call *c, struct container *container, void *arg)
+int s3_get_bucket_policy_status(struct s3_call *c, struct container *container, void *arg)
 {
     struct slice   document = container_document(container, S3_DOC_POLICY);
     const Rs__Acl *acl = s3_bucket_acl(c, container);
@@ -206,17 +156,12 @@ WAITS static int get_status_in(struct s3_call *c, struct container *container, v
     xml_begin(&xml, "PolicyStatus");
     xml_leaf_bool(&xml, "IsPublic", is_public);
     xml_close(&xml, "PolicyStatus");
-    return reply_text(c, &xml);
-}
-
-int s3_get_bucket_policy_status(struct s3_call *c)
-{
-    return s3_with_bucket(c, get_status_in, NULL);
+    return s3_reply_document(c, &xml);
 }
 
 /* --- Who pays: always the owner. --- */
 
-WAITS static int get_payment_in(struct s3_call *c, struct container *container, void *arg)
+int s3_get_request_payment(struct s3_call *c, struct container *container, void *arg)
 {
     struct text xml = { .limit = S3_REPLY_MAX };
 
@@ -225,15 +170,10 @@ WAITS static int get_payment_in(struct s3_call *c, struct container *container, 
     xml_begin(&xml, "RequestPaymentConfiguration");
     xml_leaf(&xml, "Payer", SLICE("BucketOwner"));
     xml_close(&xml, "RequestPaymentConfiguration");
-    return reply_text(c, &xml);
+    return s3_reply_document(c, &xml);
 }
 
-int s3_get_request_payment(struct s3_call *c)
-{
-    return s3_with_bucket(c, get_payment_in, NULL);
-}
-
-WAITS static int put_payment_in(struct s3_call *c, struct container *container, void *arg)
+int s3_put_request_payment(struct s3_call *c, struct container *container, void *arg)
 {
     struct xml_node *root;
     struct slice     payer;
@@ -248,11 +188,4 @@ WAITS static int put_payment_in(struct s3_call *c, struct container *container, 
     if (slice_equal(payer, SLICE("Requester")))
         return s3_errorf(c, S3_NOT_IMPLEMENTED, "Requests that the requester pays are not implemented.");
     return slice_equal(payer, SLICE("BucketOwner")) ? s3_reply_empty(c, 200) : s3_error(c, S3_MALFORMED_XML);
-}
-
-int s3_put_request_payment(struct s3_call *c)
-{
-    struct config_body body = { .read = false };
-
-    return s3_with_bucket(c, put_payment_in, &body);
 }

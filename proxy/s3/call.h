@@ -34,6 +34,7 @@ enum s3_level { S3_SERVICE, S3_BUCKET, S3_OBJECT };
 
 struct s3_call;
 typedef WAITS int (*s3_fn)(struct s3_call *c);
+typedef WAITS int (*s3_bucket_fn)(struct s3_call *c, struct container *container, void *arg);
 
 /* One operation. The rows of a method and level are tried in order: 'query' (a parameter of that name is there) and
  * 'header' must match when they are given. */
@@ -43,13 +44,13 @@ struct s3_operation {
     const char    *method;
     const char    *query, *header;       /* NULL: none. */
     enum s3_action action, with_version; /* What it needs; what it needs when a versionId is given. */
-    s3_fn          fn;                   /* NULL: 501 NotImplemented. */
+    s3_fn          fn;                   /* Neither this nor the next: 501 NotImplemented. */
+    s3_bucket_fn   in_bucket;            /* Run by s3_with_bucket(), with a struct config_body. */
 };
 extern const struct s3_operation s3_operations[];
 extern const size_t              s3_operation_count;
 
 struct s3_body;                          /* body.h */
-struct s3_auth;
 struct s3_keepalive;                     /* keepalive.h */
 struct s3_logged;                        /* log_call.h */
 
@@ -99,10 +100,6 @@ static inline int64_t s3_body_deadline(const struct s3_call *c)
     return env_now(c->rq->env) + S3_BODY_TIMEOUT_S * NS_PER_S;
 }
 static inline struct slice s3_pb(ProtobufCBinaryData d) { return slice_of(d.data, d.len); }
-static inline ProtobufCBinaryData s3_pb_of(struct slice s)
-{
-    return (ProtobufCBinaryData) { .len = s.size, .data = (uint8_t *)(uintptr_t)s.data };
-}
 static inline struct slice s3_header(const struct s3_call *c, const char *name) { return http_header(c->rq, name); }
 static inline struct slice s3_query(const struct s3_call *c, const char *name) { return http_query(c->rq, name); }
 
@@ -127,8 +124,8 @@ void s3_begin(struct s3_call *c, int status);
 WAITS int s3_reply_empty(struct s3_call *c, int status);             /* The whole reply. */
 /* The whole reply: a document begun by xml_begin(). Frees nothing. -ENOMEM when the text failed. */
 WAITS int s3_reply_xml(struct s3_call *c, int status, const struct text *xml);
+WAITS int s3_reply_document(struct s3_call *c, struct text *xml);    /* The same with 200; frees the text. */
 WAITS int s3_reply_json(struct s3_call *c, int status, struct slice json);
-void s3_header_number(struct s3_call *c, const char *name, uint64_t n);
 void s3_header_date(struct s3_call *c, const char *name, uint64_t us);  /* IMF-fixdate, whole seconds (cut). */
 void s3_header_etag(struct s3_call *c, const Rs__ObjectMeta *meta);
 /* "x-amz-version-id" when the container is or was versioned. */
@@ -141,7 +138,6 @@ struct slice s3_etag(struct s3_call *c, const Rs__ObjectMeta *meta);
 int s3_identify(struct s3_call *c);
 /* Becomes this user, for as long as the call lasts (a form is signed inside its body). -ENOMEM. */
 int s3_become(struct s3_call *c, const struct identity_context *who);
-struct s3_auth_options;
 struct s3_auth_options s3_auth_options(struct s3_call *c);
 
 /* --- Bodies (who.c, over body.h). --- */
@@ -180,7 +176,6 @@ WAITS int s3_bucket_find(struct s3_call *c, struct slice name, bool fresh, struc
 WAITS int s3_bucket_again(struct s3_call *c, const struct s3_need *need, struct container **container);
 /* Runs 'fn' with the call's bucket, authorised; after -E_STALE again with the bucket as it is then. 'fn' must not
  * have replied when it returns that. */
-typedef WAITS int (*s3_bucket_fn)(struct s3_call *c, struct container *container, void *arg);
 WAITS int s3_with_bucket(struct s3_call *c, s3_bucket_fn fn, void *arg);
 /* To be asked by every operation on an object once it read it (its ACL and tags may decide): 0 or S3_ACCESS_DENIED.
  * Costs nothing unless c->ask_object. */
@@ -236,9 +231,9 @@ WAITS void s3_log_bucket_deleted(struct s3_call *c, const struct container *cont
 /* --- Operations: the dialect's core. --- */
 WAITS int s3_list_buckets(struct s3_call *c);
 WAITS int s3_create_bucket(struct s3_call *c);
-WAITS int s3_head_bucket(struct s3_call *c);
-WAITS int s3_delete_bucket(struct s3_call *c);
-WAITS int s3_get_bucket_location(struct s3_call *c);
+WAITS int s3_head_bucket(struct s3_call *c, struct container *container, void *arg);
+WAITS int s3_delete_bucket(struct s3_call *c, struct container *container, void *arg);
+WAITS int s3_get_bucket_location(struct s3_call *c, struct container *container, void *arg);
 WAITS int s3_list_objects(struct s3_call *c);                            /* v1 and v2. */
 WAITS int s3_list_versions(struct s3_call *c);
 WAITS int s3_put_object(struct s3_call *c);
@@ -249,26 +244,26 @@ WAITS int s3_copy_object(struct s3_call *c);
 WAITS int s3_get_object_attributes(struct s3_call *c);
 
 /* --- Operations: multipart uploads (multipart.c). --- */
-WAITS int s3_create_upload(struct s3_call *c);
+WAITS int s3_create_upload(struct s3_call *c, struct container *container, void *arg);
 WAITS int s3_upload_part(struct s3_call *c);
 WAITS int s3_upload_part_copy(struct s3_call *c);
-WAITS int s3_list_parts(struct s3_call *c);
-WAITS int s3_list_uploads(struct s3_call *c);
+WAITS int s3_list_parts(struct s3_call *c, struct container *container, void *arg);
+WAITS int s3_list_uploads(struct s3_call *c, struct container *container, void *arg);
 WAITS int s3_complete_upload(struct s3_call *c);
-WAITS int s3_abort_upload(struct s3_call *c);
+WAITS int s3_abort_upload(struct s3_call *c, struct container *container, void *arg);
 
 /* --- Operations: subresources (bucket_config.c, object_config.c, post_object.c). --- */
-WAITS int s3_get_bucket_acl(struct s3_call *c);
-WAITS int s3_put_bucket_acl(struct s3_call *c);
-WAITS int s3_get_bucket_versioning(struct s3_call *c);
-WAITS int s3_put_bucket_versioning(struct s3_call *c);
+WAITS int s3_get_bucket_acl(struct s3_call *c, struct container *container, void *arg);
+WAITS int s3_put_bucket_acl(struct s3_call *c, struct container *container, void *arg);
+WAITS int s3_get_bucket_versioning(struct s3_call *c, struct container *container, void *arg);
+WAITS int s3_put_bucket_versioning(struct s3_call *c, struct container *container, void *arg);
 WAITS int s3_get_bucket_tagging(struct s3_call *c);
 WAITS int s3_put_bucket_tagging(struct s3_call *c);
 WAITS int s3_delete_bucket_tagging(struct s3_call *c);
 WAITS int s3_get_bucket_policy(struct s3_call *c);
 WAITS int s3_put_bucket_policy(struct s3_call *c);
 WAITS int s3_delete_bucket_policy(struct s3_call *c);
-WAITS int s3_get_bucket_policy_status(struct s3_call *c);
+WAITS int s3_get_bucket_policy_status(struct s3_call *c, struct container *container, void *arg);
 WAITS int s3_get_bucket_cors(struct s3_call *c);
 WAITS int s3_put_bucket_cors(struct s3_call *c);
 WAITS int s3_delete_bucket_cors(struct s3_call *c);
@@ -287,20 +282,20 @@ WAITS int s3_delete_bucket_encryption(struct s3_call *c);
 WAITS int s3_get_bucket_logging(struct s3_call *c);
 WAITS int s3_put_bucket_logging(struct s3_call *c);
 WAITS int s3_post_bucket_logging(struct s3_call *c);
-WAITS int s3_get_bucket_notification(struct s3_call *c);
-WAITS int s3_put_bucket_notification(struct s3_call *c);
-WAITS int s3_get_object_lock_config(struct s3_call *c);
-WAITS int s3_put_object_lock_config(struct s3_call *c);
-WAITS int s3_get_request_payment(struct s3_call *c);
-WAITS int s3_put_request_payment(struct s3_call *c);
-WAITS int s3_get_object_acl(struct s3_call *c);
+WAITS int s3_get_bucket_notification(struct s3_call *c, struct container *container, void *arg);
+WAITS int s3_put_bucket_notification(struct s3_call *c, struct container *container, void *arg);
+WAITS int s3_get_object_lock_config(struct s3_call *c, struct container *container, void *arg);
+WAITS int s3_put_object_lock_config(struct s3_call *c, struct container *container, void *arg);
+WAITS int s3_get_request_payment(struct s3_call *c, struct container *container, void *arg);
+WAITS int s3_put_request_payment(struct s3_call *c, struct container *container, void *arg);
+WAITS int s3_get_object_acl(struct s3_call *c, struct container *container, void *arg);
 WAITS int s3_put_object_acl(struct s3_call *c);
-WAITS int s3_get_object_tagging(struct s3_call *c);
+WAITS int s3_get_object_tagging(struct s3_call *c, struct container *container, void *arg);
 WAITS int s3_put_object_tagging(struct s3_call *c);
 WAITS int s3_delete_object_tagging(struct s3_call *c);
-WAITS int s3_get_object_retention(struct s3_call *c);
+WAITS int s3_get_object_retention(struct s3_call *c, struct container *container, void *arg);
 WAITS int s3_put_object_retention(struct s3_call *c);
-WAITS int s3_get_object_legal_hold(struct s3_call *c);
+WAITS int s3_get_object_legal_hold(struct s3_call *c, struct container *container, void *arg);
 WAITS int s3_put_object_legal_hold(struct s3_call *c);
 WAITS int s3_post_object(struct s3_call *c);
 /* CORS. handle.c calls the first for OPTIONS, before any authentication, and the second for any request with an Origin

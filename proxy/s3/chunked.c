@@ -62,15 +62,6 @@ static int parse_line(struct aws_chunks *c, struct error *err)
     return 0;
 }
 
-static struct slice trim(struct slice text)
-{
-    while (text.size && (text.data[0] == ' ' || text.data[0] == '\t'))
-        text = slice_from(text, 1);
-    while (text.size && (text.data[text.size - 1] == ' ' || text.data[text.size - 1] == '\t'))
-        text.size--;
-    return text;
-}
-
 /* One line of trailers, without its end. */
 static int parse_trailer(struct aws_chunks *c, struct slice line, struct error *err)
 {
@@ -86,7 +77,7 @@ static int parse_trailer(struct aws_chunks *c, struct slice line, struct error *
     if (!colon || colon == line.data || c->trailer_signed)
         return s3_fail(err, S3_MALFORMED_TRAILER);
     name = slice_of(line.data, (size_t)(colon - line.data));
-    value = trim(slice_from(line, name.size + 1));
+    value = http_trim(slice_from(line, name.size + 1));
     if (c->sign && name.size == sizeof sign - 1 && strncasecmp((const char *)name.data, sign, name.size) == 0) {
         c->trailer_signed = hex_decode_lower(c->trailer_signature, SHA256_BYTES, value);
         return c->trailer_signed ? 0 : s3_fail(err, S3_MALFORMED_TRAILER);

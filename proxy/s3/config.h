@@ -5,12 +5,6 @@
 #include "proxy/object/event.h"
 #include "proxy/s3/call.h"
 
-/* The requester; both empty when anonymous. */
-struct acl_person config_requester(struct s3_call *c);
-/* How ACLs of a request find people: in identity. */
-struct acl_names  config_names(struct s3_call *c);
-struct acl_headers config_acl_headers(struct s3_call *c);
-
 /* --- Calls. --- */
 /* The request's body, read once though the call may be repeated after -E_STALE. */
 struct config_body {

@@ -14,12 +14,9 @@ static uint32_t stars(struct slice text)
 
 static bool method_known(struct slice method)
 {
-    static const char *const methods[] = { "GET", "PUT", "POST", "DELETE", "HEAD" };
+    static const char *const methods[] = { "GET", "PUT", "POST", "DELETE", "HEAD", NULL };
 
-    for (size_t i = 0; i < sizeof methods / sizeof *methods; i++)
-        if (slice_equal(method, slice_str(methods[i])))
-            return true;
-    return false;
+    return slice_is_one_of(method, methods);
 }
 
 static int read_list(struct arena *arena, const struct xml_node *rule, const char *name, uint32_t stars_max,
@@ -162,12 +159,9 @@ static bool any_fits(const struct cors_list *list, struct slice text, bool fold)
 static bool headers_fit(const struct cors_rule *rule, struct slice rest)
 {
     while (rest.size) {
-        const uint8_t *comma = memchr(rest.data, ',', rest.size);
-        size_t         size = comma ? (size_t)(comma - rest.data) : rest.size;
-        struct slice   name = slice_trim(slice_of(rest.data, size));
+        struct slice name = slice_trim(slice_cut(&rest, ','));
         if (name.size && !any_fits(&rule->headers, name, true))
             return false;
-        rest = slice_from(rest, size + (comma != NULL));
     }
     return true;
 }

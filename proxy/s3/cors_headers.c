@@ -3,7 +3,6 @@
  * What a rule allows is nobody's secret, so a bucket is looked at here without authorisation; access to it is judged
  * as ever. */
 #include "proxy/s3/call.h"
-#include "proxy/aws/compiled.h"
 #include "proxy/s3/cors.h"
 
 /* A preflight carries no credentials, but a presigned URL names a key, and so the name space of its bucket. */

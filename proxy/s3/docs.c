@@ -1,23 +1,13 @@
 /* proxy/s3/docs.c - documents that are settings; see docs.h. */
 #include "proxy/s3/docs.h"
 
-static bool is(struct slice text, const char *name)
-{
-    return slice_equal(text, slice_str(name));
-}
-
-static int malformed(struct error *err)
-{
-    return s3_fail(err, S3_MALFORMED_XML);
-}
-
 /* Reads a document whose root has these children. */
 static int read(struct arena *arena, struct slice document, const char *root, const char *form,
                 struct xml_node **ret_root, struct error *err)
 {
     int rc = xml_parse(arena, document, root, ret_root, err);
 
-    return rc ? rc : xml_fits(*ret_root, form) ? 0 : malformed(err);
+    return rc ? rc : xml_fits(*ret_root, form) ? 0 : s3_fail(err, S3_MALFORMED_XML);
 }
 
 /* --- Versioning. --- */
@@ -32,11 +22,11 @@ int docs_versioning_parse(struct arena *arena, struct slice document, enum versi
         return rc;
     status = xml_word(root, "Status");
     mfa = xml_word(root, "MfaDelete");
-    if (is(mfa, "Enabled"))
+    if (slice_is(mfa, "Enabled"))
         return error_set(err, S3_NOT_IMPLEMENTED, "MfaDelete is not implemented.");
-    if ((mfa.size && !is(mfa, "Disabled")) || (!is(status, "Enabled") && !is(status, "Suspended")))
-        return malformed(err);
-    *ret = is(status, "Enabled") ? VERSIONING_ENABLED : VERSIONING_SUSPENDED;
+    if ((mfa.size && !slice_is(mfa, "Disabled")) || (!slice_is(status, "Enabled") && !slice_is(status, "Suspended")))
+        return s3_fail(err, S3_MALFORMED_XML);
+    *ret = slice_is(status, "Enabled") ? VERSIONING_ENABLED : VERSIONING_SUSPENDED;
     return 0;
 }
 
@@ -50,17 +40,19 @@ void docs_versioning_write(struct text *t, enum versioning versioning)
 
 /* --- Object lock. --- */
 
-bool docs_lock_mode_of(struct slice name, enum object_lock_mode *ret)
+/* "GOVERNANCE", "COMPLIANCE" */
+static bool docs_lock_mode_of(struct slice name, enum object_lock_mode *ret)
 {
-    bool governance = is(name, "GOVERNANCE");
+    bool governance = slice_is(name, "GOVERNANCE");
 
-    if (!governance && !is(name, "COMPLIANCE"))
+    if (!governance && !slice_is(name, "COMPLIANCE"))
         return false;
     *ret = governance ? LOCK_GOVERNANCE : LOCK_COMPLIANCE;
     return true;
 }
 
-const char *docs_lock_mode_name(enum object_lock_mode mode)
+/* NULL for LOCK_NONE. */
+static const char *docs_lock_mode_name(enum object_lock_mode mode)
 {
     return mode == LOCK_GOVERNANCE ? "GOVERNANCE" : mode == LOCK_COMPLIANCE ? "COMPLIANCE" : NULL;
 }
@@ -72,7 +64,7 @@ static int read_period(struct slice text, uint64_t max, uint32_t *ret, struct er
     uint64_t n;
 
     if (!xml_number(negative ? slice_from(text, 1) : text, UINT64_MAX, &n))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     if (negative || n < 1 || n > max)
         return error_set(err, S3_INVALID_RETENTION_PERIOD, "The default retention period must be from 1 to %llu.",
                          (unsigned long long)max);
@@ -90,8 +82,8 @@ int docs_lock_parse(struct arena *arena, struct slice document, struct lock_conf
     rc = read(arena, document, "ObjectLockConfiguration", "ObjectLockEnabled Rule?", &root, err);
     if (rc)
         return rc;
-    if (!is(xml_word(root, "ObjectLockEnabled"), "Enabled"))
-        return malformed(err);
+    if (!slice_is(xml_word(root, "ObjectLockEnabled"), "Enabled"))
+        return s3_fail(err, S3_MALFORMED_XML);
     rule = xml_child(root, "Rule");
     if (!rule) {
         *ret = lock;
@@ -101,7 +93,7 @@ int docs_lock_parse(struct arena *arena, struct slice document, struct lock_conf
     if (!xml_fits(rule, "DefaultRetention") || !xml_fits(retention, "Mode Days? Years?") ||
         !docs_lock_mode_of(xml_word(retention, "Mode"), &lock.mode) ||
         (xml_child(retention, "Days") != NULL) == (xml_child(retention, "Years") != NULL))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     if (xml_child(retention, "Days"))
         rc = read_period(xml_word(retention, "Days"), DOCS_LOCK_DAYS_MAX, &lock.days, err);
     else
@@ -140,7 +132,7 @@ int docs_retention_parse(struct arena *arena, struct slice document, enum object
         return rc;
     if (root->child && (!docs_lock_mode_of(xml_word(root, "Mode"), &mode) ||
                         !time_parse(xml_word(root, "RetainUntilDate"), &until_us)))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     *ret_mode = mode;
     *ret_until_us = until_us;
     return 0;
@@ -167,9 +159,9 @@ int docs_legal_hold_parse(struct arena *arena, struct slice document, bool *ret_
     if (rc)
         return rc;
     status = xml_word(root, "Status");
-    if (!is(status, "ON") && !is(status, "OFF"))
-        return malformed(err);
-    *ret_on = is(status, "ON");
+    if (!slice_is(status, "ON") && !slice_is(status, "OFF"))
+        return s3_fail(err, S3_MALFORMED_XML);
+    *ret_on = slice_is(status, "ON");
     return 0;
 }
 
@@ -203,7 +195,7 @@ int docs_public_access_parse(struct arena *arena, struct slice document, struct 
         return rc;
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
         if (xml_child(root, flags[i].name) && !xml_bool(xml_word(root, flags[i].name), flags[i].to))
-            return malformed(err);
+            return s3_fail(err, S3_MALFORMED_XML);
     *ret = block;
     return 0;
 }
@@ -227,7 +219,7 @@ int docs_ownership_parse(struct arena *arena, struct slice document, enum s3_own
         return rc;
     if (!xml_fits(root->child, "ObjectOwnership") ||
         !s3_ownership_of(xml_word(root->child, "ObjectOwnership"), ret))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     return 0;
 }
 
@@ -257,12 +249,12 @@ int docs_encryption_parse(struct arena *arena, struct slice document, struct doc
     if (!xml_fits(rule, "ApplyServerSideEncryptionByDefault BucketKeyEnabled?") ||
         !xml_fits(apply, "SSEAlgorithm KMSMasterKeyID?") ||
         (xml_child(rule, "BucketKeyEnabled") && !xml_bool(xml_word(rule, "BucketKeyEnabled"), &e.bucket_key)))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     e.algorithm = xml_word(apply, "SSEAlgorithm");
     e.key_id = xml_word(apply, "KMSMasterKeyID");
-    if (!is(e.algorithm, "AES256") && !is(e.algorithm, "aws:kms") && !is(e.algorithm, "aws:kms:dsse"))
-        return malformed(err);
-    if (is(e.algorithm, "AES256") && e.key_id.size)
+    if (!slice_is(e.algorithm, "AES256") && !slice_is(e.algorithm, "aws:kms") && !slice_is(e.algorithm, "aws:kms:dsse"))
+        return s3_fail(err, S3_MALFORMED_XML);
+    if (slice_is(e.algorithm, "AES256") && e.key_id.size)
         return error_set(err, S3_INVALID_ARGUMENT, "A KMS key goes with aws:kms only.");
     /* An id, an alias or an ARN: nothing that XML would escape, as container_encryption() relies on. */
     for (size_t i = 0; i < e.key_id.size; i++)

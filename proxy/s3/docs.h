@@ -31,8 +31,6 @@ void docs_versioning_write(struct text *t, enum versioning versioning);
 /* --- Object lock. S3_INVALID_RETENTION_PERIOD: days or years that are none. --- */
 int  docs_lock_parse(struct arena *arena, struct slice document, struct lock_config *ret, struct error *err);
 void docs_lock_write(struct text *t, const struct lock_config *lock);
-bool docs_lock_mode_of(struct slice name, enum object_lock_mode *ret);   /* "GOVERNANCE", "COMPLIANCE" */
-const char *docs_lock_mode_name(enum object_lock_mode mode);             /* NULL for LOCK_NONE. */
 /* An empty Retention takes the lock away: LOCK_NONE, 0. */
 int  docs_retention_parse(struct arena *arena, struct slice document, enum object_lock_mode *ret_mode,
                           uint64_t *ret_until_us, struct error *err);

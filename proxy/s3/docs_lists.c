@@ -2,11 +2,6 @@
 #include "base/http/http.h"
 #include "proxy/s3/docs.h"
 
-static int malformed(struct error *err)
-{
-    return s3_fail(err, S3_MALFORMED_XML);
-}
-
 /* --- Tags. --- */
 
 struct tags {
@@ -69,7 +64,7 @@ static int tags_of(struct tags *tags, const struct xml_node *node)
 
     for (const struct xml_node *n = xml_child(node, "Tag"); rc == 0 && n; n = xml_again(n))
         rc = xml_fits(n, "Key Value") ? tags_add(tags, xml_child(n, "Key")->text, xml_child(n, "Value")->text)
-                                      : malformed(tags->err);
+                                      : s3_fail(tags->err, S3_MALFORMED_XML);
     return rc;
 }
 
@@ -85,7 +80,7 @@ int docs_tagging_parse(struct arena *arena, struct slice document, size_t count_
     if (rc)
         return rc;
     if (!xml_fits(root, "TagSet") || !xml_fits(root->child, "Tag*"))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     rc = tags_of(&tags, root->child);
     if (rc)
         return rc;
@@ -101,15 +96,8 @@ int docs_tagging_header(struct arena *arena, struct slice header, size_t count_m
     int         rc = tags_init(&tags, arena, count_max, err);
 
     while (rc == 0 && header.size) {
-        const uint8_t *end = memchr(header.data, '&', header.size);
-        size_t         size = end ? (size_t)(end - header.data) : header.size;
-        const uint8_t *equals = memchr(header.data, '=', size);
-        size_t         key_size = equals ? (size_t)(equals - header.data) : size;
-        struct slice   key = slice_of(header.data, key_size), value = SLICE_NONE;
+        struct slice value = slice_cut(&header, '&'), key = slice_cut(&value, '=');
 
-        if (equals)
-            value = slice_of(equals + 1, size - key_size - 1);
-        header = slice_from(header, size + (end != NULL));
         rc = http_unquote(arena, key, true, &key);
         if (rc == 0)
             rc = http_unquote(arena, value, true, &value);
@@ -163,7 +151,7 @@ int docs_create_bucket_parse(struct arena *arena, struct slice document, struct 
     if (xml_child(root, "Location") || xml_child(root, "Bucket"))
         return error_set(err, S3_NOT_IMPLEMENTED, "Directory buckets (the elements Location and Bucket) are not implemented.");
     if (!xml_fits(root, "LocationConstraint? Tags?"))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     rc = tags_of(&tags, xml_child(root, "Tags"));
     if (rc)
         return rc;
@@ -192,7 +180,7 @@ static bool read_date(struct slice text, int64_t *ret_s)
 static int read_item(const struct xml_node *node, struct docs_delete_item *item, struct error *err)
 {
     if (!xml_fits(node, "Key VersionId? ETag? LastModifiedTime? Size?"))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     item->key = xml_child(node, "Key")->text;
     item->version = xml_word(node, "VersionId");
     item->etag = xml_word(node, "ETag");
@@ -200,7 +188,7 @@ static int read_item(const struct xml_node *node, struct docs_delete_item *item,
     item->has_modified = xml_child(node, "LastModifiedTime") != NULL;
     if (item->key.size == 0 || (item->has_size && !xml_number(xml_word(node, "Size"), INT64_MAX, &item->size)) ||
         (item->has_modified && !read_date(xml_word(node, "LastModifiedTime"), &item->modified_s)))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     return 0;
 }
 
@@ -211,13 +199,13 @@ int docs_delete_parse(struct arena *arena, struct slice document, struct docs_de
     int                rc;
 
     if (document.size > DOCS_DELETE_BYTES_MAX)
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     rc = xml_parse(arena, document, "Delete", &root, err);
     if (rc)
         return rc;
     if (!xml_fits(root, "Object+ Quiet?") || xml_count(root, "Object") > DOCS_DELETE_MAX ||
         (xml_child(root, "Quiet") && !xml_bool(xml_word(root, "Quiet"), &d.quiet)))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     d.items = arena_array(arena, struct docs_delete_item, xml_count(root, "Object"));
     if (!d.items)
         return -ENOMEM;
@@ -236,9 +224,9 @@ static int read_part(const struct xml_node *node, struct docs_part *part, struct
 
     if (!xml_fits(node, "PartNumber ETag ChecksumCRC32? ChecksumCRC32C? ChecksumCRC64NVME? ChecksumSHA1? "
                         "ChecksumSHA256?"))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     if (!xml_number(xml_word(node, "PartNumber"), UINT64_MAX, &number))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     if (number < 1 || number > PART_NUMBER_MAX)
         return error_set(err, S3_INVALID_ARGUMENT, "PartNumber must be an integer between 1 and 10000, inclusive");
     part->number = (uint32_t)number;
@@ -251,7 +239,7 @@ static int read_part(const struct xml_node *node, struct docs_part *part, struct
         part->checksum_kind = checksum_kind_of(slice_from(n->name, sizeof "Checksum" - 1));
         part->checksum = slice_trim(n->text);
         if (part->checksum.size == 0)
-            return malformed(err);
+            return s3_fail(err, S3_MALFORMED_XML);
     }
     return 0;
 }
@@ -287,7 +275,7 @@ static int read_parts(struct arena *arena, const struct xml_node *root, struct d
     int               rc = 0;
 
     if (!xml_fits(root, "Part+") || count > PART_NUMBER_MAX)
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     parts = arena_array(arena, struct docs_part, count);
     if (!parts)
         return -ENOMEM;

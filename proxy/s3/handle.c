@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "proxy/aws/auth.h"
 #include "proxy/aws/compiled.h"
+#include "proxy/s3/config.h"
 #include "proxy/s3/keepalive.h"
 #include "proxy/s3/log_call.h"
 #include "proxy/s3/settings.h"
@@ -102,7 +103,7 @@ static int find_op(struct s3_call *c)
             break;
         c->op = &s3_operations[i];
         c->rq->action = c->op->name;
-        return c->op->fn ? 0 : s3_errorf(c, S3_NOT_IMPLEMENTED, "%s (?%s) is not implemented.", c->op->name, c->op->query);
+        return c->op->fn || c->op->in_bucket ? 0 : s3_errorf(c, S3_NOT_IMPLEMENTED, "%s (?%s) is not implemented.", c->op->name, c->op->query);
     }
     return s3_error(c, S3_METHOD_NOT_ALLOWED);
 }
@@ -143,7 +144,10 @@ WAITS static int serve(struct s3_call *c)
         rc = http_admit(c->rq, c->rq->project.size ? c->rq->project : c->bucket);   /* All who are nobody share a bucket's turns. */
     if (rc == 0 && s3_header(c, "Origin").data && c->bucket.size && s3_cors_headers(c) == -ENOMEM)
         return -ENOMEM;   /* Any other failure the operation meets itself. */
-    return rc ? rc : c->op->fn(c);
+    if (rc)
+        return rc;
+    struct config_body body = { .read = false };
+    return c->op->fn ? c->op->fn(c) : s3_with_bucket(c, c->op->in_bucket, &body);
 }
 
 int s3_ready(struct s3 *s3)

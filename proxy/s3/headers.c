@@ -2,16 +2,11 @@
  * conditions. */
 #include <ctype.h>
 #include <stdio.h>
-#include <strings.h>
-#include <time.h>
 
 #include "proxy/s3/body.h"
-#include "proxy/aws/compiled.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/lifecycle.h"
-#include "proxy/s3/lifecycle_work.h"
 #include "proxy/s3/object.h"
-#include "proxy/aws/xml.h"
 
 struct slice s3_kept_header(const Rs__ObjectMeta *meta, const char *lower_name)
 {
@@ -35,8 +30,8 @@ static int add_item(struct s3_call *c, Rs__MetaItem **items, size_t *count, stru
     if (!item)
         return -ENOMEM;
     rs__meta_item__init(item);
-    item->name = s3_pb_of(name);
-    item->value = s3_pb_of(value);
+    item->name = pb_data(name);
+    item->value = pb_data(value);
     items[(*count)++] = item;
     return 0;
 }
@@ -71,7 +66,7 @@ static int add_meta(struct s3_call *c, Rs__ObjectMeta *meta, struct slice name, 
         return add_item(c, meta->meta, &meta->n_meta, name, value);
     struct slice both = slice_str(arena_printf(c->arena, "%.*s,%.*s", (int)before->value.len,
                                                (const char *)before->value.data, SLICE_ARG(value)));
-    before->value = s3_pb_of(both);
+    before->value = pb_data(both);
     return both.data ? 0 : -ENOMEM;
 }
 
@@ -135,7 +130,7 @@ static int storage_class(struct s3_call *c, Rs__ObjectMeta *meta)
 
     if (object_class_policy(c->os, name, &policy))
         return s3_error(c, S3_INVALID_STORAGE_CLASS);
-    meta->storage_class = s3_pb_of(policy ? name : SLICE_NONE);
+    meta->storage_class = pb_data(policy ? name : SLICE_NONE);
     return 0;
 }
 
@@ -198,7 +193,7 @@ int s3_object_owner(struct s3_call *c, const struct container *container, const 
     if (slice_equal(writer, bucket_owner) || ownership == OWNERSHIP_BUCKET_OWNER_ENFORCED ||
         s3_ownership_takes(ownership, headers))
         writer = bucket_owner;
-    meta->owner = s3_pb_of(slice_equal(writer, bucket_owner) ? SLICE_NONE : writer);
+    meta->owner = pb_data(slice_equal(writer, bucket_owner) ? SLICE_NONE : writer);
     meta->acl = NULL;
     if (ownership == OWNERSHIP_BUCKET_OWNER_ENFORCED || !s3_acl_headers_given(headers))
         return 0;
@@ -221,7 +216,7 @@ int s3_object_headers(struct s3_call *c, const struct container *container, Rs__
     struct slice       type = s3_header(c, "Content-Type");
     int                rc = user_meta(c, meta);
 
-    meta->content_type = s3_pb_of(type.size ? type : SLICE("binary/octet-stream"));
+    meta->content_type = pb_data(type.size ? type : SLICE("binary/octet-stream"));
     if (rc == 0)
         rc = kept_headers(c, meta);
     if (rc == 0)
@@ -240,11 +235,8 @@ int s3_object_headers(struct s3_call *c, const struct container *container, Rs__
 static int tags_of(struct s3_call *c, struct slice list, struct slice *tags, uint32_t *count)
 {
     while (list.size) {
-        const uint8_t *comma = memchr(list.data, ',', list.size);
-        struct slice   tag = slice_of(list.data, comma ? (size_t)(comma - list.data) : list.size);
+        struct slice tag = s3_tag_bare(slice_cut(&list, ','));
 
-        list = comma ? slice_from(list, tag.size + 1) : SLICE_NONE;
-        tag = s3_tag_bare(tag);
         if (tag.size == 0)
             continue;
         if (*count == CONDITION_TAGS_MAX)

@@ -6,11 +6,6 @@
 
 static const uint64_t day_us = 86400ull * 1000000;
 
-static bool is(struct slice text, const char *name)
-{
-    return slice_equal(text, slice_str(name));
-}
-
 /* --- Reading. --- */
 
 struct parser {
@@ -243,9 +238,9 @@ static int read_rule(struct parser *p, const struct xml_node *node, struct lifec
     rule->id = xml_word(node, "ID");
     if (rule->id.size > LIFECYCLE_ID_MAX)
         return error_set(p->err, S3_INVALID_ARGUMENT, "ID length should not exceed allowed limit of 255");
-    if (!is(status, "Enabled") && !is(status, "Disabled"))
+    if (!slice_is(status, "Enabled") && !slice_is(status, "Disabled"))
         return malformed(p);
-    rule->enabled = is(status, "Enabled");
+    rule->enabled = slice_is(status, "Enabled");
     rule->tags = arena_array(p->arena, struct lifecycle_tag, LIFECYCLE_TAGS_MAX);
     if (!rule->tags)
         return -ENOMEM;
@@ -419,11 +414,6 @@ void lifecycle_write(struct text *t, const struct lifecycle *l)
 
 /* --- Judging. --- */
 
-static struct slice bytes_of(ProtobufCBinaryData data)
-{
-    return slice_of(data.data, data.len);
-}
-
 static bool selects(const struct lifecycle_rule *rule, const struct lifecycle_subject *s)
 {
     if (!rule->enabled || !slice_starts(s->name, rule->prefix))
@@ -435,8 +425,8 @@ static bool selects(const struct lifecycle_rule *rule, const struct lifecycle_su
     for (uint32_t i = 0; i < rule->tag_count; i++) {
         bool found = false;
         for (size_t k = 0; k < s->tag_count && !found; k++)
-            found = slice_equal(bytes_of(s->tags[k]->name), rule->tags[i].key) &&
-                    slice_equal(bytes_of(s->tags[k]->value), rule->tags[i].value);
+            found = slice_equal(pb_slice(s->tags[k]->name), rule->tags[i].key) &&
+                    slice_equal(pb_slice(s->tags[k]->value), rule->tags[i].value);
         if (!found)
             return false;
     }
@@ -513,9 +503,9 @@ static bool first_deletion(const struct lifecycle *l, const struct lifecycle_sub
 
 enum lifecycle_minimum lifecycle_minimum_of(struct slice text)
 {
-    if (is(text, "all_storage_classes_128K"))
+    if (slice_is(text, "all_storage_classes_128K"))
         return MINIMUM_ALL_CLASSES;
-    return is(text, "varies_by_storage_class") ? MINIMUM_BUT_ARCHIVES : MINIMUM_NONE;
+    return slice_is(text, "varies_by_storage_class") ? MINIMUM_BUT_ARCHIVES : MINIMUM_NONE;
 }
 
 /* A rule's own filter by size overrides the minimum. */
@@ -523,7 +513,7 @@ static bool too_small(const struct lifecycle_subject *s, const struct lifecycle_
 {
     if (s->minimum == MINIMUM_NONE || s->size >= LIFECYCLE_MINIMUM_BYTES || rule->has_greater || rule->has_less)
         return false;
-    return s->minimum == MINIMUM_ALL_CLASSES || !(is(storage_class, "GLACIER") || is(storage_class, "DEEP_ARCHIVE"));
+    return s->minimum == MINIMUM_ALL_CLASSES || !(slice_is(storage_class, "GLACIER") || slice_is(storage_class, "DEEP_ARCHIVE"));
 }
 
 static void last_move(const struct lifecycle *l, const struct lifecycle_subject *s, uint64_t now_us, uint32_t day_s,

@@ -117,7 +117,7 @@ WAITS static int put_streams(const struct delivery *d, struct container *target,
             rc = object_put_bytes(put, text_slice(&s->text), err);
     if (rc == 0)
         rc = object_put_end(put, err);
-    meta.content_type = s3_pb_of(SLICE("text/plain"));
+    meta.content_type = pb_data(SLICE("text/plain"));
     if (rc == 0)
         rc = object_put_commit(put, target, &meta, 0, NULL, d->deadline, err);
     object_put_free(put);
@@ -326,14 +326,11 @@ struct s3_logs *logs_free(struct s3_logs *logs)
 static bool place_of(struct s3_logs *logs, const Rs__LogSettings *settings, const struct log_source *source, uint64_t event_us,
                      struct arena *arena, struct log_place *ret)
 {
-    uint8_t *packed = arena_alloc(arena, rs__log_settings__get_packed_size(settings) + 1);
-
     *ret = (struct log_place) { .target = logging_target(arena, settings, source, event_us), .source = source,
                                 .event_us = event_us };
     ret->due = env_now(logs->env) + (settings->roll_s ? settings->roll_s : logs->roll_s) * NS_PER_S;
-    if (packed)
-        ret->settings = slice_of(packed, rs__log_settings__pack(settings, packed));
-    return packed && ret->target.data;
+    ret->settings = record_pack(arena, &settings->base);
+    return ret->settings.data && ret->target.data;
 }
 
 void logs_add(struct s3_logs *logs, const Rs__LogSettings *settings, const struct log_source *source, uint64_t event_us,

@@ -6,21 +6,11 @@
 
 #include "proxy/s3/call.h"
 
-static bool is(struct slice text, const char *name)
-{
-    return slice_equal(text, slice_str(name));
-}
-
-static int malformed(struct error *err)
-{
-    return s3_fail(err, S3_MALFORMED_XML);
-}
-
 /* Blanks count: it is a part of keys. */
 static ProtobufCBinaryData text_of(const struct xml_node *node, const char *name)
 {
     const struct xml_node *child = xml_child(node, name);
-    return s3_pb_of(child ? child->text : SLICE_NONE);
+    return pb_data(child ? child->text : SLICE_NONE);
 }
 
 /* --- Reading. --- */
@@ -33,14 +23,14 @@ static int read_keys(const struct xml_node *format, Rs__LogSettings *settings, s
     if (!format)
         return 0;
     if (!xml_fits(format, "SimplePrefix? PartitionedPrefix?") || !xml_child(format, "SimplePrefix") == !partitioned)
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     settings->keys = LOGGING_KEYS_SIMPLE;
     if (!partitioned)
         return 0;
     if (!xml_fits(partitioned, "PartitionDateSource?") ||
-        (source.size && !is(source, "EventTime") && !is(source, "DeliveryTime")))
-        return malformed(err);
-    settings->keys = is(source, "DeliveryTime") ? LOGGING_KEYS_BY_DELIVERY : LOGGING_KEYS_BY_EVENT;
+        (source.size && !slice_is(source, "EventTime") && !slice_is(source, "DeliveryTime")))
+        return s3_fail(err, S3_MALFORMED_XML);
+    settings->keys = slice_is(source, "DeliveryTime") ? LOGGING_KEYS_BY_DELIVERY : LOGGING_KEYS_BY_EVENT;
     return 0;
 }
 
@@ -51,18 +41,18 @@ static int read_filter(const struct xml_node *filter, Rs__LogSettings *settings,
     if (!filter)
         return 0;
     if (!xml_fits(filter, "S3Key") || !xml_fits(keys, "FilterRule+"))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     for (const struct xml_node *rule = xml_child(keys, "FilterRule"); rule; rule = xml_again(rule)) {
         struct slice         name = xml_word(rule, "Name");
-        ProtobufCBinaryData *to = is(name, "prefix") ? &settings->only_prefix
-                                : is(name, "suffix") ? &settings->only_suffix : NULL;
+        ProtobufCBinaryData *to = slice_is(name, "prefix") ? &settings->only_prefix
+                                : slice_is(name, "suffix") ? &settings->only_suffix : NULL;
 
         if (!xml_fits(rule, "Name Value"))
-            return malformed(err);
-        if (is(name, "regex"))
+            return s3_fail(err, S3_MALFORMED_XML);
+        if (slice_is(name, "regex"))
             return error_set(err, S3_NOT_IMPLEMENTED, "Filters by regular expressions are not implemented.");
         if (!to || to->len)   /* Unknown, or twice. */
-            return malformed(err);
+            return s3_fail(err, S3_MALFORMED_XML);
         *to = text_of(rule, "Value");
         if (to->len > OBJECT_NAME_MAX)
             return error_set(err, S3_INVALID_ARGUMENT, "A filter's value is longer than any key.");
@@ -78,15 +68,15 @@ static int read_extension(const struct xml_node *enabled, Rs__LogSettings *setti
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         settings->extended |= xml_child(enabled, names[i]) != NULL;
-    if ((xml_child(enabled, "LoggingType") && !is(type, "Standard") && !is(type, "Journal")) ||
+    if ((xml_child(enabled, "LoggingType") && !slice_is(type, "Standard") && !slice_is(type, "Journal")) ||
         (xml_child(enabled, "ObjectRollTime") && !xml_number(xml_word(enabled, "ObjectRollTime"), UINT64_MAX, &roll_s)) ||
         (xml_child(enabled, "RecordsBatchSize") && !xml_number(xml_word(enabled, "RecordsBatchSize"), UINT64_MAX, &batch)))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     if (roll_s > LOGGING_ROLL_S_MAX)
         return error_set(err, S3_INVALID_ARGUMENT, "ObjectRollTime is at most %d seconds.", LOGGING_ROLL_S_MAX);
     if (batch)
         return error_set(err, S3_NOT_IMPLEMENTED, "RecordsBatchSize other than 0 is not implemented.");
-    settings->journal = is(type, "Journal");
+    settings->journal = slice_is(type, "Journal");
     settings->roll_s = (uint32_t)roll_s;
     return read_filter(xml_child(enabled, "Filter"), settings, err);
 }
@@ -109,19 +99,19 @@ int logging_parse(struct arena *arena, struct slice document, const struct acl_n
     if (!xml_fits(root, "LoggingEnabled") ||
         !xml_fits(enabled, "TargetBucket TargetPrefix? TargetGrants? TargetObjectKeyFormat? LoggingType? ObjectRollTime? "
                            "RecordsBatchSize? Filter?"))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     rs__log_settings__init(settings);
-    settings->named = s3_pb_of(xml_word(enabled, "TargetBucket"));
+    settings->named = pb_data(xml_word(enabled, "TargetBucket"));
     settings->prefix = text_of(enabled, "TargetPrefix");
     if (settings->named.len == 0)
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     grants = xml_child(enabled, "TargetGrants");
     if (grants && !xml_fits(grants, "Grant*"))
-        return malformed(err);
+        return s3_fail(err, S3_MALFORMED_XML);
     if (grants && grants->child)
         rc = s3_acl_from_grants(arena, grants, names, &settings->grants, err);
     if (rc == S3_MALFORMED_ACL)
-        rc = malformed(err);
+        rc = s3_fail(err, S3_MALFORMED_XML);
     if (rc == 0)
         rc = read_keys(xml_child(enabled, "TargetObjectKeyFormat"), settings, err);
     if (rc == 0)
@@ -258,8 +248,6 @@ struct slice logging_target(struct arena *arena, const Rs__LogSettings *s, const
                             uint64_t event_us)
 {
     Rs__LogSettings target = RS__LOG_SETTINGS__INIT;
-    size_t          size;
-    uint8_t        *bytes;
 
     target.account = s->account;
     target.bucket = s->bucket;
@@ -268,14 +256,10 @@ struct slice logging_target(struct arena *arena, const Rs__LogSettings *s, const
     target.keys = partitioned(s) ? s->keys : LOGGING_KEYS_SIMPLE;
     target.journal = s->journal;
     if (partitioned(s)) {   /* Fields that are free here: a key names one source, and by event one day. */
-        target.only_prefix = s3_pb_of(source->project);
-        target.only_suffix = s3_pb_of(source->bucket);
+        target.only_prefix = pb_data(source->project);
+        target.only_suffix = pb_data(source->bucket);
     }
     if (s->keys == LOGGING_KEYS_BY_EVENT)
         target.modified_us = event_us / 1000000 / 86400;
-    size = rs__log_settings__get_packed_size(&target);
-    bytes = arena_alloc(arena, size + 1);
-    if (bytes)
-        rs__log_settings__pack(&target, bytes);
-    return slice_of(bytes, bytes ? size : 0);
+    return record_pack(arena, &target.base);
 }

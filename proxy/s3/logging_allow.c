@@ -1,7 +1,6 @@
 /* proxy/s3/logging_allow.c - whether a bucket lets the logs of another one in; see logging.h. */
 #include "proxy/s3/call.h"
 #include "proxy/s3/logging.h"
-#include "proxy/s3/object.h"
 #include "proxy/aws/policy.h"
 
 enum { KEYS = 8, KEYS_OF_SOURCE = 2 };

@@ -1,7 +1,6 @@
 /* proxy/s3/multipart.c - multipart uploads: begin, list, complete, abort. Parts are sent in multipart_part.c. */
 #include "base/hex.h"
 #include "proxy/object/checksum.h"
-#include "proxy/aws/compiled.h"
 #include "proxy/s3/lifecycle.h"
 #include "proxy/s3/multipart.h"
 #include "proxy/s3/object.h"
@@ -102,14 +101,6 @@ static int query_number(struct s3_call *c, const char *name, uint64_t absent, ui
     return 0;
 }
 
-WAITS static int reply_text(struct s3_call *c, struct text *xml)
-{
-    int rc = s3_reply_xml(c, 200, xml);
-
-    text_done(xml);
-    return rc;
-}
-
 /* --- CreateMultipartUpload. --- */
 
 static int checksum_choice(struct s3_call *c, Rs__ObjectMeta *meta)
@@ -158,7 +149,7 @@ static void abort_headers(struct s3_call *c, const struct container *container)
     }
 }
 
-WAITS static int create_in(struct s3_call *c, struct container *container, void *arg)
+int s3_create_upload(struct s3_call *c, struct container *container, void *arg)
 {
     Rs__ObjectMeta *meta = arena_new(c->arena, Rs__ObjectMeta);
     Rs__Upload      upload = RS__UPLOAD__INIT;
@@ -179,8 +170,8 @@ WAITS static int create_in(struct s3_call *c, struct container *container, void 
         return rc;
     upload.meta = meta;
     if (c->who) {
-        upload.initiator = s3_pb_of(slice_str(c->who->project_id));
-        upload.initiator_name = s3_pb_of(slice_str(c->who->project_name));
+        upload.initiator = pb_data(slice_str(c->who->project_id));
+        upload.initiator_name = pb_data(slice_str(c->who->project_name));
     }
     rc = upload_create(c->os, container, c->key, &upload, s3_deadline(c), c->arena, id, &c->err);
     if (rc)
@@ -206,14 +197,9 @@ WAITS static int create_in(struct s3_call *c, struct container *container, void 
     return rc;
 }
 
-int s3_create_upload(struct s3_call *c)
-{
-    return s3_with_bucket(c, create_in, NULL);
-}
-
 /* --- ListParts. --- */
 
-WAITS static int list_parts_in(struct s3_call *c, struct container *container, void *arg)
+int s3_list_parts(struct s3_call *c, struct container *container, void *arg)
 {
     uint8_t           id[UPLOAD_ID_BYTES];
     uint64_t          after, limit;
@@ -263,12 +249,7 @@ WAITS static int list_parts_in(struct s3_call *c, struct container *container, v
         xml_close(&xml, "Part");
     }
     xml_close(&xml, "ListPartsResult");
-    return reply_text(c, &xml);
-}
-
-int s3_list_parts(struct s3_call *c)
-{
-    return s3_with_bucket(c, list_parts_in, NULL);
+    return s3_reply_document(c, &xml);
 }
 
 /* --- ListMultipartUploads. --- */
@@ -325,7 +306,7 @@ static void uploads_head(struct s3_call *c, struct text *xml, const struct uploa
     xml_leaf_bool(xml, "IsTruncated", more);
 }
 
-WAITS static int list_uploads_in(struct s3_call *c, struct container *container, void *arg)
+int s3_list_uploads(struct s3_call *c, struct container *container, void *arg)
 {
     struct uploads_query q;
     struct upload_item  *items = NULL;
@@ -361,17 +342,12 @@ WAITS static int list_uploads_in(struct s3_call *c, struct container *container,
         xml_close(&xml, "CommonPrefixes");
     }
     xml_close(&xml, "ListMultipartUploadsResult");
-    return reply_text(c, &xml);
-}
-
-int s3_list_uploads(struct s3_call *c)
-{
-    return s3_with_bucket(c, list_uploads_in, NULL);
+    return s3_reply_document(c, &xml);
 }
 
 /* --- AbortMultipartUpload. --- */
 
-WAITS static int abort_in(struct s3_call *c, struct container *container, void *arg)
+int s3_abort_upload(struct s3_call *c, struct container *container, void *arg)
 {
     uint8_t id[UPLOAD_ID_BYTES];
     int     rc = upload_id_parse(c, id);
@@ -380,9 +356,4 @@ WAITS static int abort_in(struct s3_call *c, struct container *container, void *
     if (rc == 0)
         rc = upload_code(c, upload_abort(c->os, container, c->key, id, s3_deadline(c), &c->err));
     return rc ? rc : s3_reply_empty(c, 204);
-}
-
-int s3_abort_upload(struct s3_call *c)
-{
-    return s3_with_bucket(c, abort_in, NULL);
 }

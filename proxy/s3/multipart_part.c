@@ -59,10 +59,10 @@ WAITS static int part_commit(struct s3_call *c, struct container *container, str
 
     if (!p->ended) {
         rs__part__init(&p->part);
-        p->part.etag = s3_pb_of(slice_of(object_put_md5(p->put), 16));
+        p->part.etag = pb_data(slice_of(object_put_md5(p->put), 16));
         p->part.size = object_put_size(p->put);
         p->part.checksum_kind = checksum.size ? p->kind : CHECKSUM_NONE;
-        p->part.checksum = s3_pb_of(checksum);
+        p->part.checksum = pb_data(checksum);
         p->ended = true;
     }
     rc = upload_put_commit(p->put, container, &p->part, s3_deadline(c), &c->err);

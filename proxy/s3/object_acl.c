@@ -1,11 +1,9 @@
 /* proxy/s3/object_acl.c - the ACL of an object. */
 #include "proxy/s3/config.h"
-#include "proxy/s3/object.h"
-#include "proxy/aws/xml.h"
 
 enum { ACL_DOCUMENT_MAX = 256 * 1024 };
 
-WAITS static int get_acl_in(struct s3_call *c, struct container *container, void *arg)
+int s3_get_object_acl(struct s3_call *c, struct container *container, void *arg)
 {
     struct object  object;
     const Rs__Acl *acl;
@@ -27,11 +25,6 @@ WAITS static int get_acl_in(struct s3_call *c, struct container *container, void
     }
     text_done(&xml);
     return rc;
-}
-
-int s3_get_object_acl(struct s3_call *c)
-{
-    return s3_with_bucket(c, get_acl_in, NULL);
 }
 
 struct acl_put {

@@ -94,7 +94,7 @@ static int compare_tags(const void *a, const void *b)
     return slice_compare(s3_pb(one->name), s3_pb(two->name));
 }
 
-WAITS static int get_tagging_in(struct s3_call *c, struct container *container, void *arg)
+int s3_get_object_tagging(struct s3_call *c, struct container *container, void *arg)
 {
     struct object object;
     struct text   xml = { .limit = S3_REPLY_MAX };
@@ -108,11 +108,6 @@ WAITS static int get_tagging_in(struct s3_call *c, struct container *container, 
         qsort(object.meta->tags, object.meta->n_tags, sizeof *object.meta->tags, compare_tags);
     docs_tagging_write(&xml, object.meta->tags, object.meta->n_tags);
     return reply_document(c, container, object.meta, &xml);
-}
-
-int s3_get_object_tagging(struct s3_call *c)
-{
-    return s3_with_bucket(c, get_tagging_in, NULL);
 }
 
 struct tagging {
@@ -179,7 +174,7 @@ static uint64_t wall_us(const struct s3_call *c)
     return (uint64_t)(env_wall(c->rq->env) / NS_PER_US);
 }
 
-WAITS static int get_retention_in(struct s3_call *c, struct container *container, void *arg)
+int s3_get_object_retention(struct s3_call *c, struct container *container, void *arg)
 {
     struct object object;
     struct text   xml = { .limit = S3_REPLY_MAX };
@@ -194,11 +189,6 @@ WAITS static int get_retention_in(struct s3_call *c, struct container *container
         return s3_error(c, S3_NO_SUCH_OBJECT_LOCK_CONFIGURATION);
     docs_retention_write(&xml, (enum object_lock_mode)object.meta->lock_mode, object.meta->retain_until_us);
     return reply_document(c, container, object.meta, &xml);
-}
-
-int s3_get_object_retention(struct s3_call *c)
-{
-    return s3_with_bucket(c, get_retention_in, NULL);
 }
 
 struct retention {
@@ -262,7 +252,7 @@ int s3_put_object_retention(struct s3_call *c)
 
 /* --- Legal hold. --- */
 
-WAITS static int get_hold_in(struct s3_call *c, struct container *container, void *arg)
+int s3_get_object_legal_hold(struct s3_call *c, struct container *container, void *arg)
 {
     struct object object;
     struct text   xml = { .limit = S3_REPLY_MAX };
@@ -275,11 +265,6 @@ WAITS static int get_hold_in(struct s3_call *c, struct container *container, voi
         return rc;
     docs_legal_hold_write(&xml, object.meta->legal_hold);
     return reply_document(c, container, object.meta, &xml);
-}
-
-int s3_get_object_legal_hold(struct s3_call *c)
-{
-    return s3_with_bucket(c, get_hold_in, NULL);
 }
 
 struct hold {

@@ -26,11 +26,8 @@ struct get {
 bool s3_tag_listed(struct slice list, struct slice etag)
 {
     while (list.size) {
-        const uint8_t *comma = memchr(list.data, ',', list.size);
-        struct slice   tag = slice_of(list.data, comma ? (size_t)(comma - list.data) : list.size);
+        struct slice tag = s3_tag_bare(slice_cut(&list, ','));
 
-        list = comma ? slice_from(list, tag.size + 1) : SLICE_NONE;
-        tag = s3_tag_bare(tag);
         if (slice_equal(tag, SLICE("*")) || slice_equal(tag, s3_tag_bare(etag)))
             return true;
     }
@@ -39,10 +36,7 @@ bool s3_tag_listed(struct slice list, struct slice etag)
 
 struct slice s3_tag_bare(struct slice tag)
 {
-    while (tag.size && (tag.data[0] == ' ' || tag.data[0] == '\t'))
-        tag = slice_from(tag, 1);
-    while (tag.size && (tag.data[tag.size - 1] == ' ' || tag.data[tag.size - 1] == '\t'))
-        tag.size--;
+    tag = http_trim(tag);
     if (slice_starts(tag, SLICE("W/")))
         tag = slice_from(tag, 2);
     if (tag.size >= 2 && tag.data[0] == '"' && tag.data[tag.size - 1] == '"')
@@ -101,7 +95,7 @@ static void reply_meta(struct s3_call *c, const Rs__ObjectMeta *meta)
             missing++;   /* It came in a form that headers cannot carry. */
     }
     if (missing)
-        s3_header_number(c, "x-amz-missing-meta", missing);
+        http_reply_number(c->rq, "x-amz-missing-meta", missing);
 }
 
 static void reply_lock(struct s3_call *c, const Rs__ObjectMeta *meta)
@@ -202,9 +196,9 @@ static void object_reply(struct get *g, int status)
     if (meta->storage_class.len)
         http_reply_header(c->rq, "x-amz-storage-class", s3_pb(meta->storage_class));
     if (meta->n_tags)
-        s3_header_number(c, "x-amz-tagging-count", meta->n_tags);
+        http_reply_number(c->rq, "x-amz-tagging-count", meta->n_tags);
     if (g->part_count)
-        s3_header_number(c, "x-amz-mp-parts-count", g->part_count);
+        http_reply_number(c->rq, "x-amz-mp-parts-count", g->part_count);
     if (mode.size == 7 && strncasecmp((const char *)mode.data, "ENABLED", 7) == 0) {
         if (g->part_checksum.size)
             header_checksum(c, meta, g->part_checksum, 0);

@@ -111,7 +111,7 @@ int s3_write_commit(struct s3_write *w)
         if (attempt && (rc = write_again(w)) != 0)
             return rc;
         w->meta.checksum_kind = value.size ? w->kind : CHECKSUM_NONE;
-        w->meta.checksum = s3_pb_of(value);
+        w->meta.checksum = pb_data(value);
         w->meta.checksum_composite = false;
         rc = object_put_commit(w->put, w->container, &w->meta, w->expires_s, &w->condition, s3_deadline(c), &c->err);
     }

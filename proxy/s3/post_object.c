@@ -8,7 +8,6 @@
 #include "proxy/aws/postform.h"
 #include "proxy/s3/config.h"
 #include "proxy/s3/docs.h"
-#include "proxy/s3/object.h"
 #include "proxy/s3/settings.h"
 #include "proxy/s3/write.h"
 #include "proxy/aws/xml.h"

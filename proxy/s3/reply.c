@@ -43,6 +43,14 @@ int s3_reply_xml(struct s3_call *c, int status, const struct text *xml)
     return 0;
 }
 
+int s3_reply_document(struct s3_call *c, struct text *xml)
+{
+    int rc = s3_reply_xml(c, 200, xml);
+
+    text_done(xml);
+    return rc;
+}
+
 int s3_reply_json(struct s3_call *c, int status, struct slice json)
 {
     s3_begin(c, status);
@@ -159,17 +167,6 @@ void s3_reply_error(struct s3_call *c, int code)
 }
 
 /* --- Headers. --- */
-
-void s3_header_number(struct s3_call *c, const char *name, uint64_t n)
-{
-    char  digits[24];
-    char *at = digits + sizeof digits;
-
-    do
-        *--at = (char)('0' + n % 10);
-    while (n /= 10);
-    http_reply_header(c->rq, name, slice_of(at, (size_t)(digits + sizeof digits - at)));
-}
 
 void s3_header_date(struct s3_call *c, const char *name, uint64_t us)
 {

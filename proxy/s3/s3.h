@@ -27,7 +27,6 @@ struct s3 {
     /* "BUCKET.<host>" names a bucket (virtual-host style), for each of these; NULL ends them. "localhost" always does.
      * Each is s3_host_valid(). */
     const char            *hosts[S3_HOSTS_MAX + 1];
-    uint32_t               lifecycle_day_s;        /* Length of a lifecycle rule's day; 0: 86400. Tests shorten it. */
     struct compiled       *compiled;               /* compiled.h; s3_ready() makes it. */
     struct s3_logs        *logs;                   /* log_work.h; borrowed. NULL: no bucket can be logged. */
     struct notifier       *notifier;               /* notifier.h; borrowed. NULL: there are no targets. */

@@ -7,16 +7,6 @@
 
 #define CHECKSUM "x-amz-checksum-"
 
-static bool starts_with(struct slice name, const char *prefix)
-{
-    return name.size >= strlen(prefix) && strncasecmp((const char *)name.data, prefix, strlen(prefix)) == 0;
-}
-
-static bool is_named(struct slice name, const char *text)
-{
-    return name.size == strlen(text) && starts_with(name, text);
-}
-
 static bool is_part_of_signature(struct slice name)
 {
     static const char *const names[] = {"x-amz-algorithm",      "x-amz-credential",    "x-amz-date",
@@ -24,7 +14,7 @@ static bool is_part_of_signature(struct slice name)
                                         "x-amz-security-token", "x-amz-content-sha256"};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        if (is_named(name, names[i]))
+        if (slice_is_nocase(name, names[i]))
             return true;
     return false;
 }
@@ -35,7 +25,7 @@ static bool is_checksum_of_nothing(const struct http_query *setting)
     uint8_t sent[CHECKSUM_BYTES_MAX], empty[CHECKSUM_BYTES_MAX];
     struct checksum checksum;
 
-    if (!starts_with(setting->name, CHECKSUM))
+    if (!slice_starts_nocase(setting->name, slice_str(CHECKSUM)))
         return false;
     enum checksum_kind kind = checksum_kind_of(slice_from(setting->name, strlen(CHECKSUM)));
     if (kind == CHECKSUM_NONE || checksum_parse(kind, setting->value, sent, NULL))
@@ -78,7 +68,8 @@ int s3_hoist_settings(struct s3_call *c)
 {
     for (uint32_t i = 0; i < c->rq->query_count; i++) {
         const struct http_query *q = &c->rq->query[i];
-        if (!starts_with(q->name, "x-amz-") || is_part_of_signature(q->name) || is_checksum_of_nothing(q))
+        if (!slice_starts_nocase(q->name, slice_str("x-amz-")) || is_part_of_signature(q->name) ||
+            is_checksum_of_nothing(q))
             continue;
         int rc = hoist(c, q);
         if (rc)
@@ -99,11 +90,11 @@ static bool is_unsupported(const struct http_header *header)
         /* MinIO's. */
         "x-amz-meta-snowball-auto-extract", "x-minio-"};
 
-    if (is_named(header->name, "x-amz-bucket-namespace"))
-        return !is_named(header->value, "global");
+    if (slice_is_nocase(header->name, "x-amz-bucket-namespace"))
+        return !slice_is_nocase(header->value, "global");
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++)
-        if (starts_with(header->name, prefixes[i]))
-            return !is_named(header->value, "false");
+        if (slice_starts_nocase(header->name, slice_str(prefixes[i])))
+            return !slice_is_nocase(header->value, "false");
     return false;
 }
 
@@ -122,7 +113,7 @@ static bool names_unsupported_checksum(const struct http_header *header)
 {
     struct slice algorithm = header->value;
 
-    if (is_named(header->name, "x-amz-trailer") && starts_with(algorithm, CHECKSUM))
+    if (slice_is_nocase(header->name, "x-amz-trailer") && slice_starts_nocase(algorithm, slice_str(CHECKSUM)))
         algorithm = slice_from(algorithm, strlen(CHECKSUM));
     else if (!is_listed(header->name, "x-amz-sdk-checksum-algorithm x-amz-checksum-algorithm"))
         return false;
@@ -144,7 +135,7 @@ static const char *choices_of(struct slice name)
         {"x-amz-object-annotation-directive", "COPY EXCLUDE"}};
 
     for (size_t i = 0; i < sizeof choices / sizeof choices[0]; i++)
-        if (is_named(name, choices[i][0]))
+        if (slice_is_nocase(name, choices[i][0]))
             return choices[i][1];
     return NULL;
 }
@@ -154,7 +145,7 @@ int s3_check_headers(struct s3_call *c)
     const struct http_request *rq = c->rq;
 
     for (const struct http_header *h = rq->headers; h < rq->headers + rq->header_count; h++) {
-        if (!starts_with(h->name, "x-"))
+        if (!slice_starts_nocase(h->name, slice_str("x-")))
             continue;
         if (is_unsupported(h))
             return s3_errorf(c, S3_NOT_IMPLEMENTED, "The header %.*s is not implemented.",
@@ -206,7 +197,7 @@ int s3_refuse_unsupported(struct s3_call *c)
         if (is_listed(q->name, unsupported))
             return s3_errorf(c, S3_NOT_IMPLEMENTED, "The subresource ?%.*s is not implemented.",
                              SLICE_ARG(q->name));
-        if (!c->key.size && is_named(q->name, "events"))
+        if (!c->key.size && slice_is_nocase(q->name, "events"))
             return s3_errorf(c, S3_NOT_IMPLEMENTED, "MinIO's ListenBucketNotification is not implemented.");
     }
     return s3_check_headers(c);

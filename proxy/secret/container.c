@@ -45,7 +45,7 @@ static int add_secret(struct rest_call *call, Rs__SecretContainer *container, co
 
     name = name ? name : "";
     if (!pair)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     if (!ref || strlen(name) > REST_TEXT_MAX ||
         (name[0] && rest_pair(container->secrets, container->n_secrets, name)))
         return rest_fail(call, 400, "Each of secret_refs has a secret_ref, and a name that no other has.");

@@ -186,7 +186,7 @@ static const struct mirror_kind kinds[BARBICAN_KINDS] = {
     [SECRET] = {"secret/", &rs__secret__descriptor, "project_id", NULL},
     [CONTAINER] = {"container/", &rs__secret_container__descriptor, "project_id", NULL},
 };
-static const struct rest_api api = {
+const struct rest_api barbican_api = {
     .name = "barbican",
     .records = "barbican/",
     .path = "/v1",
@@ -200,11 +200,6 @@ static const struct rest_api api = {
     .fault = fault,
 };
 
-const struct rest_api *barbican_api(void)
-{
-    return &api;
-}
-
 int barbican_start(struct env *env, struct control *control, struct identity *identity, struct kms *kms,
                    struct barbican **ret_barbican, struct error *err)
 {
@@ -213,7 +208,7 @@ int barbican_start(struct env *env, struct control *control, struct identity *id
     if (!barbican)
         return error_set(err, -ENOMEM, "no memory");
     barbican->kms = kms;
-    int rc = rest_start(&barbican->rest, &api, env, control, identity, barbican, err);
+    int rc = rest_start(&barbican->rest, &barbican_api, env, control, identity, barbican, err);
     if (rc)
         barbican_stop(barbican);
     else

@@ -4,8 +4,6 @@
  * object_store:reseller all accounts. SERVICE_<project id> also needs an X-Service-Token with object_store:service. Others go by
  * the container's and the account's lists.
  * Who may not learns nothing about existence: 401 without a valid token, else 403. */
-#include <strings.h>
-
 #include "proxy/swift/account_acl.h"
 #include "proxy/swift/etag.h"
 #include "proxy/swift/tempurl.h"

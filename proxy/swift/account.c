@@ -45,7 +45,7 @@ static void usage_headers(struct call *c, const struct usage *usage)
         for (size_t k = 0; usage->containers[i] && k < 3; k++) {
             char name[POLICY_NAME_MAX + 64];
             snprintf(name, sizeof name, "X-Account-Storage-Policy-%s-%s", p->name, facts[k].name);
-            reply_number(c->rq, name, facts[k].n);
+            http_reply_number(c->rq, name, facts[k].n);
         }
     }
 }
@@ -58,9 +58,9 @@ static void account_headers(struct call *c, int status, const struct account *a,
     http_reply_begin(rq, status);
     if (account_project(c, c->account, &project))
         http_reply_header(rq, "X-Account-Project-Domain-Id", slice_str(project.domain_id));
-    reply_number(rq, "X-Account-Container-Count", a->containers);
-    reply_number(rq, "X-Account-Object-Count", a->objects);
-    reply_number(rq, "X-Account-Bytes-Used", a->bytes);
+    http_reply_number(rq, "X-Account-Container-Count", a->containers);
+    http_reply_number(rq, "X-Account-Object-Count", a->objects);
+    http_reply_number(rq, "X-Account-Bytes-Used", a->bytes);
     if (a->config->created_us) {
         reply_time(rq, "X-Timestamp", a->config->created_us);
         reply_time(rq, "X-Put-Timestamp", a->config->modified_us);
@@ -76,7 +76,7 @@ static void account_headers(struct call *c, int status, const struct account *a,
     if (c->owner && a->config->acl.len)
         http_reply_header(rq, "X-Account-Access-Control", pb_slice(a->config->acl));
     if (a->config->limited)
-        reply_number(rq, "X-Account-Meta-Quota-Bytes", a->config->quota_bytes);
+        http_reply_number(rq, "X-Account-Meta-Quota-Bytes", a->config->quota_bytes);
 }
 
 /* Reads the page in steps and writes its text. */

@@ -1,16 +1,8 @@
 /* proxy/swift/acl.c - see acl.h. */
+#include "base/http/http.h"
 #include "proxy/swift/acl.h"
 
 #include <strings.h>
-
-static struct slice trim(struct slice s)
-{
-    while (s.size && (s.data[0] == ' ' || s.data[0] == '\t'))
-        s = slice_from(s, 1);
-    while (s.size && (s.data[s.size - 1] == ' ' || s.data[s.size - 1] == '\t'))
-        s.size--;
-    return s;
-}
 
 /* The next part before 'mark'; false at the end. */
 static bool next_part(struct slice *rest, char mark, struct slice *ret_part)
@@ -32,14 +24,9 @@ static bool next_part(struct slice *rest, char mark, struct slice *ret_part)
     return true;
 }
 
-static bool same(struct slice a, const char *text)
-{
-    return a.size == strlen(text) && strncasecmp((const char *)a.data, text, a.size) == 0;
-}
-
 static bool is_referrer(struct slice first)
 {
-    return same(first, ".r") || same(first, ".ref") || same(first, ".referer") || same(first, ".referrer");
+    return slice_is_nocase(first, ".r") || slice_is_nocase(first, ".ref") || slice_is_nocase(first, ".referer") || slice_is_nocase(first, ".referrer");
 }
 
 /* One ".r:..." entry, cleaned. */
@@ -49,10 +36,10 @@ static int clean_referrer(struct arena *arena, struct slice raw, struct slice se
 
     if (second.size && second.data[0] == '-') {
         negate = true;
-        second = trim(slice_from(second, 1));
+        second = http_trim(slice_from(second, 1));
     }
     while (second.size && second.data[0] == '*' && !slice_equal(second, SLICE("*")))
-        second = trim(slice_from(second, 1));
+        second = http_trim(slice_from(second, 1));
     if (second.size == 0 || second.data[0] == '-' || slice_equal(second, SLICE("."))) {
         *ret_why = arena_printf(arena, "No host/domain value after referrer designation in ACL: '%.*s'", SLICE_ARG(raw));
         return -E_SYNTAX;
@@ -70,8 +57,8 @@ static int clean_entry(struct arena *arena, struct slice raw, bool write, char *
         *ret = arena_str(arena, raw);
         return *ret ? 0 : -ENOMEM;
     }
-    first = trim(slice_of(raw.data, (size_t)(colon - raw.data)));
-    second = trim(slice_of(colon + 1, raw.size - (size_t)(colon - raw.data) - 1));
+    first = http_trim(slice_of(raw.data, (size_t)(colon - raw.data)));
+    second = http_trim(slice_of(colon + 1, raw.size - (size_t)(colon - raw.data) - 1));
     if (first.size == 0 || first.data[0] != '.') {
         *ret = arena_str(arena, raw);
         return *ret ? 0 : -ENOMEM;
@@ -99,7 +86,7 @@ int acl_clean(struct arena *arena, struct slice header, bool write, struct slice
         return -ENOMEM;
     while (next_part(&rest, ',', &part)) {
         char *entry = NULL;
-        part = trim(part);
+        part = http_trim(part);
         if (part.size == 0)
             continue;
         int rc = clean_entry(arena, part, write, &entry, ret_why);

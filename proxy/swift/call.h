@@ -67,7 +67,6 @@ WAITS void call_reply_status(struct call *c, int status);      /* The whole answ
 WAITS void call_reply_rest(struct call *c, int status);
 void reply_time(struct http_request *rq, const char *name, uint64_t us);            /* "1234567890.12345" */
 void reply_date(struct http_request *rq, const char *name, uint64_t us);            /* Rounded up to a second. */
-void reply_number(struct http_request *rq, const char *name, uint64_t n);
 /* "X-Object-Meta-" + Name-In-Title-Case. */
 void reply_meta(struct http_request *rq, const char *prefix, Rs__MetaItem **items, size_t count);
 /* The same for accounts and containers, whose keys of temporary URLs only owners see. */

@@ -13,8 +13,8 @@ static void container_headers(struct call *c, int status, const struct container
     const Rs__ContainerConfig *config = container->config;
 
     http_reply_begin(rq, status);
-    reply_number(rq, "X-Container-Object-Count", stats->count);
-    reply_number(rq, "X-Container-Bytes-Used", stats->bytes);
+    http_reply_number(rq, "X-Container-Object-Count", stats->count);
+    http_reply_number(rq, "X-Container-Bytes-Used", stats->bytes);
     reply_time(rq, "X-Timestamp", config->created_us);
     reply_time(rq, "X-Put-Timestamp", config->modified_us);
     reply_date(rq, "Last-Modified", config->modified_us);
@@ -270,21 +270,26 @@ static int limit_is_400(struct call *c, int rc)
     return 400;
 }
 
+WAITS static int allowed_changes(struct call *c, struct config_changes *changes)
+{
+    int rc = access_container(c, NULL, SLICE_NONE, ACCESS_CONTAINER_WRITE);
+
+    if (rc == 0)
+        rc = container_changes(c, changes);
+    if (rc == 0)
+        rc = access_settings(c, changes);
+    if (rc == 0)
+        rc = versions_changes(c, changes);
+    return rc ? rc : etag_container_changes(c, changes);
+}
+
 int container_put_call(struct call *c)
 {
     struct config_changes changes;
     const struct policy  *policy;
     bool                  created;
-    int                   rc = access_container(c, NULL, SLICE_NONE, ACCESS_CONTAINER_WRITE);
+    int                   rc = allowed_changes(c, &changes);
 
-    if (rc == 0)
-        rc = container_changes(c, &changes);
-    if (rc == 0)
-        rc = access_settings(c, &changes);
-    if (rc == 0)
-        rc = versions_changes(c, &changes);
-    if (rc == 0)
-        rc = etag_container_changes(c, &changes);
     if (rc == 0)
         rc = policy_of(c, &policy);
     if (rc)
@@ -299,16 +304,8 @@ int container_post_call(struct call *c)
 {
     struct config_changes changes;
     struct container     *container;
-    int                   rc = access_container(c, NULL, SLICE_NONE, ACCESS_CONTAINER_WRITE);
+    int                   rc = allowed_changes(c, &changes);
 
-    if (rc == 0)
-        rc = container_changes(c, &changes);
-    if (rc == 0)
-        rc = access_settings(c, &changes);
-    if (rc == 0)
-        rc = versions_changes(c, &changes);
-    if (rc == 0)
-        rc = etag_container_changes(c, &changes);
     if (rc)
         return rc;
     rc = container_open(c->os, c->account, c->container, false, call_deadline(c), &container, &c->err);

@@ -5,7 +5,6 @@
 #include "proxy/swift/cors.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/symlink.h"
-#include "proxy/swift/versions.h"
 
 struct copy {
     struct slice from_account, from_container, from_object;
@@ -163,7 +162,7 @@ WAITS static void copy_reply(struct call *c, const struct copy *copy, const stru
         http_reply_header(rq, "X-Copied-From-Version-Id", s->version);
     reply_meta(rq, "X-Object-Meta-", u->meta.meta, u->meta.n_meta);
     if (u->expires_s)
-        reply_number(rq, "X-Delete-At", u->expires_s);
+        http_reply_number(rq, "X-Delete-At", u->expires_s);
     call_reply_rest(c, 201);
 }
 

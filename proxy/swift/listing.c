@@ -24,29 +24,11 @@ static int format_of_name(struct slice name, enum list_format *ret)
     return 0;
 }
 
-static struct slice trim(struct slice s)
-{
-    while (s.size && (s.data[0] == ' ' || s.data[0] == '\t'))
-        s = slice_from(s, 1);
-    while (s.size && (s.data[s.size - 1] == ' ' || s.data[s.size - 1] == '\t'))
-        s.size--;
-    return s;
-}
-
-static struct slice cut(struct slice *rest, char mark)
-{
-    const uint8_t *at = rest->size ? memchr(rest->data, mark, rest->size) : NULL;
-    struct slice   part = at ? slice_of(rest->data, (size_t)(at - rest->data)) : *rest;
-
-    *rest = at ? slice_from(*rest, part.size + 1) : SLICE_NONE;
-    return part;
-}
-
 /* "0.8" as thousandths; -1: malformed. */
 static int quality_of(struct slice params)
 {
     while (params.size) {
-        struct slice p = trim(cut(&params, ';'));
+        struct slice p = http_trim(slice_cut(&params, ';'));
         int          q = 0, scale = 1000;
 
         if (p.size < 3 || (p.data[0] | 32) != 'q' || p.data[1] != '=')
@@ -87,7 +69,7 @@ static int format_of_accept(struct slice accept, enum list_format *ret, bool *re
         struct slice rest = accept;
         int          best_fit = 0, q_here = 0;
         while (rest.size) {
-            struct slice item = cut(&rest, ','), params = item, range = trim(cut(&params, ';'));
+            struct slice item = slice_cut(&rest, ','), params = item, range = http_trim(slice_cut(&params, ';'));
             int          q = quality_of(params), f = fit(range, types[t]);
             if (q < 0 || (range.size && !memchr(range.data, '/', range.size)))
                 return -E_SYNTAX;

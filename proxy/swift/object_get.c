@@ -8,7 +8,6 @@
 #include "proxy/swift/etag.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/tempurl.h"
-#include "proxy/swift/versions.h"
 #include "proxy/swift/web.h"
 
 struct sender {
@@ -27,10 +26,8 @@ struct sender {
 static bool tag_listed(struct slice list, struct slice etag)
 {
     while (list.size) {
-        const uint8_t *comma = memchr(list.data, ',', list.size);
-        struct slice   tag = slice_of(list.data, comma ? (size_t)(comma - list.data) : list.size);
+        struct slice tag = slice_cut(&list, ',');
 
-        list = comma ? slice_from(list, tag.size + 1) : SLICE_NONE;
         while (tag.size && tag.data[0] == ' ')
             tag = slice_from(tag, 1);
         while (tag.size && tag.data[tag.size - 1] == ' ')
@@ -162,7 +159,7 @@ static void object_reply(struct sender *sender, int status)
     if (meta->manifest || meta->upload.len)
         http_reply_header(rq, "X-Static-Large-Object", SLICE("True"));
     if (s->object.value->expires_s)
-        reply_number(rq, "X-Delete-At", s->object.value->expires_s);
+        http_reply_number(rq, "X-Delete-At", s->object.value->expires_s);
 }
 
 static void range_header(struct sender *sender)

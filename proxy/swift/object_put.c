@@ -11,10 +11,8 @@
 static int add_tags(struct upload *u, struct slice list, struct slice *tags, uint32_t *count)
 {
     while (list.size) {
-        const uint8_t *comma = memchr(list.data, ',', list.size);
-        struct slice   tag = slice_of(list.data, comma ? (size_t)(comma - list.data) : list.size);
+        struct slice tag = slice_cut(&list, ',');
 
-        list = comma ? slice_from(list, tag.size + 1) : SLICE_NONE;
         while (tag.size && tag.data[0] == ' ')
             tag = slice_from(tag, 1);
         while (tag.size && tag.data[tag.size - 1] == ' ')
@@ -51,7 +49,8 @@ static int upload_condition(struct upload *u)
     return add_tags(u, match, u->condition.match, &u->condition.match_count);
 }
 
-int upload_type(struct upload *u)
+/* Content-Type of the request, or by the name. */
+static int upload_type(struct upload *u)
 {
     struct slice type = http_header(u->c->rq, "Content-Type");
 

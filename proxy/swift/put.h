@@ -29,7 +29,6 @@ WAITS int upload_begin(struct upload *u, uint64_t size);
 int upload_check_etag(struct upload *u);       /* After the last byte: 422 unless they hash to u->etag. */
 WAITS int upload_commit(struct upload *u);     /* Makes it visible. */
 WAITS void upload_close(struct upload *u);
-int upload_type(struct upload *u);             /* Content-Type of the request, or by the name. */
 WAITS int check_no_body(struct call *c, const char *why);   /* 400 with that message if the request has one. */
 
 /* With ?heartbeat=on: answers 202 at once. The outcome then follows in the body, by upload_heartbeat_end(). */

@@ -130,17 +130,6 @@ void reply_date(struct http_request *rq, const char *name, uint64_t us)
     http_reply_header(rq, name, slice_str(date));
 }
 
-void reply_number(struct http_request *rq, const char *name, uint64_t n)
-{
-    char  digits[24];
-    char *at = digits + sizeof digits;
-
-    do
-        *--at = (char)('0' + n % 10);
-    while (n /= 10);
-    http_reply_header(rq, name, slice_of(at, (size_t)(digits + sizeof digits - at)));
-}
-
 static void title(char *to, struct slice lower)
 {
     bool start = true;

@@ -5,9 +5,6 @@
 
 #include "base/base64.h"
 #include "base/json.h"
-#include "proxy/swift/listing.h"
-#include "proxy/swift/symlink.h"
-#include "proxy/swift/versions.h"
 
 enum { MANIFEST_ARENA_MAX = 8 * MANIFEST_BYTES_MAX };
 
@@ -43,7 +40,7 @@ bool slo_range(struct slice range, uint64_t size, uint64_t *ret_first, uint64_t 
     return true;
 }
 
-static struct slice json_slice(struct arena *arena, const json_t *value)
+static struct slice json_copy_text(struct arena *arena, const json_t *value)
 {
     return arena_dup(arena, slice_of(json_string_value(value), json_string_length(value)));
 }
@@ -55,7 +52,7 @@ struct slice_pair {
 /* The path "/container/object"; false when it is none. */
 static bool item_path(struct arena *arena, const json_t *value, struct slice_pair *ret)
 {
-    struct slice   text = json_slice(arena, value);
+    struct slice   text = json_copy_text(arena, value);
     const uint8_t *slash;
 
     while (text.size && text.data[0] == '/')
@@ -149,11 +146,11 @@ static const char *item_parse(struct arena *arena, const json_t *value, bool las
         return "\"etag\" must be a string or null (if provided)";
     if (!item_path(arena, path, &names))
         return "path does not refer to an object. Path must be of the form /container/object.";
-    item->path = json_slice(arena, path);
+    item->path = json_copy_text(arena, path);
     item->container = names.container;
     item->object = names.object;
     if (json_is_string(etag))
-        item->etag = strip_quotes(json_slice(arena, etag));
+        item->etag = strip_quotes(json_copy_text(arena, etag));
     why = item_size(json_object_get(value, "size_bytes"), last, item);
     if (why)
         return why;
@@ -163,7 +160,7 @@ static const char *item_parse(struct arena *arena, const json_t *value, bool las
     if (!json_is_string(range))
         return "invalid range";
     item->ranged = true;
-    item->range = json_slice(arena, range);
+    item->range = json_copy_text(arena, range);
     if (memchr(item->range.data, ',', item->range.size))
         return "multiple ranges (only one allowed)";
     if (!slo_range(item->range, UINT64_MAX, &first, &length))

@@ -2,7 +2,6 @@
  * does, so that they can still be found. */
 #include "proxy/swift/bulk.h"
 #include "proxy/swift/slo.h"
-#include "proxy/swift/symlink.h"
 
 enum { MANIFEST_ARENA_MAX = 64 * 1024 * 1024 };
 

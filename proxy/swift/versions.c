@@ -4,7 +4,7 @@
 #include "proxy/swift/archive.h"
 #include "proxy/swift/symlink.h"
 
-static int bad_request(struct call *c, const char *why)
+int versions_bad_request(struct call *c, const char *why)
 {
     c->why = why;
     return 400;
@@ -21,10 +21,10 @@ int versions_parse(struct call *c)
     if (!text.size)
         return 0;
     if (!c->object.size || http_query(c->rq, "extract-archive").data)
-        return bad_request(c, "version-id applies to single objects only");
+        return versions_bad_request(c, "version-id applies to single objects only");
     if (slice_equal(c->rq->method, SLICE("POST")))
-        return bad_request(c, "POST to a specific version is not allowed");
-    return version_parse(text, &c->version) ? bad_request(c, "Invalid version parameter") : 0;
+        return versions_bad_request(c, "POST to a specific version is not allowed");
+    return version_parse(text, &c->version) ? versions_bad_request(c, "Invalid version parameter") : 0;
 }
 
 int versions_check(struct call *c, const struct container *container, const struct version_ref *version,
@@ -33,7 +33,7 @@ int versions_check(struct call *c, const struct container *container, const stru
     if (!version->given || (version->null_version && container->config->versioning == VERSIONING_OFF))
         return 0;
     if (container->config->versioning == VERSIONING_OFF)
-        return bad_request(c, "version-aware operations require that the container is versioned");
+        return versions_bad_request(c, "version-aware operations require that the container is versioned");
     return access_container(c, NULL, container->account, kind);
 }
 
@@ -76,12 +76,12 @@ int versions_changes(struct call *c, struct config_changes *changes)
         return 403;
     }
     if (archived && versioned)
-        return bad_request(
+        return versions_bad_request(
             c, "Cannot set X-Versions-Location or X-History-Location on a container with object versioning.");
     if (archived && header_true(wanted))
-        return bad_request(c,
-                           "Cannot enable object versioning on a container that is already using the legacy "
-                           "versioned writes feature.");
+        return versions_bad_request(
+            c, "Cannot enable object versioning on a container that is already using the legacy "
+               "versioned writes feature.");
     if (header_true(wanted))
         changes->versioning = &enabled;
     else if (wanted.data && versioned)

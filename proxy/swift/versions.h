@@ -23,5 +23,6 @@ void reply_versioning(struct call *c, const struct container *container);
 
 WAITS int versions_list_call(struct call *c, struct container *container, struct text *ret_json);
 WAITS int versions_restore_call(struct call *c); /* PUT ?version-id */
+int versions_bad_request(struct call *c, const char *why);
 
 #endif

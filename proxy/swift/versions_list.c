@@ -22,12 +22,6 @@ struct scan {
     uint8_t after[OBJECT_NAME_MAX];
 };
 
-static int bad_request(struct call *c, const char *why)
-{
-    c->why = why;
-    return 400;
-}
-
 static int parse_request(struct scan *scan)
 {
     struct call *c = scan->c;
@@ -41,11 +35,12 @@ static int parse_request(struct scan *scan)
     if (list.format == LIST_XML || (list.format == LIST_PLAIN && http_query(c->rq, "format").size))
         return 406;
     if (list.path)
-        return bad_request(c, "path is not supported in a listing of versions: use prefix and delimiter");
+        return versions_bad_request(
+            c, "path is not supported in a listing of versions: use prefix and delimiter");
     if (marker.size && !list.range.after.size)
-        return bad_request(c, "version_marker param requires marker");
+        return versions_bad_request(c, "version_marker param requires marker");
     if (version_parse(marker, &version))
-        return bad_request(c, "invalid version_marker param");
+        return versions_bad_request(c, "invalid version_marker param");
     scan->limit = list.limit;
     scan->reverse = list.range.reverse;
     scan->range = (struct version_range){.prefix = list.range.prefix, .delimiter = list.range.delimiter};

@@ -15,7 +15,8 @@ static void writer_and_reader__agree(void **state)
     bytes_put_u16le(&w, 0x0203);
     bytes_put_u32be(&w, 0x04050607);
     bytes_put_u64le(&w, UINT64_C(0x08090a0b0c0d0e0f));
-    bytes_put_slice32(&w, SLICE("abc"));
+    bytes_put_u32le(&w, 3);
+    bytes_put(&w, "abc", 3);
     bytes_put_slice16(&w, SLICE_NONE);
     assert_false(w.failed);
     assert_int_equal(data[1], 3);   /* Little-endian. */

@@ -28,8 +28,8 @@ static void config__sections_keys_values(void **state)
     assert_string_equal(s, "x y");
     assert_int_equal(config_string(config_find(c, "device", "d1"), "path", "", &s, NULL), 0);
     assert_string_equal(s, "/a=b");
-    assert_int_equal(config_size(config_find(c, "device", "d1"), "size", 0, 0, UINT64_MAX, &v, NULL), 0);
-    assert_true(v == UINT64_C(2) << 30);
+    assert_int_equal(config_mib(config_find(c, "device", "d1"), "size", 0, 0, UINT64_MAX, &v, NULL), 0);
+    assert_true(v == 2048);
     assert_int_equal(config_bool(config_section_at(c, 2), "ok", false, &b, NULL), 0);
     assert_true(b);
     assert_int_equal(config_u64(config_find(c, "none", ""), "n", 7, 0, 9, &v, NULL), 0);
@@ -86,7 +86,7 @@ static void config__values_out_of_range_or_malformed(void **state)
     (void)state;
     assert_int_equal(parse("n = 12\ns = 1X\nb = maybe\nbig = 99999999999999999999\n", &c, NULL), 0);
     assert_int_equal(config_u64(config_find(c, "", ""), "n", 0, 0, 11, &v, &err), -E_LIMIT);
-    assert_int_equal(config_size(config_find(c, "", ""), "s", 0, 0, 11, &v, &err), -E_SYNTAX);
+    assert_int_equal(config_mib(config_find(c, "", ""), "s", 0, 0, 11, &v, &err), -E_SYNTAX);
     assert_int_equal(config_u64(config_find(c, "", ""), "big", 0, 0, UINT64_MAX, &v, &err), -E_SYNTAX);
     assert_int_equal(config_bool(config_find(c, "", ""), "b", false, &b, &err), -E_SYNTAX);
     assert_int_equal(v, 5);

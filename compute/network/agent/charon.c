@@ -22,13 +22,6 @@ struct session {
     int rc;      /* Not 0: the daemon no longer answers. */
 };
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-
-    return text ? text : "";
-}
-
 /* False: it failed. A refusal becomes the tunnel's error, if one is given. */
 static bool command(struct session *s, struct tunnel *tunnel, const char *name, json_t *request,
                     json_t **ret_reply)
@@ -61,16 +54,6 @@ static struct tunnel *tunnel_named(const struct session *s, const char *name)
 
 /* --- Configuration. --- */
 
-static bool has_text(const json_t *array, const char *text)
-{
-    for (size_t i = 0; i < json_array_size(array); i++) {
-        const char *one = json_string_value(json_array_get(array, i));
-        if (one && strcmp(one, text) == 0)
-            return true;
-    }
-    return false;
-}
-
 static void unload_others(struct session *s, const json_t *names, const char *unload, const char *key)
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
@@ -101,10 +84,10 @@ static void load(struct session *s)
         if (!t->config)
             continue;
         t->error[0] = '\0';
-        if (!has_text(json_object_get(keys, "keys"), t->name) &&
+        if (!json_has_text(json_object_get(keys, "keys"), t->name) &&
             !command(s, t, "load-shared", json_incref(t->key), NULL))
             continue;
-        if (has_text(json_object_get(conns, "conns"), t->name))
+        if (json_has_text(json_object_get(conns, "conns"), t->name))
             continue;
         netlink_flows_end(is_translated, t, NULL);
         if (command(s, t, "load-conn", json_pack("{s:O}", t->name, t->config), NULL))
@@ -128,7 +111,7 @@ static json_t *sa_at(const struct session *s, size_t i, const char **ret_name)
 static void terminate(struct session *s, const char *kind, json_t *sa)
 {
     command(s, NULL, "terminate",
-            json_pack("{s:s, s:s, s:s}", kind, text_of(sa, "uniqueid"), "force", "yes", "timeout", "-1"),
+            json_pack("{s:s, s:s, s:s}", kind, json_text_of(sa, "uniqueid"), "force", "yes", "timeout", "-1"),
             NULL);
     json_object_clear(sa);
 }
@@ -138,13 +121,14 @@ static void terminate_others(struct session *s)
     for (size_t i = 0; i < json_array_size(s->sas); i++) {
         const char *name, *key;
         json_t *sa = sa_at(s, i, &name), *child;
-        bool answering = strcmp(text_of(sa, "state"), "CONNECTING") == 0 && !json_object_get(sa, "initiator");
+        bool answering =
+            strcmp(json_text_of(sa, "state"), "CONNECTING") == 0 && !json_object_get(sa, "initiator");
         if (!tunnel_named(s, name) && !answering)
             terminate(s, "ike-id", sa);
         /* Tunnels to one peer may share an IKE_SA. */
         json_object_foreach(json_object_get(sa, "child-sas"), key,
-                            child) if (!tunnel_named(s, text_of(child, "name")) &&
-                                       strcmp(text_of(child, "state"), "INSTALLED") == 0)
+                            child) if (!tunnel_named(s, json_text_of(child, "name")) &&
+                                       strcmp(json_text_of(child, "state"), "INSTALLED") == 0)
             terminate(s, "child-id", child);
     }
 }
@@ -157,12 +141,12 @@ static bool awaits_peer(struct session *s, struct tunnel *t)
         json_t *sa = sa_at(s, i, &name);
         if (strcmp(name, t->name) != 0 || !json_array_size(json_object_get(sa, "tasks-active")))
             continue;
-        uint64_t id = strtoull(text_of(sa, "uniqueid"), NULL, 10);
+        uint64_t id = strtoull(json_text_of(sa, "uniqueid"), NULL, 10);
         if (!t->state.waiting_since || t->state.waiting_sa != id) {
             t->state.waiting_since = s->now;
             t->state.waiting_sa = id;
         }
-        bool connecting = strcmp(text_of(sa, "state"), "CONNECTING") == 0;
+        bool connecting = strcmp(json_text_of(sa, "state"), "CONNECTING") == 0;
         int64_t waited = s->now - t->state.waiting_since;
         if (connecting && waited > RETRY_S * NS_PER_S && !t->state.why_down)
             t->state.why_down = NO_ANSWER;
@@ -181,9 +165,9 @@ static bool is_installed(const struct session *s, const char *child_name)
         const char *name, *key;
         json_t *child;
         json_object_foreach(json_object_get(sa_at(s, i, &name), "child-sas"), key,
-                            child) if (strcmp(text_of(child, "name"), child_name) == 0 &&
+                            child) if (strcmp(json_text_of(child, "name"), child_name) == 0 &&
                                        rest_is_word("INSTALLED REKEYING REKEYED UPDATING",
-                                                    slice_str(text_of(child, "state")))) return true;
+                                                    slice_str(json_text_of(child, "state")))) return true;
     }
     return false;
 }

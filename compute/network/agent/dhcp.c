@@ -146,14 +146,6 @@ static void begin(struct want_draft *d, struct want_space *space)
     want_text(&space->conf, "dhcp-leasefile=%s/%s/leases\n", at, space->name);
 }
 
-static bool is_refused(const struct want_draft *d, const Rs__NeutronNetwork *network)
-{
-    for (size_t i = 0; i < network->n_without_dhcp; i++)
-        if (strcmp(network->without_dhcp[i], d->options->host) == 0)
-            return true;
-    return false;
-}
-
 void want_dhcp(struct want_draft *d, struct want_net *net)
 {
     const Rs__NeutronPort *port = NULL;
@@ -164,7 +156,7 @@ void want_dhcp(struct want_draft *d, struct want_net *net)
     for (uint32_t i = 0; i < net->port_count && port == NULL; i++)
         if (strcmp(net->ports[i]->device_owner, "network:dhcp") == 0 && net->ports[i]->n_fixed_ips > 0)
             port = net->ports[i];
-    if (port == NULL || is_refused(d, net->network) || !ip_parse(WANT_METADATA, &metadata))
+    if (port == NULL || texts_have(net->network->without_dhcp, net->network->n_without_dhcp, d->options->host) || !ip_parse(WANT_METADATA, &metadata))
         return;
     want_name(name, 'd', net->network->id);
     struct want_space *space = want_space_add(d, WANT_DHCP, net->network->id);

@@ -10,8 +10,6 @@
  *
  * Only replies pass by their connection's state; what goes in the direction of the first packet is judged by the rules each time. So a rule
  * that is removed ends its connections at once, and the others notice nothing. */
-#include <stdio.h>
-
 #include "compute/network/agent/nat.h"
 #include "compute/network/agent/interest.h"
 #include "compute/network/rule.h"

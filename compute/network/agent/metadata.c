@@ -1,5 +1,4 @@
 /* compute/network/agent/metadata.c - http://169.254.169.254 as guests see it: who asks is known by the namespace and the sender's address. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 

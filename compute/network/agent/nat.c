@@ -162,13 +162,6 @@ int nat_prepare(const char *netns, struct want_space *machine, struct error *err
 
 /* --- The machine's firewall. An accept in our table cannot overrule a drop in another. --- */
 
-static const char *member(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-
-    return text ? text : "";
-}
-
 /* Our two rules go last, so that the administrator's explicit ones hold, and use only what iptables-nft can
  * list. 'link' NULL: they are removed. */
 static int sync_chain(const json_t *chain, const char *tag, const char *link, struct error *err)
@@ -177,15 +170,15 @@ static int sync_chain(const json_t *chain, const char *tag, const char *link, st
     struct text commands = {.limit = WANT_TEXT_MAX};
     int found = 0;
 
-    snprintf(name, sizeof name, "%s %s %s", member(chain, "family"), member(chain, "table"),
-             member(chain, "name"));
+    snprintf(name, sizeof name, "%s %s %s", json_text_of(chain, "family"), json_text_of(chain, "table"),
+             json_text_of(chain, "name"));
     snprintf(command, sizeof command, "list chain %s", name);
     json_t *items = ruleset_list(command);
     if (!items)
         return error_set(err, -EPROTO, "cannot read the firewall chain %s", name);
     for (size_t i = 0; i < json_array_size(items); i++) {
         const json_t *rule = json_object_get(json_array_get(items, i), "rule");
-        if (strcmp(member(rule, "comment"), tag) != 0)
+        if (strcmp(json_text_of(rule, "comment"), tag) != 0)
             continue;
         want_text(&commands, "delete rule %s handle %lld\n", name,
                   json_integer_value(json_object_get(rule, "handle")));
@@ -193,7 +186,7 @@ static int sync_chain(const json_t *chain, const char *tag, const char *link, st
     }
     json_decref(items);
     for (int i = 0; link && i < 2; i++) {
-        if (strcmp(member(chain, "hook"), "forward") == 0)
+        if (strcmp(json_text_of(chain, "hook"), "forward") == 0)
             want_text(&commands, "add rule %s %s \"%s\"", name, i ? "oifname" : "iifname", link);
         else
             want_text(&commands, "add rule %s iifname \"%s\" %s dport %d", name, link, i ? "tcp" : "udp",
@@ -214,11 +207,11 @@ static int sync_firewall(const char *netns, const char *link, struct error *err)
     snprintf(tag, sizeof tag, "ringstack %s", netns);
     for (size_t i = 0; i < json_array_size(items) && rc == 0; i++) {
         const json_t *chain = json_object_get(json_array_get(items, i), "chain");
-        const char *family = member(chain, "family"), *hook = member(chain, "hook");
+        const char *family = json_text_of(chain, "family"), *hook = json_text_of(chain, "hook");
         if ((strcmp(family, "ip") != 0 && strcmp(family, "inet") != 0) ||
             (strcmp(hook, "forward") != 0 && strcmp(hook, "input") != 0))
             continue;
-        if (!link || strcmp(member(chain, "policy"), "drop") == 0)
+        if (!link || strcmp(json_text_of(chain, "policy"), "drop") == 0)
             rc = sync_chain(chain, tag, link, err);
     }
     json_decref(items);

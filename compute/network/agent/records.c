@@ -1,5 +1,4 @@
 /* compute/network/agent/records.c - what the agent writes: that its host lives, and which ports are there. */
-#include <stdio.h>
 #include <unistd.h>
 
 #include "base/log.h"

@@ -2,7 +2,6 @@
  *
  * Floating IPs are addresses of the gateway's link. A guest that calls another by its floating IP is translated on both sides, so that answers
  * come back through the router. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "compute/network/agent/firewall.h"

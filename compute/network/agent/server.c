@@ -8,7 +8,6 @@
 #include <linux/capability.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -109,7 +108,7 @@ static pid_t left_by_another(const struct maker *maker, const char *space)
     return (pid_t)pid;
 }
 
-bool server_runs(const struct maker *maker, const struct made *made)
+static bool server_runs(const struct maker *maker, const struct made *made)
 {
     char argument[FILE_PATH_MAX + 16];
     return made->server > 0 && daemon_runs(made->server, conf_argument(maker, made->name, argument));

@@ -9,6 +9,5 @@
 /* Called inside the namespace. One that an earlier process left is taken over. */
 int  server_sync(struct maker *maker, struct made *made, const struct want_space *space, struct error *err);
 void server_forget(struct maker *maker, const char *name);   /* With its files. */
-bool server_runs(const struct maker *maker, const struct made *made);
 
 #endif

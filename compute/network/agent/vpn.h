@@ -16,8 +16,7 @@ struct want_vpn { /* A connection whose rules are in a round. Those of one route
 };
 void want_vpns(struct want_draft *draft, struct want_space *space, const Rs__NeutronRouter *router);
 
-WAITS void network_vpn_run(void *agent); /* A task. */
-struct network_agent;
+WAITS void network_vpn_run(void *agent);                 /* A task. */
 WAITS void network_vpn_end(struct network_agent *agent); /* After that task. */
 
 #endif

@@ -126,7 +126,7 @@ struct want_route *want_route_add(struct want_draft *d, struct want_space *space
     return r;
 }
 
-void want_fdb_add(struct want_draft *d, const char *link, const uint8_t mac[6], struct ip to)
+static void want_fdb_add(struct want_draft *d, const char *link, const uint8_t mac[6], struct ip to)
 {
     struct want_fdb *f = piece(d, sizeof *f);
 
@@ -536,15 +536,6 @@ static bool finish(struct want_draft *d)
     return !d->failed;
 }
 
-/* An admin may have taken it off this host. */
-static bool serves_dhcp(const struct want_draft *d, const Rs__NeutronNetwork *network)
-{
-    for (size_t i = 0; i < network->n_without_dhcp; i++)
-        if (strcmp(network->without_dhcp[i], d->options->host) == 0)
-            return false;
-    return true;
-}
-
 struct want *want_new(const struct want_options *options)
 {
     struct want      *want = calloc(1, sizeof *want);
@@ -564,7 +555,7 @@ struct want *want_new(const struct want_options *options)
             continue;
         want_network(&d, &d.nets[i]);
         want_ports(&d, &d.nets[i]);
-        if (d.nets[i].guests && serves_dhcp(&d, d.nets[i].network))
+        if (d.nets[i].guests && !texts_have(d.nets[i].network->without_dhcp, d.nets[i].network->n_without_dhcp, d.options->host))
             want_dhcp(&d, &d.nets[i]);
     }
     for (struct want_space *s = want->spaces; s && d.resolver.version; s = s->next)

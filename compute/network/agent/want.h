@@ -169,7 +169,6 @@ struct want_link  *want_link_add(struct want_draft *draft, struct want_space *sp
 struct want_link  *want_veth_add(struct want_draft *draft, struct want_net *net, struct want_space *space, const char *name);
 void want_address_add(struct want_draft *draft, struct want_space *space, const char *link, struct ip address, int bits, bool announce);
 struct want_route *want_route_add(struct want_draft *draft, struct want_space *space, struct prefix to, struct ip via);
-void want_fdb_add(struct want_draft *draft, const char *link, const uint8_t mac[6], struct ip to);
 void want_made(struct want_draft *draft, const struct want_net *net, const Rs__NeutronPort *port, const struct want_link *tap);   /* Its status is ours to tell. */
 bool want_mac(const char *text, uint8_t ret[6]);
 void want_text(struct text *text, const char *format, ...) PRINTF_LIKE(2, 3);

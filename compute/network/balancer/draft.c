@@ -1,7 +1,6 @@
 /* Changes to one load balancer's tree, and their transaction. See private.h. */
 #include <assert.h>
 #include <ctype.h>
-#include <stdio.h>
 
 #include "compute/network/balancer/private.h"
 
@@ -12,17 +11,6 @@ const struct resource *lb_resource(int kind)
 
     assert(kind >= BALANCER && kind <= LB_RULE);
     return all[kind - BALANCER];
-}
-
-int lb_invalid(struct rest_call *call, const char *format, ...)
-{
-    char why[REST_MESSAGE_MAX];
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(why, sizeof why, format, args);
-    va_end(args);
-    return rest_fail(call, 400, "Validation failure: %s", why);
 }
 
 int lb_unsupported(struct rest_call *call, const char *what)
@@ -40,7 +28,7 @@ bool lb_made_of(const char *text, const char *others)
 
 static void *no_memory(struct rest_call *call)
 {
-    rest_fail(call, 503, "%s", error_text(-ENOMEM));
+    rest_no_memory(call);
     return NULL;
 }
 

@@ -102,7 +102,7 @@ int lb_draft_fill(struct lb_draft *draft, int kind, void *node, const void *old,
 int lb_draft_remove(struct lb_draft *draft, int kind, const void *node); /* With its children. */
 int lb_draft_commit(struct lb_draft *draft);
 const void *lb_draft_find(struct lb_draft *draft, int kind, const char *id);
-int lb_invalid(struct rest_call *call, const char *format, ...) PRINTF_LIKE(2, 3);
+#define lb_invalid(call, ...) rest_fail(call, 400, "Validation failure: " __VA_ARGS__)
 int lb_unsupported(struct rest_call *call, const char *what);
 /* Is the text not empty, and all letters, digits and 'others'? With NULL: without blanks and control characters. */
 bool lb_made_of(const char *text, const char *others);

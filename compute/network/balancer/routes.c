@@ -48,7 +48,7 @@ static const struct lb_tree *tree_of(struct rest_call *call, const Rs__LbNode *n
     call->arena->limit = REST_MANY_ARENA_MAX;
     struct lb_tree *tree = lb ? lb_tree_load(call->mirror, BALANCER_OF(lb), call->arena) : NULL;
     if (!tree) {
-        rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        rest_no_memory(call);
         return NULL;
     }
     tree->next = call->drafts;

@@ -189,7 +189,7 @@ static const struct rest_route routes[] = {
 };
 static const struct rest_routes *const more_routes[] = {&lb_routes, NULL};
 
-static const struct rest_api api = {
+const struct rest_api octavia_api = {
     .name = "octavia",
     .path = "/v2",
     .old_path = "/v2.0",
@@ -207,11 +207,6 @@ static const struct rest_api api = {
     .sees = neutron_sees,
 };
 
-const struct rest_api *octavia_api(void)
-{
-    return &api;
-}
-
 int octavia_start(struct neutron *neutron, struct barbican *barbican, struct octavia **ret_octavia,
                   struct error *err)
 {
@@ -219,7 +214,7 @@ int octavia_start(struct neutron *neutron, struct barbican *barbican, struct oct
 
     if (!octavia)
         return error_set(err, -ENOMEM, "no memory");
-    rest_borrow(&octavia->rest, &api, &neutron->rest);
+    rest_borrow(&octavia->rest, &octavia_api, &neutron->rest);
     octavia->neutron = neutron;
     octavia->barbican = barbican;
     int rc = lb_placer_start(octavia, err);

@@ -152,7 +152,7 @@ static int set_rescue_image(struct rest_call *call, Rs__NovaServer *s, const str
         return 0;
     s->rescue_image = record_new(call->arena, &rs__nova_rescue_image__descriptor);
     if (s->rescue_image == NULL)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     s->rescue_image->properties = image ? image->properties.pair : s->image_properties;
     s->rescue_image->n_properties = image ? image->properties.count : s->n_image_properties;
     s->rescue_image->iso = image ? strcmp(image->disk_format, "iso") == 0 : server_iso(s) || (server_root(s) && disk_is_cdrom(server_root(s)));

@@ -52,19 +52,6 @@ static int newer(const void *a, const void *b)
     return way ? (way > 0) - (way < 0) : strcmp(y->request_id, x->request_id);
 }
 
-static int read_time(struct rest_call *call, const char *name, uint16_t since, int64_t *ret)
-{
-    struct slice text = http_query(call->rq, name);
-    uint64_t     us;
-
-    if (text.data == NULL || call->version < since)
-        return 0;
-    if (!time_parse(text, &us))
-        return rest_fail(call, 400, "Invalid input for query parameters %s. It is not a 'date-time'", name);
-    *ret = (int64_t)us;
-    return 0;
-}
-
 static int list(struct rest_call *call)
 {
     const Rs__NovaServer       *s = find(call);
@@ -76,7 +63,8 @@ static int list(struct rest_call *call)
     struct slice                marker = call->version >= 58 ? http_query(call->rq, "marker") : SLICE_NONE;
     json_t                     *array, *answer;
 
-    if (s == NULL || read_time(call, "changes-since", 58, &since) || read_time(call, "changes-before", 66, &before))
+    if (s == NULL || (call->version >= 58 && nova_query_time(call, "changes-since", &since)) ||
+        (call->version >= 66 && nova_query_time(call, "changes-before", &before)))
         return call->status;
     if (since > before)
         return rest_fail(call, 400, "The value of changes-since must be less than or equal to changes-before.");

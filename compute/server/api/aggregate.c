@@ -12,14 +12,6 @@ static const char *zone_of(const Rs__NovaAggregate *a)
     return rest_pair(a->metadata, a->n_metadata, ZONE);
 }
 
-static bool has_host(const Rs__NovaAggregate *a, const char *host)
-{
-    for (size_t i = 0; i < a->n_hosts; i++)
-        if (strcmp(a->hosts[i], host) == 0)
-            return true;
-    return false;
-}
-
 /* --- As clients see them. --- */
 
 static json_t *show(const struct rest_call *call, const Rs__NovaAggregate *a, bool whole)
@@ -78,7 +70,7 @@ static int aggregate_show(struct rest_call *call)
 static const char *zone_by_others(const struct mirror *mirror, const char *host, const char *but)
 {
     for (const struct mirror_record *r = mirror->first[AGGREGATE]; r; r = r->after)
-        if (strcmp(AGGREGATE_OF(r)->id, but) != 0 && zone_of(AGGREGATE_OF(r)) && has_host(AGGREGATE_OF(r), host))
+        if (strcmp(AGGREGATE_OF(r)->id, but) != 0 && zone_of(AGGREGATE_OF(r)) && texts_have(AGGREGATE_OF(r)->hosts, AGGREGATE_OF(r)->n_hosts, host))
             return zone_of(AGGREGATE_OF(r));
     return NULL;
 }
@@ -242,29 +234,6 @@ static int aggregate_delete(struct rest_call *call)
 static const struct rest_field  host_fields[] = { { .name = "host", REST_TEXT, REST_REQUIRED, 1, 255 } };
 static const struct rest_object host_body = { REST_TABLE(host_fields) };
 
-static int add_text(struct arena *arena, char ***texts, size_t *count, const char *text)
-{
-    char **all = arena_array(arena, char *, *count + 1);
-
-    if (all == NULL)
-        return -ENOMEM;
-    if (*count)
-        memcpy(all, *texts, *count * sizeof *all);
-    all[(*count)++] = (char *)(uintptr_t)text;
-    *texts = all;
-    return 0;
-}
-
-static void drop_text(char **texts, size_t *count, const char *text)
-{
-    size_t kept = 0;
-
-    for (size_t i = 0; i < *count; i++)
-        if (strcmp(texts[i], text) != 0)
-            texts[kept++] = texts[i];
-    *count = kept;
-}
-
 /* The host's resource provider is in the aggregate, too. */
 static int change_provider(struct rest_call *call, const Rs__NovaAggregate *a, const struct mirror_record *host, bool in)
 {
@@ -272,8 +241,8 @@ static int change_provider(struct rest_call *call, const Rs__NovaAggregate *a, c
 
     if (p == NULL)
         return 0;
-    drop_text(p->aggregates, &p->n_aggregates, a->uuid);
-    if (in && add_text(call->arena, &p->aggregates, &p->n_aggregates, a->uuid))
+    texts_drop(p->aggregates, &p->n_aggregates, a->uuid);
+    if (in && texts_add(call->arena, &p->aggregates, &p->n_aggregates, a->uuid))
         return -ENOMEM;
     p->generation++;
     txn_set(call->txn, PROVIDER, p->id, &p->base);
@@ -290,11 +259,11 @@ static int aggregate_add_host(struct rest_call *call)
         return call->status;
     if (known == NULL)
         return rest_fail(call, 404, "Compute host %.255s could not be found.", host);
-    if (has_host(a, host))
+    if (texts_have(a->hosts, a->n_hosts, host))
         return rest_fail(call, 409, "Aggregate %s already has host %s.", a->id, host);
     if (zone_of(a) && check_zone(call, a, host, zone_of(a), 409))
         return call->status;
-    if (add_text(call->arena, &a->hosts, &a->n_hosts, host) || change_provider(call, a, known, true))
+    if (texts_add(call->arena, &a->hosts, &a->n_hosts, host) || change_provider(call, a, known, true))
         return -ENOMEM;
     if (zone_of(a))
         set_zone(call, a, host, zone_of(a));
@@ -310,11 +279,11 @@ static int aggregate_remove_host(struct rest_call *call)
 
     if (a == NULL)
         return call->status;
-    if (!has_host(a, host))
+    if (!texts_have(a->hosts, a->n_hosts, host))
         return rest_fail(call, 404, "Cannot remove host %.255s in aggregate %s", host, a->id);
     if (zone_of(a) && check_zone(call, a, host, NULL, 409))
         return call->status;
-    drop_text(a->hosts, &a->n_hosts, host);
+    texts_drop(a->hosts, &a->n_hosts, host);
     if (zone_of(a))
         set_zone(call, a, host, NULL);
     if (change_provider(call, a, mirror_get(call->mirror, SERVER_HOST, host), false))
@@ -326,9 +295,9 @@ static int aggregate_remove_host(struct rest_call *call)
 void aggregate_forget_host(struct rest_call *call, const char *host)
 {
     for (const struct mirror_record *r = call->mirror->first[AGGREGATE]; r; r = r->after) {
-        Rs__NovaAggregate *a = has_host(AGGREGATE_OF(r), host) ? rest_copy(call, r) : NULL;
+        Rs__NovaAggregate *a = texts_have(AGGREGATE_OF(r)->hosts, AGGREGATE_OF(r)->n_hosts, host) ? rest_copy(call, r) : NULL;
         if (a) {
-            drop_text(a->hosts, &a->n_hosts, host);
+            texts_drop(a->hosts, &a->n_hosts, host);
             txn_replace(call->txn, r, &a->base);
         }
     }

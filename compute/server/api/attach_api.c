@@ -3,8 +3,6 @@
  * A request writes into the server's record what should be; the agent of its host does it, and then the part is attached, or gone. */
 #include "compute/server/api/create.h"
 
-#include <stdio.h>
-
 #include "base/text.h"
 #include "compute/server/machine.h"
 

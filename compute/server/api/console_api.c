@@ -1,10 +1,6 @@
 /* compute/server/api/console_api.c - what a server's host is asked for: its console, its numbers; and the password in its guest. */
 #include "compute/server/server.h"
 
-#include <stdio.h>
-
-#include "compute/server/hypervisor/hypervisor.h"
-
 enum { DIAGNOSTICS_STANDARD = 48 };   /* The microversion from which diagnostics have one format. */
 
 /* Asks the server's host. The call fails with 404, 409 or 503; else '*ret_answer' is the caller's. */

@@ -7,7 +7,7 @@
 #include "base/base64.h"
 #include "base/text.h"
 
-#define CANNOT(call) rest_fail(call, 503, "%s", error_text(-ENOMEM))
+#define CANNOT(call) rest_no_memory(call)
 
 /* --- The administrator's password: the guest gets its hash. --- */
 

@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <strings.h>
 
-#include "base/text.h"
-
 static const struct rest_field entry_fields[] = {
     { .name = "source_type", REST_TEXT, 0, .words = "volume image snapshot blank" },
     { .name = "destination_type", REST_TEXT, 0, .words = "local volume" },
@@ -328,7 +326,7 @@ int server_disks(struct rest_call *call, Rs__NovaServer *server, const struct ci
 
     server->disks = arena_array(call->arena, Rs__NovaDisk *, SERVER_DISKS_MAX);
     if (server->disks == NULL)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     if (json_array_size(old) && json_array_size(new))
         return rest_fail(call, 400, "Using different block_device_mapping syntaxes is not allowed in the same request.");
     m.old = json_array_size(old) > 0;
@@ -366,7 +364,7 @@ int server_rebuild_disks(struct rest_call *call, Rs__NovaServer *server, const s
     Rs__NovaDisk **disks = arena_array(call->arena, Rs__NovaDisk *, server->n_disks + 1);
 
     if (disks == NULL)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     if (root == NULL)
         return 0;
     server->disks = memcpy(disks, server->disks, server->n_disks * sizeof *disks);

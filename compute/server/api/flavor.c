@@ -1,5 +1,4 @@
 /* compute/server/api/flavor.c - flavors: how large servers can be, who may have them, and what else is asked of their host. */
-#include <math.h>
 #include <stdlib.h>
 
 #include "base/text.h"
@@ -44,19 +43,11 @@ static json_t *full_json(struct rest_call *call, const ProtobufCMessage *message
 
 /* --- Who may have them. --- */
 
-static bool has_access(const struct rest_call *call, const Rs__NovaFlavor *f)
-{
-    for (size_t i = 0; i < f->n_projects; i++)
-        if (strcmp(f->projects[i], call->project) == 0)
-            return true;
-    return false;
-}
-
 const struct mirror_record *nova_flavor_find(struct rest_call *call, const char *id)
 {
     const struct mirror_record *record = rest_find(call, FLAVOR, id, "Flavor");
 
-    if (record == NULL || call->admin || FLAVOR_OF(record)->is_public || has_access(call, FLAVOR_OF(record)))
+    if (record == NULL || call->admin || FLAVOR_OF(record)->is_public || texts_have(FLAVOR_OF(record)->projects, FLAVOR_OF(record)->n_projects, call->project))
         return record;
     rest_fail(call, 404, "Flavor %.255s could not be found.", id);
     return NULL;
@@ -87,10 +78,10 @@ static bool listed(struct rest_call *call, const ProtobufCMessage *message)
     if ((uint64_t)f->ram < ram || (uint64_t)f->disk < disk)
         return false;
     if (!call->admin)
-        return !f->disabled && (f->is_public || has_access(call, f));
+        return !f->disabled && (f->is_public || texts_have(f->projects, f->n_projects, call->project));
     if (wanted.data && !rest_bool_parse(wanted, &public))
         return true;   /* "none": it does not matter. */
-    return public ? f->is_public || has_access(call, f) : !f->is_public;
+    return public ? f->is_public || texts_have(f->projects, f->n_projects, call->project) : !f->is_public;
 }
 
 static int check_number(struct rest_call *call, const char *name)
@@ -269,9 +260,8 @@ static int access_add(struct rest_call *call)
         return rest_fail(call, 400, "Project ID %.100s is not a valid project.", project);
     if (f->is_public && call->version >= 7)
         return rest_fail(call, 409, "Can not add access to a public flavor.");
-    for (size_t i = 0; i < f->n_projects; i++)
-        if (strcmp(f->projects[i], project) == 0)
-            return rest_fail(call, 409, "Flavor access already exists for flavor %s and project %s combination.", f->id, project);
+    if (texts_have(f->projects, f->n_projects, project))
+        return rest_fail(call, 409, "Flavor access already exists for flavor %s and project %s combination.", f->id, project);
     char **projects = arena_array(call->arena, char *, f->n_projects + 1);
     if (projects == NULL)
         return -ENOMEM;

@@ -12,7 +12,7 @@ static struct rest *neutron_of_call(const struct rest_call *call) { return neutr
 WAITS static json_t *group_name_json(struct rest_call *call, const char *id)
 {
     json_t *group = ask_neutron(call, "GET", PATH(call, "/security-groups/%s", id), NULL, "security_group");
-    json_t *object = group ? json_pack("{s:s, s:s}", "name", text_of(group, "name"), "tenant_id", text_of(group, "project_id")) : json_object();
+    json_t *object = group ? json_pack("{s:s, s:s}", "name", json_text_of(group, "name"), "tenant_id", json_text_of(group, "project_id")) : json_object();
 
     call->status = 0;   /* It went meanwhile. */
     json_decref(group);
@@ -23,7 +23,7 @@ WAITS static json_t *group_name_json(struct rest_call *call, const char *id)
 static json_t *port_json(const json_t *rule, const char *name, int first, int64_t any)
 {
     const json_t *port = json_object_get(rule, name);
-    const char   *protocol = text_of(rule, "protocol");
+    const char   *protocol = json_text_of(rule, "protocol");
 
     if (!json_is_null(port) || protocol[0] == '\0')
         return json_incref((json_t *)(uintptr_t)port);
@@ -32,10 +32,10 @@ static json_t *port_json(const json_t *rule, const char *name, int first, int64_
 
 WAITS static json_t *rule_json(struct rest_call *call, const json_t *rule)
 {
-    const char *group = text_of(rule, "remote_group_id"), *cidr = text_of(rule, "remote_ip_prefix");
-    const char *any = strcmp(text_of(rule, "ethertype"), "IPv6") == 0 ? "::/0" : "0.0.0.0/0";
+    const char *group = json_text_of(rule, "remote_group_id"), *cidr = json_text_of(rule, "remote_ip_prefix");
+    const char *any = strcmp(json_text_of(rule, "ethertype"), "IPv6") == 0 ? "::/0" : "0.0.0.0/0";
 
-    return json_pack("{s:s, s:s, s:O, s:o, s:o, s:o, s:o}", "id", text_of(rule, "id"), "parent_group_id", text_of(rule, "security_group_id"), "ip_protocol",
+    return json_pack("{s:s, s:s, s:O, s:o, s:o, s:o, s:o}", "id", json_text_of(rule, "id"), "parent_group_id", json_text_of(rule, "security_group_id"), "ip_protocol",
                      json_object_get(rule, "protocol"), "from_port", port_json(rule, "port_range_min", 1, 0), "to_port", port_json(rule, "port_range_max", 0, 65535),
                      "group", group[0] ? group_name_json(call, group) : json_object(), "ip_range",
                      group[0] ? json_object() : json_pack("{s:s}", "cidr", cidr[0] ? cidr : any));
@@ -48,10 +48,10 @@ WAITS static json_t *group_json(struct rest_call *call, const json_t *group)
     size_t  i;
 
     json_array_foreach (json_object_get(group, "security_group_rules"), i, rule)
-        if (strcmp(text_of(rule, "direction"), "ingress") == 0)
+        if (strcmp(json_text_of(rule, "direction"), "ingress") == 0)
             json_array_append_new(rules, rule_json(call, rule));
-    return json_pack("{s:s, s:s, s:s, s:s, s:o}", "id", text_of(group, "id"), "name", text_of(group, "name"), "description", text_of(group, "description"),
-                     "tenant_id", text_of(group, "project_id"), "rules", rules);
+    return json_pack("{s:s, s:s, s:s, s:s, s:o}", "id", json_text_of(group, "id"), "name", json_text_of(group, "name"), "description", json_text_of(group, "description"),
+                     "tenant_id", json_text_of(group, "project_id"), "rules", rules);
 }
 
 WAITS static int answer(struct rest_call *call, json_t *group)
@@ -98,7 +98,7 @@ WAITS static int show(struct rest_call *call)
 
 WAITS static int write(struct rest_call *call, const char *method, const char *path)
 {
-    json_t *body = json_pack("{s:{s:s, s:s}}", "security_group", "name", text_of(call->body, "name"), "description", text_of(call->body, "description"));
+    json_t *body = json_pack("{s:{s:s, s:s}}", "security_group", "name", json_text_of(call->body, "name"), "description", json_text_of(call->body, "description"));
     json_t *group = path ? ask_neutron(call, method, path, body, "security_group") : NULL;
 
     json_decref(body);
@@ -137,12 +137,12 @@ static json_t *port_of(const json_t *rule, const char *name, bool *ret_bad)
 
 WAITS static int rule_create(struct rest_call *call)
 {
-    const char *parent = text_of(call->body, "parent_group_id"), *group = text_of(call->body, "group_id"), *cidr = text_of(call->body, "cidr");
+    const char *parent = json_text_of(call->body, "parent_group_id"), *group = json_text_of(call->body, "group_id"), *cidr = json_text_of(call->body, "cidr");
     bool        bad = !uuid_parse(slice_str(parent), NULL) || (group[0] && !uuid_parse(slice_str(group), NULL));
     json_t     *rule = json_pack("{s:s, s:s, s:s}", "direction", "ingress", "ethertype", strchr(cidr, ':') ? "IPv6" : "IPv4", "security_group_id", parent);
     json_t     *body = json_pack("{s:o}", "security_group_rule", rule), *made = NULL;
 
-    if (text_of(call->body, "ip_protocol")[0])
+    if (json_text_of(call->body, "ip_protocol")[0])
         json_object_set(rule, "protocol", json_object_get(call->body, "ip_protocol"));
     json_object_set_new(rule, "port_range_min", port_of(call->body, "from_port", &bad));
     json_object_set_new(rule, "port_range_max", port_of(call->body, "to_port", &bad));
@@ -150,7 +150,7 @@ WAITS static int rule_create(struct rest_call *call)
         json_object_set_new(rule, "remote_group_id", json_string(group));
     else if (cidr[0])
         json_object_set_new(rule, "remote_ip_prefix", json_string(cidr));
-    bad |= !group[0] && text_of(call->body, "ip_protocol")[0] == '\0';
+    bad |= !group[0] && json_text_of(call->body, "ip_protocol")[0] == '\0';
     if (bad)
         rest_fail(call, 400, "Not enough parameters to build a valid rule.");
     else
@@ -176,7 +176,7 @@ WAITS static const char *find_group(struct rest_call *call, const char *project,
 
     if (groups == NULL)
         return NULL;
-    id = json_array_size(groups) == 1 ? rest_str(call, text_of(json_array_get(groups, 0), "id")) : NULL;
+    id = json_array_size(groups) == 1 ? rest_str(call, json_text_of(json_array_get(groups, 0), "id")) : NULL;
     if (json_array_size(groups) > 1)
         rest_fail(call, 409, "Multiple security groups found matching '%.100s'. Use an ID to be more specific.", name);
     else if (id == NULL)
@@ -204,7 +204,7 @@ static bool change_list(json_t *groups, const char *id, bool add)
 
 WAITS static int change(struct rest_call *call, bool add)
 {
-    const char                 *name = text_of(call->body, "name"), *id;
+    const char                 *name = json_text_of(call->body, "name"), *id;
     const struct mirror_record *record = server_find(call);
     const Rs__NovaServer       *s = record ? rest_copy(call, record) : NULL;   /* Others are waited for. */
     bool                        found = false;

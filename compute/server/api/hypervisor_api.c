@@ -1,5 +1,4 @@
 /* compute/server/api/hypervisor_api.c - os-hypervisors, and os-hosts of old clients: what machines there are, and what is used of them. */
-#include <math.h>
 #include <stdio.h>
 
 #include "base/text.h"

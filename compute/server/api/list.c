@@ -84,7 +84,7 @@ static int add(struct rest_call *call, struct asked *a, const struct filter *fil
     return 0;
 }
 
-static int read_time(struct rest_call *call, const char *name, int64_t *ret)
+int nova_query_time(struct rest_call *call, const char *name, int64_t *ret)
 {
     struct slice text = http_query(call->rq, name);
     uint64_t     us;
@@ -109,7 +109,7 @@ static int read_scope(struct rest_call *call, struct asked *a, bool *ret_all_pro
     const char *action = detail ? "os_compute_api:servers:detail:get_all_tenants" : "os_compute_api:servers:index:get_all_tenants";
     if (*ret_all_projects && !(call->admin && rest_privileged(call, action)))
         return rest_fail(call, 403, "Policy doesn't allow %s to be performed.", action);
-    if (read_time(call, "changes-since", &a->since) || (call->version >= 66 && read_time(call, "changes-before", &a->before)))
+    if (nova_query_time(call, "changes-since", &a->since) || (call->version >= 66 && nova_query_time(call, "changes-before", &a->before)))
         return call->status;
     if (a->before && a->before < a->since)
         return rest_fail(call, 400, "The value of changes-since must be less than or equal to changes-before.");

@@ -1,4 +1,5 @@
 /* compute/server/api/metadata_api.c - metadata and tags of servers. */
+#include "base/text.h"
 #include "compute/server/api/create.h"
 
 #define PAIRS(s) ((struct rest_pairs) { (s)->metadata, (s)->n_metadata })
@@ -76,28 +77,10 @@ static int delete_one(struct rest_call *call)
 
 /* --- Tags. --- */
 
-static int tags_json(struct rest_call *call, const Rs__NovaServer *s)
-{
-    json_t *array = json_array();
-
-    for (size_t i = 0; i < s->n_tags; i++)
-        json_array_append_new(array, json_string(s->tags[i]));
-    return rest_answer_one(call, "tags", array);
-}
-
-static size_t tag_at(const Rs__NovaServer *s, const char *tag)
-{
-    size_t i = 0;
-
-    while (i < s->n_tags && strcmp(s->tags[i], tag) != 0)
-        i++;
-    return i;
-}
-
 static int tag_list(struct rest_call *call)
 {
     const struct mirror_record *record = server_find(call);
-    return record ? tags_json(call, SERVER_OF(record)) : call->status;
+    return record ? rest_answer_one(call, "tags", json_texts(SERVER_OF(record)->tags, SERVER_OF(record)->n_tags)) : call->status;
 }
 
 static int no_tag(struct rest_call *call)
@@ -111,7 +94,7 @@ static int tag_check(struct rest_call *call)
 
     if (record == NULL)
         return call->status;
-    return tag_at(SERVER_OF(record), call->param[1]) < SERVER_OF(record)->n_tags ? 0 : no_tag(call);
+    return texts_find(SERVER_OF(record)->tags, SERVER_OF(record)->n_tags, call->param[1]) < SERVER_OF(record)->n_tags ? 0 : no_tag(call);
 }
 
 static int tag_replace(struct rest_call *call)
@@ -121,7 +104,7 @@ static int tag_replace(struct rest_call *call)
     if (server_begin(call, ACT_TAGS, &edit) || server_tags(call, call->body, edit.server))
         return call->status;
     server_put(call, &edit);
-    return tags_json(call, edit.server);
+    return rest_answer_one(call, "tags", json_texts(edit.server->tags, edit.server->n_tags));
 }
 
 static int tag_add(struct rest_call *call)
@@ -131,7 +114,7 @@ static int tag_add(struct rest_call *call)
     if (server_begin(call, ACT_TAGS, &edit) || server_tag_check(call, call->param[1]))
         return call->status;
     Rs__NovaServer *s = edit.server;
-    if (tag_at(s, call->param[1]) < s->n_tags) {
+    if (texts_find(s->tags, s->n_tags, call->param[1]) < s->n_tags) {
         call->code = 204;
         return 0;
     }
@@ -154,7 +137,7 @@ static int tag_delete(struct rest_call *call)
 
     if (server_begin(call, ACT_TAGS, &edit))
         return call->status;
-    size_t at = tag_at(edit.server, call->param[1]);
+    size_t at = texts_find(edit.server->tags, edit.server->n_tags, call->param[1]);
     if (at == edit.server->n_tags)
         return no_tag(call);
     memmove(edit.server->tags + at, edit.server->tags + at + 1, (--edit.server->n_tags - at) * sizeof(char *));

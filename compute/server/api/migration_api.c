@@ -14,18 +14,13 @@ static json_t *flavor_number(const struct rest_call *call, const char *id)
     return record ? number_of(record) : json_null();
 }
 
-static json_t *text_or_null(const char *text) { return text[0] ? json_string(text) : json_null(); }
-
 static bool is_live(const Rs__NovaMigration *m) { return strcmp(m->type, "live-migration") == 0; }
 
 static bool goes_on(const Rs__NovaMigration *m)
 {
-    static const char *const over[] = { "accepted", "completed", "error", "failed", "confirmed", "reverted", "done", "finished", "cancelled" };
+    static const char *const over[] = { "accepted", "completed", "error", "failed", "confirmed", "reverted", "done", "finished", "cancelled", NULL };
 
-    for (size_t i = 0; i < sizeof over / sizeof over[0]; i++)
-        if (strcmp(m->status, over[i]) == 0)
-            return false;
-    return true;
+    return !slice_is_one_of(slice_str(m->status), over);
 }
 
 static json_t *show(struct rest_call *call, const struct mirror_record *record)
@@ -33,8 +28,8 @@ static json_t *show(struct rest_call *call, const struct mirror_record *record)
     const Rs__NovaMigration   *m = MIGRATION_OF(record);
     const struct mirror_record *target = mirror_get(call->mirror, SERVER_HOST, m->target_host);
     json_t                    *json = json_pack("{s:o, s:s, s:s, s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "id", number_of(record), "instance_uuid", m->server_id, "status",
-                                                m->status, "source_compute", m->source_host, "source_node", m->source_host, "dest_compute", text_or_null(m->target_host),
-                                                "dest_node", text_or_null(m->target_host), "dest_host", target ? json_string(SERVER_HOST_OF(target)->address) : json_null(),
+                                                m->status, "source_compute", m->source_host, "source_node", m->source_host, "dest_compute", json_text_or_null(m->target_host),
+                                                "dest_node", json_text_or_null(m->target_host), "dest_host", target ? json_string(SERVER_HOST_OF(target)->address) : json_null(),
                                                 "old_instance_type_id", flavor_number(call, m->old_flavor), "new_instance_type_id", flavor_number(call, m->new_flavor),
                                                 "created_at", rest_time(m->created_at), "updated_at", rest_time(m->updated_at));
 

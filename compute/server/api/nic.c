@@ -11,8 +11,6 @@ static const struct rest_object entry_body = { REST_TABLE(entry_fields) };
 static const struct rest_field  group_fields[] = { { .name = "name", REST_TEXT, 0, 1, 255 } };
 static const struct rest_object group_body = { REST_TABLE(group_fields) };
 
-static int no_memory(struct rest_call *call) { return rest_fail(call, 503, "%s", error_text(-ENOMEM)); }
-
 /* --- Security groups. --- */
 
 int server_groups(struct rest_call *call, Rs__NovaServer *server)
@@ -26,7 +24,7 @@ int server_groups(struct rest_call *call, Rs__NovaServer *server)
         return rest_fail(call, 400, "Invalid input for field/attribute security_groups. It is not an array of up to %d.", SERVER_GROUPS_MAX);
     server->security_groups = arena_array(call->arena, char *, json_array_size(groups) + 1);
     if (server->security_groups == NULL)
-        return no_memory(call);
+        return rest_no_memory(call);
     json_array_foreach (groups, i, entry) {
         if (rest_check(call, &group_body, entry, "security_groups"))
             return call->status;
@@ -52,7 +50,7 @@ static int add(struct rest_call *call, Rs__NovaServer *server, const struct serv
     const char  *network = NULL;
 
     if (nic == NULL)
-        return no_memory(call);
+        return rest_no_memory(call);
     if (server->n_nics == SERVER_NICS_MAX)
         return rest_fail(call, 400, "A server has up to %d interfaces.", SERVER_NICS_MAX);
     if (neutron_nic_check(nova_of(call)->options.neutron, call, &want, &network))
@@ -120,7 +118,7 @@ int server_nics(struct rest_call *call, Rs__NovaServer *server)
 
     server->nics = arena_array(call->arena, Rs__NovaNic *, SERVER_NICS_MAX);
     if (server->nics == NULL)
-        return no_memory(call);
+        return rest_no_memory(call);
     if (networks == NULL && call->version >= 37)
         return rest_fail(call, 400, "'networks' is a required property");
     if (word && call->version >= 37 && strcmp(word, "none") == 0)

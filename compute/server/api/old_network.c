@@ -15,12 +15,6 @@ json_t *ask(struct rest_call *call, struct rest *rest, const char *method, const
     return value;
 }
 
-const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text ? text : "";
-}
-
 /* Of a query's value. */
 static const char *quoted(struct rest_call *call, const char *text)
 {
@@ -34,7 +28,7 @@ static const char *quoted(struct rest_call *call, const char *text)
 static json_t *network_json(const struct rest_call *call, const json_t *n)
 {
     static const char *const nothing[] = { "netmask", "gateway", "broadcast", "dns1", "dns2", "cidr_v6", "gateway_v6", "netmask_v6" };
-    json_t *object = json_pack("{s:s, s:s}", "id", text_of(n, "id"), "label", text_of(n, "name"));
+    json_t *object = json_pack("{s:s, s:s}", "id", json_text_of(n, "id"), "label", json_text_of(n, "name"));
 
     if (strstr(call->route->path, "tenant")) {
         json_object_set_new(object, "cidr", json_string("None"));
@@ -87,7 +81,7 @@ WAITS static int pool_list(struct rest_call *call)
         return call->status;
     array = json_array();
     json_array_foreach (networks, i, n)
-        json_array_append_new(array, json_pack("{s:s}", "name", text_of(n, "name")[0] ? text_of(n, "name") : text_of(n, "id")));
+        json_array_append_new(array, json_pack("{s:s}", "name", json_text_of(n, "name")[0] ? json_text_of(n, "name") : json_text_of(n, "id")));
     json_decref(networks);
     return rest_answer_one(call, "floating_ip_pools", array);
 }
@@ -95,12 +89,12 @@ WAITS static int pool_list(struct rest_call *call)
 /* As Nova shows it: the server behind it, and its network's name. */
 WAITS static json_t *floating_json(struct rest_call *call, const json_t *ip)
 {
-    json_t *object = json_pack("{s:s, s:s, s:o, s:n, s:n}", "id", text_of(ip, "id"), "ip", text_of(ip, "floating_ip_address"), "fixed_ip",
+    json_t *object = json_pack("{s:s, s:s, s:o, s:n, s:n}", "id", json_text_of(ip, "id"), "ip", json_text_of(ip, "floating_ip_address"), "fixed_ip",
                                json_incref(json_object_get(ip, "fixed_ip_address")), "instance_id", "pool");
-    json_t *port = text_of(ip, "port_id")[0] ? ask_neutron(call, "GET", PATH(call, "/ports/%s", text_of(ip, "port_id")), NULL, "port") : NULL;
-    json_t *network = ask_neutron(call, "GET", PATH(call, "/networks/%s", text_of(ip, "floating_network_id")), NULL, "network");
+    json_t *port = json_text_of(ip, "port_id")[0] ? ask_neutron(call, "GET", PATH(call, "/ports/%s", json_text_of(ip, "port_id")), NULL, "port") : NULL;
+    json_t *network = ask_neutron(call, "GET", PATH(call, "/networks/%s", json_text_of(ip, "floating_network_id")), NULL, "network");
 
-    if (port && text_of(port, "device_id")[0])
+    if (port && json_text_of(port, "device_id")[0])
         json_object_set(object, "instance_id", json_object_get(port, "device_id"));
     if (network)
         json_object_set(object, "pool", json_object_get(network, "name"));
@@ -139,15 +133,15 @@ WAITS static int floating_show(struct rest_call *call)
 
 WAITS static int floating_create(struct rest_call *call)
 {
-    const char *pool = text_of(call->root, "pool"), *id = NULL;
+    const char *pool = json_text_of(call->root, "pool"), *id = NULL;
     json_t     *networks = pools(call), *n;
     size_t      i;
 
     if (networks == NULL)
         return call->status;
     json_array_foreach (networks, i, n)
-        if (id == NULL && (pool[0] == '\0' || strcmp(text_of(n, "name"), pool) == 0 || strcmp(text_of(n, "id"), pool) == 0))
-            id = rest_str(call, text_of(n, "id"));
+        if (id == NULL && (pool[0] == '\0' || strcmp(json_text_of(n, "name"), pool) == 0 || strcmp(json_text_of(n, "id"), pool) == 0))
+            id = rest_str(call, json_text_of(n, "id"));
     json_decref(networks);
     if (id == NULL)
         return rest_fail(call, 404, "Floating IP pool not found.");
@@ -189,9 +183,9 @@ WAITS static const char *floating_of(struct rest_call *call, const char *address
 {
     json_t     *ips = ask_neutron(call, "GET", PATH(call, "/floatingips?floating_ip_address=%s", quoted(call, address)), NULL, "floatingips");
     json_t     *ip = json_array_get(ips, 0);
-    const char *id = ip ? rest_str(call, text_of(ip, "id")) : NULL;
+    const char *id = ip ? rest_str(call, json_text_of(ip, "id")) : NULL;
 
-    *ret_port = ip ? rest_str(call, text_of(ip, "port_id")) : "";
+    *ret_port = ip ? rest_str(call, json_text_of(ip, "port_id")) : "";
     if (ips && id == NULL)
         rest_fail(call, 404, "floating IP not found");
     json_decref(ips);
@@ -209,7 +203,7 @@ WAITS static int put_floating(struct rest_call *call, const char *id, json_t *va
 
 WAITS static int add_floating(struct rest_call *call)
 {
-    const char  *fixed = text_of(call->body, "fixed_address"), *address = text_of(call->body, "address"), *old;
+    const char  *fixed = json_text_of(call->body, "fixed_address"), *address = json_text_of(call->body, "address"), *old;
     struct place place;
 
     if (find_place(call, NULL, fixed[0] ? fixed : NULL, true, &place))
@@ -229,7 +223,7 @@ WAITS static int add_floating(struct rest_call *call)
 
 WAITS static int remove_floating(struct rest_call *call)
 {
-    const char                 *address = text_of(call->body, "address"), *port, *id = floating_of(call, address, &port);
+    const char                 *address = json_text_of(call->body, "address"), *port, *id = floating_of(call, address, &port);
     const struct mirror_record *record = id ? server_find(call) : NULL;
     bool                        there = false;
 
@@ -253,7 +247,7 @@ WAITS static int change_port(struct rest_call *call, const struct place *place, 
         return call->status;
     ips = json_array();
     json_array_foreach (json_object_get(port, "fixed_ips"), i, ip)
-        if (without == NULL || strcmp(text_of(ip, "ip_address"), without) != 0)
+        if (without == NULL || strcmp(json_text_of(ip, "ip_address"), without) != 0)
             json_array_append(ips, ip);
     if (without == NULL)
         json_array_append_new(ips, json_pack("{s:s}", "subnet_id", place->subnet));

@@ -2,7 +2,6 @@
 #include "compute/server/ask.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/text.h"
 
@@ -56,11 +55,11 @@ static json_t *volume_json(struct rest_call *call, const json_t *v)
 
     (void)call;
     if (a) {
-        json_object_set_new(attachment, "id", json_string(text_of(v, "id")));
-        json_object_set_new(attachment, "volumeId", json_string(text_of(v, "id")));
-        json_object_set_new(attachment, "serverId", json_string(text_of(a, "server_id")));
-        if (text_of(a, "device")[0])
-            json_object_set_new(attachment, "device", json_string(text_of(a, "device")));
+        json_object_set_new(attachment, "id", json_string(json_text_of(v, "id")));
+        json_object_set_new(attachment, "volumeId", json_string(json_text_of(v, "id")));
+        json_object_set_new(attachment, "serverId", json_string(json_text_of(a, "server_id")));
+        if (json_text_of(a, "device")[0])
+            json_object_set_new(attachment, "device", json_string(json_text_of(a, "device")));
     }
     return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:[o]}", "id", COPY(v, "id"), "status", COPY(v, "status"), "size", COPY(v, "size"),
                      "availabilityZone", COPY(v, "availability_zone"), "createdAt", COPY(v, "created_at"), "displayName", COPY(v, "name"),
@@ -160,7 +159,7 @@ static json_t *image_links(struct rest_call *call, const char *id)
 
 static json_t *image_brief(struct rest_call *call, const json_t *i)
 {
-    return json_pack("{s:o, s:o, s:o}", "id", COPY(i, "id"), "name", COPY(i, "name"), "links", image_links(call, text_of(i, "id")));
+    return json_pack("{s:o, s:o, s:o}", "id", COPY(i, "id"), "name", COPY(i, "name"), "links", image_links(call, json_text_of(i, "id")));
 }
 
 static json_t *image_json(struct rest_call *call, const json_t *i)
@@ -169,12 +168,12 @@ static json_t *image_json(struct rest_call *call, const json_t *i)
         { "active", "ACTIVE", 100 }, { "queued", "SAVING", 25 }, { "saving", "SAVING", 50 }, { "importing", "SAVING", 50 }, { "uploading", "SAVING", 50 },
         { "deleted", "DELETED", 0 }, { "pending_delete", "DELETED", 0 }, { "killed", "ERROR", 0 },
     };
-    const char *shown = "UNKNOWN", *server = text_of(i, "instance_uuid");
+    const char *shown = "UNKNOWN", *server = json_text_of(i, "instance_uuid");
     json_t     *object = image_brief(call, i);
     int         progress = 0;
 
     for (size_t k = 0; k < sizeof statuses / sizeof statuses[0]; k++)
-        if (strcmp(statuses[k].status, text_of(i, "status")) == 0) {
+        if (strcmp(statuses[k].status, json_text_of(i, "status")) == 0) {
             shown = statuses[k].shown;
             progress = statuses[k].progress;
         }
@@ -221,7 +220,7 @@ WAITS static int image_list_as(struct rest_call *call, const char *collection, s
     answer = json_pack("{s:o}", "images", array);
     if (slice_u64(http_query(call->rq, "limit"), &limit) && limit && json_array_size(array) == limit)
         json_object_set_new(answer, "images_links", json_pack("[{s:s, s:s}]", "rel", "next", "href",
-                                                              rest_url(call, "%s?limit=%u&marker=%s", collection, (unsigned)limit, text_of(json_array_get(images, limit - 1), "id"))));
+                                                              rest_url(call, "%s?limit=%u&marker=%s", collection, (unsigned)limit, json_text_of(json_array_get(images, limit - 1), "id"))));
     json_decref(images);
     return rest_answer(call, answer);
 }

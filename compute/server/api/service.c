@@ -116,18 +116,13 @@ static const struct rest_privilege privileges[] = {
     { 0 }
 };
 
-static const struct rest_api api = {
+const struct rest_api nova_api = {
     .name = "nova", .type = "compute", .records = "nova/", .path = "/v2.1", .old_path = "/v2", .old_header = "X-OpenStack-Nova-API-Version",
     .major = 2, .oldest = 1, .newest = 96, .project_in_path = true, .routes = routes, .route_count = REST_COUNT(routes),
     .more_routes = more_routes, .kinds = nova_kinds, .kind_count = NOVA_KINDS, .quotas = nova_quotas, .quota_count = NOVA_QUOTAS,
     .used = nova_used, .discover = discover, .nova_lists = true, .strict_filters = 75,
     .aliases = aliases, .privileges = privileges,
 };
-
-const struct rest_api *nova_api(void)
-{
-    return &api;
-}
 
 /* --- Beginning and end. --- */
 
@@ -138,7 +133,7 @@ int nova_start(const struct nova_options *options, struct nova **ret_nova, struc
     if (nova == NULL)
         return error_set(err, -ENOMEM, "no memory");
     nova->options = *options;
-    int rc = rest_start(&nova->rest, &api, options->env, options->control, options->identity, nova, err);
+    int rc = rest_start(&nova->rest, &nova_api, options->env, options->control, options->identity, nova, err);
     if (rc == 0 && !options->proxy_for && (rc = nova_flavors_first(nova)) != 0)
         error_set(err, rc, "nova cannot make its first flavors: %s", error_text(rc));
     if (rc == 0)

@@ -23,7 +23,7 @@ Rs__NovaFlavorCopy *server_flavor(struct rest_call *call, const json_t *referenc
     const Rs__NovaFlavor       *f = record ? rest_copy(call, record) : NULL;
 
     if (copy == NULL || (record && f == NULL)) {
-        rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        rest_no_memory(call);
         return NULL;
     }
     if (f == NULL || f->disabled) {

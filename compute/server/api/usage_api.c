@@ -135,7 +135,7 @@ static json_t *count_all(struct rest_call *call, const struct period *p, const c
 
     if (collect(call, p, &servers, &count)) {
         json_decref(projects);
-        rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        rest_no_memory(call);
         return NULL;
     }
     while (p->page.marker[0] && from < count && strcmp(servers[from]->id, p->page.marker) <= 0)

@@ -23,19 +23,6 @@ const char *nova_bookmark(struct rest_call *call, const char *collection, const 
     return rest_str(call, arena_printf(call->arena, "%s%s", host, self + strlen(host) + strlen(call->rest->api->path)));
 }
 
-json_t *nova_time(int64_t us)
-{
-    char text[TIME_ISO_MAX];
-
-    if (us <= 0)
-        return json_null();
-    time_iso((uint64_t)us, text);
-    memcpy(text + 19, "Z", 2);
-    return json_string(text);
-}
-
-static json_t *text_or_null(const char *text) { return text[0] ? json_string(text) : json_null(); }
-
 /* Which servers share a host, without telling which host it is. */
 json_t *nova_host_id(const char *project, const char *host)
 {
@@ -131,7 +118,7 @@ static json_t *image_json(struct rest_call *call, const Rs__NovaServer *s)
 
 static json_t *fault_json(const struct rest_call *call, const Rs__NovaFault *f)
 {
-    json_t *object = json_pack("{s:I, s:o, s:s}", "code", (json_int_t)(f->code ? f->code : 500), "created", nova_time(f->created_at), "message", f->message);
+    json_t *object = json_pack("{s:I, s:o, s:s}", "code", (json_int_t)(f->code ? f->code : 500), "created", rest_short_time(f->created_at), "message", f->message);
 
     if (f->details[0] && (call->admin || f->code != 500))
         SET("details", json_string(f->details));
@@ -172,9 +159,9 @@ static void add_admin(const struct rest_call *call, json_t *object, const Rs__No
     const Rs__NovaDisk *root = server_root(s);
 
     snprintf(name, sizeof name, "instance-%.8s", s->id);
-    SET("OS-EXT-SRV-ATTR:host", text_or_null(s->host));
+    SET("OS-EXT-SRV-ATTR:host", json_text_or_null(s->host));
     SET("OS-EXT-SRV-ATTR:instance_name", json_string(name));
-    SET("OS-EXT-SRV-ATTR:hypervisor_hostname", text_or_null(s->host));
+    SET("OS-EXT-SRV-ATTR:hypervisor_hostname", json_text_or_null(s->host));
     if (call->version < 3)
         return;
     SET("OS-EXT-SRV-ATTR:reservation_id", json_string(s->reservation_id));
@@ -182,9 +169,9 @@ static void add_admin(const struct rest_call *call, json_t *object, const Rs__No
     SET("OS-EXT-SRV-ATTR:hostname", json_string(s->hostname));
     SET("OS-EXT-SRV-ATTR:kernel_id", json_string(""));
     SET("OS-EXT-SRV-ATTR:ramdisk_id", json_string(""));
-    SET("OS-EXT-SRV-ATTR:root_device_name", text_or_null(root ? root->device : ""));
+    SET("OS-EXT-SRV-ATTR:root_device_name", json_text_or_null(root ? root->device : ""));
     if (user_data)
-        SET("OS-EXT-SRV-ATTR:user_data", text_or_null(s->user_data));
+        SET("OS-EXT-SRV-ATTR:user_data", json_text_or_null(s->user_data));
 }
 
 static void add_more(struct rest_call *call, json_t *object, const Rs__NovaServer *s, bool user_data)
@@ -198,7 +185,7 @@ static void add_more(struct rest_call *call, json_t *object, const Rs__NovaServe
         SET("security_groups", groups);
     if (rest_privileged(call, "os_compute_api:os-extended-server-attributes"))
         add_admin(call, object, s, user_data);
-    SET("OS-EXT-STS:task_state", text_or_null(s->task_state));
+    SET("OS-EXT-STS:task_state", json_text_or_null(s->task_state));
     SET("OS-EXT-STS:vm_state", json_string(s->vm_state));
     SET("OS-EXT-STS:power_state", json_integer((json_int_t)s->power_state));
     SET("os-extended-volumes:volumes_attached", volumes_json(call, s));
@@ -211,21 +198,17 @@ static void add_versions(const struct rest_call *call, json_t *object, const Rs_
     if (call->version >= 9)
         SET("locked", json_boolean(s->locked));
     if (call->version >= 73)
-        SET("locked_reason", text_or_null(s->locked_reason));
+        SET("locked_reason", json_text_or_null(s->locked_reason));
     if (call->version >= 19)
-        SET("description", text_or_null(s->description));
-    if (call->version >= 26) {
-        json_t *tags = json_array();
-        for (size_t i = 0; i < s->n_tags; i++)
-            json_array_append_new(tags, json_string(s->tags[i]));
-        SET("tags", tags);
-    }
+        SET("description", json_text_or_null(s->description));
+    if (call->version >= 26)
+        SET("tags", json_texts(s->tags, s->n_tags));
     if (call->version >= 63)
         SET("trusted_image_certificates", json_null());
     if (call->version >= 90 && json_object_get(object, "OS-EXT-SRV-ATTR:hostname") == NULL)
         SET("OS-EXT-SRV-ATTR:hostname", json_string(s->hostname));
     if (call->version >= 96)
-        SET("pinned_availability_zone", text_or_null(s->zone_wanted));
+        SET("pinned_availability_zone", json_text_or_null(s->zone_wanted));
     if (call->version >= 71 && view != SERVER_LISTED)
         SET("server_groups", s->group_id[0] ? json_pack("[s]", s->group_id) : json_array());
 }
@@ -245,8 +228,8 @@ json_t *server_json(struct rest_call *call, const Rs__NovaServer *s, enum server
     SET("hostId", nova_host_id(s->project_id, s->host));
     SET("image", image_json(call, s));
     SET("flavor", flavor_json(call, s->flavor));
-    SET("created", nova_time(s->created_at));
-    SET("updated", nova_time(s->updated_at));
+    SET("created", rest_short_time(s->created_at));
+    SET("updated", rest_short_time(s->updated_at));
     SET("addresses", server_addresses_json(call, s, NULL, view != SERVER_CHANGED || call->version >= 75));
     SET("accessIPv4", json_string(s->access_ip_v4));
     SET("accessIPv6", json_string(s->access_ip_v6));
@@ -258,7 +241,7 @@ json_t *server_json(struct rest_call *call, const Rs__NovaServer *s, enum server
     if (view != SERVER_CHANGED || call->version >= 75)
         add_more(call, object, s, !rebuilt);
     if (view != SERVER_CHANGED || call->version >= 75 || (rebuilt && call->version >= 54))
-        SET("key_name", text_or_null(s->key_name));
+        SET("key_name", json_text_or_null(s->key_name));
     add_versions(call, object, s, view);
     return object;
 }

@@ -91,8 +91,7 @@ static struct slice token_of(const struct http_request *rq)
     if (token.size || at == NULL)
         return token;
     token = slice_from(path, (size_t)(at + 6 - path.data));
-    const uint8_t *end = memchr(token.data, '&', token.size);
-    return end ? slice_of(token.data, (size_t)(end - token.data)) : token;
+    return slice_cut(&token, '&');
 }
 
 /* --- The port. --- */

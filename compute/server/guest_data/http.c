@@ -20,24 +20,6 @@ WAITS static void reply(struct http_request *rq, int status, const char *type, s
 
 WAITS static void refuse(struct http_request *rq, int status, const char *why) { reply(rq, status, "text/plain; charset=utf-8", slice_str(why)); }
 
-static bool is_one_of(const char *const *versions, struct slice version)
-{
-    for (; *versions; versions++)
-        if (slice_equal(version, slice_str(*versions)))
-            return true;
-    return false;
-}
-
-/* The first part of a path; '*path' is what follows. */
-static struct slice next_part(struct slice *path)
-{
-    const uint8_t *slash = path->size ? memchr(path->data, '/', path->size) : NULL;
-    struct slice   part = slash ? slice_of(path->data, (size_t)(slash - path->data)) : *path;
-
-    *path = slash ? slice_from(*path, part.size + 1) : SLICE_NONE;
-    return part;
-}
-
 static struct slice list_versions(struct arena *arena, const char *const *versions, const char *more)
 {
     const char *out = "";
@@ -122,16 +104,16 @@ WAITS static void serve(struct nova *nova, const char *server_id, const char *po
 
     while (path.size && path.data[0] == '/')
         path = slice_from(path, 1);
-    struct slice first = next_part(&path);
+    struct slice first = slice_cut(&path, '/');
     bool         openstack = slice_equal(first, SLICE("openstack"));
-    struct slice version = openstack ? next_part(&path) : first;
+    struct slice version = openstack ? slice_cut(&path, '/') : first;
 
     rq->action = "metadata.get";
     if (server && !server->id[0] && port_id)   /* This host may not see the records of other hosts' servers. */
         server = nova_delegate_metadata(nova, server_id, port_id, &rq->arena);
     if (server == NULL)
         refuse(rq, 404, "There is no server at this address.");
-    else if (openstack && slice_equal(path, SLICE("password")) && is_one_of(guest_versions, version) && post)
+    else if (openstack && slice_equal(path, SLICE("password")) && slice_is_one_of(version, guest_versions) && post)
         set_password(nova, server_id, rq);
     else if (!slice_equal(rq->method, SLICE("GET")) && !rq->head)
         refuse(rq, 405, "Only GET is possible here.");
@@ -141,9 +123,9 @@ WAITS static void serve(struct nova *nova, const char *server_id, const char *po
         reply(rq, 200, "text/plain", list_versions(&rq->arena, guest_versions, ""));
     else if (openstack && slice_equal(version, SLICE("content")))
         serve_file(nova, server, rq, "openstack/content", path);
-    else if (openstack && slice_equal(path, SLICE("password")) && is_one_of(guest_versions, version))
+    else if (openstack && slice_equal(path, SLICE("password")) && slice_is_one_of(version, guest_versions))
         reply(rq, 200, "text/plain", slice_str(server->password));
-    else if (is_one_of(openstack ? guest_versions : guest_ec2_versions, version))
+    else if (slice_is_one_of(version, openstack ? guest_versions : guest_ec2_versions))
         serve_file(nova, server, rq, openstack ? "openstack/latest" : "latest", path);
     else
         refuse(rq, 404, "There is no such version.");

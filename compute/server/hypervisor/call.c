@@ -1,8 +1,6 @@
 /* compute/server/hypervisor/call.c - calls of libvirt, as jobs of workers. */
 #include "compute/server/hypervisor/private.h"
 
-#include "base/log.h"
-
 struct job {
     struct hypervisor *h;
     const char        *id;

@@ -5,12 +5,12 @@
 
 enum { LEGACY_DISK_PORTS = 28 }; /* 26 disks, a config drive and a rescue disk. */
 
-static bool is(const char *text, const char *word)
+bool text_is(const char *text, const char *word)
 {
     return text && strcmp(text, word) == 0;
 }
 
-static const char *or_else(const char *text, const char *other)
+const char *text_or(const char *text, const char *other)
 {
     return text && *text ? text : other;
 }
@@ -36,10 +36,10 @@ static int write_os(const struct guest *guest, const char *machine, struct text 
                 GUEST_OVMF "CODE_4M.secboot.fd");
         xml_put(t, "<nvram template='%'>%%.secure.fd</nvram>", GUEST_OVMF "VARS_4M.ms.fd", GUEST_NVRAM,
                 guest->id);
-    } else if (is(guest->firmware, "uefi")) {
+    } else if (text_is(guest->firmware, "uefi")) {
         xml_put(t, "<loader readonly='yes' type='pflash'>%</loader>", GUEST_OVMF "CODE_4M.fd");
         xml_put(t, "<nvram template='%'>%%.fd</nvram>", GUEST_OVMF "VARS_4M.fd", GUEST_NVRAM, guest->id);
-    } else if (!is(or_else(guest->firmware, "bios"), "bios")) {
+    } else if (!text_is(text_or(guest->firmware, "bios"), "bios")) {
         return error_set(err, -EINVAL, "there is no firmware '%.32s': bios or uefi", guest->firmware);
     }
     xml_put(t, "</os>");
@@ -51,11 +51,11 @@ static void write_features(const struct guest *guest, const char *type, struct t
     xml_put(t, "<features><acpi/><apic/>");
     if (guest->secure_boot)
         xml_put(t, "<smm state='on'/>");
-    if (is(type, "qemu"))
+    if (text_is(type, "qemu"))
         xml_put(t, "<tcg><tb-cache unit='MiB'>#</tb-cache></tcg>", (uint64_t)GUEST_TB_CACHE_MIB);
-    if (is(type, "kvm") && !guest->legacy)
+    if (text_is(type, "kvm") && !guest->legacy)
         xml_put(t, "<pmu state='off'/>");
-    if (is(type, "kvm") && guest->windows) {
+    if (text_is(type, "kvm") && guest->windows) {
         xml_put(t, "<hyperv><relaxed state='on'/><vapic state='on'/><spinlocks state='on' retries='8191'/>"
                    "<vpindex state='on'/><runtime state='on'/><synic state='on'/><reset state='on'/>"
                    "<frequencies state='on'/><tlbflush state='on'/><ipi state='on'/>");
@@ -72,13 +72,13 @@ static void write_cpu(const struct guest *guest, const char *model, bool kvm, st
 {
     const struct guest_topology *topology = &guest->topology;
 
-    if (!kvm && is(model, "host-passthrough"))
+    if (!kvm && text_is(model, "host-passthrough"))
         model = "maximum";
-    if (is(model, "host-model") || is(model, "host-passthrough") || is(model, "maximum")) {
+    if (text_is(model, "host-model") || text_is(model, "host-passthrough") || text_is(model, "maximum")) {
         xml_put(t, "<cpu mode='%'>", model);
     } else {
         xml_put(t, "<cpu mode='custom' match='exact' check='%'>", kvm ? "partial" : "none");
-        xml_put(t, "<model fallback='allow'>%</model>", or_else(model, "qemu64"));
+        xml_put(t, "<model fallback='allow'>%</model>", text_or(model, "qemu64"));
     }
     /* x86-64-v2, on a model that needs no mitigations: those cost an emulated guest much. */
     if (!model[0])
@@ -113,7 +113,7 @@ static uint32_t write_pci(const struct guest *guest, bool pcie, struct text *t)
 
     if (guest->legacy)
         ports += LEGACY_DISK_PORTS;
-    if (is(guest->input_bus, "virtio"))
+    if (text_is(guest->input_bus, "virtio"))
         ports += 2;
     xml_put(t, "<controller type='pci' index='0' model='%'/>", pcie ? "pcie-root" : "pci-root");
     while (pcie && index < ports)
@@ -130,10 +130,10 @@ static uint32_t write_pci(const struct guest *guest, bool pcie, struct text *t)
 
 static void write_consoles(const struct guest *guest, struct text *t)
 {
-    xml_put(t, "<input type='tablet' bus='%'/>", or_else(guest->input_bus, "usb"));
+    xml_put(t, "<input type='tablet' bus='%'/>", text_or(guest->input_bus, "usb"));
     if (guest->input_bus)
         xml_put(t, "<input type='keyboard' bus='%'/>", guest->input_bus);
-    xml_put(t, "<video><model type='%'", or_else(guest->video, "vga"));
+    xml_put(t, "<video><model type='%'", text_or(guest->video, "vga"));
     if (guest->video_mib)
         xml_put(t, " vram='#'", guest->video_mib * 1024);
     xml_put(t, "/></video><graphics type='vnc' socket='" GUEST_RUN "%.vnc'", guest->id);
@@ -160,14 +160,14 @@ static void write_devices(const struct guest *guest, struct text *t)
         xml_put(t, "<watchdog model='i6300esb' action='%'/>", guest->watchdog);
     if (guest->tpm_version)
         xml_put(t, "<tpm model='%'><backend type='emulator' version='%' persistent_state='yes'/></tpm>",
-                or_else(guest->tpm_model, "tpm-tis"), guest->tpm_version);
+                text_or(guest->tpm_model, "tpm-tis"), guest->tpm_version);
 }
 
 int guest_write(const struct hypervisor *h, const struct guest *guest, struct text *t, struct error *err)
 {
-    const char *machine = or_else(guest->machine, "q35");
+    const char *machine = text_or(guest->machine, "q35");
     struct guest_view view = {.pcie = strstr(machine, "q35") != NULL};
-    bool kvm = is(h->virt_type, "kvm");
+    bool kvm = text_is(h->virt_type, "kvm");
 
     if (guest->disk_count > GUEST_DISKS_MAX || guest->nic_count > GUEST_NICS_MAX)
         return error_set(err, -E_LIMIT, "a server has at most %d disks and %d interfaces", GUEST_DISKS_MAX,
@@ -181,7 +181,7 @@ int guest_write(const struct hypervisor *h, const struct guest *guest, struct te
     if (rc)
         return rc;
     write_features(guest, h->virt_type, t);
-    write_cpu(guest, or_else(guest->cpu, or_else(h->options.cpu_model, kvm ? "host-model" : "")), kvm, t);
+    write_cpu(guest, text_or(guest->cpu, text_or(h->options.cpu_model, kvm ? "host-model" : "")), kvm, t);
     write_clock(guest, kvm, t);
     xml_put(t, "<pm><suspend-to-mem enabled='no'/><suspend-to-disk enabled='no'/></pm>"
                "<on_poweroff>destroy</on_poweroff><on_reboot>restart</on_reboot><on_crash>destroy</on_crash>"

@@ -63,13 +63,10 @@ static void write_cpu(struct text *t, struct slice info, uint32_t vcpus)
     text_number(t, vcpus);
     text_lit(t, ", \"threads\": 1}, \"features\": [");
     while (flags.size) {
-        const uint8_t *blank = memchr(flags.data, ' ', flags.size);
-        size_t         size = blank ? (size_t)(blank - flags.data) : flags.size;
         if (!first)
             text_lit(t, ", ");
         first = false;
-        text_json(t, slice_of(flags.data, size));
-        flags = slice_from(flags, blank ? size + 1 : size);
+        text_json(t, slice_cut(&flags, ' '));
     }
     text_lit(t, "]}");
 }

@@ -193,5 +193,7 @@ struct guest_view {
 };
 int guest_read(struct slice xml, struct guest_view *ret, struct error *err);
 int guest_look(virDomainPtr domain, struct guest_view *ret, struct error *err);   /* As it runs now. */
+bool text_is(const char *text, const char *word);
+const char *text_or(const char *text, const char *other);
 
 #endif

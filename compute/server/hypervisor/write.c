@@ -3,7 +3,6 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 /* Any text of anybody as a value, between quotes of either kind or between tags. What XML cannot say at all becomes '?'. */
 static void put_value(struct text *t, struct slice s)
@@ -43,16 +42,6 @@ void xml_put(struct text *t, const char *template, ...)
     va_end(args);
 }
 
-static bool is(const char *text, const char *word)
-{
-    return text && strcmp(text, word) == 0;
-}
-
-static const char *or(const char *text, const char *other)
-{
-    return text && *text ? text : other;
-}
-
 int guest_write_end(struct text *t, struct error *err)
 {
     text_lit(t, "\0");
@@ -85,12 +74,12 @@ static const struct bus { const char *name, *prefix; bool geometry; } buses[] = 
 
 static const struct bus *bus_of(const struct guest_disk *disk)
 {
-    const char *name = or(disk->bus, "virtio");
+    const char *name = text_or(disk->bus, "virtio");
 
-    if (disk->cdrom && is(name, "virtio"))
+    if (disk->cdrom && text_is(name, "virtio"))
         name = "scsi";   /* There is no other way to have a CD-ROM without a driver that small guests lack. */
     for (size_t i = 0; i < sizeof buses / sizeof buses[0]; i++)
-        if (is(name, buses[i].name))
+        if (text_is(name, buses[i].name))
             return &buses[i];
     return NULL;
 }
@@ -98,7 +87,7 @@ static const struct bus *bus_of(const struct guest_disk *disk)
 static bool is_taken(const struct guest_view *taken, const char *name)
 {
     for (uint32_t i = 0; i < taken->disk_count; i++)
-        if (is(taken->disk[i].device, name))
+        if (text_is(taken->disk[i].device, name))
             return true;
     return false;
 }
@@ -106,7 +95,7 @@ static bool is_taken(const struct guest_view *taken, const char *name)
 void guest_device(const struct guest_disk *disk, const struct guest_view *taken, char ret[GUEST_DEVICE_MAX])
 {
     const struct bus *bus = bus_of(disk);
-    const char       *name = or(disk->device, "");
+    const char       *name = text_or(disk->device, "");
 
     if (strncmp(name, "/dev/", 5) == 0)
         name += 5;
@@ -153,13 +142,13 @@ int guest_write_disk(const struct guest_disk *disk, const struct guest_view *vie
     if (!bus)
         return error_set(err, -EINVAL, "there is no bus '%.32s' for disks", disk->bus);
     guest_alias(disk->export_name ? disk->export_name : strrchr(file, '/') + 1, alias);
-    bool on_bridge = view->disk_bus && is(bus->name, "virtio");
+    bool on_bridge = view->disk_bus && text_is(bus->name, "virtio");
     xml_put(t, "<disk type='%' device='%'", disk->export_name ? "network" : "file", disk->cdrom ? "cdrom" : "disk");
     xml_put(t, on_bridge && view->pcie ? " model='virtio-non-transitional'>" : ">");   /* As on a PCIe port: it needs no I/O space. */
     /* The address follows from the name, so that the guest finds disks in the order of their names. */
     if (on_bridge)
         xml_put(t, "<address type='pci' bus='#' slot='#'/>", (uint64_t)view->disk_bus, device_index(device) + 1);
-    else if (is(bus->name, "scsi"))
+    else if (text_is(bus->name, "scsi"))
         xml_put(t, "<address type='drive' controller='0' unit='#'/>", device_index(device));
     /* Errors stop the guest until its disk is back (link.c). What it flushed is durable: nothing is cached here. */
     xml_put(t, "<driver name='qemu' type='raw' cache='none' discard='unmap' error_policy='stop' rerror_policy='stop'/>");
@@ -194,7 +183,7 @@ int guest_write_disks(const struct guest *guest, struct guest_view *view, struct
         for (uint32_t i = 0; i < guest->disk_count; i++) {
             const struct guest_disk *disk = &guest->disks[i];
             char                     device[GUEST_DEVICE_MAX], file[sizeof GUEST_DRIVES + UUID_TEXT_MAX + 12];
-            if ((*or(disk->device, "") != '\0') != named)
+            if ((*text_or(disk->device, "") != '\0') != named)
                 continue;
             guest_device(disk, view, device);
             memcpy(view->disk[view->disk_count++].device, device, sizeof device);
@@ -202,7 +191,7 @@ int guest_write_disks(const struct guest *guest, struct guest_view *view, struct
             int rc = guest_write_disk(disk, view, device, file, t, err);
             if (rc)
                 return rc;
-            scsi |= is(bus_of(disk)->name, "scsi");
+            scsi |= text_is(bus_of(disk)->name, "scsi");
         }
     }
     if (scsi)
@@ -218,7 +207,7 @@ void guest_write_nic(const struct guest_nic *nic, struct text *t)
 
     guest_alias(nic->mac, alias);
     xml_put(t, "<interface type='ethernet'><mac address='%'/><target dev='%' managed='no'/><model type='%'/><alias name='%'/>", nic->mac, nic->tap,
-        or(nic->model, "virtio"), alias);
+        text_or(nic->model, "virtio"), alias);
     if (nic->queues > 1)
         xml_put(t, "<driver queues='#'/>", (uint64_t)nic->queues);
     if (nic->mtu)

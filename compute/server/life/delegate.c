@@ -30,14 +30,6 @@ static int not_its(const struct work *w, const char *id)
     return error_set(w->err, -E_FORBIDDEN, "%.64s is no part of server %s", id, w->s->id);
 }
 
-static const Rs__NovaNic *nic_of(const Rs__NovaServer *s, const char *port_id)
-{
-    for (size_t i = 0; i < s->n_nics; i++)
-        if (strcmp(s->nics[i]->port_id, port_id) == 0)
-            return s->nics[i];
-    return NULL;
-}
-
 WAITS static int do_disk(struct work *w, const Rs__NovaStep *step)
 {
     Rs__NovaDisk *d = NULL;
@@ -59,7 +51,7 @@ WAITS static int do_disk(struct work *w, const Rs__NovaStep *step)
 
 WAITS static int do_nic(struct work *w, const Rs__NovaStep *step)
 {
-    const Rs__NovaNic *n = nic_of(w->s, step->id);
+    const Rs__NovaNic *n = life_nic_of(w->s, step->id);
     struct neutron_nic port;
 
     if (!n)
@@ -122,7 +114,7 @@ WAITS static int serve(struct nova *nova, const char *host, const Rs__NovaStep *
     if (!life_open(&w, nova, NULL, key + strlen(nova->rest.mirror.prefix), 1, arena, err))
         return -E_STALE;
     if (step->what == STEP(METADATA)) {
-        if (!nic_of(w.s, step->id) || !neutron_nic_routed_by(nova->options.neutron, step->id, host))
+        if (!life_nic_of(w.s, step->id) || !neutron_nic_routed_by(nova->options.neutron, step->id, host))
             return error_set(err, -E_FORBIDDEN, "host %s has no router for that port", host);
         answer->server = w.s;
         reply->head = &answer->base;

@@ -10,15 +10,7 @@ enum { DISK_USERS_MAX = 64 };   /* Servers with one volume: as many as it has at
 #define GIB (UINT64_C(1) << 30)
 #define MIB (UINT64_C(1) << 20)
 
-struct disk_id life_disk_id(const char *id)
-{
-    struct disk_id disk = { { 0 } };
-
-    uuid_parse(slice_str(id), disk.bytes);
-    return disk;
-}
-
-static int64_t deadline_of(const struct work *w)
+int64_t life_deadline(const struct work *w)
 {
     return env_now(w->nova->options.env) + LIFE_STEP_MS * NS_PER_MS;
 }
@@ -37,7 +29,7 @@ const struct policy *life_policy(const struct nova *nova)
 WAITS static int find_parent(struct work *w, const char *image_id, const char *policy, struct disk_id *ret)
 {
     const struct cinder_images *images = glance_images(w->nova->options.glance);
-    int64_t                     deadline = deadline_of(w);
+    int64_t                     deadline = life_deadline(w);
     int                         rc;
 
     do
@@ -50,14 +42,14 @@ WAITS static int make_own(struct work *w, const Rs__NovaDisk *d)
 {
     struct disk_service *disks = w->nova->options.disks;
     const struct policy *policy = life_policy(w->nova);
-    struct disk_id       id = life_disk_id(d->disk_id), parent;
+    struct disk_id       id = disk_id_of(d->disk_id), parent;
     struct disk_shape    shape = { .size = (uint64_t)d->size * (strcmp(d->kind, "swap") == 0 ? MIB : GIB), .policy = policy->index };
     struct disk_info     info;
 
     if (d->image_id[0]) {
         int rc = find_parent(w, d->image_id, policy->name, &parent);
         if (rc == 0)
-            rc = disk_info(disks, &parent, deadline_of(w), &info, w->err);
+            rc = disk_info(disks, &parent, life_deadline(w), &info, w->err);
         if (rc)
             return rc;
         if (shape.size && shape.size < info.size)
@@ -66,19 +58,19 @@ WAITS static int make_own(struct work *w, const Rs__NovaDisk *d)
         shape.size = shape.size ? shape.size : info.size;
         shape.parent = shape.snapshot = &parent;
     }
-    return disk_create(disks, &id, &shape, deadline_of(w), w->err);
+    return disk_create(disks, &id, &shape, life_deadline(w), w->err);
 }
 
 int life_disk_drop(struct work *w, const char *disk_id)
 {
     struct env    *env = w->nova->options.env;
-    struct disk_id id = life_disk_id(disk_id);
+    struct disk_id id = disk_id_of(disk_id);
     int64_t        until = env_now(env) + LIFE_BUSY_MS * NS_PER_MS, pause = 20 * NS_PER_MS;
     int            rc;
 
     if (life_delegates(w))
         return life_delegate(w, STEP(DISK_DROP), disk_id, NULL, false);
-    while ((rc = disk_delete(w->nova->options.disks, &id, deadline_of(w), w->err)) == -EBUSY && env_now(env) < until) {
+    while ((rc = disk_delete(w->nova->options.disks, &id, life_deadline(w), w->err)) == -EBUSY && env_now(env) < until) {
         if (task_sleep(pause))
             return -ECANCELED;
         pause *= 2;   /* The guest's connection is just ending, and what it wrote goes into segments. */
@@ -95,7 +87,7 @@ WAITS static int make_volume(struct work *w, const Rs__NovaDisk *d)
         .image_id = strcmp(d->source, "image") == 0 ? d->source_id : "", .snapshot_id = strcmp(d->source, "snapshot") == 0 ? d->source_id : "",
         .source_volid = strcmp(d->source, "volume") == 0 ? d->source_id : "",
     };
-    return cinder_volume_make(w->nova->options.cinder, &want, deadline_of(w), w->err);
+    return cinder_volume_make(w->nova->options.cinder, &want, life_deadline(w), w->err);
 }
 
 WAITS static int use_volume(struct work *w, const Rs__NovaDisk *d, enum cinder_use use)
@@ -194,7 +186,7 @@ int nova_find_disk(void *ctx, struct slice name, struct nbd_export *ret, struct 
     uuid_text(bytes, id);
     for (const struct mirror_record *r = nova->rest.mirror.first[SERVER]; r; r = r->after)
         if (has_disk(SERVER_OF(r), id)) {
-            *ret = (struct nbd_export) { .disk = life_disk_id(id) };
+            *ret = (struct nbd_export) { .disk = disk_id_of(id) };
             return 0;
         }
     return error_set(err, -ENOENT, "there is no disk %s", id);

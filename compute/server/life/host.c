@@ -6,7 +6,6 @@
 #include <sys/sysinfo.h>
 
 #include "base/log.h"
-#include "compute/network/agent/agent.h"
 #include "compute/server/life/life.h"
 
 enum { VCPUS_PER_CORE = 16, RESERVED_MEMORY_AUTO_MIB = 2048 };
@@ -28,7 +27,7 @@ static struct life_note **note_at(const struct life *life, const char *id)
     return at;
 }
 
-bool life_is_noted(const struct life *life, const char *server_id)
+static bool life_is_noted(const struct life *life, const char *server_id)
 {
     return *note_at(life, server_id) != NULL;
 }

@@ -9,11 +9,6 @@
 
 static const struct placement_kinds kinds = { PROVIDER, CONSUMER };
 
-static int64_t deadline_of(const struct work *w)
-{
-    return env_now(w->nova->options.env) + LIFE_STEP_MS * NS_PER_MS;
-}
-
 static const struct cinder_images *images_of(const struct work *w)
 {
     return glance_images(w->nova->options.glance);
@@ -37,7 +32,7 @@ WAITS static int refill_volume(struct work *w, const Rs__NovaDisk *root)
     const struct cinder_volume_want want = { .id = root->volume_id, .project = w->s->project_id, .user = w->s->user_id, .trace = w->s->request_id,
                                              .image_id = w->s->job_image };
 
-    return cinder_volume_refill(w->nova->options.cinder, &want, deadline_of(w), w->err);
+    return cinder_volume_refill(w->nova->options.cinder, &want, life_deadline(w), w->err);
 }
 
 /* Each belongs to one job: in others the record's images are not the server's to change. */
@@ -52,9 +47,9 @@ int life_image_step(struct work *w, Rs__NovaStep__What what)
     bool                        snapshot = s->job == RS__NOVA_JOB__NOVA_SNAPSHOT, shelve = s->job == RS__NOVA_JOB__NOVA_SHELVE && s->shelved_image[0];
 
     if (what == STEP(IMAGE_FILL) && root && (snapshot || shelve)) {
-        struct disk_id disk = life_disk_id(root->disk_id);
+        struct disk_id disk = disk_id_of(root->disk_id);
 
-        return images->fill(images->ctx, snapshot ? s->job_image : s->shelved_image, &disk, deadline_of(w), w->err);
+        return images->fill(images->ctx, snapshot ? s->job_image : s->shelved_image, &disk, life_deadline(w), w->err);
     }
     if (what == STEP(IMAGE_ROTATE) && snapshot)
         return images->rotate(images->ctx, s->id, s->backup_type, s->backups_kept, w->err);

@@ -87,7 +87,6 @@ bool life_may_pass(int rc);
 WAITS int life_work(void *nova, const char *key, uint32_t tries, struct arena *arena, struct error *err);
 WAITS int life_look(struct work *w);                            /* Its guest changed by itself, or this host was off. */
 char     *life_cpu_model(const struct nova *nova);              /* Of guests that start here; borrowed. */
-bool      life_is_noted(const struct life *life, const char *server_id);
 void      life_note(struct nova *nova, const char *server_id);  /* Its guest is to be looked at. */
 /* delegate.c: on a compute host that is no proxy, what touches disks, volumes, images and ports is done by a proxy. The texts may be NULL. */
 #define STEP(name) RS__NOVA_STEP__WHAT__##name
@@ -111,7 +110,6 @@ WAITS int life_disk_comes(struct work *w, const Rs__NovaDisk *d);
 WAITS int life_disk_came(struct work *w, const Rs__NovaDisk *d);
 WAITS int life_disk_leaves(struct work *w, const Rs__NovaDisk *d, bool with_server);
 WAITS int life_disk_drop(struct work *w, const char *id);       /* One of the server's own. */
-struct disk_id life_disk_id(const char *id);
 const struct policy *life_policy(const struct nova *nova);      /* Of servers' own disks. */
 /* nic.c: ports are bound to this host; given up. */
 WAITS int life_nics(struct work *w);
@@ -182,5 +180,7 @@ enum { SCHEDULE_NEEDS_MAX = 16 };
 uint32_t schedule_needs(const Rs__NovaServer *server, const Rs__NovaFlavorCopy *flavor, struct placement_need out[SCHEDULE_NEEDS_MAX]);
 /* NULL: none is left; '*ret_why' tells operators which filter took the last ones. */
 const Rs__NovaHost *schedule_choose(const struct schedule *s, const char **ret_why);
+const Rs__NovaNic *life_nic_of(const Rs__NovaServer *s, const char *id);
+int64_t life_deadline(const struct work *w);
 
 #endif

@@ -56,7 +56,7 @@ int life_grow_root(struct work *w)
         return 0;
     if (life_delegates(w))
         return life_delegate(w, STEP(ROOT_GROWS), NULL, NULL, false);
-    struct disk_id id = life_disk_id(root->disk_id);
+    struct disk_id id = disk_id_of(root->disk_id);
     return disk_resize(w->nova->options.disks, &id, (uint64_t)w->s->flavor->disk << 30, deadline, w->err);
 }
 

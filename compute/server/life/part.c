@@ -30,7 +30,7 @@ static const Rs__NovaDisk *disk_of(const Rs__NovaServer *s, const char *id)
     return NULL;
 }
 
-static const Rs__NovaNic *nic_of(const Rs__NovaServer *s, const char *id)
+const Rs__NovaNic *life_nic_of(const Rs__NovaServer *s, const char *id)
 {
     for (size_t i = 0; i < s->n_nics; i++)
         if (strcmp(s->nics[i]->port_id, id) == 0)
@@ -49,7 +49,7 @@ void life_parts_settle(const Rs__NovaServer *done, Rs__NovaServer *s)
         }
     }
     for (size_t i = 0; i < s->n_nics; i++) {
-        const Rs__NovaNic *n = nic_of(done, s->nics[i]->port_id);
+        const Rs__NovaNic *n = life_nic_of(done, s->nics[i]->port_id);
         if (n && n->state == RS__NOVA_PART_STATE__NOVA_WANTED && s->nics[i]->state == RS__NOVA_PART_STATE__NOVA_WANTED)
             s->nics[i]->state = RS__NOVA_PART_STATE__NOVA_ATTACHED;
     }

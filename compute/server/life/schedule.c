@@ -68,9 +68,8 @@ static bool another_host(const struct schedule *s, const struct option *o)
     const Rs__NovaServer *server = s->server;
     bool                  grows = server->job == RS__NOVA_JOB__NOVA_RESIZE && server->new_flavor && strcmp(server->new_flavor->id, server->flavor->id) != 0;
 
-    for (size_t i = 0; i < server->n_tried_hosts; i++)
-        if (strcmp(server->tried_hosts[i], o->host->name) == 0)
-            return false;
+    if (texts_have(server->tried_hosts, server->n_tried_hosts, o->host->name))
+        return false;
     return grows || strcmp(server->host, o->host->name) != 0;
 }
 
@@ -115,14 +114,6 @@ static bool image(const struct schedule *s, const struct option *o)
 
 /* --- Aggregates. --- */
 
-static bool is_in(const Rs__NovaAggregate *a, const char *host)
-{
-    for (size_t i = 0; i < a->n_hosts; i++)
-        if (strcmp(a->hosts[i], host) == 0)
-            return true;
-    return false;
-}
-
 /* "ssd,nvme" has "ssd". */
 static bool has_value(const char *values, const char *value)
 {
@@ -141,7 +132,7 @@ static bool aggregate_says(const struct schedule *s, const char *host, const cha
 
     for (const struct mirror_record *r = s->mirror->first[AGGREGATE]; r; r = r->after) {
         const Rs__NovaAggregate *a = AGGREGATE_OF(r);
-        const char              *values = is_in(a, host) ? rest_pair(a->metadata, a->n_metadata, name) : NULL;
+        const char              *values = texts_have(a->hosts, a->n_hosts, host) ? rest_pair(a->metadata, a->n_metadata, name) : NULL;
         if (values && ret_said)
             *ret_said = true;
         good |= values && has_value(values, value);

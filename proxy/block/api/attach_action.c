@@ -10,7 +10,7 @@ static int reserve(struct rest_call *call)
 
     if (volume == NULL)
         return call->status;
-    if (!cinder_status_is(volume->status, volume->multiattach ? "available in-use" : "available"))
+    if (!rest_is_word(volume->multiattach ? "available in-use" : "available", slice_str(volume->status)))
         return rest_fail(call, 400, "Invalid volume: Volume status must be %s to reserve, but the status is %s.",
                          volume->multiattach ? "available or in-use" : "available", volume->status);
     volume->status = "attaching";
@@ -79,7 +79,7 @@ static int attach(struct rest_call *call)
     if (strcmp(a.volume->status, "in-use") == 0 && !a.volume->multiattach)
         return rest_fail(call, 400, "Error attaching volume - InvalidVolume: Invalid volume: volume is already attached and multiple attachments "
                          "are not enabled");
-    if (!cinder_status_is(a.volume->status, "available attaching in-use"))
+    if (!rest_is_word("available attaching in-use", slice_str(a.volume->status)))
         return rest_fail(call, 400, "Error attaching volume - InvalidVolume: Invalid volume: its status is %s", a.volume->status);
     if (attachment_add(call, &a, instance, mode))
         return call->status;
@@ -107,7 +107,7 @@ static int detach(struct rest_call *call)
     if (a.record && strcmp(ATTACHMENT_OF(a.record)->volume_id, a.volume->id) != 0)
         return rest_fail(call, 400, "Invalid input received: Mismatched volume and attachment");
     if (a.record == NULL) {   /* Not attached at all, or no more. */
-        if (cinder_status_is(a.volume->status, "attaching in-use detaching reserved"))
+        if (rest_is_word("attaching in-use detaching reserved", slice_str(a.volume->status)))
             a.volume->status = a.volume->n_attachments ? "in-use" : "available";
         return cinder_volume_put(call, a.volume_record, a.volume);
     }

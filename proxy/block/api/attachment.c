@@ -71,7 +71,7 @@ int attachment_add(struct rest_call *call, struct attaching *a, const char *inst
     if (n >= ATTACHMENTS_MAX)
         return rest_fail(call, 400, "Invalid volume: A volume has up to %d attachments.", ATTACHMENTS_MAX);
     if (!list || !attachment)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     attachment->id = rest_new_id(call);
     attachment->project_id = rest_str(call, a->volume->project_id);
     attachment->volume_id = rest_str(call, a->volume->id);

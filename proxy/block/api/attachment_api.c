@@ -53,15 +53,8 @@ static json_t *show_full(struct rest_call *call, const ProtobufCMessage *record)
 
 static int list(struct rest_call *call)
 {
-    const struct rest_list l = { .kind = ATTACHMENT, .collection = "attachments", .path = "attachments", .fields = fields,
-                                 .field_count = REST_COUNT(fields), .show = show };
-    return rest_list(call, &l);
-}
-
-static int detail(struct rest_call *call)
-{
-    const struct rest_list l = { .kind = ATTACHMENT, .collection = "attachments", .path = "attachments/detail", .fields = fields,
-                                 .field_count = REST_COUNT(fields), .show = show_full };
+    const struct rest_list l = { .kind = ATTACHMENT, .collection = "attachments", .path = call->route->path + 1, .fields = fields,
+                                 .field_count = REST_COUNT(fields), .show = cinder_wants_detail(call) ? show_full : show };
     return rest_list(call, &l);
 }
 
@@ -112,7 +105,7 @@ static bool is_moving(const struct rest_call *call, const Rs__CinderVolume *volu
 
     for (size_t i = 0; instance[0] && (other = attachment_of(call->mirror, volume, i)) != NULL; i++)
         if (strcmp(other->instance_id, instance) == 0)
-            return cinder_status_is(volume->status, "in-use reserved");
+            return rest_is_word("in-use reserved", slice_str(volume->status));
     return false;
 }
 
@@ -128,7 +121,7 @@ static int create(struct rest_call *call)
     if (strstr(a.volume->status, "error"))
         return rest_fail(call, 400, "Invalid volume: Volume attachments can not be created if the volume is in an error state. The Volume %s "
                          "currently has a status of: %s ", a.volume->id, a.volume->status);
-    if (cinder_status_is(a.volume->status, a.volume->multiattach ? "available in-use" : "available"))
+    if (rest_is_word(a.volume->multiattach ? "available in-use" : "available", slice_str(a.volume->status)))
         a.volume->status = "reserved";
     else if (!is_moving(call, a.volume, instance))
         return rest_fail(call, 400, "Invalid volume: Volume %s status must be %s to reserve, but the current status is %s.", a.volume->id,
@@ -214,7 +207,7 @@ static const struct rest_object update_body = { REST_TABLE(update_fields) };
 
 static const struct rest_route routes[] = {
     { "attachment:get_all", "GET", "/attachments", POLICY_READER, list, .since = 27 },
-    { "attachment:get_all", "GET", "/attachments/detail", POLICY_READER, detail, .since = 27 },
+    { "attachment:get_all", "GET", "/attachments/detail", POLICY_READER, list, .since = 27 },
     { "attachment:create", "POST", "/attachments", POLICY_MEMBER, create, 200, "attachment", &create_body, 27, 0 },
     { "attachment:get", "GET", "/attachments/{id}", POLICY_READER, show_one, .since = 27 },
     { "attachment:update", "PUT", "/attachments/{id}", POLICY_MEMBER, update, 200, "attachment", &update_body, 27, 0 },

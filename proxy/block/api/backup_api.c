@@ -23,7 +23,8 @@ static const struct rest_field fields[] = {
 };
 const struct cinder_resource cinder_backup_resource = { "backup", fields, REST_COUNT(fields) };
 
-bool backup_has_children(const struct mirror *mirror, const Rs__CinderBackup *backup)
+/* Has another backup been made on top of it? */
+static bool backup_has_children(const struct mirror *mirror, const Rs__CinderBackup *backup)
 {
     return mirror_count_by(mirror, BACKUP, "parent_id", backup->id) > 0;
 }
@@ -45,15 +46,8 @@ static json_t *show_full(struct rest_call *call, const ProtobufCMessage *r) { re
 
 static int list(struct rest_call *call)
 {
-    const struct rest_list l = { .kind = BACKUP, .collection = "backups", .path = "backups", .fields = fields,
-                                 .field_count = REST_COUNT(fields), .show = show_brief };
-    return rest_list(call, &l);
-}
-
-static int detail(struct rest_call *call)
-{
-    const struct rest_list l = { .kind = BACKUP, .collection = "backups", .path = "backups/detail", .fields = fields,
-                                 .field_count = REST_COUNT(fields), .show = show_full };
+    const struct rest_list l = { .kind = BACKUP, .collection = "backups", .path = call->route->path + 1, .fields = fields,
+                                 .field_count = REST_COUNT(fields), .show = cinder_wants_detail(call) ? show_full : show_brief };
     return rest_list(call, &l);
 }
 
@@ -68,13 +62,6 @@ static Rs__CinderBackup *copy(struct rest_call *call, const struct mirror_record
 {
     *ret_record = rest_find(call, BACKUP, call->param[0], "Backup");
     return *ret_record ? rest_copy(call, *ret_record) : NULL;
-}
-
-static int put(struct rest_call *call, const struct mirror_record *record, Rs__CinderBackup *backup)
-{
-    backup->updated_at = rest_now_us(call);
-    txn_replace(call->txn, record, &backup->base);
-    return 0;
 }
 
 /* --- Making one. --- */
@@ -115,7 +102,7 @@ static int hold_source(struct rest_call *call, Rs__CinderVolume *volume, const s
     const char *snapshot_id = rest_text(call, "snapshot_id");
 
     if (snapshot_id[0] == '\0') {
-        if (!cinder_status_is(volume->status, "available in-use"))
+        if (!rest_is_word("available in-use", slice_str(volume->status)))
             return rest_fail(call, 400, "Invalid volume: Volume to be backed up must be available or in-use, but the current status is \"%s\".",
                              volume->status);
         if (strcmp(volume->status, "in-use") == 0 && !rest_bool(call, "force", false))
@@ -137,7 +124,7 @@ static int hold_source(struct rest_call *call, Rs__CinderVolume *volume, const s
     backup->snapshot_id = snapshot->id;
     backup->data_timestamp = snapshot->created_at;
     snapshot->status = "backing-up";
-    return cinder_snapshot_put(call, record, snapshot);
+    return rest_put(call, record, &snapshot->base);
 }
 
 static int create(struct rest_call *call)
@@ -205,7 +192,7 @@ static int update(struct rest_call *call)
             return call->status;
         SET_PAIRS(backup, metadata, metadata);
     }
-    put(call, record, backup);
+    rest_put(call, record, &backup->base);
     return rest_answer_one(call, "backup", backup_json(call, backup, true));
 }
 
@@ -216,7 +203,7 @@ static int erase(struct rest_call *call, bool force)
 
     if (backup == NULL)
         return call->status;
-    if (!force && !cinder_status_is(backup->status, "available error"))
+    if (!force && !rest_is_word("available error", slice_str(backup->status)))
         return rest_fail(call, 400, "Invalid backup: Backup status must be available or error");
     if (backup_has_children(call->mirror, backup))
         return rest_fail(call, 400, "Invalid backup: Incremental backups exist for this backup.");
@@ -224,7 +211,7 @@ static int erase(struct rest_call *call, bool force)
     backup->status = "deleting";
     backup->job = RS__CINDER_BACKUP_JOB__BACKUP_DELETE;
     backup->request_id = rest_str(call, call->rq->trace);
-    return put(call, record, backup);
+    return rest_put(call, record, &backup->base);
 }
 
 static int delete(struct rest_call *call) { return erase(call, false); }
@@ -239,11 +226,11 @@ static int reset(struct rest_call *call)
     if (backup == NULL)
         return call->status;
     if (backup->job != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING && backup_let_go(call->txn, backup, false, SLICE_NONE))
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     backup->status = rest_text(call, "status");
     backup->job = RS__CINDER_BACKUP_JOB__BACKUP_NOTHING;
     backup->restore_volume_id = "";
-    return put(call, record, backup);
+    return rest_put(call, record, &backup->base);
 }
 
 /* --- Restoring. --- */
@@ -263,7 +250,7 @@ static int begin_restore(struct rest_call *call, const struct mirror_record *rec
     backup->restore_volume_id = rest_str(call, volume->id);
     backup->restore_new = new_volume;
     backup->request_id = rest_str(call, call->rq->trace);
-    return put(call, record, backup);
+    return rest_put(call, record, &backup->base);
 }
 
 const struct mirror_record *cinder_backup_source(struct rest_call *call, const char *id, int64_t *ret_size)
@@ -355,7 +342,7 @@ BODY(import_body, { .name = "backup_service", REST_TEXT, REST_REQUIRED, 1, 255 }
 
 static const struct rest_route routes[] = {
     { "backup:get_all", "GET", "/backups", POLICY_READER, list, .status = 200 },
-    { "backup:get_all", "GET", "/backups/detail", POLICY_READER, detail, .status = 200 },
+    { "backup:get_all", "GET", "/backups/detail", POLICY_READER, list, .status = 200 },
     { "backup:create", "POST", "/backups", POLICY_MEMBER, create, 202, "backup", &create_body, 0, 0 },
     { "backup:import", "POST", "/backups/import_record", POLICY_ADMIN, backup_import, 201, "backup-record", &import_body, 0, 0 },
     { "backup:get", "GET", "/backups/{id}", POLICY_READER, show, .status = 200 },

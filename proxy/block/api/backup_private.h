@@ -17,8 +17,6 @@
 /* backup_api.c */
 json_t *backup_json(struct rest_call *call, const Rs__CinderBackup *backup, bool brief);
 int     backup_claim(struct rest_call *call, int64_t gigabytes);   /* One more backup of that size. */
-/* Has another backup been made on top of it? */
-bool    backup_has_children(const struct mirror *mirror, const Rs__CinderBackup *backup);
 
 /* backup_work.c: into a transaction that ends the backup's job: what was held for it gets its status back. 'about': of the volume that was
  * restored. -ENOMEM. */

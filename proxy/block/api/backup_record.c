@@ -44,7 +44,7 @@ int backup_export(struct rest_call *call)
     free(text);
     json_decref(object);
     if (size == 0 || !code)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     return rest_answer_one(call, "backup-record", json_pack("{s:s, s:s}", "backup_service", SERVICE, "backup_url", (const char *)code));
 }
 

@@ -118,10 +118,10 @@ WAITS static int save(struct job *j, struct error *err)
     const Rs__CinderBackup     *b = j->b, *parent = NULL;
     const struct mirror_record *volume = mirror_get(mirror, VOLUME, b->volume_id), *p = mirror_get(mirror, BACKUP, b->parent_id);
     struct disk_service        *disks = j->cinder->options.disks;
-    struct disk_id              disk = cinder_disk_of(b->volume_id), own = cinder_disk_of(b->id), since;
+    struct disk_id              disk = disk_id_of(b->volume_id), own = disk_id_of(b->id), since;
     struct backups              t = tools(j);
     struct backup_place         before;
-    struct backup_request       r = { .place = place_of(b), .disk = disk, .snapshot = b->snapshot_id[0] ? cinder_disk_of(b->snapshot_id) : own,
+    struct backup_request       r = { .place = place_of(b), .disk = disk, .snapshot = b->snapshot_id[0] ? disk_id_of(b->snapshot_id) : own,
                                       .compress = true, .time_us = (uint64_t)b->data_timestamp, .watch = { moved, j } };
 
     if (volume == NULL || (b->parent_id[0] && p == NULL))
@@ -133,7 +133,7 @@ WAITS static int save(struct job *j, struct error *err)
             return -ENOMEM;
         before = place_of(parent);
         r.parent = &before;
-        since = cinder_disk_of(parent->basis);
+        since = disk_id_of(parent->basis);
         r.since = parent->basis[0] ? &since : NULL;
     }
     memcpy(r.id, own.bytes, UUID_BYTES);
@@ -157,7 +157,7 @@ WAITS static int restore(struct job *j, struct error *err)
     const Rs__CinderBackup     *b = j->b;
     const struct mirror_record *record = mirror_get(&j->cinder->rest.mirror, VOLUME, b->restore_volume_id);
     const Rs__CinderVolume     *volume = record ? record_copy(j->arena, record->message) : NULL;
-    struct disk_id              disk = cinder_disk_of(b->restore_volume_id);
+    struct disk_id              disk = disk_id_of(b->restore_volume_id);
     struct backup_place         place = place_of(b);
     struct backup_watch         watch = { moved, j };
     struct backup_info          info;
@@ -189,7 +189,7 @@ static bool is_shared(const struct mirror *mirror, const Rs__CinderBackup *b)
 
 WAITS static int erase(struct job *j, struct error *err)
 {
-    struct disk_id      disk = cinder_disk_of(j->b->volume_id), own = cinder_disk_of(j->b->id);
+    struct disk_id      disk = disk_id_of(j->b->volume_id), own = disk_id_of(j->b->id);
     struct backup_place place = place_of(j->b);
     struct backups      t = tools(j);
     int                 rc = is_shared(&j->cinder->rest.mirror, j->b) ? 0 : backup_delete(&t, &place, err);
@@ -275,7 +275,7 @@ static int free_restored(struct txn *txn, const Rs__CinderBackup *b, bool restor
     const struct mirror_record *record = mirror_get(txn->mirror, VOLUME, b->restore_volume_id);
     Rs__CinderVolume           *v;
 
-    if (record == NULL || !cinder_status_is(VOLUME_OF(record)->status, "restoring-backup creating"))
+    if (record == NULL || !rest_is_word("restoring-backup creating", slice_str(VOLUME_OF(record)->status)))
         return 0;
     v = record_copy(txn->arena, record->message);
     if (v == NULL || (restored && take_about(txn->arena, about, v, b->restore_new)))

@@ -94,7 +94,6 @@ WAITS int cinder_attach_with(struct cinder *cinder, struct rest_call *call, cons
 WAITS int cinder_detach(struct cinder *cinder, const char *attachment_id, struct error *err);   /* 0 when it is gone. */
 
 /* Its tables, for who lists what services do. */
-struct rest_api;
-const struct rest_api *cinder_api(void);
+extern const struct rest_api cinder_api;
 
 #endif

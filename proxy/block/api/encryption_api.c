@@ -27,15 +27,10 @@ char *cinder_stored_policy(struct arena *arena, const char *policy, bool encrypt
 
 /* --- Views. --- */
 
-static json_t *text_or_null(const char *text)
-{
-    return text[0] ? json_string(text) : json_null();
-}
-
 static json_t *settings_json(const Rs__CinderEncryption *e)
 {
     return json_pack("{s:s, s:s, s:o, s:o}", "provider", e->provider, "control_location", e->control_location,
-                     "cipher", text_or_null(e->cipher), "key_size",
+                     "cipher", json_text_or_null(e->cipher), "key_size",
                      e->key_size ? json_integer(e->key_size) : json_null());
 }
 
@@ -86,7 +81,7 @@ static int show_volume(struct rest_call *call)
     json_t *object =
         type && TYPE_OF(type)->encryption ? settings_json(TYPE_OF(type)->encryption) : json_object();
     json_object_set_new(object, "encryption_key_id",
-                        text_or_null(cinder_volume_encrypted(volume) ? volume->id : ""));
+                        json_text_or_null(cinder_volume_encrypted(volume) ? volume->id : ""));
     return answer(call, object, false);
 }
 

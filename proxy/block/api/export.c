@@ -47,7 +47,7 @@ static struct nbd_limits limits_of(const struct mirror *mirror, const Rs__Cinder
 static void limit_volume(struct cinder *cinder, const struct mirror_record *record)
 {
     const Rs__CinderVolume *v = VOLUME_OF(record);
-    struct disk_id          disk = cinder_disk_of(v->id);
+    struct disk_id          disk = disk_id_of(v->id);
     struct nbd_limits       limits = limits_of(&cinder->rest.mirror, v);
 
     nbd_set_limits(cinder->nbd, &disk, &limits);
@@ -78,7 +78,7 @@ void cinder_set_nbd(struct cinder *cinder, struct nbd_server *nbd)
 
 void cinder_reconnect(struct cinder *cinder, const char *volume_id)
 {
-    struct disk_id disk = cinder_disk_of(volume_id);
+    struct disk_id disk = disk_id_of(volume_id);
 
     if (cinder->nbd)
         nbd_reconnect(cinder->nbd, &disk);
@@ -102,9 +102,9 @@ int cinder_find(void *ctx, struct slice name, struct nbd_export *ret, struct err
     bool                    busy = v->job != RS__CINDER_JOB__CINDER_NOTHING && v->job != RS__CINDER_JOB__CINDER_EXTEND &&
                                        v->job != RS__CINDER_JOB__CINDER_UPLOAD && v->job != RS__CINDER_JOB__CINDER_UPLOAD_QCOW2 &&
                                        v->job != RS__CINDER_JOB__CINDER_RETYPE;
-    if (busy || cinder_status_is(v->status, "creating deleting error error_deleting restoring-backup"))
+    if (busy || rest_is_word("creating deleting error error_deleting restoring-backup", slice_str(v->status)))
         return error_set(err, -EBUSY, "volume %s is %s", id, v->status);
-    *ret = (struct nbd_export) { .disk = cinder_disk_of(id), .read_only = strcmp(v->readonly, "True") == 0 || cinder_attached_read_only(&cinder->rest.mirror, v),
+    *ret = (struct nbd_export) { .disk = disk_id_of(id), .read_only = strcmp(v->readonly, "True") == 0 || cinder_attached_read_only(&cinder->rest.mirror, v),
                                  .limits = limits_of(&cinder->rest.mirror, v) };
     return 0;
 }

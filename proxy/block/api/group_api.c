@@ -2,6 +2,7 @@
  *
  * A group has no data of its own. What takes time is done to its volumes; group_work.c waits for them, and fixes the moment of which a
  * cloned group is. */
+#include "base/text.h"
 #include "proxy/block/api/group.h"
 
 static const struct rest_field fields[] = {
@@ -37,12 +38,10 @@ static json_t *show_brief(struct rest_call *call, const ProtobufCMessage *record
 static json_t *show_full(struct rest_call *call, const ProtobufCMessage *record)
 {
     const Rs__CinderGroup      *group = (const Rs__CinderGroup *)record;
-    json_t                     *object = rest_show(call, fields, REST_COUNT(fields), record, false), *types = json_array(), *volumes;
+    json_t                     *object = rest_show(call, fields, REST_COUNT(fields), record, false), *types = json_texts(group->volume_types, group->n_volume_types), *volumes;
     const struct mirror_record *r = NULL;
     bool                        list_volume = false;
 
-    for (size_t i = 0; i < group->n_volume_types; i++)
-        json_array_append_new(types, json_string(group->volume_types[i]));
     json_object_set_new(object, "volume_types", types);
     rest_bool_parse(http_query(call->rq, "list_volume"), &list_volume);
     if (call->version >= 25 && list_volume) {
@@ -58,15 +57,8 @@ static json_t *show_full(struct rest_call *call, const ProtobufCMessage *record)
 
 static int list(struct rest_call *call)
 {
-    static const struct rest_list l = { .kind = GROUP, .collection = "groups", .path = "groups", .fields = fields,
-                                        .field_count = REST_COUNT(fields), .show = show_brief, .ignored = "list_volume" };
-    return rest_list(call, &l);
-}
-
-static int detail(struct rest_call *call)
-{
-    static const struct rest_list l = { .kind = GROUP, .collection = "groups", .path = "groups/detail", .fields = fields,
-                                        .field_count = REST_COUNT(fields), .show = show_full, .ignored = "list_volume" };
+    const struct rest_list l = { .kind = GROUP, .collection = "groups", .path = call->route->path + 1, .fields = fields,
+                                 .field_count = REST_COUNT(fields), .show = cinder_wants_detail(call) ? show_full : show_brief, .ignored = "list_volume" };
     return rest_list(call, &l);
 }
 
@@ -83,13 +75,6 @@ static Rs__CinderGroup *copy(struct rest_call *call, const struct mirror_record 
     return *ret_record ? rest_copy(call, *ret_record) : NULL;
 }
 
-static int put(struct rest_call *call, const struct mirror_record *record, Rs__CinderGroup *group)
-{
-    group->updated_at = rest_now_us(call);
-    txn_replace(call->txn, record, &group->base);
-    return 0;
-}
-
 /* --- Creation. --- */
 
 int group_claim(struct rest_call *call, const char *quota, const struct mirror_record *const *records, uint32_t count)
@@ -98,7 +83,7 @@ int group_claim(struct rest_call *call, const char *quota, const struct mirror_r
     uint32_t          n = 2;
 
     if (needs == NULL)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     needs[0].quota = quota;
     needs[1].quota = "gigabytes";
     for (uint32_t i = 0; i < count; i++) {
@@ -153,7 +138,7 @@ static int read_types(struct rest_call *call, Rs__CinderGroup *group)
         return rest_fail(call, 400, "Invalid input for field/attribute volume_types. It is a list of 1 to %d types.", GROUP_VOLUMES_MAX);
     group->volume_types = arena_array(call->arena, char *, json_array_size(types));
     if (group->volume_types == NULL)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     json_array_foreach (types, i, name) {
         if (!json_is_string(name) || json_string_length(name) == 0)
             return rest_fail(call, 400, "Invalid input for field/attribute volume_types. It is a list of texts.");
@@ -203,7 +188,7 @@ static int find_sources(struct rest_call *call, const struct mirror_record **sou
     if (*ret_source == NULL)
         return call->status;
     while ((r = snapshot ? group_snapshot_part(call->mirror, snapshot_id, r) : group_volume(call->mirror, group_id, r)) != NULL) {
-        if (!cinder_status_is(snapshot ? SNAPSHOT_OF(r)->status : VOLUME_OF(r)->status, snapshot ? "available" : "available in-use"))
+        if (!rest_is_word(snapshot ? "available" : "available in-use", slice_str(snapshot ? SNAPSHOT_OF(r)->status : VOLUME_OF(r)->status)))
             return rest_fail(call, 400, "Invalid group: %s %s is not available.", snapshot ? "Snapshot" : "Volume", record_text(r->message, "id"));
         if (*ret_count == GROUP_VOLUMES_MAX)
             return rest_fail(call, 400, "Invalid group: It has more than %d volumes.", GROUP_VOLUMES_MAX);
@@ -252,7 +237,7 @@ static int create_from(struct rest_call *call)
     uint32_t                     count = 0;
 
     if (sources == NULL)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     if (find_sources(call, sources, &count, &source) || group_claim(call, "volumes", sources, count) || start_group(call, &group))
         return call->status;
     const Rs__CinderGroup *old = GROUP_OF(source);
@@ -286,21 +271,13 @@ static const char *next_id(struct rest_call *call, const char **list)
     return rest_str(call, arena_str(call->arena, slice_of(*list - size, size)));
 }
 
-static bool has_type(const Rs__CinderGroup *group, const char *type_id)
-{
-    for (size_t i = 0; i < group->n_volume_types; i++)
-        if (strcmp(group->volume_types[i], type_id) == 0)
-            return true;
-    return false;
-}
-
 int cinder_group_check(struct rest_call *call, const struct mirror_record *record, const char *volume_id, const char *type_id)
 {
     const Rs__CinderGroup      *group = GROUP_OF(record);
     const struct mirror_record *r = NULL;
     int                         count = 0;
 
-    if (!has_type(group, type_id))
+    if (!texts_have(group->volume_types, group->n_volume_types, type_id))
         return rest_fail(call, 400, "Invalid volume: Cannot add volume %s to group %s because volume type %s is not supported by the group.",
                          volume_id, group->id, type_id);
     while ((r = group_volume(call->mirror, group->id, r)) != NULL)
@@ -324,7 +301,7 @@ static int add(struct rest_call *call, const struct mirror_record *group_record,
     if (volume->group_id[0])
         return rest_fail(call, 400, "Invalid volume: Cannot add volume %s to group %s because it is already in group %s.", id, group->id,
                          volume->group_id);
-    if (!cinder_status_is(volume->status, "available in-use"))
+    if (!rest_is_word("available in-use", slice_str(volume->status)))
         return rest_fail(call, 400, "Invalid volume: Cannot add volume %s to group %s because volume is in an invalid state: %s. Valid states are: "
                          "('available', 'in-use').", id, group->id, volume->status);
     if (cinder_group_check(call, group_record, id, volume->type_id))
@@ -340,7 +317,7 @@ static int take_out(struct rest_call *call, const Rs__CinderGroup *group, const 
 
     if (volume == NULL || strcmp(volume->group_id, group->id) != 0)
         return rest_fail(call, 400, "Invalid volume: Cannot remove volume %s from group %s because it is not in the group.", id, group->id);
-    if (!cinder_status_is(volume->status, "available in-use error error_deleting"))
+    if (!rest_is_word("available in-use error error_deleting", slice_str(volume->status)))
         return rest_fail(call, 400, "Invalid volume: Cannot remove volume %s from group %s because volume is in an invalid state: %s. Valid states "
                          "are: ('available', 'in-use', 'error', 'error_deleting').", id, group->id, volume->status);
     volume->group_id = "";
@@ -373,7 +350,7 @@ static int update(struct rest_call *call)
         group->name = rest_text(call, "name");
     if (rest_has(call, "description"))
         group->description = rest_text(call, "description");
-    return put(call, record, group);
+    return rest_put(call, record, &group->base);
 }
 
 static int delete_volumes(struct rest_call *call, const Rs__CinderGroup *group, bool allowed, int *ret_count)
@@ -407,7 +384,7 @@ static int delete(struct rest_call *call)
 
     if (group == NULL)
         return call->status;
-    if (!volumes && !cinder_status_is(group->status, "available error"))
+    if (!volumes && !rest_is_word("available error", slice_str(group->status)))
         return rest_fail(call, 400, "Invalid group: Group status must be available or error, but current status is: %s", group->status);
     for (const struct mirror_record *r = call->mirror->first[GROUP_SNAPSHOT]; r; r = r->after)
         if (strcmp(GROUP_SNAPSHOT_OF(r)->group_id, group->id) == 0)
@@ -421,7 +398,7 @@ static int delete(struct rest_call *call)
     }
     group->status = "deleting";
     group->job = RS__CINDER_GROUP_JOB__GROUP_DELETE;
-    return put(call, record, group);
+    return rest_put(call, record, &group->base);
 }
 
 static int reset(struct rest_call *call)
@@ -433,7 +410,7 @@ static int reset(struct rest_call *call)
         return call->status;
     group->status = rest_text(call, "status");
     group->job = RS__CINDER_GROUP_JOB__GROUP_NOTHING;
-    return put(call, record, group);
+    return rest_put(call, record, &group->base);
 }
 
 /* --- Routes. --- */
@@ -454,7 +431,7 @@ BODY(reset_body, { .name = "status", REST_TEXT, REST_REQUIRED | REST_LOWER, .wor
 
 static const struct rest_route routes[] = {
     { "group:get_all", "GET", "/groups", POLICY_READER, list, .since = 13 },
-    { "group:get_all", "GET", "/groups/detail", POLICY_READER, detail, .since = 13 },
+    { "group:get_all", "GET", "/groups/detail", POLICY_READER, list, .since = 13 },
     { "group:create", "POST", "/groups", POLICY_MEMBER, create, 202, "group", &create_body, 13, 0 },
     { "group:create", "POST", "/groups/action", POLICY_MEMBER, create_from, 202, "create-from-src", &from_body, 14, 0 },
     { "group:get", "GET", "/groups/{id}", POLICY_READER, get, .since = 13 },

@@ -34,15 +34,8 @@ static json_t *show_full(struct rest_call *call, const ProtobufCMessage *record)
 
 static int list(struct rest_call *call)
 {
-    static const struct rest_list l = { .kind = GROUP_SNAPSHOT, .collection = "group_snapshots", .path = "group_snapshots", .fields = fields,
-                                        .field_count = REST_COUNT(fields), .show = show_brief };
-    return rest_list(call, &l);
-}
-
-static int detail(struct rest_call *call)
-{
-    static const struct rest_list l = { .kind = GROUP_SNAPSHOT, .collection = "group_snapshots", .path = "group_snapshots/detail",
-                                        .fields = fields, .field_count = REST_COUNT(fields), .show = show_full };
+    const struct rest_list l = { .kind = GROUP_SNAPSHOT, .collection = "group_snapshots", .path = call->route->path + 1, .fields = fields,
+                                 .field_count = REST_COUNT(fields), .show = cinder_wants_detail(call) ? show_full : show_brief };
     return rest_list(call, &l);
 }
 
@@ -82,9 +75,9 @@ static int create(struct rest_call *call)
     uint32_t                     count = 0;
 
     if (group == NULL || volumes == NULL)
-        return group ? rest_fail(call, 503, "%s", error_text(-ENOMEM)) : call->status;
+        return group ? rest_no_memory(call) : call->status;
     while ((r = group_volume(call->mirror, GROUP_OF(group)->id, r)) != NULL && count < GROUP_VOLUMES_MAX) {
-        if (!cinder_status_is(VOLUME_OF(r)->status, "available in-use"))
+        if (!rest_is_word("available in-use", slice_str(VOLUME_OF(r)->status)))
             return rest_fail(call, 400, "Invalid volume: Volume %s status must be available or in-use, but current status is: %s.", VOLUME_OF(r)->id,
                              VOLUME_OF(r)->status);
         volumes[count++] = r;
@@ -120,13 +113,6 @@ static Rs__CinderGroupSnapshot *copy(struct rest_call *call, const struct mirror
     return *ret_record ? rest_copy(call, *ret_record) : NULL;
 }
 
-static int put(struct rest_call *call, const struct mirror_record *record, Rs__CinderGroupSnapshot *snapshot)
-{
-    snapshot->updated_at = rest_now_us(call);
-    txn_replace(call->txn, record, &snapshot->base);
-    return 0;
-}
-
 static int delete(struct rest_call *call)
 {
     const struct mirror_record *record, *r = NULL;
@@ -137,7 +123,7 @@ static int delete(struct rest_call *call)
     bool used = false;
     for (const struct mirror_record *g = call->mirror->first[GROUP]; g; g = g->after)
         used |= GROUP_OF(g)->job != RS__CINDER_GROUP_JOB__GROUP_NOTHING && strcmp(GROUP_OF(g)->group_snapshot_id, snapshot->id) == 0;
-    if (used || !cinder_status_is(snapshot->status, "available error"))
+    if (used || !rest_is_word("available error", slice_str(snapshot->status)))
         return rest_fail(call, 400, "Invalid GroupSnapshot: GroupSnapshot status must be available or error, and no Group can be currently using it as "
                          "source for its creation.");
     while ((r = group_snapshot_part(call->mirror, snapshot->id, r)) != NULL) {
@@ -145,12 +131,12 @@ static int delete(struct rest_call *call)
         if (part == NULL)
             return call->status;
         part->status = "deleting";
-        cinder_snapshot_put(call, r, part);
+        rest_put(call, r, &part->base);
     }
     rest_gate(call, snapshot->project_id);
     snapshot->status = "deleting";
     snapshot->job = RS__CINDER_GROUP_JOB__GROUP_DELETE;
-    return put(call, record, snapshot);
+    return rest_put(call, record, &snapshot->base);
 }
 
 static int reset(struct rest_call *call)
@@ -162,7 +148,7 @@ static int reset(struct rest_call *call)
         return call->status;
     snapshot->status = rest_text(call, "status");
     snapshot->job = RS__CINDER_GROUP_JOB__GROUP_NOTHING;
-    return put(call, record, snapshot);
+    return rest_put(call, record, &snapshot->base);
 }
 
 static const struct rest_field create_fields[] = {
@@ -176,7 +162,7 @@ static const struct rest_object reset_body = { REST_TABLE(reset_fields) };
 
 static const struct rest_route routes[] = {
     { "group_snapshot:get_all", "GET", "/group_snapshots", POLICY_READER, list, .since = 14 },
-    { "group_snapshot:get_all", "GET", "/group_snapshots/detail", POLICY_READER, detail, .since = 14 },
+    { "group_snapshot:get_all", "GET", "/group_snapshots/detail", POLICY_READER, list, .since = 14 },
     { "group_snapshot:create", "POST", "/group_snapshots", POLICY_MEMBER, create, 202, "group_snapshot", &create_body, 14, 0 },
     { "group_snapshot:get", "GET", "/group_snapshots/{id}", POLICY_READER, get, .since = 14 },
     { "group_snapshot:delete", "DELETE", "/group_snapshots/{id}", POLICY_MEMBER, delete, .status = 202, .since = 14 },

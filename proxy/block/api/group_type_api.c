@@ -91,13 +91,6 @@ static Rs__CinderGroupType *copy(struct rest_call *call, const struct mirror_rec
     return *ret_record ? rest_copy(call, *ret_record) : NULL;
 }
 
-static int put(struct rest_call *call, const struct mirror_record *record, Rs__CinderGroupType *type)
-{
-    type->updated_at = rest_now_us(call);
-    txn_replace(call->txn, record, &type->base);
-    return 0;
-}
-
 static int update(struct rest_call *call)
 {
     const struct mirror_record *record;
@@ -117,7 +110,7 @@ static int update(struct rest_call *call)
     if (rest_has(call, "description"))
         type->description = rest_text(call, "description");
     type->is_public = rest_bool(call, "is_public", type->is_public);
-    put(call, record, type);
+    rest_put(call, record, &type->base);
     return rest_answer_one(call, "group_type", show_type(call, &type->base));
 }
 
@@ -154,7 +147,7 @@ static int specs_merge(struct rest_call *call)
     if (type == NULL || rest_pairs_merge(call, PAIRS(type, group_specs), call->body, &specs))
         return call->status;
     SET_PAIRS(type, group_specs, specs);
-    return put(call, record, type);
+    return rest_put(call, record, &type->base);
 }
 
 static int specs_add(struct rest_call *call)
@@ -198,7 +191,7 @@ static int specs_delete(struct rest_call *call)
     if (rc)
         return rc == -ENOENT ? missing(call) : rc;
     SET_PAIRS(type, group_specs, specs);
-    return put(call, record, type);
+    return rest_put(call, record, &type->base);
 }
 
 /* --- Routes. --- */

@@ -16,8 +16,8 @@ static void add(struct disks *d, const char *disk, const char *snapshot)
 {
     if (d->count == GROUP_VOLUMES_MAX)
         return;
-    d->disk[d->count] = cinder_disk_of(disk);
-    d->snapshot[d->count++] = cinder_disk_of(snapshot);
+    d->disk[d->count] = disk_id_of(disk);
+    d->snapshot[d->count++] = disk_id_of(snapshot);
 }
 
 static int64_t soon(const struct cinder *cinder) { return env_now(cinder->options.env) + CINDER_JOB_MS * NS_PER_MS; }

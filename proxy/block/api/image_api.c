@@ -183,7 +183,7 @@ WAITS static int upload(struct rest_call *call)
         return v ? -ENOMEM : call->status;
     if (cinder->images == NULL)
         return rest_fail(call, 503, "The image service does not answer.");
-    if (!cinder_status_is(v->status, force ? "available in-use" : "available"))
+    if (!rest_is_word(force ? "available in-use" : "available", slice_str(v->status)))
         return rest_fail(call, 400, "Invalid volume: Volume %s status must be available%s, but current status is: %s.", v->id,
                          force ? " or in-use" : "", v->status);
     bool qcow2 = strcmp(disk, "qcow2") == 0;

@@ -34,9 +34,9 @@ static int put_owner(struct rest_call *call, struct owner *o, struct rest_pairs 
 {
     if (o->snapshot) {
         SET_PAIRS(o->snapshot, metadata, pairs);
-        return cinder_snapshot_put(call, o->record, o->snapshot);
+        return rest_put(call, o->record, &o->snapshot->base);
     }
-    if (cinder_status_is(o->volume->status, "maintenance uploading"))
+    if (rest_is_word("maintenance uploading", slice_str(o->volume->status)))
         return rest_fail(call, 400, "Invalid volume: Updating volume metadata is not allowed for volumes in %s status.", o->volume->status);
     SET_PAIRS(o->volume, metadata, pairs);
     return cinder_volume_put(call, o->record, o->volume);

@@ -60,8 +60,6 @@ Rs__CinderVolume   *cinder_volume_copy(struct rest_call *call, const struct mirr
 Rs__CinderSnapshot *cinder_snapshot_copy(struct rest_call *call, const struct mirror_record **ret_record);
 /* Puts the copy into the transaction, changed now. */
 int cinder_volume_put(struct rest_call *call, const struct mirror_record *record, Rs__CinderVolume *volume);
-int cinder_snapshot_put(struct rest_call *call, const struct mirror_record *record, Rs__CinderSnapshot *snapshot);
-bool cinder_status_is(const char *status, const char *words);   /* "available error" */
 /* The next snapshot of a volume; NULL: the first one. */
 const struct mirror_record *cinder_snapshot_of(const struct mirror *mirror, const char *volume_id, const struct mirror_record *after);
 
@@ -92,8 +90,6 @@ extern const struct rest_routes cinder_encryption_routes;
 WAITS int cinder_retype_work(struct cinder *cinder, const Rs__CinderVolume *volume, bool undo, struct error *err);   /* 'undo': moves the data back. */
 void      cinder_retype_end(Rs__CinderVolume *volume, bool done);
 
-struct disk_id cinder_disk_of(const char *id);   /* A volume's disk, a snapshot's snapshot. */
-
 /* --- The agents (work.c). --- */
 int  cinder_work_start(struct cinder *cinder, struct error *err);
 WAITS void cinder_work_stop(struct cinder *cinder);
@@ -105,7 +101,6 @@ WAITS int cinder_disk_create(struct cinder *cinder, const Rs__CinderVolume *volu
 
 /* --- Views that others need. --- */
 enum view { VIEW_BRIEF, VIEW_PLAIN, VIEW_FULL };   /* In lists; after a change; alone and in detailed lists. */
-json_t *cinder_volume_json(struct rest_call *call, const Rs__CinderVolume *volume, enum view view);
 json_t *cinder_links_json(struct rest_call *call, const char *collection, const char *id);
 
 /* --- What volumes need of their neighbours. --- */
@@ -136,7 +131,6 @@ int cinder_quota_claim(struct rest_call *call, const char *project, const char *
 #define HANDLER(name) WAITS int name(struct rest_call *call)
 /* volume_api.c */
 HANDLER(cinder_volume_list);
-HANDLER(cinder_volume_detail);
 HANDLER(cinder_volume_summary);
 HANDLER(cinder_volume_create);
 HANDLER(cinder_volume_show);
@@ -153,7 +147,6 @@ HANDLER(cinder_volume_force_delete);
 HANDLER(cinder_volume_revert);
 /* snapshot_api.c */
 HANDLER(cinder_snapshot_list);
-HANDLER(cinder_snapshot_detail);
 HANDLER(cinder_snapshot_create);
 HANDLER(cinder_snapshot_show);
 HANDLER(cinder_snapshot_update);
@@ -229,5 +222,6 @@ extern const struct cinder_resource cinder_volume_resource, cinder_snapshot_reso
     cinder_message_resource, cinder_group_resource, cinder_group_snapshot_resource;
 
 extern const struct rest_alias cinder_aliases[];   /* aliases.c */
+static inline bool cinder_wants_detail(const struct rest_call *call) { return strstr(call->route->path, "/detail") != NULL; }
 
 #endif

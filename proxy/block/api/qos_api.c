@@ -31,13 +31,6 @@ static Rs__CinderQos *qos_copy(struct rest_call *call, const struct mirror_recor
     return NULL;
 }
 
-static int qos_put(struct rest_call *call, const struct mirror_record *record, Rs__CinderQos *qos)
-{
-    qos->updated_at = rest_now_us(call);
-    txn_replace(call->txn, record, &qos->base);
-    return 0;
-}
-
 int cinder_qos_list(struct rest_call *call)
 {
     static const struct rest_list list = { .kind = QOS, .collection = "qos_specs", .path = "qos-specs", .fields = qos_fields,
@@ -59,7 +52,7 @@ static int read_specs(struct rest_call *call, Rs__CinderQos *qos)
     const char       *consumer = json_string_value(json_object_get(specs, "consumer"));
     struct rest_pairs pairs;
 
-    if (consumer && !cinder_status_is(consumer, "front-end back-end both")) {
+    if (consumer && !rest_is_word("front-end back-end both", slice_str(consumer))) {
         json_decref(specs);
         return rest_fail(call, 400, "Invalid qos specs: Valid consumer of QoS specs are: ['front-end', 'back-end', 'both']");
     }
@@ -101,7 +94,7 @@ int cinder_qos_update(struct rest_call *call)
 
     if (qos == NULL || read_specs(call, qos))
         return call->status;
-    qos_put(call, record, qos);
+    rest_put(call, record, &qos->base);
     return rest_answer_one(call, "qos_specs", json_deep_copy(call->body));
 }
 
@@ -122,7 +115,7 @@ int cinder_qos_delete_keys(struct rest_call *call)
             return rest_fail(call, name ? 404 : 400, "QoS spec %s has no spec with key %.255s.", qos->id, name ? name : "None");
         SET_PAIRS(qos, specs, pairs);
     }
-    return qos_put(call, record, qos);
+    return rest_put(call, record, &qos->base);
 }
 
 /* --- Types that have it. --- */
@@ -158,9 +151,7 @@ static int set_type(struct rest_call *call, const struct mirror_record *record, 
     if (type == NULL)
         return call->status;
     type->qos_specs_id = rest_str(call, qos_id);
-    type->updated_at = rest_now_us(call);
-    txn_replace(call->txn, record, &type->base);
-    return 0;
+    return rest_put(call, record, &type->base);
 }
 
 /* The type of ?vol_type_id. */

@@ -16,7 +16,7 @@ int cinder_volume_reimage(struct rest_call *call)
 
     if (v == NULL)
         return call->status;
-    if (!cinder_status_is(v->status, call->inside ? "available error in-use" : rest_str(call, arena_printf(call->arena, "available error%s", reserved))))
+    if (!rest_is_word(call->inside ? "available error in-use" : rest_str(call, arena_printf(call->arena, "available error%s", reserved)), slice_str(v->status)))
         return rest_fail(call, 409, "Invalid volume: Volume %s status must be available or error%s, but current status is: %s.", v->id,
                          reserved[0] ? " or reserved" : "", v->status);
     if (cinder_image_source(call, rest_text(call, "image_id"), v->size, &image_id, &metadata))
@@ -119,7 +119,7 @@ WAITS static int copy(struct disk *from, struct disk *to, struct arena *arena, s
 int cinder_reimage_work(struct cinder *cinder, const Rs__CinderVolume *v, int64_t deadline, struct error *err)
 {
     struct disk_service *disks = cinder->options.disks;
-    struct disk_id       id = cinder_disk_of(v->id), image;
+    struct disk_id       id = disk_id_of(v->id), image;
     struct disk         *from = NULL, *to = NULL;
     struct arena         arena;
     int                  rc = cinder->images ? cinder->images->disk(cinder->images->ctx, v->image_id, cinder_volume_policy(v), &image, err) : -EAGAIN;

@@ -18,7 +18,8 @@ static int claim_quota(struct rest_call *call, const Rs__CinderVolume *volume, c
 
 static int check(struct rest_call *call, const Rs__CinderVolume *volume, const Rs__CinderType *type)
 {
-    if (!cinder_status_is(volume->status, "available in-use") || strcmp(volume->type_id, type->id) == 0)
+    if (!rest_is_word("available in-use", slice_str(volume->status)) ||
+        strcmp(volume->type_id, type->id) == 0)
         return rest_fail(call, 400,
                          "Invalid volume: Retype needs volume to be in available or in-use state, and the "
                          "requested type has to be different from the volume's.");
@@ -50,7 +51,7 @@ static int begin_migration(struct rest_call *call, Rs__CinderVolume *volume, con
     Rs__CinderRetype *retype = record_new(call->arena, &rs__cinder_retype__descriptor);
     char *stored = cinder_stored_policy(call->arena, policy->name, cinder_volume_encrypted(volume));
     if (retype == NULL || stored == NULL)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     retype->old_type_id = volume->type_id;
     retype->old_multiattach = volume->multiattach;
     retype->policy = stored;
@@ -123,7 +124,7 @@ int cinder_retype_work(struct cinder *cinder, const Rs__CinderVolume *volume, bo
     if (policy == NULL)
         return error_set(err, -E_UNAVAILABLE, "storage policy %s is not known", cinder_volume_policy(&after));
 
-    struct disk_id disk = cinder_disk_of(volume->id);
+    struct disk_id disk = disk_id_of(volume->id);
     struct watch watch = {&cinder->rest.mirror, volume};
     struct disk_migration migration = {policy->index, after.compress, still_wanted, &watch};
     int rc = disk_migrate(cinder->options.disks, &disk, &migration, err);

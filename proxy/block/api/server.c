@@ -79,7 +79,7 @@ int cinder_volume_make(struct cinder *cinder, const struct cinder_volume_want *w
             rc = create(cinder, want, err);
         else if (strncmp(VOLUME_OF(record)->status, "error", 5) == 0)
             return error_set(err, -EINVAL, "Volume %s did not finish being created: its status is %s.", want->id, VOLUME_OF(record)->status);
-        else if (!cinder_status_is(VOLUME_OF(record)->status, "creating downloading"))
+        else if (!rest_is_word("creating downloading", slice_str(VOLUME_OF(record)->status)))
             return 0;
         else if (waitq_wait(&mirror->moved, deadline))
             return task_cancelled() ? -ECANCELED : -EAGAIN;
@@ -109,7 +109,7 @@ static const char *const uses[] = { [CINDER_RESERVED] = "reserved", [CINDER_ATTA
 /* A volume that several may have is there for others, too, while one gets it. */
 static bool is_free(const Rs__CinderVolume *v)
 {
-    return cinder_status_is(v->status, v->multiattach ? "available in-use reserved attaching" : "available");
+    return rest_is_word(v->multiattach ? "available in-use reserved attaching" : "available", slice_str(v->status));
 }
 
 static void connect(struct rest_call *call, Rs__CinderAttachment *a, const struct cinder_attach *want)

@@ -1,22 +1,11 @@
 /* proxy/block/api/service.c - the volume service's tables: routes, bodies, quotas; its beginning and end. */
 #include <stdlib.h>
 
-#include "base/log.h"
 #include "proxy/block/api/attachment.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/group.h"
 #include "proxy/block/api/message.h"
 #include "proxy/block/api/private.h"
-
-bool cinder_status_is(const char *status, const char *words)
-{
-    size_t size = strlen(status);
-
-    for (const char *at = words; size && (at = strstr(at, status)) != NULL; at += size)
-        if ((at == words || at[-1] == ' ') && (at[size] == ' ' || at[size] == '\0'))
-            return true;
-    return false;
-}
 
 /* --- Quotas. --- */
 
@@ -183,7 +172,7 @@ BODY(service_body, { .name = "host", REST_TEXT, REST_REQUIRED, 1, 255 }, { .name
 
 static const struct rest_route routes[] = {
     { "volume:get_all", "GET", "/volumes", POLICY_READER, cinder_volume_list, .status = 200 },
-    { "volume:get_all", "GET", "/volumes/detail", POLICY_READER, cinder_volume_detail, .status = 200 },
+    { "volume:get_all", "GET", "/volumes/detail", POLICY_READER, cinder_volume_list, .status = 200 },
     { "volume:get_all", "GET", "/volumes/summary", POLICY_READER, cinder_volume_summary, .since = 12 },
     { "volume:create", "POST", "/volumes", POLICY_MEMBER, cinder_volume_create, 202, "volume", &volume_body, 0, 0 },
     { "volume:get", "GET", "/volumes/{id}", POLICY_READER, cinder_volume_show, .status = 200 },
@@ -199,7 +188,7 @@ static const struct rest_route routes[] = {
     { "volume:force_delete", "POST", "/volumes/{id}/action", POLICY_ADMIN, cinder_volume_force_delete, 202, "os-force_delete", NULL, 0, 0 },
     METADATA("volume", "/volumes"),
     { "snapshot:get_all", "GET", "/snapshots", POLICY_READER, cinder_snapshot_list, .status = 200 },
-    { "snapshot:get_all", "GET", "/snapshots/detail", POLICY_READER, cinder_snapshot_detail, .status = 200 },
+    { "snapshot:get_all", "GET", "/snapshots/detail", POLICY_READER, cinder_snapshot_list, .status = 200 },
     { "snapshot:create", "POST", "/snapshots", POLICY_MEMBER, cinder_snapshot_create, 202, "snapshot", &snapshot_body, 0, 0 },
     { "snapshot:get", "GET", "/snapshots/{id}", POLICY_READER, cinder_snapshot_show, .status = 200 },
     { "snapshot:update", "PUT", "/snapshots/{id}", POLICY_MEMBER, cinder_snapshot_update, 200, "snapshot", &snapshot_update_body, 0, 0 },
@@ -287,18 +276,13 @@ static const struct rest_privilege privileges[] = {
     { 0 }
 };
 
-static const struct rest_api api = {
+const struct rest_api cinder_api = {
     .name = "cinder", .type = "volume", .other_types = "volumev3 block-storage", .records = "cinder/", .path = "/v3", .major = 3, .newest = 68, .project_in_path = true,
     .strict_filters = 31, .like_filters = 34, .counted_lists = 45, .routes = routes, .route_count = REST_COUNT(routes),
     .more_routes = more_routes, .kinds = kinds, .kind_count = CINDER_KINDS, .quotas = quotas, .quota_count = REST_COUNT(quotas),
     .used = used, .more_quotas = more_quotas, .discover = cinder_discover,
     .aliases = cinder_aliases, .privileges = privileges,
 };
-
-const struct rest_api *cinder_api(void)
-{
-    return &api;
-}
 
 /* --- Beginning and end. --- */
 
@@ -340,7 +324,7 @@ int cinder_start(const struct cinder_options *options, struct cinder **ret_cinde
     if (cinder == NULL)
         return error_set(err, -ENOMEM, "no memory");
     cinder->options = *options;
-    int rc = rest_start(&cinder->rest, &api, options->env, options->control, options->identity, cinder, err);
+    int rc = rest_start(&cinder->rest, &cinder_api, options->env, options->control, options->identity, cinder, err);
     if (rc == 0) {
         rc = make_default_type(cinder);
         if (rc)

@@ -1,6 +1,4 @@
 /* proxy/block/api/snapshot_api.c - /snapshots. */
-#include <stdio.h>
-
 #include "proxy/block/api/private.h"
 
 static const struct rest_field fields[] = {
@@ -50,15 +48,8 @@ static json_t *show_full(struct rest_call *call, const ProtobufCMessage *record)
 
 int cinder_snapshot_list(struct rest_call *call)
 {
-    const struct rest_list list = { .kind = SNAPSHOT, .collection = "snapshots", .path = "snapshots", .fields = fields,
-                                    .field_count = REST_COUNT(fields), .show = show_brief };
-    return rest_list(call, &list);
-}
-
-int cinder_snapshot_detail(struct rest_call *call)
-{
-    const struct rest_list list = { .kind = SNAPSHOT, .collection = "snapshots", .path = "snapshots/detail", .fields = fields,
-                                    .field_count = REST_COUNT(fields), .show = show_full };
+    const struct rest_list list = { .kind = SNAPSHOT, .collection = "snapshots", .path = call->route->path + 1, .fields = fields,
+                                    .field_count = REST_COUNT(fields), .show = cinder_wants_detail(call) ? show_full : show_brief };
     return rest_list(call, &list);
 }
 
@@ -71,7 +62,7 @@ static int may_snapshot(struct rest_call *call, const Rs__CinderVolume *volume)
         return rest_fail(call, 400, "Since microversion 3.66 the 'force' flag is invalid for this request. For backward compatability, however, "
                          "when the 'force' flag is passed with a value evaluating to True, it is silently ignored.");
     const char *allowed = force || late ? "available in-use" : "available";
-    if (!cinder_status_is(volume->status, allowed))
+    if (!rest_is_word(allowed, slice_str(volume->status)))
         return rest_fail(call, 400, "Invalid volume: Volume %s status must be %s, but current status is: %s.", volume->id,
                          force || late ? "available, in-use" : "available", volume->status);
     if (mirror_count_by(call->mirror, SNAPSHOT, "volume_id", volume->id) >= CINDER_SNAPSHOTS_MAX)
@@ -121,13 +112,6 @@ Rs__CinderSnapshot *cinder_snapshot_copy(struct rest_call *call, const struct mi
     return *ret_record ? rest_copy(call, *ret_record) : NULL;
 }
 
-int cinder_snapshot_put(struct rest_call *call, const struct mirror_record *record, Rs__CinderSnapshot *snapshot)
-{
-    snapshot->updated_at = rest_now_us(call);
-    txn_replace(call->txn, record, &snapshot->base);
-    return 0;
-}
-
 int cinder_snapshot_show(struct rest_call *call)
 {
     const struct mirror_record *record = rest_find(call, SNAPSHOT, call->param[0], "Snapshot");
@@ -145,7 +129,7 @@ int cinder_snapshot_update(struct rest_call *call)
         snapshot->name = rest_text(call, json_object_get(call->body, "name") ? "name" : "display_name");
     if (json_object_get(call->body, "description") || json_object_get(call->body, "display_description"))
         snapshot->description = rest_text(call, json_object_get(call->body, "description") ? "description" : "display_description");
-    cinder_snapshot_put(call, record, snapshot);
+    rest_put(call, record, &snapshot->base);
     return rest_answer_one(call, "snapshot", snapshot_json(call, snapshot, VIEW_PLAIN));
 }
 
@@ -156,12 +140,12 @@ static int delete(struct rest_call *call, bool force)
 
     if (snapshot == NULL || cinder_service_check_frozen(call))
         return call->status;
-    if (snapshot->group_snapshot_id[0] || (!force && !cinder_status_is(snapshot->status, "available error")))
+    if (snapshot->group_snapshot_id[0] || (!force && !rest_is_word("available error", slice_str(snapshot->status))))
         return rest_fail(call, 400, "Invalid snapshot: Snapshot status must be available or error and must not be part of a group.");
     snapshot->status = "deleting";
     snapshot->job = RS__CINDER_JOB__CINDER_DELETE;
     snapshot->request_id = rest_str(call, call->rq->trace);
-    return cinder_snapshot_put(call, record, snapshot);
+    return rest_put(call, record, &snapshot->base);
 }
 
 int cinder_snapshot_delete(struct rest_call *call) { return delete(call, false); }
@@ -176,7 +160,7 @@ int cinder_snapshot_reset(struct rest_call *call)
         return call->status;
     snapshot->status = rest_text(call, "status");
     snapshot->job = RS__CINDER_JOB__CINDER_NOTHING;
-    return cinder_snapshot_put(call, record, snapshot);
+    return rest_put(call, record, &snapshot->base);
 }
 
 /* For who makes snapshots outside of this service: from creating to its end, from deleting to an error. */
@@ -192,11 +176,11 @@ int cinder_snapshot_set_status(struct rest_call *call)
                        : strcmp(snapshot->status, "deleting") == 0 ? "deleting error_deleting" : NULL;
     if (next == NULL)
         return rest_fail(call, 400, "Snapshot status %s not allowed for update_snapshot_status", snapshot->status);
-    if (!cinder_status_is(status, next))
+    if (!rest_is_word(next, slice_str(status)))
         return rest_fail(call, 400, "Provided snapshot status %s not allowed for snapshot with status %s.", status, snapshot->status);
     snapshot->status = status;
     snapshot->job = RS__CINDER_JOB__CINDER_NOTHING;
     if (progress[0])
         snapshot->progress = progress;
-    return cinder_snapshot_put(call, record, snapshot);
+    return rest_put(call, record, &snapshot->base);
 }

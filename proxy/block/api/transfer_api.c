@@ -4,7 +4,6 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-#include <stdio.h>
 
 #include "base/hex.h"
 #include "proxy/block/api/attachment.h"
@@ -36,14 +35,7 @@ static json_t *show_full(struct rest_call *call, const ProtobufCMessage *record)
 static int list(struct rest_call *call)
 {
     const struct rest_list l = { .kind = TRANSFER, .collection = "transfers", .path = call->route->path + 1, .fields = fields,
-                                 .field_count = REST_COUNT(fields), .show = show_brief };
-    return rest_list(call, &l);
-}
-
-static int detail(struct rest_call *call)
-{
-    const struct rest_list l = { .kind = TRANSFER, .collection = "transfers", .path = call->route->path + 1, .fields = fields,
-                                 .field_count = REST_COUNT(fields), .show = show_full };
+                                 .field_count = REST_COUNT(fields), .show = cinder_wants_detail(call) ? show_full : show_brief };
     return rest_list(call, &l);
 }
 
@@ -96,7 +88,7 @@ static int create(struct rest_call *call)
             return rest_fail(call, 400, "Invalid snapshot: snapshot: %s status must be available", SNAPSHOT_OF(r)->id);
     const char *key = make_key(call, &transfer);
     if (key == NULL)
-        return rest_fail(call, 503, "%s", error_text(-ENOMEM));
+        return rest_no_memory(call);
     transfer.id = rest_new_id(call);
     transfer.project_id = rest_str(call, volume->project_id);
     transfer.volume_id = volume->id;
@@ -139,7 +131,7 @@ static int move_snapshots(struct rest_call *call, const Rs__CinderVolume *volume
         *ret_size += snapshot->size;
         snapshot->project_id = rest_str(call, call->project);
         snapshot->user_id = rest_str(call, call->who.user_id);
-        cinder_snapshot_put(call, r, snapshot);
+        rest_put(call, r, &snapshot->base);
     }
     return 0;
 }
@@ -188,7 +180,7 @@ static const struct rest_object accept_body = { REST_TABLE(accept_fields) };
 
 #define TRANSFERS(path, version)                                                                   \
     { "transfer:get_all", "GET", path, POLICY_READER, list, .since = version },                    \
-    { "transfer:get_all", "GET", path "/detail", POLICY_READER, detail, .since = version },        \
+    { "transfer:get_all", "GET", path "/detail", POLICY_READER, list, .since = version },        \
     { "transfer:create", "POST", path, POLICY_MEMBER, create, 202, "transfer", &create_body, version, 0 },              \
     { "transfer:get", "GET", path "/{id}", POLICY_READER, show, .since = version },                \
     { "transfer:delete", "DELETE", path "/{id}", POLICY_MEMBER, delete, .status = 202, .since = version },              \

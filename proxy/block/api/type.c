@@ -2,9 +2,9 @@
  *
  * Extra specs are of three sorts, as in Cinder: "ringstack:storage_policy" and "ringstack:compression" are this service's own; what has
  * no prefix (or "capabilities:") must be what a pool says of itself; other prefixes are for others. */
-#include <stdio.h>
 #include <strings.h>
 
+#include "base/text.h"
 #include "proxy/block/api/private.h"
 
 #define SPEC_POLICY "ringstack:storage_policy"
@@ -14,9 +14,8 @@
 
 static bool may_use(const struct rest_call *call, const Rs__CinderType *type)
 {
-    for (size_t i = 0; i < type->n_projects; i++)
-        if (strcmp(type->projects[i], call->project) == 0)
-            return true;
+    if (texts_have(type->projects, type->n_projects, call->project))
+        return true;
     return type->is_public || call->admin;
 }
 

@@ -1,4 +1,5 @@
 /* proxy/block/api/type_api.c - /types: volume types, their extra specs, who may use them, and default types of projects. */
+#include "base/text.h"
 #include "proxy/block/api/private.h"
 
 #define TYPES_GATE ".types"   /* Names are unique: who makes or renames one passes it. */
@@ -57,9 +58,8 @@ static bool listed(struct rest_call *call, const ProtobufCMessage *record)
     if (call->admin)
         return slice_equal(text, SLICE("None")) || slice_equal(text, SLICE("none")) ||
                (text.data ? rest_bool_parse(text, &wanted) && wanted == type->is_public : type->is_public);
-    for (size_t i = 0; i < type->n_projects; i++)
-        if (strcmp(type->projects[i], call->project) == 0)
-            return true;
+    if (texts_have(type->projects, type->n_projects, call->project))
+        return true;
     return type->is_public;
 }
 
@@ -88,13 +88,6 @@ static Rs__CinderType *type_copy(struct rest_call *call, const struct mirror_rec
 {
     *ret_record = rest_find(call, TYPE, call->param[0], "Volume type");
     return *ret_record ? rest_copy(call, *ret_record) : NULL;
-}
-
-static int type_put(struct rest_call *call, const struct mirror_record *record, Rs__CinderType *type)
-{
-    type->updated_at = rest_now_us(call);
-    txn_replace(call->txn, record, &type->base);
-    return 0;
 }
 
 static int take_name(struct rest_call *call, const Rs__CinderType *type)
@@ -145,7 +138,7 @@ int cinder_type_update(struct rest_call *call)
     if (rest_has(call, "description"))
         type->description = rest_text(call, "description");
     type->is_public = rest_bool(call, "is_public", type->is_public);
-    type_put(call, record, type);
+    rest_put(call, record, &type->base);
     return rest_answer_one(call, "volume_type", type_json(call, type, CHANGED));
 }
 
@@ -222,7 +215,7 @@ static int change_access(struct rest_call *call, bool add)
         projects[type->n_projects++] = project;
     else
         projects[at] = projects[--type->n_projects];
-    return type_put(call, record, type);
+    return rest_put(call, record, &type->base);
 }
 
 int cinder_type_access_add(struct rest_call *call) { return change_access(call, true); }
@@ -263,7 +256,7 @@ static int merge_specs(struct rest_call *call)
     if (cinder_type_check_specs(call, type, call->body) || rest_pairs_merge(call, PAIRS(type, extra_specs), call->body, &specs))
         return call->status;
     SET_PAIRS(type, extra_specs, specs);
-    return type_put(call, record, type);
+    return rest_put(call, record, &type->base);
 }
 
 int cinder_specs_add(struct rest_call *call)
@@ -294,7 +287,7 @@ int cinder_specs_delete(struct rest_call *call)
     if (rc == -ENOENT)
         return rest_fail(call, 404, "Volume Type %s has no extra specs with key %s.", type->id, call->param[1]);
     SET_PAIRS(type, extra_specs, specs);
-    return rc ? rc : type_put(call, record, type);
+    return rc ? rc : rest_put(call, record, &type->base);
 }
 
 /* --- Default types of projects (3.62). --- */

@@ -1,6 +1,4 @@
 /* proxy/block/api/volume_action.c - /volumes/ID/action: what can be done to a volume beside its fields. */
-#include <stdio.h>
-
 #include "proxy/block/api/private.h"
 
 /* A volume that is in use grows, too, for clients that know it (3.42). */
@@ -17,7 +15,7 @@ int cinder_volume_extend(struct rest_call *call)
                          "%lld).", (long long)volume->size, (long long)size);
     if (size > CINDER_SIZE_MAX)
         return rest_fail(call, 400, "Invalid input received: a volume has up to %d GB", CINDER_SIZE_MAX);
-    if (!cinder_status_is(volume->status, call->version >= 42 ? "available in-use" : "available"))
+    if (!rest_is_word(call->version >= 42 ? "available in-use" : "available", slice_str(volume->status)))
         return rest_fail(call, 400, "Invalid volume: Volume %s status must be 'available' to extend, currently %s.", volume->id, volume->status);
     limit = rest_limit(call, volume->project_id, "per_volume_gigabytes");
     if (limit >= 0 && size > limit)
@@ -66,7 +64,7 @@ int cinder_volume_reset(struct rest_call *call)
 
     if (volume == NULL)
         return call->status;
-    if (cinder_status_is(status, "deleting error_deleting detaching"))
+    if (rest_is_word("deleting error_deleting detaching", slice_str(status)))
         return rest_fail(call, 400, "Cannot reset-state to %s", status);
     if (strcmp(rest_text(call, "attach_status"), "detached") == 0)
         cinder_volume_detach(call, volume);
@@ -108,7 +106,7 @@ int cinder_volume_revert(struct rest_call *call)
         return call->status;
     rest_gate(call, volume->project_id);
     snapshot->status = "restoring";
-    cinder_snapshot_put(call, latest, snapshot);
+    rest_put(call, latest, &snapshot->base);
     volume->previous_status = volume->status;
     volume->status = "reverting";
     volume->job = RS__CINDER_JOB__CINDER_REVERT;

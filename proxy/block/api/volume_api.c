@@ -41,7 +41,7 @@ json_t *cinder_links_json(struct rest_call *call, const char *collection, const 
                      rest_str(call, arena_printf(call->arena, "%s%s", host, path)));
 }
 
-json_t *cinder_volume_json(struct rest_call *call, const Rs__CinderVolume *volume, enum view view)
+static json_t *cinder_volume_json(struct rest_call *call, const Rs__CinderVolume *volume, enum view view)
 {
     json_t     *object = rest_show(call, fields, REST_COUNT(fields), &volume->base, view == VIEW_BRIEF);
     const char *type_id = volume->retype ? volume->retype->old_type_id : volume->type_id;
@@ -103,15 +103,8 @@ static int check_bootable(struct rest_call *call)
 
 int cinder_volume_list(struct rest_call *call)
 {
-    const struct rest_list list = { .kind = VOLUME, .collection = "volumes", .path = "volumes", .fields = fields,
-                                    .field_count = REST_COUNT(fields), .show = show_brief };
-    return check_bootable(call) ? call->status : rest_list(call, &list);
-}
-
-int cinder_volume_detail(struct rest_call *call)
-{
-    const struct rest_list list = { .kind = VOLUME, .collection = "volumes", .path = "volumes/detail", .fields = fields,
-                                    .field_count = REST_COUNT(fields), .show = show_full };
+    const struct rest_list list = { .kind = VOLUME, .collection = "volumes", .path = call->route->path + 1, .fields = fields,
+                                    .field_count = REST_COUNT(fields), .show = cinder_wants_detail(call) ? show_full : show_brief };
     return check_bootable(call) ? call->status : rest_list(call, &list);
 }
 
@@ -192,7 +185,7 @@ static int read_source(struct rest_call *call, struct source *ret)
         if (record == NULL)
             return call->status;
         const Rs__CinderVolume *v = VOLUME_OF(record);
-        if (!cinder_status_is(v->status, "available in-use"))
+        if (!rest_is_word("available in-use", slice_str(v->status)))
             return rest_fail(call, 400, "Invalid volume: Originating source volume status must be one of 'available, in-use' values");
         txn_require_same(call->txn, record);
         *ret = (struct source) { .size = v->size, .type_id = v->type_id, .what = "original volume", .bootable = v->bootable,
@@ -335,9 +328,7 @@ int cinder_volume_put(struct rest_call *call, const struct mirror_record *record
         volume->previous_status = volume->status;
         volume->status = "retyping";
     }
-    volume->updated_at = rest_now_us(call);
-    txn_replace(call->txn, record, &volume->base);
-    return 0;
+    return rest_put(call, record, &volume->base);
 }
 
 int cinder_volume_show(struct rest_call *call)
@@ -385,11 +376,11 @@ static int delete_snapshots(struct rest_call *call, const Rs__CinderVolume *volu
         Rs__CinderSnapshot *snapshot = rest_copy(call, r);
         if (snapshot == NULL)
             return call->status;
-        if (!force && !cinder_status_is(snapshot->status, "available error deleting"))
+        if (!force && !rest_is_word("available error deleting", slice_str(snapshot->status)))
             return rest_fail(call, 400, "Invalid volume: Failed to update snapshot.");
         snapshot->status = "deleting";
         snapshot->job = RS__CINDER_JOB__CINDER_NOTHING;   /* The volume's job takes them along. */
-        cinder_snapshot_put(call, r, snapshot);
+        rest_put(call, r, &snapshot->base);
     }
     return 0;
 }
@@ -401,7 +392,7 @@ static int delete(struct rest_call *call, bool force, bool cascade)
 
     if (volume == NULL || cinder_service_check_frozen(call))
         return call->status;
-    bool ready = force || cinder_status_is(volume->status, "available error error_restoring error_extending error_managing");
+    bool ready = force || rest_is_word("available error error_restoring error_extending error_managing", slice_str(volume->status));
     if (!ready || volume->group_id[0] || (!cascade && cinder_snapshot_of(call->mirror, volume->id, NULL)))
         return rest_fail(call, 400, "Invalid volume: Volume status must be available or error or error_restoring or error_extending or "
                          "error_managing and must not be migrating, attached, belong to a group, have snapshots, awaiting a transfer, or be "

@@ -41,7 +41,7 @@ static int finish_snapshots(struct txn *txn, const Rs__CinderVolume *volume, con
             if (txn->ops >= SNAPSHOTS_AT_ONCE)
                 return -EAGAIN;   /* More of them next time; the volume stays till then. */
             txn_replace(txn, r, NULL);
-        } else if (SNAPSHOT_OF(r)->job == RS__CINDER_JOB__CINDER_NOTHING && cinder_status_is(SNAPSHOT_OF(r)->status, "restoring deleting")) {
+        } else if (SNAPSHOT_OF(r)->job == RS__CINDER_JOB__CINDER_NOTHING && rest_is_word("restoring deleting", slice_str(SNAPSHOT_OF(r)->status))) {
             Rs__CinderSnapshot *snapshot = record_copy(arena, r->message);
             if (snapshot == NULL)
                 return -ENOMEM;
@@ -96,14 +96,6 @@ WAITS static int report(struct cinder *cinder, struct agent *agent, const char *
 
 /* --- Disks. --- */
 
-struct disk_id cinder_disk_of(const char *id)
-{
-    struct disk_id disk = { { 0 } };
-
-    uuid_parse(slice_str(id), disk.bytes);
-    return disk;
-}
-
 /* Trouble that may pass; everything else is the record's fault. */
 bool cinder_may_pass(int rc)
 {
@@ -114,7 +106,7 @@ bool cinder_may_pass(int rc)
 WAITS static int clone_volume(struct cinder *cinder, const Rs__CinderVolume *v, struct disk_shape *shape, int64_t deadline, struct error *err)
 {
     struct disk_service *disks = cinder->options.disks;
-    struct disk_id       id = cinder_disk_of(v->id), source = cinder_disk_of(v->source_volid);
+    struct disk_id       id = disk_id_of(v->id), source = disk_id_of(v->source_volid);
     struct disk_info     info;
     int                  rc = disk_info(disks, &id, deadline, &info, err);
 
@@ -135,7 +127,7 @@ WAITS int cinder_disk_create(struct cinder *cinder, const Rs__CinderVolume *v, i
 {
     const struct policy        *policy = cinder_policy_named(cinder, cinder_volume_policy(v));
     const struct mirror_record *snapshot = mirror_get(&cinder->rest.mirror, SNAPSHOT, v->snapshot_id);
-    struct disk_id              id = cinder_disk_of(v->id), parent, from;
+    struct disk_id              id = disk_id_of(v->id), parent, from;
     struct disk_shape           shape = { .size = (uint64_t)v->size * GIB, .compress = v->compress, .encrypt = cinder_volume_encrypted(v) };
 
     if (policy == NULL || !cinder_service_takes_volumes(&cinder->rest.mirror))
@@ -146,8 +138,8 @@ WAITS int cinder_disk_create(struct cinder *cinder, const Rs__CinderVolume *v, i
     if (v->snapshot_id[0]) {
         if (snapshot == NULL)
             return error_set(err, -ENOENT, "the snapshot is gone");
-        parent = cinder_disk_of(SNAPSHOT_OF(snapshot)->volume_id);
-        from = cinder_disk_of(v->snapshot_id);
+        parent = disk_id_of(SNAPSHOT_OF(snapshot)->volume_id);
+        from = disk_id_of(v->snapshot_id);
         shape.parent = &parent;
         shape.snapshot = &from;
     } else if (v->image_id[0] && shape.encrypt) {   /* A clone would share the image's blocks and key. */
@@ -181,7 +173,7 @@ bool cinder_is_source(const struct mirror *mirror, const char *id)
 
 WAITS static int upload(struct cinder *cinder, const Rs__CinderVolume *v, int64_t deadline, struct error *err)
 {
-    struct disk_id id = cinder_disk_of(v->id);
+    struct disk_id id = disk_id_of(v->id);
 
     if (cinder->images == NULL || v->upload == NULL)
         return v->upload ? -EAGAIN : -EINVAL;
@@ -192,7 +184,7 @@ WAITS static int upload(struct cinder *cinder, const Rs__CinderVolume *v, int64_
 WAITS static int do_volume(struct cinder *cinder, const Rs__CinderVolume *v, struct error *err)
 {
     struct disk_service *disks = cinder->options.disks;
-    struct disk_id       id = cinder_disk_of(v->id), snapshot = cinder_disk_of(v->revert_to);
+    struct disk_id       id = disk_id_of(v->id), snapshot = disk_id_of(v->revert_to);
     int64_t              deadline = env_now(cinder->options.env) + CINDER_JOB_MS * NS_PER_MS;
     int                  rc;
 
@@ -292,7 +284,7 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
 
     if (s == NULL || s->job == RS__CINDER_JOB__CINDER_NOTHING)
         return record && s == NULL ? -ENOMEM : 0;
-    struct disk_id volume = cinder_disk_of(s->volume_id), id = cinder_disk_of(s->id);
+    struct disk_id volume = disk_id_of(s->volume_id), id = disk_id_of(s->id);
     bool           creates = s->job == RS__CINDER_JOB__CINDER_CREATE;
     if (!creates && cinder_is_source(&cinder->rest.mirror, s->id))
         return -EAGAIN;

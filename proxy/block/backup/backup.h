@@ -63,11 +63,10 @@ WAITS int backup_look(const struct backups *b, const struct backup_place *place,
                       struct error *err);
 
 /* Onto the beginning of a disk that is at least as large, and that nobody else may have open. -EINVAL: it is smaller.
- * The backup of an encrypted disk needs that disk's wrapped key, and an encrypted disk to restore to; otherwise -EINVAL. */
+ * The backup of an encrypted disk needs that disk's wrapped key, and an encrypted disk to restore to; otherwise -EINVAL.
+ * Without a disk, it only reads and checks everything. */
 WAITS int backup_restore(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
                          const struct backup_watch *watch, struct error *err);
-/* Reads everything that a restore would. -E_CORRUPT, -ENOENT. */
-WAITS int backup_verify(const struct backups *b, const struct backup_place *place, const struct backup_watch *watch, struct error *err);
 /* Those that need it are lost: the caller keeps account of them. 0 also when nothing is there. */
 WAITS int backup_delete(const struct backups *b, const struct backup_place *place, struct error *err);
 

@@ -228,7 +228,7 @@ WAITS static int unlock(struct restoring *k, struct slice wrapped_key, struct er
     return disk_key_unwrap(k->team.b->disks, wrapped_key, &k->key, err);
 }
 
-WAITS static int restore(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
+WAITS int backup_restore(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
                          const struct backup_watch *watch, struct error *err)
 {
     struct restoring *k = calloc(1, sizeof *k);
@@ -257,15 +257,4 @@ WAITS static int restore(const struct backups *b, const struct backup_place *pla
     explicit_bzero(&k->key, sizeof k->key);
     free(k);
     return rc;
-}
-
-WAITS int backup_restore(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
-                         const struct backup_watch *watch, struct error *err)
-{
-    return restore(b, place, wrapped_key, disk, watch, err);
-}
-
-WAITS int backup_verify(const struct backups *b, const struct backup_place *place, const struct backup_watch *watch, struct error *err)
-{
-    return restore(b, place, SLICE_NONE, NULL, watch, err);
 }

@@ -7,6 +7,7 @@
 #ifndef PROXY_BLOCK_DISK_H
 #define PROXY_BLOCK_DISK_H
 
+#include "base/uuid.h"
 #include "proxy/block/disk/cipher.h"
 #include "storage/blob/blob.h"
 #include "storage/disk_log/disk_log.h"
@@ -53,6 +54,14 @@ int disk_service_new(const struct disk_service_options *options, struct disk_ser
 WAITS struct disk_service *disk_service_free(struct disk_service *service);   /* Closes what is open. */
 
 struct disk_id { uint8_t bytes[DISK_ID_BYTES]; };
+/* The disk or snapshot of what has this UUID. */
+static inline struct disk_id disk_id_of(const char *id)
+{
+    struct disk_id disk = { { 0 } };
+
+    uuid_parse(slice_str(id), disk.bytes);
+    return disk;
+}
 
 /* --- Management. By any process; what needs the writer is asked of the process that has the disk open (RPC), or, when nobody has, done here. All are
  * idempotent: repeated after an unknown outcome they finish what was begun. --- */

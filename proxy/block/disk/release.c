@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/log.h"
 #include "proxy/block/disk/private.h"
 #include "storage/device/mutant.h"
 

@@ -1,6 +1,4 @@
 /* proxy/block/disk/scribe.c - segments for what a disk's map is made of, filled piece by piece. */
-#include <stdlib.h>
-
 #include "proxy/block/disk/private.h"
 #include "base/hash.h"
 

@@ -1,5 +1,4 @@
 /* proxy/block/disk/service.c - the disks that a process has open. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/budget.h"

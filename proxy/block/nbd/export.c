@@ -1,6 +1,4 @@
 /* proxy/block/nbd/export.c - from the names of exports to open disks. */
-#include <stdio.h>
-
 #include "base/log.h"
 #include "proxy/block/nbd/private.h"
 

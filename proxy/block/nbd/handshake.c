@@ -2,7 +2,6 @@
 #include "proxy/block/nbd/handshake.h"
 
 #include <assert.h>
-#include <stdio.h>
 
 #include "base/bytes.h"
 #include "base/uuid.h"

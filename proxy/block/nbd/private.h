@@ -5,6 +5,8 @@
 #ifndef PROXY_BLOCK_NBD_PRIVATE_H
 #define PROXY_BLOCK_NBD_PRIVATE_H
 
+#include <sys/queue.h>
+
 #include "base/arena.h"
 #include "proxy/block/nbd/input.h"
 #include "proxy/block/nbd/limits.h"
@@ -42,7 +44,7 @@ struct nbd_server {
     struct nbd_options    options;
     struct nbd_door       tcp, local;
     bool                  stopping;
-    struct nbd_connection *connections;
+    LIST_HEAD(, nbd_connection) connections;
     uint32_t              connection_count;
     uint32_t              busy;    /* Those with requests in flight. */
     struct nbd_disk      *disks;
@@ -52,7 +54,7 @@ struct nbd_server {
 
 struct nbd_connection {
     struct nbd_server     *server;
-    struct nbd_connection *previous, *next;
+    LIST_ENTRY(nbd_connection) in_server;
     struct conn           *conn;
     struct nbd_client      client;
     struct task           *task;       /* NULL until it runs. */

@@ -66,7 +66,7 @@ void nbd_reconnect(struct nbd_server *server, const struct disk_id *id)
 {
     const struct nbd_disk *disk = disk_find(server, id);
 
-    for (struct nbd_connection *c = server->connections; disk && c; c = c->next)
+    for (struct nbd_connection *c = LIST_FIRST(&server->connections); disk && c; c = LIST_NEXT(c, in_server))
         if (c->shared == disk)
             nbd_connection_end(c);
 }
@@ -84,12 +84,7 @@ void nbd_connection_free(struct nbd_connection *c)
 {
     struct nbd_server *server = c->server;
 
-    if (c->previous)
-        c->previous->next = c->next;
-    else
-        server->connections = c->next;
-    if (c->next)
-        c->next->previous = c->previous;
+    LIST_REMOVE(c, in_server);
     server->connection_count--;
     counter_add(nbd_connections_open, -1);
     nbd_input_done(&c->in);
@@ -116,10 +111,7 @@ void nbd_adopt(struct nbd_server *server, struct conn *conn, const struct nbd_cl
     c->shake.may_list = client->way == NBD_BY_SOCKET && server->options.list && conn_is_own(c->conn);   /* Hypervisors come here, too. */
     c->shake.has_tls = server->options.tls != NULL && !conn_is_tls(conn);
     c->shake.needs_tls = server->options.tls_required && client->way == NBD_BY_TCP;
-    c->next = server->connections;
-    if (c->next)
-        c->next->previous = c;
-    server->connections = c;
+    LIST_INSERT_HEAD(&server->connections, c, in_server);
     server->connection_count++;
     counter_add(nbd_connections_open, 1);
     wait_group_add(&server->live, 1);
@@ -213,10 +205,10 @@ struct nbd_server *nbd_stop(struct nbd_server *server, int64_t deadline)
         task_cancel(server->tcp.task);
     if (server->local.task)
         task_cancel(server->local.task);
-    for (struct nbd_connection *c = server->connections; c; c = c->next)
+    for (struct nbd_connection *c = LIST_FIRST(&server->connections); c; c = LIST_NEXT(c, in_server))
         nbd_connection_end(c);
     if (wait_group_wait(&server->live, deadline) != 0) {
-        for (struct nbd_connection *c = server->connections; c; c = c->next) {
+        for (struct nbd_connection *c = LIST_FIRST(&server->connections); c; c = LIST_NEXT(c, in_server)) {
             if (c->task)
                 task_cancel(c->task);
             conn_shutdown(c->conn);

@@ -174,8 +174,6 @@ static inline void handle(void *ctx, struct http_request *rq)
         return;
     }
     http_reply_begin(rq, 200);
-    if (http_trailer(rq, "X-Sum").data)
-        http_reply_header(rq, "X-Sum", http_trailer(rq, "x-sum"));
     http_reply_body(rq, "text/plain", body);
 }
 

@@ -204,7 +204,6 @@ static void test_byte_by_byte(struct fixture *f)
         assert_int_equal(client_try_send(&c, text + i, 1), 0);
     assert_int_equal(client_answer(&c, false, &head, &body), 200);
     assert_body(body, "oneto");
-    assert_true(slice_equal(client_header(head, "X-Sum"), SLICE("42")));
     assert_int_equal(client_answer(&c, false, NULL, &body), 200);
     client_close(&c);
 }

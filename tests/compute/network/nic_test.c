@@ -86,8 +86,6 @@ static void a_port_is_made_once(struct ks *ks)
     assert_string_equal(nic.groups[0], "default");
     assert_null(nic.groups[1]);
     assert_int_equal(nic.mtu, 1450);
-    assert_string_equal(neutron_nic_next(b.neutron, SERVER, NULL), NEW_PORT);
-    assert_null(neutron_nic_next(b.neutron, SERVER, NEW_PORT));
     want.server_id = OTHER;
     assert_int_equal(neutron_nic_take(b.neutron, &want, "one", &err), -E_CONFLICT);
     assert_int_equal(neutron_nic_leave(b.neutron, NEW_PORT, OTHER, true, &err), 0);   /* Not his: it stays. */

@@ -18,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     config_string(section, "k", "", &text, NULL);
     typed_real(text, &real);
     config_u64(section, "k", 0, 0, UINT64_MAX, &number, NULL);
-    config_size(section, "k", 0, 0, UINT64_MAX, &number, NULL);
+    config_mib(section, "k", 0, 0, UINT64_MAX, &number, NULL);
     config_bool(section, "k", false, &flag, NULL);
     config_free(config);
     return 0;

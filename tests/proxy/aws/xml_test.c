@@ -54,14 +54,14 @@ static void parse__gives_a_tree_by_names(void **state)
 
     (void)state;
     assert_true(xml_is(root, "Top"));
-    assert_slice(xml_at(root, "B/C")->text, " one ");
+    assert_slice(xml_child(xml_child(root, "B"), "C")->text, " one ");
     assert_slice(xml_word(xml_child(root, "B"), "C"), "one");
-    assert_slice(xml_again(xml_at(root, "B/C"))->text, "two");
-    assert_null(xml_again(xml_again(xml_at(root, "B/C"))));
+    assert_slice(xml_again(xml_child(xml_child(root, "B"), "C"))->text, "two");
+    assert_null(xml_again(xml_again(xml_child(xml_child(root, "B"), "C"))));
     assert_slice(xml_word(root, "D"), "<&>&A");
     assert_slice(xml_word(root, "E"), "");
     assert_int_equal(xml_count(xml_child(root, "B"), "C"), 2);
-    assert_null(xml_at(root, "B/X/Y"));
+    assert_null(xml_child(xml_child(root, "B"), "X"));
     assert_null(xml_child(NULL, "B"));
 }
 

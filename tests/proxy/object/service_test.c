@@ -207,7 +207,7 @@ static void leave(struct fixture *f, struct container *c, int dead_state, uint64
 
     config.state = (Rs__ContainerConfig__State)dead_state;
     config.state_us = state_us;
-    value.meta = pb_data(pack_in(&f->arena, &config.base));
+    value.meta = pb_data(record_pack(&f->arena, &config.base));
     value.size = 1;
     assert_int_equal(held_container(f->service, c->shard.id, c->policy, (struct ballot) { 0, 0 }, &held, NULL), 0);
     assert_int_equal(row_write(f->cluster->client, &held.shard, SLICE_NONE, &value, f->soon, NULL, NULL, NULL), 0);

@@ -47,7 +47,7 @@ static void null_version(struct object_cluster *f)
     assert_int_equal(object_cluster_put(f, c, "o", 1, SIZE, NULL, NULL), 0);
     meta.version = pb_data(slice_of(key, sizeof key));
     meta.null_version = true;
-    value.meta = pb_data(pack_in(&f->arena, &meta.base));
+    value.meta = pb_data(record_pack(&f->arena, &meta.base));
     value.size = 77;
     leave(f, c, name_version(&name, SLICE("o"), key), &value);
     assert_int_equal(bytes_of(f, c), SIZE + 77);
@@ -109,7 +109,7 @@ static void late_mark(struct object_cluster *f)
     struct container      *c = object_cluster_container(f, "box", VERSIONING_ENABLED);
     struct object_deletion d = { .version.given = true };
     struct object_deleted  deleted;
-    ProtobufCAllocator     allocator = arena_allocator(&f->arena);
+    ProtobufCAllocator     allocator = arena_allocator_of(&f->arena);
     struct row_state       row;
     struct row_name        name;
     Rs__ObjectMeta        *meta;
@@ -120,7 +120,7 @@ static void late_mark(struct object_cluster *f)
     row = row_at(f, c, name_version(&name, SLICE("o"), d.version.id));
     meta = rs__object_meta__unpack(&allocator, row.value->meta.len, row.value->meta.data);
     meta->returning = true;
-    row.value->meta = pb_data(pack_in(&f->arena, &meta->base));
+    row.value->meta = pb_data(record_pack(&f->arena, &meta->base));
     leave(f, c, name_slice(&name), row.value);
     assert_int_equal(object_update_version(f->service, c, SLICE("o"), &d.version, set_type, "text/y", f->soon, &f->arena, &meta,
                                            NULL), 0);

@@ -420,7 +420,7 @@ static void decided(struct upload *u)
     struct row_state       head, row;
     struct row_name        name;
     struct held            held;
-    ProtobufCAllocator     allocator = arena_allocator(&f->arena);
+    ProtobufCAllocator     allocator = arena_allocator_of(&f->arena);
     struct slice           object = slice_str(u->name), upload_row = name_upload(&name, object, u->id);
     Rs__Upload            *upload;
     Rs__PartTable          table = RS__PART_TABLE__INIT;
@@ -440,8 +440,8 @@ static void decided(struct upload *u)
     if (u->c->config->versioning)
         upload->meta->version = pb_data(slice_of(version, VERSION_BYTES));
     upload->meta->null_version = u->c->config->versioning == VERSIONING_SUSPENDED;
-    row.value->meta = pb_data(pack_in(&f->arena, &upload->base));
-    row.value->data = pb_data(pack_in(&f->arena, &table.base));
+    row.value->meta = pb_data(record_pack(&f->arena, &upload->base));
+    row.value->data = pb_data(record_pack(&f->arena, &table.base));
     assert_int_equal(row_write(f->rows->client, &held.shard, upload_row, row.value, f->soon, NULL, NULL, NULL), 0);
     held_drop(&held);
 }
@@ -573,7 +573,7 @@ static void buckets(struct object_cluster *f)
     assert_int_equal(bucket_claim(f->service, domain, name, a, f->soon, &mine, NULL), -EEXIST);
     assert_true(mine);
     assert_int_equal(bucket_claim(f->service, SLICE("other"), name, b, f->soon, &mine, NULL), 0);
-    assert_int_equal(bucket_release(f->service, domain, name, b, f->soon, NULL), 0);   /* Not b's. */
+    assert_int_equal(bucket_release_claim(f->service, domain, name, b, 0, f->soon, NULL), 0);   /* Not b's. */
     assert_int_equal(bucket_account(f->service, domain, name, true, f->soon, &f->arena, &owner, NULL), 0);
     assert_true(slice_equal(owner, a));
     assert_int_equal(container_create(f->service, a, name, NULL, &changes, f->soon, &created, NULL), 0);

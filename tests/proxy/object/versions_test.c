@@ -459,10 +459,10 @@ static void dying(struct object_cluster *f)
     vb = ref_of(b);
     assert_int_equal(held_container(f->service, c->shard.id, c->policy, c->shard.config, &held, NULL), 0);
     assert_int_equal(row_read(f->rows->client, &held.shard, SLICE("o"), ROW_FULL, f->soon, &f->arena, &row, NULL), 0);
-    ProtobufCAllocator allocator = arena_allocator(&f->arena);
+    ProtobufCAllocator allocator = arena_allocator_of(&f->arena);
     Rs__ObjectMeta    *meta = rs__object_meta__unpack(&allocator, row.value->meta.len, row.value->meta.data);
     meta->dying = true;
-    row.value->meta = pb_data(pack_in(&f->arena, &meta->base));
+    row.value->meta = pb_data(record_pack(&f->arena, &meta->base));
     assert_int_equal(row_write(f->rows->client, &held.shard, SLICE("o"), row.value, f->soon, NULL, NULL, NULL), 0);
     held_drop(&held);
     /* It reads as before, until somebody wants to change it. */

@@ -62,8 +62,8 @@ static void document(struct fixture *f, struct slice name, struct slice value)
 
     assert_true(f->config.n_documents < DOCUMENTS_MAX);
     rs__meta_item__init(item);
-    item->name = s3_pb_of(name);
-    item->value = s3_pb_of(value);
+    item->name = pb_data(name);
+    item->value = pb_data(value);
     f->items[f->config.n_documents++] = item;
 }
 
@@ -116,7 +116,7 @@ static bool may_object(struct fixture *f, enum s3_action action, const char *own
     struct s3_need need = { .action = action, .bucket = f->c.bucket, .key = f->c.key };
     Rs__ObjectMeta meta = RS__OBJECT_META__INIT;
 
-    meta.owner = s3_pb_of(slice_str(owner));
+    meta.owner = pb_data(slice_str(owner));
     meta.acl = acl ? canned(f, acl, false, owner) : NULL;
     return s3_may(&f->c, &f->bucket, &need, &meta);
 }

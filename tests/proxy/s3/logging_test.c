@@ -130,7 +130,7 @@ static void settings__same_is_what_says_the_same(void **state)
     assert_true(logging_same(one, other));
     assert_true(logging_same(NULL, NULL));
     assert_false(logging_same(one, NULL));
-    other->account = s3_pb_of(SLICE("AUTH_other"));   /* Another project's bucket of that name. */
+    other->account = pb_data(SLICE("AUTH_other"));   /* Another project's bucket of that name. */
     assert_false(logging_same(one, other));
     assert_false(logging_same(one, parsed(ENABLED(PREFIX "<LoggingType>Standard</LoggingType>"))));
 }
@@ -214,16 +214,16 @@ static bool allowed(const char *policy, const char *canned, const struct log_sou
     Rs__Acl                *acl = NULL;
 
     config.documents = list;
-    config.domain = s3_pb_of(SLICE("default"));
+    config.domain = pb_data(SLICE("default"));
     if (policy) {
-        items[config.n_documents].name = s3_pb_of(S3_DOC_POLICY);
-        items[config.n_documents++].value = s3_pb_of(slice_str(policy));
+        items[config.n_documents].name = pb_data(S3_DOC_POLICY);
+        items[config.n_documents++].value = pb_data(slice_str(policy));
     }
     if (canned) {
         uint8_t *packed = arena_alloc(&arena, 4096);
         assert_int_equal(s3_acl_canned(&arena, slice_str(canned), true, &owner, &owner, &acl, NULL), 0);
-        items[config.n_documents].name = s3_pb_of(S3_DOC_ACL);
-        items[config.n_documents++].value = s3_pb_of(slice_of(packed, rs__acl__pack(acl, packed)));
+        items[config.n_documents].name = pb_data(S3_DOC_ACL);
+        items[config.n_documents++].value = pb_data(slice_of(packed, rs__acl__pack(acl, packed)));
     }
     return logging_allowed(&target, from, slice_str(prefix), slice_str(arena_printf(&arena, "%skey", prefix)), EVENT_US);
 }

@@ -26,9 +26,9 @@ static void check_request(const struct http_request *rq, struct slice head)
         const struct http_header *h = &rq->headers[i];
         assert(http_is_token(h->name) && http_is_value(h->value) && inside(head, h->name) && inside(head, h->value));
         assert(!memchr(h->value.data, '\n', h->value.size) && !memchr(h->value.data, '\r', h->value.size));
-        hosts += http_name_is(h->name, "host", 4);
-        lengths += http_name_is(h->name, "content-length", 14);
-        codings += http_name_is(h->name, "transfer-encoding", 17);
+        hosts += slice_is_nocase(h->name, "host");
+        lengths += slice_is_nocase(h->name, "content-length");
+        codings += slice_is_nocase(h->name, "transfer-encoding");
     }
     assert(hosts <= 1 && lengths <= 1 && codings <= 1 && lengths + codings <= 1);
     assert(rq->has_length == (lengths == 1) && rq->chunked == (codings == 1));

@@ -253,13 +253,13 @@ static void chain(struct disk_cluster *f)
     for (int n = 1; n <= 4; n++)
         check(&x, n);
     place = place_of(&x, 4);
-    assert_int_equal(backup_verify(&x.b, &place, NULL, NULL), 0);
+    assert_int_equal(backup_restore(&x.b, &place, SLICE_NONE, NULL, NULL, NULL), 0);
 
     /* Without its parent it can't be restored, and says so. */
     place = place_of(&x, 1);
     assert_int_equal(backup_delete(&x.b, &place, NULL), 0);
     place = place_of(&x, 4);
-    assert_int_equal(backup_verify(&x.b, &place, NULL, NULL), -ENOENT);
+    assert_int_equal(backup_restore(&x.b, &place, SLICE_NONE, NULL, NULL, NULL), -ENOENT);
     end(&x);
 }
 
@@ -333,9 +333,9 @@ static void damaged(struct disk_cluster *f)
     place = place_of(&x, 1);
     for (size_t i = 0; i < sizeof where / sizeof where[0]; i++) {
         damage(&x, 1, where[i]);
-        assert_int_equal(backup_verify(&x.b, &place, NULL, NULL), -E_CORRUPT);
+        assert_int_equal(backup_restore(&x.b, &place, SLICE_NONE, NULL, NULL, NULL), -E_CORRUPT);
         damage(&x, 1, where[i]);
-        assert_int_equal(backup_verify(&x.b, &place, NULL, NULL), 0);
+        assert_int_equal(backup_restore(&x.b, &place, SLICE_NONE, NULL, NULL, NULL), 0);
     }
     assert_int_equal(disk_create(f->service, &small, &shape, f->soon, NULL), 0);
     assert_int_equal(backup_restore(&x.b, &place, SLICE_NONE, &small, NULL, NULL), -EINVAL);
