@@ -3,7 +3,6 @@
  * Keys that were used lately are kept opened, with the signing keys derived from
  * them. What was found is good until the model changes: then user, project and
  * roles are looked up again, and the secret only when its record changed. */
-#include <openssl/evp.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <xxhash.h>

@@ -1,5 +1,4 @@
 /* identity/api.c - what the handlers of the management API share. */
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -184,14 +183,7 @@ bool api_limit(struct slice text, uint32_t *ret_limit)
 {
     uint64_t limit = 0;
 
-    if (text.size > 10)
-        return false;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9')
-            return false;
-        limit = limit * 10 + (text.data[i] - '0');
-    }
-    if (limit > UINT32_MAX)
+    if (text.size > 10 || (text.size && !slice_u64(text, &limit)) || limit > UINT32_MAX)
         return false;
     *ret_limit = (uint32_t)limit;
     return true;

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/hex.h"
+#include "base/text.h"
 #include "identity/ports.h"
 #include "identity/resource.h"
 
@@ -249,15 +250,6 @@ const Rs__IdentityEndpointGroup *model_endpoint_group(struct identity *identity,
     return record ? MIRROR_MESSAGE(record, Rs__IdentityEndpointGroup) : NULL;
 }
 
-bool id_listed(char *const *list, size_t count, const char *id)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(list[i], id) == 0)
-            return true;
-    }
-    return false;
-}
-
 bool endpoint_group_has(const Rs__IdentityEndpointGroup *group, const char *service_id, const json_t *endpoint)
 {
     const char  *name;
@@ -275,7 +267,7 @@ bool endpoint_group_has(const Rs__IdentityEndpointGroup *group, const char *serv
 
 static bool shows(struct identity *identity, const Rs__IdentityEndpointFilter *filter, const char *service, const json_t *endpoint)
 {
-    if (id_listed(filter->endpoint_ids, filter->n_endpoint_ids, json_string_value(json_object_get(endpoint, "id"))))
+    if (texts_have(filter->endpoint_ids, filter->n_endpoint_ids, json_string_value(json_object_get(endpoint, "id"))))
         return true;
     for (size_t i = 0; i < filter->n_group_ids; i++) {
         const Rs__IdentityEndpointGroup *group = model_endpoint_group(identity, filter->group_ids[i]);

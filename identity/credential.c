@@ -152,7 +152,8 @@ int credential_parse_ec2(struct slice blob, struct ec2_blob *ret)
     return 0;
 }
 
-struct slice credential_ec2_text(struct arena *arena, struct slice access, struct slice secret)
+/* Puts the blob of type ec2 together: JSON text of the arena; data NULL without memory. */
+static struct slice credential_ec2_text(struct arena *arena, struct slice access, struct slice secret)
 {
     json_t *json = json_pack("{s:s%, s:s%, s:n}", "access", (const char *)access.data, access.size, "secret",
                              (const char *)secret.data, secret.size, "trust_id");

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <time.h>
 
 #include "base/base64.h"
 #include "base/text.h"
@@ -212,24 +213,12 @@ int s3_signature(struct slice text, struct slice secret, char ret[AWS_SIGNATURE_
 
 static bool number(const char *digits, int count, int low, int high, int *ret)
 {
-    int value = 0;
+    uint64_t value;
 
-    for (int i = 0; i < count; i++) {
-        if (digits[i] < '0' || digits[i] > '9')
-            return false;
-        value = value * 10 + (digits[i] - '0');
-    }
-    *ret = value;
-    return value >= low && value <= high;
-}
-
-/* Days from 1970-01-01 to a date of the Gregorian calendar (Howard Hinnant, "days_from_civil"). */
-static int64_t days_of(int64_t year, int month, int day)
-{
-    year -= month <= 2;
-    int64_t era = year / 400, of_era = year - era * 400;
-    int64_t of_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-    return era * 146097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719468;
+    if (!slice_u64(slice_of(digits, (size_t)count), &value))
+        return false;
+    *ret = (int)value;
+    return *ret >= low && *ret <= high;
 }
 
 bool ec2_time(struct slice text, int64_t *ret_s)
@@ -261,7 +250,8 @@ bool ec2_time(struct slice text, int64_t *ret_s)
         !number(digits + 6, 2, 1, 31, &day) || !number(digits + 8, 2, 0, 23, &hour) ||
         !number(digits + 10, 2, 0, 59, &minute) || !number(digits + 12, 2, 0, 60, &second))
         return false;
-    *ret_s = days_of(year, month, day) * 86400 + hour * 3600 + minute * 60 + second;
+    struct tm tm = {.tm_year = year - 1900, .tm_mon = month - 1, .tm_mday = day, .tm_hour = hour, .tm_min = minute};
+    *ret_s = timegm(&tm) + second;
     return true;
 }
 

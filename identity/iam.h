@@ -86,8 +86,6 @@ WAITS int iam_key_import(struct identity *identity, struct arena *arena, const c
 WAITS int iam_key_activate(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
                            struct slice access, bool active);
 WAITS int iam_key_delete(struct identity *identity, const char *user_id, const char *account, struct slice access);
-/* Whose key it is: the id of a user; NULL: there is no such key of the account. */
-const char *iam_key_user(struct identity *identity, const char *account, struct slice access);
 
 /* --- Temporary credentials. --- */
 /* Fills in access key, secret and time of issue, and seals it all. -E_LIMIT: more than IAM_SESSION_BYTES_MAX. */

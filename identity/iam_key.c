@@ -158,12 +158,3 @@ int iam_key_delete(struct identity *identity, const char *user_id, const char *a
     text_copy(id, sizeof id, MIRROR_MESSAGE(object, Rs__IdentityCredential)->id);
     return remove_credential(identity, id);
 }
-
-const char *iam_key_user(struct identity *identity, const char *account, struct slice access)
-{
-    const struct mirror_record *object = access.size && access.size <= IDENTITY_ACCESS_MAX
-                                            ? credential_of_access(identity, access) : NULL;
-
-    return object && strcmp(MIRROR_MESSAGE(object, Rs__IdentityCredential)->project_id, account) == 0
-               ? MIRROR_MESSAGE(object, Rs__IdentityCredential)->user_id : NULL;
-}

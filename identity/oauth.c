@@ -11,18 +11,12 @@ enum { PARAMS_MAX = 64, CLOCK_S = 600 };   /* Of a request; how far its time may
 
 /* --- What was signed. --- */
 
-static int compare(struct slice a, struct slice b)
-{
-    int order = memcmp(a.data, b.data, a.size < b.size ? a.size : b.size);
-    return order ? order : (a.size > b.size) - (a.size < b.size);
-}
-
 static int by_name(const void *a, const void *b)
 {
     const struct http_query *left = a, *right = b;
-    int                      order = compare(left->name, right->name);
+    int                      order = slice_compare(left->name, right->name);
 
-    return order ? order : compare(left->value, right->value);
+    return order ? order : slice_compare(left->value, right->value);
 }
 
 struct slice oauth_base_string(struct arena *arena, struct slice method, struct slice url, struct http_query *params, uint32_t count)
@@ -54,10 +48,8 @@ static int parse_header(struct arena *arena, struct slice header, struct http_qu
         return -E_SYNTAX;
     header = slice_from(header, 6);
     while (header.size) {
-        const uint8_t *comma = memchr(header.data, ',', header.size);
-        struct slice   part = slice_trim(slice_of(header.data, comma ? (size_t)(comma - header.data) : header.size));
+        struct slice   part = slice_trim(slice_cut(&header, ','));
         const uint8_t *equal = part.size ? memchr(part.data, '=', part.size) : NULL;
-        header = comma ? slice_from(header, (size_t)(comma - header.data) + 1) : SLICE_NONE;
         if (equal == NULL || count == PARAMS_MAX)
             return -E_SYNTAX;
         struct slice name = slice_of(part.data, (size_t)(equal - part.data)), value = slice_from(part, name.size + 1);
@@ -186,7 +178,7 @@ int oauth_forget(struct identity *identity)
                 more = true;
             }
         }
-        rc = more ? remove_oauth_token(identity, id) : 0;
+        rc = more ? remove_plain(identity, MODEL_OAUTH_TOKEN, id) : 0;
     }
     return rc;
 }

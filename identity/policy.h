@@ -49,8 +49,6 @@ struct policy_target {
 /* A text or boolean field as such an attribute. */
 const char *policy_record_attribute(const struct ProtobufCMessage *record, const char *name);
 
-struct policy_set;
-
 /* 'file': an operator's rules, as YAML or JSON; empty: none. 'declare' (may be NULL) calls policy_declare() for the actions of other
  * services than Keystone. -E_SYNTAX: also a circle of rules; -E_LIMIT, -ENOMEM. */
 int                policy_set_new(struct slice file, policy_declare_fn declare, struct policy_set **ret_set, struct error *err);

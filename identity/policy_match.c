@@ -56,14 +56,6 @@ static const char *token_value(const struct identity_context *who, uint32_t attr
     return (const char *)who + of_token[attribute].offset;
 }
 
-static bool is_one_of(struct slice name, const char *const *names)
-{
-    for (; *names; names++)
-        if (slice_equal(name, slice_str(*names)))
-            return true;
-    return false;
-}
-
 /* NULL: the target has no such attribute. */
 static const char *target_value(const struct policy_target *target, struct slice name)
 {
@@ -75,9 +67,9 @@ static const char *target_value(const struct policy_target *target, struct slice
 
     if (!target)
         return NULL;
-    if (target->user_id && *target->user_id && is_one_of(name, user))
+    if (target->user_id && *target->user_id && slice_is_one_of(name, user))
         return target->user_id;
-    if (target->project_id && *target->project_id && is_one_of(name, project))
+    if (target->project_id && *target->project_id && slice_is_one_of(name, project))
         return target->project_id;
     return target->attribute ? target->attribute(target->ctx, name) : NULL;
 }

@@ -190,8 +190,6 @@ struct ec2_blob {
     struct slice access, secret;
 };
 int credential_parse_ec2(struct slice blob, struct ec2_blob *ret);
-/* Puts the blob of type ec2 together: JSON text of the arena; data NULL without memory. */
-struct slice credential_ec2_text(struct arena *arena, struct slice access, struct slice secret);
 /* Creates a credential of type ec2; the errors of identity_create_key(). */
 WAITS int credential_create_ec2(struct identity *identity, struct arena *arena, const char *user_id,
                                 const char *project_id, struct slice access, struct slice secret);
@@ -246,7 +244,6 @@ WAITS int  rules_judge(struct identity *identity, const char *user_id, struct sl
 /* --- catalog.c: endpoint filters leave what the project may see. --- */
 const Rs__IdentityEndpointFilter *model_endpoint_filter(struct identity *identity, const char *project);
 const Rs__IdentityEndpointGroup  *model_endpoint_group(struct identity *identity, const char *id);
-bool id_listed(char *const *list, size_t count, const char *id);
 void catalog_filter(struct identity *identity, const char *project_id, json_t *catalog);
 enum { URL_MAX = 512 };
 
@@ -385,6 +382,7 @@ json_t *domain_json(struct identity *identity, const Rs__IdentityDomain *domain)
 json_t *role_json(struct identity *identity, const Rs__IdentityRole *role);
 
 /* --- remove.c: -ENOENT; -E_FORBIDDEN: an enabled domain, or the default one. 'id' is of the caller's memory. --- */
+WAITS int remove_plain(struct identity *identity, enum model_kind kind, const char *id);
 WAITS int remove_user(struct identity *identity, const char *id);
 WAITS int remove_project(struct identity *identity, const char *id);
 WAITS int remove_domain(struct identity *identity, const char *domain_id);
@@ -392,15 +390,9 @@ WAITS int remove_role(struct identity *identity, const char *id);
 WAITS int remove_group(struct identity *identity, const char *id);
 WAITS int remove_service(struct identity *identity, const char *id);   /* And its endpoints. */
 WAITS int remove_region(struct identity *identity, const char *id);    /* -E_FORBIDDEN: it is not empty. */
-WAITS int remove_endpoint(struct identity *identity, const char *id);
-WAITS int remove_endpoint_group(struct identity *identity, const char *id);
-WAITS int remove_policy(struct identity *identity, const char *id);
 WAITS int remove_registered_limit(struct identity *identity, const char *id);   /* -E_FORBIDDEN: projects have limits of their own. */
-WAITS int remove_limit(struct identity *identity, const char *id);
-WAITS int remove_trust(struct identity *identity, const char *id);
 WAITS int remove_application(struct identity *identity, const char *id);
 WAITS int remove_consumer(struct identity *identity, const char *id);   /* And its tokens. */
-WAITS int remove_oauth_token(struct identity *identity, const char *id);
 WAITS int remove_access_rule(struct identity *identity, const char *id);   /* -E_FORBIDDEN: it is used. */
 WAITS int remove_credential(struct identity *identity, const char *id);
 /* Credentials of users and projects that are gone: they are void, and only take space. */

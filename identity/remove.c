@@ -5,6 +5,7 @@
  * are swept up afterwards, in pieces. */
 #include <stdlib.h>
 
+#include "base/text.h"
 #include "identity/resource.h"
 
 enum { AT_ONCE = 100 };   /* Grants swept in one transaction. */
@@ -209,10 +210,10 @@ WAITS static int remove_given(struct identity *identity, const char *of, const c
     while (rc == 0 && one_of(identity, MODEL_ACCESS_RULE, of, whose, id))
         rc = remove_access_rule(identity, id);
     while (rc == 0 && one_of(identity, MODEL_OAUTH_TOKEN, of, whose, id))
-        rc = remove_oauth_token(identity, id);
+        rc = remove_plain(identity, MODEL_OAUTH_TOKEN, id);
     while (rc == 0 && (one_of(identity, MODEL_TRUST, of, whose, id) || one_of(identity, MODEL_TRUST, "trustor_user_id", whose, id) ||
                        one_of(identity, MODEL_TRUST, "trustee_user_id", whose, id)))
-        rc = remove_trust(identity, id);
+        rc = remove_plain(identity, MODEL_TRUST, id);
     return rc;
 }
 
@@ -300,7 +301,7 @@ int remove_domain(struct identity *identity, const char *domain_id)
 }
 
 /* A record without a name of its own. */
-WAITS static int drop_plain(struct identity *identity, enum model_kind kind, const char *id)
+int remove_plain(struct identity *identity, enum model_kind kind, const char *id)
 {
     const struct mirror_record *record = id[0] ? mirror_get(&identity->model, kind, id) : NULL;
     struct sweep               *s = record ? sweep_new(identity) : NULL;
@@ -320,7 +321,7 @@ static bool is_of_service(const struct mirror_record *record, const char *id)
 
 int remove_service(struct identity *identity, const char *id)
 {
-    int rc = drop_plain(identity, MODEL_SERVICE, id);
+    int rc = remove_plain(identity, MODEL_SERVICE, id);
 
     if (rc == 0)
         rc = sweep(identity, MODEL_ENDPOINT, is_of_service, id);
@@ -339,17 +340,7 @@ int remove_region(struct identity *identity, const char *id)
         for (const struct mirror_record *o = identity->model.first[users[i].kind]; o; o = o->after)
             if (strcmp(record_text(o->message, users[i].field), id) == 0)
                 return -E_FORBIDDEN;
-    return drop_plain(identity, MODEL_REGION, id);
-}
-
-int remove_endpoint(struct identity *identity, const char *id)
-{
-    return drop_plain(identity, MODEL_ENDPOINT, id);
-}
-
-int remove_endpoint_group(struct identity *identity, const char *id)
-{
-    return drop_plain(identity, MODEL_ENDPOINT_GROUP, id);
+    return remove_plain(identity, MODEL_REGION, id);
 }
 
 int remove_registered_limit(struct identity *identity, const char *id)
@@ -359,39 +350,17 @@ int remove_registered_limit(struct identity *identity, const char *id)
     for (const struct mirror_record *o = identity->model.first[MODEL_LIMIT]; record && o; o = o->after)
         if (limit_is_of(MIRROR_MESSAGE(o, Rs__IdentityLimit), MIRROR_MESSAGE(record, Rs__IdentityRegisteredLimit)))
             return -E_FORBIDDEN;
-    return drop_plain(identity, MODEL_REGISTERED_LIMIT, id);
-}
-
-int remove_limit(struct identity *identity, const char *id)
-{
-    return drop_plain(identity, MODEL_LIMIT, id);
-}
-
-int remove_policy(struct identity *identity, const char *id)
-{
-    return drop_plain(identity, MODEL_POLICY, id);
-}
-
-int remove_trust(struct identity *identity, const char *id)
-{
-    return drop_plain(identity, MODEL_TRUST, id);
+    return remove_plain(identity, MODEL_REGISTERED_LIMIT, id);
 }
 
 int remove_access_rule(struct identity *identity, const char *id)
 {
     for (const struct mirror_record *o = identity->model.first[MODEL_APPLICATION]; o; o = o->after) {
         const Rs__IdentityApplicationCredential *application = MIRROR_MESSAGE(o, Rs__IdentityApplicationCredential);
-        for (size_t i = 0; i < application->n_rule_ids; i++) {
-            if (strcmp(application->rule_ids[i], id) == 0)
-                return -E_FORBIDDEN;
-        }
+        if (texts_have(application->rule_ids, application->n_rule_ids, id))
+            return -E_FORBIDDEN;
     }
-    return drop_plain(identity, MODEL_ACCESS_RULE, id);
-}
-
-int remove_oauth_token(struct identity *identity, const char *id)
-{
-    return drop_plain(identity, MODEL_OAUTH_TOKEN, id);
+    return remove_plain(identity, MODEL_ACCESS_RULE, id);
 }
 
 static bool token_of_consumer(const struct mirror_record *record, const char *id)
@@ -401,7 +370,7 @@ static bool token_of_consumer(const struct mirror_record *record, const char *id
 
 int remove_consumer(struct identity *identity, const char *id)
 {
-    int rc = drop_plain(identity, MODEL_CONSUMER, id);
+    int rc = remove_plain(identity, MODEL_CONSUMER, id);
     return rc ? rc : sweep(identity, MODEL_OAUTH_TOKEN, token_of_consumer, id);
 }
 

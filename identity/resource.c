@@ -3,8 +3,6 @@
 
 #include <stdlib.h>
 
-#include "identity/policy.h"
-
 /* --- Fields of records. --- */
 
 static void *place(const ProtobufCMessage *record, const char *name, bool *ret_bool)
@@ -539,7 +537,7 @@ void resource_delete(const struct resource *r, struct identity *identity, struct
     }
     int rc = -E_CONDITION;
     for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++)
-        rc = r->remove(identity, id);
+        rc = r->remove ? r->remove(identity, id) : remove_plain(identity, r->kind, id);
     if (rc == -ENOENT)
         resource_missing(identity, rq, r->member, id);
     else if (rc == -E_FORBIDDEN && r->refusal)

@@ -84,7 +84,7 @@ struct resource {
     WAITS bool (*accept)(struct change *change);
     /* Further conditions and rows of the transaction. */
     void (*write)(struct change *change, struct txn *w);
-    /* -ENOENT; -E_FORBIDDEN, for the reason 'refusal'. */
+    /* -ENOENT; -E_FORBIDDEN, for the reason 'refusal'. NULL: remove_plain(). */
     WAITS int (*remove)(struct identity *identity, const char *id);
     const char *refusal;
 };
@@ -120,7 +120,6 @@ bool       option_is(const ProtobufCMessage *record, const char *name);    /* Se
 extern const struct option options_common[];      /* "immutable": nobody changes or deletes it before that is taken back. */
 
 /* --- project_tree.c: tags of projects, and what is above and beneath them. --- */
-json_t    *project_tags_json(const Rs__IdentityProject *project);
 bool       project_tags_match(const struct http_request *rq, const Rs__IdentityProject *project);   /* The filters. */
 WAITS bool project_tags_read(struct change *change);     /* Of the body. False: answered. */
 int        project_depth(struct identity *identity, const Rs__IdentityProject *project);   /* How many are above it. */
@@ -167,5 +166,7 @@ bool endpoint_group_has(const Rs__IdentityEndpointGroup *group, const char *serv
     { "POST", "/v3/" nouns, noun##_create, "identity:create_" nouns },                             \
     { "PATCH", "/v3/" nouns "/{id}", noun##_update, "identity:update_" #noun },                    \
     { "DELETE", "/v3/" nouns "/{id}", noun##_delete, "identity:delete_" #noun }
+
+json_t *domain_name_json(struct identity *identity, const char *id);   /* {"id", "name"} */
 
 #endif

@@ -2,8 +2,6 @@
  *
  * The first process finds no domain Default and creates everything in one
  * transaction; another that tries at the same time sees that it lost. */
-#include <openssl/crypto.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/hex.h"

@@ -23,12 +23,6 @@ struct row {
     const Rs__IdentityUser *user;        /* Of the group, if it was given to one. NULL: the group itself. */
 };
 
-static json_t *domain_json_of(struct identity *identity, const char *id)
-{
-    const Rs__IdentityDomain *domain = model_domain(&identity->model, id);
-    return json_pack("{s:s, s:s}", "id", id, "name", domain ? domain->name : "");
-}
-
 /* {"id": ...}, with names also those of the thing and its domain. */
 static json_t *named(const struct list *l, const char *id, const char *name, const char *domain_id)
 {
@@ -37,7 +31,7 @@ static json_t *named(const struct list *l, const char *id, const char *name, con
     if (l->names)
         json_object_set_new(object, "name", json_string(name));
     if (l->names && domain_id[0])
-        json_object_set_new(object, "domain", domain_json_of(l->identity, domain_id));
+        json_object_set_new(object, "domain", domain_name_json(l->identity, domain_id));
     return object;
 }
 

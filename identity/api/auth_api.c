@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "base/http/forwarded.h"
-#include "identity/policy.h"
 #include "identity/private.h"
+#include "identity/resource.h"
 
 /* --- Discovery. --- */
 
@@ -40,7 +40,7 @@ HANDLER(discover_v3)
 
 /* --- What a token says. --- */
 
-static json_t *domain_name_json(struct identity *identity, const char *id)
+json_t *domain_name_json(struct identity *identity, const char *id)
 {
     const Rs__IdentityDomain *domain = model_domain(&identity->model, id);
     return json_pack("{s:s, s:s}", "id", id, "name", domain ? domain->name : "");

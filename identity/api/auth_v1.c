@@ -2,8 +2,6 @@
  *
  * The user is "project:user", or "user" for the user's default project, in
  * domain Default. */
-#include <stdio.h>
-
 #include "base/http/forwarded.h"
 #include "identity/private.h"
 

@@ -148,7 +148,7 @@ static const struct resource endpoints = {
     .member = "endpoint", .collection = "endpoints", .kind = MODEL_ENDPOINT, .type = &rs__identity_endpoint__descriptor,
     .all = catalog_endpoints, .fields = endpoint_fields, .field_count = sizeof endpoint_fields / sizeof endpoint_fields[0],
     .taken = (const char *const[]) { "region", NULL }, .show = endpoint_show, .accept = accept_endpoint,
-    .write = write_endpoint, .remove = remove_endpoint,
+    .write = write_endpoint,
 };
 
 RESOURCE_HANDLERS(endpoint, endpoints)
@@ -209,7 +209,6 @@ static const struct resource endpoint_groups = {
     .member = "endpoint_group", .collection = "endpoint_groups", .path = "OS-EP-FILTER/endpoint_groups", .kind = MODEL_ENDPOINT_GROUP,
     .type = &rs__identity_endpoint_group__descriptor, .fields = group_fields,
     .field_count = sizeof group_fields / sizeof group_fields[0], .show = group_show, .accept = accept_group,
-    .remove = remove_endpoint_group,
 };
 
 RESOURCE_HANDLERS(endpoint_group, endpoint_groups)
@@ -228,7 +227,7 @@ static const struct field policy_fields[] = {
 
 static const struct resource policies = {
     .member = "policy", .collection = "policies", .kind = MODEL_POLICY, .type = &rs__identity_policy__descriptor,
-    .fields = policy_fields, .field_count = sizeof policy_fields / sizeof policy_fields[0], .remove = remove_policy,
+    .fields = policy_fields, .field_count = sizeof policy_fields / sizeof policy_fields[0],
 };
 
 RESOURCE_HANDLERS(policy, policies)

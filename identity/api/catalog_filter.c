@@ -1,5 +1,6 @@
 /* identity/api/catalog_filter.c - /v3/OS-EP-FILTER: a project for which endpoints or groups of them were chosen sees only those in
  * its catalogs. */
+#include "base/text.h"
 #include "identity/resource.h"
 
 /* What a path names. */
@@ -35,8 +36,8 @@ static bool chosen(struct identity *identity, const char *project, const struct 
 {
     const Rs__IdentityEndpointFilter *filter = model_endpoint_filter(identity, project);
 
-    return filter && (n->group ? id_listed(filter->group_ids, filter->n_group_ids, n->thing)
-                               : id_listed(filter->endpoint_ids, filter->n_endpoint_ids, n->thing));
+    return filter && (n->group ? texts_have(filter->group_ids, filter->n_group_ids, n->thing)
+                               : texts_have(filter->endpoint_ids, filter->n_endpoint_ids, n->thing));
 }
 
 /* .../projects/ID/endpoints and .../projects/ID/endpoint_groups */

@@ -1,6 +1,5 @@
 /* identity/api/ec2_api.c - EC2 credentials of users (/v3/users/ID/credentials/OS-EC2), and tokens for signed requests
  * (/v3/ec2tokens, /v3/s3tokens). */
-#include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,5 +1,6 @@
 /* identity/api/grant_api.c - grants of roles to users and groups, on projects, domains, all projects beneath one, or the
  * system. */
+#include "base/text.h"
 #include "identity/resource.h"
 
 enum { GRANT_TRIES = TXN_TRIES_MAX };   /* When others change the same grant. */
@@ -62,11 +63,7 @@ WAITS static bool read_grant(struct identity *identity, struct http_request *rq,
 
 static bool grant_has(const Rs__IdentityGrant *grant, const char *role)
 {
-    for (size_t i = 0; grant && i < grant->n_role_ids; i++) {
-        if (strcmp(grant->role_ids[i], role) == 0)
-            return true;
-    }
-    return false;
+    return grant && texts_have(grant->role_ids, grant->n_role_ids, role);
 }
 
 /* Adds or takes away a role, once. -E_CONDITION: somebody else changed the grant; try again. */

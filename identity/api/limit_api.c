@@ -208,7 +208,7 @@ static void write_limit(struct change *c, struct txn *w)
 static const struct resource limits = {
     .member = "limit", .collection = "limits", .kind = MODEL_LIMIT, .type = &rs__identity_limit__descriptor, .fields = limit_fields,
     .field_count = sizeof limit_fields / sizeof limit_fields[0], .show = show_limit, .listed = limit_listed, .owner = limit_owner, .accept = accept_limit,
-    .write = write_limit, .remove = remove_limit,
+    .write = write_limit,
 };
 
 RESOURCE_READERS(limit, limits)

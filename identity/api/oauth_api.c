@@ -265,7 +265,7 @@ HANDLER(access_token_delete)
 {
     if (of_path(ctx, rq, params) == NULL)
         return;
-    int rc = remove_oauth_token(ctx, api_param(rq, params, 1));
+    int rc = remove_plain(ctx, MODEL_OAUTH_TOKEN, api_param(rq, params, 1));
     if (rc)
         reply_code(ctx, rq, rc, "access token");
     else

@@ -24,7 +24,7 @@ static void project_show(struct identity *identity, const ProtobufCMessage *reco
     (void)identity;
     json_object_set_new(object, "parent_id", json_string(parent_of(project)));
     json_object_set_new(object, "is_domain", json_false());
-    json_object_set_new(object, "tags", project_tags_json(project));
+    json_object_set_new(object, "tags", json_texts(project->tags, project->n_tags));
 }
 
 static bool project_listed(struct identity *identity, const struct http_request *rq,

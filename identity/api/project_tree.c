@@ -129,15 +129,6 @@ void project_tree_get(struct identity *identity, struct http_request *rq, const 
 
 /* --- Tags. --- */
 
-json_t *project_tags_json(const Rs__IdentityProject *project)
-{
-    json_t *array = json_array();
-
-    for (size_t i = 0; i < project->n_tags; i++)
-        json_array_append_new(array, json_string(project->tags[i]));
-    return array;
-}
-
 static bool has_tag(const Rs__IdentityProject *project, struct slice tag)
 {
     for (size_t i = 0; i < project->n_tags; i++) {
@@ -154,12 +145,8 @@ static uint32_t count_tags(const Rs__IdentityProject *project, struct slice list
 
     *ret_asked = 0;
     while (list.size) {
-        const uint8_t *comma = memchr(list.data, ',', list.size);
-        size_t         size = comma ? (size_t)(comma - list.data) : list.size;
-        found += has_tag(project, slice_of(list.data, size));
+        found += has_tag(project, slice_cut(&list, ','));
         *ret_asked += 1;
-        size += comma != NULL;
-        list = slice_of(list.data + size, list.size - size);
     }
     return found;
 }
@@ -252,7 +239,7 @@ WAITS static void answer_tags(struct identity *identity, struct http_request *rq
     const Rs__IdentityProject *project = model_project(&identity->model, id);
 
     if (project)
-        api_reply_list(identity, rq, "tags", project_tags_json(project), 0);
+        api_reply_list(identity, rq, "tags", json_texts(project->tags, project->n_tags), 0);
     else
         resource_missing(identity, rq, "project", id);
 }

@@ -1,4 +1,5 @@
 /* identity/api/role_api.c - /v3/roles, and which role implies which. */
+#include "base/text.h"
 #include "identity/resource.h"
 
 enum { ROLE_NAME_MAX = 63 };   /* As a context holds it. */
@@ -80,15 +81,6 @@ WAITS static bool roles_of_path(struct identity *identity, struct http_request *
     return false;
 }
 
-static bool implies(const Rs__IdentityRole *role, const char *id)
-{
-    for (size_t i = 0; i < role->n_implies; i++) {
-        if (strcmp(role->implies[i], id) == 0)
-            return true;
-    }
-    return false;
-}
-
 HANDLER(implied_list)
 {
     const Rs__IdentityRole *prior, *other;
@@ -103,7 +95,7 @@ HANDLER(implied_get)
 
     if (!roles_of_path(ctx, rq, params, &prior, &other))
         return;
-    if (!implies(prior, other->id))
+    if (!texts_have(prior->implies, prior->n_implies, other->id))
         reply_error(ctx, rq, 404, "%s does not imply %s.", prior->id, other->id);
     else if (rq->head)
         reply_none(rq);
@@ -128,7 +120,7 @@ static int edit_rule(void *arg, struct txn *txn, ProtobufCMessage *record)
 
     if (list == NULL)
         return -ENOMEM;
-    if (!rule->add && !implies(role, rule->implied))
+    if (!rule->add && !texts_have(role->implies, role->n_implies, rule->implied))
         return -ENOENT;
     for (size_t i = 0; i < role->n_implies; i++) {   /* Roles that were deleted go on this occasion. */
         if (strcmp(role->implies[i], rule->implied) != 0 && model_role(&rule->identity->model, role->implies[i]))

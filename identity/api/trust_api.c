@@ -1,4 +1,5 @@
 /* identity/api/trust_api.c - /v3/OS-TRUST/trusts: roles of one user (the trustor) in the hands of another (the trustee). */
+#include "base/text.h"
 #include "identity/resource.h"
 
 static json_t *time_json(int64_t us)
@@ -90,7 +91,7 @@ HANDLER(trust_delete)
 
     if (trust == NULL)
         return;
-    int rc = remove_trust(ctx, api_param(rq, params, 0));
+    int rc = remove_plain(ctx, MODEL_TRUST, api_param(rq, params, 0));
     if (rc)
         reply_code(ctx, rq, rc, "trust");
     else
@@ -111,10 +112,8 @@ HANDLER(trust_role)
     const char              *id = api_param(rq, params, 1);
     const Rs__IdentityRole  *role = NULL;
 
-    for (size_t i = 0; trust && i < trust->n_role_ids; i++) {
-        if (strcmp(trust->role_ids[i], id) == 0)
-            role = model_role(&((struct identity *)ctx)->model, id);
-    }
+    if (trust && texts_have(trust->role_ids, trust->n_role_ids, id))
+        role = model_role(&((struct identity *)ctx)->model, id);
     if (role)
         api_reply_one(ctx, rq, 200, "role", role_json(ctx, role));
     else if (trust)

@@ -200,9 +200,7 @@ static void key__opens_what_its_user_may(struct ks *f)
     assert_string_equal(who->user_id, id);
     assert_string_equal(who->project_id, demo);
     assert_int_equal(who->role_count, 0);
-    assert_string_equal(iam_key_user(f->identity, demo, slice_str(key.access)), id);
     assert_int_equal(login_by_key(f->identity, id, demo, token, &login, NULL), -E_UNAUTHORIZED);   /* No way into Keystone. */
-    assert_null(iam_key_user(f->identity, "admin", slice_str(key.access)));
 
     assert_int_equal(iam_key_create(f->identity, &f->arena, id, demo, &second, other), 0);
     assert_int_equal(iam_key_create(f->identity, &f->arena, id, demo, &second, other), -E_LIMIT);
