@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/queue.h>
 #include <xxhash.h>
 
 #include "base/counter.h"
@@ -18,14 +19,11 @@ enum job_state { JOB_READY, JOB_RUNNING, JOB_WAITING };
 struct job {
     struct agent  *agent;
     struct job    *next;                /* In its slot. */
-    struct job    *before, *after;      /* In the list of its state. */
+    TAILQ_ENTRY(job) in_list;           /* Of its state. */
     enum job_state state;
     uint32_t       tries;
     int64_t        due;                 /* While it waits. */
     char           key[];
-};
-struct job_list {
-    struct job *first, *last;
 };
 
 struct agent {
@@ -35,7 +33,7 @@ struct agent {
     struct task_group      workers;
     struct task_group      own;         /* The task that hands out. */
     struct job            *slot[JOB_SLOTS];
-    struct job_list        list[3];     /* By state. */
+    TAILQ_HEAD(, job)      list[3];     /* By state. */
     uint32_t               running;
     struct event           news;
     uint64_t               lease, fence;   /* Of the lock; 'fence' is its revision, 0: it is not ours. */
@@ -54,37 +52,15 @@ static struct job **find(struct agent *a, const char *key)
     return at;
 }
 
-static void leave(struct job *job)
-{
-    struct job_list *list = &job->agent->list[job->state];
-
-    if (job->before)
-        job->before->after = job->after;
-    else
-        list->first = job->after;
-    if (job->after)
-        job->after->before = job->before;
-    else
-        list->last = job->before;
-}
-
 static void enter(struct job *job, enum job_state state)
 {
-    struct job_list *list = &job->agent->list[state];
-
     job->state = state;
-    job->before = list->last;
-    job->after = NULL;
-    if (list->last)
-        list->last->after = job;
-    else
-        list->first = job;
-    list->last = job;
+    TAILQ_INSERT_TAIL(&job->agent->list[state], job, in_list);
 }
 
 static void move(struct job *job, enum job_state state)
 {
-    leave(job);
+    TAILQ_REMOVE(&job->agent->list[job->state], job, in_list);
     enter(job, state);
     event_set(&job->agent->news);
 }
@@ -93,7 +69,7 @@ static void forget(struct job *job)
 {
     struct job **at = find(job->agent, job->key);
 
-    leave(job);
+    TAILQ_REMOVE(&job->agent->list[job->state], job, in_list);
     *at = job->next;
     free(job);
 }
@@ -101,8 +77,8 @@ static void forget(struct job *job)
 static void forget_all(struct agent *a)
 {
     for (int state = JOB_READY; state <= JOB_WAITING; state++) {
-        while (a->list[state].first)
-            forget(a->list[state].first);
+        while (TAILQ_FIRST(&a->list[state]))
+            forget(TAILQ_FIRST(&a->list[state]));
     }
 }
 
@@ -206,8 +182,8 @@ static void wake_due(struct agent *a)
 {
     int64_t now = env_now(a->env);
 
-    for (struct job *job = a->list[JOB_WAITING].first, *after; job; job = after) {
-        after = job->after;
+    for (struct job *job = TAILQ_FIRST(&a->list[JOB_WAITING]), *after; job; job = after) {
+        after = TAILQ_NEXT(job, in_list);
         if (job->due <= now)
             move(job, JOB_READY);
     }
@@ -217,15 +193,15 @@ static int64_t next_due(const struct agent *a)
 {
     int64_t due = TASK_FOREVER;
 
-    for (const struct job *job = a->list[JOB_WAITING].first; job; job = job->after)
+    for (const struct job *job = TAILQ_FIRST(&a->list[JOB_WAITING]); job; job = TAILQ_NEXT(job, in_list))
         due = job->due < due ? job->due : due;
     return due;
 }
 
 static void hand_out(struct agent *a)
 {
-    while (a->running < a->options.at_once && a->list[JOB_READY].first) {
-        struct job *job = a->list[JOB_READY].first;
+    while (a->running < a->options.at_once && TAILQ_FIRST(&a->list[JOB_READY])) {
+        struct job *job = TAILQ_FIRST(&a->list[JOB_READY]);
         if (task_spawn(a->env->sched, &a->workers, a->options.name, work, job))
             return;   /* Too many tasks: the next news try again. */
         move(job, JOB_RUNNING);
@@ -380,6 +356,8 @@ int agent_start(const struct agent_options *options, struct agent **ret_agent)
 
     if (a == NULL)
         return -ENOMEM;
+    for (int state = JOB_READY; state <= JOB_WAITING; state++)
+        TAILQ_INIT(&a->list[state]);
     a->options = *options;
     if (a->options.at_once == 0)
         a->options.at_once = AGENT_AT_ONCE;

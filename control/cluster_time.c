@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "storage/device/mutant.h"
 
@@ -13,16 +14,6 @@ struct votes {
     uint32_t count, majority;
     int64_t earliest, latest; /* What cluster time may be. */
 };
-
-static int64_t min64(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t max64(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* The process can be paused between reading the two clocks. */
 static struct clock_sample own_sample(struct env *env, bool trusted)
@@ -59,19 +50,19 @@ static bool find_bounds(struct votes *votes)
         const struct clock_sample *s = votes->sample[i];
 
         if (i + votes->majority >= votes->count)
-            reached = min64(reached, s->machine - s->error);
+            reached = MIN(reached, s->machine - s->error);
         if (i < votes->majority)
-            not_passed = max64(not_passed, s->machine + s->error);
+            not_passed = MAX(not_passed, s->machine + s->error);
         if (s->trusted) {
-            first_trusted = min64(first_trusted, s->machine - s->error);
-            last_trusted = max64(last_trusted, s->machine + s->error);
+            first_trusted = MIN(first_trusted, s->machine - s->error);
+            last_trusted = MAX(last_trusted, s->machine + s->error);
         }
     }
     if (first_trusted == INT64_MAX)
         return false;
     bool enough = votes->count >= votes->majority;
-    votes->earliest = enough ? min64(reached, last_trusted) : INT64_MIN;
-    votes->latest = enough ? max64(not_passed, first_trusted) : INT64_MAX;
+    votes->earliest = enough ? MIN(reached, last_trusted) : INT64_MIN;
+    votes->latest = enough ? MAX(not_passed, first_trusted) : INT64_MAX;
     assert(votes->earliest <= votes->latest);
     return true;
 }
@@ -109,7 +100,7 @@ static int64_t guess(const struct cluster_time *time, const struct votes *votes)
         return last_trusted;
     while (votes->sample[first]->machine < known)
         first++;
-    return min64(votes->sample[first + (votes->count - first - 1) / 2]->machine, last_trusted);
+    return MIN(votes->sample[first + (votes->count - first - 1) / 2]->machine, last_trusted);
 }
 
 /* A clock that is wrong for a moment is not followed, even where it is the only one. */
@@ -155,10 +146,10 @@ static void publish(struct cluster_time *time, int64_t offset, bool agreed, int6
     if (time->voted && llabs(offset - time->clock.offset) > step)
         time->clock.stepped = now;
     if (time->clock.agreed && offset < time->clock.offset - step)
-        time->clock.peak = max64(time->clock.peak, now + time->clock.offset);
+        time->clock.peak = MAX(time->clock.peak, now + time->clock.offset);
     /* An earlier life went on for a while after it had last stored the time. */
     if (agreed && !time->clock.agreed && time->remembers && offset < time->known - step)
-        time->clock.peak = max64(time->clock.peak, now + time->known + CLUSTER_TIME_KEEP_S * NS_PER_S);
+        time->clock.peak = MAX(time->clock.peak, now + time->known + CLUSTER_TIME_KEEP_S * NS_PER_S);
     /* A mere guess must not rule out the clocks that are heard next. */
     if (!doubt && agreed) {
         time->known = offset;
@@ -177,7 +168,7 @@ void cluster_time_init(struct cluster_time *time, struct env *env, int64_t last_
         (struct cluster_time){.env = env, .remembers = last_known != 0, .known = last_known - env_now(env)};
     time->clock.offset = own_sample(env, false).machine;
     time->clock.peak = peak;
-    time->clock.certain = min64(time->known, time->clock.offset);
+    time->clock.certain = MIN(time->known, time->clock.offset);
 }
 
 void cluster_time_hear_peak(struct cluster_time *time, const struct clock_sample *sample, int64_t peak)
@@ -187,8 +178,8 @@ void cluster_time_hear_peak(struct cluster_time *time, const struct clock_sample
      * A higher peak of earlier days hides a new one. */
     bool news = peak - time->clock.peak > CLUSTER_TIME_AGREE_MS * NS_PER_MS;
     if (!time->clock.agreed && (news || peak >= cluster_time_known(time)))
-        time->known = min64(time->known, sample->machine);
-    time->clock.peak = max64(time->clock.peak, peak);
+        time->known = MIN(time->known, sample->machine);
+    time->clock.peak = MAX(time->clock.peak, peak);
 }
 
 int64_t cluster_time_vote(struct cluster_time *time, const struct clock_sample *others, uint32_t count,
@@ -215,7 +206,7 @@ int64_t cluster_time_vote(struct cluster_time *time, const struct clock_sample *
         offset = told ? told->cluster : guess(time, &votes);
         agreed = told || within_ms(&votes, CLUSTER_TIME_AGREE_MS);
     }
-    offset = min64(max64(offset, votes.earliest), votes.latest);
+    offset = MIN(MAX(offset, votes.earliest), votes.latest);
     if (within_ms(&votes, CLUSTER_TIME_EXACT_MS) && own.machine >= votes.earliest &&
         own.machine <= votes.latest)
         offset = own.machine;

@@ -6,7 +6,6 @@
  * answered, refusals too, since they may have been judged on the overlay.
  *
  *   evaluate ... -> journal_append -> (no range is running) kv_write -> publish -> answer */
-#include <assert.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -386,8 +385,8 @@ static int make_commit(struct batch *b, struct staged *until, Rs__ControlCommit 
         if (change == NULL)
             return -ENOMEM;
         rs__control_change__init(change);
-        change->key = record_bin(s->key);
-        change->value = record_bin(s->value);
+        change->key = pb_data(s->key);
+        change->value = pb_data(s->value);
         change->deleted = s->deleted;
         change->create_revision = s->create;
         change->version = s->version;

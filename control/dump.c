@@ -376,7 +376,7 @@ WAITS static int index_record(void *ctx, const struct control_change *change)
     record.create_revision = change->entry.create_revision;
     record.mod_revision = change->entry.mod_revision;
     record.version = change->entry.version;
-    record.value = record_bin(change->entry.value);
+    record.value = pb_data(change->entry.value);
     struct slice packed = record_pack(&s->arena, &record.base);
     return packed.data ? kv_batch_put(s->batch, record_slice(&key), packed) : -ENOMEM;
 }

@@ -10,8 +10,6 @@
 
 #include "control/store.h"
 
-struct kv_backend;
-
 enum {
     DUMP_VERSION = 1,
     DUMP_FRAME_BYTES = 24,                /* Before each piece. */

@@ -4,7 +4,6 @@
  *   PATH/index/     everything else (control/record.c)
  *
  * Tasks: the committer (commit.c) and the one that lets leases expire (lease.c). */
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 

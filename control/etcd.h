@@ -45,8 +45,6 @@ struct etcd {
     }                     idle[ETCD_IDLE_MAX];
     uint32_t              idles;
     struct etcd_busy     *busy;
-    struct control_watch *watches;
-    uint32_t              watch_count;
     struct slice          root;                 /* Owned: before every key. */
     struct marker_writer  writer;
     uint64_t              marker_lease;         /* For this process and those it is the gateway of. */
@@ -66,8 +64,6 @@ WAITS void etcd_recheck(struct control *control);
 /* A new connection to a member. */
 WAITS int  etcd_connect(struct etcd *e, uint32_t member, struct conn **ret_conn);
 WAITS int  etcd_send(struct etcd *e, struct conn *conn, uint32_t member, const char *path, struct slice body, int64_t deadline);
-void       etcd_begin(struct etcd *e, struct etcd_busy *busy, struct conn *conn);
-void       etcd_end(struct etcd_busy *busy);
 int        etcd_error(const json_t *answer);   /* The code that fits an answer of failure; -E_UNAVAILABLE: another try may help. */
 
 /* --- etcd_text.c --- */
@@ -75,7 +71,6 @@ enum { ETCD_TEXT_MAX = 4 * 1024 * 1024 };      /* Bytes of a request: CONTROL_TX
 /* The key behind the root, in base64 with quotes. */
 void     etcd_add_key(struct text *text, const struct etcd *e, struct slice key);
 void     etcd_add_end(struct text *text, const struct etcd *e, struct slice end);   /* Empty: behind all keys below the root. */
-void     etcd_add_value(struct text *text, struct slice value);
 uint64_t etcd_number(const json_t *object, const char *name);   /* 64-bit numbers are texts; what is missing is 0. */
 /* Into the arena. -E_CORRUPT: not what etcd answers. */
 int      etcd_read_entry(const struct etcd *e, const json_t *kv, struct arena *arena, struct control_entry *ret);

@@ -4,7 +4,6 @@
  * if it never left for the first: whether it ran there is for marker.c to find out. */
 #include "control/etcd.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/json.h"
@@ -44,7 +43,7 @@ int etcd_error(const json_t *answer)
 
 /* --- Connections. --- */
 
-void etcd_begin(struct etcd *e, struct etcd_busy *busy, struct conn *conn)
+static void etcd_begin(struct etcd *e, struct etcd_busy *busy, struct conn *conn)
 {
     *busy = (struct etcd_busy) { .next = e->busy, .at = &e->busy, .conn = conn };
     if (e->busy)
@@ -52,7 +51,7 @@ void etcd_begin(struct etcd *e, struct etcd_busy *busy, struct conn *conn)
     e->busy = busy;
 }
 
-void etcd_end(struct etcd_busy *busy)
+static void etcd_end(struct etcd_busy *busy)
 {
     *busy->at = busy->next;
     if (busy->next)

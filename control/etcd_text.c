@@ -9,7 +9,7 @@ enum { PIECE = 3072 /* Bytes encoded at once; a multiple of 3. */, TXN_PARTS_MAX
 
 /* --- Values. --- */
 
-void etcd_add_value(struct text *text, struct slice value)
+static void etcd_add_value(struct text *text, struct slice value)
 {
     char code[BASE64_SIZE(PIECE)];
 

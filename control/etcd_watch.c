@@ -29,27 +29,14 @@ static struct etcd *etcd_of(const struct etcd_watch *w) { return (struct etcd *)
 
 int etcd_watch(struct control *control, struct slice prefix, uint64_t after, struct control_watch **ret)
 {
-    struct etcd       *e = (struct etcd *)control;
-    struct etcd_watch *w = e->watch_count < CONTROL_WATCHES_MAX ? calloc(1, sizeof *w) : NULL;
-    uint8_t           *copy = malloc(prefix.size + 1);
+    int rc = watch_new(control, sizeof(struct etcd_watch), prefix, after, ret);
 
-    if (!w || !copy) {
-        free(w);
-        free(copy);
-        return e->watch_count < CONTROL_WATCHES_MAX ? -ENOMEM : -E_LIMIT;
-    }
-    if (prefix.size)
-        memcpy(copy, prefix.data, prefix.size);
-    w->base = (struct control_watch) { .ops = control->ops, .control = control, .next = e->watches, .prefix = slice_of(copy, prefix.size),
-                                       .position = after };
-    w->member = e->preferred;
+    if (rc)
+        return rc;
+    struct etcd_watch *w = (struct etcd_watch *)*ret;
+    w->member = etcd_of(w)->preferred;
     arena_init(&w->arena, ARENA_BYTES);
     arena_init(&w->entry, ARENA_LIMIT_DEFAULT);
-    if (e->watches)
-        e->watches->prev = &w->base;
-    e->watches = &w->base;
-    e->watch_count++;
-    *ret = &w->base;
     return 0;
 }
 
@@ -62,27 +49,16 @@ static void disconnect(struct etcd_watch *w)
 void etcd_watch_free(struct control_watch *watch)
 {
     struct etcd_watch *w = (struct etcd_watch *)watch;
-    struct etcd       *e = etcd_of(w);
 
-    if (e) {
-        if (watch->prev)
-            watch->prev->next = watch->next;
-        else
-            e->watches = watch->next;
-        if (watch->next)
-            watch->next->prev = watch->prev;
-        e->watch_count--;
-    }
     disconnect(w);
     json_decref(w->line);
     arena_done(&w->entry);
-    free((void *)(uintptr_t)watch->prefix.data);
-    free(w);
+    watch_delete(watch);
 }
 
 void etcd_watch_leave(struct etcd *e, uint32_t member)
 {
-    for (struct control_watch *watch = e->watches; watch; watch = watch->next) {
+    for (struct control_watch *watch = e->base.watches; watch; watch = watch->next) {
         struct etcd_watch *w = (struct etcd_watch *)watch;
         if (w->member == member && w->conn)
             conn_shutdown(w->conn);
@@ -91,7 +67,7 @@ void etcd_watch_leave(struct etcd *e, uint32_t member)
 
 void etcd_watch_close_all(struct etcd *e, bool last)
 {
-    for (struct control_watch *watch = e->watches, *next; watch; watch = next) {
+    for (struct control_watch *watch = e->base.watches, *next; watch; watch = next) {
         struct etcd_watch *w = (struct etcd_watch *)watch;
         next = watch->next;
         if (!last && w->conn)

@@ -56,6 +56,8 @@ struct control {
     void                     *allows_large_ctx;
     struct control_service   *service;  /* NULL: it is not served to other nodes. */
     struct marker_writer     *writer;   /* NULL: it has no markers. */
+    struct control_watch     *watches;
+    uint32_t                  watch_count;
 };
 
 struct control_watch {
@@ -67,6 +69,10 @@ struct control_watch {
     bool                      waiting;
     struct waitq              q;
 };
+
+/* A backend's watch: 'size' zeroed bytes that begin with the struct above. -E_LIMIT, -ENOMEM. */
+int  watch_new(struct control *control, size_t size, struct slice prefix, uint64_t after, struct control_watch **ret);
+void watch_delete(struct control_watch *watch);
 
 /* Brackets of every call: -E_CLOSED once the store is being closed. */
 int  control_enter(struct control *control);
@@ -95,10 +101,6 @@ void record_key_meta(struct record_key *ret);                                   
 static inline struct slice record_slice(const struct record_key *key) { return slice_of(key->byte, key->size); }
 uint64_t record_u64(const uint8_t *bytes);   /* Big-endian. */
 
-static inline ProtobufCBinaryData record_bin(struct slice s)
-{
-    return (ProtobufCBinaryData) { .len = s.size, .data = (uint8_t *)(uintptr_t)s.data };
-}
 static inline struct slice record_of_bin(ProtobufCBinaryData bin) { return slice_of(bin.data, bin.len); }
 
 /* --- Entries and changes as messages (message.c), which are in the arena. -ENOMEM, -E_LIMIT. --- */
@@ -117,10 +119,6 @@ struct commit {
     Rs__ControlCommit  *message;     /* Unpacked when first asked for. */
     struct arena        arena;
 };
-struct commit *commit_new(uint64_t revision, struct slice packed);   /* Copies. NULL: no memory. */
-struct commit *commit_ref(struct commit *commit);
-struct commit *commit_unref(struct commit *commit);                  /* Accepts NULL; returns NULL. */
-const Rs__ControlCommit *commit_message(struct commit *commit);      /* NULL: malformed or no memory. */
 
 struct lease {
     struct lease *next;
@@ -179,8 +177,6 @@ struct embedded {
     struct commit  *recent[CONTROL_WATCH_QUEUE_MAX];   /* By revision modulo slots. */
     uint64_t        recent_first;   /* The oldest in it; recent_first > revision: none. */
     size_t          recent_bytes;
-    struct control_watch *watches;
-    uint32_t        watch_count;
 
     struct lease   *lease[LEASE_BUCKETS];
     uint32_t        lease_count;

@@ -332,8 +332,8 @@ static struct slice pack_log(struct arena *arena, const struct large_txn *txn)
     for (uint32_t i = 0; i < txn->op_count; i++) {
         rs__large_txn_op__init(&ops[i]);
         ops[i].kind = txn->ops[i].kind;
-        ops[i].key = record_bin(txn->ops[i].key);
-        ops[i].value = record_bin(txn->ops[i].value);
+        ops[i].key = pb_data(txn->ops[i].key);
+        ops[i].value = pb_data(txn->ops[i].value);
         log.ops[log.n_ops++] = &ops[i];
     }
     return record_pack(arena, &log.base);

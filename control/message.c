@@ -12,8 +12,8 @@ int message_of_range(struct arena *arena, Rs__ControlRangeReply *head, const str
         return -ENOMEM;
     for (uint32_t i = 0; i < count; i++) {
         rs__control_entry__init(&all[i]);
-        all[i].key = record_bin(entries[i].key);
-        all[i].value = record_bin(entries[i].value);
+        all[i].key = pb_data(entries[i].key);
+        all[i].value = pb_data(entries[i].value);
         all[i].create_revision = entries[i].create_revision;
         all[i].mod_revision = entries[i].mod_revision;
         all[i].version = entries[i].version;
@@ -53,8 +53,8 @@ static int add_change(struct arena *arena, Rs__ControlWatchReply *head, const st
     if (c == NULL || key.data == NULL || value.data == NULL)
         return -ENOMEM;
     rs__control_change__init(c);
-    c->key = record_bin(key);
-    c->value = record_bin(value);
+    c->key = pb_data(key);
+    c->value = pb_data(value);
     c->deleted = change->deleted;
     c->create_revision = change->entry.create_revision;
     c->version = change->entry.version;

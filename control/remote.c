@@ -25,8 +25,6 @@ struct remote {
     uint64_t       incarnation;   /* Of the server, as last heard; 0: not yet. */
     uint64_t       asked;         /* The incarnation whose status was read last, */
     bool           markers;       /* and whether it takes them. */
-    struct control_watch *watches;
-    uint32_t       watch_count;
     struct marker_writer writer;
 };
 
@@ -139,7 +137,7 @@ static bool set_bytes(struct rpc_message *message, ProtobufCBinaryData *ret, str
 {
     struct slice copy = arena_dup(&message->arena, bytes);
 
-    *ret = record_bin(copy);
+    *ret = pb_data(copy);
     return copy.data != NULL;
 }
 
@@ -479,51 +477,13 @@ WAITS static int remote_lease_revoke(struct control *control, uint64_t lease)
 
 static int remote_watch(struct control *control, struct slice prefix, uint64_t after, struct control_watch **ret)
 {
-    struct remote       *r = (struct remote *)control;
-    struct remote_watch *w;
-    uint8_t             *copy;
-
-    if (r->watch_count >= CONTROL_WATCHES_MAX)
-        return -E_LIMIT;
-    w = calloc(1, sizeof *w);
-    copy = malloc(prefix.size ? prefix.size : 1);
-    if (w == NULL || copy == NULL) {
-        free(w);
-        free(copy);
-        return -ENOMEM;
-    }
-    if (prefix.size)
-        memcpy(copy, prefix.data, prefix.size);
-    w->base.ops = control->ops;
-    w->base.control = control;
-    w->base.prefix = slice_of(copy, prefix.size);
-    w->base.position = after;
-    w->base.next = r->watches;
-    if (r->watches)
-        r->watches->prev = &w->base;
-    r->watches = &w->base;
-    r->watch_count++;
-    *ret = &w->base;
-    return 0;
+    return watch_new(control, sizeof(struct remote_watch), prefix, after, ret);
 }
 
 static void remote_watch_free(struct control_watch *watch)
 {
-    struct remote_watch *w = (struct remote_watch *)watch;
-    struct remote       *r = (struct remote *)watch->control;
-
-    if (r) {
-        if (watch->prev)
-            watch->prev->next = watch->next;
-        else
-            r->watches = watch->next;
-        if (watch->next)
-            watch->next->prev = watch->prev;
-        r->watch_count--;
-    }
-    rpc_message_unref(w->reply);
-    free((void *)(uintptr_t)watch->prefix.data);
-    free(w);
+    rpc_message_unref(((struct remote_watch *)watch)->reply);
+    watch_delete(watch);
 }
 
 /* Delivers the next change of the answer at hand; false when there is none. */
@@ -612,7 +572,7 @@ WAITS static void remote_close(struct control *control)
     /* Calls in flight see it within CLOSE_TICK_MS. */
     r->base.closing = true;
     control_drain(control);
-    for (struct control_watch *w = r->watches, *next; w; w = next) {
+    for (struct control_watch *w = r->base.watches, *next; w; w = next) {
         next = w->next;
         w->control = NULL;
         w->prev = w->next = NULL;

@@ -182,7 +182,7 @@ WAITS static int view(const struct control_service *service, const struct rpc_re
     struct slice value = record_of_bin(*io_value);
     int          rc = service->guard ? service->guard->view(service->guard->ctx, request, record_of_bin(key), &value, arena) : 0;
 
-    *io_value = record_bin(value);
+    *io_value = pb_data(value);
     return rc;
 }
 

@@ -18,7 +18,8 @@ struct embedded_watch {
 
 /* --- Commits. --- */
 
-struct commit *commit_new(uint64_t revision, struct slice packed)
+/* Copies. NULL: no memory. */
+static struct commit *commit_new(uint64_t revision, struct slice packed)
 {
     struct commit *commit = calloc(1, sizeof *commit);
     uint8_t       *copy = malloc(packed.size ? packed.size : 1);
@@ -37,13 +38,14 @@ struct commit *commit_new(uint64_t revision, struct slice packed)
     return commit;
 }
 
-struct commit *commit_ref(struct commit *commit)
+static struct commit *commit_ref(struct commit *commit)
 {
     commit->refs++;
     return commit;
 }
 
-struct commit *commit_unref(struct commit *commit)
+/* Accepts NULL; returns NULL. */
+static struct commit *commit_unref(struct commit *commit)
 {
     if (commit && --commit->refs == 0) {
         arena_done(&commit->arena);
@@ -53,7 +55,8 @@ struct commit *commit_unref(struct commit *commit)
     return NULL;
 }
 
-const Rs__ControlCommit *commit_message(struct commit *commit)
+/* NULL: malformed or no memory. */
+static const Rs__ControlCommit *commit_message(struct commit *commit)
 {
     if (commit->message == NULL)
         commit->message = record_unpack(&commit->arena, &rs__control_commit__descriptor, commit->packed);
@@ -93,7 +96,7 @@ void watch_publish(struct embedded *e, const Rs__ControlCommit *commit, struct s
     while (e->recent_bytes > CONTROL_WATCH_BYTES_MAX && e->recent_first < commit->revision)
         drop_oldest(e);
 
-    for (struct control_watch *w = e->watches; w; w = w->next) {
+    for (struct control_watch *w = e->base.watches; w; w = w->next) {
         if (!w->waiting)
             continue;
         if (w->position + 1 == commit->revision && !concerns(commit, w->prefix))
@@ -105,9 +108,9 @@ void watch_publish(struct embedded *e, const Rs__ControlCommit *commit, struct s
 
 void watch_close_all(struct embedded *e)
 {
-    while (e->watches) {
-        struct control_watch *w = e->watches;
-        e->watches = w->next;
+    while (e->base.watches) {
+        struct control_watch *w = e->base.watches;
+        e->base.watches = w->next;
         w->next = w->prev = NULL;
         w->control = NULL;
         waitq_wake_all(&w->q);
@@ -116,55 +119,56 @@ void watch_close_all(struct embedded *e)
         drop_oldest(e);
 }
 
-/* --- Following. --- */
+/* --- For every backend. --- */
 
-int embedded_watch(struct control *control, struct slice prefix, uint64_t after, struct control_watch **ret)
+int watch_new(struct control *control, size_t size, struct slice prefix, uint64_t after, struct control_watch **ret)
 {
-    struct embedded       *e = (struct embedded *)control;
-    struct embedded_watch *w;
-    uint8_t               *copy;
-
-    if (e->watch_count >= CONTROL_WATCHES_MAX)
+    if (control->watch_count >= CONTROL_WATCHES_MAX)
         return -E_LIMIT;
-    w = calloc(1, sizeof *w);
-    copy = malloc(prefix.size ? prefix.size : 1);
+    struct control_watch *w = calloc(1, size);
+    uint8_t              *copy = malloc(prefix.size + 1);
+
     if (w == NULL || copy == NULL) {
         free(w);
         free(copy);
         return -ENOMEM;
     }
-    if (prefix.size)
-        memcpy(copy, prefix.data, prefix.size);
-    w->base.ops = control->ops;
-    w->base.control = control;
-    w->base.prefix = slice_of(copy, prefix.size);
-    w->base.position = after;
-    w->base.next = e->watches;
-    if (e->watches)
-        e->watches->prev = &w->base;
-    e->watches = &w->base;
-    e->watch_count++;
-    *ret = &w->base;
+    slice_put(copy, prefix);
+    *w = (struct control_watch) { .ops = control->ops, .control = control, .next = control->watches,
+                                  .prefix = slice_of(copy, prefix.size), .position = after };
+    if (control->watches)
+        control->watches->prev = w;
+    control->watches = *ret = w;
+    control->watch_count++;
     return 0;
+}
+
+void watch_delete(struct control_watch *watch)
+{
+    if (watch->control) {
+        if (watch->prev)
+            watch->prev->next = watch->next;
+        else
+            watch->control->watches = watch->next;
+        if (watch->next)
+            watch->next->prev = watch->prev;
+        watch->control->watch_count--;
+    }
+    free((void *)(uintptr_t)watch->prefix.data);
+    free(watch);
+}
+
+/* --- Following. --- */
+
+int embedded_watch(struct control *control, struct slice prefix, uint64_t after, struct control_watch **ret)
+{
+    return watch_new(control, sizeof(struct embedded_watch), prefix, after, ret);
 }
 
 void embedded_watch_free(struct control_watch *watch)
 {
-    struct embedded_watch *w = (struct embedded_watch *)watch;
-    struct embedded       *e = (struct embedded *)watch->control;
-
-    if (e) {
-        if (watch->prev)
-            watch->prev->next = watch->next;
-        else
-            e->watches = watch->next;
-        if (watch->next)
-            watch->next->prev = watch->prev;
-        e->watch_count--;
-    }
-    commit_unref(w->commit);
-    free((void *)(uintptr_t)watch->prefix.data);
-    free(w);
+    commit_unref(((struct embedded_watch *)watch)->commit);
+    watch_delete(watch);
 }
 
 /* The commit of a revision that is applied. -E_COMPACTED when history lost it meanwhile. */
