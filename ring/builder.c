@@ -430,14 +430,6 @@ unsigned builder_set(const struct builder *b, uint32_t partition, uint16_t *ret_
     return count;
 }
 
-void builder_parts(const struct builder *b, uint32_t *ret_parts)
-{
-    memset(ret_parts, 0, b->device_end * sizeof(*ret_parts));
-    for (size_t i = 0; i < (size_t)b->partitions * b->replicas; i++)
-        if (b->slots[i] != RING_NONE)
-            ret_parts[b->slots[i]]++;
-}
-
 int builder_shares(const struct builder *b, double *ret_shares, struct error *err)
 {
     struct tiers tiers;
@@ -716,7 +708,7 @@ int builder_of_ring(const struct ring *ring, struct builder **ret_builder, struc
 
 int builder_encode(const struct builder *b, uint8_t **ret_data, size_t *ret_size, struct error *err)
 {
-    struct wire_out out;
+    struct text out;
 
     wire_begin(&out, BUILDER_MAGIC, BUILDER_VERSION);
     wire_put_u8(&out, b->options.part_power);
@@ -735,7 +727,7 @@ int builder_encode(const struct builder *b, uint8_t **ret_data, size_t *ret_size
     return wire_finish(&out, ret_data, ret_size, err);
 }
 
-static int parse_devices(struct wire_in *in, struct builder *b, uint32_t count, struct error *err)
+static int parse_devices(struct bytes_reader *in, struct builder *b, uint32_t count, struct error *err)
 {
     for (uint32_t i = 0; i < count; i++) {
         char               host[RING_HOST_MAX + 1], name[RING_NAME_MAX + 1];
@@ -743,7 +735,7 @@ static int parse_devices(struct wire_in *in, struct builder *b, uint32_t count, 
         int                rc;
 
         wire_device(in, &device, host, name);
-        if (in->bad || device.id >= b->next_id || check_device(&device, NULL) || builder_device(b, device.id))
+        if (in->failed || device.id >= b->next_id || check_device(&device, NULL) || builder_device(b, device.id))
             return error_set(err, -E_CORRUPT, "the device table of the builder file is malformed");
         rc = store_device(b, &device, device.id, err);
         if (rc)
@@ -754,7 +746,7 @@ static int parse_devices(struct wire_in *in, struct builder *b, uint32_t count, 
 
 int builder_parse(struct slice file, struct builder **ret_builder, struct error *err)
 {
-    struct wire_in         in;
+    struct bytes_reader    in;
     struct builder_options options;
     struct builder        *b = NULL;
     uint32_t               next_id, count;
@@ -763,17 +755,17 @@ int builder_parse(struct slice file, struct builder **ret_builder, struct error 
     rc = wire_open(file, BUILDER_MAGIC, BUILDER_VERSION, "builder file", &in, err);
     if (rc)
         return rc;
-    options.part_power = wire_u8(&in);
+    options.part_power = bytes_u8(&in);
     options.replicas = wire_f64(&in);
     options.overload = wire_f64(&in);
-    options.min_part_hours = wire_u32(&in);
-    options.hash_seed = wire_u64(&in);
-    next_id = wire_u32(&in);
-    count = wire_u32(&in);
+    options.min_part_hours = bytes_u32le(&in);
+    options.hash_seed = bytes_u64le(&in);
+    next_id = bytes_u32le(&in);
+    count = bytes_u32le(&in);
     /* Too short for its partitions: refused before memory is taken for them. */
-    if (in.bad || next_id > RING_DEVICES_MAX || options.part_power > RING_PART_POWER_MAX ||
+    if (in.failed || next_id > RING_DEVICES_MAX || options.part_power > RING_PART_POWER_MAX ||
         !(options.replicas >= 1) ||
-        (double)wire_left(&in) < (2 * options.replicas + 3) * (double)(1u << options.part_power))
+        (double)bytes_left(&in) < (2 * options.replicas + 3) * (double)(1u << options.part_power))
         return error_set(err, -E_CORRUPT, "the builder file is malformed");
     rc = builder_new(&options, &b, err);
     if (rc == -EINVAL)
@@ -786,8 +778,8 @@ int builder_parse(struct slice file, struct builder **ret_builder, struct error 
         goto out;
     wire_slots(&in, b->slots, b->partitions, b->replicas, b->full);
     for (uint32_t p = 0; p < b->partitions; p++)
-        b->moved_at[p] = wire_u32(&in);
-    if (in.bad || wire_left(&in) != 0) {
+        b->moved_at[p] = bytes_u32le(&in);
+    if (in.failed || bytes_left(&in) != 0) {
         rc = error_set(err, -E_CORRUPT, "the builder file does not have the size that its header implies");
         goto out;
     }

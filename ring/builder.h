@@ -93,8 +93,6 @@ struct builder_report {
 
 /* Fails with -ENOMEM. */
 int builder_report(const struct builder *builder, struct builder_report *ret_report, struct error *err);
-/* Slots of each device, by id: 'ret_parts' has builder_device_end() places. */
-void builder_parts(const struct builder *builder, uint32_t *ret_parts);
 /* What their weights entitle the devices to, in slots, by id; no device to more
  * than one replica of every partition. Fails with -E_UNAVAILABLE (fewer devices
  * with weight than replicas) or -ENOMEM. */

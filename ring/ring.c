@@ -317,14 +317,14 @@ out:
 }
 
 /* Reads the device table into a spec whose arrays the caller frees. */
-static int parse_devices(struct wire_in *in, struct ring_spec *spec, struct ring_device **ret_devices,
+static int parse_devices(struct bytes_reader *in, struct ring_spec *spec, struct ring_device **ret_devices,
                          char **ret_strings, struct error *err)
 {
     enum { HOST_BYTES = RING_HOST_MAX + 1, DEVICE_TEXT_BYTES = HOST_BYTES + RING_NAME_MAX + 1 };
     struct ring_device *devices;
     char               *strings;
 
-    if (spec->device_count > RING_DEVICES_MAX || wire_left(in) / DEVICE_BYTES_MIN < spec->device_count)
+    if (spec->device_count > RING_DEVICES_MAX || bytes_left(in) / DEVICE_BYTES_MIN < spec->device_count)
         return error_set(err, -E_CORRUPT, "the ring file names %u devices and is too short for them",
                          spec->device_count);
     *ret_devices = devices = calloc((size_t)spec->device_count + 1, sizeof(*devices));
@@ -335,21 +335,21 @@ static int parse_devices(struct wire_in *in, struct ring_spec *spec, struct ring
         char *text = strings + (size_t)i * DEVICE_TEXT_BYTES;
         wire_device(in, &devices[i], text, text + HOST_BYTES);
     }
-    if (in->bad)
+    if (in->failed)
         return error_set(err, -E_CORRUPT, "the device table of the ring file is cut or malformed");
     spec->devices = devices;
     return 0;
 }
 
 /* The slots, then the list of moves: (slot index u32, device u16). */
-static int parse_slots(struct wire_in *in, struct ring *ring, struct error *err)
+static int parse_slots(struct bytes_reader *in, struct ring *ring, struct error *err)
 {
     size_t   slots = (size_t)ring->partitions * ring->replicas;
     uint32_t moves;
 
     wire_slots(in, ring->device, ring->partitions, ring->replicas, ring->full);
-    moves = wire_u32(in);
-    if (in->bad || wire_left(in) != (size_t)moves * 6)
+    moves = bytes_u32le(in);
+    if (in->failed || bytes_left(in) != (size_t)moves * 6)
         return error_set(err, -E_CORRUPT, "the ring file does not have the size that its header implies");
     if (moves) {
         int rc = alloc_joining(ring, err);
@@ -357,8 +357,8 @@ static int parse_slots(struct wire_in *in, struct ring *ring, struct error *err)
             return rc;
     }
     for (uint32_t i = 0; i < moves; i++) {
-        uint32_t at = wire_u32(in);
-        uint16_t to = wire_u16(in);
+        uint32_t at = bytes_u32le(in);
+        uint16_t to = bytes_u16le(in);
         if (at >= slots || ring->device[at] == RING_NONE || ring->joining[at] != RING_NONE || to == RING_NONE)
             return error_set(err, -E_CORRUPT, "the ring file moves a slot that it does not have");
         ring->joining[at] = to;
@@ -376,7 +376,7 @@ static int corrupt(int rc, struct error *err)
 
 int ring_parse(struct slice file, struct ring **ret_ring, struct error *err)
 {
-    struct wire_in      in;
+    struct bytes_reader in;
     struct ring_spec    spec = { 0 };
     struct ring        *ring = NULL;
     struct ring_device *devices = NULL;
@@ -386,18 +386,18 @@ int ring_parse(struct slice file, struct ring **ret_ring, struct error *err)
     rc = wire_open(file, RING_MAGIC, RING_VERSION, "ring file", &in, err);
     if (rc)
         return rc;
-    spec.epoch = wire_u64(&in);
-    spec.hash_seed = wire_u64(&in);
-    spec.part_power = wire_u8(&in);
-    spec.replicas = wire_u8(&in);
-    spec.full = wire_u32(&in);
-    spec.device_count = wire_u32(&in);
+    spec.epoch = bytes_u64le(&in);
+    spec.hash_seed = bytes_u64le(&in);
+    spec.part_power = bytes_u8(&in);
+    spec.replicas = bytes_u8(&in);
+    spec.full = bytes_u32le(&in);
+    spec.device_count = bytes_u32le(&in);
     rc = parse_devices(&in, &spec, &devices, &strings, err);
     if (rc)
         goto out;
     /* The slots are read straight into their table; a shape that the file is
      * too short for is refused before anything is allocated for it. */
-    if (spec.part_power > RING_PART_POWER_MAX || wire_left(&in) < ((size_t)2 << spec.part_power) * (spec.replicas - 1u)) {
+    if (spec.part_power > RING_PART_POWER_MAX || bytes_left(&in) < ((size_t)2 << spec.part_power) * (spec.replicas - 1u)) {
         rc = error_set(err, -E_CORRUPT, "the ring file is too short for its partitions");
         goto out;
     }
@@ -430,7 +430,7 @@ out:
 
 int ring_encode(const struct ring *ring, uint8_t **ret_data, size_t *ret_size, struct error *err)
 {
-    struct wire_out out;
+    struct text out;
 
     wire_begin(&out, RING_MAGIC, RING_VERSION);
     wire_put_u64(&out, ring->epoch);

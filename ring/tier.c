@@ -5,7 +5,6 @@
  * that 'overload' pays for ('wanted'). Then the rounding to whole slots. */
 #include "ring/tier.h"
 
-#include <assert.h>
 #include <math.h>
 #include <stdlib.h>
 

@@ -6,75 +6,40 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-enum { VERSION_AT = 8, SIZE_AT = 16, SUM_AT = 24, SUM_BYTES = 16, OUT_FIRST_BYTES = 4096 };
+enum { VERSION_AT = 8, SIZE_AT = 16, SUM_AT = 24, SUM_BYTES = 16 };
 
-/* Room for 'size' more bytes, or NULL. */
-static uint8_t *extend(struct wire_out *out, size_t size)
+void wire_put_u8(struct text *out, uint8_t value)
 {
-    size_t wanted;
-
-    if (out->failed || !size_add(out->size, size, &wanted)) {
-        out->failed = true;
-        return NULL;
-    }
-    if (wanted > out->capacity) {
-        size_t   capacity = out->capacity ? out->capacity : OUT_FIRST_BYTES;
-        uint8_t *data;
-        while (capacity < wanted)
-            if (!size_mul(capacity, 2, &capacity)) {
-                out->failed = true;
-                return NULL;
-            }
-        data = realloc(out->data, capacity);
-        if (!data) {
-            out->failed = true;
-            return NULL;
-        }
-        out->data = data;
-        out->capacity = capacity;
-    }
-    out->size = wanted;
-    return out->data + wanted - size;
+    text_add(out, slice_of(&value, 1));
 }
 
-static void put(struct wire_out *out, const void *bytes, size_t size)
-{
-    uint8_t *to = extend(out, size);
-    if (to && size)
-        memcpy(to, bytes, size);
-}
-
-void wire_put_u8(struct wire_out *out, uint8_t value)
-{
-    put(out, &value, 1);
-}
-
-void wire_put_u16(struct wire_out *out, uint16_t value)
+void wire_put_u16(struct text *out, uint16_t value)
 {
     value = htole16(value);
-    put(out, &value, sizeof(value));
+    text_add(out, slice_of(&value, sizeof(value)));
 }
 
-void wire_put_u32(struct wire_out *out, uint32_t value)
+void wire_put_u32(struct text *out, uint32_t value)
 {
     value = htole32(value);
-    put(out, &value, sizeof(value));
+    text_add(out, slice_of(&value, sizeof(value)));
 }
 
-void wire_put_u64(struct wire_out *out, uint64_t value)
+void wire_put_u64(struct text *out, uint64_t value)
 {
     value = htole64(value);
-    put(out, &value, sizeof(value));
+    text_add(out, slice_of(&value, sizeof(value)));
 }
 
-void wire_put_f64(struct wire_out *out, double value)
+void wire_put_f64(struct text *out, double value)
 {
     uint64_t bits;
     memcpy(&bits, &value, sizeof(bits));
     wire_put_u64(out, bits);
 }
 
-void wire_put_text(struct wire_out *out, const char *text)
+/* Length byte, then bytes. */
+static void wire_put_text(struct text *out, const char *text)
 {
     size_t size = strlen(text);
 
@@ -83,10 +48,10 @@ void wire_put_text(struct wire_out *out, const char *text)
         return;
     }
     wire_put_u8(out, (uint8_t)size);
-    put(out, text, size);
+    text_add(out, slice_of(text, size));
 }
 
-void wire_put_device(struct wire_out *out, const struct ring_device *device)
+void wire_put_device(struct text *out, const struct ring_device *device)
 {
     wire_put_u16(out, device->id);
     wire_put_u16(out, device->port);
@@ -98,30 +63,26 @@ void wire_put_device(struct wire_out *out, const struct ring_device *device)
     wire_put_text(out, device->name);
 }
 
-void wire_put_slots(struct wire_out *out, const uint16_t *slots, uint32_t partitions,
+void wire_put_slots(struct text *out, const uint16_t *slots, uint32_t partitions,
                     unsigned replicas, uint32_t full)
 {
     for (unsigned r = 0; r < replicas; r++) {
         uint32_t row = r + 1 < replicas ? partitions : full;
-        uint8_t *to = extend(out, (size_t)row * 2);
-        if (!to)
-            return;
-        for (uint32_t p = 0; p < row; p++) {
-            uint16_t value = htole16(slots[(size_t)p * replicas + r]);
-            memcpy(to + (size_t)p * 2, &value, 2);
-        }
+
+        for (uint32_t p = 0; p < row; p++)
+            wire_put_u16(out, slots[(size_t)p * replicas + r]);
     }
 }
 
-void wire_begin(struct wire_out *out, const char magic[static WIRE_MAGIC_BYTES], uint32_t version)
+void wire_begin(struct text *out, const char magic[static WIRE_MAGIC_BYTES], uint32_t version)
 {
     static const uint8_t blank[WIRE_HEADER_BYTES - SIZE_AT];
 
-    *out = (struct wire_out) { 0 };
-    put(out, magic, WIRE_MAGIC_BYTES);
+    *out = (struct text) { .limit = SIZE_MAX / 2 };
+    text_add(out, slice_of(magic, WIRE_MAGIC_BYTES));
     wire_put_u32(out, version);
     wire_put_u32(out, 0);
-    put(out, blank, sizeof(blank));
+    text_add(out, slice_of(blank, sizeof(blank)));
 }
 
 static XXH128_canonical_t checksum(const uint8_t *data, size_t size)
@@ -136,102 +97,58 @@ static XXH128_canonical_t checksum(const uint8_t *data, size_t size)
     return sum;
 }
 
-int wire_finish(struct wire_out *out, uint8_t **ret_data, size_t *ret_size, struct error *err)
+int wire_finish(struct text *out, uint8_t **ret_data, size_t *ret_size, struct error *err)
 {
     uint64_t           size = htole64(out->size);
     XXH128_canonical_t sum;
 
     if (out->failed) {
         free(out->data);
-        *out = (struct wire_out) { 0 };
+        *out = (struct text) { 0 };
         return error_set(err, -ENOMEM, "no memory for the file's bytes");
     }
     memcpy(out->data + SIZE_AT, &size, sizeof(size));
-    sum = checksum(out->data, out->size);
+    sum = checksum((uint8_t *)out->data, out->size);
     _Static_assert(sizeof(sum) == SUM_BYTES, "XXH3-128 is 16 bytes");
     memcpy(out->data + SUM_AT, &sum, sizeof(sum));
-    *ret_data = out->data;
+    *ret_data = (uint8_t *)out->data;
     *ret_size = out->size;
-    *out = (struct wire_out) { 0 };
+    *out = (struct text) { 0 };
     return 0;
 }
 
-static const uint8_t *take(struct wire_in *in, size_t size)
+double wire_f64(struct bytes_reader *in)
 {
-    const uint8_t *at = in->next;
-
-    if (in->bad || wire_left(in) < size) {
-        in->bad = true;
-        return NULL;
-    }
-    in->next += size;
-    return at;
-}
-
-uint8_t wire_u8(struct wire_in *in)
-{
-    const uint8_t *at = take(in, 1);
-    return at ? *at : 0;
-}
-
-uint16_t wire_u16(struct wire_in *in)
-{
-    uint16_t       value = 0;
-    const uint8_t *at = take(in, sizeof(value));
-    if (at)
-        memcpy(&value, at, sizeof(value));
-    return le16toh(value);
-}
-
-uint32_t wire_u32(struct wire_in *in)
-{
-    uint32_t       value = 0;
-    const uint8_t *at = take(in, sizeof(value));
-    if (at)
-        memcpy(&value, at, sizeof(value));
-    return le32toh(value);
-}
-
-uint64_t wire_u64(struct wire_in *in)
-{
-    uint64_t       value = 0;
-    const uint8_t *at = take(in, sizeof(value));
-    if (at)
-        memcpy(&value, at, sizeof(value));
-    return le64toh(value);
-}
-
-double wire_f64(struct wire_in *in)
-{
-    uint64_t bits = wire_u64(in);
+    uint64_t bits = bytes_u64le(in);
     double   value;
     memcpy(&value, &bits, sizeof(value));
     return value;
 }
 
-void wire_text(struct wire_in *in, char *text, size_t max)
+/* Copies at most 'max' bytes and a NUL into 'text' (max + 1 bytes); refuses NULs inside. */
+static void wire_text(struct bytes_reader *in, char *text, size_t max)
 {
-    size_t         size = wire_u8(in);
-    const uint8_t *at = take(in, size);
+    size_t         size = bytes_u8(in);
+    const uint8_t *at = bytes_take(in, size).data;
 
     text[0] = '\0';
     if (!at)
         return;
     if (size > max || memchr(at, 0, size)) {
-        in->bad = true;
+        in->failed = true;
         return;
     }
     memcpy(text, at, size);
     text[size] = '\0';
 }
 
-void wire_device(struct wire_in *in, struct ring_device *ret_device, char *host, char *name)
+void wire_device(struct bytes_reader *in, struct ring_device *ret_device, char *host, char *name)
 {
-    ret_device->id = wire_u16(in);
-    ret_device->port = wire_u16(in);
-    ret_device->region = wire_u32(in);
-    ret_device->zone = wire_u32(in);
-    ret_device->node = wire_u32(in);
+    ret_device->id = bytes_u16le(in);
+    ret_device->port = bytes_u16le(in);
+    ret_device->region = bytes_u32le(in);
+    ret_device->zone = bytes_u32le(in);
+    ret_device->node = bytes_u32le(in);
     ret_device->weight = wire_f64(in);
     wire_text(in, host, RING_HOST_MAX);
     wire_text(in, name, RING_NAME_MAX);
@@ -239,12 +156,12 @@ void wire_device(struct wire_in *in, struct ring_device *ret_device, char *host,
     ret_device->name = name;
 }
 
-void wire_slots(struct wire_in *in, uint16_t *ret_slots, uint32_t partitions, unsigned replicas,
+void wire_slots(struct bytes_reader *in, uint16_t *ret_slots, uint32_t partitions, unsigned replicas,
                 uint32_t full)
 {
     for (unsigned r = 0; r < replicas; r++) {
         uint32_t       row = r + 1 < replicas ? partitions : full;
-        const uint8_t *from = take(in, (size_t)row * 2);
+        const uint8_t *from = bytes_take(in, (size_t)row * 2).data;
         if (!from)
             return;
         for (uint32_t p = 0; p < row; p++) {
@@ -258,7 +175,7 @@ void wire_slots(struct wire_in *in, uint16_t *ret_slots, uint32_t partitions, un
 }
 
 int wire_open(struct slice file, const char magic[static WIRE_MAGIC_BYTES], uint32_t version_max,
-              const char *what, struct wire_in *ret_in, struct error *err)
+              const char *what, struct bytes_reader *ret_in, struct error *err)
 {
     XXH128_canonical_t sum;
     uint64_t           size;
@@ -279,6 +196,6 @@ int wire_open(struct slice file, const char magic[static WIRE_MAGIC_BYTES], uint
     if (version == 0 || version > version_max)
         return error_set(err, -E_TOO_NEW, "the %s has format %u and this program reads up to %u; upgrade it",
                          what, version, version_max);
-    *ret_in = (struct wire_in) { file.data + WIRE_HEADER_BYTES, file.data + file.size, false };
+    bytes_reader_init(ret_in, slice_from(file, WIRE_HEADER_BYTES));
     return 0;
 }

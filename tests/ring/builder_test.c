@@ -72,11 +72,12 @@ static struct builder_report report_of(const struct builder *b)
 
 static uint32_t parts_of(const struct builder *b, uint16_t id)
 {
-    uint32_t *parts = calloc(builder_device_end(b) + 1, sizeof(*parts)), count;
+    uint16_t set[RING_SET_MAX];
+    uint32_t count = 0;
 
-    builder_parts(b, parts);
-    count = parts[id];
-    free(parts);
+    for (uint32_t p = 0; p < 1u << builder_options(b)->part_power; p++)
+        for (unsigned r = builder_set(b, p, set); r > 0; r--)
+            count += set[r - 1] == id;
     return count;
 }
 
@@ -585,7 +586,8 @@ static void rebalance__fresh_rings_are_exact(void **state)
         share = calloc(20, sizeof(*share));
         parts = calloc(20, sizeof(*parts));
         assert_int_equal(builder_shares(b, share, &err), 0);
-        builder_parts(b, parts);
+        for (uint16_t i = 0; i < 20; i++)
+            parts[i] = parts_of(b, i);
         for (unsigned i = 0; i < 20; i++)
             if (fabs(parts[i] - share[i]) >= 1)
                 fail_msg("seed %llu: device %u has %u of %f", (unsigned long long)seed, i, parts[i], share[i]);
