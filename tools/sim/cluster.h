@@ -30,7 +30,6 @@ enum {
 struct cluster;
 struct object_service;
 struct gc;
-struct row_rings;
 struct row_mover;
 struct mend;
 struct scrub;

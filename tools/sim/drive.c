@@ -652,7 +652,8 @@ void drive_power_cut(struct drive *drive)
         inode_power_cut(drive, inode);
 }
 
-void drive_wipe(struct drive *drive)
+/* Everything is gone: a new disk in the same slot. */
+static void drive_wipe(struct drive *drive)
 {
     while (drive->changes) {
         struct change *change = drive->changes;

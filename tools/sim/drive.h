@@ -45,8 +45,6 @@ uint64_t inode_size(const struct inode *inode);
 void drive_power_cut(struct drive *drive);
 /* A directory that is there for sure, as if made long ago. */
 void drive_mount(struct drive *drive, const char *path);
-/* Everything is gone: a new disk in the same slot. */
-void drive_wipe(struct drive *drive);
 /* Spoils a random written page of a file whose path contains 'part' (NULL: any):
  * reads fail, or one bit is flipped. False when there is none. */
 bool drive_lose_sector(struct drive *drive, const char *part);

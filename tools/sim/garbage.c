@@ -27,10 +27,7 @@ struct workload {
 
 static struct workload *workload_of(struct run *run)
 {
-    if (!run->workload)
-        run->workload = calloc(1, sizeof(struct workload));
-    assert(run->workload);
-    return run->workload;
+    return run_workload(run, sizeof(struct workload));
 }
 
 void garbage_free(struct run *run)

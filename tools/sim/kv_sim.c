@@ -5,7 +5,6 @@
 #include "tools/sim/kv_sim.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

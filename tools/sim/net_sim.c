@@ -65,11 +65,9 @@ static void arrive(void *arg)
 
     /* A connection does not outlive the process at its other end. */
     if (!port->rpc || port->life != p->life || net->cut[p->from][p->to]) {
-        net->dropped++;
         packet_free(p);
         return;
     }
-    net->delivered++;
     sim_trace(net->sim, "frame", p->from, p->to, p->tail);
     count = payload_copy(p, parts);
     rc = rpc_deliver(port->rpc, p->from, slice_of(p->head, p->head_size), parts, count, p->tail);
@@ -115,10 +113,8 @@ static int transport_send(void *ctx, uint32_t node, const struct rpc_frame *fram
     if (net->cut[port->node][node] && net->cut[node][port->node] && rng_chance(&net->sim->rng, 1, 4))
         return -E_UNAVAILABLE;
     net->sent++;
-    if (rng_chance(&net->sim->rng, net->drop_ppm, 1000000)) {
-        net->dropped++;
+    if (rng_chance(&net->sim->rng, net->drop_ppm, 1000000))
         return 0;
-    }
     carry(net, port->node, node, frame);
     if (rng_chance(&net->sim->rng, net->duplicate_ppm, 1000000))
         carry(net, port->node, node, frame);

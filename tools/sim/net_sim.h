@@ -23,7 +23,7 @@ struct net_sim {
     bool            cut[NET_NODES_MAX][NET_NODES_MAX];   /* [from][to]: frames vanish. */
     uint32_t        drop_ppm, duplicate_ppm, late_ppm;
     uint32_t        late_ms_max;
-    uint64_t        sent, delivered, dropped;
+    uint64_t        sent;
 };
 
 void net_sim_init(struct net_sim *net, struct sim *sim);

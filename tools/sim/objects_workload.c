@@ -11,6 +11,7 @@
 #include "base/hex.h"
 #include "proxy/object/put_private.h"
 #include "tools/sim/layouts.h"
+#include "tools/sim/s3_common.h"
 
 COUNTER(sim_objects_read, "Simulator: objects read back whole and compared.");
 COUNTER(sim_ranges_read, "Simulator: ranges of objects read back and compared.");
@@ -20,75 +21,12 @@ enum { STEP_MS = 8000, TRIES = 4 };
 
 static const struct slice account = SLICE("acc");
 
-/* What the workload knows of each value: its size, and its ETag once it was computed. */
-struct content {
-    uint64_t size;
-    bool     hashed;
-    char     etag[33];
-};
-
-struct contents {
-    struct content *of;       /* By value id. */
-    uint64_t        capacity;
-};
-
-static struct content *content_of(struct run *run, uint64_t id)
+static struct s3_value *content_of(struct run *run, uint64_t id)
 {
-    struct contents *c = run->workload;
-
-    if (!c) {
-        c = run->workload = calloc(1, sizeof *c);
-        assert(c);
-    }
-    if (id >= c->capacity) {
-        uint64_t capacity = c->capacity ? c->capacity : 256;
-
-        while (capacity <= id)
-            capacity *= 2;
-        c->of = realloc(c->of, capacity * sizeof *c->of);
-        assert(c->of);
-        memset(c->of + c->capacity, 0, (capacity - c->capacity) * sizeof *c->of);
-        c->capacity = capacity;
-    }
-    return &c->of[id];
-}
-
-void objects_free(struct run *run)
-{
-    struct contents *c = run->workload;
-
-    if (c)
-        free(c->of);
-    free(c);
+    return s3_value_of(run_workload(run, sizeof(struct s3_values)), id);
 }
 
 /* --- Bytes --- */
-
-static void fill(uint64_t id, uint64_t offset, uint8_t *to, size_t size)
-{
-    for (size_t i = 0; i < size;) {
-        uint64_t at = offset + i, word = (at / 8 + 1) * UINT64_C(0x9E3779B97F4A7C15) ^ id * UINT64_C(0xD6E8FEB86659FD93);
-        size_t   within = at % 8, n = 8 - within < size - i ? 8 - within : size - i;
-
-        word ^= word >> 29;
-        memcpy(to + i, (uint8_t *)&word + within, n);
-        i += n;
-    }
-}
-
-static bool matches(uint64_t id, uint64_t offset, struct slice bytes)
-{
-    uint8_t expected[4096];
-
-    for (size_t at = 0; at < bytes.size; at += sizeof expected) {
-        size_t n = bytes.size - at < sizeof expected ? bytes.size - at : sizeof expected;
-
-        fill(id, offset + at, expected, n);
-        if (memcmp(expected, bytes.data + at, n) != 0)
-            return false;
-    }
-    return true;
-}
 
 /* Sizes around every block that is cut somewhere: inline, checksummed block, unit, segment. */
 static uint64_t random_size(struct run *run, const struct policy *policy)
@@ -163,23 +101,6 @@ static WAITS int reopen(struct run *run, struct life *life, uint32_t key, int64_
 
 /* --- Reading --- */
 
-static uint64_t id_of(struct run *run, const Rs__ObjectMeta *meta)
-{
-    char     text[24];
-    uint64_t id;
-
-    if (!meta || meta->content_type.len == 0 || meta->content_type.len >= sizeof text) {
-        sim_fail(&run->cluster.sim, "an object has no content type");
-        return 0;
-    }
-    memcpy(text, meta->content_type.data, meta->content_type.len);
-    text[meta->content_type.len] = 0;
-    id = strtoull(text, NULL, 10);
-    if (id == 0 || id > run->history.values)
-        sim_fail(&run->cluster.sim, "an object has the unknown content type '%s'", text);
-    return id;
-}
-
 /* Reads a part of an object and compares it. */
 static WAITS int read_body(struct run *run, struct life *life, const struct object *object, uint64_t id,
                            uint64_t offset, uint64_t size, int64_t deadline)
@@ -194,7 +115,7 @@ static WAITS int read_body(struct run *run, struct life *life, const struct obje
         rc = object_body_next(&body, &bytes, &err);
         if (rc < 0 || bytes.size == 0)
             break;
-        if (bytes.size > size - done || !matches(id, offset + done, bytes)) {
+        if (bytes.size > size - done || !s3_matches(id, offset + done, bytes)) {
             sim_fail(&run->cluster.sim, "value %llu: wrong bytes at %llu of %llu", (unsigned long long)id,
                      (unsigned long long)(offset + done), (unsigned long long)object->size);
             rc = -E_CORRUPT;
@@ -235,7 +156,7 @@ static WAITS int do_get(struct run *run, struct life *life, uint32_t client, uin
                              &err);
     }
     if (rc == 0) {
-        id = id_of(run, object.meta);
+        id = s3_id_of(run, object.meta);
         if (id != 0 && object.size != content_of(run, id)->size)
             sim_fail(&run->cluster.sim, "value %llu has %llu bytes, not %llu", (unsigned long long)id,
                      (unsigned long long)object.size, (unsigned long long)content_of(run, id)->size);
@@ -261,35 +182,12 @@ static WAITS int do_get(struct run *run, struct life *life, uint32_t client, uin
 
 static WAITS int send_body(struct run *run, struct object_put *put, uint64_t id, uint64_t size, struct error *err)
 {
-    uint64_t done = 0, disturbances = layouts_disturbances(&run->cluster);
-    int      rc = 0;
+    uint64_t disturbances = layouts_disturbances(&run->cluster);
+    int      rc = s3_send(run, put, id, 0, size, err);
 
-    while (rc == 0 && done < size) {
-        uint8_t *to;
-        size_t   room, n;
-
-        rc = object_put_room(put, &to, &room, err);
-        if (rc < 0)
-            break;
-        n = size - done < room ? size - done : room;
-        /* As from a socket: in pieces. */
-        if (rng_chance(run_rng(run), 1, 3))
-            n = 1 + rng_below(run_rng(run), n);
-        fill(id, done, to, n);
-        rc = object_put_filled(put, n, err);
-        done += n;
-    }
-    if (rc == 0)
-        rc = object_put_end(put, err);
     for (size_t i = 0; rc == 0 && disturbances == layouts_disturbances(&run->cluster) && i < put->extent_count; i++)
         layouts_judge_new(&run->cluster, put->extents[i]);
     return rc;
-}
-
-static enum history_outcome outcome_of(int rc)
-{
-    return rc == 0 ? HISTORY_OK : rc == -E_CONDITION ? HISTORY_REFUSED : rc == -E_UNAVAILABLE ? HISTORY_NEVER
-                                                                                              : HISTORY_OPEN;
 }
 
 static WAITS int commit(struct run *run, struct life *life, struct object_put *put, uint32_t key, uint64_t id,
@@ -337,10 +235,9 @@ static WAITS void do_put(struct run *run, struct life *life, uint32_t client, ui
         rc = send_body(run, put, id, size, &err);
     if (rc == 0) {
         const uint8_t  *md5 = object_put_md5(put);
-        struct content *content = content_of(run, id);
+        struct s3_value *content = content_of(run, id);
 
         hex_encode(content->etag, md5, 16);
-        content->hashed = true;
         if (kind == HISTORY_SWAP && expected == 0)
             condition.must_be_missing = true;
         else if (kind == HISTORY_SWAP && expected == HISTORY_ANYTHING)
@@ -351,7 +248,7 @@ static WAITS void do_put(struct run *run, struct life *life, uint32_t client, ui
         }
         op = run_begin(run, client, key, kind, id, expected);
         rc = commit(run, life, put, key, id, kind == HISTORY_SWAP ? &condition : NULL, deadline, &container, &err);
-        run_end(run, op, outcome_of(rc), 0, rc);
+        run_end(run, op, s3_outcome(rc), 0, rc);
     }
     if (rc < 0 && rc != -E_CONDITION)
         sim_note(&run->cluster.sim, "  put of %llu (%llu bytes): %s", (unsigned long long)id,
@@ -381,7 +278,7 @@ static WAITS void do_delete(struct run *run, struct life *life, uint32_t client,
         else if (rc == -E_UNAVAILABLE)
             rc = -E_UNSURE;
     }
-    run_end(run, op, rc == -ENOENT ? HISTORY_OK : outcome_of(rc), 0, rc);   /* Either way it is gone now. */
+    run_end(run, op, rc == -ENOENT ? HISTORY_OK : s3_outcome(rc), 0, rc);   /* Either way it is gone now. */
     container_unref(container);
 }
 
@@ -416,7 +313,7 @@ static WAITS void do_list(struct run *run, struct life *life, uint32_t client)
             ProtobufCBinaryData packed = page.entries[at].value->meta;
             Rs__ObjectMeta     *meta = rs__object_meta__unpack(NULL, packed.len, packed.data);
 
-            id = id_of(run, meta);
+            id = s3_id_of(run, meta);
             if (meta)
                 rs__object_meta__free_unpacked(meta, NULL);
             at++;
@@ -435,7 +332,7 @@ static uint64_t last_seen(struct run *run, uint32_t key)
     for (uint32_t i = run->history.count; i > 0; i--) {
         const struct history_op *op = &run->history.ops[i - 1];
 
-        if (op->key == key && op->outcome == HISTORY_OK && op->value != 0 && content_of(run, op->value)->hashed &&
+        if (op->key == key && op->outcome == HISTORY_OK && op->value != 0 && content_of(run, op->value)->etag[0] &&
             content_of(run, op->value)->size >= 16)
             return op->value;
     }

@@ -31,9 +31,13 @@ struct s3_value *s3_value_of(struct s3_values *v, uint64_t id)
     return &v->of[id];
 }
 
-void s3_values_done(struct s3_values *values)
+void s3_workload_free(struct run *run)
 {
-    free(values->of);
+    struct s3_values *values = run->workload;
+
+    if (values)
+        free(values->of);
+    free(values);
 }
 
 void s3_fill(uint64_t id, uint64_t offset, uint8_t *to, size_t size)
@@ -126,7 +130,7 @@ uint64_t s3_random_size(struct run *run)
                                           : sizes[rng_below(run_rng(run), sizeof sizes / sizeof *sizes)];
 }
 
-static bool matches(uint64_t id, uint64_t offset, struct slice bytes)
+bool s3_matches(uint64_t id, uint64_t offset, struct slice bytes)
 {
     uint8_t expected[4096];
 
@@ -156,7 +160,7 @@ WAITS int s3_check_body(struct s3_going *g, const struct object *object, uint64_
         rc = object_body_next(&body, &bytes, NULL);
         if (rc < 0 || bytes.size == 0)
             break;
-        if (bytes.size > value.size - done || !matches(value.bytes, done, bytes))
+        if (bytes.size > value.size - done || !s3_matches(value.bytes, done, bytes))
             sim_fail(&g->run->cluster.sim, "value %llu: wrong bytes at %llu of %llu", (unsigned long long)id,
                      (unsigned long long)done, (unsigned long long)value.size);
         if (sim_failed(&g->run->cluster.sim))
@@ -174,7 +178,7 @@ WAITS int s3_check_body(struct s3_going *g, const struct object *object, uint64_
     return rc;
 }
 
-WAITS int s3_send(struct s3_going *g, struct object_put *put, uint64_t id, uint64_t offset, uint64_t size)
+WAITS int s3_send(struct run *run, struct object_put *put, uint64_t id, uint64_t offset, uint64_t size, struct error *err)
 {
     uint64_t done = 0;
     int      rc = 0;
@@ -183,17 +187,18 @@ WAITS int s3_send(struct s3_going *g, struct object_put *put, uint64_t id, uint6
         uint8_t *to;
         size_t   room, n;
 
-        rc = object_put_room(put, &to, &room, NULL);
+        rc = object_put_room(put, &to, &room, err);
         if (rc < 0)
             break;
         n = size - done < room ? size - done : room;
-        if (rng_chance(run_rng(g->run), 1, 3))
-            n = 1 + rng_below(run_rng(g->run), n);
+        /* As from a socket: in pieces. */
+        if (rng_chance(run_rng(run), 1, 3))
+            n = 1 + rng_below(run_rng(run), n);
         s3_fill(id, offset + done, to, n);
-        rc = object_put_filled(put, n, NULL);
+        rc = object_put_filled(put, n, err);
         done += n;
     }
-    return rc == 0 ? object_put_end(put, NULL) : rc;
+    return rc == 0 ? object_put_end(put, err) : rc;
 }
 
 /* --- Storage classes. --- */

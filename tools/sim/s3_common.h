@@ -18,9 +18,10 @@ struct s3_values {
     uint64_t         capacity;
 };
 struct s3_value *s3_value_of(struct s3_values *values, uint64_t id);
-void             s3_values_done(struct s3_values *values);
+void             s3_workload_free(struct run *run);   /* Of a workload whose state begins with its values. */
 
 void s3_fill(uint64_t id, uint64_t offset, uint8_t *to, size_t size);
+bool s3_matches(uint64_t id, uint64_t offset, struct slice bytes);
 
 /* One operation on a container. */
 struct s3_going {
@@ -57,7 +58,7 @@ void      s3_set_id(Rs__ObjectMeta *meta, uint64_t id, char text[24]);
 /* Reads all of an object that was read with ROW_FULL and compares it. */
 WAITS int s3_check_body(struct s3_going *g, const struct object *object, uint64_t id);
 /* Sends bytes [offset, offset + size) of a value. */
-WAITS int s3_send(struct s3_going *g, struct object_put *put, uint64_t id, uint64_t offset, uint64_t size);
+WAITS int s3_send(struct run *run, struct object_put *put, uint64_t id, uint64_t offset, uint64_t size, struct error *err);
 uint64_t  s3_random_size(struct run *run);
 void      s3_note_tag(struct s3_values *values, uint64_t id, const Rs__ObjectMeta *meta);
 

@@ -6,7 +6,6 @@
  * that says it did means that this write never happens. */
 #include "tools/sim/s3_uploads.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -42,20 +41,7 @@ struct uploads {
 
 static struct uploads *uploads_of(struct run *run)
 {
-    if (!run->workload) {
-        run->workload = calloc(1, sizeof(struct uploads));
-        assert(run->workload);
-    }
-    return run->workload;
-}
-
-void s3_uploads_free(struct run *run)
-{
-    struct uploads *u = run->workload;
-
-    if (u)
-        s3_values_done(&u->values);
-    free(u);
+    return run_workload(run, sizeof(struct uploads));
 }
 
 static const char *container_of(uint32_t key)
@@ -150,7 +136,7 @@ static WAITS void do_put(struct run *run, struct life *life, uint32_t client, ui
     if (rc == 0)
         rc = object_put_class(put, s3_random_class(run, &meta), NULL);
     if (rc == 0)
-        rc = s3_send(&g, put, id, 0, size);
+        rc = s3_send(g.run, put, id, 0, size, NULL);
     if (rc == 0) {
         set_condition(run, kind, expected, &condition);
         op = run_begin(run, client, key, kind, id, expected);
@@ -319,7 +305,7 @@ static WAITS int send_part(struct s3_going *g, struct sim_upload *up, uint32_t i
     if (rc == 0)
         rc = upload_put_new(g->life->objects, g->container, &row, i + 1, up->size[i], g->deadline, &g->arena, &put, NULL);
     if (rc == 0)
-        rc = s3_send(g, put, right ? up->value : up->value + 1000000, up->offset[i], up->size[i]);
+        rc = s3_send(g->run, put, right ? up->value : up->value + 1000000, up->offset[i], up->size[i], NULL);
     if (rc == 0 && right)
         memcpy(up->etag[i], object_put_md5(put), 16);
     S3_AGAIN(g, rc, upload_put_commit(put, g->container, &part, g->deadline, NULL));

@@ -13,6 +13,5 @@ WAITS void s3_copies_step(struct run *run, struct life *life, uint32_t client);
 WAITS int  s3_uploads_prepare(struct run *run, struct life *life);
 WAITS int  s3_uploads_verify(struct run *run, struct life *life, uint32_t key);
 WAITS int  s3_uploads_strays(struct run *run, struct life *life);
-void       s3_uploads_free(struct run *run);
 
 #endif

@@ -6,7 +6,6 @@
  * of a name is one register, too, which PUTs and DELETEs write while versioning is suspended. */
 #include "tools/sim/s3_versions.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,20 +34,7 @@ struct versions {
 
 static struct versions *versions_of(struct run *run)
 {
-    if (!run->workload) {
-        run->workload = calloc(1, sizeof(struct versions));
-        assert(run->workload);
-    }
-    return run->workload;
-}
-
-void s3_versions_free(struct run *run)
-{
-    struct versions *v = run->workload;
-
-    if (v)
-        s3_values_done(&v->values);
-    free(v);
+    return run_workload(run, sizeof(struct versions));
 }
 
 static WAITS int go(struct s3_going *g, struct run *run, struct life *life, uint32_t name)
@@ -241,7 +227,7 @@ static WAITS void do_put(struct run *run, struct life *life, uint32_t client, ui
     s3_set_id(&meta, id, text);
     S3_AGAIN(&g, rc, object_put_new(life->objects, g.container, g.name, size, g.deadline, &g.arena, &put, NULL));
     if (rc == 0)
-        rc = s3_send(&g, put, id, 0, size);
+        rc = s3_send(g.run, put, id, 0, size, NULL);
     if (rc == 0) {
         write_begin(&w, run, client, name, id);
         S3_AGAIN(&g, rc, object_put_commit(put, g.container, &meta, 0, NULL, g.deadline, NULL));
@@ -275,7 +261,7 @@ static WAITS void do_upload(struct run *run, struct life *life, uint32_t client,
     S3_AGAIN(&g, rc, upload_create(life->objects, g.container, g.name, &upload, g.deadline, &g.arena, row.id, NULL));
     S3_AGAIN(&g, rc, upload_put_new(life->objects, g.container, &row, 1, size, g.deadline, &g.arena, &put, NULL));
     if (rc == 0)
-        rc = s3_send(&g, put, id, 0, size);
+        rc = s3_send(g.run, put, id, 0, size, NULL);
     if (rc == 0)
         memcpy(parts[0].etag, object_put_md5(put), 16);
     S3_AGAIN(&g, rc, upload_put_commit(put, g.container, &part, g.deadline, NULL));

@@ -8,6 +8,5 @@ WAITS void s3_versions_step(struct run *run, struct life *life, uint32_t client)
 WAITS int  s3_versions_prepare(struct run *run, struct life *life);
 WAITS int  s3_versions_verify(struct run *run, struct life *life, uint32_t key);
 WAITS int  s3_versions_strays(struct run *run, struct life *life);
-void       s3_versions_free(struct run *run);
 
 #endif

@@ -45,7 +45,9 @@ const struct scenario *scenario_find(const char *name)
 
 /* --- History, with notes --- */
 
-void run_begin_note(struct run *run, uint32_t op)
+/* For workloads. */
+/* When verbose, says what begins or ended. */
+static void run_begin_note(struct run *run, uint32_t op)
 {
     char text[256];
 
@@ -501,7 +503,6 @@ static void fill_result(struct run *run, struct sim_result *result)
     }
     result->ok += run->ok;
     result->unknown += run->unknown;
-    result->steps_done = run->history.count;
     result->trace = sim->trace;
     result->events = sim->steps;
     result->frames = run->cluster.net.sent;
@@ -590,4 +591,12 @@ void scenario_run(const struct scenario *scenario, uint64_t seed, uint32_t steps
     if (scenario->free_workload)
         scenario->free_workload(run);
     free(run);
+}
+
+void *run_workload(struct run *run, size_t size)
+{
+    if (!run->workload)
+        run->workload = calloc(1, size);
+    assert(run->workload);
+    return run->workload;
 }

@@ -50,8 +50,8 @@ struct sim_result {
     bool     failed, undecided;
     char     failure[512];
     uint64_t trace;
-    uint64_t steps_done, ok, refused, never, unknown;   /* Operations by outcome. */
-    uint64_t frames, kills, starts, events;
+    uint64_t ok, refused, never, unknown;   /* Operations by outcome. */
+    uint64_t frames, kills, events;
     int64_t  virtual_ns;
 };
 
@@ -61,7 +61,7 @@ struct run {
     struct history         history;
     uint32_t               steps_left, clients_running, next_client;
     bool                   stop;          /* Clients end. */
-    bool                   prepared, verified;
+    bool                   prepared;
     uint32_t               weak;          /* The node whose disk may be bad. */
     uint32_t               kills;
     uint64_t               ok, unknown;   /* Operations that are not in the history: the workload judges them itself. */
@@ -74,13 +74,12 @@ struct run {
 void scenario_run(const struct scenario *scenario, uint64_t seed, uint32_t steps, bool verbose,
                   struct sim_result *ret_result);
 
-/* For workloads. */
-void run_begin_note(struct run *run, uint32_t op);   /* When verbose, says what begins or ended. */
 /* Clients that call it go on nearly together, when earlier contention is forgotten. */
 WAITS void run_await_burst(struct run *run);
 static inline struct rng *run_rng(struct run *run) { return &run->cluster.sim.rng; }
 uint32_t run_begin(struct run *run, uint32_t client, uint32_t key, enum history_kind kind, uint64_t value,
                    uint64_t expected);
 void     run_end(struct run *run, uint32_t op, enum history_outcome outcome, uint64_t value, int rc);
+void *run_workload(struct run *run, size_t size);   /* The workload's state; zeroed at the first call. */
 
 #endif
