@@ -55,6 +55,8 @@ struct rocks {
     bool plain_blobs;        /* New blob files are not compressed. */
     uint64_t file_bytes;     /* Of a full blob file. */
     uint64_t deletions_kept; /* By the last compaction for their sake. */
+    int64_t shrunk;          /* Since the last kv_reclaim(). */
+    bool gathering;          /* Compactions are off until a later kv_reclaim(). */
     atomic_bool stopping;
     bool read_only, reopening;
     uint8_t checked_kind; /* See kv_options. */

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/counter.h"
+#include "storage/device/kv_rocks.h"
 
 COUNTER(kv_reclaim_steps, "Compactions that copied live values out of an index's oldest blob files.");
 
@@ -20,6 +21,8 @@ enum {
     DEAD_PART = 4,          /* Of the index's bytes may be dead, ... */
     DEAD_FILES = 2,         /* ... and always as much as so many files, ... */
     URGENT_DEAD_PART = 32,  /* ... unless space is short. */
+    EMPTYING_PART = 1024,   /* A mass deletion takes this fraction of the live bytes between two calls, ... */
+    EMPTYING_FILE_PART = 8, /* ... and this fraction of a file. */
     SMALL_FILES_MAX = 512,  /* So many blob files are merged if they average less than ... */
     SMALL_FILE_PART = 8,    /* ... this fraction of a full one. */
     STEP_PART = 8,          /* Of the blob files' bytes. */
@@ -128,7 +131,23 @@ static void set_collection(rocksdb_t *db, double oldest_fraction)
     rocksdb_free(error); /* They take effect even if the options file cannot be written. */
 }
 
-static void step(struct rocks *r, bool urgent, uint64_t free_bytes)
+/* A table of many deletions is compacted at once, which rewrites all of the level below it. During a mass deletion
+ * every flush is such a table, so they wait until there are as many as ordinary flushes wait for. */
+static void gather_flushes(struct rocks *r, bool emptying)
+{
+    uint64_t flushes = property_field(r->db, "rocksdb.num-files-at-level0", "");
+    bool gather = emptying && flushes < (uint64_t)rocksdb_options_get_level0_file_num_compaction_trigger(r->options);
+    const char *key = "disable_auto_compactions", *value = gather ? "true" : "false";
+    char *error = NULL;
+
+    if (gather == r->gathering || (gather && property(r->db, "rocksdb.num-running-compactions")))
+        return;
+    rocksdb_set_options(r->db, 1, &key, &value, &error);
+    rocksdb_free(error);
+    r->gathering = gather;
+}
+
+static void step(struct rocks *r, bool urgent, uint64_t free_bytes, int64_t shrunk)
 {
     if (urgent)
         apply_deletions(r);
@@ -138,8 +157,13 @@ static void step(struct rocks *r, bool urgent, uint64_t free_bytes)
         .dead_bytes = property_field(r->db, "rocksdb.blob-stats", "garbage in blob files: "),
         .blob_files = property(r->db, "rocksdb.num-blob-files"),
     };
-    uint64_t files = worth_a_step(r, &usage, urgent) ? files_of_step(r, &usage, free_bytes) : 0;
+    bool emptying = !urgent && shrunk > (int64_t)larger((usage.blob_bytes - usage.dead_bytes) / EMPTYING_PART,
+                                                        r->file_bytes / EMPTYING_FILE_PART);
 
+    gather_flushes(r, emptying);
+    if (emptying) /* A step would copy values that are about to be deleted. */
+        return;
+    uint64_t files = worth_a_step(r, &usage, urgent) ? files_of_step(r, &usage, free_bytes) : 0;
     if (files == 0)
         return;
     counter_inc(kv_reclaim_steps);
@@ -178,6 +202,7 @@ struct tend_job {
     bool plain_blobs;
     bool urgent;
     uint64_t bytes;
+    int64_t shrunk;
 };
 
 static void reclaim_work(void *arg)
@@ -186,15 +211,22 @@ static void reclaim_work(void *arg)
 
     if (job->plain_blobs != job->rocks->plain_blobs)
         set_compression(job->rocks, job->plain_blobs);
-    step(job->rocks, job->urgent, job->bytes); /* An error shows in the next write. */
+    step(job->rocks, job->urgent, job->bytes, job->shrunk); /* An error shows in the next write. */
     rocks_protect(job->rocks, PROTECT_STEP_BYTES);
+}
+
+void kv_rocks_note_shrunk(struct kv *kv, int64_t bytes)
+{
+    if (kv->backend == &kv_rocks)
+        ((struct rocks *)kv)->shrunk += bytes;
 }
 
 WAITS int rocks_reclaim(struct kv *kv, bool urgent, uint64_t free_bytes)
 {
     struct rocks *r = (struct rocks *)kv;
-    struct tend_job job = {r, r->plain_blobs, urgent, free_bytes};
+    struct tend_job job = {r, r->plain_blobs, urgent, free_bytes, r->shrunk};
 
+    r->shrunk = 0;
     if (!r->slow && r->db) {
         rocks_deleted_trim(r);
         if (r->value_damaged) {
@@ -239,6 +271,7 @@ WAITS void rocks_warm(struct kv *kv, uint64_t bytes)
 {
     struct tend_job job = {.rocks = (struct rocks *)kv, .bytes = bytes};
 
+    rocksdb_set_perf_level(rocksdb_disable); /* Else RocksDB counts each comparison of keys on this loop. */
     rocks_work(job.rocks, warm_work, &job);
 }
 

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "base/bytes.h"
+#include "storage/device/kv_rocks.h"
 #include "storage/row/row_store_private.h"
 
 enum { APPLIED_FORMAT = 1 };
@@ -315,6 +316,7 @@ static int write_row_data(struct row_batch *batch, const struct batch_row *row)
 
     if (!row->data_set || (row->data.size == 0 && row->before.data_size == 0))
         return 0;
+    kv_rocks_note_shrunk(batch->store->device->kv, (int64_t)row->before.data_size - (int64_t)row->data.size);
     k = row_key_make(&key, ROW_KEY_DATA, row->shard->state.id, row->name);
     return row->data.size ? kv_batch_put(kv, k, row->data) : kv_batch_delete(kv, k);
 }

@@ -7,7 +7,8 @@
 
 #include "base/counter.h"
 #include "base/rng.h"
-#include "storage/device/kv.h"
+#include "storage/device/kv_rocks.h"
+#include "storage/device/kv_rocks_private.h"
 #include "tests/storage/env_posix.h"
 
 enum { KEYS = 1000, VALUE_BYTES = 4000, BUFFER_BYTES = 256 * 1024, STEPS_MAX = 100, READERS = 50 };
@@ -263,6 +264,25 @@ static void nearly_full_task(void *arg)
     check_all(w);
 }
 
+static void emptying_task(void *arg)
+{
+    struct world *w = arg;
+
+    fill(w, true);
+    for (uint32_t n = 0; n < KEYS; n++)
+        if (n % 5 < 3)
+            set(w, n, 0);
+    assert_int_equal(reclaim(w, true, BUFFER_BYTES), 0); /* Only finds out what is dead. */
+    kv_rocks_note_shrunk(w->kv, KEYS * VALUE_BYTES / 100);
+    assert_int_equal(reclaim(w, false, PLENTY), 0);
+    assert_true(((struct rocks *)w->kv)->gathering);
+    assert_true(reclaim(w, false, 4 * BUFFER_BYTES) > 0); /* The deletions have ended. */
+    assert_false(((struct rocks *)w->kv)->gathering);
+    kv_rocks_note_shrunk(w->kv, KEYS * VALUE_BYTES / 100);
+    assert_true(reclaim(w, true, PLENTY) > 0);
+    check_all(w);
+}
+
 /* An upgrade and a downgrade. */
 static void either_way_task(void *arg)
 {
@@ -326,6 +346,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         {"apart__overwritten_values_are_freed", run, NULL, NULL, overwritten_task},
         {"apart__a_nearly_full_drive_frees_in_small_steps", run, NULL, NULL, nearly_full_task},
+        {"apart__nothing_is_copied_during_a_mass_deletion", run, NULL, NULL, emptying_task},
         {"apart__a_damaged_value_only_holds_up_freeing", run, NULL, NULL, damaged_value_task},
         {"apart__damaged_values_of_the_checked_kind_read_as_empty", run, NULL, NULL, checked_kind_task},
         {"apart__only_compressible_values_are_compressed", run, NULL, NULL, compression_task},
