@@ -17,6 +17,8 @@ COUNTER(repair_shards_differ, "Comparisons in which they differed, so that the s
 COUNTER(repair_rows, "Rows that a walk found different and repaired.");
 COUNTER(repair_rows_failed, "Rows that a walk found different and could not repair now.");
 
+enum { COMPARISONS_MAX = 8, COMPARISON_PAUSE_MS = 5 };
+
 /* --- Comparing. --- */
 
 struct sums {
@@ -57,6 +59,23 @@ static bool sums_differ(const struct sums *sums)
             return true;
         first = sums->hash[i];
         have = true;
+    }
+    return false;
+}
+
+/* A write that is on its way makes the hashes differ too, and a walk reads the whole shard at every replica. So while
+ * they change they are compared again. */
+WAITS static bool keep_differing(struct gc *gc, struct row_target *target, struct sums *sums)
+{
+    for (int tries = 1; sums_differ(sums); tries++) {
+        struct sums before = *sums;
+
+        if (tries == COMPARISONS_MAX || __builtin_popcount(sums->got) < target->members.count ||
+            task_sleep(COMPARISON_PAUSE_MS * NS_PER_MS))
+            return true;
+        fetch_sums(target, gc_deadline(gc), sums);
+        if (sums->got != before.got || memcmp(sums->hash, before.hash, sizeof before.hash) == 0)
+            return true;
     }
     return false;
 }
@@ -137,14 +156,14 @@ WAITS static void repair_shard(struct gc *gc, struct gc_device *d, const struct 
     any.config = (struct ballot) { 0 };
     target.shard = &any;   /* Whatever configuration they have. */
     fetch_sums(&target, gc_deadline(gc), &sums);
-    target.shard = shard;
     /* The first that knows the shard does it. */
     for (uint8_t i = 0; i < slot; i++)
         if ((sums.got & (UINT32_C(1) << i)) && sums.known[i])
             return;
     counter_inc(repair_shards_compared);
-    if (!sums_differ(&sums))
+    if (!keep_differing(gc, &target, &sums))
         return;
+    target.shard = shard;
     counter_inc(repair_shards_differ);
     config = target;
     /* The configuration row is not in walks. Under another ballot it is another configuration: one that is just being changed
