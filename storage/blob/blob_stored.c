@@ -112,6 +112,7 @@ WAITS static int find(struct blob_store *store, const uint8_t blob[16], struct f
 WAITS static int delete_found(struct blob_store *store, const struct found *found, uint32_t *ret_chunks)
 {
     struct kv_batch *batch = kv_batch_new();
+    struct volume   *changed = NULL;   /* Neighbours are mostly in one file: its live bytes are written once for them. */
     uint32_t         count = 0;
     int              rc = batch ? 0 : -ENOMEM;
 
@@ -131,10 +132,16 @@ WAITS static int delete_found(struct blob_store *store, const struct found *foun
             rc = kv_batch_delete(batch, slice_of(key, sizeof key));
         if (rc == 0 && v) {
             v->live -= place.bytes < v->live ? place.bytes : v->live;
-            rc = batch_put_live(batch, v);
+            rc = changed && changed != v ? batch_put_live(batch, changed) : 0;
+            volume_ref(v);
+            volume_unref(changed);
+            changed = v;
         }
         count += rc == 0;
     }
+    if (rc == 0 && changed)
+        rc = batch_put_live(batch, changed);
+    volume_unref(changed);
     if (rc == 0)
         rc = kv_write(store->device->kv, batch);
     kv_batch_free(batch);

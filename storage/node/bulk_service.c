@@ -64,39 +64,82 @@ static int references(struct slice meta, struct slice blob)
     return found;
 }
 
+static void note_head(struct finding *f, struct slice key, const struct row_head *head)
+{
+    Rs__RowProbeAnswer *answer = &f->answer;
+
+    if (ballot_is_zero(head->accepted)) /* A bare promise is no row. */
+        return;
+    uint64_t identity[] = {head->accepted.time, head->accepted.node, head->digest.meta, head->digest.data,
+                           XXH3_64bits(key.data, key.size)};
+    answer->hash = XXH3_64bits_withSeed(identity, sizeof identity, answer->hash);
+    if (ballot_compare(head->accepted, (struct ballot){answer->time, answer->node}) > 0) {
+        answer->time = head->accepted.time;
+        answer->node = head->accepted.node;
+        answer->tombstone = !row_head_live(head);
+    }
+    int found = row_head_live(head) ? references(head->meta, pb_slice(f->probe->blob)) : 0;
+    answer->references = answer->references || found > 0;
+    answer->answered = found >= 0;
+}
+
 static bool visit_row(void *arg, struct slice key, struct slice value)
 {
     struct finding *f = arg;
-    Rs__RowProbeAnswer *answer = &f->answer;
     struct row_head head;
 
-    answer->answered = ++f->rows <= ROW_PROBE_ROWS && row_head_decode(key, value, &head) == 0;
-    if (!answer->answered)
+    f->answer.answered = ++f->rows <= ROW_PROBE_ROWS && row_head_decode(key, value, &head) == 0;
+    if (f->answer.answered)
+        note_head(f, key, &head);
+    return f->answer.answered;
+}
+
+/* Spares a seek for a cached row, and in a shard without rows, as most shards of shares are. */
+static bool answer_from_memory(struct row_store *store, const struct shard_state *state, struct finding *f)
+{
+    struct row_key bytes;
+    struct slice key = row_key_make(&bytes, ROW_KEY_HEAD, state->id, pb_slice(f->probe->name));
+
+    if (store->writing) /* Another reader may have seen more in the index. */
         return false;
-    if (ballot_is_zero(head.accepted)) /* A bare promise is no row. */
+    if (state->record.hash == 0)
         return true;
-    uint64_t identity[] = {head.accepted.time, head.accepted.node, head.digest.meta, head.digest.data,
-                           XXH3_64bits(key.data, key.size)};
-    answer->hash = XXH3_64bits_withSeed(identity, sizeof identity, answer->hash);
-    if (ballot_compare(head.accepted, (struct ballot){answer->time, answer->node}) > 0) {
-        answer->time = head.accepted.time;
-        answer->node = head.accepted.node;
-        answer->tombstone = !row_head_live(&head);
+    const struct cached_row *row = f->probe->prefix ? NULL : row_cache_get(&store->rows, key);
+    if (row)
+        note_head(f, key, &row->head);
+    return row != NULL;
+}
+
+static bool note_any(void *arg, struct slice key, struct slice value)
+{
+    (void)key, (void)value;
+    *(bool *)arg = true;
+    return false;
+}
+
+/* One seek for all ranges of one shard: a bucket without versions has no key between them. */
+WAITS static bool all_empty(struct kv *kv, const struct kv_range *ranges, uint32_t count)
+{
+    struct slice from = ranges->from, to = ranges->to;
+    bool any = false;
+
+    for (const struct kv_range *r = ranges; r < ranges + count; r++) {
+        if (memcmp(r->from.data, from.data, 1 + SHARD_ID_BYTES) != 0)
+            return false;
+        from = slice_compare(r->from, from) < 0 ? r->from : from;
+        to = slice_compare(r->to, to) > 0 ? r->to : to;
     }
-    int found = row_head_live(&head) ? references(head.meta, pb_slice(f->probe->blob)) : 0;
-    answer->references = answer->references || found > 0;
-    answer->answered = found >= 0;
-    return answer->answered;
+    return kv_scan(kv, from, to, false, note_any, &any) == 0 && !any;
 }
 
 /* Without a wait for a newer ring, which would hold up the other probes. */
-WAITS static bool admits(struct row_store *store, const Rs__RowPlace *place)
+WAITS static bool admits(struct row_store *store, const Rs__RowPlace *place, struct shard_state *ret_state)
 {
     struct ballot config = {place->config_time, place->config_node};
-    struct shard_state state;
 
-    return shard_admit(store, place->shard.data, config, place->placed, &state) == 0 &&
-           row_epoch_admit(store, place->replicas, place->shard.data, place->epoch, env_now(store->env)) == 0;
+    if (row_epoch_admit(store, place->replicas, place->shard.data, place->epoch, env_now(store->env)))
+        return false;
+    return shard_admit(store, place->shard.data, config, place->placed, ret_state) == 0;
 }
 
 static int range_of(struct finding *f, struct arena *arena, struct kv_range *ret_range)
@@ -122,6 +165,7 @@ WAITS static int probe_all(struct row_store *store, const Rs__RowProbeRequest *r
     Rs__RowProbeAnswer **answers = arena_array(arena, Rs__RowProbeAnswer *, request->n_probes);
     struct finding *found = arena_array(arena, struct finding, request->n_probes);
     struct kv_range *ranges = arena_array(arena, struct kv_range, request->n_probes);
+    struct shard_state state;
     uint32_t count = 0;
 
     if (!body || !answers || !found || !ranges)
@@ -129,16 +173,20 @@ WAITS static int probe_all(struct row_store *store, const Rs__RowProbeRequest *r
     for (size_t i = 0; i < request->n_probes; i++) {
         found[i] = (struct finding){.probe = request->probes[i], .answer = RS__ROW_PROBE_ANSWER__INIT};
         answers[i] = &found[i].answer;
-        answers[i]->answered = admits(store, found[i].probe->place);
-        if (answers[i]->answered && range_of(&found[i], arena, &ranges[count++]))
+        answers[i]->answered = admits(store, found[i].probe->place, &state);
+        if (!answers[i]->answered || answer_from_memory(store, &state, &found[i]))
+            continue;
+        if (range_of(&found[i], arena, &ranges[count++]))
             return -E_OVERLOAD;
     }
+    if (count > 1 && request->probes[0]->prefix && all_empty(store->device->kv, ranges, count))
+        count = 0;
     int rc = kv_scan_ranges(store->device->kv, ranges, count, visit_row);
     if (rc)
         return rc;
     /* Rows may have gone to another piece or drive during the scan. */
     for (size_t i = 0; i < request->n_probes; i++)
-        answers[i]->answered = answers[i]->answered && admits(store, found[i].probe->place);
+        answers[i]->answered = answers[i]->answered && admits(store, found[i].probe->place, &state);
     body->answers = answers;
     body->n_answers = request->n_probes;
     reply->head = &body->base;
@@ -217,6 +265,54 @@ static struct row_op op_of(const Rs__RowStepRequest *head, const Rs__RowAtBallot
     return op;
 }
 
+/* Filled on a worker thread. */
+struct preload {
+    struct arena *arena;
+    struct slice key[ROW_STEP_MAX], value[ROW_STEP_MAX];
+    uint32_t count, at, passed;
+};
+
+static bool preload_row(void *arg, struct slice key, struct slice value)
+{
+    struct preload *p = arg;
+
+    while (p->at < p->count && slice_compare(p->key[p->at], key) < 0)
+        p->at++;
+    if (p->at == p->count || !slice_equal(p->key[p->at], key))
+        return ++p->passed < ROW_STEP_MAX; /* Rows that lie far apart are better looked up. */
+    p->value[p->at++] = arena_dup(p->arena, value);
+    return true;
+}
+
+/* Brings neighbouring rows into the cache with one scan. The committer would look up each, and clients' writes
+ * would wait whenever it needs a worker for that. */
+WAITS static void preload(struct row_store *store, const Rs__RowStepRequest *head, struct arena *arena)
+{
+    struct preload p = {.arena = arena};
+    uint64_t commits = store->commits;
+    struct row_head row;
+
+    for (size_t i = 0; i < head->n_rows; i++) {
+        struct row_key bytes;
+        struct slice key =
+            row_key_make(&bytes, ROW_KEY_HEAD, head->place->shard.data, pb_slice(head->rows[i]->name));
+
+        if (!row_cache_get(&store->rows, key) && !(p.key[p.count++] = arena_dup(arena, key)).data)
+            return;
+    }
+    if (p.count < 2)
+        return;
+    /* With the NUL that follows a copy, it is the next key. */
+    struct slice end = slice_of(p.key[p.count - 1].data, p.key[p.count - 1].size + 1);
+    if (kv_scan(store->device->kv, p.key[0], end, false, preload_row, &p))
+        return;
+    if (commits != store->commits || store->writing) /* They may be outdated. At least their blocks are cached. */
+        return;
+    for (uint32_t i = 0; i < p.count; i++)
+        if (p.value[i].data && row_head_decode(p.key[i], p.value[i], &row) == 0)
+            row_cache_put(&store->rows, p.key[i], &row, NULL);
+}
+
 WAITS static int step_all(struct row_store *store, const Rs__RowStepRequest *head, struct rpc_message *reply)
 {
     struct arena *arena = &reply->arena;
@@ -227,6 +323,8 @@ WAITS static int step_all(struct row_store *store, const Rs__RowStepRequest *hea
 
     if (!body || !list || !answers || !ops)
         return -E_OVERLOAD;
+    if (head->step == RS__ROW_STEP_REQUEST__STEP__PREPARE)
+        preload(store, head, arena);
     for (size_t i = 0; i < head->n_rows; i++)
         ops[i] = op_of(head, head->rows[i]);
     (void)row_store_submit_all(store, ops, (uint32_t)head->n_rows); /* Each has its own result. */

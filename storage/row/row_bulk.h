@@ -10,7 +10,7 @@
 
 enum {
     ROW_BULK_MAX = 256,   /* Probes or rows of one function call. */
-    ROW_STEP_MAX = 64,    /* Rows that a committer gets at once: clients' writes wait behind them. */
+    ROW_STEP_MAX = 128,   /* Rows that a committer gets at once: clients' writes wait behind them. */
     ROW_PROBE_ROWS = 1024 /* Under one prefix; more leave the probe undecided. */
 };
 

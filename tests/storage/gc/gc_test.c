@@ -667,6 +667,64 @@ static void gc__deletes_in_bulk_only_what_was_not_written_again(void **state)
     row_cluster_run(3, 3, erase_many, NULL);
 }
 
+static void erase_uncached(struct row_cluster *c, void *arg)
+{
+    struct row_at rows[MANY];
+    Rs__RowValue  value = RS__ROW_VALUE__INIT;
+    char          name[MANY][16];
+
+    (void)arg;
+    for (int i = 0; i < MANY; i++) {
+        snprintf(name[i], sizeof name[i], "k%02d", i);
+        rows[i].name = slice_str(name[i]);
+        assert_int_equal(row_write(c->client, &c->shard, rows[i].name, &value, row_cluster_soon(c), &rows[i].ballot, NULL, NULL), 0);
+    }
+    assert_int_equal(put(c, "k05", "again", NULL, 0, 0), 0);
+    assert_int_equal(put(c, "k07-between", "one", NULL, 0, 0), 0);
+    row_cluster_quiet(c);
+    for (int i = 0; i < 3; i++)
+        row_cache_clear(&c->device[i]->rows->rows);
+    int64_t misses = counter_value("row_cache_misses");
+    row_erase_many(c->client, &c->shard, rows, MANY, row_cluster_soon(c));
+    assert_int_equal(counter_value("row_cache_misses") - misses, 3 * MANY);   /* None by a committer. */
+    for (int i = 0; i < MANY; i++) {
+        assert_int_equal(rows[i].done, i != 5);
+        assert_int_equal(exists(c, name[i]), i == 5);
+    }
+    assert_true(exists(c, "k07-between"));
+}
+
+static void gc__loads_the_rows_of_a_bulk_delete_together(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, erase_uncached, NULL);
+}
+
+/* Before each round one more row is written: none, one outside the prefixes, one between them, one under the first. */
+static void probe_prefixes(struct row_cluster *c, void *arg)
+{
+    static const char *const written[] = { NULL, "a", "h2", "h3-version" };
+    struct row_probe probes[2] = { { .shard = c->shard, .name = SLICE("h3"), .prefix = true },
+                                   { .shard = c->shard, .name = SLICE("h1"), .prefix = true } };
+
+    (void)arg;
+    for (int i = 0; i < 4; i++) {
+        if (written[i])
+            assert_int_equal(put(c, written[i], "one", NULL, 0, 0), 0);
+        row_cluster_quiet(c);
+        row_probe_many(c->client, probes, 2, row_cluster_soon(c));
+        assert_true(probes[0].decided && probes[1].decided);
+        assert_int_equal(ballot_is_zero(probes[0].ballot), i < 3);
+        assert_true(ballot_is_zero(probes[1].ballot));
+    }
+}
+
+static void gc__finds_the_one_row_under_many_prefixes(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, probe_prefixes, NULL);
+}
+
 /* The drive that is away is the one whose turn it is. */
 static void deferred(struct row_cluster *c, void *arg)
 {
@@ -800,6 +858,8 @@ int main(void)
         cmocka_unit_test(gc__does_each_entry_once_and_in_bulk),
         cmocka_unit_test(gc__works_beside_nodes_without_the_bulk_calls),
         cmocka_unit_test(gc__deletes_in_bulk_only_what_was_not_written_again),
+        cmocka_unit_test(gc__loads_the_rows_of_a_bulk_delete_together),
+        cmocka_unit_test(gc__finds_the_one_row_under_many_prefixes),
         cmocka_unit_test(gc__defers_what_a_drive_misses_and_goes_on),
         cmocka_unit_test(gc__collects_what_a_ballot_of_the_future_replaced),
         cmocka_unit_test(gc__a_backlog_is_growing_only_while_it_grows),
