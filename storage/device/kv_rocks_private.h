@@ -60,7 +60,7 @@ struct rocks {
     atomic_bool stopping;
     bool read_only, reopening;
     uint8_t checked_kind; /* See kv_options. */
-    uint32_t users; /* Calls between rocks_enter() and rocks_leave(). */
+    uint32_t users;       /* Calls between rocks_enter() and rocks_leave(). */
     struct waitq unused_q;
     pthread_mutex_t protecting, repairing;
     _Atomic uint32_t repaired; /* Sectors. */
@@ -96,7 +96,8 @@ void rocks_deleted_free(struct rocks *r);
 /* --- Damaged tables (kv_rocks_repair.c). On a worker, except for the first. --- */
 
 bool rocks_is_damage(const char *error);
-bool rocks_is_value_damage(const char *error); /* Of a single value in a blob file, which its owner restores. */
+bool rocks_is_value_damage(
+    const char *error); /* Of a single value in a blob file, which its owner restores. */
 /* Gives about so many bytes of tables the parity files that they lack. */
 void rocks_protect(struct rocks *r, uint64_t bytes);
 /* Repairs what the error, if any, complains of. True: it is freed, and the call is worth repeating. '*io_tries' begins at 0. */

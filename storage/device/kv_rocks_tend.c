@@ -136,7 +136,8 @@ static void set_collection(rocksdb_t *db, double oldest_fraction)
 static void gather_flushes(struct rocks *r, bool emptying)
 {
     uint64_t flushes = property_field(r->db, "rocksdb.num-files-at-level0", "");
-    bool gather = emptying && flushes < (uint64_t)rocksdb_options_get_level0_file_num_compaction_trigger(r->options);
+    bool gather =
+        emptying && flushes < (uint64_t)rocksdb_options_get_level0_file_num_compaction_trigger(r->options);
     const char *key = "disable_auto_compactions", *value = gather ? "true" : "false";
     char *error = NULL;
 

@@ -306,7 +306,8 @@ WAITS static void preload(struct row_store *store, const Rs__RowStepRequest *hea
     struct slice end = slice_of(p.key[p.count - 1].data, p.key[p.count - 1].size + 1);
     if (kv_scan(store->device->kv, p.key[0], end, false, preload_row, &p))
         return;
-    if (commits != store->commits || store->writing) /* They may be outdated. At least their blocks are cached. */
+    if (commits != store->commits ||
+        store->writing) /* They may be outdated. At least their blocks are cached. */
         return;
     for (uint32_t i = 0; i < p.count; i++)
         if (p.value[i].data && row_head_decode(p.key[i], p.value[i], &row) == 0)

@@ -221,7 +221,8 @@ static void checked_kind_task(void *arg)
 {
     static const uint32_t damaged[] = {1, 500, 501, KEYS - 1};
     struct seen forward = {0}, backward = {0}, between = {0}, ranges = {0};
-    struct kv_range halves[] = {{SLICE("d"), SLICE("d00501"), &ranges}, {SLICE("d00501"), SLICE("e"), &ranges}};
+    struct kv_range halves[] = {{SLICE("d"), SLICE("d00501"), &ranges},
+                                {SLICE("d00501"), SLICE("e"), &ranges}};
     struct world *w = arg;
     struct arena arena;
     struct slice value;
