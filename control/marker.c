@@ -24,11 +24,14 @@ WAITS static int renew(struct control *control)
 {
     struct marker_writer *w = control->writer;
     int64_t asked = env_now(control->env);
-    uint64_t lease = 0;
+    uint64_t lease = 0, name = w->next.writer;
     int rc = w->ops->lease(control, &lease);
 
     if (rc)
         return rc;
+    /* Another write was quicker. A gateway admits only so many names. */
+    if (w->next.writer != name && w->next.lease && w->next.slot < MARKER_SLOTS_MAX)
+        return 0;
     w->next = (struct marker){.writer = env_random64(control->env), .lease = lease};
     w->renew_at = asked + MARKER_RENEW_S * NS_PER_S;
     w->idles = 0;

@@ -11,6 +11,7 @@
 
 #include "base/env_kernel.h"
 #include "base/log.h"
+#include "base/task_each.h"
 #include "control/guard.h"
 #include "control/internal.h"
 #include "tests/lib/etcd.h"
@@ -383,6 +384,24 @@ static void gateway__limits_the_writers_of_a_node(struct fixture *f)
     assert_int_equal(stored(f).version, MARKER_WRITERS_MAX);
 }
 
+static void put_one(void *arg, uint32_t at)
+{
+    struct fixture *f = arg;
+
+    (void)at;
+    control_put(f->control, SLICE("k"), SLICE("x"), NULL);
+}
+
+static void writes__that_meet_a_renewal_share_one_name(struct fixture *f)
+{
+    enum { WRITES = MARKER_WRITERS_MAX + 6 };
+    uint64_t before = stored(f).version;
+
+    f->control->writer->renew_at = 0;
+    task_each(f->env->sched, "put", WRITES, WRITES, put_one, f);
+    assert_int_equal(stored(f).version, before + WRITES);
+}
+
 static int start_etcd(void **state)
 {
     (void)state;
@@ -422,6 +441,7 @@ int main(void)
         DIRECT(outcome__is_unknown_only_past_the_bound),
         GATEWAY(gateway__may_have_restarted),
         GATEWAY(gateway__limits_the_writers_of_a_node),
+        GATEWAY(writes__that_meet_a_renewal_share_one_name),
         GATEWAY(gateway__finds_out_for_who_brings_no_marker),
     };
 
