@@ -8,7 +8,8 @@ rocksdb_iterator_t *rocks_iterate(struct rocks *r, rocksdb_readoptions_t *option
                                   struct slice to, bool reverse)
 {
     /* Without a bound, the step past the last key of a range walks over every deleted key behind it. */
-    rocksdb_readoptions_set_iterate_lower_bound(options, from.size ? (const char *)from.data : NULL, from.size);
+    rocksdb_readoptions_set_iterate_lower_bound(options, from.size ? (const char *)from.data : NULL,
+                                                from.size);
     rocksdb_readoptions_set_iterate_upper_bound(options, to.size ? (const char *)to.data : NULL, to.size);
     rocksdb_iterator_t *it = rocksdb_create_iterator(r->db, options);
 
