@@ -203,6 +203,12 @@ void row_damage_rebuild_shard(struct row_batch *batch, struct batch_shard *shard
     shard->dirty = shard->recount = true;
 }
 
+/* Stands for a damaged row in the hash, so that its shard does not pass for empty or for equal to another. */
+static void toggle_damaged(struct shard_record *record, struct slice key)
+{
+    record->hash ^= XXH3_64bits(key.data, key.size);
+}
+
 static bool count_head(void *arg, struct slice key, struct slice value)
 {
     struct shard_record *record = arg;
@@ -212,6 +218,8 @@ static bool count_head(void *arg, struct slice key, struct slice value)
     if (row_head_decode(key, value, &head) == 0) {
         shard_record_count(record, &head, slice_from(key, 1 + SHARD_ID_BYTES), 1);
         record->newest = ballot_max(record->newest, head.accepted);
+    } else {
+        toggle_damaged(record, key);
     }
     return true;
 }
@@ -236,6 +244,8 @@ WAITS int row_damage_recount(struct row_batch *batch, struct batch_shard *shard)
         rc = kv_get(batch->store->device->kv, row->key, &batch->arena, &bytes);
         if (rc == 0 && row_head_decode(row->key, bytes, &stored) == 0)
             shard_record_count(record, &stored, row->name, -1);
+        else if (rc == 0)
+            toggle_damaged(record, row->key);
         shard_record_count(record, &row->head, row->name, 1);
         rc = rc == -ENOENT ? 0 : rc;
     }

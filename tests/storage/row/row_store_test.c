@@ -102,6 +102,40 @@ static void row_store__keeps_the_rules_over_restarts(void **state)
     row_cluster_run(1, 1, rules, NULL);
 }
 
+static uint64_t hash_of_shard(struct row_cluster *c)
+{
+    struct shard_state state;
+
+    assert_int_equal(shard_load(c->device[0]->rows, shard, &state), 0);
+    return state.record.hash;
+}
+
+static void two_damaged(struct row_cluster *c, void *arg)
+{
+    struct kv_batch *batch = kv_batch_new();
+    struct ballot    b = now(c, 0);
+    struct row_key   key;
+
+    (void)arg;
+    assert_int_equal(accept(c, "a", b, "one", 0, false), 0);
+    assert_int_equal(accept(c, "b", b, "two", 0, false), 0);
+    assert_int_equal(kv_batch_put(batch, row_key_make(&key, ROW_KEY_HEAD, shard, SLICE("a")), SLICE("rot")), 0);
+    assert_int_equal(kv_batch_put(batch, row_key_make(&key, ROW_KEY_HEAD, shard, SLICE("b")), SLICE("rot")), 0);
+    assert_int_equal(kv_write(c->device[0]->kv, batch), 0);
+    kv_batch_free(batch);
+    row_cache_clear(&c->device[0]->rows->rows);
+    assert_int_equal(other(c, ROW_OP_FORGET, "b", b, NULL), 0);
+    assert_int_not_equal(hash_of_shard(c), 0);
+    assert_int_equal(other(c, ROW_OP_FORGET, "a", b, NULL), 0);
+    assert_int_equal(hash_of_shard(c), 0);
+}
+
+static void row_store__a_shard_with_a_damaged_row_is_not_empty(void **state)
+{
+    (void)state;
+    row_cluster_run(1, 1, two_damaged, NULL);
+}
+
 static void floors(struct row_cluster *c, void *arg)
 {
     struct ballot b = now(c, 0), t = later(b, 10);
@@ -338,6 +372,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(row_store__keeps_the_rules_over_restarts),
+        cmocka_unit_test(row_store__a_shard_with_a_damaged_row_is_not_empty),
         cmocka_unit_test(row_store__a_floor_keeps_the_dead_away),
         cmocka_unit_test(row_store__a_full_device_reads_and_deletes),
         cmocka_unit_test(row_store__refuses_early_when_the_queue_is_full),
