@@ -150,8 +150,10 @@ static void gather_flushes(struct rocks *r, bool emptying)
 
 static void step(struct rocks *r, bool urgent, uint64_t free_bytes, int64_t shrunk)
 {
-    if (urgent)
+    if (urgent) {
+        gather_flushes(r, false);
         apply_deletions(r);
+    }
     struct usage usage = {
         .table_bytes = property(r->db, "rocksdb.live-sst-files-size"),
         .blob_bytes = property(r->db, "rocksdb.live-blob-file-size"),
@@ -216,6 +218,11 @@ static void reclaim_work(void *arg)
     rocks_protect(job->rocks, PROTECT_STEP_BYTES);
 }
 
+static void end_gathering(void *rocks)
+{
+    gather_flushes(rocks, false);
+}
+
 void kv_rocks_note_shrunk(struct kv *kv, int64_t bytes)
 {
     if (kv->backend == &kv_rocks)
@@ -232,6 +239,8 @@ WAITS int rocks_reclaim(struct kv *kv, bool urgent, uint64_t free_bytes)
         rocks_deleted_trim(r);
         if (r->value_damaged) {
             r->value_damaged = false;
+            if (r->gathering) /* The next call may be long in coming. */
+                rocks_work(r, end_gathering, r);
             return -E_CORRUPT;
         }
     }

@@ -25,9 +25,10 @@ struct search {
     rocksdb_readoptions_t *options;
     struct slice from, to;
     bool reverse;
-    bool failed; /* For another reason than the damaged value. */
+    bool failed; /* A probe met something else than the damaged value. */
 };
 
+/* The key comes first in any range that has it, so a readable value means that it is damaged only now and then. */
 static bool has_it(struct search *s, struct slice from, struct slice to)
 {
     char *error = NULL;
@@ -35,10 +36,11 @@ static bool has_it(struct search *s, struct slice from, struct slice to)
     if (to.size && slice_compare(from, to) >= 0)
         return false;
     rocksdb_iterator_t *it = rocks_iterate(s->rocks, s->options, from, to, s->reverse);
+    bool readable = rocksdb_iter_valid(it);
     rocksdb_iter_get_error(it, &error);
     rocksdb_iter_destroy(it);
     bool damaged = rocks_is_value_damage(error);
-    s->failed = s->failed || (error && !damaged);
+    s->failed = s->failed || readable || (error && !damaged);
     rocksdb_free(error);
     return damaged;
 }
