@@ -283,6 +283,18 @@ static void list_disk(void *ctx, const struct disk_log_about *about)
     json_array_append_new(disks, o);
 }
 
+WAITS static bool has_directory(const struct inspection *in, const char *name)
+{
+    struct env_entry *entries = NULL;
+    uint32_t          count = 0;
+    char              path[ENV_PATH_MAX + 16];
+
+    snprintf(path, sizeof path, "%s/%.8s", in->path, name);
+    int rc = env_list(in->env, path, &entries, &count);
+    free(entries);
+    return rc != -ENOENT;
+}
+
 WAITS static int inspect_disks(struct inspection *in)
 {
     struct error err = { 0 };
@@ -290,6 +302,8 @@ WAITS static int inspect_disks(struct inspection *in)
     int          rc;
 
     json_object_set_new(in->out, "disks", json_array());
+    if (has_directory(in, "index") && !has_directory(in, "disks"))   /* A drive gets it with its first virtual disk. */
+        return 0;
     snprintf(path, sizeof path, "%s/disks", in->path);
     rc = disk_log_inspect(in->env, path, list_disk, in, &err);
     if (rc == 0)

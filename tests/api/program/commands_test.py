@@ -78,10 +78,15 @@ def test_inspect_takes_both_names(cloud):
         check(command('inspect', new, cloud.dir, status=1) == command('inspect', old, cloud.dir, status=1), new)
 
 
+def test_inspect_a_drive_without_disks(cloud):
+    check(json.loads(command('inspect', 'disks', cloud.data + '/drive1', '--json')) == {'disks': []})
+    check("can't be opened" in command('inspect', 'disks', cloud.dir, status=1), 'that is no drive')
+
+
 report = Report()
 with Cloud('--no-compute') as dev:
     for test in (test_rates, test_step, test_durations, test_words, test_usage_error_of_health_is_no_verdict,
-                 test_inspect_takes_both_names):
+                 test_inspect_takes_both_names, test_inspect_a_drive_without_disks):
         with report.test('commands: ' + test.__name__.removeprefix('test_').replace('_', ' ')):
             test(dev)
 report.exit()
