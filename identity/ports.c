@@ -6,7 +6,7 @@
 const struct service_port service_ports[RANKS] = {
     [RANK_IDENTITY] = {5000, true, "identity", "Keystone", "identity", "/v3"},
     [RANK_OBJECT] = {8080, true, "object", "Swift and S3", "object-store",
-                     "/v1   (legacy auth at /auth/v1.0)"},
+                     "/v1   (legacy auth at /auth/v1.0; S3 on the same port)"},
     [RANK_IMAGE] = {9292, true, "image", "Glance", "image", "/v2"},
     [RANK_VOLUME] = {8776, true, "volume", "Cinder", "volume", "/v3"},
     [RANK_NETWORK] = {9696, true, "network", "Neutron", "network", "/v2.0"},

@@ -347,6 +347,8 @@ static json_t *node_json(uint32_t node, const struct rpc_reply *reply)
 {
     const Rs__HealingStatusReply *r = reply->code == 0 && reply->message ? (const Rs__HealingStatusReply *)reply->message->head : NULL;
 
+    if (reply->code == -E_UNAVAILABLE && !reply->text[0])
+        return json_pack("{s:I, s:s}", "node", (json_int_t)node, "error", "does not answer");
     if (!r)
         return json_pack("{s:I, s:s}", "node", (json_int_t)node, "error", reply->text[0] ? reply->text : error_text(reply->code));
     return json_pack("{s:I, s:b, s:b, s:b, s:i, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b, s:I, s:I, s:o}", "node", (json_int_t)node, "repair_paused", r->repair_paused, "scrub_paused", r->scrub_paused,
