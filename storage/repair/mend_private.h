@@ -222,6 +222,8 @@ static inline uint32_t mend_soon_ms(const struct mend *mend)
 WAITS void mend_walk_some(struct mend *mend, struct mend_device *d);   /* One second's worth of whichever is due. */
 WAITS void mend_scan_begin(struct mend *mend, struct mend_device *d, bool all);
 WAITS int  mend_walk_batch(struct mend *mend, struct mend_device *d);
+/* The batch at hand takes long, and drives have come or gone since the walk began. */
+bool       mend_walk_outdated(struct mend *mend, const struct mend_device *d);
 WAITS void mend_walk_end(struct mend *mend, struct mend_device *d);
 void       mend_catch_up_within(struct mend *mend, struct mend_device *d, int64_t ms);
 
@@ -245,6 +247,8 @@ void mend_count(const struct mend *mend, struct mend_status *status);
 /* --- Surveys. --- */
 
 void       mend_survey_begin(struct mend_device *d);
+/* Takes garbage out of the looks that would raise an alarm. Returns how many are left. */
+WAITS uint32_t mend_survey_sift(struct mend *mend, struct mend_device *d, struct mend_look *looks, uint32_t count);
 WAITS int  mend_survey_batch(struct mend *mend, struct mend_device *d, const struct mend_look *looks, uint32_t count);
 void       mend_survey_lost(struct mend_device *d, const struct mend_look *look);
 void       mend_survey_doubt(struct mend_device *d, enum survey_doubt doubt);   /* A blob could not be judged. */

@@ -171,29 +171,44 @@ WAITS static int confirm(struct mend *mend, struct mend_device *d, const struct 
 struct sifting {
     struct mend *mend;
     struct mend_device *d;
-    const struct mend_look *suspects;
+    const struct mend_look *looks;
     bool garbage[MEND_BATCH];
 };
 
 WAITS static void sift(void *arg, uint32_t at)
 {
     struct sifting *s = arg;
-    const struct mend_look *suspect = &s->suspects[at];
+    const struct mend_look *look = &s->looks[at];
+    struct survey_policy found;
 
     /* While a drive is away, no blob can be proved to be garbage. */
-    s->garbage[at] = suspect->answered == mend_all(suspect) && mend_forget(s->mend, s->d, suspect->blob);
-    s->d->walk.repaired = s->d->walk.repaired || s->garbage[at];
+    if (look->answered != mend_all(look) || mend_walk_outdated(s->mend, s->d))
+        return;
+    if (!is_readable(look) || seems_worse(s->mend, s->d, look, &found))
+        s->garbage[at] = mend_forget(s->mend, s->d, look->blob);
+}
+
+WAITS uint32_t mend_survey_sift(struct mend *mend, struct mend_device *d, struct mend_look *looks,
+                                uint32_t count)
+{
+    struct sifting sifting = {.mend = mend, .d = d, .looks = looks};
+    uint32_t kept = 0;
+
+    assert(count <= MEND_BATCH);
+    task_each(mend->env->sched, "mend-sift", count, SIFT_WIDTH, sift, &sifting);
+    for (uint32_t i = 0; i < count; i++)
+        if (!sifting.garbage[i])
+            looks[kept++] = looks[i];
+    return kept;
 }
 
 WAITS int mend_survey_batch(struct mend *mend, struct mend_device *d, const struct mend_look *looks,
                             uint32_t count)
 {
     struct mend_look *suspects = malloc((count + 1) * sizeof *suspects);
-    struct sifting sifting = {.mend = mend, .d = d, .suspects = suspects};
     struct survey_policy found;
     uint32_t n = 0;
 
-    assert(count <= MEND_BATCH);
     if (!suspects)
         return -ENOMEM;
     for (uint32_t i = 0; i < count && !mutant(MUTANT_SURVEY_TRUSTS_RING); i++) {
@@ -203,10 +218,8 @@ WAITS int mend_survey_batch(struct mend *mend, struct mend_device *d, const stru
         widen(mend, &suspects[n++]);
     }
     int rc = n ? mend_ask(mend, d, suspects, n) : 0;
-    if (rc == 0)
-        task_each(mend->env->sched, "mend-sift", n, SIFT_WIDTH, sift, &sifting);
     for (uint32_t i = 0; i < n && rc == 0; i++)
-        rc = sifting.garbage[i] ? 0 : confirm(mend, d, &suspects[i]);
+        rc = mend_walk_outdated(mend, d) ? -EAGAIN : confirm(mend, d, &suspects[i]);
     free(suspects);
     return rc;
 }

@@ -18,10 +18,11 @@ COUNTER(mend_catch_ups, "Completed checks of a drive's recent blobs and repair b
 COUNTER(mend_blobs_checked, "Blobs looked at by scans and catch-ups.");
 
 enum {
-    SETTLE_MS = 1000,    /* For a write or a deletion that was seen half done. */
-    RECENT_CHECKERS = 2, /* Drives that check each new blob: the first may lack it. */
-    CATCH_UP_REST = 4,   /* After a catch-up a drive rests at least so many times as long as it took, ... */
-    SCAN_REST = 20       /* ... and after a scan. */
+    SETTLE_MS = 1000,     /* For a write or a deletion that was seen half done. */
+    LONG_BATCH_MS = 1000, /* From then on, a batch looks whether it is still worth finishing. */
+    RECENT_CHECKERS = 2,  /* Drives that check each new blob: the first may lack it. */
+    CATCH_UP_REST = 4,    /* After a catch-up a drive rests at least so many times as long as it took, ... */
+    SCAN_REST = 20        /* ... and after a scan. */
 };
 #define MIX UINT64_C(0x9E3779B97F4A7C15)
 
@@ -68,6 +69,16 @@ static void cluster_state(struct mend *mend, uint64_t *ret_rings, uint64_t *ret_
     }
     *ret_rings = rings;
     *ret_drives = drives;
+}
+
+bool mend_walk_outdated(struct mend *mend, const struct mend_device *d)
+{
+    uint64_t rings, drives;
+
+    if (mend->o.manual || env_now(mend->env) - d->walk.asked_at < LONG_BATCH_MS * NS_PER_MS)
+        return false;
+    cluster_state(mend, &rings, &drives);
+    return drives != d->drives;
 }
 
 static uint32_t drives_down(const struct mend *mend)
@@ -309,9 +320,14 @@ WAITS int mend_walk_batch(struct mend *mend, struct mend_device *d)
     d->walk.asked_at = env_now(mend->env);
     if (rc == 0)
         rc = update_backlog(d, b);
-    for (uint32_t i = 0; rc == 0 && d->walk.phase != MEND_RECENT && i < b->looks; i++)
-        if (!is_complete(&b->look[i]))
+    if (rc == 0 && d->walk.phase != MEND_RECENT)
+        b->looks = mend_survey_sift(mend, d, b->look, b->looks);
+    for (uint32_t i = 0; rc == 0 && d->walk.phase != MEND_RECENT && i < b->looks; i++) {
+        if (mend_walk_outdated(mend, d))
+            rc = -EAGAIN;
+        else if (!is_complete(&b->look[i]))
             judge(mend, d, &b->look[i]);
+    }
     if (rc == 0 && d->walk.phase != MEND_RECENT)
         rc = mend_survey_batch(mend, d, b->look, b->looks);
     if (rc == 0)
@@ -591,6 +607,6 @@ WAITS void mend_walk_some(struct mend *mend, struct mend_device *d)
             break; /* It goes on at the next tick. */
     if (walk->walked && d->queued == 0)
         mend_walk_end(mend, d);
-    else
+    else if (!mend_walk_outdated(mend, d))
         show_progress(mend, d);
 }

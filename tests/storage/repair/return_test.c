@@ -241,6 +241,39 @@ static void garbage_task(void *arg)
     teardown(w);
 }
 
+static int answer_slowly(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner,
+                         bool *ret_named)
+{
+    (void)blob;
+    (void)owner;
+    ++*(uint32_t *)ctx;
+    *ret_named = true;
+    return task_sleep(NS_PER_S);
+}
+
+static void slow_batch_task(void *arg)
+{
+    enum { MANY = 300 };
+    struct world *w = arg;
+    uint32_t asked = 0;
+    struct survey survey;
+
+    setup(w);
+    outage_write(w, MANY);
+    set_two(w, true);
+    w->down[2] = true;
+    w->device[2]->state = DEVICE_FAILED;
+    struct mend *mend = outage_mend(w, (struct mend_options){.ctx = &asked, .current = answer_slowly});
+    AWAIT(asked > 0);
+    set_two(w, false);
+    w->down[2] = false;
+    w->device[2]->state = DEVICE_IN_SERVICE;
+    AWAIT(is_surveyed(mend, &survey) && !survey.policy[0].unreadable && outage_status(mend).blobs_lost == 0);
+    assert_true(asked < MANY / 10);
+    mend_free(mend);
+    teardown(w);
+}
+
 static void run(void (*fn)(void *))
 {
     struct world w = {.t = test_env_new(), .name = "ec-4-2", .devices = DRIVES};
@@ -279,6 +312,12 @@ static void backlog__loses_garbage_and_keeps_uploads(void **state)
     run(garbage_task);
 }
 
+static void walk__drops_a_slow_batch_when_drives_return(void **state)
+{
+    (void)state;
+    run(slow_batch_task);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -286,6 +325,7 @@ int main(void)
         cmocka_unit_test(survey__leaves_out_what_old_proxies_cannot_confirm),
         cmocka_unit_test(survey__waits_for_the_row_of_an_unreadable_blob),
         cmocka_unit_test(survey__waits_for_a_silent_drive),
+        cmocka_unit_test(walk__drops_a_slow_batch_when_drives_return),
         cmocka_unit_test(backlog__loses_garbage_and_keeps_uploads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
