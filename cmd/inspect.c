@@ -283,16 +283,28 @@ static void list_disk(void *ctx, const struct disk_log_about *about)
     json_array_append_new(disks, o);
 }
 
-WAITS static bool has_directory(const struct inspection *in, const char *name)
+/* A drive gets the directory with its first virtual disk. The index notes that, so a lost one is still an error. */
+WAITS static bool never_had_disks(const struct inspection *in)
 {
+    const uint8_t     note = ROW_KEY_DISKS;
     struct env_entry *entries = NULL;
     uint32_t          count = 0;
+    struct arena      arena;
+    struct slice      value;
+    struct kv        *kv;
     char              path[ENV_PATH_MAX + 16];
 
-    snprintf(path, sizeof path, "%s/%.8s", in->path, name);
+    snprintf(path, sizeof path, "%s/disks", in->path);
     int rc = env_list(in->env, path, &entries, &count);
     free(entries);
-    return rc != -ENOENT;
+    snprintf(path, sizeof path, "%s/index", in->path);
+    if (rc != -ENOENT || kv_open(&kv_rocks, in->env, path, &(struct kv_options) { .read_only = true }, &kv, NULL))
+        return false;
+    arena_init(&arena, ARENA_BLOCK_BYTES);
+    rc = kv_get(kv, slice_of(&note, 1), &arena, &value);
+    arena_done(&arena);
+    kv_close(kv);
+    return rc == -ENOENT;
 }
 
 WAITS static int inspect_disks(struct inspection *in)
@@ -302,7 +314,7 @@ WAITS static int inspect_disks(struct inspection *in)
     int          rc;
 
     json_object_set_new(in->out, "disks", json_array());
-    if (has_directory(in, "index") && !has_directory(in, "disks"))   /* A drive gets it with its first virtual disk. */
+    if (never_had_disks(in))
         return 0;
     snprintf(path, sizeof path, "%s/disks", in->path);
     rc = disk_log_inspect(in->env, path, list_disk, in, &err);

@@ -1,9 +1,14 @@
 #!/usr/bin/env tests/python
 """Goal: like options take like values, a value of release 0.2 keeps its meaning, and status text needs no glossary."""
+import glob
 import json
+import os
+import shutil
 
+from testkit.cinder import Api
 from testkit.cloud import Cloud, Report, check, until
 from testkit.lab import command, on
+from testkit.nbd_client import Disk
 
 MIB = 1 << 20
 HIGHEST = 1 << 50
@@ -83,10 +88,20 @@ def test_inspect_a_drive_without_disks(cloud):
     check("can't be opened" in command('inspect', 'disks', cloud.dir, status=1), 'that is no drive')
 
 
+def test_inspect_a_drive_that_lost_its_disks(cloud):
+    with Disk(cloud.base + 9, Api(cloud).volume()['id']) as disk:
+        disk.write(0, bytes([1]) * 4096)
+    cloud.process.stop()
+    journal = glob.glob(cloud.data + '/drive*/disks')[0]
+    shutil.rmtree(journal)
+    check("can't be opened" in command('inspect', 'disks', os.path.dirname(journal), status=1))
+
+
 report = Report()
 with Cloud('--no-compute') as dev:
     for test in (test_rates, test_step, test_durations, test_words, test_usage_error_of_health_is_no_verdict,
-                 test_inspect_takes_both_names, test_inspect_a_drive_without_disks):
+                 test_inspect_takes_both_names, test_inspect_a_drive_without_disks,
+                 test_inspect_a_drive_that_lost_its_disks):
         with report.test('commands: ' + test.__name__.removeprefix('test_').replace('_', ' ')):
             test(dev)
 report.exit()
