@@ -52,6 +52,7 @@ struct control {
     bool                      closing;
     uint32_t                  users;    /* Calls in flight; close() waits for them. */
     struct task              *closer;
+    struct task              *patient;  /* control_set_patient() */
     bool                    (*allows_large)(void *ctx);   /* control_gate_large() */
     void                     *allows_large_ctx;
     struct control_service   *service;  /* NULL: it is not served to other nodes. */

@@ -3,9 +3,11 @@
 
 #include <stdlib.h>
 
+#include "base/log.h"
 #include "control/internal.h"
 
 enum { PREFIX_TRIES = 16 };   /* Restarts of a paged read that changes kept overtaking. */
+enum { PATIENT_REST_MS = 1000 };
 
 int control_enter(struct control *control)
 {
@@ -27,6 +29,20 @@ void control_drain(struct control *control)
     while (control->users)
         task_park_shielded();
     control->closer = NULL;
+}
+
+void control_set_patient(struct control *control, bool patient)
+{
+    control->patient = patient ? task_self() : NULL;
+}
+
+/* Whether a call that ended with 'rc' is made again. Nothing happened in the store, so that is safe for writes too. */
+WAITS static bool again(struct control *control, int rc)
+{
+    if (rc != -E_UNAVAILABLE || control->patient != task_self() || control->closing)
+        return false;
+    log_info("cloud.waiting", "for=control why=\"no answer from the control store\"");
+    return task_sleep(PATIENT_REST_MS * NS_PER_MS) == 0;
 }
 
 static int check_key(struct slice key)
@@ -91,7 +107,9 @@ int control_get(struct control *control, struct slice key, struct arena *arena, 
         rc = control_enter(control);
     if (rc)
         return rc;
-    rc = control->ops->get(control, key, arena, ret_entry);
+    do
+        rc = control->ops->get(control, key, arena, ret_entry);
+    while (again(control, rc));
     control_leave(control);
     return rc;
 }
@@ -104,8 +122,10 @@ int control_range(struct control *control, struct slice from, struct slice to, u
     int rc = control_enter(control);
     if (rc)
         return rc;
-    rc = control->ops->range(control, from, to, limit ? limit : CONTROL_RANGE_MAX, CONTROL_RANGE_BYTES_MAX, arena,
-                             ret_entries, ret_count, ret_more, ret_revision);
+    do
+        rc = control->ops->range(control, from, to, limit ? limit : CONTROL_RANGE_MAX, CONTROL_RANGE_BYTES_MAX, arena,
+                                 ret_entries, ret_count, ret_more, ret_revision);
+    while (again(control, rc));
     control_leave(control);
     return rc;
 }
@@ -126,6 +146,8 @@ static int prefix_once(struct control *control, struct slice prefix, struct slic
         uint64_t              at;
         /* Only a wire limits the bytes of a page. */
         int rc = control->ops->range(control, from, end, CONTROL_RANGE_MAX, SIZE_MAX, arena, &page, &n, &more, &at);
+        if (again(control, rc))
+            continue;
         if (rc)
             return rc;
         if (all != NULL && at != revision)
@@ -188,11 +210,13 @@ WAITS static int txn(struct control *control, const struct control_compare *comp
     if (rc)
         return rc;
     struct marked_txn marked = { compares, ops, compare_count, op_count, 0, 0, 0 };
-    rc = control->writer && op_count ? marker_commit(control, &marked) : -ENOTSUP;
-    revision = marked.revision;
-    failed = marked.failed;
-    if (rc == -ENOTSUP)
-        rc = control->ops->txn(control, compares, compare_count, ops, op_count, &revision, &failed, &changed);
+    do {
+        rc = control->writer && op_count ? marker_commit(control, &marked) : -ENOTSUP;
+        revision = marked.revision;
+        failed = marked.failed;
+        if (rc == -ENOTSUP)
+            rc = control->ops->txn(control, compares, compare_count, ops, op_count, &revision, &failed, &changed);
+    } while (again(control, rc));
     control_leave(control);
     if (rc == 0 && ret_revision)
         *ret_revision = revision;
@@ -258,7 +282,9 @@ int control_lease_grant(struct control *control, uint32_t ttl_s, uint64_t *ret_l
     int rc = control_enter(control);
     if (rc)
         return rc;
-    rc = control->ops->lease_grant(control, ttl_s, ret_lease);
+    do
+        rc = control->ops->lease_grant(control, ttl_s, ret_lease);
+    while (again(control, rc));
     control_leave(control);
     return rc;
 }

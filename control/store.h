@@ -101,6 +101,10 @@ WAITS int control_lease_grant(struct control *control, uint32_t ttl_s, uint64_t 
 WAITS int control_lease_keep(struct control *control, uint64_t lease);    /* -ENOENT: it expired. */
 WAITS int control_lease_revoke(struct control *control, uint64_t lease);  /* -ENOENT. */
 
+/* For a process that starts: while 'patient', reads, writes and lease grants of the calling task wait for a store that
+ * cannot be reached, instead of failing with -E_UNAVAILABLE. One task at a time. */
+void control_set_patient(struct control *control, bool patient);
+
 /* A hint that some machine has just died: leaves members that do not answer now, rather than after the time-outs of calls and watches. */
 WAITS void control_recheck(struct control *control);
 

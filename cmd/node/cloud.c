@@ -408,6 +408,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         return rc;
     if ((rc = cluster_join_start(cloud, err)) != 0 || (rc = cluster_members_load(cloud, err)) != 0)
         return rc;
+    control_set_patient(cloud->control, true);   /* An election among its members must not end the start. */
     if ((rc = cluster_large_start(cloud)) != 0)
         return error_set(err, rc, "no memory");
     if ((rc = start_clock(cloud)) != 0 || (rc = cloud_rings_load(cloud, err)) != 0)
@@ -538,6 +539,8 @@ WAITS static void main_task(void *arg)
     struct error  err = { 0 };
 
     int rc = start(cloud, &err);
+    if (cloud->control)
+        control_set_patient(cloud->control, false);
     if (rc != 0) {
         if (!cloud->stopping) {
             fprintf(stderr, "ringstack: %s\n", err.text[0] ? err.text : error_text(rc));

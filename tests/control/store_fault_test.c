@@ -5,7 +5,7 @@
 
 #include "base/env_kernel.h"
 #include "base/log.h"
-#include "control/store.h"
+#include "control/internal.h"
 #include "storage/device/kv.h"
 #include "tests/lib/test.h"
 
@@ -230,6 +230,77 @@ static void limits__history_is_counted(struct fixture *f)
     }
 }
 
+/* --- A store that cannot be reached for the next 'away' calls. --- */
+
+static const struct control_ops *real_ops;
+static uint32_t away;
+
+static bool is_away(void)
+{
+    if (away == 0)
+        return false;
+    away--;
+    return true;
+}
+
+WAITS static int far_get(struct control *control, struct slice key, struct arena *arena, struct control_entry *ret)
+{
+    return is_away() ? -E_UNAVAILABLE : real_ops->get(control, key, arena, ret);
+}
+
+WAITS static int far_range(struct control *control, struct slice from, struct slice to, uint32_t limit, size_t bytes,
+                           struct arena *arena, struct control_entry **ret, uint32_t *ret_count, bool *ret_more,
+                           uint64_t *ret_revision)
+{
+    if (is_away())
+        return -E_UNAVAILABLE;
+    return real_ops->range(control, from, to, limit, bytes, arena, ret, ret_count, ret_more, ret_revision);
+}
+
+WAITS static int far_txn(struct control *control, const struct control_compare *compares, uint32_t compare_count,
+                         const struct control_op *ops, uint32_t op_count, uint64_t *ret_revision, uint32_t *ret_failed,
+                         bool *ret_changed)
+{
+    if (is_away())
+        return -E_UNAVAILABLE;
+    return real_ops->txn(control, compares, compare_count, ops, op_count, ret_revision, ret_failed, ret_changed);
+}
+
+WAITS static void put_in_vain(void *arg)
+{
+    away = 1;
+    assert_int_equal(put(arg, "other"), -E_UNAVAILABLE);
+}
+
+static void patient__only_that_task_waits_for_the_store(struct fixture *f)
+{
+    struct control_ops    far = *(real_ops = f->control->ops);
+    struct control_entry  entry, *entries;
+    struct task_group     group;
+    uint32_t              count;
+    uint64_t              revision;
+
+    far.get = far_get;
+    far.range = far_range;
+    far.txn = far_txn;
+    f->control->ops = &far;
+    control_set_patient(f->control, true);
+    away = 2;
+    assert_int_equal(put(f, "key"), 0);
+    away = 1;
+    assert_int_equal(control_get(f->control, SLICE("key"), &f->arena, &entry), 0);
+    assert_int_equal(entry.version, 1);
+    away = 1;
+    assert_int_equal(control_prefix(f->control, SLICE("k"), &f->arena, &entries, &count, &revision), 0);
+    assert_int_equal(count, 1);
+    task_group_init(&group, f->env->sched);
+    assert_int_equal(task_spawn(f->env->sched, &group, "other", put_in_vain, f), 0);
+    assert_int_equal(task_group_wait(&group, TASK_FOREVER), 0);
+    control_set_patient(f->control, false);
+    put_in_vain(f);
+    f->control->ops = real_ops;
+}
+
 #define TEST(test) { #test, run_in_loop, NULL, NULL, &(struct run) { test } }
 
 int main(void)
@@ -241,6 +312,7 @@ int main(void)
         TEST(limits__queue_refuses_past_its_end),
         TEST(limits__watches),
         TEST(limits__history_is_counted),
+        TEST(patient__only_that_task_waits_for_the_store),
     };
     log_set_level(LOG_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
