@@ -23,7 +23,7 @@ struct kv_batch;
 struct kv_options {
     size_t write_buffer_bytes;   /* Memtable; 0: the default (16 MiB). Compactions need about 16 times as much free space. */
     bool   values_apart;         /* Large values are written once, not by every compaction. Then call kv_reclaim() regularly. */
-    uint8_t checked_kind;        /* Values whose keys begin with this byte have their own checksum. A damaged one reads as empty. 0: none. */
+    uint8_t checked_kinds[2];    /* A damaged value reads as empty if its key begins with one of these: its reader can tell. 0: none. */
     bool   read_only;            /* For inspection: nothing is created, locked or written. */
 };
 

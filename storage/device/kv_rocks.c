@@ -252,7 +252,7 @@ WAITS static int rocks_open(struct env *env, const char *path, const struct kv_o
         return error_set(err, -ENOMEM, "no memory for an index");
     snprintf(r->path, sizeof r->path, "%s", path);
     r->read_only = o->read_only;
-    r->checked_kind = o->checked_kind;
+    memcpy(r->checked_kinds, o->checked_kinds, sizeof r->checked_kinds);
     pthread_mutex_init(&r->protecting, NULL);
     pthread_mutex_init(&r->repairing, NULL);
     r->queue = io_queue_ref(io_queue_find(env, path));
@@ -431,7 +431,7 @@ static bool pass_unreadable(struct scan_job *job, rocksdb_readoptions_t *options
 {
     uint8_t bytes[KV_KEY_MAX + 1];
 
-    if (!job->rocks->checked_kind || !rocks_is_value_damage(job->error))
+    if (!job->rocks->checked_kinds[0] || !rocks_is_value_damage(job->error))
         return false;
     progress_narrow(progress, job->reverse, &job->from, &job->to);
     struct slice key = rocks_find_unreadable(job->rocks, options, job->from, job->to, job->reverse, bytes);

@@ -59,7 +59,7 @@ struct rocks {
     bool gathering;          /* Compactions are off until a later kv_reclaim(). */
     atomic_bool stopping;
     bool read_only, reopening;
-    uint8_t checked_kind; /* See kv_options. */
+    uint8_t checked_kinds[2]; /* See kv_options. */
     uint32_t users;       /* Calls between rocks_enter() and rocks_leave(). */
     struct waitq unused_q;
     pthread_mutex_t protecting, repairing;
@@ -110,7 +110,7 @@ int rocks_reopen(struct rocks *r, char *error);
 
 static inline bool rocks_is_checked(const struct rocks *r, struct slice key)
 {
-    return r->checked_kind && key.size && key.data[0] == r->checked_kind;
+    return key.size && key.data[0] && memchr(r->checked_kinds, key.data[0], sizeof r->checked_kinds);
 }
 /* On a worker: at the first key of [from, to), or the last. 'options' gets the bounds, which must outlive it. */
 rocksdb_iterator_t *rocks_iterate(struct rocks *r, rocksdb_readoptions_t *options, struct slice from,

@@ -364,7 +364,7 @@ WAITS static int open_parts(struct device *device, const struct device_options *
     struct journal_options disks = { .path = path, .segment_bytes = o->disk_segment_bytes,
                                      .segments = o->disk_segments };
     struct kv_options      index = { .write_buffer_bytes = index_buffer_bytes(device, o->drives), .values_apart = true,
-                                     .checked_kind = ROW_KEY_HEAD };
+                                     .checked_kinds = { ROW_KEY_HEAD, ROW_KEY_GARBAGE } };
     int                    rc;
 
     private(device)->warm_bytes = index_warm_bytes(o->drives);

@@ -28,7 +28,7 @@ struct world {
 static void reopen(struct world *w, bool apart)
 {
     struct kv_options options = {
-        .write_buffer_bytes = BUFFER_BYTES, .values_apart = apart, .checked_kind = w->checked_kind};
+        .write_buffer_bytes = BUFFER_BYTES, .values_apart = apart, .checked_kinds = {'x', w->checked_kind}};
 
     kv_close(w->kv);
     snprintf(w->path, sizeof w->path, "%s/index", w->t->dir);
