@@ -1,15 +1,15 @@
 #!/usr/bin/env tests/python
 """Keystone v3 with the stock `openstack` client: groups, nested projects, inherited and implied roles, the system, application
-credentials, trusts, the catalog; a policy file; and how long the calls take that Tempest's dynamic credentials are made of."""
-import http.client
+credentials, trusts, the catalog; a policy file; and the cost of the calls that Tempest's dynamic credentials are made of."""
+import contextlib
 import json
 import os
+import statistics
 import subprocess
-import time
 
 from testkit import stock
-from testkit.cloud import PROGRAM, Cloud, Process, Report, check, free_base
-from testkit.keystone import password_auth
+from testkit.cloud import PROGRAM, Cloud, Process, Report, check, counter, free_base
+from testkit.keystone import dynamic_credentials
 
 report = Report()
 
@@ -138,38 +138,22 @@ def test_limits(admin, demo):
         create()
 
 
-def test_times(cloud, env):
-    """The calls of dynamic credentials, in their order, over one connection. Logins hash a password, and are slow for that."""
-    connection = http.client.HTTPConnection('127.0.0.1', cloud.base, timeout=60)
-    took = {}
+def test_commits(cloud):
+    """A commit is a sync, and most of a call's time. tests/bench/keystone_bench.py measures the time itself."""
+    commits = {}
 
-    def call(name, method, path, body, token, want):
-        headers = {'Content-Type': 'application/json'}
-        if token:
-            headers['X-Auth-Token'] = token
-        start = time.perf_counter()
-        connection.request(method, path, json.dumps(body) if body else None, headers)
-        answer = connection.getresponse()
-        data = answer.read()
-        took.setdefault(name, []).append((time.perf_counter() - start) * 1000)
-        check(answer.status == want, '%s: %d %s' % (path, answer.status, data[:200]))
-        return answer.getheader('X-Subject-Token'), json.loads(data) if data else None
+    @contextlib.contextmanager
+    def count(name):
+        before = counter(cloud, 'control_commits')
+        yield
+        commits.setdefault(name, []).append(counter(cloud, 'control_commits') - before)
 
-    with report.test('calls of dynamic credentials take less than 10 ms'):
-        auth = password_auth('admin', env['OS_PASSWORD'], 'admin')
-        token = call('login', 'POST', '/v3/auth/tokens', auth, None, 201)[0]
-        for i in range(20):
-            call('domains', 'GET', '/v3/domains?name=Default', None, token, 200)
-            project = call('project', 'POST', '/v3/projects', {'project': {'name': 'p%d' % i}}, token, 201)[1]['project']['id']
-            user = call('user without password', 'POST', '/v3/users', {'user': {'name': 'u%d' % i}}, token, 201)[1]['user']['id']
-            roles = call('roles', 'GET', '/v3/roles', None, token, 200)[1]['roles']
-            member = [r['id'] for r in roles if r['name'] == 'member'][0]
-            call('grant', 'PUT', '/v3/projects/%s/users/%s/roles/%s' % (project, user, member), None, token, 204)
-            call('delete user', 'DELETE', '/v3/users/' + user, None, token, 204)
-            call('delete project', 'DELETE', '/v3/projects/' + project, None, token, 204)
-        median = {name: sorted(times)[len(times) // 2] for name, times in took.items()}
-        print('# median ms: ' + ', '.join('%s %.1f' % e for e in median.items()))
-        check(all(ms < 10 for name, ms in median.items() if name != 'login'), median)
+    with report.test('calls of dynamic credentials make no needless commit'):
+        dynamic_credentials(cloud, 9, count)
+        # The median leaves out the commits of background tasks.
+        median = {name: statistics.median(counts) for name, counts in commits.items()}
+        check(median == {'domains': 0, 'project': 1, 'user': 1, 'roles': 0, 'grant': 1, 'delete user': 2,
+                         'delete project': 1}, commits)
 
 
 def test_policy(cloud):
@@ -204,7 +188,7 @@ def main():
     with Cloud() as cloud:
         openrc = os.path.join(cloud.data, 'openrc')
         admin, demo = OpenStack(openrc), OpenStack(os.path.join(cloud.data, 'openrc-demo'))
-        test_times(cloud, admin.env)
+        test_commits(cloud)
         test_assignments(admin)
         test_delegation(cloud, admin, demo, openrc)
         test_oauth(admin, openrc)

@@ -1,4 +1,6 @@
 """Logs in to Keystone. The clients of the other services are Sessions."""
+import contextlib
+import http.client
 import json
 import os
 import urllib.request
@@ -30,6 +32,30 @@ def password_auth(user, password, scope=None):
         scope = {'project': {'name': scope, 'domain': DOMAIN}}
     identity = {'methods': ['password'], 'password': {'user': {**user, 'password': password}}}
     return {'auth': {'identity': identity, **({'scope': scope} if scope else {})}}
+
+
+def dynamic_credentials(cloud, rounds, measure):
+    """The calls with which Tempest makes and removes a tenant, over one connection, each within measure(name)."""
+    token = keystone(cloud, 'POST', '/auth/tokens', password_auth('admin', PASSWORD, 'admin'))[1]
+    headers = {'Content-Type': 'application/json', 'X-Auth-Token': token}
+
+    def call(name, method, path, want, body=None):
+        with measure(name):
+            connection.request(method, '/v3' + path, body and json.dumps(body), headers)
+            answer = connection.getresponse()
+            data = answer.read()
+        check(answer.status == want, '%s: %d %s' % (path, answer.status, data[:200]))
+        return json.loads(data or 'null')
+
+    with contextlib.closing(http.client.HTTPConnection('127.0.0.1', cloud.base, timeout=60)) as connection:
+        for i in range(rounds):
+            call('domains', 'GET', '/domains?name=Default', 200)
+            project = call('project', 'POST', '/projects', 201, {'project': {'name': 'p%d' % i}})['project']['id']
+            user = call('user', 'POST', '/users', 201, {'user': {'name': 'u%d' % i}})['user']['id']
+            member = next(r['id'] for r in call('roles', 'GET', '/roles', 200)['roles'] if r['name'] == 'member')
+            call('grant', 'PUT', '/projects/%s/users/%s/roles/%s' % (project, user, member), 204)
+            call('delete user', 'DELETE', '/users/' + user, 204)
+            call('delete project', 'DELETE', '/projects/' + project, 204)
 
 
 def demo_password(cloud):
