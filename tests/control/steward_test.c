@@ -147,7 +147,7 @@ static void follows(struct fixture *f)
 
             say_whole(f, ring, 5);
             task_sleep(20 * NS_PER_MS);
-            still = ring_now(f);
+            still = slots_of(ring, 5, true) ? ring_now(f) : next_ring(f, epoch);
             assert_int_equal(ring_epoch(still), slots_of(ring, 5, true) ? epoch : epoch + 1);
             ring_unref(still);
             say_whole(f, ring, 0);

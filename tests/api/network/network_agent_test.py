@@ -16,12 +16,12 @@ report = Report()
 def sees(listener, sender, frame, seconds=1.5, inner=None):
     """Does the frame that one guest sends come to the other? 'inner': what to look for, when it is not all behind the addresses."""
     code = ('import select,socket,sys\ns=socket.socket(17,3,socket.htons(3));s.bind(("eth0",0));print("on",flush=True)\n'
-            'import time\nend=time.time()+%f\nwhile time.time()<end:\n r=select.select([s],[],[],0.1)[0]\n'
+            'import time\nsys.stdin.read()\nend=time.time()+%f\nwhile time.time()<end:\n r=select.select([s],[],[],0.1)[0]\n'
             ' if r and bytes.fromhex("%s") in s.recv(2000): print("yes"); break\n' % (seconds, (inner or frame[12:]).hex()))
-    watch = subprocess.Popen(['ip', 'netns', 'exec', listener.name, 'python3', '-c', code], stdout=subprocess.PIPE, text=True)
+    watch = subprocess.Popen(['ip', 'netns', 'exec', listener.name, 'python3', '-c', code], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     watch.stdout.readline()
     sender('python3', '-c', 'import socket\ns=socket.socket(17,3);s.bind(("eth0",0));s.send(bytes.fromhex("%s"))' % frame.hex())
-    return 'yes' in watch.communicate()[0]
+    return 'yes' in watch.communicate()[0]   # Its time begins now, with the end of its input.
 
 
 def raw(mac):

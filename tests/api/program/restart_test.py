@@ -153,7 +153,7 @@ def with_proxy(nodes, base):
             f.write(common + '[self]' + own)
     config = os.path.join(nodes.dir, 'node5.conf')
     with open(config, 'w') as f:
-        f.write(common + '[self]\nnode = 5\nroles = proxy\ndata = %s/node5\nport-base = %d\ndrain-time = 30\ndrain-notice = 1\n' % (nodes.dir, base))
+        f.write(common + '[self]\nnode = 5\nroles = proxy\ndata = %s/node5\nport-base = %d\ndrain-time = 30\ndrain-notice = 5\n' % (nodes.dir, base))
     return config
 
 

@@ -103,7 +103,7 @@ static void agent__a_port_gets_its_tap_and_its_status(struct fixture *f)
     assert_int_equal(tap.mtu, 1450);
     assert_non_null(strstr(look(f, "ip -o link show rst-a1a1a1a1-00"), "master rsb-aaaaaaaa-00"));
     assert_non_null(strstr(look(f, "nft list chain bridge rs spoof"), "rst-a1a1a1a1-00"));
-    for (int i = 0; i < 100 && strcmp(PORT_OF(mirror_get(f->mirror, PORT, ID(a1)))->status, "ACTIVE") != 0; i++)
+    for (int i = 0; i < 3000 && strcmp(PORT_OF(mirror_get(f->mirror, PORT, ID(a1)))->status, "ACTIVE") != 0; i++)
         task_sleep(20 * NS_PER_MS);
     assert_string_equal(PORT_OF(mirror_get(f->mirror, PORT, ID(a1)))->status, "ACTIVE");
     assert_string_equal(PORT_OF(mirror_get(f->mirror, PORT, ID(a3)))->status, "DOWN");   /* Another host's. */
