@@ -90,7 +90,8 @@ WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *
     int rc = control_get(cloud->control, slice_str(key), arena, &entry);
     bool known = rc == 0;
     if (rc && rc != -ENOENT)
-        return rc;
+        return error_set(err, rc, "its identity could not be read from the control store: %s",
+                         error_text(rc));
     rc = known ? device_identify(cloud->env, d->path, &cluster, &id) : 0;
     if (rc && rc != -ENOENT)
         return error_set(err, rc, "its device.id can't be read: %s", error_text(rc));
@@ -117,10 +118,12 @@ WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *
     return 0;
 }
 
-/* Full, read-only, or locked by a predecessor that hangs on it: the contents are not in doubt. */
+/* Full, read-only, locked by a predecessor that hangs on it, or the control store was away: the contents are
+ * not in doubt. */
 static bool worth_retrying(int rc)
 {
-    return rc == -ENOSPC || rc == -EDQUOT || rc == -EROFS || rc == -EBUSY;
+    return rc == -ENOSPC || rc == -EDQUOT || rc == -EROFS || rc == -EBUSY || rc == -E_UNAVAILABLE ||
+           rc == -E_UNSURE || rc == -E_OVERLOAD || rc == -ETIMEDOUT;
 }
 
 WAITS static void open_task(void *arg)
