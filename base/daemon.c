@@ -140,7 +140,8 @@ int daemon_start(const struct daemon *daemon, pid_t *ret_pid, struct error *err)
         return error_set(err, -ENAMETOOLONG, "the directory's name is too long");
     if (daemon->ready)
         unlink(ready);
-    int fd = open(log, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
+    daemon_keep_log(log);
+    int fd = open(log, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd < 0)
         return error_set(err, -errno, "cannot write %s: %s", log, error_text(errno));
     pid_t pid = fork();

@@ -14,7 +14,7 @@
 
 struct daemon {
     const char *const *argv;           /* Ended by NULL; the first is the program's path. */
-    const char        *directory;      /* What it may write; both outputs go to the file "log" there, which is begun anew. */
+    const char        *directory;      /* What it may write; both outputs go to the file "log" there, which is begun anew: see daemon_keep_log(). */
     const char        *ready;          /* A file there that it makes when it serves (its pid-file); NULL: it serves at once. */
     const char        *device;         /* One that it may read and write besides; NULL: none. */
     uint64_t           capabilities;   /* Bits by number; what it may keep of root's powers. */
@@ -33,6 +33,9 @@ uint32_t daemon_find(const char *program, const char *argument, pid_t *ret_pids,
 void     daemon_kill_all(const char *program, const char *argument);   /* Stops those. */
 /* Why a daemon of this directory failed: the first line of its log that has 'mark', else the last one. */
 void     daemon_complaint(const char *directory, const char *mark, char out[DAEMON_LINE_MAX]);
+/* Before a log is begun anew: appends its end to PATH.1, which becomes PATH.2 when it is full. So the first crash of many stays readable. */
+enum { DAEMON_RUN_KEPT_BYTES = 256 * 1024, DAEMON_OLD_LOG_BYTES = 1024 * 1024 };
+void     daemon_keep_log(const char *path);
 /* Replaces a file in a daemon's directory in one step, for its owner alone; makes the directory if need be. */
 int      daemon_write(const char *directory, const char *name, struct slice content);
 /* Removes such a directory with its files. */

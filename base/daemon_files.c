@@ -73,6 +73,45 @@ void daemon_complaint(const char *directory, const char *mark, char out[DAEMON_L
             *c = '?';
 }
 
+/* The daemon may write in its directory, so links and pipes there are not trusted. */
+enum { LOG_OPEN_FLAGS = O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC };
+
+static int open_old_log(const char *path, off_t adding)
+{
+    char old[PATH_MAX], older[PATH_MAX];
+    struct stat st;
+
+    if ((size_t)snprintf(old, sizeof old, "%s.1", path) >= sizeof old ||
+        (size_t)snprintf(older, sizeof older, "%s.2", path) >= sizeof older)
+        return -1;
+    if (lstat(old, &st) == 0 && st.st_size + adding > DAEMON_OLD_LOG_BYTES && rename(old, older) != 0)
+        return -1;
+    return open(old, O_WRONLY | O_CREAT | O_APPEND | LOG_OPEN_FLAGS, 0600);
+}
+
+/* A copy, since a daemon that is being replaced still writes to the log. Failing must not keep one down. */
+void daemon_keep_log(const char *path)
+{
+    char block[HEAD_BYTES];
+    struct stat st;
+    int log = open(path, O_RDONLY | LOG_OPEN_FLAGS);
+
+    if (log < 0)
+        return;
+    off_t end = fstat(log, &st) == 0 ? st.st_size : 0;
+    off_t at = end > DAEMON_RUN_KEPT_BYTES ? end - DAEMON_RUN_KEPT_BYTES : 0;
+    int old = end > 0 ? open_old_log(path, end - at) : -1;
+    while (old >= 0 && at < end) {
+        ssize_t size = pread(log, block, end - at < HEAD_BYTES ? (size_t)(end - at) : HEAD_BYTES, at);
+        if (size <= 0 || write(old, block, (size_t)size) != size)
+            break;
+        at += size;
+    }
+    if (old >= 0)
+        close(old);
+    close(log);
+}
+
 int daemon_write(const char *directory, const char *name, struct slice content)
 {
     char path[PATH_MAX], draft[PATH_MAX];

@@ -15,7 +15,7 @@
 #include "base/daemon.h"
 
 enum { FILE_PATH_MAX = ENV_PATH_MAX + WANT_NAME_MAX + 32 };
-static const char *const file_names[] = { "conf", "hosts", "options", "names", "leases", "pid", "log" };
+static const char *const file_names[] = { "conf", "hosts", "options", "names", "leases", "pid", "log", "log.1", "log.2" };
 
 static const char *path_of(const struct maker *maker, const char *space, const char *file, char out[FILE_PATH_MAX])
 {
