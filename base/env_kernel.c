@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <malloc.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -217,8 +218,13 @@ static int uring_setup(struct kernel *k, const struct kernel_options *options)
     int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (fd < 0)
         return -errno;
-    if (uring_init(&k->uring, fd, threads) != 0) {
-        close(fd);   /* Files use the workers then. */
+    int rc = uring_init(&k->uring, fd, threads);
+    if (rc != 0) {
+        static atomic_flag said = ATOMIC_FLAG_INIT;
+
+        close(fd);
+        if (options->node_id && !atomic_flag_test_and_set(&said))   /* Clients do little with files. */
+            log_warn("kernel.no_io_uring", "error=%s why=\"files use worker threads, which is slower\"", error_name(rc));
         return 0;
     }
     credit_init(&k->uring_room, URING_IN_FLIGHT_MAX, TASKS_MAX);
