@@ -1,4 +1,4 @@
-/* cluster/file_system.h - tells which drives share a file system, and so its space. */
+/* cluster/file_system.h - tells which drives share a file system, and whether a drive's is mounted. */
 #ifndef CLUSTER_FILE_SYSTEM_H
 #define CLUSTER_FILE_SYSTEM_H
 
@@ -6,5 +6,16 @@
 
 /* The same for all paths on one file system of one running kernel, whichever process asks. 0: unknown. */
 WAITS uint64_t file_system_id(struct env *env, const char *path);
+
+/* Begins the reason of a drive that may only need mounting. Health looks for it, also in other nodes'. */
+#define DRIVE_NOT_MOUNTED "it is not mounted"
+
+enum mount_state {
+    MOUNT_UNKNOWN, /* A plain directory, or nothing. */
+    MOUNT_PRESENT, /* A file system is mounted at the path. */
+    MOUNT_AWAITED  /* /etc/fstab lists one at or above the path that is not mounted. */
+};
+enum mount_state file_system_mount_blocking(const char *path);
+WAITS int file_system_mount(struct env *env, const char *path, enum mount_state *ret_state);
 
 #endif

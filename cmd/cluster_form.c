@@ -24,6 +24,7 @@
 #include "base/text.h"
 #include "cmd/client.h"
 #include "cmd/cluster_compute.h"
+#include "cluster/file_system.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/admin/cluster_join.h"
 #include "cluster/members/cluster_seed.h"
@@ -130,6 +131,8 @@ int member_check_drive(const char *path, struct error *err)
         fclose(file);
         return error_set(err, -EEXIST, "%.120s is a drive of cluster %016llx already; if nothing on it is needed, empty it", path, cluster);
     }
+    if (file_system_mount_blocking(path) == MOUNT_AWAITED)
+        return error_set(err, -ENOENT, "%.150s is not mounted, although /etc/fstab lists it; mount the drive first", path);
     if (mkdir(path, 0700) != 0 && errno != EEXIST)
         return error_set(err, -errno, "%.150s: %s", path, strerror(errno));
     if ((directory = opendir(path)) == NULL)

@@ -13,6 +13,7 @@
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/admin/health_gc.h"
 #include "cluster/cluster_survey.h"
+#include "cluster/file_system.h"
 #include "cluster/ring_report.h"
 #include "control/cluster_time.h"
 #include "identity/policy.h"
@@ -270,8 +271,10 @@ static void check_drives_of(const struct judging *j, uint32_t node)
             continue;
         }
         const char *why = cloud_device_failure(j->cloud, i);
+        bool unmounted = slice_starts(slice_str(why), SLICE(DRIVE_NOT_MOUNTED));
         snprintf(fix, sizeof fix,
-                 "mount an empty drive at its path, then run 'ringstack repair replace %u' on node %u", d->id,
+                 "%smount an empty drive at its path, then run 'ringstack repair replace %u' on node %u",
+                 unmounted ? "mount it, and it returns by itself; only if it is lost for good, " : "", d->id,
                  node);
         found(j, CHECK_DRIVE_DOWN, HEALTH_WARN, *why ? fix : "wait for its node to open it",
               "drive %u (%s on node %u) is out of service%s%s", d->id, d->path, node, *why ? ": " : "", why);

@@ -1,7 +1,8 @@
 /* cluster/drives/cloud_open.c - opens this node's drives.
  *
- * Each has a task of its own, and the node starts without those that fail or hang. One that opens later
- * joins the others then. */
+ * Each has a task of its own, and the node starts without those that fail, hang or are not mounted.
+ * One that opens later joins the others then. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -14,6 +15,7 @@
 enum {
     START_WAIT_MS = 30000, /* For drives that are slow but answer. */
     RETRY_MS = 5000,
+    ABSENT_RETRY_MS = 1000,
     POLL_MS = 5
 };
 
@@ -25,7 +27,9 @@ static struct opening {
     struct io_queue *queue; /* Of that path, for what the control loop does there. */
     uint16_t found;         /* The drive that is mounted there, or RING_NONE. */
     bool identifying, opening;
-    bool late; /* The other drives serve already. */
+    bool late;   /* The other drives serve already. */
+    bool known;  /* The control store has its identity, so it held data. */
+    bool absent; /* Its path has no drive, or another one. */
 } openings[CLOUD_DEVICES_MAX];
 
 static bool is_own(const struct cloud *cloud, uint32_t place)
@@ -68,9 +72,91 @@ static uint32_t own_drives(const struct cloud_plan *plan)
     return count;
 }
 
+static bool answers(struct env *env, const char *path)
+{
+    const struct io_queue *queue = io_queue_find(env, path);
+
+    return !queue || io_queue_oldest(queue, false) > env_now(env) - DEVICE_HANG_MS * NS_PER_MS;
+}
+
+/* A directory without an identity may become a drive only if that is new, and no mount is to cover it. */
+WAITS static int check_blank(const struct opening *opening, const char *path, struct error *err)
+{
+    enum mount_state mount;
+    int rc = file_system_mount(opening->cloud->env, path, &mount);
+
+    if (rc)
+        return rc;
+    if (mount == MOUNT_AWAITED)
+        return error_set(err, -ENOENT, DRIVE_NOT_MOUNTED ", although /etc/fstab lists it");
+    if (!opening->known)
+        return 0;
+    if (mount == MOUNT_PRESENT)
+        return error_set(err, -ENOENT,
+                         "the file system mounted there is not this drive, which held data before; to "
+                         "replace it run: ringstack repair replace");
+    return error_set(err, -ENOENT,
+                     DRIVE_NOT_MOUNTED ", or was emptied; it held data before; mount it, or to replace it "
+                                       "run: ringstack repair replace");
+}
+
+/* Is the drive at its path? This writes nothing there, so it can be asked until it is. */
+WAITS static int check_present(struct opening *opening, struct error *err)
+{
+    const struct cloud *cloud = opening->cloud;
+    const struct cloud_device *d = &cloud->plan->devices[opening->place];
+    uint64_t cluster;
+    uint16_t id;
+    int rc = device_identify(cloud->env, d->path, &cluster, &id);
+
+    if (rc == -ENOENT || rc == -ENODEV)
+        rc = check_blank(opening, d->path, err);
+    else if (rc)
+        rc = error_set(err, rc, "its device.id can't be read: %s", error_text(rc));
+    else if (cluster != cloud->cluster_id)
+        rc = error_set(err, -E_CONFLICT, "%s belongs to cluster %016" PRIx64 ", not %016" PRIx64, d->path,
+                       cluster, cloud->cluster_id);
+    else if (id != d->id)
+        rc = error_set(err, -E_CONFLICT, "%s is device %u, not %u", d->path, id, d->id);
+    opening->absent = rc == -ENOENT || rc == -E_CONFLICT;
+    return rc;
+}
+
+static bool is_in_use(const struct cloud *cloud, const char *path)
+{
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
+        if ((cloud->device[i] || openings[i].opening) && strcmp(cloud->plan->devices[i].path, path) == 0)
+            return true;
+    return false;
+}
+
+/* As follow_moves(), for a drive that is mounted late at the path of another. */
+WAITS static void follow_late_move(const struct opening *opening)
+{
+    struct cloud *cloud = opening->cloud;
+    struct cloud_device *d = &cloud->growing->devices[opening->place];
+
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
+        const char *path = openings[i].path;
+        uint64_t cluster;
+        uint16_t id;
+
+        if (!path || !is_own(cloud, i) || strcmp(path, d->path) == 0 || is_in_use(cloud, path) ||
+            !answers(cloud->env, path))
+            continue;
+        if (device_identify(cloud->env, path, &cluster, &id) != 0 || cluster != cloud->cluster_id ||
+            id != d->id || !is_own(cloud, opening->place))
+            continue;
+        log_info("device.moved", "device=%u path=\"%s\" before=\"%s\"", d->id, path, d->path);
+        d->path = path;
+        return;
+    }
+}
+
 /* Opens a drive unless it was known and is gone or another one now. */
 WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *arena, struct error *err)
 {
+    struct opening *opening = &openings[place];
     const struct cloud_device *d = &cloud->plan->devices[place];
     struct cloud_loop *loop = cloud->device_loop[place];
     struct device_options options = {.id = d->id,
@@ -82,31 +168,24 @@ WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *
     struct control_entry entry;
     struct task_visit visit;
     struct device *device;
-    uint64_t cluster;
-    uint16_t id;
     char key[32];
 
     snprintf(key, sizeof key, "device/%u", d->id);
     int rc = control_get(cloud->control, slice_str(key), arena, &entry);
-    bool known = rc == 0;
     if (rc && rc != -ENOENT)
         return error_set(err, rc, "its identity could not be read from the control store: %s",
                          error_text(rc));
-    rc = known ? device_identify(cloud->env, d->path, &cluster, &id) : 0;
-    if (rc && rc != -ENOENT)
-        return error_set(err, rc, "its device.id can't be read: %s", error_text(rc));
+    opening->known = rc == 0;
+    rc = check_present(opening, err);
     if (rc)
-        return error_set(
-            err, -ENOENT,
-            "the drive is missing or empty; it held data before; mount it, or to replace it run: "
-            "ringstack repair replace");
+        return rc;
     task_visit(&visit, loop->env);
     rc = device_open(loop->env, &cloud->hlc, &options, &device, err);
     task_visit_end(&visit);
     if (rc)
         return rc;
     cloud->room[place].file_system = file_system_id(cloud->env, d->path);
-    rc = check_identity(cloud, device, slice_str(key), known ? &entry : NULL, err);
+    rc = check_identity(cloud, device, slice_str(key), opening->known ? &entry : NULL, err);
     if (rc || d->left) {
         task_visit(&visit, loop->env);
         device_close(device);
@@ -124,6 +203,35 @@ static bool worth_retrying(int rc)
 {
     return rc == -ENOSPC || rc == -EDQUOT || rc == -EROFS || rc == -EBUSY || rc == -E_UNAVAILABLE ||
            rc == -E_UNSURE || rc == -E_OVERLOAD || rc == -ETIMEDOUT;
+}
+
+/* It may have been replaced, or carried to another machine. */
+static bool is_wanted(const struct cloud *cloud, uint32_t place)
+{
+    return !cloud->stopping && is_own(cloud, place) && !cloud->plan->devices[place].left &&
+           !cloud->device[place];
+}
+
+/* After a failure: returns true when another try is due. */
+WAITS static bool await_retry(struct opening *opening, int rc)
+{
+    struct cloud *cloud = opening->cloud;
+
+    if (!opening->absent)
+        return worth_retrying(rc) && task_sleep(RETRY_MS * NS_PER_MS) == 0 &&
+               is_wanted(cloud, opening->place);
+    while (task_sleep(ABSENT_RETRY_MS * NS_PER_MS) == 0 && is_wanted(cloud, opening->place)) {
+        struct error err = {0};
+
+        follow_late_move(opening);
+        check_present(opening, &err);
+        if (!is_wanted(cloud, opening->place))
+            return false;
+        if (!opening->absent)
+            return true;
+        keep_out(cloud, opening->place, err.text);
+    }
+    return false;
 }
 
 WAITS static void open_task(void *arg)
@@ -146,8 +254,7 @@ WAITS static void open_task(void *arg)
         if (rc && rc != -ECANCELED)
             keep_out(cloud, place, err.text[0] ? err.text : error_text(rc));
         opening->opening = false;
-    } while (worth_retrying(rc) && task_sleep(RETRY_MS * NS_PER_MS) == 0 && !cloud->stopping &&
-             !cloud->plan->devices[place].left);
+    } while (rc && await_retry(opening, rc));
     if (rc || !opening->late)
         return;
     log_info("device.opened", "device=%u", cloud->device[place]->id);
@@ -162,21 +269,16 @@ WAITS static void open_task(void *arg)
 
 int cloud_devices_bring(struct cloud *cloud, uint32_t place)
 {
-    struct io_queue *queue = io_queue_get(cloud->env, cloud->plan->devices[place].path);
+    const char *path = cloud->plan->devices[place].path;
+    struct io_queue *queue = io_queue_get(cloud->env, path);
 
     io_queue_unref(openings[place].queue);
-    openings[place] = (struct opening){.cloud = cloud, .place = place, .queue = queue, .late = true};
+    openings[place] =
+        (struct opening){.cloud = cloud, .place = place, .path = path, .queue = queue, .late = true};
     return env_spawn(cloud->env, "device.bring", open_task, &openings[place]);
 }
 
 /* --- All of them, at the start --- */
-
-static bool answers(struct env *env, const char *path)
-{
-    const struct io_queue *queue = io_queue_find(env, path);
-
-    return !queue || io_queue_oldest(queue, false) > env_now(env) - DEVICE_HANG_MS * NS_PER_MS;
-}
 
 /* Is it busy on a drive that still answers? */
 static bool worth_waiting(const struct opening *opening, bool opens)

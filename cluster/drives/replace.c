@@ -14,20 +14,26 @@
 
 #include "base/log.h"
 #include "cluster/drives/drives.h"
+#include "cluster/file_system.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/drives/healing.h"
 #include "cluster/drives/ring_calls.h"
 
 /* --- An operator says so. --- */
 
-/* What looks like a new drive may be the empty directory below a missing mount: that is for the operator to know. But other files are a
- * sign that he errs. */
+/* What looks like a new drive may be the empty directory below a missing mount. Unless fstab tells, that is for the operator to
+ * know. But other files are a sign that he errs. */
 int replace_check_empty(struct cloud *cloud, const char *path, struct error *err)
 {
     struct env_entry *entries = NULL;
     uint32_t          count = 0;
-    int               rc = env_list(cloud->env, path, &entries, &count);
+    enum mount_state  mount;
+    int               rc = file_system_mount(cloud->env, path, &mount);
 
+    if (rc == 0 && mount == MOUNT_AWAITED)
+        return error_set(err, -E_CONFLICT, "%s is not mounted, although /etc/fstab lists it; mount the drive first", path);
+    if (rc == 0)
+        rc = env_list(cloud->env, path, &entries, &count);
     if (rc)
         error_set(err, rc, "%s can't be read (%s): mount the new drive there", path, error_text(rc));
     for (uint32_t i = 0; i < count && rc == 0; i++)

@@ -270,6 +270,8 @@ static void drive_down(struct cloud_model *m)
     snprintf(m->cloud.out[3], sizeof m->cloud.out[3], "I/O error");
     expect(m, wanted, "drive 3 (/srv/drive on node 2) is out of service: I/O error");
     expect(m, wanted, "'ringstack repair replace 3' on node 2");
+    snprintf(m->cloud.out[3], sizeof m->cloud.out[3], "it is not mounted, although /etc/fstab lists it");
+    expect(m, wanted, "mount it, and it returns by itself");
     m->plan.devices[3].path = "/srv/\xff";
     expect(m, wanted, "see 'ringstack cluster status'");
 }
