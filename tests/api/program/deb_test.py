@@ -69,6 +69,18 @@ def main():
             done = subprocess.run(['systemd-analyze', 'verify', top + '/ringstack.service'], capture_output=True, text=True)
             complaints = [line for line in (done.stdout + done.stderr).splitlines() if 'ringstack' in line]
             check(done.returncode == 0 and not complaints, complaints or done.stderr)
+        with report.test('deb__unit_follows_local_mounts_with_nofail'):
+            with open(top + '/fstab', 'w') as f:
+                f.write('LABEL=root / ext4 defaults 0 1\nLABEL=a /srv/drive0 xfs noatime,nofail 0 2\n'
+                        '/dev/sdc /srv/my\\040drive-1/ ext4 nofail 0 2\n/dev/sdd none swap nofail\n'
+                        'bucket /mnt/s3 fuse.s3fs nofail\n/dev/nbd0 /mnt/volume ext4 nofail\nb:/x /mnt/x nfs nofail\n')
+            subprocess.run([root + '/lib/systemd/system-generators/ringstack-mounts', top], check=True,
+                           env=dict(os.environ, SYSTEMD_FSTAB=top + '/fstab'))
+            with open(top + '/ringstack.service.d/mounts.conf') as f:
+                made = f.read()
+            check(made == '[Unit]\nAfter=srv-drive0.mount\nAfter=srv-my\\x20drive\\x2d1.mount\n', made)
+            done = subprocess.run(['systemd-analyze', 'verify', top + '/ringstack.service'], capture_output=True, text=True)
+            check(done.returncode == 0 and 'ringstack' not in done.stdout + done.stderr, done)
     report.exit()
 
 
