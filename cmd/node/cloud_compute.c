@@ -13,7 +13,7 @@
 #include "cluster/drives/drives.h"
 
 enum { DISK_GB_UNKNOWN = 1024 };   /* Of a device that is on another node. */
-enum { STOP_LOOK_MS = 10 };
+enum { STOP_LOOK_MS = 10, START_RETRY_MS = 2000 };
 
 /* What the cloud's devices hold, less copies or parity. Directories on one file system share it. */
 WAITS static uint64_t disk_gb(const struct cloud *cloud)
@@ -78,6 +78,21 @@ static void on_awaiting(void *ctx, const char *line)
     cloud_stop_takes_longer();
 }
 
+/* libvirtd, QEMU or the control store may be slow while the machine boots. Ending would take this node's drives away too. */
+WAITS static int start_host(struct cloud *cloud, const struct nova_host_options *host, struct error *err)
+{
+    for (;;) {
+        int rc = nova_host_start(cloud->nova, host, err);
+
+        if ((rc != -E_UNAVAILABLE && rc != -ETIMEDOUT) || cloud->plan->compute_if_possible)
+            return rc;
+        log_info("cloud.waiting", "for=hypervisor why=\"%s\"", err->text);
+        if (task_sleep(START_RETRY_MS * NS_PER_MS) != 0 || cloud->stopping)
+            return rc;
+        *err = (struct error) { 0 };
+    }
+}
+
 WAITS static int start(struct cloud *cloud, struct error *err)
 {
     const struct cloud_plan     *plan = cloud->plan;
@@ -105,7 +120,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
     if (rc != 0)
         return rc;
     host.network = cloud->network_agent;
-    return nova_host_start(cloud->nova, &host, err);
+    return start_host(cloud, &host, err);
 }
 
 int cloud_compute_start(struct cloud *cloud, struct error *err)

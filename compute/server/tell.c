@@ -198,6 +198,7 @@ static void answer_by(struct nova *nova, rpc_handler handler)
 
 void nova_tell_start(struct nova *nova)
 {
+    nova->silent = false;
     answer_by(nova, handle);
 }
 

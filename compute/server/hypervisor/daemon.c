@@ -20,27 +20,38 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/daemon.h"
 #include "base/log.h"
 
-enum { START_MS = 30000, STOP_MS = 15000, LOOK_MS = 20, NOT_STARTED = 127 };
+enum { START_MS = 30000, STOP_MS = 15000, LOOK_MS = 20, SAY_FIRST_MS = 1000, SAY_MS = 5000, NOT_STARTED = 127 };
 
 static const char program[] = "/usr/sbin/libvirtd";
 
 /* --- The process. --- */
 
-/* 0: it does not run. Its lock on the file tells, which a stale number cannot. */
-pid_t daemon_pid(const char *run)
+/* libvirtd locks its pid file only once it has loaded. This one is locked for it before its program begins. */
+#define BIRTH_LOCK "birth.lock"
+
+static pid_t lock_holder(const char *run, const char *name)
 {
     struct flock lock = { .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_len = 1 };
     char         path[HYPERVISOR_RUN_MAX + 16];
 
-    snprintf(path, sizeof path, "%s/libvirtd.pid", run);
+    snprintf(path, sizeof path, "%s/%s", run, name);
     int fd = open(path, O_RDWR | O_CLOEXEC);
     if (fd < 0)
         return 0;
     int rc = fcntl(fd, F_GETLK, &lock);
     close(fd);
     return rc == 0 && lock.l_type != F_UNLCK ? lock.l_pid : 0;
+}
+
+/* 0: it does not run. Its lock on a file tells, which a stale number cannot. */
+pid_t daemon_pid(const char *run)
+{
+    pid_t pid = lock_holder(run, "libvirtd.pid");
+
+    return pid ? pid : lock_holder(run, BIRTH_LOCK);
 }
 
 static void pause_ms(int ms)
@@ -98,6 +109,9 @@ static _Noreturn void become(const struct birth *b)
         fail(b, "a lid on /dev/kvm");
     if (b->nbd && mount(b->nbd, GUEST_NBD, NULL, MS_BIND, NULL) != 0)
         fail(b, "the socket of disks");
+    int lock = open("/run/libvirt/" BIRTH_LOCK, O_RDWR | O_CREAT, 0600);
+    if (lock < 0 || fcntl(lock, F_SETLK, &(struct flock) { .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_len = 1 }) != 0)
+        fail(b, "its lock");
     if (chdir("/") == 0)
         execve(program, argv, env);
     fail(b, program);
@@ -115,6 +129,7 @@ static int give_birth(const struct hypervisor *h, struct error *err)
         snprintf(b->source[i], sizeof b->source[i], daemon_places[i].ours ? "%s/%s" : "%s", daemon_places[i].ours ? h->directory : h->run, daemon_places[i].ours);
     snprintf(b->name, sizeof b->name, "rs-%.8s", h->uuid);
     snprintf(b->log, sizeof b->log, "%s/log/output", h->directory);
+    daemon_keep_log(b->log);
     snprintf(b->pid_file, sizeof b->pid_file, "/run/libvirt/libvirtd.pid");
     pid_t guest = guest_any_process(h);
     if (guest)
@@ -243,7 +258,9 @@ int libvirtd_start(struct hypervisor *h, struct error *err)
     for (int ms = 0; ms < START_MS; ms += LOOK_MS) {
         if (answers(h))
             return 0;
-        if (ms > 1000 && daemon_pid(h->run) == 0)
+        if (ms % SAY_MS == SAY_FIRST_MS)
+            log_info("cloud.waiting", "for=libvirtd why=\"it is starting\"");
+        if (daemon_pid(h->run) == 0)
             return error_set(err, -E_UNAVAILABLE, "libvirt's daemon ended at once; %.150s/log/output says why", h->directory);
         pause_ms(LOOK_MS);
     }

@@ -192,7 +192,9 @@ int hypervisor_start(const struct hypervisor_options *o, struct hypervisor **ret
     task_group_init(&h->tasks, o->env->sched);
     uuid_new(o->env, h->uuid);
     struct prepare p = { .h = h, .err = err };
-    rc = failed ? -ENOMEM : env_work(o->env, WORK_IO, prepare, &p);
+    rc = failed ? -ENOMEM : accelerator_await(h);
+    if (rc == 0)
+        rc = env_work(o->env, WORK_IO, prepare, &p);
     if (rc == 0)
         rc = p.rc;
     if (rc == 0 && o->uri)

@@ -96,6 +96,7 @@ struct hypervisor {
     int             timer;                   /* Of libvirt's event loop, to wake it. */
 };
 
+WAITS int accelerator_await(const struct hypervisor *h);                   /* accelerator.c: for a /dev/kvm that comes late. */
 int  accelerator_choose(struct hypervisor *h, struct error *err);          /* accelerator.c, on workers. */
 void guest_firmware_remove(const struct hypervisor *h, const char *id);   /* firmware.c, on workers. */
 

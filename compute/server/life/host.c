@@ -387,6 +387,20 @@ WAITS static int sign(struct nova *nova, bool whole)
     return txn ? rc : -ENOMEM;
 }
 
+/* The control store may be away while the cluster starts. Signing twice does no harm. */
+WAITS static int sign_first(struct nova *nova)
+{
+    for (;;) {
+        int rc = sign(nova, true);
+
+        if (rc != -E_UNAVAILABLE && rc != -E_UNSURE && rc != -E_OVERLOAD && rc != -ETIMEDOUT)
+            return rc;
+        log_info("cloud.waiting", "for=control code=%s", error_name(rc));
+        if ((rc = task_sleep(NS_PER_S)) != 0)
+            return rc;
+    }
+}
+
 /* Of servers that went, or moved away. */
 static void drop_notes(struct nova *nova)
 {
@@ -467,6 +481,8 @@ int nova_host_start(struct nova *nova, const struct nova_host_options *options, 
     struct agent_options work = { .mirror = &nova->rest.mirror, .name = "servers", .kind = SERVER, .wants = wants, .make = life_work, .ctx = nova };
 
     nova->host = *options;
+    if (nova->silent)   /* An earlier start failed. */
+        nova_tell_start(nova);
     int rc = env_mkdir(nova->options.env, options->directory);
     if (rc == 0)
         rc = start_hypervisor(nova, err);
@@ -475,7 +491,7 @@ int nova_host_start(struct nova *nova, const struct nova_host_options *options, 
         rc = look_round(nova, err);
     }
     if (rc == 0)
-        rc = sign(nova, true);
+        rc = sign_first(nova);
     if (rc == 0)
         rc = life_volumes_start(nova, err);
     if (rc == 0)
