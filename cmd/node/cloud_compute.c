@@ -5,12 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/log.h"
 #include "cluster/members/access.h"
 #include "cluster/cloud_host.h"
 #include "cmd/node/assembly.h"
 #include "cluster/drives/drives.h"
+#include "compute/server/host_shutdown.h"
+
+#define MACHINE_STOPS "/run/ringstack/machine-stops"   /* Made by tools/deb/stopping. */
 
 enum { DISK_GB_UNKNOWN = 1024 };   /* Of a device that is on another node. */
 enum { STOP_LOOK_MS = 10, START_RETRY_MS = 2000 };
@@ -144,6 +148,11 @@ void cloud_compute_stop(struct cloud *cloud)
         if (task_sleep(STOP_LOOK_MS * NS_PER_MS) != 0)
             return;
     cloud->compute_stopping = true;
+    if (cloud->network_agent && cloud->plan->keep_guests && access(MACHINE_STOPS, F_OK) == 0) {
+        log_info("compute.machine_stops", "why=\"guests are shut down, and start again with the node\"");
+        cloud->growing->keep_guests = false;   /* A second signal powers them off. */
+        nova_host_expect_shutdown(cloud->nova);
+    }
     if (cloud->nova)
         nova_host_stop(cloud->nova);   /* Guests end before their taps, and before NBD and disks do. */
     cloud->network_agent = network_agent_stop(cloud->network_agent);

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "compute/server/life/life.h"
+#include "compute/server/host_shutdown.h"
 
 enum { VCPUS_PER_CORE = 16, RESERVED_MEMORY_AUTO_MIB = 2048 };
 
@@ -508,6 +509,11 @@ int nova_host_start(struct nova *nova, const struct nova_host_options *options, 
         error_set(err, rc, "%s", error_text(rc));
     nova_host_stop(nova);
     return rc;
+}
+
+void nova_host_expect_shutdown(struct nova *nova)
+{
+    nova->host.keep = false;
 }
 
 void nova_host_stop(struct nova *nova)

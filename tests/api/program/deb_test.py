@@ -65,7 +65,7 @@ def main():
                 unit = f.read()
             check('--config /etc/ringstack/node.conf' in unit, unit)
             with open(top + '/ringstack.service', 'w') as f:   # It looks for the program where the unit says.
-                f.write(unit.replace('/usr/bin/ringstack', root + '/usr/bin/ringstack'))
+                f.write(unit.replace('/usr/bin/ringstack', root + '/usr/bin/ringstack').replace('/usr/lib/ringstack', root + '/usr/lib/ringstack'))
             done = subprocess.run(['systemd-analyze', 'verify', top + '/ringstack.service'], capture_output=True, text=True)
             complaints = [line for line in (done.stdout + done.stderr).splitlines() if 'ringstack' in line]
             check(done.returncode == 0 and not complaints, complaints or done.stderr)
