@@ -7,7 +7,8 @@ COPY tools/install-deps tools/
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates xz-utils && \
     tools/install-deps build dashboard
 COPY . .
-RUN make -j"$(nproc)" deb
+ARG COMMIT
+RUN make -j"$(nproc)" deb COMMIT="$COMMIT"
 
 FROM $BASE
 # The package's dependencies are exactly the libraries that the program links.

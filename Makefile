@@ -7,6 +7,8 @@ ifeq ($(origin CC),default)
 CC       = gcc
 endif
 SAN     ?=
+# What `ringstack --version` shows. A tree without .git, such as that of the image, gets it on the command line.
+COMMIT   = $$(git rev-parse --short=8 HEAD 2>/dev/null)
 ROOMS    = base proto ring storage control identity proxy compute cluster tools/sim cmd
 
 DEPS     = libuv libprotobuf-c rocksdb libxxhash jansson openssl expat libargon2 libzstd liblz4 libarchive libvirt libvirt-qemu libmnl libnftables \
@@ -232,7 +234,7 @@ deb: all
 
 ## container: build the image "ringstack" with buildah (BASE=IMAGE names a Debian 12 or 13 to build on)
 container:
-	$(Q)buildah build --layers $(if $(BASE),--build-arg BASE=$(BASE)) -t ringstack .
+	$(Q)buildah build --layers $(if $(BASE),--build-arg BASE=$(BASE)) --build-arg COMMIT=$(COMMIT) -t ringstack .
 
 ## bench: the numbers of docs/performance.md (ARGS='s3 volume' picks; see tools/bench)
 bench:
@@ -308,7 +310,7 @@ $(B)/obj/gen/%.o: $(B)/gen/%.c
 
 # Rewritten only when the commit is another one.
 $(B)/gen/commit: again
-	$(Q)mkdir -p $(@D); commit=$$(git rev-parse --short=8 HEAD 2>/dev/null); [ -e $@ ] && [ "$$(cat $@)" = "$$commit" ] || echo "$$commit" >$@
+	$(Q)mkdir -p $(@D); commit=$(COMMIT); [ -e $@ ] && [ "$$(cat $@)" = "$$commit" ] || echo "$$commit" >$@
 $(B)/obj/cluster/release.o: $(B)/gen/commit
 $(B)/obj/cluster/release.o: private CPPFLAGS_ALL += -DRINGSTACK_COMMIT="\"$$(cat $(B)/gen/commit)\""
 

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -62,6 +63,13 @@ def everything(volume):
     with report.test('a new container finds the data in the volume'):
         with running(config, volume, 'photos'):
             check(s3.get_object(Bucket='photos', Key='k')['Body'].read() == data)
+    with report.test('the program knows its commit'):
+        container = buildah('from', '--pull-never', IMAGE)
+        try:
+            version = buildah('run', '--isolation', 'chroot', container, 'ringstack', '--version')
+        finally:
+            buildah('rm', container)
+        check(re.search(r'\(commit [0-9a-f]{8,}\)', version), version)
 
 
 if __name__ == '__main__':
