@@ -382,6 +382,8 @@ WAITS static int prepare(struct bench *b, struct error *err)
 
     if (rc)
         return rc;
+    if (secure && !b->options.ca)
+        fprintf(stderr, "ringstack bench: warning: without --ca, the server's certificate is not verified\n");
     b->pool = malloc(BENCH_POOL_BYTES);
     if (!b->pool)
         return error_set(err, -ENOMEM, "out of memory");
@@ -496,7 +498,7 @@ int cmd_bench(int argc, char **argv)
         { "s3-secret", CLI_STRING, "SECRET", "S3 secret key", &o->s3_secret, 0, 0 },
         { "region", CLI_STRING, "NAME", "S3 region to sign for (default: us-east-1)", &o->region, 0, 0 },
         { "header", CLI_LIST, "LINE", "add 'Name: value' to every request (repeatable)", &o->headers, 0, 0 },
-        { "ca", CLI_STRING, "FILE", "CA certificate for HTTPS (PEM)", &o->ca, 0, 0 },
+        { "ca", CLI_STRING, "FILE", "verify the HTTPS server against this CA (PEM) (default: no verification)", &o->ca, 0, 0 },
         { "op", CLI_STRING, "OP", "operation: put, get, head, delete, list or mixed", &o->op, 0, 0 },
         { "size", CLI_STRING, "BYTES", "object size, such as 64K or 16M (default: 4K)", &o->size_text, 0, 0 },
         { "concurrency", CLI_U64, "N", "number of parallel requests (default: 16)", &o->concurrency, 1, BENCH_CONCURRENCY_MAX },
