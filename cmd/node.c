@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "cmd/node/assembly.h"
+#include "cmd/node/cloud_addresses.h"
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
 #include "cluster/cloud_host.h"
@@ -230,6 +231,7 @@ int cmd_node(int argc, char **argv)
     }
     if (!data_check_access(command.name, plan->data))
         return 1;
+    cloud_await_addresses(plan);
     umask(077);
     if (mkdir(plan->data, 0700) != 0 && errno != EEXIST) {
         fprintf(stderr, "ringstack node: cannot make %s: %s\n", plan->data, strerror(errno));

@@ -116,6 +116,20 @@ def hypervisor(top, machine):
         check('servers    KVM' in machine.process.banner and daemons(top) == before, machine.process.banner)
 
 
+def addresses(machine):
+    with report.test('late addresses are awaited, and a peer whose name does not resolve is no obstacle'):
+        check(machine.process.stop() == 0)
+        config = Path(machine.config)
+        config.write_text(config.read_text().replace('address = 127.0.0.1:', 'address = 192.0.2.1:')
+                          + '\n[node 9]\naddress = late.invalid:6200\n')
+        configure(machine, listen='192.0.2.2', tunnel_address='192.0.2.3')
+        starting = start_waiting(machine, 'address')
+        for n, key in enumerate(('address', 'listen', 'tunnel-address'), 1):
+            until('it waits for ' + key, lambda: f'for=address key={key} address=192.0.2.{n}' in machine.log(), 60)
+            subprocess.run(['ip', 'address', 'add', f'192.0.2.{n}/32', 'dev', 'lo'], check=True)
+        wait(starting)
+
+
 def main():
     if not os.path.exists('/usr/sbin/libvirtd'):
         report.skip('slow boot', 'libvirtd is not installed')
@@ -136,6 +150,7 @@ def main():
         configure(machine, own_namespace='false')
         try:
             hypervisor(top, machine)
+            addresses(machine)
         finally:
             machine.process.stop()
             for pid in filter(runs, daemons(top)):

@@ -3,16 +3,19 @@ import os
 import subprocess
 import sys
 
+from testkit.cloud import TOP
+
 MARK = 'RINGSTACK_TEST_PRIVATE_MOUNTS'
 
 
 def enter(report, name):
-    """Starts the test again in a mount namespace of its own."""
+    """Starts the test again in mount and network namespaces of its own."""
     if os.geteuid() != 0:
         report.skip(name, 'not root')
         report.exit()
     if not os.environ.pop(MARK, None):
-        os.execvpe('unshare', ['unshare', '--mount', '--propagation', 'private', sys.argv[0]], {**os.environ, MARK: '1'})
+        command = [TOP + '/tools/isolate', 'unshare', '--mount', '--propagation', 'private', sys.argv[0]]
+        os.execve(command[0], command, {**os.environ, MARK: '1'})
 
 
 def bind(source, target):

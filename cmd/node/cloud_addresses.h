@@ -1,0 +1,10 @@
+/* cmd/node/cloud_addresses.h - at boot, a node may start before the machine has its addresses. */
+#ifndef CMD_NODE_CLOUD_ADDRESSES_H
+#define CMD_NODE_CLOUD_ADDRESSES_H
+
+#include "cluster/cloud.h"
+
+/* Blocks until every address that the node listens on is assigned. Call it before cloud_run(). */
+void cloud_await_addresses(const struct cloud_plan *plan);
+
+#endif
