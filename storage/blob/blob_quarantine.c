@@ -18,20 +18,12 @@ enum { ROTTEN_BYTES = INDEX_VALUE_BYTES + 12 /* Place, time, code. */ };
 /* Does the volume itself still answer? */
 WAITS static int volume_answers(struct blob_store *store, uint32_t number)
 {
-    struct volume       *v = store_volume(store, number);
-    struct buf          *block = v ? buf_new(VOLUME_ALIGN) : NULL;
-    struct volume_header header;
-    size_t               got = 0;
-    int                  rc = !v ? -E_CORRUPT : block ? 0 : -ENOMEM;
+    struct volume *v = store_volume(store, number);
 
-    if (rc == 0) {
-        volume_ref(v);
-        rc = file_read(v->file, block->data, VOLUME_ALIGN, 0, &got);
-        if (rc == 0)
-            rc = volume_header_decode(slice_of(block->data, got), &header);
-        volume_unref(v);
-    }
-    buf_unref(block);
+    if (!v)
+        return -E_CORRUPT;
+    int rc = volume_check_header(volume_ref(v));
+    volume_unref(v);
     return rc;
 }
 

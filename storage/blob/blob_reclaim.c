@@ -129,7 +129,10 @@ WAITS static int mark_indexed_chunks(struct pass *pass)
 WAITS static int punch_gaps(struct pass *pass, const struct target *target, uint64_t *ret_bytes)
 {
     uint64_t bytes = 0;
+    int rc = volume_load(target->volume);
 
+    if (rc)
+        return rc;
     for (uint64_t block = 1; block < target->blocks; block++) { /* Block 0 is the file's header. */
         uint64_t first = block;
 
@@ -139,7 +142,7 @@ WAITS static int punch_gaps(struct pass *pass, const struct target *target, uint
             continue;
         if (interrupted(pass->store))
             return -ECANCELED;
-        int rc = file_punch(target->volume->file, first * VOLUME_ALIGN, (block - first) * VOLUME_ALIGN);
+        rc = file_punch(target->volume->file, first * VOLUME_ALIGN, (block - first) * VOLUME_ALIGN);
         if (rc)
             return rc;
         bytes += (block - first) * VOLUME_ALIGN;
@@ -255,8 +258,10 @@ WAITS static int run_pass(struct pass *pass)
     if (rc)
         return rc;
     rc = store_check(store, kv_flush(store->device->kv), "flushing the index", NULL, 0);
-    for (uint32_t i = 0; i < pass->count && rc == 0; i++)
+    for (uint32_t i = 0; i < pass->count && rc == 0; i++) {
         rc = punch_target(pass, &pass->target[i]);
+        pass->target[i].volume = volume_unref(pass->target[i].volume); /* Its file may be closed. */
+    }
     return rc;
 }
 
@@ -309,8 +314,10 @@ WAITS int store_punch_before(struct blob_store *store, uint32_t number, uint64_t
     }
     if (rc == 0)
         rc = mark_indexed_chunks(pass);
-    for (uint32_t i = 0; i < pass->count && rc == 0; i++)
+    for (uint32_t i = 0; i < pass->count && rc == 0; i++) {
         rc = punch_gaps(pass, &pass->target[i], &bytes);
+        pass->target[i].volume = volume_unref(pass->target[i].volume);
+    }
     pass_free(pass);
     return rc;
 }

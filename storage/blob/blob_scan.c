@@ -72,28 +72,38 @@ WAITS static int visit(void *ctx, struct volume *volume, uint64_t position, cons
     return rc ? rc : kv_write(store->device->kv, scan->batch);
 }
 
-/* A file that never got its header durable holds nothing: its making was cut short. */
+WAITS static int load_volume(struct volume *v, struct error *err)
+{
+    int rc = volume_load(v);
+
+    if (rc == -E_CONFLICT)
+        return error_set(err, -E_CORRUPT, "%s belongs to another device", v->path);
+    return rc ? error_set(err, rc, "%s can't be opened: %s", v->path, error_text(rc)) : 0;
+}
+
+/* A file that never got its header durable holds nothing: its making was cut short. Others are not opened here. */
 WAITS static int open_volume(struct blob_store *store, const struct env_entry *entry, struct error *err)
 {
-    char           path[ENV_PATH_MAX + ENV_NAME_MAX + 2];
     char          *end;
     unsigned long  number = strtoul(entry->name, &end, 10);
     struct volume *v;
-    int            rc;
 
     if (strlen(entry->name) != 12 || strcmp(end, ".vol") || number == 0 || number > UINT32_MAX)
         return 0;   /* Not ours. */
-    rc = volume_open(store->env, store->dir, (uint32_t)number, &v);
-    if (rc == -E_CORRUPT && entry->size <= VOLUME_ALIGN) {
-        snprintf(path, sizeof path, "%s/%s", store->dir, entry->name);
-        return env_unlink(store->env, path);
-    }
-    if (rc == 0 && memcmp(v->header.device, store->device->uuid, 16)) {
-        volume_unref(v);
-        return error_set(err, -E_CORRUPT, "%s/%s belongs to another device", store->dir, entry->name);
-    }
+    int rc = volume_new(store->env, store->dir, (uint32_t)number, entry->size, &v);
     if (rc)
         return error_set(err, rc, "%s/%s can't be opened: %s", store->dir, entry->name, error_text(rc));
+    if (entry->size <= VOLUME_ALIGN) {
+        struct volume *probe = NULL;
+
+        rc = volume_open(store->env, store->dir, (uint32_t)number, &probe);
+        volume_unref(probe);
+    }
+    if (rc == -E_CORRUPT) {
+        rc = env_unlink(store->env, v->path);
+        volume_unref(v);
+        return rc;
+    }
     rc = store_volume_add(store, v);
     if (rc)
         volume_unref(v);
@@ -219,8 +229,11 @@ WAITS static int scan_volume(struct scan *scan, struct volume *v, uint64_t from,
 {
     struct volume_walk walk;
     uint64_t           lost = scan->lost;
-    int                rc = file_sync(v->file);   /* Before the index names what a killed process wrote: it may keep that name. */
+    int                rc = load_volume(v, err);
 
+    if (rc)
+        return rc;
+    rc = file_sync(v->file);   /* Before the index names what a killed process wrote: it may keep that name. */
     if (rc == 0)
         rc = volume_scan(v, from, visit, scan, &walk);
     if (rc == 0 && walk.unreadable)
@@ -286,6 +299,7 @@ WAITS void blob_store_make_room(struct device *device)
         return;
     store->device = device;
     store->env = device->env;
+    volume_files_init(&store->files, device->uuid, 0);
     int rc = (size_t)snprintf(store->dir, sizeof store->dir, "%s/volumes", device->path) < sizeof store->dir ? make_room(store)
                                                                                                            : -ENAMETOOLONG;
     log_info("device.making_room", "device=%u code=%s", device->id, error_name(rc));

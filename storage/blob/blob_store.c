@@ -76,6 +76,7 @@ int store_volume_add(struct blob_store *store, struct volume *volume)
         store->volume[at] = store->volume[at - 1];
     store->volume[at] = volume;
     store->volumes++;
+    volume_files_add(&store->files, volume);
     return 0;
 }
 
@@ -85,6 +86,7 @@ void store_volume_remove(struct blob_store *store, struct volume *volume)
         if (store->volume[i] == volume) {
             memmove(store->volume + i, store->volume + i + 1, (store->volumes - i - 1) * sizeof(struct volume *));
             store->volumes--;
+            volume_files_remove(volume);
             volume_unref(volume);
             return;
         }
@@ -548,6 +550,7 @@ WAITS int blob_store_open(struct device *device, uint64_t volume_bytes, struct b
     store->device = device;
     store->env = device->env;
     store->volume_bytes = volume_bytes ? volume_bytes : UINT64_C(1) << 30;
+    volume_files_init(&store->files, device->uuid, store->volume_bytes);
     credit_init(&store->index_lock, 1, UINT32_MAX);
     credit_init(&store->space_lock, 1, UINT32_MAX);
     n = snprintf(store->dir, sizeof store->dir, "%s/volumes", device->path);

@@ -5,6 +5,7 @@
 
 #include "storage/blob/blob_pin.h"
 #include "storage/blob/blob_store.h"
+#include "storage/blob/volume_files.h"
 
 enum { OPEN_BUCKETS = 1024, INDEX_KEY_BYTES = 22, INDEX_VALUE_BYTES = 16 };
 
@@ -43,6 +44,7 @@ struct blob_store {
     uint64_t          volume_bytes;
     struct volume   **volume;            /* Sorted by number. */
     uint32_t          volumes, volumes_capacity;
+    struct volume_files files;
     struct volume    *active;            /* NULL: none yet. */
     bool              rolling;           /* The active volume is being replaced, extended or trimmed. */
     struct waitq      roll_q;

@@ -350,8 +350,10 @@ WAITS static int read_header(struct volume *v, const struct chunk_id *id, uint64
     struct volume_record record;
     uint32_t             header;
     size_t               got = 0;
-    int                  rc = block ? file_read(v->file, block->data, VOLUME_ALIGN, position, &got) : -ENOMEM;
+    int                  rc = block ? volume_load(v) : -ENOMEM;
 
+    if (rc == 0)
+        rc = file_read(v->file, block->data, VOLUME_ALIGN, position, &got);
     if (rc == 0)
         rc = volume_record_decode(slice_of(block->data, got), v->header.seed, &record, &header);
     if (rc == 0 && (memcmp(record.blob, id->blob, 16) || record.fragment != id->fragment ||

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "storage/blob/volume_files.h"
 
 COUNTER(volume_records, "Chunks written to volume files.");
 COUNTER(volume_bytes, "Bytes written to volume files.");
@@ -75,30 +76,36 @@ WAITS int volume_create(struct env *env, const char *dir, const struct volume_he
     return rc;
 }
 
-WAITS int volume_open(struct env *env, const char *dir, uint32_t number, struct volume **ret_volume)
+int volume_new(struct env *env, const char *dir, uint32_t number, uint64_t size, struct volume **ret_volume)
 {
     struct volume *v = volume_alloc(env);
-    struct buf    *block = buf_new(VOLUME_ALIGN);
-    size_t         got = 0;
-    int            rc = v && block ? path_of(dir, number, v->path) : -ENOMEM;
+    int            rc = v ? path_of(dir, number, v->path) : -ENOMEM;
 
-    if (rc == 0)
-        rc = env_open(env, v->path, FILE_DIRECT, &v->file);
-    if (rc == 0)
-        rc = file_size(v->file, &v->allocated);
-    if (rc == 0)
-        rc = file_read(v->file, block->data, VOLUME_ALIGN, 0, &got);
-    if (rc == 0)
-        rc = volume_header_decode(slice_of(block->data, got), &v->header);
-    if (rc == 0 && v->header.number != number)
-        rc = -E_CORRUPT;
-    buf_unref(block);
     if (rc) {
         volume_unref(v);
         return rc;
     }
-    v->allocated = v->allocated / VOLUME_ALIGN * VOLUME_ALIGN;
-    v->position = v->allocated;
+    v->header.number = number;
+    v->position = v->allocated = size / VOLUME_ALIGN * VOLUME_ALIGN;
+    *ret_volume = v;
+    return 0;
+}
+
+WAITS int volume_open(struct env *env, const char *dir, uint32_t number, struct volume **ret_volume)
+{
+    struct volume *v = NULL;
+    uint64_t       size = 0;
+    int            rc = volume_new(env, dir, number, 0, &v);
+
+    if (rc == 0)
+        rc = volume_load(v);
+    if (rc == 0)
+        rc = file_size(v->file, &size);
+    if (rc) {
+        volume_unref(v);
+        return rc;
+    }
+    v->position = v->allocated = size / VOLUME_ALIGN * VOLUME_ALIGN;
     *ret_volume = v;
     return 0;
 }
@@ -120,8 +127,10 @@ struct volume *volume_unref(struct volume *v)
 
 WAITS int volume_unlink(struct volume *v, const char *dir)
 {
-    int rc = env_unlink(v->env, v->path);
+    int rc = volume_load(v);   /* For readers that are on their way to it. */
 
+    if (rc == 0)
+        rc = env_unlink(v->env, v->path);
     return rc ? rc : env_sync_dir(v->env, dir);
 }
 
@@ -421,8 +430,10 @@ WAITS int volume_read(struct volume *v, uint64_t position, uint32_t bytes, const
     struct volume_record record;
     struct buf          *buf = NULL;
     uint32_t             start = 0, skip = 0;
-    int                  rc;
+    int                  rc = volume_load(v);
 
+    if (rc)
+        return rc;
     if (bytes <= RECORD_SMALL_BYTES) {
         rc = read_small(v, position, bytes, id, &buf, &record);
         skip = RECORD_HEADER_SMALL;
@@ -452,6 +463,9 @@ WAITS int volume_peek(struct volume *v, uint64_t position, uint32_t bytes, uint3
 
     if (size == 0 || end > bytes)
         return -EINVAL;
+    rc = volume_load(v);
+    if (rc)
+        return rc;
     buf = buf_new(end - start);
     rc = buf ? file_read(v->file, buf->data, end - start, position + start, &got) : -ENOMEM;
     if (rc == 0 && got != end - start)
@@ -523,8 +537,10 @@ WAITS int volume_scan(struct volume *v, uint64_t from, volume_visit visit, void 
     struct volume_record record;
     uint64_t             at = from < VOLUME_ALIGN ? VOLUME_ALIGN : round_up(from, VOLUME_ALIGN), end = at, damaged = 0;
     uint32_t             header, bytes;
-    int                  rc = w.buf ? window_load(v, &w, at) : -ENOMEM;
+    int                  rc = w.buf ? volume_load(v) : -ENOMEM;
 
+    if (rc == 0)
+        rc = window_load(v, &w, at);
     while (rc == 0) {
         at = skip_blocks(&w, at);
         if (at + VOLUME_ALIGN > w.start + w.size) {

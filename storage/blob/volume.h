@@ -23,8 +23,10 @@ enum {
 struct volume {
     struct env          *env;
     struct volume       *next;              /* The store's list, by number. */
-    struct volume_header header;
-    struct file         *file;
+    struct volume_header header;            /* Only the number, until the file was first opened. */
+    struct file         *file;              /* NULL: closed. See volume_files.h, also for the next two. */
+    struct volume_files *files;
+    struct volume       *older, *newer;
     uint32_t             refs;
     uint32_t             pins;              /* Chunks in it that the index does not name yet. */
     uint64_t             position;          /* Where the next record goes. */
@@ -42,6 +44,8 @@ struct volume {
 /* Files are "DIR/<number>.vol". A new one is durable, with its name, on return. */
 WAITS int volume_create(struct env *env, const char *dir, const struct volume_header *header,
                         struct volume **ret_volume);
+/* For a file of that size, which is not opened yet. */
+int volume_new(struct env *env, const char *dir, uint32_t number, uint64_t size, struct volume **ret_volume);
 /* -E_CORRUPT, -E_TOO_NEW: the header. */
 WAITS int volume_open(struct env *env, const char *dir, uint32_t number, struct volume **ret_volume);
 struct volume *volume_ref(struct volume *volume);

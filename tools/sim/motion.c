@@ -170,10 +170,11 @@ WAITS static uint32_t rotten(struct blob_store *store, const uint8_t *blob, uint
         struct place         place;
         struct volume       *v = index_get(store, &id, &place) == 0 ? store_volume(store, place.volume) : NULL;
 
-        if (v && volume_read(v, place.position, place.bytes, &id, 0, 0, &part, &record) == 0)
+        if (v && volume_read(volume_ref(v), place.position, place.bytes, &id, 0, 0, &part, &record) == 0)
             buf_unref(part.buf);
         else
             count++;
+        volume_unref(v);
     }
     return count;
 }

@@ -611,6 +611,77 @@ CASE(blob_store__without_holes_a_nearly_full_drive_compacts_more)
     device_close(w->device);
 }
 
+enum { MANY = 60 };   /* Blobs of 1 MiB: three to a file. */
+
+static uint32_t open_data_files(void)
+{
+    DIR     *dir = opendir("/proc/self/fd");
+    uint32_t count = 0;
+    char     target[512];
+
+    for (struct dirent *entry; (entry = readdir(dir));) {
+        ssize_t size = readlinkat(dirfd(dir), entry->d_name, target, sizeof target);
+
+        count += size > 4 && memcmp(target + size - 4, ".vol", 4) == 0;
+    }
+    closedir(dir);
+    return count;
+}
+
+CASE(blob_store__few_files_are_open_however_many_there_are)
+{
+    struct world *w = arg;
+    uint32_t      chunks;
+
+    reopen(w);
+    for (uint32_t i = 0; i < MANY; i++)
+        assert_int_equal(put(w, i, 0, CHUNK_BYTES_MAX, true), 0);
+    assert_int_equal(open_data_files(), 4);
+    reopen(w);
+    assert_int_equal(open_data_files(), 1);
+    for (uint32_t i = 0; i < 2 * MANY; i++)
+        assert_int_equal(get(w, i * 7 % MANY, 0, 0, 0, CHUNK_BYTES_MAX), 0);
+    assert_int_equal(open_data_files(), 4);
+    for (uint32_t i = 0; i < MANY; i++)
+        if (i % 3)
+            assert_int_equal(blob_store_delete(w->device->blobs, id_of(i, 0, 0).blob, &chunks), 0);
+    assert_int_equal(blob_store_reclaim(w->device->blobs), 0);
+    assert_int_equal(open_data_files(), 4);
+    w->device->full = false;
+    for (bool done = true; done;)
+        assert_int_equal(blob_store_compact(w->device->blobs, &done), 0);
+    crash(w);
+    for (uint32_t i = 0; i < MANY; i += 3)
+        assert_int_equal(get(w, i, 0, 0, 0, CHUNK_BYTES_MAX), 0);
+    device_close(w->device);
+}
+
+/* Its chunks must not pass for deleted or rotten: the drive may only have been unmounted. */
+CASE(blob_store__a_closed_file_that_is_gone_or_another_fails_the_drive)
+{
+    struct world *w = arg;
+    char          first[256], second[256], aside[256];
+
+    snprintf(first, sizeof first, "%s/volumes/00000001.vol", w->path);
+    snprintf(second, sizeof second, "%s/volumes/00000002.vol", w->path);
+    snprintf(aside, sizeof aside, "%s/aside", w->path);
+    reopen(w);
+    for (uint32_t i = 0; i < 24; i++)
+        assert_int_equal(put(w, i, 0, CHUNK_BYTES_MAX, true), 0);
+    for (int replaced = 0; replaced < 2; replaced++) {
+        assert_int_equal(rename(first, aside), 0);
+        if (replaced)
+            assert_int_equal(link(second, first), 0);
+        assert_int_equal(get(w, 0, 0, 0, 0, CHUNK_BYTES_MAX), replaced ? -E_CORRUPT : -EIO);
+        assert_int_equal(w->device->state, DEVICE_FAILED);
+        assert_int_equal(rename(aside, first), 0);
+        reopen(w);
+        for (uint32_t i = 0; i < 24; i++)
+            assert_int_equal(get(w, i, 0, 0, 0, CHUNK_BYTES_MAX), 0);
+    }
+    device_close(w->device);
+}
+
 CASE(blob_store__limits)
 {
     struct world        *w = arg;
@@ -680,6 +751,8 @@ int main(void)
         cmocka_unit_test(blob_store__holes_return_space_on_a_full_drive),
         cmocka_unit_test(blob_store__a_drive_without_room_for_its_index_is_given_some),
         cmocka_unit_test(blob_store__without_holes_a_nearly_full_drive_compacts_more),
+        cmocka_unit_test(blob_store__few_files_are_open_however_many_there_are),
+        cmocka_unit_test(blob_store__a_closed_file_that_is_gone_or_another_fails_the_drive),
         cmocka_unit_test(blob_store__limits),
         cmocka_unit_test(device__identity),
     };
