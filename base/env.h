@@ -38,7 +38,8 @@ enum file_flags {
     FILE_CREATE = 1,      /* Create if missing (the directory entry is durable after env_sync_dir()). */
     FILE_EXCLUSIVE = 2,   /* With FILE_CREATE: -EEXIST when it is there. */
     FILE_READ_ONLY = 4,
-    FILE_DIRECT = 8       /* Bypass the page cache: offsets, sizes and addresses are multiples of BUF_ALIGN. */
+    FILE_DIRECT = 8,      /* Bypass the page cache: offsets, sizes and addresses are multiples of BUF_ALIGN. */
+    FILE_HOLES = 16       /* Holes must free space, even if file_allocate() then reserves none. */
 };
 
 struct env_entry {

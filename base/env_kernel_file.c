@@ -5,8 +5,10 @@
  * cache is answered on the loop thread, at once (RWF_NOWAIT). FILE_DIRECT falls back to the page cache where
  * the file system refuses O_DIRECT; durability is the same. */
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "base/buf.h"
@@ -28,6 +30,7 @@ struct kernel_file {
     bool        direct;    /* Asked for: sizes and addresses are checked, also after a fall-back. */
     bool        o_direct;  /* Granted. */
     bool        no_nowait; /* The file system does not know RWF_NOWAIT. */
+    bool        holes;     /* FILE_HOLES */
 };
 
 static struct kernel_file *file_of(struct file *file)
@@ -37,7 +40,7 @@ static struct kernel_file *file_of(struct file *file)
 
 /* --- One operation of a file, as a job. --- */
 
-enum file_op { OP_READ, OP_WRITE, OP_WRITE_SYNC, OP_SYNC, OP_ALLOCATE, OP_ZERO, OP_PUNCH, OP_TRUNCATE, OP_SIZE };
+enum file_op { OP_READ, OP_WRITE, OP_WRITE_SYNC, OP_SYNC, OP_ALLOCATE, OP_GROW, OP_ZERO, OP_PUNCH, OP_TRUNCATE, OP_SIZE };
 
 struct file_job {
     enum file_op        op;
@@ -110,23 +113,32 @@ static int zero_range(int fd, uint64_t offset, uint64_t size)
     return 0;
 }
 
-static int allocate_range(int fd, uint64_t offset, uint64_t size)
+/* No reserving here; the size at least needs no change later. */
+static int lengthen(int fd, uint64_t end)
 {
     struct stat st;
 
-    while (fallocate(fd, 0, (off_t)offset, (off_t)size) != 0) {
-        if (errno == EINTR)
-            continue;
-        if (errno != EOPNOTSUPP)
-            return -errno;
-        /* No reserving here; the size at least needs no change later. */
-        if (fstat(fd, &st) != 0)
-            return -errno;
-        if ((uint64_t)st.st_size < offset + size && ftruncate(fd, (off_t)(offset + size)) != 0)
-            return -errno;
-        return 0;
-    }
+    if (fstat(fd, &st) != 0)
+        return -errno;
+    return (uint64_t)st.st_size < end && ftruncate(fd, (off_t)end) != 0 ? -errno : 0;
+}
+
+static int allocate_range(int fd, uint64_t offset, uint64_t size)
+{
+    while (fallocate(fd, 0, (off_t)offset, (off_t)size) != 0)
+        if (errno != EINTR)
+            return errno == EOPNOTSUPP ? lengthen(fd, offset + size) : -errno;
     return 0;
+}
+
+/* Btrfs frees an extent only as a whole. A reservation is one extent; without it, each write is. */
+static int grow_range(int fd, uint64_t offset, uint64_t size)
+{
+    struct statfs fs;
+
+    if (fstatfs(fd, &fs) == 0 && (uint32_t)fs.f_type == BTRFS_SUPER_MAGIC)
+        return lengthen(fd, offset + size);
+    return allocate_range(fd, offset, size);
 }
 
 static int punch_range(int fd, uint64_t offset, uint64_t size)
@@ -154,6 +166,9 @@ static void file_job_run(void *arg)
         break;
     case OP_ALLOCATE:
         job->rc = allocate_range(job->fd, job->offset, job->size);
+        break;
+    case OP_GROW:
+        job->rc = grow_range(job->fd, job->offset, job->size);
         break;
     case OP_ZERO:
         job->rc = zero_range(job->fd, job->offset, job->size);
@@ -267,6 +282,7 @@ int kernel_file_open(struct env *env, const char *path, int flags, struct file *
     file->file.env = env;
     file->fd = job.fd;
     file->direct = flags & FILE_DIRECT;
+    file->holes = flags & FILE_HOLES;
     file->o_direct = job.o_direct;
     if (file->direct && !file->o_direct)
         counter_inc(file_direct_refused);
@@ -391,7 +407,7 @@ int kernel_file_allocate(struct file *file, uint64_t offset, uint64_t size, bool
     if (file_of(file)->direct && (offset | size) % BUF_ALIGN != 0)
         return -EINVAL;
     /* First the reservation: the blocks come in one run, and -ENOSPC early. */
-    int rc = file_job(file, &(struct file_job) { .op = OP_ALLOCATE, .offset = offset, .size = size });
+    int rc = file_job(file, &(struct file_job) { .op = file_of(file)->holes ? OP_GROW : OP_ALLOCATE, .offset = offset, .size = size });
     while (rc == 0 && zero && size > 0) {
         uint64_t piece = size < ZERO_JOB ? size : ZERO_JOB;
         if (task_cancelled())

@@ -52,7 +52,7 @@ WAITS int volume_create(struct env *env, const char *dir, const struct volume_he
     int            rc = v && block ? path_of(dir, header->number, v->path) : -ENOMEM;
 
     if (rc == 0)
-        rc = env_open(env, v->path, FILE_CREATE | FILE_EXCLUSIVE | FILE_DIRECT, &v->file);
+        rc = env_open(env, v->path, FILE_CREATE | FILE_EXCLUSIVE | FILE_DIRECT | FILE_HOLES, &v->file);
     if (rc == 0) {
         v->header = *header;
         v->position = VOLUME_ALIGN;

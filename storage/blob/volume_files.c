@@ -100,7 +100,7 @@ WAITS static int read_header(const struct volume *v, struct file *file, struct v
 WAITS static int open_file(struct volume *v, struct file **ret_file)
 {
     struct volume_header header;
-    int rc = env_open(v->env, v->path, FILE_DIRECT, ret_file);
+    int rc = env_open(v->env, v->path, FILE_DIRECT | FILE_HOLES, ret_file);
 
     if (rc == -EMFILE || rc == -ENFILE)
         return -E_OVERLOAD;

@@ -61,6 +61,21 @@ def full_drives_replicated():
     full_drives('replicated-3', 3, 'ext4', False)
 
 
+def full_drives_on_btrfs():
+    """Judged by the file system's free space: Btrfs counts a hole as free in a file while it still keeps the extent."""
+    cloud = Cloud('--drives', '3')
+    drives = dev_drives(cloud, 3)
+    with on_small_drives(cloud, drives, 320, 'btrfs'):
+        container(cloud, 'c', 'replicated-3')
+        stored = fill_with_objects(cloud, 'first')
+        before = sum(map(free_bytes, drives))
+        kept = delete_and_await_space(cloud, drives, stored, 3)
+        deleted = (len(stored) - len(kept)) * SIZE * 3
+        until('Btrfs has half of the deleted bytes', lambda: sum(map(free_bytes, drives)) - before > deleted / 2, 120)
+        verify(cloud, kept, SIZE)
+        check(len(fill_with_objects(cloud, 'second')) > len(stored) // 5, 'the space can be used again')
+
+
 def no_byte_free_erasure_coded():
     full_drives('ec-4-2', 1.5, 'tmpfs', True)
 
@@ -184,9 +199,9 @@ def volume_overwritten_at_random_and_detached():
 def main():
     private_mounts()
     report = Report()
-    for test in (full_drives_replicated, no_byte_free_erasure_coded, full_of_small_objects, filled_by_another_program,
-                 after_a_rebalance, volume_deleted_from_full_drives, volume_overwritten_in_order,
-                 volume_overwritten_at_random, volume_overwritten_at_random_and_detached):
+    for test in (full_drives_replicated, full_drives_on_btrfs, no_byte_free_erasure_coded, full_of_small_objects,
+                 filled_by_another_program, after_a_rebalance, volume_deleted_from_full_drives,
+                 volume_overwritten_in_order, volume_overwritten_at_random, volume_overwritten_at_random_and_detached):
         if len(sys.argv) == 1 or test.__name__ in sys.argv:
             with report.test('drive_space__' + test.__name__):
                 test()

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from testkit.cloud import PROGRAM, check, payload
 
 MIB = 1 << 20
+MKFS_OPTIONS = {'ext4': ('-m', '0', '-b', '4096'), 'btrfs': ('--metadata', 'single')}
 
 
 def private_mounts():
@@ -35,7 +36,7 @@ def mounted(paths, mib, kind='tmpfs'):
             else:
                 with open(path + '.img', 'wb') as image:
                     image.truncate(mib * MIB)
-                run('mkfs.ext4', '-q', '-m', '0', '-b', '4096', path + '.img')
+                run('mkfs.' + kind, '-q', *MKFS_OPTIONS[kind], path + '.img')
                 run('mount', '-o', 'loop', path + '.img', path)
             stack.callback(subprocess.run, ['umount', '--lazy', path])
         yield paths
