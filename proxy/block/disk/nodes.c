@@ -157,6 +157,7 @@ WAITS static int load(struct disk_service *s, struct node *n, const struct wante
 WAITS static int get(struct disk_service *s, const struct wanted *w, struct node **ret_node, struct error *err)
 {
     struct node *n = *place_of(s->nodes, w->blob->id, w->offset);
+    bool         loads = !n;
     int          rc = 0;
 
     if (n) {
@@ -164,7 +165,8 @@ WAITS static int get(struct disk_service *s, const struct wanted *w, struct node
             age_remove(s->nodes, n);
         while (n->state > 0 && rc == 0)
             rc = waitq_wait(&n->q, TASK_FOREVER);
-        if (rc == 0)
+        loads = rc == 0 && n->state == -ECANCELED;   /* Its loader was another disk's, which is being closed. */
+        if (rc == 0 && !loads)
             rc = n->state;
         if (rc)
             error_set(err, rc, "the map of the disk can't be read: %s", error_text(rc));
@@ -172,8 +174,11 @@ WAITS static int get(struct disk_service *s, const struct wanted *w, struct node
         n = node_new(s->nodes, w->blob->id, w->offset, w->size);
         if (!n)
             return error_set(err, -ENOMEM, "no memory for the map of a disk");
+    }
+    if (loads) {
+        n->state = 1;
         rc = load(s, n, w, err);
-        n->state = rc;
+        n->state = rc && task_cancelled() ? -ECANCELED : rc;
         waitq_wake_all(&n->q);
     }
     if (rc) {

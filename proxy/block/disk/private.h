@@ -251,6 +251,7 @@ struct disk {
     uint32_t             tasks;                   /* That use the disk. */
     struct waitq         tasks_q;
     struct task         *closer;
+    struct disk_chore   *chores;                  /* Those of these tasks that nobody needs. */
     uint32_t             tasks_kept;              /* Of these, those that others need: they end last. */
     bool                 stopping, ending;        /* The others are to end soon; those, too. */
     bool                 deaf;                    /* Nobody commits any more. */

@@ -8,6 +8,7 @@
 
 enum {
     CLOSE_MS = 30 * 1000,
+    CLOSE_LOOK_MS = 1000,   /* To find out whether the disk was taken over. */
     CLOSE_INDEXES_MAX = 8            /* With so many the next open would take longer than it has to. */
 };
 
@@ -111,18 +112,51 @@ const char *disk_name(const struct disk_id *id, char out[2 * DISK_ID_BYTES + 1])
 
 /* --- Tasks of a disk: it is freed after the last. --- */
 
+struct disk_chore {
+    struct disk_chore *next;
+    struct disk       *disk;
+    struct task       *task;   /* NULL: it has not run yet. */
+    task_fn            fn;
+    void              *arg;
+};
+
+/* They may be reading what the next writer has deleted, and would go on trying for READ_MS. */
+static void cancel_chores_if_failed(struct disk *disk)
+{
+    for (struct disk_chore *c = disk->stopping && disk->failed ? disk->chores : NULL; c; c = c->next)
+        if (c->task)
+            task_cancel(c->task);
+}
+
+WAITS static void chore_task(void *arg)
+{
+    struct disk_chore *chore = arg;
+
+    chore->task = task_self();
+    cancel_chores_if_failed(chore->disk);
+    chore->fn(chore->arg);
+}
+
 int disk_task_begin(struct disk *disk, const char *name, task_fn fn, void *arg)
 {
-    int rc = env_spawn(disk->service->env, name, fn, arg);
+    struct disk_chore *chore = malloc(sizeof *chore);
+    int                rc = chore ? env_spawn(disk->service->env, name, chore_task, chore) : -ENOMEM;
 
-    disk->tasks += rc == 0;
-    return rc;
+    if (rc) {
+        free(chore);
+        return rc;
+    }
+    *chore = (struct disk_chore) { .next = disk->chores, .disk = disk, .fn = fn, .arg = arg };
+    disk->chores = chore;
+    disk->tasks++;
+    return 0;
 }
 
 int disk_task_keep(struct disk *disk, const char *name, task_fn fn, void *arg)
 {
-    int rc = disk_task_begin(disk, name, fn, arg);
+    int rc = env_spawn(disk->service->env, name, fn, arg);
 
+    disk->tasks += rc == 0;
     disk->tasks_kept += rc == 0;
     return rc;
 }
@@ -135,6 +169,12 @@ void disk_task_kept_ends(struct disk *disk)
 
 void disk_task_ends(struct disk *disk)
 {
+    for (struct disk_chore **at = &disk->chores, *c; (c = *at) != NULL; at = &c->next)
+        if (c->task == task_self()) {
+            *at = c->next;
+            free(c);
+            break;
+        }
     disk->tasks--;
     waitq_wake_all(&disk->tasks_q);
     if (disk->closer)
@@ -211,8 +251,10 @@ WAITS static void stop_background(struct disk *disk)
 {
     disk->closer = task_self();
     disk->stopping = true;
-    while (disk->tasks > disk->tasks_kept)
+    while (disk->tasks > disk->tasks_kept) {
+        cancel_chores_if_failed(disk);
         task_park_shielded();
+    }
 }
 
 /* Ends all of the disk's tasks; its memory stays. */
@@ -345,6 +387,8 @@ WAITS struct disk *disk_close(struct disk *disk)
         return NULL;
     s = disk->service;
     disk->state = DISK_CLOSING;
+    if (!disk->failed && !disk->read_only)
+        look_at_epoch(disk, env_now(s->env) + CLOSE_LOOK_MS * NS_PER_MS, NULL);
     if (!disk->failed && !disk->read_only)
         finish(disk);
     stop_tasks(disk);
