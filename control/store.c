@@ -131,8 +131,8 @@ int control_range(struct control *control, struct slice from, struct slice to, u
 }
 
 /* One try: pages until the end, or -EAGAIN when a page was of another revision than the first. */
-static int prefix_once(struct control *control, struct slice prefix, struct slice end, struct arena *arena,
-                       struct control_entry **ret_entries, uint32_t *ret_count, uint64_t *ret_revision)
+WAITS static int prefix_once(struct control *control, struct slice prefix, struct slice end, struct arena *arena,
+                             struct control_entry **ret_entries, uint32_t *ret_count, uint64_t *ret_revision)
 {
     struct control_entry *all = NULL;
     uint32_t              count = 0;
