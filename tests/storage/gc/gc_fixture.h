@@ -175,4 +175,38 @@ static inline uint32_t keys(struct device *device, uint8_t kind)
     return count;
 }
 
+static inline size_t write_blob(struct fixture *f, struct arena *arena, const char *owner,
+                                Rs__Extent ***ret_extents)
+{
+    struct blob_writer *w;
+    struct buf *buf = buf_new(8192);
+    size_t count;
+    struct error err = {0};
+
+    memset(buf->data, 'b', 8192);
+    assert_int_equal(blob_writer_new(f->blobs, &f->policy, &f->c->shard, slice_str(owner),
+                                     row_cluster_soon(f->c), &w, &err),
+                     0);
+    assert_int_equal(blob_write(w, buf, 0, 8192, &err), 0);
+    assert_int_equal(blob_writer_finish(w, arena, ret_extents, &count, &err), 0);
+    blob_writer_free(w);
+    buf_unref(buf);
+    return count;
+}
+
+static inline int read_blob(struct fixture *f, Rs__Extent **extents, size_t count)
+{
+    struct blob_reader *r;
+    struct buf_part part = {0};
+    int rc = blob_reader_new(f->blobs, extents, count, 0, 8192, row_cluster_soon(f->c), &r, NULL);
+
+    if (rc)
+        return rc;
+    rc = blob_read(r, &part, NULL);
+    if (rc == 0)
+        buf_unref(part.buf);
+    blob_reader_free(r);
+    return rc;
+}
+
 #endif

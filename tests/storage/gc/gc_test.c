@@ -213,38 +213,6 @@ static void gc__passes_over_what_cannot_be_done_now(void **state)
 
 /* --- Garbage. --- */
 
-static size_t write_blob(struct fixture *f, struct arena *arena, const char *owner, Rs__Extent ***ret_extents)
-{
-    struct blob_writer *w;
-    struct buf         *buf = buf_new(8192);
-    size_t              count;
-    struct error        err = { 0 };
-
-    memset(buf->data, 'b', 8192);
-    assert_int_equal(blob_writer_new(f->blobs, &f->policy, &f->c->shard, slice_str(owner), row_cluster_soon(f->c), &w,
-                                     &err), 0);
-    assert_int_equal(blob_write(w, buf, 0, 8192, &err), 0);
-    assert_int_equal(blob_writer_finish(w, arena, ret_extents, &count, &err), 0);
-    blob_writer_free(w);
-    buf_unref(buf);
-    return count;
-}
-
-static int read_blob(struct fixture *f, Rs__Extent **extents, size_t count)
-{
-    struct blob_reader *r;
-    struct buf_part     part = { 0 };
-    int rc = blob_reader_new(f->blobs, extents, count, 0, 8192, row_cluster_soon(f->c), &r, NULL);
-
-    if (rc)
-        return rc;
-    rc = blob_read(r, &part, NULL);
-    if (rc == 0)
-        buf_unref(part.buf);
-    blob_reader_free(r);
-    return rc;
-}
-
 static void garbage(struct row_cluster *c, void *arg)
 {
     Rs__Extent   **first, **second;
@@ -292,45 +260,6 @@ static void gc__deletes_a_blob_only_when_its_row_does_not_name_it(void **state)
 {
     (void)state;
     row_cluster_run(3, 3, garbage, NULL);
-}
-
-static bool blank_entry(void *batch, struct slice key, struct slice value)
-{
-    (void)value;
-    return kv_batch_put(batch, key, SLICE("")) == 0;
-}
-
-/* The index returns an entry that it cannot read as empty. */
-static void damaged_entry(struct row_cluster *c, void *arg)
-{
-    struct kv_batch *batch = kv_batch_new();
-    struct kv       *kv = row_cluster_holder(c, 0)->kv;
-    Rs__Extent     **extents;
-    struct fixture   f;
-    struct arena     arena;
-
-    (void)arg;
-    setup(&f, c);
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    size_t count = write_blob(&f, &arena, "a", &extents);
-    assert_int_equal(put(c, "a", "one", extents, count, 0), 0);
-    assert_int_equal(put(c, "a", "two", NULL, 0, 0), 0);
-    row_cluster_quiet(c);
-    assert_int_equal(keys(row_cluster_holder(c, 0), 'g'), 1);
-    assert_int_equal(kv_scan(kv, SLICE("g"), SLICE("h"), false, blank_entry, batch), 0);
-    assert_int_equal(kv_write(kv, batch), 0);
-    later(&f, 6);
-    assert_int_not_equal(read_blob(&f, extents, count), 0);
-    assert_int_equal(keys(row_cluster_holder(c, 0), 'g'), 0);
-    kv_batch_free(batch);
-    arena_done(&arena);
-    teardown(&f);
-}
-
-static void gc__another_replica_collects_a_damaged_entry(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, damaged_entry, NULL);
 }
 
 /* --- Orphans. --- */
@@ -881,7 +810,6 @@ static void gc__a_backlog_is_growing_only_while_it_grows(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(gc__another_replica_collects_a_damaged_entry),
         cmocka_unit_test(gc__a_search_outlives_the_ring_it_began_with),
         cmocka_unit_test(gc__gives_a_replica_what_it_missed),
         cmocka_unit_test(gc__repairs_the_slowest_replica_in_one_round),
