@@ -282,7 +282,9 @@ WAITS static int compact_one(struct blob_store *store, bool copies, bool *ret_do
         return -ENOMEM;
     c->store = store;
     c->source = volume_ref(source);
-    rc = source->live ? volume_scan(source, 0, copy, c, NULL) : 0;
+    rc = source->live ? store_check(store, volume_load(source), "opening a volume", source, 0) : 0;
+    if (rc == 0 && source->live)
+        rc = volume_scan(source, 0, copy, c, NULL);
     if (rc == 0 && c->count > 0)
         rc = moves_commit(c);
     if (rc == 0)

@@ -129,7 +129,7 @@ WAITS static int mark_indexed_chunks(struct pass *pass)
 WAITS static int punch_gaps(struct pass *pass, const struct target *target, uint64_t *ret_bytes)
 {
     uint64_t bytes = 0;
-    int rc = volume_load(target->volume);
+    int rc = volume_check_header(target->volume); /* Another drive may be mounted at that path by now. */
 
     if (rc)
         return rc;

@@ -129,7 +129,7 @@ WAITS int volume_unlink(struct volume *v, const char *dir)
 {
     int rc = volume_load(v);   /* For readers that are on their way to it. */
 
-    if (rc == 0)
+    if (rc == 0 || rc == -EIO || rc == -E_CORRUPT)   /* Nothing in it is needed. */
         rc = env_unlink(v->env, v->path);
     return rc ? rc : env_sync_dir(v->env, dir);
 }

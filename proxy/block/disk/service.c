@@ -387,8 +387,8 @@ WAITS struct disk *disk_close(struct disk *disk)
         return NULL;
     s = disk->service;
     disk->state = DISK_CLOSING;
-    if (!disk->failed && !disk->read_only)
-        look_at_epoch(disk, env_now(s->env) + CLOSE_LOOK_MS * NS_PER_MS, NULL);
+    if (!disk->failed && !disk->read_only && look_at_epoch(disk, env_now(s->env) + CLOSE_LOOK_MS * NS_PER_MS, NULL) == -ENOENT)
+        disk_fail(disk, -E_FENCED, "the disk was deleted");
     if (!disk->failed && !disk->read_only)
         finish(disk);
     stop_tasks(disk);

@@ -682,6 +682,25 @@ CASE(blob_store__a_closed_file_that_is_gone_or_another_fails_the_drive)
     device_close(w->device);
 }
 
+CASE(blob_store__holes_are_never_punched_into_another_file)
+{
+    struct world *w = arg;
+    char          first[256], second[256];
+
+    snprintf(first, sizeof first, "%s/volumes/00000001.vol", w->path);
+    snprintf(second, sizeof second, "%s/volumes/00000002.vol", w->path);
+    reopen(w);
+    delete_a_quarter(w);
+    for (uint32_t i = 100; i < 112; i++)
+        assert_int_equal(put(w, i, 0, CHUNK_BYTES_MAX, true), 0);
+    assert_int_equal(rename(second, first), 0);
+    uint64_t before = allocated_bytes(w);
+    assert_int_equal(blob_store_reclaim(w->device->blobs), -E_CORRUPT);
+    assert_int_equal(w->device->state, DEVICE_FAILED);
+    assert_int_equal(allocated_bytes(w), before);
+    device_close(w->device);
+}
+
 CASE(blob_store__limits)
 {
     struct world        *w = arg;
@@ -753,6 +772,7 @@ int main(void)
         cmocka_unit_test(blob_store__without_holes_a_nearly_full_drive_compacts_more),
         cmocka_unit_test(blob_store__few_files_are_open_however_many_there_are),
         cmocka_unit_test(blob_store__a_closed_file_that_is_gone_or_another_fails_the_drive),
+        cmocka_unit_test(blob_store__holes_are_never_punched_into_another_file),
         cmocka_unit_test(blob_store__limits),
         cmocka_unit_test(device__identity),
     };
