@@ -42,12 +42,13 @@ def fill(client, container, policy, before=0):
 
 
 def chunks(drive):
-    """The file of each, and where the middle of its payload is (docs/formats/volume.md)."""
+    """The file of each, and where the middle of its payload is (docs/formats/volume.md). Not those of health probes,
+    which are deleted at once."""
     for path in sorted(glob.glob(drive + '/volumes/*.vol')):
         with open(path, 'rb') as file:
             for at in range(4096, os.path.getsize(path), 4096):
-                head = os.pread(file.fileno(), 40, at)
-                if head.startswith(b'RSCK'):
+                head = os.pread(file.fileno(), 72, at)
+                if head.startswith(b'RSCK') and not head[56:].startswith(b'rs-probe'):
                     yield path, at + int.from_bytes(head[6:8], 'little') + int.from_bytes(head[36:40], 'little') // 2
 
 
