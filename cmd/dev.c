@@ -8,14 +8,18 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "cluster/dev_plan.h"
 #include "cmd/node/assembly.h"
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/cloud_preset.h"
 #include "cmd/commands.h"
+#include "cmd/dev_storage.h"
 #include "cmd/settings.h"
 
-enum { DRIVES_MIN = 3, DRIVES_MAX = 64, DRIVES_DEFAULT = 6 };
+enum { DRIVES_MIN = 3 };
+
+static struct dev_storage storage;
 
 /* Makes 'path' (one level) and takes the lock that keeps a second process out. */
 static int take_directory(const char *path)
@@ -47,64 +51,22 @@ static int take_directory(const char *path)
     return fd;   /* Held until the process ends. */
 }
 
-/* "replicated-3" and "ec-4-2" always, as far as the drives suffice, and the default when it is another. */
-static int choose_policies(struct cloud_plan *plan, const char *wanted, uint64_t drives)
+WAITS static int settle_storage(struct cloud *cloud, struct error *err)
 {
-    const char  *names[] = { "replicated-3", "ec-4-2", wanted };
-    struct error err;
-
-    for (size_t i = 0; i < 3; i++) {
-        struct policy p;
-        bool          have = false;
-        if (policy_parse(names[i], (uint16_t)plan->policy_count, &p, &err) != 0) {
-            fprintf(stderr, "ringstack dev: --policy %s: %s\n", names[i], err.text);
-            return 2;
-        }
-        for (uint32_t j = 0; j < plan->policy_count; j++)
-            if (!strcmp(plan->policies[j].name, p.name)) {
-                have = true;
-                plan->policies[j].is_default = i == 2;
-            }
-        if (have)
-            continue;
-        uint64_t need = policy_fragments(&p) > policy_row_replicas(&p) ? policy_fragments(&p) : policy_row_replicas(&p);
-        if (need > drives) {
-            if (i < 2)
-                continue;
-            fprintf(stderr, "ringstack dev: policy %s needs %llu drives; give --drives %llu\n", p.name,
-                    (unsigned long long)need, (unsigned long long)need);
-            return 2;
-        }
-        p.is_default = i == 2;
-        plan->policies[plan->policy_count++] = p;
-    }
-    return 0;
-}
-
-static void add_drives(struct cloud_plan *plan, uint64_t drives)
-{
-    static char paths[DRIVES_MAX][ENV_PATH_MAX];
-
-    for (uint32_t i = 0; i < drives; i++) {
-        snprintf(paths[i], sizeof paths[i], "%s/drive%u", plan->data, i + 1);
-        plan->devices[plan->device_count++] = (struct cloud_device) {
-            .id = (uint16_t)i, .node = 1, .region = 1, .zone = 1, .weight = 100, .host = "127.0.0.1", .path = paths[i],
-        };
-    }
+    return dev_storage_settle(cloud, &storage, err);
 }
 
 int cmd_dev(int argc, char **argv)
 {
     struct cloud_plan *plan = &settings_plan;
-    const char *policy = "replicated-3", *password = getenv("RINGSTACK_ADMIN_PASSWORD");
-    static struct cli_list s3_classes, webhooks;
-    uint64_t    drives = DRIVES_DEFAULT;
+    const char *password = getenv("RINGSTACK_ADMIN_PASSWORD");
+    static struct cli_list webhooks;
     char        log[ENV_PATH_MAX];
     struct cli_option options[] = {
-        { "drives", CLI_U64, "N", "number of drives (default: 6); drives added later also need 'ringstack ring add'", &drives, DRIVES_MIN, DRIVES_MAX },
-        { "policy", CLI_STRING, "NAME", "default storage policy: replicated-R or ec-K-M (default: replicated-3)", &policy, 0, 0 },
+        { "drives", CLI_U64, "N", "number of drives (default: as before, or 6); drives added later also need 'ringstack ring add'", &storage.drives, DRIVES_MIN, DEV_DRIVES_MAX },
+        { "policy", CLI_STRING, "NAME", "storage policy of new buckets: replicated-R or ec-K-M (default: as before, or replicated-3)", &storage.policy, 0, 0 },
         { "admin-password", CLI_STRING, "PW", "admin password, set at the first start (default: $RINGSTACK_ADMIN_PASSWORD, else random)", &password, 0, 0 },
-        { "s3-class", CLI_LIST, "CLASS=POLICY", "map an S3 storage class to a storage policy; may be repeated", &s3_classes, 0, 0 },
+        { "s3-class", CLI_LIST, "CLASS=POLICY", "map an S3 storage class to a storage policy; may be repeated", &storage.classes, 0, 0 },
         { "webhook", CLI_LIST, "NAME=URL", "target for S3 bucket notifications, optionally followed by token-file=FILE, ca=FILE, backlog=N and projects=IDS; may be repeated", &webhooks, 0, 0 },
         { "compute", CLI_BOOL, NULL, "run servers on this machine if possible (default: yes; --no-compute)", &plan->compute, 0, 0 },
         { "private-network", CLI_BOOL, NULL, "give a new cloud the network 'private' and a router (default: yes; --no-private-network)", &plan->private_network, 0, 0 },
@@ -114,6 +76,7 @@ int cmd_dev(int argc, char **argv)
     };
     struct cli_command command = { "ringstack dev", "Run a complete cloud in one process on this machine.", NULL, 0, 0, options };
     struct error       err;
+    struct policy      policy;
 
     plan->compute = plan->private_network = plan->sudo_user = plan->credentials = true;
     int status = settings_parse(&command, true, argc, argv);
@@ -121,6 +84,8 @@ int cmd_dev(int argc, char **argv)
         return status;
     if (plan->nat && !plan->compute)
         return cli_usage(&command, "--nat cannot be combined with --no-compute");
+    if (storage.policy && policy_parse(storage.policy, 0, &policy, &err) != 0)
+        return cli_usage(&command, "--policy %s: %s", storage.policy, err.text);
     for (uint32_t i = 0; i < webhooks.count; i++)
         if (cloud_add_webhook(plan, webhooks.value[i], &err) != 0)
             return cli_usage(&command, "%s", err.text);
@@ -139,13 +104,6 @@ int cmd_dev(int argc, char **argv)
     plan->control = plan->storage = plan->proxy = true;
     plan->compute_if_possible = !plan->nat;
     plan->nodes[plan->node_count++] = (struct cloud_node) { .id = 1 };
-    add_drives(plan, drives);
-    status = choose_policies(plan, policy, drives);
-    if (status)
-        return status;
-    for (uint32_t i = 0; i < s3_classes.count; i++)
-        if (cloud_add_class(plan, s3_classes.value[i], &err) != 0)
-            return cli_usage(&command, "%s", err.text);
     plan->admin_password = password && *password ? password : NULL;
-    return cloud_run(plan);
+    return cloud_run(plan, &(struct cloud_hooks) { .complete_plan = settle_storage });
 }

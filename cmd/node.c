@@ -12,6 +12,7 @@
 #include "cluster/cloud_host.h"
 #include "cmd/commands.h"
 #include "cluster/cluster_ca.h"
+#include "cluster/policy_fit.h"
 #include "cmd/settings.h"
 
 #define TRY(call)                                                                                  \
@@ -87,7 +88,7 @@ static int check_devices(const struct cloud_plan *plan, struct error *err)
 {
     for (uint32_t i = 0; i < plan->policy_count; i++) {
         const struct policy *p = &plan->policies[i];
-        uint32_t             need = policy_fragments(p) > policy_row_replicas(p) ? policy_fragments(p) : policy_row_replicas(p);
+        uint32_t             need = policy_drives(p);
         if (need > plan->device_count)
             return error_set(err, -E_SYNTAX, "policy %s needs %u devices; there are %u", p->name, need, plan->device_count);
     }
@@ -237,7 +238,7 @@ int cmd_node(int argc, char **argv)
         fprintf(stderr, "ringstack node: cannot make %s: %s\n", plan->data, strerror(errno));
         return 1;
     }
-    status = cloud_run(plan);
+    status = cloud_run(plan, &(struct cloud_hooks) { 0 });
     config_free(config);   /* The plan borrowed its strings. */
     return status;
 }

@@ -9,6 +9,7 @@
 #include "cluster/cloud_private.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/members/access.h"
+#include "cluster/policy_fit.h"
 #include "control/large_value.h"
 
 enum { SAY_EVERY_MS = 10000, AGAIN_MS = 1000 };
@@ -291,19 +292,6 @@ WAITS static void follow_task(void *arg)
 
 /* --- The start. --- */
 
-/* Devices that the policies need at least. */
-static uint32_t devices_needed(const struct cloud_plan *plan)
-{
-    uint32_t need = 1;
-
-    for (uint32_t i = 0; i < plan->policy_count; i++) {
-        const struct policy *p = &plan->policies[i];
-        need = policy_fragments(p) > need ? policy_fragments(p) : need;
-        need = policy_row_replicas(p) > need ? policy_row_replicas(p) : need;
-    }
-    return need;
-}
-
 /* What there is to make rings of: machines with drives, and their drives. One that does not answer may be there by mistake. */
 struct muster {
     uint32_t machines, drives, silent;
@@ -356,12 +344,12 @@ WAITS static int wait_for_machines(struct cloud *cloud, struct error *err)
             return error_set(err, rc, "control store: %s", error_text(rc));
         if (rings)
             return 0;
-        if (m.drives >= devices_needed(plan) && m.machines >= cloud->machines && !m.silent)
+        if (m.drives >= policy_drives(policy_widest(plan)) && m.machines >= cloud->machines && !m.silent)
             return 0;
         if (said == 0 || env_now(cloud->env) - said > SAY_EVERY_MS * NS_PER_MS) {
             log_info("cloud.waiting", "for=machines machines=%u of=%u drives=%u of=%u silent_node=%u "
                      "why=\"let others join (ringstack cluster token), start them, or ringstack cluster remove them\"",
-                     m.machines, cloud->machines, m.drives, devices_needed(plan), m.silent);
+                     m.machines, cloud->machines, m.drives, policy_drives(policy_widest(plan)), m.silent);
             said = env_now(cloud->env);
         }
         if ((rc = task_sleep(AGAIN_MS / 10 * NS_PER_MS)) != 0)

@@ -1,6 +1,6 @@
 /* cluster/members/cluster_seed.c - see cluster_seed.h.
  *
- * A store of `ringstack dev` knows its drives ("device/ID", on drives DATA/driveN) and its policies (rings by name); they become those of
+ * A store of `ringstack dev` knows its drives and its policies (dev_plan.h); they become those of
  * the cluster, with all that is stored. */
 #include "cluster/members/cluster_seed.h"
 
@@ -16,11 +16,10 @@
 #include "base/record.h"
 #include "base/text.h"
 #include "cluster/cloud_private.h"
+#include "cluster/dev_plan.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/member_text.h"
-
-enum { POLICIES_TEXT_MAX = 1024 };
 
 struct seeding {
     struct seed    *seed;
@@ -31,6 +30,7 @@ struct seeding {
     int             rc;
     pid_t           etcd;
     bool            carried;   /* From an embedded store into etcd. */
+    struct dev_plan dev;
 };
 
 static int store_error(struct seeding *s, int rc) { return error_set(s->err, rc, "control store: %s", error_text(rc)); }
@@ -146,18 +146,13 @@ WAITS static int find_cluster(struct env *env, struct seeding *s)
 
 /* --- What was there before. --- */
 
-/* Whose place a drive was given; 0: nobody's. */
-WAITS static int slot_of(struct seeding *s, uint64_t id, uint32_t *ret_slot)
+/* Where the drive with this first id is; NULL: no memory. */
+static const char *dev_path(struct seeding *s, uint32_t first)
 {
-    struct control_entry entry;
-    char                 key[MEMBER_KEY_MAX];
-
-    snprintf(key, sizeof key, "cluster/device/%" PRIu64, id);
-    int                      rc = control_get(s->control, slice_str(key), &s->arena, &entry);
-    const Rs__ClusterDevice *record = rc == 0 ? record_unpack(&s->arena, &rs__cluster_device__descriptor, entry.value) : NULL;
-
-    *ret_slot = record ? record->slot : 0;
-    return rc == -ENOENT ? 0 : rc ? store_error(s, rc) : 0;
+    for (uint32_t i = 0; i < s->dev.drive_count; i++)
+        if (s->dev.drives[i].id == first)
+            return dev_drive_path(&s->dev.drives[i], s->seed->data, &s->arena);
+    return arena_printf(&s->arena, "%s/drive%u", s->seed->data, first + 1);
 }
 
 /* Drives of `ringstack dev`. '*ret_count': how many were carried over. */
@@ -170,18 +165,22 @@ WAITS static int carry_drives(struct seeding *s, uint32_t *ret_count)
     for (uint32_t i = 0; i < count && rc == 0; i++) {
         Rs__ClusterDevice device = RS__CLUSTER_DEVICE__INIT;
         uint64_t          id;
-        char              key[MEMBER_KEY_MAX], path[ENV_PATH_MAX], mark[ENV_PATH_MAX + 16];
+        uint32_t          first;
+        char              key[MEMBER_KEY_MAX], mark[ENV_PATH_MAX + 16];
         if (!slice_u64(slice_from(known[i].key, strlen("device/")), &id))
             continue;
-        if ((rc = slot_of(s, id, &device.slot)) != 0)
+        if ((rc = dev_plan_first_id(s->control, &s->arena, (uint32_t)id, &first, s->err)) != 0)
             break;
-        snprintf(path, sizeof path, "%.1000s/drive%" PRIu64, s->seed->data, device.slot ? device.slot : id + 1);
+        const char *path = dev_path(s, first);
+        if (!path)
+            return error_set(s->err, -ENOMEM, "no memory");
         snprintf(mark, sizeof mark, "%s/device.id", path);
         if (access(mark, F_OK) != 0)
             return error_set(s->err, -ENOENT, "drive %" PRIu64 " of the cloud that was here is not at %.120s", id, path);
         device.id = (uint32_t)id;
         device.node = 1;
-        device.path = path;
+        device.slot = first == id ? 0 : first + 1;
+        device.path = (char *)(uintptr_t)path;
         device.weight = 100;
         snprintf(key, sizeof key, "cluster/device/%u", device.id);
         struct slice value = record_pack(&s->arena, &device.base);
@@ -192,35 +191,17 @@ WAITS static int carry_drives(struct seeding *s, uint32_t *ret_count)
     return rc;
 }
 
-/* Its policies in the order in which `ringstack dev` has them: objects refer to them by their place. */
-WAITS static int carry_policies(struct seeding *s, char text[POLICIES_TEXT_MAX])
-{
-    static const char *const first[] = { "replicated-3", "ec-4-2" };
-    struct control_entry    *rings;
-    uint32_t                 count;
-    size_t                   n = 0;
-    int                      rc = read_prefix(s, "ring/object-", &rings, &count);
-
-    text[0] = '\0';
-    for (int round = 0; round < 3 && rc == 0; round++)
-        for (uint32_t i = 0; i < count; i++) {
-            const char *name = arena_str(&s->arena, slice_from(rings[i].key, strlen("ring/object-")));
-            int         place = !name ? 3 : !strcmp(name, first[0]) ? 0 : !strcmp(name, first[1]) ? 1 : 2;
-            if (place == round && n < POLICIES_TEXT_MAX)
-                n += (size_t)snprintf(text + n, POLICIES_TEXT_MAX - n, "%s%s", n ? " " : "", name);
-        }
-    return rc;
-}
-
 /* --- The new records. --- */
 
-WAITS static int write_settings(struct seeding *s, const char *policies)
+WAITS static int write_settings(struct seeding *s)
 {
     static struct cloud_plan plan;   /* To judge the names by. */
     Rs__ClusterSettings      settings = s->seed->settings;
+    const char              *policies = s->dev.policies ? s->dev.policies : s->seed->policies;
+    const char              *standard = s->seed->standard ? s->seed->standard : s->dev.standard;
 
     plan = (struct cloud_plan) { 0 };
-    int rc = cloud_set_policies(&plan, policies, s->seed->standard, s->err);
+    int rc = cloud_set_policies(&plan, policies, standard, s->err);
     if (rc == 0)
         rc = cloud_set_classes(&plan, s->seed->classes, s->err);
     if (rc)
@@ -230,7 +211,7 @@ WAITS static int write_settings(struct seeding *s, const char *policies)
         return error_set(s->err, -E_CONFLICT, "--external-cidr: the cloud in this data directory already has an external network; omit the option, "
                          "and replace the subnet of 'public' with 'openstack subnet create'");
     settings.policies = (char *)(uintptr_t)policies;
-    settings.default_policy = (char *)(uintptr_t)(s->seed->standard ? s->seed->standard : "");
+    settings.default_policy = (char *)(uintptr_t)(standard ? standard : "");
     settings.s3_classes = (char *)(uintptr_t)s->seed->classes;
     settings.machines = (uint32_t)s->seed->machines;
     return members_settings(s->control, &settings, s->err);
@@ -269,15 +250,14 @@ WAITS static int add_node(struct env *env, struct seeding *s, bool carried)
 
 WAITS static void fill(struct env *env, struct seeding *s)
 {
-    char     policies[POLICIES_TEXT_MAX];
     uint32_t carried = 0;
 
     s->rc = find_cluster(env, s);
     if (s->rc == 0)
-        s->rc = carry_policies(s, policies);
-    s->seed->settings.nbd_credentials = s->rc == 0 && !policies[0];   /* Clients of a cloud that was here before go on as they did. */
+        s->rc = dev_plan_load(s->control, &s->arena, &s->dev, s->err);
+    s->seed->settings.nbd_credentials = s->rc == 0 && !s->dev.policies;   /* Clients of a cloud that was here before go on as they did. */
     if (s->rc == 0)
-        s->rc = write_settings(s, policies[0] ? policies : s->seed->policies);
+        s->rc = write_settings(s);
     if (s->rc == 0)
         s->rc = carry_drives(s, &carried);
     if (s->rc == 0)

@@ -4,8 +4,14 @@
 
 #include "cluster/cloud_private.h"
 
+/* What a command adds to the start. Each may be NULL. */
+struct cloud_hooks {
+    /* Once the control store is open, before drives and policies are used. It may set the exit status. */
+    int (*complete_plan)(struct cloud *cloud, struct error *err);
+};
+
 /* Runs until SIGTERM or SIGINT; the exit status. Members that join are added to the plan. */
-int cloud_run(struct cloud_plan *plan);
+int cloud_run(struct cloud_plan *plan, const struct cloud_hooks *command_hooks);
 
 /* cloud.c: a server on the port of a rank. */
 int cloud_listen(struct cloud *cloud, unsigned rank, http_handler handler, void *ctx, struct error *err);

@@ -48,6 +48,8 @@
 #define CLOUD_STOP_MS 10000  /* Calls of other nodes that are being served get this long at the end. */
 #define CLOUD_GRACE_MS 500   /* Handlers that take longer at a stop wait for something. */
 
+static struct cloud_hooks hooks;
+
 /* The cluster's id: given, or made at the first start. */
 WAITS static int find_cluster_id(struct cloud *cloud, struct error *err)
 {
@@ -394,6 +396,8 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         cloud->cluster_id = cloud->plan->cluster_id;
     else if ((rc = find_cluster_id(cloud, err)) != 0)
         return rc;
+    if (hooks.complete_plan && (rc = hooks.complete_plan(cloud, err)) != 0)
+        return rc;
     if ((rc = start_rpc(cloud, err)) != 0)
         return rc;
     if ((rc = start_network(cloud, err)) != 0)
@@ -544,7 +548,7 @@ WAITS static void main_task(void *arg)
     if (rc != 0) {
         if (!cloud->stopping) {
             fprintf(stderr, "ringstack: %s\n", err.text[0] ? err.text : error_text(rc));
-            cloud->status = 1;
+            cloud->status = cloud->status ? cloud->status : 1;
         }
         stop(cloud);
         kernel_stop(cloud->env);
@@ -643,12 +647,13 @@ static void cloud_free(struct cloud *cloud)
     arena_done(&cloud->arena);
 }
 
-int cloud_run(struct cloud_plan *plan)
+int cloud_run(struct cloud_plan *plan, const struct cloud_hooks *command_hooks)
 {
     static struct cloud   cloud;
     struct kernel_options options = { .node_id = cloud_rpc_id(plan) };
     struct error          err;
 
+    hooks = *command_hooks;
     cloud.plan = cloud.growing = plan;
     cloud.drive_added = cloud_devices_bring;
     heir_init();
