@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "cluster/cloud_private.h"
 
@@ -24,6 +25,16 @@ const struct policy *policy_widest(const struct cloud_plan *plan)
         if (policy_drives(&plan->policies[i]) > policy_drives(widest))
             widest = &plan->policies[i];
     return widest;
+}
+
+bool policy_is_listed(const char *list, const char *name)
+{
+    size_t size = strlen(name);
+
+    for (const char *at = list; (at = strstr(at, name)) != NULL; at += size)
+        if ((at == list || at[-1] == ' ') && (at[size] == ' ' || at[size] == '\0'))
+            return true;
+    return false;
 }
 
 /* Of the same kind as 'policy', and as durable as the drives allow. */

@@ -8,6 +8,8 @@
 uint32_t policy_drives(const struct policy *policy);
 /* Of the plan's policies, the one that needs the most drives. */
 const struct policy *policy_widest(const struct cloud_plan *plan);
+/* In a list of names that spaces separate. */
+bool policy_is_listed(const char *list, const char *name);
 
 /* -EINVAL: it needs more; the text names a policy that fits. */
 int policy_check_drives(const struct policy *policy, uint32_t drives, struct error *err);

@@ -318,7 +318,7 @@ static int make_authority(const struct forming *f, uint8_t fingerprint[CA_FINGER
 int cluster_run_init(int argc, char **argv)
 {
     static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = BY_SIZE, .compute.reserved_memory_mib = CLOUD_RESERVE_AUTO };
-    struct seed           seed = { .policies = "replicated-3", .classes = "", .machines = 1, .etcd = "own", .settings = RS__CLUSTER_SETTINGS__INIT };
+    struct seed           seed = { .classes = "", .etcd = "own", .settings = RS__CLUSTER_SETTINGS__INIT };
     uint64_t              mtu = 0;
     bool                  https = false;
     const char           *roles = "control storage proxy", *join_listen = NULL;
@@ -361,7 +361,12 @@ int cluster_run_init(int argc, char **argv)
         return cli_usage(&command, "--join-listen %s is not HOST:PORT", join_listen);
     seed.settings.physical_mtu = (uint32_t)mtu;
     seed.settings.https = https;
-    if (check_options(&f, roles, NULL, &err) != 0 || compute_setup_settings(&f.compute, &seed.settings, &err) != 0 || prepare(&f, &err) != 0)
+    seed.data = f.data;
+    seed.drive_count = f.drives.count;
+    seed.by_size = f.weight == BY_SIZE;
+    seed.weight = seed.by_size ? MEMBER_WEIGHT : (uint32_t)f.weight;
+    if (check_options(&f, roles, NULL, &err) != 0 || compute_setup_settings(&f.compute, &seed.settings, &err) != 0 ||
+        cluster_seed_check(&seed, &err) != 0 || prepare(&f, &err) != 0)
         return cli_failed(&command, &err);
     member_join_address(f.own, token.address);
     if (join_listen)
@@ -371,12 +376,9 @@ int cluster_run_init(int argc, char **argv)
     seed.host = f.host;
     seed.region = (uint32_t)f.region;
     seed.zone = (uint32_t)f.zone;
-    seed.by_size = f.weight == BY_SIZE;
-    seed.weight = seed.by_size ? MEMBER_WEIGHT : (uint32_t)f.weight;
     seed.roles = f.roles;
     seed.compute_name = f.compute.enabled ? f.compute.name : "";
     seed.drives = f.drive_at;
-    seed.drive_count = f.drives.count;
     if (make_authority(&f, token.fingerprint, seed.serial, &err) != 0 || cluster_seed(&seed, token.secret, &err) != 0)
         return cli_failed(&command, &err);
     struct membership m = { .cluster = seed.cluster, .node = seed.node, .control_node = seed.node, .etcd = seed.etcd, .etcd_root = seed.root,
@@ -385,6 +387,9 @@ int cluster_run_init(int argc, char **argv)
     if (write_config(&f, &m, &err) != 0)
         return cli_failed(&command, &err);
     join_token_text(&token, text);
+    if (seed.drives_missing && !f.json)
+        fprintf(stderr, "%s: nothing is served until other machines join with %u more drive%s%s\n", command.name, seed.drives_missing,
+                seed.drives_missing == 1 ? "" : "s", seed.drive_count ? "; a machine that stays alone needs --policies replicated-1" : "");
     return print(&f, &m, text);
 }
 

@@ -52,16 +52,6 @@ static int choose_drives(struct settling *s)
 
 /* --- Policies --- */
 
-static bool is_listed(const char *list, const char *name)
-{
-    size_t size = strlen(name);
-
-    for (const char *at = list; (at = strstr(at, name)) != NULL; at += size)
-        if ((at == list || at[-1] == ' ') && (at[size] == ' ' || at[size] == '\0'))
-            return true;
-    return false;
-}
-
 static const char *usual_policies(uint32_t drives)
 {
     return drives < EC_4_2_DRIVES ? "replicated-3" : "replicated-3 ec-4-2";
@@ -78,12 +68,12 @@ static int take_policy(struct settling *s, bool has_data)
     if (!name)
         return 0;
     kept->standard = name;
-    if (is_listed(kept->policies, name))
+    if (policy_is_listed(kept->policies, name))
         return 0;
     int rc = policy_parse(name, 0, &policy, s->err);
     if (rc || (rc = policy_check_drives(&policy, s->cloud->plan->device_count, s->err)) != 0)
         return rc;
-    bool mark = has_data && !is_listed(kept->policies, POLICIES_ADDED);
+    bool mark = has_data && !policy_is_listed(kept->policies, POLICIES_ADDED);
     kept->policies = arena_printf(&s->arena, "%s%s %s", kept->policies, mark ? " " POLICIES_ADDED : "", name);
     return kept->policies ? 0 : error_set(s->err, -ENOMEM, "no memory");
 }
@@ -93,7 +83,7 @@ static int follow_options(struct settling *s)
 {
     const char *all = s->kept.policies, *name = s->options->policy;
 
-    if (name && !is_listed(all, name))
+    if (name && !policy_is_listed(all, name))
         return error_set(s->err, -E_CONFLICT,
                          "an earlier release ran this data directory with conflicting policies, so it cannot "
                          "get another; give --policy one of: %s",
@@ -103,7 +93,7 @@ static int follow_options(struct settling *s)
              "fix=\"to reach a bucket, start with the --policy and --drives that it was created under\"",
              all);
     s->kept.policies =
-        is_listed(all, "ec-4-2") ? usual_policies(s->cloud->plan->device_count) : "replicated-3";
+        policy_is_listed(all, "ec-4-2") ? usual_policies(s->cloud->plan->device_count) : "replicated-3";
     return take_policy(s, false);
 }
 

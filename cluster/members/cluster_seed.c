@@ -20,6 +20,9 @@
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/member_text.h"
+#include "cluster/policy_fit.h"
+
+#define DEFAULT_POLICIES "replicated-3"
 
 struct seeding {
     struct seed    *seed;
@@ -191,20 +194,67 @@ WAITS static int carry_drives(struct seeding *s, uint32_t *ret_count)
     return rc;
 }
 
+/* --- Whether it can start. --- */
+
+static int parse_plan(const struct seed *seed, const char *policies, const char *standard, struct cloud_plan *ret_plan, struct error *err)
+{
+    memset(ret_plan, 0, sizeof *ret_plan);
+    int rc = cloud_set_policies(ret_plan, policies, standard, err);
+    return rc ? rc : cloud_set_classes(ret_plan, seed->classes, err);
+}
+
+/* Without drives, or with neither policies nor a number of machines, the first machine is meant to wait for others. */
+static int check_new_cluster(struct seed *seed, struct error *err)
+{
+    static struct cloud_plan plan;
+    struct error             why;
+    int                      rc = parse_plan(seed, seed->policies ? seed->policies : DEFAULT_POLICIES, seed->standard, &plan, err);
+
+    if (rc || (rc = policy_check_rings(&plan, err)) != 0 || seed->machines > 1)
+        return rc;
+    const struct policy *widest = policy_widest(&plan);
+    if (policy_check_drives(widest, seed->drive_count, &why) == 0)
+        return seed->weight ? 0 : error_set(err, -EINVAL, "--weight 0: the first rings need drives with a weight");
+    if (seed->drive_count && (seed->policies || seed->machines))
+        return error_set(err, -EINVAL, "%.150s. Change --policies, add a --drive, or give --machines N if others will join", why.text);
+    seed->drives_missing = policy_drives(widest) - seed->drive_count;
+    return 0;
+}
+
+int cluster_seed_check(struct seed *seed, struct error *err)
+{
+    char path[ENV_PATH_MAX];
+
+    snprintf(path, sizeof path, "%.1000s/control", seed->data);
+    return access(path, F_OK) == 0 ? 0 : check_new_cluster(seed, err);   /* What a store has is checked when it is open. */
+}
+
+/* A cloud that was here keeps its policies, so --policies can only repeat them. */
+static int check_carried_policies(const struct seeding *s)
+{
+    static struct cloud_plan given;
+    int                      rc = s->seed->policies ? cloud_set_policies(&given, s->seed->policies, NULL, s->err) : 0;
+
+    for (uint32_t i = 0; i < given.policy_count && rc == 0; i++)
+        if (!policy_is_listed(s->dev.policies, given.policies[i].name))
+            rc = error_set(s->err, -E_CONFLICT, "--policies: the cloud in this data directory has no %s; omit it, and run 'ringstack cluster add-policy' later",
+                           given.policies[i].name);
+    return rc;
+}
+
 /* --- The new records. --- */
 
 WAITS static int write_settings(struct seeding *s)
 {
     static struct cloud_plan plan;   /* To judge the names by. */
     Rs__ClusterSettings      settings = s->seed->settings;
-    const char              *policies = s->dev.policies ? s->dev.policies : s->seed->policies;
+    const char              *policies = s->seed->policies ? s->seed->policies : DEFAULT_POLICIES;
     const char              *standard = s->seed->standard ? s->seed->standard : s->dev.standard;
+    int                      rc = s->dev.policies ? check_carried_policies(s) : check_new_cluster(s->seed, s->err);
 
-    plan = (struct cloud_plan) { 0 };
-    int rc = cloud_set_policies(&plan, policies, standard, s->err);
-    if (rc == 0)
-        rc = cloud_set_classes(&plan, s->seed->classes, s->err);
-    if (rc)
+    if (s->dev.policies)
+        policies = s->dev.policies;
+    if (rc || (rc = parse_plan(s->seed, policies, standard, &plan, s->err)) != 0)
         return rc;
     struct control_entry first;
     if (settings.external_cidr[0] && control_get(s->control, SLICE("neutron/claim/first"), &s->arena, &first) == 0)
@@ -213,7 +263,7 @@ WAITS static int write_settings(struct seeding *s)
     settings.policies = (char *)(uintptr_t)policies;
     settings.default_policy = (char *)(uintptr_t)(standard ? standard : "");
     settings.s3_classes = (char *)(uintptr_t)s->seed->classes;
-    settings.machines = (uint32_t)s->seed->machines;
+    settings.machines = s->seed->machines ? (uint32_t)s->seed->machines : 1;
     return members_settings(s->control, &settings, s->err);
 }
 

@@ -11,11 +11,11 @@ struct seed {
     bool               own;                   /* This machine runs the first member of an etcd, from now on too. */
     struct control_etcd tls;                  /* Its files, or none. */
     const char        *address, *host, *roles;
-    const char        *policies, *standard, *classes;
+    const char        *policies, *standard, *classes;   /* The first two: NULL if not given. */
     char               serial[TLS_SERIAL_MAX];   /* Of the node's certificate. */
     const char        *compute_name;
     Rs__ClusterSettings settings;             /* Those of compute hosts; the rest is filled from here. */
-    uint64_t           machines;
+    uint64_t           machines;              /* 0: not given. */
     uint32_t           region, zone, weight;
     const char *const *drives;
     uint32_t           drive_count;
@@ -23,9 +23,12 @@ struct seed {
     /* Filled. */
     uint64_t           cluster;
     uint32_t           node;
+    uint32_t           drives_missing;        /* That other machines must bring before anything is served. */
     const char        *root;                  /* In etcd. */
     char               root_text[32], etcd_text[CONTROL_ETCD_URL_MAX];
 };
+/* Before anything is written: refuses policies and drives with which a new cluster would never serve. */
+int cluster_seed_check(struct seed *seed, struct error *err);
 /* Outside of tasks, while no process runs on the data directory. -E_CONFLICT: there is a cluster already. */
 int cluster_seed(struct seed *seed, char ret_secret[2 * TOKEN_SECRET_BYTES + 1], struct error *err);
 

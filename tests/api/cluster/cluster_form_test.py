@@ -152,6 +152,31 @@ def test_strangers(report, top, a, other):
         check(heard and all(secret.encode() not in h for h in heard), 'the secret was told')
 
 
+def test_plans(report, top):
+    machine = Machine(top, 'small')
+    machine.drives = ['%s/small-drive%d' % (top, i) for i in range(4)]
+    with report.test('cluster_form__a_plan_that_cannot_start_is_refused_before_anything_is_written'):
+        for words, *options in (('ec-2-2 needs 5 drives for its metadata replicas, not 4; ec-2-1 would fit', '--policies', 'ec-2-2'),
+                                ('ec-4-2 needs 6 drives, not 4; ec-3-1 would fit', '--policies', 'replicated-3 ec-4-2'),
+                                ('33 metadata replicas', '--machines', '9', '--policies', 'replicated-3 ec-16-16'),
+                                ('add replicated-3', '--machines', '9', '--policies', 'ec-8-5'),
+                                ('expected replicated-R', '--policies', 'ec-4'),
+                                ('--weight 0', '--weight', '0')):
+            check(words in (said := run('init', *machine.options('--etcd', 'none', *options), status=1)), said)
+            check(not any(map(os.path.exists, [machine.data, machine.config, *machine.drives])), options)
+    with report.test('cluster_form__one_drive_serves_with_one_replica'):
+        del machine.drives[1:]
+        check('replicated-1 would fit' in run('init', *machine.options('--etcd', 'none', '--machines', '1'), status=1))
+        machine.init('--etcd', 'none', '--policies', 'replicated-1')
+        try:
+            wait(start(machine))
+            client, data = Client(machine.base).login(password=machine.password()), payload('one', 300000)
+            check(client.call('PUT', '/c')[0] == 201 and client.call('PUT', '/c/o', data)[0] == 201, 'PUT')
+            verify(client, {'o': md5(data)})
+        finally:
+            machine.process.stop()
+
+
 def test_from_dev(report):
     with report.test('cluster_form__a_cloud_of_dev_becomes_a_cluster'):
         with Cloud('--no-compute', '--policy', 'ec-4-2') as cloud:
@@ -181,6 +206,7 @@ def main():
     try:
         test_forming(report, top, machines[:5])
         test_strangers(report, top, machines[0], machines[5])
+        test_plans(report, top)
     finally:
         for m in machines:
             m.process.stop()

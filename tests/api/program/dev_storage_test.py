@@ -5,7 +5,7 @@ import os
 
 from testkit.cloud import PASSWORD, Client, Report, check
 from testkit.dev_runs import DevRuns
-from testkit.members import Machine, start, wait
+from testkit.members import Machine, run, start, wait
 
 report = Report()
 
@@ -30,6 +30,7 @@ def test_policies():
 def as_cluster(dev):
     machine = Machine(dev.cloud.dir, 'first')
     machine.data, machine.drives = dev.cloud.data, []
+    check('has no ec-9-1' in run('init', *machine.options('--etcd', 'none', '--policies', 'ec-9-1'), status=1))
     machine.init('--etcd', 'none')
     try:
         wait(start(machine))
