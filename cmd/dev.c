@@ -17,8 +17,6 @@
 #include "cmd/dev_storage.h"
 #include "cmd/settings.h"
 
-enum { DRIVES_MIN = 3 };
-
 static struct dev_storage storage;
 
 /* Makes 'path' (one level) and takes the lock that keeps a second process out. */
@@ -63,8 +61,9 @@ int cmd_dev(int argc, char **argv)
     static struct cli_list webhooks;
     char        log[ENV_PATH_MAX];
     struct cli_option options[] = {
-        { "drives", CLI_U64, "N", "number of drives (default: as before, or 6); drives added later also need 'ringstack ring add'", &storage.drives, DRIVES_MIN, DEV_DRIVES_MAX },
-        { "policy", CLI_STRING, "NAME", "storage policy of new buckets: replicated-R or ec-K-M (default: as before, or replicated-3)", &storage.policy, 0, 0 },
+        { "drives", CLI_U64, "N", "number of drives, as directories in the data directory (default: as before, or 6); drives added later also need 'ringstack ring add'", &storage.drives, 1, DEV_DRIVES_MAX },
+        { "drive", CLI_LIST, "PATH", "mount point of a drive, empty at first, instead of --drives; may be repeated", &storage.mounts, 0, 0 },
+        { "policy", CLI_STRING, "NAME", "storage policy of new buckets: replicated-R or ec-K-M (default: as before, or replicated-3; replicated-1 below three drives)", &storage.policy, 0, 0 },
         { "admin-password", CLI_STRING, "PW", "admin password, set at the first start (default: $RINGSTACK_ADMIN_PASSWORD, else random)", &password, 0, 0 },
         { "s3-class", CLI_LIST, "CLASS=POLICY", "map an S3 storage class to a storage policy; may be repeated", &storage.classes, 0, 0 },
         { "webhook", CLI_LIST, "NAME=URL", "target for S3 bucket notifications, optionally followed by token-file=FILE, ca=FILE, backlog=N and projects=IDS; may be repeated", &webhooks, 0, 0 },
@@ -84,6 +83,8 @@ int cmd_dev(int argc, char **argv)
         return status;
     if (plan->nat && !plan->compute)
         return cli_usage(&command, "--nat cannot be combined with --no-compute");
+    if (storage.drives && storage.mounts.count)
+        return cli_usage(&command, "--drives cannot be combined with --drive");
     if (storage.policy && policy_parse(storage.policy, 0, &policy, &err) != 0)
         return cli_usage(&command, "--policy %s: %s", storage.policy, err.text);
     for (uint32_t i = 0; i < webhooks.count; i++)
@@ -105,5 +106,5 @@ int cmd_dev(int argc, char **argv)
     plan->compute_if_possible = !plan->nat;
     plan->nodes[plan->node_count++] = (struct cloud_node) { .id = 1 };
     plan->admin_password = password && *password ? password : NULL;
-    return cloud_run(plan, &(struct cloud_hooks) { .complete_plan = settle_storage });
+    return cloud_run(plan, &(struct cloud_hooks) { .complete_plan = settle_storage, .announce = dev_storage_announce });
 }

@@ -1,14 +1,19 @@
 /* cmd/dev_storage.c - see dev_storage.h. */
 #include "cmd/dev_storage.h"
 
+#include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/log.h"
 #include "cluster/dev_plan.h"
+#include "cluster/member_text.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/policy_fit.h"
+#include "cmd/cluster_form.h"
 
-enum { DRIVES_DEFAULT = 6, EC_4_2_DRIVES = 6, EXIT_USAGE = 2 };
+enum { DRIVES_DEFAULT = 6, REPLICATED_3_DRIVES = 3, EC_4_2_DRIVES = 6, EXIT_USAGE = 2 };
 
 struct settling {
     struct cloud *cloud;
@@ -19,6 +24,102 @@ struct settling {
 };
 
 /* --- Drives --- */
+
+/* Absolute, and without a slash at the end. Links stay, since they may be the stable names. */
+static const char *mount_path(struct settling *s, const char *given)
+{
+    char here[ENV_PATH_MAX] = "";
+
+    if (!given[0] || (given[0] != '/' && !getcwd(here, sizeof here)))
+        return NULL;
+    char *path = arena_printf(&s->arena, "%s%s%s", here, here[0] ? "/" : "", given);
+    if (!path || strlen(path) >= ENV_PATH_MAX || !member_path_good(path))
+        return NULL;
+    for (size_t size = strlen(path); size > 1 && path[size - 1] == '/'; size--)
+        path[size - 1] = '\0';
+    return path;
+}
+
+static bool is_kept(const struct settling *s, const char *path)
+{
+    for (uint32_t i = 0; i < s->kept.drive_count; i++)
+        if (strcmp(s->kept.drives[i].path, path) == 0)
+            return true;
+    return false;
+}
+
+/* If one of this cloud's drives is mounted at 'path', that is its place from now on. */
+WAITS static int follow_drive(struct settling *s, const char *path, bool *ret_found)
+{
+    uint64_t cluster;
+    uint32_t first;
+    uint16_t id;
+
+    *ret_found = false;
+    if (device_identify(s->cloud->env, path, &cluster, &id) != 0 || cluster != s->cloud->cluster_id)
+        return 0;
+    int rc = dev_plan_first_id(s->cloud->control, &s->arena, id, &first, s->err);
+    for (uint32_t i = 0; i < s->kept.drive_count && rc == 0; i++)
+        if (s->kept.drives[i].id == first) {
+            s->kept.drives[i].path = path;
+            *ret_found = true;
+        }
+    return rc;
+}
+
+/* Drives from 'first_new' on were added by this start, and are as empty as this one. */
+static int add_mount(struct settling *s, const char *path, uint32_t first_new)
+{
+    struct stat own, other;
+    int rc = member_check_drive(path, s->err);
+
+    if (rc)
+        return rc;
+    if (access(path, W_OK | X_OK) != 0 || stat(path, &own) != 0)
+        return error_set(s->err, -EACCES, "--drive %.150s: user %u cannot write there", path, geteuid());
+    for (uint32_t i = first_new; i < s->kept.drive_count; i++)
+        if (stat(s->kept.drives[i].path, &other) == 0 && other.st_dev == own.st_dev &&
+            other.st_ino == own.st_ino)
+            return error_set(s->err, -EINVAL, "--drive %.150s is listed twice", path);
+    return dev_plan_add_drive(&s->kept, &s->arena, path, s->err);
+}
+
+WAITS static int take_mounts(struct settling *s)
+{
+    const struct cli_list *mounts = &s->options->mounts;
+    const char *path[CLI_LIST_MAX];
+    bool moved[CLI_LIST_MAX] = {0}, again = true;
+    uint32_t first_new = s->kept.drive_count;
+    int rc = 0;
+
+    if (mounts->count && s->kept.ambiguous)
+        return error_set(
+            s->err, -E_CONFLICT,
+            "--drive: an earlier release ran this data directory with conflicting policies; use a new one");
+    for (uint32_t i = 0; i < mounts->count; i++) {
+        path[i] = mount_path(s, mounts->value[i]);
+        if (!path[i])
+            return error_set(s->err, -EINVAL,
+                             "--drive '%.100s': the path is empty or too long, or contains a quote, '#' or a "
+                             "control character",
+                             mounts->value[i]);
+        for (uint32_t j = 0; j < i; j++)
+            if (strcmp(path[i], path[j]) == 0)
+                return error_set(s->err, -EINVAL, "--drive %.150s is listed twice", path[i]);
+    }
+    while (again) { /* The path that one drive left may have another now. */
+        again = false;
+        for (uint32_t i = 0; i < mounts->count && rc == 0; i++)
+            if (!moved[i] && !is_kept(s, path[i])) {
+                rc = follow_drive(s, path[i], &moved[i]);
+                again = again || moved[i];
+            }
+    }
+    for (uint32_t i = 0; i < mounts->count && rc == 0; i++)
+        if (!is_kept(s, path[i]))
+            rc = add_mount(s, path[i], first_new);
+    return rc;
+}
 
 /* A lower --drives than before leaves the last ones out of this start only. */
 static int choose_drives(struct settling *s)
@@ -54,6 +155,8 @@ static int choose_drives(struct settling *s)
 
 static const char *usual_policies(uint32_t drives)
 {
+    if (drives < REPLICATED_3_DRIVES)
+        return "replicated-1";
     return drives < EC_4_2_DRIVES ? "replicated-3" : "replicated-3 ec-4-2";
 }
 
@@ -105,7 +208,7 @@ static int choose_policies(struct settling *s)
 
     if (!has_data) {
         kept->policies = usual_policies(plan->device_count);
-        kept->standard = "replicated-3";
+        kept->standard = plan->device_count < REPLICATED_3_DRIVES ? "replicated-1" : "replicated-3";
     }
     int rc = kept->ambiguous ? follow_options(s) : take_policy(s, has_data);
     if (rc == 0)
@@ -117,17 +220,71 @@ static int choose_policies(struct settling *s)
     return rc;
 }
 
+WAITS static int take_options(struct settling *s)
+{
+    int rc = take_mounts(s);
+
+    task_exclusive();
+    if (rc == 0)
+        rc = choose_drives(s);
+    return rc ? rc : choose_policies(s);
+}
+
 int dev_storage_settle(struct cloud *cloud, const struct dev_storage *options, struct error *err)
 {
     struct settling s = {.cloud = cloud, .options = options, .err = err};
 
     arena_init(&s.arena, MEMBERS_ARENA);
     int rc = dev_plan_load(cloud->control, &s.arena, &s.kept, err);
-    task_exclusive();
-    if (rc == 0 && ((rc = choose_drives(&s)) != 0 || (rc = choose_policies(&s)) != 0))
+    if (rc == 0 && (rc = take_options(&s)) != 0)
         cloud->status = EXIT_USAGE;
     if (rc == 0 && !s.kept.ambiguous)
         rc = dev_plan_store(cloud->control, &s.arena, &s.kept, err);
     arena_done(&s.arena);
     return rc;
+}
+
+/* --- The banner --- */
+
+/* Of the drives that are open. */
+static uint32_t count_file_systems(const struct cloud *cloud, uint32_t *ret_drives)
+{
+    uint32_t count = 0;
+
+    *ret_drives = 0;
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
+        bool seen = false;
+
+        if (!cloud->device[i])
+            continue;
+        for (uint32_t j = 0; j < i && cloud->room[i].file_system; j++)
+            seen = seen || (cloud->device[j] && cloud->room[j].file_system == cloud->room[i].file_system);
+        count += !seen;
+        ++*ret_drives;
+    }
+    return count;
+}
+
+void dev_storage_announce(const struct cloud *cloud)
+{
+    const struct policy *policy = cloud->plan->policies;
+    uint32_t drives, file_systems = count_file_systems(cloud, &drives);
+
+    while (!policy->is_default)
+        policy++;
+    printf("storage    %s on %u drive%s", policy->name, drives, drives == 1 ? "" : "s");
+    if (policy_losses(policy) == 0) {
+        printf(": one copy, which is lost with its disk; redundancy takes three disks\n");
+        return;
+    }
+    if (file_systems == drives) {
+        printf("\n");
+        return;
+    }
+    if (file_systems == 1)
+        printf(": %u %s on one disk, which do not survive its loss\n", policy_fragments(policy),
+               policy->erasure ? "fragments" : "copies");
+    else
+        printf(" that share %u disks, so one failed disk may lose data\n", file_systems);
+    printf("           with a new --data, give --drive PATH for each disk, or --drives 1 for one copy\n");
 }

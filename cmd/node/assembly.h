@@ -8,6 +8,7 @@
 struct cloud_hooks {
     /* Once the control store is open, before drives and policies are used. It may set the exit status. */
     int (*complete_plan)(struct cloud *cloud, struct error *err);
+    void (*announce)(const struct cloud *cloud); /* Prints lines of the banner. */
 };
 
 /* Runs until SIGTERM or SIGINT; the exit status. Members that join are added to the plan. */

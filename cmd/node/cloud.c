@@ -451,6 +451,8 @@ static void announce(const struct cloud *cloud)
     printf("metrics    http://%s:%u/metrics\n", plan->listen, cloud_port(plan, RANK_METRICS));
     if (plan->proxy || plan->compute)
         cloud_compute_announce(cloud);
+    if (hooks.announce)
+        hooks.announce(cloud);
     if (plan->log_to_file)
         printf("log        %s/" DATA_LOG "   (warnings and errors also appear here)\n", plan->data);
     if (plan->credentials) {

@@ -208,7 +208,7 @@ static struct blob_promise promise_of(const struct disk *disk, struct absent *ab
     for (enum ring_domain kind = RING_REGION; kind < RING_DOMAINS; kind++)
         if (promise.domains[kind] >= LOG_COPIES)
             promise.domains[kind] = LOG_COPIES - 1;
-    promise.domains[RING_DRIVE] = 0;   /* LOG_COPIES_MIN is the rule for that. */
+    promise.domains[RING_DRIVE] = 0;   /* journals_min() is the rule for that. */
     return promise;
 }
 
@@ -276,6 +276,12 @@ uint32_t journals_choose(const struct disk *disk, const uint16_t *not, uint32_t 
     return are_spread(ring, &promise, ret_devices, count) ? count : 0;
 }
 
+/* Where the disk's rows have one replica, no loss is promised, and there may be no second device. */
+uint32_t journals_min(const struct disk *disk)
+{
+    return disk->service->replicas == 1 ? 1 : LOG_COPIES_MIN;
+}
+
 struct renewal {
     uint16_t device[LOG_COPIES];
     uint32_t count;
@@ -329,7 +335,7 @@ WAITS int journals_renew(struct disk *disk, uint32_t lost, int why)
         struct renewal r = { 0 };
 
         r.count = journals_choose(disk, not, not_count, r.device);
-        if (r.count >= LOG_COPIES_MIN) {
+        if (r.count >= journals_min(disk)) {
             rc = journals_open(disk, r.device, r.count, states, &good);
             if (rc == -E_FENCED || rc == -ECANCELED)
                 return rc;
@@ -376,7 +382,7 @@ static bool may_spread(struct disk *disk)
     j->spread_look = now + LOOK_MS * NS_PER_MS;
     struct blob_promise promise = promise_of(disk, &absent);
     return !are_spread(ring_now(disk->service, &disk->shard), &promise, j->device, j->count) &&
-           journals_choose(disk, NULL, 0, devices) >= LOG_COPIES_MIN;
+           journals_choose(disk, NULL, 0, devices) >= journals_min(disk);
 }
 
 uint32_t journals_unwanted(const struct disk *disk)

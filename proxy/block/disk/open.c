@@ -359,7 +359,7 @@ WAITS static int start_writer(struct disk *disk, int64_t deadline, struct error 
     int                  rc;
 
     take.journals.count = journals_choose(disk, NULL, 0, take.journals.device);
-    if (take.journals.count < LOG_COPIES_MIN)
+    if (take.journals.count < journals_min(disk))
         return error_set(err, -E_UNAVAILABLE, "too few devices are in service for a disk's journals");
     rc = disk_head_change(s, &disk->shard, take_over, &take, deadline, &disk->head, err);
     if (rc == 0)

@@ -356,6 +356,7 @@ WAITS int journals_append(struct disk *disk, const struct batch *batch, uint64_t
 WAITS int journals_renew(struct disk *disk, uint32_t lost, int why);   /* 'why': what the log says of the lost ones. 0: they are not lost. */
 /* Bits of journals that are on devices which are to be empty, as long as there are as many others. */
 uint32_t  journals_unwanted(const struct disk *disk);
+uint32_t journals_min(const struct disk *disk);   /* The fewest journals with which it takes writes. */
 typedef int (*journal_visit)(void *ctx, uint64_t seq, struct slice batch);
 WAITS int journals_read(struct disk *disk, uint16_t device, uint64_t *io_after, uint64_t last, journal_visit visit, void *ctx,
                         struct error *err);

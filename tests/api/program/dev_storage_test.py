@@ -1,10 +1,11 @@
 #!/usr/bin/env tests/python
-"""Goal: `ringstack dev` keeps its policies and drives, whatever options a later start has.
+"""Goal: `ringstack dev` keeps its policies and drives, whatever options a later start has, from one drive up.
 Method: every start stores a bucket, and reads all that the starts before it stored."""
 import os
 
-from testkit.cloud import PASSWORD, Client, Report, check
+from testkit.cloud import PASSWORD, Client, Report, check, payload
 from testkit.dev_runs import DevRuns
+from testkit.glance import Api
 from testkit.members import Machine, run, start, wait
 
 report = Report()
@@ -27,6 +28,46 @@ def test_policies():
             check(as_cluster(dev) == 'ec-4-3')
 
 
+def test_one_drive():
+    with DevRuns() as dev:
+        with report.test('one drive stores objects and virtual disks through a crash', essential=True):
+            check(dev.use(dev.start('--drives', '1')) == 'replicated-1')
+            check('replicated-1 on 1 drive: one copy' in dev.cloud.process.banner, dev.cloud.process.banner)
+            data = payload('image', 1 << 20)
+            image = Api(dev.cloud).image(data)
+            dev.cloud.process.kill()
+            check(dev.use(dev.start()) == 'replicated-1')
+            check(Api(dev.cloud).raw('GET', image['file'])[2] == data)
+            dev.cloud.process.stop()
+        with report.test('the banner says that three copies share a disk, and how to avoid it'):
+            check(dev.run('--drives', '3', '--policy', 'replicated-3') == 'replicated-3')
+            banner = dev.cloud.process.banner
+            check('3 copies on one disk' in banner and '--drive PATH' in banner, banner)
+
+
+def test_mount_points():
+    with DevRuns() as dev:
+        def drives(*names):
+            return [word for name in names for word in ('--drive', os.path.join(dev.cloud.dir, name))]
+
+        with report.test('mount points that cannot be drives are refused'):
+            check('not empty' in dev.refused(*drives('data')))
+            check('listed twice' in dev.refused(*drives('a', 'a/')))
+            check('listed twice' in dev.refused(*drives('a', 'a/.')))
+            check('cannot be combined' in dev.refused('--drives', '4', *drives('a')))
+            check('ec-2-1 would fit' in dev.refused(*drives(*'abcd'), '--policy', 'ec-2-2'))
+        with report.test('four mount points are drives, and are kept', essential=True):
+            check(dev.run(*drives(*'abcd'), '--policy', 'ec-3-1') == 'ec-3-1')
+            check(dev.run() == 'ec-3-1' and not os.path.exists(dev.cloud.data + '/drive1'))
+        with report.test('drives are followed to other mount points, and a new one is added'):
+            for old, new in ('be', 'ab'):
+                os.rename(os.path.join(dev.cloud.dir, old), os.path.join(dev.cloud.dir, new))
+            dev.run(*drives(*'bcdef'))
+            check(' on 5 drives' in dev.cloud.process.banner and 'kept_out' not in dev.cloud.log(), dev.cloud.log())
+        with report.test('a cluster made of it has the same mount points'):
+            check(as_cluster(dev) == 'ec-3-1')
+
+
 def as_cluster(dev):
     machine = Machine(dev.cloud.dir, 'first')
     machine.data, machine.drives = dev.cloud.data, []
@@ -40,4 +81,6 @@ def as_cluster(dev):
 
 
 test_policies()
+test_one_drive()
+test_mount_points()
 report.exit()
