@@ -203,7 +203,8 @@ static int parse_plan(const struct seed *seed, const char *policies, const char 
     return rc ? rc : cloud_set_classes(ret_plan, seed->classes, err);
 }
 
-/* Without drives, or with neither policies nor a number of machines, the first machine is meant to wait for others. */
+/* Scripts leave out --machines and let others bring the missing drives. A machine is taken to stay alone if it says so, or if it
+ * has a drive for each fragment and lacks only those for the metadata. */
 static int check_new_cluster(struct seed *seed, struct error *err)
 {
     static struct cloud_plan plan;
@@ -215,7 +216,7 @@ static int check_new_cluster(struct seed *seed, struct error *err)
     const struct policy *widest = policy_widest(&plan);
     if (policy_check_drives(widest, seed->drive_count, &why) == 0)
         return seed->weight ? 0 : error_set(err, -EINVAL, "--weight 0: the first rings need drives with a weight");
-    if (seed->drive_count && (seed->policies || seed->machines))
+    if (seed->drive_count && (seed->machines || seed->drive_count >= policy_fragments(widest)))
         return error_set(err, -EINVAL, "%.150s. Change --policies, add a --drive, or give --machines N if others will join", why.text);
     seed->drives_missing = policy_drives(widest) - seed->drive_count;
     return 0;

@@ -14,7 +14,7 @@ import time
 import urllib.error
 import urllib.request
 
-from testkit.cloud import PASSWORD, RANKS, Client, Cloud, Report, check, make_ca, make_cert, md5, payload, until
+from testkit.cloud import PASSWORD, PROGRAM, RANKS, Client, Cloud, Report, check, make_ca, make_cert, md5, payload, until
 from testkit.members import Machine, run, start, wait
 
 
@@ -157,13 +157,18 @@ def test_plans(report, top):
     machine.drives = ['%s/small-drive%d' % (top, i) for i in range(4)]
     with report.test('cluster_form__a_plan_that_cannot_start_is_refused_before_anything_is_written'):
         for words, *options in (('ec-2-2 needs 5 drives for its metadata replicas, not 4; ec-2-1 would fit', '--policies', 'ec-2-2'),
-                                ('ec-4-2 needs 6 drives, not 4; ec-3-1 would fit', '--policies', 'replicated-3 ec-4-2'),
+                                ('ec-4-2 needs 6 drives, not 4; ec-3-1 would fit', '--machines', '1', '--policies', 'replicated-3 ec-4-2'),
                                 ('33 metadata replicas', '--machines', '9', '--policies', 'replicated-3 ec-16-16'),
                                 ('add replicated-3', '--machines', '9', '--policies', 'ec-8-5'),
                                 ('expected replicated-R', '--policies', 'ec-4'),
                                 ('--weight 0', '--weight', '0')):
             check(words in (said := run('init', *machine.options('--etcd', 'none', *options), status=1)), said)
             check(not any(map(os.path.exists, [machine.data, machine.config, *machine.drives])), options)
+    with report.test('cluster_form__a_first_machine_may_count_on_the_drives_of_others'):
+        first = Machine(top, 'first')
+        done = subprocess.run([PROGRAM, 'cluster', 'init', *first.options('--etcd', 'none', '--policies', 'ec-4-2')],
+                              capture_output=True, text=True, timeout=120)
+        check(done.returncode == 0 and 'until other machines join with %d more' % (6 - len(first.drives)) in done.stderr, done)
     with report.test('cluster_form__one_drive_serves_with_one_replica'):
         del machine.drives[1:]
         check('replicated-1 would fit' in run('init', *machine.options('--etcd', 'none', '--machines', '1'), status=1))
