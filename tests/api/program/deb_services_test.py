@@ -22,6 +22,9 @@ def disabled(files=None):
         for name, text in {**FILES, **(files or {})}.items():
             path = Path(root, name)
             path.parent.mkdir(parents=True, exist_ok=True)
+            if isinstance(text, Path):
+                path.symlink_to(root / text)
+                continue
             path.write_text(text)
             path.chmod(0o755)
         subprocess.run(['sh', TOP + '/tools/deb/postinst', 'triggered'], check=True, stdout=subprocess.DEVNULL,
@@ -45,6 +48,8 @@ def with_etcd():
                                     ('strongswan', 'etc/swanctl/conf.d/office.conf', ''),
                                     ('strongswan', 'etc/systemd/system/strongswan.service', '')):
             check(disabled({name: text}) == ALL - {service}, name)
+        linked = {'srv/haproxy.cfg': 'frontend web\n', 'etc/haproxy/haproxy.cfg': Path('srv/haproxy.cfg')}
+        check(disabled(linked) == ALL - {'haproxy'})
     with report.test('an etcd without configuration stays if it ever had a key'):
         check(etcdctl('put', 'key', 'value') == 0 and etcdctl('del', 'key') == 0)
         check(disabled() == ALL - {'etcd'})
