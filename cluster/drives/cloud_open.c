@@ -118,7 +118,8 @@ WAITS static int check_present(struct opening *opening, struct error *err)
                        cluster, cloud->cluster_id);
     else if (id != d->id)
         rc = error_set(err, -E_CONFLICT, "%s is device %u, not %u", d->path, id, d->id);
-    opening->absent = rc == -ENOENT || rc == -E_CONFLICT;
+    /* Polling for a new drive would format the bare mount point while the wrong disk is being swapped. */
+    opening->absent = rc == -ENOENT || (rc == -E_CONFLICT && opening->known);
     return rc;
 }
 
