@@ -30,13 +30,13 @@ def dev_without_kvm(top):
     subprocess.run(['mount', '-nt', 'tmpfs', '-o', 'mode=755', 'dev', dev], check=True)
     (dev / 'net').mkdir()
     for name in 'null', 'zero', 'random', 'urandom', 'net/tun':
-        os.mknod(dev / name, stat.S_IFCHR, os.stat('/dev/' + name).st_rdev)
-        os.chmod(dev / name, 0o666)
+        (dev / name).touch()
+        private_mounts.bind('/dev/' + name, dev / name)
     subprocess.run(['mount', '-n', '--move', dev, '/dev'], check=True)
 
 
 def load_kvm():
-    os.mknod('/dev/kvm', stat.S_IFCHR | 0o600, os.stat('/dev/null').st_rdev)
+    os.mknod('/dev/kvm', stat.S_IFCHR | 0o600, 0)   # Device 0:0 needs no privilege.
 
 
 def run_udev():
