@@ -276,10 +276,15 @@ uint32_t journals_choose(const struct disk *disk, const uint16_t *not, uint32_t 
     return are_spread(ring, &promise, ret_devices, count) ? count : 0;
 }
 
-/* Where the disk's rows have one replica, no loss is promised, and there may be no second device. */
+/* A cloud of one drive promises no loss. The number of row replicas would not tell: it stays 1 as safer policies are added. */
 uint32_t journals_min(const struct disk *disk)
 {
-    return disk->service->replicas == 1 ? 1 : LOG_COPIES_MIN;
+    const struct ring *ring = ring_now(disk->service, &disk->shard);
+    uint32_t           drives = 0;
+
+    for (uint32_t id = 0; id < ring_device_end(ring) && drives < LOG_COPIES_MIN; id++)
+        drives += ring_device(ring, (uint16_t)id) != NULL;
+    return drives == 1 ? 1 : LOG_COPIES_MIN;
 }
 
 struct renewal {
