@@ -144,7 +144,8 @@ static uint32_t old_rank(const struct policy *policy)
 }
 
 /* Does one list explain all rings? Not if two policies had the same index, or if a later one had more
- * metadata replicas, which moved the accounts. */
+ * metadata replicas, which moved the accounts. A wide --policy may always have been such a one: runs without
+ * it leave no ring of their own. */
 static int order_policies(struct arena *arena, const struct old_policy *old, uint32_t count, uint64_t served,
                           struct dev_plan *plan, struct error *err)
 {
@@ -157,7 +158,7 @@ static int order_policies(struct arena *arena, const struct old_policy *old, uin
     for (uint32_t rank = 0; rank < 3; rank++)
         for (uint32_t i = 0; i < count && plan->policies; i++) {
             const struct policy *policy = &old[i].policy;
-            bool first = restored ? rank < 2 : old[i].created <= served;
+            bool first = rank < 2 && (restored || old[i].created <= served);
 
             if (old_rank(policy) != rank)
                 continue;

@@ -55,4 +55,11 @@ for conflict, first, second in (('two policies had one index', 'ec-2-1', 'ec-3-1
         check('cloud.policies_conflict' in dev.cloud.log())
         check(second in dev.refused('--policy', 'ec-4-1'))
         check(dev.run('--policy', first) == first)
+
+with DevRuns() as dev, report.test('a first start with a wide policy does not hide the runs without it'):
+    dev.start('--drives', '5', '--policy', 'ec-2-2')
+    dev.cloud.process.stop()
+    forget(dev)
+    check(dev.run('--drives', '5') == 'replicated-3' and dev.policies == ['replicated-3'], dev.policies)
+    check('cloud.policies_conflict' in dev.cloud.log())
 report.exit()
