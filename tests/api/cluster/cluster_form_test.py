@@ -166,8 +166,8 @@ def test_plans(report, top):
             check(not any(map(os.path.exists, [machine.data, machine.config, *machine.drives])), options)
     with report.test('cluster_form__a_first_machine_may_count_on_the_drives_of_others'):
         first = Machine(top, 'first')
-        done = subprocess.run([PROGRAM, 'cluster', 'init', *first.options('--etcd', 'none', '--policies', 'ec-4-2')],
-                              capture_output=True, text=True, timeout=120)
+        options = [word for word in first.options('--etcd', 'none', '--policies', 'ec-4-2') if word != '--json']
+        done = subprocess.run([PROGRAM, 'cluster', 'init', *options], capture_output=True, text=True, timeout=120)
         check(done.returncode == 0 and 'until other machines join with %d more' % (6 - len(first.drives)) in done.stderr, done)
     with report.test('cluster_form__one_drive_serves_with_one_replica'):
         del machine.drives[1:]
