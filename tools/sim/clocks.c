@@ -240,6 +240,7 @@ int clocks_leave_failed_writes(struct run *run, struct life *life)
     cluster_set_clock(cluster, life->node->id, 0, 0);
     for (uint32_t key = 0; key < run->scenario->keys; key++)
         rows_write(run, life, key);
+    task_sleep(NS_PER_S / 10); /* No frame that was sent under the wrong clock outlives an upgrade. */
     fence_all(cluster, false);
     return 0;
 }
