@@ -48,6 +48,7 @@ struct promises {
     uint32_t aside; /* Bits: who has promised, but has a suspect value and is not counted yet. */
     uint32_t repairs;
     int trouble;
+    bool busy; /* One has refused who may promise in another round. */
 };
 
 static void note_refusal(struct row_target *target, struct promises *round, const struct rpc_reply *reply)
@@ -56,6 +57,7 @@ static void note_refusal(struct row_target *target, struct promises *round, cons
 
     if (reply->code == -ENODEV || !reply->sent)
         row_target_failed(target, (uint8_t)reply->tag);
+    round->busy |= reply->code == -E_OUTBID || reply->code == -E_OVERLOAD || reply->code == -E_FENCED;
     if (reply->code == -E_OUTBID)
         row_turn_note_contention(target->client, target->shard, target->name);
     else
@@ -125,8 +127,8 @@ static bool aside_needed(const struct proposer *p, const struct promises *round)
         return false;
     if (prepare->fsm.now == ROW_PREPARE_PROMISED)
         return ballot_is_zero(prepare->highest.accepted);
-    /* The absentee may have completed the quorum of a write that a suspect value would undo. */
-    if (p->absentee && !row_quorum(&prepare->members, round->aside))
+    /* The absentee, or who is busy, may have completed the quorum of a write that a suspect one would undo. */
+    if ((p->absentee || round->busy) && !row_quorum(&prepare->members, round->aside))
         return false;
     return prepare->fsm.now == ROW_PREPARE_ASKING &&
            !row_quorum(&prepare->members, ~round->aside & ~prepare->no);
