@@ -127,10 +127,12 @@ struct volume *volume_unref(struct volume *v)
 
 WAITS int volume_unlink(struct volume *v, const char *dir)
 {
-    int rc = volume_load(v);   /* For readers that are on their way to it. */
+    int rc = volume_check_header(v);   /* That also opens it, for readers that are on their way. */
 
     if (rc == 0 || rc == -EIO || rc == -E_CORRUPT)   /* Nothing in it is needed. */
         rc = env_unlink(v->env, v->path);
+    if (rc == -ENOENT)   /* The drive was unmounted, or tampered with. */
+        return -EIO;
     return rc ? rc : env_sync_dir(v->env, dir);
 }
 
