@@ -169,6 +169,16 @@ static uint8_t newest(const struct row_walk *w, uint32_t members, uint8_t me)
     return holder;
 }
 
+static bool is_suspect(const struct row_walk *w, uint32_t members, uint8_t holder)
+{
+    uint32_t holders = 0;
+
+    for (uint8_t i = 0; i < w->target->members.count; i++)
+        if (members >> i & 1 && ballot_compare(w->entry[i].ballot, w->entry[holder].ballot) == 0)
+            holders |= UINT32_C(1) << i;
+    return row_ballot_suspect(w->target, w->entry[holder].ballot, holders);
+}
+
 static bool is_lost(const struct row_mover *m, uint16_t device)
 {
     return m->o.lost && m->o.lost(m->o.ctx, device);
@@ -212,6 +222,10 @@ WAITS static int copy_page(struct fill *f, struct row_walk *w, struct chunk *c, 
 
         if (holder == ROW_REPLICAS_MAX)
             continue;
+        if (!f->minority && is_suspect(w, members, holder)) {   /* With a copy it might be on a majority of the new members. */
+            rc = hold(f, c->target, name);
+            continue;
+        }
         c->name[c->count] = name;
         c->holder[c->count++] = holder;
         if (c->count == ROW_MOVE_CHUNK)

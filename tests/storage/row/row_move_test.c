@@ -363,11 +363,39 @@ static void row_move__shard_with_a_wrong_sum_is_forgotten(void **state)
     row_cluster_run(DEVICES, REPLICAS, drifted, NULL);
 }
 
+/* A failed write from a clock that was an hour ahead lies on a replica that stays. */
+static void left_ahead(struct row_cluster *c, void *arg)
+{
+    struct fixture f;
+
+    (void)arg;
+    setup(&f, c);
+    assert_int_equal(write_row(c, 0, 1), 0);
+    row_cluster_quiet(c);
+    struct row_op failed = { .kind = ROW_OP_ACCEPT, .shard = c->shard.id, .name = SLICE("row-000"), .replicas = REPLICAS, .epoch = 1,
+                             .ballot = { hlc_of_ms((uint64_t)(env_wall(c->env) / NS_PER_MS) + 3600 * 1000), 1 }, .data = SLICE("failed") };
+    failed.digest = row_digest_of(failed.meta, failed.data);
+    assert_int_equal(row_store_submit(row_cluster_holder(c, 0)->rows, &failed), 0);
+
+    publish(&f, joint(&f, f.from, f.to));
+    WAIT_FOR(f.whole[f.to] == 2);
+    settle(&f);
+    assert_int_equal(read_row(c, 0), 1);
+    teardown(&f);
+}
+
+static void row_move__a_failed_write_that_is_ahead_is_not_copied(void **state)
+{
+    (void)state;
+    row_cluster_run(DEVICES, REPLICAS, left_ahead, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(row_move__copies_from_a_minority_only_when_the_others_are_declared_lost),
         cmocka_unit_test(row_move__joining_device_gets_all_rows_and_leaving_one_drops_them),
+        cmocka_unit_test(row_move__a_failed_write_that_is_ahead_is_not_copied),
         cmocka_unit_test(row_move__older_epoch_is_refused),
         cmocka_unit_test(row_move__epoch_survives_a_restart),
         cmocka_unit_test(row_move__device_that_comes_back_joins_empty),
