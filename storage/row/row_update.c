@@ -45,7 +45,8 @@ struct promises {
     struct rpc_fan fan;
     struct row_prepare prepare;
     const Rs__RowReadReply *reply[ROW_REPLICAS_MAX]; /* Owned by the fan. */
-    uint32_t aside; /* Bits: who has promised, but has a suspect value and is not counted yet. */
+    uint32_t aside;    /* Bits: who has promised, but has a suspect value and is not counted yet. */
+    uint32_t suspects; /* Those, and who was counted since. */
     uint32_t repairs;
     int trouble;
     bool busy; /* One has refused who may promise in another round. */
@@ -57,7 +58,8 @@ static void note_refusal(struct row_target *target, struct promises *round, cons
 
     if (reply->code == -ENODEV || !reply->sent)
         row_target_failed(target, (uint8_t)reply->tag);
-    round->busy |= reply->code == -E_OUTBID || reply->code == -E_OVERLOAD || reply->code == -E_FENCED;
+    if (reply->sent && (reply->code == -E_OUTBID || reply->code == -E_OVERLOAD || reply->code == -E_FENCED))
+        round->busy = true;
     if (reply->code == -E_OUTBID)
         row_turn_note_contention(target->client, target->shard, target->name);
     else
@@ -95,6 +97,7 @@ WAITS static int take_reply(struct proposer *p, struct promises *round, struct b
         round->aside |= UINT32_C(1) << replica;
     else
         row_prepare_yes(&round->prepare, replica, &seen);
+    round->suspects |= round->aside;
     return 0;
 }
 
@@ -128,7 +131,9 @@ static bool aside_needed(const struct proposer *p, const struct promises *round)
     if (prepare->fsm.now == ROW_PREPARE_PROMISED)
         return ballot_is_zero(prepare->highest.accepted);
     /* The absentee, or who is busy, may have completed the quorum of a write that a suspect one would undo. */
-    if ((p->absentee || round->busy) && !row_quorum(&prepare->members, round->aside))
+    if (p->absentee && !row_quorum(&prepare->members, round->aside))
+        return false;
+    if (round->busy && !row_quorum(&prepare->members, round->suspects))
         return false;
     return prepare->fsm.now == ROW_PREPARE_ASKING &&
            !row_quorum(&prepare->members, ~round->aside & ~prepare->no);
@@ -178,7 +183,7 @@ WAITS static int collect_promises(struct proposer *p, struct promises *round, st
     struct row_prepare *prepare = &round->prepare;
     bool unanimous = !ballot_is_zero(p->history_since);
     int64_t deadline = unanimous ? within(p, ROW_OUTCOME_MS, p->deadline) : p->deadline, patience = deadline;
-    int64_t aside_until = within(p, ROW_SUSPECT_MS, deadline);
+    int64_t aside_until = TASK_FOREVER;
 
     row_prepare_init(prepare, &p->target->members);
     prepare->unanimous = unanimous;
@@ -189,7 +194,7 @@ WAITS static int collect_promises(struct proposer *p, struct promises *round, st
             row_prepare_no(prepare, i, (struct ballot){0});
     while (prepare->fsm.now == ROW_PREPARE_ASKING) {
         const struct rpc_reply *reply;
-        bool awaits_others = round->aside && !p->absentee && aside_until < patience;
+        bool awaits_others = round->aside && !p->absentee && !round->busy && aside_until < patience;
         int rc = rpc_fan_next(&round->fan, awaits_others ? aside_until : patience, &reply);
         if (rc == -ETIMEDOUT && awaits_others) {
             count_aside(round);
@@ -199,6 +204,8 @@ WAITS static int collect_promises(struct proposer *p, struct promises *round, st
             return -E_OUTBID; /* Outbid by one and another is silent: a higher ballot gets further. */
         if (rc == -ENOENT && !ballot_is_zero(prepare->outbid))
             return -E_OUTBID; /* All have answered, and those set aside may be a quorum with who refused. */
+        if (rc == -ENOENT && round->busy)
+            return round->trouble == -E_FENCED ? -E_FENCED : -E_OUTBID;
         if (rc)
             return rc == -ECANCELED ? rc : -E_UNAVAILABLE;
         rc = take_reply(p, round, ballot, reply);
@@ -208,6 +215,8 @@ WAITS static int collect_promises(struct proposer *p, struct promises *round, st
             return 0;
         if (aside_needed(p, round))
             count_aside(round);
+        if (aside_until == TASK_FOREVER && row_quorum(&prepare->members, round->aside | prepare->yes))
+            aside_until = within(p, ROW_SUSPECT_MS, deadline);
         if (reply->code == -E_OUTBID && patience == deadline)
             patience = within(p, ROW_HEDGE_MS, deadline);
     }
