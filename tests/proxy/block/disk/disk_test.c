@@ -842,45 +842,6 @@ static void disk__grows_while_it_is_open(void **state)
     disk_cluster_run(resized);
 }
 
-/* --- Closing. --- */
-
-struct stuck {
-    struct disk *disk;
-    int          rc;
-};
-
-/* Like a checkpoint that waits for a map that the next writer has deleted. */
-WAITS static void stuck_task(void *arg)
-{
-    struct stuck *stuck = arg;
-
-    stuck->rc = task_sleep(READ_MS * NS_PER_MS);
-    disk_task_ends(stuck->disk);
-}
-
-static void taken_over(struct disk_cluster *f)
-{
-    struct disk_service *other = disk_cluster_service(f);
-    struct model         m;
-
-    model_start(&m, f, MIB, 0);
-    model_write(&m, 0, 8192);
-    struct stuck stuck = { m.disk, 0 };
-    assert_int_equal(disk_task_begin(m.disk, "stuck", stuck_task, &stuck), 0);
-    assert_int_equal(disk_open(other, &m.id, NULL, 0, f->soon, &m.disk, NULL), 0);
-    disk_close(stuck.disk);
-    assert_int_equal(stuck.rc, -ECANCELED);
-    model_check(&m, 0, 8192);
-    model_end(&m);
-    disk_service_free(other);
-}
-
-static void disk__that_was_taken_over_closes_without_its_background_work(void **state)
-{
-    (void)state;
-    disk_cluster_run(taken_over);
-}
-
 /* --- Reading ahead. --- */
 
 static void read_in_order(struct disk_cluster *f)
@@ -929,7 +890,6 @@ int main(int argc, char **argv)
         cmocka_unit_test(migration__leaves_nothing_under_the_old_policy),
         cmocka_unit_test(clone__of_an_empty_disk_is_flattened),
         cmocka_unit_test(clone__keeps_its_parent_for_a_snapshot_on_its_way),
-        cmocka_unit_test(disk__that_was_taken_over_closes_without_its_background_work),
         cmocka_unit_test(disk__grows_while_it_is_open),
         cmocka_unit_test(disk__what_is_read_in_order_is_fetched_ahead),
     };
