@@ -60,7 +60,7 @@ struct rocks {
     atomic_bool stopping;
     bool read_only, reopening;
     uint8_t checked_kinds[2]; /* See kv_options. */
-    uint32_t users;       /* Calls between rocks_enter() and rocks_leave(). */
+    uint32_t users;           /* Calls between rocks_enter() and rocks_leave(). */
     struct waitq unused_q;
     pthread_mutex_t protecting, repairing;
     _Atomic uint32_t repaired; /* Sectors. */
