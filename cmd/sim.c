@@ -71,6 +71,7 @@ static const struct {
     { "survey-trusts-ring", MUTANT_SURVEY_TRUSTS_RING },
     { "layout-drives-only", MUTANT_LAYOUT_DRIVES_ONLY },
     { "outage-one-drive", MUTANT_OUTAGE_ONE_DRIVE },
+    { "minority-gives-up", MUTANT_MINORITY_GIVES_UP },
     { "backlog-forgets", MUTANT_BACKLOG_FORGETS },
     { "piece-blind", MUTANT_PIECE_BLIND },
     { "piece-open-early", MUTANT_PIECE_OPEN_EARLY },

@@ -60,10 +60,19 @@ static struct ring_layout layout_of(const struct blob_places *places)
     return layout;
 }
 
+static bool lacks_majority(const struct blob_places *places)
+{
+    int copies = __builtin_popcount(blob_places_fragments(places));
+
+    return !places->policy->erasure && copies <= policy_fragments(places->policy) / 2;
+}
+
 bool blob_places_suffice(struct blob_places *places)
 {
     if (blob_places_home(places, places->ring, places->partition))
         return true; /* The promise is that layout's own. */
+    if (lacks_majority(places))
+        return false;
     struct ring_layout layout = layout_of(places);
     return blob_promise_kept(blob_places_promise(places), &layout);
 }
@@ -110,6 +119,8 @@ bool blob_places_complete(struct blob_places *places)
     for (uint32_t f = 0; f < policy_fragments(places->policy); f++)
         if (!(places->alive >> f & 1) && !blob_place_anew(places, f, NULL) && places->policy->erasure)
             blob_place_shared(places, f, NULL);
+    if (lacks_majority(places))
+        return false;
     while (!blob_places_suffice(places))
         if (!add_second_copy(places))
             return false;

@@ -128,7 +128,7 @@ void     blob_places_tell(struct blob_client *client, const struct blob_places *
 
 /* What the blob must survive. It follows devices that go out while the blob is written, but not those that return. */
 const struct blob_promise *blob_places_promise(struct blob_places *places);
-/* Do the slots that are alive survive that? Every acknowledgement rests on this. */
+/* Do the slots that are alive survive that, and are they a majority of the copies? Every acknowledgement rests on this. */
 bool     blob_places_suffice(struct blob_places *places);
 /* Places missing fragments, and then second copies, until they do. False: the devices in service do not allow it. */
 bool     blob_places_complete(struct blob_places *places);

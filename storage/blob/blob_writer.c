@@ -23,6 +23,7 @@
 #include "base/log.h"
 #include "storage/blob/blob_segment.h"
 #include "storage/device/device.h"
+#include "storage/device/mutant.h"
 
 COUNTER(blob_writes, "Blobs written and acknowledged.");
 COUNTER(blob_write_copies_lost, "Copies or fragments dropped from a blob while it was written.");
@@ -228,6 +229,19 @@ WAITS static int start_run(struct blob_writer *w)
 
 /* --- Answers. --- */
 
+/* One copy will do if blob_recopy() can make a majority of it: a host that stands in for a slow one takes several with it. */
+static bool can_go_on(const struct blob_writer *w, const struct run *run)
+{
+    if (may_degrade(w))
+        return (uint32_t)__builtin_popcount(blob_places_fragments(&run->at)) >= w->shape.k;
+    if (enough(w, run))
+        return true;
+    if (w->shape.erasure || !run->at.alive || mutant(MUTANT_MINORITY_GIVES_UP))
+        return false;
+    struct blob_places later = run->at;
+    return blob_places_complete(&later);
+}
+
 static int lose(struct blob_writer *w, struct run *run, uint32_t slot, int code, const char *text)
 {
     char why[ERROR_TEXT_MAX];
@@ -240,7 +254,7 @@ static int lose(struct blob_writer *w, struct run *run, uint32_t slot, int code,
     if (code == -ENOSPC && slot < shape_fragments(&w->shape) && !w->mends && (w->shape.erasure || !w->id_given))
         run->refused |= UINT32_C(1) << slot;
     counter_inc(blob_write_copies_lost);
-    if (may_degrade(w) ? (uint32_t)__builtin_popcount(blob_places_fragments(&run->at)) >= w->shape.k : enough(w, run))
+    if (can_go_on(w, run))
         return 0;
     snprintf(why, sizeof why, "device %u: %.180s", run->at.device[slot], text[0] ? text : error_text(code));
     return give_up(w, code == -ENOSPC ? -ENOSPC : -E_UNAVAILABLE, why);

@@ -44,6 +44,7 @@ enum mutant {
     MUTANT_SURVEY_TRUSTS_RING,     /* Blobs with fragments missing are said to tolerate what their ring does. */
     MUTANT_LAYOUT_DRIVES_ONLY,     /* While all drives are up, any of them may stand in for a slow one. */
     MUTANT_OUTAGE_ONE_DRIVE,       /* While a host is away, a write survives one more drive, but not another host. */
+    MUTANT_MINORITY_GIVES_UP,      /* A blob that lost most copies while it was written is refused, though others can be made. */
     MUTANT_BACKLOG_FORGETS,        /* Repair forgets a blob whose missing fragments are all on drives that are away. */
     MUTANT_OUTCOME_NO_LINEAGE,     /* A write counts as lost although another writer built on it. */
     MUTANT_SHARE_UNCHECKED,        /* A copy does not check that its source still has the blobs. */

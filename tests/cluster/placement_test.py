@@ -32,8 +32,8 @@ def fill(machine, prefix, count, pause_s=0):
                     path = '/%s/%s%d' % (policy, prefix, i)
                     body = payload(path, SIZES[(i // WRITERS + first) % len(SIZES)])
                     time.sleep(pause_s)
-                    status = client.call('PUT', path, body)[0]
-                    check(status == 201, 'PUT %s: %d' % (path, status))
+                    status, _, answer = client.call('PUT', path, body)
+                    check(status == 201, 'PUT %s: %d %r' % (path, status, answer))
                     sums[path] = md5(body)
         return sums
     with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:

@@ -1,6 +1,7 @@
 /* tools/sim/hosts.c - see hosts.h. */
 #include "tools/sim/hosts.h"
 
+#include "base/counter.h"
 #include "tools/sim/disks.h"
 #include "tools/sim/outage.h"
 
@@ -8,6 +9,7 @@ enum {
     MACHINES_MIN = 3,
     MACHINES_MAX = 5,
     TICK_MS = 50,
+    LAST_STEPS = 24, /* Left for the time after a fault that comes late. */
     PHASE_S = 300,   /* Clients have taken their steps, or nodes have started, by then. */
     NOTICE_MS = 3000 /* The longest time until the others know that a machine has gone. */
 };
@@ -126,7 +128,7 @@ static void lose_another(struct run *run, uint32_t recovered)
             cluster_kill(cluster, i, true);
 }
 
-void hosts_write_beside_slow(struct run *run)
+static uint32_t slow_down_any(struct run *run)
 {
     uint32_t slow = any_node_outside(run, 0)->machine;
 
@@ -139,8 +141,33 @@ void hosts_write_beside_slow(struct run *run)
         node->faults.slow_ms_max = 100;
         node->life->env.faults = node->faults;
     }
+    return slow;
+}
+
+void hosts_write_beside_slow(struct run *run)
+{
+    uint32_t slow = slow_down_any(run);
+
     let_clients_finish(run);
     lose_another(run, slow);
+}
+
+void hosts_lose_one_beside_slow(struct run *run)
+{
+    struct sim *sim = &run->cluster.sim;
+    uint32_t away = any_node_outside(run, slow_down_any(run))->machine;
+    int64_t end = sim->now + PHASE_S * NS_PER_S;
+
+    while (!sim_failed(sim) && sim->now < end && run->steps_left > LAST_STEPS)
+        pass(run, TICK_MS);
+    switch_off(run, away);
+    int64_t refused = counter_value("sim_bodies_refused");
+    pass(run, rng_below(run_rng(run), NOTICE_MS));
+    tell_who_is_away(&run->cluster);
+    let_clients_finish(run);
+    if (counter_value("sim_bodies_refused") != refused)
+        sim_fail(sim, "a blob was refused although only machine %u is away", away);
+    lose_another(run, away);
 }
 
 void hosts_write_while_away(struct run *run)

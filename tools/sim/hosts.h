@@ -12,5 +12,7 @@ void hosts_draw_shape(struct cluster *cluster);
 /* Scripts: clients write while a machine is slow, or away. It recovers, another one fails, and every key is read. */
 void hosts_write_beside_slow(struct run *run);
 void hosts_write_while_away(struct run *run);
+/* One machine is slow, and another goes without notice. No blob may be refused. */
+void hosts_lose_one_beside_slow(struct run *run);
 
 #endif

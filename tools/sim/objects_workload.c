@@ -15,6 +15,7 @@
 
 COUNTER(sim_objects_read, "Simulator: objects read back whole and compared.");
 COUNTER(sim_ranges_read, "Simulator: ranges of objects read back and compared.");
+COUNTER(sim_bodies_refused, "Simulator: bodies of objects that the drives did not take.");
 COUNTER(sim_stale_reopened, "Simulator: containers opened again because their configuration changed.");
 
 enum { STEP_MS = 8000, TRIES = 4 };
@@ -185,6 +186,7 @@ static WAITS int send_body(struct run *run, struct object_put *put, uint64_t id,
     uint64_t disturbances = layouts_disturbances(&run->cluster);
     int      rc = s3_send(run, put, id, 0, size, err);
 
+    counter_add(sim_bodies_refused, rc != 0 && rc != -ECANCELED);
     for (size_t i = 0; rc == 0 && disturbances == layouts_disturbances(&run->cluster) && i < put->extent_count; i++)
         layouts_judge_new(&run->cluster, put->extents[i]);
     return rc;
@@ -213,10 +215,10 @@ static WAITS int commit(struct run *run, struct life *life, struct object_put *p
 
 /* kind: WRITE, or SWAP with what is expected. */
 static WAITS void do_put(struct run *run, struct life *life, uint32_t client, uint32_t key, enum history_kind kind,
-                         uint64_t expected)
+                         uint64_t expected, uint64_t (*draw_size)(struct run *, const struct policy *))
 {
     int64_t                 deadline = deadline_of(life);
-    uint64_t                id = history_value(&run->history), size = random_size(run, policy_of(run, key));
+    uint64_t                id = history_value(&run->history), size = draw_size(run, policy_of(run, key));
     struct object_condition condition = { 0 };
     struct container       *container = NULL;
     struct object_put      *put = NULL;
@@ -345,13 +347,13 @@ WAITS void objects_step(struct run *run, struct life *life, uint32_t client)
 
     switch (rng_below(run_rng(run), 12)) {
     case 0: case 1: case 2:
-        do_put(run, life, client, key, HISTORY_WRITE, 0);
+        do_put(run, life, client, key, HISTORY_WRITE, 0, random_size);
         break;
     case 3:
-        do_put(run, life, client, key, HISTORY_SWAP, 0);
+        do_put(run, life, client, key, HISTORY_SWAP, 0, random_size);
         break;
     case 4:
-        do_put(run, life, client, key, HISTORY_SWAP, last_seen(run, key));
+        do_put(run, life, client, key, HISTORY_SWAP, last_seen(run, key), random_size);
         break;
     case 5: case 6:
         do_delete(run, life, client, key);
@@ -362,6 +364,19 @@ WAITS void objects_step(struct run *run, struct life *life, uint32_t client)
     default:
         do_get(run, life, client, key, rng_chance(run_rng(run), 1, 2));
     }
+}
+
+/* Short blobs teach the writers which drives are slow. While nodes are away, half have several segments. */
+static uint64_t blob_size(struct run *run, const struct policy *policy)
+{
+    if (cluster_up(&run->cluster) < run->cluster.options.nodes && rng_chance(run_rng(run), 1, 2))
+        return policy_unit(policy) * policy->k + 1;
+    return ROW_INLINE_MAX + 1;
+}
+
+WAITS void objects_step_blobs(struct run *run, struct life *life, uint32_t client)
+{
+    do_put(run, life, client, (uint32_t)rng_below(run_rng(run), run->scenario->keys), HISTORY_WRITE, 0, blob_size);
 }
 
 WAITS int objects_verify(struct run *run, struct life *life, uint32_t key)

@@ -7,6 +7,7 @@
 
 WAITS int  objects_prepare(struct run *run, struct life *life);
 WAITS void objects_step(struct run *run, struct life *life, uint32_t client);
+WAITS void objects_step_blobs(struct run *run, struct life *life, uint32_t client);   /* Only writes, none of them inline. */
 WAITS int  objects_verify(struct run *run, struct life *life, uint32_t key);
 
 /* Blobs on devices in service that no key names. */

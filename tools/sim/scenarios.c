@@ -305,6 +305,12 @@ const struct scenario scenarios[] = {
         .verify = objects_verify, .orphans = objects_orphans, .unwhole = motion_unwhole, .free_workload = s3_workload_free,
     },
     {
+        .name = "objects-host-stops", .summary = "a machine goes while it stands in for a slow one, and no blob is refused",
+        .options = { OBJECT_NODES(9), .hosts = true, .gc_ms = 250 }, .faults = FAULT_SLOW_DISK | FAULT_POWER, .script = hosts_lose_one_beside_slow,
+        .keys = 32, .clients = 1, .steps = 240, .think_ms = 200, .step = objects_step_blobs, .prepare = objects_prepare,
+        .verify = objects_verify, .orphans = objects_orphans, .unwhole = motion_unwhole, .free_workload = s3_workload_free,
+    },
+    {
         .name = "objects-catch-up", .summary = "objects; devices come and go and never scan: the backlog alone completes every blob",
         .options = { OBJECT_NODES(3), .gc_ms = 250, .no_scans = true },
         .faults = FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK,

@@ -247,6 +247,35 @@ static void host_away_task(void *arg)
     teardown(w);
 }
 
+static void set_slow(struct world *w, uint32_t drives)
+{
+    paces_unref(w->client->paces);
+    w->client->paces = paces_new(&w->t->env);
+    for (int round = 0; round <= PACE_SAMPLES_MIN; round++) {
+        w->t->ahead += PACE_JUDGE_MS * NS_PER_MS;
+        for (uint32_t id = 0; id < w->devices; id++)
+            pace_took(w->client->paces, (uint16_t)id, PACE_ROW_READ, (drives >> id & 1 ? 500 : 1) * NS_PER_MS,
+                      env_now(&w->t->env));
+    }
+    assert_true(pace_slow(w->client->paces, (uint16_t)__builtin_ctz(drives)));
+}
+
+/* A host that stands in for a slow one has two of three copies. */
+static void stand_in_away_task(void *arg)
+{
+    struct world *w = arg;
+
+    setup_hosts(w);
+    for (uint32_t i = 0; i < 3 * 3 * 2; i++) {
+        set_slow(w, domain_of(w->ring, i % 3 * 3, RING_HOST));
+        set_out(w, domain_of(w->ring, i / 3 % 3 * 3, RING_HOST), false);
+        Rs__Extent *extent = put_one(w, (1 << 20) + 5);
+        assert_survives_each_host(w, extent);
+        assert_deleted_everywhere(w, extent);
+    }
+    teardown(w);
+}
+
 static void one_host_left_task(void *arg)
 {
     struct world *w = arg;
@@ -257,6 +286,7 @@ static void one_host_left_task(void *arg)
     for (int known = 0; known < 2; known++) {
         set_out(w, ~domain_of(w->ring, 0, RING_HOST), known);
         assert_int_equal(put(w, 70000, 0, &extents, &count), -E_UNAVAILABLE);
+        assert_int_equal(put(w, (1 << 20) + 5, 0, &extents, &count), -E_UNAVAILABLE);
     }
     set_out(w, 0, true);
     teardown(w);
@@ -383,6 +413,14 @@ static void blob_place__written_without_a_host_survives_any_host(void **state)
     run("replicated-3", host_away_task);
 }
 
+static void blob_place__a_write_survives_the_host_that_stands_in(void **state)
+{
+    (void)state;
+    run("replicated-3", stand_in_away_task);
+    run("replicated-2", stand_in_away_task);
+    run("ec-4-2", stand_in_away_task);
+}
+
 static void blob_place__one_host_of_three_is_refused(void **state)
 {
     (void)state;
@@ -413,6 +451,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blob_place__plans_tolerate_what_the_ring_does),
         cmocka_unit_test(blob_place__written_without_a_host_survives_any_host),
+        cmocka_unit_test(blob_place__a_write_survives_the_host_that_stands_in),
         cmocka_unit_test(blob_place__one_host_of_three_is_refused),
         cmocka_unit_test(blob_place__a_full_drive_costs_no_tolerance),
         cmocka_unit_test(blob_place__falls_back_to_a_slow_drive),
