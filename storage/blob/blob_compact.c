@@ -26,6 +26,7 @@ enum {
     RECLAIM_REST_TIMES = 8,   /* A pass's own time, before the next one; once when space is short. */
     DYING_PART = 16,          /* A volume that loses this fraction of its live bytes in a tick is not copied yet, ... */
     UNCOPIED_TICKS_MAX = 6,   /* ... but that holds up copying for so long at most. */
+    HEADERS_A_TICK = 32,      /* A twentieth of what a hard disk can read. */
     COMPACTIONS_A_TICK = 4    /* Then holes get their turn. */
 };
 
@@ -378,6 +379,24 @@ WAITS static void compact_if_due(struct blob_store *store, struct maintenance *m
         compact(store, true, &done);
 }
 
+/* A start reads no old headers. Until a damaged one is found, the index counts that file's chunks as present. */
+WAITS static void identify_some(struct blob_store *store)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < store->volumes && count < HEADERS_A_TICK && !store->closing; i++) {
+        struct volume *v = store->volume[i];
+
+        if (v->header.bytes || v->live == 0)
+            continue;
+        count++;
+        int rc = store_check(store, volume_identify(volume_ref(v)), "reading the header", v, 0);
+        volume_unref(v);
+        if (rc)
+            return;
+    }
+}
+
 WAITS void blob_store_maintain(void *arg)
 {
     struct blob_store *store = arg;
@@ -391,6 +410,7 @@ WAITS void blob_store_maintain(void *arg)
         trim_if_idle(store, &m);
         reclaim_if_due(store, &m);
         compact_if_due(store, &m);
+        identify_some(store);
     }
     store_task_ends(store);
 }

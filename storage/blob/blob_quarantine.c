@@ -89,6 +89,7 @@ WAITS int store_rotten(struct blob_store *store, const struct chunk_id *id, cons
     if (code != -EIO && code != -E_CORRUPT)
         return store_check(store, code, "read", v, place->position);
     rc = volume_answers(store, place->volume);
+    v = store_volume(store, place->volume);   /* Compaction may have removed it meanwhile. */
     if (rc && v)
         return store_check(store, rc, "read", v, place->position);
     rc = index_lock(store);

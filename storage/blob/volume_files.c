@@ -138,6 +138,15 @@ WAITS int volume_load(struct volume *v)
     return 0;
 }
 
+WAITS int volume_identify(struct volume *v)
+{
+    struct file *file = NULL;
+    int rc = open_file(v, &file);
+
+    file_close(file);
+    return v->file ? 0 : rc; /* Another task may have opened it meanwhile, and then unlinked it. */
+}
+
 WAITS int volume_check_header(struct volume *v)
 {
     struct volume_header header;

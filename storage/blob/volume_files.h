@@ -26,6 +26,8 @@ void volume_files_remove(struct volume *volume);
  * first time. -E_CORRUPT, -E_TOO_NEW: the header. -E_CONFLICT: it is another drive's. -EIO also for a
  * file that is gone; -E_OVERLOAD: there are no descriptors. */
 WAITS int volume_load(struct volume *volume);
+/* Reads the header if that was never done, and leaves the file closed. */
+WAITS int volume_identify(struct volume *volume);
 /* Reads the header again. -E_CORRUPT: it is not what it was. */
 WAITS int volume_check_header(struct volume *volume);
 

@@ -701,6 +701,25 @@ CASE(blob_store__holes_are_never_punched_into_another_file)
     device_close(w->device);
 }
 
+CASE(blob_store__a_damaged_header_is_found_without_a_read)
+{
+    struct world *w = arg;
+    char          first[256];
+
+    snprintf(first, sizeof first, "%s/volumes/00000001.vol", w->path);
+    reopen(w);
+    for (uint32_t i = 0; i < 9; i++)
+        assert_int_equal(put(w, i, 0, CHUNK_BYTES_MAX, true), 0);
+    int fd = open(first, O_WRONLY);
+    assert_int_equal(pwrite(fd, "damage", 6, 32), 6);
+    close(fd);
+    reopen(w);
+    for (int i = 0; i < 3000 && w->device->state != DEVICE_FAILED; i++)
+        task_sleep(10 * NS_PER_MS);
+    assert_non_null(strstr(w->device->failure, "reading the header failed at volume 1"));
+    device_close(w->device);
+}
+
 CASE(blob_store__limits)
 {
     struct world        *w = arg;
@@ -773,6 +792,7 @@ int main(void)
         cmocka_unit_test(blob_store__few_files_are_open_however_many_there_are),
         cmocka_unit_test(blob_store__a_closed_file_that_is_gone_or_another_fails_the_drive),
         cmocka_unit_test(blob_store__holes_are_never_punched_into_another_file),
+        cmocka_unit_test(blob_store__a_damaged_header_is_found_without_a_read),
         cmocka_unit_test(blob_store__limits),
         cmocka_unit_test(device__identity),
     };
