@@ -58,7 +58,7 @@ static void note_refusal(struct row_target *target, struct promises *round, cons
 
     if (reply->code == -ENODEV || !reply->sent)
         row_target_failed(target, (uint8_t)reply->tag);
-    if (reply->sent && (reply->code == -E_OUTBID || reply->code == -E_OVERLOAD || reply->code == -E_FENCED))
+    if (reply->code == -E_OUTBID || reply->code == -E_OVERLOAD || reply->code == -E_FENCED)
         round->busy = true;
     if (reply->code == -E_OUTBID)
         row_turn_note_contention(target->client, target->shard, target->name);
