@@ -10,7 +10,8 @@
 enum {
     SHOWN_MAX = 20,   /* Entries that 'recover' shows before it asks. */
     WAIT_S = 30 * 60, /* For the recovery, which goes on without the command. */
-    HINT_S = 60
+    HINT_S = 60,
+    LIST_TRIES = 6 /* A second apart: the others know of a stopped node by then. */
 };
 
 /* Takes 'request'. NULL: it failed, and that was said. */
@@ -43,24 +44,41 @@ static void add_new(json_t *entries, json_t *seen, const json_t *page)
     }
 }
 
-static json_t *find_lost(struct client *c)
+static int list_lost(struct client *c, json_t *entries)
 {
-    json_t *entries = json_array(), *seen = json_object(), *request = json_object();
+    json_t *seen = json_object(), *request = json_object();
+    int rc = 0;
 
     while (request) {
-        json_t *page = call(c, "POST", "/healing/lost", request);
+        json_t *page = NULL;
 
-        if (!page) {
-            json_decref(entries);
-            entries = NULL;
+        rc = client_call(c, "POST", "/healing/lost", request, &page);
+        if (rc)
             break;
-        }
         add_new(entries, seen, page);
         request = json_incref(json_object_get(page, "next"));
         json_decref(page);
     }
     json_decref(seen);
-    return entries;
+    return rc;
+}
+
+/* When a drive goes, others take over its shards, so the list begins again. NULL: it failed, and that was said. */
+static json_t *find_lost(struct client *c)
+{
+    for (int tries = 1;; tries++) {
+        json_t *entries = json_array();
+        int rc = list_lost(c, entries);
+
+        if (rc == 0)
+            return entries;
+        json_decref(entries);
+        if (tries == LIST_TRIES || (rc != -E_UNAVAILABLE && rc != -E_CLOSED && rc != -E_DEVICE))
+            break;
+        poll(NULL, 0, 1000);
+    }
+    client_failed(c);
+    return NULL;
 }
 
 /* Names are the users': they must not steer the operator's terminal. */
@@ -101,6 +119,12 @@ int repair_lost(struct client *c)
 
     if (!entries) {
         json_decref(plan);
+        return 1;
+    }
+    json_decref(plan);
+    plan = call(c, "GET", "/healing/recover", NULL); /* Drives may have gone meanwhile. */
+    if (!plan) {
+        json_decref(entries);
         return 1;
     }
     json_int_t without = number_of(plan, "partitions") + number_of(plan, "partitions_waiting");

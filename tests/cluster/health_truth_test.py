@@ -206,6 +206,7 @@ def test_volumes(rack, bodies):
         check(not findings(c, 'data_unavailable'), c.health())
     with report.test('with a machine down nothing is listed, and the restored replica makes a quorum'):
         c.kill()
+        check(lost(a) == [], 'before the others know')
         until('it is down', lambda: findings(a, 'node_down'))
         check(lost(a) == [], lost(a))
         client = b.client()
