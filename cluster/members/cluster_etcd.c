@@ -462,7 +462,7 @@ WAITS static void tend_task(void *arg)
         if (env_work(cloud->env, WORK_IO, look, &l) != 0 || cloud->stopping)
             continue;
         if (!l.runs) {
-            log_error("control.etcd_ended", "why=\"it is started again; its last words are in %s/etcd/log.1\"", seat.data);
+            log_error("control.etcd_ended", "why=\"it is started again; its log is %s/etcd/log.1\"", seat.data);
             cloud->etcd = 0;
             if (etcd_seat_start(cloud->env, &seat, NULL, false, &cloud->etcd, &err) != 0)
                 log_error("control.etcd_ended", "why=\"%s\"", err.text);

@@ -4,7 +4,7 @@
 
 #include "cluster/cloud.h"
 
-/* Blocks until every address that the node listens on is assigned. Call it before cloud_run(). */
+/* Waits up to a minute for each address that the node listens on. Call it before cloud_run(). */
 void cloud_await_addresses(const struct cloud_plan *plan);
 
 #endif

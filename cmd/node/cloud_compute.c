@@ -17,7 +17,7 @@
 #define MACHINE_STOPS "/run/ringstack/machine-stops"   /* Made by tools/deb/stopping. */
 
 enum { DISK_GB_UNKNOWN = 1024 };   /* Of a device that is on another node. */
-enum { STOP_LOOK_MS = 10, START_RETRY_MS = 2000 };
+enum { STOP_LOOK_MS = 10, START_RETRY_MS = 2000, START_QUIET_TRIES = 30 };
 
 /* What the cloud's devices hold, less copies or parity. Directories on one file system share it. */
 WAITS static uint64_t disk_gb(const struct cloud *cloud)
@@ -85,12 +85,12 @@ static void on_awaiting(void *ctx, const char *line)
 /* libvirtd, QEMU or the control store may be slow while the machine boots. Ending would take this node's drives away too. */
 WAITS static int start_host(struct cloud *cloud, const struct nova_host_options *host, struct error *err)
 {
-    for (;;) {
+    for (uint32_t tries = 1;; tries++) {
         int rc = nova_host_start(cloud->nova, host, err);
 
         if ((rc != -E_UNAVAILABLE && rc != -ETIMEDOUT) || cloud->plan->compute_if_possible)
             return rc;
-        log_info("cloud.waiting", "for=hypervisor why=\"%s\"", err->text);
+        log_write(tries % START_QUIET_TRIES ? LOG_INFO : LOG_ERROR, "cloud.waiting", "for=hypervisor why=\"%s\"", err->text);
         if (task_sleep(START_RETRY_MS * NS_PER_MS) != 0 || cloud->stopping)
             return rc;
         *err = (struct error) { 0 };

@@ -106,9 +106,9 @@ static _Noreturn void become(const struct birth *b)
         if (mount(b->source[i], daemon_places[i].theirs, NULL, MS_BIND, NULL) != 0)
             fail(b, daemon_places[i].theirs);
     if (b->kvm && mount(b->kvm, "/dev/kvm", NULL, MS_BIND, NULL) != 0)
-        fail(b, "a lid on /dev/kvm");
+        fail(b, "the mount over /dev/kvm");
     if (b->nbd && mount(b->nbd, GUEST_NBD, NULL, MS_BIND, NULL) != 0)
-        fail(b, "the socket of disks");
+        fail(b, "the mount of the NBD socket");
     int lock = open("/run/libvirt/" BIRTH_LOCK, O_RDWR | O_CREAT, 0600);
     if (lock < 0 || fcntl(lock, F_SETLK, &(struct flock) { .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_len = 1 }) != 0)
         fail(b, "its lock");
@@ -212,7 +212,7 @@ void libvirtd_renew_disks(const struct hypervisor *h)
     if (!daemon || access(h->nbd, F_OK) != 0 || daemon_sees(daemon, h->nbd, GUEST_NBD))
         return;
     if (daemon_open_disks(h, NULL) != 0 || !mount_for_daemon(daemon, h->nbd, GUEST_NBD, true))
-        log_warn("hypervisor.disks", "why=\"the socket of disks cannot be put where guests look for it\"");
+        log_warn("hypervisor.disks", "why=\"the NBD socket cannot be mounted for the guests\"");
 }
 
 /* useradd and package installs replace the host's /etc/passwd and /etc/group, and the kernel then drops what other namespaces
