@@ -284,6 +284,21 @@ static void add_handoffs(const struct mend *mend, struct mend_look *look, uint32
         }
 }
 
+/* A drive that a fragment moves away from is neither a target nor a handoff, but may hold others of a degraded write. */
+static void add_leaving(const struct mend *mend, struct mend_look *look)
+{
+    const struct blob_directory *directory = &mend->o.directory;
+    const struct ring           *ring = directory->ring(directory->ctx, look->policy);
+    struct ring_set              set;
+
+    if (!ring)
+        return;
+    ring_lookup(ring, ring_partition(ring, slice_of(look->blob, 16)), &set);
+    for (uint32_t f = 0; f < set.count && look->slots < POLICY_FRAGMENTS_MAX; f++)
+        if (look->leaving >> f & 1 && !is_asked(look, set.device[f]))
+            look->target[look->slots++] = set.device[f];
+}
+
 /* Asks handoffs about the blobs that look at least this bad. */
 WAITS static void ask_handoffs(struct mend *mend, const struct mend_device *d, struct mend_look *look, uint32_t count, struct question *q,
                                enum mend_health from, uint32_t handoffs)
@@ -291,9 +306,12 @@ WAITS static void ask_handoffs(struct mend *mend, const struct mend_device *d, s
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < count; i++) {
-        uint32_t asked = look[i].slots;
+        uint32_t         asked = look[i].slots;
+        enum mend_health health = mend_health_of(&look[i], d ? d->device->id : RING_NONE);
 
-        if (mend_health_of(&look[i], d ? d->device->id : RING_NONE) >= from)
+        if (health == MEND_LOST)
+            add_leaving(mend, &look[i]);
+        if (health >= from)
             add_handoffs(mend, &look[i], handoffs);
         n = add_questions(d, look, i, asked, q, n);
     }

@@ -274,6 +274,60 @@ static void slow_batch_task(void *arg)
     teardown(w);
 }
 
+/* Every partition is on drives 0 to 5, and the fragment of drive 2 moves to drive 6. */
+static struct ring *moving_ring(const struct ring *before)
+{
+    struct ring_device drives[DRIVES + 1];
+    uint16_t table[2 * DRIVES], joining[2 * DRIVES];
+    struct ring_spec spec = {.epoch = ring_epoch(before) + 1,
+                             .part_power = 1,
+                             .replicas = DRIVES,
+                             .full = 2,
+                             .devices = drives,
+                             .device_count = DRIVES + 1,
+                             .device = table,
+                             .joining = joining};
+    struct ring *ring;
+
+    for (uint32_t id = 0; id <= DRIVES; id++)
+        drives[id] = *ring_device(before, (uint16_t)id);
+    for (uint32_t i = 0; i < 2 * DRIVES; i++) {
+        table[i] = i % DRIVES;
+        joining[i] = table[i] == 2 ? DRIVES : RING_NONE;
+    }
+    assert_int_equal(ring_new(&spec, &ring, NULL), 0);
+    return ring;
+}
+
+static void leaving_drive_task(void *arg)
+{
+    struct world *w = arg;
+    Rs__Extent **extents = NULL;
+    size_t count = 0;
+
+    w->devices = DRIVES + 1;
+    setup(w);
+    struct ring *ring = moving_ring(w->ring);
+    ring_unref(w->ring);
+    w->ring = ring;
+    w->down[0] = w->down[1] = w->down[DRIVES] = true;
+    assert_int_equal(put(w, 1000, 0, &extents, &count), 0);
+    w->down[0] = w->down[1] = w->down[DRIVES] = false;
+    for (uint32_t out = 2; out < DRIVES; out++) {
+        w->down[out] = true;
+        w->device[out]->state = DEVICE_FAILED;
+        struct mend *mend = outage_mend(w, (struct mend_options){.manual = true});
+        mend_pause(mend, true);
+        mend_run(mend);
+        assert_int_equal(get(w, extents, count, 0, 1000), 0);
+        assert_int_equal(outage_status(mend).blobs_lost, 0);
+        mend_free(mend);
+        w->down[out] = false;
+        w->device[out]->state = DEVICE_IN_SERVICE;
+    }
+    teardown(w);
+}
+
 static void run(void (*fn)(void *))
 {
     struct world w = {.t = test_env_new(), .name = "ec-4-2", .devices = DRIVES};
@@ -318,10 +372,17 @@ static void walk__drops_a_slow_batch_when_drives_return(void **state)
     run(slow_batch_task);
 }
 
+static void findings__count_what_a_leaving_drive_holds_for_others(void **state)
+{
+    (void)state;
+    run(leaving_drive_task);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(findings__end_when_a_drive_returns),
+        cmocka_unit_test(findings__count_what_a_leaving_drive_holds_for_others),
         cmocka_unit_test(survey__leaves_out_what_old_proxies_cannot_confirm),
         cmocka_unit_test(survey__waits_for_the_row_of_an_unreadable_blob),
         cmocka_unit_test(survey__waits_for_a_silent_drive),
