@@ -10,6 +10,7 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/block/disk/private.h"
+#include "ring/class.h"
 #include "storage/blob/blob_promise.h"
 #include "storage/device/mutant.h"
 
@@ -221,7 +222,8 @@ static bool are_spread(const struct ring *ring, const struct blob_promise *promi
     return blob_promise_kept(promise, &layout);
 }
 
-/* Lower is better: the journals that the device shares a domain with, those of the promised kinds weighing more. */
+/* Lower is better: the journals that the device shares a domain with, those of the promised kinds weighing more. Among equals,
+ * a drive of the ring's class comes first. */
 static uint32_t crowding(const struct ring *ring, const struct blob_promise *promise, const struct ring_device *device,
                          const uint16_t *devices, uint32_t count)
 {
@@ -234,7 +236,7 @@ static uint32_t crowding(const struct ring *ring, const struct blob_promise *pro
             if (ring_same_domain(ring_device(ring, devices[i]), device, kind))
                 shared += promise->domains[kind] ? RING_DOMAINS * LOG_COPIES : 1;
     }
-    return shared;
+    return 2 * shared + class_is_borrowed(device);
 }
 
 /* Of the devices that the ring has for the disk, and then the others, those in different domains: present, and with a share of the data.
@@ -374,7 +376,16 @@ static bool may_grow(struct disk *disk)
     return journals_choose(disk, NULL, 0, devices) > disk->journals.count;
 }
 
-/* More is promised than when they were chosen: hosts have returned, or the ring has changed. */
+static uint32_t count_borrowed(const struct disk *disk, const uint16_t *devices, uint32_t count)
+{
+    uint32_t borrowed = 0;
+
+    for (uint32_t i = 0; i < count; i++)
+        borrowed += class_is_borrowed(ring_device(ring_now(disk->service, &disk->shard), devices[i]));
+    return borrowed;
+}
+
+/* More is promised than when they were chosen, or more can be on the ring's class: hosts have returned, or the ring has changed. */
 static bool may_spread(struct disk *disk)
 {
     struct journals *j = &disk->journals;
@@ -385,6 +396,9 @@ static bool may_spread(struct disk *disk)
     if (now < j->spread_look)
         return false;
     j->spread_look = now + LOOK_MS * NS_PER_MS;
+    uint32_t borrowed = count_borrowed(disk, j->device, j->count);
+    if (borrowed && journals_choose(disk, NULL, 0, devices) == j->count && count_borrowed(disk, devices, j->count) < borrowed)
+        return true;
     struct blob_promise promise = promise_of(disk, &absent);
     return !are_spread(ring_now(disk->service, &disk->shard), &promise, j->device, j->count) &&
            journals_choose(disk, NULL, 0, devices) >= journals_min(disk);
