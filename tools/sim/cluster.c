@@ -16,6 +16,7 @@
 #include "tools/sim/moves.h"
 #include "tools/sim/motion.h"
 #include "tools/sim/objects.h"
+#include "tools/sim/classes.h"
 #include "tools/sim/outage.h"
 #include "storage/gc/gc.h"
 #include "storage/row/row_turn.h"
@@ -421,6 +422,8 @@ void cluster_init(struct cluster *cluster, uint64_t seed, const struct cluster_o
     task_group_init(&cluster->group, cluster->sim.sched);
     if (options->hosts)
         hosts_draw_shape(cluster);
+    if (options->classes)
+        classes_draw_shape(cluster);
     if (options->shaped)
         outage_draw_shape(cluster);
     cluster->index3 = make_ring(cluster, 3, 4, 33, NULL);

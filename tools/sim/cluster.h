@@ -86,6 +86,7 @@ struct cluster_node {
     struct disk_faults faults;
     uint32_t        lives;
     uint32_t        machine, weight;   /* In a cluster of random shape; else 0. */
+    bool            ssd;
 };
 
 struct cluster_options {
@@ -106,6 +107,7 @@ struct cluster_options {
     uint64_t volume_bytes;
     uint32_t gc_ms;                   /* Background work runs with ages about this short; 0: it does not. */
     uint32_t moves_ms;                /* Mean pause between changes of the index ring; 0: it stays. */
+    bool     classes;                 /* Rings change because drives change their class: tools/sim/classes.h. */
     bool     grows;                   /* Rings that change get more partitions, too. */
     bool     no_scans;                /* Repair scans only when a ring changes, as if devices were huge. */
     uint32_t scrub_s;                 /* Blobs are read once in this time; 0: they are not. */

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "tools/sim/classes.h"
 #include "tools/sim/kv_sim.h"
 #include "tools/sim/objects_workload.h"
 #include "storage/blob/blob_store_private.h"
@@ -88,6 +89,12 @@ void motion_change(struct run *run)
         with_weight += builder_device(m->builder, i)->weight > 0;
     if (ring_moving(last) || m->rings + 2 > MOTION_RINGS_MAX || (weight == 0 && with_weight <= ring_replicas(last)))
         return;
+    if (cluster->options.classes) {
+        ring = classes_next_ring(cluster, last, &cluster->policy[policy]);
+        if (ring)
+            publish(cluster, policy, ring);
+        return;
+    }
     rc = builder_set_weight(m->builder, id, weight, &err);
     if (rc == 0 && cluster->options.grows && m->rings < 8)
         rc = builder_set_part_power(m->builder, (uint8_t)(ring_part_power(last) + 1), &err);

@@ -6,6 +6,7 @@
 
 #include "base/counter.h"
 #include "storage/row/row_move.h"
+#include "tools/sim/classes.h"
 
 COUNTER(sim_moves, "Simulator: changes of a ring that were carried through.");
 COUNTER(sim_moves_undone, "Simulator: changes of a ring that were given up half-way.");
@@ -109,7 +110,7 @@ static bool all_whole(const struct cluster *cluster)
 static WAITS void move_once(struct cluster *cluster)
 {
     int64_t      patience = cluster->sim.now + (int64_t)rng_below(&cluster->sim.rng, PATIENCE_MS) * NS_PER_MS;
-    struct ring *ring = next_ring(cluster, true);
+    struct ring *ring = cluster->options.classes ? classes_next_ring(cluster, *current(cluster), NULL) : next_ring(cluster, true);
     struct error err;
     bool         give_up = false;
 

@@ -464,5 +464,12 @@ const struct scenario scenarios[] = {
         .calm = 3, .keys = DISKS_MAX, .clients = 2, .steps = 150, .step = disks_step, .prepare = disks_prepare,
         .verify = disks_verify, .orphans = disks_leftovers, .free_workload = disks_free,
     },
+    {
+        .name = "objects-classes", .summary = "objects while drives change their class, and metadata and policies follow; kills, power cuts, partitions",
+        .options = { OBJECT_NODES(9), .gc_ms = 250, .moves_ms = 1000, .classes = true },
+        .faults = FAULT_RING | FAULT_KILL | FAULT_POWER | FAULT_PARTITION,
+        .calm = 2, .keys = 8, .clients = 1, .steps = 100, .think_ms = 1000, .step = objects_step, .prepare = objects_prepare,
+        .verify = objects_verify, .orphans = objects_orphans, .unwhole = motion_unwhole, .free_workload = s3_workload_free,
+    },
 };
 const uint32_t scenarios_count = sizeof scenarios / sizeof scenarios[0];
