@@ -24,6 +24,7 @@
 
 enum {
     CLOUD_DEVICES_MAX = 1024, CLOUD_NODES_MAX = 256, CLOUD_PART_POWER = 10, CLOUD_PART_POWER_JOINED = 13,
+    DRIVE_CLASS_BYTES = 16,
     CLOUD_DISK_CACHE_MIB_MAX = 1024 * 1024,
     CLOUD_DRAIN_S = 10,         /* What is in progress when a process ends gets so long. */
     CLOUD_QUIET_MS = 1000       /* Clients that had an answer so lately may send another request on the same connection. */
@@ -39,6 +40,7 @@ struct cloud_device {
     bool        left;    /* Was struck off while this process ran, or another one has its place now. */
     uint32_t    slot;    /* 1 and the id of the first drive that had this place, which this one was given; 0: it is the first. */
     uint64_t    size_bytes;   /* When it was added; 0: not recorded. */
+    const char *drive_class;  /* As given then; NULL or "": none. What counts is drive_class_of(). */
 };
 /* 1 and the id of the first drive that had its place. */
 uint32_t cloud_slot(const struct cloud_device *device);

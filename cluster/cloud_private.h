@@ -98,6 +98,7 @@ struct cloud {
         uint64_t gc_backlog;                             /* These two as in struct device. */
         uint32_t gc_growing;
         uint64_t file_system;                            /* Also of devices here: file_system.h. */
+        char     detected_class[DRIVE_CLASS_BYTES];      /* Likewise: drive_detect.h. */
     }                       room[CLOUD_DEVICES_MAX];     /* Of devices elsewhere, by place in the plan. */
     char                    out[CLOUD_DEVICES_MAX][ERROR_TEXT_MAX];   /* Why a device is not in service; "": it is, or nobody said. */
     _Atomic bool            all_upgraded;                /* Every node was seen with NODE_LARGE_CHANGES, by any process. */

@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "cluster/cloud_private.h"
+#include "cluster/drive_classes.h"
 #include "control/large_value.h"
 #include "ring/builder.h"
 #include "ring/tolerance.h"
@@ -309,11 +310,11 @@ WAITS int cloud_rings_load(struct cloud *cloud, struct error *err)
     static struct following following;
 
     following = (struct following) { .cloud = cloud, .prefix = "ring/", .take = take_ring };
-    for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
-        int rc = load_rings_of(cloud, &cloud->plan->policies[i], err);
-        if (rc != 0)
-            return rc;
-    }
+    int rc = cloud->plan->control ? drive_classes_init(cloud, err) : 0;
+    for (uint32_t i = 0; rc == 0 && i < cloud->plan->policy_count; i++)
+        rc = load_rings_of(cloud, &cloud->plan->policies[i], err);
+    if (rc != 0)
+        return rc;
     warn_undispersed(cloud);
     return cloud_follow(&following);
 }

@@ -8,6 +8,7 @@
 #include "cluster/cloud_private.h"
 #include "cluster/cluster_ca.h"
 #include "cluster/cluster_clock.h"
+#include "cluster/drive_classes.h"
 #include "cluster/release.h"
 #include "proto/blob.pb-c.h"
 #include "proto/cluster.pb-c.h"
@@ -70,6 +71,7 @@ static int add_file_systems(const struct cloud *cloud, struct arena *arena, Rs__
         rs__node_file_system__init(one);
         one->device = cloud->plan->devices[i].id;
         one->id = cloud->room[i].file_system;
+        one->detected_class = (char *)cloud->room[i].detected_class;
         reply->file_systems[reply->n_file_systems++] = one;
     }
     return 0;
@@ -182,8 +184,11 @@ static void take_out(struct cloud *cloud, uint32_t node, const Rs__NodeStatusRep
             if (reply->out[j]->device == plan->devices[i].id)
                 snprintf(cloud->out[i], sizeof cloud->out[i], "%s", reply->out[j]->why);
         for (size_t j = 0; j < reply->n_file_systems; j++)
-            if (reply->file_systems[j]->device == plan->devices[i].id)
+            if (reply->file_systems[j]->device == plan->devices[i].id) {
                 cloud->room[i].file_system = reply->file_systems[j]->id;
+                if (drive_class_check(reply->file_systems[j]->detected_class, NULL) == 0)
+                    snprintf(cloud->room[i].detected_class, DRIVE_CLASS_BYTES, "%s", reply->file_systems[j]->detected_class);
+            }
     }
 }
 

@@ -80,7 +80,7 @@ void cloud_ask_own_drives(struct cloud *cloud)
             cloud_device_ask(cloud, &cloud->plan->devices[i]);
 }
 
-struct outage_drive *cloud_survey_drives(struct cloud *cloud)
+struct outage_drive *cloud_survey_drives(struct cloud *cloud, const struct class_rule *rule)
 {
     cloud_ask_own_drives(cloud);
 
@@ -94,17 +94,24 @@ struct outage_drive *cloud_survey_drives(struct cloud *cloud)
             .size_bytes = size,
             .free_bytes = left,
             .stored_bytes = shares_file_system(cloud, i) ? cloud->room[i].blob_bytes : size - left};
+
+        /* Blobs do not follow the metadata to its class. */
+        uint64_t stored = drives[id].stored_bytes, blobs = cloud->room[i].blob_bytes;
+        if (rule->index && rule->end)
+            drives[id].stored_bytes = stored > blobs ? stored - blobs : 0;
     }
     return drives;
 }
 
-int cloud_check_space(struct cloud *cloud, const struct ring *ring, struct builder *trial, struct error *err)
+int cloud_check_space(struct cloud *cloud, const struct ring *ring, const struct class_rule *rule,
+                      struct builder *trial, struct error *err)
 {
-    struct outage_drive *drives = cloud_survey_drives(cloud);
+    struct outage_drive *drives = cloud_survey_drives(cloud, rule);
 
     if (!drives)
         return error_set(err, -ENOMEM, "no memory");
-    int rc = outage_check_space(&(struct outage){.ring = ring, .drives = drives}, trial, err);
+    int rc =
+        outage_check_space(&(struct outage){.ring = ring, .drives = drives, .class_rule = *rule}, trial, err);
     free(drives);
     return rc;
 }

@@ -17,11 +17,11 @@ struct ring_drives cloud_ring_drives(const struct cloud *cloud);
 
 /* Brings cloud->room up to date for this node's drives. */
 WAITS void cloud_ask_own_drives(struct cloud *cloud);
-/* All drives with their fill, by id, to free(). NULL without memory. */
-WAITS struct outage_drive *cloud_survey_drives(struct cloud *cloud);
+/* All drives with their fill as it concerns a ring with this rule, by id, to free(). NULL without memory. */
+WAITS struct outage_drive *cloud_survey_drives(struct cloud *cloud, const struct class_rule *rule);
 /* As outage_check_space(), with the drives as they are now. */
-WAITS int cloud_check_space(struct cloud *cloud, const struct ring *ring, struct builder *trial,
-                            struct error *err);
+WAITS int cloud_check_space(struct cloud *cloud, const struct ring *ring, const struct class_rule *rule,
+                            struct builder *trial, struct error *err);
 
 /* Over all the rings that the policy's data needs, which must be loaded. 'drives' NULL: with all drives up. */
 struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct policy *policy,

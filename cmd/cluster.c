@@ -6,6 +6,7 @@
 #include "base/config.h"
 #include "base/log.h"
 #include "cmd/client.h"
+#include "cmd/cluster_classes.h"
 #include "cluster/cluster.h"
 #include "cmd/cluster_form.h"
 #include "cmd/cluster_policies.h"
@@ -47,10 +48,11 @@ static void print_devices(const json_t *devices)
     json_t *d;
     char    size[16], used[16];
 
-    printf("\nDRIVE   NODE  ZONE  WEIGHT  SIZE        USED        STATE           PATH\n");
+    printf("\nDRIVE   NODE  ZONE  CLASS  WEIGHT  SIZE        USED        STATE           PATH\n");
     json_array_foreach (devices, i, d) {
-        printf("%-7" JSON_INTEGER_FORMAT " %-5" JSON_INTEGER_FORMAT " %-5" JSON_INTEGER_FORMAT " %-7g %-11s %-11s %-15s %s\n", number_of(d, "id"),
-               number_of(d, "node"), number_of(d, "zone"), json_real_value(json_object_get(d, "weight")), size_text(size, number_of(d, "size_bytes")),
+        printf("%-7" JSON_INTEGER_FORMAT " %-5" JSON_INTEGER_FORMAT " %-5" JSON_INTEGER_FORMAT " %-6s %-7g %-11s %-11s %-15s %s\n", number_of(d, "id"),
+               number_of(d, "node"), number_of(d, "zone"), or_dash(string_of(d, "class")),
+               json_real_value(json_object_get(d, "weight")), size_text(size, number_of(d, "size_bytes")),
                size_text(used, number_of(d, "used_bytes")), string_of(d, "state"), or_dash(string_of(d, "path")));
         if (string_of(d, "why")[0])
             printf("        %s\n", string_of(d, "why"));
@@ -79,6 +81,7 @@ static void print_status(const json_t *status)
                string_of(ring, "name"), number_of(ring, "epoch"), number_of(ring, "replicas"), number_of(ring, "partitions"), number_of(ring, "devices"),
                number_of(ring, "moving"));
     cluster_print_policies(json_object_get(status, "policies"));
+    cluster_print_classes(json_object_get(status, "drive_classes"));
     putchar('\n');
     cluster_print_rebuild(json_object_get(status, "rebuild"));
 }
@@ -119,6 +122,8 @@ static const struct {
     { "add-drive", "add drives to this node", cluster_run_add_drive },
     { "fail-drive", "mark a drive of this node as failed", cluster_run_fail_drive },
     { "remove-drive", "remove a drained drive", cluster_run_remove_drive },
+    { "set-class", "set the class of drives", cluster_run_set_class },
+    { "bind", "keep a policy or the metadata on one drive class", cluster_run_bind },
     { "status", "show nodes, drives, rings and the control store", run_status },
     { "ok-to-stop", "tell whether a node can stop safely", cluster_run_ok_to_stop },
     { "maintenance", "suspend the automatic rebuild during planned downtime", cluster_run_maintenance },

@@ -5,6 +5,7 @@
 
 #include "base/config.h"
 #include "cmd/client.h"
+#include "cmd/cluster_classes.h"
 #include "cluster/cloud_private.h"
 #include "cmd/cluster_form.h"
 #include "cluster/admin/cluster_join.h"
@@ -47,8 +48,10 @@ static int print_drives(const struct client *c, const json_t *answer)
 int cluster_run_add_drive(int argc, char **argv)
 {
     uint64_t          weight = UINT64_MAX;
+    const char       *drive_class = NULL;
     struct cli_option options[] = {
         { "weight", CLI_U64, "N", "ring weight of each drive (default: in proportion to its size)", &weight, 0, MEMBER_WEIGHT_MAX },
+        { "drive-class", CLI_STRING, "CLASS", "class of each drive, such as ssd or hdd (default: detected)", &drive_class, 0, 0 },
         CLI_END
     };
     struct client     c = { { "ringstack cluster add-drive", "Add drives to the running node. Each PATH is an empty directory, or a drive moved from another node.",
@@ -61,8 +64,11 @@ int cluster_run_add_drive(int argc, char **argv)
     json_t *paths = json_array();
     int     rc = read_paths(c.operands, argv + 1, paths, &c.err);
     if (rc == 0)
+        rc = drive_class_supported(&c, drive_class);
+    if (rc == 0)
         rc = client_call(&c, "POST", "/cluster/add-drive",
-                         json_pack("{s:O, s:o*}", "paths", paths, "weight", weight == UINT64_MAX ? NULL : json_integer((json_int_t)weight)), &answer);
+                         json_pack("{s:O, s:s*, s:o*}", "paths", paths, "class", drive_class,
+                                   "weight", weight == UINT64_MAX ? NULL : json_integer((json_int_t)weight)), &answer);
     status = rc ? client_failed(&c) : print_drives(&c, answer);
     json_decref(paths);
     json_decref(answer);

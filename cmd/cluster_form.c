@@ -23,6 +23,7 @@
 #include "base/env_kernel.h"
 #include "base/text.h"
 #include "cmd/client.h"
+#include "cmd/cluster_classes.h"
 #include "cmd/cluster_compute.h"
 #include "cluster/file_system.h"
 #include "cluster/members/cluster_etcd.h"
@@ -41,11 +42,11 @@ struct forming {
     uint64_t        port_base, region, zone, weight;
     uint64_t        replace;                             /* Of join: the dead node; 0: none. */
     bool            json, force;
-    struct cli_list drives;
+    struct cli_list drives, classes;
     struct compute_setup compute;
     char            roles[128];                          /* As given, or inherited. */
     char            drive[CLI_LIST_MAX][ENV_PATH_MAX];   /* As absolute paths. */
-    const char     *drive_at[CLI_LIST_MAX];
+    const char     *drive_at[CLI_LIST_MAX], *drive_class[CLI_LIST_MAX];
     char            own[TOKEN_ADDRESS_MAX];              /* 'address', or one that was found. */
 };
 
@@ -56,6 +57,7 @@ struct forming {
     { "listen", CLI_STRING, "ADDR", "listen address of the public APIs (default: the host of --address)", &(f)->listen, 0, 0 },                     \
     { "port-base", CLI_U64, "N", "use ports N (Keystone) to N+12 for the APIs (default: the well-known ports)", &(f)->port_base, 1, 65000 }, \
     { "drive", CLI_LIST, "PATH", "empty mount point of a drive; may be repeated", &(f)->drives, 0, 0 },                      \
+    { "drive-class", CLI_LIST, "[PATH=]CLASS", DRIVE_CLASS_HELP, &(f)->classes, 0, 0 },                      \
     { "weight", CLI_U64, "N", "ring weight of each drive (default: in proportion to its size)", &(f)->weight, 0, 1000000 },     \
     { "host", CLI_STRING, "NAME", "failure domain of the drives (default: the machine's address)", &(f)->host, 0, 0 },                   \
     { "region", CLI_U64, "N", "region of this machine (default: 1)", &(f)->region, 1, 65535 },                                           \
@@ -162,7 +164,7 @@ static int check_drives(struct forming *f, struct error *err)
         if (rc)
             return rc;
     }
-    return 0;
+    return drive_class_options(&f->classes, f->drive_at, f->drives.count, f->drive_class, err);
 }
 
 /* Before anything is written. */
@@ -379,6 +381,7 @@ int cluster_run_init(int argc, char **argv)
     seed.roles = f.roles;
     seed.compute_name = f.compute.enabled ? f.compute.name : "";
     seed.drives = f.drive_at;
+    seed.drive_classes = f.drive_class;
     if (make_authority(&f, token.fingerprint, seed.serial, &err) != 0 || cluster_seed(&seed, token.secret, &err) != 0)
         return cli_failed(&command, &err);
     struct membership m = { .cluster = seed.cluster, .node = seed.node, .control_node = seed.node, .etcd = seed.etcd, .etcd_root = seed.root,
@@ -429,6 +432,8 @@ static int fetch_authority(const struct forming *f, const struct join_token *tok
         rc = cert ? ca_fingerprint(cert, fingerprint, err) : error_set(err, -E_SYNTAX, "%s is not a Ringstack node", token->address);
     if (rc == 0 && memcmp(fingerprint, token->fingerprint, sizeof fingerprint))
         rc = error_set(err, -E_FORBIDDEN, "the node at %s does not belong to the cluster that issued the token", token->address);
+    if (rc == 0 && f->classes.count && !flag_of(answer, "drive_classes"))
+        rc = error_set(err, -ENOSYS, "the node at %s runs a version without --drive-class; upgrade it", token->address);
     if (rc == 0)
         rc = write_tls(f, "ca.pem", cert, err);
     json_decref(answer);
@@ -438,17 +443,18 @@ static int fetch_authority(const struct forming *f, const struct join_token *tok
 
 static json_t *make_request(const struct forming *f, const struct join_token *token, const char *csr, const char *roles)
 {
-    json_t *drives = json_array(), *sizes = json_array();
+    json_t *drives = json_array(), *sizes = json_array(), *classes = json_array();
 
     for (uint32_t i = 0; i < f->drives.count; i++) {
         struct statvfs space;
         json_array_append_new(drives, json_string(f->drive[i]));
+        json_array_append_new(classes, f->drive_class[i] ? json_string(f->drive_class[i]) : json_null());
         json_array_append_new(sizes, json_integer(statvfs(f->drive[i], &space) == 0 ? (json_int_t)(space.f_blocks * space.f_frsize) : 0));
     }
-    return json_pack("{s:b, s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:o*, s:o, s:o, s:o*}", "named", 1, "token", token->secret, "request", csr, "address", f->own, "roles", roles, "host",
+    return json_pack("{s:b, s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:o*, s:o, s:o, s:o, s:o*}", "named", 1, "token", token->secret, "request", csr, "address", f->own, "roles", roles, "host",
                      f->host ? f->host : "", "region", (int)f->region, "zone", (int)f->zone, "weight",
                      f->weight == BY_SIZE ? NULL : json_integer((json_int_t)f->weight), "drives", drives, "sizes", sizes,
-                     "compute", compute_setup_request(&f->compute));
+                     "classes", classes, "compute", compute_setup_request(&f->compute));
 }
 
 static int ask_to_join(const struct forming *f, const struct join_token *token, const char *roles, json_t **ret_answer, struct error *err)

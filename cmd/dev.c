@@ -13,6 +13,7 @@
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/cloud_preset.h"
+#include "cmd/cluster_classes.h"
 #include "cmd/commands.h"
 #include "cmd/dev_storage.h"
 #include "cmd/settings.h"
@@ -63,6 +64,7 @@ int cmd_dev(int argc, char **argv)
     struct cli_option options[] = {
         { "drives", CLI_U64, "N", "number of drives, as directories in the data directory (default: as before, or 6); drives added later also need 'ringstack ring add'", &storage.drives, 1, DEV_DRIVES_MAX },
         { "drive", CLI_LIST, "PATH", "mount point of a drive, empty at first, instead of --drives; may be repeated", &storage.mounts, 0, 0 },
+        { "drive-class", CLI_LIST, "[PATH=]CLASS", DRIVE_CLASS_HELP, &storage.drive_classes, 0, 0 },
         { "policy", CLI_STRING, "NAME", "storage policy of new buckets: replicated-R or ec-K-M (default: as before, or replicated-3; replicated-1 below three drives)", &storage.policy, 0, 0 },
         { "admin-password", CLI_STRING, "PW", "admin password, set at the first start (default: $RINGSTACK_ADMIN_PASSWORD, else random)", &password, 0, 0 },
         { "s3-class", CLI_LIST, "CLASS=POLICY", "map an S3 storage class to a storage policy; may be repeated", &storage.classes, 0, 0 },

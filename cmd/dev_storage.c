@@ -7,10 +7,13 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/record.h"
 #include "cluster/dev_plan.h"
+#include "cluster/drive_classes.h"
 #include "cluster/member_text.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/policy_fit.h"
+#include "cmd/cluster_classes.h"
 #include "cmd/cluster_form.h"
 
 enum { DRIVES_DEFAULT = 6, REPLICATED_3_DRIVES = 3, EC_4_2_DRIVES = 6, EXIT_USAGE = 2 };
@@ -19,6 +22,7 @@ struct settling {
     struct cloud *cloud;
     const struct dev_storage *options;
     struct dev_plan kept;
+    const char *drive_class[DEV_DRIVES_MAX]; /* By place in the plan; NULL: not given. */
     struct arena arena;
     struct error *err;
 };
@@ -151,6 +155,51 @@ static int choose_drives(struct settling *s)
     return 0;
 }
 
+static int choose_drive_classes(struct settling *s)
+{
+    const struct cloud_plan *plan = s->cloud->plan;
+    const char *paths[DEV_DRIVES_MAX];
+
+    for (uint32_t i = 0; i < plan->device_count; i++)
+        paths[i] = plan->devices[i].path;
+    return drive_class_options(&s->options->drive_classes, paths, plan->device_count, s->drive_class, s->err);
+}
+
+/* The plan has the first drive of each path; those that replaced it have records. */
+WAITS static int classify_successors(struct settling *s, struct drive_classes *classes, uint32_t place)
+{
+    struct control_entry *entries;
+    uint64_t revision;
+    uint32_t count;
+    int rc =
+        control_prefix(s->cloud->control, SLICE("cluster/device/"), &s->arena, &entries, &count, &revision);
+
+    for (uint32_t i = 0; rc == 0 && i < count; i++) {
+        const Rs__ClusterDevice *drive =
+            record_unpack(&s->arena, &rs__cluster_device__descriptor, entries[i].value);
+
+        if (drive && drive->slot == cloud_slot(&s->cloud->plan->devices[place]))
+            rc = drive_classes_set(classes, (uint16_t)drive->id, s->drive_class[place]);
+    }
+    return rc;
+}
+
+WAITS static int store_drive_classes(struct settling *s)
+{
+    struct drive_classes classes;
+    int rc = drive_classes_read(s->cloud, &s->arena, &classes, s->err);
+
+    for (uint32_t i = 0; rc == 0 && i < s->cloud->plan->device_count; i++) {
+        if (!s->drive_class[i])
+            continue;
+        rc = drive_classes_set(&classes, s->cloud->plan->devices[i].id, s->drive_class[i]);
+        if (rc == 0)
+            rc = classify_successors(s, &classes, i);
+    }
+    return rc ? error_set(s->err, rc, "--drive-class: %s", error_text(rc))
+              : drive_classes_write(&classes, s->err);
+}
+
 /* --- Policies --- */
 
 static const char *usual_policies(uint32_t drives)
@@ -227,6 +276,8 @@ WAITS static int take_options(struct settling *s)
     task_exclusive();
     if (rc == 0)
         rc = choose_drives(s);
+    if (rc == 0)
+        rc = choose_drive_classes(s);
     return rc ? rc : choose_policies(s);
 }
 
@@ -240,6 +291,8 @@ int dev_storage_settle(struct cloud *cloud, const struct dev_storage *options, s
         cloud->status = EXIT_USAGE;
     if (rc == 0 && !s.kept.ambiguous)
         rc = dev_plan_store(cloud->control, &s.arena, &s.kept, err);
+    if (rc == 0 && options->drive_classes.count)
+        rc = store_drive_classes(&s);
     arena_done(&s.arena);
     return rc;
 }

@@ -10,6 +10,7 @@ struct dev_storage {
     const char *policy;     /* NULL: not given. */
     struct cli_list mounts; /* Paths of drives. */
     struct cli_list classes;
+    struct cli_list drive_classes;
 };
 
 /* Puts drives, policies and storage classes into the plan, and records them before any ring is made.

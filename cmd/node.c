@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cluster/drive_classes.h"
 #include "cmd/node/assembly.h"
 #include "cmd/node/cloud_addresses.h"
 #include "cmd/node/cloud_data.h"
@@ -67,6 +68,10 @@ static int parse_device(struct cloud_plan *plan, struct config_section *s, struc
     TRY(config_u64(s, "weight", 100, 0, 1000000, &weight, err));
     TRY(config_path(s, "path", NULL, &d->path, err));
     TRY(config_string(s, "host", NULL, &d->host, err));
+    TRY(config_string(s, "class", NULL, &d->drive_class, err));
+    struct error why;
+    if (d->drive_class && drive_class_check(d->drive_class, &why) != 0)
+        return error_set(err, -E_SYNTAX, "device %llu: %.200s", (unsigned long long)id, why.text);
     if (!d->path)
         return error_set(err, -E_SYNTAX, "device %llu has no path", (unsigned long long)id);
     d->id = (uint16_t)id;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/client.h"
+#include "cmd/cluster_classes.h"
 #include "cmd/commands.h"
 #include "cmd/repair_recover.h"
 
@@ -90,6 +91,8 @@ static json_int_t parse_device(const char *text)
 
 static void print_replaced(const json_t *answer)
 {
+    if (*string_of(answer, "class"))
+        printf("The new drive has the class %s.\n", string_of(answer, "class"));
     puts(flag_of(answer, "restart") ? "The failed drive is still open. Reload the node (systemctl reload ringstack) to start the rebuild."
                                     : "The data is being rebuilt on the new drive. 'ringstack ring status' shows the progress.");
 }
@@ -138,7 +141,10 @@ int cmd_repair(int argc, char **argv)
         "  degraded-writes on|off\n"
         "                  whether erasure-coded objects are written with fewer drives in service than fragments (default: on)";
     bool              yes = false;
-    struct cli_option options[] = { { "yes", CLI_BOOL, NULL, "with 'recover': do not ask for confirmation", &yes, 0, 0 }, CLI_END };
+    const char       *drive_class = NULL;
+    struct cli_option options[] = { { "yes", CLI_BOOL, NULL, "with 'recover': do not ask for confirmation", &yes, 0, 0 },
+                                    { "drive-class", CLI_STRING, "CLASS", "with 'replace': class of the new drive (default: the one given to the old drive, else detected)", &drive_class, 0, 0 },
+                                    CLI_END };
     struct client     c = { { "ringstack repair", summary, "status|start|pause|resume|limit RATE|replace DRIVE|lost|recover|degraded-writes on|off", 0, 2, options },
                             .has_json = true };
     int               status = client_parse(&c, argc, argv);
@@ -148,6 +154,8 @@ int cmd_repair(int argc, char **argv)
     const char *verb = c.operands ? argv[1] : "", *value = c.operands == 2 ? argv[2] : "";
     if (yes && strcmp(verb, "recover") != 0)
         return cli_usage(&c.command, "--yes goes with 'recover' only");
+    if (drive_class && strcmp(verb, "replace") != 0)
+        return cli_usage(&c.command, "--drive-class goes with 'replace' only");
     if (!strcmp(verb, "lost") || !strcmp(verb, "recover")) {
         if (c.operands == 2)
             return cli_usage(&c.command, "'%s' takes no argument", verb);
@@ -156,7 +164,9 @@ int cmd_repair(int argc, char **argv)
     if (!strcmp(verb, "replace")) {
         if (parse_device(value) < 0)
             return cli_usage(&c.command, "'replace' takes the id of the failed drive, from 'ringstack cluster status'");
-        return client_run(&c, "POST", "/healing/replace", json_pack("{s:I}", "device", parse_device(value)), print_replaced);
+        if (drive_class_supported(&c, drive_class) != 0)
+            return client_failed(&c);
+        return client_run(&c, "POST", "/healing/replace", json_pack("{s:I, s:s*}", "device", parse_device(value), "class", drive_class), print_replaced);
     }
     if (!strcmp(verb, "degraded-writes")) {
         if (strcmp(value, "on") != 0 && strcmp(value, "off") != 0)

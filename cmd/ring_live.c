@@ -24,6 +24,8 @@ static void print_device(const json_t *d)
         snprintf(text, sizeof text, "marked out");
     else if (json_number_value(wanted ? wanted : json_object_get(d, "weight")) == 0)
         snprintf(text, sizeof text, "%s", number_of(d, "partitions") ? "draining" : "empty");
+    else if (wanted && flag_of(d, "other_class"))
+        snprintf(text, sizeof text, "other class");
     else if (wanted)
         snprintf(text, sizeof text, "%g", json_number_value(wanted));
     printf("%-7lld %-5lld %-5lld %-8g %-11s %-11lld %-9lld", (long long)number_of(d, "id"), (long long)number_of(d, "node"), (long long)number_of(d, "zone"),

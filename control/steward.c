@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "base/counter.h"
 #include "base/log.h"
@@ -13,6 +14,7 @@
 #include "control/large_value.h"
 #include "proto/control.pb-c.h"
 #include "ring/builder.h"
+#include "ring/class.h"
 
 COUNTER(steward_joint, "Rings published in which devices join partitions.");
 COUNTER(steward_settled, "Rings published in which they have taken over.");
@@ -24,7 +26,7 @@ enum { KEY_MAX = STEWARD_NAME_MAX + 32, KEEP_MS = 4000, ARENA_BYTES = 32 * 1024 
 /* A ring with which nothing is to be done before it or its builder changes. */
 struct idle {
     char     ring[STEWARD_NAME_MAX + 1];
-    uint64_t ring_revision, builder_revision, outage_revision;
+    uint64_t ring_revision, builder_revision, outage_revision, class_digest;
 };
 
 /* A ring as it was last read: large ones are not fetched at every tick. */
@@ -184,6 +186,9 @@ struct work {
     struct builder      *builder;                     /* NULL then. */
     const Rs__RingOutage *outage;
     uint64_t             outage_revision;
+    struct class_rule    class_rule;
+    bool                 confined;                    /* By that rule. */
+    double              *weight;                      /* By id of the builder's devices: what the rule leaves them. */
 };
 
 /* Replaces the ring, if all that was judged by is as it was and this process still leads. */
@@ -238,18 +243,18 @@ static bool has_voice(const struct work *w, uint16_t id)
     const struct steward_options *o = &w->s->o;
     const struct ring_device     *wanted = w->builder ? builder_device(w->builder, id) : NULL;
 
-    return !w->builder || (wanted && ((wanted->weight > 0 && !ring_outage_has(w->outage, id)) || !o->device_up || o->device_up(o->ctx, id)));
+    return !w->builder || (wanted && ((w->weight[id] > 0 && !ring_outage_has(w->outage, id)) || !o->device_up || o->device_up(o->ctx, id)));
 }
 
 /* The weight of the next round: a step nearer to what is wanted. What a lost device held can't wait. */
 static double weight_next(const struct work *w, const struct ring_device *wanted)
 {
     const struct ring_device *device = ring_device(w->ring, wanted->id);
-    double                    now = device ? device->weight : 0, step = (double)w->s->step;
+    double                    now = device ? device->weight : 0, step = (double)w->s->step, goal = w->weight[wanted->id];
 
-    if (step == 0 || fabs(wanted->weight - now) <= step || !has_voice(w, wanted->id))
-        return wanted->weight;
-    return wanted->weight > now ? now + step : now - step;
+    if (step == 0 || fabs(goal - now) <= step || !has_voice(w, wanted->id))
+        return goal;
+    return goal > now ? now + step : now - step;
 }
 
 /* Are all devices back whose replicas this round rebuilds? They need only catch up, which is much less work. */
@@ -262,7 +267,7 @@ static bool is_needless(const struct work *w, const uint8_t *member)
 
         if (!(member[id] & HOLDS) || ring_device(w->ring, (uint16_t)id)->weight > 0)
             continue;
-        if (!wanted || wanted->weight == 0 || ring_outage_has(w->outage, (uint16_t)id))
+        if (!wanted || w->weight[id] == 0 || ring_outage_has(w->outage, (uint16_t)id))
             return false;
         returned = true;
     }
@@ -280,12 +285,11 @@ WAITS static int judge_joint(struct work *w, bool *ret_whole, bool *ret_unwanted
     *ret_whole = true;
     *ret_unwanted = member && is_needless(w, member);
     for (uint32_t id = 0; rc == 0 && id < end; id++) {
-        struct ring_progress      progress = { 0 };
-        const struct ring_device *wanted = w->builder ? builder_device(w->builder, (uint16_t)id) : NULL;
+        struct ring_progress progress = { 0 };
 
         if (!(member[id] & JOINS) && !(all && member[id] && has_voice(w, (uint16_t)id)))
             continue;
-        if (member[id] & JOINS && w->builder && (!has_voice(w, (uint16_t)id) || (wanted->weight == 0 && w->s->step == 0)))
+        if (member[id] & JOINS && w->builder && (!has_voice(w, (uint16_t)id) || (w->weight[id] == 0 && w->s->step == 0)))
             *ret_unwanted = true;
         rc = ring_progress_get(w->s->o.control, w->name, (uint16_t)id, &progress);
         rc = rc == -ENOENT ? 0 : rc;
@@ -342,7 +346,7 @@ WAITS static int plan_round(struct work *w, struct builder_moves *ret_moves, str
 {
     struct builder_rebalance how = { .now = (uint64_t)(env_wall(w->s->o.env) / NS_PER_S), .seed = ring_epoch(w->ring) };
     uint32_t                 end = builder_device_end(w->builder);
-    double                  *wanted = calloc(end + 1u, sizeof *wanted);
+    double                  *wanted = calloc(end + 1u, sizeof *wanted), overload = builder_options(w->builder)->overload;
     int                      rc;
 
     if (!wanted)
@@ -352,6 +356,8 @@ WAITS static int plan_round(struct work *w, struct builder_moves *ret_moves, str
             wanted[id] = builder_device(w->builder, id)->weight;
             builder_set_weight(w->builder, id, weight_next(w, builder_device(w->builder, id)), NULL);
         }
+    if (w->confined)
+        builder_set_overload(w->builder, BUILDER_OVERLOAD_AUTO, NULL);
     rc = builder_follow(w->builder, w->ring, err);
     ring_outage_vacate(w->outage, w->builder);
     rc = rc ? rc : steward_rebalance(w->s->o.env, w->builder, &how, ret_moves, err);
@@ -359,8 +365,14 @@ WAITS static int plan_round(struct work *w, struct builder_moves *ret_moves, str
     for (uint16_t id = 0; id < end; id++)
         if (builder_device(w->builder, id))
             builder_set_weight(w->builder, id, wanted[id], NULL);
+    builder_set_overload(w->builder, overload, NULL);
     free(wanted);
     return rc;
+}
+
+static uint64_t class_digest(const struct work *w)
+{
+    return w->class_rule.end ? XXH3_64bits(w->class_rule.match, w->class_rule.end) : 0;
 }
 
 static bool is_idle(const struct work *w)
@@ -368,7 +380,7 @@ static bool is_idle(const struct work *w)
     const struct idle *idle = idle_of(w->s, w->name);
 
     return idle->ring_revision == w->ring_entry.mod_revision && idle->builder_revision == w->builder_entry.mod_revision &&
-           idle->outage_revision == w->outage_revision;
+           idle->outage_revision == w->outage_revision && idle->class_digest == class_digest(w);
 }
 
 /* What the builder wants more than the ring has: published, or remembered to be nothing. */
@@ -387,7 +399,7 @@ WAITS static int begin_joint(struct work *w, struct error *err)
     /* Partitions that rest are looked at again; what can't be done waits until the operator wants something else. */
     if ((nothing && moves.resting == 0) || rc == -E_UNAVAILABLE || rc == -EINVAL) {
         *idle = (struct idle) { .ring_revision = w->ring_entry.mod_revision, .builder_revision = w->builder_entry.mod_revision,
-                                .outage_revision = w->outage_revision };
+                                .outage_revision = w->outage_revision, .class_digest = class_digest(w) };
         snprintf(idle->ring, sizeof idle->ring, "%s", w->name);
     }
     if (rc == 0 && !nothing) {
@@ -449,6 +461,50 @@ WAITS static int relocate(struct work *w, struct error *err)
     return rc;
 }
 
+/* --- Drive classes. --- */
+
+/* On a copy of the devices: the builder is stored again, with the operator's weights. */
+static int confine(struct work *w, struct error *err)
+{
+    struct builder  *copy = NULL;
+    struct class_fit fit = { 0 };
+    int              rc = builder_new(&(struct builder_options) { .replicas = ring_replicas(w->ring) }, &copy, err);
+
+    for (uint16_t id = 0; rc == 0 && id < builder_device_end(w->builder); id++)
+        if (builder_device(w->builder, id) && !ring_outage_has(w->outage, id))
+            rc = builder_add(copy, builder_device(w->builder, id), NULL, err);
+    if (rc == 0)
+        rc = class_confine(copy, &w->class_rule, &fit);
+    for (uint16_t id = 0; rc == 0 && id < builder_device_end(copy); id++)
+        if (builder_device(copy, id))
+            w->weight[id] = builder_device(copy, id)->weight;
+    w->confined = fit.confined;
+    builder_free(copy);
+    return rc;
+}
+
+/* A ring without a builder gets one when it is first confined, which keeps the weights that it had. */
+static int weigh(struct work *w, struct error *err)
+{
+    bool first = !w->builder && w->class_rule.end;
+    int  rc = first ? builder_of_ring(w->ring, &w->builder, err) : 0;
+
+    if (rc || !w->builder)
+        return rc;
+    w->weight = calloc(builder_device_end(w->builder) + 1u, sizeof *w->weight);
+    if (!w->weight)
+        return -ENOMEM;
+    for (uint16_t id = 0; id < builder_device_end(w->builder); id++)
+        if (builder_device(w->builder, id))
+            w->weight[id] = builder_device(w->builder, id)->weight;
+    rc = w->class_rule.end ? confine(w, err) : 0;
+    if (w->confined)
+        steward_default_overload(w->builder);
+    else if (first)
+        w->builder = builder_free(w->builder);
+    return rc;
+}
+
 /* --- All rings. --- */
 
 WAITS static int advance(struct work *w, bool paused, struct error *err)
@@ -457,6 +513,9 @@ WAITS static int advance(struct work *w, bool paused, struct error *err)
 
     rc = rc ? rc : relocate(w, err);
     if (rc != -ENOENT)
+        return rc;
+    rc = weigh(w, err);
+    if (rc)
         return rc;
     return ring_moving(w->ring) ? end_joint(w, err) : paused ? 0 : begin_joint(w, err);
 }
@@ -503,6 +562,8 @@ WAITS static int read_and_advance(struct work *w, bool paused, struct arena *are
     rc = control_get(control, w->builder_entry.key, arena, &w->builder_entry);
     if (rc == 0 || rc == -ENOENT)
         rc = ring_outage_get(control, w->name, arena, &w->outage, &w->outage_revision);
+    if (rc == 0 && w->s->o.class_rule)
+        rc = w->s->o.class_rule(w->s->o.ctx, w->name, arena, &w->class_rule);
     if (rc || has_nothing_to_do(w))
         return rc;
     if (w->builder_entry.mod_revision) {
@@ -537,6 +598,7 @@ WAITS static void tend(struct steward *s, const struct control_entry *entry, boo
         log_warn("steward.stuck", "ring=%s code=%s why=\"%s\"", name, error_name(rc), err.text[0] ? err.text : error_text(rc));
     ring_unref(w.ring);
     builder_free(w.builder);
+    free(w.weight);
 }
 
 /* A number that operators set; 0 when they have not. */

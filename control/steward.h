@@ -1,7 +1,7 @@
 /* control/steward.h - changes rings step by step, until nothing is left to move.
  *
  *   ring/NAME                    the ring that everybody follows
- *   ring-builder/NAME            the builder an operator wants it to be like; none: it stays as it is
+ *   ring-builder/NAME            the builder an operator wants it to be like; none: it stays as it is, unless a drive class confines it
  *   ring-piece/...               the pieces of those that are too large for one value (large_value.h)
  *   ring-out/NAME                devices that stayed down: they get no partitions, whatever the builder says
  *   ring-progress/NAME/DEVICE    written by the devices that take partitions over, or by all
@@ -40,6 +40,7 @@ enum {
 struct builder;
 struct builder_moves;
 struct builder_rebalance;
+struct class_rule;
 struct ring_device;
 
 /* In a live builder, overload 0 means that nobody chose one: it becomes BUILDER_OVERLOAD_AUTO with the ring's next change, so an upgrade
@@ -61,6 +62,8 @@ struct steward_options {
     bool (*device_up)(void *ctx, uint16_t device);   /* As far as this process knows. NULL: all are. */
     /* Is the device in another machine by now? Then sets its node, region, zone and host, which stays the callee's. NULL: none ever is. */
     bool (*carried)(void *ctx, struct ring_device *io_device);
+    /* The drive class that the ring is bound to (ring/class.h), in the arena. NULL: none ever is. */
+    WAITS int (*class_rule)(void *ctx, const char *ring, struct arena *arena, struct class_rule *ret_rule);
     uint32_t        tick_ms;       /* 0: as above. */
 };
 

@@ -46,6 +46,8 @@ static int run_trial(const struct outage *outage, const struct ring *before, str
     for (uint32_t id = 0; id < builder_device_end(trial); id++)
         if (outage->drives[id].out)
             builder_vacate(trial, (uint16_t)id);
+    if (rc == 0)
+        rc = class_confine(trial, &outage->class_rule, NULL);
     for (int round = 0; rc == 0 && round < TRIAL_ROUNDS_MAX && moves.moved + moves.placed > 0; round++)
         rc = builder_rebalance(trial, &how, &moves, err);
     if (rc == -E_UNAVAILABLE)

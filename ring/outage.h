@@ -4,7 +4,7 @@
 #ifndef RING_OUTAGE_H
 #define RING_OUTAGE_H
 
-#include "ring/builder.h"
+#include "ring/class.h"
 #include "ring/tolerance.h"
 
 enum { OUTAGE_FREE_PERCENT = 10 /* Of a drive that takes more data: what must stay free. */ };
@@ -20,6 +20,7 @@ struct outage {
     unsigned losses;      /* Replicas that a partition can do without. */
     unsigned max_percent; /* Of the drives, that may be down. Those of a single host always may. */
     const struct outage_drive *drives; /* By id, for every drive of the ring and of the builder. */
+    struct class_rule class_rule;
 };
 
 /* Uses up 'trial', a copy of the ring's builder. Fails with -E_CONFLICT, whose text says what is in the way:

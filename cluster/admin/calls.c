@@ -10,6 +10,7 @@
 #include "cluster/admin/traffic.h"
 #include "cluster/admin/usage.h"
 #include "cluster/cloud_actions.h"
+#include "cluster/drives/class_calls.h"
 #include "cluster/drives/healing.h"
 #include "cluster/drives/rebuild.h"
 #include "cluster/drives/recover.h"
@@ -53,10 +54,10 @@ const struct admin_call admin_calls[] = {
 
     {POST("/cluster/add-drive", "/drives/add", node_add_drive), AT(NODE, "add-drive"),
      .members = {M("node", COUNT, ADMIN_API_ONLY | ADMIN_REQUIRED), M("path", TEXT, ADMIN_API_REQUIRED),
-                 M("paths", LIST, ADMIN_SOCKET_ONLY), M("weight", COUNT, ADMIN_SOCKET_ONLY)}},
+                 M("paths", LIST, ADMIN_SOCKET_ONLY), M("weight", COUNT, ADMIN_SOCKET_ONLY), M("class", TEXT, ADMIN_SOCKET_ONLY)}},
     {POST("/cluster/fail-drive", "/drives/fail", node_fail_drive), AT(DRIVE, "fail-drive"), .members = {DEVICE}},
     {POST("/cluster/remove-drive", "/drives/remove", cluster_remove_drive), AT(DRIVE_IF_UP, "remove-drive"), .members = {DEVICE}},
-    {POST("/healing/replace", NULL, healing_replace), .members = {DEVICE, M("what", TEXT, 0)}},
+    {POST("/healing/replace", NULL, healing_replace), .members = {DEVICE, M("what", TEXT, 0), M("class", TEXT, 0)}},
     {POST(NULL, "/drives/replace", node_replace_drive), AT(DRIVE, "replace-drive"), .members = {DEVICE}},
 
     {GET("/rings", "/rings", ring_call_status), .members = {M("ring", TEXT, 0)}},
@@ -71,6 +72,12 @@ const struct admin_call admin_calls[] = {
     {POST("/rings/discard", "/rings/discard", ring_call_discard), .members = {RING}},
     {POST("/rings/pace", "/rings/pace", ring_call_pace),
      .members = {M("paused", FLAG, 0), M("bytes_s", COUNT, 0), M("step", COUNT, ADMIN_SOCKET_ONLY), RING}},
+
+    {GET("/classes", NULL, class_call_status)},
+    {POST("/classes/set", NULL, class_call_set),
+     .members = {M("class", TEXT, ADMIN_REQUIRED), M("devices", LIST, ADMIN_REQUIRED), M("force", FLAG, 0)}},
+    {POST("/classes/bind", NULL, class_call_bind),
+     .members = {M("subject", TEXT, ADMIN_REQUIRED), M("class", TEXT, ADMIN_REQUIRED), M("force", FLAG, 0)}},
 
     {GET("/rebuild", "/rebuild", rebuild_status)},
     {POST("/rebuild/set", "/rebuild", rebuild_set), .members = {M("after_seconds", COUNT, 0), M("max_percent", COUNT, 0)}},

@@ -2,6 +2,7 @@
 #include "cluster/cloud_private.h"
 #include "cluster/admin/cluster_join.h"
 #include "cluster/admin/handlers.h"
+#include "cluster/drive_classes.h"
 
 enum { BRING_MS = 60000, LOOK_MS = 20 };
 
@@ -77,13 +78,14 @@ WAITS static int identify(struct cloud *cloud, const char *path, uint16_t *ret_i
 }
 
 /* Nothing is recorded unless all are fit. */
-WAITS static int record_drives(struct cloud *cloud, const struct new_member *all, struct error *err)
+WAITS static int record_drives(struct cloud *cloud, const struct new_member *all, const char *drive_class,
+                               struct error *err)
 {
     const char *paths[MEMBER_DRIVES_MAX];
     uint16_t id[MEMBER_DRIVES_MAX];
     struct new_member fresh = {.node = all->node, .drives = paths, .weight = all->weight};
     uint64_t sizes[MEMBER_DRIVES_MAX], left;
-    int rc = 0;
+    int rc = drive_class ? drive_class_check(drive_class, err) : 0;
 
     fresh.by_size = all->by_size;
     fresh.weight_per_byte = cluster_weight_per_byte(cloud);
@@ -92,10 +94,15 @@ WAITS static int record_drives(struct cloud *cloud, const struct new_member *all
             sizes[i] = 0;
         rc = check_place(cloud, all->drives[i], err);
         rc = rc ? rc : identify(cloud, all->drives[i], &id[i], err);
+        if (rc == 0 && drive_class && id[i] != RING_NONE)
+            rc = error_set(err, -E_CONFLICT,
+                           "drive %u keeps its class when it is moved; change that with 'cluster set-class'",
+                           id[i]);
     }
     for (uint32_t i = 0; i < all->drive_count && rc == 0; i++)
         if (id[i] == RING_NONE) {
             fresh.sizes[fresh.drive_count] = sizes[i];
+            fresh.classes[fresh.drive_count] = drive_class;
             paths[fresh.drive_count++] = all->drives[i];
         } else {
             rc = members_carry_drive(cloud->control, id[i], all->node.id, all->drives[i], err);
@@ -127,7 +134,7 @@ int cluster_add_drive(struct cloud *cloud, const json_t *request, json_t **ret_a
             error_set(err, -E_LIMIT, "give at least one drive, and a weight from 0 to %d", MEMBER_WEIGHT_MAX);
     member.node.id = cloud->plan->node_id;
     if (rc == 0)
-        rc = record_drives(cloud, &member, err);
+        rc = record_drives(cloud, &member, json_string_value(json_object_get(request, "class")), err);
     json_t *drives = json_array();
     for (uint32_t i = 0; i < member.drive_count && rc == 0; i++) {
         json_t *one;

@@ -12,6 +12,7 @@
 #include "cluster/members/certificates.h"
 #include "cluster/cloud_host.h"
 #include "cluster/cloud_private.h"
+#include "cluster/drive_classes.h"
 #include "cluster/cluster_clock.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/admin/cluster_replace.h"
@@ -63,7 +64,7 @@ WAITS static int answer_ca(struct cloud *cloud, const json_t *request, json_t **
     (void)request;
     if (rc)
         return rc;
-    *ret_answer = json_pack("{s:s, s:b}", "certificate", cert, "starting", cloud->settings == NULL);
+    *ret_answer = json_pack("{s:s, s:b, s:b}", "certificate", cert, "drive_classes", 1, "starting", cloud->settings == NULL);
     free(cert);
     return 0;
 }
@@ -115,6 +116,9 @@ static int read_joining(const json_t *request, struct joining *j, struct new_mem
     for (uint32_t i = 0; i < ret->drive_count; i++) {
         json_int_t size = json_integer_value(json_array_get(json_object_get(request, "sizes"), i));
         ret->sizes[i] = size > 0 ? (uint64_t)size : 0;
+        ret->classes[i] = json_string_value(json_array_get(json_object_get(request, "classes"), i));
+        if (ret->classes[i] && (rc = drive_class_check(ret->classes[i], err)) != 0)
+            return rc;
     }
     ret->node.address = (char *)(uintptr_t)j->address;
     ret->node.host = (char *)(uintptr_t)j->host;
@@ -176,6 +180,15 @@ WAITS static int check_grant(struct cloud *cloud, const char *secret, uint32_t w
     return members_check_token(cloud->env, cloud->control, secret, wanted | (replaced ? replaced->roles : 0), err);
 }
 
+/* As the rebalance coordinator, a node of an older release would move the data off its class. */
+WAITS static int check_knows_classes(struct cloud *cloud, const json_t *request, struct error *err)
+{
+    bool matter = false;
+    int  rc = json_object_get(request, "classes") ? 0 : cloud_classes_matter(cloud, &matter, err);
+
+    return matter ? error_set(err, -E_CONFLICT, "this cluster uses drive classes, which that version of ringstack lacks; upgrade it first") : rc;
+}
+
 /* With the control role it has a member of etcd, too. 'dead': the node whose place it takes, or 0. */
 WAITS static int add_member(struct cloud *cloud, struct new_member *member, uint32_t dead, bool force, struct error *err)
 {
@@ -207,6 +220,8 @@ WAITS static int admit(struct cloud *cloud, const json_t *request, uint32_t dead
         rc = check_grant(cloud, j.token, member.node.roles, dead, err);
     if (rc == 0)
         rc = choose_naming(cloud, &member.node, err);
+    if (rc == 0)
+        rc = check_knows_classes(cloud, request, err);
     if (rc == 0)
         rc = read_compute(cloud, request, &member, err);
     member.node.serial = serial;

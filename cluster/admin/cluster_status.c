@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/counter.h"
+#include "cluster/drives/class_calls.h"
 #include "cluster/drives/drives.h"
 #include "cluster/cluster_survey.h"
 #include "cluster/admin/handlers.h"
@@ -130,6 +131,25 @@ WAITS static json_t *control_json(struct cloud *cloud)
                      rc ? error_text(rc) : "", "revision", (json_int_t)revision, "answered_ms", (double)(env_now(cloud->env) - began) / 1e6);
 }
 
+/* Only the control store knows them for certain, so they are left out while it is away. */
+WAITS static void add_classes(struct cloud *cloud, json_t *answer)
+{
+    struct drive_classes classes;
+    struct arena         arena;
+    json_t              *drive;
+    size_t               i;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    if (drive_classes_read(cloud, &arena, &classes, NULL) == 0) {
+        json_array_foreach (json_object_get(answer, "devices"), i, drive) {
+            const struct cloud_device *d = cloud_find_device(cloud, (uint16_t)json_integer_value(json_object_get(drive, "id")));
+            json_object_set_new(drive, "class", json_string(d ? drive_class_of(&classes, d) : ""));
+        }
+        json_object_set_new(answer, "drive_classes", class_report(&classes));
+    }
+    arena_done(&arena);
+}
+
 int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     if (cloud->operable) {
@@ -160,8 +180,10 @@ int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
     rc |= json_object_set_new(answer, "joinable", json_boolean(plan->stored));
     rc |= json_object_set_new(answer, "policies", ring_report_policies(cloud));
     json_t *rebuild;
-    if (answer && cloud->operable && json_is_true(json_object_get(control, "up")) && rebuild_status(cloud, NULL, &rebuild, NULL) == 0)
+    if (answer && cloud->operable && json_is_true(json_object_get(control, "up")) && rebuild_status(cloud, NULL, &rebuild, NULL) == 0) {
         rc |= json_object_set_new(answer, "rebuild", rebuild);
+        add_classes(cloud, answer);
+    }
     rc |= json_object_set_new(answer, "health", health_report(cloud));
     if (rc || !answer) {
         json_decref(answer);

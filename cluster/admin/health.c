@@ -7,6 +7,7 @@
 #include "cluster/cloud_private.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/cluster_survey.h"
+#include "cluster/drives/class_calls.h"
 #include "cluster/drives/healing.h"
 #include "cluster/admin/health_checks.h"
 #include "cluster/admin/health_requests.h"
@@ -66,6 +67,7 @@ static void replace_facts(struct health *health, struct health_facts facts)
 {
     json_decref(health->facts.repair);
     json_decref(health->facts.rebuild);
+    json_decref(health->facts.classes);
     json_decref(health->facts.failures);
     health->facts = facts;
 }
@@ -83,7 +85,8 @@ WAITS static void gather(struct cloud *cloud)
     if (facts.control_code == 0 && cloud->operable) {
         facts.etcd_bytes = etcd_bytes(cloud);
         healing_status(cloud, NULL, &facts.repair, &err);
-        rebuild_status(cloud, NULL, &facts.rebuild, &err);
+        if (rebuild_status(cloud, NULL, &facts.rebuild, &err) == 0)
+            class_call_status(cloud, NULL, &facts.classes, &err);
     }
     if (cloud->events && cloud->ready)
         (void)event_queues_report(cloud->events, env_now(cloud->env) + WEBHOOKS_TIMEOUT_MS * NS_PER_MS,

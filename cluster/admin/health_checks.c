@@ -29,6 +29,7 @@ enum {
     BACKUP_OVERDUE_DAYS = 7,
     UPGRADE_PAUSE_S = 3600,
     WEBHOOK_BEHIND_S = 60,
+    VOLUME_JOURNALS = 3,
     CAUSE_MAX = 1024
 };
 
@@ -46,6 +47,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_DRIVE_NEARLY_FULL] = "drive_nearly_full",
     [CHECK_GC_BACKLOG_GROWING] = "gc_backlog_growing",
     [CHECK_DISPERSION] = "dispersion",
+    [CHECK_CLASS_TOO_SMALL] = "class_too_small",
     [CHECK_REPAIR_PAUSED] = "repair_paused",
     [CHECK_REBUILD_HELD_BACK] = "rebuild_held_back",
     [CHECK_MAINTENANCE] = "maintenance",
@@ -188,6 +190,32 @@ static void check_rebuild(const struct judging *j)
               "maintenance mode is on, so drives that stay down may not be rebuilt");
 }
 
+/* An index ring whose class cannot hold a majority uses all drives, as in a cluster without SSDs. One
+ * that has a majority and the journals there loses little: that is the layout with one SSD in each machine. */
+static void check_classes(const struct judging *j)
+{
+    const json_t *ring;
+    size_t i;
+
+    json_array_foreach(json_object_get(j->facts->classes, "rings"), i, ring)
+    {
+        long long replicas = json_number_of(ring, "replicas"),
+                  lacking = json_number_of(ring, "replicas_lacking");
+
+        if (lacking == 0)
+            continue;
+        if (json_is_true(json_object_get(ring, "metadata")) &&
+            (lacking > replicas / 2 || replicas - lacking >= VOLUME_JOURNALS))
+            continue;
+        found(j, CHECK_CLASS_TOO_SMALL, HEALTH_WARN,
+              "add or replace drives of that class, or choose another with 'ringstack cluster bind'",
+              "ring %s borrows other drives: class %s has drives and failure domains for only %lld of %lld "
+              "replicas",
+              json_string_value(json_object_get(ring, "name")),
+              json_string_value(json_object_get(ring, "class")), replicas - lacking, replicas);
+    }
+}
+
 static void check_scrub(const struct judging *j)
 {
     const json_t *status = j->facts->repair, *node, *drive;
@@ -238,6 +266,16 @@ static void check_failures(const struct judging *j)
 
 /* --- Machines and drives --- */
 
+static bool any_ring_bound(const struct judging *j)
+{
+    const json_t *rings = json_object_get(j->facts->classes, "rings");
+
+    for (size_t i = 0; i < json_array_size(rings); i++)
+        if (json_object_get(json_array_get(rings, i), "percent_on_class"))
+            return true;
+    return false;
+}
+
 static void check_space(const struct judging *j, uint32_t place)
 {
     const struct cloud_device *d = &j->plan->devices[place];
@@ -248,6 +286,9 @@ static void check_space(const struct judging *j, uint32_t place)
 
     if (size == 0)
         return;
+    if (any_ring_bound(j))
+        fix = "delete data, add a drive of its class with 'ringstack cluster add-drive PATH', or move data "
+              "to another class with 'ringstack cluster bind'";
     unsigned percent = (unsigned)(100.0 * (double)(size - left) / (double)size);
     if (left < device_default_reserve(size))
         found(j, CHECK_DRIVE_FULL, HEALTH_ERROR, fix, "drive %u (%s on node %u) is full and takes no writes",
@@ -491,6 +532,7 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     check_failures(&j);
     check_repair(&j);
     check_rebuild(&j);
+    check_classes(&j);
     for (uint32_t i = 0; i < plan->node_count; i++)
         if (!cluster_left(plan, plan->nodes[i].id))
             check_node(&j, i);

@@ -15,6 +15,7 @@ struct health_facts {
     int64_t backup_s;         /* Time of the last backup, since 1970; 0: none. */
     uint64_t etcd_bytes;      /* Size of the managed etcd's database. */
     json_t *repair, *rebuild; /* The answers of healing_status() and rebuild_status(); NULL: unknown. */
+    json_t *classes;          /* Of class_call_status(); NULL: unknown. */
     json_t *failures;         /* Of health_requests_gather(); NULL: unknown. */
     struct event_report webhooks[EVENT_QUEUES_MAX];
     uint32_t webhook_count;
@@ -34,6 +35,7 @@ enum health_check {
     CHECK_DRIVE_NEARLY_FULL,
     CHECK_GC_BACKLOG_GROWING,
     CHECK_DISPERSION,
+    CHECK_CLASS_TOO_SMALL,
     CHECK_REPAIR_PAUSED,
     CHECK_REBUILD_HELD_BACK,
     CHECK_MAINTENANCE,

@@ -42,7 +42,8 @@ int node_add_drive(struct cloud *cloud, const json_t *request, json_t **ret_answ
         return cluster_add_drive(cloud, request, ret_answer, err);
     if (json_object_get(request, "paths"))
         return error_set(err, -E_SYNTAX, "give 'paths' or 'path', not both");
-    json_t *call = json_pack("{s:[O], s:O*}", "paths", path, "weight", json_object_get(request, "weight"));
+    json_t *call = json_pack("{s:[O], s:O*, s:O*}", "paths", path, "weight",
+                             json_object_get(request, "weight"), "class", json_object_get(request, "class"));
     int rc = call ? member_drives(json_object_get(call, "paths"), paths, err) : -ENOMEM;
     if (rc == 0 && cloud->plan->stored && !cloud_is_device(cloud->env, paths[0]))
         rc = replace_check_empty(cloud, paths[0], err);

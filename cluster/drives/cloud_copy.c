@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/version.h"
+#include "cluster/drive_classes.h"
 #include "cluster/drives/drives.h"
 #include "control/dump.h"
 #include "control/large_value.h"
@@ -61,8 +62,8 @@ static bool is_own(const struct cloud *cloud, uint32_t place)
     return device && device->state == DEVICE_IN_SERVICE;
 }
 
-/* The revision at which a ring last changed. */
-WAITS static int rings_revision(struct cloud *cloud, uint64_t *ret)
+/* Raises '*ret' to the revision at which a ring, or a builder, last changed. */
+WAITS static int rings_revision(struct cloud *cloud, struct slice prefix, uint64_t *ret)
 {
     struct control_entry *rings;
     struct arena          arena;
@@ -70,8 +71,7 @@ WAITS static int rings_revision(struct cloud *cloud, uint64_t *ret)
     uint32_t              count = 0;
 
     arena_init(&arena, COPY_BYTES_MAX);
-    int rc = control_prefix(cloud->control, SLICE("ring/"), &arena, &rings, &count, &revision);
-    *ret = 0;
+    int rc = control_prefix(cloud->control, prefix, &arena, &rings, &count, &revision);
     for (uint32_t i = 0; rc == 0 && i < count; i++)
         *ret = rings[i].mod_revision > *ret ? rings[i].mod_revision : *ret;
     arena_done(&arena);
@@ -81,14 +81,22 @@ WAITS static int rings_revision(struct cloud *cloud, uint64_t *ret)
 /* -EAGAIN: a ring changed meanwhile, so its manifest and its pieces may not belong together. */
 WAITS static int read_copy(struct cloud *cloud, struct text *text, uint64_t *ret_digest)
 {
-    static const char *const prefixes[] = { "cluster/", "device/", "ring/", (LARGE_VALUE_PIECES "ring/"), NULL };
-    uint64_t                 before, after;
+    uint64_t before = 0, after = 0;
+    bool     builders;   /* Only they have the weights of the drives that a class keeps out of a ring. */
+    int      rc = cloud_classes_matter(cloud, &builders, NULL);
 
-    int rc = rings_revision(cloud, &before);
+    const char *const prefixes[] = { "cluster/", "device/", "ring/", (LARGE_VALUE_PIECES "ring/"), DRIVE_CLASSES_KEY,
+                                     builders ? "ring-builder/" : NULL, (LARGE_VALUE_PIECES "ring-builder/"), NULL };
+    if (rc == 0)
+        rc = rings_revision(cloud, SLICE("ring/"), &before);
+    if (rc == 0 && builders)
+        rc = rings_revision(cloud, SLICE("ring-builder/"), &before);
     if (rc == 0)
         rc = dump_prefixes(cloud->control, prefixes, "cluster/token/", cloud->cluster_id, RINGSTACK_VERSION, text, ret_digest);
     if (rc == 0)
-        rc = rings_revision(cloud, &after);
+        rc = rings_revision(cloud, SLICE("ring/"), &after);
+    if (rc == 0 && builders)
+        rc = rings_revision(cloud, SLICE("ring-builder/"), &after);
     return rc == 0 && before != after ? -EAGAIN : rc;
 }
 

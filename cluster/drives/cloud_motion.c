@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "cluster/drive_classes.h"
 #include "cluster/drives/drives.h"
 #include "cluster/drives/rebuild.h"
 #include "cluster/drives/recover.h"
@@ -219,7 +220,7 @@ static int spawn(struct cloud *cloud, const char *name, void (*task)(void *cloud
 int cloud_motion_start(struct cloud *cloud, struct error *err)
 {
     struct steward_options options = { .env = cloud->env, .control = cloud->control, .ctx = cloud, .moves = moves, .all_judge = all_judge,
-                                       .device_up = device_up, .carried = cloud->plan->stored ? carried : NULL };
+                                       .device_up = device_up, .carried = cloud->plan->stored ? carried : NULL, .class_rule = cloud_class_rule_recorded };
     static struct following following;
     int                     rc;
 

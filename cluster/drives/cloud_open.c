@@ -9,6 +9,7 @@
 #include "base/io_queue.h"
 #include "base/log.h"
 #include "base/uuid.h"
+#include "cluster/drive_detect.h"
 #include "cluster/drives/drives.h"
 #include "cluster/file_system.h"
 
@@ -186,6 +187,7 @@ WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *
     if (rc)
         return rc;
     cloud->room[place].file_system = file_system_id(cloud->env, d->path);
+    snprintf(cloud->room[place].detected_class, DRIVE_CLASS_BYTES, "%s", drive_detect(cloud->env, d->path));
     rc = check_identity(cloud, device, slice_str(key), opening->known ? &entry : NULL, err);
     if (rc || d->left) {
         task_visit(&visit, loop->env);

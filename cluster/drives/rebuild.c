@@ -5,6 +5,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "cluster/drive_classes.h"
 #include "cluster/drives/drives.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/drives/ring_direct.h"
@@ -107,6 +108,7 @@ static int check_versions(const struct cloud *cloud, struct error *err)
 struct review {
     const struct named_ring *named;
     struct builder *builder;
+    struct class_rule class_rule;
     const Rs__RingOutage *before;
     uint64_t revision;
     uint32_t out[CLOUD_DEVICES_MAX], kept; /* The marks that stay, then the drives that are overdue. */
@@ -115,8 +117,9 @@ struct review {
 
 WAITS static int check_ring(const struct watcher *w, struct review *r, struct error *err)
 {
-    struct outage_drive *drives = cloud_survey_drives(w->cloud);
-    struct outage outage = {r->named->ring, r->named->losses, (unsigned)w->settings.max_percent, drives};
+    struct outage_drive *drives = cloud_survey_drives(w->cloud, &r->class_rule);
+    struct outage outage = {r->named->ring, r->named->losses, (unsigned)w->settings.max_percent, drives,
+                            r->class_rule};
 
     if (!drives)
         return error_set(err, -ENOMEM, "no memory");
@@ -258,6 +261,8 @@ WAITS static int review_ring(const struct watcher *w, struct review *r, struct a
     if (rc || (r->revision == 0 && !any_overdue(w, r->named->ring)))
         return rc;
     rc = forget_removed(w, r, err);
+    if (rc == 0)
+        rc = cloud_class_rule(w->cloud, r->named->name, arena, &r->class_rule, err);
     if (rc == 0)
         rc = ring_applied_builder(w->cloud, r->named->name, r->named->ring, &r->builder, err);
     if (rc)

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "cluster/drive_classes.h"
 #include "cluster/drives/drives.h"
 #include "cluster/file_system.h"
 #include "cluster/members/cluster_members.h"
@@ -43,11 +44,27 @@ int replace_check_empty(struct cloud *cloud, const char *path, struct error *err
     return rc;
 }
 
+/* A class that had to be given for the old drive cannot be detected for the new one either. */
+WAITS static int record_successor(struct cloud *cloud, const struct cloud_device *old, uint32_t from, const char *given,
+                                  char ret_class[DRIVE_CLASS_BYTES], struct error *err)
+{
+    struct drive_classes classes;
+    struct arena         arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = given ? drive_class_check(given, err) : drive_classes_read(cloud, &arena, &classes, err);
+    if (rc == 0)
+        snprintf(ret_class, DRIVE_CLASS_BYTES, "%s", given ? given : drive_class_given(&classes, old));
+    arena_done(&arena);
+    return rc ? rc : members_replace(cloud, old, from, ret_class, err);
+}
+
 int healing_replace(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
     const json_t            *id = json_object_get(request, "device");
     uint32_t                 place = 0, next = 0;
+    char                     drive_class[DRIVE_CLASS_BYTES];
 
     while (place < plan->device_count && !(json_is_integer(id) && json_integer_value(id) == plan->devices[place].id))
         place++;
@@ -64,10 +81,10 @@ int healing_replace(struct cloud *cloud, const json_t *request, json_t **ret_ans
     for (uint32_t i = 0; i < plan->device_count; i++)
         next = plan->devices[i].id >= next ? plan->devices[i].id + 1u : next;
     if (rc == 0)
-        rc = members_replace(cloud, d, next, err);
+        rc = record_successor(cloud, d, next, json_string_value(json_object_get(request, "class")), drive_class, err);
     if (rc == 0) {
         log_info("device.replaced", "device=%u path=\"%s\"", d->id, d->path);
-        *ret_answer = json_pack("{s:b}", "restart", cloud->device[place] != NULL);
+        *ret_answer = json_pack("{s:b, s:s*}", "restart", cloud->device[place] != NULL, "class", drive_class[0] ? drive_class : NULL);
     }
     return rc;
 }

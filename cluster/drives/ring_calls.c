@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "cluster/drive_classes.h"
 #include "cluster/drives/drives.h"
 #include "cluster/ring_report.h"
 #include "control/large_txn.h"
@@ -25,6 +26,7 @@ struct plan {
     struct builder *builder;                       /* The draft, or what was applied last, or as the ring is. */
     uint64_t        draft_revision, builder_revision;   /* 0: there is none. */
     const Rs__RingOutage *outage;                  /* In the arena of all plans. */
+    struct class_rule class_rule;                  /* Likewise. */
     bool            changed;
 };
 struct plans {
@@ -97,6 +99,9 @@ WAITS static int plans_read(struct cloud *cloud, const json_t *request, struct p
         add_plan(plans, only, cloud->object_ring[cloud->plan->policies[i].index], "object", cloud->plan->policies[i].name);
     if (rc == 0 && plans->count == 0)
         rc = error_set(err, -ENOENT, "there is no ring '%.64s' that can be changed", only ? only : "");
+    struct drive_classes classes;
+    if (rc == 0)
+        rc = drive_classes_read(cloud, &plans->arena, &classes, err);
     for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
         struct plan *p = &plans->at[i];
         rc = read_builder(cloud, p, "draft", &p->draft_revision, err);
@@ -106,6 +111,8 @@ WAITS static int plans_read(struct cloud *cloud, const json_t *request, struct p
             rc = builder_of_ring(p->ring, &p->builder, err);
         if (rc == 0)
             rc = ring_outage_get(cloud->control, p->name, &plans->arena, &p->outage, &(uint64_t) { 0 });
+        if (rc == 0)
+            rc = drive_classes_rule(&classes, p->name, &p->class_rule);
     }
     if (rc)
         plans_free(plans);
@@ -118,14 +125,16 @@ WAITS static int plans_read(struct cloud *cloud, const json_t *request, struct p
 WAITS static int foresee(const struct cloud *cloud, const struct plan *p, uint64_t *ret_moves, struct error *err)
 {
     struct builder_rebalance how = { .now = (uint64_t)(env_wall(cloud->env) / NS_PER_S), .seed = ring_epoch(p->ring) };
-    struct builder_moves     moves;
+    struct builder_moves     moves = { 0 };
+    struct class_fit         fit = { 0 };
+    bool                     stored = p->draft_revision || p->builder_revision;
     struct builder          *trial = NULL;
     struct ring             *settled = NULL;
     uint8_t                 *data;
     size_t                   size;
 
     *ret_moves = 0;
-    if (!p->draft_revision && !p->builder_revision)   /* Without a builder the ring stays as it is. */
+    if (!stored && !p->class_rule.end)   /* Without a builder the ring stays as it is, unless a class confines it. */
         return 0;
     int rc = builder_encode(p->builder, &data, &size, err);
     if (rc)
@@ -139,6 +148,8 @@ WAITS static int foresee(const struct cloud *cloud, const struct plan *p, uint64
     if (rc == 0)
         ring_outage_vacate(p->outage, trial);
     if (rc == 0)
+        rc = class_confine(trial, &p->class_rule, &fit);
+    if (rc == 0 && (stored || fit.confined))
         rc = steward_rebalance(cloud->env, trial, &how, &moves, err);
     if (rc == 0)
         *ret_moves = moves.moved + moves.placed;
@@ -185,6 +196,8 @@ WAITS static json_t *device_json(struct cloud *cloud, const struct plan *p, uint
         json_object_set_new(json, "wanted_weight", json_real(wanted->weight));
     if (wanted && ring_outage_has(p->outage, id))
         json_object_set_new(json, "out", json_true());
+    if (class_match(&p->class_rule, id) == CLASS_OTHER)
+        json_object_set_new(json, "other_class", json_true());
     if (!joining)
         return json;
     if (ring_progress_get(cloud->control, p->name, id, &progress) != 0 || progress.epoch != ring_epoch(p->ring))
@@ -500,7 +513,7 @@ WAITS int ring_try_change(struct cloud *cloud, const json_t *request, ring_trial
 
     for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
         const struct plan *p = &plans->at[i];
-        rc = visit(ctx, &(struct ring_trial) { p->name, p->ring, p->builder, p->outage, p->draft_revision != 0 }, err);
+        rc = visit(ctx, &(struct ring_trial) { p->name, p->ring, p->builder, p->outage, &p->class_rule, p->draft_revision != 0 }, err);
     }
     plans_free(plans);
     return rc;
@@ -569,7 +582,7 @@ WAITS int ring_call_apply(struct cloud *cloud, const json_t *request, json_t **r
         struct plan *p = &plans->at[i];
         struct error why;
         ring_outage_vacate(p->outage, p->builder);
-        if (p->draft_revision && cloud_check_space(cloud, p->ring, p->builder, &why) == -E_CONFLICT)
+        if (p->draft_revision && cloud_check_space(cloud, p->ring, &p->class_rule, p->builder, &why) == -E_CONFLICT)
             json_object_set_new(json_array_get(list, i), "warning", json_string(why.text));
     }
     plans_free(plans);

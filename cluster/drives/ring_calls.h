@@ -27,6 +27,7 @@ struct ring_trial {
     const struct ring           *ring;
     struct builder              *builder;
     const struct Rs__RingOutage *outage;
+    const struct class_rule     *class_rule;
     bool                         staged;   /* The builder also has earlier changes that are not applied yet. */
 };
 typedef WAITS int (*ring_trial_fn)(void *ctx, const struct ring_trial *trial, struct error *err);

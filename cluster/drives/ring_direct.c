@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/cloud_private.h"
+#include "cluster/drive_classes.h"
 #include "cluster/ring_report.h"
 #include "control/large_value.h"
 #include "control/steward.h"
@@ -121,6 +122,20 @@ WAITS static int apply_one(struct cloud *cloud, const struct ring_direct *change
                               : rc;
 }
 
+WAITS static int check_space(struct cloud *cloud, const struct named_ring *named, struct builder *trial,
+                             struct error *err)
+{
+    struct class_rule rule;
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = cloud_class_rule(cloud, named->name, &arena, &rule, err);
+    if (rc == 0 && cloud_check_space(cloud, named->ring, &rule, trial, err) == -E_CONFLICT)
+        rc = -ENOSPC;
+    arena_done(&arena);
+    return rc;
+}
+
 WAITS static int check_one(struct cloud *cloud, const struct ring_direct *change,
                            const struct named_ring *named, struct error *err)
 {
@@ -132,8 +147,8 @@ WAITS static int check_one(struct cloud *cloud, const struct ring_direct *change
         rc = edit(change, trial, &why);
     if (rc == 0)
         rc = builder_rebalance(trial, &(struct builder_rebalance){0}, NULL, &why);
-    if (rc == 0 && change->needs_space && cloud_check_space(cloud, named->ring, trial, &why) == -E_CONFLICT)
-        rc = -ENOSPC;
+    if (rc == 0 && change->needs_space)
+        rc = check_space(cloud, named, trial, &why);
     builder_free(trial);
     return rc ? error_set(err, rc, "ring %.80s: %.160s", named->name, why.text) : 0;
 }

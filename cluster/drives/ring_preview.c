@@ -31,6 +31,8 @@ WAITS static int run_rounds(struct cloud *cloud, const struct ring *before, cons
 
     steward_default_overload(trial->builder);
     ring_outage_vacate(trial->outage, trial->builder);
+    if (rc == 0)
+        rc = class_confine(trial->builder, trial->class_rule, NULL);
     for (int round = 0; rc == 0 && round < ROUNDS_MAX && moves.moved + moves.placed > 0; round++)
         rc = steward_rebalance(cloud->env, trial->builder, &how, &moves, err);
     if (rc == -E_UNAVAILABLE)
@@ -114,7 +116,8 @@ WAITS static int preview_ring(void *ctx, const struct ring_trial *trial, struct 
     if (json) {
         json_object_set_new(json, "name", json_string(trial->name));
         add_outcome(preview->cloud, trial->name, after, json);
-        if (cloud_check_space(preview->cloud, trial->ring, trial->builder, &why) == -E_CONFLICT)
+        if (cloud_check_space(preview->cloud, trial->ring, trial->class_rule, trial->builder, &why) ==
+            -E_CONFLICT)
             json_object_set_new(json, "warning", json_string(why.text));
     }
     if (rc == 0 && json_array_append_new(preview->rings, json) != 0)

@@ -7,10 +7,12 @@
 #include "base/record.h"
 #include "base/rpc_tcp.h"
 #include "cluster/cloud_private.h"
+#include "cluster/drive_classes.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/members/access.h"
 #include "cluster/policy_fit.h"
 #include "control/large_value.h"
+#include "control/steward.h"
 
 enum { SAY_EVERY_MS = 10000, AGAIN_MS = 1000 };
 
@@ -118,7 +120,7 @@ static int take_device(struct cloud *cloud, struct slice value, struct error *er
     plan->devices[place] = (struct cloud_device) {
         .id = (uint16_t)d->id, .node = d->node, .region = node ? node->region : first->region, .zone = node ? node->zone : first->zone,
         .weight = first ? first->weight : d->weight, .host = node ? node->host : first->host, .path = first ? first->path : d->path, .slot = d->slot,
-        .size_bytes = d->size_bytes, .left = d->left,
+        .size_bytes = d->size_bytes, .left = d->left, .drive_class = drive_class_check(d->drive_class, NULL) == 0 ? d->drive_class : NULL,
     };
     plan->device_count += !carried;
     cloud->out[place][0] = '\0';   /* Of a drive that was carried: why its last machine missed it. */
@@ -188,18 +190,46 @@ static bool ring_uses(const struct cloud_plan *plan, const struct ring *ring, ui
     return false;
 }
 
+/* A drive that a class keeps out of a ring holds nothing, but is called on as soon as the class falls short. */
+WAITS static int builder_uses(struct cloud *cloud, struct slice ring_key, uint32_t node, uint16_t device, bool *ret, struct error *err)
+{
+    const Rs__RingOutage *outage;
+    struct control_entry  entry;
+    struct builder       *builder = NULL;
+    struct arena          arena;
+    char                  key[STEWARD_NAME_MAX + 32];
+
+    snprintf(key, sizeof key, "ring-builder/%.*s", SLICE_ARG(slice_from(ring_key, strlen("ring/"))));
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = ring_outage_get(cloud->control, key + strlen("ring-builder/"), &arena, &outage, &(uint64_t) { 0 });
+    if (rc == 0)
+        rc = large_value_get(cloud->control, slice_str(key), &arena, &entry);
+    if (rc == 0)
+        rc = builder_parse(entry.value, &builder, NULL);
+    for (uint32_t i = 0; rc == 0 && i < cloud->plan->device_count; i++) {
+        const struct cloud_device *d = &cloud->plan->devices[i];
+        const struct ring_device  *wanted = builder_device(builder, d->id);
+        *ret |= is_meant(d, node, device) && wanted && wanted->weight > 0 && !ring_outage_has(outage, d->id);
+    }
+    builder_free(builder);
+    arena_done(&arena);
+    return rc && rc != -ENOENT ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
+}
+
 int cluster_check_unused(struct cloud *cloud, uint32_t node, uint16_t device, struct error *err)
 {
     struct control_entry *rings;
     struct arena          arena;
     uint32_t              count;
     uint64_t              revision;
-    bool                  used = false;
+    bool                  used = false, classes = false;
 
     arena_init(&arena, 4 * (size_t)MEMBERS_ARENA);
     int rc = control_prefix(cloud->control, SLICE("ring/"), &arena, &rings, &count, &revision);
     if (rc)
         error_set(err, rc, "control store: %s", error_text(rc));
+    else
+        rc = cloud_classes_matter(cloud, &classes, err);
     for (uint32_t i = 0; i < count && rc == 0 && !used; i++) {
         struct ring *ring;
         rc = large_value_resolve(cloud->control, &arena, &rings[i]);
@@ -208,6 +238,8 @@ int cluster_check_unused(struct cloud *cloud, uint32_t node, uint16_t device, st
             used = ring_uses(cloud->plan, ring, node, device);
             ring_unref(ring);
         }
+        if (rc == 0 && classes && !used)
+            rc = builder_uses(cloud, rings[i].key, node, device, &used, err);
     }
     arena_done(&arena);
     if (rc || !used)

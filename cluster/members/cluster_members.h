@@ -35,6 +35,7 @@ struct new_member {
     uint32_t            weight;
     bool                by_size;    /* 'weight' is only for drives of unknown size. */
     uint64_t            sizes[MEMBER_DRIVES_MAX];   /* In bytes; 0: unknown. */
+    const char         *classes[MEMBER_DRIVES_MAX]; /* NULL: to be detected. */
     double              weight_per_byte;            /* Of the cluster; 0: the largest of these drives gets MEMBER_WEIGHT. */
     bool                may_rename; /* A compute name that is taken gets the node's id appended, */
     char                renamed[MEMBER_KEY_MAX];   /* here; "": it was free. */
@@ -47,7 +48,7 @@ double   cluster_weight_per_byte(const struct cloud *cloud);   /* 0: no drive's 
 WAITS int members_add(struct control *control, struct new_member *member, struct error *err);
 struct cloud_device;
 /* Another drive has the place of this one from now on. Its id was never used, and is not below 'from'. */
-WAITS int members_replace(struct cloud *cloud, const struct cloud_device *old, uint32_t from, struct error *err);
+WAITS int members_replace(struct cloud *cloud, const struct cloud_device *old, uint32_t from, const char *drive_class, struct error *err);
 /* The drive is in this node now, with all that it holds. */
 WAITS int members_carry_drive(struct control *control, uint16_t device, uint32_t node, const char *path, struct error *err);
 /* A node's record, also of one that left, in the arena. 'ret_revision' may be NULL. -ENOENT. */

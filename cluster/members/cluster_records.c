@@ -114,6 +114,7 @@ WAITS static int try_add(struct control *control, struct new_member *m, struct a
         device.path = (char *)(uintptr_t)m->drives[i];
         device.weight = member_drive_weight(m, i);
         device.size_bytes = m->sizes[i];
+        device.drive_class = (char *)(uintptr_t)(m->classes[i] ? m->classes[i] : "");
         snprintf(key, sizeof key, "cluster/device/%u", device.id);
         rc = put(arena, key, &device.base, &missing[n], &ops[n]);
     }
@@ -140,7 +141,8 @@ int members_add(struct control *control, struct new_member *member, struct error
     return rc == -E_CONDITION ? error_set(err, -E_OVERLOAD, "too many nodes are joining at once; try again") : rc;
 }
 
-WAITS static int try_replace(struct control *control, const struct cloud_device *old, uint32_t from, uint64_t size, struct arena *arena, struct error *err)
+WAITS static int try_replace(struct control *control, const struct cloud_device *old, uint32_t from, uint64_t size, const char *drive_class,
+                             struct arena *arena, struct error *err)
 {
     Rs__ClusterDevice      device = RS__CLUSTER_DEVICE__INIT;
     struct control_compare missing;
@@ -158,6 +160,7 @@ WAITS static int try_replace(struct control *control, const struct cloud_device 
     device.path = (char *)(uintptr_t)old->path;
     device.weight = size && old->size_bytes && old->weight > 0 ? member_weight(old->weight / (double)old->size_bytes, size) : (uint32_t)old->weight;
     device.size_bytes = size;
+    device.drive_class = (char *)(uintptr_t)drive_class;
     device.slot = cloud_slot(old);
     snprintf(key, sizeof key, "cluster/device/%u", device.id);
     rc = put(arena, key, &device.base, &missing, &ops[0]);
@@ -168,7 +171,7 @@ WAITS static int try_replace(struct control *control, const struct cloud_device 
     return rc == 0 || rc == -E_CONDITION ? rc : record_error(err, rc);
 }
 
-int members_replace(struct cloud *cloud, const struct cloud_device *old, uint32_t from, struct error *err)
+int members_replace(struct cloud *cloud, const struct cloud_device *old, uint32_t from, const char *drive_class, struct error *err)
 {
     struct arena arena;
     uint64_t     left, size;
@@ -179,7 +182,7 @@ int members_replace(struct cloud *cloud, const struct cloud_device *old, uint32_
     arena_init(&arena, MEMBERS_ARENA);
     for (int i = 0; i < MEMBERS_TRIES && rc == -E_CONDITION; i++) {
         arena_reset(&arena);
-        rc = try_replace(cloud->control, old, from, size, &arena, err);
+        rc = try_replace(cloud->control, old, from, size, drive_class, &arena, err);
     }
     arena_done(&arena);
     return rc == -E_CONDITION ? error_set(err, -E_OVERLOAD, "too many drive changes at once; try again") : rc;

@@ -276,9 +276,11 @@ WAITS static int add_node(struct env *env, struct seeding *s, bool carried)
     uint64_t          left, carried_size;
 
     member.by_size = seed->by_size;
-    for (uint32_t i = 0; i < seed->drive_count && i < MEMBER_DRIVES_MAX; i++)
+    for (uint32_t i = 0; i < seed->drive_count && i < MEMBER_DRIVES_MAX; i++) {
+        member.classes[i] = seed->drive_classes[i];
         if (env_space(env, seed->drives[i], &left, &member.sizes[i]) != 0)
             member.sizes[i] = 0;
+    }
     const char *carried_path = s->dev.drive_count ? dev_path(s, s->dev.drives[0].id) : seed->data;
     if (carried && carried_path && env_space(env, carried_path, &left, &carried_size) == 0 && carried_size)
         member.weight_per_byte = (double)MEMBER_WEIGHT / (double)carried_size;

@@ -18,6 +18,7 @@ struct seed {
     uint64_t           machines;              /* 0: not given. */
     uint32_t           region, zone, weight;
     const char *const *drives;
+    const char *const *drive_classes;         /* For each drive; NULL: to be detected. */
     uint32_t           drive_count;
     bool               by_size;               /* Rather than 'weight'. */
     /* Filled. */

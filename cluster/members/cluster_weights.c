@@ -35,7 +35,7 @@ double cluster_weight_per_byte(const struct cloud *cloud)
             in_ring ? in_ring->weight : device->weight; /* `ring set-weight` changes only the ring. */
         uint64_t size = drives.size_bytes(drives.ctx, device->id);
 
-        if (!device->left && own > 0 && size > 0)
+        if (!device->left && own > 0 && size > 0 && !class_is_borrowed(in_ring))
             ratios[count++] = own / (double)size;
     }
     qsort(ratios, count, sizeof ratios[0], ascending);

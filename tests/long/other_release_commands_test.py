@@ -209,6 +209,14 @@ def new_policy(op):
     until('the policy is there', lambda: name in [policy['name'] for policy in op.first.status()['policies']])
 
 
+def drive_classes(op):
+    if not op.nodes_are_old:
+        return
+    for words in (('cluster', 'set-class', 'ssd', 0), ('cluster', 'bind', 'metadata', 'ssd'),
+                  ('repair', 'replace', 0, '--drive-class', 'ssd')):
+        check('upgrade' in (refusal := op.run(*words, status=1).stderr), refusal)
+
+
 def no_command_is_left_out(op):
     walk = runpy.run_path(TOP + '/tools/commands.py')['walk']
     commands = {command.words for command in walk(op.program) if any(o.flag == '--data' for o in command.options)}
@@ -217,7 +225,7 @@ def no_command_is_left_out(op):
 
 def run_all(report, name, op):
     for step in (reports, repair_settings, rebalance_settings, maintenance, staged_changes, membership, new_drive,
-                 backup, new_policy, no_command_is_left_out):
+                 backup, new_policy, drive_classes, no_command_is_left_out):
         with report.test(f'{name}__{step.__name__}'):
             step(op)
 

@@ -41,7 +41,7 @@ static void judge(const struct example *e)
     assert_int_equal(builder_rebalance(builder, &(struct builder_rebalance){.seed = 1}, NULL, NULL), 0);
     assert_int_equal(ring_make(builder, 1, NULL, &ring, NULL), 0);
 
-    int rc = outage_check(&(struct outage){ring, e->losses, e->max_percent, drives}, builder, &err);
+    int rc = outage_check(&(struct outage){ring, e->losses, e->max_percent, drives, {0}}, builder, &err);
     if (e->refusal ? rc != -E_CONFLICT || !strstr(err.text, e->refusal) : rc != 0)
         fail_msg("%u replicas on %s: %s", e->replicas, e->hosts, rc ? err.text : "allowed");
     ring_unref(ring);

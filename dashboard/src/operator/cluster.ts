@@ -51,6 +51,14 @@ export interface Drive {
     used_bytes: number
     blob_bytes: number
     file_system: string | null
+    class?: string
+}
+
+export interface RingClass {
+    name: string
+    class: string
+    metadata: boolean
+    percent_on_class?: number // Missing where the class makes no difference.
 }
 
 export interface Status {
@@ -58,6 +66,7 @@ export interface Status {
     devices: Drive[]
     policies: Policy[]
     joinable: boolean
+    drive_classes?: { rings: RingClass[] }
     rebuild?: { maintenance: number[] }
 }
 
@@ -68,6 +77,7 @@ export interface RingDrive {
     partitions: number
     joining: number
     out?: boolean
+    other_class?: boolean
     progress?: { done: boolean; items_done: number; items_left: number }
 }
 

@@ -200,6 +200,8 @@ function Fill({ drive }: { drive: Row }) {
     )
 }
 
+const classColumn = { word: 'ops.driveClass', value: (d: Row) => d.class, minor: true } as const
+
 export function Drives() {
     const live = useStatus(),
         rings = useRings(),
@@ -244,6 +246,7 @@ export function Drives() {
                         ),
                     },
                     { word: 'id', value: d => d.id, right: true, minor: true },
+                    ...(new Set(rows?.map(d => d.class).filter(Boolean)).size > 1 ? [classColumn] : []),
                     {
                         word: 'state',
                         value: d => t(stateOf(d)[0]),

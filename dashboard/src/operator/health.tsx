@@ -6,11 +6,29 @@ import { link } from '../base/route'
 import { t } from '../base/words'
 import { Trouble } from '../ui/notices'
 import { Facts, Head } from '../ui/parts'
-import { type Health, isUp, type Policy, sharesSpace, type Status, toleranceText, useRings, useStatus } from './cluster'
+import {
+    type Health,
+    isUp,
+    type Policy,
+    type RingClass,
+    sharesSpace,
+    type Status,
+    toleranceText,
+    useRings,
+    useStatus,
+} from './cluster'
 import { Movement, useRepair } from './repair'
 import { Findings, Mark } from './verdict'
 
-function PolicyCard({ policy }: { policy: Policy }) {
+// "ssd", or "ssd (60%)" while a part is on other drives.
+function classText(status: Status, wanted: (ring: RingClass) => boolean): string {
+    const rings = status.drive_classes?.rings.filter(ring => wanted(ring) && ring.percent_on_class !== undefined) ?? []
+    const percent = Math.min(...rings.map(ring => ring.percent_on_class ?? 0))
+    const name = rings[0]?.class ?? ''
+    return percent < 100 ? `${name} (${percent}%)` : name
+}
+
+function PolicyCard({ policy, status }: { policy: Policy; status: Status }) {
     const { capacity } = policy,
         now = toleranceText(policy.tolerates_now),
         usually = toleranceText(policy.tolerates)
@@ -43,6 +61,8 @@ function PolicyCard({ policy }: { policy: Policy }) {
                             ? bytes(capacity.unusable_raw_bytes)
                             : '',
                     ],
+                    ['ops.driveClass', classText(status, ring => ring.name === `object-${policy.name}`)],
+                    ['ops.metadataClass', classText(status, ring => ring.metadata)],
                     ['ops.tolerates', policy.verified ? usually : t('ops.repairing')],
                     [
                         'ops.toleratesNow',
@@ -69,7 +89,7 @@ export function PolicyCards({ status }: { status: Status }) {
             </p>
             <div class="cards policies">
                 {status.policies.map(policy => (
-                    <PolicyCard key={policy.name} policy={policy} />
+                    <PolicyCard key={policy.name} policy={policy} status={status} />
                 ))}
             </div>
         </>

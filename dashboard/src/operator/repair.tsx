@@ -123,7 +123,7 @@ function Staged({ rings, status }: { rings: Ring[]; status: Status }) {
     const drafts = rings.filter(ring => ring.draft)
     const edits = drafts
         .flatMap(ring => ring.devices)
-        .filter(d => d.wanted_weight !== undefined)
+        .filter(d => d.wanted_weight !== undefined && !d.other_class)
         .map(
             d =>
                 `${driveName(status, d.id)}: ${t('ops.weight')} ${number(d.weight, 1)} → ${number(d.wanted_weight ?? 0, 1)}`,

@@ -32,6 +32,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     drive_nearly_full: ['ops.check.driveNearlyFull', DRIVES],
     dispersion: ['ops.check.dispersion'],
     repair_paused: ['ops.check.repairPaused', REPAIR],
+    class_too_small: ['ops.check.classTooSmall', DRIVES],
     rebuild_held_back: ['ops.check.rebuildHeldBack', DRIVES],
     maintenance: ['ops.check.maintenance', MACHINES],
     single_control_node: ['ops.check.singleControlNode', MACHINES],

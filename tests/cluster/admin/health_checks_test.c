@@ -53,6 +53,7 @@ static void judge(struct cloud_model *m, const struct health_facts *facts, const
     json_decref(findings);
     json_decref(facts->repair);
     json_decref(facts->rebuild);
+    json_decref(facts->classes);
     json_decref(facts->failures);
 }
 
@@ -241,6 +242,24 @@ static void rebuild_held_back_and_maintenance(struct cloud_model *m)
     judge(m, FACTS(.rebuild = model_json("{'rings': [{'name': 'r', 'held_back': [1], 'why': 'no room'}]}")),
           "rebuild_held_back WARN", "ring r is not being rebuilt: no room");
     judge(m, FACTS(.rebuild = model_json("{'maintenance': [0]}")), "maintenance WARN", "maintenance off");
+}
+
+static json_t *bound_ring(bool metadata, int replicas, int lacking)
+{
+    return json_pack("{s:[{s:s, s:s, s:b, s:i, s:i, s:i}]}", "rings", "name", "r", "class", "ssd", "metadata",
+                     metadata, "replicas", replicas, "replicas_lacking", lacking, "percent_on_class", 50);
+}
+
+static void class_too_small(struct cloud_model *m)
+{
+    quiet_with(m, FACTS(.classes = bound_ring(false, 3, 0)));
+    quiet_with(m, FACTS(.classes = bound_ring(true, 3, 2)));
+    quiet_with(m, FACTS(.classes = bound_ring(true, 5, 2)));
+    judge(m, FACTS(.classes = bound_ring(true, 3, 1)), "class_too_small WARN", "only 2 of 3 replicas");
+    judge(m, FACTS(.classes = bound_ring(false, 6, 6)), "class_too_small WARN",
+          "ring r borrows other drives: class ssd");
+    model_fill_drive(m, 3, 90);
+    judge(m, FACTS(.classes = bound_ring(true, 3, 0)), "drive_nearly_full WARN", "a drive of its class");
 }
 
 static json_t *scrubbed(json_int_t began_s, bool paused)
@@ -474,6 +493,7 @@ int main(void)
         CLOUD_MODEL_TEST(dispersion, "aaaabc"),
         ON_THREE_MACHINES(repair_paused),
         ON_THREE_MACHINES(rebuild_held_back_and_maintenance),
+        ON_THREE_MACHINES(class_too_small),
         ON_THREE_MACHINES(scrub_overdue),
         ON_THREE_MACHINES(drive_down),
         CLOUD_MODEL_TEST(drive_down_and_node_down__not_for_those_that_left, "aabbccd"),

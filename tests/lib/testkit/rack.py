@@ -185,15 +185,17 @@ class Rack:
     """`with Rack() as rack:` forms the cluster, and waits until all drives are in service.
 
     'drives', 'program' and 'settings' (keys of [self]) are for all machines, or lists with an entry for each. 'init'
-    has more options of `cluster init`. fail_reads() needs uring=False. Clocks can be shifted before the `with`."""
+    has more options of `cluster init`. fail_reads() needs uring=False. Clocks can be shifted before the `with`.
+    'classes' has the class of each machine's first drive, second drive, and so on."""
 
     cut, lose, heal = Cluster.cut, Cluster.lose, Cluster.heal
 
     def __init__(self, machines=3, drives=2, policies='replicated-3 ec-4-2', program=PROGRAM, settings=None, init=(),
-                 drive_mib=DRIVE_MIB, xfs=False, uring=True, logs='rack'):
+                 drive_mib=DRIVE_MIB, xfs=False, uring=True, logs='rack', classes=()):
         check(os.path.exists(FAULTS), 'run: make ' + os.path.relpath(FAULTS, TOP))
         make_bridge()
         self.policies, self.init, self.settings = policies, init, each(settings or {}, machines)
+        self.classes = classes
         self.logs = os.path.join(TOP, os.environ.get('B', 'build'), 'logs', logs)
         layouts = zip(each(drives, machines), each(program, machines))
         self.machines = [Machine(i + 1, *layout, drive_mib, xfs, uring) for i, layout in enumerate(layouts)]
@@ -206,6 +208,7 @@ class Rack:
             options = ['--json', '--config', machine.dir + '/conf', '--address', machine.address + ':6200',
                        '--port-base', BASE, '--roles', 'control storage proxy']
             options += [word for path in machine.drives for word in ('--drive', path)]
+            options += ['--drive-class=%s=%s' % pair for pair in zip(machine.drives, self.classes)]
             if token:
                 machine.command('cluster', 'join', token, *options)
                 sign = 'has all changes, and a vote'

@@ -1,0 +1,12 @@
+/* cluster/drive_detect.h - tells SSDs from hard disks by what the kernel reports. */
+#ifndef CLUSTER_DRIVE_DETECT_H
+#define CLUSTER_DRIVE_DETECT_H
+
+#include "base/env.h"
+
+/* "ssd", "hdd", or "" if the path's file system is not on physical disks. The strings are static. */
+WAITS const char *drive_detect(struct env *env, const char *path);
+/* The same of a block device, by its directory in sysfs. */
+const char *drive_detect_blocking(const char *directory);
+
+#endif
