@@ -118,7 +118,7 @@ static void print_changed(const json_t *answer)
 {
     puts(flag_of(answer, "paused")
              ? "recorded; the rebalance is paused, so nothing moves before 'ringstack ring resume'"
-             : "recorded; data follows in the background, as 'ringstack cluster status' shows");
+             : "recorded; 'ringstack cluster status' shows what fits each class, and how much has moved");
 }
 
 int cluster_run_set_class(int argc, char **argv)

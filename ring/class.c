@@ -55,10 +55,9 @@ static unsigned limit_of(const struct choice *c, int level)
 {
     unsigned best = c->tiers.limit[level], enough = (c->replicas + POLICY_DOMAINS - 1) / POLICY_DOMAINS;
 
-    if (c->rule->index)
+    /* Two domains tolerate no outage, but a copy in the second still outlives the first. */
+    if (c->rule->index || best > c->rule->losses)
         return best;
-    if (best > c->rule->losses)
-        return c->replicas;
     if (enough > c->rule->losses)
         enough = c->rule->losses;
     return best > enough ? best : enough;

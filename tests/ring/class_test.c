@@ -116,6 +116,8 @@ static void policy__needs_only_to_survive_one_host(void **state)
     expect(adopt("AABBCCdef", 6, 2, false), "AABBCC...", 0, 1);
     expect(adopt("AAAaBBBbCc", 6, 2, false), "AAA.BBB.Cc", 1, 1);
     expect(adopt("AAAabc", 3, 2, false), "AAA.bc", 2, 2);
+    expect(adopt("AAAabc", 3, 1, false), "AAA.bc", 2, 1);
+    expect(adopt("AAAabb", 3, 1, false), "AAA.bb", 1, 0);
 }
 
 static void one_class_or_none__changes_nothing(void **state)
