@@ -281,6 +281,17 @@ bool cloud_storage_seen(void *ctx)
     return cloud->storage_seen;
 }
 
+/* In any ring: each may be bound to another class. */
+static bool has_weight(const struct cloud *cloud, uint16_t id)
+{
+    struct named_ring named;
+
+    for (uint32_t i = 0; cloud_ring_at(cloud, i, &named); i++)
+        if (ring_device(named.ring, id) && ring_device(named.ring, id)->weight > 0)
+            return true;
+    return false;
+}
+
 /* At a start of the whole cluster all but a few come soon. Who is not there by then may be away for long: what is needed is enough, and
  * without that, the services that need no drives should not wait. */
 WAITS int cloud_devices_wait(struct cloud *cloud)
@@ -292,9 +303,9 @@ WAITS int cloud_devices_wait(struct cloud *cloud)
         int64_t  waited = env_now(cloud->env) - began;
         uint32_t up = 0, members = 0;
         for (uint32_t i = 0; i < plan->device_count; i++) {
-            const struct ring_device *d = ring_device(cloud->object_ring[0], plan->devices[i].id);
-            members += d && d->weight > 0;
-            up += d && d->weight > 0 && is_up(cloud, d->id);
+            bool member = has_weight(cloud, plan->devices[i].id);
+            members += member;
+            up += member && is_up(cloud, plan->devices[i].id);
         }
         if (up + spare_devices(plan) >= members || (waited > PATIENCE_MS * NS_PER_MS && rings_serve(cloud))) {
             cloud->storage_seen = true;
