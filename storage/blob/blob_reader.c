@@ -87,7 +87,7 @@ static uint32_t fragments(const struct segment_read *s)
 }
 
 /* The n-th place where a fragment may be; RING_NONE: past the last. */
-static uint16_t place_of(const struct ring *ring, const struct segment_read *s, uint32_t fragment, uint32_t n)
+static uint16_t place_of(const struct blob_directory *d, const struct ring *ring, const struct segment_read *s, uint32_t fragment, uint32_t n)
 {
     struct ring_handoff walk;
     struct ring_set     set;
@@ -132,6 +132,13 @@ static uint16_t place_of(const struct ring *ring, const struct segment_read *s, 
     while ((handoff = ring_handoff_next(&walk)) != RING_NONE)
         if (n-- == 0)
             return handoff;
+    /* A stand-in leaves the walk with its weight, as when it is drained or of another class, before repair has emptied it. */
+    for (uint32_t id = 0; hint == RING_NONE && id < ring_device_end(ring); id++) {
+        const struct ring_device *device = ring_device(ring, (uint16_t)id);
+
+        if (device && device->weight == 0 && d->device_up(d->ctx, device->id) && n-- == 0)
+            return device->id;
+    }
     return RING_NONE;
 }
 
@@ -163,7 +170,7 @@ static bool ask(struct blob_reader *r, struct segment_read *s, uint32_t fragment
     uint32_t                     from, to;
 
     while (ring && !device && s->tries[fragment] < UINT8_MAX) {
-        at = place_of(ring, s, fragment, s->tries[fragment]);
+        at = place_of(d, ring, s, fragment, s->tries[fragment]);
         if (at == RING_NONE)
             return false;
         s->tries[fragment]++;
@@ -209,7 +216,7 @@ static int64_t distance(struct blob_reader *r, const struct segment_read *s, uin
 {
     const struct blob_directory *d = &r->client->directory;
     const struct ring           *ring = d->ring(d->ctx, (uint16_t)s->extent->policy);
-    uint16_t                     at = ring ? place_of(ring, s, fragment, 0) : RING_NONE;
+    uint16_t                     at = ring ? place_of(d, ring, s, fragment, 0) : RING_NONE;
     const struct ring_device    *device = at == RING_NONE ? NULL : ring_device(ring, at);
 
     if (!device || !d->device_up(d->ctx, at))

@@ -292,6 +292,40 @@ static void one_host_left_task(void *arg)
     teardown(w);
 }
 
+/* Drive 0 holds every partition, and drive 1 has this weight. */
+static void set_spare_weight(struct world *w, double weight)
+{
+    static const uint16_t table[2] = {0};
+    struct ring_device drives[] = {*ring_device(w->ring, 0), *ring_device(w->ring, 1)};
+    struct ring_spec spec = {.epoch = ring_epoch(w->ring) + 1,
+                             .part_power = 1,
+                             .replicas = 1,
+                             .full = 2,
+                             .devices = drives,
+                             .device_count = 2,
+                             .device = table};
+    struct ring *before = w->ring;
+
+    drives[1].weight = weight;
+    assert_int_equal(ring_new(&spec, &w->ring, NULL), 0);
+    ring_unref(before);
+}
+
+static void weightless_task(void *arg)
+{
+    struct world *w = arg;
+
+    setup(w);
+    set_spare_weight(w, 1);
+    set_out(w, 1, true);
+    Rs__Extent *extent = put_one(w, 70000);
+    set_out(w, 0, true);
+    set_spare_weight(w, 0);
+    extent->n_devices = 0; /* As a virtual disk reads it. */
+    assert_int_equal(get(w, &extent, 1, 0, extent->size), 0);
+    teardown(w);
+}
+
 static void full_drive_task(void *arg)
 {
     struct world *w = arg;
@@ -434,6 +468,12 @@ static void blob_place__a_full_drive_costs_no_tolerance(void **state)
     run("ec-4-2", full_drive_task);
 }
 
+static void blob_place__a_stand_in_is_read_after_it_lost_its_weight(void **state)
+{
+    (void)state;
+    run("replicated-1", weightless_task);
+}
+
 static void blob_place__falls_back_to_a_slow_drive(void **state)
 {
     (void)state;
@@ -454,6 +494,7 @@ int main(void)
         cmocka_unit_test(blob_place__a_write_survives_the_host_that_stands_in),
         cmocka_unit_test(blob_place__one_host_of_three_is_refused),
         cmocka_unit_test(blob_place__a_full_drive_costs_no_tolerance),
+        cmocka_unit_test(blob_place__a_stand_in_is_read_after_it_lost_its_weight),
         cmocka_unit_test(blob_place__falls_back_to_a_slow_drive),
         cmocka_unit_test(blob_place__asynchronous_writes_stay_in_a_region_of_one_host),
     };
