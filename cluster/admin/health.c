@@ -19,9 +19,11 @@
 
 /* With the time-outs of its calls, this keeps the verdict less than 30 s old. */
 enum { GATHER_EVERY_MS = 5000, WEBHOOKS_TIMEOUT_MS = 1000 };
+enum { MEMBER_SILENT_MS = 10000 /* Longer than an etcd member takes to restart. */ };
 
 struct health {
     struct health_facts facts;
+    int64_t member_silent_since[CLOUD_NODES_MAX]; /* By place in the plan; 0: it answers. */
     struct task *task;
     struct wait_group running;
     bool stopping;
@@ -44,23 +46,36 @@ WAITS static int read_backup_time(struct cloud *cloud, int64_t *ret_s)
     return 0;
 }
 
-/* The largest file among the members of the managed etcd that are up. */
-WAITS static uint64_t etcd_bytes(struct cloud *cloud)
+/* False: the node is ready, but its member of the managed etcd does not answer. */
+WAITS static bool ask_member(struct cloud *cloud, uint32_t place, struct health_facts *facts)
 {
-    uint64_t bytes = 0;
+    const Rs__ClusterNode *node = cloud->plan->nodes[place].record;
+    bool own = cloud->plan->nodes[place].id == cloud->plan->node_id;
+    struct control_etcd_space space;
+    char url[CONTROL_ETCD_URL_MAX];
 
+    if (!node || node->left || !(node->roles & NODE_CONTROL) || !(own || cloud->view[place].up))
+        return true;
+    cluster_etcd_url(node->address, ETCD_CLIENT_PORT, url);
+    if (control_etcd_space(cloud->control, url, &space) != 0)
+        return !(own ? cloud->ready : cloud->view[place].ready);
+    if (space.file_bytes > facts->etcd_bytes)
+        facts->etcd_bytes = space.file_bytes;
+    return true;
+}
+
+WAITS static void ask_members(struct cloud *cloud, struct health_facts *facts)
+{
     for (uint32_t i = 0; cloud->plan->etcd_own && cloud->plan->control && i < cloud->plan->node_count; i++) {
-        const Rs__ClusterNode *node = cloud->plan->nodes[i].record;
-        struct control_etcd_space space;
-        char url[CONTROL_ETCD_URL_MAX];
-        if (!node || node->left || !(node->roles & NODE_CONTROL) ||
-            !(cloud->view[i].up || node->id == cloud->plan->node_id))
-            continue;
-        cluster_etcd_url(node->address, ETCD_CLIENT_PORT, url);
-        if (control_etcd_space(cloud->control, url, &space) == 0 && space.file_bytes > bytes)
-            bytes = space.file_bytes;
+        int64_t *since = &cloud->health->member_silent_since[i], asked = env_now(cloud->env);
+
+        if (ask_member(cloud, i, facts))
+            *since = 0;
+        else if (*since == 0)
+            *since = asked;
+        else if (env_now(cloud->env) - *since >= MEMBER_SILENT_MS * NS_PER_MS)
+            facts->etcd_silent = cloud->plan->nodes[i].id;
     }
-    return bytes;
 }
 
 static void replace_facts(struct health *health, struct health_facts facts)
@@ -83,7 +98,7 @@ WAITS static void gather(struct cloud *cloud)
     facts.backup_known = facts.control_code == 0;
     /* These need the control store too, and would each wait for it. What fails stays unknown. */
     if (facts.control_code == 0 && cloud->operable) {
-        facts.etcd_bytes = etcd_bytes(cloud);
+        ask_members(cloud, &facts);
         healing_status(cloud, NULL, &facts.repair, &err);
         if (rebuild_status(cloud, NULL, &facts.rebuild, &err) == 0)
             class_call_status(cloud, NULL, &facts.classes, &err);

@@ -57,6 +57,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_CLOCK_LEAP] = "clock_leap",
     [CHECK_MIXED_VERSIONS] = "mixed_versions",
     [CHECK_CERTIFICATE_EXPIRY] = "certificate_expiry",
+    [CHECK_ETCD_MEMBER_DOWN] = "etcd_member_down",
     [CHECK_ETCD_QUOTA] = "etcd_quota",
     [CHECK_SCRUB_OVERDUE] = "scrub_overdue",
     [CHECK_BACKUP_OVERDUE] = "backup_overdue",
@@ -466,6 +467,10 @@ static void check_control_store(const struct judging *j)
               "bring back a majority of the control nodes, or run 'ringstack cluster restore FILE'",
               "the control store does not answer (%s), so users, volumes, servers and rings cannot change",
               error_text(facts->control_code));
+    if (facts->etcd_silent)
+        found(j, CHECK_ETCD_MEMBER_DOWN, HEALTH_WARN,
+              "stop no other control node; read etcd/log in that node's data directory, and restart it",
+              "node %u is up, but its etcd member does not answer", facts->etcd_silent);
     if (percent >= ETCD_WARN_PERCENT)
         found(j, CHECK_ETCD_QUOTA, percent >= ETCD_ERROR_PERCENT ? HEALTH_ERROR : HEALTH_WARN,
               "delete unused servers, volumes, snapshots and ports", "etcd's database uses %u%% of its quota",

@@ -14,6 +14,7 @@ struct health_facts {
     bool backup_known;        /* The next member has been read. */
     int64_t backup_s;         /* Time of the last backup, since 1970; 0: none. */
     uint64_t etcd_bytes;      /* Size of the managed etcd's database. */
+    uint32_t etcd_silent;     /* A running node whose member of it does not answer; 0: none. */
     json_t *repair, *rebuild; /* The answers of healing_status() and rebuild_status(); NULL: unknown. */
     json_t *classes;          /* Of class_call_status(); NULL: unknown. */
     json_t *failures;         /* Of health_requests_gather(); NULL: unknown. */
@@ -45,6 +46,7 @@ enum health_check {
     CHECK_CLOCK_LEAP,
     CHECK_MIXED_VERSIONS,
     CHECK_CERTIFICATE_EXPIRY,
+    CHECK_ETCD_MEMBER_DOWN,
     CHECK_ETCD_QUOTA,
     CHECK_SCRUB_OVERDUE,
     CHECK_BACKUP_OVERDUE,

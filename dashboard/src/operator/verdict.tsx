@@ -41,6 +41,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     clock_leap: ['ops.check.clockLeap'],
     mixed_versions: ['ops.check.mixedVersions', MACHINES],
     certificate_expiry: ['ops.check.certificateExpiry'],
+    etcd_member_down: ['ops.check.etcdMemberDown'],
     etcd_quota: ['ops.check.etcdQuota'],
     scrub_overdue: ['ops.check.scrubOverdue'],
     backup_overdue: ['ops.check.backupOverdue'],

@@ -95,6 +95,12 @@ static void control_store_down(struct cloud_model *m)
     judge(m, FACTS(.control_code = -E_UNAVAILABLE), "control_store_down ERROR", error_text(-E_UNAVAILABLE));
 }
 
+static void etcd_member_down(struct cloud_model *m)
+{
+    quiet_with(m, FACTS(.etcd_silent = 0));
+    judge(m, FACTS(.etcd_silent = 3), "etcd_member_down WARN", "node 3");
+}
+
 static void etcd_quota(struct cloud_model *m)
 {
     uint64_t warn = ETCD_QUOTA_BYTES * 80 / 100, error = ETCD_QUOTA_BYTES * 95 / 100;
@@ -482,6 +488,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         ON_THREE_MACHINES(starting__hides_all_but_the_control_store),
         ON_THREE_MACHINES(control_store_down),
+        ON_THREE_MACHINES(etcd_member_down),
         ON_THREE_MACHINES(etcd_quota),
         ON_THREE_MACHINES(backup_overdue),
         ON_THREE_MACHINES(probe_failing),
