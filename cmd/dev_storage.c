@@ -99,7 +99,7 @@ WAITS static int take_mounts(struct settling *s)
     if (mounts->count && s->kept.ambiguous)
         return error_set(
             s->err, -E_CONFLICT,
-            "--drive: an earlier release ran this data directory with conflicting policies; use a new one");
+            "--drive: an earlier release may have left conflicting policies in this cloud; use a new one");
     for (uint32_t i = 0; i < mounts->count; i++) {
         path[i] = mount_path(s, mounts->value[i]);
         if (!path[i])
@@ -220,11 +220,11 @@ static int take_policy(struct settling *s, bool has_data)
     if (!name)
         return 0;
     kept->standard = name;
-    if (policy_is_listed(kept->policies, name))
-        return 0;
     int rc = policy_parse(name, 0, &policy, s->err);
     if (rc || (rc = policy_check_drives(&policy, s->cloud->plan->device_count, s->err)) != 0)
         return rc;
+    if (policy_is_listed(kept->policies, name))
+        return 0;
     bool mark = has_data && !policy_is_listed(kept->policies, POLICIES_ADDED);
     kept->policies = arena_printf(&s->arena, "%s%s %s", kept->policies, mark ? " " POLICIES_ADDED : "", name);
     return kept->policies ? 0 : error_set(s->err, -ENOMEM, "no memory");
@@ -237,11 +237,11 @@ static int follow_options(struct settling *s)
 
     if (name && !policy_is_listed(all, name))
         return error_set(s->err, -E_CONFLICT,
-                         "an earlier release ran this data directory with conflicting policies, so it cannot "
+                         "an earlier release may have left conflicting policies in this cloud, so it cannot "
                          "get another; give --policy one of: %s",
                          all);
     log_warn("cloud.policies_conflict",
-             "policies=\"%s\" why=\"an earlier release ran this data directory with conflicting policies\" "
+             "policies=\"%s\" why=\"an earlier release may have left conflicting policies in this cloud\" "
              "fix=\"to reach a bucket, start with the --policy and --drives that it was created under\"",
              all);
     s->kept.policies =
@@ -262,6 +262,8 @@ static int choose_policies(struct settling *s)
     int rc = kept->ambiguous ? follow_options(s) : take_policy(s, has_data);
     if (rc == 0)
         rc = cloud_set_policies(plan, kept->policies, kept->standard, s->err);
+    if (rc == 0)
+        rc = policy_check_drives(&plan->policies[0], plan->device_count, s->err);
     if (rc == 0)
         rc = policy_check_rings(plan, s->err);
     for (uint32_t i = 0; i < s->options->classes.count && rc == 0; i++)

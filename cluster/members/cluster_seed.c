@@ -215,7 +215,7 @@ static int check_new_cluster(struct seed *seed, struct error *err)
         return rc;
     const struct policy *widest = policy_widest(&plan);
     if (policy_check_drives(widest, seed->drive_count, &why) == 0)
-        return seed->weight ? 0 : error_set(err, -EINVAL, "--weight 0: the first rings need drives with a weight");
+        return seed->weight ? 0 : error_set(err, -EINVAL, "--weight 0: the first rings need drives with a weight; give --machines N if others will join");
     if (seed->drive_count && (seed->machines || seed->drive_count >= policy_fragments(widest)))
         return error_set(err, -EINVAL, "%.150s. Change --policies, add a --drive, or give --machines N if others will join", why.text);
     seed->drives_missing = policy_drives(widest) - seed->drive_count;

@@ -20,6 +20,8 @@ def test_policies():
             check(dev.run('--drives', '7', '--policy', 'ec-4-3') == 'ec-4-3')
         with report.test('a refused start changes nothing, and a start without options is as the last one'):
             check('needs 11 drives, not 8; ec-5-3 would fit' in dev.refused('--drives', '8', '--policy', 'ec-8-3'))
+            check('needs 7 drives, not 4' in dev.refused('--drives', '4', '--policy', 'ec-4-3'))
+            check('needs 3 drives, not 1' in dev.refused('--drives', '1'))
             check('replicated-5' in dev.refused('--policy', 'ec-2-2', '--s3-class', 'COLD=replicated-5'))
             check(dev.run() == 'ec-4-3')
             check(dev.policies == ['replicated-3', 'ec-2-1', 'ec-3-1', 'ec-4-3'], dev.policies)
