@@ -18,7 +18,7 @@
 #include "cluster/file_system.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/drives/healing.h"
-#include "cluster/drives/ring_calls.h"
+#include "cluster/drives/ring_direct.h"
 
 /* --- An operator says so. --- */
 
@@ -91,57 +91,38 @@ int healing_replace(struct cloud *cloud, const json_t *request, json_t **ret_ans
 
 /* --- It is in service. --- */
 
-static bool lacks(const struct ring *ring, uint16_t old, uint16_t next)
+struct successor {
+    const struct cloud_device *old, *next;
+};
+
+static int swap_drive(void *ctx, struct builder *builder, struct error *err)
 {
-    return ring_device(ring, old) && !ring_device(ring, next);
+    const struct successor *s = ctx;
+    char                    name[DEVICE_NAME_BYTES];
+    struct ring_device      device = cloud_ring_device(s->next, name);
+    int                     rc = builder_device(builder, device.id) ? 0 : builder_add(builder, &device, NULL, err);
+
+    return rc == 0 && builder_device(builder, s->old->id) ? builder_remove(builder, s->old->id, err) : rc;
 }
 
-/* Is there a ring that still counts on the old one only? */
-static bool is_missed(const struct cloud *cloud, uint16_t old, uint16_t next)
+/* Not through the draft, which is the operator's. '*ret_changed': some ring still counted on the old one only. */
+WAITS static int change_rings(struct cloud *cloud, struct successor *s, bool *ret_changed, struct error *err)
 {
-    bool missed = false;
+    struct named_ring named;
+    int               rc = 0;
 
-    for (uint32_t i = 0; i < cloud->index_rings; i++)
-        missed = missed || lacks(cloud->index_ring[i].ring, old, next);
-    for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
-        const struct policy *p = &cloud->plan->policies[i];
-        char                 name[POLICY_NAME_MAX + 8];
-        snprintf(name, sizeof name, "object-%s", p->name);
-        missed = missed || (cloud_ring_moves(name) && lacks(cloud->object_ring[p->index], old, next));
+    for (uint32_t i = 0; rc == 0 && cloud_ring_at(cloud, i, &named); i++) {
+        struct builder *builder = NULL;
+
+        if (!ring_device(named.ring, s->old->id) || ring_device(named.ring, s->next->id))
+            continue;
+        rc = ring_applied_builder(cloud, named.name, named.ring, &builder, err);
+        if (rc == 0 && !builder_device(builder, s->next->id)) {
+            rc = ring_direct_apply(cloud, &(struct ring_direct) { .ring = named.name, .edit = swap_drive, .ctx = s }, err);
+            *ret_changed = true;
+        }
+        builder_free(builder);
     }
-    return missed;
-}
-
-/* What an operator drafts is not applied behind his back. */
-WAITS static int check_draft(struct cloud *cloud, struct error *err)
-{
-    struct control_entry *entries;
-    struct arena          arena;
-    uint64_t              revision;
-    uint32_t              count;
-
-    arena_init(&arena, MEMBERS_ARENA);
-    int rc = control_prefix(cloud->control, SLICE("ring-draft/"), &arena, &entries, &count, &revision);
-    arena_done(&arena);
-    return rc == 0 && count ? error_set(err, -E_CONFLICT, "ring changes are staged; run 'ringstack ring apply' or 'discard' first") : rc;
-}
-
-WAITS static int change_rings(struct cloud *cloud, uint16_t old, uint16_t next, struct error *err)
-{
-    json_t *add = json_pack("{s:s, s:[i]}", "action", "add", "devices", (int)next), *answer = NULL;
-    json_t *drop = json_pack("{s:s, s:[i]}", "action", "remove", "devices", (int)old), *all = json_object();
-    int     rc = check_draft(cloud, err);
-
-    if (rc == 0)
-        rc = ring_call_change(cloud, add, &answer, err);
-    if (rc == 0)
-        rc = ring_call_change(cloud, drop, &answer, err);
-    if (rc == 0)
-        rc = ring_call_apply(cloud, all, &answer, err);
-    json_decref(add);
-    json_decref(drop);
-    json_decref(all);
-    json_decref(answer);
     return rc;
 }
 
@@ -156,9 +137,12 @@ void replace_go_on(struct cloud *cloud)
         for (uint32_t j = 0; j < plan->device_count && !cloud->healing_ends; j++) {
             const struct cloud_device *old = &plan->devices[j];
             struct error               err = { 0 };
-            if (!old->left || cloud_slot(old) != next->slot || !is_missed(cloud, old->id, next->id))
+            if (!old->left || cloud_slot(old) != next->slot)
                 continue;
-            int rc = change_rings(cloud, old->id, next->id, &err);
+            bool changed = false;
+            int  rc = change_rings(cloud, &(struct successor) { old, next }, &changed, &err);
+            if (rc == 0 && !changed)
+                continue;
             if (rc == 0 || rc != cloud->replace_said)
                 log_info("device.joins", "device=%u instead_of=%u code=%s why=\"%s\"", next->id, old->id, error_name(rc), err.text);
             cloud->replace_said = rc;

@@ -134,8 +134,10 @@ def replace(report):
         nodes.processes[3].start()
         check('ringstack repair replace' in open(nodes.processes[3].log).read(), 'it is kept out, with advice')
         check('run the command there' in command('repair', 'replace', '2', '--data', nodes.dir + '/node1', status=1), 'only its own node knows the drive')
+        command('ring', 'set-weight', '0', '90', '--data', nodes.dir + '/node1')
         check('being rebuilt' in command('repair', 'replace', '2', '--data', nodes.dir + '/node3'), 'at once')
         replaced(nodes.dir + '/node1', 2, 6)
+        check('changes are staged' in command('ring', 'status', '--data', nodes.dir + '/node1'), "an operator's draft stays one")
         for n in (2, 4):   # As many as the policy survives: what is on the new one is needed.
             shutil.rmtree(nodes.dir + '/drive%d' % (2 * n - 3))
         read_back(nodes.client(), 'c', sums)
