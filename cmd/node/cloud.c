@@ -458,7 +458,7 @@ static void announce(const struct cloud *cloud)
     if (plan->credentials) {
         printf("credentials: %s/openrc (admin), %s/openrc-demo (demo), %s/clouds.yaml, %s/s3.env\n", plan->data, plan->data,
                plan->data, plan->data);
-        printf("try:  . %s/openrc && swift upload first README.md && swift list first\n", plan->data);
+        printf("try:  . %s/openrc && swift upload first /etc/os-release && swift list first\n", plan->data);
     }
     printf("ringstack: ready\n");
     fflush(stdout);
