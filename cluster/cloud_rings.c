@@ -368,7 +368,7 @@ bool cloud_ring_at(const struct cloud *cloud, uint32_t number, struct named_ring
     }
     if (number >= cloud->index_rings)
         return false;
-    *ret = (struct named_ring) { .ring = cloud->index_ring[number].ring, .losses = cloud->index_ring[number].replicas / 2 };
+    *ret = (struct named_ring) { .ring = cloud->index_ring[number].ring, .losses = ring_held_width(cloud->index_ring[number].ring) / 2 };
     snprintf(ret->name, sizeof ret->name, "index-%u", cloud->index_ring[number].replicas);
     return true;
 }

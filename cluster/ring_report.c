@@ -164,8 +164,8 @@ struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct p
     for (unsigned i = 0; i < count; i++) {
         unsigned replicas = ring_replicas(index[i]);
 
-        all = ring_tolerance_both(
-            all, remembered_tolerance(index[i], POLICIES_MAX + replicas, replicas / 2, drives));
+        all = ring_tolerance_both(all, remembered_tolerance(index[i], POLICIES_MAX + replicas,
+                                                            ring_held_width(index[i]) / 2, drives));
     }
     return all;
 }

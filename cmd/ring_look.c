@@ -124,7 +124,7 @@ static json_t *summary_json(const struct look *look, const struct builder_report
     if (look->ring)
         return json_pack("{s:s, s:I, s:i, s:I, s:i, s:I}", "kind", "ring", "epoch", (json_int_t)ring_epoch(look->ring),
                          "part_power", (int)ring_part_power(look->ring), "partitions",
-                         (json_int_t)ring_partitions(look->ring), "replicas", (int)ring_replicas(look->ring), "moving",
+                         (json_int_t)ring_partitions(look->ring), "replicas", (int)ring_width(look->ring), "moving",
                          (json_int_t)ring_moving(look->ring));
     o = builder_options(look->builder);
     return json_pack("{s:s, s:i, s:I, s:f, s:f, s:I, s:I, s:I, s:f, s:f, s:f}", "kind", "builder", "part_power",
@@ -155,7 +155,7 @@ static void show_text(const struct look *look, const struct builder_report *repo
 {
     if (look->ring) {
         printf("ring of epoch %llu: %u partitions, %u replicas, %llu replicas moving\n",
-               (unsigned long long)ring_epoch(look->ring), ring_partitions(look->ring), ring_replicas(look->ring),
+               (unsigned long long)ring_epoch(look->ring), ring_partitions(look->ring), ring_width(look->ring),
                (unsigned long long)ring_moving(look->ring));
     } else {
         const struct builder_options *o = builder_options(look->builder);

@@ -229,7 +229,7 @@ static uint8_t *find_members(const struct ring *ring)
     for (uint32_t p = 0; member && p < ring_partitions(ring); p++) {
         ring_lookup(ring, p, &set);
         for (uint8_t i = 0; i < set.count; i++) {
-            member[set.device[i]] |= HOLDS;
+            member[set.device[i]] |= i < ring_set_held(&set) ? HOLDS : 0;
             if (set.joining[i] != RING_NONE)
                 member[set.joining[i]] |= JOINS;
         }
@@ -468,7 +468,7 @@ static int confine(struct work *w, struct error *err)
 {
     struct builder  *copy = NULL;
     struct class_fit fit = { 0 };
-    int              rc = builder_new(&(struct builder_options) { .replicas = ring_replicas(w->ring) }, &copy, err);
+    int              rc = builder_new(&(struct builder_options) { .replicas = ceil(builder_options(w->builder)->replicas) }, &copy, err);
 
     for (uint16_t id = 0; rc == 0 && id < builder_device_end(w->builder); id++)
         if (builder_device(w->builder, id) && !ring_outage_has(w->outage, id))

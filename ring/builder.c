@@ -12,7 +12,7 @@
 #include "ring/wire.h"
 
 static const char BUILDER_MAGIC[WIRE_MAGIC_BYTES] = { 'R', 'S', 'T', 'K', 'B', 'L', 'D', 'R' };
-enum { BUILDER_VERSION = 1 };
+enum { BUILDER_VERSION = 1, BUILDER_VERSION_RAISED = 2 };
 
 struct builder {
     struct builder_options options;
@@ -25,6 +25,7 @@ struct builder {
     uint32_t              *addresses;  /* By id: hash of host, port and name, to find doubles fast. */
     uint32_t               device_end, device_room, device_count;
     uint32_t               next_id;    /* No higher id was ever used, so that none comes back. */
+    uint8_t                first_replicas;   /* Before builder_raise_replicas(); 0: they were never raised. */
 };
 
 static unsigned slots_of(const struct builder *b, uint32_t partition)
@@ -318,7 +319,23 @@ static int reshape(struct builder *b, uint8_t part_power, double replicas, struc
 
 int builder_set_replicas(struct builder *b, double replicas, struct error *err)
 {
+    if (b->first_replicas)
+        return error_set(err, -EINVAL, "the replicas of this index ring were raised in use, and cannot be set");
     return reshape(b, b->options.part_power, replicas, err);
+}
+
+int builder_raise_replicas(struct builder *b, unsigned replicas, struct error *err)
+{
+    uint8_t first = b->first_replicas ? b->first_replicas : (uint8_t)b->replicas;
+
+    if (b->full != b->partitions)
+        return error_set(err, -EINVAL, "a fractional replica count cannot be raised");
+    if (replicas <= b->replicas)
+        return 0;
+    int rc = reshape(b, b->options.part_power, replicas, err);
+    if (!rc)
+        b->first_replicas = first;
+    return rc;
 }
 
 int builder_set_part_power(struct builder *b, uint8_t part_power, struct error *err)
@@ -568,12 +585,13 @@ int builder_validate(const struct builder *b, struct error *err)
     return 0;
 }
 
-/* By how much the builder's part power is higher than the ring's; negative: it is lower, or their replicas differ. */
+/* By how much the builder's part power is higher than the ring's; negative: it is lower, or their replicas differ, and were not raised. */
 static int growth(const struct builder *b, const struct ring *ring)
 {
     int bits = b->options.part_power - (int)ring_part_power(ring);
+    bool fits = ring_replicas(ring) == (b->first_replicas ? b->first_replicas : b->replicas) && ring_width(ring) <= b->replicas;
 
-    return bits >= 0 && ring_replicas(ring) == b->replicas && ring_full(ring) << bits == b->full ? bits : -1;
+    return bits >= 0 && fits && ring_full(ring) << bits == b->full ? bits : -1;
 }
 
 /* The device table of a ring: the builder's, and what 'previous' still has
@@ -624,7 +642,8 @@ int ring_make(const struct builder *b, uint64_t epoch, const struct ring *previo
               struct error *err)
 {
     struct ring_spec    spec = { .epoch = epoch, .hash_seed = b->options.hash_seed, .full = b->full,
-                                 .part_power = b->options.part_power, .replicas = (uint8_t)b->replicas };
+                                 .part_power = b->options.part_power, .replicas = (uint8_t)b->replicas,
+                                 .first_replicas = b->first_replicas };
     size_t              slots = (size_t)b->partitions * b->replicas;
     struct ring_device *devices = NULL;
     uint16_t           *device, *joining;
@@ -653,7 +672,9 @@ int ring_make(const struct builder *b, uint64_t epoch, const struct ring *previo
                 rc = error_set(err, -EINVAL, "partition %u is not placed yet; rebalance first", p);
                 goto out;
             }
-            if (previous && set.device[r] != b->slots[at + r]) {
+            if (previous && r >= ring_set_held(&set)) {
+                joining[at + r] = b->slots[at + r];
+            } else if (previous && set.device[r] != b->slots[at + r]) {
                 device[at + r] = set.device[r];
                 joining[at + r] = b->slots[at + r];
             }
@@ -680,20 +701,22 @@ int builder_follow(struct builder *b, const struct ring *ring, struct error *err
     for (uint32_t p = 0; p < b->partitions; p++) {
         struct ring_set set;
         ring_lookup(ring, p >> growth(b, ring), &set);
-        for (unsigned r = 0; r < set.count; r++)
-            b->slots[(size_t)p * b->replicas + r] = builder_device(b, set.device[r]) ? set.device[r] : RING_NONE;
+        for (unsigned r = 0; r < slots_of(b, p); r++)
+            b->slots[(size_t)p * b->replicas + r] = r < set.count && builder_device(b, set.device[r]) ? set.device[r] : RING_NONE;
     }
     return 0;
 }
 
 int builder_of_ring(const struct ring *ring, struct builder **ret_builder, struct error *err)
 {
-    uint64_t               slots = (uint64_t)ring_partitions(ring) * (ring_replicas(ring) - 1) + ring_full(ring);
+    uint64_t               slots = (uint64_t)ring_partitions(ring) * (ring_width(ring) - 1) + ring_full(ring);
     struct builder_options options = { .part_power = (uint8_t)ring_part_power(ring), .hash_seed = ring_hash_seed(ring),
                                        .replicas = (double)slots / ring_partitions(ring) };
     struct builder        *b = NULL;
     int                    rc = builder_new(&options, &b, err);
 
+    if (!rc && ring_replicas(ring) < ring_width(ring))
+        b->first_replicas = (uint8_t)ring_replicas(ring);
     for (uint32_t i = 0; !rc && i < ring_device_end(ring); i++)
         if (ring_device(ring, (uint16_t)i))
             rc = builder_add(b, ring_device(ring, (uint16_t)i), NULL, err);
@@ -710,7 +733,9 @@ int builder_encode(const struct builder *b, uint8_t **ret_data, size_t *ret_size
 {
     struct text out;
 
-    wire_begin(&out, BUILDER_MAGIC, BUILDER_VERSION);
+    wire_begin(&out, BUILDER_MAGIC, b->first_replicas ? BUILDER_VERSION_RAISED : BUILDER_VERSION);
+    if (b->first_replicas)
+        wire_put_u8(&out, b->first_replicas);
     wire_put_u8(&out, b->options.part_power);
     wire_put_f64(&out, b->options.replicas);
     wire_put_f64(&out, b->options.overload);
@@ -752,9 +777,10 @@ int builder_parse(struct slice file, struct builder **ret_builder, struct error 
     uint32_t               next_id, count;
     int                    rc;
 
-    rc = wire_open(file, BUILDER_MAGIC, BUILDER_VERSION, "builder file", &in, err);
+    rc = wire_open(file, BUILDER_MAGIC, BUILDER_VERSION_RAISED, "builder file", &in, err);
     if (rc)
         return rc;
+    uint8_t first_replicas = wire_version(file) == BUILDER_VERSION_RAISED ? bytes_u8(&in) : 0;
     options.part_power = bytes_u8(&in);
     options.replicas = wire_f64(&in);
     options.overload = wire_f64(&in);
@@ -764,7 +790,7 @@ int builder_parse(struct slice file, struct builder **ret_builder, struct error 
     count = bytes_u32le(&in);
     /* Too short for its partitions: refused before memory is taken for them. */
     if (in.failed || next_id > RING_DEVICES_MAX || options.part_power > RING_PART_POWER_MAX ||
-        !(options.replicas >= 1) ||
+        !(options.replicas >= 1) || (first_replicas && (first_replicas >= options.replicas || options.replicas != floor(options.replicas))) ||
         (double)bytes_left(&in) < (2 * options.replicas + 3) * (double)(1u << options.part_power))
         return error_set(err, -E_CORRUPT, "the builder file is malformed");
     rc = builder_new(&options, &b, err);
@@ -773,6 +799,7 @@ int builder_parse(struct slice file, struct builder **ret_builder, struct error 
     if (rc)
         return rc;
     b->next_id = next_id;
+    b->first_replicas = first_replicas;
     rc = parse_devices(&in, b, count, err);
     if (rc)
         goto out;

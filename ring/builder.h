@@ -58,6 +58,9 @@ void builder_vacate(struct builder *builder, uint16_t id);
 int builder_set_replicas(struct builder *builder, double replicas, struct error *err);
 int builder_set_overload(struct builder *builder, double overload, struct error *err);
 int builder_set_min_part_hours(struct builder *builder, uint32_t hours, struct error *err);
+/* For an index ring in use: at least so many replicas. Rings with fewer remain good for ring_make(), where the new ones join, and for
+ * builder_follow(). -EINVAL: out of bounds, or the present count is fractional. */
+int builder_raise_replicas(struct builder *builder, unsigned replicas, struct error *err);
 /* More partitions, never fewer (-EINVAL). Each is cut into parts that stay where it was: no key changes its devices. Rings of the
  * lower power remain good for ring_make() and builder_follow(). */
 int builder_set_part_power(struct builder *builder, uint8_t part_power, struct error *err);

@@ -51,7 +51,7 @@ static int run_trial(const struct outage *outage, const struct ring *before, str
     for (int round = 0; rc == 0 && round < TRIAL_ROUNDS_MAX && moves.moved + moves.placed > 0; round++)
         rc = builder_rebalance(trial, &how, &moves, err);
     if (rc == -E_UNAVAILABLE)
-        return error_set(err, -E_CONFLICT, "fewer than %u drives would remain", ring_replicas(before));
+        return error_set(err, -E_CONFLICT, "fewer than %u drives would remain", ring_width(before));
     return rc ? rc : ring_make(trial, 1, NULL, ret_after, err);
 }
 

@@ -11,7 +11,7 @@
 #include "ring/wire.h"
 
 static const char RING_MAGIC[WIRE_MAGIC_BYTES] = { 'R', 'S', 'T', 'K', 'R', 'I', 'N', 'G' };
-enum { RING_VERSION = 1, DEVICE_BYTES_MIN = 26 };
+enum { RING_VERSION = 1, RING_VERSION_RAISED = 2, DEVICE_BYTES_MIN = 26 };
 
 /* Dense numbers of a device's failure domains, equal when the domain is. */
 struct domains {
@@ -23,6 +23,7 @@ struct ring {
     uint64_t            epoch, hash_seed, moving;
     uint32_t            partitions, full;
     uint8_t             part_power, replicas;
+    uint8_t             first_replicas;   /* 0: as 'replicas'. */
     uint16_t           *device;      /* partition * replicas + slot. */
     uint16_t           *joining;     /* The same shape, or NULL. */
     struct ring_device *devices;     /* Ascending ids. */
@@ -169,7 +170,8 @@ static int prepare_handoffs(struct ring *ring, struct error *err)
     return 0;
 }
 
-unsigned ring_replicas(const struct ring *ring) { return ring->replicas; }
+unsigned ring_width(const struct ring *ring) { return ring->replicas; }
+unsigned ring_replicas(const struct ring *ring) { return ring->first_replicas ? ring->first_replicas : ring->replicas; }
 uint32_t ring_partitions(const struct ring *ring) { return ring->partitions; }
 uint32_t ring_full(const struct ring *ring) { return ring->full; }
 unsigned ring_part_power(const struct ring *ring) { return ring->part_power; }
@@ -181,6 +183,14 @@ uint32_t ring_device_end(const struct ring *ring) { return ring->device_end; }
 static unsigned slots_of(const struct ring *ring, uint32_t partition)
 {
     return ring->replicas - (partition >= ring->full);
+}
+
+unsigned ring_held_width(const struct ring *ring)
+{
+    struct ring_set set;
+
+    ring_lookup(ring, 0, &set);
+    return ring_set_held(&set);
 }
 
 /* Every slot names a known device, and no device stands twice in a set. */
@@ -218,6 +228,8 @@ static int ring_shape(const struct ring_spec *spec, struct ring **ret_ring, stru
     if (spec->full < 1 || spec->full > 1u << spec->part_power ||
         (spec->replicas == 1 && spec->full != 1u << spec->part_power))
         return error_set(err, -EINVAL, "a ring's last replica is on 1 to all of its partitions");
+    if (spec->first_replicas && (spec->first_replicas > spec->replicas || spec->full != 1u << spec->part_power))
+        return error_set(err, -EINVAL, "a ring gains whole replicas, and loses none");
     ring = calloc(1, sizeof(*ring));
     if (!ring)
         return error_set(err, -ENOMEM, "no memory for a ring");
@@ -228,6 +240,7 @@ static int ring_shape(const struct ring_spec *spec, struct ring **ret_ring, stru
     ring->partitions = 1u << spec->part_power;
     ring->replicas = spec->replicas;
     ring->full = spec->full;
+    ring->first_replicas = spec->first_replicas < spec->replicas ? spec->first_replicas : 0;
     ring->device = malloc(slots * sizeof(*ring->device));
     if (!ring->device) {
         ring_free(ring);
@@ -260,11 +273,16 @@ static int check_joining(struct ring *ring, struct error *err)
     rc = check_slots(ring, ring->joining, true, err);
     if (rc)
         return rc;
+    unsigned held = ring_held_width(ring);
+    if (held < ring_replicas(ring))
+        return error_set(err, -EINVAL, "a device joins a slot that it holds");
     for (uint32_t p = 0; p < ring->partitions; p++) {
         const uint16_t *now = ring->device + (size_t)p * ring->replicas;
         const uint16_t *next = ring->joining + (size_t)p * ring->replicas;
         unsigned        count = slots_of(ring, p);
         for (unsigned r = 0; r < count; r++) {
+            if ((next[r] == now[r]) != (r >= held))
+                return error_set(err, -EINVAL, "partition %u gains other replicas than the first", p);
             if (next[r] == RING_NONE)
                 continue;
             ring->moving++;
@@ -383,9 +401,10 @@ int ring_parse(struct slice file, struct ring **ret_ring, struct error *err)
     char               *strings = NULL;
     int                 rc;
 
-    rc = wire_open(file, RING_MAGIC, RING_VERSION, "ring file", &in, err);
+    rc = wire_open(file, RING_MAGIC, RING_VERSION_RAISED, "ring file", &in, err);
     if (rc)
         return rc;
+    spec.first_replicas = wire_version(file) == RING_VERSION_RAISED ? bytes_u8(&in) : 0;
     spec.epoch = bytes_u64le(&in);
     spec.hash_seed = bytes_u64le(&in);
     spec.part_power = bytes_u8(&in);
@@ -432,7 +451,9 @@ int ring_encode(const struct ring *ring, uint8_t **ret_data, size_t *ret_size, s
 {
     struct text out;
 
-    wire_begin(&out, RING_MAGIC, RING_VERSION);
+    wire_begin(&out, RING_MAGIC, ring->first_replicas ? RING_VERSION_RAISED : RING_VERSION);
+    if (ring->first_replicas)
+        wire_put_u8(&out, ring->first_replicas);
     wire_put_u64(&out, ring->epoch);
     wire_put_u64(&out, ring->hash_seed);
     wire_put_u8(&out, ring->part_power);
@@ -496,7 +517,7 @@ const struct ring_device *ring_device(const struct ring *ring, uint16_t id)
 static int next_spec(const struct ring *ring, uint64_t epoch, struct ring_spec *ret_spec, struct error *err)
 {
     *ret_spec = (struct ring_spec) { epoch, ring->hash_seed, ring->part_power, ring->replicas, ring->full,
-                                     ring->devices, ring->device_count, ring->device, ring->joining };
+                                     ring->devices, ring->device_count, ring->device, ring->joining, ring->first_replicas };
     if (epoch > ring->epoch)
         return 0;
     return error_set(err, -EINVAL, "epoch %llu is not newer than %llu", (unsigned long long)epoch, (unsigned long long)ring->epoch);
@@ -507,8 +528,19 @@ int ring_undo(const struct ring *ring, uint64_t epoch, struct ring **ret_ring, s
     struct ring_spec spec;
     int              rc = next_spec(ring, epoch, &spec, err);
 
+    if (rc)
+        return rc;
+    spec.replicas = (uint8_t)ring_held_width(ring);
+    uint16_t *device = malloc((size_t)ring->partitions * spec.replicas * sizeof(*device));
+    if (!device)
+        return error_set(err, -ENOMEM, "no memory for a ring of %u partitions", ring->partitions);
+    for (size_t p = 0; p < ring->partitions; p++)
+        memcpy(device + p * spec.replicas, ring->device + p * ring->replicas, spec.replicas * sizeof(*device));
+    spec.device = device;
     spec.joining = NULL;
-    return rc ? rc : ring_new(&spec, ret_ring, err);
+    rc = ring_new(&spec, ret_ring, err);
+    free(device);
+    return rc;
 }
 
 int ring_relocate(const struct ring *ring, uint64_t epoch, const struct ring_device *device, struct ring **ret_ring, struct error *err)

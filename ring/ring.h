@@ -31,6 +31,17 @@ struct ring_set {
     uint16_t joining[RING_SET_MAX];  /* By slot: who takes over, or RING_NONE. */
 };
 
+/* While a ring gains replicas, each new slot names one device as both its holder and its joining one. These
+ * are the slots before them, whose devices hold the partition already. */
+static inline uint8_t ring_set_held(const struct ring_set *set)
+{
+    uint8_t held = set->count;
+
+    while (held > 1 && set->joining[held - 1] == set->device[held - 1])
+        held--;
+    return held;
+}
+
 /* One device. Strings are NUL-terminated and belong to the ring or builder. */
 struct ring_device {
     uint16_t    id;
@@ -55,6 +66,7 @@ struct ring_spec {
     uint32_t                  device_count;
     const uint16_t           *device;
     const uint16_t           *joining;     /* Or NULL: nothing moves. */
+    uint8_t                   first_replicas;   /* Before it gained some; 0: it never did. */
 };
 
 /* Checks everything: fails with -EINVAL (what the text says) or -ENOMEM. */
@@ -80,7 +92,9 @@ uint64_t ring_epoch(const struct ring *ring);
 uint64_t ring_hash_seed(const struct ring *ring);
 unsigned ring_part_power(const struct ring *ring);
 uint32_t ring_partitions(const struct ring *ring);
-unsigned ring_replicas(const struct ring *ring);   /* Rounded up. */
+unsigned ring_width(const struct ring *ring);      /* Slots of a partition, rounded up. */
+unsigned ring_held_width(const struct ring *ring); /* Without those that it is gaining. */
+unsigned ring_replicas(const struct ring *ring);   /* Its width when it was made. Only an index ring gets wider, and this names it. */
 uint32_t ring_full(const struct ring *ring);       /* Partitions with all slots; the rest have one less. */
 uint64_t ring_moving(const struct ring *ring);     /* Slots with a joining device. */
 

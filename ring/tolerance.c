@@ -38,7 +38,8 @@ struct holders {
     const struct ring_device *device[2 * RING_SET_MAX];
     uint8_t slot[2 * RING_SET_MAX];
     unsigned count;
-    unsigned lost; /* Replicas. */
+    unsigned lost;     /* Replicas. */
+    unsigned lost_new; /* Of those that the ring is gaining. */
 };
 
 static bool is_up(const struct ring_drives *drives, uint16_t id)
@@ -52,12 +53,13 @@ static void find_holders(const struct ring *ring, uint32_t partition, const stru
     struct ring_set set;
 
     ring_lookup(ring, partition, &set);
-    ret->count = ret->lost = 0;
+    ret->count = ret->lost = ret->lost_new = 0;
     for (uint8_t slot = 0; slot < set.count; slot++) {
         const uint16_t ids[] = {set.device[slot], set.joining[slot]};
 
         if (!is_up(drives, ids[0]) || !is_up(drives, ids[1])) {
             ret->lost++;
+            ret->lost_new += ids[0] == ids[1];
             continue;
         }
         for (unsigned i = 0; i < 2 && ids[i] != RING_NONE; i++) {
@@ -99,12 +101,17 @@ struct ring_tolerance ring_tolerance(const struct ring *ring, unsigned losses,
 {
     struct ring_tolerance result = {.domains = {losses, losses, losses, losses}};
     struct holders holders;
+    /* An index ring that gains replicas needs a majority of the old ones, and one of all. */
+    unsigned losses_of_all = losses + (ring_width(ring) - ring_held_width(ring)) / 2;
 
     for (uint32_t partition = 0; partition < ring_partitions(ring); partition++) {
         find_holders(ring, partition, drives, &holders);
         result.degraded += holders.lost > 0;
-        result.endangered += holders.lost > 0 && holders.lost == losses;
-        result.unavailable += holders.lost > losses;
+        unsigned lost_old = holders.lost - holders.lost_new;
+        bool unavailable = lost_old > losses || holders.lost > losses_of_all;
+        result.endangered +=
+            holders.lost > 0 && !unavailable && (lost_old == losses || holders.lost == losses_of_all);
+        result.unavailable += unavailable;
 
         unsigned spare = holders.lost < losses ? losses - holders.lost : 0;
         for (enum ring_domain kind = RING_REGION; kind < RING_DOMAINS; kind++)
@@ -221,7 +228,7 @@ int ring_undispersed(const struct ring *ring, uint32_t *ret_partitions)
     for (uint32_t id = 0; id < ring_device_end(ring); id++)
         if (ring_device(ring, (uint16_t)id))
             devices[count++] = ring_device(ring, (uint16_t)id);
-    int rc = tiers_init(&tiers, devices, count, ring_replicas(ring), BUILDER_OVERLOAD_AUTO, NULL);
+    int rc = tiers_init(&tiers, devices, count, ring_width(ring), BUILDER_OVERLOAD_AUTO, NULL);
     free(devices);
     if (rc)
         return rc;

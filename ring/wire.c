@@ -199,3 +199,8 @@ int wire_open(struct slice file, const char magic[static WIRE_MAGIC_BYTES], uint
     bytes_reader_init(ret_in, slice_from(file, WIRE_HEADER_BYTES));
     return 0;
 }
+
+uint32_t wire_version(struct slice file)
+{
+    return get_u32le(file.data + VERSION_AT);
+}

@@ -42,5 +42,6 @@ void wire_slots(struct bytes_reader *in, uint16_t *ret_slots, uint32_t partition
 /* Checks the envelope. Fails with -E_CORRUPT or -E_TOO_NEW. */
 int wire_open(struct slice file, const char magic[static WIRE_MAGIC_BYTES], uint32_t version_max,
               const char *what, struct bytes_reader *ret_in, struct error *err);
+uint32_t wire_version(struct slice file);   /* Of one that wire_open() has accepted. */
 
 #endif

@@ -30,7 +30,7 @@ static json_t *ring_json(const struct named_ring *named)
     for (uint32_t id = 0; id < ring_device_end(ring); id++)
         devices += ring_device(ring, (uint16_t)id) != NULL;
     return json_pack("{s:s, s:I, s:i, s:i, s:I, s:I}", "name", named->name, "epoch", (json_int_t)ring_epoch(ring), "replicas",
-                     (int)ring_replicas(ring), "partitions", (int)ring_partitions(ring), "devices", devices, "moving",
+                     (int)ring_held_width(ring), "partitions", (int)ring_partitions(ring), "devices", devices, "moving",
                      (json_int_t)ring_moving(ring));
 }
 

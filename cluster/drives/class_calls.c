@@ -91,7 +91,7 @@ static int add_placement(const struct ring *ring, const struct class_rule *rule,
     builder_free(builder);
     if (rc)
         return rc;
-    json_int_t slots = (json_int_t)ring_partitions(ring) * ring_replicas(ring);
+    json_int_t slots = (json_int_t)ring_partitions(ring) * ring_width(ring);
     json_object_set_new(json, "percent_on_class", json_integer(100 * slots_on_class(ring, rule) / slots));
     json_object_set_new(json, "replicas_lacking", json_integer(fit.borrowed));
     return 0;
@@ -107,7 +107,7 @@ json_t *class_report(const struct drive_classes *classes)
         int rc = drive_classes_rule(classes, named.name, &rule);
         json_t *json = json_pack("{s:s, s:s, s:b, s:i}", "name", named.name, "class",
                                  drive_class_of_ring(classes, named.name), "metadata", rule.index, "replicas",
-                                 (int)ring_replicas(named.ring));
+                                 (int)ring_width(named.ring));
 
         if (rc == 0 && rule.end)
             rc = add_placement(named.ring, &rule, json);
@@ -198,7 +198,7 @@ WAITS static int compare_trials(struct cloud *cloud, const struct named_ring *na
     if (!after->rule.index && after->fit.borrowed > before->fit.borrowed)
         return error_set(err, -E_CONFLICT,
                          "its class has drives and failure domains for only %u of %u replicas",
-                         ring_replicas(named->ring) - after->fit.borrowed, ring_replicas(named->ring));
+                         ring_width(named->ring) - after->fit.borrowed, ring_width(named->ring));
     for (int kind = RING_HOST; kind >= RING_REGION; kind--)
         if (after->tolerance.domains[kind] < before->tolerance.domains[kind])
             return error_set(err, -E_CONFLICT, "it would tolerate the loss of %u instead of %u %s",

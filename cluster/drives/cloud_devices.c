@@ -253,12 +253,20 @@ static bool ring_serves(struct cloud *cloud, const struct ring *ring, uint32_t l
         struct ring_set set;
         uint32_t        down = 0;
         ring_lookup(ring, p, &set);
-        for (uint8_t i = 0; i < set.count; i++)
+        for (uint8_t i = 0; i < ring_set_held(&set); i++)
             down += !is_up(cloud, set.device[i]);
         if (down > losses)
             return false;
     }
     return true;
+}
+
+/* The policy of a cluster's first drive stays after it has grown, and would make a start wait for every drive. */
+static bool is_outgrown(struct cloud *cloud, const struct policy *policy)
+{
+    const struct ring *index = cloud_index_ring(cloud, 1);
+
+    return policy_losses(policy) == 0 && !policy->is_default && index && ring_held_width(index) > 1;
 }
 
 static bool rings_serve(struct cloud *cloud)
@@ -267,9 +275,10 @@ static bool rings_serve(struct cloud *cloud)
     bool                     good = true;
 
     for (uint32_t i = 0; i < plan->policy_count && good; i++)
-        good = ring_serves(cloud, cloud->object_ring[plan->policies[i].index], policy_losses(&plan->policies[i]));
+        good = is_outgrown(cloud, &plan->policies[i]) ||
+               ring_serves(cloud, cloud->object_ring[plan->policies[i].index], policy_losses(&plan->policies[i]));
     for (uint32_t i = 0; i < cloud->index_rings && good; i++)
-        good = ring_serves(cloud, cloud->index_ring[i].ring, cloud->index_ring[i].replicas / 2);
+        good = ring_serves(cloud, cloud->index_ring[i].ring, ring_held_width(cloud->index_ring[i].ring) / 2);
     return good;
 }
 

@@ -292,7 +292,7 @@ WAITS static int check_rows(struct page *page, struct batch *batch, const struct
         if (row_head_decode(entries[i].key, entries[i].value, &head)) {
             row_damage_note(page->device->rows, entries[i].key.data + 1, name);
             batch->name[batch->rows] = name;
-            if (name.size && ring_replicas(batch->root.ring) == 1) /* Else the others have it. */
+            if (name.size && ring_held_width(batch->root.ring) == 1) /* Else the others have it. */
                 batch->fate[batch->rows++] = MEND_FATE_LOST;
             continue;
         }

@@ -116,13 +116,13 @@ static void plan_partition(const struct cloud *cloud, const struct ring_set *set
 {
     uint32_t up = 0, away = 0;
 
-    for (uint32_t i = 0; i < set->count; i++) {
+    for (uint32_t i = 0; i < ring_set_held(set); i++) {
         up += is_up(cloud, set->device[i]);
         away += !is_up(cloud, set->device[i]) && !plan->given_up[set->device[i]];
     }
-    if (2 * up > set->count)
+    if (2 * up > ring_set_held(set))
         return;
-    for (uint32_t i = 0; i < set->count; i++) {
+    for (uint32_t i = 0; i < ring_set_held(set); i++) {
         uint16_t id = set->device[i];
 
         plan->away[id] = plan->away[id] || (!is_up(cloud, id) && !plan->given_up[id]);

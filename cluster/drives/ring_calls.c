@@ -167,7 +167,7 @@ static void count_slots(const struct ring *ring, uint32_t *held, uint32_t *joini
     for (uint32_t p = 0; p < ring_partitions(ring); p++) {
         ring_lookup(ring, p, &set);
         for (uint8_t i = 0; i < set.count; i++) {
-            held[set.device[i]]++;
+            held[set.device[i]] += i < ring_set_held(&set);
             if (set.joining[i] != RING_NONE)
                 joining[set.joining[i]]++;
         }
@@ -237,7 +237,7 @@ WAITS static json_t *plan_json(struct cloud *cloud, const struct plan *p)
             json_array_append_new(devices, device_json(cloud, p, (uint16_t)id, held[id], joining[id], &seconds));
     free(held);
     json = json_pack("{s:s, s:I, s:i, s:i, s:I, s:b, s:o}", "name", p->name, "epoch", (json_int_t)ring_epoch(p->ring), "replicas",
-                     (int)ring_replicas(p->ring), "partitions", (int)ring_partitions(p->ring), "moving", (json_int_t)ring_moving(p->ring),
+                     (int)ring_held_width(p->ring), "partitions", (int)ring_partitions(p->ring), "moving", (json_int_t)ring_moving(p->ring),
                      "draft", p->draft_revision != 0, "devices", devices);
     json_object_set_new(json, "overload", overload_json(p->builder));
     if (ring_undispersed(p->ring, &undispersed) == 0)
@@ -534,7 +534,7 @@ WAITS int ring_call_grow(struct cloud *cloud, const json_t *request, json_t **re
     for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
         struct plan *p = &plans->at[i];
         bool         large = control_allows_large(cloud->control);
-        uint8_t      most = large ? CLOUD_PART_POWER_MAX : cloud_part_power_max(ring_replicas(p->ring));
+        uint8_t      most = large ? CLOUD_PART_POWER_MAX : cloud_part_power_max(ring_width(p->ring));
 
         p->changed = power != builder_options(p->builder)->part_power;
         rc = power > most ? error_set(err, -E_LIMIT, "ring %s fits the control store up to part power %u%s", p->name, most,

@@ -37,7 +37,7 @@ WAITS static int run_rounds(struct cloud *cloud, const struct ring *before, cons
         rc = steward_rebalance(cloud->env, trial->builder, &how, &moves, err);
     if (rc == -E_UNAVAILABLE)
         return error_set(err, -E_CONFLICT, "ring %s needs %u drives, and fewer would remain", trial->name,
-                         ring_replicas(before));
+                         ring_width(before));
     return rc ? rc : ring_make(trial->builder, 1, NULL, ret_after, err);
 }
 

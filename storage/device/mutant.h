@@ -19,12 +19,14 @@ enum mutant {
     MUTANT_JOINT_READ_OLD,         /* The same of reads. */
     MUTANT_COPY_UNDATED,           /* Who takes rows over reads them without an epoch: older writes go on. */
     MUTANT_COPY_FROM_ONE,          /* ... or from any one of those that hold them. */
+    MUTANT_NEW_REPLICAS_VOTE,      /* Replicas that a ring gains count as old members, though they are empty. */
     MUTANT_OLDER_ACKED,            /* A write under an older ballot than the row's is answered as done, and dropped. */
     MUTANT_NAMES_UNSYNCED,         /* Directories are never synced, so that a power cut takes new files away. */
     MUTANT_ORPHAN_EARLY,           /* Blobs that no row names go while their writer lives. */
     MUTANT_ARCHIVE_BLIND,          /* A version is archived though it was deleted meanwhile. */
     MUTANT_COMPLETE_AGAIN,         /* A decided completion is carried out over another object than was judged. */
     MUTANT_GROUP_EARLY,            /* Parts go with their upload's row though an object has them. */
+    MUTANT_MIGRATE_CURRENT_ONLY,   /* Noncurrent versions stay in the policy that their container had. */
     MUTANT_REPAIR_TIMID,           /* A replica never gets a row that its promises or a floor keep out. */
     MUTANT_DISK_UNFENCED,          /* A virtual disk's new writer leaves the journals to the old one, too. */
     MUTANT_DISK_ACK_EARLY,         /* A write is acknowledged though a journal did not take it. */

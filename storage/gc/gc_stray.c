@@ -62,7 +62,7 @@ WAITS static void judge(struct gc *gc, struct gc_device *d, const struct stray *
     int                 rc;
 
     if (gc_shard_record(d->device, stray->shard, &record) || record.replicas == 0 || !gc_shard(gc, stray->shard, record.replicas, &shard) ||
-        gc_slot(&shard, d->device->id) != d->stray_turn % record.replicas)
+        gc_slot(&shard, d->device->id) != d->stray_turn % ring_width(shard.ring))
         return;
     counter_inc(gc_strays_asked);
     if (blob_share_parse(stray->name, &owner))

@@ -168,7 +168,11 @@ int row_target_init(struct row_target *target, struct row_client *client, const 
         return error_set(err, -E_UNAVAILABLE, "the ring places no replica of this row");
     target->members.old = target->members.new_ = (UINT32_C(1) << target->members.count) - 1;
     for (uint8_t i = 0; i < set.count && i < ROW_REPLICAS_MAX / 2; i++)
-        if (set.joining[i] != RING_NONE) {
+        if (set.joining[i] == set.device[i]) {   /* A replica that the ring gains. */
+            if (!mutant(MUTANT_NEW_REPLICAS_VOTE))
+                target->members.old &= ~(UINT32_C(1) << i);
+            target->joining |= UINT32_C(1) << i;
+        } else if (set.joining[i] != RING_NONE) {
             target->members.new_ &= ~(UINT32_C(1) << i);
             target->members.new_ |= UINT32_C(1) << target->members.count;
             target->joining |= UINT32_C(1) << target->members.count;

@@ -262,8 +262,8 @@ bool row_damage_allows(const struct row_store *store, const struct shard_state *
     if (op->kind == ROW_OP_FORGET)
         return true;
     /* An only replica has nobody to ask. A ballot above all its votes is accepted whatever they were. */
-    return op->kind == ROW_OP_ACCEPT && op->replicas == 1 &&
-           ballot_compare(op->ballot, row_voted(store, shard)) > 0;
+    bool alone = op->replicas == 1 && (!store->view[1] || ring_held_width(store->view[1]->ring) == 1);
+    return op->kind == ROW_OP_ACCEPT && alone && ballot_compare(op->ballot, row_voted(store, shard)) > 0;
 }
 
 WAITS static int examine(struct row_batch *batch, struct batch_row *row, enum row_harm *ret_harm)

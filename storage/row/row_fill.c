@@ -342,7 +342,7 @@ static int sources_find(struct sources *s, const struct row_view *view, uint16_t
         if (!row_joins(view, p, device))
             continue;
         ring_lookup(view->ring, p, &set);
-        for (uint8_t i = 0; i < set.count; i++)
+        for (uint8_t i = 0; i < ring_set_held(&set); i++)
             if (s->place[set.device[i]] == RING_NONE) {
                 s->place[set.device[i]] = (uint16_t)s->count;
                 s->at[s->count++] = (struct source) { .device = set.device[i],
@@ -363,11 +363,11 @@ static bool sources_suffice(const struct row_mover *m, const struct sources *s, 
         if (!row_joins(view, p, m->o.device->id))
             continue;
         ring_lookup(view->ring, p, &set);
-        for (uint8_t i = 0; i < set.count; i++) {
+        for (uint8_t i = 0; i < ring_set_held(&set); i++) {
             heard += !s->at[s->place[set.device[i]]].lost;
             silent += s->at[s->place[set.device[i]]].lost && !is_lost(m, set.device[i]);
         }
-        if (2 * heard <= set.count && silent && !mutant(MUTANT_COPY_FROM_ONE))
+        if (2 * heard <= ring_set_held(&set) && silent && !mutant(MUTANT_COPY_FROM_ONE))
             return false;
     }
     return true;

@@ -219,7 +219,7 @@ static void ring_file__newer_format_is_not_damage(void **state)
 
     (void)state;
     assert_int_equal(ring_encode(ring, &data, &size, &err), 0);
-    data[8] = 2;
+    data[8] = 3;
     seal(data, size);
     assert_int_equal(ring_parse(slice_of(data, size), &back, &err), -E_TOO_NEW);
     assert_non_null(strstr(err.text, "upgrade"));

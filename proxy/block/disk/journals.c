@@ -204,7 +204,7 @@ static struct blob_promise promise_of(const struct disk *disk, struct absent *ab
 {
     struct ring_drives  drives = { .ctx = absent, .up = is_present };
     struct blob_promise promise = blob_promise_of(ring_now(disk->service, &disk->shard), shard_partition(&disk->shard),
-                                                  disk->service->replicas / 2u, &drives);
+                                                  ring_held_width(ring_now(disk->service, &disk->shard)) / 2, &drives);
 
     for (enum ring_domain kind = RING_REGION; kind < RING_DOMAINS; kind++)
         if (promise.domains[kind] >= LOG_COPIES)
