@@ -247,7 +247,7 @@ int account_list(struct object_service *s, struct slice account, const struct ro
         if (!entry)
             return error_set(err, -E_CORRUPT, "a container's entry can't be read");
         items[i].modified_us = entry->created_us;
-        items[i].policy = entry->policy;
+        items[i].policy = entry->data_policy ? entry->data_policy - 1 : entry->policy;
     }
     rc = list_stats(s, account, range, items, page.count, deadline, arena, err);
     if (rc)

@@ -56,6 +56,8 @@ int config_apply(Rs__ContainerConfig *config, const struct config_changes *chang
         config->read_acl = pb_data(*changes->read_acl);
     if (changes->write_acl)
         config->write_acl = pb_data(*changes->write_acl);
+    if (changes->data_policy)
+        config->data_policy = changes->data_policy->index + 1u;
     if (creating && changes->domain.size)
         config->domain = pb_data(changes->domain);
     rc = protection_change(config, changes, creating, err);
@@ -72,7 +74,8 @@ static int config_change(Rs__ContainerConfig *config, const struct config_edit *
 {
     if (config->state != RS__CONTAINER_CONFIG__STATE__LIVE)
         return error_set(err, -E_CONFLICT, "the container is being deleted");
-    config->modified_us = edit->now_us;
+    if (!edit->changes || !edit->changes->data_policy)
+        config->modified_us = edit->now_us;
     return config_apply(config, edit->changes, false, arena, err);
 }
 

@@ -49,8 +49,10 @@ static int container_new(struct object_service *s, const uint8_t *id, const stru
     c->refs = 1;
     c->config = rs__container_config__unpack(NULL, row->value->meta.len, row->value->meta.data);
     c->policy = c->config ? service_policy_index(s, c->config->policy) : NULL;
-    if (!c->policy) {
-        int rc = c->config ? error_set(err, -E_UNAVAILABLE, "policy %u is not configured here", c->config->policy)
+    c->data_policy = c->policy && c->config->data_policy ? service_policy_index(s, c->config->data_policy - 1) : c->policy;
+    if (!c->data_policy) {
+        int rc = c->config ? error_set(err, -E_UNAVAILABLE, "policy %u is not configured here",
+                                       c->policy ? c->config->data_policy - 1 : c->config->policy)
                            : error_set(err, -E_CORRUPT, "the container's configuration can't be read");
         if (c->config)
             rs__container_config__free_unpacked(c->config, NULL);
@@ -72,6 +74,7 @@ static int container_new(struct object_service *s, const uint8_t *id, const stru
 struct entry_edit {
     const Rs__RowValue *create;       /* Or NULL: delete ... */
     const uint8_t      *id;           /* ... the entry of this container. */
+    uint32_t            data_policy;  /* Not 0: it gets this instead, and stays. */
 };
 
 static bool entry_is(const struct row_state *row, const uint8_t *id, struct arena *arena, Rs__ContainerEntry **ret)
@@ -102,9 +105,18 @@ static int entry_decide(void *ctx, const struct row_state *now, struct arena *ar
             return error_set(err, -EEXIST, "the container exists");
         *value = *edit->create;
     } else {
-        if (!entry_is(now, edit->id, arena, NULL))
+        Rs__ContainerEntry *entry = NULL;
+
+        if (!entry_is(now, edit->id, arena, &entry))
             return error_set(err, -ENOENT, "another container has the name by now");
-        value->tombstone = true;
+        value->tombstone = !edit->data_policy;
+        if (edit->data_policy) {
+            entry->data_policy = edit->data_policy;
+            value->meta = pb_data(record_pack(arena, &entry->base));
+            value->counted = true;
+            if (!value->meta.data)
+                return error_set(err, -ENOMEM, "out of memory");
+        }
     }
     *ret_value = value;
     return 0;
@@ -133,6 +145,13 @@ WAITS int dead_finish(struct object_service *s, struct slice account, struct sli
     int               rc = entry_update(s, account, name, &edit, deadline, err);
 
     return rc == -ENOENT ? 0 : rc;
+}
+
+WAITS int container_entry_follow(struct object_service *s, const struct container *c, int64_t deadline, struct error *err)
+{
+    struct entry_edit edit = { .id = c->shard.id, .data_policy = c->data_policy->index + 1u };
+
+    return entry_update(s, c->account, c->name, &edit, deadline, err);
 }
 
 /* --- Open. --- */
@@ -339,7 +358,7 @@ int container_create(struct object_service *s, struct slice account, struct slic
         }
         if (rc)
             return rc;
-        if (policy && policy != c->policy)
+        if (policy && policy != c->data_policy)
             rc = error_set(err, -E_CONFLICT, "Requested policy does not match the existing container's");
         else
             rc = container_update(s, c, changes, deadline, err);

@@ -19,7 +19,7 @@ struct moving {
     struct container          container;    /* Without its configuration's ballot: a move is the same under any. */
     struct held               held;
     struct slice              name;
-    const struct object_move *move;
+    struct object_move       *move;
     const struct policy      *policy;
     int64_t                   deadline;
     struct arena              arena;
@@ -56,6 +56,8 @@ static bool names(const Rs__RowValue *value, size_t at, const Rs__Extent *extent
 
 static bool as_judged(const struct moving *m, const Rs__ObjectMeta *meta)
 {
+    if (m->move->same_class && !slice_equal(pb_slice(meta->storage_class), m->move->storage_class))
+        return false;
     return meta->modified_us == m->move->modified_us && !meta->delete_marker;
 }
 
@@ -158,7 +160,8 @@ WAITS static void own_row_follows(struct moving *m)
 
 WAITS static int take(struct moving *m, struct error *err)
 {
-    int rc = edit(m, take_edit, err);
+    bool abandoned = m->object.meta->upload.len && m->object.value->n_extents > 1;   /* A group, by a move that died. */
+    int  rc = m->move->same_class && !m->extents && !abandoned ? 0 : edit(m, take_edit, err);
 
     if (rc == 0 && m->extents && m->container.config->versioning != VERSIONING_OFF)
         own_row_follows(m);
@@ -248,6 +251,20 @@ WAITS static int move_part(struct moving *m, const uint8_t *group, Rs__PartEntry
     return rc;
 }
 
+/* A long part table is a blob of the container's policy, whatever the class of the parts. */
+WAITS static int table_there(struct moving *m, bool *ret_there, struct error *err)
+{
+    const Rs__ObjectMeta *meta = m->object.meta;
+    struct row_state      row;
+    struct row_name       name;
+    int rc = row_read(m->service->options.rows, &m->held.shard, name_part(&name, meta->upload.data, 0, meta->table_suffix.data),
+                      ROW_META, step_until(m), &m->arena, &row, err);
+
+    if (rc == 0)
+        *ret_there = !row.exists || row.value->n_extents == 0 || row.value->extents[0]->policy == m->container.data_policy->index;
+    return rc;
+}
+
 WAITS static int move_parts(struct moving *m, struct error *err)
 {
     Rs__PartTable *table = NULL;
@@ -257,6 +274,8 @@ WAITS static int move_parts(struct moving *m, struct error *err)
 
     for (size_t i = 0; rc == 0 && i < table->n_parts; i++)
         there = there && there_already(m, table->parts[i]->extents, table->parts[i]->n_extents);
+    if (rc == 0 && there && m->move->same_class && m->object.meta->table_suffix.len == PART_SUFFIX_BYTES)
+        rc = table_there(m, &there, err);
     if (rc || there)
         return rc ? rc : take(m, err);
     put_u64be(group, service_now_us(m->service));
@@ -269,7 +288,7 @@ WAITS static int move_parts(struct moving *m, struct error *err)
     for (size_t i = 0; rc == 0 && i < table->n_parts; i++)
         rc = move_part(m, group, table->parts[i], err);
     if (rc == 0)
-        rc = table_place(m->service, m->container.policy, &m->held.shard, group, m->name, table, step_until(m), &m->arena,
+        rc = table_place(m->service, m->container.data_policy, &m->held.shard, group, m->name, table, step_until(m), &m->arena,
                          &m->table_meta, &m->table, err);
     return rc ? rc : take(m, err);
 }
@@ -281,6 +300,14 @@ WAITS static int move_read(struct moving *m, struct error *err)
     int rc = object_read_version(m->service, &m->container, m->name, &m->move->version, ROW_FULL, step_until(m), &m->arena,
                                  &m->object, err);
 
+    if (rc == 0 && m->move->same_class) {
+        const struct policy *policy;
+
+        m->move->modified_us = m->object.meta->modified_us;
+        m->move->storage_class = pb_slice(m->object.meta->storage_class);
+        if (object_class_policy(m->service, m->move->storage_class, &policy) == 0 && policy)
+            m->policy = policy;
+    }
     if (rc == 0 && !as_judged(m, m->object.meta))
         rc = error_set(err, -E_CONDITION, "the object was changed meanwhile");
     return rc == -ENOENT ? -E_CONDITION : rc;
@@ -289,13 +316,14 @@ WAITS static int move_read(struct moving *m, struct error *err)
 int object_move(struct object_service *s, struct container *c, struct slice name, const struct object_move *move,
                 int64_t deadline, struct error *err)
 {
-    struct moving m = { .service = s, .container = *c, .name = name, .move = move, .deadline = deadline };
+    struct object_move judged = *move;
+    struct moving m = { .service = s, .container = *c, .name = name, .move = &judged, .deadline = deadline };
     int           rc = object_class_policy(s, move->storage_class, &m.policy);
 
     if (rc)
         return error_set(err, -ENOENT, "there is no storage class '%.*s'", SLICE_ARG(move->storage_class));
     if (!m.policy)
-        m.policy = c->policy;
+        m.policy = c->data_policy;
     m.container.shard.config = (struct ballot) { 0, 0 };
     rs__object_meta__init(&m.table_meta);
     rc = held_container(s, c->shard.id, c->policy, m.container.shard.config, &m.held, err);
@@ -305,6 +333,8 @@ int object_move(struct object_service *s, struct container *c, struct slice name
     rc = move_read(&m, err);
     if (rc == 0)
         rc = m.object.meta->upload.len ? move_parts(&m, err) : move_plain(&m, err);
+    else if (rc == -E_CONDITION && move->same_class)
+        rc = 0;
     arena_done(&m.arena);
     held_drop(&m.held);
     return rc;

@@ -137,6 +137,7 @@ struct config_changes {
     const enum versioning    *versioning;             /* NULL: unchanged. OFF only while it never was anything else. */
     const struct lock_config *lock;                   /* NULL: unchanged. Can't be switched off; needs and keeps versioning. */
     struct slice              domain;                 /* With container_create(): see bucket_claim(). */
+    const struct policy      *data_policy;            /* NULL: unchanged. For migration.h alone. */
 };
 
 /* --- Accounts. They exist as soon as somebody uses them. --- */
@@ -169,7 +170,8 @@ WAITS int account_list(struct object_service *service, struct slice account, con
 struct container {
     uint32_t             refs;
     struct slice         account, name;   /* Inside 'config'. */
-    const struct policy *policy;
+    const struct policy *policy;          /* That it was created with: names its index ring. */
+    const struct policy *data_policy;     /* Of new blobs, and as clients see it. */
     struct shard         shard;           /* 'ring' is filled in by the service for each call. */
     Rs__ContainerConfig *config;
     uint64_t             quota_bytes, quota_count;   /* UINT64_MAX: none. From meta quota-bytes, quota-count. */
@@ -477,6 +479,7 @@ struct object_move {
     struct version_ref version;          /* Given. */
     uint64_t           modified_us;      /* As it was judged. */
     struct slice       storage_class;
+    bool               same_class;       /* The two above are taken from the version. One that is gone or in place is done. */
     /* Called after each piece of bytes; ends the move by any code but 0. May be NULL. */
     WAITS int        (*progress)(void *ctx, uint64_t bytes);
     void              *ctx;

@@ -16,6 +16,7 @@
 
 #include "base/bytes.h"
 #include "proxy/object/event.h"
+#include "proxy/object/migration.h"
 #include "proxy/object/share.h"
 #include "proxy/object/version.h"
 
@@ -73,7 +74,7 @@ int object_put_class(struct object_put *put, struct slice storage_class, struct 
         return error_set(err, -EINVAL, "bytes are there already");
     if (object_class_policy(put->service, storage_class, &policy))
         return error_set(err, -ENOENT, "there is no storage class '%.*s'", SLICE_ARG(storage_class));
-    put_policy(put, policy ? policy : put->container->policy);
+    put_policy(put, policy ? policy : put->container->data_policy);
     return 0;
 }
 
@@ -94,7 +95,7 @@ WAITS int put_begin(struct object_service *s, struct container *c, struct slice 
     put->arena = arena;
     put->deadline = deadline;
     put->announced = size;
-    put_policy(put, c->policy);
+    put_policy(put, c->data_policy);
     put->container = container_ref(c);
     fsm_init(&put->fsm, states, PUT_RECEIVING);
     hasher_init(&put->hasher, &s->md5);
@@ -442,6 +443,11 @@ int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMet
         value.extents = put->extents;
     } else if (put->filled) {
         value.data = pb_data(slice_of(put->buf->data, put->filled));
+    }
+    if (put->extents && put->container->data_policy != c->data_policy) {   /* It changed while the bytes came. */
+        rc = migration_expect(put->service, c, deadline, err);
+        if (rc)
+            return rc;
     }
     struct event_change *event;
     rc = event_begin(put->service, c, put->name, &(struct event_subject) { .type = EVENT_PUT, .modified_us = meta->modified_us },

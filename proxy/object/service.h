@@ -115,6 +115,9 @@ int config_value(const Rs__ContainerConfig *config, struct arena *arena, Rs__Row
 WAITS int config_update(struct object_service *s, const uint8_t *id, const struct policy *policy,
                         struct config_edit *edit, int64_t deadline, struct ballot *ret_ballot, struct error *err);
 
+/* Copies the container's data policy to its entry in the account. */
+WAITS int container_entry_follow(struct object_service *s, const struct container *c, int64_t deadline, struct error *err);
+
 /* Who has a bucket's name, and the time of that claim; releases just that one (bucket_name.c). */
 WAITS int bucket_claim_read(struct object_service *s, struct slice domain, struct slice name, int64_t deadline,
                             struct arena *arena, struct slice *ret_account, uint64_t *ret_claimed_us,

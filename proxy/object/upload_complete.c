@@ -231,7 +231,7 @@ WAITS static int prepare(struct completion *c, const struct upload_state *u, str
     if (rc == 0)
         rc = quota_of(c, u->row.value->size, err);
     if (rc == 0)
-        rc = table_place(c->w->service, c->w->container->policy, &c->w->held.shard, c->id, c->w->name, &c->table,
+        rc = table_place(c->w->service, c->w->container->data_policy, &c->w->held.shard, c->id, c->w->name, &c->table,
                          c->w->deadline, &c->parts, c->meta, &c->packed, err);
     c->meta->upload = pb_data(slice_of(c->id, UPLOAD_ID_BYTES));
     c->meta->modified_us = service_now_us(c->w->service);

@@ -289,7 +289,7 @@ static int recreate(struct s3_call *c, const struct creation *n, const struct co
         have = SLICE_NONE;
     if (!slice_equal(have, wanted_acl(c, n)))
         return s3_errorf(c, S3_BUCKET_ALREADY_EXISTS, "The bucket exists, with another ACL.");
-    if ((n->changes.lock != NULL) != container->config->lock || (n->policy && n->policy != container->policy))
+    if ((n->changes.lock != NULL) != container->config->lock || (n->policy && n->policy != container->data_policy))
         return s3_error(c, S3_BUCKET_ALREADY_OWNED_BY_YOU);
     for (const struct meta_change *d = n->documents; d < n->documents + n->changes.document_count; d++)
         if (!slice_equal(d->name, S3_DOC_ACL) && !slice_equal(d->value, container_document(container, d->name)))

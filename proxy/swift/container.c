@@ -18,7 +18,7 @@ static void container_headers(struct call *c, int status, const struct container
     reply_time(rq, "X-Timestamp", config->created_us);
     reply_time(rq, "X-Put-Timestamp", config->modified_us);
     reply_date(rq, "Last-Modified", config->modified_us);
-    http_reply_header(rq, "X-Storage-Policy", slice_str(container->policy->name));
+    http_reply_header(rq, "X-Storage-Policy", slice_str(container->data_policy->name));
     http_reply_header(rq, "Accept-Ranges", SLICE("bytes"));
     reply_settings(c, "X-Container-Meta-", config->meta, config->n_meta);
     cors_expose(c, "x-container-meta-", config->meta, config->n_meta);

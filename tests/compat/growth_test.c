@@ -1,0 +1,84 @@
+/* Fixed samples of what a grown cluster stores mean what docs/formats/ring.md and rows.md say. */
+#include "tests/lib/test.h"
+
+#include <stdlib.h>
+
+#include "base/hex.h"
+#include "proto/object.pb-c.h"
+#include "ring/builder.h"
+
+/* One partition, on drive 0, gains replicas on drives 1 and 2. */
+static const char RING[] =
+    "5253544b52494e470200000000000000ad00000000000000f7d2fc0d9e7dd9d9879e222c6529b9cc0102000000000000"
+    "00e903000000000000000301000000030000000000000001000000010000000100000000000000000059400161013001"
+    "000000010000000100000002000000000000000000594001620131020000000100000001000000030000000000000000"
+    "0059400163013200000100020002000000010000000100020000000200";
+static const char BUILDER[] =
+    "5253544b424c44520200000000000000ac000000000000005cf468a0ca6e24eaaa24f2fcae3218490100000000000000"
+    "0840000000000000594000000000e9030000000000000300000003000000000000000100000001000000010000000000"
+    "000000005940016101300100000001000000010000000200000000000000000059400162013102000000010000000100"
+    "00000300000000000000000059400163013200000100020000000000";
+static const char CONFIG[] = "900102", ENTRY[] = "2002";
+static const char MIGRATION[] = "0901000000000000001102000000000000001a016b200128053006380740084809";
+
+/* Valid until the next call. */
+static struct slice bytes_of(const char *hex)
+{
+    static uint8_t bytes[256];
+
+    assert_true(strlen(hex) / 2 <= sizeof bytes && hex_decode(bytes, strlen(hex) / 2, slice_str(hex)));
+    return slice_of(bytes, strlen(hex) / 2);
+}
+
+static void ring_and_builder__of_version_2(void **state)
+{
+    struct builder *builder;
+    struct ring *ring, *made;
+    uint8_t *data;
+    size_t size;
+
+    (void)state;
+    assert_int_equal(ring_parse(bytes_of(RING), &ring, NULL), 0);
+    assert_true(ring_replicas(ring) == 1 && ring_held_width(ring) == 1 && ring_width(ring) == 3);
+    assert_int_equal(ring_encode(ring, &data, &size, NULL), 0);
+    assert_true(slice_equal(slice_of(data, size), bytes_of(RING)));
+    assert_int_equal(builder_parse(bytes_of(BUILDER), &builder, NULL), 0);
+    assert_int_equal(ring_make(builder, 3, NULL, &made, NULL), 0);
+    assert_true(ring_replicas(made) == 1 && ring_held_width(made) == 3);
+    free(data);
+    ring_unref(made);
+    ring_unref(ring);
+    builder_free(builder);
+}
+
+static void *unpack(const ProtobufCMessageDescriptor *type, const char *hex)
+{
+    struct slice bytes = bytes_of(hex);
+    ProtobufCMessage *message = protobuf_c_message_unpack(type, NULL, bytes.size, bytes.data);
+
+    assert_non_null(message);
+    return message;
+}
+
+static void records__of_a_migration(void **state)
+{
+    Rs__ContainerConfig *config = unpack(&rs__container_config__descriptor, CONFIG);
+    Rs__ContainerEntry *entry = unpack(&rs__container_entry__descriptor, ENTRY);
+    Rs__ContainerMigration *m = unpack(&rs__container_migration__descriptor, MIGRATION);
+
+    (void)state;
+    assert_true(config->policy == 0 && config->data_policy == 2 && entry->data_policy == 2);
+    assert_true(m->quiet_us == 1 && m->lease_us == 2 && m->after.len == 1 && m->again && m->checked == 5);
+    assert_true(m->moved == 6 && m->moved_bytes == 7 && m->open_uploads == 8 && m->code == -5);
+    protobuf_c_message_free_unpacked(&config->base, NULL);
+    protobuf_c_message_free_unpacked(&entry->base, NULL);
+    protobuf_c_message_free_unpacked(&m->base, NULL);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(ring_and_builder__of_version_2),
+                                       cmocka_unit_test(records__of_a_migration)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
