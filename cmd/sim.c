@@ -77,6 +77,8 @@ static const struct {
     { "piece-open-early", MUTANT_PIECE_OPEN_EARLY },
     { "joint-read-old", MUTANT_JOINT_READ_OLD },
     { "copy-undated", MUTANT_COPY_UNDATED },
+    { "new-replicas-vote", MUTANT_NEW_REPLICAS_VOTE },
+    { "migrate-current-only", MUTANT_MIGRATE_CURRENT_ONLY },
     { "copy-from-one", MUTANT_COPY_FROM_ONE },
     { "older-acked", MUTANT_OLDER_ACKED },
     { "names-unsynced", MUTANT_NAMES_UNSYNCED },

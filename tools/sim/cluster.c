@@ -89,6 +89,8 @@ static const struct ring *gc_ring(void *ctx, uint32_t replicas)
 
     if (life->rings && row_rings_view(life->rings, replicas))
         return row_rings_view(life->rings, replicas)->ring;
+    if (life->node->cluster->options.widens)
+        return NULL;
     if (life->node->cluster->policies && replicas == 1 && policy_row_replicas(life->node->cluster->policy) == 1)
         replicas = 3;   /* As the object service has it here. */
     return replicas == 3 ? life->node->cluster->index3 : replicas == 5 ? life->node->cluster->index5 : NULL;
@@ -426,7 +428,7 @@ void cluster_init(struct cluster *cluster, uint64_t seed, const struct cluster_o
         classes_draw_shape(cluster);
     if (options->shaped)
         outage_draw_shape(cluster);
-    cluster->index3 = make_ring(cluster, 3, 4, 33, NULL);
+    cluster->index3 = make_ring(cluster, options->widens ? 1 : 3, 4, 33, NULL);
     if (options->nodes >= 5)
         cluster->index5 = make_ring(cluster, 5, 4, 55, NULL);
     for (uint32_t i = 0; i < CLUSTER_POLICIES_MAX && options->policies[i]; i++)

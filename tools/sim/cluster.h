@@ -109,6 +109,7 @@ struct cluster_options {
     uint32_t moves_ms;                /* Mean pause between changes of the index ring; 0: it stays. */
     bool     classes;                 /* Rings change because drives change their class: tools/sim/classes.h. */
     bool     grows;                   /* Rings that change get more partitions, too. */
+    bool     widens;                  /* The rows' ring begins with one replica, and gains more as it changes. */
     bool     no_scans;                /* Repair scans only when a ring changes, as if devices were huge. */
     uint32_t scrub_s;                 /* Blobs are read once in this time; 0: they are not. */
     uint32_t piece_rows;              /* Shards with more rows are divided; 0: none are. */

@@ -15,6 +15,7 @@ enum {
     FOLLOW_MS = 50,            /* Nodes learn of a ring within this, */
     FOLLOW_LATE_MS = 2000,     /* or now and then within this. */
     PART_POWER_MAX = 8,
+    WIDTH_MAX = 5,
     PATIENCE_MS = 20000        /* A move that takes longer may be given up. */
 };
 
@@ -51,17 +52,26 @@ static uint16_t newcomer(struct cluster *cluster, const uint16_t *members, const
     return RING_NONE;
 }
 
+/* Replicas that the next ring has more. */
+static uint32_t gain(struct cluster *cluster, const struct ring *ring)
+{
+    if (!cluster->options.widens || ring_width(ring) == WIDTH_MAX || !rng_chance(&cluster->sim.rng, 2, 3))
+        return 0;
+    return rng_chance(&cluster->sim.rng, 1, 2) ? 2 : WIDTH_MAX - ring_width(ring);
+}
+
 /* The next ring: in which some devices join, or (NULL 'joint') as it was before. */
 static struct ring *next_ring(struct cluster *cluster, bool moves)
 {
     const struct ring *ring = *current(cluster);
     unsigned           grows = moves && cluster->options.grows && ring_part_power(ring) < PART_POWER_MAX && rng_chance(&cluster->sim.rng, 1, 2);
-    uint32_t           replicas = ring_replicas(ring), partitions = ring_partitions(ring) << grows, devices = 0;
+    uint32_t           replicas = ring_held_width(ring) + (moves ? gain(cluster, ring) : 0), partitions = ring_partitions(ring) << grows, devices = 0;
     struct ring_device device[CLUSTER_NODES_MAX];
     uint16_t          *slots = malloc(partitions * replicas * sizeof *slots), *joining = malloc(partitions * replicas * sizeof *joining);
     struct ring_spec   spec = { .epoch = ring_epoch(ring) + 1, .hash_seed = ring_hash_seed(ring), .full = partitions,
                                 .part_power = (uint8_t)(ring_part_power(ring) + grows), .replicas = (uint8_t)replicas,
-                                .devices = device, .device = slots, .joining = joining };
+                                .devices = device, .device = slots, .joining = joining,
+                                .first_replicas = (uint8_t)ring_replicas(ring) };
     struct ring       *next = NULL;
     struct error       err;
 
@@ -76,12 +86,14 @@ static struct ring *next_ring(struct cluster *cluster, bool moves)
 
         ring_lookup(ring, p >> grows, &set);
         for (uint32_t r = 0; r < replicas; r++) {
-            slots[p * replicas + r] = set.device[r];
+            slots[p * replicas + r] = r < set.count ? set.device[r] : RING_NONE;
             joining[p * replicas + r] = RING_NONE;
         }
+        for (uint32_t r = set.count; r < replicas; r++)
+            slots[p * replicas + r] = joining[p * replicas + r] = newcomer(cluster, &slots[p * replicas], &joining[p * replicas], replicas);
         /* Mostly one; two when devices were removed together. */
         for (changes = changes == 0 && moves ? 2 : changes > 4 ? 1 : 0; changes > 0; changes--)
-            joining[p * replicas + rng_below(&cluster->sim.rng, replicas)] =
+            joining[p * replicas + rng_below(&cluster->sim.rng, set.count)] =
                 newcomer(cluster, &slots[p * replicas], &joining[p * replicas], replicas);
     }
     if (ring_new(&spec, &next, &err)) {
@@ -201,7 +213,7 @@ static WAITS int report(void *ctx, uint16_t device, uint32_t replicas, const str
 {
     struct life *life = ctx;
 
-    if (progress->done && replicas == life->node->cluster->options.row_replicas && !life->env.env.dead) {
+    if (progress->done && replicas == ring_replicas(*current(life->node->cluster)) && !life->env.env.dead) {
         life->node->cluster->whole[device] = progress->epoch;
         sim_note(&life->node->cluster->sim, "device %u is whole in epoch %llu: %llu shards, %llu rows", device,
                  (unsigned long long)progress->epoch, (unsigned long long)progress->shards, (unsigned long long)progress->rows);

@@ -11,6 +11,7 @@
 #include "tools/sim/rows.h"
 #include "tools/sim/rows_damage.h"
 #include "tools/sim/s3_common.h"
+#include "tools/sim/s3_migration.h"
 #include "tools/sim/s3_uploads.h"
 #include "tools/sim/s3_versions.h"
 
@@ -143,6 +144,12 @@ const struct scenario scenarios[] = {
         .options = ROWS_MOVE(7, 5),
         .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
         .keys = 3, .clients = 1, .steps = 300, .think_ms = 150, .deletes = true, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-widen", .summary = "registers whose one replica becomes three or five; kills, power cuts, partitions, clocks",
+        .options = { ROW_NODES(6, 3), .moves_ms = 1000, .widens = true },
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
+        .calm = 3, .keys = 12, .clients = 1, .steps = 300, .think_ms = 300, .deletes = true, .step = rows_step, .verify = rows_verify,
     },
     {
         .name = "set-cpr", .summary = "a set that only grows, whose replicas move; clocks jump and drift, the network is cut",
@@ -395,6 +402,13 @@ const struct scenario scenarios[] = {
         .options = { OBJECT_NODES(3), .gc_ms = 1, .purge_ms = 20000 }, .faults = FAULT_SLOW_DISK | FAULT_CLOCK | FAULT_KILL,
         .calm = 5, .keys = 1, .clients = 2, .steps = 200, .step = s3_bursts_step, .prepare = s3_uploads_prepare,
         .verify = s3_uploads_verify, .free_workload = s3_workload_free,
+    },
+    {
+        .name = "s3-migration", .summary = "versions follow their container from policy to policy; kills, power cuts, partitions",
+        .options = S3_OBJECTS,
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .calm = 3, .keys = 4, .clients = 1, .steps = 100, .step = s3_migration_step, .prepare = s3_versions_prepare,
+        .verify = s3_migration_verify, .orphans = s3_versions_strays, .free_workload = s3_workload_free,
     },
     {
         .name = "s3-versions", .summary = "versions made, read, marked, listed and deleted while versioning is switched",
