@@ -9,6 +9,7 @@
 #include "cmd/cluster_classes.h"
 #include "cluster/cluster.h"
 #include "cmd/cluster_form.h"
+#include "cmd/cluster_growth.h"
 #include "cmd/cluster_policies.h"
 #include "cmd/cluster_rebuild.h"
 #include "cmd/cluster_stop.h"
@@ -119,6 +120,10 @@ static const struct {
     { "remove", "remove a lost node", run_remove },
     { "set-roles", "change the roles of this node", cluster_run_set_roles },
     { "add-policy", "add a storage policy", cluster_run_add_policy },
+    { "raise-metadata", "give all metadata the replicas that a policy needs", cluster_run_raise_metadata },
+    { "set-default", "set the default storage policy", cluster_run_set_default },
+    { "migrate", "give buckets another storage policy", cluster_run_migrate },
+    { "migrations", "show the progress of buckets that change their policy", cluster_run_migrations },
     { "add-drive", "add drives to this node", cluster_run_add_drive },
     { "fail-drive", "mark a drive of this node as failed", cluster_run_fail_drive },
     { "remove-drive", "remove a drained drive", cluster_run_remove_drive },
@@ -147,6 +152,6 @@ int cmd_cluster(int argc, char **argv)
     }
     fprintf(help ? stdout : stderr, "usage: ringstack cluster COMMAND [OPTION]...\nCreate, inspect and maintain a cluster.\n\n");
     for (size_t i = 0; i < COMMANDS; i++)
-        fprintf(help ? stdout : stderr, "  %-12s %s\n", commands[i].name, commands[i].summary);
+        fprintf(help ? stdout : stderr, "  %-14s %s\n", commands[i].name, commands[i].summary);
     return help ? 0 : 2;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cluster/admin/cluster_join.h"
+#include "cluster/admin/growth.h"
 #include "cluster/admin/handlers.h"
 #include "cluster/admin/health.h"
 #include "cluster/admin/node_calls.h"
@@ -46,6 +47,13 @@ const struct admin_call admin_calls[] = {
     {POST("/cluster/roles", NULL, cluster_set_roles),
      .members = {M("roles", TEXT, ADMIN_REQUIRED), M("token", TEXT, 0), M("check", FLAG, 0)}},
     {POST("/cluster/add-policy", NULL, cluster_add_policy), .members = {M("name", TEXT, ADMIN_REQUIRED)}},
+    {POST("/cluster/raise-metadata", NULL, growth_raise_metadata), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},
+    {POST("/cluster/set-default", NULL, growth_set_default), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},
+    {GET("/migrations", NULL, growth_migrations)},
+    {GET("/migrations/accounts", NULL, growth_accounts)},
+    {POST("/migrations", NULL, growth_migrate),
+     .members = {M("policy", TEXT, ADMIN_REQUIRED), M("account", TEXT, ADMIN_REQUIRED), M("bucket", TEXT, 0), M("from", TEXT, 0),
+                 M("after", TEXT, 0)}},
     {POST("/cluster/backup", NULL, cluster_backup), .early = true,
      .members = {M("from", TEXT, 0), M("keys_read", FLAG, 0), M("after", INTEGER, 0), M("until", INTEGER, 0),
                  M("records", INTEGER, 0), M("kind", COUNT, 0)}},

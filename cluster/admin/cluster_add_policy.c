@@ -56,6 +56,11 @@ WAITS static int take_policies(struct cloud *cloud, const Rs__ClusterSettings *s
             log_info("cloud.policy_added", "policy=%s", policy->name);
         cloud_policies_offer(cloud);
     }
+    if (rc == 0 && wanted && cloud->plan->policy_count == wanted->policy_count) {
+        task_exclusive();
+        for (uint32_t i = 0; i < wanted->policy_count; i++)
+            cloud->growing->policies[i].is_default = wanted->policies[i].is_default;
+    }
     free(wanted);
     return rc;
 }

@@ -30,6 +30,7 @@ enum {
     UPGRADE_PAUSE_S = 3600,
     WEBHOOK_BEHIND_S = 60,
     VOLUME_JOURNALS = 3,
+    SAFE_HOSTS = 3, /* The fewest of which one can fail. */
     CAUSE_MAX = 1024
 };
 
@@ -47,6 +48,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_DRIVE_NEARLY_FULL] = "drive_nearly_full",
     [CHECK_GC_BACKLOG_GROWING] = "gc_backlog_growing",
     [CHECK_DISPERSION] = "dispersion",
+    [CHECK_SINGLE_COPY] = "single_copy",
     [CHECK_CLASS_TOO_SMALL] = "class_too_small",
     [CHECK_REPAIR_PAUSED] = "repair_paused",
     [CHECK_REBUILD_HELD_BACK] = "rebuild_held_back",
@@ -143,6 +145,57 @@ static void check_policy(const struct judging *j, const struct policy *policy)
         found(j, CHECK_DISPERSION, HEALTH_WARN, "ringstack ring disperse",
               "policy %s: %u partitions have more replicas on one machine, zone or region than necessary",
               policy->name, undispersed + undispersed_rows);
+}
+
+static bool has_safe_hosts(const struct ring *ring)
+{
+    const struct ring_device *first[SAFE_HOSTS]; /* Of each host. */
+    unsigned hosts = 0;
+
+    for (uint32_t id = 0; id < ring_device_end(ring) && hosts < SAFE_HOSTS; id++) {
+        const struct ring_device *drive = ring_device(ring, (uint16_t)id);
+        unsigned i = 0;
+
+        if (!drive || drive->weight == 0)
+            continue;
+        while (i < hosts && !ring_same_domain(first[i], drive, RING_HOST))
+            i++;
+        if (i == hosts)
+            first[hosts++] = drive;
+    }
+    return hosts == SAFE_HOSTS;
+}
+
+/* What a cluster that began with one drive has yet to do. */
+static void check_single_copy(const struct judging *j)
+{
+    const struct ring *root = cloud_index_ring(j->cloud, cloud_root_replicas(j->plan));
+    const struct policy *safest = &j->plan->policies[0], *standard = safest;
+    char fix[CAUSE_MAX];
+
+    for (uint32_t i = 0; i < j->plan->policy_count; i++) {
+        if (policy_losses(&j->plan->policies[i]) > policy_losses(safest))
+            safest = &j->plan->policies[i];
+        if (j->plan->policies[i].is_default)
+            standard = &j->plan->policies[i];
+    }
+    if (root && ring_held_width(root) == 1 && policy_losses(safest) > 0) {
+        snprintf(fix, sizeof fix, "ringstack cluster raise-metadata %s", safest->name);
+        found(j, CHECK_SINGLE_COPY, HEALTH_WARN,
+              ring_width(root) > 1 ? "wait for the new replicas; 'ringstack ring status' shows the progress"
+                                   : fix,
+              "accounts and the metadata of volumes have one replica, so policy %s tolerates no failure",
+              safest->name);
+    }
+    const struct ring *objects = j->cloud->object_ring[standard->index];
+    if (policy_losses(standard) > 0 || !j->plan->stored || !objects || !has_safe_hosts(objects))
+        return;
+    snprintf(fix, sizeof fix, "ringstack cluster set-default %s && ringstack cluster migrate %s --from %s",
+             safest->name, safest->name, standard->name);
+    found(j, CHECK_SINGLE_COPY, HEALTH_WARN,
+          policy_losses(safest) > 0 ? fix : "ringstack cluster add-policy replicated-3",
+          "the default policy %s tolerates no failure, and there are machines enough for one that does",
+          standard->name);
 }
 
 static void check_repair(const struct judging *j)
@@ -534,6 +587,7 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     }
     for (uint32_t i = 0; i < plan->policy_count; i++)
         check_policy(&j, &plan->policies[i]);
+    check_single_copy(&j);
     check_failures(&j);
     check_repair(&j);
     check_rebuild(&j);

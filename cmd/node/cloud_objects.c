@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/admin/growth.h"
 #include "cmd/node/cloud_aws.h"
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/assembly.h"
@@ -183,6 +184,9 @@ int cloud_objects_listen(struct cloud *cloud, struct error *err)
     rc = cloud_server_listen(cloud, RANK_OBJECT, err);
     if (rc)
         return rc;
+    rc = growth_follow_migrations(cloud);
+    if (rc)
+        return error_set(err, rc, "cannot watch for migrations: %s", error_text(rc));
     return lifecycle_start(&lifecycle, err);
 }
 

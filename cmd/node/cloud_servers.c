@@ -6,7 +6,8 @@ int cloud_servers_start(struct cloud *cloud, struct error *err)
 {
     struct nova_options options = {
         .env = cloud->env, .control = cloud->control, .rpc = cloud->rpc, .identity = cloud->identity, .neutron = cloud->neutron, .cinder = cloud->cinder,
-        .glance = cloud->glance, .disks = cloud->disks, .policies = cloud->plan->policies, .policy_count = cloud->plan->policy_count,
+        .glance = cloud->glance, .disks = cloud->disks, .policies = cloud->plan->policies,
+        .policy_count = POLICIES_MAX,   /* It looks for the default, which may be one that is added later. */
         .console_port = cloud_port(cloud->plan, RANK_CONSOLE), .tls = cloud->tls != NULL, .client_tls = cloud->rpc_client_tls, .console_page = cloud_console_page,
         .console_url = cloud_public_url(cloud->plan, RANK_CONSOLE), .host_of = access_host_of, .ctx = cloud,
     };

@@ -217,6 +217,13 @@ def drive_classes(op):
         check('upgrade' in (refusal := op.run(*words, status=1).stderr), refusal)
 
 
+def growth(op):
+    if not op.nodes_are_old:
+        return
+    for words in ('raise-metadata ec-2-1', 'set-default ec-2-1', 'migrate ec-2-1 --from replicated-3', 'migrations'):
+        check('upgrade' in (refusal := op.run('cluster', *words.split(), status=1).stderr), refusal)
+
+
 def no_command_is_left_out(op):
     walk = runpy.run_path(TOP + '/tools/commands.py')['walk']
     commands = {command.words for command in walk(op.program) if any(o.flag == '--data' for o in command.options)}
@@ -225,7 +232,7 @@ def no_command_is_left_out(op):
 
 def run_all(report, name, op):
     for step in (reports, repair_settings, rebalance_settings, maintenance, staged_changes, membership, new_drive,
-                 backup, new_policy, drive_classes, no_command_is_left_out):
+                 backup, new_policy, drive_classes, growth, no_command_is_left_out):
         with report.test(f'{name}__{step.__name__}'):
             step(op)
 

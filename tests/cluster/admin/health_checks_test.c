@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/record.h"
+#include "cluster/admin/growth.h"
 #include "cluster/admin/health_checks.h"
 #include "cluster/cluster_clock.h"
 #include "cluster/cluster_survey.h"
@@ -232,6 +233,29 @@ static void dispersion(struct cloud_model *m)
     quiet(m);
     model_make_rings(m, 0);
     expect(m, "dispersion WARN", "ringstack ring disperse");
+}
+
+static void single_copy(struct cloud_model *m)
+{
+    struct error err;
+
+    m->plan.policy_count = 0;
+    assert_int_equal(cloud_set_policies(&m->plan, "replicated-1", NULL, NULL), 0);
+    expect(m, "single_copy WARN", "add-policy replicated-3");
+    m->plan.policy_count = 0;
+    assert_int_equal(cloud_set_policies(&m->plan, "replicated-1 replicated-3", NULL, NULL), 0);
+    expect(m, "single_copy WARN", "set-default replicated-3");
+
+    json_t *request = model_json("{'policy': 'replicated-3'}"), *answer = NULL;
+    m->cloud.view[1].features = NODE_FEATURES & ~NODE_CHANGES_POLICIES;
+    assert_int_equal(growth_set_default(&m->cloud, request, &answer, &err), -E_CONFLICT);
+    assert_int_equal(growth_raise_metadata(&m->cloud, request, &answer, &err), -E_CONFLICT);
+    assert_non_null(strstr(err.text, "upgrade"));
+    json_decref(request);
+
+    m->plan.policies[0].is_default = false;
+    m->plan.policies[1].is_default = true;
+    quiet(m);
 }
 
 static void repair_paused(struct cloud_model *m)
@@ -497,6 +521,7 @@ int main(void)
         ON_THREE_MACHINES(data__by_the_drives_in_service),
         ON_THREE_MACHINES(data__by_the_counts_of_repair),
         ON_THREE_MACHINES(data__by_the_survey_of_what_is_stored),
+        CLOUD_MODEL_TEST(single_copy, "aabbcc"),
         CLOUD_MODEL_TEST(dispersion, "aaaabc"),
         ON_THREE_MACHINES(repair_paused),
         ON_THREE_MACHINES(rebuild_held_back_and_maintenance),

@@ -202,13 +202,27 @@ class Rack:
         with open(ROOM + '/password', 'w') as f:
             f.write(PASSWORD + '\n')
 
+    def options(self, machine):
+        options = ['--json', '--config', machine.dir + '/conf', '--address', machine.address + ':6200',
+                   '--port-base', BASE, '--roles', 'control storage proxy']
+        options += [word for path in machine.drives for word in ('--drive', path)]
+        options += ['--drive-class=%s=%s' % pair for pair in zip(machine.drives, self.classes)]
+        return options
+
+    def join(self, machine):
+        """Adds a machine to the running cluster. Its drives are in no ring yet."""
+        token = json.loads(self.machines[0].command('cluster', 'token', '--json').stdout)['token']
+        machine.command('cluster', 'join', token, *self.options(machine))
+        machine.configure({'admin-password-file': ROOM + '/password', **self.settings[machine.node - 1]})
+        self.machines.append(machine)
+        machine.start()
+        until('machine %d has a vote' % machine.node, lambda: 'has all changes, and a vote' in machine.log())
+        self.in_service()
+
     def form(self):
         token, starts = None, []
         for machine, settings in zip(self.machines, self.settings):
-            options = ['--json', '--config', machine.dir + '/conf', '--address', machine.address + ':6200',
-                       '--port-base', BASE, '--roles', 'control storage proxy']
-            options += [word for path in machine.drives for word in ('--drive', path)]
-            options += ['--drive-class=%s=%s' % pair for pair in zip(machine.drives, self.classes)]
+            options = self.options(machine)
             if token:
                 machine.command('cluster', 'join', token, *options)
                 sign = 'has all changes, and a vote'

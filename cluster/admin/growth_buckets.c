@@ -1,0 +1,219 @@
+/* cluster/admin/growth_buckets.c - the operator's side of proxy/object/migration.h, and its worker. */
+#include "cluster/admin/growth.h"
+
+#include "base/log.h"
+#include "proxy/object/migration.h"
+#include "storage/row/row_move.h"
+
+/* Written before each migration. A cluster without it never looks for any. */
+#define MIGRATIONS_KEY "bucket-migrations"
+
+enum { CALL_MS = 20000, BUCKETS_A_CALL = 20, BUSY_S = 2, IDLE_S = 10 };
+
+/* --- The worker. --- */
+
+static uint64_t bytes_s(void *ctx)
+{
+    const struct cloud *cloud = ctx;
+
+    if (cloud->moves_paused)
+        return 0;
+    return cloud->moves_limit ? cloud->moves_limit : ROW_MOVE_BYTES_S;
+}
+
+WAITS static void worker_task(void *arg)
+{
+    struct cloud *cloud = arg;
+    struct migration_worker worker = {.objects = cloud->objects, .limit = bytes_s, .ctx = cloud};
+    int rc = 1;
+
+    while (task_sleep((rc == 1 ? BUSY_S : IDLE_S) * NS_PER_S) == 0 && !cloud->stopping) {
+        struct error err = {0};
+
+        rc = migration_work(&worker, &err);
+        if (rc < 0 && rc != -ECANCELED)
+            log_warn("migration.unlisted", "code=%s why=\"%s\"", error_name(rc), err.text);
+    }
+}
+
+static void start_worker(struct cloud *cloud, const struct control_entry *entry, bool deleted)
+{
+    static bool started;
+
+    (void)entry;
+    if (!started && !deleted && !cloud->stopping)
+        started = env_spawn(cloud->env, "migrations", worker_task, cloud) == 0;
+}
+
+int growth_follow_migrations(struct cloud *cloud)
+{
+    static struct following following;
+
+    following = (struct following){.cloud = cloud, .prefix = MIGRATIONS_KEY, .take = start_worker};
+    return cloud_follow(&following);
+}
+
+/* --- Calls. --- */
+
+static int check_proxy(const struct cloud *cloud, struct error *err)
+{
+    if (!cloud->plan->proxy)
+        return error_set(err, -E_CONFLICT, "this node lacks the proxy role; run the command on a proxy node");
+    if (!cloud->ready || cloud->stopping)
+        return error_set(err, -E_UNAVAILABLE, "this node is starting or stopping");
+    return 0;
+}
+
+static struct slice text_of(const json_t *request, const char *member)
+{
+    const char *text = json_string_value(json_object_get(request, member));
+
+    return text ? slice_str(text) : SLICE_NONE;
+}
+
+static json_t *json_of(struct slice text)
+{
+    return json_stringn((const char *)text.data, text.size);
+}
+
+static void add_account(void *accounts, const struct identity_project *project)
+{
+    json_array_append_new(accounts, json_sprintf("AUTH_%s", project->id));
+}
+
+int growth_accounts(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    int rc = check_proxy(cloud, err);
+
+    (void)request;
+    if (rc)
+        return rc;
+    json_t *accounts = json_array();
+    identity_each_project(cloud->identity, add_account, accounts);
+    *ret_answer = json_pack("{s:o}", "accounts", accounts);
+    return *ret_answer ? 0 : error_set(err, -ENOMEM, "no memory");
+}
+
+struct migrating {
+    struct cloud *cloud;
+    const struct policy *to, *from; /* 'from' NULL: any. */
+    struct slice account;
+    int64_t deadline;
+    json_t *answer;
+    int begun;
+};
+
+/* Its rows stay on their ring, which must be as safe as the status says that the policy is. */
+WAITS static int begin(struct migrating *m, struct container *bucket, struct error *err)
+{
+    unsigned has = ring_held_width(cloud_index_ring(m->cloud, policy_row_replicas(bucket->policy)));
+
+    if (has < policy_row_replicas(m->to))
+        return error_set(
+            err, -E_CONFLICT,
+            "a bucket's metadata has %u of the %u replicas that this policy needs; run 'ringstack "
+            "cluster raise-metadata %s', and wait for 'ringstack ring status'",
+            has, policy_row_replicas(m->to), m->to->name);
+    int rc = m->begun ? 0 : control_put(m->cloud->control, SLICE(MIGRATIONS_KEY), SLICE("1"), NULL);
+    if (rc)
+        return error_set(err, rc, "control store: %s", error_text(rc));
+    rc = migration_begin(m->cloud->objects, bucket, m->to, err);
+    m->begun += rc == 0;
+    return rc;
+}
+
+WAITS static int migrate_bucket(struct migrating *m, struct slice name, struct error *err)
+{
+    struct container *bucket;
+    int rc = container_open(m->cloud->objects, m->account, name, true, m->deadline, &bucket, err);
+
+    if (rc == -ENOENT)
+        return error_set(err, rc, "there is no such bucket; an account is AUTH_ and a project id");
+    if (rc)
+        return rc;
+    if (!m->from || bucket->data_policy == m->from)
+        rc = begin(m, bucket, err);
+    container_unref(bucket);
+    return rc;
+}
+
+WAITS static int migrate_page(struct migrating *m, struct slice after, struct error *err)
+{
+    struct row_range range = {.after = after, .limit = BUCKETS_A_CALL};
+    struct container_item *items;
+    struct arena arena;
+    uint32_t count = 0;
+    bool more = false;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc =
+        account_list(m->cloud->objects, m->account, &range, m->deadline, &arena, &items, &count, &more, err);
+    for (uint32_t i = 0; rc == 0 && i < count; i++) {
+        rc = migrate_bucket(m, items[i].name, err);
+        if (rc == -ENOENT) /* Deleted meanwhile. */
+            rc = 0;
+    }
+    if (rc == 0 && more && count && json_object_set_new(m->answer, "after", json_of(items[count - 1].name)))
+        rc = error_set(err, -ENOMEM, "no memory");
+    arena_done(&arena);
+    return rc;
+}
+
+int growth_migrate(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    struct migrating m = {.cloud = cloud,
+                          .account = text_of(request, "account"),
+                          .deadline = env_now(cloud->env) + CALL_MS * NS_PER_MS};
+    struct slice bucket = text_of(request, "bucket");
+    int rc = check_proxy(cloud, err);
+
+    if (rc == 0)
+        rc = growth_check_releases(cloud, err);
+    if (rc)
+        return rc;
+    m.to = growth_policy(cloud, request, "policy", err);
+    if (m.to && bucket.size == 0)
+        m.from = growth_policy(cloud, request, "from", err);
+    if (!m.to || (bucket.size == 0 && !m.from))
+        return -ENOENT;
+    m.answer = json_object();
+    rc = bucket.size ? migrate_bucket(&m, bucket, err) : migrate_page(&m, text_of(request, "after"), err);
+    json_object_set_new(m.answer, "buckets", json_integer(m.begun));
+    if (rc == 0)
+        *ret_answer = json_incref(m.answer);
+    json_decref(m.answer);
+    return rc;
+}
+
+static json_t *migration_json(struct slice name, const Rs__ContainerMigration *state)
+{
+    return json_pack("{s:o, s:I, s:I, s:I, s:I, s:s}", "bucket", json_of(name), "checked",
+                     (json_int_t)state->checked, "moved", (json_int_t)state->moved, "moved_bytes",
+                     (json_int_t)state->moved_bytes, "open_uploads", (json_int_t)state->open_uploads, "error",
+                     state->code ? error_text(state->code) : "");
+}
+
+int growth_migrations(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    struct migration_page page;
+    struct arena arena;
+    int rc = check_proxy(cloud, err);
+
+    (void)request;
+    if (rc)
+        return rc;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    rc = migration_list(cloud->objects, SLICE_NONE, &arena, &page, err);
+    if (rc == 0) {
+        json_t *list = json_array();
+
+        for (uint32_t i = 0; i < page.count; i++)
+            json_array_append_new(list, migration_json(page.name[i], page.state[i]));
+        *ret_answer = json_pack("{s:o, s:b, s:b}", "migrations", list, "more", page.more, "paused",
+                                cloud->moves_paused);
+    }
+    if (page.count) /* A restored control store may lack the key. */
+        start_worker(cloud, NULL, false);
+    arena_done(&arena);
+    return rc;
+}

@@ -1,0 +1,167 @@
+/* cmd/cluster_growth.c - see cluster_growth.h. */
+#include "cmd/cluster_growth.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cmd/client.h"
+
+static void print_paused(const json_t *answer)
+{
+    if (flag_of(answer, "paused"))
+        puts("the rebalance is paused, so nothing moves before 'ringstack ring resume'");
+}
+
+static void print_raised(const json_t *answer)
+{
+    const json_t *rings = json_object_get(answer, "rings");
+
+    if (json_array_size(rings) == 0) {
+        puts("all metadata already has the replicas that this policy needs");
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(rings); i++)
+        printf("%s gets %lld replicas in the background; 'ringstack ring status' shows the progress\n",
+               json_string_value(json_array_get(rings, i)), number_of(answer, "replicas"));
+    print_paused(answer);
+}
+
+int cluster_run_raise_metadata(int argc, char **argv)
+{
+    struct client c = {
+        .command = {
+            "ringstack cluster raise-metadata",
+            "Give all metadata at least the replicas that a storage policy needs. This cannot be undone.",
+            "POLICY", 1, 1, NULL}};
+    int status = client_parse(&c, argc, argv);
+
+    if (status >= 0)
+        return status;
+    return client_run(&c, "POST", "/cluster/raise-metadata", json_pack("{s:s}", "policy", argv[1]),
+                      print_raised);
+}
+
+int cluster_run_set_default(int argc, char **argv)
+{
+    struct client c = {.command = {"ringstack cluster set-default",
+                                   "Set the storage policy of new buckets, volumes, images and server disks.",
+                                   "POLICY", 1, 1, NULL}};
+    int status = client_parse(&c, argc, argv);
+
+    if (status >= 0)
+        return status;
+    status = client_run(&c, "POST", "/cluster/set-default", json_pack("{s:s}", "policy", argv[1]), NULL);
+    if (status == 0)
+        printf("the default is %s; existing data keeps its policy, see 'ringstack cluster migrate'\n",
+               argv[1]);
+    return status;
+}
+
+/* Takes the request, and repeats it for each page. */
+static int migrate(struct client *c, json_t *request, json_int_t *io_buckets)
+{
+    int rc = 0;
+
+    for (bool more = true; more && rc == 0;) {
+        json_t *answer = NULL;
+
+        rc = client_call(c, "POST", "/migrations", json_incref(request), &answer);
+        *io_buckets += number_of(answer, "buckets");
+        more = *string_of(answer, "after") != 0;
+        if (more)
+            json_object_set(request, "after", json_object_get(answer, "after"));
+        json_decref(answer);
+    }
+    json_decref(request);
+    return rc;
+}
+
+static int migrate_all(struct client *c, const char *from, const char *to, json_int_t *io_buckets)
+{
+    json_t *answer = NULL;
+    int rc = client_call(c, "GET", "/migrations/accounts", NULL, &answer);
+    const json_t *accounts = json_object_get(answer, "accounts");
+
+    for (size_t i = 0; rc == 0 && i < json_array_size(accounts); i++)
+        rc = migrate(
+            c,
+            json_pack("{s:s, s:s, s:O}", "policy", to, "from", from, "account", json_array_get(accounts, i)),
+            io_buckets);
+    json_decref(answer);
+    return rc;
+}
+
+int cluster_run_migrate(int argc, char **argv)
+{
+    const char *from = NULL, *bucket = NULL;
+    const struct cli_option options[] = {
+        {"from", CLI_STRING, "POLICY", "the buckets of all projects that have this policy", &from, 0, 0},
+        {"bucket", CLI_STRING, "ACCOUNT/NAME", "one bucket; an account is AUTH_ and a project id", &bucket, 0,
+         0},
+        CLI_END};
+    struct client c = {
+        .command = {"ringstack cluster migrate",
+                    "Give buckets another storage policy. Their objects follow in the background.", "POLICY",
+                    1, 1, options}};
+    json_int_t buckets = 0;
+    int rc, status = client_parse(&c, argc, argv);
+
+    if (status >= 0)
+        return status;
+    if (!from == !bucket)
+        return cli_usage(&c.command, "give either --from or --bucket");
+    if (bucket) {
+        const char *slash = strchr(bucket, '/');
+
+        if (!slash || slash == bucket || !slash[1])
+            return cli_usage(&c.command, "name a bucket as ACCOUNT/NAME");
+        rc = migrate(&c,
+                     json_pack("{s:s, s:s#, s:s}", "policy", argv[1], "account", bucket,
+                               (int)(slash - bucket), "bucket", slash + 1),
+                     &buckets);
+    } else {
+        rc = migrate_all(&c, from, argv[1], &buckets);
+    }
+    if (rc == 0 || buckets)
+        printf("%lld bucket%s changed to %s; 'ringstack cluster migrations' shows the progress\n", buckets,
+               buckets == 1 ? "" : "s", argv[1]);
+    return rc ? client_failed(&c) : 0;
+}
+
+static void print_migrations(const json_t *answer)
+{
+    const json_t *list = json_object_get(answer, "migrations");
+    char size[16];
+
+    if (json_array_size(list) == 0) {
+        puts("no bucket is being migrated");
+        return;
+    }
+    puts("CHECKED     MOVED       BYTES       BUCKET");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *one = json_array_get(list, i);
+
+        printf("%-11lld %-11lld %-11s ", number_of(one, "checked"), number_of(one, "moved"),
+               size_text(size, number_of(one, "moved_bytes")));
+        json_dumpf(json_object_get(one, "bucket"), stdout, JSON_ENCODE_ANY); /* A tenant chose the name. */
+        if (number_of(one, "open_uploads"))
+            printf("; waits for open uploads: %lld", number_of(one, "open_uploads"));
+        if (*string_of(one, "error"))
+            printf("; will retry: %s", string_of(one, "error"));
+        putchar('\n');
+    }
+    if (flag_of(answer, "more"))
+        puts("more buckets follow");
+    print_paused(answer);
+}
+
+int cluster_run_migrations(int argc, char **argv)
+{
+    struct client c = {.command = {"ringstack cluster migrations",
+                                   "Show the buckets whose objects are moving to another storage policy.", "",
+                                   0, 0, NULL},
+                       .has_json = true};
+    int status = client_parse(&c, argc, argv);
+
+    return status >= 0 ? status : client_run(&c, "GET", "/migrations", NULL, print_migrations);
+}
