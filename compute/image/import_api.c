@@ -228,6 +228,11 @@ static int delete_copy(struct rest_call *call)
             continue;
         if (image->n_copies == 1)
             return rest_fail(call, 403, "Cannot delete image data from the only store containing it. Consider deleting the image instead.");
+        if (image->viewed && strcmp(image->view->store, call->param[0]) == 0) {   /* It is unpacked again, from a copy that stays. */
+            glance_trash(call->txn, call->rest->env, image->view, "");
+            image->view = NULL;
+            image->viewed = false;
+        }
         glance_trash(call->txn, call->rest->env, image->copies[i], "");
         image->copies[i] = image->copies[--image->n_copies];
         return rest_put(call, record, &image->base);

@@ -5,11 +5,12 @@ import concurrent.futures
 import contextlib
 import json
 import re
+import subprocess
 import threading
 from pathlib import Path
 
 from testkit.cloud import TOP, Client, Report, check, md5, payload, until, until_seen
-from testkit.hosts import BASE, DRIVE_MIB, address, enclose
+from testkit.hosts import BASE, DRIVE_MIB, ROOM, address, enclose
 from testkit.rack import Rack, mount_drive
 from testkit.rack_data import MIB, cinder, fill_volume, read_back, read_volume
 
@@ -95,17 +96,20 @@ def grow(report, rack, later):
 def run(report, rack, later):
     a = rack.machines[0]
 
-    def await_volume():
+    def await_volume(volume):
         until('the volume is ready', lambda: cinder(a, 'GET', '/volumes/' + volume)['volume']['status'] == 'available')
     with contextlib.closing(a.client()) as client:
         check(client.call('PUT', '/old')[0] == client.call('PUT', '/old/large', IMAGE)[0] == 201)
         check(client.call('PUT', '/old/copy', b'', {'X-Copy-From': '/old/large'})[0] == 201)
     sums = {'/old/large': md5(IMAGE), '/old/copy': md5(IMAGE)}
     volume = cinder(a, 'POST', '/volumes', {'volume': {'size': 1}})['volume']['id']
-    await_volume()
+    await_volume(volume)
     disk, blocks = fill_volume(a, volume)
-    image = json.loads(glance(a, 'POST', '/images', {'disk_format': 'raw', 'container_format': 'bare'}))['id']
-    glance(a, 'PUT', f'/images/{image}/file', IMAGE, 'application/octet-stream')
+    Path(ROOM, 'raw').write_bytes(IMAGE)
+    subprocess.run(['qemu-img', 'convert', '-f', 'raw', '-O', 'qcow2', 'raw', 'qcow2'], cwd=ROOM, check=True)
+    packed = Path(ROOM, 'qcow2').read_bytes()
+    image = json.loads(glance(a, 'POST', '/images', {'disk_format': 'qcow2', 'container_format': 'bare'}))['id']
+    glance(a, 'PUT', f'/images/{image}/file', packed, 'application/octet-stream')
 
     stop = threading.Event()
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
@@ -120,10 +124,12 @@ def run(report, rack, later):
         cinder(a, 'POST', '/types', {'volume_type': safe})
         retype = {'os-retype': {'new_type': 'safe', 'migration_policy': 'on-demand'}}
         call(a, 3, 'POST', f'/v3/volumes/{volume}/action', retype)
-        await_volume()
+        await_volume(volume)
         glance(a, 'POST', f'/images/{image}/import', {'method': {'name': 'copy-image'}, 'stores': ['ec-4-2']})
         until('the image is copied', lambda: 'ec-4-2' in json.loads(glance(a, 'GET', '/images/' + image))['stores'])
         glance(a, 'DELETE', '/stores/replicated-1/' + image)
+        clone = cinder(a, 'POST', '/volumes', {'volume': {'size': 1, 'imageRef': image}})['volume']['id']
+        await_volume(clone)
         until('a host may fail', lambda: hosts_tolerated(a) == 1)
     for off in rack.machines:
         with report.test('everything__is_read_without_machine_%d' % off.node, essential=True):
@@ -134,7 +140,8 @@ def run(report, rack, later):
                 check(client.listing('') == ['new', 'old'])
                 check({'/old/' + name for name in client.listing('old')} >= set(sums))
             read_volume(reader, volume, blocks)
-            check(glance(reader, 'GET', f'/images/{image}/file') == IMAGE)
+            check(glance(reader, 'GET', f'/images/{image}/file') == packed)
+            read_volume(reader, clone, {0: IMAGE})
             off.start()
             rack.in_service()
 
