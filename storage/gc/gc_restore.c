@@ -82,13 +82,13 @@ WAITS static uint32_t ask_ring(struct gc *gc, const uint8_t *id)
     uint32_t told = 0;
 
     /* An only replica has no peer, and would take the question for the answer. */
-    for (uint32_t replicas = 2; replicas <= ROW_REPLICAS_MAX && told == 0; replicas++) {
+    for (uint32_t replicas = 1; replicas <= ROW_REPLICAS_MAX && told == 0; replicas++) {
         const struct rpc_reply *reply;
         struct row_target target;
         struct shard shard;
         struct rpc_fan fan;
 
-        if (!gc_shard(gc, id, replicas, &shard) ||
+        if (!gc_shard(gc, id, replicas, &shard) || ring_held_width(shard.ring) == 1 ||
             row_target_init(&target, gc->o.rows, &shard, SLICE_NONE, NULL))
             continue;
         target.placed = true;

@@ -330,7 +330,8 @@ WAITS static int on_stats(void *ctx, const struct rpc_request *request, struct r
         return rc;
     rc = shard_admit(store, q->shard.data, (struct ballot) { q->config_time, q->config_node }, q->placed, &state);
     /* A new record only needs to know the shard's ring. An only replica has no peer to tell it. */
-    if (rc == -ENODEV && state.damage & SHARD_DAMAGED_RECORD && replicas == 1)
+    if (rc == -ENODEV && state.damage & SHARD_DAMAGED_RECORD && replicas == 1 &&
+        (!store->view[1] || ring_held_width(store->view[1]->ring) == 1))
         row_store_submit(store, &(struct row_op) { .kind = ROW_OP_EXAMINE, .shard = q->shard.data, .replicas = replicas });
     rc = rc ? rc : still_served(store, request, q->shard.data, replicas);
     rc = read_fault(store, rc);
