@@ -140,7 +140,7 @@ WAITS int cloud_devices_open(struct cloud *cloud, struct error *err)
     bool     opened[CLOUD_DEVICES_MAX];
 
     if (!cloud->plan->storage)
-        return 0;
+        return cloud->plan->proxy ? cloud_motion_start(cloud, err) : 0;
     cloud->moves_paused = true;   /* Until the store has said what is so. */
     int rc = cloud_on_loops(cloud, start_background, NULL);
     if (rc != 0)

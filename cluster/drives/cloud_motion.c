@@ -226,6 +226,8 @@ int cloud_motion_start(struct cloud *cloud, struct error *err)
 
     following = (struct following) { .cloud = cloud, .prefix = "ring-steward/", .anew = wishes_anew, .take = take_wish };
     rc = cloud_follow(&following);
+    if (rc == 0 && !cloud->plan->storage)   /* A proxy needs only the pace, for migrations. */
+        return 0;
     if (rc == 0)
         rc = steward_start(&options, &cloud->steward);
     if (rc == 0)

@@ -300,31 +300,32 @@ WAITS static int move_page(struct pass *p, bool *ret_more)
     return p->interruption;
 }
 
-/* Their parts move when they have become an object. */
+/* Their parts move when they have become an object. By their rows: upload_list() hides those being completed. */
 WAITS static int count_old_uploads(struct pass *p, uint32_t *ret_count)
 {
-    uint8_t id[UPLOAD_ID_BYTES];
-    size_t size = 0;
+    const struct container *c = p->container;
+    struct row_name all, last;
+    struct row_range range = {
+        .prefix = name_uploads(&all, SLICE("")), .limit = MIGRATION_PAGE, .uncounted = true};
+    struct row_page page = {.more = true};
+    struct held held;
+    int rc = held_container(p->s, c->shard.id, c->policy, c->shard.config, &held, &p->err);
 
-    for (bool more = true; more && take_time(p, CHECK_BYTES) == 0;) {
-        struct upload_item *items;
-        uint32_t count;
-
+    range.prefix.size--; /* Of all names. */
+    while (rc == 0 && page.more && (rc = take_time(p, CHECK_BYTES)) == 0) {
         arena_reset(&p->page);
-        int rc =
-            upload_list(p->s, p->container, slice_of(p->at, size), size ? id : NULL, SLICE_NONE, SLICE_NONE,
-                        MIGRATION_PAGE, step_until(p->s), &p->page, &items, &count, &more, &p->err);
-        if (rc || count == 0)
-            return rc;
-        for (uint32_t i = 0; i < count; i++)
-            *ret_count += items[i].upload->started_us <= p->state.quiet_us;
-        size = items[count - 1].name.size;
-        if (size > sizeof p->at)
-            return -E_CORRUPT;
-        memcpy(p->at, items[count - 1].name.data, size);
-        memcpy(id, items[count - 1].id, sizeof id);
+        rc = row_list(p->s->options.rows, &held.shard, &range, step_until(p->s), &p->page, &page, &p->err);
+        for (uint32_t i = 0; rc == 0 && i < page.count; i++) {
+            const struct row_entry *row = &page.entries[i];
+            const Rs__Upload *upload = RECORD_UNPACK(&p->page, rs__upload, pb_slice(row->value->meta));
+
+            *ret_count += !upload || upload->started_us <= p->state.quiet_us;
+            memcpy(last.bytes, row->name.data, row->name.size);
+            range.after = slice_of(last.bytes, row->name.size);
+        }
     }
-    return p->interruption;
+    held_drop(&held);
+    return rc;
 }
 
 /* Uploads are counted first: one that completes later is then either counted or listed. '*ret_worthwhile' is
