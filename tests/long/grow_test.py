@@ -119,6 +119,10 @@ def run(report, rack, later):
         finally:
             stop.set()
         load.result()
+    with report.test('a_clone__has_the_policy_of_its_source'):
+        copy = cinder(a, 'POST', '/volumes', {'volume': {'size': 1, 'source_volid': volume}})['volume']['id']
+        await_volume(copy)
+        check(cinder(a, 'GET', '/volumes/' + copy)['volume']['os-vol-host-attr:host'].endswith('#replicated-1'))
     with report.test('volumes_and_images__move', essential=True), disk:
         safe = {'name': 'safe', 'extra_specs': {'ringstack:storage_policy': 'ec-4-2'}}
         cinder(a, 'POST', '/types', {'volume_type': safe})

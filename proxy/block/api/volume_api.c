@@ -155,6 +155,7 @@ int cinder_volume_summary(struct rest_call *call)
 struct source {
     int64_t     size;
     const char *type_id, *what;
+    const char *policy;                  /* As the source has it stored: its type may name another by now. */
     bool        bootable, encrypted;
     const struct mirror_record *backup;
     const char *image;
@@ -177,7 +178,7 @@ static int read_source(struct rest_call *call, struct source *ret)
             return rest_fail(call, 400, "Invalid snapshot: Originating snapshot status must be one of 'available' values");
         txn_require_same(call->txn, record);
         *ret = (struct source) { .size = s->size, .type_id = s->type_id, .what = "the snapshot", .bootable = of && VOLUME_OF(of)->bootable,
-                                 .encrypted = of && cinder_volume_encrypted(VOLUME_OF(of)) };
+                                 .encrypted = of && cinder_volume_encrypted(VOLUME_OF(of)), .policy = of ? VOLUME_OF(of)->policy : NULL };
         if (of)
             ret->image_metadata = PAIRS(VOLUME_OF(of), image_metadata);
     } else if (volume[0]) {
@@ -189,7 +190,7 @@ static int read_source(struct rest_call *call, struct source *ret)
             return rest_fail(call, 400, "Invalid volume: Originating source volume status must be one of 'available, in-use' values");
         txn_require_same(call->txn, record);
         *ret = (struct source) { .size = v->size, .type_id = v->type_id, .what = "original volume", .bootable = v->bootable,
-                                 .encrypted = cinder_volume_encrypted(v), .image_metadata = PAIRS(v, image_metadata) };
+                                 .encrypted = cinder_volume_encrypted(v), .image_metadata = PAIRS(v, image_metadata), .policy = v->policy };
     } else if (backup[0]) {
         ret->backup = cinder_backup_source(call, backup, &ret->size);
         ret->what = "the backup";
@@ -252,6 +253,8 @@ static int choose_type(struct rest_call *call, const struct source *source, Rs__
         return rest_fail(call, 400, "Invalid input received: Invalid volume_type provided: %s (a clone is encrypted exactly if its source is).",
                          TYPE_OF(record)->id);
     cinder_type_apply(call, record, volume);
+    if (source->policy)
+        volume->policy = rest_str(call, source->policy);
     return 0;
 }
 
