@@ -13,18 +13,18 @@ static bool is_up(const struct blob_directory *directory, uint16_t device)
 
 bool quorum_available(const struct ring_set *set, const struct blob_directory *directory)
 {
-    uint32_t old_up = 0, new_up = 0;
+    uint32_t held = ring_set_held(set), old_up = 0, new_up = 0;
 
     for (uint32_t i = 0; i < set->count; i++) {
-        old_up += is_up(directory, set->device[i]);
+        old_up += i < held && is_up(directory, set->device[i]);
         new_up += is_up(directory, set->joining[i] != RING_NONE ? set->joining[i] : set->device[i]);
     }
-    return 2 * old_up > set->count && 2 * new_up > set->count;
+    return 2 * old_up > held && 2 * new_up > set->count;
 }
 
 uint16_t quorum_speaker(const struct ring_set *set, const struct blob_directory *directory)
 {
-    for (uint32_t i = 0; i < set->count; i++)
+    for (uint32_t i = 0; i < ring_set_held(set); i++)
         if (is_up(directory, set->device[i]))
             return set->device[i];
     return RING_NONE;
