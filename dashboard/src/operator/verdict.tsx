@@ -36,6 +36,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     rebuild_held_back: ['ops.check.rebuildHeldBack', DRIVES],
     maintenance: ['ops.check.maintenance', MACHINES],
     single_control_node: ['ops.check.singleControlNode', MACHINES],
+    single_copy: ['ops.check.singleCopy'],
     single_proxy: ['ops.check.singleProxy', MACHINES],
     clock_skew: ['ops.check.clockSkew'],
     clock_leap: ['ops.check.clockLeap'],
