@@ -155,7 +155,7 @@ int cinder_volume_summary(struct rest_call *call)
 struct source {
     int64_t     size;
     const char *type_id, *what;
-    const char *policy;                  /* As the source has it stored: its type may name another by now. */
+    const Rs__CinderVolume *volume;      /* Whose data a clone shares. Its type may name another policy by now. */
     bool        bootable, encrypted;
     const struct mirror_record *backup;
     const char *image;
@@ -178,7 +178,7 @@ static int read_source(struct rest_call *call, struct source *ret)
             return rest_fail(call, 400, "Invalid snapshot: Originating snapshot status must be one of 'available' values");
         txn_require_same(call->txn, record);
         *ret = (struct source) { .size = s->size, .type_id = s->type_id, .what = "the snapshot", .bootable = of && VOLUME_OF(of)->bootable,
-                                 .encrypted = of && cinder_volume_encrypted(VOLUME_OF(of)), .policy = of ? VOLUME_OF(of)->policy : NULL };
+                                 .encrypted = of && cinder_volume_encrypted(VOLUME_OF(of)), .volume = of ? VOLUME_OF(of) : NULL };
         if (of)
             ret->image_metadata = PAIRS(VOLUME_OF(of), image_metadata);
     } else if (volume[0]) {
@@ -190,7 +190,7 @@ static int read_source(struct rest_call *call, struct source *ret)
             return rest_fail(call, 400, "Invalid volume: Originating source volume status must be one of 'available, in-use' values");
         txn_require_same(call->txn, record);
         *ret = (struct source) { .size = v->size, .type_id = v->type_id, .what = "original volume", .bootable = v->bootable,
-                                 .encrypted = cinder_volume_encrypted(v), .image_metadata = PAIRS(v, image_metadata), .policy = v->policy };
+                                 .encrypted = cinder_volume_encrypted(v), .image_metadata = PAIRS(v, image_metadata), .volume = v };
     } else if (backup[0]) {
         ret->backup = cinder_backup_source(call, backup, &ret->size);
         ret->what = "the backup";
@@ -238,14 +238,13 @@ static int choose_type(struct rest_call *call, const struct source *source, Rs__
         wanted = hint;
     const struct mirror_record *record = wanted[0] || !source->type_id ? cinder_type_find(call, wanted) : mirror_get(call->mirror, TYPE, source->type_id);
     const struct cinder        *cinder = cinder_of(call);
-    bool                        compress, same;
+    bool                        compress;
 
     if (record == NULL)
         return call->status ? call->status : rest_fail(call, 404, "Volume type %s could not be found.", source->type_id);
     const struct policy *policy = cinder_type_place(cinder, TYPE_OF(record), &compress);
     if (source->type_id && strcmp(source->type_id, TYPE_OF(record)->id) != 0) {
-        const struct mirror_record *other = mirror_get(call->mirror, TYPE, source->type_id);
-        if (other && cinder_type_place(cinder, TYPE_OF(other), &same) != policy)
+        if (source->volume && cinder_policy_named(cinder, cinder_volume_policy(source->volume)) != policy)
             return rest_fail(call, 400, "Invalid input received: Invalid volume_type provided: %s (requested type is not compatible; either "
                              "match source volume, or omit type argument).", TYPE_OF(record)->id);
     }
@@ -253,8 +252,8 @@ static int choose_type(struct rest_call *call, const struct source *source, Rs__
         return rest_fail(call, 400, "Invalid input received: Invalid volume_type provided: %s (a clone is encrypted exactly if its source is).",
                          TYPE_OF(record)->id);
     cinder_type_apply(call, record, volume);
-    if (source->policy)
-        volume->policy = rest_str(call, source->policy);
+    if (source->volume)
+        volume->policy = rest_str(call, source->volume->policy);
     return 0;
 }
 
