@@ -450,7 +450,17 @@ static const struct cloud_device *device_from(const struct cloud *cloud, json_in
     return first;
 }
 
-static json_t *page_json(const Rs__LostListReply *reply, uint16_t device)
+/* Which drive lists a shard depends on those in service, so all pages need the same ones. */
+static int serving_digest(const struct cloud *cloud)
+{
+    uint32_t digest = 1;
+
+    for (const struct cloud_device *d = device_from(cloud, 0); d; d = device_from(cloud, d->id + 1))
+        digest = digest * 65599 + d->id;
+    return (int)(digest & INT32_MAX);
+}
+
+static json_t *page_json(const Rs__LostListReply *reply, uint16_t device, int serving)
 {
     json_t *entries = json_array(), *from = json_array();
 
@@ -463,8 +473,8 @@ static json_t *page_json(const Rs__LostListReply *reply, uint16_t device)
     }
     for (size_t i = 0; i < reply->next.len; i++)
         json_array_append_new(from, json_integer(reply->next.data[i]));
-    return json_pack("{s:o, s:{s:i, s:o}}", "entries", entries, "next", "device",
-                     device + (reply->next.len == 0), "from", from);
+    return json_pack("{s:o, s:{s:i, s:o, s:i}}", "entries", entries, "next", "device",
+                     device + (reply->next.len == 0), "from", from, "serving", serving);
 }
 
 /* No drive can list what was only in partitions without a replica in service, so the list ends with a count. */
@@ -498,7 +508,11 @@ WAITS int lost_list(struct cloud *cloud, const json_t *request, json_t **ret_ans
     json_int_t id = json_integer_value(json_object_get(request, "device"));
     const json_t *from = json_object_get(request, "from");
     const struct cloud_device *device = device_from(cloud, id);
+    const json_t *served = json_object_get(request, "serving");
+    int serving = serving_digest(cloud);
 
+    if (served && json_integer_value(served) != serving)
+        return error_set(err, -E_DEVICE, "a drive came or went meanwhile; run the command again");
     if (!is_cursor(from))
         return error_set(err, -E_SYNTAX, "'from' must be as the page before gave it");
     if (json_array_size(from) && (!device || device->id != id))
@@ -524,7 +538,7 @@ WAITS int lost_list(struct cloud *cloud, const json_t *request, json_t **ret_ans
     if (rc == 0 && (!reply || !reply->head))
         rc = -EPROTO;
     if (rc == 0)
-        *ret_answer = page_json((const Rs__LostListReply *)reply->head, device->id);
+        *ret_answer = page_json((const Rs__LostListReply *)reply->head, device->id, serving);
     else if (rc == -E_UNAVAILABLE)
         error_set(err, rc, "drive %u of node %u: %.140s; if the node has just stopped, run the command again",
                   device->id, device->node, why.text);
