@@ -282,6 +282,15 @@ static void add_handoffs(const struct mend *mend, struct mend_look *look, uint32
             look->target[look->slots++] = id;
             more--;
         }
+    /* Last those that left the walk with their weight, as readers do. */
+    for (id = 0; more > 0 && id < ring_device_end(ring) && look->slots < POLICY_FRAGMENTS_MAX; id++) {
+        const struct ring_device *device = ring_device(ring, id);
+
+        if (device && device->weight == 0 && directory->device_up(directory->ctx, id) && !is_asked(look, id)) {
+            look->target[look->slots++] = id;
+            more--;
+        }
+    }
 }
 
 /* A drive that a fragment moves away from is neither a target nor a handoff, but may hold others of a degraded write. */
