@@ -228,7 +228,9 @@ static int delete_copy(struct rest_call *call)
             continue;
         if (image->n_copies == 1)
             return rest_fail(call, 403, "Cannot delete image data from the only store containing it. Consider deleting the image instead.");
-        if (image->viewed && strcmp(image->view->store, call->param[0]) == 0) {   /* It is unpacked again, from a copy that stays. */
+        if (image->view && strcmp(image->view->store, call->param[0]) == 0) {   /* It is unpacked again, from a copy that stays. */
+            if (!image->viewed)
+                return rest_fail(call, 409, "The image is being unpacked in this store. Try again later.");
             glance_trash(call->txn, call->rest->env, image->view, "");
             image->view = NULL;
             image->viewed = false;
