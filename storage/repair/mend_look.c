@@ -282,14 +282,19 @@ static void add_handoffs(const struct mend *mend, struct mend_look *look, uint32
             look->target[look->slots++] = id;
             more--;
         }
-    /* Last those that left the walk with their weight, as readers do. */
-    for (id = 0; more > 0 && id < ring_device_end(ring) && look->slots < POLICY_FRAGMENTS_MAX; id++) {
-        const struct ring_device *device = ring_device(ring, id);
+}
 
-        if (device && device->weight == 0 && directory->device_up(directory->ctx, id) && !is_asked(look, id)) {
-            look->target[look->slots++] = id;
-            more--;
-        }
+/* Stand-ins leave the walk with their weight. Readers ask them last. */
+static void add_weightless(const struct mend *mend, struct mend_look *look)
+{
+    const struct blob_directory *directory = &mend->o.directory;
+    const struct ring           *ring = directory->ring(directory->ctx, look->policy);
+
+    for (uint32_t id = 0; ring && id < ring_device_end(ring) && look->slots < POLICY_FRAGMENTS_MAX; id++) {
+        const struct ring_device *device = ring_device(ring, (uint16_t)id);
+
+        if (device && device->weight == 0 && directory->device_up(directory->ctx, device->id) && !is_asked(look, device->id))
+            look->target[look->slots++] = device->id;
     }
 }
 
@@ -322,6 +327,8 @@ WAITS static void ask_handoffs(struct mend *mend, const struct mend_device *d, s
             add_leaving(mend, &look[i]);
         if (health >= from)
             add_handoffs(mend, &look[i], handoffs);
+        if (health == MEND_LOST && from == MEND_LOST)
+            add_weightless(mend, &look[i]);
         n = add_questions(d, look, i, asked, q, n);
     }
     if (n)

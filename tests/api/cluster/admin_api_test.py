@@ -87,6 +87,7 @@ def test_one_process(cloud):
         admin.refuses(400, "'checked_with'", '/maintenance', on=True, node=1, checked_with=[])
         admin.refuses(400, "'max_percent'", '/rebuild', after_seconds=1, max_percent=101)
         admin.refuses(400, "'from'", '/lost', **{'device': 0, 'from': [256]})
+        admin.refuses(503, 'came or went', '/lost', device=1, serving=0)
         socket_refuses(cloud.data, 400, "'nod'", '/rebuild/maintenance', on=True, nod=1)
         socket_refuses(cloud.data, 400, "'paused'", '/healing/set', what='repair', paused='yes')
         socket_refuses(cloud.data, 400, "'device'", '/cluster/fail-drive', device='0')

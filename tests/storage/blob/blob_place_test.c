@@ -5,6 +5,7 @@
 
 #include "ring/builder.h"
 #include "storage/blob/blob_private.h"
+#include "storage/repair/mend.h"
 
 enum { HOSTS_MAX = 8, DRIVES_MAX = 32, BLOBS = 24, PART_POWER = 5 };
 
@@ -323,6 +324,18 @@ static void weightless_task(void *arg)
     set_spare_weight(w, 0);
     extent->n_devices = 0; /* As a virtual disk reads it. */
     assert_int_equal(get(w, &extent, 1, 0, extent->size), 0);
+
+    struct mend_options options = {
+        .rpc = w->rpc, .blobs = w->client, .service = w->service, .directory = w->directory, .manual = true};
+    const Rs__Extent *probed = extent;
+    enum mend_fate fate;
+    struct mend *mend;
+    assert_int_equal(mend_new(&options, &mend), 0);
+    for (uint32_t id = 0; id < 2; id++)
+        assert_int_equal(mend_add(mend, w->device[id]), 0);
+    assert_int_equal(mend_probe(mend, &probed, 1, &fate), 0);
+    assert_int_equal(fate, MEND_FATE_READABLE);
+    mend_free(mend);
     teardown(w);
 }
 
