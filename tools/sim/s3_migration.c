@@ -2,6 +2,7 @@
 #include "tools/sim/s3_migration.h"
 
 #include "proxy/object/migration.h"
+#include "proxy/object/upload.h"
 #include "tools/sim/s3_common.h"
 #include "tools/sim/s3_versions.h"
 
@@ -37,17 +38,32 @@ WAITS void s3_migration_step(struct run *run, struct life *life, uint32_t client
     s3_going_ends(&g);
 }
 
-/* Clients that died have left them, and a migration waits for them. */
+/* Clients that died have left them, and a migration waits for them. By their rows: upload_list() hides an
+ * interrupted completion for half an hour, which an abort finishes. */
 WAITS static int abort_uploads(struct s3_going *g)
 {
-    struct upload_item *items;
-    uint32_t count = 0;
-    bool more;
-    int rc = upload_list(g->life->objects, g->container, SLICE_NONE, NULL, SLICE_NONE, SLICE_NONE, LISTED_MAX,
-                         g->deadline, &g->arena, &items, &count, &more, NULL);
+    struct object_service *service = g->life->objects;
+    struct container *c = g->container;
+    struct row_name all;
+    struct row_range range = {
+        .prefix = name_uploads(&all, SLICE("")), .limit = LISTED_MAX, .uncounted = true};
+    struct row_page page;
+    struct held held;
+    int rc = held_container(service, c->shard.id, c->policy, c->shard.config, &held, NULL);
 
-    for (uint32_t i = 0; rc == 0 && i < count; i++)
-        rc = upload_abort(g->life->objects, g->container, items[i].name, items[i].id, g->deadline, NULL);
+    if (rc)
+        return rc;
+    range.prefix.size--; /* Of all names. */
+    rc = row_list(service->options.rows, &held.shard, &range, g->deadline, &g->arena, &page, NULL);
+    held_drop(&held);
+    for (uint32_t i = 0; rc == 0 && i < page.count; i++) {
+        uint8_t id[UPLOAD_ID_BYTES];
+        struct slice name;
+
+        if (name_parse(page.entries[i].name, &name, id, NULL, NULL) == ROW_UPLOAD)
+            rc = upload_abort(service, c, name, id, g->deadline, NULL);
+        rc = rc == -ENOENT ? 0 : rc;
+    }
     return rc;
 }
 
