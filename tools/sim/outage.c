@@ -181,6 +181,16 @@ WAITS static void take_survey(struct errand *errand)
     mend_survey(mend, since, errand->survey);
 }
 
+/* A reader turns to a fragment's second copy when the failure detector reports its drive. Nodes here have none. */
+static bool finds_unreadable_once_told(struct run *run, struct life *life)
+{
+    for (uint32_t i = 1; i <= run->cluster.options.nodes; i++)
+        life->away[i] = !run->cluster.node[i].life;
+    bool unreadable = outage_finds_unreadable(run, life);
+    memset(life->away, 0, sizeof life->away);
+    return unreadable;
+}
+
 void outage_judge_survey(struct run *run)
 {
     struct cluster *cluster = &run->cluster;
@@ -206,7 +216,7 @@ void outage_judge_survey(struct run *run)
                              cluster->node[i].machine == cluster->node[stopped].machine))
             cluster_kill(cluster, i, true);
 
-    bool unreadable = outage_finds_unreadable(run, cluster->node[reader].life);
+    bool unreadable = finds_unreadable_once_told(run, cluster->node[reader].life);
     if (unreadable && (!needed || tolerates_a_machine))
         sim_fail(&cluster->sim, "health: the survey allowed node %u to stop, and a key is unreadable",
                  stopped);

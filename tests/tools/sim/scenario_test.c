@@ -44,6 +44,7 @@ static void scenario__seeds_that_failed_once(void **state)
 {
     static const struct { const char *scenario; uint64_t seed; } seeds[] = {
         { "rows-left-ahead", 3212 },   /* A suspect value counted, although the third replica had only outbid the proposer. */
+        { "objects-outage", 4360 },   /* A read needed the second copy of a fragment whose drive had no power. */
         { "s3-migration", 3736 },   /* A migration waited for an upload whose completion was interrupted. */
         { "disks", 1000899 },   /* A clone let go of its parent while a snapshot of it was on its way. */
         { "disks", 4000796 },   /* A journal was named again, and what a dead writer had left there came back. */
