@@ -26,6 +26,7 @@ enum {
     RULES_ARENA_BYTES = 2 * 1024 * 1024,
     PAGE_ARENA_BYTES = 16 * 1024 * 1024,
     STALE_MAX = 100,                     /* Changes of a bucket's configuration during one pass. */
+    STEP_ROWS = ROW_STEP_MAX / 2,        /* Clients' writes wait behind a step. */
     REST_PART = 4,                       /* A rest lasts this fraction of the work before it. */
     PACE_AHEAD_MS = 50                   /* Moves are done in bursts of about that. */
 };
@@ -286,7 +287,7 @@ WAITS static int remove_all(struct visit *v, struct action *actions, uint32_t co
     while (r.end < count && r.rc == 0) {
         uint32_t first = r.next = r.end, left = 0, width = pace_hurried(v->pace) ? LIFECYCLE_HURRIED_WIDTH : LIFECYCLE_WIDTH;
 
-        r.end = count - first < ROW_STEP_MAX ? count : first + ROW_STEP_MAX;
+        r.end = count - first < STEP_ROWS ? count : first + STEP_ROWS;
         expire_in_bulk(v, actions + first, r.end - first);
         for (uint32_t i = first; i < r.end; i++)
             left += !actions[i].done && actions[i].due.what != LIFECYCLE_MOVE;
