@@ -102,6 +102,20 @@ static WAITS int reopen(struct run *run, struct life *life, uint32_t key, int64_
 
 /* --- Reading --- */
 
+static WAITS int read_key(struct run *run, struct life *life, uint32_t key, enum row_want want, int64_t deadline,
+                          struct container **io_container, struct arena *arena, struct object *ret_object, struct error *err)
+{
+    char name[16];
+    int  rc = object_read(life->objects, *io_container, object_name(key, name), want, deadline, arena, ret_object, err);
+
+    for (int i = 0; rc == -E_STALE && i < TRIES; i++) {
+        rc = reopen(run, life, key, deadline, io_container);
+        if (rc == 0)
+            rc = object_read(life->objects, *io_container, object_name(key, name), want, deadline, arena, ret_object, err);
+    }
+    return rc;
+}
+
 /* Reads a part of an object and compares it. */
 static WAITS int read_body(struct run *run, struct life *life, const struct object *object, uint64_t id,
                            uint64_t offset, uint64_t size, int64_t deadline)
@@ -142,20 +156,13 @@ static WAITS int do_get(struct run *run, struct life *life, uint32_t client, uin
     struct object     object;
     struct arena      arena;
     struct error      err;
-    char              name[16];
     uint64_t          id = 0;
     uint32_t          op = run_begin(run, client, key, HISTORY_READ, 0, 0);
     int               rc = open_container(run, life, key, deadline, &container);
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     if (rc == 0)
-        rc = object_read(life->objects, container, object_name(key, name), ROW_FULL, deadline, &arena, &object, &err);
-    for (int i = 0; rc == -E_STALE && i < TRIES; i++) {
-        rc = reopen(run, life, key, deadline, &container);
-        if (rc == 0)
-            rc = object_read(life->objects, container, object_name(key, name), ROW_FULL, deadline, &arena, &object,
-                             &err);
-    }
+        rc = read_key(run, life, key, ROW_FULL, deadline, &container, &arena, &object, &err);
     if (rc == 0) {
         id = s3_id_of(run, object.meta);
         if (id != 0 && object.size != content_of(run, id)->size)
@@ -403,12 +410,11 @@ WAITS int objects_each_blob(struct run *run, struct life *life, WAITS int (*visi
         struct container *container = NULL;
         struct object     object;
         struct arena      arena;
-        char              name[16];
 
         rc = open_container(run, life, key, deadline, &container);
         arena_init(&arena, ARENA_LIMIT_DEFAULT);
         if (rc == 0)
-            rc = object_read(life->objects, container, object_name(key, name), ROW_META, deadline, &arena, &object, NULL);
+            rc = read_key(run, life, key, ROW_META, deadline, &container, &arena, &object, NULL);
         for (size_t i = 0; rc == 0 && i < object.value->n_extents; i++)
             rc = visit(ctx, object.value->extents[i]);
         arena_done(&arena);
