@@ -1,5 +1,6 @@
 /* cmd/cluster.c - `ringstack cluster`: forms a cluster, and shows it. */
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -18,6 +19,31 @@
 
 static const char *or_dash(const char *text) { return *text ? text : "-"; }
 
+/* The control store lists 10 before 2. */
+static json_t *sort_by_id(json_t *rows)
+{
+    for (size_t i = 1; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        size_t  at = i;
+
+        while (at > 0 && number_of(json_array_get(rows, at - 1), "id") > number_of(row, "id"))
+            at--;
+        if (at < i && json_array_insert(rows, at, row) == 0)
+            json_array_remove(rows, i + 1);
+    }
+    return rows;
+}
+
+static void format_offset(char *out, size_t size, double ms)
+{
+    static const struct { const char *name; double ms; } units[] = { { "ms", 1 }, { "s", 1e3 }, { "h", 3600e3 }, { "days", 86400e3 } };
+    size_t unit = sizeof units / sizeof units[0] - 1;
+
+    while (unit > 0 && fabs(ms) < units[unit].ms)
+        unit--;
+    snprintf(out, size, "%+.1f %s", ms / units[unit].ms, units[unit].name);
+}
+
 static void print_nodes(const json_t *nodes)
 {
     size_t  i, j;
@@ -29,7 +55,7 @@ static void print_nodes(const json_t *nodes)
         bool          up = flag_of(node, "up");
         char          clock[32] = "-", roles[64] = "";
         if (offset)
-            snprintf(clock, sizeof clock, "%+.1f ms", json_real_value(offset));
+            format_offset(clock, sizeof clock, json_real_value(offset));
         json_array_foreach (json_object_get(node, "roles"), j, role)
             snprintf(roles + strlen(roles), sizeof roles - strlen(roles), "%s%s", j ? " " : "", json_string_value(role));
         const char *release = or_dash(string_of(node, "version")), *commit = string_of(node, "commit");
@@ -74,8 +100,8 @@ static void print_status(const json_t *status)
         printf("control store: %s (%s), DOWN: %s\n", string_of(control, "kind"), string_of(control, "where"), string_of(control, "why"));
     if (json_object_get(status, "health"))
         health_print(json_object_get(status, "health"));
-    print_nodes(json_object_get(status, "nodes"));
-    print_devices(json_object_get(status, "devices"));
+    print_nodes(sort_by_id(json_object_get(status, "nodes")));
+    print_devices(sort_by_id(json_object_get(status, "devices")));
     printf("\nRING                      EPOCH  REPLICAS  PARTITIONS  DRIVES   MOVING\n");
     json_array_foreach (json_object_get(status, "rings"), i, ring)
         printf("%-25s %-6" JSON_INTEGER_FORMAT " %-9" JSON_INTEGER_FORMAT " %-11" JSON_INTEGER_FORMAT " %-8" JSON_INTEGER_FORMAT " %" JSON_INTEGER_FORMAT "\n",

@@ -390,6 +390,8 @@ int cluster_run_init(int argc, char **argv)
     if (write_config(&f, &m, &err) != 0)
         return cli_failed(&command, &err);
     join_token_text(&token, text);
+    if (seed.policies_conflict)
+        fprintf(stderr, "%s: an earlier release may have left conflicting policies in this cloud; check that every bucket can be read\n", command.name);
     if (seed.drives_missing && !f.json)
         fprintf(stderr, "%s: nothing is served until other machines join with %u more drive%s%s\n", command.name, seed.drives_missing,
                 seed.drives_missing == 1 ? "" : "s", seed.drive_count ? "; a machine that stays alone needs --policies replicated-1" : "");

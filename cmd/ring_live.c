@@ -17,6 +17,7 @@ static void print_device(const json_t *d)
 {
     const json_t *wanted = json_object_get(d, "wanted_weight"), *progress = json_object_get(d, "progress");
     char          text[32] = "", left[32];
+    double        weight = json_number_value(json_object_get(d, "weight"));   /* A borrowed drive's is nearly 0. */
 
     if (json_is_null(wanted))
         snprintf(text, sizeof text, "removed");
@@ -29,7 +30,7 @@ static void print_device(const json_t *d)
     else if (wanted)
         snprintf(text, sizeof text, "%g", json_number_value(wanted));
     printf("%-7lld %-5lld %-5lld %-8g %-11s %-11lld %-9lld", (long long)number_of(d, "id"), (long long)number_of(d, "node"), (long long)number_of(d, "zone"),
-           json_number_value(json_object_get(d, "weight")), text, (long long)number_of(d, "partitions"), (long long)number_of(d, "joining"));
+           weight < 0.001 ? 0 : weight, text, (long long)number_of(d, "partitions"), (long long)number_of(d, "joining"));
     if (flag_of(progress, "done"))
         printf(" done, %.1f MiB", (double)number_of(progress, "bytes_done") / MIB);
     else if (progress)

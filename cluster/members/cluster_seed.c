@@ -309,6 +309,7 @@ WAITS static void fill(struct env *env, struct seeding *s)
     s->rc = find_cluster(env, s);
     if (s->rc == 0)
         s->rc = dev_plan_load(s->control, &s->arena, &s->dev, s->err);
+    s->seed->policies_conflict = s->dev.ambiguous;
     s->seed->settings.nbd_credentials = s->rc == 0 && !s->dev.policies;   /* Clients of a cloud that was here before go on as they did. */
     if (s->rc == 0)
         s->rc = write_settings(s);

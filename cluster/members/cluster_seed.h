@@ -25,6 +25,7 @@ struct seed {
     uint64_t           cluster;
     uint32_t           node;
     uint32_t           drives_missing;        /* That other machines must bring before anything is served. */
+    bool               policies_conflict;     /* Of the cloud that was here: cluster/dev_plan.h. */
     const char        *root;                  /* In etcd. */
     char               root_text[32], etcd_text[CONTROL_ETCD_URL_MAX];
 };
