@@ -93,8 +93,10 @@ struct cloud {
     struct cloud_loop      *device_loop[CLOUD_DEVICES_MAX];   /* Likewise: the one that it belongs to. */
     _Atomic bool            up[65536];                   /* By device id: in service as far as known here. */
     _Atomic bool            full[65536];                 /* Likewise: it takes no new data. */
+    _Atomic bool            hard_disk[65536];            /* Likewise: drive_classes.h. */
     struct {
         uint64_t free_bytes, total_bytes, blob_bytes;
+        uint64_t index_bytes;                            /* 0: its node does not tell. */
         uint64_t gc_backlog;                             /* These two as in struct device. */
         uint32_t gc_growing;
         uint64_t file_system;                            /* Also of devices here: file_system.h. */

@@ -267,6 +267,7 @@ WAITS bool cloud_device_ask(struct cloud *cloud, const struct cloud_device *d)
             cloud->room[d - cloud->plan->devices].free_bytes = status->free_bytes;
             cloud->room[d - cloud->plan->devices].total_bytes = status->total_bytes;
             cloud->room[d - cloud->plan->devices].blob_bytes = status->live_bytes;
+            cloud->room[d - cloud->plan->devices].index_bytes = status->index_bytes;
             cloud->room[d - cloud->plan->devices].gc_backlog = status->gc_backlog;
             cloud->room[d - cloud->plan->devices].gc_growing = status->gc_growing;
         }

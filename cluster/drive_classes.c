@@ -1,12 +1,15 @@
 /* cluster/drive_classes.c - see drive_classes.h. */
 #include "cluster/drive_classes.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/record.h"
 #include "cluster/cloud_private.h"
 
 #define OBJECT_RING "object-"
+
+enum { FOLLOW_MS = 2000 };
 
 int drive_class_check(const char *name, struct error *err)
 {
@@ -104,6 +107,14 @@ const char *drive_class_given(const struct drive_classes *classes, const struct 
     return drive->drive_class ? drive->drive_class : "";
 }
 
+static const char *detected_class(const struct cloud *cloud, const struct cloud_device *drive)
+{
+    ptrdiff_t place = drive - cloud->plan->devices;
+
+    assert(place >= 0 && place < CLOUD_DEVICES_MAX);
+    return cloud->room[place].detected_class;
+}
+
 const char *drive_class_of(const struct drive_classes *classes, const struct cloud_device *drive)
 {
     const char *given = drive_class_given(classes, drive);
@@ -111,7 +122,54 @@ const char *drive_class_of(const struct drive_classes *classes, const struct clo
     if (*given)
         return given;
     const Rs__DriveClass *entry = find_drive(classes, drive->id);
-    return entry ? entry->name : classes->cloud->room[drive - classes->cloud->plan->devices].detected_class;
+    return entry ? entry->name : detected_class(classes->cloud, drive);
+}
+
+bool drive_is_hard_disk(const struct drive_classes *classes, const struct cloud_device *drive)
+{
+    const char *name = drive_class_of(classes, drive);
+
+    if (strcmp(name, "hdd") == 0)
+        return true;
+    return strcmp(name, "ssd") != 0 && strcmp(detected_class(classes->cloud, drive), "hdd") == 0;
+}
+
+static Rs__RingClasses *followed; /* The control loop's. NULL: there is no record. */
+
+static void take_record(struct cloud *cloud, const struct control_entry *entry, bool deleted)
+{
+    (void)cloud;
+    if (!slice_equal(entry->key, SLICE(DRIVE_CLASSES_KEY)))
+        return;
+    rs__ring_classes__free_unpacked(followed, NULL);
+    followed = deleted ? NULL : rs__ring_classes__unpack(NULL, entry->value.size, entry->value.data);
+}
+
+/* It polls, because a class also comes from the plan or from a node's status. */
+WAITS static void follow_hard_disks(void *arg)
+{
+    struct cloud *cloud = arg;
+
+    do {
+        struct drive_classes classes = {.cloud = cloud};
+
+        if (followed)
+            classes.record = *followed;
+        for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
+            const struct cloud_device *drive = &cloud->plan->devices[i];
+
+            cloud->hard_disk[drive->id] = drive_is_hard_disk(&classes, drive);
+        }
+    } while (task_sleep(FOLLOW_MS * NS_PER_MS) == 0);
+}
+
+int cloud_follow_hard_disks(struct cloud *cloud)
+{
+    static struct following following;
+
+    following = (struct following){.cloud = cloud, .prefix = DRIVE_CLASSES_KEY, .take = take_record};
+    int rc = cloud_follow(&following);
+    return rc ? rc : env_spawn(cloud->env, "classes.follow", follow_hard_disks, cloud);
 }
 
 /* A copy of an array of pointers, with room for more. */

@@ -39,6 +39,11 @@ const char *drive_class_given(const struct drive_classes *classes, const struct 
 const char *drive_class_of(const struct drive_classes *classes, const struct cloud_device *drive);
 const char *drive_class_of_ring(const struct drive_classes *classes, const char *ring);
 
+/* By its class; for a class with a name of the operator's own, by what the kernel says. */
+bool drive_is_hard_disk(const struct drive_classes *classes, const struct cloud_device *drive);
+/* Starts the task that keeps 'cloud->hard_disk' current. */
+int cloud_follow_hard_disks(struct cloud *cloud);
+
 /* These change the copy, and fail with -ENOMEM. 'subject' is a policy's name, or CLASS_OF_METADATA. */
 int drive_classes_set(struct drive_classes *classes, uint16_t drive, const char *name);
 int drive_classes_bind(struct drive_classes *classes, const char *subject, const char *name);

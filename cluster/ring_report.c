@@ -95,9 +95,13 @@ struct outage_drive *cloud_survey_drives(struct cloud *cloud, const struct class
             .free_bytes = left,
             .stored_bytes = shares_file_system(cloud, i) ? cloud->room[i].blob_bytes : size - left};
 
-        /* Blobs do not follow the metadata to its class. */
+        if (!rule->index || !rule->end)
+            continue;
+        /* Neither blobs nor what the file system takes for itself follow the metadata to its class. */
         uint64_t stored = drives[id].stored_bytes, blobs = cloud->room[i].blob_bytes;
-        if (rule->index && rule->end)
+        if (cloud->room[i].index_bytes)
+            drives[id].stored_bytes = cloud->room[i].index_bytes;
+        else
             drives[id].stored_bytes = stored > blobs ? stored - blobs : 0;
     }
     return drives;

@@ -229,10 +229,17 @@ static bool is_full(void *ctx, uint16_t id)
     return here ? here->full : cloud->full[id];
 }
 
+static bool is_hard_disk(void *ctx, uint16_t id)
+{
+    const struct cloud *cloud = ctx;
+
+    return cloud->hard_disk[id];
+}
+
 void cloud_directory_init(struct cloud *cloud)
 {
     cloud->directory = (struct blob_directory) { .ctx = cloud, .policy = find_policy, .ring = find_ring, .device_up = is_up,
-                                                 .device_full = is_full };
+                                                 .device_full = is_full, .hard_disk = is_hard_disk };
 }
 
 /* Devices that every policy can do without. */

@@ -24,6 +24,7 @@
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/admin/cluster_join.h"
 #include "cluster/members/cluster_members.h"
+#include "cluster/drive_classes.h"
 #include "cluster/drives/drives.h"
 #include "cluster/members/gateway.h"
 #include "cluster/admin/handlers.h"
@@ -193,6 +194,7 @@ static int start_clients_of(struct cloud_loop *loop, void *arg)
     if (!loop->rows || !loop->blobs)
         return -ENOMEM;
     blob_client_join(loop->blobs, cloud->loop[0].blobs);
+    paces_classify(row_client_paces(loop->rows), cloud->directory.hard_disk, cloud);
     blob_client_follow(loop->blobs, row_client_paces(loop->rows));
     blob_client_region(loop->blobs, own_region(cloud->plan));
     row_client_follow(loop->rows, loop->rings);
@@ -207,7 +209,7 @@ WAITS static int start_storage_clients(struct cloud *cloud, struct error *err)
         return error_set(err, -ENOMEM, "no memory");
     cloud->rows = cloud->loop[0].rows;
     cloud->blobs = cloud->loop[0].blobs;
-    if (healing_follow_write_rule(cloud))
+    if (healing_follow_write_rule(cloud) || cloud_follow_hard_disks(cloud))
         return error_set(err, -ENOMEM, "no memory");
     return 0;
 }

@@ -43,6 +43,7 @@ struct blob_directory {
     const struct ring *(*ring)(void *ctx, uint16_t policy_index);   /* Borrowed until the next wait; ref to keep. */
     bool (*device_up)(void *ctx, uint16_t device);                  /* In service as far as known here. */
     bool (*device_full)(void *ctx, uint16_t device);   /* May be NULL: then only refusals tell. */
+    bool (*hard_disk)(void *ctx, uint16_t device);     /* May be NULL: then none is. */
 };
 struct blob_client *blob_client_new(struct rpc *rpc, struct hlc *hlc, const struct blob_directory *directory);
 struct blob_client *blob_client_free(struct blob_client *client);

@@ -308,15 +308,8 @@ static void ask_copy(struct blob_reader *r, struct segment_read *s)
         ask_another(r, s);
 }
 
-static void segment_ask(struct blob_reader *r, struct segment_read *s)
+static void ask_first(struct blob_reader *r, struct segment_read *s)
 {
-    const struct policy *policy = r->client->directory.policy(r->client->directory.ctx, (uint16_t)s->extent->policy);
-
-    s->async = policy && policy->async;
-    rpc_fan_open(&s->fan, r->client->rpc, r->deadline);
-    s->fan_open = true;
-    s->asked_at = env_now(r->client->env);
-    s->hedge_at = s->asked_at + pace_patience(r->client->paces, PACE_BLOB_READ);
     if (!s->shape.erasure) {
         ask_copy(r, s);
         return;
@@ -331,6 +324,18 @@ static void segment_ask(struct blob_reader *r, struct segment_read *s)
     for (uint32_t f = 0; f < s->shape.k && !s->whole; f++)
         if ((s->wanted >> f & 1) && (distance(r, s, f) == SLOW || !ask(r, s, f)))
             go_whole(r, s);
+}
+
+static void segment_ask(struct blob_reader *r, struct segment_read *s)
+{
+    const struct policy *policy = r->client->directory.policy(r->client->directory.ctx, (uint16_t)s->extent->policy);
+
+    s->async = policy && policy->async;
+    rpc_fan_open(&s->fan, r->client->rpc, r->deadline);
+    s->fan_open = true;
+    s->asked_at = env_now(r->client->env);
+    ask_first(r, s);
+    s->hedge_at = s->asked_at + pace_patience(r->client->paces, PACE_BLOB_READ, s->device, s->flying);
 }
 
 /* --- Answers. --- */

@@ -57,6 +57,7 @@ struct kv_backend {
 struct kv {
     const struct kv_backend *backend;
     struct env              *env;
+    _Atomic uint64_t         stored_bytes;   /* On the drive, as kv_reclaim() last saw it. 0: not known. */
 };
 
 extern const struct kv_backend kv_rocks;

@@ -163,6 +163,7 @@ static void step(struct rocks *r, bool urgent, uint64_t free_bytes, int64_t shru
     bool emptying = !urgent && shrunk > (int64_t)larger((usage.blob_bytes - usage.dead_bytes) / EMPTYING_PART,
                                                         r->file_bytes / EMPTYING_FILE_PART);
 
+    r->kv.stored_bytes = larger(usage.table_bytes + usage.blob_bytes, 1);
     gather_flushes(r, emptying);
     if (emptying) /* A step would copy values that are about to be deleted. */
         return;

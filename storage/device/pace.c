@@ -30,6 +30,7 @@ struct pace {
     int64_t    sampled_at[PACE_KINDS];   /* The last one. */
     enum state state;
     bool       reported;
+    bool       hard_disk;                /* When it was last judged. */
     uint32_t   try_ms;                   /* Silence after which it is tried. */
     int64_t    slow_since;               /* 0: it is GOOD. */
     int64_t    tried_at;
@@ -39,7 +40,9 @@ struct paces {
     struct env  *env;
     uint32_t     refs;
     int64_t      judge_at;
-    int64_t      usual[PACE_KINDS];      /* Median of the devices' tails; 0: not known. */
+    int64_t      usual[2][PACE_KINDS];   /* Median of the devices' tails, [1] of the hard disks'; 0: not known. */
+    bool       (*hard_disk)(void *ctx, uint16_t device);
+    void        *ctx;
     int32_t      budget;                 /* Hedges, in hundredths. */
     struct pace *page[PAGES];
 };
@@ -69,6 +72,17 @@ struct paces *paces_unref(struct paces *paces)
     return NULL;
 }
 
+void paces_classify(struct paces *paces, bool (*hard_disk)(void *ctx, uint16_t device), void *ctx)
+{
+    paces->hard_disk = hard_disk;
+    paces->ctx = ctx;
+}
+
+bool pace_hard_disk(const struct paces *paces, uint16_t device)
+{
+    return paces->hard_disk && paces->hard_disk(paces->ctx, device);
+}
+
 /* --- Judging. --- */
 
 static int order(const void *a, const void *b)
@@ -78,15 +92,15 @@ static int order(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* The median of all devices: one that is slow does not move it. */
-static int64_t usual_of(const struct paces *paces, enum pace_kind kind)
+/* The median of the peers: one that is slow does not move it. */
+static int64_t usual_of(const struct paces *paces, bool hard_disk, enum pace_kind kind)
 {
     int64_t  tail[COMPARED_MAX];
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < PAGES; i++)
         for (uint32_t j = 0; paces->page[i] && j < PAGE && count < COMPARED_MAX; j++)
-            if (paces->page[i][j].samples[kind] >= PACE_SAMPLES_MIN)
+            if (paces->page[i][j].samples[kind] >= PACE_SAMPLES_MIN && pace_hard_disk(paces, (uint16_t)(i * PAGE + j)) == hard_disk)
                 tail[count++] = paces->page[i][j].tail[kind];
     if (count == 0)
         return 0;
@@ -103,9 +117,9 @@ static bool is_known(const struct pace *p)
     return samples != 0;
 }
 
-static int64_t limit_of(const struct paces *paces, enum pace_kind kind)
+static int64_t limit_of(const struct paces *paces, bool hard_disk, enum pace_kind kind)
 {
-    int64_t limit = PACE_SLOW_TIMES * paces->usual[kind];
+    int64_t limit = PACE_SLOW_TIMES * paces->usual[hard_disk][kind];
 
     return limit > PACE_SLOW_MIN_MS * NS_PER_MS ? limit : PACE_SLOW_MIN_MS * NS_PER_MS;
 }
@@ -113,7 +127,7 @@ static int64_t limit_of(const struct paces *paces, enum pace_kind kind)
 static bool is_slow(const struct paces *paces, const struct pace *p)
 {
     for (int kind = 0; kind < PACE_KINDS; kind++)
-        if (p->samples[kind] >= PACE_SAMPLES_MIN && p->tail[kind] > limit_of(paces, kind))
+        if (p->samples[kind] >= PACE_SAMPLES_MIN && p->tail[kind] > limit_of(paces, p->hard_disk, kind))
             return true;
     return false;
 }
@@ -130,8 +144,8 @@ static void set_state(struct pace *p, enum state state)
 static void forget(const struct paces *paces, struct pace *p, int64_t now)
 {
     for (int kind = 0; kind < PACE_KINDS; kind++)
-        if (p->tail[kind] > limit_of(paces, kind) / 2 && now - p->sampled_at[kind] >= p->try_ms * NS_PER_MS)
-            p->tail[kind] = limit_of(paces, kind) / 2;
+        if (p->tail[kind] > limit_of(paces, p->hard_disk, kind) / 2 && now - p->sampled_at[kind] >= p->try_ms * NS_PER_MS)
+            p->tail[kind] = limit_of(paces, p->hard_disk, kind) / 2;
 }
 
 static void report(struct pace *p, uint16_t device, int64_t now)
@@ -148,6 +162,7 @@ static void report(struct pace *p, uint16_t device, int64_t now)
 
 static void judge(const struct paces *paces, struct pace *p, uint16_t device, int64_t now)
 {
+    p->hard_disk = pace_hard_disk(paces, device);
     if (p->state == SLOW)
         forget(paces, p, now);
     bool slow = is_slow(paces, p);
@@ -172,8 +187,10 @@ static void judge(const struct paces *paces, struct pace *p, uint16_t device, in
 static void judge_all(struct paces *paces, int64_t now)
 {
     paces->judge_at = now + PACE_JUDGE_MS * NS_PER_MS;
-    for (int kind = 0; kind < PACE_KINDS; kind++)
-        paces->usual[kind] = usual_of(paces, kind);
+    for (int kind = 0; kind < PACE_KINDS; kind++) {
+        paces->usual[false][kind] = usual_of(paces, false, kind);
+        paces->usual[true][kind] = usual_of(paces, true, kind);
+    }
     for (uint32_t i = 0; i < PAGES; i++)
         for (uint32_t j = 0; paces->page[i] && j < PAGE; j++)
             if (is_known(&paces->page[i][j]))
@@ -213,7 +230,7 @@ void pace_took(struct paces *paces, uint16_t device, enum pace_kind kind, int64_
 void pace_late(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t now)
 {
     /* How long it would have taken nobody waited to see: it counts as slow. */
-    pace_took(paces, device, kind, 2 * limit_of(paces, kind), now);
+    pace_took(paces, device, kind, 2 * limit_of(paces, pace_hard_disk(paces, device), kind), now);
 }
 
 bool pace_slow(const struct paces *paces, uint16_t device)
@@ -225,13 +242,17 @@ bool pace_slow(const struct paces *paces, uint16_t device)
 
 /* --- Hedges. --- */
 
-int64_t pace_patience(struct paces *paces, enum pace_kind kind)
+int64_t pace_patience(struct paces *paces, enum pace_kind kind, const uint16_t *devices, uint32_t asked)
 {
-    int64_t ns = PACE_HEDGE_TIMES * paces->usual[kind];
+    bool hard_disk = false;
 
+    for (; asked && !hard_disk; asked &= asked - 1)
+        hard_disk = pace_hard_disk(paces, devices[__builtin_ctz(asked)]);
+
+    int64_t ns = PACE_HEDGE_TIMES * paces->usual[hard_disk][kind];
     if (paces->budget < PACE_HEDGE_BURST * CREDIT)
         paces->budget += PACE_HEDGE_PERCENT;
-    if (paces->usual[kind] == 0)
+    if (ns == 0)
         return PACE_HEDGE_FIRST_MS * NS_PER_MS;
     return ns > PACE_HEDGE_MIN_MS * NS_PER_MS ? ns : PACE_HEDGE_MIN_MS * NS_PER_MS;
 }

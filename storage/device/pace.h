@@ -2,7 +2,8 @@
  *
  * Of each device and kind of call one number is kept: the time within which nine of ten answers came lately. A device that takes several
  * times as long as its peers do is slow: it still has all its duties, but is asked last, and new blobs go elsewhere if they can. Who is
- * not asked can't show that it recovered; so after a while it is tried again, each time later.
+ * not asked can't show that it recovered; so after a while it is tried again, each time later. The peers of a hard disk are
+ * the other hard disks.
  *
  * The same numbers say when an answer is late, and a hedge - the same asked elsewhere - worth its cost. Hedges have a budget: when
  * everything is slow, more requests would make it slower. */
@@ -14,8 +15,9 @@
 enum pace_kind { PACE_ROW_READ, PACE_BLOB_READ, PACE_BLOB_WRITE, PACE_KINDS };
 
 enum {
-    PACE_SLOW_TIMES = 4,          /* Slow is who takes so many times as long as the median of all devices, ... */
+    PACE_SLOW_TIMES = 4,          /* Slow is who takes so many times as long as the median of its peers, ... */
     PACE_SLOW_MIN_MS = 10,        /* ...and at least this. */
+    PACE_SEEK_MS = 50,            /* A hard disk, with a few seeks queued, counts as this much farther away. */
     PACE_SAMPLES_MIN = 8,         /* Of a device, before it is judged. */
     PACE_JUDGE_MS = 250,          /* How often all are compared. */
     PACE_TRY_MS = 10000,          /* After so long without an answer a slow device is tried again; doubles... */
@@ -34,14 +36,17 @@ struct paces;
 struct paces *paces_new(struct env *env);            /* NULL: no memory. */
 struct paces *paces_ref(struct paces *paces);
 struct paces *paces_unref(struct paces *paces);      /* Accepts NULL; returns NULL. */
+/* Until this is called, or with NULL, no device is a hard disk. */
+void paces_classify(struct paces *paces, bool (*hard_disk)(void *ctx, uint16_t device), void *ctx);
+bool pace_hard_disk(const struct paces *paces, uint16_t device);
 
 /* A device answered after 'ns', or was given up when patience was over. 'now': env_now(), which callers have at hand. */
 void pace_took(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t ns, int64_t now);
 void pace_late(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t now);
 bool pace_slow(const struct paces *paces, uint16_t device);
 
-/* For each request that may be hedged: how long to wait before. */
-int64_t pace_patience(struct paces *paces, enum pace_kind kind);
+/* For each request that may be hedged: how long to wait before. 'asked' has a bit for each of 'devices' that it waits for. */
+int64_t pace_patience(struct paces *paces, enum pace_kind kind, const uint16_t *devices, uint32_t asked);
 /* When it is over: may another be asked now? False: the budget is spent; wait PACE_HEDGE_POOR_TIMES as long, then ask whatever this says. */
 bool pace_may_hedge(struct paces *paces);
 

@@ -307,6 +307,8 @@ WAITS static int handle_status(void *ctx, const struct rpc_request *request, str
     answer->full = device->full;
     answer->gc_backlog = device->gc_backlog;
     answer->gc_growing = device->gc_growing;
+    if (device->state == DEVICE_IN_SERVICE)
+        answer->index_bytes = device->kv->stored_bytes;
     if (device->blobs) {
         blob_store_usage(device->blobs, &usage);
         answer->live_bytes = usage.live_bytes;

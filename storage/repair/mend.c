@@ -214,6 +214,16 @@ WAITS static void worked(struct mend *m, struct mend_device *d, const struct men
     d->queued--;
 }
 
+/* A limit that the operator has set is about bytes, whatever the drive. */
+static uint64_t blob_cost(const struct mend *m, const struct mend_device *d)
+{
+    const struct blob_directory *directory = &m->o.directory;
+
+    if (!m->o.bytes_per_s && directory->hard_disk && directory->hard_disk(directory->ctx, d->device->id))
+        return MEND_SEEK_COST_BYTES;
+    return MEND_BLOB_COST_BYTES;
+}
+
 WAITS static void work(struct mend *m, struct mend_device *d, const struct mend_item *item)
 {
     struct mend_outcome outcome = { .failed = true };
@@ -224,7 +234,7 @@ WAITS static void work(struct mend *m, struct mend_device *d, const struct mend_
         m->working--;
         return;
     }
-    if ((item->forward || mend_pace(m, d, MEND_BLOB_COST_BYTES) == 0) && claim(m, d, item, &place)) {   /* Forwarding has to keep up with writers. */
+    if ((item->forward || mend_pace(m, d, blob_cost(m, d)) == 0) && claim(m, d, item, &place)) {   /* Forwarding has to keep up with writers. */
         if (d->device->state == DEVICE_IN_SERVICE)
             outcome = mend_blob(m, d, item->blob, item->level >= LATER);
         d->at_work[place] = NULL;

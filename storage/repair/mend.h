@@ -32,6 +32,7 @@ enum {
     MEND_WORKERS = 8,                        /* Blobs worked on at once by one device. */
     MEND_BYTES_PER_S = 64 * 1024 * 1024,     /* The default limit of what is read and written anew, for one device. */
     MEND_BLOB_COST_BYTES = 96 * 1024,        /* What each blob counts against it besides: its look-ups, syncs and proofs. */
+    MEND_SEEK_COST_BYTES = 1024 * 1024,      /* The same on a hard disk: what it could have read during a seek. */
     MEND_BLOBS_PER_S = 5000,                 /* Fragments that one device's walk looks at. */
     MEND_PASS_MS = 30 * 60 * 1000,           /* Between two scans when nothing changes, at least. */
     MEND_AGAIN_MS = 30 * 1000,               /* After a walk that left something undone. Twice this between two catch-ups. */

@@ -104,10 +104,20 @@ static uint64_t rate(const struct scrub_device *d)
     return limit && limit < even ? limit : even;
 }
 
+/* Where each read needs a seek, the rate alone would keep a drive busy. So it also rests for as long as the read took. */
+static void charge(struct scrub_device *d, uint64_t bytes, int64_t began)
+{
+    int64_t by_rate = (int64_t)((double)bytes * (double)NS_PER_S / (double)rate(d));
+    int64_t by_time = 2 * (env_now(d->scrub->o.env) - began);
+
+    d->next_at += by_rate > by_time ? by_rate : by_time;
+}
+
 /* The share of the rows is not known beforehand, so they are read at the rate of the blobs, and a round takes that much longer. */
 WAITS static bool read_rows(struct scrub_device *d, bool hurry)
 {
     struct row_verified done;
+    int64_t             began = env_now(d->scrub->o.env);
     int                 rc = row_verify(d->device, &d->row, &done);
 
     if (rc)
@@ -115,7 +125,7 @@ WAITS static bool read_rows(struct scrub_device *d, bool hurry)
     counter_add(scrub_rows, done.rows);
     counter_add(scrub_bytes, done.bytes);
     note(d);
-    d->next_at += (int64_t)((double)done.bytes * (double)NS_PER_S / (double)rate(d));
+    charge(d, done.bytes, began);
     return hurry || task_sleep_until(d->next_at) == 0;
 }
 
@@ -130,11 +140,12 @@ WAITS static bool read_chunks(struct scrub_device *d, bool hurry)
     for (i = 0; i < count && rc == 0 && !d->scrub->stopping && !d->scrub->paused && d->reading; i++) {
         struct volume_record record;
         struct buf_part      part;
+        int64_t              began = env_now(env);
 
         if (blob_store_read(d->device->blobs, &id[i], 0, 0, &part, &record) == 0) {
             counter_add(scrub_bytes, part.size);
             d->bytes += part.size;
-            d->next_at += (int64_t)((double)part.size * (double)NS_PER_S / (double)rate(d));
+            charge(d, part.size, began);
             buf_unref(part.buf);
         }
         d->last = id[i];

@@ -131,6 +131,8 @@ static void sort_order(struct row_target *target)
             cost[i] = INT64_MAX / 2;
         else if (pace_slow(client->paces, target->device[i]))
             cost[i] = INT64_MAX / 4;
+        else if (pace_hard_disk(client->paces, target->device[i]))
+            cost[i] += PACE_SEEK_MS * NS_PER_MS;
     }
     for (uint8_t i = 1; i < target->members.count; i++)
         for (uint8_t j = i; j > 0 && cost[target->order[j]] < cost[target->order[j - 1]]; j--) {

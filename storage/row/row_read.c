@@ -154,7 +154,7 @@ static int64_t at_most(int64_t ns)
 WAITS static int collect(struct reading *r, int64_t deadline)
 {
     struct paces           *paces = r->target->client->paces;
-    int64_t                 patience = at_most(pace_patience(paces, PACE_ROW_READ)), late = r->now + patience;
+    int64_t                 patience = at_most(pace_patience(paces, PACE_ROW_READ, r->target->device, r->open)), late = r->now + patience;
     int64_t                 settle = r->now + ROW_HEDGE_MS * NS_PER_MS;
     const struct rpc_reply *reply;
     bool                    poor = false;

@@ -220,6 +220,36 @@ static void refused__without_room_for_what_would_move(struct cloud_model *m)
     call(&m->cloud, class_call_bind, "{'subject': 'replicated-3', 'class': 'ssd'}", "90% full");
 }
 
+static void room__for_metadata_is_judged_by_the_indexes(struct cloud_model *m)
+{
+    detect(&m->cloud, "shhshhshh");
+    for (uint32_t id = 0; id < DRIVES; id++) {
+        model_fill_drive(m, (uint16_t)id, 50);
+        m->cloud.room[id].index_bytes = MODEL_DRIVE_BYTES / 100 * 30;
+    }
+    call(&m->cloud, class_call_bind, ADOPT, "drive 0 would be more than 90% full");
+    for (uint32_t id = 0; id < DRIVES; id++)
+        m->cloud.room[id].index_bytes = MODEL_DRIVE_BYTES / 100;
+    call(&m->cloud, class_call_bind, ADOPT, NULL);
+}
+
+static void hard_disks__go_by_the_class_and_then_by_the_kernel(struct cloud_model *m)
+{
+    const char *expected = "hshssh";
+    struct drive_classes classes;
+    struct arena arena;
+
+    detect(&m->cloud, "shhsshshh");
+    call(&m->cloud, class_call_set, "{'class': 'hdd', 'devices': [0]}", NULL);
+    call(&m->cloud, class_call_set, "{'class': 'ssd', 'devices': [1]}", NULL);
+    call(&m->cloud, class_call_set, "{'class': 'bulk', 'devices': [2, 3]}", NULL);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    assert_int_equal(drive_classes_read(&m->cloud, &arena, &classes, NULL), 0);
+    for (int id = 0; expected[id]; id++)
+        assert_int_equal(drive_is_hard_disk(&classes, &m->cloud.plan->devices[id]), expected[id] == 'h');
+    arena_done(&arena);
+}
+
 static void refused__while_a_node_may_be_older(struct cloud_model *m)
 {
     const char *forced = "{'subject': 'metadata', 'class': 'ssd', 'force': true}";
@@ -243,6 +273,8 @@ int main(void)
         CLOUD_MODEL_TEST(idle_drive__must_be_drained_before_it_leaves, LAYOUT),
         CLOUD_MODEL_TEST(refused__bad_names_and_a_class_that_is_too_small, LAYOUT),
         CLOUD_MODEL_TEST(refused__without_room_for_what_would_move, LAYOUT),
+        CLOUD_MODEL_TEST(room__for_metadata_is_judged_by_the_indexes, LAYOUT),
+        CLOUD_MODEL_TEST(hard_disks__go_by_the_class_and_then_by_the_kernel, LAYOUT),
         CLOUD_MODEL_TEST(refused__while_a_node_may_be_older, LAYOUT),
     };
 

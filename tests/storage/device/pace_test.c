@@ -93,7 +93,7 @@ static void pace__when_all_are_slow_none_is(void **state)
             pace_took(paces, device, PACE_BLOB_READ, (40 + device) * NS_PER_MS, clock_ns);
     for (uint16_t device = 0; device < 6; device++)
         assert_false(pace_slow(paces, device));
-    assert_in_range(pace_patience(paces, PACE_BLOB_READ), 100 * NS_PER_MS, 160 * NS_PER_MS);
+    assert_in_range(pace_patience(paces, PACE_BLOB_READ, NULL, 0), 100 * NS_PER_MS, 160 * NS_PER_MS);
     paces_unref(paces);
 }
 
@@ -120,14 +120,40 @@ static void pace__hedges_have_a_budget(void **state)
     int           hedges = 0;
 
     (void)state;
-    assert_int_equal(pace_patience(paces, PACE_ROW_READ), PACE_HEDGE_FIRST_MS * NS_PER_MS);
+    assert_int_equal(pace_patience(paces, PACE_ROW_READ, NULL, 0), PACE_HEDGE_FIRST_MS * NS_PER_MS);
     for (int i = 0; i < 10000; i++) {
-        pace_patience(paces, PACE_ROW_READ);
+        pace_patience(paces, PACE_ROW_READ, NULL, 0);
         hedges += pace_may_hedge(paces);
     }
     assert_in_range(hedges, 10000 * PACE_HEDGE_PERCENT / 100, 10000 * PACE_HEDGE_PERCENT / 100 + PACE_HEDGE_BURST + 1);
     traffic(paces, 1000, 200);
-    assert_int_equal(pace_patience(paces, PACE_ROW_READ), PACE_HEDGE_MIN_MS * NS_PER_MS);
+    assert_int_equal(pace_patience(paces, PACE_ROW_READ, NULL, 0), PACE_HEDGE_MIN_MS * NS_PER_MS);
+    paces_unref(paces);
+}
+
+static bool from_six_on(void *ctx, uint16_t device)
+{
+    (void)ctx;
+    return device >= 6;
+}
+
+static void pace__hard_disks_are_compared_with_hard_disks(void **state)
+{
+    static const int64_t  ms[] = { 20, 1, 1, 1, 1, 1, 30, 30, 30, 300 };
+    static const uint16_t asked[] = { 1, 7 };
+    struct paces         *paces = begin();
+
+    (void)state;
+    paces_classify(paces, from_six_on, NULL);
+    for (int i = 0; i < 1000; i++) {
+        clock_ns += NS_PER_MS;
+        for (uint16_t device = 0; device < 10; device++)
+            pace_took(paces, device, PACE_BLOB_READ, ms[device] * NS_PER_MS, clock_ns);
+    }
+    for (uint16_t device = 0; device < 10; device++)
+        assert_int_equal(pace_slow(paces, device), device == 0 || device == 9);
+    assert_int_equal(pace_patience(paces, PACE_BLOB_READ, asked, 1), PACE_HEDGE_MIN_MS * NS_PER_MS);
+    assert_in_range(pace_patience(paces, PACE_BLOB_READ, asked, 3), 80 * NS_PER_MS, 110 * NS_PER_MS);
     paces_unref(paces);
 }
 
@@ -139,6 +165,7 @@ int main(void)
         cmocka_unit_test(pace__when_all_are_slow_none_is),
         cmocka_unit_test(pace__a_late_answer_now_and_then_is_no_reason),
         cmocka_unit_test(pace__hedges_have_a_budget),
+        cmocka_unit_test(pace__hard_disks_are_compared_with_hard_disks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
