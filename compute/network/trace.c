@@ -185,7 +185,16 @@ static bool translate_destination(struct trace *t, const Rs__NeutronRouter *rout
                       floating->address);
 }
 
-/* Only IPv4 from the router's own subnets is translated: on its way out, or back in through a floating IP. */
+/* In the subnet of an interface, or behind an extra route through it. */
+static bool is_behind(const Rs__NeutronRouter *router, struct prefix subnet, struct ip address)
+{
+    struct route route = {.to.bits = -1};
+
+    offer_listed(&route, router->routes, router->n_routes, NULL, subnet, address);
+    return route.to.bits >= 0 || prefix_has(subnet, address);
+}
+
+/* Only IPv4 from behind the router is translated: on its way out, or back in through a floating IP. */
 static void translate_source(struct trace *t, const Rs__NeutronRouter *router, bool outward)
 {
     const struct router_links *links = router_links(t->call, router->id);
@@ -193,7 +202,7 @@ static void translate_source(struct trace *t, const Rs__NeutronRouter *router, b
     bool inside = false;
 
     for (uint32_t i = 0; links && i < links->count; i++) {
-        inside |= !links->link[i].gateway && prefix_has(links->link[i].subnet, *source);
+        inside |= !links->link[i].gateway && is_behind(router, links->link[i].subnet, *source);
         if (links->link[i].gateway && links->link[i].own.version == 4 && !own.version)
             own = links->link[i].own;
     }
@@ -239,11 +248,15 @@ static bool cross_router(struct trace *t, const Rs__NeutronPort *in, struct hop 
         if (PORT_OF(r)->admin_state_up)
             offer_port(t, &best, PORT_OF(r), router);
     }
+    bool inward = strcmp(in->device_owner, ROUTER_GATEWAY) == 0;
+    if (inward && !floating && router->enable_snat && t->packet.destination.version == 4)
+        return trace_step(t, "nat", TRACE_DROP, nat_ids(t, router, NULL),
+                          "With SNAT on, the gateway admits only packets for floating IPs.");
     if (!follow(t, &best, json_pack("{s:s}", "router_id", router->id), ret) || !best.port ||
         !trace_firewall(t, in, false) || !trace_firewall(t, best.port, true))
         return false;
     bool outward = strcmp(best.port->device_owner, ROUTER_GATEWAY) == 0;
-    if (outward || floating)
+    if (!inward && (outward || floating))
         translate_source(t, router, outward);
     return true;
 }

@@ -4,18 +4,19 @@
  * where connections are known but not the port that a frame came by; a mark on the packet takes what is known there to the bridge table:
  *
  *   bridge prerouting   spoof: is the frame's sender this port?             before the bridge learns the address
- *   inet forward        state: REPLY or INVALID in the mark
- *   bridge forward 10   from: may this port send it?    f-PORT -> e-GROUP
- *   bridge forward 11   to:   may that port get it?     t-PORT -> i-GROUP
+ *   inet forward        state: REPLY, RELATED or INVALID in the mark
+ *   bridge forward 10   from: may this port send it?    f-PORT -> e-GROUP; a reply: ri-GROUP
+ *   bridge forward 11   to:   may that port get it?     t-PORT -> i-GROUP; a reply: re-GROUP
  *
- * Only replies pass by their connection's state; what goes in the direction of the first packet is judged by the rules each time. So a rule
- * that is removed ends its connections at once, and the others notice nothing. */
+ * Every packet is judged by the rules: a reply by the mirror image of those that admitted its connection. So a rule that is removed ends its
+ * connections at once, in both directions, and the others notice nothing. */
 #include "compute/network/agent/nat.h"
 #include "compute/network/agent/interest.h"
 #include "compute/network/rule.h"
 
 #define MARK_REPLY "0x10000"
 #define MARK_INVALID "0x20000"
+#define MARK_RELATED "0x40000"
 /* What IPv6 needs on a link. */
 #define ND_OUT "{ 130, 131, 132, 133, 135, 136, 143 }"
 #define ND_IN "{ 130, 131, 132, 134, 135, 136, 143 }"
@@ -102,7 +103,19 @@ static void put_address_group(struct want_draft *d, const char *id, int version)
     end_set(out, version);
 }
 
-static void put_protocol(struct text *out, const Rs__NeutronRule *rule, int protocol)
+/* The type that answers a request. Conntrack knows no reply to the types that are not requests. */
+static int icmp_reply_type(int protocol, int type)
+{
+    enum { ECHO_REPLY = 0, ECHO = 8, TIMESTAMP = 13, INFORMATION = 15, ADDRESS_MASK = 17, ECHO6 = 128, NODE_INFORMATION6 = 139 };
+
+    if (protocol == RULE_ICMPV6)
+        return type == ECHO6 || type == NODE_INFORMATION6 ? type + 1 : -1;
+    if (type == ECHO)
+        return ECHO_REPLY;
+    return type == TIMESTAMP || type == INFORMATION || type == ADDRESS_MASK ? type + 1 : -1;
+}
+
+static void put_protocol(struct text *out, const Rs__NeutronRule *rule, int protocol, bool reply)
 {
     const char *icmp = protocol == RULE_ICMP ? "icmp" : protocol == RULE_ICMPV6 ? "icmpv6" : NULL;
     int64_t     last = rule->has_max ? rule->port_max : 65535;
@@ -110,17 +123,17 @@ static void put_protocol(struct text *out, const Rs__NeutronRule *rule, int prot
     if (protocol != RULE_ANY)
         want_text(out, "meta l4proto %d ", protocol);
     if (icmp && rule->has_min)
-        want_text(out, "%s type %d ", icmp, (int)rule->port_min);
+        want_text(out, "%s type %d ", icmp, reply ? icmp_reply_type(protocol, (int)rule->port_min) : (int)rule->port_min);
     if (icmp && rule->has_max)
         want_text(out, "%s code %d ", icmp, (int)rule->port_max);
     if (rule_has_ports(protocol) && (rule->has_min || rule->has_max))
-        want_text(out, "th dport %d-%d ", rule->has_min ? (int)rule->port_min : 0, (int)last);
+        want_text(out, "th %s %d-%d ", reply ? "sport" : "dport", rule->has_min ? (int)rule->port_min : 0, (int)last);
 }
 
-static void put_rule(struct text *out, const Rs__NeutronRule *rule, bool in)
+static void put_rule(struct text *out, const Rs__NeutronRule *rule, bool in, bool reply)
 {
     int           version = strcmp(rule->ethertype, "IPv6") == 0 ? 6 : 4, protocol = rule_protocol(rule->protocol);
-    const char   *ip = version == 4 ? "ip" : "ip6", *side = in ? "saddr" : "daddr";
+    const char   *ip = version == 4 ? "ip" : "ip6", *side = in != reply ? "saddr" : "daddr";
     char          text[PREFIX_TEXT_MAX];
     struct prefix prefix;
 
@@ -128,6 +141,8 @@ static void put_rule(struct text *out, const Rs__NeutronRule *rule, bool in)
         return;   /* Lets nothing through rather than too much. */
     if (version == 6 && protocol == RULE_ICMP)
         protocol = RULE_ICMPV6;
+    if (reply && (protocol == RULE_ICMP || protocol == RULE_ICMPV6) && rule->has_min && icmp_reply_type(protocol, (int)rule->port_min) < 0)
+        return;
     want_text(out, "  ether type %s ", ip);
     if (rule->remote_group_id[0])
         want_text(out, "%s %s @m%d-%.36s ", ip, side, version, rule->remote_group_id);
@@ -135,14 +150,25 @@ static void put_rule(struct text *out, const Rs__NeutronRule *rule, bool in)
         want_text(out, "%s %s @a%d-%.36s ", ip, side, version, rule->remote_address_group_id);
     else if (rule->remote_ip_prefix[0] && prefix.bits > 0)
         want_text(out, "%s %s %s ", ip, side, prefix_text(prefix, text));
-    put_protocol(out, rule, protocol);
+    put_protocol(out, rule, protocol, reply);
     want_text(out, "accept\n");
+}
+
+static void put_group(struct want_draft *d, const char *id, bool in, bool reply)
+{
+    const struct mirror_record *record = mirror_get(d->options->mirror, SECURITY_GROUP, id);
+    struct text                *out = &d->main->rules;
+
+    want_text(out, " chain %s%c-%.36s {\n", reply ? "r" : "", in ? 'i' : 'e', id);
+    for (size_t i = 0; record && i < SECURITY_GROUP_OF(record)->n_rules; i++)
+        if ((strcmp(SECURITY_GROUP_OF(record)->rules[i]->direction, "ingress") == 0) == in)
+            put_rule(out, SECURITY_GROUP_OF(record)->rules[i], in, reply);
+    want_text(out, " }\n");
 }
 
 static void put_groups(struct want_draft *d, const struct names *groups)
 {
     struct names *members = NULL, *addresses = NULL;
-    struct text  *out = &d->main->rules;
 
     for (const struct names *g = groups; g; g = g->next) {
         const struct mirror_record *record = mirror_get(d->options->mirror, SECURITY_GROUP, g->id);
@@ -159,13 +185,9 @@ static void put_groups(struct want_draft *d, const struct names *groups)
     for (const struct names *a = addresses; a; a = a->next)
         put_address_group(d, a->id, 4), put_address_group(d, a->id, 6);
     for (const struct names *g = groups; g; g = g->next) {
-        const struct mirror_record *record = mirror_get(d->options->mirror, SECURITY_GROUP, g->id);
         for (int in = 0; in < 2; in++) {
-            want_text(out, " chain %c-%.36s {\n", in ? 'i' : 'e', g->id);
-            for (size_t i = 0; record && i < SECURITY_GROUP_OF(record)->n_rules; i++)
-                if ((strcmp(SECURITY_GROUP_OF(record)->rules[i]->direction, "ingress") == 0) == in)
-                    put_rule(out, SECURITY_GROUP_OF(record)->rules[i], in);
-            want_text(out, " }\n");
+            put_group(d, g->id, in, false);
+            put_group(d, g->id, in, true);
         }
     }
 }
@@ -264,6 +286,14 @@ static bool tracks(const struct want_draft *d, const Rs__NeutronPort *port)
     return true;
 }
 
+static void put_jumps(struct want_draft *d, const Rs__NeutronPort *port, const char *condition, const char *chain)
+{
+    for (size_t i = 0; i < port->n_security_groups; i++)
+        if (mirror_get(d->options->mirror, SECURITY_GROUP, port->security_groups[i]))
+            want_text(&d->main->rules, "  %sjump %s-%.36s\n", condition, chain, port->security_groups[i]);
+    want_text(&d->main->rules, "  %sdrop\n", condition);
+}
+
 static void put_judges(struct want_draft *d, const Rs__NeutronPort *port, const char *name)
 {
     static const char *const always[] = {
@@ -277,12 +307,12 @@ static void put_judges(struct want_draft *d, const Rs__NeutronPort *port, const 
         if (port->balancer_id[0] && port->n_security_groups == 0)   /* Its listeners decide. */
             want_text(out, "  accept\n");
         if (tracks(d, port))
-            want_text(out, "  meta mark & " MARK_REPLY " != 0 accept\n  meta mark & " MARK_INVALID " != 0 drop\n");
+            want_text(out, "  meta mark & " MARK_RELATED " != 0 accept\n  meta mark & " MARK_INVALID " != 0 drop\n");
         want_text(out, "%s", always[in]);
-        for (size_t i = 0; i < port->n_security_groups; i++)
-            if (mirror_get(d->options->mirror, SECURITY_GROUP, port->security_groups[i]))
-                want_text(out, "  jump %c-%.36s\n", in ? 'i' : 'e', port->security_groups[i]);
-        want_text(out, "  drop\n }\n");
+        if (tracks(d, port))
+            put_jumps(d, port, "meta mark & " MARK_REPLY " != 0 ", in ? "re" : "ri");
+        put_jumps(d, port, "", in ? "i" : "e");
+        want_text(out, " }\n");
     }
 }
 
@@ -323,9 +353,9 @@ static void put_states(struct want_draft *d)
         if (d->nets[i].here)
             want_text(out, "  iifname \"%s\" ct zone set %u\n", d->nets[i].bridge, d->nets[i].zone);
     want_text(out, " }\n chain state {\n  type filter hook forward priority 0\n  iifname != \"rsb-*\" accept\n"
-                   "  meta mark set meta mark & 0xfffcffff\n"
+                   "  meta mark set meta mark & 0xfff8ffff\n"
                    "  ct direction reply ct state established meta mark set meta mark | " MARK_REPLY " accept\n"
-                   "  ct state related meta mark set meta mark | " MARK_REPLY " accept\n"
+                   "  ct state related meta mark set meta mark | " MARK_RELATED " accept\n"
                    "  ct state invalid meta mark set meta mark | " MARK_INVALID "\n }\n}\n");
 }
 

@@ -43,7 +43,7 @@ static struct ip ip_of(const struct nlattr *tuple, int v4, int v6)
     return ip;
 }
 
-static uint16_t port_of(const struct nlattr *tuple, int which)
+static uint16_t proto_field(const struct nlattr *tuple, int which)
 {
     struct nlattr *a, *b;
 
@@ -52,7 +52,7 @@ static uint16_t port_of(const struct nlattr *tuple, int which)
             continue;
         mnl_attr_for_each_nested(b, a)
             if (mnl_attr_get_type(b) == which)
-                return ntohs(mnl_attr_get_u16(b));
+                return which == CTA_PROTO_NUM ? mnl_attr_get_u8(b) : ntohs(mnl_attr_get_u16(b));
     }
     return 0;
 }
@@ -79,12 +79,13 @@ static int each(const struct nlmsghdr *h, void *ctx)
         switch (mnl_attr_get_type(a)) {
         case CTA_TUPLE_ORIG:
             tuple = a;
-            flow.port = port_of(a, CTA_PROTO_DST_PORT);
+            flow.protocol = (uint8_t)proto_field(a, CTA_PROTO_NUM);
+            flow.port = proto_field(a, CTA_PROTO_DST_PORT);
             flow.from = ip_of(a, CTA_IP_V4_SRC, CTA_IP_V6_SRC);
             flow.to = ip_of(a, CTA_IP_V4_DST, CTA_IP_V6_DST);
             break;
         case CTA_TUPLE_REPLY:
-            flow.reply_port = port_of(a, CTA_PROTO_SRC_PORT);
+            flow.reply_port = proto_field(a, CTA_PROTO_SRC_PORT);
             flow.reply_from = ip_of(a, CTA_IP_V4_SRC, CTA_IP_V6_SRC);
             flow.reply_to = ip_of(a, CTA_IP_V4_DST, CTA_IP_V6_DST);
             break;

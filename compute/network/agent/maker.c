@@ -16,26 +16,12 @@
 #include "compute/network/agent/nat.h"
 #include "compute/network/agent/netlink.h"
 #include "compute/network/agent/reconcile.h"
+#include "compute/network/agent/router_flows.h"
 #include "compute/network/agent/server.h"
 #include "compute/network/agent/space.h"
 
 enum { METADATA_PORT = 80 };
 #define DIRECTORY_NOTE "ringstack:"    /* At "lo" of the main namespace in `dev`. */
-
-/* --- Connections of routers. --- */
-
-/* Does it go by a translation that is no more? */
-static bool is_stale(void *ctx, const struct netlink_flow *flow)
-{
-    const struct want_space *space = ctx;
-    bool                     to = ip_equal(flow->to, flow->reply_from), from = ip_equal(flow->from, flow->reply_to) || ip_equal(flow->reply_to, space->source);
-
-    for (const struct want_nat *n = space->nat; n; n = n->next) {
-        to |= ip_equal(flow->to, n->outer) && ip_equal(flow->reply_from, n->inner);
-        from |= ip_equal(flow->reply_to, n->outer) && ip_equal(flow->from, n->inner);
-    }
-    return !to || !from;
-}
 
 /* --- One namespace. --- */
 
@@ -98,7 +84,7 @@ static int settle_inside(struct maker *maker, struct made *made, struct want_spa
     made->links = space->hash;
     made->drawn = !made->partial;
     if (space->type == WANT_ROUTER && (news || repaired))
-        netlink_flows_end(is_stale, space, NULL);
+        netlink_flows_end(router_flow_is_stale, space, NULL);
     if ((space->type == WANT_ROUTER || space->type == WANT_DHCP) && made->metadata < 0 && made->listener == NULL)
         rc = listen_for_metadata(made);
     if (rc == 0)

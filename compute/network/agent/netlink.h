@@ -71,6 +71,7 @@ int netlink_fdb_entry(struct netlink *n, const struct netlink_fdb *entry, bool a
 /* A tracked connection, as its first packet was and as its replies are. */
 struct netlink_flow {
     uint16_t  zone;
+    uint8_t   protocol;
     struct ip from, to, reply_from, reply_to;
     uint16_t  port, reply_port;       /* Of 'to' and 'reply_from'; 0: the protocol has none. */
 };

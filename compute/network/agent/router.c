@@ -2,6 +2,7 @@
  *
  * Floating IPs are addresses of the gateway's link. A guest that calls another by its floating IP is translated on both sides, so that answers
  * come back through the router. */
+#include <netinet/in.h>
 #include <stdlib.h>
 
 #include "compute/network/agent/firewall.h"
@@ -14,8 +15,25 @@ struct router {
     const Rs__NeutronFloatingIp **floating;   /* Its, sorted by id. */
     uint32_t                      floating_count;
     char                          gateway[NETWORK_NIC_MAX];   /* The link; "": none. */
-    struct text                   inside;     /* "10.0.0.0/24, ..." */
 };
+
+void want_prefix_add(struct want_draft *d, struct want_prefix **list, struct prefix prefix)
+{
+    struct want_prefix *entry = arena_new(d->arena, struct want_prefix);
+
+    d->failed |= entry == NULL;
+    if (entry == NULL)
+        return;
+    *entry = (struct want_prefix) { .next = *list, .prefix = prefix };
+    *list = entry;
+}
+
+bool want_prefix_has(const struct want_prefix *list, struct ip address)
+{
+    while (list && !prefix_has(list->prefix, address))
+        list = list->next;
+    return list != NULL;
+}
 
 static bool read_floating(struct want_draft *d, struct router *r)
 {
@@ -36,7 +54,7 @@ static bool read_floating(struct want_draft *d, struct router *r)
 static void add_port(struct want_draft *d, struct router *r, struct want_net *net, const Rs__NeutronPort *port)
 {
     bool           gateway = strcmp(port->device_owner, "network:router_gateway") == 0;
-    char           name[NETWORK_NIC_MAX] = "", text[PREFIX_TEXT_MAX];
+    char           name[NETWORK_NIC_MAX] = "";
     struct ip address;
     struct prefix  prefix;
 
@@ -58,7 +76,7 @@ static void add_port(struct want_draft *d, struct router *r, struct want_net *ne
         if (gateway && address.version == 4 && r->space->source.version == 0)
             r->space->source = address;
         if (!gateway && address.version == 4)
-            want_text(&r->inside, "%s%s", r->inside.size ? ", " : "", prefix_text(prefix, text));
+            want_prefix_add(d, &r->space->inside, prefix);
         if (gateway && ip_parse(subnet->gateway_ip, &address))
             want_route_add(d, r->space, (struct prefix) { .first = { .version = address.version } }, address);
     }
@@ -68,14 +86,15 @@ static void add_port(struct want_draft *d, struct router *r, struct want_net *ne
 
 /* --- Translation. --- */
 
-static void add_nat(struct want_draft *d, struct router *r, struct ip outer, struct ip inner)
+static void add_nat(struct want_draft *d, struct router *r, struct want_nat wanted)
 {
     struct want_nat *nat = arena_new(d->arena, struct want_nat);
 
     d->failed |= nat == NULL;
     if (nat == NULL)
         return;
-    *nat = (struct want_nat) { .next = r->space->nat, .outer = outer, .inner = inner };
+    *nat = wanted;
+    nat->next = r->space->nat;
     r->space->nat = nat;
 }
 
@@ -91,7 +110,8 @@ static void put_forwardings(struct want_draft *d, struct router *r, const Rs__Ne
             continue;
         want_text(&r->space->rules, "  ip daddr %s %s dport %u dnat to %s:%u\n", ip_text(outer, out), tcp ? "tcp" : "udp",
                   (unsigned)f->external_port & 0xffff, ip_text(inner, in), (unsigned)f->internal_port & 0xffff);
-        add_nat(d, r, outer, inner);
+        add_nat(d, r, (struct want_nat) { .outer = outer, .inner = inner, .protocol = tcp ? IPPROTO_TCP : IPPROTO_UDP,
+                                          .outer_port = (uint16_t)f->external_port, .inner_port = (uint16_t)f->internal_port });
     }
 }
 
@@ -109,13 +129,24 @@ static void put_map(struct router *r, bool out)
     }
 }
 
+/* Whoever shares the external network could otherwise use the gateway as a next hop to private addresses. */
+static void put_border(struct want_draft *d, struct router *r)
+{
+    want_text(&r->space->rules, " chain border {\n  type filter hook forward priority -20\n  iifname != \"%s\" accept\n"
+                                "  ct status & (snat | dnat) != 0 accept\n%s  drop\n }\n",
+              r->gateway, vpn_on_router(d->options->mirror, r->router->id) ? "  meta ipsec exists accept\n" : "");
+}
+
 static void put_rules(struct want_draft *d, struct router *r)
 {
     struct text   *out = &r->space->rules;
     struct ip outer, inner;
-    char           source[IP_TEXT_MAX];
+    char           source[IP_TEXT_MAX], text[PREFIX_TEXT_MAX];
 
     want_text(out, "table ip rs\ndelete table ip rs\ntable ip rs {\n");
+    r->space->snat = r->router->enable_snat;
+    if (r->gateway[0] && r->space->snat)
+        put_border(d, r);
     if (r->gateway[0] == '\0' || r->space->source.version != 4) {
         want_text(out, "}\n");
         return;
@@ -126,28 +157,27 @@ static void put_rules(struct want_draft *d, struct router *r)
             continue;
         want_address_add(d, r->space, r->gateway, outer, 32, true);
         if (f->port_id[0] && ip_parse(f->fixed_ip, &inner) && inner.version == 4)
-            add_nat(d, r, outer, inner);
+            add_nat(d, r, (struct want_nat) { .outer = outer, .inner = inner });
     }
     /* Only guests ask for metadata. */
     want_text(out, " chain guard {\n  type filter hook prerouting priority -300\n  iifname \"%s\" ip daddr " WANT_METADATA " drop\n }\n", r->gateway);
     const struct want_nat *floating = r->space->nat;
     ip_text(r->space->source, source);
-    want_text(out, " chain out {\n  type nat hook postrouting priority 100\n");
-    if (r->inside.size) {
-        want_text(out, "  ip saddr != { ");
-        text_add(out, text_slice(&r->inside));
-        want_text(out, " } accept\n  oifname != \"%s\" ct status & dnat == 0 accept\n", r->gateway);
-        if (floating) {
-            want_text(out, "  snat to ip saddr map { ");
-            put_map(r, true);
-            want_text(out, " }\n");
-        }
-        /* Without SNAT only they get out; between guests it is needed all the same. */
-        if (r->router->enable_snat)
-            want_text(out, "  snat to %s\n", source);
-        else
-            want_text(out, "  oifname != \"%s\" snat to %s\n", r->gateway, source);
+    want_text(out, " chain source {\n");
+    if (floating) {
+        want_text(out, "  snat to ip saddr map { ");
+        put_map(r, true);
+        want_text(out, " }\n");
     }
+    /* Without SNAT only they get out; between guests it is needed all the same. */
+    if (r->router->enable_snat)
+        want_text(out, "  snat to %s\n", source);
+    else
+        want_text(out, "  oifname != \"%s\" snat to %s\n", r->gateway, source);
+    want_text(out, " }\n chain out {\n  type nat hook postrouting priority 100\n  iifname { \"%s\", \"" VPN_TUN "\" } accept\n"
+                   "  oifname != \"%s\" ct status & dnat == 0 accept\n", r->gateway, r->gateway);
+    for (const struct want_prefix *p = r->space->inside; p; p = p->next)
+        want_text(out, "  ip saddr %s goto source\n", prefix_text(p->prefix, text));
     want_text(out, " }\n chain in {\n  type nat hook prerouting priority -100\n");
     if (floating) {
         want_text(out, "  dnat to ip daddr map { ");
@@ -164,7 +194,7 @@ static void put_rules(struct want_draft *d, struct router *r)
 
 static void want_router(struct want_draft *d, const Rs__NeutronRouter *router)
 {
-    struct router  r = { .router = router, .inside = { .limit = WANT_TEXT_MAX } };
+    struct router  r = { .router = router };
     struct ip metadata, via;
     struct prefix  to;
 
@@ -174,18 +204,22 @@ static void want_router(struct want_draft *d, const Rs__NeutronRouter *router)
                 add_port(d, &r, &d->nets[i], d->nets[i].ports[k]);
     if (r.space == NULL)
         return;
-    for (size_t i = 0; i < router->n_routes; i++)
-        if (prefix_parse(router->routes[i]->destination, &to, NULL) && ip_parse(router->routes[i]->nexthop, &via))
-            want_route_add(d, r.space, to, via);
+    const struct want_prefix *connected = r.space->inside;
+    for (size_t i = 0; i < router->n_routes; i++) {
+        if (!prefix_parse(router->routes[i]->destination, &to, NULL) || !ip_parse(router->routes[i]->nexthop, &via))
+            continue;
+        want_route_add(d, r.space, to, via);
+        if (to.first.version == 4 && want_prefix_has(connected, via))
+            want_prefix_add(d, &r.space->inside, to);
+    }
     if (ip_parse(WANT_METADATA, &metadata))
         want_address_add(d, r.space, "lo", metadata, 32, false);
-    d->failed |= !read_floating(d, &r) || r.inside.failed;
+    d->failed |= !read_floating(d, &r);
     if (!d->failed)
         put_rules(d, &r);
     want_firewalls(d, r.space, router);
     want_vpns(d, r.space, router);
     want_meters(d, r.space, router, r.gateway);
-    text_done(&r.inside);
 }
 
 void want_routers(struct want_draft *d)

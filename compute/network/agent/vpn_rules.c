@@ -97,6 +97,10 @@ void want_vpns(struct want_draft *d, struct want_space *space, const Rs__Neutron
             .next = d->want->vpns, .revision = VPN_CONNECTION_OF(r)->revision, .space = space};
         snprintf(vpn->id, sizeof vpn->id, "%s", VPN_CONNECTION_OF(r)->id);
         d->want->vpns = vpn;
+        struct vpn_side peer;
+        vpn_peer_side(mirror, VPN_CONNECTION_OF(r), &peer);
+        for (uint32_t i = 0; i < peer.count; i++)
+            want_prefix_add(d, &space->tunnelled, peer.prefix[i]);
         interest_add(d, vpn->id);
         interest_add(d, VPN_CONNECTION_OF(r)->vpnservice_id);
     }

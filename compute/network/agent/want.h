@@ -66,6 +66,12 @@ struct want_route {
 struct want_nat {                           /* What is 'outer' outside is 'inner' inside. Connections that say otherwise are ended. */
     struct want_nat *next;
     struct ip   outer, inner;
+    uint8_t          protocol;              /* Of a port forwarding; 0: it is the whole address. */
+    uint16_t         outer_port, inner_port;
+};
+struct want_prefix {
+    struct want_prefix *next;
+    struct prefix       prefix;
 };
 struct want_fdb {                           /* Frames for 'mac' (zeros: for everybody) go to the host 'to', too. */
     struct want_fdb *next;
@@ -84,6 +90,8 @@ struct want_space {
     struct want_fdb     *fdb, **last_fdb;
     struct want_nat     *nat;
     struct ip       source;            /* Of a router: who has no address outside has this one there. */
+    bool                 snat;              /* False: only between guests. */
+    struct want_prefix  *inside, *tunnelled;   /* IPv4 behind a router's interfaces, and behind its VPNs. */
     struct text          rules;             /* For nft, replacing what was there in one transaction. */
     struct text          conf, hosts, options, names;   /* Of dnsmasq; conf empty: none runs here. */
     int64_t              generation;        /* Of a load balancer. */
@@ -184,6 +192,8 @@ void want_meters(struct want_draft *draft, struct want_space *space, const Rs__N
 void want_balancers(struct want_draft *draft);
 /* router.c */
 void want_routers(struct want_draft *draft);
+void want_prefix_add(struct want_draft *draft, struct want_prefix **list, struct prefix prefix);
+bool want_prefix_has(const struct want_prefix *list, struct ip address);
 /* dhcp.c: the DHCP and DNS server of a network; and router advertisements and DHCPv6 by a router's link. */
 void want_dhcp(struct want_draft *draft, struct want_net *net);
 void want_forward_dns(struct want_draft *draft, struct want_space *dhcp);

@@ -1,0 +1,199 @@
+#!/usr/bin/env tests/python
+"""Changes of rules and of NAT apply to flows that already exist, and a gateway hides private addresses."""
+import contextlib
+import itertools
+import select
+import socket
+
+from testkit.cloud import Report, check, until
+from testkit.guest_net import usable
+from testkit.network_lab import Site, sh
+from testkit.packet_lab import OUTSIDE, Lab, Probe, Routed
+from testkit.trace_checks import trace
+
+SILENCE_S = 0.3
+report = Report()
+serials = itertools.count()
+
+
+def udp(lab, guest, port=0, family=socket.AF_INET):
+    end = lab.site.enter_context(lab.socket(guest, family, socket.SOCK_DGRAM))
+    end.bind(('', port))
+    return end
+
+
+def deliver(sender, address, receiver):
+    """The source with which one datagram arrives, or None."""
+    body = b'%d' % next(serials)
+    sender.sendto(body, address)
+    while select.select([receiver], [], [], SILENCE_S)[0]:
+        got, source = receiver.recvfrom(100)
+        if got == body:
+            return source
+    return None
+
+
+def await_answer(client, address, server):
+    def answered():
+        source = deliver(client, address, server)
+        return source and (deliver(server, source, client) or ())[:2] == address and source
+    return until(f'no answer from {address}', answered, 20)
+
+
+def await_source(sender, receiver, wanted):
+    address = OUTSIDE, receiver.getsockname()[1]
+    until('the source is not ' + wanted, lambda: (deliver(sender, address, receiver) or [None])[0] == wanted, 20)
+
+
+def gateway(net):
+    return net.router['external_gateway_info']['external_fixed_ips'][0]['ip_address']
+
+
+def associate(lab, net, guest):
+    floating = lab.neutron('floatingips?floating_ip_address=' + net.floating)['floatingips'][0]
+    lab.update('floatingips', 'floatingip', floating, port_id=guest and guest.port['id'])
+
+
+def set_snat(lab, net, on):
+    lab.update('routers', 'router', net.router, external_gateway_info={'network_id': lab.public(), 'enable_snat': on})
+
+
+@contextlib.contextmanager
+def only_rules(lab, guest):
+    """Yields a function that adds a rule to an otherwise empty group, and returns its path."""
+    group = lab.neutron.create('security_group')
+    for rule in group['security_group_rules']:
+        lab.neutron.delete('security-group-rules/' + rule['id'])
+    lab.update('ports', 'port', guest.port, security_groups=[group['id']])
+    try:
+        yield lambda **fields: 'security-group-rules/' + lab.neutron.create(
+            'security_group_rule', security_group_id=group['id'], **fields)['id']
+    finally:
+        lab.update('ports', 'port', guest.port, security_groups=[guest.group['id']])
+
+
+def test_rule_removed(lab, net):
+    """a removed rule stops its stream of replies, and no other"""
+    for guest, way, family, address, ethertype in ((net.a, 'ingress', socket.AF_INET, net.a.ip, 'IPv4'),
+                                                   (net.b, 'egress', socket.AF_INET6, net.a.ip6, 'IPv6')):
+        with only_rules(lab, guest) as allow:
+            client, servers = udp(lab, net.b, 0, family), [udp(lab, net.a, 0, family) for _ in range(2)]
+            ports = [server.getsockname()[1] for server in servers]
+            peer = net.b if guest is net.a else net.a
+            rules = [allow(direction=way, ethertype=ethertype, protocol='udp', port_range_min=port, port_range_max=port,
+                           remote_group_id=peer.group['id']) for port in ports]
+            lab.expect([Probe(net.b, address, 'udp', port) for port in ports], [Probe(net.b, address, 'udp', 9)])
+            sources = [await_answer(client, (address, port), server) for port, server in zip(ports, servers)]
+            lab.neutron.delete(rules[0])
+            until('the stream goes on', lambda: not deliver(servers[0], sources[0], client), 20)
+            until('the other stream has stopped', lambda: deliver(servers[1], sources[1], client), 5)
+            check(not deliver(servers[0], sources[0], client), 'the stream is back')
+
+
+def test_echo(lab, net):
+    """a rule for echo requests admits their replies"""
+    with only_rules(lab, net.a) as allow:
+        for ethertype, request, address in ('IPv4', 8, net.a.ip), ('IPv6', 128, net.a.ip6):
+            allow(direction='ingress', ethertype=ethertype, protocol='icmp', port_range_min=request, port_range_max=0)
+            lab.expect([Probe(net.b, address, 'icmp', 0)], [Probe(net.b, address, 'udp', 9)])
+            sh(net.b.name, 'ping -c1 -W5 ' + address)
+
+
+def test_floating_again(lab, net):
+    """a peer that keeps sending is answered when the floating IP is back"""
+    peer, server, address = udp(lab, None), udp(lab, net.a, 5000), (net.floating, 5000)
+    await_answer(peer, address, server)
+    associate(lab, net, None)
+    until('the floating IP stays', lambda: not deliver(peer, address, server), 20)
+    await_source(server, peer, gateway(net))
+    associate(lab, net, net.a)
+    check(await_answer(peer, address, server)[0] == OUTSIDE)
+
+
+def test_floating_moved(lab, net):
+    """datagrams follow a new floating IP, and TCP keeps its connection"""
+    peer, sender = udp(lab, None), udp(lab, net.b)
+    await_source(sender, peer, gateway(net))
+    with lab.socket(None) as listener, lab.socket(net.b) as client:
+        listener.listen()
+        client.settimeout(10)
+        client.connect((OUTSIDE, listener.getsockname()[1]))
+        with listener.accept()[0] as server:
+            associate(lab, net, net.b)
+            await_source(sender, peer, net.floating)
+            server.send(b'x')
+            check(client.recv(1) == b'x')
+    associate(lab, net, net.a)
+    await_source(sender, peer, gateway(net))
+
+
+def test_forwarding(lab, net):
+    """a flow follows its port forwarding beside another to the same guest"""
+    floating = lab.neutron.create('floatingip', floating_network_id=lab.public())
+    path, outer = f'floatingips/{floating["id"]}/port_forwardings', floating['floating_ip_address']
+    peer, servers = udp(lab, None), [udp(lab, net.b, port) for port in (6000, 6001, 6002)]
+
+    def forward(port):
+        return lab.create(path, 'port_forwarding', protocol='udp', external_port=port, internal_port=port,
+                          internal_port_id=net.b.port['id'], internal_ip_address=net.b.ip)
+    forward(6000)
+    await_answer(peer, (outer, 6000), servers[0])
+    check(not deliver(peer, (outer, 6001), servers[1]))
+    second = forward(6001)
+    await_answer(peer, (outer, 6001), servers[1])
+    lab.update(path, 'port_forwarding', second, internal_port=6002)
+    await_answer(peer, (outer, 6001), servers[2])
+    lab.neutron.delete(f'{path}/{second["id"]}')
+    until('the forwarding stays', lambda: not deliver(peer, (outer, 6001), servers[2]), 20)
+
+
+def test_private_addresses(lab, net):
+    """the gateway leads to private addresses only while SNAT is off"""
+    sh(lab.site.switch, 'ip route add 10.5.0.0/16 via ' + gateway(net))
+    probe = Probe(None, net.b.ip, 'udp', 9)
+    peer, server, sender = udp(lab, None), udp(lab, net.b, 7000), udp(lab, net.b)
+    await_source(sender, peer, gateway(net))
+    lab.expect([], [probe], seconds=0)
+    check(trace(lab, probe)['verdict'] == 'drop')
+    set_snat(lab, net, False)
+    await_source(sender, peer, net.b.ip)
+    await_answer(peer, (net.b.ip, 7000), server)
+    check(trace(lab, probe)['verdict'] == 'pass')
+    set_snat(lab, net, True)
+    await_source(sender, peer, gateway(net))
+    check(not deliver(peer, (net.b.ip, 7000), server), 'a flow from outside goes on')
+
+
+def test_extra_route(lab, net):
+    """a subnet behind an extra route gets SNAT, and clients of floating IPs keep their address"""
+    lab.update('ports', 'port', net.b.port, allowed_address_pairs=[{'ip_address': '10.7.0.0/24'}])
+    net.b('ip', 'addr', 'add', '10.7.0.5/32', 'dev', 'eth0')
+    peer = udp(lab, None, 8000)
+    for destination in '10.7.0.0/24', '0.0.0.0/0':
+        with lab.socket(net.b, socket.AF_INET, socket.SOCK_DGRAM) as client:
+            client.bind(('10.7.0.5', 0))
+            lab.update('routers', 'router', net.router, routes=[{'destination': destination, 'nexthop': net.b.ip}])
+            await_source(client, peer, gateway(net))
+            await_answer(client, (OUTSIDE, 8000), peer)
+    check(await_answer(peer, (net.floating, 8001), udp(lab, net.a, 8001))[0] == OUTSIDE)
+
+
+def main():
+    if why := usable():
+        report.skip('flows', why)
+        report.exit()
+    with Site() as site:
+        lab = Lab(site)
+        net = Routed(lab)
+        lab.expect([Probe(net.b, address, 'icmp', 0) for address in (net.a.ip, net.a.ip6, net.floating)], [])
+        for test in (test_rule_removed, test_echo, test_floating_again, test_floating_moved, test_forwarding,
+                     test_private_addresses, test_extra_route):
+            with report.test(test.__doc__):
+                test(lab, net)
+            associate(lab, net, net.a)
+            set_snat(lab, net, True)
+    report.exit()
+
+
+if __name__ == '__main__':
+    main()
