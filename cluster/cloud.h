@@ -23,7 +23,11 @@
 #include "storage/device/policy.h"
 
 enum {
-    CLOUD_DEVICES_MAX = 1024, CLOUD_NODES_MAX = 256, CLOUD_PART_POWER = 10, CLOUD_PART_POWER_JOINED = 13,
+    PRESENT_DRIVES_MAX = 1024, PRESENT_NODES_MAX = 256,
+    NODE_ID_MAX = 65535,        /* Of stored members. Drives have RING_DEVICES_MAX ids. */
+    /* Places in the plan, which also has members that left: members/roster.h. */
+    CLOUD_DEVICES_MAX = 2 * PRESENT_DRIVES_MAX, CLOUD_NODES_MAX = 2 * PRESENT_NODES_MAX,
+    CLOUD_PART_POWER = 10, CLOUD_PART_POWER_JOINED = 13,
     DRIVE_CLASS_BYTES = 16,
     CLOUD_DISK_CACHE_MIB_MAX = 1024 * 1024,
     CLOUD_DRAIN_S = 10,         /* What is in progress when a process ends gets so long. */
@@ -41,6 +45,7 @@ struct cloud_device {
     uint32_t    slot;    /* 1 and the id of the first drive that had this place, which this one was given; 0: it is the first. */
     uint64_t    size_bytes;   /* When it was added; 0: not recorded. */
     const char *drive_class;  /* As given then; NULL or "": none. What counts is drive_class_of(). */
+    uint32_t    departure;    /* Orders those that left. */
 };
 /* 1 and the id of the first drive that had its place. */
 uint32_t cloud_slot(const struct cloud_device *device);
@@ -48,6 +53,7 @@ struct cloud_node {
     uint32_t    id;
     const char *address;   /* "ADDR:PORT" of its RPC; NULL in a cloud of one process. */
     const struct Rs__ClusterNode *record;   /* With stored members: what the control store says. */
+    uint32_t    departure; /* Orders those that left; 0: it is present. */
 };
 
 #define CLOUD_RESERVE_AUTO UINT64_MAX

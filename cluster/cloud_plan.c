@@ -62,6 +62,14 @@ const struct cloud_device *cloud_find_device(const struct cloud *cloud, uint16_t
     return NULL;
 }
 
+bool cloud_drive_gone(const struct cloud *cloud, uint16_t id)
+{
+    const Rs__ClusterDevice *record = cloud->drive_records[id];
+    uint32_t slot = record && record->slot ? record->slot : id + UINT32_C(1);
+
+    return (record && record->left) || (slot <= RING_NONE && cloud->last_in_slot[slot] > id);
+}
+
 /* Writes DIR/name through a temporary file, so that a crash leaves the old one or the new one. */
 WAITS int cloud_write_file(struct cloud *cloud, const char *name, const char *text, struct error *err)
 {

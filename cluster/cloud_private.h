@@ -70,7 +70,11 @@ struct cloud {
     struct rpc              *rpc;
     struct control          *control;
     struct control          *etcd_store;     /* The same, if it is etcd and asked directly; or what gateway.c serves to this node itself. */
-    const struct Rs__ClusterNode *members[CLOUD_NODES_MAX + 1];   /* By id: access.h. */
+    const struct Rs__ClusterNode *members[NODE_ID_MAX + 1];   /* By id: access.h. */
+    uint32_t                 last_member;    /* The highest of those ids. */
+    const struct Rs__ClusterDevice *drive_records[RING_NONE + 1];   /* By id, also of drives that left: roster.h. */
+    uint16_t                 last_in_slot[RING_NONE + 1];           /* By cloud_slot(): the newest replacement; 0: none. */
+    uint32_t                 departures;     /* Of members in the plan. */
     bool                     members_known;  /* They were read. */
     struct rpc_credential    credential;     /* Of this node's certificate. */
     uint32_t                 next_roles;     /* That it has at its next start. */
@@ -182,6 +186,7 @@ const char *cloud_node_address(const struct cloud_plan *plan, uint32_t id);   /*
 uint32_t   cloud_node_of(uint32_t rpc_id);
 const char *cloud_host_name(struct cloud *cloud);
 const struct cloud_device *cloud_find_device(const struct cloud *cloud, uint16_t id);   /* In the plan; NULL: none has that id. */
+bool cloud_drive_gone(const struct cloud *cloud, uint16_t id);   /* Was it removed or replaced? Also if it is not in the plan. */
 /* A text file in the data directory, mode 0600, replaced whole. */
 WAITS int cloud_write_file(struct cloud *cloud, const char *name, const char *text, struct error *err);
 

@@ -45,7 +45,7 @@ uint8_t cloud_part_power_max(unsigned replicas)
 {
     uint8_t power = RING_PART_POWER_MAX;
 
-    while ((UINT64_C(4) * replicas + 10) << power > CONTROL_TXN_BYTES_MAX - 2 * CLOUD_DEVICES_MAX * 64)
+    while ((UINT64_C(4) * replicas + 10) << power > CONTROL_TXN_BYTES_MAX - 2 * PRESENT_DRIVES_MAX * 64)
         power--;
     return power;
 }

@@ -26,12 +26,12 @@ static int failed(struct error *err, const char *what)
 }
 
 /* What was written, as a text of the caller's. */
-static char *take_text(BIO *bio)
+static char *take_text(BIO *bio, long limit)
 {
     char *data, *text = NULL;
     long  size = bio ? BIO_get_mem_data(bio, &data) : 0;
 
-    if (size > 0 && size < CA_PEM_MAX && (text = malloc((size_t)size + 1)) != NULL) {
+    if (size > 0 && size < limit && (text = malloc((size_t)size + 1)) != NULL) {
         memcpy(text, data, (size_t)size);
         text[size] = '\0';
     }
@@ -45,7 +45,7 @@ static char *key_text(EVP_PKEY *key)
 
     if (bio)
         PEM_write_bio_PrivateKey(bio, key, NULL, NULL, 0, NULL, NULL);
-    return take_text(bio);
+    return take_text(bio, CA_PEM_MAX);
 }
 
 static char *cert_text(X509 *cert)
@@ -54,7 +54,7 @@ static char *cert_text(X509 *cert)
 
     if (bio)
         PEM_write_bio_X509(bio, cert);
-    return take_text(bio);
+    return take_text(bio, CA_PEM_MAX);
 }
 
 static X509 *read_cert(const char *text)
@@ -172,7 +172,7 @@ int ca_request_again(const char *name, const char *key_pem, char **ret_request, 
 
         if (bio)
             PEM_write_bio_X509_REQ(bio, request);
-        text = take_text(bio);
+        text = take_text(bio, CA_PEM_MAX);
     }
     X509_REQ_free(request);
     EVP_PKEY_free(key);
@@ -363,7 +363,7 @@ int ca_list(const char *signer_key, const char *signer, const char (*serials)[TL
         BIO *bio = BIO_new(BIO_s_mem());
         if (bio)
             PEM_write_bio_X509_CRL(bio, list);
-        text = take_text(bio);
+        text = take_text(bio, CA_LIST_MAX);
     }
     ASN1_TIME_free(since);
     ASN1_TIME_free(until);

@@ -12,7 +12,8 @@
 enum {
     CA_DAYS = 3650,
     CA_LIFETIME_S = 730 * 24 * 3600, /* Of what it issues. */
-    CA_PEM_MAX = 16 * 1024,          /* Bytes of any PEM text here. */
+    CA_PEM_MAX = 16 * 1024,          /* Bytes of any PEM text here, */
+    CA_LIST_MAX = 64 * 1024 * 1024,  /* but a revocation list: it has room for ten certificates of each node id. */
     CA_FINGERPRINT_BYTES = 32,       /* SHA-256 of the certificate. */
     CA_NAME_MAX = 64
 };

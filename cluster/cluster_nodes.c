@@ -218,7 +218,13 @@ bool cluster_ask_node(struct cloud *cloud, uint32_t place)
 
     if (!request)
         return v->up;
-    int rc = rpc_call(cloud->rpc, cloud->plan->nodes[place].id, METHOD_NODE_STATUS, 1, request, began + ASK_MS * NS_PER_MS, &reply, NULL);
+    uint32_t node = cloud->plan->nodes[place].id;
+    int rc = rpc_call(cloud->rpc, node, METHOD_NODE_STATUS, 1, request, began + ASK_MS * NS_PER_MS, &reply, NULL);
+    if (cloud->plan->nodes[place].id != node) {   /* It had left, and another one has its place now. */
+        rpc_message_unref(reply);
+        rpc_message_unref(request);
+        return false;
+    }
     int64_t trip = env_now(cloud->env) - began;
     /* Any answer is one, also that of a version which does not know the question. */
     bool up = rc != -ETIMEDOUT && rc != -E_CLOSED && rc != -E_UNAVAILABLE && rc != -ECANCELED;
@@ -286,9 +292,9 @@ WAITS static void watch_task(void *arg)
 {
     struct watching *w = arg;
     struct cloud    *cloud = w->cloud;
-    uint32_t         node = cloud->plan->nodes[w->place].id;
 
     do {
+        uint32_t node = cloud->plan->nodes[w->place].id;
         bool alive = cluster_ask_node(cloud, w->place);
         for (uint32_t i = 0; i < cloud->plan->device_count && !task_cancelled(); i++) {
             const struct cloud_device *d = &cloud->plan->devices[i];

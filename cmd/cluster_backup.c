@@ -378,7 +378,7 @@ int cluster_run_restore(int argc, char **argv)
 int cluster_run_adopt(int argc, char **argv)
 {
     struct cli_command command = { "ringstack inspect --adopt", "Rebuild the control store of a stopped cluster from its drives. Recovers rings and nodes, but not users or keys.",
-                                   "DRIVE...", 1, CLOUD_DEVICES_MAX, NULL };
+                                   "DRIVE...", 1, PRESENT_DRIVES_MAX, NULL };
 
     return restore_command(argc, argv, command, true);
 }

@@ -128,7 +128,7 @@ int cluster_run_set_class(int argc, char **argv)
     struct client c = {
         .command = {"ringstack cluster set-class",
                     "Set the class of drives, such as ssd or hdd. Data that is bound to a class follows.",
-                    "CLASS ID...", 2, CLOUD_DEVICES_MAX + 1, options}};
+                    "CLASS ID...", 2, PRESENT_DRIVES_MAX + 1, options}};
     int status = client_parse(&c, argc, argv);
 
     if (status >= 0)

@@ -35,8 +35,8 @@ static int parse_peer(struct cloud_plan *plan, struct config_section *s, struct 
     struct cloud_node *node = &plan->nodes[plan->node_count];
     uint64_t           id;
 
-    if (plan->node_count >= CLOUD_NODES_MAX)
-        return error_set(err, -E_LIMIT, "more than %d nodes", CLOUD_NODES_MAX);
+    if (plan->node_count >= PRESENT_NODES_MAX)
+        return error_set(err, -E_LIMIT, "more than %d nodes", PRESENT_NODES_MAX);
     TRY(parse_number(config_section_name(s), UINT32_MAX, "node", &id, err));
     if (id == 0)
         return error_set(err, -E_SYNTAX, "node 0: ids begin at 1");
@@ -56,8 +56,8 @@ static int parse_device(struct cloud_plan *plan, struct config_section *s, struc
     struct cloud_device *d = &plan->devices[plan->device_count];
     uint64_t             id, node, region, zone, weight;
 
-    if (plan->device_count >= CLOUD_DEVICES_MAX)
-        return error_set(err, -E_LIMIT, "more than %d devices", CLOUD_DEVICES_MAX);
+    if (plan->device_count >= PRESENT_DRIVES_MAX)
+        return error_set(err, -E_LIMIT, "more than %d devices", PRESENT_DRIVES_MAX);
     TRY(parse_number(config_section_name(s), 65533, "device", &id, err));
     for (uint32_t i = 0; i < plan->device_count; i++)
         if (plan->devices[i].id == id)

@@ -112,6 +112,7 @@ static int read_joining(const json_t *request, struct joining *j, struct new_mem
         return rc;
     *ret = (struct new_member) { .node = RS__CLUSTER_NODE__INIT, .drives = j->drives, .drive_count = (uint32_t)json_array_size(drives),
                                  .weight = (uint32_t)j->weight };
+    ret->earlier_release = !json_is_true(json_object_get(request, "long_history"));
     ret->by_size = !json_object_get(request, "weight");
     for (uint32_t i = 0; i < ret->drive_count; i++) {
         json_int_t size = json_integer_value(json_array_get(json_object_get(request, "sizes"), i));
@@ -197,6 +198,7 @@ WAITS static int add_member(struct cloud *cloud, struct new_member *member, uint
 
     if (control && !cloud->plan->etcd_own)
         return error_set(err, -E_CONFLICT, "this cluster can have only one control node; more need 'cluster init --etcd own'");
+    member->cloud = cloud;
     member->weight_per_byte = cluster_weight_per_byte(cloud);
     int rc = dead ? cluster_replace_begin(cloud, dead, member, force, err) : 0;
     if (rc == 0)

@@ -165,6 +165,8 @@ WAITS static int retire(struct cloud *cloud, uint32_t node, const struct new_mem
         rc = check_dead(cloud, dead, member, err);
     if (rc == 0)
         rc = check_rings(cloud, dead, member, arena, err);
+    if (rc == 0)
+        rc = members_check_room(cloud->control, member, node, arena, err);
     if (rc || dead->left)
         return rc;
     if (!force)

@@ -29,6 +29,7 @@ struct watcher {
     struct rebuild_settings settings;
     int64_t reviewed; /* 0: a review is due. */
     struct {
+        uint16_t id;
         bool up;
         int64_t since; /* 0: not seen yet. */
         enum drive_state state;
@@ -44,8 +45,9 @@ static void time_drives(struct watcher *w)
     for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
         bool up = cloud->directory.device_up(cloud->directory.ctx, cloud->plan->devices[i].id);
 
-        if (w->drive[i].since == 0 || up != w->drive[i].up)
+        if (w->drive[i].since == 0 || up != w->drive[i].up || w->drive[i].id != cloud->plan->devices[i].id)
             w->drive[i].since = env_now(cloud->env);
+        w->drive[i].id = cloud->plan->devices[i].id;
         w->drive[i].up = up;
     }
 }
@@ -85,9 +87,10 @@ static enum drive_state state_by_id(const struct watcher *w, uint16_t id)
 {
     const struct cloud_device *device = cloud_find_device(w->cloud, id);
 
-    if (!device || w->drive[device - w->cloud->plan->devices].since == 0)
+    if (!device)
         return DRIVE_DOWN;
-    return w->drive[device - w->cloud->plan->devices].state;
+    ptrdiff_t place = device - w->cloud->plan->devices;
+    return w->drive[place].since && w->drive[place].id == id ? w->drive[place].state : DRIVE_DOWN;
 }
 
 /* --- Whether a ring allows it. --- */

@@ -69,6 +69,9 @@ int healing_replace(struct cloud *cloud, const json_t *request, json_t **ret_ans
     while (place < plan->device_count && !(json_is_integer(id) && json_integer_value(id) == plan->devices[place].id))
         place++;
     const struct cloud_device *d = &plan->devices[place];
+    json_int_t                 number = json_is_integer(id) ? json_integer_value(id) : -1;
+    if (place == plan->device_count && number >= 0 && number < RING_NONE && cloud_drive_gone(cloud, (uint16_t)number))
+        return error_set(err, -E_CONFLICT, "drive %lld was removed or replaced already", number);
     if (place == plan->device_count)
         return error_set(err, -ENOENT, "there is no such drive; see 'ringstack cluster status'");
     if (d->node != plan->node_id)

@@ -37,13 +37,15 @@ static const struct {
 
 void access_note(struct cloud *cloud, const Rs__ClusterNode *record)
 {
-    if (record->id <= CLOUD_NODES_MAX)
-        cloud->members[record->id] = record;
+    assert(record->id <= NODE_ID_MAX);
+    cloud->members[record->id] = record;
+    if (record->id > cloud->last_member)
+        cloud->last_member = record->id;
 }
 
 const Rs__ClusterNode *access_record(const struct cloud *cloud, uint32_t node)
 {
-    return node <= CLOUD_NODES_MAX ? cloud->members[node] : NULL;
+    return node <= NODE_ID_MAX ? cloud->members[node] : NULL;
 }
 
 const Rs__ClusterNode *access_caller(const struct cloud *cloud, uint32_t rpc_id)
@@ -53,7 +55,7 @@ const Rs__ClusterNode *access_caller(const struct cloud *cloud, uint32_t rpc_id)
 
 bool access_may_name(const struct cloud *cloud)
 {
-    for (uint32_t id = 1; id <= CLOUD_NODES_MAX; id++)
+    for (uint32_t id = 1; id <= cloud->last_member; id++)
         if (cloud->members[id] && cloud->members[id]->named)
             return true;
     return cloud->members_known && cluster_all_have(cloud, NODE_NAMES_ROLES);
@@ -62,7 +64,7 @@ bool access_may_name(const struct cloud *cloud)
 /* The node that was given this certificate without a name; NULL: an operator made it. */
 static const Rs__ClusterNode *holder_of(const struct cloud *cloud, const char *serial)
 {
-    for (uint32_t id = 1; id <= CLOUD_NODES_MAX; id++) {
+    for (uint32_t id = 1; id <= cloud->last_member; id++) {
         const Rs__ClusterNode *record = cloud->members[id];
 
         if (record && (!strcmp(record->serial, serial) || !strcmp(record->first_serial, serial)))
@@ -129,7 +131,7 @@ bool access_peer_is(void *ctx, const struct conn *peer, const char *host)
     if (!cert || !ca_credential(cert, env_wall_certain(cloud->env) / NS_PER_S, &credential) ||
         credential.expired)
         return false;
-    for (uint32_t id = 1; id <= CLOUD_NODES_MAX; id++) /* It has not said who it is. */
+    for (uint32_t id = 1; id <= cloud->last_member; id++) /* It has not said who it is. */
         if (cloud->members[id] && access_roles(cloud, id, &credential, &roles, NULL) == 0)
             return (roles & NODE_PROXY) ||
                    (host && (roles & NODE_COMPUTE) && strcmp(cloud->members[id]->compute_name, host) == 0);

@@ -105,6 +105,14 @@ static bool node_leaves(const struct key_change *change)
            key_only_changes(change, &rs__cluster_node__descriptor, "left");
 }
 
+static bool holds_slot(const struct cloud_plan *plan, uint32_t node, uint32_t slot)
+{
+    for (uint32_t i = 0; i < plan->device_count; i++)
+        if (!plan->devices[i].left && cloud_slot(&plan->devices[i]) == slot)
+            return plan->devices[i].node == node;
+    return false;
+}
+
 /* A drive that does not answer where it was may have been carried to this node. */
 static bool drive_is_own(const struct key_change *change)
 {
@@ -116,13 +124,9 @@ static bool drive_is_own(const struct key_change *change)
     if (!after || after->id >= RING_NONE || !is_number(change->id, after->id) ||
         after->node != change->node->id)
         return false;
-    if (!change->before.data) {
-        const struct cloud_device *replaced =
-            after->slot ? cloud_find_device(cloud, (uint16_t)(after->slot - 1)) : NULL;
-
-        return (change->node->roles & NODE_STORAGE) && after->slot <= RING_NONE &&
-               (!after->slot || (replaced && replaced->node == after->node));
-    }
+    if (!change->before.data)
+        return (change->node->roles & NODE_STORAGE) &&
+               (!after->slot || holds_slot(cloud->plan, after->node, after->slot));
     const Rs__ClusterDevice *before =
         record_unpack(change->arena, &rs__cluster_device__descriptor, change->before);
     if (!before || before->slot != after->slot || (before->left && !after->left))

@@ -126,7 +126,7 @@ WAITS static int check_name(struct cloud *cloud, uint32_t node, const char *name
     if (rc && rc != -ENOENT)
         return error_set(err, rc, "control store: %s", error_text(rc));
     const Rs__NovaHost *host = rc == 0 ? record_unpack(arena, &rs__nova_host__descriptor, entry.value) : NULL;
-    for (uint32_t id = 1; id <= CLOUD_NODES_MAX; id++) {
+    for (uint32_t id = 1; id <= cloud->last_member; id++) {
         const Rs__ClusterNode *other = access_record(cloud, id);
 
         if (other && !other->left && id != node &&

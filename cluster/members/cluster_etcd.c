@@ -35,19 +35,17 @@ void cluster_etcd_url(const char *address, unsigned ports, char ret[CONTROL_ETCD
 
 /* --- Certificates that etcd would accept, of nodes that left or have no control role. --- */
 
-enum { REFUSED_MAX = CLOUD_NODES_MAX * 10 };   /* A record has up to that many. */
-
 struct listing {
     const char  *data;
-    char         serials[REFUSED_MAX][TLS_SERIAL_MAX];
     uint32_t     count;
     struct error err;
     int          rc;
+    char         serials[][TLS_SERIAL_MAX];
 };
 
 static void list_serial(struct listing *l, const char *serial)
 {
-    if (serial[0] && l->count < REFUSED_MAX)
+    if (serial[0])
         snprintf(l->serials[l->count++], TLS_SERIAL_MAX, "%s", serial);
 }
 
@@ -103,9 +101,12 @@ static void list_job(void *arg)
 WAITS static void update_list(struct cloud *cloud)
 {
     static uint64_t written;
-    struct listing *l = calloc(1, sizeof *l);
+    size_t          room = 0;
 
-    for (uint32_t id = 1; l && id <= CLOUD_NODES_MAX; id++)
+    for (uint32_t id = 1; id <= cloud->last_member; id++)
+        room += cloud->members[id] ? 1 + cloud->members[id]->n_etcd_serials : 0;
+    struct listing *l = calloc(1, sizeof *l + room * sizeof *l->serials);
+    for (uint32_t id = 1; l && id <= cloud->last_member; id++)
         if (id != cloud->plan->node_id)
             list_node(l, access_record(cloud, id));
     uint64_t digest = l ? XXH3_64bits(l->serials, l->count * sizeof *l->serials) : 0;

@@ -5,16 +5,17 @@
 
 #include "base/log.h"
 #include "base/record.h"
-#include "base/rpc_tcp.h"
 #include "cluster/cloud_private.h"
 #include "cluster/drive_classes.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/members/access.h"
+#include "cluster/members/roster.h"
 #include "cluster/policy_fit.h"
 #include "control/large_value.h"
 #include "control/steward.h"
 
 enum { SAY_EVERY_MS = 10000, AGAIN_MS = 1000 };
+enum { BATCH_MS = 5 };   /* Changes of nodes within this time rewrite the revocation list once. */
 
 /* --- Records into the plan. --- */
 
@@ -33,36 +34,6 @@ static int take_settings(struct cloud *cloud, struct slice value, struct error *
     return rc ? rc : cloud_set_classes(cloud->growing, s->s3_classes, err);
 }
 
-static int take_node(struct cloud *cloud, struct slice value, struct error *err)
-{
-    struct cloud_plan     *plan = cloud->growing;
-    const Rs__ClusterNode *n = record_unpack(&cloud->arena, &rs__cluster_node__descriptor, value);
-    uint32_t               place = 0;
-
-    task_exclusive();
-    if (!n || n->id == 0)
-        return error_set(err, -E_CORRUPT, "the record of a node can't be read");
-    access_note(cloud, n);
-    while (place < plan->node_count && plan->nodes[place].id != n->id)
-        place++;
-    if (place == CLOUD_NODES_MAX)
-        return error_set(err, -E_LIMIT, "more than %d nodes", CLOUD_NODES_MAX);
-    bool fresh = place == plan->node_count;
-    if (n->left && fresh)
-        return 0;
-    plan->nodes[place].record = n;
-    if (!fresh)   /* Its address is what this process began with, until it is started again. */
-        return 0;
-    plan->nodes[place].id = n->id;
-    plan->nodes[place].address = n->address;
-    int rc = n->id == plan->node_id || !cloud->tcp ? 0 : rpc_tcp_add_peer(cloud->tcp, n->id, n->address);
-    if (rc && rc != -EEXIST)
-        return error_set(err, rc, "node %u at %s: %s", n->id, n->address, error_text(rc));
-    plan->node_count++;
-    log_info("cloud.member", "node=%u address=%s", n->id, n->address);
-    return cloud->watching ? cloud_devices_watch_node(cloud, place) : 0;
-}
-
 static const Rs__ClusterNode *record_of(const struct cloud_plan *plan, uint32_t node)
 {
     for (uint32_t i = 0; i < plan->node_count; i++)
@@ -71,78 +42,24 @@ static const Rs__ClusterNode *record_of(const struct cloud_plan *plan, uint32_t 
     return NULL;
 }
 
-/* Of the drives that had a place one after the other, the last one has it. */
-static void settle_slots(struct cloud_plan *plan)
+/* What a record has brought. */
+struct taken {
+    bool     joined;   /* A new node. */
+    uint16_t drive;    /* That is still to be placed, or RING_NONE. */
+};
+
+static int take(struct cloud *cloud, const struct control_entry *entry, struct taken *ret, struct error *err)
 {
-    for (uint32_t i = 0; i < plan->device_count; i++)
-        for (uint32_t j = 0; plan->devices[i].slot && j < plan->device_count; j++)
-            if (cloud_slot(&plan->devices[j]) == plan->devices[i].slot && plan->devices[j].id < plan->devices[i].id)
-                plan->devices[j].left = true;
-}
-
-/* The index of a lost drive is open until the process ends, at the same path as that of the new one. */
-static bool is_taken(const struct cloud *cloud, uint32_t place)
-{
-    bool taken = false;
-
-    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
-        taken = taken || (i != place && cloud->device[i] && cloud_slot(&cloud->plan->devices[i]) == cloud_slot(&cloud->plan->devices[place]));
-    return taken;
-}
-
-static int take_device(struct cloud *cloud, struct slice value, struct error *err)
-{
-    struct cloud_plan       *plan = cloud->growing;
-    const Rs__ClusterDevice *d = record_unpack(&cloud->arena, &rs__cluster_device__descriptor, value);
-    const Rs__ClusterNode   *node = d ? record_of(plan, d->node) : NULL;
-    const struct cloud_device *first = NULL;   /* Where the configuration lists the members, it knows the place. */
-    uint32_t                 place = 0;
-
-    task_exclusive();
-    if (!d || d->id >= RING_NONE)
-        return error_set(err, -E_CORRUPT, "the record of a drive can't be read");
-    for (uint32_t i = 0; i < plan->device_count && !plan->stored; i++)
-        if (d->slot && plan->devices[i].id == d->slot - 1)
-            first = &plan->devices[i];
-    while (place < plan->device_count && plan->devices[place].id != d->id)
-        place++;
-    bool carried = place < plan->device_count && node && !d->left && plan->devices[place].node != d->node;
-    if (place < plan->device_count && !carried) {
-        plan->devices[place].weight = d->left ? 0 : d->weight;
-        plan->devices[place].left = d->left;
-        settle_slots(plan);
-        return 0;
-    }
-    if ((!node && !first) || (d->left && !d->slot))   /* One that left still tells that those before it in its slot are gone. */
-        return 0;
-    if (place == CLOUD_DEVICES_MAX)
-        return error_set(err, -E_LIMIT, "more than %d drives", CLOUD_DEVICES_MAX);
-    plan->devices[place] = (struct cloud_device) {
-        .id = (uint16_t)d->id, .node = d->node, .region = node ? node->region : first->region, .zone = node ? node->zone : first->zone,
-        .weight = first ? first->weight : d->weight, .host = node ? node->host : first->host, .path = first ? first->path : d->path, .slot = d->slot,
-        .size_bytes = d->size_bytes, .left = d->left, .drive_class = drive_class_check(d->drive_class, NULL) == 0 ? d->drive_class : NULL,
-    };
-    plan->device_count += !carried;
-    cloud->out[place][0] = '\0';   /* Of a drive that was carried: why its last machine missed it. */
-    settle_slots(plan);
-    if (d->left)
-        return 0;
-    log_info("cloud.member", "device=%u node=%u path=\"%s\"", d->id, d->node, d->path);
-    return cloud->operable && d->node == plan->node_id && !is_taken(cloud, place) ? cloud->drive_added(cloud, place) : 0;
-}
-
-static int take(struct cloud *cloud, const struct control_entry *entry, struct error *err)
-{
-    if (!cloud->plan->stored && !slice_starts(entry->key, SLICE("cluster/device/")))
+    *ret = (struct taken) { .drive = RING_NONE };
+    if (slice_starts(entry->key, SLICE("cluster/device/")))
+        return roster_note_drive(cloud, entry->value, &ret->drive, err);
+    if (!cloud->plan->stored)
         return 0;
     if (slice_starts(entry->key, SLICE("cluster/node/")))
-        return take_node(cloud, entry->value, err);
-    if (slice_starts(entry->key, SLICE("cluster/device/")))
-        return take_device(cloud, entry->value, err);
+        return roster_take_node(cloud, entry->value, &ret->joined, err);
     return slice_equal(entry->key, SLICE(MEMBER_SETTINGS)) ? take_settings(cloud, entry->value, err) : 0;
 }
 
-/* Nodes before their drives: "cluster/device" sorts first. */
 WAITS static int read_all(struct cloud *cloud, uint64_t *ret_revision, struct error *err)
 {
     struct control_entry *entries;
@@ -153,10 +70,10 @@ WAITS static int read_all(struct cloud *cloud, uint64_t *ret_revision, struct er
     int rc = control_prefix(cloud->control, SLICE("cluster/"), &arena, &entries, &count, ret_revision);
     if (rc)
         error_set(err, rc, "control store: %s", error_text(rc));
-    for (int drives = 0; drives < 2; drives++)
-        for (uint32_t i = 0; i < count && rc == 0; i++)
-            if (slice_starts(entries[i].key, SLICE("cluster/device/")) == drives)
-                rc = take(cloud, &entries[i], err);
+    for (uint32_t i = 0; rc == 0 && i < count; i++)
+        rc = take(cloud, &entries[i], &(struct taken) { 0 }, err);
+    if (rc == 0)
+        rc = roster_place_drives(cloud, err);
     arena_done(&arena);
     task_exclusive();
     cloud->members_known |= rc == 0;
@@ -224,7 +141,7 @@ int cluster_check_unused(struct cloud *cloud, uint32_t node, uint16_t device, st
     uint64_t              revision;
     bool                  used = false, classes = false;
 
-    arena_init(&arena, 4 * (size_t)MEMBERS_ARENA);
+    arena_init(&arena, MEMBERS_ARENA);
     int rc = control_prefix(cloud->control, SLICE("ring/"), &arena, &rings, &count, &revision);
     if (rc)
         error_set(err, rc, "control store: %s", error_text(rc));
@@ -294,17 +211,27 @@ WAITS static int follow(struct cloud *cloud)
         rc = control_watch(cloud->control, SLICE("cluster/"), revision, &watch);
     if (rc)
         return rc;
-    while ((rc = control_watch_next(watch, TASK_FOREVER, &change)) == 0) {
+    for (int64_t due = TASK_FOREVER;;) {
+        rc = env_now(cloud->env) < due ? control_watch_next(watch, due, &change) : -ETIMEDOUT;
+        if (rc == -ETIMEDOUT && due != TASK_FOREVER) {
+            cluster_etcd_follow(cloud);
+            due = TASK_FOREVER;
+            continue;
+        }
+        if (rc)
+            break;
         if (change.deleted)
             continue;
-        uint32_t known = cloud->plan->node_count;
-        bool     of_node = slice_starts(change.entry.key, SLICE("cluster/node/"));
+        struct taken taken;
+        bool         of_node = slice_starts(change.entry.key, SLICE("cluster/node/"));
 
-        rc = take(cloud, &change.entry, &err);
-        if (rc == 0 && cloud->plan->node_count > known)   /* Its drives may have come before it. */
+        rc = take(cloud, &change.entry, &taken, &err);
+        if (rc == 0 && taken.drive != RING_NONE)
+            rc = roster_place_drive(cloud, taken.drive, &err);
+        else if (rc == 0 && taken.joined)   /* Its drives may have come before it. */
             rc = read_all(cloud, &revision, &err);
-        else if (rc == 0 && of_node)
-            cluster_etcd_follow(cloud);
+        else if (rc == 0 && of_node && due == TASK_FOREVER)
+            due = env_now(cloud->env) + BATCH_MS * NS_PER_MS;
         if (rc)
             log_error("cloud.member_refused", "why=\"%s\"", err.text);
     }

@@ -1,7 +1,7 @@
 /* cluster/members/cluster_members.h - nodes and drives as records of the control store.
  *
  * With `members = stored` in its configuration a node knows only itself and where the control store is; the rest it reads there, and
- * learns by a watch what comes later. Nodes and drives are appended to the plan while the process runs: a place in it stays what it is. */
+ * learns by a watch what comes later. Nodes and drives enter the plan while the process runs, and keep their place while they are present. */
 #ifndef CLUSTER_MEMBERS_CLUSTER_MEMBERS_H
 #define CLUSTER_MEMBERS_CLUSTER_MEMBERS_H
 
@@ -12,7 +12,7 @@
 
 enum {
     MEMBERS_TRIES = 16,             /* Of a transaction that somebody else was quicker than. */
-    MEMBERS_ARENA = 16 * 1024 * 1024,
+    MEMBERS_ARENA = 256 * 1024 * 1024,   /* Has room for a record of every id. */
     MEMBER_KEY_MAX = 96,
     MEMBER_DRIVES_MAX = 100,        /* That are added at once. */
     TOKEN_SECRET_BYTES = 16,
@@ -37,6 +37,8 @@ struct new_member {
     uint64_t            sizes[MEMBER_DRIVES_MAX];   /* In bytes; 0: unknown. */
     const char         *classes[MEMBER_DRIVES_MAX]; /* NULL: to be detected. */
     double              weight_per_byte;            /* Of the cluster; 0: the largest of these drives gets MEMBER_WEIGHT. */
+    const struct cloud *cloud;      /* That admits it; NULL: no node runs yet. */
+    bool                earlier_release;            /* It lacks NODE_LONG_HISTORY. */
     bool                may_rename; /* A compute name that is taken gets the node's id appended, */
     char                renamed[MEMBER_KEY_MAX];   /* here; "": it was free. */
 };
@@ -46,6 +48,8 @@ uint32_t member_weight(double weight_per_byte, uint64_t size_bytes);
 double   cluster_weight_per_byte(const struct cloud *cloud);   /* 0: no drive's size is known. */
 /* Gives ids that were never used, for the node and its drives, and writes all of it at once. */
 WAITS int members_add(struct control *control, struct new_member *member, struct error *err);
+/* Would the limits allow that, once the node 'dead' is removed? */
+WAITS int members_check_room(struct control *control, const struct new_member *member, uint32_t dead, struct arena *arena, struct error *err);
 struct cloud_device;
 /* Another drive has the place of this one from now on. Its id was never used, and is not below 'from'. */
 WAITS int members_replace(struct cloud *cloud, const struct cloud_device *old, uint32_t from, const char *drive_class, struct error *err);

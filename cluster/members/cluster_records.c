@@ -9,63 +9,23 @@
 #include "base/record.h"
 #include "base/text.h"
 #include "cluster/cloud_private.h"
+#include "cluster/members/census.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/member_text.h"
 
 static int record_error(struct error *err, int rc) { return error_set(err, rc, "control store: %s", error_text(rc)); }
 
-/* What a new member must know of those that are there, and were. */
-struct census {
-    uint32_t node_next, device_next, nodes, devices;
-    uint32_t there;   /* The node that is reached at the new one's address already; 0: none. */
-    uint32_t namesake;   /* Likewise, that has its compute name. */
-};
-
-static uint32_t id_behind(struct slice key, const char *prefix)
+WAITS static int admit(struct control *control, const struct new_member *m, uint32_t dead, struct arena *arena, struct census *ret, struct error *err)
 {
-    struct slice rest = slice_from(key, strlen(prefix));
-    uint64_t     id;
+    struct admission admission = { .cloud = m->cloud, .node = m->node.id ? NULL : &m->node, .earlier_release = m->earlier_release, .dead = dead,
+                                   .drives = m->drive_count };
 
-    return slice_u64(rest, &id) && id < UINT32_MAX ? (uint32_t)id : 0;
+    return census_admit(control, &admission, arena, ret, err);
 }
 
-static void find_conflicts(struct arena *arena, struct slice record, const Rs__ClusterNode *joining, struct census *census)
+int members_check_room(struct control *control, const struct new_member *member, uint32_t dead, struct arena *arena, struct error *err)
 {
-    const Rs__ClusterNode *node = record_unpack(arena, &rs__cluster_node__descriptor, record);
-
-    if (!node || node->left)
-        return;
-    if (!strcmp(node->address, joining->address))
-        census->there = node->id;
-    if (node->compute_name[0] && !strcmp(node->compute_name, joining->compute_name))
-        census->namesake = node->id;
-}
-
-/* 'joining' NULL: of no new node. */
-WAITS static int take_census(struct control *control, const Rs__ClusterNode *joining, struct arena *arena, struct census *ret)
-{
-    static const char *const prefixes[] = { "cluster/node/", "cluster/device/", "device/" };   /* The last: drives of a cloud that grew into this. */
-    struct census            c = { .node_next = 1 };
-
-    for (int i = 0; i < 3; i++) {
-        struct control_entry *entries;
-        uint32_t              count;
-        uint64_t              revision;
-        int                   rc = control_prefix(control, slice_str(prefixes[i]), arena, &entries, &count, &revision);
-        if (rc)
-            return rc;
-        uint32_t *next = i ? &c.device_next : &c.node_next;
-        for (uint32_t j = 0; j < count; j++) {
-            uint32_t id = id_behind(entries[j].key, prefixes[i]);
-            *next = id >= *next ? id + 1 : *next;
-            if (i == 0 && joining)
-                find_conflicts(arena, entries[j].value, joining, &c);
-        }
-        if (i < 2)
-            *(i ? &c.devices : &c.nodes) = count;
-    }
-    *ret = c;
-    return 0;
+    return admit(control, member, dead, arena, &(struct census) { 0 }, err);
 }
 
 static int put(struct arena *arena, const char *key, const ProtobufCMessage *record, struct control_compare *ret_missing, struct control_op *ret_put)
@@ -84,10 +44,10 @@ WAITS static int try_add(struct control *control, struct new_member *m, struct a
     struct census          census;
     char                   key[MEMBER_KEY_MAX];
     uint32_t               n = 0, id = m->node.id;
-    int                    rc = take_census(control, &m->node, arena, &census);
+    int                    rc = admit(control, m, 0, arena, &census, err);
 
     if (rc)
-        return record_error(err, rc);
+        return rc;
     if (id == 0 && census.there)
         return error_set(err, -E_CONFLICT, "node %u is at %.60s already; if that machine was reinstalled, join with --replace %u, or run "
                          "'ringstack cluster remove %u' first", census.there, m->node.address, census.there, census.there);
@@ -105,8 +65,6 @@ WAITS static int try_add(struct control *control, struct new_member *m, struct a
         rc = put(arena, key, &node.base, &missing[n], &ops[n]);
         n++;
     }
-    if (census.nodes + (id == 0) > CLOUD_NODES_MAX || census.devices + m->drive_count > CLOUD_DEVICES_MAX)
-        return error_set(err, -E_LIMIT, "a cluster has at most %d nodes and %d drives, including removed ones", CLOUD_NODES_MAX, CLOUD_DEVICES_MAX);
     for (uint32_t i = 0; i < m->drive_count && rc == 0; i++, n++) {
         Rs__ClusterDevice device = RS__CLUSTER_DEVICE__INIT;
         device.id = census.device_next + i;
@@ -141,7 +99,7 @@ int members_add(struct control *control, struct new_member *member, struct error
     return rc == -E_CONDITION ? error_set(err, -E_OVERLOAD, "too many nodes are joining at once; try again") : rc;
 }
 
-WAITS static int try_replace(struct control *control, const struct cloud_device *old, uint32_t from, uint64_t size, const char *drive_class,
+WAITS static int try_replace(struct cloud *cloud, const struct cloud_device *old, uint32_t from, uint64_t size, const char *drive_class,
                              struct arena *arena, struct error *err)
 {
     Rs__ClusterDevice      device = RS__CLUSTER_DEVICE__INIT;
@@ -149,13 +107,12 @@ WAITS static int try_replace(struct control *control, const struct cloud_device 
     struct control_op      ops[2];
     struct census          census;
     char                   key[MEMBER_KEY_MAX], identity[MEMBER_KEY_MAX];
-    int                    rc = take_census(control, NULL, arena, &census);
+    struct admission       admission = { .cloud = cloud, .drives = 1, .replaces_drive = true, .lowest_drive_id = from };
+    int                    rc = census_admit(cloud->control, &admission, arena, &census, err);
 
     if (rc)
-        return record_error(err, rc);
-    if (census.devices >= CLOUD_DEVICES_MAX)
-        return error_set(err, -E_LIMIT, "a cluster has at most %d drives, including removed ones", CLOUD_DEVICES_MAX);
-    device.id = census.device_next > from ? census.device_next : from;
+        return rc;
+    device.id = census.device_next;
     device.node = old->node;
     device.path = (char *)(uintptr_t)old->path;
     device.weight = size && old->size_bytes && old->weight > 0 ? member_weight(old->weight / (double)old->size_bytes, size) : (uint32_t)old->weight;
@@ -167,7 +124,7 @@ WAITS static int try_replace(struct control *control, const struct cloud_device 
     snprintf(identity, sizeof identity, "device/%u", old->id);
     ops[1] = (struct control_op) { .kind = CONTROL_DELETE, .key = slice_str(identity) };
     if (rc == 0)
-        rc = control_txn(control, &missing, 1, ops, 2, NULL, NULL);
+        rc = control_txn(cloud->control, &missing, 1, ops, 2, NULL, NULL);
     return rc == 0 || rc == -E_CONDITION ? rc : record_error(err, rc);
 }
 
@@ -182,7 +139,7 @@ int members_replace(struct cloud *cloud, const struct cloud_device *old, uint32_
     arena_init(&arena, MEMBERS_ARENA);
     for (int i = 0; i < MEMBERS_TRIES && rc == -E_CONDITION; i++) {
         arena_reset(&arena);
-        rc = try_replace(cloud->control, old, from, size, drive_class, &arena, err);
+        rc = try_replace(cloud, old, from, size, drive_class, &arena, err);
     }
     arena_done(&arena);
     return rc == -E_CONDITION ? error_set(err, -E_OVERLOAD, "too many drive changes at once; try again") : rc;
@@ -221,9 +178,14 @@ WAITS static int try_remove(struct control *control, uint32_t node, struct arena
         rc = control_prefix(control, SLICE("cluster/device/"), arena, &devices, &count, &revision);
     for (uint32_t i = 0; rc == 0 && i < count; i++) {
         const Rs__ClusterDevice *d = record_unpack(arena, &rs__cluster_device__descriptor, devices[i].value);
-        if (!d || d->node != node)
+        if (!d || d->node != node || d->left)
             continue;
-        rc = n == CONTROL_TXN_OPS_MAX ? -E_LIMIT : mark_left(arena, &devices[i], &rs__cluster_device__descriptor, &same[n], &ops[n]);
+        if (n == CONTROL_TXN_OPS_MAX) {   /* The node's own record goes last: after that it may write nothing. */
+            rc = control_txn(control, same, n, ops + 1, n - 1, NULL, NULL);
+            n = 1;
+        }
+        if (rc == 0)
+            rc = mark_left(arena, &devices[i], &rs__cluster_device__descriptor, &same[n], &ops[n]);
         n++;
     }
     if (rc == 0)

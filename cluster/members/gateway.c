@@ -60,7 +60,7 @@ void gateway_keep(struct cloud *cloud)
     size_t size = 0;
     struct error err;
 
-    for (uint32_t id = 1; id <= CLOUD_NODES_MAX && size < sizeof text; id++) {
+    for (uint32_t id = 1; id <= cloud->last_member && size < sizeof text; id++) {
         const Rs__ClusterNode *record = access_record(cloud, id);
 
         if (record && !record->left && (record->roles & NODE_CONTROL))

@@ -37,6 +37,7 @@
 #include "cluster/drives/segments_needed.h"
 #include "cluster/admin/traffic.h"
 #include "cluster/members/access.h"
+#include "cluster/members/roster.h"
 #include "compute/network/balancer/octavia.h"
 #include "compute/placement/placement.h"
 #include "control/guard.h"
@@ -415,7 +416,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
     control_set_patient(cloud->control, true);   /* An election among its members must not end the start. */
     if ((rc = cluster_large_start(cloud)) != 0)
         return error_set(err, rc, "no memory");
-    if ((rc = start_clock(cloud)) != 0 || (rc = cloud_rings_load(cloud, err)) != 0)
+    if ((rc = start_clock(cloud)) != 0 || (rc = cloud_rings_load(cloud, err)) != 0 || (rc = roster_place_drives(cloud, err)) != 0)
         return rc;
     if ((rc = start_storage_clients(cloud, err)) != 0 || (rc = cloud_events_open(cloud, err)) != 0)
         return rc;
@@ -660,7 +661,7 @@ int cloud_run(struct cloud_plan *plan, const struct cloud_hooks *command_hooks)
     cloud.drive_added = cloud_devices_bring;
     heir_init();
     budget_set(plan->memory_mib ? plan->memory_mib << 20 : budget_of_machine(plan->compute), machine_cores());
-    arena_init(&cloud.arena, ARENA_LIMIT_DEFAULT);
+    arena_init(&cloud.arena, MEMBERS_ARENA);
     if (kernel_new(&options, &cloud.env, &err) != 0 || cloud_loops_new(&cloud, &err) != 0) {
         fprintf(stderr, "ringstack: %s\n", err.text);
         return 1;

@@ -108,7 +108,7 @@ static void add_node(struct cloud_model *m)
     node->record.joined_ms = (uint64_t)started_ms;
     node->record.compute_name = node->host;
     access_note(&m->cloud, &node->record);
-    m->plan.nodes[id - 1] = (struct cloud_node){id, node->host, &node->record};
+    m->plan.nodes[id - 1] = (struct cloud_node){.id = id, .address = node->host, .record = &node->record};
     m->cloud.started_ms = started_ms;
     m->cloud.view[id - 1] = (struct node_view){.up = true,
                                                .roles = node->record.roles,
