@@ -23,6 +23,21 @@ int drive_class_check(const char *name, struct error *err)
 
 /* --- The record. --- */
 
+/* Keeps the record from growing with every drive that the cluster ever had. */
+static void drop_departed(struct drive_classes *classes)
+{
+    Rs__RingClasses *record = &classes->record;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < record->n_drives; i++) {
+        uint16_t id = (uint16_t)record->drives[i]->device;
+
+        if (!cloud_drive_gone(classes->cloud, id) || cloud_find_device(classes->cloud, id))
+            record->drives[kept++] = record->drives[i];
+    }
+    record->n_drives = kept;
+}
+
 int drive_classes_read(const struct cloud *cloud, struct arena *arena, struct drive_classes *ret,
                        struct error *err)
 {
@@ -37,6 +52,7 @@ int drive_classes_read(const struct cloud *cloud, struct arena *arena, struct dr
         return error_set(err, -E_CORRUPT, "the record of drive classes can't be read");
     ret->record = *record;
     ret->revision = entry.mod_revision;
+    drop_departed(ret);
     return 0;
 }
 
@@ -169,7 +185,7 @@ WAITS static int record_detected(struct drive_classes *classes)
         const struct cloud_device *drive = &plan->devices[i];
         const char *name = classes->cloud->room[i].detected_class;
 
-        if (*name && !find_drive(classes, drive->id) && !*drive_class_given(classes, drive))
+        if (*name && !drive->left && !find_drive(classes, drive->id) && !*drive_class_given(classes, drive))
             rc = append_drive(classes, drive->id, name, true);
     }
     return rc || classes->record.n_drives == before ? rc : drive_classes_write(classes, NULL);

@@ -223,7 +223,7 @@ void cluster_metrics(const struct cloud *cloud, struct text *text)
         add_head(text, name, m ? "Its clock less that of this process's machine." : "Does the node answer this process?");
         for (uint32_t i = 0; i < plan->node_count; i++) {
             bool own = plan->nodes[i].id == plan->node_id;
-            if (m && !own && !cloud->view[i].trip_ns)
+            if ((m && !own && !cloud->view[i].trip_ns) || cluster_left(plan, plan->nodes[i].id))
                 continue;
             snprintf(id, sizeof id, "%u", plan->nodes[i].id);
             add_value(text, name, "node", id, m ? (double)cloud->view[i].offset_ns / 1e9 : own || cloud->view[i].up);
