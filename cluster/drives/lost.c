@@ -149,7 +149,7 @@ WAITS static int probe(struct page *page, struct batch *batch)
 
     if (batch->extents == 0)
         return 0;
-    int rc = disk_row(batch->name[batch->row_of[0]])
+    int rc = disk_group_row(batch->name[batch->row_of[0]])
                  ? probe_segments(page, batch, fate)
                  : mend_probe(page->loop->mend, batch->extent, batch->extents, fate);
     for (uint32_t i = 0; i < batch->extents && rc == 0; i++)
@@ -215,10 +215,14 @@ WAITS static int add_extents(struct page *page, struct batch *batch, uint32_t ro
     const Rs__RowValue *value = row_unpack(&rs__row_value__descriptor, meta, &batch->arena);
     int rc = value ? 0 : -E_CORRUPT;
 
+    /* A probe is of segments alone, or of none. */
+    if (rc == 0 && batch->extents &&
+        disk_group_row(batch->name[batch->row_of[0]]) != disk_group_row(batch->name[row]))
+        rc = probe(page, batch);
     for (size_t i = 0; rc == 0 && i < value->n_extents; i++) {
         Rs__Extent *extent = value->extents[i];
 
-        if (disk_row(batch->name[row])) {
+        if (disk_group_row(batch->name[row])) {
             const struct policy *policy =
                 page->loop->cloud->directory.policy(page->loop->cloud, (uint16_t)extent->policy);
 

@@ -122,7 +122,7 @@ WAITS int blob_needed(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct
         return 0;
     }
     int rc = gc_blob_current(loop->gc, blob, owner, ret_needed);
-    if (rc || !*ret_needed || !disk_row(owner->name))
+    if (rc || !*ret_needed || !disk_group_row(owner->name))
         return rc;
     memcpy(question.disk.bytes, owner->shard, DISK_ID_BYTES);
     rc = segments_needed(loop, &question, env_now(loop->env) + BLOB_NEEDED_MS * NS_PER_MS);

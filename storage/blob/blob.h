@@ -118,7 +118,10 @@ static inline uint32_t blob_id_node(const uint8_t id[BLOB_ID_BYTES]) { return ge
 struct blob_alive {
     struct blob_alive *next, *prev;
     uint64_t           first;   /* Time in the id of its first blob; UINT64_MAX: it has none yet. */
+    uint64_t           policies;   /* A bit for the one that it writes to, if any. */
 };
+/* Has any loop of this process a writer of that policy? */
+bool blob_policy_written(struct blob_client *client, uint16_t policy);
 struct blob_floor {
     uint64_t life;      /* Of the node; another one after each start. */
     uint64_t before;    /* A blob that it, or a life before it, had made by now, and with a time below, has no writer. */

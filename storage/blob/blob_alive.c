@@ -9,11 +9,11 @@
 #include "storage/blob/blob_private.h"
 #include "storage/device/device.h"
 
-void blob_alive_enter(struct blob_client *client, struct blob_alive *alive)
+void blob_alive_enter(struct blob_client *client, struct blob_alive *alive, uint64_t policies)
 {
     client = client->first;
     pthread_mutex_lock(&client->alive_lock);
-    *alive = (struct blob_alive) { .next = client->alive, .first = UINT64_MAX };
+    *alive = (struct blob_alive) { .next = client->alive, .first = UINT64_MAX, .policies = policies };
     if (alive->next)
         alive->next->prev = alive;
     client->alive = alive;
@@ -38,6 +38,18 @@ void blob_alive_leave(struct blob_client *client, struct blob_alive *alive)
     if (alive->next)
         alive->next->prev = alive->prev;
     pthread_mutex_unlock(&client->alive_lock);
+}
+
+bool blob_policy_written(struct blob_client *client, uint16_t policy)
+{
+    uint64_t policies = 0;
+
+    client = client->first;
+    pthread_mutex_lock(&client->alive_lock);
+    for (const struct blob_alive *a = client->alive; a; a = a->next)
+        policies |= a->policies;
+    pthread_mutex_unlock(&client->alive_lock);
+    return policies >> policy & 1;
 }
 
 WAITS static int handle_floor(void *ctx, const struct rpc_request *request, struct rpc_message *reply,

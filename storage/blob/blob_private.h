@@ -52,7 +52,7 @@ static inline uint32_t shape_chunk(const struct blob_shape *s, uint32_t length)
 }
 
 /* blob_alive.c, and in blob.h */
-void blob_alive_enter(struct blob_client *client, struct blob_alive *alive);
+void blob_alive_enter(struct blob_client *client, struct blob_alive *alive, uint64_t policies);
 void blob_alive_make_id(struct blob_client *client, struct blob_alive *alive, uint8_t id[BLOB_ID_BYTES]);   /* Of a blob of that writer. */
 void blob_alive_leave(struct blob_client *client, struct blob_alive *alive);
 

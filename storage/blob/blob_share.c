@@ -182,7 +182,7 @@ void blob_holder_init(struct blob_holder *holder, struct blob_client *client, co
 {
     *holder =
         (struct blob_holder){.client = client, .shard = shard, .name = name, .extent = RS__EXTENT__INIT};
-    blob_alive_enter(client, &holder->alive);
+    blob_alive_enter(client, &holder->alive, 0);
     blob_alive_make_id(client, &holder->alive, holder->token);
 }
 

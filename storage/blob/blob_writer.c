@@ -575,7 +575,7 @@ WAITS int blob_writer_new(struct blob_client *client, const struct policy *polic
     }
     w->client = client;
     w->strict = client->first->strict;
-    blob_alive_enter(client, &w->alive);
+    blob_alive_enter(client, &w->alive, UINT64_C(1) << policy->index);
     w->policy = *policy;
     w->shape = (struct blob_shape) { policy->k, policy->m, policy_unit(policy), policy->erasure };
     w->ring = ring_ref((struct ring *)ring);

@@ -138,6 +138,7 @@ enum storage_method {
     METHOD_DISK_LOG_OPEN = 40, METHOD_DISK_LOG_APPEND, METHOD_DISK_LOG_READ, METHOD_DISK_LOG_TRIM, METHOD_DISK_LOG_DROP,
     METHOD_DISK_ASK = 48,            /* Of processes that may have a virtual disk open (proxy/block). */
     METHOD_SEGMENTS_NEEDED = 52,     /* Of proxies, by storage nodes (cluster/drives/segments_needed.c). */
+    METHOD_POLICY_USE = 54,          /* By proxies (cluster/drives/policy_use.c). */
     METHOD_SERVER_ASK = 56,          /* Of hosts of servers (compute/server/tell.c). */
     METHOD_HOST_STEP,                /* Of proxies, by compute hosts that are none (compute/server/life/delegate.c). */
     METHOD_NODE_CERTIFY = 60,        /* cluster/members/certificates.h */

@@ -54,3 +54,17 @@ bad:
     return error_set(err, -EINVAL, "storage policy \"%.40s\": expected replicated-R or ec-K-M, perhaps with -async; at most %d devices", name,
                      POLICY_FRAGMENTS_MAX);
 }
+
+const char *policy_shown(const struct policy *policies, uint32_t count, const char *name)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        const struct policy *p = &policies[i];
+
+        if (strcmp(p->name, name) != 0)
+            continue;
+        while (p->removed)
+            p = p->successor;
+        return p->name;
+    }
+    return name;
+}

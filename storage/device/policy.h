@@ -22,7 +22,19 @@ struct policy {
     bool     erasure;                /* False: copies. */
     bool     async;                  /* What belongs in other regions is written in the writer's, and gets there later. */
     bool     is_default, deprecated;
+    bool     removed;                /* All its data has reached the successor. */
+    const struct policy *successor;  /* Set for good when its removal begins. */
 };
+
+/* Where data for this policy is written. Accepts NULL. */
+static inline const struct policy *policy_current(const struct policy *p)
+{
+    while (p && p->successor)
+        p = p->successor;
+    return p;
+}
+/* Where the data is whose record names this policy. */
+const char *policy_shown(const struct policy *policies, uint32_t count, const char *name);
 
 static inline uint8_t policy_fragments(const struct policy *p) { return (uint8_t)(p->k + p->m); }
 /* Lost devices that it promises to survive: m of an erasure code, once all its fragments are in their

@@ -162,7 +162,7 @@ WAITS static int indexed(struct disk *disk, uint64_t segment, struct moves *m, s
     int                 rc = index_find(disk, segment, &p, err);
 
     if (rc == 0)
-        rc = passage_read(disk->service, &p, &buf, err);
+        rc = passage_read(disk, &p, &buf, err);
     if (rc)
         return rc;
     rc = index_decode(slice_of(buf->data, p.size), &earlier, &records);
@@ -183,7 +183,7 @@ WAITS static int touch_nodes(struct disk *disk, uint64_t segment, struct error *
         uint32_t    size = blob.size - at < DRAFT_CHUNK_BYTES ? blob.size - at : DRAFT_CHUNK_BYTES;
         struct buf *buf;
 
-        rc = bytes_read(disk->service, &blob, at, size, &buf, err);
+        rc = bytes_read(disk, &blob, at, size, &buf, err);
         if (rc)
             break;
         for (uint32_t i = 0; i < size && rc == 0; i += NODE_UNIT) {

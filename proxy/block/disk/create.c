@@ -5,15 +5,17 @@
 #include "proxy/block/disk/private.h"
 
 struct create {
+    struct disk_service     *service;
     const struct disk_shape *shape;
     struct view              view;      /* To begin with. */
     uint64_t                 epoch;
     struct disk_wrapped_key  key;
 };
 
-static bool same(const struct head *head, const struct disk_shape *shape)
+static bool same(const struct disk_service *s, const struct head *head, const struct disk_shape *shape)
 {
-    return !head->dying && head->view.size >= shape->size && head->policy == shape->policy && head->compress == shape->compress &&
+    return !head->dying && head->view.size >= shape->size && head->compress == shape->compress &&
+           disk_policy_current(s, head->policy) == disk_policy_current(s, shape->policy) &&
            (head->key.size || !shape->encrypt) && (head->forming || head->cloned == (shape->parent != NULL));
 }
 
@@ -23,7 +25,7 @@ static int create_head(void *ctx, bool exists, struct head *head, struct error *
     const struct disk_shape *shape = c->shape;
 
     if (exists)
-        return same(head, shape) ? -EALREADY : error_set(err, -EEXIST, "there is a disk with this id");
+        return same(c->service, head, shape) ? -EALREADY : error_set(err, -EEXIST, "there is a disk with this id");
     *head = (struct head) { .epoch = c->epoch, .policy = shape->policy, .compress = shape->compress, .view = c->view,
                             .next_group = c->view.next_group, .own_group = c->view.next_group, .key = c->key };
     head->view.size = shape->size;
@@ -74,7 +76,7 @@ WAITS int disk_create(struct disk_service *s, const struct disk_id *id, const st
                       struct error *err)
 {
     /* A disk that had the id before was of lower epochs, and the journals remember them. */
-    struct create create = { .shape = shape, .view = { .next_group = 1 }, .epoch = hlc_ms(hlc_next(s->o.hlc)) };
+    struct create create = { .service = s, .shape = shape, .view = { .next_group = 1 }, .epoch = hlc_ms(hlc_next(s->o.hlc)) };
     struct shard  shard;
     int           rc = 0;
 

@@ -95,6 +95,7 @@ struct disk_info {
     uint64_t epoch;
     uint32_t owner;                 /* Node that has it open; 0: nobody. */
     uint32_t snapshots;
+    uint16_t policy;                /* Of new segments. */
     bool     cloned;                /* Still reads from a parent. */
     struct disk_wrapped_key key;
 };
@@ -102,6 +103,8 @@ WAITS int disk_info(struct disk_service *s, const struct disk_id *id, int64_t de
 
 /* Is this the name of a row of some disk? */
 bool disk_row(struct slice name);
+/* Of one that names segments whether or not they exist? */
+bool disk_group_row(struct slice name);
 /* Data fragments of a segment that such a row names, which need not exist; 0: the extent is no segment of a group. */
 uint8_t disk_extent_k(struct slice name, const Rs__RowValue *value, const Rs__Extent *extent);
 

@@ -1,43 +1,60 @@
 /* proxy/block/disk/fetch.c - bytes of segments: from one device at first, and, when they are not what they must be, by all means. */
 #include "base/counter.h"
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/forward.h"
 #include "base/hash.h"
 
 COUNTER(disk_reads_repeated, "Reads of segments that one device alone could not answer rightly.");
 
 enum { AGAIN_MS = 200 };
 
+WAITS int bytes_read_once(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf *buf,
+                          int64_t deadline, struct error *err)
+{
+    Rs__Extent          extent, *extents[1] = { &extent };
+    struct blob_reader *reader = NULL;
+    uint32_t            at = 0;
+    int                 rc;
+
+    blob_ref_extent(blob, &extent);
+    rc = blob_reader_new(s->o.blobs, extents, 1, offset, size, deadline, &reader, err);
+    while (rc == 0 && at < size) {
+        struct buf_part part;
+
+        rc = blob_read(reader, &part, err);
+        if (rc == 0 && part.size == 0)
+            rc = error_set(err, -E_CORRUPT, "a segment is shorter than it should be");
+        if (rc == 0) {
+            memcpy(buf->data + at, part.buf->data + part.offset, part.size);
+            at += part.size;
+            buf_unref(part.buf);
+        }
+    }
+    blob_reader_free(reader);
+    return rc;
+}
+
 /* Verified by the devices, decoded if need be; waits for devices that come back. */
-WAITS int bytes_read(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf **ret_buf,
+WAITS int bytes_read(struct disk *disk, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf **ret_buf,
                      struct error *err)
 {
+    struct disk_service *s = disk->service;
     int64_t     deadline = env_now(s->env) + READ_MS * NS_PER_MS;
-    Rs__Extent  extent, *extents[1] = { &extent };
     struct buf *buf = buf_new(size);
     int         rc;
 
     if (!buf)
         return error_set(err, -ENOMEM, "no memory for %u bytes", size);
-    blob_ref_extent(blob, &extent);
     counter_inc(disk_reads_repeated);
     do {
-        struct blob_reader *reader = NULL;
-        uint32_t            at = 0;
+        struct blob_ref at;
 
-        rc = blob_reader_new(s->o.blobs, extents, 1, offset, size, deadline, &reader, err);
-        while (rc == 0 && at < size) {
-            struct buf_part part;
-
-            rc = blob_read(reader, &part, err);
-            if (rc == 0 && part.size == 0)
-                rc = error_set(err, -E_CORRUPT, "a segment is shorter than it should be");
-            if (rc == 0) {
-                memcpy(buf->data + at, part.buf->data + part.offset, part.size);
-                at += part.size;
-                buf_unref(part.buf);
-            }
-        }
-        blob_reader_free(reader);
+        rc = forward_locate(disk, blob, false, &at, err);
+        if (rc == 0 && forward_possible(s, at.policy))   /* It may have moved since. */
+            rc = forward_locate(disk, blob, true, &at, err);
+        if (rc == 0)
+            rc = bytes_read_once(s, &at, offset, size, buf, deadline, err);
+        if (rc)
+            (void)forward_locate(disk, blob, true, &at, NULL);
     } while (rc && rc != -ECANCELED && rc != -E_CORRUPT && env_now(s->env) < deadline && task_sleep(AGAIN_MS * NS_PER_MS) == 0);
     if (rc) {
         buf_unref(buf);
@@ -47,7 +64,7 @@ WAITS int bytes_read(struct disk_service *s, const struct blob_ref *blob, uint32
     return 0;
 }
 
-WAITS int bytes_fetch(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf_part *ret_part)
+WAITS int bytes_fetch(struct disk *disk, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf_part *ret_part)
 {
     struct blob_fetch fetch[8];
     struct buf       *buf;
@@ -62,7 +79,7 @@ WAITS int bytes_fetch(struct disk_service *s, const struct blob_ref *blob, uint3
     }
     if (at < size)
         return -E_LIMIT;
-    blob_fetch(s->o.blobs, fetch, count, env_now(s->env) + CALL_MS * NS_PER_MS);
+    forward_fetch(disk, fetch, count, env_now(disk->service->env) + CALL_MS * NS_PER_MS);
     for (uint32_t i = 0; i < count && rc == 0; i++)
         rc = fetch[i].code;
     if (rc == 0 && count == 1) {
@@ -84,16 +101,16 @@ WAITS int bytes_fetch(struct disk_service *s, const struct blob_ref *blob, uint3
 
 /* --- Passages: what they say was written, or nothing. --- */
 
-WAITS int passage_read(struct disk_service *s, const struct passage *p, struct buf **ret_buf, struct error *err)
+WAITS int passage_read(struct disk *disk, const struct passage *p, struct buf **ret_buf, struct error *err)
 {
     struct blob_ref blob;
     struct buf     *buf;
-    int             rc = blob_of(&s->o.directory, p->policy, p->k, p->blocks, &blob);
+    int             rc = blob_of(&disk->service->o.directory, p->policy, p->k, p->blocks, &blob);
 
     if (rc)
         return error_set(err, rc, "storage policy %u is not known", p->policy);
     memcpy(blob.id, p->blob, BLOB_ID_BYTES);
-    rc = bytes_read(s, &blob, p->offset, p->size, &buf, err);
+    rc = bytes_read(disk, &blob, p->offset, p->size, &buf, err);
     if (rc)
         return rc;
     if (XXH3_64bits(buf->data, p->size) != p->checksum) {

@@ -79,11 +79,16 @@ bool disk_row(struct slice name)
     return slice_starts(name, SLICE("\0b"));
 }
 
+bool disk_group_row(struct slice name)
+{
+    return slice_starts(name, SLICE("\0bs"));
+}
+
 uint8_t disk_extent_k(struct slice name, const Rs__RowValue *value, const Rs__Extent *extent)
 {
     enum { LAST_ID_BYTE = 35, K = 36 };   /* In a group record; see group_encode() and group_blob(). */
 
-    if (!slice_starts(name, SLICE("\0bs")) || value->meta.len != GROUP_BYTES || extent->blob.len != BLOB_ID_BYTES)
+    if (!disk_group_row(name) || value->meta.len != GROUP_BYTES || extent->blob.len != BLOB_ID_BYTES)
         return 0;
     uint8_t fewer = value->meta.data[LAST_ID_BYTE] ^ extent->blob.data[BLOB_ID_BYTES - 1];
     return fewer < value->meta.data[K] ? value->meta.data[K] - fewer : 0;
@@ -129,7 +134,7 @@ static void make_ids(struct disk *disk, uint8_t id[BLOB_ID_BYTES])
 static int group_begin(struct disk *disk)
 {
     const struct blob_directory *d = &disk->service->o.directory;
-    const struct policy         *policy = d->policy(d->ctx, disk->head.policy);
+    const struct policy         *policy = policy_current(d->policy(d->ctx, disk->head.policy));
     struct naming               *n;
     int                          rc;
 
@@ -142,7 +147,7 @@ static int group_begin(struct disk *disk)
         return -ENOMEM;
     n->disk = disk;
     n->rc = -EINPROGRESS;
-    n->about = (struct group_about) { .number = disk->next_group, .epoch = disk->head.epoch, .policy = disk->head.policy,
+    n->about = (struct group_about) { .number = disk->next_group, .epoch = disk->head.epoch, .policy = policy->index,
                                       .k = policy->k };
     make_ids(disk, n->about.blob);
     rc = table_add_group(&disk->table, &n->about);

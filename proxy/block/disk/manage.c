@@ -244,7 +244,7 @@ WAITS int disk_info(struct disk_service *s, const struct disk_id *id, int64_t de
     if (rc == 0)
         *ret_info = (struct disk_info) { .size = head.view.size, .stored_bytes = head.view.stored_blocks * BLOCK_BYTES,
                                          .epoch = head.epoch, .owner = head.owner, .snapshots = head.snapshot_count,
-                                         .cloned = head.cloned, .key = head.key };
+                                         .policy = disk_policy_current(s, head.policy), .cloned = head.cloned, .key = head.key };
     head_done(&head);
     disk_shard_drop(&shard);
     return rc;

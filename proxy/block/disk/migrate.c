@@ -16,7 +16,8 @@ bool group_outdated(const struct disk *disk, uint64_t number)
 {
     const struct group *group = table_group(&disk->table, number);
 
-    return number < disk->head.rewrite_below || (group && group->about.policy != disk->head.policy);
+    return number < disk->head.rewrite_below ||
+           (group && group->about.policy != disk_policy_current(disk->service, disk->head.policy));
 }
 
 static bool segment_outdated(const struct disk *disk, uint64_t segment)

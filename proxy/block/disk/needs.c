@@ -6,14 +6,16 @@
 
 #include <stdlib.h>
 
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/forward.h"
 #include "storage/device/mutant.h"
 
 enum { CACHED_DISKS = 8, CACHE_MS = 5000, LOAD_TRIES = 4, ASKERS_MAX = 256, ANY_K = UINT8_MAX };
+enum { LOAD_ALL_MS = 10 * 60 * 1000 };
 
 struct group_needs {
     struct group_about about;
     uint8_t k[GROUP_SEGMENTS]; /* Data fragments of each segment that is needed; 0: it is not. */
+    uint16_t blocks[GROUP_SEGMENTS];
 };
 
 struct disk_needs {
@@ -80,9 +82,12 @@ static int add_view(struct disk_needs *needs, struct disk *view)
 
         if (!entry)
             return -ENOMEM;
-        for (uint32_t s = 0; s < GROUP_SEGMENTS; s++)
-            if (segments >> s & 1)
-                entry->k[s] = group->segment[s].k ? group->segment[s].k : ANY_K;
+        for (uint32_t s = 0; s < GROUP_SEGMENTS; s++) {
+            if (!(segments >> s & 1) || (entry->k[s] && entry->k[s] != ANY_K))
+                continue;
+            entry->k[s] = group->segment[s].k ? group->segment[s].k : ANY_K;
+            entry->blocks[s] = group->segment[s].blocks;
+        }
     }
     return rc;
 }
@@ -168,6 +173,31 @@ WAITS static int load(struct disk_service *s, const struct disk_id *id, struct d
     return rc;
 }
 
+int needs_each(struct disk_service *s, const struct disk_id *id,
+               int (*visit)(void *ctx, const struct group_about *group, const struct blob_ref *segment),
+               void *ctx)
+{
+    struct disk_needs needs = {0};
+    int rc = load(s, id, &needs, env_now(s->env) + LOAD_ALL_MS * NS_PER_MS);
+
+    for (size_t i = 0; rc == 0 && i < needs.count * GROUP_SEGMENTS; i++) {
+        const struct group_needs *group = &needs.group[i / GROUP_SEGMENTS];
+        uint8_t k = group->k[i % GROUP_SEGMENTS];
+        struct blob_ref segment;
+
+        if (k == 0 || k == ANY_K) /* The latter is in no table: its blocks are in the journals. */
+            continue;
+        rc = blob_of(&s->o.directory, group->about.policy, k, group->blocks[i % GROUP_SEGMENTS], &segment);
+        group_blob(&group->about, i, k, segment.id);
+        if (rc == 0)
+            rc = visit(ctx, &group->about, &segment);
+    }
+    if (rc == 0 && needs.unreadable)
+        rc = -E_UNAVAILABLE;
+    needs_clear(&needs);
+    return rc;
+}
+
 /* --- Answering. --- */
 
 static bool group_needs_blob(const struct group_needs *group, const uint8_t id[BLOB_ID_BYTES])
@@ -184,7 +214,17 @@ static bool group_needs_blob(const struct group_needs *group, const uint8_t id[B
     return false;
 }
 
-static bool needs_blob(const struct disk_needs *needs, const uint8_t id[BLOB_ID_BYTES])
+/* In doubt it has not. */
+WAITS static bool has_moved(struct disk_service *s, const struct disk_id *disk, uint16_t policy,
+                            const uint8_t id[BLOB_ID_BYTES])
+{
+    struct blob_ref copy;
+
+    return forward_possible(s, policy) && forward_read(s, disk, id, &copy, NULL) == 0;
+}
+
+WAITS static bool needs_blob(struct disk_service *s, const struct disk_needs *needs,
+                             const uint8_t id[BLOB_ID_BYTES])
 {
     uint8_t last[BLOB_ID_BYTES];
 
@@ -196,7 +236,7 @@ static bool needs_blob(const struct disk_needs *needs, const uint8_t id[BLOB_ID_
         if (blob_id_time(id) - blob_id_time(needs->group[at].about.blob) >= GROUP_SEGMENTS)
             break;
         if (group_needs_blob(&needs->group[at], id))
-            return true;
+            return !has_moved(s, &needs->id, needs->group[at].about.policy, id);
     }
     return false;
 }
@@ -227,7 +267,7 @@ WAITS static int answer(struct disk_service *s, struct disk_question *question, 
     if (asked_at >= (question->fresh ? needs->loaded_at : needs->expires_at))
         rc = s->stopping ? -ECANCELED : load(s, &question->disk, needs, deadline);
     for (uint32_t i = 0; rc == 0 && i < question->count; i++)
-        question->needed[i] = needs_blob(needs, question->blobs + (size_t)i * BLOB_ID_BYTES);
+        question->needed[i] = needs_blob(s, needs, question->blobs + (size_t)i * BLOB_ID_BYTES);
     question->unreadable = needs->unreadable;
     credit_give(&s->needs->lock, 1);
     return rc;

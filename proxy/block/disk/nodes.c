@@ -117,6 +117,7 @@ void nodes_offer(struct nodes *nodes, const uint8_t blob[BLOB_ID_BYTES], uint32_
 /* --- What is to be there. --- */
 
 struct wanted {
+    struct disk           *disk;
     const struct blob_ref *blob;
     uint32_t               offset, size, sum;
     uint64_t               number;   /* Of the node; of a frames' head: blocks. */
@@ -132,11 +133,11 @@ static int check(struct node *n, const struct wanted *w)
     return node_sum(data) == w->sum ? node_decode(data, w->number, w->leaf, &n->view) : -E_CORRUPT;
 }
 
-WAITS static int load(struct disk_service *s, struct node *n, const struct wanted *w, struct error *err)
+WAITS static int load(struct node *n, const struct wanted *w, struct error *err)
 {
     struct buf_part part;
     struct buf     *buf;
-    int             rc = bytes_fetch(s, w->blob, n->offset, n->size, &part);
+    int             rc = bytes_fetch(w->disk, w->blob, n->offset, n->size, &part);
 
     counter_inc(disk_nodes_read);
     if (rc == 0) {
@@ -145,7 +146,7 @@ WAITS static int load(struct disk_service *s, struct node *n, const struct wante
         if (check(n, w) == 0)
             return 0;
     }
-    rc = bytes_read(s, w->blob, n->offset, n->size, &buf, err);
+    rc = bytes_read(w->disk, w->blob, n->offset, n->size, &buf, err);
     if (rc)
         return rc;
     memcpy(n->data, buf->data, n->size);
@@ -177,7 +178,7 @@ WAITS static int get(struct disk_service *s, const struct wanted *w, struct node
     }
     if (loads) {
         n->state = 1;
-        rc = load(s, n, w, err);
+        rc = load(n, w, err);
         n->state = rc && task_cancelled() ? -ECANCELED : rc;
         waitq_wake_all(&n->q);
     }
@@ -194,7 +195,7 @@ WAITS int nodes_get(struct disk *disk, uint64_t ref, uint32_t sum, uint64_t numb
 {
     struct disk_service *s = disk->service;
     struct blob_ref      blob;
-    struct wanted        w = { .blob = &blob, .offset = node_ref_offset(ref), .size = node_ref_size(ref), .sum = sum, .number = number,
+    struct wanted        w = { .disk = disk, .blob = &blob, .offset = node_ref_offset(ref), .size = node_ref_size(ref), .sum = sum, .number = number,
                                .leaf = leaf };
     int                  rc = table_blob(&disk->table, &s->o.directory, node_ref_segment(ref), &blob);
 
@@ -204,9 +205,9 @@ WAITS int nodes_get(struct disk *disk, uint64_t ref, uint32_t sum, uint64_t numb
     return get(s, &w, ret_node, err);
 }
 
-WAITS int nodes_get_frames(struct disk_service *s, const struct blob_ref *blob, uint32_t blocks, struct node **ret_node, struct error *err)
+WAITS int nodes_get_frames(struct disk *disk, const struct blob_ref *blob, uint32_t blocks, struct node **ret_node, struct error *err)
 {
-    struct wanted w = { .blob = blob, .size = frames_head_size(blocks), .number = blocks, .frames = true };
+    struct wanted w = { .disk = disk, .blob = blob, .size = frames_head_size(blocks), .number = blocks, .frames = true };
 
-    return get(s, &w, ret_node, err);
+    return get(disk->service, &w, ret_node, err);
 }

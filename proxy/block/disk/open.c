@@ -19,7 +19,7 @@ COUNTER(disk_batches_replayed, "Batches found in journals when disks were opened
 
 WAITS static int view_read(struct disk *disk, const struct passage *p, struct buf **ret_buf, struct error *err)
 {
-    int rc = passage_read(disk->service, p, ret_buf, err);
+    int rc = passage_read(disk, p, ret_buf, err);
 
     if (rc)
         disk->unreadable = *p;
@@ -54,7 +54,7 @@ WAITS int index_find(struct disk *disk, uint64_t segment, struct passage *ret_in
     *ret_index = (struct passage) { .segment = segment, .policy = group->about.policy, .k = blob.k,
                                     .blocks = (uint16_t)(blob.size / BLOCK_BYTES) };
     memcpy(ret_index->blob, blob.id, BLOB_ID_BYTES);
-    rc = bytes_read(disk->service, &blob, blob.size - INDEX_TAIL_BYTES, INDEX_TAIL_BYTES, &buf, err);
+    rc = bytes_read(disk, &blob, blob.size - INDEX_TAIL_BYTES, INDEX_TAIL_BYTES, &buf, err);
     if (rc)
         return rc;
     index_from_tail(buf->data, ret_index);

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/forward.h"
 
 COUNTER(disk_blocks_corrupt, "Times that blocks of virtual disks had another checksum than their map says, on every device.");
 
@@ -45,10 +45,10 @@ int blocks_corrupt(struct error *err)
     return error_set(err, -E_CORRUPT, "a block of the disk is damaged on every device");
 }
 
-WAITS static int fetch_again(struct disk_service *s, struct piece *p, struct error *err)
+WAITS static int fetch_again(struct disk *disk, struct piece *p, struct error *err)
 {
     struct buf_part part = { .size = p->blocks * BLOCK_BYTES };
-    int             rc = bytes_read(s, &p->blob, p->block * BLOCK_BYTES, part.size, &part.buf, err);
+    int             rc = bytes_read(disk, &p->blob, p->block * BLOCK_BYTES, part.size, &part.buf, err);
 
     if (rc)
         return rc;
@@ -61,7 +61,7 @@ WAITS static int fetch_again(struct disk_service *s, struct piece *p, struct err
 }
 
 /* Those that are not packed. '*ret_packed': how many are. */
-WAITS static int fetch_plain(struct disk_service *s, struct piece *pieces, uint32_t count, uint32_t *ret_packed, struct error *err)
+WAITS static int fetch_plain(struct disk *disk, struct piece *pieces, uint32_t count, uint32_t *ret_packed, struct error *err)
 {
     struct blob_fetch few[FEW], *fetch = count <= FEW ? few : malloc(count * sizeof *fetch);
     uint32_t          fetches = 0;
@@ -74,7 +74,7 @@ WAITS static int fetch_plain(struct disk_service *s, struct piece *pieces, uint3
             fetch[fetches++] = (struct blob_fetch) { .blob = pieces[i].blob, .offset = pieces[i].block * BLOCK_BYTES,
                                                      .size = pieces[i].blocks * BLOCK_BYTES };
     if (fetches)
-        blob_fetch(s->o.blobs, fetch, fetches, env_now(s->env) + CALL_MS * NS_PER_MS);
+        forward_fetch(disk, fetch, fetches, env_now(disk->service->env) + CALL_MS * NS_PER_MS);
     *ret_packed = count - fetches;
     fetches = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -85,7 +85,7 @@ WAITS static int fetch_plain(struct disk_service *s, struct piece *pieces, uint3
         if (p->part.buf && !piece_good(p, &p->part))
             p->part.buf = buf_unref(p->part.buf);
         if (f && !p->part.buf && rc == 0)
-            rc = fetch_again(s, p, err);
+            rc = fetch_again(disk, p, err);
     }
     if (fetch != few)
         free(fetch);
@@ -96,7 +96,7 @@ WAITS int pieces_fetch(struct disk *disk, struct piece *pieces, uint32_t count, 
 {
     struct disk_service *s = disk->service;
     uint32_t             packed = 0;
-    int                  rc = fetch_plain(s, pieces, count, &packed, err);
+    int                  rc = fetch_plain(disk, pieces, count, &packed, err);
 
     if (rc == 0 && packed)
         rc = pieces_unpack(disk, pieces, count, err);

@@ -242,6 +242,7 @@ struct disk {
     uint32_t             bases;
 
     uint64_t             next_segment, next_group;
+    uint64_t             stored_in;               /* Bit per policy; see disk_service_drain(). */
     struct naming       *namings;                 /* Groups whose row may not be there yet. */
 
     struct span         *span_first, *span_last;  /* Writes in progress, in order. */
@@ -277,6 +278,7 @@ struct disk_service {
     struct credit               moving;           /* Bytes of blocks that are copied into new segments. */
     struct nodes               *nodes;
     struct needs_cache         *needs;            /* NULL until somebody asks. */
+    struct forward_slot        *forwards;         /* Cache of forward.c; NULL until it is needed. */
     struct block_cache               *cache;            /* Of o.cache_bytes. */
     struct buf                 *zeros;            /* WINDOW_BLOCKS blocks. */
 };
@@ -294,6 +296,12 @@ WAITS int disk_inspect(struct disk_service *s, const struct disk_id *id, const s
 
 /* --- needs.c --- */
 void needs_cache_free(struct needs_cache *cache);
+/* Visits each segment that the disk or a snapshot needs, until that fails. -E_UNAVAILABLE: there may be others. */
+WAITS int needs_each(struct disk_service *s, const struct disk_id *id,
+                     int (*visit)(void *ctx, const struct group_about *group, const struct blob_ref *segment), void *ctx);
+
+/* --- forward.c --- */
+uint16_t disk_policy_current(const struct disk_service *s, uint16_t policy);   /* policy_current(), by index. */
 
 /* --- head.c: rows. --- */
 #define HEAD_ROW SLICE("\0bh")
@@ -576,17 +584,20 @@ struct nodes *nodes_free(struct nodes *nodes);
 WAITS int nodes_get(struct disk *disk, uint64_t ref, uint32_t sum, uint64_t number, bool leaf, struct node **ret_node,
                    struct error *err);
 /* The head of a segment with so many compressed blocks. */
-WAITS int nodes_get_frames(struct disk_service *s, const struct blob_ref *blob, uint32_t blocks, struct node **ret_node, struct error *err);
+WAITS int nodes_get_frames(struct disk *disk, const struct blob_ref *blob, uint32_t blocks, struct node **ret_node, struct error *err);
 void      nodes_put(struct nodes *nodes, struct node *node);   /* Accepts NULL. */
 void      nodes_offer(struct nodes *nodes, const uint8_t blob[BLOB_ID_BYTES], uint32_t offset, struct slice data, uint64_t number,
                      bool leaf);
 
 /* --- fetch.c --- */
 /* Bytes of a segment as one device has them, not verified; those that were verified. */
-WAITS int bytes_fetch(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf_part *ret_part);
-WAITS int bytes_read(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf **ret_buf,
+WAITS int bytes_fetch(struct disk *disk, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf_part *ret_part);
+WAITS int bytes_read(struct disk *disk, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf **ret_buf,
                      struct error *err);
-WAITS int passage_read(struct disk_service *s, const struct passage *passage, struct buf **ret_buf, struct error *err);
+/* One try of bytes_read(), at exactly this blob. */
+WAITS int bytes_read_once(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf *buf,
+                          int64_t deadline, struct error *err);
+WAITS int passage_read(struct disk *disk, const struct passage *passage, struct buf **ret_buf, struct error *err);
 
 /* --- piece.c --- */
 struct piece {                                    /* Blocks that lie together in a segment. */

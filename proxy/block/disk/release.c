@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/forward.h"
 #include "storage/device/mutant.h"
 
 COUNTER(disk_segments_released, "Segments of virtual disks deleted because nothing needs them.");
@@ -170,6 +170,7 @@ struct deletion {
     struct disk       *disk;
     Rs__Extent *const *extents;
     size_t             count, next;
+    int                rc;
     struct wait_group  tasks;
 };
 
@@ -178,8 +179,13 @@ WAITS static void delete_task(void *arg)
     struct deletion *d = arg;
 
     while (d->next < d->count) {
+        const Rs__Extent *extent = d->extents[d->next++];
+
         /* What a device that is away keeps of it is found later: no row will name it. */
-        blob_delete(d->disk->service->o.blobs, d->extents[d->next++], env_now(d->disk->service->env) + CALL_MS * NS_PER_MS, NULL);
+        blob_delete(d->disk->service->o.blobs, extent, env_now(d->disk->service->env) + CALL_MS * NS_PER_MS, NULL);
+        if (d->rc == 0 && forward_possible(d->disk->service, extent->policy) &&
+            forward_erase(d->disk->service, &d->disk->shard, extent->blob.data))
+            d->rc = -E_UNAVAILABLE;
         counter_inc(disk_segments_released);
     }
     wait_group_done(&d->tasks);
@@ -194,7 +200,7 @@ WAITS static int delete_blobs(struct disk *disk, Rs__Extent *const *extents, siz
         if (disk_task_begin(disk, "disk-release", delete_task, &d) == 0)
             wait_group_add(&d.tasks, 1);
     wait_group_wait_shielded(&d.tasks);   /* They use what is on this stack. */
-    return d.next < count ? -E_OVERLOAD : 0;
+    return d.next < count ? -E_OVERLOAD : d.rc;
 }
 
 /* --- Names. --- */

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/forward.h"
 #include "base/hash.h"
 
 COUNTER(disk_segments, "Segments that virtual disks stored.");
@@ -146,6 +146,13 @@ WAITS int segment_store(struct disk *disk, const struct segment_about *about, co
 
     if (rc || !known)
         return error_set(err, rc ? rc : -E_UNAVAILABLE, "the disk's storage policy is not known, or its segments can't be named");
+    disk->stored_in |= UINT64_C(1) << disk_policy_current(s, known->index);
+    if (known->successor) {   /* It was begun before the removal of its policy. */
+        struct blob_ref segment = { .size = about->blocks * BLOCK_BYTES, .policy = known->index };
+
+        group_blob(&group->about, about->number, about->k, segment.id);
+        return forward_store(s, &disk->shard, &segment, NULL, parts, count, err);
+    }
     policy = *known;
     policy.k = about->k;
     counter_add(disk_segments_narrow, policy.k < known->k);

@@ -15,6 +15,7 @@ enum {
 static void service_done(struct disk_service *s)
 {
     needs_cache_free(s->needs);
+    free(s->forwards);
     nodes_free(s->nodes);
     block_cache_free(s->cache);
     buf_unref(s->zeros);

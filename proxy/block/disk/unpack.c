@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/forward.h"
 
 enum { INLINE_FRAMES = 4 };               /* More are a worker's business. */
 
@@ -57,10 +57,10 @@ WAITS static int cut_out(struct disk_service *s, struct packed *p)
 
 /* --- Fetching frames. --- */
 
-WAITS static int find(struct disk_service *s, struct packed *p, struct error *err)
+WAITS static int find(struct disk *disk, struct packed *p, struct error *err)
 {
     const struct piece *piece = p->piece;
-    int                 rc = nodes_get_frames(s, &piece->blob, piece->packed, &p->head, err);
+    int                 rc = nodes_get_frames(disk, &piece->blob, piece->packed, &p->head, err);
 
     if (rc)
         return rc;
@@ -106,23 +106,23 @@ static void join(struct packed *p, struct blob_fetch *fetch)
     p->frames = (struct buf_part) { whole, 0, at };
 }
 
-WAITS static int finish(struct disk_service *s, struct packed *p, struct error *err)
+WAITS static int finish(struct disk *disk, struct packed *p, struct error *err)
 {
-    int rc = p->frames.buf ? cut_out(s, p) : -E_CORRUPT;
+    int rc = p->frames.buf ? cut_out(disk->service, p) : -E_CORRUPT;
 
     p->frames.buf = buf_unref(p->frames.buf);
     if (rc != -E_CORRUPT)
         return rc ? error_set(err, rc, "no memory for a read") : 0;
     p->frames = (struct buf_part) { 0 };
-    rc = bytes_read(s, &p->piece->blob, p->from, p->to - p->from, &p->frames.buf, err);
+    rc = bytes_read(disk, &p->piece->blob, p->from, p->to - p->from, &p->frames.buf, err);
     if (rc)
         return rc;
-    rc = cut_out(s, p);
+    rc = cut_out(disk->service, p);
     buf_unref(p->frames.buf);
     return rc == -E_CORRUPT ? blocks_corrupt(err) : rc ? error_set(err, rc, "no memory for a read") : 0;
 }
 
-WAITS static int fetch_all(struct disk_service *s, struct packed *p, uint32_t count, uint32_t fetches, struct error *err)
+WAITS static int fetch_all(struct disk *disk, struct packed *p, uint32_t count, uint32_t fetches, struct error *err)
 {
     struct blob_fetch *fetch = malloc(fetches * sizeof *fetch);
     uint32_t           at = 0;
@@ -133,15 +133,15 @@ WAITS static int fetch_all(struct disk_service *s, struct packed *p, uint32_t co
     for (uint32_t i = 0; i < count; at += p[i++].fetches)
         ask(&p[i], fetch + at);
     for (at = 0; at < fetches; at += BLOB_FETCH_MAX)
-        blob_fetch(s->o.blobs, fetch + at, fetches - at < BLOB_FETCH_MAX ? fetches - at : BLOB_FETCH_MAX,
-                   env_now(s->env) + CALL_MS * NS_PER_MS);
+        forward_fetch(disk, fetch + at, fetches - at < BLOB_FETCH_MAX ? fetches - at : BLOB_FETCH_MAX,
+                      env_now(disk->service->env) + CALL_MS * NS_PER_MS);
     at = 0;
     for (uint32_t i = 0; i < count; at += p[i++].fetches)
         join(&p[i], fetch + at);
     free(fetch);
     for (uint32_t i = 0; i < count; i++)
         if (rc == 0)
-            rc = finish(s, &p[i], err);
+            rc = finish(disk, &p[i], err);
         else
             buf_unref(p[i].frames.buf);
     return rc;
@@ -156,11 +156,11 @@ WAITS int pieces_unpack(struct disk *disk, struct piece *pieces, uint32_t count,
     for (uint32_t i = 0; i < count && rc == 0; i++)
         if (pieces[i].packed) {
             p[n].piece = &pieces[i];
-            rc = find(disk->service, &p[n++], err);
+            rc = find(disk, &p[n++], err);
             fetches += p[n - 1].fetches;
         }
     if (rc == 0)
-        rc = fetch_all(disk->service, p, n, fetches, err);
+        rc = fetch_all(disk, p, n, fetches, err);
     for (uint32_t i = 0; i < n; i++)
         nodes_put(disk->service->nodes, p[i].head);
     free(p);
