@@ -4,6 +4,7 @@
 #include "tools/sim/control_workload.h"
 #include "tools/sim/disks.h"
 #include "tools/sim/disks_audit.h"
+#include "tools/sim/disks_removal.h"
 #include "tools/sim/garbage.h"
 #include "tools/sim/hosts.h"
 #include "tools/sim/motion.h"
@@ -449,6 +450,13 @@ const struct scenario scenarios[] = {
         .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
         .calm = 3, .keys = DISKS_MAX, .clients = 2, .steps = 150, .step = disks_step, .prepare = disks_prepare,
         .verify = disks_verify, .orphans = disks_leftovers, .free_workload = disks_free,
+    },
+    {
+        .name = "disks-removal", .summary = "as disks, while two of three storage policies are removed",
+        .options = DISKS_WITH(6, .policies = { "replicated-3", "ec-4-2", "ec-3-2" }),
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
+        .calm = 3, .keys = DISKS_MAX, .clients = 2, .steps = 150, .step = disks_removal_step, .prepare = disks_prepare,
+        .verify = disks_removal_verify, .orphans = disks_leftovers, .free_workload = disks_free,
     },
     {
         .name = "disks-together", .summary = "virtual disks whose snapshots are of one moment, while writes go from disk to disk",
