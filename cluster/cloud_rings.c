@@ -362,7 +362,8 @@ bool cloud_ring_at(const struct cloud *cloud, uint32_t number, struct named_ring
     for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
         if (!cloud->object_ring[i] || number-- > 0)
             continue;
-        *ret = (struct named_ring) { .ring = cloud->object_ring[i], .losses = policy_losses(&cloud->plan->policies[i]) };
+        *ret = (struct named_ring) { .ring = cloud->object_ring[i], .losses = policy_losses(&cloud->plan->policies[i]),
+                                     .empty = cloud->plan->policies[i].removed };
         snprintf(ret->name, sizeof ret->name, "object-%s", cloud->plan->policies[i].name);
         return true;
     }

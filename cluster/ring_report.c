@@ -156,14 +156,18 @@ static struct ring_tolerance remembered_tolerance(const struct ring *ring, uint3
 struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct policy *policy,
                                        const struct ring_drives *drives)
 {
+    const struct policy *data = policy->removed ? policy_current(policy) : policy;
     struct ring_tolerance all =
-        remembered_tolerance(cloud->object_ring[policy->index], policy->index, policy_losses(policy), drives);
+        remembered_tolerance(cloud->object_ring[data->index], data->index, policy_losses(data), drives);
     const struct ring *index[2];
     unsigned count = index_rings_of(cloud, policy, index);
 
     for (unsigned i = 0; i < count; i++) {
         unsigned replicas = ring_replicas(index[i]);
 
+        /* The rows of migrated buckets stay, but none could leave for a safe policy with one replica. */
+        if (policy->removed && ring_held_width(index[i]) == 1)
+            continue;
         all = ring_tolerance_both(all, remembered_tolerance(index[i], POLICIES_MAX + replicas,
                                                             ring_held_width(index[i]) / 2, drives));
     }
@@ -249,7 +253,8 @@ json_t *ring_report_policies(const struct cloud *cloud)
     json_t *list = json_array();
 
     for (uint32_t i = 0; cloud->operable && i < cloud->plan->policy_count; i++)
-        json_array_append_new(list, policy_json(cloud, &cloud->plan->policies[i]));
+        if (!cloud->plan->policies[i].removed)
+            json_array_append_new(list, policy_json(cloud, &cloud->plan->policies[i]));
     return list;
 }
 
@@ -264,6 +269,8 @@ void ring_report_metrics(const struct cloud *cloud, struct text *text)
         "# HELP ringstack_policy_tolerates Failure domains that may fail now with all stored data readable; "
         "0 until that is verified.\n# TYPE ringstack_policy_tolerates gauge\n");
     for (uint32_t i = 0; cloud->operable && i < cloud->plan->policy_count; i++) {
+        if (cloud->plan->policies[i].removed)
+            continue;
         struct stored_tolerance stored = cluster_survey_tolerance(cloud, &cloud->plan->policies[i]);
         struct ring_tolerance now = tolerated_now(&stored);
 

@@ -121,12 +121,12 @@ static int check_rebuild(const struct outage *outage, const struct ring *before,
     struct ring_drives drives = {.ctx = (void *)outage, .up = drive_up};
     struct ring *after = NULL;
 
-    if (ring_tolerance(before, outage->losses, &drives).unavailable)
+    if (!outage->empty && ring_tolerance(before, outage->losses, &drives).unavailable)
         return error_set(err, -E_CONFLICT, "some partitions have too few replicas left to rebuild from");
     int rc = run_trial(outage, before, trial, &after, err);
-    if (rc == 0)
+    if (rc == 0 && !outage->empty)
         rc = check_domains(outage, before, after, err);
-    if (rc == 0)
+    if (rc == 0 && !outage->empty)
         rc = check_space(outage, before, after, err);
     ring_unref(after);
     return rc;

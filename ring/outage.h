@@ -21,6 +21,7 @@ struct outage {
     unsigned max_percent; /* Of the drives, that may be down. Those of a single host always may. */
     const struct outage_drive *drives; /* By id, for every drive of the ring and of the builder. */
     struct class_rule class_rule;
+    bool empty; /* The ring holds nothing that is needed. */
 };
 
 /* Uses up 'trial', a copy of the ring's builder. Fails with -E_CONFLICT, whose text says what is in the way:

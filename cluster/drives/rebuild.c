@@ -118,8 +118,8 @@ struct review {
 WAITS static int check_ring(const struct watcher *w, struct review *r, struct error *err)
 {
     struct outage_drive *drives = cloud_survey_drives(w->cloud, &r->class_rule);
-    struct outage outage = {r->named->ring, r->named->losses, (unsigned)w->settings.max_percent, drives,
-                            r->class_rule};
+    struct outage outage = {r->named->ring, r->named->losses, (unsigned)w->settings.max_percent,
+                            drives,         r->class_rule,    r->named->empty};
 
     if (!drives)
         return error_set(err, -ENOMEM, "no memory");

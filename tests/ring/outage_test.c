@@ -14,7 +14,7 @@ struct example {
     const char *refusal; /* NULL: it is allowed. */
 };
 
-static void judge(const struct example *e)
+static void judge(const struct example *e, bool empty)
 {
     struct builder_options options = {
         .part_power = 8, .replicas = e->replicas, .overload = BUILDER_OVERLOAD_AUTO};
@@ -41,7 +41,8 @@ static void judge(const struct example *e)
     assert_int_equal(builder_rebalance(builder, &(struct builder_rebalance){.seed = 1}, NULL, NULL), 0);
     assert_int_equal(ring_make(builder, 1, NULL, &ring, NULL), 0);
 
-    int rc = outage_check(&(struct outage){ring, e->losses, e->max_percent, drives, {0}}, builder, &err);
+    int rc =
+        outage_check(&(struct outage){ring, e->losses, e->max_percent, drives, {0}, empty}, builder, &err);
     if (e->refusal ? rc != -E_CONFLICT || !strstr(err.text, e->refusal) : rc != 0)
         fail_msg("%u replicas on %s: %s", e->replicas, e->hosts, rc ? err.text : "allowed");
     ring_unref(ring);
@@ -68,7 +69,7 @@ static void outage__is_rebuilt_only_where_domains_and_space_allow(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof examples / sizeof examples[0]; i++)
-        judge(&examples[i]);
+        judge(&examples[i], false);
 }
 
 static void outage__a_large_one_is_left_to_the_operator(void **state)
@@ -82,13 +83,21 @@ static void outage__a_large_one_is_left_to_the_operator(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof examples / sizeof examples[0]; i++)
-        judge(&examples[i]);
+        judge(&examples[i], false);
+}
+
+static void outage__the_ring_of_a_removed_policy_needs_no_source(void **state)
+{
+    (void)state;
+    judge(&(struct example){1, 0, "aabbcC", 1, 10, 40, "too few replicas left"}, false);
+    judge(&(struct example){1, 0, "aabbcC", 1, 10, 40, NULL}, true);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(outage__is_rebuilt_only_where_domains_and_space_allow),
+        cmocka_unit_test(outage__the_ring_of_a_removed_policy_needs_no_source),
         cmocka_unit_test(outage__a_large_one_is_left_to_the_operator),
     };
 
