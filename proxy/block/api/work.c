@@ -146,8 +146,13 @@ WAITS int cinder_disk_create(struct cinder *cinder, const Rs__CinderVolume *v, i
         return disk_create(cinder->options.disks, &id, &shape, deadline, err) ?: cinder_reimage_work(cinder, v, deadline, err);
     } else if (v->image_id[0]) {
         int rc = cinder->images ? cinder->images->disk(cinder->images->ctx, v->image_id, v->policy, &parent, err) : -EAGAIN;
+        struct disk_info image;
+        if (rc == 0)
+            rc = disk_info(cinder->options.disks, &parent, deadline, &image, err);
         if (rc)
             return rc;
+        if (image.policy != policy_current(policy)->index)   /* A clone's data would not be in the policy that it shows. */
+            return disk_create(cinder->options.disks, &id, &shape, deadline, err) ?: cinder_reimage_work(cinder, v, deadline, err);
         shape.parent = shape.snapshot = &parent;
     }
     return disk_create(cinder->options.disks, &id, &shape, deadline, err);
