@@ -2,6 +2,7 @@
  *
  * The image is there, as one that is being saved, before the request is answered; the agent fills it. It has the request's id, so that a handler that
  * is run again finds the one it made. */
+#include "compute/server/life/life.h"
 #include "compute/server/server.h"
 
 static int add(struct rest_call *call, struct rest_pairs *pairs, const char *name, const char *value)
@@ -35,7 +36,7 @@ static const char *policy_of(struct rest_call *call, const Rs__NovaDisk *root)
 
     if (root->volume_id[0] && cinder_volume_get(o->cinder, root->volume_id, call->arena, &volume) == 0)
         return volume.policy;
-    return o->policies[0].name;
+    return life_policy(nova_of(call))->name;
 }
 
 WAITS static int make_image(struct rest_call *call, enum server_act act, const char *backup_type, int64_t kept)
