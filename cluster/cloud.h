@@ -139,6 +139,8 @@ int cloud_add_class(struct cloud_plan *plan, const char *text, struct error *err
 /* "replicated-3 ec-4-2" with the default one, or NULL for the first; and "CLASS=POLICY ...". -E_SYNTAX, -E_LIMIT. */
 int cloud_set_policies(struct cloud_plan *plan, const char *names, const char *standard, struct error *err);
 int cloud_set_classes(struct cloud_plan *plan, const char *classes, struct error *err);
+/* Words at the end of the list: "OLD>NEW" begins a removal, and "-OLD" ends it. Releases that cannot follow moved data refuse them. */
+enum { POLICY_MOVES_TO = '>', POLICY_REMOVED = '-' };
 /* In the list of policies, a word before those that came later. Accounts and virtual disks stay on the widest index ring of the first
  * ones. Release 3adf6de would look for them on another, and refuses this word. */
 #define POLICIES_ADDED "+"

@@ -5,6 +5,38 @@
 #include "base/config.h"
 #include "cluster/cloud.h"
 
+static struct policy *policy_named(struct cloud_plan *plan, const char *name)
+{
+    for (uint32_t i = 0; i < plan->policy_count; i++)
+        if (!strcmp(plan->policies[i].name, name))
+            return &plan->policies[i];
+    return NULL;
+}
+
+/* A successor has none of its own yet, so there is no cycle. */
+static int begin_removal(struct cloud_plan *plan, char *word, struct error *err)
+{
+    char *mark = strchr(word, POLICY_MOVES_TO);
+
+    *mark = '\0';
+    struct policy *from = policy_named(plan, word), *to = policy_named(plan, mark + 1);
+    if (!from || !to || from == to || from->is_default || from->successor || to->successor)
+        return error_set(err, -E_SYNTAX, "policy %.64s cannot be replaced by %.64s", word, mark + 1);
+    from->successor = to;
+    from->deprecated = true;
+    return 0;
+}
+
+static int end_removal(struct cloud_plan *plan, const char *name, struct error *err)
+{
+    struct policy *policy = policy_named(plan, name);
+
+    if (!policy || !policy->successor)
+        return error_set(err, -E_SYNTAX, "policy %.64s is not being removed", name);
+    policy->removed = true;
+    return 0;
+}
+
 int cloud_set_policies(struct cloud_plan *plan, const char *names, const char *standard, struct error *err)
 {
     char copy[1024];
@@ -17,6 +49,13 @@ int cloud_set_policies(struct cloud_plan *plan, const char *names, const char *s
             continue;
         if (!strcmp(word, POLICIES_ADDED) && plan->policy_count && !plan->first_policies) {
             plan->first_policies = plan->policy_count;
+            continue;
+        }
+        if (*word == POLICY_REMOVED || strchr(word, POLICY_MOVES_TO)) {
+            int rc =
+                *word == POLICY_REMOVED ? end_removal(plan, word + 1, err) : begin_removal(plan, word, err);
+            if (rc)
+                return rc;
             continue;
         }
         if (plan->policy_count >= POLICIES_MAX)

@@ -21,7 +21,8 @@ WAITS static int survey_journal(struct cloud_loop *loop, struct ring *ring, cons
     int rc = disk_find_journals(loop->rows, &shard, env_now(loop->env) + HEAD_READ_MS * NS_PER_MS, &set);
     if (rc)
         return rc;
-    const struct policy *policy = set.count ? directory->policy(directory->ctx, set.policy) : NULL;
+    const struct policy *policy =
+        set.count ? policy_current(directory->policy(directory->ctx, set.policy)) : NULL;
     if (!policy)
         return 0;
     for (uint32_t i = 0; i < set.count; i++)
@@ -31,7 +32,7 @@ WAITS static int survey_journal(struct cloud_loop *loop, struct ring *ring, cons
     struct survey_policy found = {.unreadable = true};
     if (layout.count)
         found = survey_of_layout(&layout, policy_losses(policy), false);
-    survey_policy_merge(&survey->policy[set.policy], &found);
+    survey_policy_merge(&survey->policy[policy->index], &found);
     return 0;
 }
 

@@ -52,7 +52,8 @@ int cluster_run_set_default(int argc, char **argv)
         return status;
     status = client_run(&c, "POST", "/cluster/set-default", json_pack("{s:s}", "policy", argv[1]), NULL);
     if (status == 0)
-        printf("the default is %s; existing data keeps its policy, see 'ringstack cluster migrate'\n",
+        printf("the default is %s; existing data keeps its policy, see 'ringstack cluster migrate' and "
+               "'remove-policy'\n",
                argv[1]);
     return status;
 }
@@ -128,13 +129,52 @@ int cluster_run_migrate(int argc, char **argv)
     return rc ? client_failed(&c) : 0;
 }
 
-static void print_migrations(const json_t *answer)
+int cluster_run_remove_policy(int argc, char **argv)
 {
-    const json_t *list = json_object_get(answer, "migrations");
+    const char *to = NULL;
+    const struct cli_option options[] = {{"move-to", CLI_STRING, "POLICY",
+                                          "first move its buckets, volumes, images and server disks there",
+                                          &to, 0, 0},
+                                         CLI_END};
+    struct client c = {.command = {"ringstack cluster remove-policy",
+                                   "Remove a storage policy, in the background. This cannot be undone.",
+                                   "POLICY", 1, 1, options}};
+    int status = client_parse(&c, argc, argv);
+
+    if (status >= 0)
+        return status;
+    status = client_run(&c, "POST", "/cluster/remove-policy",
+                        json_pack("{s:s, s:s*}", "policy", argv[1], "to", to), NULL);
+    if (status == 0)
+        printf("%s takes no new data, and goes once it is empty; 'ringstack cluster migrations' shows the "
+               "progress\n",
+               argv[1]);
+    return status;
+}
+
+static void print_removal(const json_t *removal)
+{
     char size[16];
 
+    printf("policy %s is being removed: %s of virtual disks moved to %s, %lld disks left\n",
+           string_of(removal, "policy"), size_text(size, number_of(removal, "moved_bytes")),
+           string_of(removal, "to"), number_of(removal, "disks_left"));
+    if (*string_of(removal, "obstacle"))
+        printf("  at the last pass: %s\n", string_of(removal, "obstacle"));
+}
+
+static void print_migrations(const json_t *answer)
+{
+    const json_t *list = json_object_get(answer, "migrations"),
+                 *removals = json_object_get(answer, "removals");
+    char size[16];
+
+    for (size_t i = 0; i < json_array_size(removals); i++)
+        print_removal(json_array_get(removals, i));
     if (json_array_size(list) == 0) {
         puts("no bucket is being migrated");
+        if (json_array_size(removals))
+            print_paused(answer);
         return;
     }
     puts("CHECKED     MOVED       BYTES       BUCKET");
@@ -157,10 +197,12 @@ static void print_migrations(const json_t *answer)
 
 int cluster_run_migrations(int argc, char **argv)
 {
-    struct client c = {.command = {"ringstack cluster migrations",
-                                   "Show the buckets whose objects are moving to another storage policy.", "",
-                                   0, 0, NULL},
-                       .has_json = true};
+    struct client c = {
+        .command =
+            {"ringstack cluster migrations",
+             "Show the buckets that are changing their storage policy, and the policies being removed.", "",
+             0, 0, NULL},
+        .has_json = true};
     int status = client_parse(&c, argc, argv);
 
     return status >= 0 ? status : client_run(&c, "GET", "/migrations", NULL, print_migrations);

@@ -5,6 +5,7 @@
 int cluster_run_raise_metadata(int argc, char **argv);
 int cluster_run_set_default(int argc, char **argv);
 int cluster_run_migrate(int argc, char **argv);
+int cluster_run_remove_policy(int argc, char **argv);
 int cluster_run_migrations(int argc, char **argv);
 
 #endif

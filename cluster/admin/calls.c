@@ -49,6 +49,7 @@ const struct admin_call admin_calls[] = {
     {POST("/cluster/add-policy", NULL, cluster_add_policy), .members = {M("name", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/raise-metadata", NULL, growth_raise_metadata), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/set-default", NULL, growth_set_default), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},
+    {POST("/cluster/remove-policy", NULL, growth_remove_policy), .members = {M("policy", TEXT, ADMIN_REQUIRED), M("to", TEXT, 0)}},
     {GET("/migrations", NULL, growth_migrations)},
     {GET("/migrations/accounts", NULL, growth_accounts)},
     {POST("/migrations", NULL, growth_migrate),

@@ -9,6 +9,7 @@
 #include "base/record.h"
 #include "cluster/cloud_private.h"
 #include "cluster/members/cluster_members.h"
+#include "cluster/admin/growth.h"
 #include "cluster/admin/handlers.h"
 #include "cluster/drives/ring_direct.h"
 #include "storage/row/row_fsm.h"
@@ -41,26 +42,45 @@ static int parse_policies(const Rs__ClusterSettings *settings, struct cloud_plan
                               settings->default_policy[0] ? settings->default_policy : NULL, err);
 }
 
+WAITS static int take_states(struct cloud *cloud, const struct cloud_plan *wanted)
+{
+    struct policy *policies = cloud->growing->policies;
+    bool removing = false;
+
+    task_exclusive();
+    for (uint32_t i = 0; i < wanted->policy_count; i++) {
+        const struct policy *now = &wanted->policies[i];
+
+        policies[i].is_default = now->is_default;
+        if (!now->successor)
+            continue;
+        policies[i].successor = &policies[now->successor->index];
+        policies[i].deprecated = true;
+        policies[i].removed = now->removed;
+        removing = removing || !now->removed;
+    }
+    return removing ? growth_start_removals(cloud) : 0;
+}
+
 WAITS static int take_policies(struct cloud *cloud, const Rs__ClusterSettings *settings, struct error *err)
 {
     struct cloud_plan *wanted = NULL;
     int rc = parse_policies(settings, &wanted, err);
 
     while (rc == 0 && wanted && !cloud->stopping && cloud->plan->policy_count < wanted->policy_count) {
-        const struct policy *policy = &wanted->policies[cloud->plan->policy_count];
+        struct policy policy = wanted->policies[cloud->plan->policy_count];
 
+        policy.successor = NULL; /* That may be one of the next. */
+        policy.removed = false;
         task_exclusive();
         cloud->growing->first_policies = wanted->first_policies;
-        rc = cloud_rings_add_policy(cloud, policy, err);
+        rc = cloud_rings_add_policy(cloud, &policy, err);
         if (rc == 0)
-            log_info("cloud.policy_added", "policy=%s", policy->name);
+            log_info("cloud.policy_added", "policy=%s", policy.name);
         cloud_policies_offer(cloud);
     }
-    if (rc == 0 && wanted && cloud->plan->policy_count == wanted->policy_count) {
-        task_exclusive();
-        for (uint32_t i = 0; i < wanted->policy_count; i++)
-            cloud->growing->policies[i].is_default = wanted->policies[i].is_default;
-    }
+    if (rc == 0 && wanted && cloud->plan->policy_count == wanted->policy_count)
+        rc = take_states(cloud, wanted);
     free(wanted);
     return rc;
 }
@@ -206,7 +226,10 @@ static int check_request(const struct cloud *cloud, const char *name, struct pol
         return error_set(err, -E_CONFLICT, "this cluster has a static configuration; edit 'policies' there");
     for (uint32_t i = 0; i < plan->policy_count; i++)
         if (strcmp(plan->policies[i].name, ret_policy->name) == 0)
-            return error_set(err, -EEXIST, "the cluster already has policy %s", ret_policy->name);
+            return error_set(err, -EEXIST,
+                             plan->policies[i].successor ? "policy %s was removed, and cannot be added again"
+                                                         : "the cluster already has policy %s",
+                             ret_policy->name);
     if (!cluster_all_have(cloud, NODE_ADDS_POLICIES))
         return error_set(err, -E_CONFLICT,
                          "a node has not answered yet, or runs a version that cannot add policies");

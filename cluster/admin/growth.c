@@ -12,9 +12,16 @@ const struct policy *growth_policy(const struct cloud *cloud, const json_t *requ
 {
     const char *name = json_string_value(json_object_get(request, member));
 
-    for (uint32_t i = 0; name && i < cloud->plan->policy_count; i++)
-        if (strcmp(cloud->plan->policies[i].name, name) == 0)
-            return &cloud->plan->policies[i];
+    for (uint32_t i = 0; name && i < cloud->plan->policy_count; i++) {
+        const struct policy *policy = &cloud->plan->policies[i];
+
+        if (strcmp(policy->name, name) != 0)
+            continue;
+        if (!policy->successor)
+            return policy;
+        error_set(err, -ENOENT, "policy %s %s removed", name, policy->removed ? "was" : "is being");
+        return NULL;
+    }
     error_set(err, -ENOENT, "the cluster has no policy '%.64s'; see 'ringstack cluster add-policy'",
               name ? name : "");
     return NULL;
@@ -78,28 +85,41 @@ int growth_raise_metadata(struct cloud *cloud, const json_t *request, json_t **r
 
 /* --- The default policy. --- */
 
-WAITS static int store_default(struct cloud *cloud, const struct policy *policy, struct arena *arena)
+int growth_store_settings(struct cloud *cloud, const Rs__ClusterSettings *settings, uint64_t revision,
+                          struct arena *arena, struct error *err)
+{
+    struct cloud_plan *plan = arena_new(arena, struct cloud_plan);
+
+    if (!plan || !settings->policies)
+        return error_set(err, -ENOMEM, "no memory");
+    /* No node could start with settings that this refuses. */
+    int rc = cloud_set_policies(plan, settings->policies,
+                                settings->default_policy[0] ? settings->default_policy : NULL, err);
+    if (rc)
+        return rc;
+    struct control_compare same = {
+        .kind = CONTROL_IF_MOD_REVISION, .key = SLICE(MEMBER_SETTINGS), .revision = revision};
+    struct control_op put = {
+        .kind = CONTROL_PUT, .key = same.key, .value = record_pack(arena, &settings->base)};
+    rc = put.value.data ? control_txn(cloud->control, &same, 1, &put, 1, NULL, NULL) : -ENOMEM;
+    if (rc == -E_CONDITION)
+        return error_set(err, -E_CONFLICT, "the policies were just changed; try again");
+    return rc ? error_set(err, rc, "the cluster's settings: %s", error_text(rc)) : 0;
+}
+
+WAITS static int store_default(struct cloud *cloud, const struct policy *policy, struct arena *arena,
+                               struct error *err)
 {
     struct control_entry entry;
     int rc = control_get(cloud->control, SLICE(MEMBER_SETTINGS), arena, &entry);
 
     if (rc)
-        return rc;
+        return error_set(err, rc, "control store: %s", error_text(rc));
     Rs__ClusterSettings *settings = record_unpack(arena, &rs__cluster_settings__descriptor, entry.value);
     if (!settings)
-        return -E_CORRUPT;
+        return error_set(err, -E_CORRUPT, "the cluster's settings can't be read");
     settings->default_policy = (char *)policy->name;
-
-    /* No node could start with a default that the list spells differently. */
-    struct cloud_plan *plan = arena_new(arena, struct cloud_plan);
-    rc = plan ? cloud_set_policies(plan, settings->policies, policy->name, NULL) : -ENOMEM;
-    if (rc)
-        return rc;
-    struct control_compare same = {
-        .kind = CONTROL_IF_MOD_REVISION, .key = SLICE(MEMBER_SETTINGS), .revision = entry.mod_revision};
-    struct control_op put = {
-        .kind = CONTROL_PUT, .key = same.key, .value = record_pack(arena, &settings->base)};
-    return put.value.data ? control_txn(cloud->control, &same, 1, &put, 1, NULL, NULL) : -ENOMEM;
+    return growth_store_settings(cloud, settings, entry.mod_revision, arena, err);
 }
 
 int growth_set_default(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
@@ -118,12 +138,8 @@ int growth_set_default(struct cloud *cloud, const json_t *request, json_t **ret_
     if (rc)
         return rc;
     arena_init(&arena, MEMBERS_ARENA);
-    rc = store_default(cloud, policy, &arena);
+    rc = store_default(cloud, policy, &arena, err);
     arena_done(&arena);
-    if (rc == -E_CONDITION)
-        return error_set(err, -E_CONFLICT, "the policies were just changed; try again");
-    if (rc)
-        return error_set(err, rc, "the cluster's settings: %s", error_text(rc));
 
     int64_t deadline = env_now(cloud->env) + FOLLOW_MS * NS_PER_MS;
     while (rc == 0 && !policy->is_default && env_now(cloud->env) < deadline)

@@ -1,16 +1,25 @@
 /* cluster/admin/growth.h - the calls that make a grown cluster safer: more replicas of the metadata, another
- * default policy, and other policies for buckets. */
+ * default policy, other policies for buckets, and the removal of a policy. */
 #ifndef CLUSTER_ADMIN_GROWTH_H
 #define CLUSTER_ADMIN_GROWTH_H
 
 #include <jansson.h>
 
 #include "cluster/cloud_private.h"
+#include "proto/cluster.pb-c.h"
 
 /* The request's member names a policy of the cluster. NULL: it does not, and 'err' has -ENOENT. */
 const struct policy *growth_policy(const struct cloud *cloud, const json_t *request, const char *member,
                                    struct error *err);
 int growth_check_releases(const struct cloud *cloud, struct error *err);
+int growth_check_proxy(const struct cloud *cloud, struct error *err);
+/* Rows stay on the index ring of 'rows', which must be as safe as the status says that 'to' is. */
+int growth_check_metadata(struct cloud *cloud, const struct policy *rows, const struct policy *to,
+                          struct error *err);
+/* If their policies are valid, and the stored ones still have that revision. */
+WAITS int growth_store_settings(struct cloud *cloud, const Rs__ClusterSettings *settings, uint64_t revision,
+                                struct arena *arena, struct error *err);
+uint64_t growth_bytes_s(void *ctx); /* Of a cloud: the limit of a migration; 0: paused. */
 
 /* POST /cluster/raise-metadata {"policy"} */
 WAITS int growth_raise_metadata(struct cloud *cloud, const json_t *request, json_t **ret_answer,
@@ -30,5 +39,16 @@ WAITS int growth_migrations(struct cloud *cloud, const json_t *request, json_t *
                             struct error *err);
 /* On a proxy: works on migrations, from the cluster's first one on. */
 int growth_follow_migrations(struct cloud *cloud);
+/* Migrates the buckets of all projects that have a policy. 'to' NULL: fails with the name of the first. */
+WAITS int growth_migrate_all(struct cloud *cloud, const struct policy *from, const struct policy *to,
+                             struct error *err);
+
+/* growth_removal.c */
+
+/* POST /cluster/remove-policy {"policy"}, and "to" unless it is unused */
+WAITS int growth_remove_policy(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                               struct error *err);
+WAITS json_t *growth_removals(struct cloud *cloud); /* Those under way. */
+int growth_start_removals(struct cloud *cloud);     /* May be repeated. */
 
 #endif

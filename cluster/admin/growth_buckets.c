@@ -1,6 +1,8 @@
 /* cluster/admin/growth_buckets.c - the operator's side of proxy/object/migration.h, and its worker. */
 #include "cluster/admin/growth.h"
 
+#include <stdlib.h>
+
 #include "base/log.h"
 #include "proxy/object/migration.h"
 #include "storage/row/row_move.h"
@@ -12,7 +14,7 @@ enum { CALL_MS = 20000, BUCKETS_A_CALL = 20, BUSY_S = 2, IDLE_S = 10 };
 
 /* --- The worker. --- */
 
-static uint64_t bytes_s(void *ctx)
+uint64_t growth_bytes_s(void *ctx)
 {
     const struct cloud *cloud = ctx;
 
@@ -24,7 +26,7 @@ static uint64_t bytes_s(void *ctx)
 WAITS static void worker_task(void *arg)
 {
     struct cloud *cloud = arg;
-    struct migration_worker worker = {.objects = cloud->objects, .limit = bytes_s, .ctx = cloud};
+    struct migration_worker worker = {.objects = cloud->objects, .limit = growth_bytes_s, .ctx = cloud};
     int rc = 1;
 
     while (task_sleep((rc == 1 ? BUSY_S : IDLE_S) * NS_PER_S) == 0 && !cloud->stopping) {
@@ -55,7 +57,7 @@ int growth_follow_migrations(struct cloud *cloud)
 
 /* --- Calls. --- */
 
-static int check_proxy(const struct cloud *cloud, struct error *err)
+int growth_check_proxy(const struct cloud *cloud, struct error *err)
 {
     if (!cloud->plan->proxy)
         return error_set(err, -E_CONFLICT, "this node lacks the proxy role; run the command on a proxy node");
@@ -83,7 +85,7 @@ static void add_account(void *accounts, const struct identity_project *project)
 
 int growth_accounts(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    int rc = check_proxy(cloud, err);
+    int rc = growth_check_proxy(cloud, err);
 
     (void)request;
     if (rc)
@@ -103,18 +105,37 @@ struct migrating {
     int begun;
 };
 
-/* Its rows stay on their ring, which must be as safe as the status says that the policy is. */
+int growth_check_metadata(struct cloud *cloud, const struct policy *rows, const struct policy *to,
+                          struct error *err)
+{
+    unsigned has = ring_held_width(cloud_index_ring(cloud, policy_row_replicas(rows)));
+
+    if (has >= policy_row_replicas(to))
+        return 0;
+    return error_set(err, -E_CONFLICT,
+                     "a bucket's metadata has %u of the %u replicas that this policy needs; run 'ringstack "
+                     "cluster raise-metadata %s', and wait for 'ringstack ring status'",
+                     has, policy_row_replicas(to), to->name);
+}
+
+static int name_user(const struct container *bucket, struct error *err)
+{
+    json_t *name = json_of(bucket->name);
+    char *quoted = json_dumps(name, JSON_ENCODE_ANY | JSON_ENSURE_ASCII); /* A tenant chose it. */
+
+    error_set(err, -EBUSY, "bucket %.70s of %.*s uses it", quoted ? quoted : "", SLICE_ARG(bucket->account));
+    free(quoted);
+    json_decref(name);
+    return -EBUSY;
+}
+
 WAITS static int begin(struct migrating *m, struct container *bucket, struct error *err)
 {
-    unsigned has = ring_held_width(cloud_index_ring(m->cloud, policy_row_replicas(bucket->policy)));
+    int rc = m->to ? growth_check_metadata(m->cloud, bucket->policy, m->to, err) : name_user(bucket, err);
 
-    if (has < policy_row_replicas(m->to))
-        return error_set(
-            err, -E_CONFLICT,
-            "a bucket's metadata has %u of the %u replicas that this policy needs; run 'ringstack "
-            "cluster raise-metadata %s', and wait for 'ringstack ring status'",
-            has, policy_row_replicas(m->to), m->to->name);
-    int rc = m->begun ? 0 : control_put(m->cloud->control, SLICE(MIGRATIONS_KEY), SLICE("1"), NULL);
+    if (rc)
+        return rc;
+    rc = m->begun ? 0 : control_put(m->cloud->control, SLICE(MIGRATIONS_KEY), SLICE("1"), NULL);
     if (rc)
         return error_set(err, rc, "control store: %s", error_text(rc));
     rc = migration_begin(m->cloud->objects, bucket, m->to, err);
@@ -165,7 +186,7 @@ int growth_migrate(struct cloud *cloud, const json_t *request, json_t **ret_answ
                           .account = text_of(request, "account"),
                           .deadline = env_now(cloud->env) + CALL_MS * NS_PER_MS};
     struct slice bucket = text_of(request, "bucket");
-    int rc = check_proxy(cloud, err);
+    int rc = growth_check_proxy(cloud, err);
 
     if (rc == 0)
         rc = growth_check_releases(cloud, err);
@@ -185,6 +206,40 @@ int growth_migrate(struct cloud *cloud, const json_t *request, json_t **ret_answ
     return rc;
 }
 
+WAITS static int migrate_account(struct migrating *m, struct error *err)
+{
+    json_t *last = NULL;
+    int rc;
+
+    do {
+        m->answer = json_object();
+        m->deadline = env_now(m->cloud->env) + CALL_MS * NS_PER_MS;
+        rc = growth_check_proxy(m->cloud, err);
+        if (rc == 0)
+            rc = migrate_page(m, text_of(last, "after"), err);
+        json_decref(last);
+        last = m->answer;
+    } while (rc == 0 && text_of(last, "after").size);
+    json_decref(last);
+    return rc;
+}
+
+int growth_migrate_all(struct cloud *cloud, const struct policy *from, const struct policy *to,
+                       struct error *err)
+{
+    struct migrating m = {.cloud = cloud, .from = from, .to = to};
+    json_t *answer = NULL;
+    int rc = growth_accounts(cloud, NULL, &answer, err);
+    const json_t *accounts = json_object_get(answer, "accounts");
+
+    for (size_t i = 0; rc == 0 && i < json_array_size(accounts); i++) {
+        m.account = slice_str(json_string_value(json_array_get(accounts, i)));
+        rc = migrate_account(&m, err);
+    }
+    json_decref(answer);
+    return rc;
+}
+
 static json_t *migration_json(struct slice name, const Rs__ContainerMigration *state)
 {
     return json_pack("{s:o, s:I, s:I, s:I, s:I, s:s}", "bucket", json_of(name), "checked",
@@ -197,7 +252,7 @@ int growth_migrations(struct cloud *cloud, const json_t *request, json_t **ret_a
 {
     struct migration_page page;
     struct arena arena;
-    int rc = check_proxy(cloud, err);
+    int rc = growth_check_proxy(cloud, err);
 
     (void)request;
     if (rc)
@@ -209,8 +264,8 @@ int growth_migrations(struct cloud *cloud, const json_t *request, json_t **ret_a
 
         for (uint32_t i = 0; i < page.count; i++)
             json_array_append_new(list, migration_json(page.name[i], page.state[i]));
-        *ret_answer = json_pack("{s:o, s:b, s:b}", "migrations", list, "more", page.more, "paused",
-                                cloud->moves_paused);
+        *ret_answer = json_pack("{s:o, s:o, s:b, s:b}", "migrations", list, "removals",
+                                growth_removals(cloud), "more", page.more, "paused", cloud->moves_paused);
     }
     if (page.count) /* A restored control store may lack the key. */
         start_worker(cloud, NULL, false);

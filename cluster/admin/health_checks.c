@@ -118,7 +118,7 @@ static void check_policy(const struct judging *j, const struct policy *policy)
     uint32_t undispersed = 0, undispersed_rows = 0;
     char cause[SURVEY_CAUSE_MAX];
 
-    if (!objects || !index)
+    if (!objects || !index || policy->removed)
         return;
     struct ring_tolerance t = policy_tolerance(j->cloud, policy, &drives);
     if (t.unavailable)
@@ -166,15 +166,29 @@ static bool has_safe_hosts(const struct ring *ring)
     return hosts == SAFE_HOSTS;
 }
 
+/* Only its removal shows that the policy with which a cluster began holds nothing any more. */
+static void check_outgrown(const struct judging *j, const struct policy *standard)
+{
+    const struct policy *first = &j->plan->policies[0];
+    char fix[CAUSE_MAX];
+
+    if (!j->plan->stored || first->removed || policy_losses(first) > 0 || policy_losses(standard) == 0)
+        return;
+    snprintf(fix, sizeof fix, "ringstack cluster remove-policy %s --move-to %s", first->name, standard->name);
+    found(j, CHECK_SINGLE_COPY, HEALTH_WARN,
+          first->successor ? "wait for its removal; 'ringstack cluster migrations' shows the progress" : fix,
+          "what is still stored in policy %s tolerates no failure", first->name);
+}
+
 /* What a cluster that began with one drive has yet to do. */
 static void check_single_copy(const struct judging *j)
 {
     const struct ring *root = cloud_index_ring(j->cloud, cloud_root_replicas(j->plan));
-    const struct policy *safest = &j->plan->policies[0], *standard = safest;
+    const struct policy *safest = policy_current(&j->plan->policies[0]), *standard = safest;
     char fix[CAUSE_MAX];
 
     for (uint32_t i = 0; i < j->plan->policy_count; i++) {
-        if (policy_losses(&j->plan->policies[i]) > policy_losses(safest))
+        if (!j->plan->policies[i].successor && policy_losses(&j->plan->policies[i]) > policy_losses(safest))
             safest = &j->plan->policies[i];
         if (j->plan->policies[i].is_default)
             standard = &j->plan->policies[i];
@@ -187,11 +201,13 @@ static void check_single_copy(const struct judging *j)
               "accounts and the metadata of volumes have one replica, so policy %s tolerates no failure",
               safest->name);
     }
+    check_outgrown(j, standard);
     const struct ring *objects = j->cloud->object_ring[standard->index];
     if (policy_losses(standard) > 0 || !j->plan->stored || !objects || !has_safe_hosts(objects))
         return;
-    snprintf(fix, sizeof fix, "ringstack cluster set-default %s && ringstack cluster migrate %s --from %s",
-             safest->name, safest->name, standard->name);
+    snprintf(fix, sizeof fix,
+             "ringstack cluster set-default %s && ringstack cluster remove-policy %s --move-to %s",
+             safest->name, standard->name, safest->name);
     found(j, CHECK_SINGLE_COPY, HEALTH_WARN,
           policy_losses(safest) > 0 ? fix : "ringstack cluster add-policy replicated-3",
           "the default policy %s tolerates no failure, and there are machines enough for one that does",

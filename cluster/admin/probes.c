@@ -267,8 +267,12 @@ WAITS static void tick_task(void *arg)
     while (!probes.stopping && task_sleep(TICK_MS * NS_PER_MS) == 0) {
         if (!cloud->ready || cloud->stopping || !cloud_heard_all(cloud))
             continue;
-        for (uint32_t i = 0; i < cloud->plan->policy_count; i++)
-            start_if_due(cloud, &probes.probe[i]);
+        for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
+            if (cloud->plan->policies[i].successor) /* It takes no writes. */
+                probes.probe[i].unproven_since = 0;
+            else
+                start_if_due(cloud, &probes.probe[i]);
+        }
         start_if_due(cloud, &probes.probe[CONTROL]);
     }
     probes.ticker = NULL;

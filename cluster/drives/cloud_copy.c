@@ -18,7 +18,7 @@ enum {
     COPY_BYTES_MAX = 512 * 1024 * 1024
 };
 
-/* Grows with each change of a ring. */
+/* Grows with each change of a ring, and when data begins to leave a policy. */
 static uint64_t ring_epochs(const struct cloud *cloud)
 {
     uint64_t sum = 0;
@@ -27,6 +27,8 @@ static uint64_t ring_epochs(const struct cloud *cloud)
         sum += ring_epoch(cloud->index_ring[i].ring);
     for (uint32_t i = 0; i < POLICIES_MAX; i++)
         sum += cloud->object_ring[i] ? ring_epoch(cloud->object_ring[i]) : 0;
+    for (uint32_t i = 0; i < cloud->plan->policy_count; i++)
+        sum += cloud->plan->policies[i].successor != NULL;
     return sum;
 }
 

@@ -241,7 +241,7 @@ static uint32_t spare_devices(const struct cloud_plan *plan)
     uint32_t spare = UINT32_MAX;
 
     for (uint32_t i = 0; i < plan->policy_count; i++)
-        if (policy_losses(&plan->policies[i]) < spare)
+        if (!plan->policies[i].removed && policy_losses(&plan->policies[i]) < spare)
             spare = policy_losses(&plan->policies[i]);
     return spare;
 }
@@ -275,7 +275,7 @@ static bool rings_serve(struct cloud *cloud)
     bool                     good = true;
 
     for (uint32_t i = 0; i < plan->policy_count && good; i++)
-        good = is_outgrown(cloud, &plan->policies[i]) ||
+        good = plan->policies[i].removed || is_outgrown(cloud, &plan->policies[i]) ||
                ring_serves(cloud, cloud->object_ring[plan->policies[i].index], policy_losses(&plan->policies[i]));
     for (uint32_t i = 0; i < cloud->index_rings && good; i++)
         good = ring_serves(cloud, cloud->index_ring[i].ring, ring_held_width(cloud->index_ring[i].ring) / 2);

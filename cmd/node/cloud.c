@@ -34,6 +34,7 @@
 #include "cluster/admin/operator.h"
 #include "cluster/drives/recover.h"
 #include "cluster/ring_file.h"
+#include "cluster/drives/policy_use.h"
 #include "cluster/drives/segments_needed.h"
 #include "cluster/admin/traffic.h"
 #include "cluster/members/access.h"
@@ -122,6 +123,7 @@ WAITS static int start_rpc(struct cloud *cloud, struct error *err)
     for (uint32_t i = 0; i < cloud->loop_count; i++) {
         lost_init(&cloud->loop[i]);
         segments_needed_init(cloud, cloud->loop[i].rpc);
+        policy_use_init(cloud, cloud->loop[i].rpc);
         health_requests_init(cloud, cloud->loop[i].rpc);
     }
     return 0;

@@ -24,6 +24,7 @@
 #include "cmd/node/assembly.h"
 #include "cluster/admin/health_requests.h"
 #include "cluster/admin/node_calls.h"
+#include "cluster/drives/policy_use.h"
 #include "cluster/drives/segments_needed.h"
 #include "cluster/members/access.h"
 
@@ -103,6 +104,7 @@ WAITS static void seat_task(void *arg)
     node_calls_init(cloud, cloud->seat);
     health_requests_init(cloud, cloud->seat);
     segments_needed_init(cloud, cloud->seat);
+    policy_use_init(cloud, cloud->seat);
     blob_floor_serve(cloud->blobs, cloud->seat);
     access_guard(cloud, cloud->seat, cloud_nbd_stream, &options);
     if (rpc_tcp_new(cloud->seat, cloud->cluster_id, &options, &cloud->seat_tcp, &err) != 0)

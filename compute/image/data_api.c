@@ -40,7 +40,7 @@ WAITS static int begin(struct upload *u)
     const struct mirror_record *record;
     Rs__GlanceImage            *image = glance_copy(call, call->param[0], &record);
     struct slice                wanted = http_header(call->rq, "X-Image-Meta-Store");
-    const struct policy        *store = wanted.size ? glance_store(u->glance, wanted) : glance_store_default(u->glance);
+    const struct policy        *store = wanted.size ? glance_store_open(u->glance, wanted) : glance_store_default(u->glance);
 
     if (image == NULL || judge(call, image, u->stage))
         return call->status;

@@ -32,17 +32,18 @@ static int by_name(const void *a, const void *b)
 }
 
 /* In the order of their names, as clients compare them. */
-static json_t *stores_of(const Rs__GlanceImage *image)
+static json_t *stores_of(const struct glance *g, const Rs__GlanceImage *image)
 {
     const char *names[POLICIES_MAX];
     char        all[POLICIES_MAX * POLICY_NAME_MAX] = "";
     size_t      count = 0, size = 0;
 
     for (; count < image->n_copies && count < POLICIES_MAX; count++)
-        names[count] = image->copies[count]->store;
+        names[count] = glance_store_of(g, image->copies[count]);
     qsort(names, count, sizeof names[0], by_name);
     for (size_t i = 0; i < count; i++)
-        size += (size_t)snprintf(all + size, sizeof all - size, "%s%s", i ? "," : "", names[i]);
+        if (i == 0 || strcmp(names[i - 1], names[i]) != 0)
+            size += (size_t)snprintf(all + size, sizeof all - size, "%s%s", i ? "," : "", names[i]);
     return json_string(all);
 }
 
@@ -92,7 +93,7 @@ json_t *glance_image_json(struct rest_call *call, const Rs__GlanceImage *image)
     json_object_set_new(object, "file", json_string(rest_str(call, arena_printf(call->arena, "%s/file", self))));
     json_object_set_new(object, "schema", json_string("/v2/schemas/image"));
     if (image->n_copies)
-        json_object_set_new(object, "stores", stores_of(image));
+        json_object_set_new(object, "stores", stores_of(glance_of(call), image));
     if (image->import)
         add_import(call, object, image->import);
     return object;

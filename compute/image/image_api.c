@@ -13,7 +13,8 @@ static void add_headers(struct rest_call *call, const char *id)
     const char          *stores = "";
 
     for (uint32_t i = 0; i < g->options.policy_count; i++)
-        stores = rest_str(call, arena_printf(call->arena, "%s%s%s", stores, i ? "," : "", g->options.policies[i].name));
+        if (!g->options.policies[i].successor)
+            stores = rest_str(call, arena_printf(call->arena, "%s%s%s", stores, stores[0] ? "," : "", g->options.policies[i].name));
     rest_header(call, "Location", rest_str(call, arena_printf(call->arena, "%s/v2/images/%s", rest_host_url(call), id)));
     rest_header(call, "OpenStack-image-store-ids", stores);
     rest_header(call, "OpenStack-image-import-methods", "glance-direct,web-download,glance-download,copy-image");

@@ -12,10 +12,10 @@ static const char *text_of(struct rest_call *call, const json_t *object, const c
     return text ? rest_str(call, text) : "";
 }
 
-static bool has_copy(const Rs__GlanceImage *image, const char *store)
+static bool has_copy(const struct glance *g, const Rs__GlanceImage *image, const char *store)
 {
     for (size_t i = 0; i < image->n_copies; i++)
-        if (strcmp(image->copies[i]->store, store) == 0)
+        if (strcmp(glance_store_of(g, image->copies[i]), store) == 0)
             return true;
     return false;
 }
@@ -38,11 +38,11 @@ static int read_stores(struct rest_call *call, const Rs__GlanceImage *image, Rs_
         return -ENOMEM;
     for (uint32_t i = 0; i < count; i++) {
         const char          *name = json_string_value(json_array_get(named, i));
-        const struct policy *store = all ? &g->options.policies[i] : json_array_size(named) ? glance_store(g, slice_str(name ? name : "")) :
-                                     header.size ? glance_store(g, header) : glance_store_default(g);
+        const struct policy *store = all ? &g->options.policies[i] : json_array_size(named) ? glance_store_open(g, slice_str(name ? name : "")) :
+                                     header.size ? glance_store_open(g, header) : glance_store_default(g);
         if (store == NULL)
             return rest_fail(call, 409, "Unknown scheme '%.100s' found in URI", name ? name : "");
-        if (!has_copy(image, store->name))
+        if (!store->successor && !has_copy(g, image, store->name))
             import->left[import->n_left++] = rest_str(call, store->name);
         else if (copies && !all)
             return rest_fail(call, 400, "Image is already present at store '%s'", store->name);
@@ -224,11 +224,11 @@ static int delete_copy(struct rest_call *call)
     if (strcmp(image->status, "active") != 0 || (image->import && !image->import->over))
         return rest_fail(call, 409, "It's not allowed to remove image data from store if image status is not 'active'");
     for (size_t i = 0; i < image->n_copies; i++) {
-        if (strcmp(image->copies[i]->store, call->param[0]) != 0)
+        if (strcmp(glance_store_of(glance_of(call), image->copies[i]), call->param[0]) != 0)
             continue;
         if (image->n_copies == 1)
             return rest_fail(call, 403, "Cannot delete image data from the only store containing it. Consider deleting the image instead.");
-        if (image->view && strcmp(image->view->store, call->param[0]) == 0) {   /* It is unpacked again, from a copy that stays. */
+        if (image->view && strcmp(glance_store_of(glance_of(call), image->view), call->param[0]) == 0) {   /* It is unpacked again, from a copy that stays. */
             if (!image->viewed)
                 return rest_fail(call, 409, "The image is being unpacked in this store. Try again later.");
             glance_trash(call->txn, call->rest->env, image->view, "");

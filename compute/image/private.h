@@ -71,6 +71,8 @@ bool glance_is_base(const char *name);   /* A member that every image has. */
 /* --- Stores and disks (store.c). --- */
 const struct policy *glance_store_default(const struct glance *glance);
 const struct policy *glance_store(const struct glance *glance, struct slice name);   /* NULL: there is none. */
+const struct policy *glance_store_open(const struct glance *glance, struct slice name);   /* Nor one that is being removed. */
+const char          *glance_store_of(const struct glance *glance, const Rs__GlanceCopy *copy);   /* As clients see it. */
 Rs__GlanceCopy *glance_copy_new(struct arena *arena, const char *store, const char *disk);   /* NULL: no memory. */
 /* The disk is given up in this transaction; an agent deletes it, unless somebody still writes to it ('writer'): then he says when. */
 void glance_trash(struct txn *txn, struct env *env, const Rs__GlanceCopy *copy, const char *writer);

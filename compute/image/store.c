@@ -10,6 +10,18 @@ const struct policy *glance_store(const struct glance *g, struct slice name)
     return NULL;
 }
 
+const struct policy *glance_store_open(const struct glance *g, struct slice name)
+{
+    const struct policy *store = glance_store(g, name);
+
+    return store && !store->successor ? store : NULL;
+}
+
+const char *glance_store_of(const struct glance *g, const Rs__GlanceCopy *copy)
+{
+    return policy_shown(g->options.policies, g->options.policy_count, copy->store);
+}
+
 const struct policy *glance_store_default(const struct glance *g)
 {
     for (uint32_t i = 0; i < g->options.policy_count; i++)

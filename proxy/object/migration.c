@@ -1,6 +1,8 @@
 /* proxy/object/migration.c - see migration.h. */
 #include "proxy/object/migration.h"
 
+#include <assert.h>
+
 #include "base/log.h"
 #include "proxy/object/service.h"
 #include "storage/device/mutant.h"
@@ -187,6 +189,7 @@ static int edit_save(void *ctx, Rs__ContainerMigration *state)
     const struct pass *p = ctx;
     uint64_t quiet_us = state->quiet_us;
 
+    assert(p->state.lease_us != 0); /* Or a missing row would pass for ours. */
     if (state->lease_us != p->state.lease_us)
         return -E_CONFLICT;
     *state = p->state;
@@ -198,6 +201,7 @@ static int edit_save(void *ctx, Rs__ContainerMigration *state)
 
 static void set_after(struct pass *p, struct slice name)
 {
+    assert(name.size <= sizeof p->after);
     if (name.size)
         memmove(p->after, name.data, name.size);
     p->state.after = pb_data(slice_of(p->after, name.size));
@@ -254,6 +258,7 @@ WAITS static void move_version(struct pass *p, struct slice name, const struct v
 {
     struct object_move move = {.version = *version, .same_class = true, .progress = note_copied, .ctx = p};
 
+    assert(p->container && !p->finished && p->interruption == 0);
     p->copied = 0;
     int rc =
         object_move(p->s, p->container, name, &move, env_now(p->s->options.env) + MOVE_S * NS_PER_S, &p->err);
@@ -409,6 +414,7 @@ int migration_work(const struct migration_worker *worker, struct error *err)
             if (!is_ahead(worker->objects, page.state[i]->lease_us, LEASE_MS))
                 work_on(worker, page.name[i]);
             size = page.name[i].size;
+            assert(size <= sizeof after);
             memcpy(after, page.name[i].data, size);
             rc = task_cancelled() ? -ECANCELED : 0;
         }

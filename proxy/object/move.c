@@ -189,7 +189,7 @@ WAITS static int copy(struct moving *m, Rs__Extent *const *extents, size_t count
 
     for (size_t i = 0; i < count; i++)
         size += extents[i]->size;
-    rc = blob_writer_new(m->service->options.blobs, m->policy, &m->held.shard, owner, m->deadline, ret_writer, err);
+    rc = blob_writer_new(m->service->options.blobs, policy_current(m->policy), &m->held.shard, owner, m->deadline, ret_writer, err);
     if (rc == 0)
         rc = body_open_stored(m->service, extents, count, size, m->deadline, &body, err);
     while (rc == 0 && size > 0) {

@@ -189,7 +189,7 @@ WAITS static int put_flush(struct object_put *put, struct error *err)
     int rc;
 
     if (!put->writer) {
-        rc = blob_writer_new(put->service->options.blobs, put->policy, &put->held.shard, put->name,
+        rc = blob_writer_new(put->service->options.blobs, policy_current(put->policy), &put->held.shard, put->name,
                              put->deadline, &put->writer, err);
         if (rc)
             return rc;

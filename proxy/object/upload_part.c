@@ -68,7 +68,7 @@ WAITS static int blobs_write(struct object_service *s, const struct policy *poli
                              struct blob_writer **ret_writer, Rs__Extent ***ret_extents, size_t *ret_count,
                              struct error *err)
 {
-    int rc = blob_writer_new(s->options.blobs, policy, shard, name, deadline, ret_writer, err);
+    int rc = blob_writer_new(s->options.blobs, policy_current(policy), shard, name, deadline, ret_writer, err);
 
     while (rc == 0 && bytes.size) {
         size_t      n = bytes.size < REPLICA_CHUNK_BYTES ? bytes.size : REPLICA_CHUNK_BYTES;

@@ -1,10 +1,12 @@
-/* Fixed samples of what a grown cluster stores mean what docs/formats/ring.md and rows.md say. */
+/* Fixed samples of what a grown cluster stores mean what docs/formats/ring.md, rows.md and disk.md say. */
 #include "tests/lib/test.h"
 
 #include <stdlib.h>
 
 #include "base/hex.h"
+#include "cluster/cloud.h"
 #include "proto/object.pb-c.h"
+#include "proxy/block/disk/forward.h"
 #include "ring/builder.h"
 
 /* One partition, on drive 0, gains replicas on drives 1 and 2. */
@@ -20,6 +22,8 @@ static const char BUILDER[] =
     "00000300000000000000000059400163013200000100020000000000";
 static const char CONFIG[] = "900102", ENTRY[] = "2002";
 static const char MIGRATION[] = "0901000000000000001102000000000000001a016b200128053006380740084809";
+static const char POLICIES[] = "replicated-1 + ec-2-1 replicated-1>ec-2-1 -replicated-1 ec-4-2 ec-2-1>ec-4-2";
+static const char FORWARD_EXTENT[] = "0a10636f70792d6f662d612d7365676d656e108080011802200428023001";
 
 /* Valid until the next call. */
 static struct slice bytes_of(const char *hex)
@@ -75,10 +79,29 @@ static void records__of_a_migration(void **state)
     protobuf_c_message_free_unpacked(&m->base, NULL);
 }
 
+static void records__of_a_removal(void **state)
+{
+    static struct cloud_plan plan;
+    const struct policy *p = plan.policies;
+    Rs__Extent *extent = unpack(&rs__extent__descriptor, FORWARD_EXTENT);
+    uint8_t name[FORWARD_ROW_BYTES];
+    struct blob_ref copy;
+
+    (void)state;
+    assert_int_equal(cloud_set_policies(&plan, POLICIES, "ec-4-2", NULL), 0);
+    assert_true(plan.policy_count == 3 && p[0].removed && !p[1].removed && policy_current(p) == &p[2]);
+    assert_string_equal(policy_shown(p, 3, "replicated-1"), "ec-2-1");
+    assert_int_equal(forward_decode(&(Rs__RowValue){.n_extents = 1, .extents = &extent}, &copy), 0);
+    assert_true(copy.size == 16384 && copy.policy == 2 && copy.k == 4 && copy.m == 2 && copy.erasure);
+    assert_true(slice_equal(forward_row(copy.id, name), SLICE("\0bfcopy-of-a-segmen")));
+    protobuf_c_message_free_unpacked(&extent->base, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(ring_and_builder__of_version_2),
-                                       cmocka_unit_test(records__of_a_migration)};
+                                       cmocka_unit_test(records__of_a_migration),
+                                       cmocka_unit_test(records__of_a_removal)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,21 +1,19 @@
 #!/usr/bin/env tests/python
 """Goal: a cluster of one drive grows to three machines with an SSD and a hard disk each, under load and by the commands
-of docs/operations/grow.md. Then everything is read with each machine off in turn."""
+of docs/operations/grow.md. The first policy is removed, and everything is read with each machine off in turn."""
 import concurrent.futures
 import contextlib
-import json
 import re
-import subprocess
 import threading
 from pathlib import Path
 
-from testkit.cloud import TOP, Client, Report, check, md5, payload, until, until_seen
-from testkit.hosts import BASE, DRIVE_MIB, ROOM, address, enclose
+from testkit.cloud import TOP, Report, check, md5, payload, until, until_seen
+from testkit.hosts import BASE, DRIVE_MIB, address, enclose
 from testkit.rack import Rack, mount_drive
-from testkit.rack_data import MIB, cinder, fill_volume, read_back, read_volume
+from testkit.rack_data import MIB, cinder
+from testkit.rack_holdings import Holdings, create, removals
 
 MOVE_S = 240
-IMAGE = payload('image', 2 * MIB)
 
 
 def follow(machine, step):
@@ -26,21 +24,9 @@ def follow(machine, step):
         machine.command(*command.split())
 
 
-def call(machine, rank, method, path, body=None, kind='application/json'):
-    with contextlib.closing(machine.client()) as swift, contextlib.closing(Client(BASE)) as client:
-        client.host, client.port = machine.address, BASE + rank
-        status, _, answer = client.raw(method, path, json.dumps(body) if isinstance(body, dict) else body,
-                                       {'X-Auth-Token': swift.token, 'Content-Type': kind})
-    check(status < 300, '%s %s: %d %r' % (method, path, status, answer))
-    return answer
-
-
-def glance(machine, method, path, *body):
-    return call(machine, 2, method, '/v2' + path, *body)
-
-
-def write(machine, sums, stop):
+def write(machine, held, stop):
     """A write that meets a ring change may get 503. Only acknowledged ones must last."""
+    sums = held.sums
     with contextlib.closing(machine.client()) as client:
         while not stop.wait(0.5):
             path = '/old/load%d' % len(sums)
@@ -49,6 +35,7 @@ def write(machine, sums, stop):
             check(status in (201, 503), status)
             if status == 201:
                 sums[path] = md5(body)
+            held.write(512 * MIB + len(sums) % 64 * 8192, payload(path, 4096))
 
 
 def fixes(machine):
@@ -56,7 +43,7 @@ def fixes(machine):
 
 
 def hosts_tolerated(machine):
-    return machine.status()['policies'][1]['tolerates']['hosts']
+    return machine.status()['policies'][-1]['tolerates']['hosts']
 
 
 def settle(machine):
@@ -65,7 +52,7 @@ def settle(machine):
                lambda seen: not any(seen), MOVE_S, pause=2)
 
 
-def grow(report, rack, later):
+def grow(report, rack, later, held):
     a = rack.machines[0]
     with report.test('machines__alone_make_nothing_safe', essential=True):
         check(not fixes(a))
@@ -83,69 +70,56 @@ def grow(report, rack, later):
         settle(a)
         check({ring['name']: ring['replicas'] for ring in a.status('ring')['rings']}['index-1'] == 5)
         check(fixes(a).startswith('ringstack cluster set-default ec-4-2'), a.health())
-    with report.test('buckets__follow', essential=True):
+    with report.test('set_default__moves_nothing', essential=True):
         follow(a, 3)
-        until_seen('the migrations end', lambda: json.loads(a.command('cluster', 'migrations', '--json').stdout),
-                   lambda seen: not seen['migrations'], MOVE_S, pause=2)
+        check(fixes(a) == 'ringstack cluster remove-policy replicated-1 --move-to ec-4-2', a.health())
+        copy = create(a, 'volume', size=1, snapshot_id=held.snapshot)
+        check(cinder(a, 'GET', '/volumes/' + copy)['volume']['os-vol-host-attr:host'].endswith('#replicated-1'))
+        held.volumes[copy] = held.at_snapshot
+    with report.test('everything__follows', essential=True):
+        follow(later[0], 4)
+        for machine in rack.machines:
+            until_seen('the policy is removed', lambda: (removals(machine), len(machine.status()['policies'])),
+                       lambda seen: seen == ([], 1), MOVE_S, pause=2)
         check(not fixes(a))
-        with contextlib.closing(later[1].client()) as client:
-            check(client.call('PUT', '/new')[0] == 201)
-            check([client.call('HEAD', path)[1]['x-storage-policy'] for path in ('/old', '/new')] == ['ec-4-2'] * 2)
+        check(held.shown_policies(later[1]) == {'ec-4-2'})
 
 
 def run(report, rack, later):
     a = rack.machines[0]
-
-    def await_volume(volume):
-        until('the volume is ready', lambda: cinder(a, 'GET', '/volumes/' + volume)['volume']['status'] == 'available')
-    with contextlib.closing(a.client()) as client:
-        check(client.call('PUT', '/old')[0] == client.call('PUT', '/old/large', IMAGE)[0] == 201)
-        check(client.call('PUT', '/old/copy', b'', {'X-Copy-From': '/old/large'})[0] == 201)
-    sums = {'/old/large': md5(IMAGE), '/old/copy': md5(IMAGE)}
-    volume = cinder(a, 'POST', '/volumes', {'volume': {'size': 1}})['volume']['id']
-    await_volume(volume)
-    disk, blocks = fill_volume(a, volume)
-    Path(ROOM, 'raw').write_bytes(IMAGE)
-    subprocess.run(['qemu-img', 'convert', '-f', 'raw', '-O', 'qcow2', 'raw', 'qcow2'], cwd=ROOM, check=True)
-    packed = Path(ROOM, 'qcow2').read_bytes()
-    image = json.loads(glance(a, 'POST', '/images', {'disk_format': 'qcow2', 'container_format': 'bare'}))['id']
-    glance(a, 'PUT', f'/images/{image}/file', packed, 'application/octet-stream')
-
+    held = Holdings(a)
     stop = threading.Event()
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        load = pool.submit(write, a, sums, stop)
+    with held.disk, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        load = pool.submit(write, a, held, stop)
         try:
-            grow(report, rack, later)
+            grow(report, rack, later, held)
         finally:
             stop.set()
-        load.result()
-    with report.test('a_clone__has_the_policy_of_its_source'):
-        copy = cinder(a, 'POST', '/volumes', {'volume': {'size': 1, 'source_volid': volume}})['volume']['id']
-        await_volume(copy)
-        check(cinder(a, 'GET', '/volumes/' + copy)['volume']['os-vol-host-attr:host'].endswith('#replicated-1'))
-    with report.test('volumes_and_images__move', essential=True), disk:
-        safe = {'name': 'safe', 'extra_specs': {'ringstack:storage_policy': 'ec-4-2'}}
-        cinder(a, 'POST', '/types', {'volume_type': safe})
-        retype = {'os-retype': {'new_type': 'safe', 'migration_policy': 'on-demand'}}
-        call(a, 3, 'POST', f'/v3/volumes/{volume}/action', retype)
-        await_volume(volume)
-        glance(a, 'POST', f'/images/{image}/import', {'method': {'name': 'copy-image'}, 'stores': ['ec-4-2']})
-        until('the image is copied', lambda: 'ec-4-2' in json.loads(glance(a, 'GET', '/images/' + image))['stores'])
-        glance(a, 'DELETE', '/stores/replicated-1/' + image)
-        clone = cinder(a, 'POST', '/volumes', {'volume': {'size': 1, 'imageRef': image}})['volume']['id']
-        await_volume(clone)
+            load.result()
+    with report.test('a_machine__may_stop', essential=True):
+        held.add_offspring(a)
         until('a host may fail', lambda: hosts_tolerated(a) == 1)
+        until_seen('it may stop', lambda: a.command('cluster', 'ok-to-stop', a.node, status=None),
+                   lambda seen: seen.returncode == 0)
+    with report.test('removal__waits_for_a_machine_that_is_off', essential=True):
+        a.command('cluster', 'add-policy', 'replicated-3')
+        later[1].kill()
+        check('cannot be searched' in a.command('cluster', 'remove-policy', 'replicated-3', status=1).stderr)
+        a.command('cluster', 'remove-policy', 'replicated-3', '--move-to', 'ec-4-2')
+        until_seen('it waits', lambda: removals(a), lambda seen: 'node 3' in seen[0]['obstacle'])
+        later[1].start()
+        rack.in_service()
+        until_seen('it ends', lambda: removals(a), lambda seen: not seen, MOVE_S)
     for off in rack.machines:
         with report.test('everything__is_read_without_machine_%d' % off.node, essential=True):
             reader = rack.others(off)[0]
             off.kill()
-            read_back(reader, sums)
+            held.verify(reader)
             with contextlib.closing(reader.client()) as client:
-                check(client.listing('') == ['new', 'old'])
-                check({'/old/' + name for name in client.listing('old')} >= set(sums))
-            read_volume(reader, volume, blocks)
-            check(glance(reader, 'GET', f'/images/{image}/file') == packed)
-            read_volume(reader, clone, {0: IMAGE})
+                check(client.listing('') == ['old', 'versions', 'volumebackups'], client.listing(''))
+                listed = {'/old/' + name for name in client.listing('old')}
+                check(listed >= {path for path in held.sums if path.startswith('/old/')})
+            check('data_unavailable' not in str(health := reader.health()), health)
             off.start()
             rack.in_service()
 
@@ -153,7 +127,7 @@ def run(report, rack, later):
 def main():
     enclose()
     report = Report()
-    settings = [{'nbd-listen': address(node), 'nbd-credentials': 'false'} for node in (1, 2, 3)]
+    settings = [{'nbd-listen': address(node), 'nbd-credentials': 'false', 'gc-grace': 5} for node in (1, 2, 3)]
     rack = Rack(drives=[1, 2, 2], policies='replicated-1', classes=('ssd', 'hdd'), settings=settings, logs='grow')
     rack.machines, later = rack.machines[:1], rack.machines[1:]
     with rack:

@@ -220,7 +220,8 @@ def drive_classes(op):
 def growth(op):
     if not op.nodes_are_old:
         return
-    for words in ('raise-metadata ec-2-1', 'set-default ec-2-1', 'migrate ec-2-1 --from replicated-3', 'migrations'):
+    for words in ('raise-metadata ec-2-1', 'set-default ec-2-1', 'migrate ec-2-1 --from replicated-3', 'migrations',
+                  'remove-policy ec-2-1'):
         check('upgrade' in (refusal := op.run('cluster', *words.split(), status=1).stderr), refusal)
 
 

@@ -346,7 +346,7 @@ int cinder_pool_list(struct rest_call *call)
     for (uint32_t i = 0; i < cinder->options.policy_count; i++) {
         const char *pool = rest_str(call, arena_printf(call->arena, CINDER_HOST "#%s", cinder->options.policies[i].name));
         bool named = call->version < 28 || name.data == NULL || slice_equal(name, slice_str(pool));
-        if (!named || (call->version >= 35 && type.size && only != &cinder->options.policies[i]))
+        if (!named || cinder->options.policies[i].removed || (call->version >= 35 && type.size && only != &cinder->options.policies[i]))
             continue;
         json_t *object = json_pack("{s:s}", "name", pool);
         if (detail)   /* How much room there is depends on the policy, and on what else is stored: nobody knows it in GiB. */

@@ -86,7 +86,8 @@ int cinder_volume_retype(struct rest_call *call)
         return rest_fail(call, 400, "Invalid input received: no pool matches the extra specs of type %s.",
                          wanted);
 
-    bool moves = strcmp(policy->name, cinder_volume_policy(volume)) != 0 || compress != volume->compress;
+    bool moves = policy != cinder_policy_named(cinder_of(call), cinder_volume_policy(volume)) ||
+                 compress != volume->compress;
     if (moves && begin_migration(call, volume, policy, compress))
         return call->status;
     txn_require_same(call->txn, type);

@@ -66,7 +66,20 @@ const struct policy *cinder_policy_named(const struct cinder *cinder, const char
         if (name ? strcmp(p->name, name) == 0 : p->is_default)
             standard = p;
     }
-    return standard;
+    return policy_current(standard);   /* Records keep the name of one that was removed. */
+}
+
+const char *cinder_policy_user(const struct cinder *cinder, const struct policy *policy, const char **ret_kind)
+{
+    *ret_kind = "volume";
+    for (const struct mirror_record *r = cinder->rest.mirror.first[VOLUME]; r; r = r->after)
+        if (cinder_policy_named(cinder, cinder_volume_policy(VOLUME_OF(r))) == policy)
+            return VOLUME_OF(r)->id;
+    *ret_kind = "volume type";
+    for (const struct mirror_record *r = cinder->rest.mirror.first[TYPE]; r; r = r->after)
+        if (cinder_policy_named(cinder, rest_pair(TYPE_OF(r)->extra_specs, TYPE_OF(r)->n_extra_specs, SPEC_POLICY)) == policy)
+            return TYPE_OF(r)->id;
+    return NULL;
 }
 
 /* "True", or "<is> True" as Cinder's scheduler writes it. */
@@ -140,7 +153,8 @@ int cinder_type_check_specs(struct rest_call *call, const Rs__CinderType *type, 
     const char *compress = json_string_value(json_object_get(specs, SPEC_COMPRESS));
     bool        yes = false;
 
-    if (policy && cinder_policy_named(cinder_of(call), policy) == NULL)
+    const struct policy *named = cinder_policy_named(cinder_of(call), policy);
+    if (policy && (named == NULL || strcmp(named->name, policy) != 0))
         return rest_fail(call, 400, "Invalid input received: " SPEC_POLICY ": there is no storage policy '%s'.", policy);
     if (compress && !read_bool(compress, &yes))
         return rest_fail(call, 400, "Invalid input received: " SPEC_COMPRESS " is True or False, not '%s'.", compress);

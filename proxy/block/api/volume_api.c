@@ -70,7 +70,9 @@ static json_t *cinder_volume_json(struct rest_call *call, const Rs__CinderVolume
         json_object_set_new(object, "volume_image_metadata", rest_pairs_json(volume->image_metadata, volume->n_image_metadata));
     json_object_set_new(object, "os-vol-tenant-attr:tenant_id", json_string(volume->project_id));
     if (call->admin) {
-        const char *host = rest_str(call, arena_printf(call->arena, CINDER_HOST "#%s", cinder_volume_policy(volume)));
+        const struct cinder_options *o = &cinder_of(call)->options;
+        const char *pool = policy_shown(o->policies, o->policy_count, cinder_volume_policy(volume));
+        const char *host = rest_str(call, arena_printf(call->arena, CINDER_HOST "#%s", pool));
         json_object_set_new(object, "os-vol-host-attr:host", cinder_volume_policy(volume)[0] ? json_string(host) : json_null());
         json_object_set_new(object, "os-vol-mig-status-attr:migstat", volume->migration_status[0] ? json_string(volume->migration_status) : json_null());
         json_object_set_new(object, "os-vol-mig-status-attr:name_id", json_null());
