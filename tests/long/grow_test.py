@@ -8,7 +8,7 @@ import threading
 from pathlib import Path
 
 from testkit.cloud import TOP, Report, check, md5, payload, until, until_seen
-from testkit.hosts import BASE, DRIVE_MIB, address, enclose
+from testkit.hosts import DRIVE_MIB, address, enclose
 from testkit.rack import Rack, mount_drive
 from testkit.rack_data import MIB, cinder
 from testkit.rack_holdings import Holdings, create, removals
@@ -99,7 +99,7 @@ def run(report, rack, later):
     with report.test('a_machine__may_stop', essential=True):
         held.add_offspring(a)
         until('a host may fail', lambda: hosts_tolerated(a) == 1)
-        until_seen('it may stop', lambda: a.command('cluster', 'ok-to-stop', a.node, status=None),
+        until_seen('it may stop', lambda: a.command('cluster', 'ok-to-stop', status=None),
                    lambda seen: seen.returncode == 0)
     with report.test('removal__waits_for_a_machine_that_is_off', essential=True):
         a.command('cluster', 'add-policy', 'replicated-3')

@@ -452,7 +452,7 @@ const struct scenario scenarios[] = {
         .verify = disks_verify, .orphans = disks_leftovers, .free_workload = disks_free,
     },
     {
-        .name = "disks-removal", .summary = "as disks, while two of three storage policies are removed",
+        .name = "disks-removal", .summary = "as disks-migrate, while two of three storage policies are removed", .migrates = true,
         .options = DISKS_WITH(6, .policies = { "replicated-3", "ec-4-2", "ec-3-2" }),
         .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK,
         .calm = 3, .keys = DISKS_MAX, .clients = 2, .steps = 150, .step = disks_removal_step, .prepare = disks_prepare,

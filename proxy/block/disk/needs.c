@@ -10,7 +10,6 @@
 #include "storage/device/mutant.h"
 
 enum { CACHED_DISKS = 8, CACHE_MS = 5000, LOAD_TRIES = 4, ASKERS_MAX = 256, ANY_K = UINT8_MAX };
-enum { LOAD_ALL_MS = 10 * 60 * 1000 };
 
 struct group_needs {
     struct group_about about;
@@ -109,13 +108,21 @@ static int take_view(void *ctx, struct disk *view, int code)
     return add_view(loading->needs, view);
 }
 
+/* A lost message must not take up the time of all views. */
+static int64_t step_until(const struct disk_service *s, int64_t deadline)
+{
+    int64_t until = env_now(s->env) + READ_MS * NS_PER_MS;
+
+    return until < deadline ? until : deadline;
+}
+
 /* Sets needs->unreadable for a view that fails. -EAGAIN: a writer may have deleted what was being read. */
 WAITS static int load_views(struct disk_service *s, const struct shard *shard, struct disk_needs *needs,
                             int64_t deadline)
 {
     struct head before = {0}, after = {0};
     struct loading own = {.needs = needs};
-    int rc = disk_head_read(s, shard, deadline, &before, NULL);
+    int rc = disk_head_read(s, shard, step_until(s, deadline), &before, NULL);
 
     if (rc) {
         needs->unreadable = rc != -ENOENT;
@@ -123,16 +130,16 @@ WAITS static int load_views(struct disk_service *s, const struct shard *shard, s
     }
     for (uint32_t i = 0; i <= before.snapshot_count && rc == 0; i++) {
         struct loading snapshot = {.needs = needs};
-        int one = i == 0
-                      ? disk_inspect(s, &needs->id, NULL, deadline, take_view, &own)
-                      : disk_inspect(s, &needs->id, &before.snapshots[i - 1], deadline, take_view, &snapshot);
+        int64_t until = step_until(s, deadline);
+        int one = i == 0 ? disk_inspect(s, &needs->id, NULL, until, take_view, &own)
+                         : disk_inspect(s, &needs->id, &before.snapshots[i - 1], until, take_view, &snapshot);
 
         if (one == -ENOMEM || one == -ECANCELED || s->stopping)
             rc = s->stopping ? -ECANCELED : one;
         needs->unreadable = needs->unreadable || (one && (one != -ENOENT || blob_id_time(needs->blocker)));
     }
     if (rc == 0 && (needs->unreadable || own.journals_failed)) {
-        int read = disk_head_read(s, shard, deadline, &after, NULL);
+        int read = disk_head_read(s, shard, step_until(s, deadline), &after, NULL);
         bool changed = read == -ENOENT || (read == 0 && after.change != before.change);
 
         /* Journals that were trimmed meanwhile had only what the next load finds in the view. */
@@ -178,7 +185,7 @@ int needs_each(struct disk_service *s, const struct disk_id *id,
                void *ctx)
 {
     struct disk_needs needs = {0};
-    int rc = load(s, id, &needs, env_now(s->env) + LOAD_ALL_MS * NS_PER_MS);
+    int rc = load(s, id, &needs, TASK_FOREVER);
 
     for (size_t i = 0; rc == 0 && i < needs.count * GROUP_SEGMENTS; i++) {
         const struct group_needs *group = &needs.group[i / GROUP_SEGMENTS];
