@@ -102,10 +102,10 @@ def run(report, rack, later):
         until_seen('it may stop', lambda: a.command('cluster', 'ok-to-stop', status=None),
                    lambda seen: seen.returncode == 0)
     with report.test('removal__waits_for_a_machine_that_is_off', essential=True):
-        a.command('cluster', 'add-policy', 'replicated-3')
+        a.command('cluster', 'add-policy', 'ec-3-2')
         later[1].kill()
-        check('cannot be searched' in a.command('cluster', 'remove-policy', 'replicated-3', status=1).stderr)
-        a.command('cluster', 'remove-policy', 'replicated-3', '--move-to', 'ec-4-2')
+        check('cannot be searched' in a.command('cluster', 'remove-policy', 'ec-3-2', status=1).stderr)
+        a.command('cluster', 'remove-policy', 'ec-3-2', '--move-to', 'ec-4-2')
         until_seen('it waits', lambda: removals(a), lambda seen: 'node 3' in seen[0]['obstacle'])
         later[1].start()
         rack.in_service()
