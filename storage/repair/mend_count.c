@@ -106,7 +106,7 @@ void mend_estimate(const struct mend *mend, struct mend_device *d)
             d->sample_blobs[index] ? directory->policy(directory->ctx, index) : NULL;
         const struct ring *ring = policy ? directory->ring(directory->ctx, index) : NULL;
 
-        if (!ring)
+        if (!ring || policy->removed) /* What is left of it is garbage. */
             continue;
         struct partitions counts = count_partitions(directory, ring, policy->k, d->device->id);
         if (counts.held == 0)
