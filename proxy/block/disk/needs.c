@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/forward.h"
 #include "storage/device/mutant.h"
 
 enum { CACHED_DISKS = 8, CACHE_MS = 5000, LOAD_TRIES = 4, ASKERS_MAX = 256, ANY_K = UINT8_MAX };
@@ -14,6 +14,7 @@ enum { CACHED_DISKS = 8, CACHE_MS = 5000, LOAD_TRIES = 4, ASKERS_MAX = 256, ANY_
 struct group_needs {
     struct group_about about;
     uint8_t k[GROUP_SEGMENTS]; /* Data fragments of each segment that is needed; 0: it is not. */
+    uint16_t blocks[GROUP_SEGMENTS];
 };
 
 struct disk_needs {
@@ -80,9 +81,12 @@ static int add_view(struct disk_needs *needs, struct disk *view)
 
         if (!entry)
             return -ENOMEM;
-        for (uint32_t s = 0; s < GROUP_SEGMENTS; s++)
-            if (segments >> s & 1)
-                entry->k[s] = group->segment[s].k ? group->segment[s].k : ANY_K;
+        for (uint32_t s = 0; s < GROUP_SEGMENTS; s++) {
+            if (!(segments >> s & 1) || (entry->k[s] && entry->k[s] != ANY_K))
+                continue;
+            entry->k[s] = group->segment[s].k ? group->segment[s].k : ANY_K;
+            entry->blocks[s] = group->segment[s].blocks;
+        }
     }
     return rc;
 }
@@ -104,13 +108,21 @@ static int take_view(void *ctx, struct disk *view, int code)
     return add_view(loading->needs, view);
 }
 
+/* A lost message must not take up the time of all views. */
+static int64_t step_until(const struct disk_service *s, int64_t deadline)
+{
+    int64_t until = env_now(s->env) + READ_MS * NS_PER_MS;
+
+    return until < deadline ? until : deadline;
+}
+
 /* Sets needs->unreadable for a view that fails. -EAGAIN: a writer may have deleted what was being read. */
 WAITS static int load_views(struct disk_service *s, const struct shard *shard, struct disk_needs *needs,
                             int64_t deadline)
 {
     struct head before = {0}, after = {0};
     struct loading own = {.needs = needs};
-    int rc = disk_head_read(s, shard, deadline, &before, NULL);
+    int rc = disk_head_read(s, shard, step_until(s, deadline), &before, NULL);
 
     if (rc) {
         needs->unreadable = rc != -ENOENT;
@@ -118,16 +130,16 @@ WAITS static int load_views(struct disk_service *s, const struct shard *shard, s
     }
     for (uint32_t i = 0; i <= before.snapshot_count && rc == 0; i++) {
         struct loading snapshot = {.needs = needs};
-        int one = i == 0
-                      ? disk_inspect(s, &needs->id, NULL, deadline, take_view, &own)
-                      : disk_inspect(s, &needs->id, &before.snapshots[i - 1], deadline, take_view, &snapshot);
+        int64_t until = step_until(s, deadline);
+        int one = i == 0 ? disk_inspect(s, &needs->id, NULL, until, take_view, &own)
+                         : disk_inspect(s, &needs->id, &before.snapshots[i - 1], until, take_view, &snapshot);
 
         if (one == -ENOMEM || one == -ECANCELED || s->stopping)
             rc = s->stopping ? -ECANCELED : one;
         needs->unreadable = needs->unreadable || (one && (one != -ENOENT || blob_id_time(needs->blocker)));
     }
     if (rc == 0 && (needs->unreadable || own.journals_failed)) {
-        int read = disk_head_read(s, shard, deadline, &after, NULL);
+        int read = disk_head_read(s, shard, step_until(s, deadline), &after, NULL);
         bool changed = read == -ENOENT || (read == 0 && after.change != before.change);
 
         /* Journals that were trimmed meanwhile had only what the next load finds in the view. */
@@ -168,6 +180,31 @@ WAITS static int load(struct disk_service *s, const struct disk_id *id, struct d
     return rc;
 }
 
+int needs_each(struct disk_service *s, const struct disk_id *id,
+               int (*visit)(void *ctx, const struct group_about *group, const struct blob_ref *segment),
+               void *ctx)
+{
+    struct disk_needs needs = {0};
+    int rc = load(s, id, &needs, TASK_FOREVER);
+
+    for (size_t i = 0; rc == 0 && i < needs.count * GROUP_SEGMENTS; i++) {
+        const struct group_needs *group = &needs.group[i / GROUP_SEGMENTS];
+        uint8_t k = group->k[i % GROUP_SEGMENTS];
+        struct blob_ref segment;
+
+        if (k == 0 || k == ANY_K) /* The latter is in no table: its blocks are in the journals. */
+            continue;
+        rc = blob_of(&s->o.directory, group->about.policy, k, group->blocks[i % GROUP_SEGMENTS], &segment);
+        group_blob(&group->about, i, k, segment.id);
+        if (rc == 0)
+            rc = visit(ctx, &group->about, &segment);
+    }
+    if (rc == 0 && needs.unreadable)
+        rc = -E_UNAVAILABLE;
+    needs_clear(&needs);
+    return rc;
+}
+
 /* --- Answering. --- */
 
 static bool group_needs_blob(const struct group_needs *group, const uint8_t id[BLOB_ID_BYTES])
@@ -184,7 +221,17 @@ static bool group_needs_blob(const struct group_needs *group, const uint8_t id[B
     return false;
 }
 
-static bool needs_blob(const struct disk_needs *needs, const uint8_t id[BLOB_ID_BYTES])
+/* In doubt it has not. */
+WAITS static bool has_moved(struct disk_service *s, const struct disk_id *disk, uint16_t policy,
+                            const uint8_t id[BLOB_ID_BYTES])
+{
+    struct blob_ref copy;
+
+    return forward_possible(s, policy) && forward_read(s, disk, id, &copy, NULL) == 0;
+}
+
+WAITS static bool needs_blob(struct disk_service *s, const struct disk_needs *needs,
+                             const uint8_t id[BLOB_ID_BYTES])
 {
     uint8_t last[BLOB_ID_BYTES];
 
@@ -196,7 +243,7 @@ static bool needs_blob(const struct disk_needs *needs, const uint8_t id[BLOB_ID_
         if (blob_id_time(id) - blob_id_time(needs->group[at].about.blob) >= GROUP_SEGMENTS)
             break;
         if (group_needs_blob(&needs->group[at], id))
-            return true;
+            return !has_moved(s, &needs->id, needs->group[at].about.policy, id);
     }
     return false;
 }
@@ -227,7 +274,7 @@ WAITS static int answer(struct disk_service *s, struct disk_question *question, 
     if (asked_at >= (question->fresh ? needs->loaded_at : needs->expires_at))
         rc = s->stopping ? -ECANCELED : load(s, &question->disk, needs, deadline);
     for (uint32_t i = 0; rc == 0 && i < question->count; i++)
-        question->needed[i] = needs_blob(needs, question->blobs + (size_t)i * BLOB_ID_BYTES);
+        question->needed[i] = needs_blob(s, needs, question->blobs + (size_t)i * BLOB_ID_BYTES);
     question->unreadable = needs->unreadable;
     credit_give(&s->needs->lock, 1);
     return rc;
