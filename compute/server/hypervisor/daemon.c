@@ -82,7 +82,8 @@ static _Noreturn void fail(const struct birth *b, const char *what)
 static _Noreturn void become(const struct birth *b)
 {
     char *const argv[] = { (char *)program, "-f", "/etc/libvirt/libvirtd.conf", "-p", (char *)b->pid_file, NULL };
-    char *const env[] = { "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", "HOME=/", NULL };
+    /* Without D-Bus it cannot hand guests to systemd-machined: see scope.c. */
+    char *const env[] = { "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", "HOME=/", "DBUS_SYSTEM_BUS_ADDRESS=unix:path=/nonexistent", NULL };
     sigset_t    none;
 
     sigemptyset(&none);

@@ -149,6 +149,7 @@ static int open_locked(struct hypervisor *h, enum link_how how, struct error *er
         int rc = libvirtd_start(h, err);
         if (rc)
             return rc;
+        scope_daemon(h);
     }
     virConnectPtr c = virConnectOpen(h->uri);
     if (!c)
@@ -257,6 +258,8 @@ static int look(struct hypervisor *h, virConnectPtr c, virDomainPtr domain, void
         libvirtd_renew_disks(h);
         virDomainResume(domain);
     }
+    if (l->state == GUEST_RUNNING || l->state == GUEST_PAUSED)   /* Every guest passes here: started, woken, arriving or adopted. */
+        scope_guest(h, domain);
     return 0;
 }
 

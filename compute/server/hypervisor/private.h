@@ -120,10 +120,15 @@ bool daemon_is_outdated(const struct hypervisor *h);            /* It runs, and 
 bool  guest_users_possible(const struct hypervisor *h);
 uid_t guest_user(const char *id);                               /* The same on every host. */
 uid_t guest_running_user(const struct hypervisor *h, const char *id);   /* GUEST_USER if an older release started it. */
+pid_t guest_process(const struct hypervisor *h, const char *id);        /* From its PID file; 0: it has none. */
 pid_t guest_any_process(const struct hypervisor *h);            /* 0: no guest runs. */
 /* Before a guest starts, wakes or arrives. -EADDRINUSE: another one here has its user id. */
 int   guest_enrol(const struct hypervisor *h, const char *id, struct error *err);
 void  guests_seal(const struct hypervisor *h);                  /* After that, and before it runs: closes its sockets to all guests. */
+
+/* --- scope.c, on workers. Idempotent. A failure is logged, and the process runs on where it is. --- */
+void scope_daemon(const struct hypervisor *h);
+void scope_guest(const struct hypervisor *h, virDomainPtr domain);
 
 /* --- daemon.c, on workers. --- */
 int  libvirtd_start(struct hypervisor *h, struct error *err);   /* Returns when it takes connections; 0 when it runs. */

@@ -62,6 +62,11 @@ static pid_t process_of(const char *run, const char *id)
     return size > 0 ? (pid_t)strtol(text, NULL, 10) : 0;
 }
 
+pid_t guest_process(const struct hypervisor *h, const char *id)
+{
+    return process_of(h->run, id);
+}
+
 static bool runs_as_guest(pid_t pid, const char *id, uid_t *ret_user)
 {
     char path[32];
