@@ -79,6 +79,7 @@ def main():
             with open(top + '/ringstack.service.d/mounts.conf') as f:
                 made = f.read()
             check(made == '[Unit]\nAfter=srv-drive0.mount\nAfter=srv-my\\x20drive\\x2d1.mount\n', made)
+            check(os.listdir(top + '/dev-disk-by\\x2dlabel-a.device.wants') == ['srv-drive0.mount'], os.listdir(top))
             done = subprocess.run(['systemd-analyze', 'verify', top + '/ringstack.service'], capture_output=True, text=True)
             check(done.returncode == 0 and 'ringstack' not in done.stdout + done.stderr, done)
     report.exit()
