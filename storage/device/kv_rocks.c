@@ -163,6 +163,28 @@ static void keep_values_apart(rocksdb_options_t *options, size_t buffer)
     rocksdb_options_set_target_file_size_multiplier(options, 2);
 }
 
+/* Debian 12's RocksDB 7 lacks these, and its C header names no version. */
+__attribute__((weak)) rocksdb_logger_t *rocksdb_logger_create_callback_logger(int level, void (*write)(void *, unsigned, char *, size_t), void *ctx);
+__attribute__((weak)) void              rocksdb_logger_destroy(rocksdb_logger_t *logger);
+
+static void drop_line(void *ctx, unsigned level, char *line, size_t size)
+{
+    (void)ctx, (void)level, (void)line, (void)size;
+}
+
+/* It would write warnings from the loop thread, and abort on a full drive. Errors reach us through its calls.
+ * RocksDB 9 opens no database with LOG_NOTHING in its options, because its options file has no name for that level. */
+static void log_nothing(rocksdb_options_t *options)
+{
+    if (!rocksdb_logger_create_callback_logger) {
+        rocksdb_options_set_info_log_level(options, LOG_NOTHING);
+        return;
+    }
+    rocksdb_logger_t *logger = rocksdb_logger_create_callback_logger(LOG_NOTHING, drop_line, NULL);
+    rocksdb_options_set_info_log(options, logger);
+    rocksdb_logger_destroy(logger);
+}
+
 static rocksdb_options_t *options_new(const struct kv_options *o)
 {
     size_t                               buffer = o->write_buffer_bytes ? o->write_buffer_bytes : WRITE_BUFFER_BYTES;
@@ -192,8 +214,7 @@ static rocksdb_options_t *options_new(const struct kv_options *o)
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.02);
     rocksdb_options_set_memtable_whole_key_filtering(options, 1);
     rocksdb_options_set_bytes_per_sync(options, 1024 * 1024);
-    /* It would write warnings from the loop thread, and abort on a full drive. Errors reach us through its calls. */
-    rocksdb_options_set_info_log_level(options, LOG_NOTHING);
+    log_nothing(options);
     rocksdb_options_set_keep_log_file_num(options, 2);
     rocksdb_options_set_max_log_file_size(options, 1024 * 1024);
     rocksdb_options_set_max_manifest_file_size(options, 4 * 1024 * 1024);
