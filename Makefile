@@ -96,7 +96,7 @@ PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: soak container test-long manual lint-quick lint-slow lint-compile print-cflags image test-images all run test test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: soak container test-long manual lint-quick lint-slow lint-compile print-cflags image test-images stock-hosts all run test test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
 all: bin/ringstack
@@ -115,6 +115,7 @@ test: deps-build deps-test
 ## test-long: drills that take minutes each: three hosts from the package, UEFI, the golden path (T=pattern picks)
 test-long: deps-build deps-test
 	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 test-images all $(FAULTS) T=
+	$(Q)$(if $(call PICK,tests/long/stock_host_test.py),$(MAKE) --no-print-directory stock-hosts T=)
 	$(Q)$(RUN_TESTS) --timeout 3600 --log $(B)/logs $(call PICK,$(LONG))
 
 ## test-unit: as test, only the unit tests
@@ -196,6 +197,13 @@ test-images: image build/guest/guest.qcow2
 build/guest/guest.qcow2: tests/guest/build-guest $(wildcard tests/guest/files/*)
 	$(Q)tools/install-deps guest
 	$(Q)mkdir -p $(@D) && $(SUDO) tests/guest/build-guest --both $(@D)
+
+## stock-hosts: disks of ordinary Debian servers and the packages for them, in build/stock (STOCK=bookworm or trixie picks)
+stock-hosts: all
+	$(Q)set -e; for codename in $(or $(STOCK),bookworm trixie); do out=build/stock/$$codename; mkdir -p $$out; \
+	  $(SUDO) env J=$(J) tests/guest/build-package $$codename $$out; \
+	  [ $$codename != bookworm ] || $(SUDO) env J=$(J) tests/guest/build-package $$codename $$out 016bfd92; \
+	  $(SUDO) tests/guest/build-server $$codename $$out $$out/ringstack.deb; done
 
 programs: $(call PICK,$(TESTS) $(REPLAY)) $(FAULTS) $(ROUTES)
 
