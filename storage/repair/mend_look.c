@@ -284,18 +284,46 @@ static void add_handoffs(const struct mend *mend, struct mend_look *look, uint32
         }
 }
 
-/* Stand-ins leave the walk with their weight. Readers ask them last. */
-static void add_weightless(const struct mend *mend, struct mend_look *look)
+/* The next device in service that has no slot; RING_NONE at the end. */
+static uint16_t next_unasked(const struct mend *mend, struct mend_look *look)
 {
     const struct blob_directory *directory = &mend->o.directory;
     const struct ring           *ring = directory->ring(directory->ctx, look->policy);
 
-    for (uint32_t id = 0; ring && id < ring_device_end(ring) && look->slots < POLICY_FRAGMENTS_MAX; id++) {
-        const struct ring_device *device = ring_device(ring, (uint16_t)id);
+    while (ring && look->swept < ring_device_end(ring)) {
+        uint16_t id = (uint16_t)look->swept++;
 
-        if (device && device->weight == 0 && directory->device_up(directory->ctx, device->id) && !is_asked(look, device->id))
-            look->target[look->slots++] = device->id;
+        if (ring_device(ring, id) && directory->device_up(directory->ctx, id) && !is_asked(look, id))
+            return id;
     }
+    return RING_NONE;
+}
+
+/* Adds such devices. Where the slots are used up, it first frees those that are known to hold nothing. Returns the first new slot. */
+static uint32_t add_unasked(const struct mend *mend, struct mend_look *look)
+{
+    uint16_t id = next_unasked(mend, look);
+
+    if (id != RING_NONE && look->slots == POLICY_FRAGMENTS_MAX) {
+        uint32_t heard = look->heard;
+
+        look->slots = look->fragments;
+        look->heard &= mend_all(look);
+        for (uint32_t slot = look->fragments; slot < POLICY_FRAGMENTS_MAX; slot++) {
+            if (heard >> slot & 1 && !look->held[slot])
+                continue;
+            look->target[look->slots] = look->target[slot];
+            look->held[look->slots] = look->held[slot];
+            look->heard |= (heard >> slot & 1) << look->slots++;
+        }
+    }
+    uint32_t first = look->slots;
+    while (id != RING_NONE && look->slots < POLICY_FRAGMENTS_MAX) {
+        look->held[look->slots] = 0;
+        look->target[look->slots++] = id;
+        id = look->slots < POLICY_FRAGMENTS_MAX ? next_unasked(mend, look) : RING_NONE;
+    }
+    return first;
 }
 
 /* A drive that a fragment moves away from is neither a target nor a handoff, but may hold others of a degraded write. */
@@ -327,12 +355,29 @@ WAITS static void ask_handoffs(struct mend *mend, const struct mend_device *d, s
             add_leaving(mend, &look[i]);
         if (health >= from)
             add_handoffs(mend, &look[i], handoffs);
-        if (health == MEND_LOST && from == MEND_LOST)
-            add_weightless(mend, &look[i]);
         n = add_questions(d, look, i, asked, q, n);
     }
     if (n)
         ask_questions(mend, look, q, n);
+}
+
+/* Stand-ins leave the walk with their weight, and readers ask them last. So no blob is lost before every device was asked. */
+WAITS static void ask_the_rest(struct mend *mend, const struct mend_device *d, struct mend_look *look, uint32_t count, struct question *q)
+{
+    for (bool more = true; more && !task_cancelled();) {
+        uint32_t n = 0;
+
+        more = false;
+        for (uint32_t i = 0; i < count; i++) {
+            if (mend_health_of(&look[i], d ? d->device->id : RING_NONE) != MEND_LOST)
+                continue;
+            uint32_t first = add_unasked(mend, &look[i]);
+            more = more || first < look[i].slots;
+            n = add_questions(d, look, i, first, q, n);
+        }
+        if (n)
+            ask_questions(mend, look, q, n);
+    }
 }
 
 WAITS int mend_ask(struct mend *mend, const struct mend_device *d, struct mend_look *look, uint32_t count)
@@ -343,7 +388,7 @@ WAITS int mend_ask(struct mend *mend, const struct mend_device *d, struct mend_l
     if (!q)
         return -ENOMEM;
     for (uint32_t i = 0; i < count; i++) {
-        look[i].heard = 0;
+        look[i].heard = look[i].swept = 0;
         look[i].anywhere = look[i].here & mend_all(&look[i]);
         n = add_questions(d, look, i, 0, q, n);
     }
@@ -354,6 +399,7 @@ WAITS int mend_ask(struct mend *mend, const struct mend_device *d, struct mend_l
     ask_handoffs(mend, d, look, count, q, MEND_ENDANGERED, MEND_HANDOFFS_ASKED);
     /* A stand-in in the right failure domain may come late in the walk. */
     ask_handoffs(mend, d, look, count, q, MEND_LOST, POLICY_FRAGMENTS_MAX);
+    ask_the_rest(mend, d, look, count, q);
     free(q);
     return task_cancelled() ? -ECANCELED : 0;
 }

@@ -150,6 +150,7 @@ struct mend_look {
     uint32_t          anywhere;                        /* Whole here or on any that was asked. */
     uint32_t          answered, reach;                 /* Targets that answered; those that also take writes. */
     uint32_t          heard;                           /* Slots that answered the last mend_ask(). */
+    uint32_t          swept;                           /* Of a blob that seems lost: devices below this id were considered. */
     bool              missed;                          /* Ask them to look as well. */
 };
 

@@ -293,21 +293,25 @@ static void one_host_left_task(void *arg)
     teardown(w);
 }
 
-/* Drive 0 holds every partition, and drive 1 has this weight. */
+/* Drive 0 holds every partition, the last one has this weight, and the others have none. */
 static void set_spare_weight(struct world *w, double weight)
 {
     static const uint16_t table[2] = {0};
-    struct ring_device drives[] = {*ring_device(w->ring, 0), *ring_device(w->ring, 1)};
+    struct ring_device drives[DEVICES];
     struct ring_spec spec = {.epoch = ring_epoch(w->ring) + 1,
                              .part_power = 1,
                              .replicas = 1,
                              .full = 2,
                              .devices = drives,
-                             .device_count = 2,
+                             .device_count = w->devices,
                              .device = table};
     struct ring *before = w->ring;
 
-    drives[1].weight = weight;
+    for (uint32_t id = 0; id < w->devices; id++) {
+        drives[id] = *ring_device(w->ring, (uint16_t)id);
+        drives[id].weight = id == 0;
+    }
+    drives[w->devices - 1].weight = weight;
     assert_int_equal(ring_new(&spec, &w->ring, NULL), 0);
     ring_unref(before);
 }
@@ -316,11 +320,12 @@ static void weightless_task(void *arg)
 {
     struct world *w = arg;
 
+    w->devices = DEVICES; /* More than repair asks at once. */
     setup(w);
     set_spare_weight(w, 1);
-    set_out(w, 1, true);
+    w->down[0] = true;
     Rs__Extent *extent = put_one(w, 70000);
-    set_out(w, 0, true);
+    w->down[0] = false;
     set_spare_weight(w, 0);
     extent->n_devices = 0; /* As a virtual disk reads it. */
     assert_int_equal(get(w, &extent, 1, 0, extent->size), 0);
@@ -331,7 +336,7 @@ static void weightless_task(void *arg)
     enum mend_fate fate;
     struct mend *mend;
     assert_int_equal(mend_new(&options, &mend), 0);
-    for (uint32_t id = 0; id < 2; id++)
+    for (uint32_t id = 0; id < w->devices; id++)
         assert_int_equal(mend_add(mend, w->device[id]), 0);
     assert_int_equal(mend_probe(mend, &probed, 1, &fate), 0);
     assert_int_equal(fate, MEND_FATE_READABLE);
@@ -440,7 +445,7 @@ static void one_host_region_task(void *arg)
 
 static void run(const char *policy, void (*task)(void *))
 {
-    struct world w = {.t = test_env_new(), .name = policy, .devices = DEVICES};
+    struct world w = {.t = test_env_new(), .name = policy, .devices = 8};
 
     test_env_run(w.t, task, &w);
     test_env_free(w.t);

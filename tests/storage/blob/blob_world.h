@@ -14,7 +14,7 @@
 #include "storage/row/row_store.h"
 #include "tests/storage/env_posix.h"
 
-enum { DEVICES = 8 };
+enum { DEVICES = 40 };
 
 struct world {
     struct test_env        *t;
