@@ -27,7 +27,7 @@ enum guest_state guest_state_of(virDomainPtr domain, int *ret_reason)
         *ret_reason = 0;
     if (!domain || virDomainGetState(domain, &state, &reason, 0) != 0)
         return GUEST_NONE;
-    if (ret_reason)
+    if (ret_reason && state != VIR_DOMAIN_RUNNING)   /* "Unpaused" has the number of the pause for an I/O error. */
         *ret_reason = reason;
     switch (state) {
     case VIR_DOMAIN_PAUSED:

@@ -45,9 +45,11 @@ def test_life(lab):
         lab.act(server, 'os-stop', 'SHUTOFF')
         lab.act(server, 'os-start', 'ACTIVE')
         lab.act(server, 'pause', 'PAUSED')
+        logged = len(lab.cloud.log())
         lab.act(server, 'unpause', 'ACTIVE')
         lab.act(server, 'suspend', 'SUSPENDED')
         lab.act(server, 'resume', 'ACTIVE')
+        check('hypervisor.stuck' not in lab.cloud.log()[logged:])
         lab.act(server, 'reboot', 'ACTIVE', {'type': 'HARD'})
     with report.test('servers: the guest goes on when the cloud was killed under it'):
         lab.restart()
