@@ -17,7 +17,7 @@ enum pace_kind { PACE_ROW_READ, PACE_BLOB_READ, PACE_BLOB_WRITE, PACE_KINDS };
 enum {
     PACE_SLOW_TIMES = 4,          /* Slow is who takes so many times as long as the median of its peers, ... */
     PACE_SLOW_MIN_MS = 10,        /* ...and at least this. */
-    PACE_SEEK_MS = 50,            /* A hard disk, with a few seeks queued, counts as this much farther away. */
+    PACE_SEEK_MS = 15,            /* A hard disk, with a seek queued, counts as this much farther away. */
     PACE_SAMPLES_MIN = 8,         /* Of a device, before it is judged. */
     PACE_JUDGE_MS = 250,          /* How often all are compared. */
     PACE_TRY_MS = 10000,          /* After so long without an answer a slow device is tried again; doubles... */
