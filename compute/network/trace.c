@@ -221,6 +221,19 @@ static void translate_source(struct trace *t, const Rs__NeutronRouter *router, b
 
 /* --- Routers. --- */
 
+/* Does a packet from outside have a source that the router knows behind an interface? */
+static bool is_spoofed(const struct trace *t, const Rs__NeutronRouter *router)
+{
+    struct trace back = *t;
+    struct route best = {.to.bits = -1};
+
+    back.packet.destination = t->packet.source;
+    for (const struct mirror_record *r = NULL; (r = router_port(t->call->mirror, router->id, r)) != NULL;)
+        offer_port(&back, &best, PORT_OF(r), router);
+    return best.port && best.to.bits > 0 && t->packet.source.version == 4 &&
+           strcmp(best.port->device_owner, ROUTER_GATEWAY) != 0;
+}
+
 static bool cross_router(struct trace *t, const Rs__NeutronPort *in, struct hop *ret)
 {
     const struct mirror_record *record = mirror_get(t->call->mirror, ROUTER, in->device_id);
@@ -249,6 +262,9 @@ static bool cross_router(struct trace *t, const Rs__NeutronPort *in, struct hop 
             offer_port(t, &best, PORT_OF(r), router);
     }
     bool inward = strcmp(in->device_owner, ROUTER_GATEWAY) == 0;
+    if (inward && is_spoofed(t, router))
+        return trace_step(t, "router", TRACE_DROP, json_pack("{s:s}", "router_id", router->id),
+                          "It comes from outside with a source from inside.");
     if (inward && !floating && router->enable_snat && t->packet.destination.version == 4)
         return trace_step(t, "nat", TRACE_DROP, nat_ids(t, router, NULL),
                           "With SNAT on, the gateway admits only packets for floating IPs.");

@@ -291,7 +291,6 @@ static void put_jumps(struct want_draft *d, const Rs__NeutronPort *port, const c
     for (size_t i = 0; i < port->n_security_groups; i++)
         if (mirror_get(d->options->mirror, SECURITY_GROUP, port->security_groups[i]))
             want_text(&d->main->rules, "  %sjump %s-%.36s\n", condition, chain, port->security_groups[i]);
-    want_text(&d->main->rules, "  %sdrop\n", condition);
 }
 
 static void put_judges(struct want_draft *d, const Rs__NeutronPort *port, const char *name)
@@ -311,8 +310,10 @@ static void put_judges(struct want_draft *d, const Rs__NeutronPort *port, const 
         want_text(out, "%s", always[in]);
         if (tracks(d, port))
             put_jumps(d, port, "meta mark & " MARK_REPLY " != 0 ", in ? "re" : "ri");
+        if (tracks(d, port) && !in)   /* The usual rule for all egress would keep every stream going. */
+            want_text(out, "  meta mark & " MARK_REPLY " != 0 drop\n");
         put_jumps(d, port, "", in ? "i" : "e");
-        want_text(out, " }\n");
+        want_text(out, "  drop\n }\n");
     }
 }
 

@@ -75,8 +75,8 @@ static void add_port(struct want_draft *d, struct router *r, struct want_net *ne
         want_address_add(d, r->space, name, address, prefix.bits, true);
         if (gateway && address.version == 4 && r->space->source.version == 0)
             r->space->source = address;
-        if (!gateway && address.version == 4)
-            want_prefix_add(d, &r->space->inside, prefix);
+        if (address.version == 4)
+            want_prefix_add(d, gateway ? &r->space->external : &r->space->inside, prefix);
         if (gateway && ip_parse(subnet->gateway_ip, &address))
             want_route_add(d, r->space, (struct prefix) { .first = { .version = address.version } }, address);
     }
@@ -137,6 +137,21 @@ static void put_border(struct want_draft *d, struct router *r)
               r->gateway, vpn_on_router(d->options->mirror, r->router->id) ? "  meta ipsec exists accept\n" : "");
 }
 
+/* Only guests ask for metadata, or have an address from inside, which security groups may trust. */
+static void put_guard(struct want_draft *d, struct router *r)
+{
+    struct text *out = &r->space->rules;
+    char         text[PREFIX_TEXT_MAX];
+
+    want_text(out, " chain guard {\n  type filter hook prerouting priority -300\n  iifname != \"%s\" accept\n  ip daddr " WANT_METADATA " drop\n", r->gateway);
+    if (vpn_on_router(d->options->mirror, r->router->id))
+        want_text(out, "  meta ipsec exists accept\n");
+    for (const struct want_prefix *p = r->space->inside; p; p = p->next)
+        if (p->prefix.bits > 0)   /* A wide route may cover the external network, hence the look-up. */
+            want_text(out, "  ip saddr %s fib saddr . iif oif missing drop\n", prefix_text(p->prefix, text));
+    want_text(out, " }\n");
+}
+
 static void put_rules(struct want_draft *d, struct router *r)
 {
     struct text   *out = &r->space->rules;
@@ -159,8 +174,7 @@ static void put_rules(struct want_draft *d, struct router *r)
         if (f->port_id[0] && ip_parse(f->fixed_ip, &inner) && inner.version == 4)
             add_nat(d, r, (struct want_nat) { .outer = outer, .inner = inner });
     }
-    /* Only guests ask for metadata. */
-    want_text(out, " chain guard {\n  type filter hook prerouting priority -300\n  iifname \"%s\" ip daddr " WANT_METADATA " drop\n }\n", r->gateway);
+    put_guard(d, r);
     const struct want_nat *floating = r->space->nat;
     ip_text(r->space->source, source);
     want_text(out, " chain source {\n");

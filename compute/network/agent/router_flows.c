@@ -27,25 +27,37 @@ static const struct want_nat *floating_ip_of(const struct want_space *router, st
     return NULL;
 }
 
-static bool leaves_by_gateway(const struct want_space *router, struct ip to)
+static bool is_own(const struct want_space *router, struct ip address)
 {
     for (const struct want_address *a = router->addresses; a; a = a->next)
-        if (ip_equal(a->address, to))
-            return false;
-    return router->source.version && !want_prefix_has(router->inside, to) &&
-           !want_prefix_has(router->tunnelled, to);
+        if (ip_equal(a->address, address))
+            return true;
+    return false;
+}
+
+static bool is_inside(const struct want_space *router, struct ip address)
+{
+    return want_prefix_has(router->inside, address) && !want_prefix_has(router->external, address);
+}
+
+static bool is_outside(const struct want_space *router, struct ip address)
+{
+    return router->source.version && !is_own(router, address) && !is_inside(router, address) &&
+           !want_prefix_has(router->tunnelled, address);
 }
 
 static bool source_holds(const struct want_space *router, const struct netlink_flow *flow)
 {
     bool translated = !ip_equal(flow->from, flow->reply_to);
 
-    if (!want_prefix_has(router->inside, flow->from))
+    if (router->snat && is_outside(router, flow->from) && is_inside(router, flow->to))
+        return false; /* Its replies would leave with a private address. */
+    if (!is_inside(router, flow->from))
         return !translated;
 
     const struct want_nat *floating = floating_ip_of(router, flow->from);
     if (!translated)
-        return !(floating || router->snat) || !leaves_by_gateway(router, flow->reply_from);
+        return !(floating || router->snat) || !is_outside(router, flow->reply_from);
     if (floating && ip_equal(flow->reply_to, floating->outer))
         return true;
     /* TCP cannot change its address, so a guest that gets a floating IP keeps the router's for a download. */

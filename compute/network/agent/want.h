@@ -91,7 +91,7 @@ struct want_space {
     struct want_nat     *nat;
     struct ip       source;            /* Of a router: who has no address outside has this one there. */
     bool                 snat;              /* False: only between guests. */
-    struct want_prefix  *inside, *tunnelled;   /* IPv4 behind a router's interfaces, and behind its VPNs. */
+    struct want_prefix  *inside, *external, *tunnelled;   /* IPv4 behind a router's interfaces, on its gateway's link, and behind its VPNs. */
     struct text          rules;             /* For nft, replacing what was there in one transaction. */
     struct text          conf, hosts, options, names;   /* Of dnsmasq; conf empty: none runs here. */
     int64_t              generation;        /* Of a load balancer. */

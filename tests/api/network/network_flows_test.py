@@ -54,10 +54,6 @@ def associate(lab, net, guest):
     lab.update('floatingips', 'floatingip', floating, port_id=guest and guest.port['id'])
 
 
-def set_snat(lab, net, on):
-    lab.update('routers', 'router', net.router, external_gateway_info={'network_id': lab.public(), 'enable_snat': on})
-
-
 @contextlib.contextmanager
 def only_rules(lab, guest):
     """Yields a function that adds a rule to an otherwise empty group, and returns its path."""
@@ -82,6 +78,8 @@ def test_rule_removed(lab, net):
             peer = net.b if guest is net.a else net.a
             rules = [allow(direction=way, ethertype=ethertype, protocol='udp', port_range_min=port, port_range_max=port,
                            remote_group_id=peer.group['id']) for port in ports]
+            if way == 'ingress':
+                allow(direction='egress', ethertype=ethertype)
             lab.expect([Probe(net.b, address, 'udp', port) for port in ports], [Probe(net.b, address, 'udp', 9)])
             sources = [await_answer(client, (address, port), server) for port, server in zip(ports, servers)]
             lab.neutron.delete(rules[0])
@@ -155,13 +153,24 @@ def test_private_addresses(lab, net):
     await_source(sender, peer, gateway(net))
     lab.expect([], [probe], seconds=0)
     check(trace(lab, probe)['verdict'] == 'drop')
-    set_snat(lab, net, False)
+    net.set_snat(False)
     await_source(sender, peer, net.b.ip)
     await_answer(peer, (net.b.ip, 7000), server)
     check(trace(lab, probe)['verdict'] == 'pass')
-    set_snat(lab, net, True)
+    net.set_snat(True)
     await_source(sender, peer, gateway(net))
     check(not deliver(peer, (net.b.ip, 7000), server), 'a flow from outside goes on')
+    await_source(server, peer, gateway(net))
+
+
+def test_inside_source(lab, net):
+    """a packet from outside cannot pass for a guest's"""
+    server, address = udp(lab, net.a, 7001), (net.floating, 7001)
+    await_answer(udp(lab, None), address, server)
+    with lab.socket(None, socket.AF_INET, socket.SOCK_DGRAM) as sender:
+        sender.setsockopt(socket.SOL_IP, socket.IP_TRANSPARENT, 1)
+        sender.bind((net.b.ip, 0))
+        check(not deliver(sender, address, server))
 
 
 def test_extra_route(lab, net):
@@ -187,11 +196,11 @@ def main():
         net = Routed(lab)
         lab.expect([Probe(net.b, address, 'icmp', 0) for address in (net.a.ip, net.a.ip6, net.floating)], [])
         for test in (test_rule_removed, test_echo, test_floating_again, test_floating_moved, test_forwarding,
-                     test_private_addresses, test_extra_route):
+                     test_private_addresses, test_inside_source, test_extra_route):
             with report.test(test.__doc__):
                 test(lab, net)
             associate(lab, net, net.a)
-            set_snat(lab, net, True)
+            net.set_snat(True)
     report.exit()
 
 

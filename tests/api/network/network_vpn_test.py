@@ -49,6 +49,7 @@ def test_firewall(lab, net, vpn):
 
 def test_wrong_key(lab, net, vpn):
     """a wrong key is DOWN with its reason, and nothing passes in the clear in either direction"""
+    net.set_snat(False)   # Else the gateway drops packets for private addresses, with or without a VPN.
     vpn.change(psk='another')
     vpn.settle('DOWN Authentication failed')
     sh(lab.site.switch, f'ip addr add 10.77.0.9/32 dev outer; '
@@ -58,6 +59,7 @@ def test_wrong_key(lab, net, vpn):
                [Probe(net.a, '10.77.0.9', 'udp', 9), Probe(None, net.a.ip, 'udp', 9),
                 Probe(None, net.floating, 'udp', 9)])
     sh(lab.site.switch, 'ip addr del 10.77.0.9/32 dev outer')
+    net.set_snat(True)
     vpn.change(psk=PSK)
     vpn.await_traffic()
 

@@ -137,6 +137,10 @@ class Routed:
             self.floating = neutron.create('floatingip', floating_network_id=lab.public(),
                                            port_id=self.a.port['id'])['floating_ip_address']
 
+    def set_snat(self, on):
+        gateway = {'network_id': self.lab.public(), 'enable_snat': on}
+        self.lab.update('routers', 'router', self.router, external_gateway_info=gateway)
+
     def guest(self, machine, number):
         neutron = self.lab.neutron
         network, interfaces = neutron.create('network'), []
