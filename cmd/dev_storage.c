@@ -329,7 +329,8 @@ void dev_storage_announce(const struct cloud *cloud)
         policy++;
     printf("storage    %s on %u drive%s", policy->name, drives, drives == 1 ? "" : "s");
     if (policy_losses(policy) == 0) {
-        printf(": one copy, which is lost with its disk; redundancy takes three disks\n");
+        printf(": one copy, which is lost with its disk; %s\n",
+               file_systems < 3 ? "redundancy takes three disks" : "--policy replicated-3 keeps three");
         return;
     }
     if (file_systems == drives) {
