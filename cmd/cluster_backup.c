@@ -279,9 +279,10 @@ WAITS static int restore_own(struct env *env, struct restore *r)
     char               path[ENV_PATH_MAX];
 
     snprintf(path, sizeof path, "%.1000s/etcd", r->data);
-    if (!r->replace)
+    bool there = cluster_revives(r->data);
+    if (there && !r->replace)
         return error_set(&r->err, -E_CONFLICT, "%s already exists; --replace moves it aside", path);
-    int rc = move_away(env, r, path);
+    int rc = there ? move_away(env, r, path) : 0;
     return rc ? rc : cluster_revive(env, r->config, r->data, &source, &r->err);
 }
 
@@ -289,7 +290,15 @@ WAITS static void restore(struct env *env, void *arg)
 {
     struct restore *r = arg;
 
-    r->rc = r->etcd.members ? restore_etcd(env, r) : cluster_revives(r->data) ? restore_own(env, r) : restore_embedded(env, r);
+    if (r->etcd.members) {
+        r->rc = restore_etcd(env, r);
+        return;
+    }
+    r->rc = cluster_revive_check(r->config, r->data, &r->err);
+    if (r->rc == 0)
+        r->rc = restore_own(env, r);
+    else if (r->rc != -E_CONFLICT && !cluster_revives(r->data))
+        r->rc = restore_embedded(env, r);
 }
 
 static int run(struct restore *r, const char *path)
@@ -359,12 +368,12 @@ static int restore_command(int argc, char **argv, struct cli_command command, bo
     if (status >= 0)
         return status;
     log_set_level(LOG_ERROR);
-    if ((drives && newest_copy(argv + 1, count, copy, &r.err) != 0) || run(&r, drives ? copy : argv[1]) != 0)
-        return cli_failed(&command, &r.err);
-    print_summary("restored", &r.summary);
-    if (r.moved[0])
+    bool failed = (drives && newest_copy(argv + 1, count, copy, &r.err) != 0) || run(&r, drives ? copy : argv[1]) != 0;
+    if (!failed)
+        print_summary("restored", &r.summary);
+    if (r.moved[0] && access(r.moved, F_OK) == 0)
         printf("the control store that was there before: %s\n", r.moved);
-    return 0;
+    return failed ? cli_failed(&command, &r.err) : 0;
 }
 
 int cluster_run_restore(int argc, char **argv)

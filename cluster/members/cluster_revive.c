@@ -75,6 +75,23 @@ bool cluster_revives(const char *data)
     return snprintf(path, sizeof path, "%s/etcd", data) < (int)sizeof path && access(path, F_OK) == 0;
 }
 
+int cluster_revive_check(const char *config_file, const char *data, struct error *err)
+{
+    struct config *config = NULL;
+    struct revived r = { 0 };
+    bool           own = false;
+    int            rc = config_load(config_file, &config, err);
+
+    if (rc == 0)
+        rc = read_node(config, data, &r, err);
+    if (rc == 0)
+        rc = config_bool(config_find(config, "etcd", ""), "own", false, &own, err);
+    if (rc == 0 && !own)
+        rc = error_set(err, -E_CONFLICT, "%.150s names an external etcd; give --etcd", config_file);
+    config_free(config);
+    return rc;
+}
+
 int cluster_revive(struct env *env, const char *config_file, const char *data, const struct dump_source *source, struct error *err)
 {
     struct config *config = NULL;

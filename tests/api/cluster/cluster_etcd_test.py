@@ -87,6 +87,10 @@ def main():
                 shutil.rmtree(m.data + '/etcd')
             check('--replace' in run('restore', backup, '--data', a.data, '--config', a.config, status=1), 'not by mistake')
             run('restore', backup, '--data', a.data, '--config', a.config, '--replace')
+            run('restore', backup, '--data', a.data, '--config', top + '/missing', '--replace', status=1)
+            shutil.rmtree(a.data + '/etcd')   # The failed attempt has left it in place.
+            run('restore', backup, '--data', a.data, '--config', a.config)
+            check(not os.path.exists(a.data + '/control'), 'restored as an embedded store')
             wait(start(a, b, c))
             until('three members', lambda: sorted(m.split(', ')[2] for m in members(a)) == ['node1', 'node2', 'node3'], 90)
             status, _, body = Client(b.base).login(password=PASSWORDS[0]).call('GET', '/c/x')
