@@ -6,6 +6,7 @@
 #include "base/hex.h"
 #include "cluster/cloud.h"
 #include "proto/object.pb-c.h"
+#include "proto/cinder.pb-c.h"
 #include "proxy/block/disk/forward.h"
 #include "ring/builder.h"
 
@@ -97,11 +98,20 @@ static void records__of_a_removal(void **state)
     protobuf_c_message_free_unpacked(&extent->base, NULL);
 }
 
+static void record__of_a_volume_that_copies_its_image(void **state)
+{
+    Rs__CinderVolume *volume = unpack(&rs__cinder_volume__descriptor, "a80109");
+
+    (void)state;
+    assert_int_equal(volume->job, RS__CINDER_JOB__CINDER_COPY_IMAGE);
+    protobuf_c_message_free_unpacked(&volume->base, NULL);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(ring_and_builder__of_version_2),
-                                       cmocka_unit_test(records__of_a_migration),
-                                       cmocka_unit_test(records__of_a_removal)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(ring_and_builder__of_version_2), cmocka_unit_test(records__of_a_migration),
+        cmocka_unit_test(records__of_a_removal), cmocka_unit_test(record__of_a_volume_that_copies_its_image)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

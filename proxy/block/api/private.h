@@ -41,7 +41,7 @@ enum {
 struct cinder {
     struct cinder_options options;
     struct rest           rest;
-    struct agent         *volumes, *copies, *snapshots, *backups, *groups, *group_snapshots;
+    struct agent         *volumes, *copies, *image_copies, *snapshots, *backups, *groups, *group_snapshots;
     struct credit         movers;            /* Backups that move data now. */
     struct nbd_server    *nbd;
     const struct cinder_images *images;      /* NULL: there is no image service yet. */

@@ -10,7 +10,10 @@
 
 /* --- Reporting. --- */
 
+enum { NEEDS_COPY = 1 };   /* From cinder_disk_create(). */
+
 struct result {
+    Rs__CinderJob next;    /* Of a volume. */
     char *status;          /* NULL: the previous one. */
     bool  gone;            /* The record is deleted. */
     char *progress;
@@ -26,7 +29,7 @@ static void finish_volume(Rs__CinderVolume *v, const struct result *r)
     v->previous_status = v->revert_to = "";
     v->new_size = 0;
     v->upload = NULL;
-    v->job = RS__CINDER_JOB__CINDER_NOTHING;
+    v->job = r->next;
 }
 
 enum { SNAPSHOTS_AT_ONCE = 100 };
@@ -142,17 +145,20 @@ WAITS int cinder_disk_create(struct cinder *cinder, const Rs__CinderVolume *v, i
         from = disk_id_of(v->snapshot_id);
         shape.parent = &parent;
         shape.snapshot = &from;
-    } else if (v->image_id[0] && shape.encrypt) {   /* A clone would share the image's blocks and key. */
+    } else if (v->image_id[0] && (shape.encrypt || v->job == RS__CINDER_JOB__CINDER_COPY_IMAGE)) {   /* A clone would share the image's blocks and key. */
         return disk_create(cinder->options.disks, &id, &shape, deadline, err) ?: cinder_reimage_work(cinder, v, deadline, err);
     } else if (v->image_id[0]) {
         int rc = cinder->images ? cinder->images->disk(cinder->images->ctx, v->image_id, v->policy, &parent, err) : -EAGAIN;
-        struct disk_info image;
+        struct disk_info image, made;
         if (rc == 0)
             rc = disk_info(cinder->options.disks, &parent, deadline, &image, err);
         if (rc)
             return rc;
-        if (image.policy != policy_current(policy)->index)   /* A clone's data would not be in the policy that it shows. */
-            return disk_create(cinder->options.disks, &id, &shape, deadline, err) ?: cinder_reimage_work(cinder, v, deadline, err);
+        if (image.policy != policy_current(policy)->index) {   /* A clone's data would not be in the policy that it shows. */
+            rc = disk_info(cinder->options.disks, &id, deadline, &made, err);   /* An older release may have cloned it. */
+            if (rc)
+                return rc == -ENOENT ? NEEDS_COPY : rc;
+        }
         shape.parent = shape.snapshot = &parent;
     }
     return disk_create(cinder->options.disks, &id, &shape, deadline, err);
@@ -194,6 +200,7 @@ WAITS static int do_volume(struct cinder *cinder, const Rs__CinderVolume *v, str
     int                  rc;
 
     switch (v->job) {
+    case RS__CINDER_JOB__CINDER_COPY_IMAGE:
     case RS__CINDER_JOB__CINDER_CREATE: return cinder_disk_create(cinder, v, deadline, err);
     case RS__CINDER_JOB__CINDER_EXTEND: return disk_resize(disks, &id, (uint64_t)v->new_size * GIB, deadline, err);
     case RS__CINDER_JOB__CINDER_REVERT: return disk_revert(disks, &id, &snapshot, deadline, err);
@@ -209,17 +216,25 @@ WAITS static int do_volume(struct cinder *cinder, const Rs__CinderVolume *v, str
     }
 }
 
-/* Jobs that take as long as the volume is large have an agent of their own, so that they hold up no others. */
-static bool copies_data(const Rs__CinderVolume *v)
+enum lane { LANE_NONE, LANE_QUICK, LANE_COPIES, LANE_IMAGE_COPIES };
+
+/* Jobs that take as long as the volume is large have agents of their own, so that they hold up no others. Release 0.2 may hold the
+ * lock of the first two, and must agree about what is theirs. */
+static enum lane lane_of(const Rs__CinderVolume *v)
 {
-    return v->job == RS__CINDER_JOB__CINDER_RETYPE || v->job == RS__CINDER_JOB__CINDER_UPLOAD_QCOW2 ||
-           (v->job == RS__CINDER_JOB__CINDER_CREATE && v->image_id[0] && cinder_volume_encrypted(v));
+    if (v->job == RS__CINDER_JOB__CINDER_COPY_IMAGE)
+        return LANE_IMAGE_COPIES;
+    if (v->job == RS__CINDER_JOB__CINDER_RETYPE || v->job == RS__CINDER_JOB__CINDER_UPLOAD_QCOW2 ||
+        (v->job == RS__CINDER_JOB__CINDER_CREATE && v->image_id[0] && cinder_volume_encrypted(v)))
+        return LANE_COPIES;
+    return v->job == RS__CINDER_JOB__CINDER_NOTHING ? LANE_NONE : LANE_QUICK;
 }
 
-WAITS static int run_job(struct cinder *cinder, bool copier, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key, uint32_t tries, struct arena *arena, struct error *err)
 {
     static const struct { char *good, *bad; enum message_action action; enum message_detail detail; } words[] = {
         [RS__CINDER_JOB__CINDER_CREATE] = { "available", "error", MESSAGE_CREATE, DETAIL_CREATE },
+        [RS__CINDER_JOB__CINDER_COPY_IMAGE] = { "available", "error", MESSAGE_CREATE, DETAIL_CREATE },
         [RS__CINDER_JOB__CINDER_EXTEND] = { NULL, "error_extending", MESSAGE_EXTEND, DETAIL_EXTEND },
         [RS__CINDER_JOB__CINDER_DELETE] = { "deleting", "error_deleting", MESSAGE_NONE, DETAIL_UNKNOWN },
         [RS__CINDER_JOB__CINDER_REVERT] = { NULL, "error", MESSAGE_NONE, DETAIL_UNKNOWN },
@@ -233,9 +248,11 @@ WAITS static int run_job(struct cinder *cinder, bool copier, const char *key, ui
 
     if (v == NULL || v->job == RS__CINDER_JOB__CINDER_NOTHING || (size_t)v->job >= sizeof words / sizeof words[0])
         return record && v == NULL ? -ENOMEM : 0;
-    if (copies_data(v) != copier)   /* Its job changed while it was queued. */
+    if (lane_of(v) != lane)   /* Its job changed while it was queued. */
         return 0;
     int rc = do_volume(cinder, v, err);
+    if (rc == NEEDS_COPY)   /* Recorded first: the policies may change between attempts. */
+        return report(cinder, cinder->volumes, key, v->job, &(struct result) { .next = RS__CINDER_JOB__CINDER_COPY_IMAGE, .status = v->status }, arena);
     if (rc && (rc == -ECANCELED || rc == -EAGAIN || (cinder_may_pass(rc) && tries < (rc == -EBUSY ? CINDER_BUSY_TRIES : CINDER_TRIES_MAX))))
         return rc;
     if (rc)
@@ -250,31 +267,43 @@ WAITS static int run_job(struct cinder *cinder, bool copier, const char *key, ui
         why.detail = DETAIL_NO_BACKEND;
     }
     /* Somebody has it open, without an attachment: it stays. */
-    struct result result = { .status = rc == -EBUSY && !copier ? "available" : rc ? words[v->job].bad : words[v->job].good,
+    struct result result = { .status = rc == -EBUSY && lane == LANE_QUICK ? "available" : rc ? words[v->job].bad : words[v->job].good,
                              .gone = rc == 0 && v->job == RS__CINDER_JOB__CINDER_DELETE, .why = rc && why.action != MESSAGE_NONE ? &why : NULL };
-    return report(cinder, copier ? cinder->copies : cinder->volumes, key, v->job, &result, arena);
+    struct agent *agents[] = { [LANE_QUICK] = cinder->volumes, [LANE_COPIES] = cinder->copies, [LANE_IMAGE_COPIES] = cinder->image_copies };
+    return report(cinder, agents[lane], key, v->job, &result, arena);
 }
 
 WAITS static int make_volume(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
 {
-    return run_job(ctx, false, key, tries, arena, err);
+    return run_job(ctx, LANE_QUICK, key, tries, arena, err);
 }
 
 WAITS static int make_copy(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
 {
-    return run_job(ctx, true, key, tries, arena, err);
+    return run_job(ctx, LANE_COPIES, key, tries, arena, err);
+}
+
+WAITS static int make_image_copy(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+{
+    return run_job(ctx, LANE_IMAGE_COPIES, key, tries, arena, err);
+}
+
+static bool image_copy_wants(void *ctx, const struct mirror_record *record)
+{
+    (void)ctx;
+    return lane_of(VOLUME_OF(record)) == LANE_IMAGE_COPIES;
 }
 
 static bool copy_wants(void *ctx, const struct mirror_record *record)
 {
     (void)ctx;
-    return copies_data(VOLUME_OF(record));
+    return lane_of(VOLUME_OF(record)) == LANE_COPIES;
 }
 
 static bool volume_wants(void *ctx, const struct mirror_record *record)
 {
     (void)ctx;
-    return VOLUME_OF(record)->job != RS__CINDER_JOB__CINDER_NOTHING && !copies_data(VOLUME_OF(record));
+    return lane_of(VOLUME_OF(record)) == LANE_QUICK;
 }
 
 /* --- Snapshots. --- */
@@ -322,11 +351,14 @@ int cinder_work_start(struct cinder *cinder, struct error *err)
 {
     struct agent_options volumes = { .mirror = &cinder->rest.mirror, .name = "volumes", .kind = VOLUME, .alone = true,
                                      .wants = volume_wants, .make = make_volume, .ctx = cinder };
-    struct agent_options snapshots = volumes, copies = volumes;
+    struct agent_options snapshots = volumes, copies = volumes, image_copies = volumes;
 
     copies.name = "volume-copies";
     copies.wants = copy_wants;
     copies.make = make_copy;
+    image_copies.name = "volume-image-copies";
+    image_copies.wants = image_copy_wants;
+    image_copies.make = make_image_copy;
     snapshots.name = "snapshots";
     snapshots.kind = SNAPSHOT;
     snapshots.wants = snapshot_wants;
@@ -334,6 +366,8 @@ int cinder_work_start(struct cinder *cinder, struct error *err)
     int rc = agent_start(&volumes, &cinder->volumes);
     if (rc == 0)
         rc = agent_start(&snapshots, &cinder->snapshots) ?: agent_start(&copies, &cinder->copies);
+    if (rc == 0)
+        rc = agent_start(&image_copies, &cinder->image_copies);
     if (rc == 0)
         return cinder_backups_start(cinder, err) ?: cinder_groups_start(cinder, err);
     return rc ? error_set(err, rc, "the agents of volumes cannot start: %s", error_text(rc)) : 0;
@@ -343,6 +377,7 @@ void cinder_work_stop(struct cinder *cinder)
 {
     cinder->volumes = agent_stop(cinder->volumes);
     cinder->copies = agent_stop(cinder->copies);
+    cinder->image_copies = agent_stop(cinder->image_copies);
     cinder->snapshots = agent_stop(cinder->snapshots);
     cinder->backups = agent_stop(cinder->backups);
     cinder->groups = agent_stop(cinder->groups);
