@@ -9,7 +9,7 @@
 
 COUNTER(disk_snapshots_kept, "Snapshots that were deleted and stay for their clones.");
 
-enum { ARENA_BYTES = 512 * 1024, PAGE_ROWS = 500 };
+enum { ARENA_BYTES = 512 * 1024, PAGE_ROWS = 500, ERASES_AT_ONCE = 32 };
 
 /* --- The row of a snapshot. --- */
 
@@ -84,12 +84,40 @@ WAITS static int erase_row(struct disk_service *s, const struct shard *shard, st
     return rc;
 }
 
-/* All rows of the shard but the head; what their extents name becomes garbage. */
+struct erasure {
+    struct disk_service   *service;
+    const struct shard    *shard;
+    const struct row_page *page;
+    int64_t                deadline;
+    uint32_t               next;
+    bool                   progress;
+    int                    rc;
+};
+
+WAITS static void erase_task(void *arg)
+{
+    struct erasure *e = arg;
+
+    while (e->rc == 0 && e->next < e->page->count) {
+        struct slice name = e->page->entries[e->next++].name;
+
+        if (slice_equal(name, HEAD_ROW))
+            continue;
+        int rc = erase_row(e->service, e->shard, name, e->deadline, NULL);
+        if (rc)
+            e->rc = rc;
+        else
+            e->progress = true;
+    }
+}
+
+/* All rows of the shard but the head; what their extents name becomes garbage. -EAGAIN: some have gone. */
 WAITS static int erase_rows(struct disk_service *s, const struct shard *shard, int64_t deadline, struct error *err)
 {
     struct row_range range = { .prefix = SLICE("\0b"), .uncounted = true, .limit = PAGE_ROWS };
     struct row_page  page = { .more = true };
     struct arena     arena;
+    struct erasure   e = { .service = s, .shard = shard, .page = &page, .deadline = deadline };
     uint8_t          after[64];
     int              rc = 0;
 
@@ -97,20 +125,21 @@ WAITS static int erase_rows(struct disk_service *s, const struct shard *shard, i
     while (rc == 0 && page.more) {
         arena_reset(&arena);
         rc = row_list(s->o.rows, shard, &range, deadline, &arena, &page, err);
-        for (uint32_t i = 0; rc == 0 && i < page.count; i++) {
-            struct slice name = page.entries[i].name;
-
-            if (!slice_equal(name, HEAD_ROW))
-                rc = erase_row(s, shard, name, deadline, err);
-            if (i + 1 == page.count && name.size <= sizeof after) {
-                memcpy(after, name.data, name.size);
-                range.after = slice_of(after, name.size);
-            }
-        }
-        if (page.count == 0)
+        if (rc || page.count == 0)
             break;
+        e.next = 0;
+        env_parallel(s->env, "disk-erase", page.count < ERASES_AT_ONCE ? page.count : ERASES_AT_ONCE, erase_task, &e);
+        if (e.rc)
+            rc = error_set(err, e.rc, "a row of the disk can't be erased: %s", error_text(e.rc));
+        struct slice last = page.entries[page.count - 1].name;
+        if (last.size <= sizeof after) {
+            memcpy(after, last.data, last.size);
+            range.after = slice_of(after, last.size);
+        }
     }
     arena_done(&arena);
+    if (rc && e.progress && !task_cancelled())
+        return error_set(err, -EAGAIN, "the disk is partly erased: %s", error_text(rc));
     return rc;
 }
 
