@@ -85,6 +85,15 @@ static int add_entry(struct page *page, const struct batch *batch, struct slice 
 
 /* --- Blobs. --- */
 
+enum content { CONTENT_BLOBS, CONTENT_SEGMENTS, CONTENT_SEGMENT_COPY };
+
+static enum content content_of(struct slice row)
+{
+    if (disk_forwarded_segment(row))
+        return CONTENT_SEGMENT_COPY;
+    return disk_group_row(row) ? CONTENT_SEGMENTS : CONTENT_BLOBS;
+}
+
 static void worsen(struct batch *batch, uint32_t row, enum mend_fate fate)
 {
     batch->fate[row] = fate > batch->fate[row] ? fate : batch->fate[row];
@@ -112,8 +121,12 @@ WAITS static int keep_needed(struct page *page, struct batch *batch, bool fresh,
         .blobs = blobs[0], .count = batch->extents, .fresh = fresh, .needed = needed};
 
     memcpy(question.disk.bytes, batch->root.id, DISK_ID_BYTES);
-    for (uint32_t i = 0; i < batch->extents; i++)
-        memcpy(blobs[i], batch->extent[i]->blob.data, BLOB_ID_BYTES);
+    for (uint32_t i = 0; i < batch->extents; i++) {
+        const uint8_t *segment = disk_forwarded_segment(batch->name[batch->row_of[i]]);
+
+        question.copies = segment != NULL;
+        memcpy(blobs[i], segment ? segment : batch->extent[i]->blob.data, BLOB_ID_BYTES);
+    }
     int rc = segments_needed(page->loop, &question, page->deadline);
     if (rc)
         return rc;
@@ -149,7 +162,7 @@ WAITS static int probe(struct page *page, struct batch *batch)
 
     if (batch->extents == 0)
         return 0;
-    int rc = disk_group_row(batch->name[batch->row_of[0]])
+    int rc = content_of(batch->name[batch->row_of[0]]) != CONTENT_BLOBS
                  ? probe_segments(page, batch, fate)
                  : mend_probe(page->loop->mend, batch->extent, batch->extents, fate);
     for (uint32_t i = 0; i < batch->extents && rc == 0; i++)
@@ -215,9 +228,9 @@ WAITS static int add_extents(struct page *page, struct batch *batch, uint32_t ro
     const Rs__RowValue *value = row_unpack(&rs__row_value__descriptor, meta, &batch->arena);
     int rc = value ? 0 : -E_CORRUPT;
 
-    /* A probe is of segments alone, or of none. */
+    /* A probe is of one kind of content. */
     if (rc == 0 && batch->extents &&
-        disk_group_row(batch->name[batch->row_of[0]]) != disk_group_row(batch->name[row]))
+        content_of(batch->name[batch->row_of[0]]) != content_of(batch->name[row]))
         rc = probe(page, batch);
     for (size_t i = 0; rc == 0 && i < value->n_extents; i++) {
         Rs__Extent *extent = value->extents[i];

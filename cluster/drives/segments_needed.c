@@ -20,6 +20,7 @@ WAITS static int handle(void *ctx, const struct rpc_request *request, struct rpc
         return error_set(err, -E_UNAVAILABLE, "this node serves no volumes now");
     struct disk_question question = {.blobs = head->blobs.data,
                                      .count = (uint32_t)(head->blobs.len / BLOB_ID_BYTES),
+                                     .copies = head->copies,
                                      .fresh = head->fresh};
     Rs__SegmentsNeededReply *answer = record_new(&reply->arena, &rs__segments_needed_reply__descriptor);
 
@@ -82,6 +83,7 @@ WAITS static int ask(struct rpc *rpc, uint32_t node, struct disk_question *quest
         head->disk = pb_data(arena_dup(&message->arena, slice_of(question->disk.bytes, DISK_ID_BYTES)));
         head->blobs = pb_data(
             arena_dup(&message->arena, slice_of(question->blobs, (size_t)question->count * BLOB_ID_BYTES)));
+        head->copies = question->copies;
         head->fresh = question->fresh;
         message->head = &head->base;
     }
@@ -114,7 +116,9 @@ WAITS int blob_needed(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct
 {
     struct cloud_loop *loop = ctx;
     uint8_t needed = 0;
-    struct disk_question question = {.blobs = blob, .count = 1, .needed = &needed};
+    const uint8_t *segment = disk_forwarded_segment(owner->name);
+    struct disk_question question = {
+        .blobs = segment ? segment : blob, .copies = segment != NULL, .count = 1, .needed = &needed};
 
     /* Certain also while replicas of its row are away. */
     if (slice_starts(slice_of(owner->shard, SHARD_ID_BYTES), QUORUM_PROBE_SHARD)) {
@@ -122,7 +126,7 @@ WAITS int blob_needed(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct
         return 0;
     }
     int rc = gc_blob_current(loop->gc, blob, owner, ret_needed);
-    if (rc || !*ret_needed || !disk_group_row(owner->name))
+    if (rc || !*ret_needed || (!segment && !disk_group_row(owner->name)))
         return rc;
     memcpy(question.disk.bytes, owner->shard, DISK_ID_BYTES);
     rc = segments_needed(loop, &question, env_now(loop->env) + BLOB_NEEDED_MS * NS_PER_MS);

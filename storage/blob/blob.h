@@ -65,7 +65,9 @@ WAITS int blob_writer_new(struct blob_client *client, const struct policy *polic
                           struct error *err);
 /* It is the cluster's own probe, not a client's data: blob_writes_degraded leaves it out. */
 void blob_writer_probe(struct blob_writer *writer);
-/* The first blob gets this id instead of a new one: its row names it already. Before anything is written. */
+/* A guest waits for it: it is stored degraded where an object would be refused. */
+void blob_writer_urgent(struct blob_writer *writer);
+/* The first blob gets this id instead of a new one: its row names it already. Implies urgent. Before anything is written. */
 void blob_writer_id(struct blob_writer *writer, const uint8_t id[BLOB_ID_BYTES]);
 /* The writer gives fragments that are missing to the devices where they belong, and no others: 'want' has a bit for each, 'device' their
  * places. It ends well when one of them is durable (the extent's devices tell which), and asks nobody to forget anything. */

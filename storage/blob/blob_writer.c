@@ -86,7 +86,7 @@ struct blob_writer {
     bool                finished;
     struct error        why;
     uint8_t             given_id[BLOB_ID_BYTES];      /* For the first blob. */
-    bool                id_given, probe;
+    bool                id_given, urgent, probe;
     bool                strict;         /* As the client was when this began. */
     uint64_t            mends;          /* Bit per slot to write, ...; 0: all, wherever there is room. */
     uint16_t            place[POLICY_FRAGMENTS_MAX];  /* ... and where, ... */
@@ -138,7 +138,7 @@ static bool enough(const struct blob_writer *w, const struct run *run)
 /* The strict rule is for objects: a virtual disk's guest can't wait. */
 static bool may_degrade(const struct blob_writer *w)
 {
-    return w->shape.erasure && !w->mends && (!w->strict || w->id_given);
+    return w->shape.erasure && !w->mends && (!w->strict || w->urgent);
 }
 
 void blob_make_id(struct blob_client *client, uint8_t id[BLOB_ID_BYTES])
@@ -186,9 +186,9 @@ static int place(struct blob_writer *w, struct run *run)
      * its guest can't wait, and it must write to free space. */
     uint32_t placed = blob_place(at, BLOB_TAKES);
     bool     full = placed < fragments && short_of_space(w, run, placed);
-    bool     possible = enough(w, run) || (may_degrade(w) && (w->id_given || placed >= w->shape.k));
+    bool     possible = enough(w, run) || (may_degrade(w) && (w->urgent || placed >= w->shape.k));
 
-    if (full && (!possible || w->shape.erasure || !w->id_given))
+    if (full && (!possible || w->shape.erasure || !w->urgent))
         return give_up(w, -ENOSPC, "too many devices are full for this storage policy");
     if (!possible || !blob_places_complete(at))
         return give_up(w, -E_UNAVAILABLE, "too few devices are in service for this storage policy");
@@ -251,7 +251,7 @@ static int lose(struct blob_writer *w, struct run *run, uint32_t slot, int code,
     blob_place_failed(&run->at, slot, code);
     if (w->adds_to)
         blob_place_failed(w->adds_to, slot, code);
-    if (code == -ENOSPC && slot < shape_fragments(&w->shape) && !w->mends && (w->shape.erasure || !w->id_given))
+    if (code == -ENOSPC && slot < shape_fragments(&w->shape) && !w->mends && (w->shape.erasure || !w->urgent))
         run->refused |= UINT32_C(1) << slot;
     counter_inc(blob_write_copies_lost);
     if (can_go_on(w, run))
@@ -603,7 +603,12 @@ void blob_writer_id(struct blob_writer *w, const uint8_t id[BLOB_ID_BYTES])
 {
     assert(!w->first);
     memcpy(w->given_id, id, BLOB_ID_BYTES);
-    w->id_given = true;
+    w->id_given = w->urgent = true;
+}
+
+void blob_writer_urgent(struct blob_writer *w)
+{
+    w->urgent = true;
 }
 
 void blob_writer_mend(struct blob_writer *w, const uint8_t id[BLOB_ID_BYTES], uint32_t want, const uint16_t *device)

@@ -73,7 +73,7 @@ struct disk_shape {
     const struct disk_id *parent, *snapshot;   /* A clone of that snapshot; both NULL: empty. 'size' at least the snapshot's. */
 };
 WAITS int disk_create(struct disk_service *s, const struct disk_id *id, const struct disk_shape *shape, int64_t deadline, struct error *err);
-WAITS int disk_delete(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err);       /* -EBUSY: open somewhere. */
+WAITS int disk_delete(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err);       /* -EBUSY: open somewhere. -EAGAIN: partly done. */
 WAITS int disk_resize(struct disk_service *s, const struct disk_id *id, uint64_t size, int64_t deadline, struct error *err);   /* Grows, online; -EINVAL: smaller. */
 /* Snapshots of all of them at one moment. */
 WAITS int disk_snapshot(struct disk_service *s, const struct disk_id *ids, const struct disk_id *snapshots, uint32_t count, int64_t deadline, struct error *err);
@@ -105,6 +105,8 @@ WAITS int disk_info(struct disk_service *s, const struct disk_id *id, int64_t de
 bool disk_row(struct slice name);
 /* Of one that names segments whether or not they exist? */
 bool disk_group_row(struct slice name);
+/* The blob ID of the segment whose copy the row names, within 'name'; NULL: it is no forwarding row. */
+const uint8_t *disk_forwarded_segment(struct slice name);
 /* Data fragments of a segment that such a row names, which need not exist; 0: the extent is no segment of a group. */
 uint8_t disk_extent_k(struct slice name, const Rs__RowValue *value, const Rs__Extent *extent);
 

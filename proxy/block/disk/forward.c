@@ -43,6 +43,13 @@ struct slice forward_row(const uint8_t id[BLOB_ID_BYTES], uint8_t out[FORWARD_RO
     return slice_of(out, FORWARD_ROW_BYTES);
 }
 
+const uint8_t *disk_forwarded_segment(struct slice name)
+{
+    if (name.size != FORWARD_ROW_BYTES || !slice_starts(name, SLICE("\0bf")))
+        return NULL;
+    return name.data + name.size - BLOB_ID_BYTES;
+}
+
 int forward_decode(const Rs__RowValue *value, struct blob_ref *ret_copy)
 {
     const Rs__Extent *e = value->n_extents == 1 ? value->extents[0] : NULL;
@@ -128,6 +135,8 @@ int forward_store(struct disk_service *s, const struct shard *shard, const struc
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int rc =
         blob_writer_new(s->o.blobs, &to, shard, name, env_now(s->env) + STORE_MS * NS_PER_MS, &writer, err);
+    if (rc == 0 && !source)
+        blob_writer_urgent(writer);
     for (uint32_t i = 0; i < count && rc == 0; i++)
         rc = blob_write(writer, parts[i].buf, parts[i].offset, parts[i].size, err);
     if (rc == 0 && padding)
@@ -210,8 +219,66 @@ int forward_locate(struct disk *disk, const struct blob_ref *segment, bool fresh
     return rc;
 }
 
+/* Cuts a range where it leaves a device, and returns the number of cuts. 'ret_cuts' may be NULL. */
+static uint32_t split(const struct blob_fetch *whole, struct blob_fetch *ret_cuts)
+{
+    uint32_t count = 0;
+
+    for (uint32_t at = whole->offset, end = at + whole->size; at < end; count++) {
+        uint32_t room = blob_fetch_room(&whole->blob, at), size = room < end - at ? room : end - at;
+
+        assert(size > 0);
+        if (ret_cuts)
+            ret_cuts[count] = (struct blob_fetch){.blob = whole->blob, .offset = at, .size = size};
+        at += size;
+    }
+    return count;
+}
+
+/* Takes the answers of the range's cuts, and returns their number. */
+static uint32_t join(struct blob_fetch *whole, const struct blob_fetch *cuts)
+{
+    uint32_t count = split(whole, NULL);
+
+    if (count == 1) {
+        *whole = cuts[0];
+        return count;
+    }
+    struct buf *buf = buf_new(whole->size);
+    whole->code = buf ? 0 : -ENOMEM;
+    for (const struct blob_fetch *cut = cuts; cut < cuts + count; cut++) {
+        if (cut->code)
+            whole->code = cut->code;
+        else if (buf)
+            memcpy(buf->data + (cut->offset - whole->offset), cut->part.buf->data + cut->part.offset,
+                   cut->size);
+        buf_unref(cut->part.buf);
+    }
+    whole->part = (struct buf_part){.buf = whole->code ? buf_unref(buf) : buf, .size = whole->size};
+    return count;
+}
+
+WAITS static int fetch_split(struct disk_service *s, struct blob_fetch *fetch, uint32_t count, uint32_t total,
+                             int64_t deadline)
+{
+    struct blob_fetch *cuts = calloc(total, sizeof *cuts);
+
+    if (!cuts)
+        return -ENOMEM;
+    for (uint32_t i = 0, at = 0; i < count; i++)
+        at += split(&fetch[i], cuts + at);
+    for (uint32_t at = 0; at < total; at += BLOB_FETCH_MAX)
+        blob_fetch(s->o.blobs, cuts + at, total - at < BLOB_FETCH_MAX ? total - at : BLOB_FETCH_MAX,
+                   deadline);
+    for (uint32_t i = 0, at = 0; i < count; i++)
+        at += join(&fetch[i], cuts + at);
+    free(cuts);
+    return 0;
+}
+
 void forward_fetch(struct disk *disk, struct blob_fetch *fetch, uint32_t count, int64_t deadline)
 {
+    uint32_t total = count;
     int rc = 0;
 
     for (uint32_t i = 0; i < count && rc == 0; i++) {
@@ -220,12 +287,14 @@ void forward_fetch(struct disk *disk, struct blob_fetch *fetch, uint32_t count, 
         if (!forward_possible(disk->service, segment.policy))
             continue;
         rc = forward_locate(disk, &segment, false, &fetch[i].blob, NULL);
-        /* The range was cut for the old layout. The caller falls back on bytes_read(). */
-        if (rc == 0 && (fetch[i].offset >= fetch[i].blob.size ||
-                        blob_fetch_room(&fetch[i].blob, fetch[i].offset) < fetch[i].size))
-            rc = -E_LIMIT;
+        if (rc == 0 && (uint64_t)fetch[i].offset + fetch[i].size > fetch[i].blob.size)
+            rc = -E_CORRUPT;
+        if (rc == 0) /* The range was cut for the old layout. */
+            total += split(&fetch[i], NULL) - 1;
     }
-    if (rc == 0)
+    if (rc == 0 && total > count)
+        rc = fetch_split(disk->service, fetch, count, total, deadline);
+    else if (rc == 0)
         blob_fetch(disk->service->o.blobs, fetch, count, deadline);
     for (uint32_t i = 0; i < count && rc; i++)
         fetch[i].code = rc;

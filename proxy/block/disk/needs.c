@@ -231,7 +231,7 @@ WAITS static bool has_moved(struct disk_service *s, const struct disk_id *disk, 
 }
 
 WAITS static bool needs_blob(struct disk_service *s, const struct disk_needs *needs,
-                             const uint8_t id[BLOB_ID_BYTES])
+                             const uint8_t id[BLOB_ID_BYTES], bool copy)
 {
     uint8_t last[BLOB_ID_BYTES];
 
@@ -243,7 +243,7 @@ WAITS static bool needs_blob(struct disk_service *s, const struct disk_needs *ne
         if (blob_id_time(id) - blob_id_time(needs->group[at].about.blob) >= GROUP_SEGMENTS)
             break;
         if (group_needs_blob(&needs->group[at], id))
-            return !has_moved(s, &needs->id, needs->group[at].about.policy, id);
+            return copy || !has_moved(s, &needs->id, needs->group[at].about.policy, id);
     }
     return false;
 }
@@ -274,7 +274,8 @@ WAITS static int answer(struct disk_service *s, struct disk_question *question, 
     if (asked_at >= (question->fresh ? needs->loaded_at : needs->expires_at))
         rc = s->stopping ? -ECANCELED : load(s, &question->disk, needs, deadline);
     for (uint32_t i = 0; rc == 0 && i < question->count; i++)
-        question->needed[i] = needs_blob(s, needs, question->blobs + (size_t)i * BLOB_ID_BYTES);
+        question->needed[i] =
+            needs_blob(s, needs, question->blobs + (size_t)i * BLOB_ID_BYTES, question->copies);
     question->unreadable = needs->unreadable;
     credit_give(&s->needs->lock, 1);
     return rc;

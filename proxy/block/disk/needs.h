@@ -9,7 +9,8 @@ struct disk_question {
     struct disk_id disk;
     const uint8_t *blobs; /* Ids, one after the other. */
     uint32_t count;
-    bool fresh; /* Else the answer may be some seconds old. */
+    bool copies; /* It is about the copies that forwarding rows name for these segments. */
+    bool fresh;  /* Else the answer may be some seconds old. */
     /* Results. */
     uint8_t *needed; /* 1 or 0 for each. */
     bool unreadable; /* The disk or a snapshot can't be opened, so it may need others, too. */

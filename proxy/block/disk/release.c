@@ -170,6 +170,7 @@ struct deletion {
     struct disk       *disk;
     Rs__Extent *const *extents;
     size_t             count, next;
+    bool               copies_only;
     int                rc;
     struct wait_group  tasks;
 };
@@ -182,19 +183,20 @@ WAITS static void delete_task(void *arg)
         const Rs__Extent *extent = d->extents[d->next++];
 
         /* What a device that is away keeps of it is found later: no row will name it. */
-        blob_delete(d->disk->service->o.blobs, extent, env_now(d->disk->service->env) + CALL_MS * NS_PER_MS, NULL);
+        if (!d->copies_only)
+            blob_delete(d->disk->service->o.blobs, extent, env_now(d->disk->service->env) + CALL_MS * NS_PER_MS, NULL);
         if (d->rc == 0 && forward_possible(d->disk->service, extent->policy) &&
             forward_erase(d->disk->service, &d->disk->shard, extent->blob.data))
             d->rc = -E_UNAVAILABLE;
-        counter_inc(disk_segments_released);
+        counter_add(disk_segments_released, !d->copies_only);
     }
     wait_group_done(&d->tasks);
     disk_task_ends(d->disk);
 }
 
-WAITS static int delete_blobs(struct disk *disk, Rs__Extent *const *extents, size_t count)
+WAITS static int delete_blobs(struct disk *disk, Rs__Extent *const *extents, size_t count, bool copies_only)
 {
-    struct deletion d = { .disk = disk, .extents = extents, .count = count };
+    struct deletion d = { .disk = disk, .extents = extents, .count = count, .copies_only = copies_only };
 
     for (size_t i = 0; i < DELETES_AT_ONCE && i < count; i++)
         if (disk_task_begin(disk, "disk-release", delete_task, &d) == 0)
@@ -208,20 +210,23 @@ WAITS static int delete_blobs(struct disk *disk, Rs__Extent *const *extents, siz
 /* Deletes the blobs of some segments, then their names. */
 WAITS static int give_back(struct disk *disk, const struct group *g, uint64_t gone, uint64_t keep, struct error *err)
 {
-    Rs__RowValue *value;
+    Rs__RowValue *value, *deleted;
     struct arena  arena;
     uint8_t       name[GROUP_ROW_BYTES];
     int           rc;
 
     arena_init(&arena, ARENA_BYTES);
-    rc = group_value(&g->about, g, gone, &arena, &value);
+    rc = group_value(&g->about, g, gone, &arena, &deleted);
     if (rc == 0)
-        rc = delete_blobs(disk, value->extents, value->n_extents);
+        rc = delete_blobs(disk, deleted->extents, deleted->n_extents, false);
     if (rc == 0)
         rc = group_value(&g->about, g, keep, &arena, &value);
     if (rc == 0)
         rc = row_write(disk->service->o.rows, &disk->shard, group_row(&g->about, name), value,
                        env_now(disk->service->env) + CALL_MS * NS_PER_MS, NULL, NULL, err);
+    /* A mover that finished in between saw the name, and kept its copy. */
+    if (rc == 0 && forward_possible(disk->service, g->about.policy))
+        rc = delete_blobs(disk, deleted->extents, deleted->n_extents, true);
     arena_done(&arena);
     return rc;
 }
