@@ -9,6 +9,7 @@
 #include "cluster/cluster_survey.h"
 
 enum { SAME_FREE_BYTES = 64 << 20 /* Two looks at one busy file system differ by less. */ };
+enum { INDEX_RINGS_MAX = POLICIES_MAX + 1 };
 
 static bool drive_up(void *ctx, uint16_t id)
 {
@@ -120,13 +121,31 @@ int cloud_check_space(struct cloud *cloud, const struct ring *ring, const struct
     return rc;
 }
 
-/* Its objects' metadata is on one index ring; accounts and virtual disks may be on another. */
+static unsigned add_ring(const struct ring **rings, unsigned count, const struct ring *ring)
+{
+    for (unsigned i = 0; i < count; i++)
+        if (rings[i] == ring)
+            return count;
+    rings[count] = ring;
+    return count + 1;
+}
+
+/* Its objects' metadata is on one index ring; accounts and virtual disks may be on another. The rows of a removed
+ * policy's buckets stay on its ring, and they may have moved to any policy for which that is wide enough. */
 static unsigned index_rings_of(const struct cloud *cloud, const struct policy *policy,
-                               const struct ring *ret[2])
+                               const struct ring *ret[INDEX_RINGS_MAX])
 {
     ret[0] = cloud_index_ring((void *)cloud, policy_row_replicas(policy));
-    ret[1] = cloud_index_ring((void *)cloud, cloud_root_replicas(cloud->plan));
-    return ret[0] == ret[1] ? 1 : 2;
+    unsigned count = add_ring(ret, 1, cloud_index_ring((void *)cloud, cloud_root_replicas(cloud->plan)));
+
+    for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
+        const struct policy *old = &cloud->plan->policies[i];
+        const struct ring *ring = cloud_index_ring((void *)cloud, policy_row_replicas(old));
+
+        if (old->successor && ring && ring_held_width(ring) >= policy_row_replicas(policy))
+            count = add_ring(ret, count, ring);
+    }
+    return count;
 }
 
 /* ring_tolerance() walks all partitions, which holds up the loop. Health, status and metrics ask it the same
@@ -163,7 +182,7 @@ struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct p
     const struct policy *data = policy->removed ? policy_current(policy) : policy;
     struct ring_tolerance all =
         remembered_tolerance(cloud->object_ring[data->index], data->index, policy_losses(data), drives);
-    const struct ring *index[2];
+    const struct ring *index[INDEX_RINGS_MAX];
     unsigned count = index_rings_of(cloud, policy, index);
 
     for (unsigned i = 0; i < count; i++) {
@@ -178,11 +197,11 @@ struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct p
     return all;
 }
 
-static json_int_t undispersed(const struct cloud *cloud, const struct policy *policy)
+uint32_t policy_undispersed(const struct cloud *cloud, const struct policy *policy)
 {
-    const struct ring *rings[3] = {cloud->object_ring[policy->index]};
+    const struct ring *rings[1 + INDEX_RINGS_MAX] = {cloud->object_ring[policy->index]};
     unsigned count = 1 + index_rings_of(cloud, policy, rings + 1);
-    json_int_t sum = 0;
+    uint32_t sum = 0;
 
     for (unsigned i = 0; i < count; i++) {
         uint32_t partitions;
@@ -248,7 +267,7 @@ static json_t *policy_json(const struct cloud *cloud, const struct policy *polic
                      ring_report_tolerance(by_ring), "verified", stored.verified, "unreadable",
                      stored.unreadable || stored.ring.unavailable, "unavailable_partitions",
                      (json_int_t)stored.ring.unavailable, "undispersed_partitions",
-                     undispersed(cloud, policy), "capacity",
+                     (json_int_t)policy_undispersed(cloud, policy), "capacity",
                      ring_report_capacity(cloud->object_ring[policy->index], policy, &drives));
 }
 

@@ -27,6 +27,9 @@ WAITS int cloud_check_space(struct cloud *cloud, const struct ring *ring, const 
 struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct policy *policy,
                                        const struct ring_drives *drives);
 
+/* Partitions of those rings with more replicas in one failure domain than necessary. */
+uint32_t policy_undispersed(const struct cloud *cloud, const struct policy *policy);
+
 /* As the cluster's status gives them. 'drives' is of cloud_ring_drives(). */
 json_t *ring_report_tolerance(struct ring_tolerance tolerance);
 json_t *ring_report_capacity(const struct ring *ring, const struct policy *policy,

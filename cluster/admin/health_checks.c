@@ -115,7 +115,6 @@ static void check_policy(const struct judging *j, const struct policy *policy)
     const struct ring *objects = j->cloud->object_ring[policy->index];
     const struct ring *index = cloud_index_ring(j->cloud, policy_row_replicas(policy));
     struct ring_drives drives = cloud_ring_drives(j->cloud);
-    uint32_t undispersed = 0, undispersed_rows = 0;
     char cause[SURVEY_CAUSE_MAX];
 
     if (!objects || !index || policy->removed)
@@ -140,11 +139,11 @@ static void check_policy(const struct judging *j, const struct policy *policy)
     else if (cluster_survey_warns(j->cloud, policy, cause))
         found(j, CHECK_DATA_DEGRADED, HEALTH_WARN,
               "wait for repair, and run 'ringstack cluster ok-to-stop' before you stop a node", "%s", cause);
-    if (ring_undispersed(objects, &undispersed) == 0 && ring_undispersed(index, &undispersed_rows) == 0 &&
-        undispersed + undispersed_rows > 0)
+    uint32_t undispersed = policy_undispersed(j->cloud, policy);
+    if (undispersed)
         found(j, CHECK_DISPERSION, HEALTH_WARN, "ringstack ring disperse",
               "policy %s: %u partitions have more replicas on one machine, zone or region than necessary",
-              policy->name, undispersed + undispersed_rows);
+              policy->name, undispersed);
 }
 
 static bool has_safe_hosts(const struct ring *ring)
@@ -194,7 +193,8 @@ static void check_single_copy(const struct judging *j)
             standard = &j->plan->policies[i];
     }
     if (root && ring_held_width(root) == 1 && policy_losses(safest) > 0) {
-        snprintf(fix, sizeof fix, "ringstack cluster raise-metadata %s", safest->name);
+        snprintf(fix, sizeof fix, "ringstack cluster raise-metadata %s%s", safest->name,
+                 ring_moving(root) ? " # once; it takes effect after the current rebalance" : "");
         found(j, CHECK_SINGLE_COPY, HEALTH_WARN,
               ring_width(root) > 1 ? "wait for the new replicas; 'ringstack ring status' shows the progress"
                                    : fix,
@@ -387,7 +387,10 @@ static void check_drives_of(const struct judging *j, uint32_t node)
                  "%smount an empty drive at its path, then run 'ringstack repair replace %u' on node %u",
                  unmounted ? "mount it, and it returns by itself; only if it is lost for good, " : "", d->id,
                  node);
-        found(j, CHECK_DRIVE_DOWN, HEALTH_WARN, *why ? fix : "wait for its node to open it",
+        found(j, CHECK_DRIVE_DOWN, HEALTH_WARN,
+              *why ? fix
+                   : "wait for its node to open it; if 'repair replace' asked for a reload, run 'systemctl "
+                     "reload ringstack' there",
               "drive %u (%s on node %u) is out of service%s%s", d->id, d->path, node, *why ? ": " : "", why);
     }
 }

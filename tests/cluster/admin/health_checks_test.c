@@ -233,6 +233,20 @@ static void dispersion(struct cloud_model *m)
     quiet(m);
     model_make_rings(m, 0);
     expect(m, "dispersion WARN", "ringstack ring disperse");
+
+    /* Only the index ring of a removed policy is at fault. */
+    struct ring *undispersed = ring_ref(m->cloud.index_ring[0].ring);
+    model_make_rings(m, BUILDER_OVERLOAD_AUTO);
+    m->cloud.index_ring[1].ring = undispersed;
+    m->cloud.index_ring[1].replicas = 5;
+    m->cloud.index_rings = 2;
+    quiet(m);
+    m->plan.policy_count = 0;
+    assert_int_equal(cloud_set_policies(&m->plan, "replicated-3 + ec-4-2", NULL, NULL), 0);
+    assert_int_equal(cloud_root_replicas(&m->plan), 3);
+    m->plan.policies[1].successor = &m->plan.policies[0];
+    m->plan.policies[1].removed = true;
+    expect(m, "dispersion WARN", "policy replicated-3");
 }
 
 static void single_copy(struct cloud_model *m)
