@@ -156,9 +156,12 @@ static void print_removal(const json_t *removal)
 {
     char size[16];
 
-    printf("policy %s is being removed: %s of virtual disks moved to %s, %lld disks left\n",
-           string_of(removal, "policy"), size_text(size, number_of(removal, "moved_bytes")),
-           string_of(removal, "to"), number_of(removal, "disks_left"));
+    printf("policy %s is being removed: %s of virtual disks moved to %s, ", string_of(removal, "policy"),
+           size_text(size, number_of(removal, "moved_bytes")), string_of(removal, "to"));
+    if (json_is_true(json_object_get(removal, "counted")))
+        printf("disks left: %lld\n", number_of(removal, "disks_left"));
+    else
+        puts("the rest is not counted yet");
     if (*string_of(removal, "obstacle"))
         printf("  at the last pass: %s\n", string_of(removal, "obstacle"));
 }

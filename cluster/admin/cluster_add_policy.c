@@ -227,8 +227,9 @@ static int check_request(const struct cloud *cloud, const char *name, struct pol
     for (uint32_t i = 0; i < plan->policy_count; i++)
         if (strcmp(plan->policies[i].name, ret_policy->name) == 0)
             return error_set(err, -EEXIST,
-                             plan->policies[i].successor ? "policy %s was removed, and cannot be added again"
-                                                         : "the cluster already has policy %s",
+                             plan->policies[i].successor
+                                 ? "policy %s was removed or is being removed, and cannot be added again"
+                                 : "the cluster already has policy %s",
                              ret_policy->name);
     if (!cluster_all_have(cloud, NODE_ADDS_POLICIES))
         return error_set(err, -E_CONFLICT,

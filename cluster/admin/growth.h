@@ -39,7 +39,12 @@ WAITS int growth_migrations(struct cloud *cloud, const json_t *request, json_t *
                             struct error *err);
 /* On a proxy: works on migrations, from the cluster's first one on. */
 int growth_follow_migrations(struct cloud *cloud);
-/* Migrates the buckets of all projects that have a policy. 'to' NULL: fails with the name of the first. */
+/* For a bucket that needs blobs of a policy, whatever its project and its own policy: -EBUSY with its name, or
+ * another failure. With 'migrate', its objects will leave the policies that are being removed. */
+WAITS int growth_bucket_in_way(struct cloud *cloud, const uint8_t id[SHARD_ID_BYTES], bool migrate,
+                               struct error *err);
+/* Migrates the buckets of all projects that have a policy, also past those that fail. 'to' NULL: fails with the
+ * name of the first. */
 WAITS int growth_migrate_all(struct cloud *cloud, const struct policy *from, const struct policy *to,
                              struct error *err);
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/record.h"
 #include "proxy/object/migration.h"
 #include "storage/row/row_move.h"
 
@@ -103,6 +104,7 @@ struct migrating {
     int64_t deadline;
     json_t *answer;
     int begun;
+    struct error *passed_over; /* If set, a bucket that fails is noted here, and the others go on. */
 };
 
 int growth_check_metadata(struct cloud *cloud, const struct policy *rows, const struct policy *to,
@@ -118,27 +120,34 @@ int growth_check_metadata(struct cloud *cloud, const struct policy *rows, const 
                      has, policy_row_replicas(to), to->name);
 }
 
-static int name_user(const struct container *bucket, struct error *err)
+static int name_bucket(struct slice account, struct slice bucket, int code, const char *why,
+                       struct error *err)
 {
-    json_t *name = json_of(bucket->name);
+    json_t *name = json_of(bucket);
     char *quoted = json_dumps(name, JSON_ENCODE_ANY | JSON_ENSURE_ASCII); /* A tenant chose it. */
 
-    error_set(err, -EBUSY, "bucket %.70s of %.*s uses it", quoted ? quoted : "", SLICE_ARG(bucket->account));
+    error_set(err, code, "bucket %.70s of %.*s: %s", quoted ? quoted : "", SLICE_ARG(account), why);
     free(quoted);
     json_decref(name);
-    return -EBUSY;
+    return code;
+}
+
+WAITS static int wake_workers(struct cloud *cloud, struct error *err)
+{
+    int rc = control_put(cloud->control, SLICE(MIGRATIONS_KEY), SLICE("1"), NULL);
+
+    return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
 }
 
 WAITS static int begin(struct migrating *m, struct container *bucket, struct error *err)
 {
-    int rc = m->to ? growth_check_metadata(m->cloud, bucket->policy, m->to, err) : name_user(bucket, err);
-
-    if (rc)
-        return rc;
-    rc = m->begun ? 0 : control_put(m->cloud->control, SLICE(MIGRATIONS_KEY), SLICE("1"), NULL);
-    if (rc)
-        return error_set(err, rc, "control store: %s", error_text(rc));
-    rc = migration_begin(m->cloud->objects, bucket, m->to, err);
+    if (!m->to)
+        return name_bucket(bucket->account, bucket->name, -EBUSY, "it has this policy", err);
+    int rc = growth_check_metadata(m->cloud, bucket->policy, m->to, err);
+    if (rc == 0 && !m->begun)
+        rc = wake_workers(m->cloud, err);
+    if (rc == 0)
+        rc = migration_begin(m->cloud->objects, bucket, m->to, err);
     m->begun += rc == 0;
     return rc;
 }
@@ -173,6 +182,11 @@ WAITS static int migrate_page(struct migrating *m, struct slice after, struct er
         rc = migrate_bucket(m, items[i].name, err);
         if (rc == -ENOENT) /* Deleted meanwhile. */
             rc = 0;
+        if (rc && rc != -ECANCELED && m->passed_over) {
+            name_bucket(m->account, items[i].name, rc, err->text, m->passed_over);
+            m->deadline = env_now(m->cloud->env) + CALL_MS * NS_PER_MS;
+            rc = growth_check_proxy(m->cloud, err);
+        }
     }
     if (rc == 0 && more && count && json_object_set_new(m->answer, "after", json_of(items[count - 1].name)))
         rc = error_set(err, -ENOMEM, "no memory");
@@ -227,7 +241,8 @@ WAITS static int migrate_account(struct migrating *m, struct error *err)
 int growth_migrate_all(struct cloud *cloud, const struct policy *from, const struct policy *to,
                        struct error *err)
 {
-    struct migrating m = {.cloud = cloud, .from = from, .to = to};
+    struct error failure = {0};
+    struct migrating m = {.cloud = cloud, .from = from, .to = to, .passed_over = to ? &failure : NULL};
     json_t *answer = NULL;
     int rc = growth_accounts(cloud, NULL, &answer, err);
     const json_t *accounts = json_object_get(answer, "accounts");
@@ -235,8 +250,72 @@ int growth_migrate_all(struct cloud *cloud, const struct policy *from, const str
     for (size_t i = 0; rc == 0 && i < json_array_size(accounts); i++) {
         m.account = slice_str(json_string_value(json_array_get(accounts, i)));
         rc = migrate_account(&m, err);
+        if (rc && rc != -ECANCELED && to) {
+            error_set(&failure, rc, "account %.*s: %s", SLICE_ARG(m.account), err->text);
+            rc = growth_check_proxy(cloud, err);
+        }
     }
     json_decref(answer);
+    return rc == 0 && failure.code ? error_set(err, failure.code, "%s", failure.text) : rc;
+}
+
+/* A blob does not tell the index ring of its bucket. */
+WAITS static const Rs__ContainerConfig *find_config(const struct migrating *m,
+                                                    const uint8_t id[SHARD_ID_BYTES], struct arena *arena)
+{
+    for (uint32_t i = 0; i < m->cloud->index_rings && !m->cloud->stopping; i++) {
+        if (!m->cloud->index_ring[i].ring)
+            continue;
+        struct ring *ring = ring_ref(m->cloud->index_ring[i].ring);
+        struct shard shard = {.ring = ring};
+        struct row_state row;
+
+        memcpy(shard.id, id, SHARD_ID_BYTES);
+        int rc = row_read(m->cloud->rows, &shard, SLICE_NONE, ROW_META, m->deadline, arena, &row, NULL);
+        ring_unref(ring);
+        if (rc == 0 && row.exists)
+            return record_unpack(arena, &rs__container_config__descriptor, pb_slice(row.value->meta));
+    }
+    return NULL;
+}
+
+WAITS static int revisit(struct migrating *m, struct slice name, struct error *err)
+{
+    struct container *bucket;
+    int rc = growth_check_proxy(m->cloud, err);
+
+    if (rc == 0)
+        rc = container_open(m->cloud->objects, m->account, name, true, m->deadline, &bucket, err);
+    if (rc)
+        return rc == -ENOENT ? 0 : rc;
+    m->to = policy_current(bucket->data_policy);
+    if (m->to != bucket->data_policy)
+        rc = begin(m, bucket, err);
+    else if ((rc = wake_workers(m->cloud, err)) == 0)
+        rc = migration_revisit(m->cloud->objects, bucket, err);
+    container_unref(bucket);
+    return rc;
+}
+
+int growth_bucket_in_way(struct cloud *cloud, const uint8_t id[SHARD_ID_BYTES], bool migrate,
+                         struct error *err)
+{
+    struct migrating m = {.cloud = cloud, .deadline = env_now(cloud->env) + CALL_MS * NS_PER_MS};
+    const char *has = "it has objects or uploads there, or had some a few minutes ago";
+    struct error why = {0};
+    struct arena arena;
+    int rc;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    const Rs__ContainerConfig *config = find_config(&m, id, &arena);
+    if (config) {
+        m.account = pb_slice(config->account);
+        rc = migrate ? revisit(&m, pb_slice(config->name), &why) : 0;
+        rc = name_bucket(m.account, pb_slice(config->name), rc ? rc : -EBUSY, rc ? why.text : has, err);
+    } else {
+        rc = error_set(err, -E_UNAVAILABLE, "a bucket whose record cannot be read: %s", has);
+    }
+    arena_done(&arena);
     return rc;
 }
 

@@ -75,6 +75,7 @@ struct removal {
     json_t *stored;
     int64_t saved_at;
     json_int_t disks_left, moved_bytes;
+    bool counted;          /* All drives were searched for 'disks_left'. */
     struct error obstacle; /* Of the last pass. */
 };
 
@@ -96,6 +97,7 @@ WAITS static struct removal load(struct cloud *cloud, const struct policy *polic
         r.stored = json_loadb((const char *)entry.value.data, entry.value.size, 0, NULL);
     arena_done(&arena);
     r.disks_left = json_number_of(r.stored, "disks_left");
+    r.counted = json_is_true(json_object_get(r.stored, "counted"));
     r.moved_bytes = json_number_of(r.stored, "moved_bytes");
     const char *obstacle = json_string_value(json_object_get(r.stored, "obstacle"));
     snprintf(r.obstacle.text, sizeof r.obstacle.text, "%s", obstacle ? obstacle : "");
@@ -104,9 +106,9 @@ WAITS static struct removal load(struct cloud *cloud, const struct policy *polic
 
 static json_t *progress_json(const struct removal *r)
 {
-    return json_pack("{s:s, s:s, s:I, s:I, s:o?}", "policy", r->policy->name, "to",
-                     policy_current(r->policy)->name, "disks_left", r->disks_left, "moved_bytes",
-                     r->moved_bytes, "obstacle", json_string(r->obstacle.text));
+    return json_pack("{s:s, s:s, s:I, s:b, s:I, s:o?}", "policy", r->policy->name, "to",
+                     policy_current(r->policy)->name, "disks_left", r->disks_left, "counted", r->counted,
+                     "moved_bytes", r->moved_bytes, "obstacle", json_string(r->obstacle.text));
 }
 
 WAITS static void save(struct removal *r)
@@ -162,21 +164,22 @@ WAITS static int note_page(void *ctx, uint32_t blobs)
     return take_time(ctx, ((uint64_t)blobs + 1) * LOOK_BYTES);
 }
 
-WAITS static int note_moved(void *ctx, uint64_t bytes)
+WAITS static int note_segment(void *ctx, uint64_t bytes, uint64_t cost)
 {
     struct removal *r = ctx;
 
     r->moved_bytes += (json_int_t)bytes;
-    return take_time(r, bytes);
+    return take_time(r, cost);
 }
 
 WAITS static int move_disks(struct removal *r, json_t *disks, struct error *err)
 {
-    struct disk_relocation how = {.from = r->policy, .moved = note_moved, .ctx = r};
+    struct disk_relocation how = {.from = r->policy, .visited = note_segment, .ctx = r};
     int failure = 0;
 
     r->disks_left = (json_int_t)json_object_size(disks);
-    for (void *at = json_object_iter(disks); at; at = json_object_iter_next(disks, at)) {
+    for (void *at = json_object_iter(disks); at && failure != -ENOSPC;
+         at = json_object_iter_next(disks, at)) {
         struct disk_id id = disk_id_of(json_object_iter_key(at));
 
         if (r->cloud->stopping || !r->cloud->disks)
@@ -189,30 +192,50 @@ WAITS static int move_disks(struct removal *r, json_t *disks, struct error *err)
     return failure;
 }
 
+/* These include buckets of deleted projects, and those of other policies whose objects have this one as their class. */
+WAITS static void visit_buckets(struct cloud *cloud, json_t *buckets, bool migrate, struct error *err)
+{
+    int worst = -EBUSY;
+
+    for (void *at = json_object_iter(buckets); at && !cloud->stopping;
+         at = json_object_iter_next(buckets, at)) {
+        uint8_t id[SHARD_ID_BYTES];
+        struct error why = {0};
+
+        if (!uuid_parse(slice_str(json_object_iter_key(at)), id))
+            continue;
+        int rc = growth_bucket_in_way(cloud, id, migrate, &why);
+        if (worst == -EBUSY)
+            worst = error_set(err, rc, "%s", why.text);
+    }
+}
+
 /* Returns whether it saw everything, and nothing was left. What can move does, whatever else is in the way. */
 WAITS static bool run_pass(struct removal *r)
 {
     struct cloud *cloud = r->cloud;
-    struct policy_use use = {.page_done = note_page, .ctx = r, .disks = json_object()};
+    struct policy_use use = {
+        .page_done = note_page, .ctx = r, .disks = json_object(), .buckets = json_object()};
     uint64_t epoch = ring_epoch(cloud->object_ring[r->policy->index]);
     json_int_t moved_before = r->moved_bytes;
     struct error why = {0};
     bool clean = growth_migrate_all(cloud, r->policy, policy_current(r->policy), &why) == 0;
 
     if (!cloud->stopping && policy_use_drain(cloud, r->policy, &why) == 0) {
-        clean = policy_use_find(cloud, r->policy, &use, &why) == 0 && clean;
-        clean = move_disks(r, use.disks, &why) == 0 && clean;
+        r->counted = policy_use_find(cloud, r->policy, &use, &why) == 0;
+        clean = clean && r->counted;
+        visit_buckets(cloud, use.buckets, true, clean ? &why : NULL);
+        clean = move_disks(r, use.disks, &why) == 0 && clean && !use.objects;
     } else {
         clean = false;
     }
     json_decref(use.disks);
+    json_decref(use.buckets);
     if (cloud->stopping)
         return false;
     const struct ring *ring = cloud->object_ring[r->policy->index];
-    if (clean && (use.objects || ring_moving(ring) || ring_epoch(ring) != epoch)) {
-        error_set(&why, -EBUSY, "%s",
-                  use.objects ? "it has objects or uploads, or had some a few minutes ago"
-                              : "its ring is moving");
+    if (clean && (ring_moving(ring) || ring_epoch(ring) != epoch)) {
+        error_set(&why, -EBUSY, "its ring is moving");
         clean = false;
     }
     r->obstacle = clean ? (struct error){0} : why;
@@ -306,14 +329,16 @@ WAITS static int check_unused(struct cloud *cloud, const struct policy *policy, 
     int rc = growth_migrate_all(cloud, policy, NULL, err);
     if (rc)
         return rc;
-    check.use = (struct policy_use){.page_done = stop_at_first, .ctx = &check, .disks = json_object()};
+    check.use = (struct policy_use){
+        .page_done = stop_at_first, .ctx = &check, .disks = json_object(), .buckets = json_object()};
     rc = policy_use_find(cloud, policy, &check.use, err);
     if (check.use.objects)
-        error_set(err, rc, "it has objects or uploads, or had some a few minutes ago");
+        visit_buckets(cloud, check.use.buckets, false, err);
     else if (json_object_size(check.use.disks))
         error_set(err, rc, "virtual disk %s, of a volume, image or server, has blobs in it",
                   json_object_iter_key(json_object_iter(check.use.disks)));
     json_decref(check.use.disks);
+    json_decref(check.use.buckets);
     return rc;
 }
 
@@ -334,8 +359,21 @@ static int check_cluster(const struct cloud *cloud, const struct policy *policy,
     return rc ? rc : growth_check_proxy(cloud, err);
 }
 
+static bool is_under_way(const struct cloud_plan *plan, const json_t *request)
+{
+    const char *from = json_string_value(json_object_get(request, "policy"));
+    const char *to = json_string_value(json_object_get(request, "to"));
+
+    for (const struct policy *p = plan->policies; from && p < plan->policies + plan->policy_count; p++)
+        if (p->successor && !p->removed && strcmp(p->name, from) == 0)
+            return !to || strcmp(p->successor->name, to) == 0;
+    return false;
+}
+
 int growth_remove_policy(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
+    if (is_under_way(cloud->plan, request))
+        return 0;
     const struct policy *to, *policy = growth_policy(cloud, request, "policy", err);
     struct error why = {0};
     int rc = policy ? check_cluster(cloud, policy, err) : -ENOENT;

@@ -6,13 +6,14 @@
 #include "proto/cluster.pb-c.h"
 #include "proto/policy_use.pb-c.h"
 #include "proxy/block/disk/relocate.h"
+#include "storage/blob/blob_share.h"
 #include "storage/blob/blob_store.h"
 
 enum {
     CALL_MS = 30000,
     PAGE_FRAGMENTS = 2048,
     PAGE_BLOBS = 64, /* Of the policy: each costs a read of the drive. */
-    DISKS_MAX = 1000000,
+    OWNERS_MAX = 1000000,
     UUID_TEXT = 37
 };
 
@@ -43,6 +44,32 @@ static bool may_be_of(const struct blob_kind *kind, const struct policy *policy)
     return kind->k == 0 || (kind->m == policy->m && kind->erasure == policy->erasure);
 }
 
+static bool has_bucket(const Rs__PolicyUseReply *reply, const uint8_t shard[SHARD_ID_BYTES])
+{
+    for (size_t at = 0; at < reply->buckets.len; at += SHARD_ID_BYTES)
+        if (memcmp(reply->buckets.data + at, shard, SHARD_ID_BYTES) == 0)
+            return true;
+    return false;
+}
+
+/* A copy in another bucket may be all that needs the blob. The owner's turn comes when it has no copies left. */
+WAITS static void add_bucket(struct page *page, const uint8_t blob[BLOB_ID_BYTES],
+                             const struct blob_owner *owner)
+{
+    const struct ring *index = cloud_loop_index_ring(page->loop, policy_row_replicas(page->policy));
+    uint8_t *shard = page->reply->buckets.data + page->reply->buckets.len;
+
+    page->reply->objects = true;
+    page->reply->buckets.len += SHARD_ID_BYTES;
+    memcpy(shard, owner->shard, SHARD_ID_BYTES);
+    if (!index || !page->loop->gc)
+        return;
+    struct ring *ring = ring_ref((struct ring *)index);
+    (void)blob_share_holder(page->loop->rows, ring, owner->name, slice_of(blob, BLOB_ID_BYTES),
+                            env_now(page->loop->env) + CALL_MS * NS_PER_MS, shard);
+    ring_unref(ring);
+}
+
 WAITS static int look_at(struct page *page, const uint8_t blob[BLOB_ID_BYTES])
 {
     Rs__PolicyUseReply *reply = page->reply;
@@ -57,9 +84,10 @@ WAITS static int look_at(struct page *page, const uint8_t blob[BLOB_ID_BYTES])
     if (disk_row(owner.name)) {
         memcpy(reply->disks.data + reply->disks.len, owner.shard, DISK_ID_BYTES);
         reply->disks.len += DISK_ID_BYTES;
-    } else if (page->request->objects && !reply->objects) {
+    } else if (page->request->objects && !has_bucket(reply, owner.shard)) {
         /* In doubt it is needed. */
-        reply->objects = !page->loop->gc || blob_needed(page->loop, blob, &owner, &needed) != 0 || needed;
+        if (!page->loop->gc || blob_needed(page->loop, blob, &owner, &needed) != 0 || needed)
+            add_bucket(page, blob, &owner);
     }
     return 0;
 }
@@ -72,7 +100,8 @@ WAITS static int fill_page(struct page *page)
     bool more = false;
 
     page->reply->disks.data = arena_alloc(page->arena, (size_t)PAGE_BLOBS * DISK_ID_BYTES);
-    if (!held || !page->reply->disks.data)
+    page->reply->buckets.data = arena_alloc(page->arena, (size_t)PAGE_BLOBS * SHARD_ID_BYTES);
+    if (!held || !page->reply->disks.data || !page->reply->buckets.data)
         return -ENOMEM;
     int rc = store ? blob_store_survey(store, page->request->from.data, PAGE_FRAGMENTS, held, &count, &more)
                    : -E_DEVICE;
@@ -173,19 +202,26 @@ int policy_use_drain(struct cloud *cloud, const struct policy *policy, struct er
     return 0;
 }
 
-static int take_page(struct policy_use *use, const Rs__PolicyUseReply *page, ProtobufCBinaryData *io_from)
+static int take_owners(json_t *owners, ProtobufCBinaryData ids)
 {
     char uuid[UUID_TEXT];
 
-    if (page->disks.len % DISK_ID_BYTES ||
+    for (size_t at = 0; at < ids.len; at += SHARD_ID_BYTES) {
+        uuid_text(ids.data + at, uuid);
+        if (json_object_size(owners) == OWNERS_MAX || json_object_set_new(owners, uuid, json_null()))
+            return -E_LIMIT;
+    }
+    return 0;
+}
+
+static int take_page(struct policy_use *use, const Rs__PolicyUseReply *page, ProtobufCBinaryData *io_from)
+{
+    if (page->disks.len % DISK_ID_BYTES || page->buckets.len % SHARD_ID_BYTES ||
         (page->next.len &&
          (page->next.len != BLOB_ID_BYTES || memcmp(page->next.data, io_from->data, BLOB_ID_BYTES) <= 0)))
         return -EPROTO;
-    for (size_t at = 0; at < page->disks.len; at += DISK_ID_BYTES) {
-        uuid_text(page->disks.data + at, uuid);
-        if (json_object_size(use->disks) == DISKS_MAX || json_object_set_new(use->disks, uuid, json_null()))
-            return -E_LIMIT;
-    }
+    if (take_owners(use->disks, page->disks) || take_owners(use->buckets, page->buckets))
+        return -E_LIMIT;
     use->objects = use->objects || page->objects;
     io_from->len = page->next.len;
     if (page->next.len)
@@ -202,11 +238,11 @@ WAITS static int search_drive(struct cloud *cloud, const struct policy *policy, 
 
     request.policy = policy->index;
     request.device = drive;
+    request.objects = true;
     request.from = (ProtobufCBinaryData){sizeof from, from};
     while (rc == 0 && request.from.len) {
         struct rpc_message *reply = NULL;
 
-        request.objects = !use->objects;
         rc = ask(cloud, node, &request, &reply);
         const Rs__PolicyUseReply *page = reply ? (const Rs__PolicyUseReply *)reply->head : NULL;
         if (rc == 0)

@@ -18,7 +18,8 @@ struct policy_use {
     /* Results. */
     json_t
         *disks; /* The caller's object. Its keys are the UUIDs of virtual disks with blobs, needed or not. */
-    bool objects; /* An object or upload needs a blob. */
+    json_t *buckets; /* Likewise, the shard IDs of some of the buckets that need blobs. */
+    bool objects;    /* An object or upload needs a blob. */
 };
 /* Fails unless every drive that may have any answers. */
 WAITS int policy_use_find(struct cloud *cloud, const struct policy *policy, struct policy_use *use,

@@ -358,7 +358,7 @@ int container_create(struct object_service *s, struct slice account, struct slic
         }
         if (rc)
             return rc;
-        if (policy && policy != c->data_policy)
+        if (policy && policy_current(policy) != policy_current(c->data_policy))
             rc = error_set(err, -E_CONFLICT, "Requested policy does not match the existing container's");
         else
             rc = container_update(s, c, changes, deadline, err);

@@ -99,19 +99,38 @@ static int edit_expect(void *ctx, Rs__ContainerMigration *state)
     return 0;
 }
 
-int migration_expect(struct object_service *s, const struct container *c, int64_t deadline, struct error *err)
+static int edit_revisit(void *ctx, Rs__ContainerMigration *state)
 {
-    int64_t ms = (deadline - env_now(s->options.env)) / NS_PER_MS;
-    uint64_t quiet_us = wall_us_in(s, ms < QUIET_MS_MAX ? ms : QUIET_MS_MAX);
-    struct change change = {.edit = edit_expect, .ctx = &quiet_us};
+    return state->quiet_us ? -EALREADY : edit_expect(ctx, state);
+}
+
+WAITS static int update_for(struct object_service *s, const struct container *c, struct change *change,
+                            struct error *err)
+{
     struct arena arena;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const char *name = arena_printf(&arena, "%.*s/%.*s", SLICE_ARG(c->account), SLICE_ARG(c->name));
     int rc =
-        name ? update(s, slice_str(name), &change, &arena, err) : error_set(err, -ENOMEM, "out of memory");
+        name ? update(s, slice_str(name), change, &arena, err) : error_set(err, -ENOMEM, "out of memory");
     arena_done(&arena);
     return rc;
+}
+
+int migration_expect(struct object_service *s, const struct container *c, int64_t deadline, struct error *err)
+{
+    int64_t ms = (deadline - env_now(s->options.env)) / NS_PER_MS;
+    uint64_t quiet_us = wall_us_in(s, ms < QUIET_MS_MAX ? ms : QUIET_MS_MAX);
+
+    return update_for(s, c, &(struct change){.edit = edit_expect, .ctx = &quiet_us}, err);
+}
+
+int migration_revisit(struct object_service *s, const struct container *c, struct error *err)
+{
+    uint64_t quiet_us = wall_us_in(s, 0);
+    int rc = update_for(s, c, &(struct change){.edit = edit_revisit, .ctx = &quiet_us}, err);
+
+    return rc == -EALREADY ? 0 : rc;
 }
 
 int migration_begin(struct object_service *s, struct container *c, const struct policy *policy,

@@ -17,6 +17,8 @@ WAITS int migration_begin(struct object_service *s, struct container *c, const s
 /* Until the deadline, an object with blobs of another policy may appear in the container. */
 WAITS int migration_expect(struct object_service *s, const struct container *c, int64_t deadline,
                            struct error *err);
+/* Begins a migration to the policies that the objects should have, unless there is one. */
+WAITS int migration_revisit(struct object_service *s, const struct container *c, struct error *err);
 
 struct migration_page {
     struct slice name[MIGRATION_PAGE]; /* ACCOUNT/CONTAINER */

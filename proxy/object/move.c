@@ -261,7 +261,7 @@ WAITS static int table_there(struct moving *m, bool *ret_there, struct error *er
                       ROW_META, step_until(m), &m->arena, &row, err);
 
     if (rc == 0)
-        *ret_there = !row.exists || row.value->n_extents == 0 || row.value->extents[0]->policy == m->container.data_policy->index;
+        *ret_there = !row.exists || row.value->n_extents == 0 || row.value->extents[0]->policy == policy_current(m->container.data_policy)->index;
     return rc;
 }
 
@@ -323,7 +323,7 @@ int object_move(struct object_service *s, struct container *c, struct slice name
     if (rc)
         return error_set(err, -ENOENT, "there is no storage class '%.*s'", SLICE_ARG(move->storage_class));
     if (!m.policy)
-        m.policy = c->data_policy;
+        m.policy = policy_current(c->data_policy);
     m.container.shard.config = (struct ballot) { 0, 0 };
     rs__object_meta__init(&m.table_meta);
     rc = held_container(s, c->shard.id, c->policy, m.container.shard.config, &m.held, err);

@@ -51,8 +51,8 @@ const struct policy *object_service_policy(const struct object_service *s, struc
 {
     for (uint32_t i = 0; i < s->options.policy_count; i++) {
         const struct policy *p = &s->options.policies[i];
-        if (name.size == 0 ? p->is_default : !p->successor && slice_equal(name, slice_str(p->name)))
-            return p;
+        if (name.size == 0 ? p->is_default : slice_equal(name, slice_str(p->name)))
+            return policy_current(p);
     }
     return name.size == 0 ? &s->options.policies[0] : NULL;
 }

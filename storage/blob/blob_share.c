@@ -263,13 +263,13 @@ WAITS int blob_share_read(struct row_client *rows, const struct ring *ring, stru
     return 0;
 }
 
-static bool page_has(const struct row_page *page, struct slice blob)
+static const Rs__RowValue *page_find(const struct row_page *page, struct slice blob)
 {
     for (uint32_t i = 0; i < page->count; i++)
         for (size_t e = 0; e < page->entries[i].value->n_extents; e++)
             if (slice_equal(pb_slice(page->entries[i].value->extents[e]->blob), blob))
-                return true;
-    return false;
+                return page->entries[i].value;
+    return NULL;
 }
 
 struct shard blob_share_range(const struct ring *ring, struct slice owner,
@@ -281,8 +281,19 @@ struct shard blob_share_range(const struct ring *ring, struct slice owner,
     return shard_of(ring, ret_prefix);
 }
 
-WAITS int blob_is_shared(struct row_client *rows, const struct ring *ring, struct slice owner,
-                         struct slice blob, int64_t deadline, bool *ret_shared)
+static int first_holder(const Rs__RowValue *value, struct arena *arena, uint8_t ret_shard[SHARD_ID_BYTES])
+{
+    const Rs__BlobShare *share = record_unpack(arena, &rs__blob_share__descriptor, pb_slice(value->meta));
+
+    if (!share || share->n_holders == 0 || share->holders[0]->shard.len != SHARD_ID_BYTES)
+        return -E_CORRUPT;
+    memcpy(ret_shard, share->holders[0]->shard.data, SHARD_ID_BYTES);
+    return 0;
+}
+
+/* 'ret_holder' may be NULL. */
+WAITS static int find_share(struct row_client *rows, const struct ring *ring, struct slice owner,
+                            struct slice blob, int64_t deadline, bool *ret_shared, uint8_t *ret_holder)
 {
     uint8_t prefix[AT_FIRST_BLOB] = {0}, after[ROW_NAME_MAX];
     struct row_range range = {
@@ -299,10 +310,28 @@ WAITS int blob_is_shared(struct row_client *rows, const struct ring *ring, struc
         rc = row_list(rows, &shard, &range, deadline, &arena, &page, NULL);
         if (rc || page.count == 0)
             break;
-        *ret_shared = page_has(&page, blob);
+        const Rs__RowValue *value = page_find(&page, blob);
+        *ret_shared = value != NULL;
+        if (value && ret_holder)
+            rc = first_holder(value, &arena, ret_holder);
         struct slice last = page.entries[page.count - 1].name;
         range.after = slice_of(memcpy(after, last.data, last.size), last.size);
     }
     arena_done(&arena);
     return rc;
+}
+
+WAITS int blob_is_shared(struct row_client *rows, const struct ring *ring, struct slice owner,
+                         struct slice blob, int64_t deadline, bool *ret_shared)
+{
+    return find_share(rows, ring, owner, blob, deadline, ret_shared, NULL);
+}
+
+WAITS int blob_share_holder(struct row_client *rows, const struct ring *ring, struct slice owner,
+                            struct slice blob, int64_t deadline, uint8_t ret_shard[SHARD_ID_BYTES])
+{
+    bool shared;
+    int rc = find_share(rows, ring, owner, blob, deadline, &shared, ret_shard);
+
+    return rc || shared ? rc : -ENOENT;
 }

@@ -73,5 +73,8 @@ struct shard blob_share_range(const struct ring *ring, struct slice owner,
 /* Does a share row reference this blob, which was written for the row `owner`? Linearizable. */
 WAITS int blob_is_shared(struct row_client *rows, const struct ring *ring, struct slice owner,
                          struct slice blob, int64_t deadline, bool *ret_shared);
+/* Likewise, with the shard of its first holder. -ENOENT: it is not shared. */
+WAITS int blob_share_holder(struct row_client *rows, const struct ring *ring, struct slice owner,
+                            struct slice blob, int64_t deadline, uint8_t ret_shard[SHARD_ID_BYTES]);
 
 #endif

@@ -7,16 +7,17 @@
 
 enum { STEPS_A_REMOVAL = 300, STEPS_A_MOVE = 15, HELD_PAGE = 256 };
 
-WAITS static int go_on(void *ctx, uint64_t bytes)
+WAITS static int go_on(void *ctx, uint64_t moved_bytes, uint64_t cost)
 {
     (void)ctx;
-    (void)bytes;
+    (void)moved_bytes;
+    (void)cost;
     return 0;
 }
 
 WAITS static int relocate(struct run *run, struct life *life, const struct policy *from, uint32_t disk)
 {
-    struct disk_relocation how = {.from = from, .moved = go_on};
+    struct disk_relocation how = {.from = from, .visited = go_on};
     struct error err = {0};
     int rc = disk_relocate(life->disks, &disks_of(run)->disk[disk].id, &how, &err);
 

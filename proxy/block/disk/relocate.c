@@ -9,7 +9,10 @@
 COUNTER(disk_segments_relocated,
         "Segments of virtual disks copied out of a storage policy that is being removed.");
 
-enum { DRAIN_DISKS_MAX = 4096 /* Of one call. */ };
+enum {
+    DRAIN_DISKS_MAX = 4096, /* Of one call. */
+    LOOK_BYTES = 64 * 1024  /* The cost of a segment that needs no copy. */
+};
 
 /* --- Draining. --- */
 
@@ -148,7 +151,9 @@ WAITS static int visit(void *ctx, const struct group_about *group, const struct 
     if (rc)
         m->failure = rc;
     counter_add(disk_segments_relocated, copied);
-    return copied ? m->how->moved(m->how->ctx, segment->size) : 0;
+    int stop =
+        m->how->visited(m->how->ctx, copied ? segment->size : 0, copied || rc ? segment->size : LOOK_BYTES);
+    return stop == 0 && rc == -ENOSPC ? rc : stop;
 }
 
 int disk_relocate(struct disk_service *s, const struct disk_id *id, const struct disk_relocation *how,

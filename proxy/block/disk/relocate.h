@@ -12,12 +12,13 @@
 WAITS int disk_service_drain(struct disk_service *s, const struct policy *policy);
 
 struct disk_relocation {
-    const struct policy *from;                     /* Every process must know that it has a successor. */
-    WAITS int (*moved)(void *ctx, uint64_t bytes); /* After each segment; a failure ends the call. */
+    const struct policy *from; /* Every process must know that it has a successor. */
+    /* After each segment, moved or not. 'cost' is in bytes, for a rate limit. A failure ends the call. */
+    WAITS int (*visited)(void *ctx, uint64_t moved_bytes, uint64_t cost);
     void *ctx;
 };
 /* Moves the disk's own segments that it or a snapshot needs, also of a disk that stays only for its clones. May be
- * cut short, and run by several processes at once. */
+ * cut short, and run by several processes at once. Stops at the first -ENOSPC. */
 WAITS int disk_relocate(struct disk_service *s, const struct disk_id *id, const struct disk_relocation *how,
                         struct error *err);
 

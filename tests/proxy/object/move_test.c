@@ -253,12 +253,44 @@ static void move__of_multipart_objects(void **state)
     object_cluster_run(move_uploads);
 }
 
+static int count_bytes(void *ctx, uint64_t bytes)
+{
+    *(uint64_t *)ctx += bytes;
+    return 0;
+}
+
+static void move_to_successor(struct object_cluster *f)
+{
+    struct container  *c = object_cluster_container(f, "box", VERSIONING_OFF);
+    uint64_t           copied = 0;
+    struct object_move move = { .same_class = true, .progress = count_bytes, .ctx = &copied };
+    Rs__ObjectMeta    *meta;
+
+    assert_int_equal(object_cluster_put(f, c, "o", 1, BIG, NULL, &meta), 0);
+    f->policies[0].successor = &f->policies[1];
+    for (int pass = 0; pass < 2; pass++)
+        assert_int_equal(object_move(f->service, c, SLICE("o"), &move, f->soon, NULL), 0);
+    stored_as(f, c, NULL, 1, "");
+    assert_int_equal(move_to(f, c, meta, copies), 0);
+    assert_int_equal(object_move(f->service, c, SLICE("o"), &move, f->soon, NULL), 0);
+    stored_as(f, c, NULL, 1, "replicated-3");
+    assert_int_equal(copied, BIG);
+    container_unref(c);
+}
+
+static void move__to_a_removed_policy_copies_once_to_its_successor(void **state)
+{
+    (void)state;
+    object_cluster_run(move_to_successor);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(class__is_a_name_and_a_policy),
         cmocka_unit_test(put__stores_by_its_class),
         cmocka_unit_test(move__stores_the_bytes_anew_and_frees_the_old_ones),
+        cmocka_unit_test(move__to_a_removed_policy_copies_once_to_its_successor),
         cmocka_unit_test(move__of_versions),
         cmocka_unit_test(move__of_multipart_objects),
     };
