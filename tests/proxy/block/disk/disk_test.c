@@ -5,6 +5,9 @@
 
 #include "base/counter.h"
 #include "base/rng.h"
+#include "proxy/block/disk/forward.h"
+#include "proxy/block/disk/needs.h"
+#include "proxy/block/disk/relocate.h"
 #include "storage/blob/blob_store.h"
 #include "tests/lib/disk_cluster.h"
 
@@ -871,6 +874,85 @@ static void disk__what_is_read_in_order_is_fetched_ahead(void **state)
     disk_cluster_run(read_in_order);
 }
 
+struct visits {
+    uint64_t moved, cost;
+};
+
+static int count_visit(void *ctx, uint64_t moved_bytes, uint64_t cost)
+{
+    struct visits *visits = ctx;
+
+    visits->moved += moved_bytes;
+    visits->cost += cost;
+    return 0;
+}
+
+static struct visits relocate(struct model *m)
+{
+    struct visits          visits = { 0 };
+    struct disk_relocation how = { .from = &m->f->policies[0], .visited = count_visit, .ctx = &visits };
+
+    assert_int_equal(disk_relocate(m->f->service, &m->id, &how, NULL), 0);
+    return visits;
+}
+
+static int note_segment(void *ctx, const struct group_about *group, const struct blob_ref *segment)
+{
+    (void)group;
+    *(struct blob_ref *)ctx = *segment;
+    return 0;
+}
+
+static bool is_needed(struct model *m, const struct blob_ref *segment, bool copies)
+{
+    uint8_t              needed;
+    struct disk_question question = { .disk = m->id, .blobs = segment->id, .count = 1, .copies = copies, .fresh = true, .needed = &needed };
+
+    assert_int_equal(disk_needs(m->f->service, &question, m->f->soon), 0);
+    return needed;
+}
+
+static void relocated(struct disk_cluster *f)
+{
+    struct model    m, child;
+    struct blob_ref segment, moved;
+
+    model_start(&m, f, 4 * MIB, 0);
+    model_write(&m, 0, 4096);
+    snapshot(&m, 101);
+    clone(&m, 101, copy(&m), 11, &child);
+    for (uint32_t at = 0; at < 4 * MIB; at += MIB / 2)
+        model_write(&m, at, MIB / 2);
+    disk_close(m.disk);
+    f->policies[0].successor = &f->policies[1];
+    assert_true(relocate(&m).moved >= 4 * MIB);
+    struct visits again = relocate(&m);
+    assert_true(again.moved == 0 && again.cost > 0);
+
+    model_end(&child);
+    disk_cluster_kill(f);   /* Empties the caches. */
+    model_open(&m);
+    uint64_t slow = counter_value("disk_reads_repeated"), late = counter_value("blob_fetches_failed");
+    model_check(&m, 4096, 4 * MIB - 4096);
+    assert_in_range(counter_value("disk_reads_repeated") - slow, 0, counter_value("blob_fetches_failed") - late);
+    assert_int_equal(needs_each(f->service, &m.id, note_segment, &segment), 0);
+    assert_true(is_needed(&m, &segment, true) && !is_needed(&m, &segment, false));
+    model_end(&m);
+
+    /* The disk's rows stay for the clone, which does not need the last segment. */
+    assert_int_equal(disk_delete(f->service, &m.id, f->soon, NULL), 0);
+    assert_int_equal(forward_read(f->service, &m.id, segment.id, &moved, NULL), 0);
+    assert_false(is_needed(&m, &segment, true));
+    assert_int_equal(disk_delete(f->service, &child.id, f->soon, NULL), 0);
+    assert_int_equal(forward_read(f->service, &m.id, segment.id, &moved, NULL), -ENOENT);
+}
+
+static void removal__copies_are_read_directly_and_go_with_their_segments(void **state)
+{
+    (void)state;
+    disk_cluster_run(relocated);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -888,6 +970,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(disk__journals_leave_a_device_that_is_to_be_empty),
         cmocka_unit_test(snapshot__is_what_was_there_for_clones_and_reverts),
         cmocka_unit_test(migration__leaves_nothing_under_the_old_policy),
+        cmocka_unit_test(removal__copies_are_read_directly_and_go_with_their_segments),
         cmocka_unit_test(clone__of_an_empty_disk_is_flattened),
         cmocka_unit_test(clone__keeps_its_parent_for_a_snapshot_on_its_way),
         cmocka_unit_test(disk__grows_while_it_is_open),
