@@ -18,6 +18,8 @@ from testkit.stock_workload import NOVA, VLAN, Workload, vlan_of_answer
 
 RELEASE_0_2 = '016bfd92'
 DATA = '/var/lib/ringstack'
+DAEMON_LOGS = {'etcd': 'etcd/log', 'libvirtd': 'servers/log/output', 'dnsmasq': 'network/*-dhcp-*/log',
+               'haproxy': 'network/balancer-*/log', 'charon-systemd': 'network/vpn-*/log'}
 # Takes a program's place, and starts it once the file /etc/hold-NAME is gone.
 HELD = b'''#!/bin/bash
 while [ -e "/etc/hold-${0##*/}" ]; do sleep 1; done
@@ -145,12 +147,10 @@ class Compute(Drill):
     def crash_logs(self) -> None:
         """each daemon that is killed is started again, and its log is kept"""
         before = self.work.history()
-        for name in ('dnsmasq', 'haproxy', 'charon-systemd', 'libvirtd', 'etcd'):
-            log = self.host.run(f'''ours=$(for pid in $(pgrep -x {name}); do
-                    if grep -q ringstack /proc/$pid/cgroup; then echo $pid; fi; done)
-                log=$(readlink /proc/${{ours%%[!0-9]*}}/fd/2); [[ $log = {DATA}/* ]]
-                echo "last words of {name}" >>$log; kill -KILL $ours; echo $log''')
-            self.host.wait(f'grep -qs "last words of {name}" {log}.1 && pgrep -x {name}')
+        for name, log in DAEMON_LOGS.items():
+            self.host.run(f'''for log in {DATA}/{log}; do echo "last words of {name}" >>$log; done
+                kill -KILL $(for p in $(pgrep -x {name}); do grep -q ringstack /proc/$p/cgroup && echo $p; done)''')
+            self.host.wait(f'grep -qs "last words of {name}" {DATA}/{log}.1 && pgrep -x {name}')
         self.await_health()
         self.check_serving(before)
 
@@ -179,7 +179,7 @@ class Compute(Drill):
         self.work.add_object()
         self.host.cut_power()
         self.host.boot('modprobe.blacklist=kvm_amd', drives=DRIVES - 1, address=other)
-        late = {'address': f'ip addr replace {ADDRESS}/24 dev ens3', 'etcd': 'rm -f /etc/hold-etcd',
+        late = {'address': f'ip addr replace {ADDRESS}/24 dev ens3', 'control': 'rm -f /etc/hold-etcd',
                 'kvm': 'modprobe kvm_amd', 'libvirtd': 'rm -f /etc/hold-libvirtd'}
         try:
             for name, command in late.items():
