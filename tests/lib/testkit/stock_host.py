@@ -17,8 +17,6 @@ CPU = 'qemu64,+svm,+npt,+vgif,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rd
 # At fixed addresses, QEMU translates each library once.
 FAST_KERNEL = ('quiet norandmaps mitigations=off init_on_alloc=0 cryptomgr.notests nowatchdog tsc=reliable '
                'systemd.mask=modprobe@drm.service systemd.mask=user@0.service modprobe.blacklist=floppy,ata_piix')
-# An instruction takes 2 ns by the server's clock, so its time-outs do not depend on how busy this machine is.
-OWN_CLOCK = '-icount shift=1'
 
 
 class StockHost:
@@ -26,7 +24,7 @@ class StockHost:
         self.built, self.logs = Path(TOP, 'build/stock', codename), logs
         check((self.built / 'recipe').exists(), f'{self.built} is missing: run `make stock-hosts`')
         self.dir = Path(tempfile.mkdtemp(dir=site.dir))
-        self.address, self.clock = ADDRESS, OWN_CLOCK
+        self.address = ADDRESS
         self.processes: list[subprocess.Popen[bytes]] = []   # QEMU, then the SSH connection that commands share.
         logs.mkdir(parents=True, exist_ok=True)
         (logs / 'console').write_text('')
@@ -40,7 +38,8 @@ class StockHost:
 
     def boot(self, kernel_options: str = '', drives: int = DRIVES, address: str = ADDRESS) -> None:
         """Returns when root can log in. The drives beyond `drives` are left for plug_drive()."""
-        command = f'''qemu-system-x86_64 -nodefaults -display none -accel tcg,tb-size=1024 -cpu {CPU} {self.clock}
+        # No -icount: it would hide a busy build machine from the server's time-outs, but KVM guests deadlock under it.
+        command = f'''qemu-system-x86_64 -nodefaults -display none -accel tcg,tb-size=1024 -cpu {CPU}
             -m 3072 -no-reboot -monitor unix:monitor,server,nowait -serial chardev:console'''.split()
         command += ['-kernel', f'{self.built}/vmlinuz', '-initrd', f'{self.built}/initrd',
                     '-chardev', f'file,id=console,append=on,path={self.logs}/console',

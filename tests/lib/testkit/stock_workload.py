@@ -3,6 +3,7 @@ import base64
 import contextlib
 import http.client
 import json
+import re
 import socket
 import struct
 import time
@@ -23,6 +24,10 @@ KEYSTONE, SWIFT, NOVA, GLANCE, NEUTRON, OCTAVIA = 5000, 8080, 8774, 9292, 9696, 
 GUEST, VLAN, VLAN_ROUTER = '10.5.1.10', 100, '10.6.0.1'
 ETH_P_ALL, SOL_PACKET, PACKET_AUXDATA = 3, 263, 8
 OBJECT_BYTES = 300_000
+# Exits from a nested guest are slow, so it prints little and has no PCIe ports to scan.
+SYSLINUX = b'''DEFAULT vmlinuz
+APPEND initrd=initrd root=LABEL=cirros-rootfs console=ttyS0 quiet cryptomgr.notests mitigations=off
+'''
 # The guest notes each boot and each orderly shutdown on its disk, and serves that file after a write to the disk.
 USER_DATA = b'''#!/bin/sh
 mkdir -p /www/cgi-bin
@@ -83,9 +88,12 @@ class Workload:
         self.vpn = Vpn(self, SimpleNamespace(router=self.router, a=SimpleNamespace(port=self.port)))
 
     def add_image(self) -> None:
-        self.image = self.call(GLANCE, '/v2/images', 'POST', {'disk_format': 'raw', 'container_format': 'bare'})['id']
-        # Each character on a console is an exit from the nested guest.
-        disk = Path(images.path('guest.raw')).read_bytes().replace(b'rootfs console=tty1', b'rootfs quiet       ')
+        disk = Path(images.path('guest.raw')).read_bytes()
+        usual = re.search(b'SERIAL 0 115200\n.*?APPEND .*?\n', disk, re.S)
+        assert usual and len(usual[0]) >= len(SYSLINUX), "the guest's syslinux.cfg has changed"
+        disk = disk.replace(usual[0], SYSLINUX.ljust(len(usual[0]), b'\n'))
+        self.image = self.call(GLANCE, '/v2/images', 'POST', {
+            'disk_format': 'raw', 'container_format': 'bare', 'hw_machine_type': 'pc'})['id']
         self.call(GLANCE, f'/v2/images/{self.image}/file', 'PUT', disk)
         self.call(NOVA, '/v2.1/flavors', 'POST', {'flavor': {'id': 'web', 'name': 'web', 'ram': 192, 'vcpus': 1,
                                                              'disk': 1}})
