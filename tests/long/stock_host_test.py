@@ -218,6 +218,7 @@ class Member(Drill):
 
     def join(self) -> None:
         """a first installation joins a cluster, and its etcd gets a vote"""
+        self.host.clock = []   # The same time as the first node's.
         self.install(self.package)
         first = Machine(self.site, 1)
         sh(first.space, f'ip addr add 192.168.77.3/24 dev eth0; mkdir {self.site.dir}/drive')

@@ -17,6 +17,9 @@ CPU = 'qemu64,+svm,+npt,+vgif,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rd
 # At fixed addresses, QEMU translates each library once.
 FAST_KERNEL = ('quiet norandmaps mitigations=off init_on_alloc=0 cryptomgr.notests nowatchdog tsc=reliable '
                'systemd.mask=modprobe@drm.service systemd.mask=user@0.service modprobe.blacklist=floppy,ata_piix')
+# In real time, one emulated core cannot keep up with etcd's leases. QEMU's -icount would slow the clock too, but KVM
+# guests deadlock under it.
+SLOW_CLOCK = ['env', 'LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1', 'FAKETIME=+0 x0.25']
 
 
 class StockHost:
@@ -24,7 +27,7 @@ class StockHost:
         self.built, self.logs = Path(TOP, 'build/stock', codename), logs
         check((self.built / 'recipe').exists(), f'{self.built} is missing: run `make stock-hosts`')
         self.dir = Path(tempfile.mkdtemp(dir=site.dir))
-        self.address = ADDRESS
+        self.address, self.clock = ADDRESS, SLOW_CLOCK
         self.processes: list[subprocess.Popen[bytes]] = []   # QEMU, then the SSH connection that commands share.
         logs.mkdir(parents=True, exist_ok=True)
         (logs / 'console').write_text('')
@@ -38,7 +41,6 @@ class StockHost:
 
     def boot(self, kernel_options: str = '', drives: int = DRIVES, address: str = ADDRESS) -> None:
         """Returns when root can log in. The drives beyond `drives` are left for plug_drive()."""
-        # No -icount: it would hide a busy build machine from the server's time-outs, but KVM guests deadlock under it.
         command = f'''qemu-system-x86_64 -nodefaults -display none -accel tcg,tb-size=1024 -cpu {CPU}
             -m 3072 -no-reboot -monitor unix:monitor,server,nowait -serial chardev:console'''.split()
         command += ['-kernel', f'{self.built}/vmlinuz', '-initrd', f'{self.built}/initrd',
@@ -51,7 +53,7 @@ class StockHost:
             command += ['-drive', f'file={disk},id={disk},format=qcow2,if=none,cache=unsafe']
             command += ['-device', f'virtio-blk-pci,drive={disk},serial={disk}'] if index <= drives else []
         self.address = address
-        self.processes = [subprocess.Popen(command, cwd=self.dir, stdin=subprocess.DEVNULL)]
+        self.processes = [subprocess.Popen(self.clock + command, cwd=self.dir, stdin=subprocess.DEVNULL)]
         until('sshd does not listen', self.listens, PATIENCE_S, pause=1)
         (self.dir / 'ssh').unlink(missing_ok=True)
         self.processes.append(subprocess.Popen(self.ssh('-M', '-N'), stdin=subprocess.DEVNULL))
