@@ -221,7 +221,7 @@ static void garbage_task(void *arg)
     setup(w);
     outage_set(w, true);
     outage_write(w, BLOBS);
-    blob_alive_enter(w->client, &upload);
+    blob_alive_enter(w->client, &upload, 0);
     blob_alive_make_id(w->client, &upload, id);
     outage_write(w, 1); /* Nobody can tell it from a blob of that upload. */
     outage_set(w, false);
