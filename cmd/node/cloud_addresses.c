@@ -12,7 +12,7 @@
 #include "cluster/cloud_private.h"
 #include "cluster/member_text.h"
 
-enum { LOOK_MS = 200, SAY_MS = 5000, WAIT_MS = 60000 /* Then it may be mistyped, and its listener fails. */ };
+enum { LOOK_MS = 200, SAY_MS = 5000, ERROR_MS = 60000 /* By then it may be mistyped. */ };
 
 /* Anything else that is wrong with it is for its listener to report. */
 static bool is_unassigned(const char *host)
@@ -31,9 +31,10 @@ static bool is_unassigned(const char *host)
 
 static void await_host(const char *key, const char *host)
 {
-    for (int64_t ms = 0; host && ms < WAIT_MS && is_unassigned(host); ms += LOOK_MS) {
+    for (int64_t ms = 0; host && is_unassigned(host); ms += LOOK_MS) {
         if (ms % SAY_MS == 0)
-            log_info("cloud.waiting", "for=address key=%s address=%s why=\"no interface has it\"", key, host);
+            log_write(ms < ERROR_MS ? LOG_INFO : LOG_ERROR, "cloud.waiting",
+                      "for=address key=%s address=%s why=\"no interface has it\"", key, host);
         poll(NULL, 0, LOOK_MS);
     }
 }

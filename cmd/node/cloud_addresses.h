@@ -4,7 +4,7 @@
 
 #include "cluster/cloud.h"
 
-/* Waits up to a minute for each address that the node listens on. Call it before cloud_run(). */
+/* Waits for each address that the node listens on. Call it before cloud_run(). */
 void cloud_await_addresses(const struct cloud_plan *plan);
 
 #endif
