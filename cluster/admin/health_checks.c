@@ -165,6 +165,26 @@ static bool has_safe_hosts(const struct ring *ring)
     return hosts == SAFE_HOSTS;
 }
 
+/* Machines that have joined count before their drives are in a ring. */
+static bool has_safe_machines(const struct cloud_plan *plan)
+{
+    const char *seen[SAFE_HOSTS];
+    unsigned hosts = 0;
+
+    for (uint32_t place = 0; place < plan->device_count && hosts < SAFE_HOSTS; place++) {
+        const struct cloud_device *drive = &plan->devices[place];
+        unsigned i = 0;
+
+        if (drive->left)
+            continue;
+        while (i < hosts && strcmp(seen[i], drive->host) != 0)
+            i++;
+        if (i == hosts)
+            seen[hosts++] = drive->host;
+    }
+    return hosts == SAFE_HOSTS;
+}
+
 /* Only its removal shows that the policy with which a cluster began holds nothing any more. */
 static void check_outgrown(const struct judging *j, const struct policy *standard)
 {
@@ -203,8 +223,17 @@ static void check_single_copy(const struct judging *j)
     }
     check_outgrown(j, standard);
     const struct ring *objects = j->cloud->object_ring[standard->index];
-    if (policy_losses(standard) > 0 || !j->plan->stored || !objects || !has_safe_hosts(objects))
+    if (policy_losses(standard) > 0 || !j->plan->stored || !objects)
         return;
+    if (!has_safe_hosts(objects)) {
+        if (has_safe_machines(j->plan))
+            found(j, CHECK_SINGLE_COPY, HEALTH_WARN,
+                  "ringstack ring add DRIVE... && ringstack ring apply # 'cluster status' lists the drives",
+                  "the default policy %s tolerates no failure, and its ring lacks the drives of machines "
+                  "that would allow a safer one",
+                  standard->name);
+        return;
+    }
     snprintf(fix, sizeof fix,
              "ringstack cluster set-default %s && ringstack cluster remove-policy %s --move-to %s",
              safest->name, standard->name, safest->name);

@@ -280,6 +280,18 @@ static void single_copy(struct cloud_model *m)
     quiet(m);
 }
 
+static void single_copy__before_the_new_drives_are_in_a_ring(struct cloud_model *m)
+{
+    m->plan.policy_count = 0;
+    assert_int_equal(cloud_set_policies(&m->plan, "replicated-1", NULL, NULL), 0);
+    m->plan.device_count = 3;
+    model_make_rings(m, 1);
+    m->plan.device_count = 4;
+    quiet(m);
+    m->plan.device_count = 5;
+    expect(m, "single_copy WARN", "ringstack ring add");
+}
+
 static void repair_paused(struct cloud_model *m)
 {
     quiet_with(m, FACTS(.repair = model_json("{'repair': {'paused': false}, 'scrub': {'paused': true}}")));
@@ -544,6 +556,7 @@ int main(void)
         ON_THREE_MACHINES(data__by_the_counts_of_repair),
         ON_THREE_MACHINES(data__by_the_survey_of_what_is_stored),
         CLOUD_MODEL_TEST(single_copy, "aabbcc"),
+        CLOUD_MODEL_TEST(single_copy__before_the_new_drives_are_in_a_ring, "aaabc"),
         CLOUD_MODEL_TEST(dispersion, "aaaabc"),
         ON_THREE_MACHINES(repair_paused),
         ON_THREE_MACHINES(rebuild_held_back_and_maintenance),
