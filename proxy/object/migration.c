@@ -4,7 +4,7 @@
 #include <assert.h>
 
 #include "base/log.h"
-#include "proxy/object/service.h"
+#include "proxy/object/upload.h"
 #include "storage/device/mutant.h"
 
 #define MIGRATIONS SLICE(".ringstack-migrations") /* An account that no project can have. */
@@ -324,6 +324,23 @@ WAITS static int move_page(struct pass *p, bool *ret_more)
     return p->interruption;
 }
 
+/* A completion whose proxy died is in no list of uploads, so no user could end it. Failures wait for the next pass. */
+WAITS static void finish_interrupted(struct pass *p, const struct row_entry *row, const Rs__Upload *upload)
+{
+    uint64_t now_us = service_now_us(p->s);
+    uint8_t id[UPLOAD_ID_BYTES];
+    struct name_work work;
+    struct slice name;
+
+    if (upload_open(row->value, now_us) || upload->state_us + (uint64_t)STEP_MS * US_PER_MS > now_us)
+        return;
+    if (name_parse(row->name, &name, id, NULL, NULL) != ROW_UPLOAD ||
+        work_begin(&work, p->s, p->container, name, step_until(p->s), NULL) != 0)
+        return;
+    (void)upload_finish(&work, id, NULL, NULL, NULL);
+    work_end(&work);
+}
+
 /* Their parts move when they have become an object. By their rows: upload_list() hides those being completed. */
 WAITS static int count_old_uploads(struct pass *p, uint32_t *ret_count)
 {
@@ -344,6 +361,8 @@ WAITS static int count_old_uploads(struct pass *p, uint32_t *ret_count)
             const Rs__Upload *upload = RECORD_UNPACK(&p->page, rs__upload, pb_slice(row->value->meta));
 
             *ret_count += !upload || upload->started_us <= p->state.quiet_us;
+            if (upload && upload->started_us <= p->state.quiet_us)
+                finish_interrupted(p, row, upload);
             memcpy(last.bytes, row->name.data, row->name.size);
             range.after = slice_of(last.bytes, row->name.size);
         }

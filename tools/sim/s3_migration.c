@@ -2,7 +2,6 @@
 #include "tools/sim/s3_migration.h"
 
 #include "proxy/object/migration.h"
-#include "proxy/object/upload.h"
 #include "tools/sim/s3_common.h"
 #include "tools/sim/s3_versions.h"
 
@@ -38,32 +37,17 @@ WAITS void s3_migration_step(struct run *run, struct life *life, uint32_t client
     s3_going_ends(&g);
 }
 
-/* Clients that died have left them, and a migration waits for them. By their rows: upload_list() hides an
- * interrupted completion for half an hour, which an abort finishes. */
+/* Clients that died have left them, and a migration waits for them. */
 WAITS static int abort_uploads(struct s3_going *g)
 {
-    struct object_service *service = g->life->objects;
-    struct container *c = g->container;
-    struct row_name all;
-    struct row_range range = {
-        .prefix = name_uploads(&all, SLICE("")), .limit = LISTED_MAX, .uncounted = true};
-    struct row_page page;
-    struct held held;
-    int rc = held_container(service, c->shard.id, c->policy, c->shard.config, &held, NULL);
+    struct upload_item *items;
+    uint32_t count = 0;
+    bool more;
+    int rc = upload_list(g->life->objects, g->container, SLICE_NONE, NULL, SLICE_NONE, SLICE_NONE, LISTED_MAX,
+                         g->deadline, &g->arena, &items, &count, &more, NULL);
 
-    if (rc)
-        return rc;
-    range.prefix.size--; /* Of all names. */
-    rc = row_list(service->options.rows, &held.shard, &range, g->deadline, &g->arena, &page, NULL);
-    held_drop(&held);
-    for (uint32_t i = 0; rc == 0 && i < page.count; i++) {
-        uint8_t id[UPLOAD_ID_BYTES];
-        struct slice name;
-
-        if (name_parse(page.entries[i].name, &name, id, NULL, NULL) == ROW_UPLOAD)
-            rc = upload_abort(service, c, name, id, g->deadline, NULL);
-        rc = rc == -ENOENT ? 0 : rc;
-    }
+    for (uint32_t i = 0; rc == 0 && i < count; i++)
+        rc = upload_abort(g->life->objects, g->container, items[i].name, items[i].id, g->deadline, NULL);
     return rc;
 }
 
@@ -124,8 +108,11 @@ WAITS int s3_migration_verify(struct run *run, struct life *life, uint32_t key)
 {
     int rc = in_container(run, life, abort_uploads);
 
-    for (int round = 0; rc == 0 && (rc = work(life)) == 1; round++)
+    for (int round = 0; rc == 0 && (rc = work(life)) == 1; round++) {
         rc = round < ROUNDS_MAX ? task_sleep(REST_S * NS_PER_S) : -ETIMEDOUT;
+        if (rc == 0) /* A completion that was overtaken is an open upload again. */
+            rc = in_container(run, life, abort_uploads);
+    }
     if (rc == 0)
         rc = in_container(run, life, check_versions);
     return rc ? rc : s3_versions_verify(run, life, key);
