@@ -25,8 +25,10 @@ GUEST, VLAN, VLAN_ROUTER = '10.5.1.10', 100, '10.6.0.1'
 ETH_P_ALL, SOL_PACKET, PACKET_AUXDATA = 3, 263, 8
 OBJECT_BYTES = 300_000
 # Exits from a nested guest are slow, so it prints little and has no PCIe ports to scan.
-SYSLINUX = b'''DEFAULT vmlinuz
-APPEND initrd=initrd root=LABEL=cirros-rootfs console=ttyS0 quiet cryptomgr.notests mitigations=off
+SYSLINUX = b'''DEFAULT linux
+LABEL linux
+LINUX vmlinuz
+APPEND initrd=initrd root=LABEL=cirros-rootfs console=ttyS0 quiet cryptomgr.notests mitigations=off no_timer_check
 '''
 # The guest notes each boot and each orderly shutdown on its disk, and serves that file after a write to the disk.
 USER_DATA = b'''#!/bin/sh
