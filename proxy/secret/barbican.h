@@ -23,5 +23,8 @@ extern const struct rest_api barbican_api;
  * or the status with which the call has failed. */
 WAITS int barbican_certificate(struct barbican *barbican, struct rest_call *call, const char *ref,
                                struct slice *ret_pem);
+/* Likewise for a secret in PEM: its certificates, or else its revocation lists. Nothing else of it is returned. */
+WAITS int barbican_trust(struct barbican *barbican, struct rest_call *call, const char *ref, bool revocations,
+                         struct slice *ret_pem);
 
 #endif

@@ -1,4 +1,7 @@
-/* Reads the PKCS#12 secret or certificate container that a listener names. */
+/* Reads the certificates, keys and revocation lists that a load balancer names. */
+#include <openssl/err.h>
+#include <openssl/pem.h>
+
 #include "proxy/secret/bundle.h"
 #include "proxy/secret/private.h"
 
@@ -30,8 +33,41 @@ WAITS static int gather(struct barbican *barbican, struct rest_call *call, const
     return call->status;
 }
 
-int barbican_certificate(struct barbican *barbican, struct rest_call *call, const char *ref,
-                         struct slice *ret_pem)
+/* For a worker. The secret's payload is in c->pkcs12, whatever its format. */
+static void copy_public(struct bundle *c, bool revocations)
+{
+    BIO *in = BIO_new_mem_buf(c->pkcs12.size ? c->pkcs12.data : (const uint8_t *)"", (int)c->pkcs12.size);
+    STACK_OF(X509_INFO) *items = in ? PEM_X509_INFO_read_bio(in, NULL, NULL, "") : NULL;
+    bool whole = (c->pem = BIO_new(BIO_s_mem())) != NULL;
+
+    for (int i = 0; whole && i < sk_X509_INFO_num(items); i++) {
+        const X509_INFO *item = sk_X509_INFO_value(items, i);
+
+        if (revocations && item->crl)
+            whole = PEM_write_bio_X509_CRL(c->pem, item->crl);
+        if (!revocations && item->x509)
+            whole = PEM_write_bio_X509(c->pem, item->x509);
+    }
+    if (!whole || BIO_ctrl_pending(c->pem) == 0)
+        c->problem = revocations ? "it is not a secret with a revocation list in PEM"
+                                 : "it is not a secret with CA certificates in PEM";
+    sk_X509_INFO_pop_free(items, X509_INFO_free);
+    BIO_free(in);
+    ERR_clear_error();
+}
+
+static void copy_authorities(void *bundle)
+{
+    copy_public(bundle, false);
+}
+
+static void copy_revocations(void *bundle)
+{
+    copy_public(bundle, true);
+}
+
+WAITS static int read_pem(struct barbican *barbican, struct rest_call *call, const char *ref,
+                          void (*convert)(void *bundle), struct slice *ret_pem)
 {
     struct bundle c = {0};
     char *pem;
@@ -40,7 +76,7 @@ int barbican_certificate(struct barbican *barbican, struct rest_call *call, cons
         return rest_fail(call, 403, "Policy doesn't allow secret:decrypt to be performed.");
     if (gather(barbican, call, ref, &c))
         return call->status = call->status == 404 ? 400 : call->status;
-    int rc = env_work(barbican->rest.env, WORK_IO, bundle_convert, &c);
+    int rc = env_work(barbican->rest.env, WORK_IO, convert, &c);
     if (rc) {
         rest_fail(call, 503, "%s", error_text(rc));
     } else if (c.problem) {
@@ -51,4 +87,16 @@ int barbican_certificate(struct barbican *barbican, struct rest_call *call, cons
     }
     BIO_free(c.pem);
     return call->status;
+}
+
+int barbican_certificate(struct barbican *barbican, struct rest_call *call, const char *ref,
+                         struct slice *ret_pem)
+{
+    return read_pem(barbican, call, ref, bundle_convert, ret_pem);
+}
+
+int barbican_trust(struct barbican *barbican, struct rest_call *call, const char *ref, bool revocations,
+                   struct slice *ret_pem)
+{
+    return read_pem(barbican, call, ref, revocations ? copy_revocations : copy_authorities, ret_pem);
 }

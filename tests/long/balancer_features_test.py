@@ -37,7 +37,7 @@ class Features(Octavia):
         make_cert(self.dir, 'ca', 'member')
         Path(self.dir, 'both.pem').write_bytes(self.file('member.pem') + self.file('member-key.pem'))
         for name, guest in self.guests.items():
-            serve(site, guest, name, self.dir + '/both.pem')
+            serve(site, guest, name, self.dir + '/both.pem', self.dir + '/ca.pem')
         self.floating = self.neutron.create('floatingip', floating_network_id=self.lab.public())
 
     def file(self, name):
@@ -384,6 +384,52 @@ class Features(Octavia):
         os.rmdir(obstacle)
         self.await_health(self.pools[0], a='ONLINE', b='ONLINE')
         self.settle()
+
+    def revocations(self, *revoked):
+        Path(self.dir, 'index').write_text('')
+        Path(self.dir, 'ca.conf').write_text('[ca]\ndefault_ca = ca\ndatabase = index\ndefault_md = sha256\n')
+        authority = 'ca -config ca.conf -cert ca.pem -keyfile ca-key.pem'.split()
+        for name in revoked:
+            openssl(*authority, '-revoke', name + '.pem', cwd=self.dir)
+        openssl(*authority, '-gencrl', '-crldays', '2', '-out', 'crl.pem', cwd=self.dir)
+        return self.secret(self.file('crl.pem'))
+
+    def test_member_tls(self):
+        """TLS to members: a client certificate, ciphers, and refusal of a revoked or foreign member"""
+        make_ca(self.dir, 'foreign')
+        ours, foreign = self.secret(self.file('ca.pem')), self.secret(self.file('foreign.pem'))
+        tls = {'tls_enabled': True, 'ca_tls_container_ref': ours}
+        client = self.start(listener('HTTP', 80, self.members(443), monitor={'type': 'HTTP'}, pool=tls),
+                            listener('TCP', 81, self.members(443), pool=tls))
+
+        def change(**fields):
+            for pool in self.pools:
+                self.change(pool, body={'pool': fields})
+
+        def expect(served):
+            status = 'ONLINE' if served else 'ERROR'
+            until(status, lambda: self(self.pools[0])['pool']['operating_status'] == status, 30)
+            for port in 80, 81:
+                seen = answers(client.get, port) if served else {client.get(port, seconds=10)}
+                check(seen == BOTH if served else not seen & BOTH, (port, seen))
+
+        expect(served=True)
+        check(client.headers['Seen-TLS'].endswith("'TLSv1.3', 256) None"), client.headers)
+        cipher = 'ECDHE-ECDSA-CHACHA20-POLY1305'
+        change(tls_container_ref=self.certificate(self.dir, 'balancer'), crl_container_ref=self.revocations(),
+               tls_versions=['TLSv1.2'], tls_ciphers=cipher)
+        expect(served=True)
+        check(all(word in client.headers['Seen-TLS'] for word in (cipher, 'TLSv1.2', "'balancer'")), client.headers)
+        before = self(self.pools[0])
+        for bad in ({'ca_tls_container_ref': None}, {'crl_container_ref': ours}, {'tls_container_ref': ours},
+                    {'ca_tls_container_ref': self.secret(b'no PEM')}, {'tls_ciphers': 'a verify none'}):
+            check(self(self.pools[0], 'PUT', {'pool': bad}) == 400 and self(self.pools[0]) == before, bad)
+        change(crl_container_ref=self.revocations('member'))
+        expect(served=False)
+        change(ca_tls_container_ref=None, crl_container_ref=None, tls_container_ref=None)
+        expect(served=True)
+        change(ca_tls_container_ref=foreign)
+        expect(served=False)
 
 
 def main():

@@ -77,7 +77,7 @@ static void add_member(struct plan *plan, const struct lb_tree *tree, const Rs__
     plan->members[plan->member_count++] = m;
 }
 
-/* "ID-0.pem" is the default certificate, and "ID.list" names all. */
+/* "ID-0.pem" is the first text, such as a listener's default certificate, and "ID.list" names all. */
 static int add_keys(struct plan *plan, const char *id, struct slice bundles)
 {
     const char *list = "";
@@ -117,6 +117,17 @@ static int add_listener(struct plan *plan, const struct mirror *mirror, const st
     return rc ? rc : add_keys(plan, listener->id, bundles);
 }
 
+static int add_pool_keys(struct plan *plan, const struct mirror *mirror, const struct sealed_key *key,
+                         const Rs__LbPool *pool)
+{
+    struct slice texts;
+
+    if (!pool->tls_enabled || !lb_has_secrets(pool))
+        return 0;
+    int rc = sealed_open(mirror, key, pool->id, &plan->arena, &texts);
+    return rc ? rc : add_keys(plan, pool->id, texts);
+}
+
 static int fill(struct plan *plan, const struct mirror *mirror, const struct sealed_key *key,
                 const Rs__LbBalancer *lb, const char *space, const struct plan *old)
 {
@@ -130,6 +141,11 @@ static int fill(struct plan *plan, const struct mirror *mirror, const struct sea
         return -ENOMEM;
     LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL) {
         int rc = add_listener(plan, mirror, key, listener, old);
+        if (rc)
+            return rc;
+    }
+    LB_EACH(Rs__LbPool, pool, tree, LB_POOL, NULL) {
+        int rc = add_pool_keys(plan, mirror, key, pool);
         if (rc)
             return rc;
     }

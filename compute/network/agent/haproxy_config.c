@@ -37,6 +37,40 @@ static const char *endpoint(struct ip address, int64_t port, char out[ENDPOINT_M
     return out;
 }
 
+/* --- TLS. --- */
+
+static void put_tls(struct text *out, struct lb_tls tls)
+{
+    bool old = lb_allows_tls(tls, "TLSv1.2");
+    const char *rest = tls.ciphers, *suite;
+
+    want_text(out, " ssl-min-ver TLSv1.%d ssl-max-ver TLSv1.%d", old ? 2 : 3,
+              lb_allows_tls(tls, "TLSv1.3") ? 3 : 2);
+    if (old) {
+        text_lit(out, " ciphers ");
+        put_word(out, tls.ciphers, false);
+    }
+    for (int i = 0; (suite = lb_next_suite(&rest)); i++)
+        want_text(out, "%s%s", i ? ":" : " ciphersuites ", suite);
+}
+
+static void put_alpn(struct text *out, char *const *protocols, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        want_text(out, "%s%s", i ? "," : " alpn ", protocols[i]);
+}
+
+static void put_member_tls(struct text *out, const Rs__LbPool *pool)
+{
+    static const char *const options[LB_SECRETS] = {"crt", "ca-file", "crl-file"};
+
+    want_text(out, " ssl verify %s", pool->ca_tls_container_ref[0] ? "required" : "none");
+    for (int kind = 0; kind < LB_SECRETS; kind++)
+        if (lb_pool_secret(pool, kind)[0])
+            want_text(out, " %s %s-%d.pem", options[kind], pool->id, kind);
+    put_tls(out, LB_TLS(pool));
+}
+
 /* --- Health checks. --- */
 
 static void put_http_check(struct text *out, const Rs__LbMonitor *monitor)
@@ -88,16 +122,22 @@ static void put_checks(struct plan *plan, const struct lb_tree *tree, const Rs__
         if (!any && monitor->url_path[0])
             put_http_check(out, monitor);
         any = true;
-        /* Another port or address is another service, which does not expect the PROXY protocol. */
-        bool proxied =
-            strstr(pool->protocol, "PROXY") && !member->monitor_port && !member->monitor_address[0];
+        /* Another port or address is another service, which expects neither the PROXY protocol nor the pool's TLS. */
+        bool same_service = !member->monitor_port && !member->monitor_address[0];
+        bool proxied = strstr(pool->protocol, "PROXY") && same_service,
+             pool_tls = pool->tls_enabled && same_service;
         want_text(out, "  server %s %s check inter %" PRId64 " rise %" PRId64 " fall %" PRId64 "%s%s", m->id,
                   endpoint(m->check_address, m->check_port, to), m->delay_ms, m->rise, m->fall,
-                  tls ? " check-ssl verify none" : "",
+                  tls && !pool_tls ? " check-ssl verify none" : "",
                   !proxied                         ? ""
                   : lb_is(pool->protocol, "PROXY") ? " send-proxy check-send-proxy"
                                                    : " send-proxy-v2 check-send-proxy");
-        if (tls && monitor->domain_name[0]) {
+        if (pool_tls) {
+            put_member_tls(out, pool);
+            bool only_h2 = pool->n_alpn_protocols == 1 && lb_is(pool->alpn_protocols[0], "h2");
+            want_text(out, " check-ssl%s", only_h2 && monitor->url_path[0] ? " check-alpn h2" : "");
+        }
+        if ((tls || pool_tls) && monitor->domain_name[0]) {
             text_lit(out, " check-sni ");
             put_word(out, monitor->domain_name, false);
         }
@@ -156,6 +196,11 @@ static void put_backend(struct plan *plan, const struct lb_tree *tree, const Rs_
                   !proxied                         ? ""
                   : lb_is(pool->protocol, "PROXY") ? " send-proxy"
                                                    : " send-proxy-v2");
+        if (pool->tls_enabled) {
+            put_member_tls(out, pool);
+            put_alpn(out, pool->alpn_protocols, pool->n_alpn_protocols);
+            text_lit(out, " sni ssl_fc_sni");
+        }
         if (lb_is(pool->persistence, "HTTP_COOKIE"))
             want_text(out, " cookie %s", m->id);
         if (m->checker == CHECK_HAPROXY)
@@ -244,23 +289,6 @@ static void put_policies(struct text *out, const struct lb_tree *tree, const Rs_
 
 /* --- Frontends. --- */
 
-static void put_tls(struct text *out, const Rs__LbListener *listener)
-{
-    bool old = lb_allows_tls(listener, "TLSv1.2");
-    const char *rest = listener->tls_ciphers, *suite;
-
-    want_text(out, " ssl crt-list %s.list ssl-min-ver TLSv1.%d ssl-max-ver TLSv1.%d", listener->id,
-              old ? 2 : 3, lb_allows_tls(listener, "TLSv1.3") ? 3 : 2);
-    if (old) {
-        text_lit(out, " ciphers ");
-        put_word(out, listener->tls_ciphers, false);
-    }
-    for (int i = 0; (suite = lb_next_suite(&rest)); i++)
-        want_text(out, "%s%s", i ? ":" : " ciphersuites ", suite);
-    for (size_t i = 0; i < listener->n_alpn_protocols; i++)
-        want_text(out, "%s%s", i ? "," : " alpn ", listener->alpn_protocols[i]);
-}
-
 static bool inserts(const Rs__LbListener *listener, const char *header)
 {
     const char *value = rest_pair(listener->insert_headers, listener->n_insert_headers, header);
@@ -277,8 +305,11 @@ static void put_frontend(struct plan *plan, const struct lb_tree *tree, const Rs
 
     want_text(out, "frontend %s\n  timeout client %" PRId64 "\n  bind %s", listener->id,
               listener->timeout_client_data, endpoint(vip, listener->protocol_port, at));
-    if (tls)
-        put_tls(out, listener);
+    if (tls) {
+        want_text(out, " ssl crt-list %s.list", listener->id);
+        put_tls(out, LB_TLS(listener));
+        put_alpn(out, listener->alpn_protocols, listener->n_alpn_protocols);
+    }
     text_lit(out, "\n");
     if (listener->connection_limit > 0)
         want_text(out, "  maxconn %" PRId64 "\n", listener->connection_limit);

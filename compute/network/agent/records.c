@@ -33,6 +33,7 @@ static void put_features(struct network_agent *a, struct arena *arena, Rs__Neutr
 {
     static const struct { char *name; const char *program; } features[] = {
         { "haproxy", HAPROXY_PROGRAM },
+        { "member-tls", HAPROXY_PROGRAM },
         { VPN_FEATURE, VPN_PROGRAM },
     };
 

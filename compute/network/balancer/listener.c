@@ -1,146 +1,10 @@
-/* Listeners, and the certificates of those that terminate TLS. */
-#include <openssl/err.h>
-#include <openssl/ssl.h>
+/* Listeners. */
 #include <strings.h>
 
-#include "base/text.h"
 #include "compute/network/balancer/private.h"
 #include "compute/network/sealed.h"
-#include "proxy/secret/barbican.h"
 
-enum { DAYS_24_MS = 2073600000, CERTIFICATES_MAX = 256 /* In one request. */ };
-
-/* --- Certificates. A listener keeps a sealed copy of them: its PEM bundles, each ended by a NUL. --- */
-
-struct certificate {
-    struct certificate *next;
-    const char *ref;
-    struct slice pem;
-};
-
-WAITS static int fetch(struct rest_call *call, const char *ref)
-{
-    uint32_t count = 0;
-
-    if (!ref || !ref[0])
-        return 0;
-    for (const struct certificate *c = call->drafts; c; c = c->next, count++)
-        if (lb_is(c->ref, ref))
-            return 0;
-    struct certificate *c = count < CERTIFICATES_MAX ? arena_new(call->arena, struct certificate) : NULL;
-    if (!c)
-        return lb_invalid(call, "One request names at most %d certificates.", CERTIFICATES_MAX);
-    *c = (struct certificate){.next = call->drafts, .ref = ref};
-    call->drafts = c;
-    return barbican_certificate(((struct octavia *)call->rest)->barbican, call, ref, &c->pem);
-}
-
-WAITS static int fetch_of(struct rest_call *call, const json_t *body)
-{
-    const json_t *names = json_object_get(body, "sni_container_refs");
-
-    for (size_t i = 0; i < json_array_size(names); i++)
-        if (fetch(call, json_string_value(json_array_get(names, i))))
-            return call->status;
-    return fetch(call, json_string_value(json_object_get(body, "default_tls_container_ref")));
-}
-
-static bool names_certificates(const struct rest_call *call)
-{
-    return json_object_get(call->body, "default_tls_container_ref") ||
-           json_object_get(call->body, "sni_container_refs");
-}
-
-int lb_fetch_certificates(struct rest_call *call)
-{
-    const json_t *listeners = json_object_get(call->body, "listeners");
-    const struct mirror_record *record = mirror_get(call->mirror, LB_LISTENER, call->param[0]);
-
-    call->arena->limit = call->arena->limit > REST_MANY_ARENA_MAX ? call->arena->limit : REST_MANY_ARENA_MAX;
-    /* An update of one of the two members needs the certificates of the other one too. */
-    const Rs__LbListener *old =
-        record && rest_sees(call, record) && names_certificates(call) ? rest_copy(call, record) : NULL;
-    if (old && !json_object_get(call->body, "default_tls_container_ref") &&
-        fetch(call, old->default_tls_container_ref))
-        return call->status;
-    for (size_t i = 0;
-         old && !json_object_get(call->body, "sni_container_refs") && i < old->n_sni_container_refs; i++)
-        if (fetch(call, old->sni_container_refs[i]))
-            return call->status;
-    for (size_t i = 0; i < json_array_size(listeners); i++)
-        if (fetch_of(call, json_array_get(listeners, i)))
-            return call->status;
-    return fetch_of(call, call->body);
-}
-
-static int seal_certificates(struct rest_call *call, const Rs__LbListener *listener)
-{
-    struct text all = {.limit = SEALED_BYTES_MAX};
-
-    for (size_t i = 0; i <= listener->n_sni_container_refs && call->status == 0; i++) {
-        const char *ref = i ? listener->sni_container_refs[i - 1] : listener->default_tls_container_ref;
-        const struct certificate *c = call->drafts;
-        while (c && !lb_is(c->ref, ref))
-            c = c->next;
-        if (!c) {
-            rest_fail(call, 409, "The listener's certificates were changed meanwhile.");
-            break;
-        }
-        text_add(&all, c->pem);
-        text_add(&all, slice_of("", 1));
-    }
-    if (all.failed)
-        lb_invalid(call, "The certificates of a listener have at most %d bytes.", SEALED_BYTES_MAX);
-    if (call->status == 0)
-        sealed_put(call, listener->id, listener->loadbalancer_id, text_slice(&all));
-    if (all.data)
-        OPENSSL_cleanse(all.data, all.size);
-    text_done(&all);
-    return call->status;
-}
-
-static bool ciphers_exist(const char *ciphers)
-{
-    SSL_CTX *ctx = SSL_CTX_new(TLS_server_method());
-    bool exist = ctx && SSL_CTX_set_cipher_list(ctx, ciphers) == 1;
-
-    SSL_CTX_free(ctx);
-    ERR_clear_error();
-    return exist;
-}
-
-static int read_tls(struct rest_call *call, Rs__LbListener *listener)
-{
-    static char *versions[] = {"TLSv1.2", "TLSv1.3"}, *protocols[] = {"h2", "http/1.1", "http/1.0"};
-
-    if (!lb_is(listener->protocol, "TERMINATED_HTTPS")) {
-        if (listener->default_tls_container_ref[0] || listener->n_sni_container_refs ||
-            listener->tls_ciphers[0] || listener->n_tls_versions || listener->n_alpn_protocols)
-            return lb_invalid(call, "Certificates and TLS settings are only for TERMINATED_HTTPS listeners.");
-        return 0;
-    }
-    if (!listener->default_tls_container_ref[0])
-        return lb_invalid(call, "A default_tls_container_ref is required for TERMINATED_HTTPS listeners.");
-    if (listener->n_sni_container_refs > LB_SNI_MAX)
-        return lb_invalid(call, "A listener has at most %d sni_container_refs.", LB_SNI_MAX);
-    if (!listener->tls_ciphers[0])
-        listener->tls_ciphers = "ECDHE+AESGCM:ECDHE+CHACHA20";
-    if (listener->n_tls_versions == 0) {
-        listener->tls_versions = versions;
-        listener->n_tls_versions = REST_COUNT(versions);
-    }
-    const char *rest = listener->tls_ciphers;
-    bool enough = !lb_allows_tls(listener, "TLSv1.2") && lb_next_suite(&rest);
-    if (!lb_made_of(listener->tls_ciphers, "-_+:!@=.") || !(enough || ciphers_exist(listener->tls_ciphers)))
-        return lb_invalid(call, "tls_ciphers is not an OpenSSL cipher list with a cipher for TLS 1.2.");
-    if (listener->n_alpn_protocols == 0) {
-        listener->alpn_protocols = protocols;
-        listener->n_alpn_protocols = REST_COUNT(protocols);
-    }
-    return names_certificates(call) ? seal_certificates(call, listener) : 0;
-}
-
-/* --- Other settings. --- */
+enum { DAYS_24_MS = 2073600000 };
 
 static int read_headers(struct rest_call *call, Rs__LbListener *listener)
 {
@@ -192,7 +56,7 @@ static int read_listener(struct lb_draft *draft, void *node, const void *old)
                 call, 409,
                 "Another Listener on this Load Balancer is already using protocol %s and protocol_port %d.",
                 other->protocol, (int)other->protocol_port);
-    if (read_headers(call, listener) || read_cidrs(draft, listener) || read_tls(call, listener))
+    if (read_headers(call, listener) || read_cidrs(draft, listener) || lb_read_listener_tls(call, listener))
         return call->status;
     if (listener->default_pool_id[0] && !lb_draft_find(draft, LB_POOL, listener->default_pool_id))
         return call->status;
@@ -264,10 +128,7 @@ static const struct rest_field fields[] = {
         TIMEOUT("timeout_member_connect"), TIMEOUT("timeout_member_data"), TIMEOUT("timeout_tcp_inspect"),   \
         {.name = "allowed_cidrs", REST_TEXTS, REST_NULL | REST_LONG},                                        \
         LB_OPTIONAL("default_tls_container_ref"),                                                            \
-        {.name = "sni_container_refs", REST_TEXTS, REST_NULL, 1, 255},                                       \
-        {.name = "tls_ciphers", REST_TEXT, REST_NULL, 0, 2048},                                              \
-        {.name = "tls_versions", REST_TEXTS, REST_NULL, .words = "TLSv1.2 TLSv1.3"},                         \
-        {.name = "alpn_protocols", REST_TEXTS, REST_NULL, .words = "h2 http/1.1 http/1.0"},                  \
+        {.name = "sni_container_refs", REST_TEXTS, REST_NULL, 1, 255}, LB_TLS_CHANGEABLE,                    \
         LB_OTHER("client_authentication"), LB_OTHER("client_ca_tls_container_ref"),                          \
         LB_OTHER("client_crl_container_ref"), LB_OTHER("hsts_max_age"), LB_OTHER("hsts_include_subdomains"), \
         LB_OTHER("hsts_preload")

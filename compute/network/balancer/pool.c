@@ -1,5 +1,6 @@
 /* Pools and their members. */
 #include "compute/network/balancer/private.h"
+#include "compute/network/sealed.h"
 
 #define COOKIE_CHARACTERS "!#$%&*+-.^_`|~"
 
@@ -48,7 +49,7 @@ static int read_pool(struct lb_draft *draft, void *node, const void *old)
     struct rest_call *call = draft->call;
     Rs__LbPool *pool = node;
 
-    if (read_persistence(call, pool) || old)
+    if (read_persistence(call, pool) || lb_read_pool_tls(call, pool, old) || old)
         return call->status;
     if (rest_has(call, "listener_id") && attach(draft, pool, rest_text(call, "listener_id")))
         return call->status;
@@ -126,6 +127,8 @@ static int removing_pool(struct lb_draft *draft, const void *node)
         if (changed)
             changed->default_pool_id = "";
     }
+    if (lb_has_secrets(node))
+        sealed_drop(draft->call, id);
     return draft->call->status;
 }
 
@@ -142,7 +145,10 @@ static void show_pool(const struct lb_tree *tree, const void *node, json_t *obje
     json_object_set_new(object, "listeners", listeners);
     json_object_set_new(object, "loadbalancers", lb_one_id(tree->lb->id));
     json_object_set_new(object, "members", lb_ids(tree, LB_MEMBER, pool->id));
-    json_object_set_new(object, "tls_enabled", json_false());
+    if (pool->n_tls_versions == 0)
+        json_object_set_new(object, "tls_versions", json_null());
+    if (pool->n_alpn_protocols == 0)
+        json_object_set_new(object, "alpn_protocols", json_null());
     if (pool->persistence[0])
         json_object_set_new(object, "session_persistence",
                             json_pack("{s:s, s:s?, s:n, s:n}", "type", pool->persistence, "cookie_name",
@@ -150,17 +156,19 @@ static void show_pool(const struct lb_tree *tree, const void *node, json_t *obje
                                       "persistence_granularity"));
 }
 
-#define POOL_TLS                                                                                             \
-    LB_OTHER("tls_enabled"), LB_OTHER("tls_container_ref"), LB_OTHER("ca_tls_container_ref"),                \
-        LB_OTHER("crl_container_ref"), LB_OTHER("tls_ciphers"), LB_OTHER("tls_versions"),                    \
-        LB_OTHER("alpn_protocols")
+#define POOL_SECRETS                                                                                         \
+    LB_OPTIONAL("tls_container_ref"), LB_OPTIONAL("ca_tls_container_ref"), LB_OPTIONAL("crl_container_ref")
 static const struct rest_field pool_fields[] = {
     LB_FIELDS,
     LB_TEXT("name"),
     LB_TEXT("description"),
     LB_TEXT("protocol"),
     LB_TEXT("lb_algorithm"),
-    POOL_TLS,
+    POOL_SECRETS,
+    LB_OPTIONAL("tls_ciphers"),
+    {.name = "tls_enabled", REST_BOOL, LB_SHOWN},
+    {.name = "tls_versions", REST_TEXTS, 0},
+    {.name = "alpn_protocols", REST_TEXTS, 0},
     LB_OTHER("session_persistence"),
     LB_OTHER("healthmonitor_id"),
     {.name = "loadbalancer_id", REST_TEXT, REST_FILTER | REST_HIDDEN},
@@ -180,7 +188,8 @@ static const struct rest_object persistence = {REST_TABLE(persistence_fields)};
         .words = "ROUND_ROBIN LEAST_CONNECTIONS SOURCE_IP SOURCE_IP_PORT"                                    \
     }
 #define POOL_CHANGEABLE                                                                                      \
-    LB_CHANGEABLE, LB_OPTIONAL("name"), LB_OPTIONAL("description"), POOL_TLS,                                \
+    LB_CHANGEABLE, LB_OPTIONAL("name"), LB_OPTIONAL("description"), POOL_SECRETS, LB_TLS_CHANGEABLE,         \
+        {.name = "tls_enabled", REST_BOOL, REST_NULL},                                                       \
     {                                                                                                        \
         .name = "session_persistence", REST_OBJECT, REST_NULL, .object = &persistence                        \
     }
@@ -206,8 +215,6 @@ const struct resource lb_pools = {
     .field_count = REST_COUNT(pool_fields),
     .create = {REST_TABLE(pool_create)},
     .update = {REST_TABLE(pool_update)},
-    .unsupported = "tls_enabled tls_container_ref ca_tls_container_ref crl_container_ref tls_ciphers "
-                   "tls_versions alpn_protocols",
     .read = read_pool,
     .removing = removing_pool,
     .show = show_pool,

@@ -85,6 +85,12 @@ const struct resource *lb_resource(int kind);
     {                                                                                                        \
         .name = "tags", REST_TEXTS, REST_NULL, 0, 255 /* Kubernetes clears them by sending [""]. */          \
     }
+#define LB_TLS_CHANGEABLE                                                                                    \
+    {.name = "tls_ciphers", REST_TEXT, REST_NULL, 0, 2048},                                                  \
+        {.name = "tls_versions", REST_TEXTS, REST_NULL, .words = "TLSv1.2 TLSv1.3"},                         \
+    {                                                                                                        \
+        .name = "alpn_protocols", REST_TEXTS, REST_NULL, .words = "h2 http/1.1 http/1.0"                     \
+    }
 #define LB_OTHER(member)                                                                                     \
     {                                                                                                        \
         .name = (member), REST_ANY, 0, .at = "-"                                                             \
@@ -120,9 +126,13 @@ json_t *lb_one_id(const char *id);
 /* --- balancer.c --- */
 int lb_sync_ports(struct lb_draft *draft);
 
-/* --- listener.c, pool.c --- */
+/* --- tls.c --- */
 /* Reads the certificates that the request names. It waits, so it comes before any look into the mirror. */
 WAITS int lb_fetch_certificates(struct rest_call *call);
+int lb_read_listener_tls(struct rest_call *call, Rs__LbListener *listener);
+int lb_read_pool_tls(struct rest_call *call, Rs__LbPool *pool, const Rs__LbPool *old);
+
+/* --- pool.c --- */
 int lb_check_pools(struct lb_draft *draft); /* Do they suit the listeners that use them? */
 /* The pool that a fully populated request describes, or names by its name. */
 const Rs__LbPool *lb_inline_pool(struct lb_draft *draft, const json_t *body);

@@ -84,10 +84,23 @@ bool lb_speaks_http(const Rs__LbListener *listener)
     return lb_is(listener->protocol, "HTTP") || lb_is(listener->protocol, "TERMINATED_HTTPS");
 }
 
-bool lb_allows_tls(const Rs__LbListener *listener, const char *version)
+const char *lb_pool_secret(const Rs__LbPool *pool, enum lb_secret kind)
 {
-    for (size_t i = 0; i < listener->n_tls_versions; i++)
-        if (lb_is(listener->tls_versions[i], version))
+    const char *refs[LB_SECRETS] = {pool->tls_container_ref, pool->ca_tls_container_ref,
+                                    pool->crl_container_ref};
+
+    return refs[kind];
+}
+
+bool lb_has_secrets(const Rs__LbPool *pool)
+{
+    return pool->tls_container_ref[0] || pool->ca_tls_container_ref[0] || pool->crl_container_ref[0];
+}
+
+bool lb_allows_tls(struct lb_tls tls, const char *version)
+{
+    for (size_t i = 0; i < tls.version_count; i++)
+        if (lb_is(tls.versions[i], version))
             return true;
     return false;
 }

@@ -44,7 +44,19 @@ static inline bool lb_is(const char *text, const char *word)
     return strcmp(text, word) == 0;
 }
 bool lb_speaks_http(const Rs__LbListener *listener);
-bool lb_allows_tls(const Rs__LbListener *listener, const char *version);
+
+/* What listeners and pools have in common. */
+struct lb_tls {
+    const char *ciphers;
+    char *const *versions;
+    size_t version_count;
+};
+#define LB_TLS(part) ((struct lb_tls){(part)->tls_ciphers, (part)->tls_versions, (part)->n_tls_versions})
+bool lb_allows_tls(struct lb_tls tls, const char *version);
+/* In the order in which a pool seals them. */
+enum lb_secret { LB_KEY_PAIR, LB_AUTHORITIES, LB_REVOCATIONS, LB_SECRETS };
+const char *lb_pool_secret(const Rs__LbPool *pool, enum lb_secret kind); /* Its reference, or "". */
+bool lb_has_secrets(const Rs__LbPool *pool);
 /* Takes names off a list of ciphers up to the next TLS 1.3 cipher suite, and returns that. NULL: there is no more. */
 const char *lb_next_suite(const char **ciphers);
 bool lb_uses(const struct lb_tree *tree, const Rs__LbListener *listener, const char *pool_id);

@@ -1,7 +1,8 @@
-"""A member of a load balancer, in IPv4 and IPv6: balancer_member.py NAME [PEM]
+"""A member of a load balancer, in IPv4 and IPv6: balancer_member.py NAME [PEM CA]
 
 Port 80 answers HTTP and UDP with NAME. Port 81 is HTTP behind the PROXY protocol, and port 443 is HTTPS if there is a
-certificate. Headers of the response repeat what it saw of the request."""
+certificate; it verifies a client that has one too.
+Headers of the response repeat what it saw of the request."""
 import http.server
 import socket
 import ssl
@@ -29,6 +30,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.send_header('Content-Length', str(len(body)))
         self.send_header('Seen-Client', self.client())
         self.send_header('Seen-Server-Name', seen.get('server_name', ''))
+        if isinstance(self.connection, ssl.SSLSocket):
+            self.send_header('Seen-TLS', f'{self.connection.cipher()} {self.connection.getpeercert()}')
         for name in 'For', 'Port', 'Proto':
             self.send_header('Seen-' + name, self.headers.get('X-Forwarded-' + name, ''))
         if self.path == '/login':
@@ -77,6 +80,8 @@ def main():
     if sys.argv[2:]:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(sys.argv[2])
+        context.load_verify_locations(sys.argv[3])
+        context.verify_mode = ssl.CERT_OPTIONAL
         context.sni_callback = lambda _, name, __: name and seen.update(server_name=name) or None
         serve(443, Handler, context)
     udp = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
