@@ -8,6 +8,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "compute/network/agent/dns.h"
 #include "compute/network/agent/nat.h"
 #include "compute/network/agent/want.h"
 
@@ -58,8 +59,47 @@ static void put_host_name(struct text *out, const Rs__NeutronPort *port, const c
     want_text(out, "host-%s", name);
 }
 
-/* One port: its lease in 'version', its options, its names. */
-static void put_port(struct want_draft *d, struct want_space *space, const Rs__NeutronPort *port, int version, const char *domain)
+static void put_names(struct want_draft *d, struct want_net *net, struct want_space *space, const Rs__NeutronPort *port, const char *domain)
+{
+    struct text label = { .limit = OPTION_MAX };
+    char        text[IP_TEXT_MAX];
+
+    for (size_t i = 0; i < port->n_fixed_ips; i++) {
+        const Rs__NeutronSubnet *subnet = want_subnet_of(d, port->fixed_ips[i]->subnet_id);
+        struct ip                ip;
+        if (subnet == NULL || !subnet->enable_dhcp || !ip_parse(port->fixed_ips[i]->ip, &ip))
+            continue;
+        bool repeated = label.size && port->dns_name[0];
+        label.size = 0;
+        put_host_name(&label, port, ip_text(ip, text));
+        if (label.failed)
+            break;
+        struct slice name = text_slice(&label);
+        want_text(&space->names, "%s %.*s.%s %.*s\n", text, SLICE_ARG(name), domain, SLICE_ARG(name));
+        if (!repeated)
+            dns_add_name(d, net, port, name, domain);
+    }
+    d->failed |= label.failed;
+    text_done(&label);
+}
+
+static void put_peer_names(struct want_draft *d, struct want_net *net, struct want_space *space, const char *own_domain)
+{
+    const Rs__NeutronNetwork *peers[DNS_PEERS_MAX];
+    char                      domain[256];
+
+    for (uint32_t i = 0, count = dns_peers(d, net, peers); i < count; i++) {
+        domain_of(peers[i], domain);
+        if (strcmp(domain, own_domain) != 0)
+            want_text(&space->conf, "local=/%s/\n", domain);
+        MIRROR_EACH_BY(r, d->options->mirror, PORT, "network_id", peers[i]->id)
+            if (strcmp(PORT_OF(r)->project_id, net->network->project_id) == 0)
+                put_names(d, net, space, PORT_OF(r), domain);
+    }
+}
+
+/* One port: its lease in 'version', its options. */
+static void put_port(struct want_draft *d, struct want_space *space, const Rs__NeutronPort *port, int version)
 {
     uint8_t mac[6];
     char    text[IP_TEXT_MAX];
@@ -70,13 +110,6 @@ static void put_port(struct want_draft *d, struct want_space *space, const Rs__N
         if (subnet == NULL || !subnet->enable_dhcp || !ip_parse(port->fixed_ips[i]->ip, &ip))
             continue;
         ip_text(ip, text);
-        if (domain) {
-            want_text(&space->names, "%s ", text);
-            put_host_name(&space->names, port, text);
-            want_text(&space->names, ".%s ", domain);
-            put_host_name(&space->names, port, text);
-            want_text(&space->names, "\n");
-        }
         if (ip.version != version)
             continue;
         want_text(&space->hosts, "%02x:%02x:%02x:%02x:%02x:%02x,", mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
@@ -95,7 +128,7 @@ static void put_port(struct want_draft *d, struct want_space *space, const Rs__N
 }
 
 /* 'own': the server's address in this subnet. */
-static void put_subnet(struct want_space *space, const struct want_net *net, const Rs__NeutronSubnet *subnet, int number, struct ip own)
+static void put_subnet(struct want_draft *d, struct want_space *space, const struct want_net *net, const Rs__NeutronSubnet *subnet, int number, struct ip own)
 {
     struct text   *out = &space->options;
     struct prefix  prefix;
@@ -112,10 +145,11 @@ static void put_subnet(struct want_space *space, const struct want_net *net, con
     ip_text(address, text);
     want_text(out, gateway ? "tag:s%d,option:router,%s\n" : "tag:s%d,option:router\n", number, text);
     want_text(out, "tag:s%d,option:mtu,%u\n", number, net->mtu);
-    if (subnet->n_dns_nameservers) {
+    const Rs__NeutronSubnet *servers = dns_servers_of(d, net, subnet);
+    if (servers->n_dns_nameservers) {
         want_text(out, "tag:s%d,option:dns-server", number);
-        for (size_t i = 0; i < subnet->n_dns_nameservers; i++)
-            if (ip_parse(subnet->dns_nameservers[i], &address) && address.version == 4)
+        for (size_t i = 0; i < servers->n_dns_nameservers; i++)
+            if (ip_parse(servers->dns_nameservers[i], &address) && address.version == 4)
                 want_text(out, ",%s", ip_text(address, mask));
         want_text(out, "\n");
     }
@@ -168,7 +202,7 @@ void want_dhcp(struct want_draft *d, struct want_net *net)
     want_address_add(d, space, name, metadata, 32, false);
     domain_of(net->network, domain);
     begin(d, space);
-    want_text(&space->conf, "interface=%s\ndomain=%s\nlocal=/%s/\n", name, domain, domain);
+    want_text(&space->conf, "interface=%s\ndomain=%s\nlocal=/%s/\ndomain-needed\nlocalise-queries\n", name, domain, domain);
     for (size_t i = 0; i < port->n_fixed_ips; i++) {
         const Rs__NeutronSubnet *subnet = want_subnet_of(d, port->fixed_ips[i]->subnet_id);
         struct prefix            prefix;
@@ -176,10 +210,14 @@ void want_dhcp(struct want_draft *d, struct want_net *net)
             continue;
         want_address_add(d, space, name, own, prefix.bits, false);
         if (own.version == 4 && subnet->enable_dhcp)
-            put_subnet(space, net, subnet, subnets++, own);
+            put_subnet(d, space, net, subnet, subnets++, own);
     }
-    for (uint32_t i = 0; i < net->port_count; i++)
-        put_port(d, space, net->ports[i], 4, domain);
+    dns_receive(d, net, space, port);
+    for (uint32_t i = 0; i < net->port_count; i++) {
+        put_port(d, space, net->ports[i], 4);
+        put_names(d, net, space, net->ports[i], domain);
+    }
+    put_peer_names(d, net, space, domain);
 }
 
 /* Queries go through the network's router, so an isolated network stays isolated. */
@@ -228,7 +266,7 @@ static void put_prefix6(struct want_draft *d, struct want_space *space, const Rs
         want_text(&space->options, "\n");
     const struct want_net *net = stateful ? want_net_of(d, subnet->network_id) : NULL;
     for (uint32_t i = 0; net && i < net->port_count; i++)
-        put_port(d, space, net->ports[i], 6, NULL);
+        put_port(d, space, net->ports[i], 6);
 }
 
 void want_advertise(struct want_draft *d, struct want_space *space, const Rs__NeutronPort *port, const char *link, uint32_t mtu)

@@ -10,6 +10,7 @@
  *
  * Every packet is judged by the rules: a reply by the mirror image of those that admitted its connection. So a rule that is removed ends its
  * connections at once, in both directions, and the others notice nothing. */
+#include "compute/network/agent/dns.h"
 #include "compute/network/agent/nat.h"
 #include "compute/network/agent/interest.h"
 #include "compute/network/rule.h"
@@ -415,6 +416,7 @@ void want_filters(struct want_draft *d)
     put_gate(d, "to", "forward", 11, "oifname", 't');
     put_host_guards(d);
     put_dhcp(d);
+    dns_divert(d);
     want_dscp(d);
     want_text(out, "}\n");
 }

@@ -1,0 +1,274 @@
+/* See dns.h. */
+#include "compute/network/agent/dns.h"
+
+#include <assert.h>
+#include <ctype.h>
+
+#include "compute/network/agent/interest.h"
+
+enum {
+    NAME_AT = 20, /* After the headers of UDP and DNS. */
+    NAME_BYTES_MAX = 255,
+    MATCH_BYTES_MAX = 16, /* Of one comparison by nftables. */
+    CASE_BIT = 0x20,
+    TYPE_A = 1,
+    TYPE_AAAA = 28
+};
+
+struct dns_name {
+    struct dns_name *next;
+    const char *project;
+    struct slice wire; /* As in a question. */
+};
+
+/* --- Neighbours. --- */
+
+static bool is_guest(const Rs__NeutronPort *port)
+{
+    return port->host[0] && !port->balancer_id[0] &&
+           !slice_starts(slice_str(port->device_owner), SLICE("network:"));
+}
+
+static bool is_gateway(const Rs__NeutronPort *port)
+{
+    return strcmp(port->device_owner, "network:router_gateway") == 0;
+}
+
+static bool is_interface(const Rs__NeutronPort *port)
+{
+    return want_is_router_port(port) && !is_gateway(port);
+}
+
+static void add_peer(struct want_draft *d, const struct want_net *net, const char *id,
+                     const Rs__NeutronNetwork **peers, uint32_t *count)
+{
+    const struct mirror_record *record = mirror_get(d->options->mirror, NETWORK, id);
+
+    if (!record || NETWORK_OF(record) == net->network || *count == DNS_PEERS_MAX ||
+        strcmp(NETWORK_OF(record)->project_id, net->network->project_id) != 0)
+        return;
+    for (uint32_t i = 0; i < *count; i++)
+        if (peers[i] == NETWORK_OF(record))
+            return;
+    peers[(*count)++] = NETWORK_OF(record);
+    interest_add(d, id);
+    MIRROR_EACH_BY(r, d->options->mirror, PORT, "network_id", id)
+        interest_add(d, PORT_OF(r)->id);
+}
+
+uint32_t dns_peers(struct want_draft *d, const struct want_net *net,
+                   const Rs__NeutronNetwork *ret_peers[DNS_PEERS_MAX])
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < net->port_count; i++)
+        if (is_guest(net->ports[i]) && strcmp(net->ports[i]->project_id, net->network->project_id) != 0)
+            return 0;
+    for (uint32_t i = 0; i < net->port_count; i++) {
+        if (!is_interface(net->ports[i]))
+            continue;
+        MIRROR_EACH_BY(r, d->options->mirror, PORT, "device_id", net->ports[i]->device_id)
+            if (is_interface(PORT_OF(r)))
+                add_peer(d, net, PORT_OF(r)->network_id, ret_peers, &count);
+    }
+    return count;
+}
+
+/* --- Name servers. --- */
+
+static const Rs__NeutronSubnet *external_servers(struct want_draft *d, const char *router_id)
+{
+    MIRROR_EACH_BY(r, d->options->mirror, PORT, "device_id", router_id) {
+        const Rs__NeutronPort *port = PORT_OF(r);
+
+        for (size_t i = 0; is_gateway(port) && i < port->n_fixed_ips; i++) {
+            const Rs__NeutronSubnet *subnet = want_subnet_of(d, port->fixed_ips[i]->subnet_id);
+
+            interest_add(d, port->fixed_ips[i]->subnet_id);
+            if (subnet && subnet->ip_version == 4 && subnet->n_dns_nameservers &&
+                !strchr(subnet->dns_nameservers[0], ':'))
+                return subnet;
+        }
+    }
+    return NULL;
+}
+
+const Rs__NeutronSubnet *dns_servers_of(struct want_draft *d, const struct want_net *net,
+                                        const Rs__NeutronSubnet *subnet)
+{
+    for (uint32_t i = 0; i < net->port_count && subnet->n_dns_nameservers == 0; i++) {
+        const Rs__NeutronPort *port = net->ports[i];
+
+        if (!is_interface(port) || !port->n_fixed_ips ||
+            strcmp(port->fixed_ips[0]->ip, subnet->gateway_ip) != 0)
+            continue;
+        const Rs__NeutronSubnet *external = external_servers(d, port->device_id);
+        return external ? external : subnet;
+    }
+    return subnet;
+}
+
+/* Writes a rule for each subnet and name server: the condition, then 'action', or without one the DNAT to dnsmasq. */
+static void put_queries(struct want_draft *d, const struct want_net *net, const Rs__NeutronPort *server,
+                        struct text *out, const char *action)
+{
+    char from[PREFIX_TEXT_MAX], to[IP_TEXT_MAX];
+
+    for (size_t i = 0; i < server->n_fixed_ips; i++) {
+        const Rs__NeutronSubnet *subnet = want_subnet_of(d, server->fixed_ips[i]->subnet_id);
+        struct prefix prefix;
+        struct ip own, other;
+
+        if (!subnet || !subnet->enable_dhcp || !prefix_parse(subnet->cidr, &prefix, NULL) ||
+            !ip_parse(server->fixed_ips[i]->ip, &own) || own.version != 4)
+            continue;
+        const Rs__NeutronSubnet *servers = dns_servers_of(d, net, subnet);
+        for (size_t k = 0; k < servers->n_dns_nameservers; k++) {
+            if (!ip_parse(servers->dns_nameservers[k], &other) || other.version != 4 || ip_equal(other, own))
+                continue;
+            want_text(out, "  ip saddr %s ip daddr %s udp dport 53 ", prefix_text(prefix, from),
+                      ip_text(other, to));
+            if (action)
+                want_text(out, "%s\n", action);
+            else
+                want_text(out, "dnat to %s\n", ip_text(own, to));
+        }
+    }
+}
+
+void dns_receive(struct want_draft *d, struct want_net *net, struct want_space *space,
+                 const Rs__NeutronPort *server)
+{
+    struct text *out = &space->rules;
+
+    assert(space->type == WANT_DHCP && out->size == 0);
+    want_text(out, "table ip rs\ndelete table ip rs\ntable ip rs {\n chain dns {\n  type nat hook prerouting "
+                   "priority -100\n");
+    size_t empty = out->size;
+    put_queries(d, net, server, out, NULL);
+    if (out->size == empty) { /* An earlier table may stay: nothing is sent to it. */
+        out->size = 0;
+        return;
+    }
+    want_text(out, " }\n}\n");
+    net->diverted_to = server;
+}
+
+/* --- Names. --- */
+
+/* 'dotted' begins with a dot. Each dot becomes the length of the label after it. */
+static void add_wire(struct want_draft *d, struct want_net *net, const char *project, char *dotted)
+{
+    struct dns_name *name = dotted ? arena_new(d->arena, struct dns_name) : NULL;
+
+    d->failed |= !name;
+    if (!name || strlen(dotted) >= NAME_BYTES_MAX)
+        return;
+    *name = (struct dns_name){net->names, project, slice_of(dotted, strlen(dotted) + 1)};
+    net->names = name;
+    for (size_t size; *dotted; dotted += size + 1) {
+        size = strcspn(dotted + 1, ".");
+        *dotted = (char)size;
+    }
+}
+
+void dns_add_name(struct want_draft *d, struct want_net *net, const Rs__NeutronPort *port, struct slice label,
+                  const char *domain)
+{
+    if (!net->diverted_to || (!is_guest(port) && !port->dns_name[0]))
+        return;
+    add_wire(d, net, port->project_id, arena_printf(d->arena, ".%.*s", SLICE_ARG(label)));
+    add_wire(d, net, port->project_id, arena_printf(d->arena, ".%.*s.%s", SLICE_ARG(label), domain));
+}
+
+static void put_match(struct text *out, struct slice wire)
+{
+    for (size_t at = 0; at < wire.size; at += MATCH_BYTES_MAX) {
+        size_t size = wire.size - at < MATCH_BYTES_MAX ? wire.size - at : MATCH_BYTES_MAX;
+
+        want_text(out, " @th,%zu,%zu & 0x", 8 * (NAME_AT + at), 8 * size);
+        for (size_t i = at; i < at + size; i++)
+            want_text(out, "%02x", isalpha(wire.data[i]) ? UINT8_MAX - CASE_BIT : UINT8_MAX);
+        want_text(out, " == 0x");
+        for (size_t i = at; i < at + size; i++)
+            want_text(out, "%02x", toupper(wire.data[i]));
+    }
+}
+
+/* "n-PORT-SIZE" has the names of one size, after which "n-PORT" finds the type. "q-PORT" picks the queries. Only
+ * the port's own project counts: nobody else may take names away from its name servers. */
+static void put_names(struct want_draft *d, const struct want_net *net, const Rs__NeutronPort *port)
+{
+    struct text *out = &d->main->rules;
+    bool sizes[NAME_BYTES_MAX + 1] = {0};
+    uint32_t count = 0;
+    uint8_t mac[6] = {0};
+
+    want_mac(net->diverted_to->mac, mac);
+    for (const struct dns_name *name = net->names; name; name = name->next)
+        sizes[name->wire.size] |= strcmp(name->project, port->project_id) == 0;
+    for (size_t size = 0; size <= NAME_BYTES_MAX; size++) {
+        if (!sizes[size])
+            continue;
+        want_text(out, " chain n-%.11s-%zu {\n", port->id, size);
+        for (const struct dns_name *name = net->names; name && count < DNS_DIVERTED_MAX; name = name->next) {
+            if (name->wire.size != size || strcmp(name->project, port->project_id) != 0)
+                continue;
+            want_text(out, " ");
+            put_match(out, name->wire);
+            want_text(out, " ether daddr set %02x:%02x:%02x:%02x:%02x:%02x accept\n", mac[0], mac[1], mac[2],
+                      mac[3], mac[4], mac[5]);
+            count++;
+        }
+        want_text(out, " }\n");
+    }
+    want_text(out, " chain n-%.11s {\n", port->id);
+    for (size_t size = 0; size <= NAME_BYTES_MAX; size++)
+        for (int v6 = 0; sizes[size] && v6 < 2; v6++)
+            want_text(out, "  @th,%zu,16 %d jump n-%.11s-%zu\n", 8 * (NAME_AT + size),
+                      v6 ? TYPE_AAAA : TYPE_A, port->id, size);
+    want_text(out, " }\n chain q-%.11s {\n", port->id);
+    const char *action = arena_printf(d->arena, "goto n-%.11s", port->id);
+    d->failed |= !action;
+    put_queries(d, net, net->diverted_to, out, action);
+    want_text(out, " }\n");
+}
+
+/* The ports of a project on this host share the chains of the first one. NULL: its queries are not diverted. */
+static const Rs__NeutronPort *first_of_project(const struct want_draft *d, const struct want_net *net,
+                                               const Rs__NeutronPort *port)
+{
+    if (!net->diverted_to || !is_guest(port) || !want_port_here(d, port))
+        return NULL;
+    for (const Rs__NeutronPort **first = net->ports;; first++)
+        if (is_guest(*first) && want_port_here(d, *first) &&
+            strcmp((*first)->project_id, port->project_id) == 0)
+            return *first;
+}
+
+void dns_divert(struct want_draft *d)
+{
+    struct text *out = &d->main->rules, taps = {.limit = WANT_TEXT_MAX};
+    char tap[NETWORK_NIC_MAX];
+
+    for (const struct want_net *net = d->nets; net < d->nets + d->net_count; net++) {
+        for (uint32_t i = 0; i < net->port_count; i++) {
+            const Rs__NeutronPort *first = first_of_project(d, net, net->ports[i]);
+
+            if (!first)
+                continue;
+            if (first == net->ports[i])
+                put_names(d, net, first);
+            want_name(tap, 't', net->ports[i]->id);
+            want_text(&taps, "%s\"%s\" : goto q-%.11s", taps.size ? ", " : "", tap, first->id);
+        }
+    }
+    if (taps.size) {
+        want_text(
+            out, " chain dns {\n  type filter hook prerouting priority -340\n  udp dport 53 iifname vmap { ");
+        text_add(out, text_slice(&taps));
+        want_text(out, " }\n }\n");
+    }
+    d->failed |= taps.failed;
+    text_done(&taps);
+}

@@ -1,0 +1,29 @@
+/* Guests resolve each other's names whichever name servers they use.
+ *
+ * A query for the address of a known name is diverted to the network's dnsmasq on this host, which answers in the
+ * name server's place. Every other query stays the guest's own packet, so firewalls and NAT apply to it. Pure. */
+#ifndef COMPUTE_NETWORK_AGENT_DNS_H
+#define COMPUTE_NETWORK_AGENT_DNS_H
+
+#include "compute/network/agent/want.h"
+
+enum {
+    DNS_PEERS_MAX = 256,    /* Routed networks whose names one network knows. */
+    DNS_DIVERTED_MAX = 8192 /* Names for one project on one network, two for each port. */
+};
+
+/* The project's other networks on the same routers. None if the network has guests of another project. */
+uint32_t dns_peers(struct want_draft *draft, const struct want_net *net,
+                   const Rs__NeutronNetwork *ret_peers[DNS_PEERS_MAX]);
+/* The subnet whose name servers its guests get: itself if it has any, else the external one of its router. */
+const Rs__NeutronSubnet *dns_servers_of(struct want_draft *draft, const struct want_net *net,
+                                        const Rs__NeutronSubnet *subnet);
+/* dnsmasq, which has the port 'server' and runs in 'space', takes diverted queries. Sets net->diverted_to if there can be any. */
+void dns_receive(struct want_draft *draft, struct want_net *net, struct want_space *space,
+                 const Rs__NeutronPort *server);
+/* dnsmasq knows the port as LABEL and as LABEL.DOMAIN. */
+void dns_add_name(struct want_draft *draft, struct want_net *net, const Rs__NeutronPort *port,
+                  struct slice label, const char *domain);
+void dns_divert(struct want_draft *draft); /* Chains of the bridge table. */
+
+#endif
