@@ -11,6 +11,7 @@
 #include "base/uuid.h"
 #include "cluster/cloud.h"
 #include "cluster/cluster.h"
+#include "cluster/suspicion.h"
 #include "compute/image/glance.h"
 #include "compute/network/agent/agent.h"
 #include "compute/network/neutron.h"
@@ -96,6 +97,8 @@ struct cloud {
     struct device          *device[CLOUD_DEVICES_MAX];   /* By place in the plan; NULL: elsewhere, or not opened. */
     struct cloud_loop      *device_loop[CLOUD_DEVICES_MAX];   /* Likewise: the one that it belongs to. */
     _Atomic bool            up[65536];                   /* By device id: in service as far as known here. */
+    struct suspicion        suspicion;
+    bool                    strict_writes;               /* As the blob client was told. */
     _Atomic bool            full[65536];                 /* Likewise: it takes no new data. */
     _Atomic bool            hard_disk[65536];            /* Likewise: drive_classes.h. */
     struct {

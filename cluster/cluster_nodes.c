@@ -231,6 +231,8 @@ bool cluster_ask_node(struct cloud *cloud, uint32_t place)
 
     if (rc == 0 && reply && reply->head) {
         const Rs__NodeStatusReply *status = (const Rs__NodeStatusReply *)reply->head;
+        if (v->up && v->ready)   /* Not the answer with which it starts or returns. */
+            suspicion_answered(cloud, place, trip);
         take(cloud, place, status);
         cluster_clock_hear(cloud, place, status, began);
         judge_clock(cloud, place, (int64_t)status->wall_ns - wall - trip / 2, trip);
@@ -319,7 +321,7 @@ int cloud_devices_watch_node(struct cloud *cloud, uint32_t place)
 
 int cloud_devices_watch(struct cloud *cloud)
 {
-    int rc = 0;
+    int rc = suspicion_start(cloud);
 
     cloud->watching = true;
     for (uint32_t i = 0; i < cloud->plan->node_count && rc == 0; i++)

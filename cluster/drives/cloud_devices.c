@@ -239,7 +239,7 @@ static bool is_hard_disk(void *ctx, uint16_t id)
 void cloud_directory_init(struct cloud *cloud)
 {
     cloud->directory = (struct blob_directory) { .ctx = cloud, .policy = find_policy, .ring = find_ring, .device_up = is_up,
-                                                 .device_full = is_full, .hard_disk = is_hard_disk };
+                                                 .device_full = is_full, .hard_disk = is_hard_disk, .device_late = suspicion_drive_late };
 }
 
 /* Devices that every policy can do without. */

@@ -161,7 +161,8 @@ void healing_stop(struct cloud *cloud)
 
 static void write_rule_anew(struct cloud *cloud)
 {
-    blob_client_strict(cloud->blobs, false);
+    cloud->strict_writes = false;
+    blob_client_strict(cloud->blobs, cloud->strict_writes);
 }
 
 static void take_write_rule(struct cloud *cloud, const struct control_entry *entry, bool deleted)
@@ -169,7 +170,8 @@ static void take_write_rule(struct cloud *cloud, const struct control_entry *ent
     if (!slice_equal(entry->key, SETTINGS_KEY))
         return;
     Rs__HealingSettings *s = deleted ? NULL : rs__healing_settings__unpack(NULL, entry->value.size, entry->value.data);
-    blob_client_strict(cloud->blobs, s && s->strict_writes);
+    cloud->strict_writes = s && s->strict_writes;
+    blob_client_strict(cloud->blobs, cloud->strict_writes);
     if (s)
         rs__healing_settings__free_unpacked(s, NULL);
 }
@@ -179,7 +181,8 @@ int healing_follow_write_rule(struct cloud *cloud)
     static struct following following;
 
     following = (struct following) { .cloud = cloud, .prefix = "healing", .anew = write_rule_anew, .take = take_write_rule };
-    blob_client_strict(cloud->blobs, true);   /* Until the store has said otherwise. */
+    cloud->strict_writes = true;   /* Until the store has said otherwise. */
+    blob_client_strict(cloud->blobs, cloud->strict_writes);
     return cloud_follow(&following);
 }
 

@@ -44,7 +44,16 @@ struct blob_directory {
     bool (*device_up)(void *ctx, uint16_t device);                  /* In service as far as known here. */
     bool (*device_full)(void *ctx, uint16_t device);   /* May be NULL: then only refusals tell. */
     bool (*hard_disk)(void *ctx, uint16_t device);     /* May be NULL: then none is. */
+    void (*device_late)(void *ctx, uint16_t device);   /* A writer waits for it. May be NULL. */
 };
+enum { BLOB_LATE_MS = 100 };
+/* For a writer that has had no answer for BLOB_LATE_MS. False: the device is out of service. */
+static inline bool blob_keep_waiting(const struct blob_directory *directory, uint16_t device)
+{
+    if (directory->device_late)
+        directory->device_late(directory->ctx, device);
+    return directory->device_up(directory->ctx, device);
+}
 struct blob_client *blob_client_new(struct rpc *rpc, struct hlc *hlc, const struct blob_directory *directory);
 struct blob_client *blob_client_free(struct blob_client *client);
 /* For the client of another loop: the node's floor (blob_floor()) covers its writers too, and it follows the write rule of 'first'. */

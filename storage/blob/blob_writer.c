@@ -37,7 +37,7 @@ enum {
     RUNS_AT_ONCE = 2,                           /* Blobs of a writer that are not stored yet, besides the one filling. */
     INLINE_BYTES = 128 * 1024,                  /* Smaller segments are hashed on the loop. */
     CHUNK_WAIT_MS = 30 * 1000,                  /* A device that takes longer is given up, ... */
-    LOOK_MS = 250,                              /* ... or one that is silent, and by now known to be out of service. */
+    LOOK_MS = BLOB_LATE_MS,                     /* ... or one that is silent, and by now known to be out of service. */
     MOVES_MAX = 4                               /* Of a blob's fragments to other devices. */
 };
 
@@ -318,7 +318,7 @@ WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan 
         }
         last = last || rc == -ENOENT;
         for (uint32_t i = 0; i < run->at.count; i++)
-            if ((*asked >> i & 1) && (last || !d->device_up(d->ctx, run->at.device[i])) && !(!last && move(w, run, fan, s, i, -ETIMEDOUT))) {
+            if ((*asked >> i & 1) && (last || !blob_keep_waiting(d, run->at.device[i])) && !(!last && move(w, run, fan, s, i, -ETIMEDOUT))) {
                 *asked &= ~blob_slot(i);
                 lose(w, run, i, -ETIMEDOUT, "no answer in time");
             }

@@ -63,13 +63,34 @@ static uint32_t node_of(const struct disk_service *s, const struct shard *shard,
     return d ? d->node : 0;
 }
 
+/* As rpc_fan_next(), but it also times out once the devices in '*io_asked' are all out of service. Not before 'any_good':
+ * a process that has just started knows no device to be in service. */
+WAITS static int next_answer(struct disk *disk, struct rpc_fan *fan, const uint16_t *devices, uint32_t *io_asked, bool any_good,
+                             const struct rpc_reply **ret_reply)
+{
+    for (;;) {
+        int64_t look = env_now(disk->service->env) + BLOB_LATE_MS * NS_PER_MS;
+        int     rc = rpc_fan_next(fan, look, ret_reply);
+        bool    waits = !any_good;
+
+        if (rc == 0)
+            *io_asked &= ~(UINT32_C(1) << (*ret_reply)->tag);
+        if (rc != -ETIMEDOUT || look >= fan->deadline)
+            return rc;
+        for (uint32_t i = 0; *io_asked >> i; i++)
+            waits |= (*io_asked >> i & 1) && blob_keep_waiting(&disk->service->o.directory, devices[i]);
+        if (!waits)
+            return rc;
+    }
+}
+
 /* Makes their logs know the epoch. Bits of those that do now. -E_FENCED. */
 WAITS int journals_open(struct disk *disk, const uint16_t *devices, uint32_t count, struct disk_log_state *ret_states,
                         uint32_t *ret_good)
 {
     const struct rpc_reply *reply;
     struct rpc_fan          fan;
-    uint32_t                good = 0;
+    uint32_t                good = 0, asked = (UINT32_C(1) << count) - 1;
     int                     rc = 0, next;
 
     rpc_fan_open(&fan, disk->service->o.rpc, env_now(disk->service->env) + APPEND_MS * NS_PER_MS);
@@ -87,7 +108,7 @@ WAITS int journals_open(struct disk *disk, const uint16_t *devices, uint32_t cou
         rpc_fan_send(&fan, i, node_of(disk->service, &disk->shard, devices[i]), METHOD_DISK_LOG_OPEN, 0, call.message);
         rpc_message_unref(call.message);
     }
-    while (rc == 0 && (next = rpc_fan_next(&fan, fan.deadline, &reply)) != -ENOENT) {
+    while (rc == 0 && (next = next_answer(disk, &fan, devices, &asked, good != 0, &reply)) != -ENOENT) {
         const Rs__DiskLogState *state = next == 0 && reply->message ? (const Rs__DiskLogState *)reply->message->head : NULL;
 
         if (next == -ETIMEDOUT)
@@ -153,7 +174,7 @@ WAITS static int append(struct disk *disk, const struct batch *b, uint64_t seq, 
     const struct rpc_reply *reply;
     struct buf_part         parts[4];
     struct rpc_fan          fan;
-    uint32_t                count = 0, lost = (UINT32_C(1) << disk->journals.count) - 1;
+    uint32_t                count = 0, lost = (UINT32_C(1) << disk->journals.count) - 1, all = lost, asked = lost;
     bool                    full = false;
     int                     rc = batch_parts(b, parts, &count);
 
@@ -162,7 +183,7 @@ WAITS static int append(struct disk *disk, const struct batch *b, uint64_t seq, 
     for (uint32_t i = 0; i < disk->journals.count && rc == 0; i++)
         rc = append_send(disk, &fan, i, seq, parts, count);
     while (rc == 0 && lost) {
-        int next = rpc_fan_next(&fan, fan.deadline, &reply);
+        int next = next_answer(disk, &fan, disk->journals.device, &asked, lost != all, &reply);
 
         if (next == -ETIMEDOUT || next == -ENOENT)
             break;
