@@ -287,9 +287,6 @@ int rpc_deliver_as(struct rpc *rpc, uint32_t from, const struct rpc_credential *
         counter_inc(rpc_frames_bad);
         return rc;
     }
-    struct rpc_peer *peer = rpc_peer_find(rpc, from);
-    if (peer)
-        peer->frames++;
     if (rpc->env->dead || header.kind == RPC_PING)
         return 0;
     return header.kind == RPC_REQUEST ? deliver_request(rpc, &header, credential, packed, payload, payload_count)

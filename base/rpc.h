@@ -195,6 +195,5 @@ uint32_t    rpc_node(const struct rpc *rpc);
 struct env *rpc_env(const struct rpc *rpc);
 /* Round trip seen lately to a node, ns; 0 unknown. For choosing the fastest and for hedging. */
 int64_t rpc_latency(const struct rpc *rpc, uint32_t node);
-uint64_t rpc_frames_from(const struct rpc *rpc, uint32_t node);   /* Received by this end since its first call there. */
 
 #endif

@@ -316,13 +316,6 @@ int64_t rpc_latency(const struct rpc *rpc, uint32_t node)
     return peer ? peer->latency : 0;
 }
 
-uint64_t rpc_frames_from(const struct rpc *rpc, uint32_t node)
-{
-    const struct rpc_peer *peer = rpc_peer_find(rpc, node);
-
-    return peer ? peer->frames : 0;
-}
-
 /* --- Fans --- */
 
 void rpc_fan_open(struct rpc_fan *fan, struct rpc *rpc, int64_t deadline)

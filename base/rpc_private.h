@@ -75,7 +75,6 @@ struct rpc_peer {
     struct call_list waiting, flying;
     uint64_t         flying_bytes;
     int64_t          latency;      /* Smoothed round trip, ns. */
-    uint64_t         frames;       /* Received. */
     int64_t          sweep_at;     /* No orphan expires before. */
     bool             pumping;
 };

@@ -3,12 +3,25 @@
 #include "compute/network/balancer/private.h"
 #include "compute/network/host.h"
 
+/* A host of an earlier release would send to members in the clear. */
+static bool lacks_member_tls(const struct mirror *mirror, const Rs__NeutronHost *host,
+                             const Rs__LbBalancer *lb)
+{
+    if (host_has_feature(host, "member-tls"))
+        return false;
+    MIRROR_EACH_BY(r, mirror, LB_POOL, "loadbalancer_id", lb->id)
+        if (MIRROR_MESSAGE(r, Rs__LbPool)->tls_enabled)
+            return true;
+    return false;
+}
+
 static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, const Rs__LbBalancer *lb)
 {
     const Rs__NeutronAgent *agent = host_agent(host, HOST_L3);
 
     if (!host_has_feature(host, "haproxy") || !host_alive(host, env_wall(mirror->env) / NS_PER_US) ||
-        host->disabled || (agent && agent->disabled) || host_unreachable(mirror, host))
+        host->disabled || (agent && agent->disabled) || host_unreachable(mirror, host) ||
+        lacks_member_tls(mirror, host, lb))
         return false;
     MIRROR_EACH_BY(r, mirror, PORT, "balancer_id", lb->id)
         if (!host_reaches(mirror, host, PORT_OF(r)->network_id))
@@ -41,7 +54,8 @@ bool lb_host_works(const struct neutron *neutron, const Rs__LbBalancer *lb)
 {
     const struct mirror_record *host = mirror_get(&neutron->rest.mirror, NETWORK_HOST, lb->host);
 
-    return host && can_serve(neutron, NETWORK_HOST_OF(host));
+    return host && can_serve(neutron, NETWORK_HOST_OF(host)) &&
+           !lacks_member_tls(&neutron->rest.mirror, NETWORK_HOST_OF(host), lb);
 }
 
 static bool homeless(void *ctx, const struct mirror_record *record)
@@ -100,7 +114,8 @@ static void changed(void *ctx, const char *key)
         agent_look(octavia->placer);
     look_at_host(octavia, "");
     MIRROR_EACH_BY(r, mirror, NETWORK_HOST, NULL, NULL)
-        if (!can_serve(octavia->neutron, NETWORK_HOST_OF(r)))
+        if (!can_serve(octavia->neutron, NETWORK_HOST_OF(r)) ||
+            !host_has_feature(NETWORK_HOST_OF(r), "member-tls"))
             look_at_host(octavia, NETWORK_HOST_OF(r)->name);
 }
 
