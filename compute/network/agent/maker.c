@@ -77,14 +77,15 @@ static int settle_inside(struct maker *maker, struct made *made, struct want_spa
     if ((monitor_take(made->monitor, MONITOR_RULES) || !made->drawn || !made->auditing) &&
         (rc = ruleset_verify(&made->ruleset, made->name, &repaired, err)) != 0)
         return rc;
+    made->flows_due |= space->type == WANT_ROUTER && (news || repaired);
     if (space->type == WANT_MAIN && space->links && (rc = join_filters(made, err)) != 0)
         return rc;
     if ((needs_drawing(made) || news) && (rc = reconcile_space(maker, made, space, err)) != 0)
         return rc;
     made->links = space->hash;
     made->drawn = !made->partial;
-    if (space->type == WANT_ROUTER && (news || repaired))
-        netlink_flows_end(router_flow_is_stale, space, NULL);
+    if (made->flows_due)
+        made->flows_due = netlink_flows_end(router_flow_is_stale, space, NULL) < 0;
     if ((space->type == WANT_ROUTER || space->type == WANT_DHCP) && made->metadata < 0 && made->listener == NULL)
         rc = listen_for_metadata(made);
     if (rc == 0)

@@ -28,6 +28,7 @@ struct made {                          /* One namespace. */
     bool         auditing;             /* The same is wanted as in the last round, which succeeded: any change now is a repair. */
     bool         rewire;               /* Its veths lead elsewhere, and must be created again. */
     bool         new_link;             /* A link was replaced under its dnsmasq. */
+    bool         flows_due;            /* Its rules have changed since its connections were last judged. */
     bool         limited;              /* A link of it may have a limit. */
     uint64_t     links, rules, files;  /* Hashes of what it has. */
     struct ruleset ruleset;
