@@ -39,6 +39,11 @@ static void domain_of(const Rs__NeutronNetwork *network, char out[256])
 {
     bool own = is_name(network->dns_domain, ".", 254);
 
+    for (const char *label = network->dns_domain; own && *label; label += *label == '.') {
+        size_t letters = strcspn(label, ".");
+        own = letters > 0 && letters < 64;
+        label += letters;
+    }
     snprintf(out, 256, "%s", own ? network->dns_domain : DOMAIN);
     size_t size = strlen(out);
     if (size > 1 && out[size - 1] == '.')
@@ -75,6 +80,8 @@ static void put_names(struct want_draft *d, struct want_net *net, struct want_sp
         if (label.failed)
             break;
         struct slice name = text_slice(&label);
+        if (strcmp(port->network_id, net->network->id) != 0 && !dns_spend(d, port->project_id, IP_TEXT_MAX + 2 * name.size + strlen(domain)))
+            break;
         want_text(&space->names, "%s %.*s.%s %.*s\n", text, SLICE_ARG(name), domain, SLICE_ARG(name));
         if (!repeated)
             dns_add_name(d, net, port, name, domain);

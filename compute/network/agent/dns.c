@@ -3,13 +3,17 @@
 
 #include <assert.h>
 #include <ctype.h>
+#include <strings.h>
 
+#include "base/hex.h"
 #include "compute/network/agent/interest.h"
 
 enum {
     NAME_AT = 20, /* After the headers of UDP and DNS. */
     NAME_BYTES_MAX = 255,
-    MATCH_BYTES_MAX = 16, /* Of one comparison by nftables. */
+    MATCH_BYTES_MAX = 16,      /* Of one comparison by nftables. */
+    RULE_BYTES = 80,           /* A rule has at most this, ... */
+    RULE_BYTES_PER_LETTER = 6, /* ... and this. */
     CASE_BIT = 0x20,
     TYPE_A = 1,
     TYPE_AAAA = 28
@@ -19,6 +23,12 @@ struct dns_name {
     struct dns_name *next;
     const char *project;
     struct slice wire; /* As in a question. */
+};
+
+struct dns_account {
+    struct dns_account *next;
+    const char *project;
+    size_t bytes;
 };
 
 /* --- Neighbours. --- */
@@ -156,6 +166,37 @@ void dns_receive(struct want_draft *d, struct want_net *net, struct want_space *
 
 /* --- Names. --- */
 
+bool dns_spend(struct want_draft *d, const char *project, size_t bytes)
+{
+    struct dns_account **at = &d->dns_accounts;
+
+    while (*at && strcmp((*at)->project, project) != 0)
+        at = &(*at)->next;
+    if (!*at)
+        *at = arena_new(d->arena, struct dns_account);
+    if (!*at)
+        return false;
+    (*at)->project = project;
+    if ((*at)->bytes + bytes > DNS_PROJECT_BYTES_MAX || d->dns_bytes + bytes > DNS_HOST_BYTES_MAX)
+        return false;
+    (*at)->bytes += bytes;
+    d->dns_bytes += bytes;
+    return true;
+}
+
+/* dnsmasq would answer with the other project's address as well. */
+static bool is_contested(const struct want_net *net, const char *project, struct slice label)
+{
+    for (uint32_t i = 0; i < net->port_count; i++) {
+        const char *name = net->ports[i]->dns_name;
+
+        if (strncasecmp(name, (const char *)label.data, label.size) == 0 && !name[label.size] &&
+            strcmp(net->ports[i]->project_id, project) != 0)
+            return true;
+    }
+    return false;
+}
+
 /* 'dotted' begins with a dot. Each dot becomes the length of the label after it. */
 static void add_wire(struct want_draft *d, struct want_net *net, const char *project, char *dotted)
 {
@@ -175,7 +216,11 @@ static void add_wire(struct want_draft *d, struct want_net *net, const char *pro
 void dns_add_name(struct want_draft *d, struct want_net *net, const Rs__NeutronPort *port, struct slice label,
                   const char *domain)
 {
-    if (!net->diverted_to || (!is_guest(port) && !port->dns_name[0]))
+    size_t bytes =
+        2 * (RULE_BYTES + RULE_BYTES_PER_LETTER * label.size) + RULE_BYTES_PER_LETTER * strlen(domain);
+
+    if (!net->diverted_to || (!is_guest(port) && !port->dns_name[0]) ||
+        !dns_spend(d, port->project_id, bytes) || is_contested(net, port->project_id, label))
         return;
     add_wire(d, net, port->project_id, arena_printf(d->arena, ".%.*s", SLICE_ARG(label)));
     add_wire(d, net, port->project_id, arena_printf(d->arena, ".%.*s.%s", SLICE_ARG(label), domain));
@@ -185,13 +230,16 @@ static void put_match(struct text *out, struct slice wire)
 {
     for (size_t at = 0; at < wire.size; at += MATCH_BYTES_MAX) {
         size_t size = wire.size - at < MATCH_BYTES_MAX ? wire.size - at : MATCH_BYTES_MAX;
+        uint8_t mask[MATCH_BYTES_MAX], value[MATCH_BYTES_MAX];
+        char mask_hex[2 * MATCH_BYTES_MAX + 1] = "", value_hex[2 * MATCH_BYTES_MAX + 1] = "";
 
-        want_text(out, " @th,%zu,%zu & 0x", 8 * (NAME_AT + at), 8 * size);
-        for (size_t i = at; i < at + size; i++)
-            want_text(out, "%02x", isalpha(wire.data[i]) ? UINT8_MAX - CASE_BIT : UINT8_MAX);
-        want_text(out, " == 0x");
-        for (size_t i = at; i < at + size; i++)
-            want_text(out, "%02x", toupper(wire.data[i]));
+        for (size_t i = 0; i < size; i++) {
+            mask[i] = isalpha(wire.data[at + i]) ? UINT8_MAX - CASE_BIT : UINT8_MAX;
+            value[i] = wire.data[at + i] & mask[i];
+        }
+        hex_encode(mask_hex, mask, size);
+        hex_encode(value_hex, value, size);
+        want_text(out, " @th,%zu,%zu & 0x%s == 0x%s", 8 * (NAME_AT + at), 8 * size, mask_hex, value_hex);
     }
 }
 
@@ -201,7 +249,6 @@ static void put_names(struct want_draft *d, const struct want_net *net, const Rs
 {
     struct text *out = &d->main->rules;
     bool sizes[NAME_BYTES_MAX + 1] = {0};
-    uint32_t count = 0;
     uint8_t mac[6] = {0};
 
     want_mac(net->diverted_to->mac, mac);
@@ -211,14 +258,13 @@ static void put_names(struct want_draft *d, const struct want_net *net, const Rs
         if (!sizes[size])
             continue;
         want_text(out, " chain n-%.11s-%zu {\n", port->id, size);
-        for (const struct dns_name *name = net->names; name && count < DNS_DIVERTED_MAX; name = name->next) {
+        for (const struct dns_name *name = net->names; name; name = name->next) {
             if (name->wire.size != size || strcmp(name->project, port->project_id) != 0)
                 continue;
             want_text(out, " ");
             put_match(out, name->wire);
             want_text(out, " ether daddr set %02x:%02x:%02x:%02x:%02x:%02x accept\n", mac[0], mac[1], mac[2],
                       mac[3], mac[4], mac[5]);
-            count++;
         }
         want_text(out, " }\n");
     }

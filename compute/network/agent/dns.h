@@ -8,8 +8,9 @@
 #include "compute/network/agent/want.h"
 
 enum {
-    DNS_PEERS_MAX = 256,    /* Routed networks whose names one network knows. */
-    DNS_DIVERTED_MAX = 8192 /* Names for one project on one network, two for each port. */
+    DNS_PEERS_MAX = 256,                   /* Routed networks whose names one network knows. */
+    DNS_PROJECT_BYTES_MAX = 1024 * 1024,   /* Of rules and routed networks' names on one host; ... */
+    DNS_HOST_BYTES_MAX = WANT_TEXT_MAX / 4 /* ... further names are left out. */
 };
 
 /* The project's other networks on the same routers. None if the network has guests of another project. */
@@ -21,6 +22,8 @@ const Rs__NeutronSubnet *dns_servers_of(struct want_draft *draft, const struct w
 /* dnsmasq, which has the port 'server' and runs in 'space', takes diverted queries. Sets net->diverted_to if there can be any. */
 void dns_receive(struct want_draft *draft, struct want_net *net, struct want_space *space,
                  const Rs__NeutronPort *server);
+/* False: the project or the host has no room for that much more text. */
+bool dns_spend(struct want_draft *draft, const char *project, size_t bytes);
 /* dnsmasq knows the port as LABEL and as LABEL.DOMAIN. */
 void dns_add_name(struct want_draft *draft, struct want_net *net, const Rs__NeutronPort *port,
                   struct slice label, const char *domain);

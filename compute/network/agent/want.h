@@ -161,6 +161,8 @@ struct want_draft {
     uint32_t                   net_count;
     const Rs__NeutronPort    **ports;       /* Of those networks, sorted by network and id. */
     uint32_t                   port_count;
+    struct dns_account        *dns_accounts;   /* Of dns.h, like the next. */
+    size_t                     dns_bytes;
     struct ip                  resolver;    /* The DNS forwarder of nat.h; version 0: none. */
     bool                       failed;      /* No memory. */
 };

@@ -75,6 +75,9 @@ def everything(site):
         for guest in a, b:
             expect(guest, 'cache', port['fixed_ips'][0]['ip_address'])
             expect(guest, 'foreign', WORLD)
+        lab.neutron.create('port', network_id=b.port['network_id'], dns_name='cache', project_id='f' * 32)
+        expect(b, 'cache', WORLD)
+        expect(a, 'cache', port['fixed_ips'][0]['ip_address'])
         lab.neutron.delete('ports/' + port['id'])
         expect(a, 'cache', WORLD)
 

@@ -1,5 +1,5 @@
 /* tests/compute/network/agent/want_test.c - records become what a host should have. */
-#include "compute/network/agent/want.h"
+#include "compute/network/agent/dns.h"
 #include "tests/compute/network/agent/records.h"
 
 struct fixture {
@@ -262,6 +262,33 @@ static void want__limits_of_a_policy(void **state)
     assert_int_equal(link_of(main, "rst-a2a2a2a2-00")->kbps, 0);
 }
 
+static void of_another_project(Rs__NeutronPort *port)
+{
+    port->project_id = "other";
+}
+
+static void want__one_project_cannot_fill_the_rules_with_names(void **state)
+{
+    struct fixture   *f = *state;
+    Rs__NeutronSubnet subnet = RS__NEUTRON_SUBNET__INIT;
+    char              id[64], ip[32], subnet_id[] = ID(net_a), *servers[] = { "192.0.2.53" };
+
+    put_guests(&f->mirror);
+    subnet_id[0] = '4';
+    subnet.id = subnet_id, subnet.network_id = ID(net_a), subnet.ip_version = 4, subnet.cidr = "10.0.0.0/16", subnet.enable_dhcp = true;
+    subnet.dns_nameservers = servers, subnet.n_dns_nameservers = 1;
+    record_put(&f->mirror, SUBNET, subnet_id, &subnet.base);
+    for (int i = 256; i < 8000; i++) {
+        snprintf(id, sizeof id, "%08x-0000-4000-8000-000000000000", i);
+        snprintf(ip, sizeof ip, "10.0.%d.%d", i / 256, i % 256);
+        put_port(&f->mirror, &(struct port) { .id = id, .network = ID(net_a), .mac = "fa:16:3e:00:0c:01", .ip = ip,
+                                              .host = i == 256 ? "one" : "two", .more = of_another_project });
+    }
+    derive(f);
+    assert_in_range(f->want->spaces->rules.size, DNS_PROJECT_BYTES_MAX / 2, DNS_PROJECT_BYTES_MAX);
+    assert_true(has(&f->want->spaces->rules, " chain n-a1a1a1a1-00-16 {"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -270,6 +297,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(want__rules_of_groups, begin, end),
         cmocka_unit_test_setup_teardown(want__open_ports_and_address_pairs, begin, end),
         cmocka_unit_test_setup_teardown(want__texts_of_users_stay_in_their_line, begin, end),
+        cmocka_unit_test_setup_teardown(want__one_project_cannot_fill_the_rules_with_names, begin, end),
         cmocka_unit_test_setup_teardown(want__a_router, begin, end),
         cmocka_unit_test_setup_teardown(want__a_router_counts_under_labels, begin, end),
         cmocka_unit_test_setup_teardown(want__limits_of_a_policy, begin, end),
