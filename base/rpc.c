@@ -287,10 +287,18 @@ int rpc_deliver_as(struct rpc *rpc, uint32_t from, const struct rpc_credential *
         counter_inc(rpc_frames_bad);
         return rc;
     }
+    _Atomic bool *heard = &rpc->first->heard[from % RPC_HEARD_SLOTS];
+    if (!*heard)   /* All loops share the cache line. */
+        *heard = true;
     if (rpc->env->dead || header.kind == RPC_PING)
         return 0;
     return header.kind == RPC_REQUEST ? deliver_request(rpc, &header, credential, packed, payload, payload_count)
                                       : deliver_reply(rpc, &header, text, packed, payload, payload_count);
+}
+
+bool rpc_take_heard(struct rpc *first, uint32_t node)
+{
+    return atomic_exchange(&first->heard[node % RPC_HEARD_SLOTS], false);
 }
 
 void rpc_peer_lost(struct rpc *rpc, uint32_t node)

@@ -195,5 +195,7 @@ uint32_t    rpc_node(const struct rpc *rpc);
 struct env *rpc_env(const struct rpc *rpc);
 /* Round trip seen lately to a node, ns; 0 unknown. For choosing the fastest and for hedging. */
 int64_t rpc_latency(const struct rpc *rpc, uint32_t node);
+/* Has any end had a frame from the node since the last call? Nodes whose ids are far apart may be mixed up. */
+bool rpc_take_heard(struct rpc *first, uint32_t node);
 
 #endif

@@ -107,7 +107,10 @@ struct rpc_slot {
     uint32_t         next_free;
 };
 
+enum { RPC_HEARD_SLOTS = 1021 };
+
 struct rpc {
+    _Atomic bool heard[RPC_HEARD_SLOTS];   /* Of the first end, by node id. */
     struct env          *env;
     struct rpc          *first;                    /* Of the process; may be itself. */
     rpc_router           router;                   /* Of the first. */

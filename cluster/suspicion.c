@@ -36,13 +36,13 @@ WAITS static bool stays_silent(struct cloud *cloud, uint32_t place)
     int64_t left_ms = SUSPICION_TRIPS * cloud->suspicion.slowest[place].trip_ns / NS_PER_MS;
     int64_t began = env_now(cloud->env);
     struct rpc_message *request = left_ms < SUSPICION_SILENCE_MS_MAX ? rpc_message_new() : NULL;
-    uint64_t frames = rpc_frames_from(cloud->rpc, node);
     const struct rpc_reply *reply;
     struct rpc_fan fan;
     bool silent = true;
 
     if (!request)
         return false;
+    rpc_take_heard(cloud->rpc, node);
     rpc_fan_open(&fan, cloud->rpc, began + 2 * NS_PER_MS * SUSPICION_SILENCE_MS_MAX);
     rpc_fan_send(&fan, 0, node, METHOD_NODE_STATUS, 1, request);
     if (left_ms < SUSPICION_SILENCE_MS)
@@ -50,8 +50,7 @@ WAITS static bool stays_silent(struct cloud *cloud, uint32_t place)
     for (; silent && left_ms > 0; left_ms -= SUSPICION_LOOK_MS) {
         int rc = rpc_fan_next(&fan, env_now(cloud->env) + SUSPICION_LOOK_MS * NS_PER_MS, &reply);
 
-        silent = rc == -ETIMEDOUT && env_now(cloud->env) < fan.deadline &&
-                 rpc_frames_from(cloud->rpc, node) == frames;
+        silent = rc == -ETIMEDOUT && env_now(cloud->env) < fan.deadline && !rpc_take_heard(cloud->rpc, node);
     }
     rpc_fan_close(&fan);
     rpc_message_unref(request);
