@@ -146,12 +146,13 @@ static void check_policy(const struct judging *j, const struct policy *policy)
               policy->name, undispersed);
 }
 
-static bool has_safe_hosts(const struct ring *ring)
+/* Up to as many as a policy can use. */
+static unsigned count_hosts(const struct ring *ring)
 {
-    const struct ring_device *first[SAFE_HOSTS]; /* Of each host. */
+    const struct ring_device *first[POLICY_FRAGMENTS_MAX]; /* Of each host. */
     unsigned hosts = 0;
 
-    for (uint32_t id = 0; id < ring_device_end(ring) && hosts < SAFE_HOSTS; id++) {
+    for (uint32_t id = 0; id < ring_device_end(ring) && hosts < POLICY_FRAGMENTS_MAX; id++) {
         const struct ring_device *drive = ring_device(ring, (uint16_t)id);
         unsigned i = 0;
 
@@ -162,7 +163,7 @@ static bool has_safe_hosts(const struct ring *ring)
         if (i == hosts)
             first[hosts++] = drive;
     }
-    return hosts == SAFE_HOSTS;
+    return hosts;
 }
 
 /* Machines that have joined count before their drives are in a ring. */
@@ -199,6 +200,26 @@ static void check_outgrown(const struct judging *j, const struct policy *standar
           "what is still stored in policy %s tolerates no failure", first->name);
 }
 
+/* A code with little parity suits one machine, and has too many fragments on each of a few. */
+static void check_too_wide(const struct judging *j, const struct policy *standard, unsigned hosts)
+{
+    const char *safer = NULL;
+    char fix[CAUSE_MAX];
+
+    if (hosts < SAFE_HOSTS || policy_losses(standard) * hosts >= policy_fragments(standard))
+        return;
+    for (const struct policy *p = j->plan->policies; p < j->plan->policies + j->plan->policy_count; p++)
+        if (!p->successor && policy_losses(p) * hosts >= policy_fragments(p))
+            safer = p->name;
+    if (safer)
+        snprintf(fix, sizeof fix,
+                 "ringstack cluster set-default %s && ringstack cluster remove-policy %s --move-to %s", safer,
+                 standard->name, safer);
+    found(j, CHECK_SINGLE_COPY, HEALTH_WARN, safer ? fix : "ringstack cluster add-policy replicated-3",
+          "the default policy %s does not survive the loss of one of the %u machines, and another one would",
+          standard->name, hosts);
+}
+
 /* What a cluster that began with one drive has yet to do. */
 static void check_single_copy(const struct judging *j)
 {
@@ -223,9 +244,13 @@ static void check_single_copy(const struct judging *j)
     }
     check_outgrown(j, standard);
     const struct ring *objects = j->cloud->object_ring[standard->index];
-    if (policy_losses(standard) > 0 || !j->plan->stored || !objects)
+    if (!j->plan->stored || !objects)
         return;
-    if (!has_safe_hosts(objects)) {
+    if (policy_losses(standard) > 0) {
+        check_too_wide(j, standard, count_hosts(objects));
+        return;
+    }
+    if (count_hosts(objects) < SAFE_HOSTS) {
         if (has_safe_machines(j->plan))
             found(j, CHECK_SINGLE_COPY, HEALTH_WARN,
                   "ringstack ring add DRIVE... && ringstack ring apply # 'cluster status' lists the drives",

@@ -254,6 +254,12 @@ static void single_copy(struct cloud_model *m)
     struct error err;
 
     m->plan.policy_count = 0;
+    assert_int_equal(cloud_set_policies(&m->plan, "ec-2-1", NULL, NULL), 0);
+    quiet(m);
+    m->plan.policy_count = 0;
+    assert_int_equal(cloud_set_policies(&m->plan, "ec-3-1 ec-2-1", NULL, NULL), 0);
+    expect(m, "single_copy WARN", "remove-policy ec-3-1 --move-to ec-2-1");
+    m->plan.policy_count = 0;
     assert_int_equal(cloud_set_policies(&m->plan, "replicated-1", NULL, NULL), 0);
     expect(m, "single_copy WARN", "add-policy replicated-3");
     m->plan.policy_count = 0;
