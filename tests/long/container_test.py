@@ -31,12 +31,13 @@ def descendants(pid):
 
 
 @contextlib.contextmanager
-def running(config, volume, buckets):
+def running(config, volume, buckets, *options, mounts=()):
     """A new container in this network namespace. Chroot isolation works where no OCI runtime does."""
     container = buildah('from', '--pull-never', IMAGE)
     env = {'RINGSTACK_S3_ACCESS_KEY': KEYS[0], 'RINGSTACK_S3_SECRET_KEY': KEYS[1], 'RINGSTACK_S3_BUCKETS': buckets}
     command = ['buildah', 'run', '--isolation', 'chroot', '--network', 'host', '-v', f'{volume}:/var/lib/ringstack',
-               *(f'--env={name}={value}' for name, value in env.items()), container, *config['Entrypoint']]
+               *(f'--env={name}={value}' for name, value in env.items()), *(f'--volume={mount}' for mount in mounts),
+               container, *config['Entrypoint'], *options]
     with contextlib.ExitStack() as stack:
         stack.callback(buildah, 'rm', container)
         process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
@@ -63,6 +64,18 @@ def everything(volume):
     with report.test('a new container finds the data in the volume'):
         with running(config, volume, 'photos'):
             check(s3.get_object(Bucket='photos', Key='k')['Body'].read() == data)
+    for options, count in ('--drives 1', 1), ('--drives 4', 4), ('--drive /a --drive /b', 2):
+        with report.test(options + ' stores an object on that many drives'), tempfile.TemporaryDirectory() as top:
+            for name in 'data', 'a', 'b':
+                os.mkdir(f'{top}/{name}')
+                os.chown(f'{top}/{name}', 10001, 10001)
+            # With further mounts, Buildah sometimes prefers the image's own volume to the given one.
+            mounts = [top + '/a:/a', top + '/b:/b'] if '/a' in options else []
+            with running(config, top + '/data', 'photos', *options.split(), mounts=mounts):
+                s3.put_object(Bucket='photos', Key='k', Body=data)
+                check(s3.get_object(Bucket='photos', Key='k')['Body'].read() == data)
+            drives = list(Path(top).glob('[ab]/device.id' if mounts else 'data/drive*/device.id'))
+            check(len(drives) == count, drives)
     with report.test('the program knows its commit'):
         container = buildah('from', '--pull-never', IMAGE)
         try:

@@ -44,6 +44,16 @@ def health(site):
     browser.audit('health')
 
 
+def drive_classes(site):
+    name, number = drive_named(site, site.machines[1], 0)
+    other, other_number = drive_named(site, site.machines[0], 0)
+    on(site.machines[0], 'cluster', 'set-class', 'nvme', str(number))
+    on(site.machines[0], 'cluster', 'set-class', 'sata', str(other_number))
+    site.browser.open('drives')
+    site.browser.row_says(name, 'nvme')
+    site.browser.row_says(other, 'sata')
+
+
 def maintenance(site):
     browser = site.browser
 
@@ -248,7 +258,7 @@ def main():
         with site_of(machines[0], lab.password) as site:
             site.lab, site.machines = lab, machines
             run_tests(report, site, [health, maintenance, repair_settings, fail_and_replace, add_and_drain,
-                                     staged_changes, charts, usage, join, reload_and_lose])
+                                     staged_changes, charts, usage, drive_classes, join, reload_and_lose])
     report.exit()
 
 
