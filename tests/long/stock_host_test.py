@@ -20,10 +20,10 @@ RELEASE_0_2 = '016bfd92'
 DATA = '/var/lib/ringstack'
 DAEMON_LOGS = {'etcd': 'etcd/log', 'libvirtd': 'servers/log/output', 'dnsmasq': 'network/*-dhcp-*/log',
                'haproxy': 'network/balancer-*/log', 'charon-systemd': 'network/vpn-*/log'}
-# Takes a program's place, and starts it once the file /etc/hold-NAME is gone.
+# Takes a program's place, and starts it once the file /etc/hold-NAME is gone. AppArmor wants it in the same folder.
 HELD = b'''#!/bin/bash
 while [ -e "/etc/hold-${0##*/}" ]; do sleep 1; done
-exec -a "$0" "/usr/local/sbin/${0##*/}" "$@"
+exec -a "$0" "$0.real" "$@"
 '''
 
 
@@ -174,7 +174,7 @@ class Compute(Drill):
         """after a power cut the node awaits a late address, etcd, KVM and libvirtd, and brings everything back"""
         before, other = self.work.history(), '192.168.77.9'
         for program in ('/usr/bin/etcd', '/usr/sbin/libvirtd'):
-            self.host.run(f'mv {program} /usr/local/sbin; cat >{program}; chmod 755 {program}', HELD)
+            self.host.run(f'mv {program} {program}.real; cat >{program}; chmod 755 {program}', HELD)
         self.host.run(f'touch /etc/hold-{{etcd,libvirtd}}; sed -i s/{ADDRESS}/{other}/ /etc/network/interfaces; sync')
         self.work.add_object()
         self.host.cut_power()
