@@ -303,7 +303,8 @@ WAITS static void etcd_close(struct control *control)
 
     control->closing = true;
     for (struct etcd_busy *b = e->busy; b; b = b->next)
-        conn_shutdown(b->conn);
+        etcd_interrupt(b);
+    event_set(&e->closed);
     etcd_watch_close_all(e, false);
     control_drain(control);
     etcd_watch_close_all(e, true);

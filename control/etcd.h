@@ -25,13 +25,24 @@ struct etcd_member {
     struct http_url url;
     int64_t         heard;   /* When it answered last. */
     bool            silent;  /* It did not, and that was logged. */
+    /* Of etcd_monitor.c. */
+    struct etcd    *etcd;
+    bool            probing;
+    int64_t         probed;            /* When the last probe began; */
+    int64_t         unanswered;        /* the first since it answered anything, or 0; */
+    int64_t         proven, trip_ns;   /* and the last that it answered, with the time that took. */
 };
 
 /* A call under way, so that closing the store can end it. */
 struct etcd_busy {
     struct etcd_busy *next, **at;
     struct conn      *conn;
+    struct task_group *dialling;   /* While there is no connection yet. */
     uint32_t          member;
+    int64_t           began;
+    uint64_t          term;        /* The last one known then. */
+    bool              pinned;      /* No other member can answer it. */
+    bool              orphaned;    /* It was interrupted because the leader changed. */
 };
 
 struct etcd {
@@ -45,11 +56,17 @@ struct etcd {
     }                     idle[ETCD_IDLE_MAX];
     uint32_t              idles;
     struct etcd_busy     *busy;
+    uint64_t              term;                 /* Of Raft, in the last answer that took a majority. */
+    bool                  monitored;
+    struct event          closed;
     struct slice          root;                 /* Owned: before every key. */
     struct marker_writer  writer;
     uint64_t              marker_lease;         /* For this process and those it is the gateway of. */
     int64_t               marker_lease_until;   /* Then another is taken, so that old markers go. */
 };
+
+/* --- etcd_monitor.c --- */
+void etcd_monitor_start(struct etcd *e);   /* Unless it runs, or there is only one member. It ends with the store. */
 
 /* --- etcd_http.c --- */
 /* A POST of 'body' (-E_LIMIT when that 'failed'), repeated until CONTROL_CALL_MS are over. '*ret_answer' is the caller's. Codes of store.h.
@@ -60,6 +77,10 @@ WAITS int etcd_call_once(struct etcd *e, const struct text *body, uint32_t patie
 /* One try with this member, for what concerns it alone. */
 WAITS int etcd_call_member(struct etcd *e, uint32_t member, const char *path, struct slice body, int64_t deadline, json_t **ret_answer);
 WAITS bool etcd_alive(struct etcd *e, uint32_t member);   /* Did this member answer lately, or does it now, as one of a majority? */
+WAITS bool etcd_probe(struct etcd *e, uint32_t member);   /* Does it now? */
+void       etcd_interrupt(struct etcd_busy *busy);
+void       etcd_leave(struct etcd *e, uint32_t member, uint32_t other, int why);   /* Its calls and watches go on elsewhere. */
+uint32_t   etcd_next_member(const struct etcd *e, uint32_t failed);
 WAITS void etcd_recheck(struct control *control);
 /* A new connection to a member. */
 WAITS int  etcd_connect(struct etcd *e, uint32_t member, struct conn **ret_conn);
@@ -87,6 +108,7 @@ int      etcd_read_settle(const json_t *answer, struct marker *marker, bool *ret
 int       etcd_watch(struct control *control, struct slice prefix, uint64_t after, struct control_watch **ret_watch);
 WAITS int etcd_watch_next(struct control_watch *watch, int64_t deadline, struct control_change *ret_change);
 void      etcd_watch_free(struct control_watch *watch);
+bool      etcd_watch_uses(const struct etcd *e, uint32_t member);
 void      etcd_watch_leave(struct etcd *e, uint32_t member);   /* Its watches go on with another. */
 void      etcd_watch_close_all(struct etcd *e, bool last);   /* First wakes those who wait, at last lets go of the store. */
 /* The store's revision now, by a majority. */

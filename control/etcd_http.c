@@ -43,9 +43,9 @@ int etcd_error(const json_t *answer)
 
 /* --- Connections. --- */
 
-static void etcd_begin(struct etcd *e, struct etcd_busy *busy, struct conn *conn)
+static void etcd_begin(struct etcd *e, struct etcd_busy *busy, uint32_t member, bool pinned)
 {
-    *busy = (struct etcd_busy) { .next = e->busy, .at = &e->busy, .conn = conn };
+    *busy = (struct etcd_busy) { .next = e->busy, .at = &e->busy, .member = member, .began = env_now(e->base.env), .term = e->term, .pinned = pinned };
     if (e->busy)
         e->busy->at = &busy->next;
     e->busy = busy;
@@ -58,15 +58,62 @@ static void etcd_end(struct etcd_busy *busy)
         busy->next->at = busy->at;
 }
 
-int etcd_connect(struct etcd *e, uint32_t member, struct conn **ret_conn)
+void etcd_interrupt(struct etcd_busy *busy)
 {
-    const struct http_url *url = &e->member[member].url;
-    int64_t                deadline = env_now(e->base.env) + ETCD_TRY_MS * NS_PER_MS;
-
-    return http_connect(e->base.env, url->address, url->tls ? e->tls : NULL, url->host, deadline, ret_conn);
+    if (busy->conn)
+        conn_shutdown(busy->conn);
+    else
+        task_group_cancel(busy->dialling);
 }
 
-WAITS static int take_connection(struct etcd *e, uint32_t member, struct conn **ret_conn)
+struct dial {
+    struct etcd *etcd;
+    uint32_t     member;
+    struct conn *conn;
+    int          rc;
+};
+
+WAITS static void dial_task(void *arg)
+{
+    struct dial           *d = arg;
+    struct etcd           *e = d->etcd;
+    const struct http_url *url = &e->member[d->member].url;
+    int64_t                deadline = env_now(e->base.env) + ETCD_TRY_MS * NS_PER_MS;
+
+    d->rc = http_connect(e->base.env, url->address, url->tls ? e->tls : NULL, url->host, deadline, &d->conn);
+}
+
+/* In a task of its own, which can be cancelled without the caller. */
+WAITS static int dial(struct etcd *e, uint32_t member, bool pinned, struct conn **ret_conn)
+{
+    struct dial       d = { .etcd = e, .member = member, .rc = -ECANCELED };
+    struct task_group group;
+    struct etcd_busy  busy;
+
+    task_group_init(&group, e->base.env->sched);
+    int rc = task_spawn(e->base.env->sched, &group, "etcd.dial", dial_task, &d);
+    if (rc)
+        return rc;
+    etcd_begin(e, &busy, member, pinned);
+    busy.dialling = &group;
+    (void)task_group_wait(&group, TASK_FOREVER);
+    bool interrupted = group.cancelled;
+    task_group_close(&group);
+    etcd_end(&busy);
+    rc = task_cancelled() ? -ECANCELED : interrupted || e->base.closing ? -E_UNAVAILABLE : d.rc;
+    if (rc == 0)
+        *ret_conn = d.conn;
+    else if (d.rc == 0)
+        conn_free(d.conn);
+    return rc;
+}
+
+int etcd_connect(struct etcd *e, uint32_t member, struct conn **ret_conn)
+{
+    return dial(e, member, false, ret_conn);
+}
+
+WAITS static int take_connection(struct etcd *e, uint32_t member, bool pinned, struct conn **ret_conn)
 {
     for (uint32_t i = e->idles; i-- > 0;) {
         if (e->idle[i].member != member)
@@ -79,11 +126,17 @@ WAITS static int take_connection(struct etcd *e, uint32_t member, struct conn **
         }
         conn_free(conn);
     }
-    return etcd_connect(e, member, ret_conn);
+    return dial(e, member, pinned, ret_conn);
 }
 
 static void keep_connection(struct etcd *e, uint32_t member, struct conn *conn)
 {
+    for (uint32_t i = 0; i < e->idles && e->idles == ETCD_IDLE_MAX; i++) {   /* Those to a member that was left must not fill the pool. */
+        if (e->idle[i].member != e->preferred) {
+            conn_free(e->idle[i].conn);
+            e->idle[i] = e->idle[--e->idles];
+        }
+    }
     if (e->idles == ETCD_IDLE_MAX || e->base.closing) {
         conn_free(conn);
         return;
@@ -101,14 +154,15 @@ int etcd_send(struct etcd *e, struct conn *conn, uint32_t member, const char *pa
 
 /* --- Calls. --- */
 
-/* One try with one member. '*ret_sent': it may have run there. */
-WAITS static int exchange(struct etcd *e, uint32_t member, const char *path, struct slice body, int64_t deadline, json_t **ret_answer, bool *ret_sent)
+/* One try with one member. '*ret_sent': it may have run there. -E_STALE: the leader changed under it. */
+WAITS static int exchange(struct etcd *e, uint32_t member, bool pinned, const char *path, struct slice body, int64_t deadline, json_t **ret_answer,
+                          bool *ret_sent)
 {
     struct http_answer answer;
     struct etcd_busy   busy;
     struct arena       arena;
-    struct conn       *conn;
-    int                rc = take_connection(e, member, &conn);
+    struct conn       *conn = NULL;
+    int                rc = take_connection(e, member, pinned, &conn);
 
     if (rc)
         return rc;
@@ -116,8 +170,8 @@ WAITS static int exchange(struct etcd *e, uint32_t member, const char *path, str
     uint8_t *buffer = arena_alloc(&arena, READ_BYTES);
     rc = buffer ? 0 : -ENOMEM;
     http_answer_begin(&answer, &arena, ETCD_ANSWER_MAX);
-    etcd_begin(e, &busy, conn);
-    busy.member = member;
+    etcd_begin(e, &busy, member, pinned);
+    busy.conn = conn;
     if (rc == 0) {
         *ret_sent = true;
         rc = etcd_send(e, conn, member, path, body, deadline);
@@ -125,6 +179,8 @@ WAITS static int exchange(struct etcd *e, uint32_t member, const char *path, str
     if (rc == 0)
         rc = http_receive(conn, &answer, buffer, READ_BYTES, deadline);
     etcd_end(&busy);
+    if (rc && rc != -ECANCELED && busy.orphaned)
+        rc = -E_STALE;
     if (rc == 0 && answer.keep)
         keep_connection(e, member, conn);
     else
@@ -137,6 +193,8 @@ WAITS static int exchange(struct etcd *e, uint32_t member, const char *path, str
         json_decref(json);
     } else if (rc == 0) {
         *ret_answer = json;
+        if (slice_starts(slice_str(path), SLICE("/v3/kv/")))
+            e->term = etcd_number(json_object_get(json, "header"), "raft_term");
     }
     arena_done(&arena);
     return rc;
@@ -167,27 +225,50 @@ static void note(struct etcd *e, uint32_t member, int rc)
     struct etcd_member *m = &e->member[member];
     bool                silent = transient(rc) && rc != -E_OVERLOAD;
 
-    if (!silent)
+    if (!silent && rc != -ECANCELED) {
         m->heard = env_now(e->base.env);
+        m->unanswered = 0;
+    }
     if (silent == m->silent || rc == -ECANCELED || e->base.closing)
         return;
     m->silent = silent;
     log_write(silent ? LOG_WARN : LOG_INFO, "control.etcd", "member=%s answers=%s reason=%s", m->text, silent ? "no" : "yes", rc ? error_name(rc) : "-");
 }
 
-bool etcd_alive(struct etcd *e, uint32_t member)
+bool etcd_probe(struct etcd *e, uint32_t member)
 {
     struct slice body = SLICE("{\"key\":\"LQ==\",\"count_only\":true}");   /* Any key. */
     int64_t      now = env_now(e->base.env);
     json_t      *answer = NULL;
     bool         sent;
 
-    if (e->member[member].heard && now - e->member[member].heard < ETCD_QUIET_MS * NS_PER_MS)
-        return true;
-    int rc = exchange(e, member, "/v3/kv/range", body, now + ETCD_TRY_MS * NS_PER_MS, &answer, &sent);
+    int rc = exchange(e, member, true, "/v3/kv/range", body, now + ETCD_TRY_MS * NS_PER_MS, &answer, &sent);
     json_decref(answer);
     note(e, member, rc);
     return !transient(rc);
+}
+
+bool etcd_alive(struct etcd *e, uint32_t member)
+{
+    int64_t heard = e->member[member].heard;
+
+    return (heard && env_now(e->base.env) - heard < ETCD_QUIET_MS * NS_PER_MS) || etcd_probe(e, member);
+}
+
+void etcd_leave(struct etcd *e, uint32_t member, uint32_t other, int why)
+{
+    note(e, member, why);
+    if (e->preferred == member)
+        e->preferred = other;
+    for (struct etcd_busy *b = e->busy; b; b = b->next)
+        if (b->member == member && !b->pinned)
+            etcd_interrupt(b);
+    etcd_watch_leave(e, member);
+}
+
+uint32_t etcd_next_member(const struct etcd *e, uint32_t failed)
+{
+    return e->preferred != failed && !e->member[e->preferred].silent ? e->preferred : (failed + 1) % e->members;
 }
 
 /* Only its kernel is asked: during an election a sound member answers no call either. */
@@ -201,15 +282,8 @@ void etcd_recheck(struct control *control)
         int rc = http_connect(control->env, url->address, NULL, url->host, env_now(control->env) + ETCD_RECHECK_MS * NS_PER_MS, &conn);
         if (rc == 0)
             conn_free(conn);
-        if (!transient(rc))
-            continue;
-        note(e, member, rc);
-        if (e->preferred == member)
-            e->preferred = (member + 1) % e->members;
-        for (struct etcd_busy *b = e->busy; b; b = b->next)
-            if (b->member == member)
-                conn_shutdown(b->conn);
-        etcd_watch_leave(e, member);
+        if (transient(rc))
+            etcd_leave(e, member, (member + 1) % e->members, rc);
     }
 }
 
@@ -217,7 +291,7 @@ int etcd_call_member(struct etcd *e, uint32_t member, const char *path, struct s
 {
     bool sent;
 
-    return exchange(e, member, path, body, deadline, ret_answer, &sent);
+    return exchange(e, member, true, path, body, deadline, ret_answer, &sent);
 }
 
 WAITS static int call(struct etcd *e, const char *path, const struct text *body, bool once, uint32_t ms, json_t **ret_answer, bool *ret_repeated)
@@ -227,27 +301,28 @@ WAITS static int call(struct etcd *e, const char *path, const struct text *body,
 
     if (body->failed)
         return -E_LIMIT;
+    etcd_monitor_start(e);
     for (uint32_t tries = 1;; tries++) {
         int64_t now = env_now(e->base.env), soon = now + ETCD_TRY_MS * NS_PER_MS;
         bool    sent = false;
-        int     rc = exchange(e, member, path, text_slice(body), once || soon > deadline ? deadline : soon, ret_answer, &sent);
-        note(e, member, rc);
+        int     rc = exchange(e, member, false, path, text_slice(body), once || soon > deadline ? deadline : soon, ret_answer, &sent);
+        bool    blameless = rc == -E_STALE;
+        if (!blameless)
+            note(e, member, rc);
         if (!transient(rc)) {
             e->preferred = rc == -ECANCELED ? e->preferred : member;
             return rc == -ECANCELED && sent && once ? -E_UNSURE : rc;
         }
         *ret_repeated |= sent;
-        if (e->preferred == member)
+        if (e->preferred == member && !blameless)
             e->preferred = (member + 1) % e->members;
-        if (once && rc == -ETIMEDOUT && e->members > 1)   /* The writer will wait to see its change come back. */
-            etcd_watch_leave(e, member);
         if (sent && once && rc != -E_OVERLOAD)
             return -E_UNSURE;
         if (e->base.closing)
             return -E_CLOSED;
         if (env_now(e->base.env) + ETCD_RETRY_MS * NS_PER_MS >= deadline)
             return rc == -E_OVERLOAD ? rc : -E_UNAVAILABLE;
-        member = (member + 1) % e->members;
+        member = blameless ? e->preferred : etcd_next_member(e, member);
         if (tries % e->members == 0 && (rc = task_sleep(ETCD_RETRY_MS * NS_PER_MS)) != 0)
             return rc;
     }

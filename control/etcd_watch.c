@@ -14,6 +14,7 @@ struct etcd_watch {
     struct control_watch base;
     uint32_t             member;
     struct conn         *conn;      /* NULL: none at the moment. */
+    bool                 left;      /* It was shut down, which the next read finds. */
     struct arena         arena;     /* Of the connection: what was read of it. */
     struct http_answer   answer;
     uint8_t             *buffer;
@@ -43,6 +44,7 @@ int etcd_watch(struct control *control, struct slice prefix, uint64_t after, str
 static void disconnect(struct etcd_watch *w)
 {
     w->conn = conn_free(w->conn);
+    w->left = false;
     arena_done(&w->arena);
 }
 
@@ -56,12 +58,24 @@ void etcd_watch_free(struct control_watch *watch)
     watch_delete(watch);
 }
 
+bool etcd_watch_uses(const struct etcd *e, uint32_t member)
+{
+    for (const struct control_watch *watch = e->base.watches; watch; watch = watch->next) {
+        const struct etcd_watch *w = (const struct etcd_watch *)watch;
+        if (w->member == member && w->conn && !w->left)
+            return true;
+    }
+    return false;
+}
+
 void etcd_watch_leave(struct etcd *e, uint32_t member)
 {
     for (struct control_watch *watch = e->base.watches; watch; watch = watch->next) {
         struct etcd_watch *w = (struct etcd_watch *)watch;
-        if (w->member == member && w->conn)
+        if (w->member == member && w->conn) {
+            w->left = true;
             conn_shutdown(w->conn);
+        }
     }
 }
 
@@ -232,7 +246,7 @@ int etcd_watch_next(struct control_watch *watch, int64_t deadline, struct contro
         disconnect(w);
         if (rc == -E_COMPACTED || rc == -ECANCELED || rc == -ENOMEM || rc == -E_FORBIDDEN)
             return rc;
-        w->member = (w->member + 1) % e->members;
+        w->member = etcd_next_member(e, w->member);
         int64_t at = env_now(e->base.env) + ETCD_RETRY_MS * NS_PER_MS;
         rc = task_sleep_until(at < deadline ? at : deadline);
         if (rc)

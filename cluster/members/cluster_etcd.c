@@ -210,6 +210,7 @@ static void add_arguments(struct launch *l, const char *directory)
     }
     add(l, "--heartbeat-interval=150");   /* Its disk and processor are not its own. */
     add(l, "--election-timeout=1500");
+    add(l, "--pre-vote");   /* A member that comes back does not depose the leader. */
     add(l, "--auto-compaction-mode=revision");
     add(l, "--auto-compaction-retention=%d", CONTROL_HISTORY_MAX);
     add(l, "--max-txn-ops=1024");

@@ -6,10 +6,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/counter.h"
 #include "base/env_kernel.h"
 #include "base/log.h"
 #include "base/rng.h"
-#include "control/store.h"
+#include "control/etcd.h"
 #include "tests/lib/etcd.h"
 #include "tests/lib/test.h"
 
@@ -159,14 +160,26 @@ static void members__one_that_stands_still_is_left(struct fixture *f)
         assert_int_equal(control_watch(f->control, SLICE("n"), 0, &w[i]), 0);
         assert_int_equal(control_watch_next(w[i], in_ms(f, 10000), &change), 0);
     }
-    kill(f->etcd.pid[0], SIGSTOP);
+    struct etcd *e = (struct etcd *)f->control;
+    uint32_t     used = e->preferred;
+    int64_t      left = counter_value("control_members_left");
+    kill(f->etcd.pid[used], SIGSTOP);
+    for (int64_t deadline = in_ms(f, 40000); e->preferred == used || etcd_watch_uses(e, used); task_sleep(20 * NS_PER_MS))
+        assert_true(env_now(f->env) < deadline);   /* No call has to fail first. */
+    assert_true(counter_value("control_members_left") > left);
     count_up(f, 1, 3);
     for (int i = 0; i < 3; i++) {
         assert_int_equal(control_watch_next(w[i], in_ms(f, 40000), &change), 0);
         assert_int_equal(change.entry.version, 2);
         control_watch_free(w[i]);
     }
-    kill(f->etcd.pid[0], SIGCONT);
+    /* While no other does better, a slow one is kept. */
+    for (int i = 0; i < 3; i++)
+        kill(f->etcd.pid[i], SIGSTOP);
+    task_sleep(700 * NS_PER_MS);   /* Their last answers count for a while. */
+    left = counter_value("control_members_left");
+    task_sleep(1500 * NS_PER_MS);
+    assert_int_equal(counter_value("control_members_left"), left);
 }
 
 static void majority__without_one_nothing_is_acknowledged(struct fixture *f)
