@@ -133,6 +133,7 @@ struct cloud {
     struct row_client     *rows;
     struct blob_client    *blobs;
     struct blob_directory  directory;
+    struct barrier        *barrier;       /* Of a proxy in a cluster; else NULL. */
     struct identity       *identity;
     struct object_service *objects;
     struct event_queues   *events;        /* On proxies and storage nodes. */

@@ -46,6 +46,12 @@ struct control_ops {
     WAITS void (*close)(struct control *control);
 };
 
+/* On the stack of mirror_follow(). */
+struct control_follower {
+    struct control_follower *next, **at;   /* 'at' NULL: the store was closed. */
+    const struct mirror     *mirror;
+};
+
 struct control {
     const struct control_ops *ops;
     struct env               *env;
@@ -59,6 +65,8 @@ struct control {
     struct marker_writer     *writer;   /* NULL: it has no markers. */
     struct control_watch     *watches;
     uint32_t                  watch_count;
+    struct control_follower  *followers;
+    struct waitq              progress; /* One of them, or the barrier's watch, got further. */
 };
 
 struct control_watch {

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "control/index.h"
+#include "control/internal.h"
 #include "control/large_txn.h"
 
 COUNTER(mirror_reloads, "Times that a copy of the control store's records was read again because history was gone.");
@@ -313,6 +314,10 @@ WAITS static int follow_until(struct mirror *m, uint64_t lock_revision, uint64_t
         rc = control_watch_next(watch, held.lock_revision ? env_now(m->env) + LARGE_TXN_STALL_MS * NS_PER_MS : TASK_FOREVER, &change);
         if (rc == 0) {
             rc = take_change(m, &held, &change);
+            if (rc == 0 && change.last) {
+                m->received = change.revision;
+                waitq_wake_all(&m->control->progress);
+            }
         } else if (rc == -ETIMEDOUT && held.lock_revision) {
             rc = large_txn_recover(m->control, m->prefix, held.lock_revision);
             if (rc != -E_CORRUPT && rc != -E_TOO_NEW)
@@ -399,6 +404,7 @@ WAITS static int reload(struct mirror *m)
     if (m->shared)
         task_exclusive();
     fresh.shared = m->shared;
+    fresh.committed_at = m->committed_at;
     fresh.generation = m->generation + 1;
     fresh.moved = m->moved;
     fresh.flights = m->flights;
@@ -408,10 +414,11 @@ WAITS static int reload(struct mirror *m)
     for (struct mirror_listener *l = m->listeners; l; l = l->next)
         l->changed(l->ctx, NULL);
     waitq_wake_all(&m->moved);
+    waitq_wake_all(&m->control->progress);
     return 0;
 }
 
-void mirror_follow(struct mirror *m)
+WAITS static void follow(struct mirror *m)
 {
     for (;;) {
         int rc = follow_until(m, 0, UINT64_MAX);
@@ -423,6 +430,24 @@ void mirror_follow(struct mirror *m)
                 return;
         }
     }
+}
+
+void mirror_follow(struct mirror *m)
+{
+    struct control_follower f = { .next = m->control->followers, .at = &m->control->followers, .mirror = m };
+
+    if (m->control->closing)
+        return;
+    if (f.next)
+        f.next->at = &f.next;
+    *f.at = &f;
+    follow(m);
+    if (!f.at)
+        return;
+    *f.at = f.next;
+    if (f.next)
+        f.next->at = f.at;
+    waitq_wake_all(&m->control->progress);
 }
 
 void mirror_listen(struct mirror *m, struct mirror_listener *listener)

@@ -57,6 +57,8 @@ struct mirror {
     struct mirror_record     *first[MIRROR_KINDS_MAX], *last[MIRROR_KINDS_MAX];   /* In the order in which they came here. */
     struct indexes           *indexes;
     uint64_t                  revision;      /* Everything up to it is in. */
+    uint64_t                  received;      /* Everything up to it is in, or held back. */
+    int64_t                   committed_at;  /* env_now() after this process's last txn_commit() that succeeded. */
     uint64_t                  generation;    /* Grows with each change: what was derived before is stale. */
     struct mirror_listener   *listeners;     /* They live as long as the mirror, or are taken off. */
     struct waitq              moved;         /* 'revision' grew. */

@@ -322,6 +322,8 @@ struct control *control_close(struct control *control)
     if (!control)
         return NULL;
     struct control_service *service = control->service;
+    for (struct control_follower *f = control->followers; f; f = f->next)
+        f->at = NULL;
     control->ops->close(control);
     control_service_free(service);
     return NULL;

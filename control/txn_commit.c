@@ -199,6 +199,8 @@ int txn_commit(struct txn *txn)
     if (flight.next)
         flight.next->at = flight.at;
     waitq_wake_all(&flight.landed);
+    if (rc == 0)
+        mirror->committed_at = env_now(mirror->env);
     return rc;
 }
 

@@ -144,6 +144,11 @@ fail:
     return rc;
 }
 
+int64_t identity_changed_at(const struct identity *identity)
+{
+    return identity->model.committed_at;
+}
+
 const struct policy_set *identity_policy(const struct identity *identity)
 {
     return identity->policy;

@@ -80,6 +80,8 @@ struct http_request {
     const char        *action;         /* "object.put". */
     struct slice       user, project;  /* Ids; never secrets. */
     const char        *reply_lines;    /* Whole headers ("Name: value\r\n") of every answer, in place of a handler's of that name; NULL: none. */
+    /* Runs before http_reply_body() or http_reply_empty() reports a success; may be NULL. */
+    WAITS void       (*before_success)(void *gate_ctx, struct http_request *rq);
 };
 
 /* --- Reading. --- */
@@ -137,6 +139,8 @@ struct http_outcome http_outcome(const struct http_request *rq);
 
 /* --- Server. --- */
 typedef WAITS void (*http_handler)(void *ctx, struct http_request *rq);
+/* Runs before the handler. False: it has answered instead. */
+typedef WAITS bool (*http_gate)(void *ctx, struct http_request *rq);
 
 /* Zero means the constant above; tests shorten them. */
 struct http_limits {
@@ -152,6 +156,8 @@ struct http_server_options {
     bool        serves_too;            /* See http_server_add_front(). */
     const struct http_proxies *proxies;   /* Whose X-Forwarded- headers count (forwarded.h); NULL: nobody's. Borrowed, */
     const char *public_url;            /* like this: the origin of links; NULL: the request's. */
+    http_gate   gate;                  /* May be NULL. */
+    void       *gate_ctx;
     struct http_limits limits;
     struct turn_rate (*rate)(void *ctx /* the handler's */, struct slice tenant);   /* Of those who are admitted; NULL: no limits. */
 };

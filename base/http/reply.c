@@ -326,6 +326,8 @@ WAITS int http_reply_body(struct http_request *rq, const char *content_type, str
     int                     rc = c->reply.rc;
 
     assert(c->reply.begun && !c->reply.head_done);
+    if (rq->before_success && c->reply.status < 400)
+        rq->before_success(c->server->options.gate_ctx, rq);
     if (rc == 0 && content_type)
         rc = text_line(c, SLICE("Content-Type"), slice_str(content_type));
     if (rc == 0)

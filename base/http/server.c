@@ -216,7 +216,8 @@ static void access_log(struct http_connection *c, int64_t ns)
 
 void http_server_serve(struct http_server *server, struct http_request *rq)
 {
-    server->handler(server->ctx, rq);
+    if (!server->options.gate || server->options.gate(server->options.gate_ctx, rq))
+        server->handler(server->ctx, rq);
 }
 
 int http_admit(struct http_request *rq, struct slice tenant)
@@ -254,7 +255,7 @@ WAITS static void run_handler(struct http_connection *c)
     }
     c->paid = 0;
     http_stats_requests(1);
-    server->handler(server->ctx, rq);
+    http_server_serve(server, rq);
     http_pause(c);
     turn_end(&server->turns, &c->turn);
     server->home->request_count--;

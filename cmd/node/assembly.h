@@ -27,6 +27,12 @@ struct http_server *cloud_server_new(struct cloud *cloud, struct env *env,
                                      void *ctx, unsigned rank);
 int cloud_server_listen(struct cloud *cloud, unsigned rank, struct error *err);
 
+/* cloud_gate.c: started before the services read their records. */
+WAITS int cloud_gate_start(struct cloud *cloud, struct error *err);
+http_gate cloud_gate_of(const struct cloud *cloud, unsigned rank); /* Its context is the cloud. */
+/* For http_request.before_success: a change of users or keys is acknowledged when every proxy must know it. */
+WAITS void cloud_outlast_leases(void *ctx, struct http_request *rq);
+
 /* cloud_volumes.c: Cinder, over the disks. */
 WAITS int cloud_volumes_start(struct cloud *cloud, struct error *err);
 

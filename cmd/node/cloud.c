@@ -42,6 +42,7 @@
 #include "cluster/members/roster.h"
 #include "compute/network/balancer/octavia.h"
 #include "compute/placement/placement.h"
+#include "control/barrier.h"
 #include "control/guard.h"
 #include "base/http/metrics.h"
 #include "proxy/s3/log_work.h"
@@ -273,6 +274,8 @@ struct http_server *cloud_server_new(struct cloud *cloud, struct env *env, const
     own.name = service_ports[rank].name;
     own.proxies = &cloud->plan->proxies;
     own.public_url = cloud_public_url(cloud->plan, rank);
+    own.gate = cloud_gate_of(cloud, rank);
+    own.gate_ctx = cloud;
     return http_server_new(env, &own, handler, ctx);
 }
 
@@ -322,6 +325,8 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
     int rc = 0;
     if (plan->node_count > 1)   /* Elsewhere devices may still be starting; here they are open, or lost. */
         rc = cloud_devices_wait(cloud);
+    if (rc == 0)
+        rc = cloud_gate_start(cloud, err);
     if (rc == 0)
         rc = start_identity(cloud, err);
     if (rc == 0)
@@ -528,6 +533,7 @@ WAITS static void stop(struct cloud *cloud)
     cloud->disks = disk_service_free(cloud->disks);   /* Everything goes into segments, while devices and rows answer. */
     if (cloud->http[RANK_METRICS])
         http_server_stop(cloud->http[RANK_METRICS], deadline);
+    barrier_stop(cloud->barrier);
     /* Background work and other nodes may call still: devices go only when no handler uses them. */
     int64_t now = env_now(cloud->env);
     cloud_guard_stop(cloud);
@@ -640,6 +646,7 @@ static void cloud_free(struct cloud *cloud)
     kms_free(cloud->kms);
     crypt_keys_close(cloud->object_keys);
     identity_free(cloud->identity);
+    barrier_free(cloud->barrier);
     rpc_tcp_close(cloud->tcp);
     rpc_free(cloud->rpc);
     rpc_tcp_close(cloud->seat_tcp);

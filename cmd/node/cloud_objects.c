@@ -69,6 +69,12 @@ static bool is_aws_call(const struct dialects *dialects, const struct http_reque
     return bucket.size == 0;
 }
 
+WAITS static void serve_aws(void *cloud, struct http_request *rq)
+{
+    rq->before_success = cloud_outlast_leases;
+    aws_handle(((struct cloud *)cloud)->aws, rq);
+}
+
 WAITS static void objects_handle(void *ctx, struct http_request *rq)
 {
     struct dialects *dialects = ctx;
@@ -77,7 +83,7 @@ WAITS static void objects_handle(void *ctx, struct http_request *rq)
     notifier_add_origin(dialects->loop->events, rq, &origin);
     bool swift_host = swift_claims_host(&dialects->swift, rq) && !s3_auth_present(rq);
     if (!swift_host && is_aws_call(dialects, rq))
-        http_serve_on_control(rq, aws_handle, dialects->loop->cloud->aws);
+        http_serve_on_control(rq, serve_aws, dialects->loop->cloud);
     else if (!swift_host && s3_claims(&dialects->s3, rq))
         s3_handle(&dialects->s3, rq);
     else

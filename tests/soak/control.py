@@ -6,14 +6,10 @@ import time
 
 from checker import RECOVERY_S, UNANSWERED_S, Value
 from testkit.load import Wrong
-from traffic import CINDER, FAILURES, KEYSTONE, OBJECTS, Caller, Refused, expect
+from traffic import CINDER, FAILURES, KEYSTONE, OBJECTS, Caller, expect
 
 RECORDS = 3     # Of each service.
 PAUSE_FACTOR = 3
-
-
-class Behind(Refused):
-    """A proxy learns of other proxies' writes by a watch. Until it has, its answer counts as a failed request."""
 
 
 class Record:
@@ -24,7 +20,6 @@ class Record:
         made = traffic.admin.api(port, (201, 202), 'POST', '/%ss' % kind, {kind: fields})[1]
         self.path = '/%ss/%s' % (kind, made[kind]['id'])
         self.value, self.lock, self.writer = Value(self.path), threading.Lock(), threading.Lock()
-        self.written_through = traffic.admin.machine
 
     def write(self, machine):
         with self.lock:
@@ -39,12 +34,10 @@ class Record:
             raise
         with self.lock:
             self.value.acknowledge(write, machine.address)
-            self.written_through = machine
 
     def read(self, machine):
         with self.lock:
             may, before = self.value.look()
-            own = self.written_through is machine and not self.writer.locked() and len(may) == 1
         try:
             status, body = Caller(self.traffic, machine).api(self.port, (200, 404), 'GET', self.path)
         except FAILURES:
@@ -55,18 +48,7 @@ class Record:
             raise Wrong(self.path + ' is gone')
         text = body[self.kind]['description'] or None
         with self.lock:
-            try:
-                self.value.seen(may, before, text and len(text), text)
-            except Wrong as error:
-                if own:
-                    raise
-                raise Behind(str(error)) from None
-
-    def read_patiently(self, machine):
-        """Writes wait while a proxy is behind, since they would hide a write that is lost."""
-        if self.traffic.attempt('control read', self.path, machine, lambda: self.read(machine)):
-            with self.writer:
-                self.traffic.insist('control read', self.path, machine, lambda: self.read(machine))
+            self.value.seen(may, before, text and len(text), text)
 
 
 class Turnover:
@@ -119,7 +101,7 @@ class Control:
         record, insist = rng.choice(self.records), self.traffic.insist
         kind = rng.choices(('read', 'write', 'turnover', 'login'), (8, 6, 4, 1))[0]
         if kind == 'read':
-            record.read_patiently(machine)
+            insist('control read', record.path, machine, lambda: record.read(machine))
         elif kind == 'turnover':
             insist('volume turnover', turnover.name, machine, turnover.step)
         elif kind == 'login':

@@ -1,0 +1,96 @@
+/* cmd/node/cloud_gate.c - holds a request until this proxy knows what the others have acknowledged, and refuses it
+ * when it cannot (docs/design/failover.md). */
+#include "base/http/failure.h"
+#include "cmd/node/assembly.h"
+#include "control/barrier.h"
+#include "proxy/aws/auth.h"
+
+#define WHY "This proxy cannot reach the control store. Try again."
+
+WAITS static bool refuse(struct http_request *rq)
+{
+    http_failure_cause(rq, -E_UNAVAILABLE);
+    http_reply_begin(rq, 503);
+    http_reply_number(rq, "Retry-After", HTTP_RETRY_AFTER_S);
+    if (s3_auth_present(rq))
+        http_reply_body(rq, "application/xml",
+                        SLICE("<Error><Code>ServiceUnavailable</Code><Message>" WHY "</Message></Error>"));
+    else
+        http_reply_body(
+            rq, "application/json",
+            SLICE("{\"error\":{\"code\":503,\"title\":\"Service Unavailable\",\"message\":\"" WHY "\"}}"));
+    return false;
+}
+
+WAITS static bool gate_records(void *ctx, struct http_request *rq)
+{
+    struct cloud *cloud = ctx;
+    int64_t now = env_now(rq->env), deadline = now + CONTROL_CALL_MS * NS_PER_MS;
+
+    return barrier_wait(cloud->barrier, now, deadline) == 0 || refuse(rq);
+}
+
+/* For what needs only users and keys, and has to go on without the control store. On any loop. */
+WAITS static bool gate_credentials(void *ctx, struct http_request *rq)
+{
+    struct cloud *cloud = ctx;
+
+    (void)rq;
+    (void)barrier_lease(cloud->barrier);
+    return true;
+}
+
+void cloud_outlast_leases(void *ctx, struct http_request *rq)
+{
+    struct cloud *cloud = ctx;
+    int64_t changed = identity_changed_at(cloud->identity);
+
+    assert(task_loop() == 0);
+    if (cloud->barrier && changed >= rq->started)
+        (void)task_sleep_until(changed + BARRIER_OUTLAST_MS * NS_PER_MS);
+}
+
+/* Swift's clients need version discovery and logins. */
+WAITS static bool gate_keystone(void *ctx, struct http_request *rq)
+{
+    if (!rq->head && !slice_equal(rq->method, SLICE("GET")))
+        rq->before_success = cloud_outlast_leases;
+    if (rq->path.size <= strlen("/v3/") || slice_starts(rq->path, SLICE("/v3/auth/")))
+        return gate_credentials(ctx, rq);
+    return gate_records(ctx, rq);
+}
+
+/* The services behind it have gates of their own, but for the cluster API and metrics. */
+WAITS static bool gate_dashboard(void *ctx, struct http_request *rq)
+{
+    if (slice_starts(rq->path, SLICE("/api/")) || slice_starts(rq->path, SLICE("/download/")))
+        return gate_credentials(ctx, rq);
+    return true;
+}
+
+http_gate cloud_gate_of(const struct cloud *cloud, unsigned rank)
+{
+    if (!cloud->barrier)
+        return NULL;
+    switch (rank) {
+    case RANK_METRICS:
+    case RANK_METADATA: /* Guests boot without the control store. */
+        return NULL;
+    case RANK_OBJECT:
+        return gate_credentials;
+    case RANK_IDENTITY:
+        return gate_keystone;
+    case RANK_DASHBOARD:
+        return gate_dashboard;
+    default:
+        return gate_records;
+    }
+}
+
+int cloud_gate_start(struct cloud *cloud, struct error *err)
+{
+    if (!cloud->tcp && !cloud->plan->etcd.members)
+        return 0; /* No other process writes. */
+    int rc = barrier_new(cloud->control, &cloud->barrier);
+    return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
+}

@@ -1,0 +1,52 @@
+#!/usr/bin/env tests/python
+"""Goal: three machines are one cloud, whichever proxy answers."""
+from testkit.cloud import Report, check, until
+from testkit.hosts import enclose
+from testkit.one_cloud import KEYSTONE, NEUTRON, OBJECTS, call, isolated
+from testkit.rack import Machine, Rack
+
+report = Report()
+
+
+def revoke(machine: Machine, token: str) -> None:
+    answer = call(machine.address, KEYSTONE, 'DELETE', '/v3/auth/tokens', token, headers={'X-Subject-Token': token})
+    check(answer[0] == 204, answer)
+
+
+def agreement(rack: Rack, token: str, account: str) -> None:
+    a, b, c = rack.machines
+    with report.test('a proxy shows what another has just acknowledged'):
+        for writer, reader in [(a, b), (b, c), (c, a)] * 4:
+            made = call(writer.address, NEUTRON, 'POST', '/v2.0/networks', token, {'network': {}})[1]
+            path = '/v2.0/networks/' + made['network']['id']
+            check(call(reader.address, NEUTRON, 'DELETE', path, token)[0] == 204)
+            check(call(writer.address, NEUTRON, 'GET', path, token)[0] == 404)
+    with report.test('a revoked token is refused by the others at once'):
+        doomed = a.client().token
+        check(call(b.address, OBJECTS, 'HEAD', account, doomed)[0] == 204)
+        revoke(a, doomed)
+        check(call(b.address, OBJECTS, 'HEAD', account, doomed)[0] == 401)
+        check(call(c.address, NEUTRON, 'GET', '/v2.0/networks', doomed)[0] == 401)
+
+
+def isolation(rack: Rack, token: str, account: str) -> None:
+    lost = rack.machines[0]
+    other = rack.others(lost)[0]
+    with isolated(rack, lost):
+        with report.test('the others go on writing while a machine is cut off'):
+            revoke(other, token)
+            until('objects', lambda: call(other.address, OBJECTS, 'HEAD', account, token)[0] == 401, 60)
+
+
+def main() -> None:
+    enclose()
+    with Rack(drives=1, policies='replicated-3', logs='one_cloud') as rack:
+        client = rack.machines[0].client()
+        agreement(rack, client.token, client.path)
+        isolation(rack, client.token, client.path)
+        if report.failed:
+            rack.keep_logs()
+    report.exit()
+
+
+main()

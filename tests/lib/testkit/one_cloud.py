@@ -1,0 +1,37 @@
+"""Requests to any address of a rack, and the faults of a whole machine."""
+import contextlib
+import http.client
+import json
+from typing import Any, Iterator, Optional
+
+from testkit.hosts import BASE
+from testkit.rack import Machine, Rack
+
+KEYSTONE, OBJECTS, CINDER, NEUTRON, METRICS = 0, 1, 3, 4, 12
+
+
+def call(host: str, rank: int, method: str, path: str, token: str = '', body: Any = None, timeout: float = 60,
+         headers: Optional[dict[str, str]] = None) -> tuple[int, Any]:
+    """Status and JSON, over a new connection. The status is 0 without an answer."""
+    headers = {'X-Auth-Token': token, 'Content-Type': 'application/json', **(headers or {})}
+    with contextlib.closing(http.client.HTTPConnection(host, BASE + rank, timeout=timeout)) as connection:
+        try:
+            connection.request(method, path, body and json.dumps(body), headers)
+            answer = connection.getresponse()
+            data = answer.read()
+        except (OSError, http.client.HTTPException) as error:
+            return 0, repr(error)
+    return answer.status, json.loads(data) if data.startswith(b'{') else data
+
+
+def is_ready(machine: Machine) -> bool:
+    return call(machine.address, METRICS, 'GET', '/readyz')[0] == 200
+
+
+@contextlib.contextmanager
+def isolated(rack: Rack, machine: Machine) -> Iterator[None]:
+    """From the other machines, not from clients."""
+    rack.cut([machine], rack.others(machine))
+    rack.cut(rack.others(machine), [machine])
+    yield
+    rack.heal()
