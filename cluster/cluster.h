@@ -29,6 +29,8 @@ struct node_certificate {
 struct node_view {
     struct node_certificate certificate;
     bool     up, ready;
+    bool     current;                /* readiness_current() there. */
+    int64_t  heard;                  /* env_now() at its last status; 0: none came. */
     bool     clock_off;              /* And that was logged. */
     uint32_t roles;                  /* Bits; 0: it never answered, or is of a version that does not tell. */
     uint32_t worse;                  /* Answers since the one that 'offset_ns' is from. */

@@ -9,6 +9,7 @@
 #include "cluster/cluster_ca.h"
 #include "cluster/cluster_clock.h"
 #include "cluster/drive_classes.h"
+#include "cluster/readiness.h"
 #include "cluster/release.h"
 #include "proto/blob.pb-c.h"
 #include "proto/cluster.pb-c.h"
@@ -92,6 +93,7 @@ WAITS static int handle_status(void *ctx, const struct rpc_request *request, str
     status->roles = cluster_own_roles(cloud->plan);
     status->started_ms = (uint64_t)cloud->started_ms;
     status->ready = cloud->ready && !cloud->stopping;
+    status->current = readiness_current(cloud);
     status->certificate_expires_s = cloud->certificate.expires_s;
     status->certificate_file = cloud->certificate.file;
     status->features = NODE_FEATURES;
@@ -206,6 +208,8 @@ static void take(struct cloud *cloud, uint32_t place, const Rs__NodeStatusReply 
         v->features = reply->features;
     }
     v->ready = reply->ready;
+    v->current = reply->current;
+    v->heard = env_now(cloud->env);
     v->started_ms = (int64_t)reply->started_ms;
     take_out(cloud, cloud->plan->nodes[place].id, reply);
 }

@@ -34,6 +34,7 @@
 #include "cluster/admin/node_calls.h"
 #include "cluster/admin/operator.h"
 #include "cluster/drives/recover.h"
+#include "cluster/readiness.h"
 #include "cluster/ring_file.h"
 #include "cluster/drives/policy_use.h"
 #include "cluster/drives/segments_needed.h"
@@ -369,12 +370,9 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
     return rc ? rc : cloud_dashboard_start(cloud, err);
 }
 
-/* Every role of this process serves. */
 static bool is_ready(void *ctx)
 {
-    const struct cloud *cloud = ctx;
-
-    return cloud->ready && !cloud->stopping;
+    return readiness_ready(ctx);
 }
 
 static void more_metrics(void *ctx, struct text *text)

@@ -1,6 +1,7 @@
 /* cmd/node/cloud_gate.c - holds a request until this proxy knows what the others have acknowledged, and refuses it
  * when it cannot (docs/design/failover.md). */
 #include "base/http/failure.h"
+#include "cluster/readiness.h"
 #include "cmd/node/assembly.h"
 #include "control/barrier.h"
 #include "proxy/aws/auth.h"
@@ -27,7 +28,14 @@ WAITS static bool gate_records(void *ctx, struct http_request *rq)
     struct cloud *cloud = ctx;
     int64_t now = env_now(rq->env), deadline = now + CONTROL_CALL_MS * NS_PER_MS;
 
-    return barrier_wait(cloud->barrier, now, deadline) == 0 || refuse(rq);
+    for (;;) {
+        int rc = barrier_wait(cloud->barrier, now, env_now(rq->env) + BARRIER_PATIENCE_MS * NS_PER_MS);
+
+        if (rc == 0)
+            return true;
+        if (rc != -ETIMEDOUT || cloud->alone || env_now(rq->env) >= deadline)
+            return refuse(rq);
+    }
 }
 
 /* For what needs only users and keys, and has to go on without the control store. On any loop. */
@@ -35,9 +43,7 @@ WAITS static bool gate_credentials(void *ctx, struct http_request *rq)
 {
     struct cloud *cloud = ctx;
 
-    (void)rq;
-    (void)barrier_lease(cloud->barrier);
-    return true;
+    return barrier_lease(cloud->barrier) || !cloud->alone || refuse(rq);
 }
 
 void cloud_outlast_leases(void *ctx, struct http_request *rq)
@@ -92,5 +98,7 @@ int cloud_gate_start(struct cloud *cloud, struct error *err)
     if (!cloud->tcp && !cloud->plan->etcd.members)
         return 0; /* No other process writes. */
     int rc = barrier_new(cloud->control, &cloud->barrier);
+    if (rc == 0)
+        rc = readiness_start(cloud);
     return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
 }

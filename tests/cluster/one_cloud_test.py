@@ -2,7 +2,7 @@
 """Goal: three machines are one cloud, whichever proxy answers."""
 from testkit.cloud import Report, check, until
 from testkit.hosts import enclose
-from testkit.one_cloud import KEYSTONE, NEUTRON, OBJECTS, call, isolated
+from testkit.one_cloud import KEYSTONE, NEUTRON, OBJECTS, call, is_ready, isolated
 from testkit.rack import Machine, Rack
 
 report = Report()
@@ -36,6 +36,13 @@ def isolation(rack: Rack, token: str, account: str) -> None:
         with report.test('the others go on writing while a machine is cut off'):
             revoke(other, token)
             until('objects', lambda: call(other.address, OBJECTS, 'HEAD', account, token)[0] == 401, 60)
+        with report.test('a proxy alone is unready, and refuses what it cannot know'):
+            check(call(lost.address, NEUTRON, 'GET', '/v2.0/networks', token)[0] == 503)
+            until('it is unready', lambda: not is_ready(lost), 60)
+            until('the other is ready', lambda: is_ready(other), 60)
+            for rank, path in (OBJECTS, account), (OBJECTS, '/healthcheck'), (KEYSTONE, '/v3/auth/projects'):
+                status, body = call(lost.address, rank, 'GET', path, token)
+                check(status == 503 and 'control store' in body['error']['message'], (path, status, body))
 
 
 def main() -> None:
