@@ -452,9 +452,9 @@ static int settled(int rc, bool add)
     return rc == (add ? -EEXIST : -ENOENT) || (!add && (rc == -EADDRNOTAVAIL || rc == -ESRCH || rc == -ENODEV)) ? 0 : rc;
 }
 
-int netlink_address(struct netlink *n, const struct netlink_address *address, bool add)
+static struct nlmsghdr *begin_address(struct netlink *n, uint16_t type, uint16_t flags, const struct netlink_address *address)
 {
-    struct nlmsghdr  *h = begin(n, add ? RTM_NEWADDR : RTM_DELADDR, add ? NLM_F_CREATE | NLM_F_EXCL : 0);
+    struct nlmsghdr  *h = begin(n, type, flags);
     struct ifaddrmsg *info = mnl_nlmsg_put_extra_header(h, sizeof *info);
 
     info->ifa_family = (uint8_t)family_of(address->address);
@@ -464,7 +464,21 @@ int netlink_address(struct netlink *n, const struct netlink_address *address, bo
     put_ip(h, IFA_ADDRESS, address->address);
     if (address->address.version == 6)
         mnl_attr_put_u32(h, IFA_FLAGS, IFA_F_NODAD);   /* IPAM has seen to it; servers bind to it at once. */
-    return settled(command(n, h), add);
+    return h;
+}
+
+int netlink_address(struct netlink *n, const struct netlink_address *address, bool add)
+{
+    return settled(command(n, begin_address(n, add ? RTM_NEWADDR : RTM_DELADDR, add ? NLM_F_CREATE | NLM_F_EXCL : 0, address)), add);
+}
+
+int netlink_address_lease(struct netlink *n, const struct netlink_address *address, uint32_t seconds)
+{
+    struct nlmsghdr     *h = begin_address(n, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE, address);
+    struct ifa_cacheinfo lifetime = { .ifa_prefered = seconds, .ifa_valid = seconds };
+
+    mnl_attr_put(h, IFA_CACHEINFO, sizeof lifetime, &lifetime);
+    return command(n, h);
 }
 
 int netlink_route(struct netlink *n, const struct netlink_route *route, bool add)

@@ -61,6 +61,8 @@ int netlink_limit(struct netlink *n, int link, uint32_t kbps, uint32_t burst);
 int netlink_divert(struct netlink *n, int link, int wait);
 
 int netlink_address(struct netlink *n, const struct netlink_address *address, bool add);
+/* Adds or renews an address that the kernel removes after so many seconds. */
+int netlink_address_lease(struct netlink *n, const struct netlink_address *address, uint32_t seconds);
 int netlink_route(struct netlink *n, const struct netlink_route *route, bool add);
 /* Packets of this IP version with the mark WANT_ROUTE_MARK try the table of that number first. */
 int netlink_mark_rule(struct netlink *n, int version);
