@@ -134,6 +134,7 @@ enum storage_method {
     METHOD_BLOB_WRITE = 16, METHOD_BLOB_SYNC, METHOD_BLOB_READ, METHOD_BLOB_DELETE, METHOD_BLOB_STAT,
     METHOD_BLOB_FLOOR, METHOD_BLOB_HAVE, METHOD_BLOB_FORWARD, METHOD_BLOB_PIN,
     METHOD_DEVICE_STATUS = 32, METHOD_NODE_STATUS, METHOD_HEALING_STATUS,   /* Not of devices: cluster/cluster_nodes.c, cluster/drives/healing.c. */
+    METHOD_PUBLIC_CLAIM = 38,        /* cluster/public_vote.h */
     METHOD_PROXY_FAILURES = 39,      /* cluster/admin/health_requests.c */
     METHOD_DISK_LOG_OPEN = 40, METHOD_DISK_LOG_APPEND, METHOD_DISK_LOG_READ, METHOD_DISK_LOG_TRIM, METHOD_DISK_LOG_DROP,
     METHOD_DISK_ASK = 48,            /* Of processes that may have a virtual disk open (proxy/block). */
