@@ -54,7 +54,7 @@ static uint16_t port_of(const struct sockaddr_storage *address)
                                                 : ((const struct sockaddr_in *)address)->sin_port);
 }
 
-static int socket_listen(const char *text, struct sockaddr_storage *ret_address, struct error *err)
+static int socket_listen(const char *text, bool floating, struct sockaddr_storage *ret_address, struct error *err)
 {
     struct sockaddr_storage address;
     socklen_t               size;
@@ -68,6 +68,8 @@ static int socket_listen(const char *text, struct sockaddr_storage *ret_address,
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
     if (address.ss_family == AF_INET6)
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof zero);
+    if (floating)
+        setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &one, sizeof one);
     /* Accepted sockets inherit both. */
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
     setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof one);
@@ -109,7 +111,7 @@ static int listener_of(struct env *env, int fd, const char *address, const struc
     return 0;
 }
 
-int listener_new(struct env *env, const char *address, struct listener **ret_listener, struct error *err)
+static int listener_open(struct env *env, const char *address, bool floating, struct listener **ret_listener, struct error *err)
 {
     struct sockaddr_storage bound = { 0 };
 
@@ -117,11 +119,21 @@ int listener_new(struct env *env, const char *address, struct listener **ret_lis
         return error_set(err, -ECANCELED, "the process is stopping");
     int fd = heir_take(address, &bound);
     if (fd < 0)
-        fd = socket_listen(address, &bound, err);
+        fd = socket_listen(address, floating, &bound, err);
     if (fd < 0)
         return fd;
     int rc = listener_of(env, fd, address, &bound, ret_listener);
     return rc ? error_set(err, rc, "cannot listen on %s: %s", address, error_text(rc)) : 0;
+}
+
+int listener_new(struct env *env, const char *address, struct listener **ret_listener, struct error *err)
+{
+    return listener_open(env, address, false, ret_listener, err);
+}
+
+int listener_new_floating(struct env *env, const char *address, struct listener **ret_listener, struct error *err)
+{
+    return listener_open(env, address, true, ret_listener, err);
 }
 
 int listener_adopt(struct env *env, int fd, struct listener **ret_listener, struct error *err)

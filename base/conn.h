@@ -29,6 +29,8 @@ enum { CONN_ADDRESS_MAX = 64, LISTEN_BACKLOG = 1024 };
 /* Listens on "ADDR:PORT" or "[V6]:PORT"; port 0 picks one (see listener_port()). "unix:PATH" makes a socket that only its
  * owner can open (mode 0600), in place of one that a dead process left; listener_free() removes it. */
 int      listener_new(struct env *env, const char *address, struct listener **ret_listener, struct error *err);
+/* The same on an IP address that the machine need not have yet. */
+int      listener_new_floating(struct env *env, const char *address, struct listener **ret_listener, struct error *err);
 /* The same for a socket that listens already, made elsewhere: in another network namespace. Owns 'fd', also on failure. */
 int      listener_adopt(struct env *env, int fd, struct listener **ret_listener, struct error *err);
 uint16_t listener_port(const struct listener *listener);

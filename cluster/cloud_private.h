@@ -11,6 +11,7 @@
 #include "base/uuid.h"
 #include "cluster/cloud.h"
 #include "cluster/cluster.h"
+#include "cluster/public_vote.h"
 #include "compute/image/glance.h"
 #include "compute/network/agent/agent.h"
 #include "compute/network/neutron.h"
@@ -79,6 +80,9 @@ struct cloud {
     struct rpc_credential    credential;     /* Of this node's certificate. */
     uint32_t                 next_roles;     /* That it has at its next start. */
     const char              *public_ca;      /* The cluster's CA file, if that has signed the certificate of the public APIs. */
+    char                     public_address[IP_TEXT_MAX];      /* Of the cluster; "": none. */
+    char                     certified_address[IP_TEXT_MAX];   /* The last one that was found in that certificate. */
+    struct public_vote       public_vote;
     struct rpc_tcp          *tcp;            /* NULL in a cloud of one process. */
     struct rpc              *seat;           /* Of a proxy's successor: answers who calls the node. cloud_restart.c */
     struct rpc_tcp          *seat_tcp;

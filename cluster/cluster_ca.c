@@ -229,7 +229,7 @@ static bool add_units(X509 *cert, const struct ca_subject *subject)
     return good;
 }
 
-static int alternative_names(const struct ca_subject *subject, char out[600], struct error *err)
+static int alternative_names(const struct ca_subject *subject, char out[900], struct error *err)
 {
     const char *bad = alternative_name(subject->address, out) ? NULL : subject->address;
 
@@ -238,6 +238,12 @@ static int alternative_names(const struct ca_subject *subject, char out[600], st
 
         out[size] = ',';
         bad = alternative_name(subject->other_address, out + size + 1) ? NULL : subject->other_address;
+    }
+    if (!bad && subject->shared_address) {
+        size_t size = strlen(out);
+
+        out[size] = ',';
+        bad = alternative_name(subject->shared_address, out + size + 1) ? NULL : subject->shared_address;
     }
     return bad ? error_set(err, -E_SYNTAX, "'%.100s' is neither an address nor a host name", bad) : 0;
 }
@@ -249,7 +255,7 @@ int ca_sign(const char *ca_key, const char *ca_cert, const char *request_text, c
     X509_REQ *request = read_request(request_text);
     EVP_PKEY *theirs = request ? X509_REQ_get_pubkey(request) : NULL, *key = read_key(ca_key);
     X509     *issuer = read_cert(ca_cert), *cert = NULL;
-    char      names[600], *text = NULL;
+    char      names[900], *text = NULL;
     int       rc = alternative_names(subject, names, err);
 
     if (!theirs || X509_REQ_verify(request, theirs) != 1)

@@ -33,6 +33,7 @@ enum ca_usage {
 
 struct ca_subject {
     const char   *address, *other_address;   /* "10.0.0.1", "::1" or a name; the second may be NULL. */
+    const char   *shared_address;            /* A third, or NULL. */
     uint32_t      node, roles;               /* Node 0: it names neither. */
     enum ca_usage usage;
     int64_t       issued_s, expires_s;       /* Since 1970. */

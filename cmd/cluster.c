@@ -86,6 +86,16 @@ static void print_devices(const json_t *devices)
     }
 }
 
+static void print_public_address(const json_t *status)
+{
+    const json_t *public = json_object_get(status, "public_address");
+
+    if (number_of(public, "node"))
+        printf("public address: %s, on node %" JSON_INTEGER_FORMAT "\n", string_of(public, "address"), number_of(public, "node"));
+    else if (json_is_object(public))
+        printf("public address: %s, DOWN: no proxy holds it\n", string_of(public, "address"));
+}
+
 static void print_status(const json_t *status)
 {
     const json_t *control = json_object_get(status, "control");
@@ -98,6 +108,7 @@ static void print_status(const json_t *status)
                number_of(control, "revision"));
     else
         printf("control store: %s (%s), DOWN: %s\n", string_of(control, "kind"), string_of(control, "where"), string_of(control, "why"));
+    print_public_address(status);
     if (json_object_get(status, "health"))
         health_print(json_object_get(status, "health"));
     print_nodes(sort_by_id(json_object_get(status, "nodes")));
@@ -135,6 +146,15 @@ static int run_remove(int argc, char **argv)
     return client_run(&c, "POST", "/cluster/remove", json_pack("{s:I}", "node", (json_int_t)node), NULL);
 }
 
+static int run_set_address(int argc, char **argv)
+{
+    struct client c = { { "ringstack cluster set-address", "Set the public address, which moves between healthy proxies, or remove it with 'none'.",
+                          "IP", 1, 1, NULL }, .has_json = true };
+    int           status = client_parse(&c, argc, argv);
+
+    return status >= 0 ? status : client_run(&c, "POST", "/cluster/public-address", json_pack("{s:s}", "address", argv[1]), print_public_address);
+}
+
 static const struct {
     const char *name, *summary;
     int (*run)(int argc, char **argv);
@@ -145,6 +165,7 @@ static const struct {
     { "leave", "drain this node and remove it", cluster_run_leave },
     { "remove", "remove a lost node", run_remove },
     { "set-roles", "change the roles of this node", cluster_run_set_roles },
+    { "set-address", "set the public address that moves between proxies", run_set_address },
     { "add-policy", "add a storage policy", cluster_run_add_policy },
     { "raise-metadata", "give all metadata the replicas that a policy needs", cluster_run_raise_metadata },
     { "set-default", "set the default storage policy", cluster_run_set_default },

@@ -25,6 +25,7 @@
 #include "cmd/client.h"
 #include "cmd/cluster_classes.h"
 #include "cmd/cluster_compute.h"
+#include "cluster/public_link.h"
 #include "cluster/file_system.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/admin/cluster_join.h"
@@ -317,6 +318,14 @@ static int make_authority(const struct forming *f, uint8_t fingerprint[CA_FINGER
     return rc;
 }
 
+static int check_public_address(const Rs__ClusterSettings *settings, const char *roles, struct error *err)
+{
+    if (!settings->public_address[0])
+        return 0;
+    int rc = public_link_check(settings->public_address, settings, err);
+    return rc == 0 && strstr(roles, "proxy") ? public_link_usable(settings->public_address, err) : rc;
+}
+
 int cluster_run_init(int argc, char **argv)
 {
     static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = BY_SIZE, .compute.reserved_memory_mib = CLOUD_RESERVE_AUTO };
@@ -335,6 +344,7 @@ int cluster_run_init(int argc, char **argv)
         { "default-policy", CLI_STRING, "NAME", "storage policy of new containers (default: the first)", &seed.standard, 0, 0 },
         { "s3-class", CLI_STRING, "CLASS=POLICY ...", "map S3 storage classes to storage policies", &seed.classes, 0, 0 },
         { "machines", CLI_U64, "N", "wait for N machines with drives before building the first rings (default: 1)", &seed.machines, 1, 256 },
+        { "public-address", CLI_STRING, "IP", "unused IPv4 address in the proxies' subnet, which moves between them and is given to clients", &seed.settings.public_address, 0, 0 },
         { "https", CLI_BOOL, NULL, "serve all public APIs over HTTPS, with certificates from the cluster's CA unless a node has tls-cert", &https, 0, 0 },
         { "join-listen", CLI_STRING, "HOST:PORT", "listen address for join requests (default: the port after that of --address)", &join_listen, 0, 0 },
         { "etcd", CLI_STRING, "URL ...", "control store: URLs of an external etcd, 'own' (control nodes run etcd) or 'none' (embedded, not replicated) (default: own)", &seed.etcd, 0, 0 },
@@ -368,7 +378,7 @@ int cluster_run_init(int argc, char **argv)
     seed.by_size = f.weight == BY_SIZE;
     seed.weight = seed.by_size ? MEMBER_WEIGHT : (uint32_t)f.weight;
     if (check_options(&f, roles, NULL, &err) != 0 || compute_setup_settings(&f.compute, &seed.settings, &err) != 0 ||
-        cluster_seed_check(&seed, &err) != 0 || prepare(&f, &err) != 0)
+        check_public_address(&seed.settings, roles, &err) != 0 || cluster_seed_check(&seed, &err) != 0 || prepare(&f, &err) != 0)
         return cli_failed(&command, &err);
     member_join_address(f.own, token.address);
     if (join_listen)

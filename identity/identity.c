@@ -144,6 +144,12 @@ fail:
     return rc;
 }
 
+void identity_set_public_host(struct identity *identity, const char *host)
+{
+    task_exclusive();
+    snprintf(identity->public_host, sizeof identity->public_host, "%s", host);
+}
+
 int64_t identity_changed_at(const struct identity *identity)
 {
     return identity->model.committed_at;

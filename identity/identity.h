@@ -79,6 +79,7 @@ WAITS int identity_new(struct env *env, struct control *control, const struct id
                        struct identity **ret_identity, struct arena *arena, char **ret_admin_password,
                        char **ret_demo_password, struct error *err);
 struct identity *identity_free(struct identity *identity);
+void identity_set_public_host(struct identity *identity, const char *host);
 int64_t identity_changed_at(const struct identity *identity);   /* By this process, as env_now(). On the control loop. */
 
 /* Validates a token. Cheap (about 1 us when seen lately). -E_UNAUTHORIZED. Tokens that are good for some requests only are not

@@ -167,6 +167,8 @@ struct http_server *http_server_new(struct env *env, const struct http_server_op
 int  http_server_listen(struct http_server *server, const char *address, struct error *err);   /* Spawns the accept task. */
 /* The same on a socket that listens already; owns 'fd', also on failure. */
 int  http_server_adopt(struct http_server *server, int fd, struct error *err);
+/* Also listens on an address that the machine need not have yet, in place of the last such one. NULL: on none. */
+WAITS int http_server_listen_floating(struct http_server *server, const char *address, struct error *err);
 /* Spreads the connections that 'server' accepts over loops (base/loops.h): adds a front, made with the same options for
  * another loop. Before it listens. It serves some itself only with options.serves_too. Its limits, draining and stopping
  * cover its fronts, which are freed after it was stopped. */

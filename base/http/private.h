@@ -102,6 +102,8 @@ struct http_server {
     void    *ctx;
     struct listener *listener;
     struct task *accept_task;
+    struct listener *floating;   /* http_server_listen_floating() */
+    struct task *floating_task;
     bool     listening, stopping;
     bool     cut_off;            /* Its stop has waited long enough. */
     uint32_t quiet_ms;           /* While it stops: how long a connection may wait for another request. */

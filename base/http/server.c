@@ -465,14 +465,12 @@ void http_server_take(struct http_server *server, struct conn *conn)
         connection_free(c);
 }
 
-WAITS static void accept_run(void *arg)
+WAITS static void accept_from(struct http_server *server, struct listener **listener, struct task **task)
 {
-    struct http_server *server = arg;
-
-    server->accept_task = task_self();
+    *task = task_self();
     while (!server->stopping) {
         struct conn *conn;
-        int rc = listener_accept(server->listener, &conn);
+        int rc = listener_accept(*listener, &conn);
 
         if (rc == 0) {
             http_server_dispatch(server, conn);
@@ -484,9 +482,23 @@ WAITS static void accept_run(void *arg)
                 break;
         }
     }
-    server->listener = listener_free(server->listener);
-    server->accept_task = NULL;
+    *listener = listener_free(*listener);
+    *task = NULL;
     wait_group_done(&server->live);
+}
+
+WAITS static void accept_run(void *arg)
+{
+    struct http_server *server = arg;
+
+    accept_from(server, &server->listener, &server->accept_task);
+}
+
+WAITS static void accept_floating_run(void *arg)
+{
+    struct http_server *server = arg;
+
+    accept_from(server, &server->floating, &server->floating_task);
 }
 
 static uint32_t or_default(uint32_t value, uint32_t usual)
@@ -557,6 +569,26 @@ int http_server_adopt(struct http_server *server, int fd, struct error *err)
     assert(!server->listening);
     int rc = listener_adopt(server->env, fd, &server->listener, err);
     return rc ? rc : serve_listener(server, err);
+}
+
+int http_server_listen_floating(struct http_server *server, const char *address, struct error *err)
+{
+    while (server->floating) {
+        if (server->floating_task)
+            task_cancel(server->floating_task);
+        if (task_yield() != 0)
+            return -ECANCELED;
+    }
+    int rc = address ? listener_new_floating(server->env, address, &server->floating, err) : 0;
+    if (rc || !address)
+        return rc;
+    rc = env_spawn(server->env, "http.accept", accept_floating_run, server);
+    if (rc) {
+        server->floating = listener_free(server->floating);
+        return error_set(err, rc, "cannot start the accepting task");
+    }
+    wait_group_add(&server->live, 1);
+    return 0;
 }
 
 uint16_t http_server_port(const struct http_server *server)

@@ -32,6 +32,8 @@ static void drain(struct http_server *server, struct stop *stop)
     server->quiet_at = env_now(server->env) + (int64_t)stop->quiet_ms * NS_PER_MS;
     if (server->accept_task)
         task_cancel(server->accept_task);
+    if (server->floating_task)
+        task_cancel(server->floating_task);
 }
 
 /* Shuts those that wait for a request since before the server drained; the others end by themselves. */

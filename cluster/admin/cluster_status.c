@@ -178,6 +178,7 @@ int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
     json_t *answer = json_pack("{s:s, s:I, s:o, s:o, s:o, s:o}", "cluster", id, "node", (json_int_t)plan->node_id, "control", control, "nodes",
                                nodes, "devices", devices, "rings", list);
     rc |= json_object_set_new(answer, "joinable", json_boolean(plan->stored));
+    rc |= json_object_set_new(answer, "public_address", cluster_public_address_json(cloud));
     rc |= json_object_set_new(answer, "policies", ring_report_policies(cloud));
     json_t *rebuild;
     if (answer && cloud->operable && json_is_true(json_object_get(control, "up")) && rebuild_status(cloud, NULL, &rebuild, NULL) == 0) {

@@ -20,6 +20,11 @@ WAITS int cluster_set_roles(struct cloud *cloud, const json_t *request, json_t *
 WAITS int cluster_add_policy(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                              struct error *err);
 
+/* public_address.c: POST /cluster/public-address {"address": an IP address or "none"}; and its part of the status. */
+WAITS int cluster_set_public_address(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                                     struct error *err);
+json_t *cluster_public_address_json(const struct cloud *cloud);
+
 /* cloud_drives.c: POST /cluster/add-drive {"paths": [...], "weight": N (default: by size)}, at the node that has them: {"drives": [{"id", "path", "why"}]}, once
  * they serve, or don't; /cluster/remove-drive {"device": ID}. */
 WAITS int cluster_add_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer,

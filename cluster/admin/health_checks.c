@@ -37,6 +37,7 @@ enum {
 const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_STARTING] = "starting",
     [CHECK_CONTROL_STORE_DOWN] = "control_store_down",
+    [CHECK_PUBLIC_ADDRESS_DOWN] = "public_address_down",
     [CHECK_PROBE_FAILING] = "probe_failing",
     [CHECK_REQUESTS_FAILING] = "requests_failing",
     [CHECK_DATA_UNAVAILABLE] = "data_unavailable",
@@ -583,6 +584,14 @@ static void check_webhook(const struct judging *j, const struct event_report *we
               (unsigned long long)webhook->count, (unsigned long long)webhook->limit, *why ? ": " : "", why);
 }
 
+static void check_public_address(const struct judging *j)
+{
+    if (j->cloud->public_address[0] && !public_vote_holder(j->cloud))
+        found(j, CHECK_PUBLIC_ADDRESS_DOWN, HEALTH_ERROR,
+              "bring back most storage and proxy nodes; see cloud.public_address in the proxies' logs",
+              "no proxy holds the public address %s", j->cloud->public_address);
+}
+
 static void check_gc(const struct judging *j)
 {
     char cause[CAUSE_MAX];
@@ -615,6 +624,7 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
         if (!cluster_left(plan, plan->nodes[i].id))
             check_node(&j, i);
     check_roles(&j);
+    check_public_address(&j);
     check_clock_leap(&j);
     check_versions(&j);
     check_scrub(&j);

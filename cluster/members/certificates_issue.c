@@ -99,6 +99,7 @@ static int sign_public(const struct cloud *cloud, const Rs__ClusterNode *record,
                                  .issued_s = validity.issued_s,
                                  .expires_s = validity.expires_s,
                                  .other_address = host,
+                                 .shared_address = cloud->public_address[0] ? cloud->public_address : NULL,
                                  .node = record->id,
                                  .usage = CA_SERVER,
                                  .serial = serial};

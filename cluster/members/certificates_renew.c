@@ -236,6 +236,18 @@ static const char *public_name(const struct cloud_plan *plan, char host[TOKEN_AD
     return strcmp(plan->listen, "0.0.0.0") == 0 || strcmp(plan->listen, "::") == 0 ? host : plan->listen;
 }
 
+/* This node takes the cluster's public address only once its certificate has it. */
+static bool note_public_address(struct cloud *cloud)
+{
+    struct ca_facts facts;
+
+    if (cloud->public_address[0] &&
+        !(ca_file_facts(cloud->plan->tls_cert, cloud->public_address, &facts) && facts.covers))
+        return false;
+    memcpy(cloud->certified_address, cloud->public_address, sizeof cloud->certified_address);
+    return true;
+}
+
 WAITS static int renew_public(struct cloud *cloud, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
@@ -244,7 +256,8 @@ WAITS static int renew_public(struct cloud *cloud, struct error *err)
     struct ca_facts facts;
 
     ask.public_name = (char *)public_name(plan, host);
-    if (ca_file_facts(plan->tls_cert, ask.public_name, &facts) && facts.covers && !is_old(cloud, &facts))
+    if (note_public_address(cloud) && ca_file_facts(plan->tls_cert, ask.public_name, &facts) &&
+        facts.covers && !is_old(cloud, &facts))
         return 0;
     int rc = obtain(cloud, &ask, plan->tls_key, plan->tls_cert, err);
     if (rc == 0)

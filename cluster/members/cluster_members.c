@@ -1,6 +1,7 @@
 /* cluster/members/cluster_members.c - see cluster_members.h: the process's side. */
 #include "cluster/members/cluster_members.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/log.h"
@@ -26,6 +27,7 @@ static int take_settings(struct cloud *cloud, struct slice value, struct error *
     task_exclusive();
     if (!s)
         return error_set(err, -E_CORRUPT, "the cluster's settings can't be read");
+    snprintf(cloud->public_address, sizeof cloud->public_address, "%s", s->public_address);
     if (cloud->growing->policy_count)   /* Those that are added later come with rings: cluster_add_policy.c. */
         return 0;
     cloud->machines = s->machines;

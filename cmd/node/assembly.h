@@ -33,6 +33,11 @@ http_gate cloud_gate_of(const struct cloud *cloud, unsigned rank); /* Its contex
 /* For http_request.before_success: a change of users or keys is acknowledged when every proxy must know it. */
 WAITS void cloud_outlast_leases(void *ctx, struct http_request *rq);
 
+/* cloud_public_address.c: after the services listen, and stopped before they drain. */
+WAITS int cloud_public_address_start(struct cloud *cloud, struct error *err);
+WAITS void cloud_public_address_stop(struct cloud *cloud);
+const char *cloud_public_host(const struct cloud *cloud); /* That address, or else this node's. */
+
 /* cloud_volumes.c: Cinder, over the disks. */
 WAITS int cloud_volumes_start(struct cloud *cloud, struct error *err);
 
@@ -101,6 +106,8 @@ WAITS int cloud_credentials_prepare(struct cloud *cloud, struct error *err);
 /* With stored members: before all of that. */
 WAITS int cloud_credentials_turn(struct cloud *cloud, struct error *err);
 WAITS int cloud_credentials_made(struct cloud *cloud, struct error *err);
+/* Brings the URLs in these files up to date, and logs a failure. */
+WAITS void cloud_credentials_readdress(struct cloud *cloud);
 /* s3.env: the admin's access key. */
 WAITS int cloud_credentials_s3(struct cloud *cloud, struct error *err);
 

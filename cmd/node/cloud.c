@@ -121,6 +121,7 @@ WAITS static int start_rpc(struct cloud *cloud, struct error *err)
     certificates_serve(cloud);
     cluster_nodes_init(cloud, cloud->rpc);
     node_calls_init(cloud, cloud->rpc);
+    public_vote_serve(cloud, cloud->rpc);
     healing_init(cloud);
     if (cloud_loops_serve(cloud) != 0)
         return error_set(err, -ENOMEM, "no memory");
@@ -255,7 +256,7 @@ WAITS static int start_identity(struct cloud *cloud, struct error *err)
         .policy = slice_of(rules, rules_size), .actions = cloud_declare_actions, .password_rules = plan->password_rules,
         .admin_password = cloud->admin_password ? cloud->admin_password : plan->admin_password,
         .demo_password = cloud->demo_password,
-        .public_host = plan->listen, .port_base = plan->port_base, .tls = plan->tls_cert != NULL,
+        .public_host = cloud_public_host(cloud), .port_base = plan->port_base, .tls = plan->tls_cert != NULL,
         .public_url = public_url, .public_url_ctx = plan,
     };
     int rc = identity_new(cloud->env, cloud->control, &options, &cloud->identity, &cloud->arena, &admin, &demo, err);
@@ -264,6 +265,8 @@ WAITS static int start_identity(struct cloud *cloud, struct error *err)
         rc = cloud_credentials_made(cloud, err);
     if (rc == 0 && plan->credentials)
         rc = cloud_credentials_s3(cloud, err);
+    if (rc == 0 && cloud_public_url(plan, RANK_IDENTITY))
+        cloud_credentials_readdress(cloud);
     return rc;
 }
 
@@ -440,7 +443,8 @@ WAITS static int start(struct cloud *cloud, struct error *err)
     if (cloud->plan->compute && !cloud->plan->proxy && (rc = cloud_hypervisor_start(cloud, err)) != 0)
         return rc;
     cloud_policies_offer(cloud);   /* Those that were added while the services started. */
-    return start_metrics(cloud, err);
+    rc = cloud_public_address_start(cloud, err);
+    return rc ? rc : start_metrics(cloud, err);
 }
 
 static void announce(const struct cloud *cloud)
@@ -492,6 +496,7 @@ WAITS static void stop(struct cloud *cloud)
 
     cloud->stopping = true;
     disk_service_stopping(cloud->disks);
+    cloud_public_address_stop(cloud);
     cloud_drain(cloud);
     int64_t deadline = env_now(cloud->env) + drain_s * NS_PER_S;
     operator_stop(cloud, deadline);

@@ -6,11 +6,13 @@
  * key of s3.env is made the same way, once; its mark says which key it is, so that
  * the file can be written again as long as the key exists. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/log.h"
 #include "cmd/node/assembly.h"
 #include "cluster/members/cluster_members.h"
+#include "cluster/ring_file.h"
 
 enum { OPENRC_MAX = 4096, PASSWORD_LETTERS = 24, TURN_MS = 200 };
 
@@ -66,6 +68,18 @@ static const char *trust_line(struct cloud *cloud, const char *start, const char
     const char *line = cloud->public_ca ? arena_printf(&cloud->arena, "%s%s\n", start, quote(&cloud->arena, cloud->public_ca)) : NULL;
 
     return line ? line : "";
+}
+
+/* As the catalog has it. NULL: no memory. */
+static const char *service_url(struct cloud *cloud, unsigned rank, const char *path)
+{
+    const char *given = cloud_public_url(cloud->plan, rank), *host = cloud_public_host(cloud);
+    bool        v6 = strchr(host, ':') != NULL;
+
+    if (given)
+        return arena_printf(&cloud->arena, "%s%s", given, path);
+    return arena_printf(&cloud->arena, "%s://%s%s%s:%u%s", cloud->plan->tls_cert ? "https" : "http", v6 ? "[" : "", host, v6 ? "]" : "",
+                        cloud_port(cloud->plan, rank), path);
 }
 
 WAITS static int write_user(struct cloud *cloud, const char *file, const char *user, const char *project,
@@ -208,7 +222,7 @@ WAITS int cloud_credentials_prepare(struct cloud *cloud, struct error *err)
         cloud->admin_password = random_password(cloud);
     if (!cloud->demo_password)
         cloud->demo_password = random_password(cloud);
-    char *url = arena_printf(&cloud->arena, "%s://%s:%u/v3", plan->tls_cert ? "https" : "http", plan->listen, cloud_port(plan, RANK_IDENTITY));
+    const char *url = service_url(cloud, RANK_IDENTITY, "/v3");
     if (!cloud->admin_password || !cloud->demo_password || !url)
         return error_set(err, -ENOMEM, "no memory");
     rc = write_user(cloud, "openrc", "admin", "admin", cloud->admin_password, url, err);
@@ -260,14 +274,16 @@ static const char *shell_word(struct arena *arena, struct slice text)
 WAITS static int write_s3_env(struct cloud *cloud, struct slice access, struct slice secret, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
-    bool                     v6 = strchr(plan->listen, ':') != NULL;
+    const char              *url = service_url(cloud, RANK_OBJECT, "");
     struct arena            *a = &cloud->arena;
+
+    if (!url)
+        return error_set(err, -ENOMEM, "no memory");
     const char *text = arena_printf(a,
                                     "# S3 access of the admin of this Ringstack cloud:  . s3.env\n"
                                     "export AWS_ACCESS_KEY_ID=%s\nexport AWS_SECRET_ACCESS_KEY=%s\n"
-                                    "export AWS_ENDPOINT_URL=%s://%s%s%s:%u\nexport AWS_DEFAULT_REGION=%s\n%s",
-                                    shell_word(a, access), shell_word(a, secret), plan->tls_cert ? "https" : "http",
-                                    v6 ? "[" : "", plan->listen, v6 ? "]" : "", cloud_port(plan, RANK_OBJECT),
+                                    "export AWS_ENDPOINT_URL=%s\nexport AWS_DEFAULT_REGION=%s\n%s",
+                                    shell_word(a, access), shell_word(a, secret), url,
                                     shell_word(a, slice_str(plan->s3_region ? plan->s3_region : CLOUD_REGION)),
                                     trust_line(cloud, "export AWS_CA_BUNDLE=", shell_quote));
 
@@ -328,4 +344,37 @@ WAITS int cloud_credentials_s3(struct cloud *cloud, struct error *err)
     if (rc == 0 || rc == -E_CONDITION)   /* Made, or made by the start that crashed. */
         rc = control_put(cloud->control, made_s3_key, slice_str(access), NULL);
     return rc == 0 ? 0 : error_set(err, rc, "the admin's S3 key: %s", error_text(rc));
+}
+
+/* --- Another address. --- */
+
+/* Replaces what follows 'start' on a line, if it is the same as on the first such line. The rest stays: the file has the only copy
+ * of a password, and may have been added to. */
+WAITS static void readdress(struct cloud *cloud, const char *name, const char *start, const char *url)
+{
+    struct arena *a = &cloud->arena;
+    const char   *old = read_value(cloud, name, start), *path = arena_printf(a, "%s/%s", cloud->plan->data, name);
+    struct error  err = { 0 };
+    uint8_t      *bytes;
+    size_t        size;
+
+    if (!old || !url || !path || strcmp(old, url) == 0 || ring_file_read(path, &bytes, &size, &err) != 0)
+        return;
+    const char *rest = arena_str(a, slice_of(bytes, size)), *line = arena_printf(a, "%s%s\n", start, old), *text = rest && line ? "" : NULL;
+    free(bytes);
+    for (const char *at; text && (at = strstr(rest, line)) != NULL; rest = at + strlen(line))
+        text = arena_printf(a, "%s%.*s%s%s\n", text, (int)(at - rest), rest, start, url);
+    text = text ? arena_printf(a, "%s%s", text, rest) : NULL;
+    if (!text || cloud_write_file(cloud, name, text, &err) != 0)
+        log_warn("cloud.credentials_stale", "file=\"%s\" why=\"%s\"", path, text ? err.text : "no memory");
+}
+
+void cloud_credentials_readdress(struct cloud *cloud)
+{
+    const char *keystone = service_url(cloud, RANK_IDENTITY, "/v3");
+
+    readdress(cloud, "openrc", "export OS_AUTH_URL=", keystone);
+    readdress(cloud, "openrc-demo", "export OS_AUTH_URL=", keystone);
+    readdress(cloud, "clouds.yaml", "auth_url: ", keystone);
+    readdress(cloud, "s3.env", "export AWS_ENDPOINT_URL=", service_url(cloud, RANK_OBJECT, ""));
 }

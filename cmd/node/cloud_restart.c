@@ -102,6 +102,7 @@ WAITS static void seat_task(void *arg)
         return;
     cluster_nodes_init(cloud, cloud->seat);
     node_calls_init(cloud, cloud->seat);
+    public_vote_serve(cloud, cloud->seat);
     health_requests_init(cloud, cloud->seat);
     segments_needed_init(cloud, cloud->seat);
     policy_use_init(cloud, cloud->seat);

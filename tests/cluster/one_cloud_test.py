@@ -1,8 +1,10 @@
 #!/usr/bin/env tests/python
-"""Goal: three machines are one cloud, whichever proxy answers."""
+"""Goal: three machines are one cloud, whichever proxy answers. tests/long/public_address_test.py has more faults."""
+from pathlib import Path
+
 from testkit.cloud import Report, check, until
 from testkit.hosts import enclose
-from testkit.one_cloud import KEYSTONE, NEUTRON, OBJECTS, call, is_ready, isolated
+from testkit.one_cloud import KEYSTONE, NEUTRON, OBJECTS, PUBLIC, await_holder, call, is_ready, isolated
 from testkit.rack import Machine, Rack
 
 report = Report()
@@ -27,10 +29,16 @@ def agreement(rack: Rack, token: str, account: str) -> None:
         revoke(a, doomed)
         check(call(b.address, OBJECTS, 'HEAD', account, doomed)[0] == 401)
         check(call(c.address, NEUTRON, 'GET', '/v2.0/networks', doomed)[0] == 401)
+    with report.test('the catalog and credential files have the public address'):
+        catalog = call(b.address, KEYSTONE, 'GET', '/v3/auth/catalog', token)[1]['catalog']
+        check({e['url'].split(':')[1] for service in catalog for e in service['endpoints']} == {'//' + PUBLIC}, catalog)
+        for name in 'openrc', 'openrc-demo', 'clouds.yaml', 's3.env':
+            text, = [path.read_text() for m in rack.machines if (path := Path(m.data, name)).exists()]
+            check(text.count('http://') == text.count('http://%s:' % PUBLIC) > 0, name)
 
 
 def isolation(rack: Rack, token: str, account: str) -> None:
-    lost = rack.machines[0]
+    lost = await_holder(rack)
     other = rack.others(lost)[0]
     with isolated(rack, lost):
         with report.test('the others go on writing while a machine is cut off'):
@@ -43,11 +51,15 @@ def isolation(rack: Rack, token: str, account: str) -> None:
             for rank, path in (OBJECTS, account), (OBJECTS, '/healthcheck'), (KEYSTONE, '/v3/auth/projects'):
                 status, body = call(lost.address, rank, 'GET', path, token)
                 check(status == 503 and 'control store' in body['error']['message'], (path, status, body))
+        with report.test('the public address moves'):
+            await_holder(rack, but=lost)
+            until('it answers', lambda: call(PUBLIC, OBJECTS, 'HEAD', account, token, timeout=5)[0] == 401, 60)
+            until('status has it', lambda: other.status()['public_address']['node'] == await_holder(rack).node, 60)
 
 
 def main() -> None:
     enclose()
-    with Rack(drives=1, policies='replicated-3', logs='one_cloud') as rack:
+    with Rack(drives=1, policies='replicated-3', init=['--public-address', PUBLIC], logs='one_cloud') as rack:
         client = rack.machines[0].client()
         agreement(rack, client.token, client.path)
         isolation(rack, client.token, client.path)

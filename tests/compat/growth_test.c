@@ -7,6 +7,7 @@
 #include "cluster/cloud.h"
 #include "proto/object.pb-c.h"
 #include "proto/cinder.pb-c.h"
+#include "proto/cluster.pb-c.h"
 #include "proxy/block/disk/forward.h"
 #include "ring/builder.h"
 
@@ -107,11 +108,22 @@ static void record__of_a_volume_that_copies_its_image(void **state)
     protobuf_c_message_free_unpacked(&volume->base, NULL);
 }
 
+static void settings__with_a_public_address(void **state)
+{
+    struct slice bytes = bytes_of("c2020a3139322e302e322e3130");
+    Rs__ClusterSettings *settings = rs__cluster_settings__unpack(NULL, bytes.size, bytes.data);
+
+    (void)state;
+    assert_string_equal(settings->public_address, "192.0.2.10");
+    protobuf_c_message_free_unpacked(&settings->base, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ring_and_builder__of_version_2), cmocka_unit_test(records__of_a_migration),
-        cmocka_unit_test(records__of_a_removal), cmocka_unit_test(record__of_a_volume_that_copies_its_image)};
+        cmocka_unit_test(records__of_a_removal), cmocka_unit_test(record__of_a_volume_that_copies_its_image),
+        cmocka_unit_test(settings__with_a_public_address)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,7 +45,8 @@ def everything(lab):
     url = f'https://127.0.0.1:{port}'
     machines = behind_nginx(lab, port)
     env = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(machines[0].data, 's3.env').read_text()))
-    direct, keys = env['AWS_ENDPOINT_URL'], f'//{env["AWS_ACCESS_KEY_ID"]}:{env["AWS_SECRET_ACCESS_KEY"]}@'
+    direct = f'http://127.0.0.1:{machines[0].base + 1}'
+    keys = f'//{env["AWS_ACCESS_KEY_ID"]}:{env["AWS_SECRET_ACCESS_KEY"]}@'
     env |= {'PATH': f'{CLIENTS}/bin:' + os.environ['PATH'], 'HOME': lab.top, 'NODE_PATH': f'{CLIENTS}/node_modules',
             'AWS_ENDPOINT_URL': url, 'S3_ENDPOINT_URL': url, 'AWS_REGION': 'eu-west-1',
             'SSL_CERT_FILE': lab.top + '/s3.pem', 'NODE_EXTRA_CA_CERTS': lab.top + '/s3.pem',

@@ -66,6 +66,7 @@ export interface Status {
     devices: Drive[]
     policies: Policy[]
     joinable: boolean
+    public_address?: { address: string; node: number | null } | null
     drive_classes?: { rings: RingClass[] }
     rebuild?: { maintenance: number[] }
 }

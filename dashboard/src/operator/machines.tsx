@@ -173,6 +173,13 @@ function Tools({ status }: { status: Status }) {
     )
 }
 
+function PublicAddress({ status }: { status: Status }) {
+    if (!status.public_address) return null
+    const { address, node } = status.public_address
+    if (node === null) return <p class="caution">{t('ops.publicAddressDown', { address })}</p>
+    return <p>{t('ops.publicAddressOn', { address, machine: machineName(status, node) })}</p>
+}
+
 export function Machines() {
     const { data: status, error } = useStatus()
     const drivesOf = (machine: Machine) => {
@@ -183,6 +190,7 @@ export function Machines() {
         <div class="scroll">
             <Head title={t('ops.machines')}>{status && <Tools status={status} />}</Head>
             <Trouble error={error} />
+            {status && <PublicAddress status={status} />}
             <List
                 word="ops.nodes"
                 rows={status?.nodes}

@@ -42,6 +42,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     clock_leap: ['ops.check.clockLeap'],
     mixed_versions: ['ops.check.mixedVersions', MACHINES],
     certificate_expiry: ['ops.check.certificateExpiry'],
+    public_address_down: ['ops.check.publicAddressDown'],
     etcd_member_down: ['ops.check.etcdMemberDown'],
     etcd_quota: ['ops.check.etcdQuota'],
     scrub_overdue: ['ops.check.scrubOverdue'],

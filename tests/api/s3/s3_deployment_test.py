@@ -144,6 +144,9 @@ def check_public_urls(cloud):
     catalog = {s['type']: s['endpoints'][0]['url'] for s in identity.ok(200, 'GET', '/v3/auth/catalog')['catalog']}
     check(catalog['s3'] == 'https://s3.example.org', catalog)
     check(catalog['network'] == f'https://cloud.example.org:{cloud.base + 4}', catalog)
+    for name, url in ('s3.env', catalog['s3']), ('openrc', f'https://cloud.example.org:{cloud.base}/v3'):
+        with open(f'{cloud.data}/{name}') as file:
+            check(f'_URL={url}\n' in file.read(), name)
     for rank, path in (0, '/v3'), (3, '/'), (4, '/'), (5, '/'):
         text = Api(cloud, rank=rank).raw('GET', path)[2].decode()
         check(f'https://cloud.example.org:{cloud.base + rank}/' in text and '127.0.0.1' not in text, text)

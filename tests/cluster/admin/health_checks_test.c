@@ -102,6 +102,17 @@ static void etcd_member_down(struct cloud_model *m)
     judge(m, FACTS(.etcd_silent = 3), "etcd_member_down WARN", "node 3");
 }
 
+static void public_address_down(struct cloud_model *m)
+{
+    snprintf(m->cloud.public_address, IP_TEXT_MAX, "%s", "192.0.2.10");
+    expect(m, "public_address_down ERROR", "192.0.2.10");
+    m->cloud.public_vote =
+        (struct public_vote){.holder = 2, .held_at = env_now(m->cloud.env), .held = "192.0.2.10"};
+    quiet(m);
+    m->cloud.public_vote.held_at -= PUBLIC_VOTE_MS * NS_PER_MS;
+    expect(m, "public_address_down ERROR", "no proxy");
+}
+
 static void etcd_quota(struct cloud_model *m)
 {
     uint64_t warn = ETCD_QUOTA_BYTES * 80 / 100, error = ETCD_QUOTA_BYTES * 95 / 100;
@@ -535,6 +546,7 @@ int main(void)
         ON_THREE_MACHINES(starting__hides_all_but_the_control_store),
         ON_THREE_MACHINES(control_store_down),
         ON_THREE_MACHINES(etcd_member_down),
+        ON_THREE_MACHINES(public_address_down),
         ON_THREE_MACHINES(etcd_quota),
         ON_THREE_MACHINES(backup_overdue),
         ON_THREE_MACHINES(probe_failing),

@@ -4,10 +4,12 @@ import http.client
 import json
 from typing import Any, Iterator, Optional
 
-from testkit.hosts import BASE
+from testkit.cloud import check, until
+from testkit.hosts import BASE, run
 from testkit.rack import Machine, Rack
 
 KEYSTONE, OBJECTS, CINDER, NEUTRON, METRICS = 0, 1, 3, 4, 12
+PUBLIC = '10.77.0.100'
 
 
 def call(host: str, rank: int, method: str, path: str, token: str = '', body: Any = None, timeout: float = 60,
@@ -26,6 +28,21 @@ def call(host: str, rank: int, method: str, path: str, token: str = '', body: An
 
 def is_ready(machine: Machine) -> bool:
     return call(machine.address, METRICS, 'GET', '/readyz')[0] == 200
+
+
+def holders(rack: Rack, address: str = PUBLIC) -> list[Machine]:
+    """By their kernels. The second look tells two holders from a move during the first."""
+    def has(machine: Machine) -> bool:
+        return ' %s/32 ' % address in run('ip', '-n', machine.link, '-4', '-o', 'addr')
+    return [m for m in list(filter(has, rack.machines)) if has(m)]
+
+
+def await_holder(rack: Rack, but: Optional[Machine] = None) -> Machine:
+    def look() -> list[Machine]:
+        found = holders(rack)
+        check(len(found) < 2, 'the public address is on machines %s' % [m.node for m in found])
+        return [m for m in found if m is not but]
+    return until('a machine takes the public address', look, 60, pause=0.15)[0]
 
 
 @contextlib.contextmanager
