@@ -1,5 +1,7 @@
 #!/usr/bin/env tests/python
-"""Goal: three machines are one cloud, whichever proxy answers. tests/long/public_address_test.py has more faults."""
+"""Goal: three machines are one cloud, whichever proxy answers.
+
+They have no etcd, which is slow to form. tests/long/public_address_test.py has it, and more faults."""
 from pathlib import Path
 
 from testkit.cloud import Report, check, until
@@ -16,9 +18,9 @@ def revoke(machine: Machine, token: str) -> None:
 
 
 def agreement(rack: Rack, token: str, account: str) -> None:
-    a, b, c = rack.machines
+    _, a, b = rack.machines
     with report.test('a proxy shows what another has just acknowledged'):
-        for writer, reader in [(a, b), (b, c), (c, a)] * 4:
+        for writer, reader in [(a, b), (b, a)] * 6:
             made = call(writer.address, NEUTRON, 'POST', '/v2.0/networks', token, {'network': {}})[1]
             path = '/v2.0/networks/' + made['network']['id']
             check(call(reader.address, NEUTRON, 'DELETE', path, token)[0] == 204)
@@ -28,7 +30,7 @@ def agreement(rack: Rack, token: str, account: str) -> None:
         check(call(b.address, OBJECTS, 'HEAD', account, doomed)[0] == 204)
         revoke(a, doomed)
         check(call(b.address, OBJECTS, 'HEAD', account, doomed)[0] == 401)
-        check(call(c.address, NEUTRON, 'GET', '/v2.0/networks', doomed)[0] == 401)
+        check(call(b.address, NEUTRON, 'GET', '/v2.0/networks', doomed)[0] == 401)
     with report.test('the catalog and credential files have the public address'):
         catalog = call(b.address, KEYSTONE, 'GET', '/v3/auth/catalog', token)[1]['catalog']
         check({e['url'].split(':')[1] for service in catalog for e in service['endpoints']} == {'//' + PUBLIC}, catalog)
@@ -39,7 +41,7 @@ def agreement(rack: Rack, token: str, account: str) -> None:
 
 def isolation(rack: Rack, token: str, account: str) -> None:
     lost = await_holder(rack)
-    other = rack.others(lost)[0]
+    other = rack.others(lost)[-1]
     with isolated(rack, lost):
         with report.test('the others go on writing while a machine is cut off'):
             revoke(other, token)
@@ -59,8 +61,9 @@ def isolation(rack: Rack, token: str, account: str) -> None:
 
 def main() -> None:
     enclose()
-    with Rack(drives=1, policies='replicated-3', init=['--public-address', PUBLIC], logs='one_cloud') as rack:
-        client = rack.machines[0].client()
+    with Rack(drives=1, policies='replicated-3', init=['--etcd', 'none', '--public-address', PUBLIC],
+              roles=['control storage', 'storage proxy', 'storage proxy'], logs='one_cloud') as rack:
+        client = rack.machines[1].client()
         agreement(rack, client.token, client.path)
         isolation(rack, client.token, client.path)
         if report.failed:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from testkit.cloud import Client, Report, check, until
 from testkit.hosts import BASE, enclose
-from testkit.one_cloud import OBJECTS, PUBLIC, await_holder, holders, is_ready
+from testkit.one_cloud import OBJECTS, PUBLIC, await_holder, holders, is_ready, isolated
 from testkit.rack import Rack
 
 FIRST = '10.77.0.101'
@@ -69,6 +69,17 @@ def faults(rack: Rack) -> None:
             await_holder(rack, but=old)
             check(login(rack).call('GET', '/c/o')[2] == b'x')
             old.start()
+    with report.test('it leaves a holder that is cut off, which refuses its clients'):
+        until('all are ready', lambda: all(map(is_ready, rack.machines)))
+        old = await_holder(rack)
+        client = login(rack, old.address)
+        with isolated(rack, old):
+            await_holder(rack, but=old)
+            until('it is unready', lambda: not is_ready(old), 60)
+            check(b'control store' in client.call('GET', '/c/o')[2])
+            check(login(rack).call('GET', '/c/o')[2] == b'x')
+        until('it is ready again', lambda: is_ready(old))
+        rack.in_service()
     with report.test('it is served after a reload of each node'):
         for machine in rack.machines:
             machine.renew()

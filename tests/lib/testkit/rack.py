@@ -184,27 +184,30 @@ def each(value, count):
 class Rack:
     """`with Rack() as rack:` forms the cluster, and waits until all drives are in service.
 
-    'drives', 'program' and 'settings' (keys of [self]) are for all machines, or lists with an entry for each. 'init'
-    has more options of `cluster init`. fail_reads() needs uring=False. Clocks can be shifted before the `with`.
+    'drives', 'program', 'roles' and 'settings' (keys of [self]) are for all machines, or lists with an entry for each.
+    'init' has more options of `cluster init`. fail_reads() needs uring=False. Clocks can be shifted before the `with`.
     'classes' has the class of each machine's first drive, second drive, and so on."""
 
     cut, lose, heal = Cluster.cut, Cluster.lose, Cluster.heal
 
     def __init__(self, machines=3, drives=2, policies='replicated-3 ec-4-2', program=PROGRAM, settings=None, init=(),
-                 drive_mib=DRIVE_MIB, xfs=False, uring=True, logs='rack', classes=()):
+                 drive_mib=DRIVE_MIB, xfs=False, uring=True, logs='rack', classes=(), roles='control storage proxy'):
         check(os.path.exists(FAULTS), 'run: make ' + os.path.relpath(FAULTS, TOP))
         make_bridge()
         self.policies, self.init, self.settings = policies, init, each(settings or {}, machines)
-        self.classes = classes
+        self.classes, self.roles = classes, roles
         self.logs = os.path.join(TOP, os.environ.get('B', 'build'), 'logs', logs)
         layouts = zip(each(drives, machines), each(program, machines))
         self.machines = [Machine(i + 1, *layout, drive_mib, xfs, uring) for i, layout in enumerate(layouts)]
         with open(ROOM + '/password', 'w') as f:
             f.write(PASSWORD + '\n')
 
+    def roles_of(self, machine):
+        return self.roles if isinstance(self.roles, str) else self.roles[machine.node - 1]
+
     def options(self, machine):
         options = ['--json', '--config', machine.dir + '/conf', '--address', machine.address + ':6200',
-                   '--port-base', BASE, '--roles', 'control storage proxy']
+                   '--port-base', BASE, '--roles', self.roles_of(machine)]
         options += [word for path in machine.drives for word in ('--drive', path)]
         options += ['--drive-class=%s=%s' % pair for pair in zip(machine.drives, self.classes)]
         return options
@@ -225,7 +228,7 @@ class Rack:
             options = self.options(machine)
             if token:
                 machine.command('cluster', 'join', token, *options)
-                sign = 'has all changes, and a vote'
+                sign = 'has all changes, and a vote' if 'control' in self.roles_of(machine) else ''
             else:
                 done = machine.command('cluster', 'init', '--machines', len(self.machines), '--policies', self.policies,
                                        *options, *self.init)
