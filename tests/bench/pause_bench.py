@@ -3,7 +3,7 @@
 
     tools/isolate tests/bench/pause_bench.py [power-off] [freeze] [isolation]
 
-Each fault hits each machine in turn. A JSON line for each gives the longest time between two successes of: control-plane
+Each fault hits each machine in turn. A JSON line gives the longest time between two successes of: control-plane
 writes, object writes and volume writes through a survivor, and requests to the public address."""
 import concurrent.futures
 import contextlib
