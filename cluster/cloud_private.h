@@ -181,7 +181,7 @@ struct cloud {
     struct arena           arena;
     bool                   ready, stopping;
     atomic_bool            alone;         /* A proxy that reaches neither the control store nor most storage nodes: readiness.h. */
-    bool                   behind;        /* One that does not reach the store while others do. */
+    atomic_bool            behind;        /* One that does not reach the store while others do. */
     bool                   restarting, succeeded;   /* SIGUSR2 came; the next process serves. */
     bool                   again;         /* This one becomes the next when it has ended in order. */
     int                    status;

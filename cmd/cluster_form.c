@@ -323,7 +323,9 @@ static int check_public_address(const Rs__ClusterSettings *settings, const char 
     if (!settings->public_address[0])
         return 0;
     int rc = public_link_check(settings->public_address, settings, err);
-    return rc == 0 && strstr(roles, "proxy") ? public_link_usable(settings->public_address, err) : rc;
+    if (rc == 0 && !strstr(roles, "proxy"))
+        return error_set(err, -E_CONFLICT, "--public-address needs the proxy role here; or run 'ringstack cluster set-address' on a proxy later");
+    return rc ? rc : public_link_unused(settings->public_address, err);
 }
 
 int cluster_run_init(int argc, char **argv)

@@ -20,6 +20,8 @@ enum {
     PREFIX_BYTES = 48,
     GAP_MS = 50,            /* A revision that has not come by then may be outside the root. */
     NO_SPACE_GAP_MS = 1000, /* And is taken to be, where no write can prove it. */
+    GAP_TRIPS =
+        8, /* Times the read of the revision, on top of GAP_MS: a slow machine is not to write more. */
     RETRY_MS = 100
 };
 
@@ -160,7 +162,7 @@ WAITS static int await_seen(struct barrier *b, uint64_t revision, int64_t deadli
 /* Markers, and other users of the same etcd, make revisions that no watch of ours is told of. */
 WAITS static int see(struct barrier *b, uint64_t revision)
 {
-    int rc = await_seen(b, revision, in_ms(b, GAP_MS));
+    int rc = await_seen(b, revision, in_ms(b, GAP_MS) + GAP_TRIPS * (env_now(b->env) - b->began));
 
     if (rc != -ETIMEDOUT)
         return rc;
@@ -184,6 +186,8 @@ static const struct mirror *find_behind(struct barrier *b, uint64_t revision, bo
         uint64_t has = m->received > m->revision ? m->received : m->revision;
 
         assert(strlen(m->prefix) < PREFIX_BYTES && strcspn(m->prefix, "/") + 1 == strlen(m->prefix));
+        if (f->damaged) /* It would stop every service on every proxy. */
+            continue;
         *ret_unknown = !change;
         if (has < revision && has < (change ? change->revision : b->floor))
             return m;
@@ -208,6 +212,10 @@ WAITS static int run_round(struct barrier *b)
         if (unknown && behind->prefix != nudged) {
             nudged = behind->prefix;
             rc = nudge(b, nudged);
+            if (rc == -ENOSPC) {
+                b->floor = 0;
+                rc = task_sleep(NO_SPACE_GAP_MS * NS_PER_MS);
+            }
         } else {
             rc = waitq_wait(&b->control->progress, deadline);
         }

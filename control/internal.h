@@ -50,6 +50,7 @@ struct control_ops {
 struct control_follower {
     struct control_follower *next, **at;   /* 'at' NULL: the store was closed. */
     const struct mirror     *mirror;
+    bool                     damaged;      /* It stands still at a record that it cannot read. */
 };
 
 struct control {

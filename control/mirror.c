@@ -418,14 +418,19 @@ WAITS static int reload(struct mirror *m)
     return 0;
 }
 
-WAITS static void follow(struct mirror *m)
+WAITS static void follow(struct mirror *m, struct control_follower *f)
 {
     for (;;) {
+        f->damaged = false;
         int rc = follow_until(m, 0, UINT64_MAX);
         if (rc == -ECANCELED || rc == -E_CLOSED)
             return;
         log_warn("mirror.follow", "prefix=%s error=%s note=\"reading all again\"", m->prefix, error_name(rc));
         while ((rc = reload(m)) != 0) {
+            if (rc == -E_CORRUPT || rc == -E_TOO_NEW) {
+                f->damaged = true;
+                waitq_wake_all(&m->control->progress);
+            }
             if (rc == -ECANCELED || rc == -E_CLOSED || task_sleep(RETRY_MS * NS_PER_MS))
                 return;
         }
@@ -441,7 +446,7 @@ void mirror_follow(struct mirror *m)
     if (f.next)
         f.next->at = &f.next;
     *f.at = &f;
-    follow(m);
+    follow(m, &f);
     if (!f.at)
         return;
     *f.at = f.next;

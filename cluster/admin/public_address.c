@@ -3,6 +3,7 @@
 #include "cluster/admin/growth.h"
 #include "cluster/admin/handlers.h"
 #include "cluster/cloud_private.h"
+#include "cluster/cluster_ca.h"
 #include "cluster/member_text.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/public_link.h"
@@ -29,7 +30,7 @@ static void check_work(void *arg)
 {
     struct local_check *local = arg;
 
-    local->rc = public_link_usable(local->address, local->err);
+    local->rc = public_link_unused(local->address, local->err);
 }
 
 WAITS static int check(struct cloud *cloud, const char *address, struct error *err)
@@ -51,7 +52,15 @@ WAITS static int check(struct cloud *cloud, const char *address, struct error *e
         return error_set(
             err, -E_CONFLICT,
             "a node has not answered yet, or runs a release without public addresses; start or upgrade it");
-    rc = plan->proxy ? env_work(cloud->env, WORK_IO, check_work, &local) : 0;
+    if (!plan->proxy)
+        return error_set(err, -E_CONFLICT, "run this on a proxy, which can check that the address is unused");
+    struct ca_facts facts;
+    if (plan->tls_cert && !cloud->public_ca && !cloud_public_url(plan, RANK_IDENTITY) &&
+        !(ca_file_facts(plan->tls_cert, address, &facts) && facts.covers))
+        return error_set(err, -E_CONFLICT,
+                         "tls-cert does not cover %s; replace it, or set public-url to a name that it covers",
+                         address);
+    rc = strcmp(address, cloud->public_address) != 0 ? env_work(cloud->env, WORK_IO, check_work, &local) : 0;
     return rc ? rc : local.rc;
 }
 

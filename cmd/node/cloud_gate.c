@@ -23,6 +23,11 @@ WAITS static bool refuse(struct http_request *rq)
     return false;
 }
 
+static bool is_cut_off(const struct cloud *cloud)
+{
+    return cloud->alone || cloud->behind;
+}
+
 WAITS static bool gate_records(void *ctx, struct http_request *rq)
 {
     struct cloud *cloud = ctx;
@@ -33,7 +38,7 @@ WAITS static bool gate_records(void *ctx, struct http_request *rq)
 
         if (rc == 0)
             return true;
-        if (rc != -ETIMEDOUT || cloud->alone || env_now(rq->env) >= deadline)
+        if (rc != -ETIMEDOUT || is_cut_off(cloud) || env_now(rq->env) >= deadline)
             return refuse(rq);
     }
 }
@@ -43,7 +48,7 @@ WAITS static bool gate_credentials(void *ctx, struct http_request *rq)
 {
     struct cloud *cloud = ctx;
 
-    return barrier_lease(cloud->barrier) || !cloud->alone || refuse(rq);
+    return barrier_lease(cloud->barrier) || !is_cut_off(cloud) || refuse(rq);
 }
 
 void cloud_outlast_leases(void *ctx, struct http_request *rq)
@@ -59,7 +64,9 @@ void cloud_outlast_leases(void *ctx, struct http_request *rq)
 /* Swift's clients need version discovery and logins. */
 WAITS static bool gate_keystone(void *ctx, struct http_request *rq)
 {
-    if (!rq->head && !slice_equal(rq->method, SLICE("GET")))
+    bool login = slice_equal(rq->method, SLICE("POST")) && slice_equal(rq->path, SLICE("/v3/auth/tokens"));
+
+    if (!login && !rq->head && !slice_equal(rq->method, SLICE("GET")))
         rq->before_success = cloud_outlast_leases;
     if (rq->path.size <= strlen("/v3/") || slice_starts(rq->path, SLICE("/v3/auth/")))
         return gate_credentials(ctx, rq);

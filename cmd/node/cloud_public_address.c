@@ -14,7 +14,6 @@ enum {
     REST_MS = 1000,     /* Without an address, or after a fault of this machine. */
     ANNOUNCE_FIRST = 3, /* Renewals with a gratuitous ARP, */
     ANNOUNCE_EVERY = 5, /* and from then on. */
-    LULL_MS = 2000,     /* A stop waits so long for a moment without requests. */
     LULL_LOOK_MS = 5
 };
 
@@ -61,11 +60,7 @@ WAITS static int work(struct candidate *c, work_fn fn)
 
 WAITS static void resign(struct candidate *c)
 {
-    /* During a reload, the other process of this node may count on the same address and votes. */
-    bool shared =
-        c->cloud->restarting || (c->cloud->succeeded && !c->cloud->again) || !c->cloud->public_vote.opened;
-
-    if (c->asked && !shared && work(c, drop_work) == 0)
+    if (c->asked && work(c, drop_work) == 0)
         public_vote_resign(c->cloud, c->asked);
     if (c->won)
         log_info("cloud.public_address", "address=%s held=no", c->address);
@@ -110,6 +105,8 @@ static bool may_claim(const struct candidate *c)
 
     if (c->won)
         return !cloud->alone && !cloud->behind;
+    if (!vote->opened) /* A successor hears no claims until its predecessor is gone. */
+        return false;
     if (!c->address[0] || !readiness_ready(cloud) ||
         (cloud->public_ca && strcmp(cloud->certified_address, c->address) != 0))
         return false;
@@ -204,10 +201,11 @@ static bool has_requests(const struct cloud *cloud)
     return false;
 }
 
-/* Connections do not move with the address. */
+/* Connections do not move with the address, so it waits for a moment without requests. */
 void cloud_public_address_stop(struct cloud *cloud)
 {
-    int64_t deadline = env_now(cloud->env) + LULL_MS * NS_PER_MS;
+    int64_t drain_s = cloud->plan->drain_s ? (int64_t)cloud->plan->drain_s : CLOUD_DRAIN_S;
+    int64_t deadline = env_now(cloud->env) + drain_s * NS_PER_S;
 
     while (candidate.won && has_requests(cloud) && env_now(cloud->env) < deadline)
         if (task_sleep(LULL_LOOK_MS * NS_PER_MS))

@@ -37,6 +37,8 @@ def agreement(rack: Rack, token: str, account: str) -> None:
         for name in 'openrc', 'openrc-demo', 'clouds.yaml', 's3.env':
             text, = [path.read_text() for m in rack.machines if (path := Path(m.data, name)).exists()]
             check(text.count('http://') == text.count('http://%s:' % PUBLIC) > 0, name)
+    with report.test('an address that a neighbour has is refused'):
+        check('in use' in a.command('cluster', 'set-address', '10.77.0.254', status=1).stderr)
 
 
 def isolation(rack: Rack, token: str, account: str) -> None:

@@ -9,7 +9,7 @@ import time
 from pathlib import Path
 
 from testkit.cloud import Client, Report, check, until
-from testkit.hosts import BASE, enclose
+from testkit.hosts import BASE, enclose, run
 from testkit.one_cloud import OBJECTS, PUBLIC, await_holder, holders, is_ready, isolated
 from testkit.rack import Rack
 
@@ -80,6 +80,15 @@ def faults(rack: Rack) -> None:
             check(login(rack).call('GET', '/c/o')[2] == b'x')
         until('it is ready again', lambda: is_ready(old))
         rack.in_service()
+    with report.test('a proxy that alone has lost the control store refuses its clients'):
+        last = rack.machines[-1]
+        client, nft = login(rack, last.address), ('ip', 'netns', 'exec', last.link, 'nft')
+        run(*nft, 'add table ip t; add chain ip t c { type filter hook output priority 0; }; '
+                  'add rule ip t c tcp dport 6202 drop')
+        until('it is unready', lambda: not is_ready(last), 60)
+        check(b'control store' in client.call('GET', '/c/o')[2])
+        run(*nft, 'delete table ip t')
+        until('it is ready again', lambda: is_ready(last))
     with report.test('it is served after a reload of each node'):
         for machine in rack.machines:
             machine.renew()
