@@ -12,6 +12,7 @@
 #include "cluster/cloud.h"
 #include "cluster/cluster.h"
 #include "cluster/suspicion.h"
+#include "cluster/public_vote.h"
 #include "compute/image/glance.h"
 #include "compute/network/agent/agent.h"
 #include "compute/network/neutron.h"
@@ -80,6 +81,9 @@ struct cloud {
     struct rpc_credential    credential;     /* Of this node's certificate. */
     uint32_t                 next_roles;     /* That it has at its next start. */
     const char              *public_ca;      /* The cluster's CA file, if that has signed the certificate of the public APIs. */
+    char                     public_address[IP_TEXT_MAX];      /* Of the cluster; "": none. */
+    char                     certified_address[IP_TEXT_MAX];   /* The last one that was found in that certificate. */
+    struct public_vote       public_vote;
     struct rpc_tcp          *tcp;            /* NULL in a cloud of one process. */
     struct rpc              *seat;           /* Of a proxy's successor: answers who calls the node. cloud_restart.c */
     struct rpc_tcp          *seat_tcp;
@@ -136,6 +140,7 @@ struct cloud {
     struct row_client     *rows;
     struct blob_client    *blobs;
     struct blob_directory  directory;
+    struct barrier        *barrier;       /* Of a proxy in a cluster; else NULL. */
     struct identity       *identity;
     struct object_service *objects;
     struct event_queues   *events;        /* On proxies and storage nodes. */
@@ -178,6 +183,8 @@ struct cloud {
     char                  *admin_password, *demo_password;   /* Of a fresh cloud; NULL once users exist. */
     struct arena           arena;
     bool                   ready, stopping;
+    atomic_bool            alone;         /* A proxy that reaches neither the control store nor most storage nodes: readiness.h. */
+    atomic_bool            behind;        /* One that does not reach the store while others do. */
     bool                   restarting, succeeded;   /* SIGUSR2 came; the next process serves. */
     bool                   again;         /* This one becomes the next when it has ended in order. */
     int                    status;

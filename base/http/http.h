@@ -80,6 +80,8 @@ struct http_request {
     const char        *action;         /* "object.put". */
     struct slice       user, project;  /* Ids; never secrets. */
     const char        *reply_lines;    /* Whole headers ("Name: value\r\n") of every answer, in place of a handler's of that name; NULL: none. */
+    /* Runs before http_reply_body() or http_reply_empty() reports a success; may be NULL. */
+    WAITS void       (*before_success)(void *gate_ctx, struct http_request *rq);
 };
 
 /* --- Reading. --- */
@@ -137,6 +139,8 @@ struct http_outcome http_outcome(const struct http_request *rq);
 
 /* --- Server. --- */
 typedef WAITS void (*http_handler)(void *ctx, struct http_request *rq);
+/* Runs before the handler. False: it has answered instead. */
+typedef WAITS bool (*http_gate)(void *ctx, struct http_request *rq);
 
 /* Zero means the constant above; tests shorten them. */
 struct http_limits {
@@ -152,6 +156,8 @@ struct http_server_options {
     bool        serves_too;            /* See http_server_add_front(). */
     const struct http_proxies *proxies;   /* Whose X-Forwarded- headers count (forwarded.h); NULL: nobody's. Borrowed, */
     const char *public_url;            /* like this: the origin of links; NULL: the request's. */
+    http_gate   gate;                  /* May be NULL. */
+    void       *gate_ctx;
     struct http_limits limits;
     struct turn_rate (*rate)(void *ctx /* the handler's */, struct slice tenant);   /* Of those who are admitted; NULL: no limits. */
 };
@@ -161,6 +167,8 @@ struct http_server *http_server_new(struct env *env, const struct http_server_op
 int  http_server_listen(struct http_server *server, const char *address, struct error *err);   /* Spawns the accept task. */
 /* The same on a socket that listens already; owns 'fd', also on failure. */
 int  http_server_adopt(struct http_server *server, int fd, struct error *err);
+/* Also listens on an address that the machine need not have yet, in place of the last such one. NULL: on none. */
+WAITS int http_server_listen_floating(struct http_server *server, const char *address, struct error *err);
 /* Spreads the connections that 'server' accepts over loops (base/loops.h): adds a front, made with the same options for
  * another loop. Before it listens. It serves some itself only with options.serves_too. Its limits, draining and stopping
  * cover its fronts, which are freed after it was stopped. */

@@ -34,6 +34,7 @@
 #include "cluster/admin/node_calls.h"
 #include "cluster/admin/operator.h"
 #include "cluster/drives/recover.h"
+#include "cluster/readiness.h"
 #include "cluster/ring_file.h"
 #include "cluster/drives/policy_use.h"
 #include "cluster/drives/segments_needed.h"
@@ -42,6 +43,7 @@
 #include "cluster/members/roster.h"
 #include "compute/network/balancer/octavia.h"
 #include "compute/placement/placement.h"
+#include "control/barrier.h"
 #include "control/guard.h"
 #include "base/http/metrics.h"
 #include "proxy/s3/log_work.h"
@@ -119,6 +121,7 @@ WAITS static int start_rpc(struct cloud *cloud, struct error *err)
     certificates_serve(cloud);
     cluster_nodes_init(cloud, cloud->rpc);
     node_calls_init(cloud, cloud->rpc);
+    public_vote_serve(cloud, cloud->rpc);
     healing_init(cloud);
     if (cloud_loops_serve(cloud) != 0)
         return error_set(err, -ENOMEM, "no memory");
@@ -253,7 +256,7 @@ WAITS static int start_identity(struct cloud *cloud, struct error *err)
         .policy = slice_of(rules, rules_size), .actions = cloud_declare_actions, .password_rules = plan->password_rules,
         .admin_password = cloud->admin_password ? cloud->admin_password : plan->admin_password,
         .demo_password = cloud->demo_password,
-        .public_host = plan->listen, .port_base = plan->port_base, .tls = plan->tls_cert != NULL,
+        .public_host = cloud_public_host(cloud), .port_base = plan->port_base, .tls = plan->tls_cert != NULL,
         .public_url = public_url, .public_url_ctx = plan,
     };
     int rc = identity_new(cloud->env, cloud->control, &options, &cloud->identity, &cloud->arena, &admin, &demo, err);
@@ -262,6 +265,8 @@ WAITS static int start_identity(struct cloud *cloud, struct error *err)
         rc = cloud_credentials_made(cloud, err);
     if (rc == 0 && plan->credentials)
         rc = cloud_credentials_s3(cloud, err);
+    if (rc == 0 && cloud_public_url(plan, RANK_IDENTITY))
+        cloud_credentials_readdress(cloud);
     return rc;
 }
 
@@ -273,6 +278,8 @@ struct http_server *cloud_server_new(struct cloud *cloud, struct env *env, const
     own.name = service_ports[rank].name;
     own.proxies = &cloud->plan->proxies;
     own.public_url = cloud_public_url(cloud->plan, rank);
+    own.gate = cloud_gate_of(cloud, rank);
+    own.gate_ctx = cloud;
     return http_server_new(env, &own, handler, ctx);
 }
 
@@ -323,6 +330,8 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
     if (plan->node_count > 1)   /* Elsewhere devices may still be starting; here they are open, or lost. */
         rc = cloud_devices_wait(cloud);
     if (rc == 0)
+        rc = cloud_gate_start(cloud, err);
+    if (rc == 0)
         rc = start_identity(cloud, err);
     if (rc == 0)
         rc = crypt_keys_open(cloud->env, cloud->control, &cloud->object_keys, err);
@@ -364,12 +373,9 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
     return rc ? rc : cloud_dashboard_start(cloud, err);
 }
 
-/* Every role of this process serves. */
 static bool is_ready(void *ctx)
 {
-    const struct cloud *cloud = ctx;
-
-    return cloud->ready && !cloud->stopping;
+    return readiness_ready(ctx);
 }
 
 static void more_metrics(void *ctx, struct text *text)
@@ -437,7 +443,8 @@ WAITS static int start(struct cloud *cloud, struct error *err)
     if (cloud->plan->compute && !cloud->plan->proxy && (rc = cloud_hypervisor_start(cloud, err)) != 0)
         return rc;
     cloud_policies_offer(cloud);   /* Those that were added while the services started. */
-    return start_metrics(cloud, err);
+    rc = cloud_public_address_start(cloud, err);
+    return rc ? rc : start_metrics(cloud, err);
 }
 
 static void announce(const struct cloud *cloud)
@@ -489,6 +496,7 @@ WAITS static void stop(struct cloud *cloud)
 
     cloud->stopping = true;
     disk_service_stopping(cloud->disks);
+    cloud_public_address_stop(cloud);
     cloud_drain(cloud);
     int64_t deadline = env_now(cloud->env) + drain_s * NS_PER_S;
     operator_stop(cloud, deadline);
@@ -528,6 +536,7 @@ WAITS static void stop(struct cloud *cloud)
     cloud->disks = disk_service_free(cloud->disks);   /* Everything goes into segments, while devices and rows answer. */
     if (cloud->http[RANK_METRICS])
         http_server_stop(cloud->http[RANK_METRICS], deadline);
+    barrier_stop(cloud->barrier);
     /* Background work and other nodes may call still: devices go only when no handler uses them. */
     int64_t now = env_now(cloud->env);
     cloud_guard_stop(cloud);
@@ -640,6 +649,7 @@ static void cloud_free(struct cloud *cloud)
     kms_free(cloud->kms);
     crypt_keys_close(cloud->object_keys);
     identity_free(cloud->identity);
+    barrier_free(cloud->barrier);
     rpc_tcp_close(cloud->tcp);
     rpc_free(cloud->rpc);
     rpc_tcp_close(cloud->seat_tcp);
