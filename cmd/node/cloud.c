@@ -298,7 +298,7 @@ static int start_disks(struct cloud *cloud, struct error *err)
     struct disk_service_options options = {
         .env = cloud->env, .rpc = cloud->rpc, .hlc = &cloud->hlc, .rows = cloud->rows, .blobs = cloud->blobs,
         .directory = cloud->directory, .index_ring = cloud_first_index_ring, .index_ring_ctx = cloud,
-        .cache_bytes = (uint64_t)cloud->plan->disk_cache_mib << 20, .kms = cloud->kms,
+        .cache_bytes = (uint64_t)cloud->plan->disk_cache_mib << 20, .kms = cloud->kms, .node_of = cloud_node_of,
     };
 
     return disk_service_new(&options, &cloud->disks, err);

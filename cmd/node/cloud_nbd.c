@@ -63,6 +63,8 @@ WAITS static int find_for_guest(struct cloud *cloud, const struct nbd_client *cl
     bool                   late = false;
     int                    rc = 0;
 
+    if (!cloud->nova && cloud->stopping)
+        return -ECANCELED;
     if (!cloud->nova || (client->way == NBD_BY_HOST && (!host || host->left)))
         return -EACCES;
     if (host)
@@ -89,6 +91,14 @@ WAITS static int find(void *ctx, const struct nbd_client *client, struct slice n
         !(mark && cinder_credential_holds(cloud->cinder, id, slice_from(name, id.size + 1))))
         return error_set(err, -EACCES, "use the export name from the volume's connection info, which has a credential");
     int rc = find_disk(cloud, id, ret, err);
+    if (rc == 0 && ret->multiattach) {
+        char server[UUID_TEXT_MAX];
+
+        if (client->way == NBD_BY_TCP)   /* It takes the volume from nobody. */
+            return 0;
+        if (cloud->nova && cloud_nbd_guest(cloud, client->conn, server, NULL) == 0)   /* A guest that runs as root. */
+            return find_for_guest(cloud, client, id, ret, err);
+    }
     return rc == 0 && cloud->nova ? nova_disk_turn(cloud->nova, ret, err) : rc;
 }
 

@@ -27,6 +27,7 @@
 #include "cluster/drives/policy_use.h"
 #include "cluster/drives/segments_needed.h"
 #include "cluster/members/access.h"
+#include "proxy/block/disk/shared.h"
 
 #define TWIN_VARIABLE  "RINGSTACK_TWIN"    /* The id to call under. */
 #define READY_VARIABLE "RINGSTACK_READY"   /* The descriptor on which the one before waits for a byte. */
@@ -106,6 +107,7 @@ WAITS static void seat_task(void *arg)
     segments_needed_init(cloud, cloud->seat);
     policy_use_init(cloud, cloud->seat);
     blob_floor_serve(cloud->blobs, cloud->seat);
+    disk_service_serve(cloud->disks, cloud->seat);
     access_guard(cloud, cloud->seat, cloud_nbd_stream, &options);
     if (rpc_tcp_new(cloud->seat, cloud->cluster_id, &options, &cloud->seat_tcp, &err) != 0)
         log_warn("cloud.seat", "why=\"%s\"", err.text);

@@ -105,7 +105,7 @@ int cinder_find(void *ctx, struct slice name, struct nbd_export *ret, struct err
     if (busy || rest_is_word("creating deleting error error_deleting restoring-backup", slice_str(v->status)))
         return error_set(err, -EBUSY, "volume %s is %s", id, v->status);
     *ret = (struct nbd_export) { .disk = disk_id_of(id), .read_only = strcmp(v->readonly, "True") == 0 || cinder_attached_read_only(&cinder->rest.mirror, v),
-                                 .limits = limits_of(&cinder->rest.mirror, v) };
+                                 .multiattach = v->multiattach, .limits = limits_of(&cinder->rest.mirror, v) };
     return 0;
 }
 

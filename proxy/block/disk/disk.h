@@ -49,6 +49,7 @@ struct disk_service_options {
     uint64_t            cache_bytes;          /* Read cache of the process; 0: its share of the budget. */
     struct disk_limits  limits;
     struct kms         *kms;                  /* NULL: encrypted disks cannot be created, read or written here. */
+    uint32_t          (*node_of)(uint32_t rpc_id);   /* The node under whose id a process is called. NULL: its own. */
 };
 int disk_service_new(const struct disk_service_options *options, struct disk_service **ret_service, struct error *err);
 WAITS struct disk_service *disk_service_free(struct disk_service *service);   /* Closes what is open. */

@@ -1,7 +1,7 @@
 /* proxy/block/disk/extents.c - what is allocated, and who wants to hear of changes. */
 #include <stdlib.h>
 
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/shared_io.h"
 
 struct extents {
     struct disk_extent *extent;
@@ -53,6 +53,8 @@ WAITS int disk_extents(struct disk *disk, const struct disk_id *since, uint64_t 
     struct disk   *before = NULL;
     bool           room = max > 0;
 
+    if (rc == 0 && disk->share)
+        return shared_extents(disk, since, offset, size, ret_extents, max, ret_count, err);
     if (rc == 0 && since)
         rc = before_open(disk, since, &before, err);
     while (rc == 0 && room && at < end) {

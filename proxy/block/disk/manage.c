@@ -2,7 +2,8 @@
  * nobody has, done here after opening it. */
 #include <stdlib.h>
 
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/shared.h"
+#include "proxy/block/disk/shared_io.h"
 #include "storage/device/mutant.h"
 
 enum { SNAPSHOT_TRIES = 3 };
@@ -85,6 +86,11 @@ WAITS static int handle(void *ctx, const struct rpc_request *request, struct rpc
     memcpy(id.bytes, q->disk.data, DISK_ID_BYTES);
     if (q->snapshot.len)
         memcpy(ask.snapshot.bytes, q->snapshot.data, DISK_ID_BYTES);
+    if (q->what == RS__DISK_ASK__WHAT__IO) {
+        rs__disk_told__init(told);
+        reply->head = &told->base;
+        return shared_answer(s, &id, request, reply, err);
+    }
     disk = find_open(s, &id);
     if (!disk)
         return error_set(err, -ENOENT, "the disk is not open here");
@@ -101,16 +107,29 @@ WAITS static int handle(void *ctx, const struct rpc_request *request, struct rpc
     return rc;
 }
 
+static void serve(struct rpc *rpc, struct disk_service *s)
+{
+    rpc_register(rpc, METHOD_DISK_ASK, "disk-ask", &rs__disk_ask__descriptor, &rs__disk_told__descriptor, handle, s);
+}
+
 void manage_register(struct disk_service *s)
 {
-    rpc_register(s->o.rpc, METHOD_DISK_ASK, "disk-ask", &rs__disk_ask__descriptor, &rs__disk_told__descriptor, handle, s);
+    serve(s->o.rpc, s);
+}
+
+void disk_service_serve(struct disk_service *s, struct rpc *seat)
+{
+    s->seat = seat;
+    serve(seat, s);
 }
 
 WAITS void manage_stop(struct disk_service *s)
 {
     static struct disk_service nothing_open;   /* What late calls meet. */
 
-    rpc_register(s->o.rpc, METHOD_DISK_ASK, "disk-ask", &rs__disk_ask__descriptor, &rs__disk_told__descriptor, handle, &nothing_open);
+    serve(s->o.rpc, &nothing_open);
+    if (s->seat)
+        serve(s->seat, &nothing_open);
     while (s->asked > 0 && waitq_wait(&s->state_q, TASK_FOREVER) == 0)
         ;
 }
@@ -159,7 +178,10 @@ WAITS int disk_find(struct disk_service *s, const struct disk_id *id, int64_t de
     *ret_found = (struct found) { .disk = find_open(s, id) };
     if (ret_found->disk) {
         ret_found->disk->handles++;
-        return 0;
+        /* An idle user of a shared disk may hold a writer that was deposed long ago. */
+        if (!ret_found->disk->has_shares || shared_confirm(ret_found->disk, deadline, NULL) != -E_FENCED)
+            return 0;
+        found_leave(ret_found);
     }
     rc = disk_shard(s, id, &shard, err);
     if (rc)

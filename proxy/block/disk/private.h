@@ -191,6 +191,13 @@ struct disk {
     struct disk_watch   *watches;
     struct disk         *before;                  /* The snapshot that it was compared with last; NULL: none. */
 
+    struct share        *share;                   /* Not NULL: only a handle of disk_open_shared(). */
+    bool                 has_shares;              /* Such a handle has made it the writer. */
+    struct shared_sender *senders;                /* See shared_writer.c. */
+    uint32_t             sender_count;
+    uint64_t             confirms_begun, confirmed;
+    struct credit        confirm_lock;
+
     struct disk_key      key;                     /* Valid once 'unlocked'. */
     bool                 unlocked;
 
@@ -267,6 +274,7 @@ struct disk_pool {
 struct disk_service {
     struct disk_service_options o;                /* No limit is 0, nor the cache. */
     struct env                 *env;
+    struct rpc                 *seat;             /* See disk_service_serve(). */
     uint8_t                     replicas;         /* Of the index ring that has the disks' rows: the widest. */
     struct disk                *disks;
     uint32_t                    asked;            /* Calls of other processes being answered. */
@@ -285,6 +293,8 @@ struct disk_service {
 
 /* --- service.c --- */
 const char *disk_name(const struct disk_id *id, char out[2 * DISK_ID_BYTES + 1]);
+struct disk *disk_find_local(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot);   /* In any state. */
+WAITS int disk_look_at_epoch(struct disk *disk, int64_t deadline, struct error *err);   /* Fails the disk if it has a later writer. */
 int  disk_task_begin(struct disk *disk, const char *name, task_fn fn, void *arg);
 void disk_task_ends(struct disk *disk);           /* The task's last call. */
 int  disk_task_keep(struct disk *disk, const char *name, task_fn fn, void *arg);   /* One that others need: told to end after them. */
@@ -631,6 +641,7 @@ struct cursor {                                   /* What comes, part by part. *
     uint32_t               at;                    /* In it. */
 };
 void      cursor_take(struct cursor *c, uint8_t *to, uint32_t size);
+WAITS int disk_write_stored(struct disk *disk, uint64_t offset, uint64_t size, const struct buf_part *parts, struct error *err);
 /* Through the journals; straight into a segment, up to DIRECT_BLOCKS_MAX. */
 WAITS int blocks_write(struct disk *disk, uint64_t first, uint64_t count, struct cursor *data, struct error *err);
 WAITS int direct_write(struct disk *disk, uint64_t first, uint32_t count, struct cursor *data, struct error *err);

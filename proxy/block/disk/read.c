@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/shared_io.h"
 
 COUNTER(disk_reads, "Reads of virtual disks.");
 COUNTER(disk_read_bytes, "Bytes read from virtual disks.");
@@ -147,6 +147,8 @@ WAITS int disk_read_stored(struct disk *disk, uint64_t offset, uint32_t size, st
 
     if (rc == 0 && size > DISK_REQUEST_MAX)
         rc = error_set(err, -E_LIMIT, "more than %d bytes in one read", DISK_REQUEST_MAX);
+    if (rc == 0 && disk->share)
+        return shared_read(disk, offset, size, arena, ret_parts, ret_count, err);
     if (rc == 0)
         rc = credit_take(&disk->inflight, 1, TASK_FOREVER);
     if (rc)

@@ -4,7 +4,7 @@
 #include "base/budget.h"
 #include "base/hex.h"
 #include "base/log.h"
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/shared_io.h"
 
 enum {
     CLOSE_MS = 30 * 1000,
@@ -186,7 +186,7 @@ void disk_task_ends(struct disk *disk)
 
 /* An open one that may be shared. Who reads a disk without writing it has it as it was when he opened it: the next one wants it as it
  * is now. */
-static struct disk *find(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot)
+struct disk *disk_find_local(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot)
 {
     for (struct disk *d = s->disks; d; d = d->next)
         if (memcmp(d->id.bytes, id->bytes, DISK_ID_BYTES) == 0 && d->of_snapshot == (snapshot != NULL) &&
@@ -215,6 +215,7 @@ static void disk_free(struct disk *disk)
     table_clear(&disk->table);
     text_done(&disk->history);
     text_done(&disk->notes);
+    free(disk->senders);
     free(disk->mark);
     free(disk->index);
     free(disk->base);
@@ -240,6 +241,7 @@ static int disk_new(struct disk_service *s, const struct disk_id *id, struct dis
     disk->notes.limit = BATCH_RECORD_BYTES;
     credit_init(&disk->head_lock, 1, UINT32_MAX);
     credit_init(&disk->checkpoint_lock, 1, UINT32_MAX);
+    credit_init(&disk->confirm_lock, 1, UINT32_MAX);
     credit_init(&disk->inflight, DISK_INFLIGHT_MAX, UINT32_MAX);
     disk->next = s->disks;
     s->disks = disk;
@@ -271,7 +273,7 @@ WAITS static void stop_tasks(struct disk *disk)
 }
 
 /* Another process may have taken it over, and an idle writer does not know: what he would show is old. */
-WAITS static int look_at_epoch(struct disk *disk, int64_t deadline, struct error *err)
+WAITS int disk_look_at_epoch(struct disk *disk, int64_t deadline, struct error *err)
 {
     struct head head = { 0 };
     int         rc = disk_head_read(disk->service, &disk->shard, deadline, &head, err);
@@ -288,10 +290,10 @@ WAITS int disk_open(struct disk_service *s, const struct disk_id *id, const stru
     struct disk *disk;
     int          rc;
 
-    while ((disk = find(s, id, snapshot)) != NULL) {
+    while ((disk = disk_find_local(s, id, snapshot)) != NULL) {
         if (disk->state == DISK_OPEN) {
             disk->handles++;
-            rc = snapshot ? 0 : look_at_epoch(disk, deadline, err);
+            rc = snapshot ? 0 : disk_look_at_epoch(disk, deadline, err);
             if (rc == 0 && !disk->failed) {
                 *ret_disk = disk;
                 return 0;
@@ -384,11 +386,15 @@ WAITS struct disk *disk_close(struct disk *disk)
 {
     struct disk_service *s;
 
+    if (disk && disk->share) {
+        shared_close(disk);
+        return NULL;
+    }
     if (!disk || --disk->handles > 0)
         return NULL;
     s = disk->service;
     disk->state = DISK_CLOSING;
-    if (!disk->failed && !disk->read_only && look_at_epoch(disk, env_now(s->env) + CLOSE_LOOK_MS * NS_PER_MS, NULL) == -ENOENT)
+    if (!disk->failed && !disk->read_only && disk_look_at_epoch(disk, env_now(s->env) + CLOSE_LOOK_MS * NS_PER_MS, NULL) == -ENOENT)
         disk_fail(disk, -E_FENCED, "the disk was deleted");
     if (!disk->failed && !disk->read_only)
         finish(disk);

@@ -3,7 +3,7 @@
  * Blocks are copied into a draft, where their final place is, and are acknowledged when the batch with them is on all journals. Parts
  * of blocks are read, changed and written whole; meanwhile nobody else writes these blocks. */
 #include "base/counter.h"
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/shared_io.h"
 #include "storage/device/mutant.h"
 
 COUNTER(disk_writes, "Writes to virtual disks.");
@@ -204,6 +204,13 @@ WAITS static int write_whole(struct disk *disk, uint64_t first, uint64_t count, 
     return rc || count == 0 ? rc : blocks_write(disk, first, count, data, err);
 }
 
+WAITS int disk_write_stored(struct disk *disk, uint64_t offset, uint64_t size, const struct buf_part *parts, struct error *err)
+{
+    int rc = check_write(disk, offset, size, err);
+
+    return rc ? rc : change(disk, offset, size, &(struct cursor) { .part = parts }, write_whole, NULL, err);
+}
+
 WAITS int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *parts, uint32_t count, struct error *err)
 {
     struct ciphered encrypted;
@@ -222,7 +229,7 @@ WAITS int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *
         data.part = encrypted.parts;
     }
     if (rc == 0)
-        rc = change(disk, offset, size, &data, write_whole, NULL, err);
+        rc = disk->share ? shared_write(disk, offset, size, &data, err) : change(disk, offset, size, &data, write_whole, NULL, err);
     ciphered_done(&encrypted);
     if (rc)
         return rc;
@@ -265,5 +272,7 @@ WAITS int disk_zero(struct disk *disk, uint64_t offset, uint64_t size, bool keep
     uint64_t place = keep_allocated ? PLACE_ZERO : PLACE_HOLE;
     int      rc = check_write(disk, offset, size, err);
 
+    if (rc == 0 && disk->share)
+        return shared_zero(disk, offset, size, keep_allocated, err);
     return rc ? rc : change(disk, offset, size, NULL, zero_whole, &place, err);
 }

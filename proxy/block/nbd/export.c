@@ -1,6 +1,37 @@
 /* proxy/block/nbd/export.c - from the names of exports to open disks. */
 #include "base/log.h"
+#include "proxy/block/disk/shared.h"
 #include "proxy/block/nbd/private.h"
+
+WAITS static int look_up(struct nbd_connection *c, struct nbd_export *ret, struct error *err)
+{
+    const struct nbd_options *options = &c->server->options;
+    struct slice              name = slice_of(c->shake.name.bytes, c->shake.name.size);
+
+    if (c->server->stopping)
+        return error_set(err, -ECANCELED, "the server is stopping");
+    return options->find_for ? options->find_for(options->ctx, &c->client, name, ret, err) : options->find(options->ctx, name, ret, err);
+}
+
+WAITS static int admit(void *connection, struct error *err)
+{
+    struct nbd_export export = { 0 };
+    int               rc = look_up(connection, &export, err);
+
+    return rc == -EACCES || rc == -EBUSY || rc == -ENOENT || (rc == 0 && !export.multiattach) ? -E_FENCED : rc;
+}
+
+WAITS static int open_disk(struct nbd_connection *c, const struct nbd_export *export, int64_t deadline, struct disk **ret_disk,
+                           struct error *err)
+{
+    struct disk_service *disks = c->server->options.disks;
+    struct disk_user     user = { .read_only = export->read_only || export->at_snapshot, .admit = admit, .ctx = c };
+
+    if (export->multiattach && !export->at_snapshot)
+        return disk_open_shared(disks, &export->disk, &user, deadline, ret_disk, err);
+    return disk_open(disks, &export->disk, export->at_snapshot ? &export->snapshot : NULL, user.read_only ? DISK_READ_ONLY : 0, deadline,
+                     ret_disk, err);
+}
 
 /* Contexts may name snapshots that the disk has not. The client learns it now, not at its first question. */
 WAITS static int check_contexts(struct nbd_connection *c, struct disk *disk, struct error *err)
@@ -40,11 +71,9 @@ WAITS static int join(struct nbd_connection *c, const struct nbd_export *export,
 WAITS static int open_export(struct nbd_connection *c, const struct nbd_export *export, int64_t deadline,
                              struct nbd_found *ret_found, struct error *err)
 {
-    struct nbd_server *server = c->server;
-    struct disk       *disk;
+    struct disk *disk;
 
-    int rc = disk_open(server->options.disks, &export->disk, export->at_snapshot ? &export->snapshot : NULL,
-                       ret_found->read_only ? DISK_READ_ONLY : 0, deadline, &disk, err);
+    int rc = open_disk(c, export, deadline, &disk, err);
     if (rc != 0)
         return rc;
     ret_found->size = disk_size(disk);
@@ -76,7 +105,7 @@ int nbd_open_late(struct nbd_connection *c)
 {
     int64_t      deadline = env_now(c->server->env) + c->server->options.transfer_ms * NS_PER_MS;
     struct error err = { 0 };
-    int          rc = disk_open(c->server->options.disks, &c->late.disk, NULL, c->late.read_only ? DISK_READ_ONLY : 0, deadline, &c->disk, &err);
+    int          rc = open_disk(c, &c->late, deadline, &c->disk, &err);
 
     if (rc != 0 && rc != -ECANCELED)
         log_warn("nbd.open_failed", "error=%s why=\"%s\"", error_name(rc), err.text);
@@ -87,14 +116,10 @@ int nbd_open_late(struct nbd_connection *c)
 WAITS static int find_export(struct nbd_connection *c, int64_t deadline, struct nbd_found *ret_found, struct error *err)
 {
     const struct nbd_options *options = &c->server->options;
-    const struct nbd_name    *name = &c->shake.name;
     struct nbd_export         export = { 0 };
     struct disk_info          info;
 
-    if (c->server->stopping)
-        return error_set(err, -ECANCELED, "the server is stopping");
-    int rc = options->find_for ? options->find_for(options->ctx, &c->client, slice_of(name->bytes, name->size), &export, err)
-                               : options->find(options->ctx, slice_of(name->bytes, name->size), &export, err);
+    int rc = look_up(c, &export, err);
     if (rc != 0)
         return rc;
     ret_found->read_only = export.read_only || export.at_snapshot;

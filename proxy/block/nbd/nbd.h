@@ -27,6 +27,7 @@ struct nbd_export {
     struct disk_id    snapshot;        /* With 'at_snapshot': the disk as it was then; read-only. */
     bool              at_snapshot;
     bool              read_only;
+    bool              multiattach;     /* Other processes use it too. 'find' is asked again whenever its writer changes. */
     /* The client's turn has not come yet (a guest that is just migrating here): the disk is taken from who has it with the first request
      * that needs it, not before. */
     bool              late;

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "proxy/block/disk/disk.h"
+#include "proxy/block/disk/shared.h"
 
 enum { DOUBLE_DISKS_MAX = 4, DOUBLE_PIECE_BYTES = 1024 * 1024 };
 
@@ -112,6 +112,12 @@ int disk_open(struct disk_service *s, const struct disk_id *id, const struct dis
     disk->writers += !(flags & DISK_READ_ONLY);
     *ret_disk = disk;
     return 0;
+}
+
+int disk_open_shared(struct disk_service *s, const struct disk_id *id, const struct disk_user *user, int64_t deadline,
+                     struct disk **ret_disk, struct error *err)
+{
+    return disk_open(s, id, NULL, user->read_only ? DISK_READ_ONLY : 0, deadline, ret_disk, err);
 }
 
 struct disk *disk_close(struct disk *disk)
