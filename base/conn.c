@@ -146,7 +146,7 @@ uint16_t listener_port(const struct listener *listener)
 }
 
 /* Takes ownership of 'fd', also on failure. */
-static int conn_new(struct kernel *kernel, int fd, const struct sockaddr_storage *peer, struct conn **ret_conn)
+int conn_of_socket(struct kernel *kernel, int fd, const struct sockaddr_storage *peer, struct conn **ret_conn)
 {
     struct conn *conn = calloc(1, sizeof *conn);
     int          rc = conn ? poller_add(&kernel->poller, &conn->pfd, fd) : -ENOMEM;
@@ -182,7 +182,7 @@ WAITS static int accept_try(struct listener *listener, struct conn **ret_conn)
     if (rc != 0)
         return -ECANCELED;
     fd = accept4(listener->pfd.fd, (struct sockaddr *)&peer, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    rc = fd < 0 ? -errno : conn_new(listener->kernel, fd, &peer, ret_conn);
+    rc = fd < 0 ? -errno : conn_of_socket(listener->kernel, fd, &peer, ret_conn);
     switch (rc) {
     case -EAGAIN:
         listener->pfd.readable = false;
@@ -260,7 +260,7 @@ WAITS static int connect_one(struct kernel *kernel, const struct sockaddr_storag
         return rc;
     }
     bool pending = rc == -EINPROGRESS;
-    rc = conn_new(kernel, fd, address, &conn);
+    rc = conn_of_socket(kernel, fd, address, &conn);
     if (rc != 0)
         return rc;
     if (pending) {

@@ -37,6 +37,8 @@ void heir_add(struct listener *listener);
 void heir_remove(struct listener *listener);
 int  heir_take(const char *address, struct sockaddr_storage *ret_bound);
 
+int conn_of_socket(struct kernel *kernel, int fd, const struct sockaddr_storage *peer, struct conn **ret_conn);   /* Owns 'fd'. */
+
 /* Lets other tasks run now and then where a fast peer leaves nothing to wait for. */
 WAITS int conn_breathe(struct conn *conn, int64_t deadline);
 

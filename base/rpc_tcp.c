@@ -486,6 +486,17 @@ int rpc_tcp_stream(struct rpc_tcp *tcp, uint32_t node, const uint8_t tag[RPC_STR
     return peer_connect(peer, tag, &hello, ret_conn, err);
 }
 
+int rpc_tcp_stream_alone(struct rpc *rpc, uint64_t cluster_id, struct tls *tls, uint32_t node, const char *address,
+                         const uint8_t tag[RPC_STREAM_TAG_BYTES], struct conn **ret_conn, struct error *err)
+{
+    struct rpc_tcp  tcp = { .rpc = rpc, .env = rpc_env(rpc), .cluster_id = cluster_id, .options.client_tls = tls };
+    struct tcp_peer peer = { .tcp = &tcp, .node = node };
+    struct hello    hello;
+
+    snprintf(peer.address, sizeof peer.address, "%s", address);
+    return peer_connect(&peer, tag, &hello, ret_conn, err);
+}
+
 struct rpc_tcp *rpc_tcp_close(struct rpc_tcp *tcp)
 {
     if (!tcp)

@@ -58,6 +58,9 @@ bool rpc_tcp_connected(const struct rpc_tcp *tcp, uint32_t node);
 /* Only to a peer that is known to take streams. The connection is the caller's. */
 WAITS int rpc_tcp_stream(struct rpc_tcp *tcp, uint32_t node, const uint8_t tag[RPC_STREAM_TAG_BYTES], struct conn **ret_conn,
                          struct error *err);
+/* The same from a process that has no transport: it speaks for the node of 'rpc', and leaves that node's connections alone. */
+WAITS int rpc_tcp_stream_alone(struct rpc *rpc, uint64_t cluster_id, struct tls *tls, uint32_t node, const char *address,
+                               const uint8_t tag[RPC_STREAM_TAG_BYTES], struct conn **ret_conn, struct error *err);
 
 /* Ends connections and tasks; the rpc has no transport afterwards. Before rpc_free(). Accepts NULL. */
 struct rpc_tcp *rpc_tcp_close(struct rpc_tcp *tcp);
