@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cmd/commands.h"
+#include "cmd/node/cloud_relay.h"
 #include "cluster/release.h"
 
 static const struct {
@@ -49,6 +50,8 @@ int main(int argc, char **argv)
         printf("ringstack %s (commit %s)\n", RINGSTACK_VERSION, release_own().commit);
         return 0;
     }
+    if (!strcmp(argv[1], RELAY_COMMAND))
+        return cloud_relay_main(argc - 1, argv + 1);
     for (size_t i = 0; i < COMMANDS; i++)
         if (!strcmp(argv[1], commands[i].name))
             return commands[i].run(argc - 1, argv + 1);

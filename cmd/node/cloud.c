@@ -19,6 +19,7 @@
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/cloud_preset.h"
+#include "cmd/node/cloud_relay.h"
 #include "cmd/node/assembly.h"
 #include "cluster/cluster_clock.h"
 #include "cluster/members/cluster_etcd.h"
@@ -506,6 +507,7 @@ WAITS static void stop(struct cloud *cloud)
     int64_t guests_began = env_now(cloud->env);
     cloud_compute_stop(cloud);   /* Guests use all that follows. */
     deadline += env_now(cloud->env) - guests_began;   /* They have time-outs of their own. */
+    cloud_relay_stop();
     cloud_hypervisor_stop(cloud);
     close_server(&cloud->http[RANK_COMPUTE], deadline);
     close_server(&cloud->http[RANK_CONSOLE], deadline);

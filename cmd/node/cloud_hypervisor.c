@@ -12,6 +12,7 @@
 #include "cluster/members/access.h"
 #include "cluster/members/certificates.h"
 #include "cmd/node/assembly.h"
+#include "cmd/node/cloud_relay.h"
 
 enum { LOOK_MS = 500, RETRY_MS = 100 };
 
@@ -79,11 +80,10 @@ WAITS static int connect_proxy(struct forward *f, struct error *err)
     return rc;
 }
 
-WAITS static void forward(void *arg)
+WAITS static void splice_to_proxy(struct forward *f)
 {
-    struct forward *f = arg, **at = &forwarder.all;
     struct error err = {0};
-    int rc = cloud_nbd_guest(f->cloud, f->guest, f->server, &err);
+    int rc = f->server[0] ? 0 : cloud_nbd_guest(f->cloud, f->guest, f->server, &err);
 
     if (rc == 0)
         rc = connect_proxy(f, &err);
@@ -91,6 +91,15 @@ WAITS static void forward(void *arg)
         conn_splice(f->cloud->env, f->guest, f->proxy, 0);
     else if (!task_cancelled())
         log_warn("nbd.not_forwarded", "server=%s why=\"%s\"", f->server, err.text);
+}
+
+WAITS static void forward(void *arg)
+{
+    struct forward *f = arg, **at = &forwarder.all;
+    struct nbd_client client = {.way = NBD_BY_SOCKET, .conn = f->guest};
+
+    if (f->server[0] || !cloud_relay_divert(f->cloud, &client))
+        splice_to_proxy(f);
     while (*at != f)
         at = &(*at)->next;
     *at = f->next;
@@ -100,22 +109,28 @@ WAITS static void forward(void *arg)
     free(f);
 }
 
+static void adopt(struct cloud *cloud, struct conn *conn, const struct nbd_client *client)
+{
+    struct forward *f = forwarder.count < NBD_CONNECTIONS_MAX ? calloc(1, sizeof *f) : NULL;
+
+    if (!f || task_spawn(task_sched(), &forwarder.tasks, "nbd.forward", forward, f) != 0) {
+        conn_free(conn);
+        free(f);
+        return;
+    }
+    *f = (struct forward){.next = forwarder.all, .cloud = cloud, .guest = conn};
+    if (client->guest)
+        uuid_text(client->server, f->server);
+    forwarder.all = f;
+    forwarder.count++;
+}
+
 WAITS static void accept_guests(void *cloud)
 {
     struct conn *conn;
 
-    while (listener_accept(forwarder.listener, &conn) == 0) {
-        struct forward *f = forwarder.count < NBD_CONNECTIONS_MAX ? calloc(1, sizeof *f) : NULL;
-
-        if (!f || task_spawn(task_sched(), &forwarder.tasks, "nbd.forward", forward, f) != 0) {
-            conn_free(conn);
-            free(f);
-            continue;
-        }
-        *f = (struct forward){.next = forwarder.all, .cloud = cloud, .guest = conn};
-        forwarder.all = f;
-        forwarder.count++;
-    }
+    while (listener_accept(forwarder.listener, &conn) == 0)
+        adopt(cloud, conn, &(struct nbd_client){.way = NBD_BY_SOCKET});
 }
 
 static void cut(const struct forward *f)
@@ -124,7 +139,7 @@ static void cut(const struct forward *f)
     conn_shutdown(f->proxy);
 }
 
-/* A proxy that has lost power closes nothing. QEMU connects again, and gets another. */
+/* A proxy that has lost power closes nothing. The relay connects again, and gets another. */
 WAITS static void watch_proxies(void *arg)
 {
     const struct cloud *cloud = arg;
@@ -193,6 +208,8 @@ int cloud_hypervisor_start(struct cloud *cloud, struct error *err)
         rc = nova_start(&options, &cloud->nova, err);
     if (rc == 0)
         rc = start_forwarder(cloud, err);
+    if (rc == 0)
+        rc = cloud_relay_start(cloud, adopt, err);
     return rc ? rc : cloud_compute_start(cloud, err);
 }
 

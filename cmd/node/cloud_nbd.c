@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "cluster/members/access.h"
 #include "cmd/node/assembly.h"
+#include "cmd/node/cloud_relay.h"
 
 enum { LOOK_MS = 50 };
 
@@ -67,7 +68,7 @@ WAITS static int find_for_guest(struct cloud *cloud, const struct nbd_client *cl
         return -ECANCELED;
     if (!cloud->nova || (client->way == NBD_BY_HOST && (!host || host->left)))
         return -EACCES;
-    if (host)
+    if (host || client->guest)
         uuid_text(client->server, server);
     else
         rc = cloud_nbd_guest(cloud, client->conn, server, err);
@@ -75,7 +76,18 @@ WAITS static int find_for_guest(struct cloud *cloud, const struct nbd_client *cl
         rc = nova_guest_disk(cloud->nova, host ? host->compute_name : cloud_host_name(cloud), server, id, &late, err);
     if (rc == 0)
         rc = find_disk(cloud, id, ret, err);
-    ret->late = late;
+    ret->late = late || client->resumed;   /* An idle guest may have just migrated away. */
+    return rc;
+}
+
+/* A client that does not know of its reconnection must not take the disk back from another proxy. */
+WAITS static int check_not_taken(struct cloud *cloud, const struct nbd_export *export, struct error *err)
+{
+    struct disk_info info;
+    int              rc = disk_info(cloud->disks, &export->disk, env_now(cloud->env) + NBD_HANDSHAKE_MS * NS_PER_MS, &info, err);
+
+    if (rc == 0 && info.owner && cloud_node_of(info.owner) != cloud->plan->node_id)
+        return error_set(err, -EBUSY, "the disk was opened elsewhere");
     return rc;
 }
 
@@ -85,18 +97,20 @@ WAITS static int find(void *ctx, const struct nbd_client *client, struct slice n
     const uint8_t *mark = name.size ? memchr(name.data, NBD_CREDENTIAL_MARK, name.size) : NULL;
     struct slice   id = mark ? slice_of(name.data, (size_t)(mark - name.data)) : name;
 
-    if (client->way == NBD_BY_HOST || (client->way == NBD_BY_SOCKET && !conn_is_own(client->conn)))
+    if (client->way == NBD_BY_HOST || client->guest || (client->way == NBD_BY_SOCKET && !conn_is_own(client->conn)))
         return find_for_guest(cloud, client, id, ret, err);
     if (client->way == NBD_BY_TCP && cloud_nbd_credentials(cloud) &&
         !(mark && cinder_credential_holds(cloud->cinder, id, slice_from(name, id.size + 1))))
         return error_set(err, -EACCES, "use the export name from the volume's connection info, which has a credential");
     int rc = find_disk(cloud, id, ret, err);
+    if (rc == 0 && client->resumed && !ret->multiattach && !ret->read_only)
+        rc = check_not_taken(cloud, ret, err);
     if (rc == 0 && ret->multiattach) {
         char server[UUID_TEXT_MAX];
 
         if (client->way == NBD_BY_TCP)   /* It takes the volume from nobody. */
             return 0;
-        if (cloud->nova && cloud_nbd_guest(cloud, client->conn, server, NULL) == 0)   /* A guest that runs as root. */
+        if (cloud->nova && !client->relayed && cloud_nbd_guest(cloud, client->conn, server, NULL) == 0)   /* A guest that runs as root. */
             return find_for_guest(cloud, client, id, ret, err);
     }
     return rc == 0 && cloud->nova ? nova_disk_turn(cloud->nova, ret, err) : rc;
@@ -121,11 +135,17 @@ WAITS static int names(void *ctx, struct arena *arena, struct slice **ret_names,
     return cinder_names(((struct cloud *)ctx)->cinder, arena, ret_names, ret_count);
 }
 
+static void adopt(struct cloud *cloud, struct conn *conn, const struct nbd_client *client)
+{
+    nbd_adopt(cloud->nbd, conn, client);
+}
+
 int cloud_nbd_start(struct cloud *cloud, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
     const char              *listen = plan->nbd_listen ? plan->nbd_listen : plan->nbd_ca ? plan->listen : "127.0.0.1";
-    struct nbd_options       options = { .env = cloud->env, .disks = cloud->disks, .find_for = find, .list = names, .ctx = cloud };
+    struct nbd_options       options = { .env = cloud->env, .disks = cloud->disks, .find_for = find, .list = names,
+                                         .divert = cloud_relay_divert, .ctx = cloud };
     char                     tcp[CONN_ADDRESS_MAX], path[sizeof((struct sockaddr_un *)0)->sun_path];
 
     int rc = load_tls(cloud, &options, err);
@@ -140,5 +160,5 @@ int cloud_nbd_start(struct cloud *cloud, struct error *err)
     rc = nbd_start(&options, &cloud->nbd, err);
     if (rc == 0)
         cinder_set_nbd(cloud->cinder, cloud->nbd);
-    return rc;
+    return rc ? rc : cloud_relay_start(cloud, adopt, err);
 }

@@ -22,6 +22,7 @@
 #include "base/log.h"
 #include "base/rpc_tcp.h"
 #include "cmd/node/assembly.h"
+#include "cmd/node/cloud_relay.h"
 #include "cluster/admin/health_requests.h"
 #include "cluster/admin/node_calls.h"
 #include "cluster/drives/policy_use.h"
@@ -118,6 +119,7 @@ void cloud_is_ready(struct cloud *cloud)
     char text[64];
 
     heir_settle();
+    cloud_relay_ready();
     snprintf(text, sizeof text, "READY=1\nMAINPID=%ld", (long)getpid());
     tell_manager(text);
     if (cloud->env->node_id != cloud->plan->node_id && env_spawn(cloud->env, "seat", seat_task, cloud) != 0)

@@ -51,6 +51,8 @@ WAITS static enum nbd_step follow(struct nbd_connection *c, enum nbd_step step, 
     }
     if (step != NBD_TLS)
         return step;
+    if (c->client.relayed)   /* The relay does it, and connects again. */
+        return NBD_END;
     /* What came after the option, in the open, may be a stranger's. */
     if (nbd_input_unread(&c->in).size > 0 || send_text(c, out, deadline) != 0 ||
         conn_start_tls(c->conn, c->server->options.tls, NULL, deadline) != 0)
@@ -272,10 +274,8 @@ WAITS static void reader_run(void *arg)
     if (c->gone)
         task_group_cancel(&c->group);   /* A disk ends what it cannot take back. */
     if (rc == -E_SYNTAX || rc == -ETIMEDOUT || rc == -ENOMEM) {
-        char peer[CONN_ADDRESS_MAX];
-        conn_peer(c->conn, peer, sizeof peer);
         counter_inc(nbd_dropped);
-        log_info("nbd.dropped", "peer=%s why=%s", peer, error_name(rc));
+        log_info("nbd.dropped", "peer=%s why=%s", c->client.peer, error_name(rc));
     }
     c->reader = NULL;
     c->reading = false;
@@ -373,18 +373,22 @@ WAITS static void linger(struct nbd_connection *c)
 
 void nbd_connection_run(void *connection)
 {
-    struct nbd_connection *c = connection;
-    char                   peer[CONN_ADDRESS_MAX];
+    struct nbd_connection    *c = connection;
+    const struct nbd_options *options = &c->server->options;
+    const char               *peer = c->client.peer;
 
     c->task = task_self();
-    conn_peer(c->conn, peer, sizeof peer);
+    if (options->divert && !c->client.relayed && c->client.way != NBD_BY_HOST && options->divert(options->ctx, &c->client)) {
+        nbd_connection_free(c);
+        return;
+    }
     if (!shake_hands(c)) {
-        counter_inc(nbd_handshakes_failed);
+        counter_add(nbd_handshakes_failed, !c->client.relayed || c->shake.option != NBD_OPT_STARTTLS);
     } else if (!c->server->stopping) {
         char name[NBD_EXPORT_NAME_MAX + 1];
         nbd_logged_name(c, name);
         log_info("nbd.opened", "peer=%s export=\"%s\" read_only=%d tls=%d", peer, name, (c->shake.terms.flags & NBD_READ_ONLY) != 0,
-                 conn_is_tls(c->conn));
+                 conn_is_tls(c->conn) || c->client.secured);
         serve(c);
         log_info("nbd.closed", "peer=%s export=\"%s\" requests=%llu", peer, name, (unsigned long long)c->served);
     }

@@ -50,6 +50,19 @@ WAITS static int check_contexts(struct nbd_connection *c, struct disk *disk, str
     return 0;
 }
 
+/* Connections of one process share an epoch, so none would fence the guest that an evacuated server left on another host. */
+WAITS static int evict_other_hosts(const struct nbd_connection *c, const struct nbd_disk *shared)
+{
+    const struct nbd_client *client = &c->client;
+
+    if (client->way == NBD_BY_TCP || (client->way == NBD_BY_SOCKET && !client->guest && conn_is_own(c->conn)))
+        return 0;
+    for (struct nbd_connection *other = LIST_FIRST(&c->server->connections); other; other = LIST_NEXT(other, in_server))
+        if (other->shared == shared && other->disk && other->client.way == NBD_BY_HOST && other->client.node != client->node)
+            nbd_connection_end(other);
+    return task_yield();   /* They count as leaving when their readers have run. */
+}
+
 /* Among those who use the disk, once requests of connections that ended are through. */
 WAITS static int join(struct nbd_connection *c, const struct nbd_export *export, int64_t deadline, struct error *err)
 {
@@ -58,6 +71,8 @@ WAITS static int join(struct nbd_connection *c, const struct nbd_export *export,
 
     if (!shared)
         return error_set(err, -ENOMEM, "no memory");
+    if (!export->late && !export->multiattach)
+        rc = evict_other_hosts(c, shared);
     while (rc == 0 && shared->leaving > 0)
         rc = waitq_wait(&shared->settled, deadline);
     if (rc == 0) {
@@ -150,9 +165,8 @@ enum nbd_step nbd_answer_export(struct nbd_connection *c, int64_t deadline, stru
     int              rc = find_export(c, deadline, &found, &err);
 
     if (rc != 0) {
-        char name[NBD_EXPORT_NAME_MAX + 1], peer[CONN_ADDRESS_MAX];
-        conn_peer(c->conn, peer, sizeof peer);
-        log_info("nbd.refused", "peer=%s export=\"%s\" rc=%s", peer,
+        char name[NBD_EXPORT_NAME_MAX + 1];
+        log_info("nbd.refused", "peer=%s export=\"%s\" rc=%s", c->client.peer,
                  nbd_logged_name(c, name), error_name(rc));
     }
     return nbd_handshake_found(&c->shake, rc, err.text[0] ? err.text : error_text(rc), &found, out);

@@ -41,6 +41,11 @@ struct nbd_client {
     const struct conn *conn;
     uint32_t           node;           /* NBD_BY_HOST: the compute host, */
     uint8_t            server[16];     /* and whose guest it speaks for. */
+    bool               relayed;        /* 'conn' leads to the relay (relay.h), which says that the client ... */
+    bool               guest;          /* ... is the guest of 'server', */
+    bool               secured;        /* ... has begun TLS, */
+    bool               resumed;        /* ... was connected to an earlier server. */
+    char               peer[CONN_ADDRESS_MAX];   /* For logs; nbd_adopt() sets it unless 'relayed'. */
 };
 
 struct nbd_options {
@@ -57,6 +62,8 @@ struct nbd_options {
     WAITS int (*find_for)(void *ctx, const struct nbd_client *client, struct slice name, struct nbd_export *ret, struct error *err);
     /* Names of exports, in the arena, for clients of the unix socket; over TCP they are never listed. NULL: not there either. */
     WAITS int (*list)(void *ctx, struct arena *arena, struct slice **ret_names, uint32_t *ret_count);
+    /* Sees each accepted connection first. True: another process has a copy of it, and serves it. May be NULL. */
+    WAITS bool (*divert)(void *ctx, const struct nbd_client *client);
     void                *ctx;
 };
 struct nbd_server;

@@ -108,7 +108,11 @@ void nbd_adopt(struct nbd_server *server, struct conn *conn, const struct nbd_cl
     c->conn = c->in.conn = conn;
     c->client = *client;
     c->client.conn = conn;
-    c->shake.may_list = client->way == NBD_BY_SOCKET && server->options.list && conn_is_own(c->conn);   /* Hypervisors come here, too. */
+    if (!client->relayed)
+        conn_peer(conn, c->client.peer, sizeof c->client.peer);
+    if (client->secured)
+        nbd_handshake_secured(&c->shake);
+    c->shake.may_list = client->way == NBD_BY_SOCKET && !client->guest && server->options.list && conn_is_own(c->conn);   /* Hypervisors come here, too. */
     c->shake.has_tls = server->options.tls != NULL && !conn_is_tls(conn);
     c->shake.needs_tls = server->options.tls_required && client->way == NBD_BY_TCP;
     LIST_INSERT_HEAD(&server->connections, c, in_server);

@@ -1,0 +1,270 @@
+/* cmd/node/cloud_relay.c - see cloud_relay.h. Each node process starts its own relay, for its first client. */
+#include "cmd/node/cloud_relay.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/conn_pass.h"
+#include "base/counter.h"
+#include "base/daemon.h"
+#include "base/env_kernel.h"
+#include "base/log.h"
+#include "cluster/cluster_ca.h"
+#include "cluster/members/access.h"
+#include "cmd/node/assembly.h"
+#include "proxy/block/nbd/relay.h"
+
+COUNTER(nbd_resumes, "Attempts of the relay to continue an NBD connection that had lost its server.");
+
+enum { CHANNEL_FD = STDIN_FILENO, ACCEPT_PAUSE_MS = 10 };
+
+/* --- In the relay. --- */
+
+WAITS static void run_relay(struct env *env, void *options)
+{
+    struct conn *channel;
+
+    if (conn_adopt(env, CHANNEL_FD, &channel))
+        return;
+    nbd_relay_run(env, channel, options);
+    conn_free(channel);
+}
+
+static bool names_node(struct env *env, const struct conn *conn, uint32_t node)
+{
+    struct x509_st *cert = conn_peer_certificate(conn);
+    struct rpc_credential credential;
+
+    return cert && ca_credential(cert, env_wall_certain(env) / NS_PER_S, &credential) &&
+           !credential.expired && credential.node == node;
+}
+
+/* Arguments: the server's address and directory, then perhaps certificate, key and the clients' CA. */
+int cloud_relay_main(int argc, char **argv)
+{
+    struct kernel_options kernel = {.cpu_threads = 1, .io_threads = 1, .no_uring = true};
+    struct error err;
+
+    if (argc < 3)
+        return 2;
+    struct nbd_relay_options options = {.server = argv[1], .directory = argv[2], .names_node = names_node};
+    if (argc > 4) {
+        struct tls_options tls = {.cert_file = argv[3], .key_file = argv[4], .ca_file = argv[5]};
+
+        if (tls_new_server(&tls, &options.tls, &err))
+            return 1;
+    }
+    pid_t pid = fork(); /* The node's successor would not reap it. */
+    if (pid != 0)
+        _exit(pid < 0);
+    prctl(PR_SET_NAME, RELAY_COMMAND);
+    int rc = kernel_main(&kernel, run_relay, &options);
+    tls_free(options.tls);
+    return rc != 0;
+}
+
+/* --- In the node. --- */
+
+static struct {
+    struct cloud *cloud;
+    relay_adopt adopt;
+    char address[sizeof "unix:" - 1 + sizeof((struct sockaddr_un *)0)->sun_path];
+    struct listener *listener;
+    struct task_group tasks;
+    struct credit lock; /* Of 'channel'. */
+    int channel;        /* -1: no relay runs. */
+} relay;
+
+struct launch {
+    int channel, rc;
+};
+
+/* On a worker. The program is this very one, even if an upgrade has replaced its file. */
+static void launch(void *arg)
+{
+    struct launch *l = arg;
+    const struct cloud_plan *plan = relay.cloud->plan;
+    const char *cert = plan->proxy ? plan->tls_cert : NULL;
+    const char *argv[] = {"ringstack", RELAY_COMMAND, relay.address, plan->data,
+                          cert,        plan->tls_key, plan->nbd_ca,  NULL};
+    char *const no_variables[] = {NULL};
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t attributes;
+    sigset_t none;
+    pid_t pid = 0;
+    int status;
+
+    sigemptyset(&none);
+    posix_spawnattr_init(&attributes);
+    posix_spawnattr_setsigmask(&attributes, &none);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
+    posix_spawn_file_actions_init(&files);
+    if (posix_spawn_file_actions_adddup2(&files, l->channel, CHANNEL_FD) ||
+        posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0) ||
+        posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO) ||
+        posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1))
+        l->rc = -ENOMEM;
+    else
+        l->rc = -posix_spawn(&pid, "/proc/self/exe", &files, &attributes, (char *const *)argv, no_variables);
+    if (l->rc == 0 && (TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) != pid || status != 0))
+        l->rc = -E_CLOSED;
+    posix_spawn_file_actions_destroy(&files);
+    posix_spawnattr_destroy(&attributes);
+}
+
+WAITS static int replace_relay(void)
+{
+    int ends[2];
+
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends))
+        return -errno;
+    if (relay.channel >= 0)
+        close(relay.channel);
+    relay.channel = ends[0];
+    struct launch l = {.channel = ends[1]};
+    int rc = env_work(relay.cloud->env, WORK_IO, launch, &l);
+    close(ends[1]);
+    return rc ? rc : l.rc;
+}
+
+bool cloud_relay_divert(void *cloud, const struct nbd_client *client)
+{
+    struct nbd_hello hello = {.flags = client->way == NBD_BY_TCP ? NBD_HELLO_TCP : 0};
+    char server[UUID_TEXT_MAX];
+
+    if (!relay.listener || !relay.cloud->plan->keep_guests)
+        return false;
+    memcpy(hello.magic, NBD_HELLO_MAGIC, sizeof hello.magic);
+    conn_peer(client->conn, hello.peer, sizeof hello.peer);
+    if (client->way == NBD_BY_SOCKET && cloud_nbd_guest(cloud, client->conn, server, NULL) == 0) {
+        hello.flags = NBD_HELLO_GUEST;
+        uuid_parse(slice_str(server), hello.server);
+    } else if (client->way == NBD_BY_SOCKET && !(relay.cloud->plan->proxy && conn_is_own(client->conn))) {
+        return false; /* Through the relay it would pass for the node's own user. */
+    }
+    if (credit_take(&relay.lock, 1, TASK_FOREVER))
+        return false;
+    int rc = relay.channel < 0 ? -EPIPE : conn_pass(relay.channel, client->conn, &hello, sizeof hello);
+    if (rc == -EPIPE || rc == -ECONNRESET) {
+        rc = replace_relay();
+        if (rc == 0)
+            rc = conn_pass(relay.channel, client->conn, &hello, sizeof hello);
+    }
+    credit_give(&relay.lock, 1);
+    if (rc && rc != -ECANCELED)
+        log_warn("nbd.no_relay", "peer=%s error=%s why=\"this connection will not survive a restart\"",
+                 hello.peer, error_name(rc));
+    return rc == 0;
+}
+
+WAITS static void welcome(void *conn)
+{
+    int64_t deadline = env_now(relay.cloud->env) + NBD_HANDSHAKE_MS * NS_PER_MS;
+    struct nbd_hello hello;
+    size_t size = 0;
+
+    /* It was written at once, to a unix socket. */
+    if (!conn_is_own(conn) || conn_read(conn, &hello, sizeof hello, deadline, &size) ||
+        size != sizeof hello || memcmp(hello.magic, NBD_HELLO_MAGIC, sizeof hello.magic) != 0) {
+        conn_free(conn);
+        return;
+    }
+    struct nbd_client client = {.way = hello.flags & NBD_HELLO_TCP ? NBD_BY_TCP : NBD_BY_SOCKET,
+                                .relayed = true,
+                                .guest = hello.flags & NBD_HELLO_GUEST,
+                                .secured = hello.flags & NBD_HELLO_SECURED,
+                                .resumed = hello.flags & NBD_HELLO_RESUMED};
+    memcpy(client.server, hello.server, sizeof client.server);
+    memcpy(client.peer, hello.peer, sizeof hello.peer - 1);
+    if (client.resumed)
+        counter_inc(nbd_resumes);
+    relay.adopt(relay.cloud, conn, &client);
+}
+
+WAITS static void accept_relays(void *unused)
+{
+    (void)unused;
+    while (!task_cancelled()) {
+        struct conn *conn;
+
+        if (listener_accept(relay.listener, &conn))
+            task_sleep(ACCEPT_PAUSE_MS * NS_PER_MS);
+        else if (task_spawn(task_sched(), &relay.tasks, "relay.welcome", welcome, conn))
+            conn_free(conn);
+    }
+}
+
+int cloud_relay_start(struct cloud *cloud, relay_adopt adopt, struct error *err)
+{
+    int size = snprintf(relay.address, sizeof relay.address, "unix:%s/nbd.back", cloud->plan->data);
+
+    if ((size_t)size >= sizeof relay.address) /* So is the path of nbd.sock, which was reported. */
+        return 0;
+    relay.cloud = cloud;
+    relay.adopt = adopt;
+    relay.channel = -1;
+    credit_init(&relay.lock, 1, NBD_CONNECTIONS_MAX);
+    task_group_init(&relay.tasks, cloud->env->sched);
+    int rc = listener_new(cloud->env, relay.address, &relay.listener, err);
+    return rc ? rc : task_spawn(cloud->env->sched, &relay.tasks, "relay.accept", accept_relays, NULL);
+}
+
+#define COPY(to, from) ((size_t)snprintf(to, sizeof(to), "%s", from) < sizeof(to))
+
+static void write_detour(void *detour)
+{
+    int rc =
+        daemon_write(relay.cloud->plan->data, NBD_DETOUR_FILE, slice_of(detour, sizeof(struct nbd_detour)));
+
+    if (rc)
+        log_warn("nbd.no_detour", "error=%s why=\"guests' disks wait for the reload\"", error_name(rc));
+}
+
+WAITS static void offer_detour(const struct cloud *cloud)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    struct nbd_detour d = {.began_ms = daemon_now_ms(), .cluster = cloud->cluster_id, .node = plan->node_id};
+
+    if (!plan->stored || !plan->rpc_ca || !plan->compute || !plan->proxy)
+        return;
+    memcpy(d.magic, NBD_DETOUR_MAGIC, sizeof d.magic);
+    for (uint32_t i = 0; i < plan->node_count && d.count < NBD_DETOUR_PROXIES; i++) {
+        const struct node_view *view = &cloud->view[i];
+        uint32_t node = plan->nodes[i].id;
+
+        if (node != plan->node_id && view->up && plan->nodes[i].record &&
+            (plan->nodes[i].record->roles & NODE_PROXY) && !plan->nodes[i].record->left &&
+            COPY(d.proxies[d.count].address, plan->nodes[i].address))
+            d.proxies[d.count++].node = node;
+    }
+    if (d.count && COPY(d.cert, plan->rpc_cert) && COPY(d.key, plan->rpc_key) && COPY(d.ca, plan->rpc_ca))
+        env_work(cloud->env, WORK_IO, write_detour, &d);
+}
+
+void cloud_relay_ready(void)
+{
+    char path[ENV_PATH_MAX];
+
+    if (!relay.listener)
+        return;
+    snprintf(path, sizeof path, "%s/" NBD_DETOUR_FILE, relay.cloud->plan->data);
+    unlink(path);
+}
+
+/* The channel closes with the process. */
+void cloud_relay_stop(void)
+{
+    if (!relay.listener)
+        return;
+    if (relay.cloud->again)
+        offer_detour(relay.cloud);
+    task_group_close(&relay.tasks);
+    relay.listener = listener_free(relay.listener);
+}

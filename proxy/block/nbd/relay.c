@@ -1,0 +1,317 @@
+/* proxy/block/nbd/relay.c - requests and replies of relayed clients; see relay.h.
+ *
+ * A session has three tasks: one queues the client's requests, one sends them to the server, and the first
+ * passes replies back. Only whole replies reach the client, so a server may end at any byte. */
+#include "proxy/block/nbd/relay.h"
+
+#include <stdlib.h>
+#include <sys/queue.h>
+
+#include "base/bytes.h"
+#include "base/conn_pass.h"
+#include "base/daemon.h"
+#include "proxy/block/nbd/relay_link.h"
+
+enum {
+    HOLD_MS = 60 * 1000, /* Then a guest is better paused: its own time-outs would fail its requests. */
+    RETRY_MS = 100,
+    CLIENT_TRIES = 20,               /* For a client that is no guest. */
+    SESSION_BYTES = 8 * 1024 * 1024, /* In flight. A larger request goes alone, */
+    LARGE_BYTES = 256 * 1024 * 1024, /* and all sessions share so much for those. */
+    REPLY_BYTES_MAX = DISK_REQUEST_MAX + 1024 * 1024,
+    GATHER_REQUESTS = 32,
+    GATHER_BYTES = 64 * 1024
+};
+
+struct pending {
+    TAILQ_ENTRY(pending) in_session;
+    struct nbd_call call;
+    size_t size;
+    uint8_t bytes[]; /* As the client sent it. */
+};
+
+struct session {
+    struct relay_link link;
+    struct credit *large;
+    struct task *task;
+    TAILQ_HEAD(, pending) pending; /* Unanswered, oldest first. */
+    struct pending *unsent;        /* The first that this server has not got. */
+    uint32_t count;
+    uint64_t bytes;
+    struct waitq room, work;
+    bool leaving;       /* The client has sent DISC. */
+    int64_t give_up_at; /* 0: there was a reply since the last loss of a server. */
+};
+
+static int64_t in_ms(const struct session *s, int64_t ms)
+{
+    return env_now(s->link.env) + ms * NS_PER_MS;
+}
+
+/* --- Requests. --- */
+
+static uint64_t cost_of(const struct nbd_call *call)
+{
+    return call->command == NBD_CMD_READ && call->size <= DISK_REQUEST_MAX ? call->size : call->payload;
+}
+
+static struct pending *find(const struct session *s, uint64_t cookie, const struct pending *end)
+{
+    for (struct pending *p = TAILQ_FIRST(&s->pending); p && p != end; p = TAILQ_NEXT(p, in_session))
+        if (p->call.cookie == cookie)
+            return p;
+    return NULL;
+}
+
+/* A cookie that is in use waits too: replies could not be told apart. */
+WAITS static int take_room(struct session *s, const struct nbd_call *call)
+{
+    uint64_t cost = cost_of(call);
+    int rc = 0;
+
+    while (rc == 0 && s->count > 0 &&
+           (s->count >= NBD_REQUESTS_MAX || s->bytes + cost > SESSION_BYTES || find(s, call->cookie, NULL)))
+        rc = waitq_wait(&s->room, TASK_FOREVER);
+    if (rc == 0 && cost > SESSION_BYTES)
+        rc = credit_take(s->large, cost, TASK_FOREVER);
+    if (rc)
+        return rc;
+    s->count++;
+    s->bytes += cost;
+    return 0;
+}
+
+static void give_room(struct session *s, const struct nbd_call *call)
+{
+    uint64_t cost = cost_of(call);
+
+    if (cost > SESSION_BYTES)
+        credit_give(s->large, cost);
+    s->count--;
+    s->bytes -= cost;
+    waitq_wake_all(&s->room);
+}
+
+static void forget(struct session *s, struct pending *p)
+{
+    TAILQ_REMOVE(&s->pending, p, in_session);
+    give_room(s, &p->call);
+    free(p);
+}
+
+WAITS static int queue_request(struct session *s)
+{
+    struct nbd_input *in = &s->link.client;
+    size_t head = nbd_request_bytes(&s->link.terms);
+    struct nbd_call call;
+    int rc = nbd_input_need(in, (uint32_t)head, TASK_FOREVER);
+
+    if (rc == 0)
+        rc = nbd_request_parse(&s->link.terms, relay_unread(in), &call);
+    if (rc == 0)
+        rc = take_room(s, &call);
+    if (rc)
+        return rc;
+    struct pending *p = malloc(sizeof *p + head + call.payload);
+    rc = p ? nbd_input_read(in, p->bytes, head + call.payload, in_ms(s, NBD_TRANSFER_MS)) : -ENOMEM;
+    if (rc) {
+        give_room(s, &call);
+        free(p);
+        return rc;
+    }
+    p->call = call;
+    p->size = head + call.payload;
+    TAILQ_INSERT_TAIL(&s->pending, p, in_session);
+    if (!s->unsent)
+        s->unsent = p;
+    s->leaving = call.command == NBD_CMD_DISC;
+    waitq_wake_all(&s->work);
+    return 0;
+}
+
+WAITS static void queue_requests(void *session)
+{
+    struct session *s = session;
+
+    while (!s->leaving)
+        if (queue_request(s)) {
+            task_cancel(s->task);
+            return;
+        }
+}
+
+WAITS static void send_requests(void *session)
+{
+    struct session *s = session;
+    int rc = 0;
+
+    while (rc == 0) {
+        struct iovec iov[GATHER_REQUESTS];
+        int count = 0;
+
+        for (; s->unsent && count < GATHER_REQUESTS; s->unsent = TAILQ_NEXT(s->unsent, in_session))
+            iov[count++] = (struct iovec){s->unsent->bytes, s->unsent->size};
+        rc = count ? conn_write(s->link.server.conn, iov, count, TASK_FOREVER)
+                   : waitq_wait(&s->work, TASK_FOREVER);
+    }
+    conn_end(s->link.server.conn);
+}
+
+/* --- Replies. --- */
+
+/* Appends one reply, whose chunks our server sends together, and forgets its request. */
+WAITS static int take_reply(struct session *s, struct text *out)
+{
+    struct nbd_input *in = &s->link.server;
+    bool extended = s->link.terms.extended;
+
+    for (;;) {
+        int rc = nbd_input_need(in, NBD_SIMPLE_REPLY_BYTES, TASK_FOREVER);
+        if (rc)
+            return rc;
+        bool simple = get_u32be(relay_unread(in)) == NBD_SIMPLE_REPLY_MAGIC;
+        uint32_t head_bytes = extended ? NBD_EXTENDED_REPLY_BYTES : NBD_CHUNK_BYTES;
+        if (simple)
+            head_bytes = NBD_SIMPLE_REPLY_BYTES;
+        rc = nbd_input_need(in, head_bytes, TASK_FOREVER);
+        if (rc)
+            return rc;
+
+        const uint8_t *head = relay_unread(in);
+        struct pending *p = find(s, get_u64be(head + 8), s->unsent);
+        bool last = simple || (get_u16be(head + 4) & NBD_CHUNK_DONE);
+        uint64_t size = 0;
+        if (!p)
+            return -EPROTO;
+        if (!simple)
+            size = extended ? get_u64be(head + 24) : get_u32be(head + 16);
+        else if (p->call.command == NBD_CMD_READ && get_u32be(head + 4) == NBD_OK)
+            size = p->call.size;
+        rc = relay_append(in, out, head_bytes + size, TASK_FOREVER);
+        if (rc)
+            return rc;
+        if (last) {
+            forget(s, p);
+            s->give_up_at = 0;
+            return 0;
+        }
+    }
+}
+
+WAITS static void end_detour(void *session)
+{
+    struct session *s = session;
+    struct nbd_detour detour;
+
+    while (nbd_detour_read(s->link.options->directory, daemon_now_ms(), &detour))
+        if (task_sleep(RETRY_MS * NS_PER_MS))
+            return;
+    conn_shutdown(s->link.server.conn);
+}
+
+/* Until the server is lost (0), or the client. */
+WAITS static int serve(struct session *s)
+{
+    struct task_group sender;
+    bool lost = false;
+
+    task_group_init(&sender, s->link.env->sched);
+    s->unsent = TAILQ_FIRST(&s->pending);
+    int rc = task_spawn(s->link.env->sched, &sender, "relay.send", send_requests, s);
+    if (rc == 0 && s->link.detoured)
+        rc = task_spawn(s->link.env->sched, &sender, "relay.detour", end_detour, s);
+    while (rc == 0 && !lost) {
+        struct text out = {.limit = REPLY_BYTES_MAX};
+        size_t whole = 0;
+
+        do {
+            lost = take_reply(s, &out) != 0;
+            whole = lost ? whole : out.size;
+        } while (!lost && whole < GATHER_BYTES && nbd_input_unread(&s->link.server).size > 0);
+        if (whole > 0)
+            rc = relay_send(s->link.client.conn, slice_of(out.data, whole), in_ms(s, NBD_TRANSFER_MS));
+        text_done(&out);
+    }
+    task_group_close(&sender);
+    return task_cancelled() ? -ECANCELED : rc;
+}
+
+/* --- Sessions. --- */
+
+/* A guest waits for its node. Other clients can go to another proxy, and wait only for a reload, during which
+ * the server's socket stays open. */
+WAITS static bool resume(struct session *s)
+{
+    bool guest = s->link.hello.flags & NBD_HELLO_GUEST;
+
+    if (s->leaving && s->count == 1)
+        return false;
+    if (s->give_up_at && task_sleep(RETRY_MS * NS_PER_MS)) /* A request may be what ends each connection. */
+        return false;
+    if (!s->give_up_at)
+        s->give_up_at = in_ms(s, HOLD_MS);
+    for (uint32_t tries = 1; in_ms(s, 0) < s->give_up_at; tries++) {
+        bool detoured = guest && tries == 1 && relay_link_detour(&s->link);
+        int rc = detoured ? 0 : relay_link_resume(&s->link, s->give_up_at);
+
+        if (conn_hung_up(s->link.client.conn)) /* Its writes must not land on those of its successor. */
+            return false;
+        if (rc == 0 && s->count == 0)
+            s->give_up_at = 0;
+        if (rc == 0)
+            return true;
+        if (rc == -E_GONE || (!guest && (rc == -ECONNREFUSED || tries == CLIENT_TRIES)) ||
+            task_sleep(RETRY_MS * NS_PER_MS))
+            return false;
+    }
+    return false;
+}
+
+WAITS static void run_session(void *session)
+{
+    struct session *s = session;
+    struct task_group reader;
+
+    s->task = task_self();
+    TAILQ_INIT(&s->pending);
+    task_group_init(&reader, s->link.env->sched);
+    bool open = relay_link_begin(&s->link) == 0 &&
+                task_spawn(s->link.env->sched, &reader, "relay.queue", queue_requests, s) == 0;
+    while (open)
+        open = serve(s) == 0 && resume(s);
+    task_group_close(&reader);
+    for (struct pending *p = TAILQ_FIRST(&s->pending), *next; p; p = next) {
+        next = TAILQ_NEXT(p, in_session);
+        give_room(s, &p->call);
+        free(p);
+    }
+    relay_link_done(&s->link);
+    free(s);
+}
+
+void nbd_relay_run(struct env *env, struct conn *channel, const struct nbd_relay_options *options)
+{
+    struct task_group sessions;
+    struct credit large;
+
+    task_group_init(&sessions, env->sched);
+    credit_init(&large, LARGE_BYTES, NBD_CONNECTIONS_MAX);
+    for (;;) {
+        struct relay_link link = {.env = env, .options = options};
+        int rc = conn_take(channel, &link.hello, sizeof link.hello, &link.client.conn);
+
+        if (rc == -EBADMSG)
+            continue;
+        if (rc)
+            break;
+        struct session *s = sessions.count < NBD_CONNECTIONS_MAX ? malloc(sizeof *s) : NULL;
+        if (s)
+            *s = (struct session){.link = link, .large = &large};
+        if (!s || task_spawn(env->sched, &sessions, "relay.session", run_session, s)) {
+            conn_free(link.client.conn);
+            free(s);
+        }
+    }
+    task_group_wait(&sessions, TASK_FOREVER);
+    task_group_close(&sessions);
+}

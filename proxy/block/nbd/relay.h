@@ -1,0 +1,33 @@
+/* proxy/block/nbd/relay.h - keeps NBD connections open while their server restarts.
+ *
+ *     client <--> relay, a process that outlives the node <--nbd.back--> the node's NBD server
+ *
+ * The relay remembers the handshake and the unanswered requests, and repeats them to the next server.
+ * See docs/design/nbd-relay.md. */
+#ifndef PROXY_BLOCK_NBD_RELAY_H
+#define PROXY_BLOCK_NBD_RELAY_H
+
+#include "proxy/block/nbd/detour.h"
+
+#define NBD_HELLO_MAGIC "rsrelay1"
+enum { NBD_HELLO_TCP = 1, NBD_HELLO_GUEST = 2, NBD_HELLO_SECURED = 4, NBD_HELLO_RESUMED = 8 };
+
+/* Who the client is. It begins each connection from the relay to a node, which may be of a later release. */
+struct nbd_hello {
+    char magic[8];
+    uint8_t flags;
+    uint8_t server[16]; /* Of a guest. */
+    char peer[64];
+};
+
+struct nbd_relay_options {
+    const char *server;    /* "unix:PATH" */
+    const char *directory; /* Of NBD_DETOUR_FILE. */
+    nbd_names_node names_node;
+    struct tls *tls; /* As the server's; NULL: it has none. */
+};
+
+/* Serves the clients that conn_pass() sends over 'channel' with a hello, until it and all of them have ended. */
+WAITS void nbd_relay_run(struct env *env, struct conn *channel, const struct nbd_relay_options *options);
+
+#endif
