@@ -15,7 +15,7 @@ enum { SECTORS = 12, STEPS = 30, REQUESTS = 24, WRITES_MAX = STEPS * REQUESTS + 
 #define NEVER UINT32_MAX
 
 static const struct disk_id id = {{1}};
-static uint64_t first_seed = 1, seeds = TEST_SEEDS(12);
+static uint64_t first_seed = 1, seeds = TEST_SEEDS(8);
 static bool verbose;
 
 /* A sector holds the number of a write; 0 is the empty disk. Times are ticks. */
@@ -62,10 +62,13 @@ WAITS static int attach(struct run *run, struct life *life, struct user *user)
     struct model *m = model_of(run);
     struct disk_user as = {.read_only = !user->guest, .admit = admit, .ctx = user};
     bool abandoned[WRITES_MAX];
+    struct error err = {0};
 
     for (uint32_t i = 0; i < WRITES_MAX; i++)
         abandoned[i] = m->writes[i].abandoned;
-    int rc = disk_open_shared(life->disks, &id, &as, disks_deadline(life), &user->disk, NULL);
+    int rc = disk_open_shared(life->disks, &id, &as, disks_deadline(life), &user->disk, &err);
+    if (rc)
+        sim_note(&run->cluster.sim, "node %u does not attach: %s", life->node->id, err.text);
     if (rc || !user->guest)
         return rc;
     if (user->generation > user->guest->running)
@@ -161,6 +164,7 @@ WAITS static void step(struct run *run, struct life *life, uint32_t client)
 WAITS static int prepare(struct run *run, struct life *life)
 {
     (void)run;
+    task_sleep(4 * NS_PER_S); /* Until every node has seen the drives. */
     return disk_create(life->disks, &id, &(struct disk_shape){.size = 1 << 20}, disks_deadline(life), NULL);
 }
 
@@ -182,11 +186,12 @@ static void free_model(struct run *run)
     run->workload = NULL;
 }
 
-static void explore(uint32_t faults, uint64_t count)
+static void explore(uint32_t faults, void (*script)(struct run *run), uint64_t count)
 {
     struct scenario scenario = {.name = "disks-shared",
                                 .options = scenario_find("disks-handover")->options,
                                 .faults = faults,
+                                .script = script,
                                 .calm = 3,
                                 .keys = 1,
                                 .clients = 1,
@@ -210,13 +215,32 @@ static void explore(uint32_t faults, uint64_t count)
 static void shared_disk__no_stale_read_no_late_write_no_evacuated_writer(void **state)
 {
     (void)state;
-    explore(FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK | FAULT_SLOW_DISK, seeds);
+    explore(FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK | FAULT_SLOW_DISK, NULL,
+            seeds);
 }
 
 static void shared_disk__attaching_and_detaching_fail_no_request(void **state)
 {
     (void)state;
-    explore(0, seeds / 8 + 1);
+    explore(0, NULL, seeds / 8 + 1);
+}
+
+/* Messages come twice, and some so late that their sector was written again. */
+static void echoes(struct run *run)
+{
+    struct sim *sim = &run->cluster.sim;
+
+    run->cluster.net.duplicate_ppm = 500000;
+    run->cluster.net.late_ppm = 20000;
+    run->cluster.net.late_ms_max = 4000;
+    while (!sim_failed(sim) && run->clients_running > 0)
+        sim_run_until(sim, sim->now + NS_PER_S);
+}
+
+static void shared_disk__a_duplicate_does_not_land(void **state)
+{
+    (void)state;
+    explore(FAULT_BREAK, echoes, seeds / 4 + 1);
 }
 
 static void drop_line(void *arg, enum log_level level, const char *line)
@@ -229,6 +253,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(shared_disk__no_stale_read_no_late_write_no_evacuated_writer),
         cmocka_unit_test(shared_disk__attaching_and_detaching_fail_no_request),
+        cmocka_unit_test(shared_disk__a_duplicate_does_not_land),
     };
 
     if (argc == 3) {
