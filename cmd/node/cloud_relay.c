@@ -77,7 +77,8 @@ static struct {
     relay_adopt adopt;
     char address[sizeof "unix:" - 1 + sizeof((struct sockaddr_un *)0)->sun_path];
     struct listener *listener;
-    struct task_group tasks;
+    struct task *acceptor;
+    struct wait_group running;
     struct credit lock; /* Of 'channel'. */
     int channel;        /* -1: no relay runs. */
 } relay;
@@ -190,15 +191,23 @@ WAITS static void welcome(void *conn)
 
 WAITS static void accept_relays(void *unused)
 {
+    struct task_group welcomes;
+
     (void)unused;
-    while (!task_cancelled()) {
+    relay.acceptor = task_self();
+    task_group_init(&welcomes, task_sched());
+    while (relay.listener && !task_cancelled()) {
         struct conn *conn;
 
         if (listener_accept(relay.listener, &conn))
             task_sleep(ACCEPT_PAUSE_MS * NS_PER_MS);
-        else if (task_spawn(task_sched(), &relay.tasks, "relay.welcome", welcome, conn))
+        else if (task_spawn(task_sched(), &welcomes, "relay.welcome", welcome, conn))
             conn_free(conn);
     }
+    relay.acceptor = NULL;
+    relay.listener = listener_free(relay.listener);
+    task_group_close(&welcomes);
+    wait_group_done(&relay.running);
 }
 
 int cloud_relay_start(struct cloud *cloud, relay_adopt adopt, struct error *err)
@@ -211,9 +220,12 @@ int cloud_relay_start(struct cloud *cloud, relay_adopt adopt, struct error *err)
     relay.adopt = adopt;
     relay.channel = -1;
     credit_init(&relay.lock, 1, NBD_CONNECTIONS_MAX);
-    task_group_init(&relay.tasks, cloud->env->sched);
     int rc = listener_new(cloud->env, relay.address, &relay.listener, err);
-    return rc ? rc : task_spawn(cloud->env->sched, &relay.tasks, "relay.accept", accept_relays, NULL);
+    if (rc == 0)
+        rc = env_spawn(cloud->env, "relay.accept", accept_relays, NULL);
+    if (rc == 0)
+        wait_group_add(&relay.running, 1);
+    return rc;
 }
 
 #define COPY(to, from) ((size_t)snprintf(to, sizeof(to), "%s", from) < sizeof(to))
@@ -265,6 +277,9 @@ void cloud_relay_stop(void)
         return;
     if (relay.cloud->again)
         offer_detour(relay.cloud);
-    task_group_close(&relay.tasks);
-    relay.listener = listener_free(relay.listener);
+    if (relay.acceptor)
+        task_cancel(relay.acceptor);
+    else
+        relay.listener = listener_free(relay.listener);
+    wait_group_wait_shielded(&relay.running);
 }

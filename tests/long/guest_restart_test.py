@@ -25,9 +25,10 @@ def writes_go_on() -> None:
         until('the guest writes', lambda: watcher.read(0, 512) != before, SLOW_S)
 
 
-def answers(space: str, count: int) -> bool:
-    ping = ['ip', 'netns', 'exec', space, 'ping', '-c', str(count), '-w', str(3 * count), address]
-    return subprocess.run(ping, capture_output=True).returncode == 0
+def answers(count: int) -> bool:
+    ping = ['ping', '-c', str(count), '-w', str(3 * count), address]
+    return any(subprocess.run(['ip', 'netns', 'exec', space, *ping], capture_output=True).returncode == 0
+               for space in namespaces('rs-') if '-dhcp-' in space)
 
 
 if missing():
@@ -56,9 +57,9 @@ with Site() as site:
         lab.volume(volume, 'in-use')
         with Shell(lab, server) as shell:
             shell('dd if=/dev/vda of=/dev/null count=1 iflag=direct; until [ -b /dev/vdb ]; do sleep 1; done')
-            shell(f'ip link set eth0 up; ip addr add {address}/24 dev eth0')
             shell(WRITER)
         writes_go_on()
+        until('its network is up', lambda: answers(1), SLOW_S)
     pauses = two.logged('hypervisor.stuck')
     with report.test('a reload does not pause it, and another proxy serves it meanwhile'):
         reload(two.process)
@@ -70,7 +71,7 @@ with Site() as site:
         with report.test(f'it answers on the network after a {end.__name__} of its node'):
             settle(hosts)
             end()
-            answered = any(answers(space, 5) for space in namespaces('rs-') if '-dhcp-' in space)
+            answered = answers(5)
             two.process.start()
             writes_go_on()
             check(answered and two.logged('hypervisor.stuck') == pauses, answered)

@@ -20,6 +20,11 @@ def enclose() -> None:
     """Guests and their daemons end with the test, and leave nothing in /run."""
     namespaces.enclose()
     namespaces.run('mount', '-t', 'tmpfs', '-o', 'mode=755', 'none', '/run')
+    test = os.fork()
+    while test:   # Process 1 reaps orphans: libvirt waits until a guest's process is gone.
+        pid, status = os.wait()
+        if pid == test:
+            os._exit(status != 0)
 
 
 def reload(node: Process) -> None:
