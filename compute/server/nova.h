@@ -53,6 +53,8 @@ WAITS int nova_disk_turn(struct nova *nova, struct nbd_export *export, struct er
 
 /* May the guest of this server have the disk, on that host? -EACCES; errors and '*ret_late' as above. */
 WAITS int nova_guest_disk(struct nova *nova, const char *host, const char *server_id, struct slice disk_id, bool *ret_late, struct error *err);
+/* The server's host, if that runs on this node; else NULL. Borrowed until the next wait. */
+const char *nova_host_on_node(const struct nova *nova, const char *server_id, uint32_t node);
 /* -ENOENT: the process is no guest of this host. Accepts NULL. */
 WAITS int nova_guest_of_process(struct nova *nova, pid_t pid, uid_t user, char ret_server[UUID_TEXT_MAX]);
 

@@ -246,6 +246,14 @@ int nova_disk_turn(struct nova *nova, struct nbd_export *export, struct error *e
     return rc == -ENOENT ? 0 : rc;   /* It was just deleted. */
 }
 
+const char *nova_host_on_node(const struct nova *nova, const char *server_id, uint32_t node)
+{
+    const struct mirror_record *server = mirror_get(&nova->rest.mirror, SERVER, server_id);
+    const struct mirror_record *host = server ? mirror_get(&nova->rest.mirror, SERVER_HOST, SERVER_OF(server)->host) : NULL;
+
+    return host && SERVER_HOST_OF(host)->node == node ? SERVER_OF(server)->host : NULL;
+}
+
 int nova_guest_disk(struct nova *nova, const char *host, const char *server_id, struct slice disk_id, bool *ret_late, struct error *err)
 {
     const Rs__NovaServer *s;
