@@ -11,7 +11,7 @@
 #include "cmd/node/assembly.h"
 #include "cmd/node/cloud_relay.h"
 
-enum { LOOK_MS = 50 };
+enum { LOOK_MS = 50, HOST_TEXT_MAX = 256 };
 
 static int load_tls(struct cloud *cloud, struct nbd_options *options, struct error *err)
 {
@@ -57,10 +57,20 @@ WAITS static int find_disk(struct cloud *cloud, struct slice id, struct nbd_expo
     return rc == -ENOENT && cloud->nova ? nova_find_disk(cloud->nova, id, ret, err) : rc;
 }
 
+/* Only a host that is no proxy keeps the name in its node's record up to date with its configuration. */
+static const char *name_of_host(struct cloud *cloud, const Rs__ClusterNode *node, const char *server, char out[HOST_TEXT_MAX])
+{
+    const char *name = node && (node->roles & NODE_PROXY) ? nova_host_on_node(cloud->nova, server, node->id) : NULL;
+
+    if (name && snprintf(out, HOST_TEXT_MAX, "%s", name) < HOST_TEXT_MAX)
+        return out;
+    return node ? node->compute_name : cloud_host_name(cloud);
+}
+
 WAITS static int find_for_guest(struct cloud *cloud, const struct nbd_client *client, struct slice id, struct nbd_export *ret, struct error *err)
 {
     const Rs__ClusterNode *host = client->way == NBD_BY_HOST ? access_caller(cloud, client->node) : NULL;
-    char                   server[UUID_TEXT_MAX];
+    char                   server[UUID_TEXT_MAX], name[HOST_TEXT_MAX];
     bool                   late = false;
     int                    rc = 0;
 
@@ -73,7 +83,7 @@ WAITS static int find_for_guest(struct cloud *cloud, const struct nbd_client *cl
     else
         rc = cloud_nbd_guest(cloud, client->conn, server, err);
     if (rc == 0)
-        rc = nova_guest_disk(cloud->nova, host ? host->compute_name : cloud_host_name(cloud), server, id, &late, err);
+        rc = nova_guest_disk(cloud->nova, name_of_host(cloud, host, server, name), server, id, &late, err);
     if (rc == 0)
         rc = find_disk(cloud, id, ret, err);
     ret->late = late || client->resumed;   /* An idle guest may have just migrated away. */
