@@ -270,6 +270,8 @@ int nova_guest_disk(struct nova *nova, const char *host, const char *server_id, 
         rc = error_set(err, -EACCES, "that is no disk of server %s", server_id);
     if (rc == 0)
         rc = judge(host, s, ret_late, err);
+    if (rc == 0 && s->job == RS__NOVA_JOB__NOVA_MIGRATE_LIVE)   /* The source too: the guest may have left already. */
+        *ret_late = true;
     arena_done(&arena);
     return rc;
 }
