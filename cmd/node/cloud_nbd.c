@@ -86,7 +86,7 @@ WAITS static int find_for_guest(struct cloud *cloud, const struct nbd_client *cl
         rc = nova_guest_disk(cloud->nova, name_of_host(cloud, host, server, name), server, id, &late, err);
     if (rc == 0)
         rc = find_disk(cloud, id, ret, err);
-    ret->late = late || client->resumed;   /* An idle guest may have just migrated away. */
+    ret->late = late;
     return rc;
 }
 
@@ -97,7 +97,7 @@ WAITS static int check_not_taken(struct cloud *cloud, const struct nbd_export *e
     int              rc = disk_info(cloud->disks, &export->disk, env_now(cloud->env) + NBD_HANDSHAKE_MS * NS_PER_MS, &info, err);
 
     if (rc == 0 && info.owner && cloud_node_of(info.owner) != cloud->plan->node_id)
-        return error_set(err, -EBUSY, "the disk was opened elsewhere");
+        return error_set(err, -EAGAIN, "the disk was opened elsewhere");   /* Perhaps only for a snapshot. */
     return rc;
 }
 

@@ -259,8 +259,9 @@ void nbd_request_run(void *request)
         rc = -ECANCELED;
     if (rc == 0)
         rc = command->run(r, &err);
+    bool asks_again = r->connection->server->stopping || r->connection->client.guest || r->connection->client.way == NBD_BY_HOST;
     /* Fenced by this server's successor, or by a detour that was given up: the next handshake decides whose disk it is. */
-    if (rc == -ECANCELED || (rc == -E_FENCED && (r->connection->server->stopping || r->connection->client.guest)))
+    if (rc == -ECANCELED || (rc == -E_FENCED && asks_again))
         r->silent = true;
     else if (rc != 0)
         nbd_reply_error(r, nbd_error_of(rc));

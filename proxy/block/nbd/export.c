@@ -50,16 +50,23 @@ WAITS static int check_contexts(struct nbd_connection *c, struct disk *disk, str
     return 0;
 }
 
-/* Connections of one process share an epoch, so none would fence the guest that an evacuated server left on another host. */
-WAITS static int evict_other_hosts(const struct nbd_connection *c, const struct nbd_disk *shared)
+static bool is_guest(const struct nbd_connection *c)
 {
-    const struct nbd_client *client = &c->client;
+    return c->client.way == NBD_BY_HOST || c->client.guest || (c->client.way == NBD_BY_SOCKET && !conn_is_own(c->conn));
+}
 
-    if (client->way == NBD_BY_TCP || (client->way == NBD_BY_SOCKET && !client->guest && conn_is_own(c->conn)))
-        return 0;
-    for (struct nbd_connection *other = LIST_FIRST(&c->server->connections); other; other = LIST_NEXT(other, in_server))
-        if (other->shared == shared && other->disk && other->client.way == NBD_BY_HOST && other->client.node != client->node)
+/* Connections of one process share an epoch. So nothing else stops the guest that an evacuated server left on another host, or the
+ * writes that are still on their way in a stream that this one replaces. */
+WAITS static int evict_predecessors(const struct nbd_connection *c, const struct nbd_disk *shared, bool migrating)
+{
+    for (struct nbd_connection *other = LIST_FIRST(&c->server->connections); other; other = LIST_NEXT(other, in_server)) {
+        bool replaced = other->client.node == c->client.node ? other->client.way == NBD_BY_HOST : !migrating;
+
+        if (other->shared == shared && replaced && is_guest(other)) {
+            other->gone = true;
             nbd_connection_end(other);
+        }
+    }
     return task_yield();   /* They count as leaving when their readers have run. */
 }
 
@@ -71,8 +78,8 @@ WAITS static int join(struct nbd_connection *c, const struct nbd_export *export,
 
     if (!shared)
         return error_set(err, -ENOMEM, "no memory");
-    if (!export->late && !export->multiattach)
-        rc = evict_other_hosts(c, shared);
+    if (is_guest(c) && !export->multiattach)
+        rc = evict_predecessors(c, shared, export->late);
     while (rc == 0 && shared->leaving > 0)
         rc = waitq_wait(&shared->settled, deadline);
     if (rc == 0) {
@@ -120,8 +127,13 @@ int nbd_open_late(struct nbd_connection *c)
 {
     int64_t      deadline = env_now(c->server->env) + c->server->options.transfer_ms * NS_PER_MS;
     struct error err = { 0 };
-    int          rc = open_disk(c, &c->late, deadline, &c->disk, &err);
+    /* The handshake may be long ago, and the server evacuated since, or while the disk is being opened. */
+    int          rc = look_up(c, &(struct nbd_export) { 0 }, &err);
 
+    if (rc == 0)
+        rc = open_disk(c, &c->late, deadline, &c->disk, &err);
+    if (rc == 0)
+        rc = look_up(c, &(struct nbd_export) { 0 }, &err);
     if (rc != 0 && rc != -ECANCELED)
         log_warn("nbd.open_failed", "error=%s why=\"%s\"", error_name(rc), err.text);
     return rc;

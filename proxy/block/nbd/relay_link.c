@@ -5,11 +5,7 @@
 #include "base/daemon.h"
 #include "base/hash.h"
 
-enum {
-    AGREED_BYTES_MAX = 4 * NBD_OPTION_BYTES_MAX,
-    EXPORT_REPLY_BYTES = 10,
-    DETOUR_HANDSHAKE_MS = 10 * 1000
-};
+enum { AGREED_BYTES_MAX = 4 * NBD_OPTION_BYTES_MAX, EXPORT_REPLY_BYTES = 10, DETOUR_HANDSHAKE_MS = 3000 };
 
 void relay_close_input(struct nbd_input *in)
 {
@@ -152,6 +148,21 @@ WAITS static int read_option(struct relay_link *link, struct text *option, int64
     return rc ? rc : nbd_input_skip(&link->client, size - kept, deadline);
 }
 
+WAITS static int repeat_options(struct relay_link *link, int64_t deadline);
+
+/* As exchange(), with a second try if the server has ended or is stopping. */
+WAITS static int negotiate(struct relay_link *link, struct slice option, int64_t deadline,
+                           struct text *replies, uint32_t *ret_last)
+{
+    if (link->server.conn && exchange(link, option, deadline, replies, ret_last) == 0 &&
+        *ret_last != NBD_REP_ERR_SHUTDOWN)
+        return 0;
+    int rc = dial(link, deadline);
+    if (rc == 0)
+        rc = repeat_options(link, deadline);
+    return rc ? rc : exchange(link, option, deadline, replies, ret_last);
+}
+
 int relay_link_begin(struct relay_link *link)
 {
     int64_t deadline = env_now(link->env) + NBD_HANDSHAKE_MS * NS_PER_MS;
@@ -162,14 +173,14 @@ int relay_link_begin(struct relay_link *link)
     int rc = relay_send(link->client.conn, text_slice(&replies), deadline);
     if (rc == 0)
         rc = nbd_input_read(&link->client, link->flags, sizeof link->flags, deadline);
-    if (rc == 0)
-        rc = dial(link, deadline);
+    if (rc == 0 && dial(link, deadline))
+        relay_close_input(&link->server);
     while (rc == 0) {
         uint32_t last = 0;
 
         rc = read_option(link, &option, deadline);
         if (rc == 0)
-            rc = exchange(link, text_slice(&option), deadline, &replies, &last);
+            rc = negotiate(link, text_slice(&option), deadline, &replies, &last);
         if (rc == 0)
             rc = relay_send(link->client.conn, text_slice(&replies), deadline);
         if (rc == 0 && last == NBD_REP_ACK)
@@ -217,8 +228,11 @@ bool relay_link_detour(struct relay_link *link)
     /* Never twice in a row: only a change of proxy fences the writes that the last one has yet to read. */
     if (link->detoured || !nbd_detour_read(link->options->directory, daemon_now_ms(), &detour))
         return false;
-    int64_t deadline = env_now(link->env) + DETOUR_HANDSHAKE_MS * NS_PER_MS;
-    for (uint32_t i = 0; i < detour.count && !link->detoured && env_now(link->env) < deadline; i++) {
+    for (uint32_t i = 0; i < detour.count && !link->detoured; i++) {
+        int64_t deadline = env_now(link->env) + DETOUR_HANDSHAKE_MS * NS_PER_MS;
+
+        if (i > 0 && !nbd_detour_read(link->options->directory, daemon_now_ms(), &detour))
+            break;
         relay_close_input(&link->server);
         int rc = nbd_detour_connect(link->env, &detour, i, link->hello.server, link->options->names_node,
                                     &link->server.conn);
