@@ -365,6 +365,48 @@ TEST(late_exports_take_the_disk_with_the_first_request)
     client_close(&c);
 }
 
+static int find_evacuated(void *ctx, struct slice name, struct nbd_export *ret, struct error *err)
+{
+    (void)ctx, (void)name, (void)ret, (void)err;
+    return -EBUSY;
+}
+
+TEST(a_late_open_is_authorised_again)
+{
+    struct client c;
+
+    f->export.late = true;
+    client_open(&c, f->env, f->address, CLIENT_SIMPLE, "disk");
+    f->server->options.find = find_evacuated;
+    client_ask(&c, NBD_CMD_TRIM, 0, 1, 0, 512);
+    assert_true(client_at_end(&c));
+    assert_int_equal(f->disk->requests, 0);
+    client_close(&c);
+}
+
+/* A local guest is evacuated to host 2, which reconnects; then to host 3, and back. */
+TEST(a_guest_ends_its_predecessor)
+{
+    static const uint32_t nodes[] = { 0, 2, 2, 3, 0 };
+    struct client         before = { 0 }, c;
+
+    for (size_t i = 0; i < sizeof nodes / sizeof nodes[0]; i++) {
+        client_connect(&c, f->env, f->unix_address);
+        struct nbd_client *client = &LIST_FIRST(&f->server->connections)->client;
+        client->node = nodes[i];
+        client->guest = nodes[i] == 0;
+        client->way = nodes[i] ? NBD_BY_HOST : NBD_BY_SOCKET;
+        assert_int_equal(client_go(&c, NBD_OPT_GO, "disk"), NBD_REP_ACK);
+        assert_int_equal(client_do(&c, NBD_CMD_TRIM, 0, 512, NULL), 0);
+        if (i > 0) {
+            assert_true(client_at_end(&before));
+            client_close(&before);
+        }
+        before = c;
+    }
+    client_close(&before);
+}
+
 TEST(read_only_exports)
 {
     struct client c;
@@ -561,6 +603,8 @@ int main(void)
         cmocka_unit_test(server__what_waits_for_its_turn_dies_with_the_connection),
         cmocka_unit_test(server__looking_opens_nothing),
         cmocka_unit_test(server__late_exports_take_the_disk_with_the_first_request),
+        cmocka_unit_test(server__a_late_open_is_authorised_again),
+        cmocka_unit_test(server__a_guest_ends_its_predecessor),
         cmocka_unit_test(server__read_only_exports),
         cmocka_unit_test(server__snapshots_as_exports),
         cmocka_unit_test(server__tells_what_changed_since_a_snapshot),
