@@ -29,7 +29,7 @@ with Site() as site, concurrent.futures.ThreadPoolExecutor() as pool:
     lab, host = open_lab(hosts[0]), hosts[1]
     server = lab.create(host=host.name, version='2.74')
     lab.reach(server, 'ACTIVE')
-    lab.says(server, 'login:')
+    lab.says(server, 'guest ready')
     attached(lab, server)
     for _ in range(3):
         with Shell(lab, server) as shell:
