@@ -19,6 +19,7 @@
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/cloud_preset.h"
+#include "cmd/node/cloud_relay.h"
 #include "cmd/node/assembly.h"
 #include "cluster/cluster_clock.h"
 #include "cluster/members/cluster_etcd.h"
@@ -305,7 +306,7 @@ static int start_disks(struct cloud *cloud, struct error *err)
     struct disk_service_options options = {
         .env = cloud->env, .rpc = cloud->rpc, .hlc = &cloud->hlc, .rows = cloud->rows, .blobs = cloud->blobs,
         .directory = cloud->directory, .index_ring = cloud_first_index_ring, .index_ring_ctx = cloud,
-        .cache_bytes = (uint64_t)cloud->plan->disk_cache_mib << 20, .kms = cloud->kms,
+        .cache_bytes = (uint64_t)cloud->plan->disk_cache_mib << 20, .kms = cloud->kms, .node_of = cloud_node_of,
     };
 
     return disk_service_new(&options, &cloud->disks, err);
@@ -514,6 +515,7 @@ WAITS static void stop(struct cloud *cloud)
     int64_t guests_began = env_now(cloud->env);
     cloud_compute_stop(cloud);   /* Guests use all that follows. */
     deadline += env_now(cloud->env) - guests_began;   /* They have time-outs of their own. */
+    cloud_relay_stop();
     cloud_hypervisor_stop(cloud);
     close_server(&cloud->http[RANK_COMPUTE], deadline);
     close_server(&cloud->http[RANK_CONSOLE], deadline);

@@ -9,8 +9,9 @@
 #include "base/log.h"
 #include "cluster/members/access.h"
 #include "cmd/node/assembly.h"
+#include "cmd/node/cloud_relay.h"
 
-enum { LOOK_MS = 50 };
+enum { LOOK_MS = 50, HOST_TEXT_MAX = 256 };
 
 static int load_tls(struct cloud *cloud, struct nbd_options *options, struct error *err)
 {
@@ -56,24 +57,47 @@ WAITS static int find_disk(struct cloud *cloud, struct slice id, struct nbd_expo
     return rc == -ENOENT && cloud->nova ? nova_find_disk(cloud->nova, id, ret, err) : rc;
 }
 
+/* Only a host that is no proxy keeps the name in its node's record up to date with its configuration. */
+static const char *name_of_host(struct cloud *cloud, const Rs__ClusterNode *node, const char *server, char out[HOST_TEXT_MAX])
+{
+    const char *name = node && (node->roles & NODE_PROXY) ? nova_host_on_node(cloud->nova, server, node->id) : NULL;
+
+    if (name && snprintf(out, HOST_TEXT_MAX, "%s", name) < HOST_TEXT_MAX)
+        return out;
+    return node ? node->compute_name : cloud_host_name(cloud);
+}
+
 WAITS static int find_for_guest(struct cloud *cloud, const struct nbd_client *client, struct slice id, struct nbd_export *ret, struct error *err)
 {
     const Rs__ClusterNode *host = client->way == NBD_BY_HOST ? access_caller(cloud, client->node) : NULL;
-    char                   server[UUID_TEXT_MAX];
+    char                   server[UUID_TEXT_MAX], name[HOST_TEXT_MAX];
     bool                   late = false;
     int                    rc = 0;
 
+    if (!cloud->nova && cloud->stopping)
+        return -ECANCELED;
     if (!cloud->nova || (client->way == NBD_BY_HOST && (!host || host->left)))
         return -EACCES;
-    if (host)
+    if (host || client->guest)
         uuid_text(client->server, server);
     else
         rc = cloud_nbd_guest(cloud, client->conn, server, err);
     if (rc == 0)
-        rc = nova_guest_disk(cloud->nova, host ? host->compute_name : cloud_host_name(cloud), server, id, &late, err);
+        rc = nova_guest_disk(cloud->nova, name_of_host(cloud, host, server, name), server, id, &late, err);
     if (rc == 0)
         rc = find_disk(cloud, id, ret, err);
     ret->late = late;
+    return rc;
+}
+
+/* A client that does not know of its reconnection must not take the disk back from another proxy. */
+WAITS static int check_not_taken(struct cloud *cloud, const struct nbd_export *export, struct error *err)
+{
+    struct disk_info info;
+    int              rc = disk_info(cloud->disks, &export->disk, env_now(cloud->env) + NBD_HANDSHAKE_MS * NS_PER_MS, &info, err);
+
+    if (rc == 0 && info.owner && cloud_node_of(info.owner) != cloud->plan->node_id)
+        return error_set(err, -EAGAIN, "the disk was opened elsewhere");   /* Perhaps only for a snapshot. */
     return rc;
 }
 
@@ -83,12 +107,22 @@ WAITS static int find(void *ctx, const struct nbd_client *client, struct slice n
     const uint8_t *mark = name.size ? memchr(name.data, NBD_CREDENTIAL_MARK, name.size) : NULL;
     struct slice   id = mark ? slice_of(name.data, (size_t)(mark - name.data)) : name;
 
-    if (client->way == NBD_BY_HOST || (client->way == NBD_BY_SOCKET && !conn_is_own(client->conn)))
+    if (client->way == NBD_BY_HOST || client->guest || (client->way == NBD_BY_SOCKET && !conn_is_own(client->conn)))
         return find_for_guest(cloud, client, id, ret, err);
     if (client->way == NBD_BY_TCP && cloud_nbd_credentials(cloud) &&
         !(mark && cinder_credential_holds(cloud->cinder, id, slice_from(name, id.size + 1))))
         return error_set(err, -EACCES, "use the export name from the volume's connection info, which has a credential");
     int rc = find_disk(cloud, id, ret, err);
+    if (rc == 0 && client->resumed && !ret->multiattach && !ret->read_only)
+        rc = check_not_taken(cloud, ret, err);
+    if (rc == 0 && ret->multiattach) {
+        char server[UUID_TEXT_MAX];
+
+        if (client->way == NBD_BY_TCP)   /* It takes the volume from nobody. */
+            return 0;
+        if (cloud->nova && !client->relayed && cloud_nbd_guest(cloud, client->conn, server, NULL) == 0)   /* A guest that runs as root. */
+            return find_for_guest(cloud, client, id, ret, err);
+    }
     return rc == 0 && cloud->nova ? nova_disk_turn(cloud->nova, ret, err) : rc;
 }
 
@@ -111,11 +145,17 @@ WAITS static int names(void *ctx, struct arena *arena, struct slice **ret_names,
     return cinder_names(((struct cloud *)ctx)->cinder, arena, ret_names, ret_count);
 }
 
+static void adopt(struct cloud *cloud, struct conn *conn, const struct nbd_client *client)
+{
+    nbd_adopt(cloud->nbd, conn, client);
+}
+
 int cloud_nbd_start(struct cloud *cloud, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
     const char              *listen = plan->nbd_listen ? plan->nbd_listen : plan->nbd_ca ? plan->listen : "127.0.0.1";
-    struct nbd_options       options = { .env = cloud->env, .disks = cloud->disks, .find_for = find, .list = names, .ctx = cloud };
+    struct nbd_options       options = { .env = cloud->env, .disks = cloud->disks, .find_for = find, .list = names,
+                                         .divert = cloud_relay_divert, .ctx = cloud };
     char                     tcp[CONN_ADDRESS_MAX], path[sizeof((struct sockaddr_un *)0)->sun_path];
 
     int rc = load_tls(cloud, &options, err);
@@ -130,5 +170,5 @@ int cloud_nbd_start(struct cloud *cloud, struct error *err)
     rc = nbd_start(&options, &cloud->nbd, err);
     if (rc == 0)
         cinder_set_nbd(cloud->cinder, cloud->nbd);
-    return rc;
+    return rc ? rc : cloud_relay_start(cloud, adopt, err);
 }

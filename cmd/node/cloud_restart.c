@@ -22,11 +22,13 @@
 #include "base/log.h"
 #include "base/rpc_tcp.h"
 #include "cmd/node/assembly.h"
+#include "cmd/node/cloud_relay.h"
 #include "cluster/admin/health_requests.h"
 #include "cluster/admin/node_calls.h"
 #include "cluster/drives/policy_use.h"
 #include "cluster/drives/segments_needed.h"
 #include "cluster/members/access.h"
+#include "proxy/block/disk/shared.h"
 
 #define TWIN_VARIABLE  "RINGSTACK_TWIN"    /* The id to call under. */
 #define READY_VARIABLE "RINGSTACK_READY"   /* The descriptor on which the one before waits for a byte. */
@@ -107,6 +109,7 @@ WAITS static void seat_task(void *arg)
     segments_needed_init(cloud, cloud->seat);
     policy_use_init(cloud, cloud->seat);
     blob_floor_serve(cloud->blobs, cloud->seat);
+    disk_service_serve(cloud->disks, cloud->seat);
     access_guard(cloud, cloud->seat, cloud_nbd_stream, &options);
     if (rpc_tcp_new(cloud->seat, cloud->cluster_id, &options, &cloud->seat_tcp, &err) != 0)
         log_warn("cloud.seat", "why=\"%s\"", err.text);
@@ -117,6 +120,7 @@ void cloud_is_ready(struct cloud *cloud)
     char text[64];
 
     heir_settle();
+    cloud_relay_ready();
     snprintf(text, sizeof text, "READY=1\nMAINPID=%ld", (long)getpid());
     tell_manager(text);
     if (cloud->env->node_id != cloud->plan->node_id && env_spawn(cloud->env, "seat", seat_task, cloud) != 0)
