@@ -7,6 +7,8 @@
 
 #include <sys/types.h>
 
+#include <stdatomic.h>
+
 #include "compute/network/agent/monitor.h"
 #include "compute/network/agent/ruleset.h"
 #include "compute/network/agent/want.h"
@@ -39,6 +41,7 @@ struct made {                          /* One namespace. */
     void        *listener;             /* The agent's. */
 };
 struct maker {
+    atomic_uint  gate_commits;         /* Transactions of gate.c that the main ruleset has not counted yet. */
     const char  *netns, *directory;    /* As in network_agent_options. */
     bool         keep;
     bool         main, main_made;      /* The main namespace is wanted though no link is; it is there. */

@@ -98,13 +98,11 @@ static uint64_t grown(uint64_t old, uint64_t new) { return new >= old ? new - ol
 
 void meter_read(struct made *made)
 {
-    struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
+    struct nft_ctx *nft = ruleset_open(0);
     char            name[40];
 
     if (nft == NULL)
         return;
-    nft_ctx_buffer_output(nft);
-    nft_ctx_buffer_error(nft);
     const char *at = nft_run_cmd_from_buffer(nft, "list counters " TABLE) == 0 ? nft_ctx_get_output_buffer(nft) : NULL;
     while (at && (at = strstr(at, "counter ")) != NULL) {
         unsigned long long packets, bytes;
@@ -117,7 +115,7 @@ void meter_read(struct made *made)
         meter->seen_packets = packets;
         meter->seen_bytes = bytes;
     }
-    nft_ctx_free(nft);
+    ruleset_close(nft);
 }
 
 /* --- Metrics. --- */

@@ -93,6 +93,8 @@ static bool silent_for(const struct peer *peer, uint32_t probes)
 /* Silence while this host was the one cut off says nothing of the other, which would lose its routers to it. */
 static bool is_accused(const struct peers *p, const struct peer *peer)
 {
+    if (p->agent->gate_is_closed && p->agent->gate_is_closed(p->agent->gate_ctx, peer->name))
+        return true;
     return !p->agent->fenced && p->unfenced_for == REPORT_PROBES && silent_for(peer, REPORT_PROBES);
 }
 
@@ -203,7 +205,7 @@ WAITS static void keep_heartbeat(struct peers *p)
     const Rs__NeutronHost *own = own_record(p);
     int64_t now = env_now(a->env), age_ms = (now - p->began) / NS_PER_MS;
     bool news = own && !is_reported(p, own);
-    bool urgent = news || a->fenced || !has_majority(p, SUSPECT_PROBES);
+    bool urgent = news || a->fenced || a->alive < a->heartbeat_wanted || !has_majority(p, SUSPECT_PROBES);
     bool due = !own || !a->alive || now - a->alive >= NETWORK_ALIVE_S * NS_PER_S ||
                env_wall_stepped(a->env, a->alive);
 

@@ -11,7 +11,7 @@ struct network_agent {
     struct mirror               *mirror;
     struct mirror_listener       listener;
     struct maker                 maker;
-    struct credit                nftables;  /* libnftables is not thread-safe: taken for each job that uses it. */
+    struct credit                nftables;  /* Taken for each job that uses nftables, but for the gate's. */
     struct balancer             *balancers; /* Of balancer.c, */
     struct event                 balancers_news;
     struct sealed_key            key;       /* Opens the secrets of what this host carries. */
@@ -23,6 +23,9 @@ struct network_agent {
     int64_t                      spent;     /* On the loop, in the last round; nanoseconds. */
     int64_t                      alive;     /* When the last sign of life was given; 0: none yet. */
     int                          heartbeat_rc;
+    int64_t                      heartbeat_wanted;   /* One that begins after this time. */
+    bool                       (*gate_is_closed)(void *ctx, const char *host);   /* May be NULL. */
+    void                        *gate_ctx;
     struct text                  meters;    /* Metrics of routers, since the last round. */
     struct error                 trouble;   /* Of the last round. */
     struct tap_request          *tap_requests;

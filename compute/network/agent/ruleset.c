@@ -6,6 +6,7 @@
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
 #include <nftables/libnftables.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -16,12 +17,23 @@
 
 enum { MESSAGE_BYTES = 512, COMMAND_BYTES = 256 };
 
-static struct nft_ctx *open_nft(unsigned output_flags)
-{
-    struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
+/* libnftables is not thread-safe, and the gate is set beside the agent's other jobs. */
+static pthread_mutex_t library = PTHREAD_MUTEX_INITIALIZER;
 
-    if (!nft)
+void ruleset_close(struct nft_ctx *nft)
+{
+    nft_ctx_free(nft);
+    pthread_mutex_unlock(&library);
+}
+
+struct nft_ctx *ruleset_open(unsigned output_flags)
+{
+    pthread_mutex_lock(&library);
+    struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
+    if (!nft) {
+        pthread_mutex_unlock(&library);
         return NULL;
+    }
     nft_ctx_buffer_output(nft);
     nft_ctx_buffer_error(nft);
     nft_ctx_output_set_flags(nft, output_flags);
@@ -32,7 +44,7 @@ int ruleset_run(struct slice commands, struct error *err)
 {
     if (commands.size == 0)
         return 0;
-    struct nft_ctx *nft = open_nft(0);
+    struct nft_ctx *nft = ruleset_open(0);
     if (!nft)
         return -ENOMEM;
     char *text = strndup((const char *)commands.data, commands.size);
@@ -42,13 +54,13 @@ int ruleset_run(struct slice commands, struct error *err)
         rc = error_set(err, -EPROTO, "nftables refuses the rules: %.*s", (int)strcspn(why, "\n"), why);
     }
     free(text);
-    nft_ctx_free(nft);
+    ruleset_close(nft);
     return rc;
 }
 
 json_t *ruleset_list(const char *command)
 {
-    struct nft_ctx *nft = open_nft(NFT_CTX_OUTPUT_JSON);
+    struct nft_ctx *nft = ruleset_open(NFT_CTX_OUTPUT_JSON);
 
     if (!nft)
         return NULL;
@@ -57,7 +69,7 @@ json_t *ruleset_list(const char *command)
                        : NULL;
     json_t *items = json_incref(json_object_get(root, "nftables"));
     json_decref(root);
-    nft_ctx_free(nft);
+    ruleset_close(nft);
     return items;
 }
 
@@ -115,13 +127,13 @@ static uint64_t hash_listing(const struct text *rules)
     while ((at = memmem(at, (size_t)(end - at), mark, strlen(mark))) != NULL) {
         at += strlen(mark);
         const char *line_end = memchr(at, '\n', (size_t)(end - at));
-        struct nft_ctx *nft = line_end ? open_nft(NFT_CTX_OUTPUT_STATELESS) : NULL;
+        struct nft_ctx *nft = line_end ? ruleset_open(NFT_CTX_OUTPUT_STATELESS) : NULL;
         if (!nft)
             return 0;
         snprintf(command, sizeof command, "list %.*s", (int)(line_end - at), at);
         if (nft_run_cmd_from_buffer(nft, command) == 0)
             sum += hash_table(nft_ctx_get_output_buffer(nft));
-        nft_ctx_free(nft);
+        ruleset_close(nft);
     }
     return sum;
 }

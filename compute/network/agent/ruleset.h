@@ -21,6 +21,10 @@ int ruleset_load(struct ruleset *ruleset, const char *space, struct slice rules,
 /* Restores what was loaded, if the kernel has something else. */
 int ruleset_verify(struct ruleset *ruleset, const char *space, bool *ret_repaired, struct error *err);
 
+/* A context with buffered output, or NULL. Other threads wait until it is closed. */
+struct nft_ctx *ruleset_open(unsigned output_flags);
+void ruleset_close(struct nft_ctx *nft);
+
 int ruleset_run(struct slice commands, struct error *err); /* One transaction. */
 json_t *ruleset_list(const char *command); /* The array that `nft -j` prints; NULL: it failed. */
 

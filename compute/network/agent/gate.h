@@ -1,0 +1,19 @@
+/* A dead man's switch in the kernel: the guests, routers and load balancers of this host are connected only
+ * until a deadline, whatever becomes of this process. compute/server/life/lease.c moves the deadline. */
+#ifndef COMPUTE_NETWORK_AGENT_GATE_H
+#define COMPUTE_NETWORK_AGENT_GATE_H
+
+#include "compute/network/agent/agent.h"
+
+enum { GATE_LATE_MS = 1000 }; /* The gate closes at most so long after its deadline. */
+
+/* 'until' is a time of env_now(), which may have passed; TASK_FOREVER removes the gate. After a failure the
+ * old deadline holds. One call at a time. */
+WAITS int network_gate_set(struct network_agent *agent, int64_t until, struct error *err);
+/* Waits until this host has dropped the ports and routers that were taken from it before the call. */
+WAITS int network_gate_catch_up(struct network_agent *agent, int64_t deadline);
+/* A host whose gate is closed counts as unreachable, although its kernel may answer probes. */
+void network_gate_watch(struct network_agent *agent, bool (*is_closed)(void *ctx, const char *host),
+                        void *ctx);
+
+#endif
