@@ -89,6 +89,15 @@ bool host_owns_record(const struct key_change *change)
     return !key_lookup(change, &rs__placement_provider__descriptor, "nova/provider/", slice_str(after->id));
 }
 
+/* It testifies under its own node's id only. */
+bool host_owns_lease(const struct key_change *change)
+{
+    const Rs__NovaLease *after = unpack(change, &rs__nova_lease__descriptor, change->after);
+
+    return after && is_own(change, after->host) && slice_equal(change->id, slice_str(after->host)) &&
+           after->node == change->node->id && !after->fenced;
+}
+
 bool host_owns_server(const struct key_change *change)
 {
     const Rs__NovaServer *before = unpack(change, &rs__nova_server__descriptor, change->before);

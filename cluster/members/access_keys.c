@@ -53,6 +53,7 @@ static const struct key_rule rules[] = {
     {"nova/action/", HOSTS_READ, HOSTS_WRITE(host_owns_server_part)},
     {"nova/migration/", HOSTS_READ, HOSTS_WRITE(host_owns_server_part)},
     {"nova/host/", HOSTS_READ, HOSTS_WRITE(host_owns_record)},
+    {"nova/lease/", HOSTS_READ, HOSTS_WRITE(host_owns_lease)},
     {"nova/provider/", HOSTS_READ, HOSTS_WRITE(host_owns_provider)},
     {"nova/consumer/", HOSTS_READ, HOSTS_WRITE(host_owns_consumer)},
     {"nova/aggregate/", HOSTS_READ},

@@ -39,6 +39,7 @@ WAITS struct slice host_sees_firmware(const struct key_change *read);
 WAITS struct slice host_sees_volume(const struct key_change *read);
 WAITS bool host_owns_name(const struct key_change *change);   /* The key ends with the host's name. */
 WAITS bool host_owns_record(const struct key_change *change); /* "nova/host/NAME" */
+WAITS bool host_owns_lease(const struct key_change *change);
 WAITS bool host_owns_server(const struct key_change *change);
 WAITS bool host_owns_server_part(const struct key_change *change); /* The key begins with a server's id. */
 WAITS bool host_owns_provider(const struct key_change *change);

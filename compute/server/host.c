@@ -22,14 +22,33 @@ json_t *host_id_json(const struct rest_call *call, const struct mirror_record *r
     return call->version < 53 ? json_integer((json_int_t)record->create_revision) : json_string(SERVER_HOST_OF(record)->id);
 }
 
-bool schedule_alive(const Rs__NovaHost *host, int64_t now_us)
+const struct mirror_record *host_lease(const struct mirror *mirror, const char *host)
 {
-    return !host->forced_down && llabs(now_us - host->seen_at) < (int64_t)SERVER_DEAD_S * 1000 * 1000;
+    const struct mirror_record *record = mirror_get(mirror, SERVER_HOST, host);
+
+    return record && SERVER_HOST_OF(record)->leases_at == SERVER_HOST_OF(record)->started_at ? mirror_get(mirror, HOST_LEASE, host) : NULL;
+}
+
+bool host_fences_itself(const struct mirror *mirror, const char *host)
+{
+    const struct mirror_record *lease = host_lease(mirror, host);
+    return lease && LEASE_OF(lease)->n_witnesses;
+}
+
+bool host_is_fenced(const struct mirror *mirror, const char *host)
+{
+    const struct mirror_record *lease = host_lease(mirror, host);
+    return lease && LEASE_OF(lease)->fenced;
+}
+
+bool schedule_alive(const struct mirror *mirror, const Rs__NovaHost *host, int64_t now_us)
+{
+    return !host->forced_down && !host_is_fenced(mirror, host->name) && llabs(now_us - host->seen_at) < (int64_t)SERVER_DEAD_S * 1000 * 1000;
 }
 
 bool host_is_up(const struct rest_call *call, const Rs__NovaHost *host)
 {
-    return schedule_alive(host, rest_now_us(call));
+    return schedule_alive(call->mirror, host, rest_now_us(call));
 }
 
 const struct mirror_record *host_server(const struct mirror *mirror, const char *host, const struct mirror_record *after)

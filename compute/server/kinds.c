@@ -15,4 +15,5 @@ const struct mirror_kind nova_kinds[NOVA_KINDS] = {
     [AGGREGATE] = { "aggregate/", &rs__nova_aggregate__descriptor, NULL, NULL },
     [MIGRATION] = { "migration/", &rs__nova_migration__descriptor, "server_id", NULL },
     [CONSOLE] = { "console/", &rs__nova_console__descriptor, NULL, NULL },
+    [HOST_LEASE] = { "lease/", &rs__nova_lease__descriptor, NULL, NULL },
 };

@@ -1,6 +1,7 @@
 /* compute/server/migration.c - servers on their way from one host to another, or to another flavor: what is told of it. */
 #include <stdio.h>
 
+#include "compute/placement/claim.h"
 #include "compute/server/private.h"
 
 enum { MIGRATIONS_MAX = 64 };   /* Of one server; then the oldest goes. */
@@ -25,11 +26,25 @@ static const char *key_of(const Rs__NovaServer *server, char out[2 * UUID_TEXT_M
     return out;
 }
 
+/* The move that its host's death interrupted. */
+static int abandon(struct txn *txn, const Rs__NovaServer *server, int64_t now_us)
+{
+    Rs__NovaServer before = *server;
+
+    if (server->migration_id[0] == '\0')
+        return 0;
+    before.target_host = "";
+    nova_migration_note(txn, &before, "error", now_us);
+    return placement_give_back(txn, (struct placement_kinds) { PROVIDER, CONSUMER }, server->migration_id, now_us);
+}
+
 int nova_migration_begin(struct txn *txn, struct env *env, Rs__NovaServer *server, const char *type, const char *user_id, int64_t now_us)
 {
     Rs__NovaMigration m = RS__NOVA_MIGRATION__INIT;
     char              id[UUID_TEXT_MAX], key[2 * UUID_TEXT_MAX];
 
+    if (server->job == RS__NOVA_JOB__NOVA_EVACUATE && abandon(txn, server, now_us))
+        return -ENOMEM;
     uuid_new(env, id);
     server->migration_id = arena_str(txn->arena, slice_str(id));
     if (server->migration_id == NULL)

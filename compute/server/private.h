@@ -10,7 +10,7 @@
 #include "proto/server.pb-c.h"
 
 enum nova_kind { SERVER = REST_KINDS, FLAVOR, ACTION, SERVER_HOST, PROVIDER, CONSUMER, CONSOLE, KEYPAIR, SERVER_GROUP,
-                 GONE /* Servers that were deleted. */, AGGREGATE, MIGRATION, NOVA_KINDS };
+                 GONE /* Servers that were deleted. */, AGGREGATE, MIGRATION, HOST_LEASE, NOVA_KINDS };
 extern const struct mirror_kind nova_kinds[NOVA_KINDS];
 
 #define SERVER_OF(record) MIRROR_MESSAGE(record, Rs__NovaServer)
@@ -21,6 +21,7 @@ extern const struct mirror_kind nova_kinds[NOVA_KINDS];
 #define SERVER_HOST_OF(record) MIRROR_MESSAGE(record, Rs__NovaHost)
 #define AGGREGATE_OF(record) MIRROR_MESSAGE(record, Rs__NovaAggregate)
 #define MIGRATION_OF(record) MIRROR_MESSAGE(record, Rs__NovaMigration)
+#define LEASE_OF(record) MIRROR_MESSAGE(record, Rs__NovaLease)
 
 /* migration.c: the record of a server's move, for who begins one and who carries it out. Each is a step of a transaction that changes the
  * server, too; 'server' is as it will be. The first gives it a migration ('type': "migration", "resize", "live-migration", "evacuation") and sets

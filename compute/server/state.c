@@ -64,7 +64,8 @@ bool server_lets(const Rs__NovaServer *s, enum server_act act, bool admin, char 
     if (rule->states && !rest_is_word(rule->states, slice_str(s->vm_state))) {
         what = "vm_state";
         is = s->vm_state;
-    } else if (rule->tasks && s->task_state[0] && !rest_is_word(rule->tasks, slice_str(s->task_state))) {
+    } else if ((rule->tasks && s->task_state[0] && !rest_is_word(rule->tasks, slice_str(s->task_state))) ||
+               (act == ACT_EVACUATE && s->job == JOB(DELETE))) {
         what = "task_state";
         is = s->task_state;
     }

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "compute/network/agent/agent.h"
+#include "compute/network/agent/gate.h"
 
 struct fake_cloud fake;
 
@@ -370,6 +370,26 @@ int network_agent_namespace(struct network_agent *agent, const char **ret_path, 
     return 0;
 }
 
+/* An agent here is only the deadline of its gate. */
+int network_gate_set(struct network_agent *agent, int64_t until, struct error *err)
+{
+    (void)err;
+    if (agent && !task_cancelled())
+        memcpy(agent, &until, sizeof until);
+    return 0;
+}
+
+int network_gate_catch_up(struct network_agent *agent, int64_t deadline)
+{
+    (void)agent, (void)deadline;
+    return 0;
+}
+
+void network_gate_watch(struct network_agent *agent, bool (*is_closed)(void *ctx, const char *host), void *ctx)
+{
+    (void)agent, (void)is_closed, (void)ctx;
+}
+
 int network_agent_guest_tap(struct network_agent *agent, const char *port_id, bool multi_queue, int64_t deadline, struct network_tap *ret, struct error *err)
 {
     (void)multi_queue;
@@ -535,6 +555,18 @@ int disk_delete(struct disk_service *s, const struct disk_id *id, int64_t deadli
                 return error_set(err, -EBUSY, "a guest has it");
     drop(d);
     DONE();
+}
+
+int disk_open(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags, int64_t deadline, struct disk **ret_disk, struct error *err)
+{
+    (void)s, (void)id, (void)snapshot, (void)flags, (void)deadline, (void)ret_disk, (void)err;
+    return 0;
+}
+
+struct disk *disk_close(struct disk *disk)
+{
+    (void)disk;
+    return NULL;
 }
 
 int disk_resize(struct disk_service *s, const struct disk_id *id, uint64_t size, int64_t deadline, struct error *err)

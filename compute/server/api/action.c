@@ -1,6 +1,7 @@
 /* compute/server/api/action.c - POST /servers/ID/action: what happens to a server's power, place and life. Most are a row in the table of state.c, and
  * arguments for the agents. */
 #include "compute/server/api/create.h"
+#include "compute/server/host.h"
 #include "compute/server/machine.h"
 
 static int begin_and_put(struct rest_call *call, enum server_act act)
@@ -283,8 +284,8 @@ WAITS static int evacuate(struct rest_call *call)
     if (server_begin(call, ACT_EVACUATE, &edit) || check_host(call, edit.server, host, 404))
         return call->status;
     old = mirror_get(call->mirror, SERVER_HOST, edit.server->host);
-    if (old && !SERVER_HOST_OF(old)->forced_down &&
-        (SERVER_HOST_OF(old)->seen_at >= rest_now_us(call) - (int64_t)SERVER_DEAD_S * 1000 * 1000 ||
+    if (old && !SERVER_HOST_OF(old)->forced_down && !host_is_fenced(call->mirror, edit.server->host) &&
+        (host_fences_itself(call->mirror, edit.server->host) || SERVER_HOST_OF(old)->seen_at >= rest_now_us(call) - (int64_t)SERVER_DEAD_S * 1000 * 1000 ||
          env_wall_stepped(call->rest->env, env_now(call->rest->env) - SERVER_DEAD_S * NS_PER_S)))
         return rest_fail(call, 400, "Compute service of %s is still in use.", edit.server->host);
     if (call->version >= 95)

@@ -160,6 +160,8 @@ static int service_delete(struct rest_call *call)
     aggregate_forget_host(call, h->name);
     txn_replace(call->txn, record, NULL);
     txn_set(call->txn, PROVIDER, h->id, NULL);
+    if (mirror_get(call->mirror, HOST_LEASE, h->name))
+        txn_set(call->txn, HOST_LEASE, h->name, NULL);
     return 0;
 }
 

@@ -146,7 +146,7 @@ static const char *host_status(const struct rest_call *call, const Rs__NovaServe
 
     if (record == NULL)
         return "";
-    if (!schedule_alive(SERVER_HOST_OF(record), rest_now_us(call)))
+    if (!schedule_alive(call->mirror, SERVER_HOST_OF(record), rest_now_us(call)))
         return "DOWN";
     return SERVER_HOST_OF(record)->disabled ? "MAINTENANCE" : "UP";
 }

@@ -1,6 +1,6 @@
 /* compute/server/life/delete.c - a server goes: guest, ports, volumes, disks, then what it had of its host, with the record. */
 #include "base/log.h"
-#include "compute/server/life/life.h"
+#include "compute/server/life/lease.h"
 
 static const struct placement_kinds kinds = { PROVIDER, CONSUMER };
 
@@ -41,6 +41,8 @@ int life_delete(struct work *w)
         return life_delegate(w, STEP(DELETE), NULL, NULL, false);
     if (rc == 0)
         rc = life_nics_leave(w);
+    if (rc == 0 && life_host_is_dead(w->nova, w->s->host))
+        rc = life_disks_seize(w);
     if (rc == 0)
         rc = life_disks_leave(w);
     if (rc == 0)

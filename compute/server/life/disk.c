@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "compute/server/life/life.h"
+#include "compute/server/life/lease.h"
 
 enum { DISK_USERS_MAX = 64 };   /* Servers with one volume: as many as it has attachments. */
 #define GIB (UINT64_C(1) << 30)
@@ -75,6 +75,8 @@ int life_disk_drop(struct work *w, const char *disk_id)
             return -ECANCELED;
         pause *= 2;   /* The guest's connection is just ending, and what it wrote goes into segments. */
     }
+    if (rc == -E_UNAVAILABLE || rc == -ETIMEDOUT || rc == -E_CLOSED)   /* For the next attempt. */
+        life_disk_seize(w, disk_id);
     return rc == -ENOENT ? 0 : rc;
 }
 
@@ -200,6 +202,30 @@ static bool uses_disk(const Rs__NovaServer *s, const char *id)
         if (strcmp(s->disks[i]->disk_id, id) == 0)
             return true;
     return strcmp(s->rescue_disk, id) == 0;
+}
+
+int life_disk_seize(struct work *w, const char *disk_id)
+{
+    struct disk_id id = disk_id_of(disk_id);
+    struct disk   *disk = NULL;
+
+    for (const struct mirror_record *r = w->nova->rest.mirror.first[SERVER]; r; r = r->after)
+        if (strcmp(SERVER_OF(r)->host, w->s->host) != 0 && uses_disk(SERVER_OF(r), disk_id))
+            return 0;   /* A guest elsewhere shares it. */
+    cinder_reconnect(w->nova->options.cinder, disk_id);   /* A dead host that is no proxy may have it open here. */
+    int rc = disk_open(w->nova->options.disks, &id, NULL, 0, life_deadline(w), &disk, w->err);
+    if (rc == 0)
+        disk_close(disk);
+    return life_may_pass(rc) ? rc : 0;   /* One that is gone or damaged holds up nothing. */
+}
+
+int life_disks_seize(struct work *w)
+{
+    int rc = w->s->rescue_disk[0] ? life_disk_seize(w, w->s->rescue_disk) : 0;
+
+    for (size_t i = 0; i < w->s->n_disks && rc == 0; i++)
+        rc = life_disk_seize(w, w->s->disks[i]->disk_id);
+    return rc;
 }
 
 /* As the store has it now. A host that is cut off knows only what was: it must not take a disk back from where its server was evacuated to. */

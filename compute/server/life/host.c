@@ -6,7 +6,7 @@
 #include <sys/sysinfo.h>
 
 #include "base/log.h"
-#include "compute/server/life/life.h"
+#include "compute/server/life/lease.h"
 #include "compute/server/host_shutdown.h"
 
 enum { VCPUS_PER_CORE = 16, RESERVED_MEMORY_AUTO_MIB = 2048 };
@@ -209,7 +209,20 @@ WAITS static int compare(struct nova *nova, const char *id, struct error *err)
     return guest_forget(nova->hypervisor, id, err);
 }
 
-WAITS static int look_round(struct nova *nova, struct error *err)
+/* Its agent would end that of a server that is being deleted too, but perhaps after the gate has opened. */
+WAITS static int drop_if_stale(struct nova *nova, const char *id, struct error *err)
+{
+    const struct mirror_record *record = mirror_get(&nova->rest.mirror, SERVER, id);
+    const Rs__NovaServer       *s = record ? SERVER_OF(record) : NULL;
+
+    if (s && s->job == RS__NOVA_JOB__NOVA_DELETE)
+        return guest_forget(nova->hypervisor, id, err);
+    return compare(nova, id, err);
+}
+
+typedef WAITS int (*guest_visit)(struct nova *nova, const char *id, struct error *err);
+
+WAITS static int look_round(struct nova *nova, guest_visit visit, struct error *err)
 {
     const char  **ids;
     uint32_t      count = 0;
@@ -218,9 +231,14 @@ WAITS static int look_round(struct nova *nova, struct error *err)
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int rc = guest_list(nova->hypervisor, &arena, &ids, &count, err);
     for (uint32_t i = 0; i < count && rc == 0; i++)
-        rc = compare(nova, ids[i], err);
+        rc = visit(nova, ids[i], err);
     arena_done(&arena);
     return rc;
+}
+
+int life_drop_stale_guests(struct nova *nova, struct error *err)
+{
+    return look_round(nova, drop_if_stale, err);
 }
 
 static void note_all(struct nova *nova)
@@ -343,7 +361,7 @@ static int describe(struct nova *nova, Rs__NovaHost *host, int64_t now_us)
     host->cpu_model = life_cpu_model(nova);
     host->migrate_uri = (char *)(uintptr_t)(uri ? uri : "");
     host->node = nova->options.env->node_id;
-    host->started_at = host->seen_at = now_us;
+    host->started_at = host->leases_at = host->seen_at = now_us;
     host->booted_at = sysinfo(&machine) == 0 ? now_us - (int64_t)machine.uptime * 1000000 : now_us;
     return 0;
 }
@@ -434,7 +452,7 @@ WAITS static void live(void *arg)
     while (await_sign(nova->options.env) == 0) {
         struct error err;
         drop_notes(nova);
-        look_round(nova, &err);
+        look_round(nova, compare, &err);
         sign(nova, find_host(nova) == NULL);   /* An admin may have deleted it. */
     }
 }
@@ -489,10 +507,12 @@ int nova_host_start(struct nova *nova, const struct nova_host_options *options, 
         rc = start_hypervisor(nova, err);
     if (rc == 0) {
         note_all(nova);
-        rc = look_round(nova, err);
+        rc = look_round(nova, compare, err);
     }
     if (rc == 0)
         rc = sign_first(nova);
+    if (rc == 0)
+        rc = lease_start(nova, err);
     if (rc == 0)
         rc = life_volumes_start(nova, err);
     if (rc == 0)
@@ -529,6 +549,7 @@ void nova_host_stop(struct nova *nova)
     nova_tell_stop(nova);
     if (nova->hypervisor && !nova->host.keep)
         guests_shut_down(nova->hypervisor);
+    lease_stop(nova);
     life_firmware_stop(nova);
     nova->hypervisor = hypervisor_stop(nova->hypervisor);
     nova->host = (struct nova_host_options) { 0 };

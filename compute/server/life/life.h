@@ -30,6 +30,9 @@ struct life {
     struct hypervisor_info info;         /* Of this host. */
     struct firmware_watch *firmware;     /* Servers of this host with UEFI variables or a TPM. */
     struct waitq      firmware_added;
+    struct task_group watchers;          /* Of all hosts; they run without nova_host_start() too. */
+    struct sighting  *sightings;         /* lease.h */
+    struct lease     *lease;
 };
 
 /* For service.c, after the records are there and before they go. */
@@ -138,6 +141,8 @@ WAITS void life_firmware_stop(struct nova *nova);               /* After that ta
 /* part.c: disks and interfaces come and go while there is no job. */
 WAITS int life_parts(struct work *w);
 bool      life_parts_due(const Rs__NovaServer *s);              /* Is there one? */
+bool      life_parts_leaving(const Rs__NovaServer *s);
+WAITS int life_parts_abandon(struct work *w);                   /* One that is leaving does so without its dead host. */
 int       life_name_devices(Rs__NovaServer *s, struct arena *arena);   /* "/dev/vdb", for disks that have no name. */
 void      life_parts_settle(const Rs__NovaServer *done, Rs__NovaServer *s);   /* What was wanted in 'done' is attached in 's'. */
 void      life_uproot(Rs__NovaServer *s);                       /* It is somewhere else: volumes and ports are wanted there. */

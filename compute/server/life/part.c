@@ -1,5 +1,5 @@
 /* compute/server/life/part.c - disks and interfaces that come and go while a server has no job: one at a time, live when its guest runs. */
-#include "compute/server/life/life.h"
+#include "compute/server/life/lease.h"
 
 /* --- Names of disks in the guest. --- */
 
@@ -241,5 +241,49 @@ int life_parts(struct work *w)
         undo(w, d, n, p.comes);
     p.rc = rc;
     rc = life_change(w, part_settled, &p);
+    return rc == -E_STALE ? 0 : rc;
+}
+
+/* --- On a dead host. --- */
+
+static struct part leaving(const Rs__NovaServer *s)
+{
+    for (size_t i = 0; i < s->n_disks; i++)
+        if (s->disks[i]->state == RS__NOVA_PART_STATE__NOVA_LEAVING)
+            return (struct part) { .disk = s->disks[i]->disk_id };
+    for (size_t i = 0; i < s->n_nics; i++)
+        if (s->nics[i]->state == RS__NOVA_PART_STATE__NOVA_LEAVING)
+            return (struct part) { .port = s->nics[i]->port_id };
+    return (struct part) { 0 };
+}
+
+bool life_parts_leaving(const Rs__NovaServer *s)
+{
+    struct part p = leaving(s);
+    return p.disk || p.port;
+}
+
+/* A guest that has survived still has the device, so its host is to start it anew. Without a task state, further requests are accepted. */
+static int part_abandoned(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
+{
+    if (s->job == RS__NOVA_JOB__NOVA_NOTHING && rest_is_word("active paused", slice_str(s->vm_state))) {
+        s->job = RS__NOVA_JOB__NOVA_REBOOT;
+        s->request_id = "";
+    }
+    s->hard |= s->job == RS__NOVA_JOB__NOVA_REBOOT;
+    return part_settled(w, txn, s, arg);
+}
+
+int life_parts_abandon(struct work *w)
+{
+    struct part         p = leaving(w->s);
+    const Rs__NovaDisk *d = p.disk ? disk_of(w->s, p.disk) : NULL;
+    const Rs__NovaNic  *n = p.port ? life_nic_of(w->s, p.port) : NULL;
+    int                 rc = d ? life_disk_seize(w, d->disk_id) : n ? life_nic_leaves(w, n) : -E_STALE;
+
+    if (rc == 0 && d)
+        rc = life_disk_leaves(w, d, false);
+    if (rc == 0)
+        rc = life_change(w, part_abandoned, &p);
     return rc == -E_STALE ? 0 : rc;
 }

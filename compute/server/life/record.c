@@ -36,7 +36,7 @@ int life_change(struct work *w, life_edit edit, const void *arg)
 
     for (int tries = 0; rc == -E_CONDITION && tries < REST_TRIES_MAX; tries++) {
         const struct mirror_record *record = find(w);
-        if (record == NULL || SERVER_OF(record)->job != w->s->job)
+        if (record == NULL || !life_still(w))
             return -E_STALE;
         Rs__NovaServer *s = record_copy(w->arena, record->message);
         if (s == NULL)

@@ -44,7 +44,7 @@ uint32_t schedule_needs(const Rs__NovaServer *server, const Rs__NovaFlavorCopy *
 
 /* --- Filters. --- */
 
-static bool alive(const struct schedule *s, const struct option *o) { return schedule_alive(o->host, s->now_us); }
+static bool alive(const struct schedule *s, const struct option *o) { return schedule_alive(s->mirror, o->host, s->now_us); }
 
 static bool enabled(const struct schedule *s, const struct option *o)
 {

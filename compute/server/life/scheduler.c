@@ -1,13 +1,26 @@
-/* compute/server/life/scheduler.c - gives servers their hosts, one after the other, and deletes those that have none.
+/* compute/server/life/scheduler.c - gives servers their hosts, one after the other, and deletes those that have none, or a dead one.
  *
  * The host and what it gives are in one transaction, so nothing is promised twice, whatever else takes of the host meanwhile. */
-#include "compute/server/life/life.h"
+#include "compute/server/life/lease.h"
 
 #include "base/log.h"
 
 static const struct placement_kinds kinds = { PROVIDER, CONSUMER };
 
 /* --- Hosts. --- */
+
+/* The old guest is off the network first. Rewriting the lease orders this against the host's return, and against other evacuations from it. */
+static int require_fence(struct work *w, struct txn *txn, const Rs__NovaServer *s)
+{
+    const struct mirror_record *host = mirror_get(txn->mirror, SERVER_HOST, s->host), *lease = host_lease(txn->mirror, s->host);
+
+    if (host == NULL || lease == NULL || LEASE_OF(lease)->n_witnesses == 0)
+        return 0;   /* The admin answers for it. */
+    if (!LEASE_OF(lease)->fenced)
+        return SERVER_HOST_OF(host)->forced_down ? -EAGAIN : error_set(w->err, -E_CONFLICT, "The server's host is in use again.");
+    txn_replace(txn, lease, lease->message);
+    return 0;
+}
 
 static int place(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
 {
@@ -18,9 +31,11 @@ static int place(struct work *w, struct txn *txn, Rs__NovaServer *s, const void 
     const char               *why = "";
     const Rs__NovaHost       *host = schedule_choose(&schedule, &why);
     bool                      moves = s->host[0] != '\0';
-    int                       rc = 0;
+    int                       rc = s->job == RS__NOVA_JOB__NOVA_EVACUATE ? require_fence(w, txn, s) : 0;
 
     (void)arg;
+    if (rc)
+        return rc;
     if (host == NULL)
         return error_set(w->err, -ENOSPC, "No valid host was found. There are not enough hosts available: %s.", why);
     if (moves) {   /* Until the move is confirmed it has both. */
@@ -38,7 +53,7 @@ static int place(struct work *w, struct txn *txn, Rs__NovaServer *s, const void 
         return rc == -ENOSPC ? error_set(w->err, rc, "No valid host was found. There are not enough hosts available.") : rc;
     if (s->job == RS__NOVA_JOB__NOVA_EVACUATE) {   /* Whoever has its disks is shut out when they are opened there. */
         s->source_host = s->host;
-        s->host = host->name;
+        s->host = s->target_host = host->name;
         s->zone = host->zone;
         s->step = 2;
         life_uproot(s);
@@ -87,11 +102,13 @@ static bool needs_host(void *ctx, const struct mirror_record *record)
     return life_needs_host(SERVER_OF(record));
 }
 
-/* --- Servers without a host have nobody else: deleted, or with a volume that leaves them on the shelf. --- */
+/* --- Servers without a live host have nobody else: deleted, or with a volume or port that leaves them. --- */
 
-static bool is_mine(const Rs__NovaServer *s)
+static bool is_mine(const struct nova *nova, const Rs__NovaServer *s)
 {
-    return s->host[0] == '\0' && (s->job == RS__NOVA_JOB__NOVA_DELETE || (s->job == RS__NOVA_JOB__NOVA_NOTHING && life_parts_due(s)));
+    if (s->host[0])
+        return (s->job == RS__NOVA_JOB__NOVA_DELETE || life_parts_leaving(s)) && life_host_is_dead(nova, s->host);
+    return s->job == RS__NOVA_JOB__NOVA_DELETE || (s->job == RS__NOVA_JOB__NOVA_NOTHING && life_parts_due(s));
 }
 
 WAITS static int clean(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
@@ -99,15 +116,16 @@ WAITS static int clean(void *ctx, const char *key, uint32_t tries, struct arena 
     struct nova *nova = ctx;
     struct work  w;
 
-    if (!life_open(&w, nova, nova->life->strays, key, tries, arena, err) || !is_mine(w.s))
+    if (!life_open(&w, nova, nova->life->strays, key, tries, arena, err) || !is_mine(nova, w.s))
         return 0;
-    return w.s->job ? life_delete(&w) : life_parts(&w);
+    if (w.s->job == RS__NOVA_JOB__NOVA_DELETE)
+        return life_delete(&w);
+    return w.s->host[0] ? life_parts_abandon(&w) : life_parts(&w);
 }
 
 static bool is_stray(void *ctx, const struct mirror_record *record)
 {
-    (void)ctx;
-    return is_mine(SERVER_OF(record));
+    return is_mine(ctx, SERVER_OF(record));
 }
 
 /* --- Beginning and end. --- */
@@ -122,8 +140,9 @@ int life_start(struct nova *nova, struct error *err)
     if (nova->life == NULL)
         return error_set(err, -ENOMEM, "no memory");
     task_group_init(&nova->life->tasks, nova->options.env->sched);
+    task_group_init(&nova->life->watchers, nova->options.env->sched);
     if (nova->options.proxy_for)
-        return 0;
+        return liveness_start(nova);
     strays.name = "strays";
     strays.at_once = 0;
     strays.wants = is_stray;
@@ -131,6 +150,8 @@ int life_start(struct nova *nova, struct error *err)
     int rc = agent_start(&scheduler, &nova->life->scheduler);
     if (rc == 0)
         rc = agent_start(&strays, &nova->life->strays);
+    if (rc == 0)
+        rc = liveness_start(nova);
     return rc ? error_set(err, rc, "the scheduler cannot start: %s", error_text(rc)) : 0;
 }
 
@@ -139,6 +160,7 @@ void life_stop(struct nova *nova)
     if (nova->life == NULL)
         return;
     nova_host_stop(nova);
+    liveness_stop(nova);
     nova->life->scheduler = agent_stop(nova->life->scheduler);
     nova->life->strays = agent_stop(nova->life->strays);
     task_group_close(&nova->life->tasks);

@@ -2,7 +2,7 @@
  *
  * Every attempt begins with the first step, and each step finds out by itself what is left of it to do. */
 #include "base/log.h"
-#include "compute/server/life/life.h"
+#include "compute/server/life/lease.h"
 
 /* --- Steps that are calls of the hypervisor. --- */
 
@@ -21,6 +21,9 @@ WAITS static int unpause(struct work *w) { return guest_pause(w->nova->hyperviso
 WAITS static int suspend(struct work *w) { return guest_save(w->nova->hypervisor, w->s->id, w->err); }
 WAITS static int resume(struct work *w) { return guest_wake(w->nova->hypervisor, w->s->id, w->err); }
 WAITS static int crash(struct work *w) { return guest_nmi(w->nova->hypervisor, w->s->id, w->err); }
+
+/* A guest that starts does so itself. */
+WAITS static int seize(struct work *w) { return w->s->wants_power || life_delegates(w) ? 0 : life_disks_seize(w); }
 
 /* --- Jobs. --- */
 
@@ -50,7 +53,7 @@ static const step jobs[][STEPS_MAX] = {
     ROW(SHELVE) = { life_guest_off, life_shelve_image, life_offload },
     ROW(OFFLOAD) = { life_offload },
     ROW(UNSHELVE) = { ON, life_drop_shelved_image },
-    ROW(EVACUATE) = { AS_WANTED },
+    ROW(EVACUATE) = { seize, AS_WANTED },
     ROW(RESTORE) = { ON },
     ROW(CRASH) = { crash },
 };

@@ -65,6 +65,7 @@ def state(space):
     text = sh(space, 'nft -s list ruleset; ip -4 -br addr; ip route; bridge fdb | grep dst || true; '
                      'ip -o link | grep -o "mtu [0-9]*\\|master [^ ]*"; cat /proc/sys/net/ipv4/ip_forward; '
                      'tc qdisc | grep -o "tbf\\|ingress" || true')
+    text = re.sub(r'(?ms)^table bridge rs_gate .*?^}', '', text)   # It changes with each renewal of the lease.
     return sorted(re.sub(r'@\w+ +|linkdown', '', text).split())
 
 
@@ -144,6 +145,8 @@ def everything(site):
             f'tc qdisc del dev {tap} root', f'ip link del rsm-{public["id"][:11]}')
     repairs(one, routing, 'nft delete table ip rs', 'ip route flush table main', 'ip -4 addr flush scope global',
             'echo 0 > /proc/sys/net/ipv4/ip_forward')
+    with report.test('the_gate_comes_back_after_the_flush'):
+        until('no gate', lambda: '@tickets accept' in sh(old.space, 'nft list ruleset'), 30)
     with report.test('dnsmasq_and_namespaces_come_back'):
         check(a.dhcp(10), 'no DHCP on the new link')
         with open(f'{one.data}/network/{dhcp}/pid') as f:

@@ -27,6 +27,7 @@ static struct control *as[NODES + 1]; /* The store as each node reaches it. */
 #define DRIVE(...) RECORD(ClusterDevice, cluster_device, __VA_ARGS__)
 #define SERVER(...) RECORD(NovaServer, nova_server, __VA_ARGS__)
 #define NOVA_HOST(...) RECORD(NovaHost, nova_host, __VA_ARGS__)
+#define LEASE(...) RECORD(NovaLease, nova_lease, __VA_ARGS__)
 #define PROVIDER(...) RECORD(PlacementProvider, placement_provider, __VA_ARGS__)
 #define PORT(...) RECORD(NeutronPort, neutron_port, __VA_ARGS__)
 #define ANY SLICE("x")
@@ -396,6 +397,11 @@ static void host__keeps_what_an_admin_decided_of_it(struct cloud_model *m)
     refused(put(HOST, "nova/host/e", NOVA_HOST(.id = "2", .name = "e", .node = HOST)));
     refused(put(HOST, "nova/host/e", NOVA_HOST(.id = "1", .name = "e", .node = HOST, .zone = "z")));
     refused(put(HOST, "nova/host/e", NOVA_HOST(.id = "1", .name = "e", .node = HOST, .forced_down = true)));
+    allowed(put(HOST, "nova/lease/e", LEASE(.host = "e", .node = HOST)));
+    refused(put(HOST, "nova/lease/e", LEASE(.host = "e", .node = 1)));
+    refused(put(HOST, "nova/lease/e", LEASE(.host = "e", .node = HOST, .fenced = true)));
+    refused(put(HOST, "nova/lease/a", LEASE(.host = "e", .node = HOST)));
+    refused(put(HOST, "nova/lease/a", LEASE(.host = "a", .node = HOST)));
     store("nova/host/e", NOVA_HOST(.id = "1", .name = "e", .node = HOST, .disabled = true));
     refused(put(HOST, "nova/host/e", NOVA_HOST(.id = "1", .name = "e", .node = HOST)));
     close_nodes();

@@ -1,0 +1,367 @@
+/* Keeps this host's gate open while it can renew its lease, or its witnesses vouch for it. See lease.h.
+ *
+ * Invariant: the gate closes no later than any terms that may be in the store say. So it is tightened before
+ * stricter terms are written, and loosened only after looser ones are known to be committed. */
+#include "compute/server/life/lease.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "compute/network/agent/gate.h"
+#include "storage/device/device.h"
+
+enum {
+    WRITE_MS = 4000, /* Then the witnesses are asked, and the write is begun anew. */
+    ASK_MS = 2000,
+    CATCH_UP_MS = 10000,
+    FORBIDDEN_PAUSE_S =
+        60, /* A control node of release 0.2 refuses the leases of hosts that are no proxies. */
+    EXPIRED_MAX = 64,
+    GATE_TRIES = 3,
+};
+static_assert(GATE_LATE_MS < LEASE_MARGIN_S * 1000, "a gate must be closed when its lease counts as expired");
+
+struct terms {
+    uint32_t witness[LEASE_WITNESSES_MAX];
+    size_t count; /* 0: this host does not fence itself. */
+    bool stopped;
+};
+
+struct lease {
+    struct nova *nova;
+    struct task_group task;
+    struct terms stored, proposed; /* The store has one of the two. */
+    int64_t extended_at;           /* When the last successful write or plea began. */
+    bool written;                  /* By this process, so no write of an earlier one can still land. */
+    bool stale;                    /* It was fenced, and may have guests or routers that run elsewhere. */
+    bool gateless;                 /* The gate is known to be removed. */
+    bool failing;
+    struct event write_ended;
+    int write_rc;
+};
+
+static bool is_forced_down(const struct mirror *mirror, const char *host)
+{
+    const struct mirror_record *record = mirror_get(mirror, SERVER_HOST, host);
+
+    return record && SERVER_HOST_OF(record)->forced_down;
+}
+
+static const struct mirror_record *own_lease(const struct lease *l)
+{
+    return mirror_get(&l->nova->rest.mirror, HOST_LEASE, l->nova->host.name);
+}
+
+static bool has_node(const uint32_t *nodes, size_t count, uint32_t node)
+{
+    for (size_t i = 0; i < count; i++)
+        if (nodes[i] == node)
+            return true;
+    return false;
+}
+
+/* --- As a witness. --- */
+
+static int vouch(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+{
+    struct nova *nova = ctx;
+    const Rs__NovaPlea *plea = (const Rs__NovaPlea *)request->message->head;
+
+    (void)reply;
+    if (!nova || !plea || !nova->life->lease->written)
+        return -E_UNAVAILABLE;
+    const struct mirror_record *record = host_lease(&nova->rest.mirror, plea->host);
+    struct sighting *seen = liveness_of(nova, plea->host);
+    if (!record || !seen || LEASE_OF(record)->node != request->from)
+        return error_set(err, -ENOENT, "that node has no such lease");
+    if (seen->expired || seen->forced_down || LEASE_OF(record)->fenced)
+        return error_set(err, -E_FENCED, "its lease has expired");
+    int64_t until = env_now(nova->options.env) + (plea->stopped ? LEASE_STOPPED_S : LEASE_S) * NS_PER_S;
+    if (until > seen->promised)
+        seen->promised = until;
+    return 0;
+}
+
+static void vouch_as(struct nova *nova, struct nova *ctx)
+{
+    if (nova->options.rpc)
+        rpc_register(nova->options.rpc, METHOD_HOST_VOUCH, "host-vouch", &rs__nova_plea__descriptor, NULL,
+                     vouch, ctx);
+}
+
+static size_t list_expired(const struct nova *nova, uint64_t out[EXPIRED_MAX])
+{
+    size_t count = 0;
+
+    for (const struct sighting *seen = nova->life->sightings; seen && count < EXPIRED_MAX;
+         seen = seen->next) {
+        const struct mirror_record *r = seen->expired ? host_lease(&nova->rest.mirror, seen->name) : NULL;
+        if (r && !LEASE_OF(r)->fenced &&
+            has_node(LEASE_OF(r)->witnesses, LEASE_OF(r)->n_witnesses, nova->options.env->node_id))
+            out[count++] = seen->lease_revision;
+    }
+    return count;
+}
+
+/* --- Its own lease. --- */
+
+/* The live hosts that follow this one, which spreads the duty. */
+static struct terms choose_terms(const struct lease *l)
+{
+    const struct mirror *mirror = &l->nova->rest.mirror;
+    const struct mirror_record *own = own_lease(l), *r = own;
+    int64_t now = env_now(mirror->env);
+    struct terms terms = {0};
+
+    while (own && terms.count < LEASE_WITNESSES_MAX) {
+        r = r->after ? r->after : mirror->first[HOST_LEASE];
+        if (r == own)
+            break;
+        const Rs__NovaLease *other = LEASE_OF(r);
+        const struct sighting *seen = liveness_of(l->nova, other->host);
+        if (!seen || seen->forced_down || other->fenced || other->stopped ||
+            host_lease(mirror, other->host) != r)
+            continue;
+        if (now - seen->renewed_at < LEASE_S * NS_PER_S || now < seen->promised)
+            terms.witness[terms.count++] = other->node;
+    }
+    return terms.count < LEASE_WITNESSES_MIN ? (struct terms){0} : terms;
+}
+
+static bool was_fenced(const struct lease *l)
+{
+    const struct mirror_record *record = own_lease(l);
+
+    /* It may also have been deleted with its host, or be hidden by a control node of release 0.2. */
+    return record && LEASE_OF(record)->host[0] ? LEASE_OF(record)->fenced : l->stored.count > 0;
+}
+
+WAITS static void write_task(void *arg)
+{
+    struct lease *l = arg;
+    struct nova *nova = l->nova;
+    Rs__NovaLease lease = RS__NOVA_LEASE__INIT;
+    uint64_t expired[EXPIRED_MAX];
+    struct arena arena;
+    struct txn txn;
+
+    lease.host = (char *)nova->host.name;
+    lease.node = nova->options.env->node_id;
+    lease.witnesses = l->proposed.witness;
+    lease.n_witnesses = l->proposed.count;
+    lease.stopped = l->proposed.stopped;
+    lease.expired = expired;
+    lease.n_expired = list_expired(nova, expired);
+    l->stale |= was_fenced(l);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    txn_begin(&txn, &nova->rest.mirror, &arena);
+    txn_set(&txn, HOST_LEASE, lease.host, &lease.base);
+    l->write_rc = txn_commit(&txn);
+    arena_done(&arena);
+    event_set(&l->write_ended);
+}
+
+WAITS static int write_lease(struct lease *l)
+{
+    struct env *env = l->nova->options.env;
+    struct task_group group;
+
+    event_clear(&l->write_ended);
+    task_group_init(&group, env->sched);
+    int rc = task_spawn(env->sched, &group, "host.lease_write", write_task, l);
+    if (rc == 0)
+        rc = event_wait(&l->write_ended, env_now(env) + WRITE_MS * NS_PER_MS);
+    task_group_close(&group);
+    if (rc || l->write_rc)
+        return rc ? rc : l->write_rc;
+    l->stored = l->proposed;
+    l->written = true;
+    return 0;
+}
+
+WAITS static int set_gate(struct lease *l, int64_t until)
+{
+    struct error err = {0};
+    int rc = -ETIMEDOUT;
+
+    assert(!l->stale || until == 0);
+    if (until == TASK_FOREVER && l->gateless)
+        return 0;
+    for (int tries = 0; rc == -ETIMEDOUT && tries < GATE_TRIES; tries++)
+        rc = network_gate_set(l->nova->host.network, until, &err);
+    l->gateless = rc == 0 && until == TASK_FOREVER;
+    if (rc && !task_cancelled())
+        log_warn("host.gate_failed", "error=%s why=\"%s\"", error_name(rc), err.text);
+    return rc;
+}
+
+WAITS static int clean_up(struct lease *l)
+{
+    struct error err = {0};
+    int rc = life_drop_stale_guests(l->nova, &err);
+
+    return rc ? rc
+              : network_gate_catch_up(l->nova->host.network,
+                                      env_now(l->nova->options.env) + CATCH_UP_MS * NS_PER_MS);
+}
+
+WAITS static int renew(struct lease *l)
+{
+    struct error err = {0};
+    int rc = 0;
+
+    if (was_fenced(l)) {
+        set_gate(l, 0);                             /* It is open only if the kernel's clock stood still. */
+        rc = life_drop_stale_guests(l->nova, &err); /* A host that cannot do that stays fenced. */
+    }
+    int64_t began = env_now(l->nova->options.env);
+    if (rc == 0)
+        rc = write_lease(l);
+    if (rc == 0 && l->stale) /* Only now can nothing more be taken from it. */
+        rc = clean_up(l);
+    if (rc)
+        return rc;
+    if (l->stale)
+        log_info("host.unfenced", "host=%s", l->nova->host.name);
+    l->stale = false;
+    l->extended_at = began;
+    struct terms next = choose_terms(l);
+    rc = set_gate(l, l->stored.count || next.count ? began + LEASE_S * NS_PER_S : TASK_FOREVER);
+    l->proposed = rc ? (struct terms){0} : next;
+    if (rc && !l->stored.count) /* Nobody relies on the old deadline any more. */
+        set_gate(l, TASK_FOREVER);
+    return 0;
+}
+
+WAITS static bool is_vouched_for(struct lease *l, const struct terms *terms, bool stopped)
+{
+    struct nova *nova = l->nova;
+    Rs__NovaPlea plea = RS__NOVA_PLEA__INIT;
+    struct rpc_message *message = nova->options.rpc ? rpc_message_new() : NULL;
+    size_t missing = lease_quorum(terms->count);
+    const struct rpc_reply *reply;
+    struct rpc_fan fan;
+
+    if (!message)
+        return false;
+    plea.host = (char *)nova->host.name;
+    plea.stopped = stopped;
+    message->head = record_copy(&message->arena, &plea.base);
+    rpc_fan_open(&fan, nova->options.rpc, env_now(nova->options.env) + ASK_MS * NS_PER_MS);
+    for (uint32_t i = 0; message->head && i < terms->count; i++)
+        rpc_fan_send(&fan, i, terms->witness[i], METHOD_HOST_VOUCH, 0, message);
+    while (missing && rpc_fan_next(&fan, TASK_FOREVER, &reply) == 0)
+        missing -= reply->code == 0;
+    rpc_fan_close(&fan);
+    rpc_message_unref(message);
+    return missing == 0;
+}
+
+WAITS static void plead(struct lease *l, bool stopped)
+{
+    int64_t began = env_now(l->nova->options.env);
+
+    if (l->stale || was_fenced(l) || !(l->stored.count || l->proposed.count))
+        return;
+    if (is_vouched_for(l, &l->stored, stopped) && is_vouched_for(l, &l->proposed, stopped) &&
+        set_gate(l, began + (stopped ? LEASE_STOPPED_S : LEASE_S) * NS_PER_S) == 0)
+        l->extended_at = began;
+}
+
+static bool is_old(const struct lease *l)
+{
+    return env_now(l->nova->options.env) - l->extended_at >= LEASE_RENEW_S * NS_PER_S;
+}
+
+static bool is_due(const struct lease *l)
+{
+    const struct mirror *mirror = &l->nova->rest.mirror;
+    const struct mirror_record *own = own_lease(l);
+    uint64_t expired[EXPIRED_MAX];
+
+    if (!own && !l->written && mirror_count_by(mirror, SERVER_HOST, NULL, NULL) <= LEASE_WITNESSES_MIN)
+        return false;
+    if (l->stored.count && is_forced_down(mirror, l->nova->host.name))
+        return false;
+    return !own || is_old(l) || l->failing || was_fenced(l) || l->stored.count != l->proposed.count ||
+           l->stored.stopped || list_expired(l->nova, expired) > LEASE_OF(own)->n_expired;
+}
+
+WAITS static void keep(void *arg)
+{
+    struct lease *l = arg;
+
+    while (task_sleep(LEASE_TICK_MS * NS_PER_MS) == 0) {
+        int rc = is_due(l) ? renew(l) : 0;
+        if (task_cancelled())
+            return;
+        if (rc && !l->failing)
+            log_info("host.lease_late", "error=%s", error_name(rc));
+        l->failing = rc != 0;
+        if (rc && is_old(l))
+            plead(l, false);
+        if (rc == -E_FORBIDDEN && !l->written)
+            task_sleep(FORBIDDEN_PAUSE_S * NS_PER_S);
+    }
+}
+
+static bool gate_is_closed(void *nova, const char *host)
+{
+    return host_is_fenced(&((struct nova *)nova)->rest.mirror, host);
+}
+
+int lease_start(struct nova *nova, struct error *err)
+{
+    struct lease *l = calloc(1, sizeof *l);
+    int rc = 0;
+
+    if (!l)
+        return -ENOMEM;
+    l->nova = nova;
+    nova->life->lease = l;
+    task_group_init(&l->task, nova->options.env->sched);
+    vouch_as(nova, nova);
+    network_gate_watch(nova->host.network, gate_is_closed, nova);
+    const struct mirror_record *own = own_lease(l);
+    for (size_t i = 0; own && i < LEASE_OF(own)->n_witnesses && i < LEASE_WITNESSES_MAX; i++)
+        l->stored.witness[l->stored.count++] = LEASE_OF(own)->witnesses[i];
+    l->stored.stopped = own && LEASE_OF(own)->stopped;
+    l->proposed = l->stored;
+    if (l->stored.count) /* After a boot there is no gate yet. */
+        rc = is_forced_down(&nova->rest.mirror, nova->host.name) ? set_gate(l, 0) : renew(l);
+    else if (!own) /* One may be left from before the host was deleted. */
+        set_gate(l, TASK_FOREVER);
+    if (rc)
+        return error_set(err, -E_UNAVAILABLE, "cannot renew this host's lease: %s", error_text(rc));
+    return task_spawn(nova->options.env->sched, &l->task, "host.lease", keep, l);
+}
+
+/* Guests stay connected until the next process is there. */
+WAITS static void extend_for_stop(struct lease *l)
+{
+    int64_t began = env_now(l->nova->options.env);
+
+    l->proposed.stopped = true;
+    int rc = write_lease(l);
+    if (rc == -E_CONDITION && !was_fenced(l)) /* The renewal that was just cancelled has landed. */
+        rc = write_lease(l);
+    if (rc)
+        plead(l, true);
+    else if (!l->stale)
+        set_gate(l, l->stored.count ? began + LEASE_STOPPED_S * NS_PER_S : TASK_FOREVER);
+}
+
+void lease_stop(struct nova *nova)
+{
+    struct lease *l = nova->life->lease;
+
+    if (!l)
+        return;
+    task_group_close(&l->task);
+    if (l->written && !l->stale && !was_fenced(l) && !is_forced_down(&nova->rest.mirror, nova->host.name))
+        extend_for_stop(l);
+    vouch_as(nova, NULL);
+    nova->life->lease = NULL;
+    free(l);
+}

@@ -1,0 +1,56 @@
+/* Which hosts are dead, and the proof that their guests are off the network. docs/design/fencing.md has the
+ * protocol. All times are of the monotonic clock. */
+#ifndef COMPUTE_SERVER_LIFE_LEASE_H
+#define COMPUTE_SERVER_LIFE_LEASE_H
+
+#include "compute/server/life/life.h"
+
+enum {
+    LEASE_S = 20,
+    LEASE_STOPPED_S = 300, /* Of a node that stops in order. */
+    LEASE_MARGIN_S = 2,    /* For a gate that closes late, and clocks that run at different rates. */
+    LEASE_RENEW_S = 4,
+    LEASE_TICK_MS = 500,
+    /* With one, a host could not tell the loss of a control store on that witness from being cut off. */
+    LEASE_WITNESSES_MIN = 2,
+    LEASE_WITNESSES_MAX = 4,
+};
+
+/* So many witnesses are, with the host itself, a majority. */
+static inline size_t lease_quorum(size_t witnesses)
+{
+    return (witnesses + 1) / 2;
+}
+
+/* --- liveness.c: what this process has seen of each host. --- */
+struct sighting {
+    struct sighting *next;
+    uint64_t host_revision, lease_revision;
+    int64_t signed_at;  /* Its host record changed. */
+    int64_t renewed_at; /* Its lease changed. */
+    int64_t expires_at; /* Of that lease. */
+    int64_t promised;   /* This host has vouched for it until then. */
+    bool forced_down;
+    bool expired; /* Both times have passed. Final for this revision of the lease. */
+    bool silent;  /* No heartbeat for SERVER_DEAD_S, although the store works. */
+    bool dead;    /* As the agents were last told. */
+    char name[];
+};
+int liveness_start(struct nova *nova);
+WAITS void liveness_stop(struct nova *nova);
+struct sighting *liveness_of(const struct nova *nova, const char *host); /* NULL: not seen yet. */
+/* May its servers be deleted, and their volumes and ports be taken, without it? */
+bool life_host_is_dead(const struct nova *nova, const char *host);
+
+/* --- lease.c: this host's own lease, and its word for others. --- */
+WAITS int lease_start(struct nova *nova, struct error *err); /* Before any guest starts. */
+WAITS void lease_stop(struct nova *nova);
+
+/* disk.c: a disk that a dead process had open can be deleted, resized or copied only after another has opened it. */
+WAITS int life_disk_seize(struct work *w, const char *disk_id);
+WAITS int life_disks_seize(struct work *w);
+
+/* host.c: ends the guests whose servers were evacuated or deleted while this host was away. */
+WAITS int life_drop_stale_guests(struct nova *nova, struct error *err);
+
+#endif

@@ -1,0 +1,370 @@
+/* Hosts die and are cut off, on virtual time. At every step, a host that counts as fenced has a closed gate. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "compute/server/life/lease.h"
+#include "compute/server/state.h"
+#include "tests/lib/fake_world.h"
+#include "tests/lib/test.h"
+#include "tools/sim/kv_sim.h"
+#include "tools/sim/net_sim.h"
+
+/* Nodes 1 to HOSTS_MAX are compute hosts. The last one has the control store, and takes the requests. */
+enum { HOSTS_MAX = 4, STORE, STEP_MS = 100, DISK_BYTES = 64 << 20, SEEDS = 4 };
+
+static struct node {
+    struct process *process;
+    struct rpc *rpc;
+    struct drive *drive;
+    int64_t gate;
+    char name[16];
+} nodes[STORE + 1];
+static struct net_sim net;
+static uint32_t hosts;
+
+static struct nova *nova(void)
+{
+    return &world.process->nova;
+}
+
+static bool is_open(uint32_t n)
+{
+    return nodes[n].gate > env_now(nova()->options.env);
+}
+
+static bool is_fenced(uint32_t n)
+{
+    return host_is_fenced(&nova()->rest.mirror, nodes[n].name);
+}
+
+static void pass(int seconds)
+{
+    for (int step = 0; step < seconds * 1000 / STEP_MS; step++) {
+        sim_run_until(&world.sim, world.sim.now + STEP_MS * NS_PER_MS);
+        for (uint32_t n = 1; n <= hosts; n++) {
+            assert_false(is_fenced(n) && is_open(n));
+            /* The ledger aborts when a guest starts that still runs elsewhere. */
+            for (uint32_t i = 0; i < fake.count && !is_open(n); i++)
+                if (fake.things[i].kind == FAKE_GUEST && strcmp(fake.things[i].host, nodes[n].name) == 0)
+                    fake.things[i].state = GUEST_OFF;
+        }
+    }
+}
+
+static void pass_connected(int seconds)
+{
+    for (int s = 0; s < seconds; s++) {
+        pass(1);
+        for (uint32_t n = 1; n <= hosts; n++)
+            assert_true(is_open(n));
+    }
+}
+
+static void boot(void *arg)
+{
+    static const struct rest_api api = {
+        .name = "nova", .records = "nova/", .path = "/v2.1", .kinds = nova_kinds, .kind_count = NOVA_KINDS};
+    static const struct policy policy = {.name = "replicated-3", .k = 1, .m = 2, .is_default = true};
+    struct node *node = arg;
+    struct process *p = node->process;
+    struct env *env = &p->env.env;
+    struct error err = {0};
+    const struct nova_host_options host = {.name = node->name,
+                                           .directory = p->directory,
+                                           .migrate_ip = "10.0.0.1",
+                                           .network = (struct network_agent *)&node->gate,
+                                           .disk_gb = 1000,
+                                           .keep = true};
+
+    snprintf(p->directory, sizeof p->directory, "srv/%s", node->name);
+    p->nova.options =
+        (struct nova_options){.env = env, .rpc = node->rpc, .policies = &policy, .policy_count = 1};
+    if (env->node_id == STORE) {
+        assert_int_equal(control_open_embedded(env, "srv/control", &kv_sim, &p->control, &err), 0);
+        control_serve(p->control, node->rpc);
+    } else {
+        assert_int_equal(control_open_remote(node->rpc, STORE, &p->control, &err), 0);
+    }
+    assert_int_equal(rest_start(&p->nova.rest, &api, env, p->control, NULL, &p->nova, &err), 0);
+    assert_int_equal(life_start(&p->nova, &err), 0);
+    if (env->node_id != STORE)
+        assert_int_equal(nova_host_start(&p->nova, &host, &err), 0);
+}
+
+static void start_node(uint32_t n)
+{
+    struct node *node = &nodes[n];
+
+    node->process = calloc(1, sizeof *node->process);
+    env_sim_init(&node->process->env, &world.sim, node->drive, n);
+    node->rpc = rpc_new(&node->process->env.env, 1);
+    net_sim_plug(&net, n, node->rpc);
+    spawn(&node->process->env.env, boot, node);
+    sim_run_until(&world.sim, world.sim.now + NS_PER_S);
+}
+
+static void end_process(void *arg)
+{
+    struct node *node = arg;
+    struct process *p = node->process;
+
+    life_stop(&p->nova);
+    rest_stop(&p->nova.rest);
+    net_sim_plug(&net, p->env.env.node_id, NULL);
+    env_sim_kill(&p->env, false);
+    while (p->env.env.group.count)
+        sim_pause(&world.sim, NS_PER_MS);
+    control_close(p->control);
+    rpc_free(node->rpc);
+    free(p);
+    node->process = NULL;
+}
+
+static void stop_node(uint32_t n)
+{
+    spawn(NULL, end_process, &nodes[n]);
+    for (int s = 0; s < 60 && nodes[n].process; s++)
+        sim_run_until(&world.sim, world.sim.now + NS_PER_S);
+    assert_null(nodes[n].process);
+}
+
+static void cut(uint32_t a, uint32_t b)
+{
+    net.cut[a][b] = net.cut[b][a] = true;
+}
+
+static void isolate(uint32_t n)
+{
+    for (uint32_t other = 1; other <= STORE; other++)
+        cut(n, other);
+}
+
+static void heal(void)
+{
+    net_sim_heal(&net);
+    pass(60);
+}
+
+/* With server 1 on host1. */
+static void open_cloud(uint32_t count, uint64_t seed)
+{
+    memset(&fake, 0, sizeof fake);
+    memset(&world, 0, sizeof world);
+    sim_init(&world.sim, seed);
+    net_sim_init(&net, &world.sim);
+    task_group_init(&world.group, world.sim.sched);
+    for (uint32_t n = 1; n <= STORE; n++) {
+        nodes[n] =
+            (struct node){.drive = drive_new(rng_fork(&world.sim.rng), DISK_BYTES), .gate = TASK_FOREVER};
+        snprintf(nodes[n].name, sizeof nodes[n].name, "host%u", n);
+        drive_mount(nodes[n].drive, "srv");
+    }
+    start_node(STORE);
+    world.process = nodes[STORE].process;
+    start_node(1);
+    flavor.id = "1";
+    flavor.vcpus = flavor.disk = 1;
+    flavor.ram = 512;
+    fake_add(FAKE_VOLUME, VOLUME_ID);
+    fake_add(FAKE_PORT, "port1");
+    request(create, (struct request){.id = SERVER_ID(1)});
+    settle(SERVER_ID(1));
+    hosts = count;
+    for (uint32_t n = 2; n <= hosts; n++)
+        start_node(n);
+    pass(15);
+}
+
+static void close_cloud(void **state)
+{
+    (void)state;
+    net_sim_heal(&net);
+    for (uint32_t n = 1; n <= STORE; n++) {
+        if (nodes[n].process)
+            stop_node(n);
+        drive_free(nodes[n].drive);
+    }
+    sim_run_until(&world.sim, world.sim.now + 60 * NS_PER_S);
+    sim_done(&world.sim);
+}
+
+static void (*host_edit)(Rs__NovaHost *host);
+
+static void edit_task(void *arg)
+{
+    struct request *r = arg;
+    struct arena arena;
+    struct txn txn;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    txn_begin(&txn, &nova()->rest.mirror, &arena);
+    Rs__NovaHost *host = txn_edit(&txn, SERVER_HOST, r->id);
+    host_edit(host);
+    txn_set(&txn, SERVER_HOST, r->id, &host->base);
+    r->made = txn_commit(&txn) == 0;
+    r->done = true;
+    arena_done(&arena);
+}
+
+static void edit_host(const char *name, void (*edit)(Rs__NovaHost *host))
+{
+    host_edit = edit;
+    request(edit_task, (struct request){.id = name});
+}
+
+static void forced_down(Rs__NovaHost *host)
+{
+    host->forced_down = true;
+}
+
+static void started_by_0_2(Rs__NovaHost *host)
+{
+    host->started_at++;
+}
+
+static void both_leave(Rs__NovaServer *s)
+{
+    leaves(s);
+    s->nics[1]->state = RS__NOVA_PART_STATE__NOVA_LEAVING;
+}
+
+/* --- Fencing. --- */
+
+static void fence__holds_under_random_partitions(void **state)
+{
+    uint32_t verdicts = 0;
+
+    for (uint32_t seed = 1; seed <= SEEDS; seed++) {
+        open_cloud(3 + seed % 2, seed);
+        for (int round = 0; round < 30; round++) {
+            for (uint32_t a = 1; a <= STORE; a++)
+                for (uint32_t b = 1; b <= STORE; b++)
+                    net.cut[a][b] = rng_chance(&world.sim.rng, 1, 8);
+            if (round % 4 < 2)
+                isolate(1 + (uint32_t)round / 4 % hosts);
+            pass(1 + (int)rng_below(&world.sim.rng, 35));
+            for (uint32_t n = 1; n <= hosts; n++)
+                verdicts += is_fenced(n);
+        }
+        heal();
+        pass_connected(10);
+        close_cloud(state);
+    }
+    assert_true(verdicts >= SEEDS);
+}
+
+static void fence__not_for_an_outage_of_the_store(void **state)
+{
+    open_cloud(3, 1);
+    isolate(STORE);
+    pass_connected(120);
+    stop_node(3);
+    pass_connected(120);
+    net_sim_heal(&net);
+    start_node(3);
+    pass_connected(60);
+    cut(1, STORE);
+    pass_connected(120);
+    close_cloud(state);
+}
+
+static void fence__a_stopped_node_has_five_minutes(void **state)
+{
+    open_cloud(3, 1);
+    stop_node(1);
+    pass_connected(LEASE_STOPPED_S - 10);
+    start_node(1);
+    pass_connected(30);
+    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 1);
+    stop_node(1);
+    pass(LEASE_STOPPED_S + 10);
+    assert_true(is_fenced(1));
+    close_cloud(state);
+}
+
+static void fence__never_with_fewer_than_three_hosts(void **state)
+{
+    for (uint32_t count = 1; count < 3; count++) {
+        open_cloud(count, 1);
+        isolate(1);
+        pass_connected(100);
+        close_cloud(state);
+    }
+}
+
+static void fence__not_by_a_lease_that_an_older_release_left(void **state)
+{
+    open_cloud(3, 1);
+    isolate(1);
+    edit_host("host1", started_by_0_2);
+    pass(100);
+    assert_false(is_fenced(1));
+    close_cloud(state);
+}
+
+static void evacuate__waits_for_the_fence_of_a_host_that_is_forced_down(void **state)
+{
+    open_cloud(3, 1);
+    edit_host("host1", forced_down);
+    request(ask, (struct request){.id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_EVACUATE, .edit = moves});
+    pass(10);
+    assert_string_equal(server(SERVER_ID(1))->host, "host1");
+    pass(20);
+    assert_string_not_equal(server(SERVER_ID(1))->host, "host1");
+    assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
+    close_cloud(state);
+}
+
+/* --- Without the host. --- */
+
+static void delete__completes_and_the_host_cleans_up(void **state)
+{
+    char why[SERVER_WHY_MAX];
+
+    for (uint32_t count = 2; count <= 3; count++) {
+        open_cloud(count, 1);
+        isolate(1);
+        fake_find(FAKE_GUEST, SERVER_ID(1))->state = GUEST_OFF;
+        request(ask, (struct request){.id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_DELETE});
+        pass(10);
+        assert_false(server_lets(server(SERVER_ID(1)), ACT_EVACUATE, true, why));
+        pass(count == 3 ? LEASE_S : SERVER_DEAD_S);
+        assert_null(server(SERVER_ID(1)));
+        heal();
+        assert_nothing_left();
+        close_cloud(state);
+    }
+}
+
+static void detach__completes_and_the_guest_starts_without_them(void **state)
+{
+    open_cloud(2, 1);
+    isolate(1);
+    request(ask, (struct request){.id = SERVER_ID(1), .edit = both_leave});
+    pass(SERVER_DEAD_S + 5);
+    assert_string_equal(fake_find(FAKE_VOLUME, VOLUME_ID)->status, "available");
+    assert_string_equal(fake_find(FAKE_PORT, "port1")->of, "");
+    heal();
+    assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
+    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->exports, 2);
+    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->nics, 1);
+    close_cloud(state);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(fence__holds_under_random_partitions),
+        cmocka_unit_test(fence__not_for_an_outage_of_the_store),
+        cmocka_unit_test(fence__a_stopped_node_has_five_minutes),
+        cmocka_unit_test(fence__never_with_fewer_than_three_hosts),
+        cmocka_unit_test(fence__not_by_a_lease_that_an_older_release_left),
+        cmocka_unit_test(evacuate__waits_for_the_fence_of_a_host_that_is_forced_down),
+        cmocka_unit_test(delete__completes_and_the_host_cleans_up),
+        cmocka_unit_test(detach__completes_and_the_guest_starts_without_them),
+    };
+
+    log_set_level(LOG_ERROR);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
