@@ -11,6 +11,7 @@
 #include "cluster/cluster.h"
 #include "cmd/cluster_form.h"
 #include "cmd/cluster_growth.h"
+#include "cmd/cluster_hosts.h"
 #include "cmd/cluster_policies.h"
 #include "cmd/cluster_rebuild.h"
 #include "cmd/cluster_stop.h"
@@ -160,6 +161,7 @@ static const struct {
     { "ok-to-stop", "tell whether a node can stop safely", cluster_run_ok_to_stop },
     { "maintenance", "suspend the automatic rebuild during planned downtime", cluster_run_maintenance },
     { "auto-rebuild", "set when drives that stay down are rebuilt", cluster_run_auto_rebuild },
+    { "auto-restart", "set whether the servers of a dead host restart elsewhere", cluster_run_auto_restart },
     { "backup", "back up the control store", cluster_run_backup },
     { "restore", "restore the control store from a backup", cluster_run_restore },
 };

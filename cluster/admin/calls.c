@@ -7,6 +7,7 @@
 #include "cluster/admin/growth.h"
 #include "cluster/admin/handlers.h"
 #include "cluster/admin/health.h"
+#include "cluster/admin/host_calls.h"
 #include "cluster/admin/node_calls.h"
 #include "cluster/admin/traffic.h"
 #include "cluster/admin/usage.h"
@@ -81,6 +82,9 @@ const struct admin_call admin_calls[] = {
     {POST("/rings/discard", "/rings/discard", ring_call_discard), .members = {RING}},
     {POST("/rings/pace", "/rings/pace", ring_call_pace),
      .members = {M("paused", FLAG, 0), M("bytes_s", COUNT, 0), M("step", COUNT, ADMIN_SOCKET_ONLY), RING}},
+
+    {GET("/hosts", "/hosts", host_call_status)},
+    {POST("/hosts/auto-restart", "/hosts/auto-restart", host_call_auto_restart), .members = {M("on", FLAG, ADMIN_REQUIRED)}},
 
     {GET("/classes", NULL, class_call_status)},
     {POST("/classes/set", NULL, class_call_set),

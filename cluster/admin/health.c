@@ -11,6 +11,7 @@
 #include "cluster/drives/healing.h"
 #include "cluster/admin/health_checks.h"
 #include "cluster/admin/health_requests.h"
+#include "cluster/admin/host_calls.h"
 #include "cluster/admin/probes.h"
 #include "cluster/drives/rebuild.h"
 #include "proto/cluster.pb-c.h"
@@ -84,6 +85,7 @@ static void replace_facts(struct health *health, struct health_facts facts)
     json_decref(health->facts.rebuild);
     json_decref(health->facts.classes);
     json_decref(health->facts.failures);
+    json_decref(health->facts.hosts);
     health->facts = facts;
 }
 
@@ -99,6 +101,7 @@ WAITS static void gather(struct cloud *cloud)
     /* These need the control store too, and would each wait for it. What fails stays unknown. */
     if (facts.control_code == 0 && cloud->operable) {
         ask_members(cloud, &facts);
+        host_call_status(cloud, NULL, &facts.hosts, &err);
         healing_status(cloud, NULL, &facts.repair, &err);
         if (rebuild_status(cloud, NULL, &facts.rebuild, &err) == 0)
             class_call_status(cloud, NULL, &facts.classes, &err);

@@ -30,7 +30,8 @@ enum {
     UPGRADE_PAUSE_S = 3600,
     WEBHOOK_BEHIND_S = 60,
     VOLUME_JOURNALS = 3,
-    SAFE_HOSTS = 3, /* The fewest of which one can fail. */
+    SAFE_HOSTS = 3,      /* The fewest of which one can fail. */
+    STRANDED_SHOWN = 10, /* Of one host. */
     CAUSE_MAX = 1024
 };
 
@@ -66,6 +67,8 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_POLICY_FILE] = "policy_file",
     [CHECK_WEBHOOK_BEHIND] = "webhook_behind",
     [CHECK_WEBHOOK_FULL] = "webhook_full",
+    [CHECK_SERVERS_STRANDED] = "servers_stranded",
+    [CHECK_FAILOVER_CAPACITY] = "failover_capacity",
 };
 const char *const health_level_names[HEALTH_ERROR + 1] = {"OK", "WARN", "ERROR"};
 
@@ -592,6 +595,40 @@ static void check_gc(const struct judging *j)
         found(j, CHECK_GC_BACKLOG_GROWING, HEALTH_WARN, fix, "%s", cause);
 }
 
+static void check_stranded(const struct judging *j, const char *host, const json_t *servers)
+{
+    for (size_t i = 0; i < json_array_size(servers) && i < STRANDED_SHOWN; i++) {
+        const json_t *server = json_array_get(servers, i);
+        found(j, CHECK_SERVERS_STRANDED, HEALTH_ERROR,
+              "bring the host back, or run 'openstack server evacuate ID'; 'ringstack cluster auto-restart' "
+              "lists more",
+              "server %s is stranded on host %s: %s", json_string_value(json_object_get(server, "id")), host,
+              json_string_value(json_object_get(server, "why")));
+    }
+}
+
+static void check_compute_hosts(const struct judging *j)
+{
+    const json_t *hosts = json_object_get(j->facts->hosts, "hosts");
+    const char *worst = NULL;
+    json_int_t most = 0;
+
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const json_t *host = json_array_get(hosts, i);
+        const char *name = json_string_value(json_object_get(host, "name"));
+        json_int_t shortfall = json_integer_value(json_object_get(host, "shortfall_mib"));
+
+        check_stranded(j, name, json_object_get(host, "stranded"));
+        if (shortfall > most) {
+            most = shortfall;
+            worst = name;
+        }
+    }
+    if (worst && json_is_true(json_object_get(j->facts->hosts, "auto_restart")))
+        found(j, CHECK_FAILOVER_CAPACITY, HEALTH_WARN, "add a compute host, or shelve servers",
+              "if host %s fails, the others have no room for %lld MiB of its servers", worst, most);
+}
+
 void health_judge(struct cloud *cloud, const struct health_facts *facts, struct health_verdict *verdict)
 {
     const struct cloud_plan *plan = cloud->plan;
@@ -619,6 +656,7 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     check_versions(&j);
     check_scrub(&j);
     check_gc(&j);
+    check_compute_hosts(&j);
     check_policy_file(&j);
     for (uint32_t i = 0; i < facts->webhook_count; i++)
         check_webhook(&j, &facts->webhooks[i]);

@@ -18,6 +18,7 @@ struct health_facts {
     json_t *repair, *rebuild; /* The answers of healing_status() and rebuild_status(); NULL: unknown. */
     json_t *classes;          /* Of class_call_status(); NULL: unknown. */
     json_t *failures;         /* Of health_requests_gather(); NULL: unknown. */
+    json_t *hosts;            /* Of host_call_status(); NULL: unknown. */
     struct event_report webhooks[EVENT_QUEUES_MAX];
     uint32_t webhook_count;
 };
@@ -54,6 +55,8 @@ enum health_check {
     CHECK_POLICY_FILE,
     CHECK_WEBHOOK_BEHIND,
     CHECK_WEBHOOK_FULL,
+    CHECK_SERVERS_STRANDED,
+    CHECK_FAILOVER_CAPACITY,
     HEALTH_CHECK_COUNT
 };
 /* An interface: scripts and alert rules select by them. */

@@ -9,6 +9,7 @@
 #define SCHEDULER_ID "6e6f7661-0000-4000-8000-736368656475"
 #define INTERNAL_ZONE "internal"
 #define DEFAULT_ZONE "nova"
+#define AUTO_RESTART_GATE "auto-restart"   /* While this record exists, the servers of fenced hosts are evacuated. */
 
 /* A host by its id: a UUID since 2.53, before that a number, which is the revision that created its record. NULL: there is none. */
 const struct mirror_record *host_by_id(const struct rest_call *call, const char *id);

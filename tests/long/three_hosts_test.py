@@ -122,9 +122,6 @@ def evacuate(user, name, host):
     on_second(user, rf"echo disk >note && sync && printf '\7\0\0\0firmware' | sudo tee {variable} >/dev/null")
     until('the variable is saved', lambda: saves() != before)
     host.__exit__()   # Its process namespace ends, with the node, etcd, libvirt and QEMU.
-    user.run(f'until openstack compute service list --host {name} -f value -c State | grep -q down; do sleep 5; done')
-    # Debian 12's client crashes while it prints the answer.
-    user.run('openstack server evacuate second 2>error || grep TupleWithMeta error')
     until('it runs elsewhere', lambda: host_of(user, 'second') != name and show(user, 'second', 'status') == 'ACTIVE')
     await_second(user)
     kept = on_second(user, f'cat note; cat {variable} | tail -c 8; echo')
@@ -146,7 +143,7 @@ def drill(report, site):
     with report.test('three hosts: a live migration keeps the guest, its volume and its network'):
         live_migrate(user, spare)
         ping_second(user)
-    with report.test('three hosts: an evacuation keeps the disk and the UEFI variables'):
+    with report.test('three hosts: an automatic restart keeps the disk and the UEFI variables'):
         evacuate(user, doomed, hosts[doomed])
         ping_second(user)
 

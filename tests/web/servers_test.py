@@ -218,6 +218,13 @@ def administration(site):
     act(site, server, 'os-resetState', {'state': 'error'})
     do(browser, server['name'], '@servers.resetState', state='active')
     reaches(site, server, 'ACTIVE')
+    for action, value in ('@servers.optOut', 'False'), ('@servers.optIn', 'True'):
+        browser.act(server['name'], action)
+        nova(site).becomes(server, metadata={'HA_Enabled': value})
+    browser.open('machines')
+    browser.sees('servers is on')
+    browser.press('@machines.autoRestart')
+    browser.sees('servers is off')
 
     balancers = Things(site, 'load-balancer', '/v2/lbaas/loadbalancers', 'loadbalancer')
     subnet = site.api.get('network', '/subnets?cidr=10.8.0.0/24')['subnets'][0]

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "compute/server/host.h"
 #include "compute/server/private.h"
 
 #define GATE "flavors"   /* Whoever makes one passes it, so that names are unique. */
@@ -436,6 +437,7 @@ int nova_flavors_first(struct nova *nova)
     if (txn) {
         txn_begin(txn, &nova->rest.mirror, &arena);
         txn_set(txn, REST_GATE, GATE, &passed.base);
+        txn_set(txn, REST_GATE, AUTO_RESTART_GATE, &passed.base);   /* The other default of a new cloud. */
         for (size_t i = 0; i < sizeof first / sizeof first[0]; i++) {
             Rs__NovaFlavor f = RS__NOVA_FLAVOR__INIT;
             f.id = (char *)(uintptr_t)first[i].id;

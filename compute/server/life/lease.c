@@ -111,7 +111,6 @@ static struct terms choose_terms(const struct lease *l)
 {
     const struct mirror *mirror = &l->nova->rest.mirror;
     const struct mirror_record *own = own_lease(l), *r = own;
-    int64_t now = env_now(mirror->env);
     struct terms terms = {0};
 
     while (own && terms.count < LEASE_WITNESSES_MAX) {
@@ -123,7 +122,7 @@ static struct terms choose_terms(const struct lease *l)
         if (!seen || seen->forced_down || other->fenced || other->stopped ||
             host_lease(mirror, other->host) != r)
             continue;
-        if (now - seen->renewed_at < LEASE_S * NS_PER_S || now < seen->promised)
+        if (!liveness_is_overdue(l->nova, other->host))
             terms.witness[terms.count++] = other->node;
     }
     return terms.count < LEASE_WITNESSES_MIN ? (struct terms){0} : terms;

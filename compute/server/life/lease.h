@@ -39,6 +39,8 @@ struct sighting {
 int liveness_start(struct nova *nova);
 WAITS void liveness_stop(struct nova *nova);
 struct sighting *liveness_of(const struct nova *nova, const char *host); /* NULL: not seen yet. */
+bool liveness_is_overdue(const struct nova *nova,
+                         const char *host); /* Neither renewed nor vouched for lately. */
 /* May its servers be deleted, and their volumes and ports be taken, without it? */
 bool life_host_is_dead(const struct nova *nova, const char *host);
 

@@ -19,6 +19,14 @@ struct sighting *liveness_of(const struct nova *nova, const char *host)
     return seen;
 }
 
+bool liveness_is_overdue(const struct nova *nova, const char *host)
+{
+    const struct sighting *seen = liveness_of(nova, host);
+    int64_t now = env_now(nova->options.env);
+
+    return seen && now - seen->renewed_at >= LEASE_S * NS_PER_S && now >= seen->promised;
+}
+
 bool life_host_is_dead(const struct nova *nova, const char *host)
 {
     const struct mirror *mirror = &nova->rest.mirror;

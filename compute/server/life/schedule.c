@@ -163,6 +163,12 @@ static const Rs__NovaGroup *group_of(const struct schedule *s)
     return r ? SERVER_GROUP_OF(r) : NULL;
 }
 
+/* Do all servers leave its host? Then the first of an affinity group chooses for the rest. */
+static bool host_is_emptied(const struct schedule *s)
+{
+    return s->server->job == RS__NOVA_JOB__NOVA_EVACUATE;
+}
+
 /* Other members on this host, or on their way to it; '*ret_all': anywhere. */
 static int64_t members(const struct schedule *s, const Rs__NovaGroup *group, const char *host, int64_t *ret_all)
 {
@@ -173,6 +179,8 @@ static int64_t members(const struct schedule *s, const Rs__NovaGroup *group, con
     while ((r = mirror_owned(s->mirror, SERVER, group->project_id, r)) != NULL) {
         const Rs__NovaServer *other = SERVER_OF(r);
         if (strcmp(other->group_id, group->id) != 0 || strcmp(other->id, s->server->id) == 0 || other->host[0] == '\0')
+            continue;
+        if (strcmp(other->host, s->server->host) == 0 && other->target_host[0] == '\0' && host_is_emptied(s))
             continue;
         ++*ret_all;
         here += strcmp(other->host, host) == 0 || strcmp(other->target_host, host) == 0;

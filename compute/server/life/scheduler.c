@@ -1,7 +1,7 @@
 /* compute/server/life/scheduler.c - gives servers their hosts, one after the other, and deletes those that have none, or a dead one.
  *
  * The host and what it gives are in one transaction, so nothing is promised twice, whatever else takes of the host meanwhile. */
-#include "compute/server/life/lease.h"
+#include "compute/server/life/relocate.h"
 
 #include "base/log.h"
 
@@ -22,7 +22,7 @@ static int require_fence(struct work *w, struct txn *txn, const Rs__NovaServer *
     return 0;
 }
 
-static int place(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
+int life_place(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
 {
     const Rs__NovaFlavorCopy *flavor = s->job == RS__NOVA_JOB__NOVA_RESIZE && s->new_flavor ? s->new_flavor : s->flavor;
     struct schedule           schedule = { .mirror = txn->mirror, .server = s, .flavor = flavor, .now_us = s->updated_at,
@@ -58,6 +58,7 @@ static int place(struct work *w, struct txn *txn, Rs__NovaServer *s, const void 
         s->step = 2;
         life_uproot(s);
         nova_migration_note(txn, s, "pre-migrating", s->updated_at);
+        s->target_host = "";   /* It was for the migration's record. */
     } else if (moves) {
         s->target_host = host->name;
         s->step = 1;
@@ -85,14 +86,14 @@ WAITS static int schedule(void *ctx, const char *key, uint32_t tries, struct are
 
     if (!life_open(&w, nova, nova->life->scheduler, key, tries, arena, err) || !life_needs_host(w.s))
         return 0;
-    int rc = life_change(&w, place, NULL);
+    int rc = life_change(&w, life_place, NULL);
     if (rc == -E_STALE)
         return 0;
     if (rc && life_may_pass(rc))
         return rc;
     if (rc)
         return life_end(&w, rc, no_move, NULL);
-    log_info("server.placed", "server=%s host=%s", w.s->id, w.s->step ? w.s->target_host : w.s->host);
+    log_info("server.placed", "server=%s host=%s", w.s->id, w.s->step == 1 ? w.s->target_host : w.s->host);
     return 0;
 }
 
@@ -152,6 +153,8 @@ int life_start(struct nova *nova, struct error *err)
         rc = agent_start(&strays, &nova->life->strays);
     if (rc == 0)
         rc = liveness_start(nova);
+    if (rc == 0)
+        rc = task_spawn(nova->options.env->sched, &nova->life->watchers, "relocate", relocate_run, nova);
     return rc ? error_set(err, rc, "the scheduler cannot start: %s", error_text(rc)) : 0;
 }
 

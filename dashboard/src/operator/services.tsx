@@ -10,6 +10,7 @@ import { t } from '../base/words'
 import { List } from '../ui/list'
 import { Trouble } from '../ui/notices'
 import { Meter, State } from '../ui/parts'
+import { AutoRestart, HostServers, useHosts } from './hosts'
 
 const MIB = 1024 ** 2,
     GIB = 1024 ** 3
@@ -20,11 +21,13 @@ export function Hypervisors() {
             ? (await get<{ hypervisors: Hypervisor[] }>('compute', '/os-hypervisors/detail', signal)).hypervisors
             : [],
     )
+    const { data: report, error } = useHosts()
     if (!live.data?.length) return <Trouble error={live.error} />
     return (
         <section>
             <h2>{t('ops.computeHosts')}</h2>
-            <Trouble error={live.error} />
+            <Trouble error={live.error ?? error} />
+            {report && <AutoRestart on={report.auto_restart} />}
             <div class="cards">
                 {live.data.map(host => (
                     <section key={host.id} class="card">
@@ -48,6 +51,7 @@ export function Hypervisors() {
                                 />
                             </>
                         )}
+                        <HostServers host={report?.hosts.find(h => h.name === host.hypervisor_hostname)} />
                     </section>
                 ))}
             </div>

@@ -50,6 +50,8 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     policy_file: ['ops.check.policyFile'],
     webhook_behind: ['ops.check.webhookBehind'],
     webhook_full: ['ops.check.webhookFull'],
+    servers_stranded: ['ops.check.serversStranded', MACHINES],
+    failover_capacity: ['ops.check.failoverCapacity', MACHINES],
 }
 const titleOf = (name: string): string => (checks[name] ? t(checks[name][0]) : name)
 

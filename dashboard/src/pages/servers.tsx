@@ -27,6 +27,9 @@ const groupsOf = async (s: Json): Promise<Json[]> => (await get('compute', `/ser
 export const is = (...states: string[]) => (s: Json): boolean => !task(s) && states.includes(s.status)
 export const alive = is('ACTIVE', 'PAUSED', 'SHUTOFF', 'SUSPENDED'), rebuildable = is('ACTIVE', 'SHUTOFF', 'ERROR')
 const movable = is('ACTIVE', 'SHUTOFF')
+const restartKey = (s: Json): string => Object.keys(s.metadata ?? {}).find(key => key.toLowerCase() === 'ha_enabled') ?? 'HA_Enabled'
+const restarts = (s: Json): boolean => !/^(false|no|off|0)$/i.test(s.metadata?.[restartKey(s)] ?? '')
+const setRestart = (value: string) => (s: Json) => call('compute', 'POST', `/servers/${s.id}/metadata`, { metadata: { [restartKey(s)]: value } })
 const administrator = (when: (s: Json) => boolean) => (s: Json) => isAdmin() && when(s)
 const simple = (id: ActionId, word: Word, action: string, when: (s: Json) => boolean, body?: unknown): Action<Json> => ({ id, word, when, run: s => act(s, action, body) })
 const interrupting = (keeps: Word, action: Action<Json>): Action<Json> => ({ ...action, sure: true, keeps })
@@ -107,6 +110,8 @@ export const serverActions: Action<Json>[] = [
     { ...simple('@servers.unshelve', 'unshelve', 'unshelve', is('SHELVED', 'SHELVED_OFFLOADED')), button: 'play' },
     simple('@servers.lock', 'lock', 'lock', s => !s.locked),
     simple('@servers.unlock', 'unlock', 'unlock', s => s.locked),
+    { id: '@servers.optOut', word: 'autoRestartOptOut', when: s => alive(s) && restarts(s), run: setRestart('False') },
+    { id: '@servers.optIn', word: 'autoRestartOptIn', when: s => alive(s) && !restarts(s), run: setRestart('True') },
     renaming('@servers.rename', (s, name) => call('compute', 'PUT', '/servers/' + s.id, { server: { name } })),
     simple('@servers.liveMigrate', 'liveMigrate', 'os-migrateLive', administrator(is('ACTIVE', 'PAUSED')), { host: null, block_migration: 'auto' }),
     interrupting('restartText', simple('@servers.migrate', 'migrate', 'migrate', administrator(movable))),

@@ -16,9 +16,10 @@ from testkit.personas import Keystone
 
 MIB = 1 << 20
 RESERVE = 32 * MIB
-READS = '/health /verdict /usage /status /rings /repair /rebuild /traffic'.split()
+READS = '/health /verdict /usage /status /rings /repair /rebuild /traffic /hosts'.split()
 CHANGES = ('/rings/preview /rings/change /rings/apply /rings/discard /rings/pace /repair /maintenance /drives/add '
-           '/drives/fail /drives/replace /drives/remove /nodes/reload /join-token /rebuild /lost').split()
+           '/drives/fail /drives/replace /drives/remove /nodes/reload /join-token /rebuild /lost '
+           '/hosts/auto-restart').split()
 
 report = Report()
 

@@ -56,6 +56,7 @@ static void judge(struct cloud_model *m, const struct health_facts *facts, const
     json_decref(facts->rebuild);
     json_decref(facts->classes);
     json_decref(facts->failures);
+    json_decref(facts->hosts);
 }
 
 #define FACTS(...) (&(struct health_facts){__VA_ARGS__})
@@ -167,6 +168,18 @@ static void webhook_behind_and_full(struct cloud_model *m)
           "status 503");
     judge(m, WEBHOOK(.count = 1), "webhook_behind WARN", "no running proxy has it configured");
     judge(m, WEBHOOK(.served = true, .count = 100, .oldest_s = 60), "webhook_full ERROR", "are refused");
+}
+
+#define HOSTS(on, list) FACTS(.hosts = model_json("{'auto_restart': " on ", 'hosts': [" list "]}"))
+
+static void servers_stranded_and_failover_capacity(struct cloud_model *m)
+{
+    quiet_with(m, HOSTS("true", "{'name': 'a', 'shortfall_mib': 0, 'stranded': []}"));
+    quiet_with(m, HOSTS("false", "{'name': 'a', 'shortfall_mib': 512}"));
+    judge(m, HOSTS("true", "{'name': 'a', 'shortfall_mib': 1}, {'name': 'b', 'shortfall_mib': 512}"),
+          "failover_capacity WARN", "host b fails, the others have no room for 512 MiB");
+    judge(m, HOSTS("false", "{'name': 'a', 'stranded': [{'id': '7', 'why': 'no room'}]}"),
+          "servers_stranded ERROR", "server 7 is stranded on host a: no room");
 }
 
 /* --- Data. --- */
@@ -540,6 +553,7 @@ int main(void)
         ON_THREE_MACHINES(probe_failing),
         ON_THREE_MACHINES(requests_failing__is_an_error_when_it_goes_on),
         ON_THREE_MACHINES(webhook_behind_and_full),
+        ON_THREE_MACHINES(servers_stranded_and_failover_capacity),
         ON_THREE_MACHINES(data__by_the_drives_in_service),
         ON_THREE_MACHINES(data__by_the_counts_of_repair),
         ON_THREE_MACHINES(data__by_the_survey_of_what_is_stored),

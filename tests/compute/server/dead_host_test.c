@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "compute/server/life/lease.h"
+#include "compute/server/life/relocate.h"
 #include "compute/server/state.h"
 #include "tests/lib/fake_world.h"
 #include "tests/lib/test.h"
@@ -352,6 +352,182 @@ static void detach__completes_and_the_guest_starts_without_them(void **state)
     close_cloud(state);
 }
 
+/* --- Automatic restart. --- */
+
+static void turn_on(void *arg)
+{
+    struct request *r = arg;
+
+    r->made = nova_set_auto_restart(nova(), true) == 0;
+    r->done = true;
+}
+
+static void assert_reported(const char *part)
+{
+    json_t *report = nova_hosts_report(nova());
+    char *text = json_dumps(report, 0);
+
+    if (!strstr(text, part))
+        fail_msg("'%s' is not in %s", part, text);
+    free(text);
+    json_decref(report);
+}
+
+static uint32_t node_of(const char *id)
+{
+    return (uint32_t)(server(id)->host[strlen("host")] - '0');
+}
+
+static void add_server(const char *id, void (*edit)(Rs__NovaServer *s))
+{
+    request(create, (struct request){.id = id, .edit = edit});
+    settle(id);
+}
+
+static void on_host1(Rs__NovaServer *s)
+{
+    s->host_wanted = "host1";
+}
+
+static void on_host2(Rs__NovaServer *s)
+{
+    s->host_wanted = "host2";
+}
+
+static void opted_out(Rs__NovaServer *s)
+{
+    static Rs__RestPair pair = RS__REST_PAIR__INIT, *pairs[] = {&pair};
+
+    pair.name = "HA_Enabled";
+    pair.value = "False";
+    s->metadata = pairs;
+    s->n_metadata = 1;
+    on_host1(s);
+}
+
+static void together(Rs__NovaServer *s)
+{
+    s->group_id = "affinity";
+    on_host1(s);
+}
+
+static void apart(Rs__NovaServer *s)
+{
+    s->group_id = "anti-affinity";
+}
+
+static void make_group(void *arg)
+{
+    Rs__NovaGroup group = RS__NOVA_GROUP__INIT;
+    struct request *r = arg;
+    struct arena arena;
+    struct txn txn;
+
+    group.id = group.policy = (char *)r->id;
+    group.project_id = "project";
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    txn_begin(&txn, &nova()->rest.mirror, &arena);
+    txn_set(&txn, SERVER_GROUP, group.id, &group.base);
+    r->made = txn_commit(&txn) == 0;
+    r->done = true;
+    arena_done(&arena);
+}
+
+static void toggle_disabled(Rs__NovaHost *host)
+{
+    host->disabled = !host->disabled;
+}
+
+static void restart__within_30_s_and_three_times_at_most(void **state)
+{
+    open_cloud(3, 1);
+    request(turn_on, (struct request){0});
+    for (int time = 0; time <= RESTART_TIMES_MAX; time++) {
+        uint32_t was = node_of(SERVER_ID(1));
+        heal();
+        isolate(was);
+        pass(30);
+        assert_int_equal(node_of(SERVER_ID(1)) == was, time == RESTART_TIMES_MAX);
+        assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
+        assert_string_equal(fake_find(FAKE_PORT, "port0")->host, server(SERVER_ID(1))->host);
+    }
+    assert_reported("three times");
+    close_cloud(state);
+}
+
+static void restart__keeps_groups_and_wishes(void **state)
+{
+    open_cloud(3, 1);
+    request(make_group, (struct request){.id = "affinity"});
+    request(make_group, (struct request){.id = "anti-affinity"});
+    add_server(SERVER_ID(2), opted_out);
+    add_server(SERVER_ID(3), together);
+    add_server(SERVER_ID(4), together);
+    add_server(SERVER_ID(5), apart);
+    add_server(SERVER_ID(6), apart);
+    add_server(SERVER_ID(7), apart);
+    isolate(1);
+    request(ask, (struct request){.id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_STOP});
+    pass(40);
+    assert_reported("automatic restart is off");
+    request(turn_on, (struct request){0});
+    pass(5);
+    assert_state(SERVER_ID(1), "stopped", GUEST_OFF);
+    assert_int_equal(node_of(SERVER_ID(3)), node_of(SERVER_ID(4)));
+    assert_int_equal(used_by("host1"), 2 * flavor.ram);
+    assert_reported("opted out");
+    assert_reported("'server group'");
+    close_cloud(state);
+}
+
+static void restart__waits_for_room(void **state)
+{
+    open_cloud(3, 1);
+    request(turn_on, (struct request){0});
+    edit_host("host3", toggle_disabled);
+    flavor.ram = 3800;
+    add_server(SERVER_ID(2), on_host2);
+    assert_reported("\"shortfall_mib\": 512");
+    isolate(1);
+    pass(40);
+    assert_reported("'resources'");
+    edit_host("host3", toggle_disabled);
+    pass(5);
+    assert_int_equal(node_of(SERVER_ID(1)), 3);
+    close_cloud(state);
+}
+
+static void restart__not_when_half_of_the_hosts_fail(void **state)
+{
+    open_cloud(4, 1);
+    add_server(SERVER_ID(2), on_host2);
+    isolate(1);
+    isolate(2);
+    pass(30);
+    request(turn_on, (struct request){0});
+    pass(10);
+    assert_reported("half of the hosts");
+    assert_true(node_of(SERVER_ID(1)) == 1 && node_of(SERVER_ID(2)) == 2);
+    close_cloud(state);
+}
+
+static void restart__whichever_end_of_a_migration_dies(void **state)
+{
+    for (uint32_t dead = 1; dead <= 2; dead++) {
+        open_cloud(3, 1);
+        request(turn_on, (struct request){0});
+        edit_host("host3", toggle_disabled);
+        isolate(dead);
+        request(ask,
+                (struct request){.id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_MIGRATE_LIVE, .edit = moves});
+        pass(30);
+        assert_int_equal(server(SERVER_ID(1))->job, RS__NOVA_JOB__NOVA_NOTHING);
+        assert_int_equal(node_of(SERVER_ID(1)), 3 - dead);
+        assert_int_equal(used_by(nodes[dead].name), 0);
+        close_cloud(state);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -363,6 +539,11 @@ int main(void)
         cmocka_unit_test(evacuate__waits_for_the_fence_of_a_host_that_is_forced_down),
         cmocka_unit_test(delete__completes_and_the_host_cleans_up),
         cmocka_unit_test(detach__completes_and_the_guest_starts_without_them),
+        cmocka_unit_test(restart__within_30_s_and_three_times_at_most),
+        cmocka_unit_test(restart__keeps_groups_and_wishes),
+        cmocka_unit_test(restart__waits_for_room),
+        cmocka_unit_test(restart__not_when_half_of_the_hosts_fail),
+        cmocka_unit_test(restart__whichever_end_of_a_migration_dies),
     };
 
     log_set_level(LOG_ERROR);

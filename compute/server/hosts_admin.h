@@ -1,0 +1,10 @@
+/* What operators see and set of compute hosts beyond Nova's API. For proxies; see docs/api/cluster.md. */
+#ifndef COMPUTE_SERVER_HOSTS_ADMIN_H
+#define COMPUTE_SERVER_HOSTS_ADMIN_H
+
+#include "compute/server/nova.h"
+
+json_t *nova_hosts_report(struct nova *nova); /* NULL: no memory. */
+WAITS int nova_set_auto_restart(struct nova *nova, bool on);
+
+#endif

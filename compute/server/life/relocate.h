@@ -1,0 +1,32 @@
+/* Moves of servers that the cloud begins by itself. Every proxy does so; their transactions exclude each other. */
+#ifndef COMPUTE_SERVER_LIFE_RELOCATE_H
+#define COMPUTE_SERVER_LIFE_RELOCATE_H
+
+#include "compute/server/hosts_admin.h"
+#include "compute/server/life/lease.h"
+#include "compute/server/state.h"
+
+/* relocate.c */
+WAITS void relocate_run(void *nova); /* A task. */
+/* As a request would, but its action and migration have no user. */
+int relocate_begin(struct work *w, struct txn *txn, Rs__NovaServer *s, enum server_act act, const char *type);
+/* Why the scheduler would find no host for that job; NULL: it would. */
+const char *relocate_obstacle(struct nova *nova, const Rs__NovaServer *s, Rs__NovaJob job,
+                              struct arena *arena);
+
+/* scheduler.c: a life_edit. */
+int life_place(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg);
+
+/* restart.c */
+enum {
+    RESTART_AT_ONCE = 8, /* Of one dead host. */
+    RESTART_TIMES_MAX = 3,
+    RESTART_WINDOW_S = 3600,
+};
+bool restart_is_on(const struct mirror *mirror);
+bool restart_is_wanted(const Rs__NovaServer *s);
+/* Why a server of a host that is down stays there; NULL: it is about to leave. */
+const char *restart_obstacle(struct nova *nova, const Rs__NovaServer *s, struct arena *arena);
+WAITS int restart_server(struct work *w); /* Of a fenced host. -EAGAIN: not now. */
+
+#endif

@@ -1,0 +1,95 @@
+/* The state of the compute hosts for commands, health checks and the dashboard. See hosts_admin.h. */
+#include "compute/placement/claim.h"
+#include "compute/server/life/relocate.h"
+
+enum { LISTED_MAX = 100 }; /* Servers of one host. */
+
+typedef const char *(*obstacle_fn)(struct nova *nova, const Rs__NovaServer *s, struct arena *arena);
+
+static bool is_up(const struct mirror *mirror, const Rs__NovaHost *host)
+{
+    return schedule_alive(mirror, host, env_wall(mirror->env) / NS_PER_US);
+}
+
+static int64_t free_mib(const struct mirror *mirror, const Rs__NovaHost *host)
+{
+    const struct mirror_record *record = mirror_get(mirror, PROVIDER, host->id);
+
+    if (!record || host->disabled || !is_up(mirror, host))
+        return 0;
+    const Rs__PlacementProvider *provider = MIRROR_MESSAGE(record, Rs__PlacementProvider);
+    const Rs__PlacementInventory *memory = placement_inventory(provider, "MEMORY_MB");
+    return memory ? placement_capacity(memory) - placement_used(provider, "MEMORY_MB") : 0;
+}
+
+/* Memory of its servers that the others have no room for. Like the scheduler, it fills the emptiest first. */
+static int64_t shortfall_mib(const struct mirror *mirror, const Rs__NovaHost *host, struct arena *arena)
+{
+    int64_t *room = arena_array(arena, int64_t, mirror_count_by(mirror, SERVER_HOST, NULL, NULL)),
+            missing = 0;
+    size_t count = 0;
+
+    if (!room)
+        return 0;
+    for (const struct mirror_record *r = mirror->first[SERVER_HOST]; r; r = r->after)
+        room[count++] = SERVER_HOST_OF(r) == host ? 0 : free_mib(mirror, SERVER_HOST_OF(r));
+    MIRROR_EACH_BY(r, mirror, SERVER, "host", host->name) {
+        int64_t needed = restart_is_wanted(SERVER_OF(r)) ? SERVER_OF(r)->flavor->ram : 0, *most = room;
+        for (size_t i = 1; i < count; i++)
+            if (room[i] > *most)
+                most = &room[i];
+        if (*most >= needed)
+            *most -= needed;
+        else
+            missing += needed;
+    }
+    return missing;
+}
+
+static json_t *list_held(struct nova *nova, const char *host, obstacle_fn obstacle, struct arena *arena)
+{
+    json_t *list = json_array();
+
+    MIRROR_EACH_BY(r, &nova->rest.mirror, SERVER, "host", host) {
+        const Rs__NovaServer *s = SERVER_OF(r);
+        const char *why = json_array_size(list) < LISTED_MAX ? obstacle(nova, s, arena) : NULL;
+        if (why)
+            json_array_append_new(list,
+                                  json_pack("{s:s, s:s, s:s}", "id", s->id, "name", s->name, "why", why));
+    }
+    return list;
+}
+
+static json_t *host_json(struct nova *nova, const Rs__NovaHost *host, struct arena *arena)
+{
+    const struct mirror *mirror = &nova->rest.mirror;
+    bool up = is_up(mirror, host), fences = host_fences_itself(mirror, host->name);
+    const char *state = up ? "up" : host_is_fenced(mirror, host->name) ? "fenced" : "down";
+    /* A heartbeat also looks old after a step of the clocks, or an outage of the store. */
+    bool lost =
+        life_host_is_dead(nova, host->name) || (fences && !up && liveness_is_overdue(nova, host->name));
+    json_t *json =
+        json_pack("{s:s, s:I, s:s, s:b, s:b, s:I}", "name", host->name, "node", (json_int_t)host->node,
+                  "state", state, "disabled", host->disabled, "fencing", fences, "servers",
+                  (json_int_t)mirror_count_by(mirror, SERVER, "host", host->name));
+
+    json_object_set_new(json, "shortfall_mib",
+                        json_integer(up && fences ? shortfall_mib(mirror, host, arena) : 0));
+    json_object_set_new(json, "stranded",
+                        lost ? list_held(nova, host->name, restart_obstacle, arena) : json_array());
+    return json;
+}
+
+json_t *nova_hosts_report(struct nova *nova)
+{
+    json_t *hosts = json_array();
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    MIRROR_EACH_BY(r, &nova->rest.mirror, SERVER_HOST, NULL, NULL) {
+        json_array_append_new(hosts, host_json(nova, SERVER_HOST_OF(r), &arena));
+        arena_reset(&arena);
+    }
+    arena_done(&arena);
+    return json_pack("{s:b, s:o}", "auto_restart", restart_is_on(&nova->rest.mirror), "hosts", hosts);
+}
