@@ -162,6 +162,7 @@ static const struct {
     { "maintenance", "suspend the automatic rebuild during planned downtime", cluster_run_maintenance },
     { "auto-rebuild", "set when drives that stay down are rebuilt", cluster_run_auto_rebuild },
     { "auto-restart", "set whether the servers of a dead host restart elsewhere", cluster_run_auto_restart },
+    { "drain", "migrate all servers off a compute host", cluster_run_drain },
     { "backup", "back up the control store", cluster_run_backup },
     { "restore", "restore the control store from a backup", cluster_run_restore },
 };

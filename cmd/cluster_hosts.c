@@ -2,9 +2,14 @@
 #include "cmd/cluster_hosts.h"
 
 #include <stdio.h>
+#include <string.h>
+#include <time.h>
 
+#include "base/daemon.h"
 #include "base/typed.h"
 #include "cmd/client.h"
+
+enum { DRAIN_POLL_S = 1, DRAIN_TIMEOUT_S = 24 * 3600 };
 
 /* By id, because a server's name may hold a terminal's control characters. */
 static void print_held(FILE *out, const json_t *servers)
@@ -29,6 +34,11 @@ static void print_hosts(const json_t *report)
             printf("  the others have no room for %lld MiB of its servers\n",
                    number_of(host, "shortfall_mib"));
         print_held(stdout, json_object_get(host, "stranded"));
+        const json_t *drain = json_object_get(host, "drain");
+        if (drain)
+            printf("  drain: %lld of %lld servers left\n", number_of(drain, "left"),
+                   number_of(drain, "total"));
+        print_held(stdout, json_object_get(drain, "blocked"));
     }
 }
 
@@ -48,4 +58,92 @@ int cluster_run_auto_restart(int argc, char **argv)
     if (!typed_bool(argv[1], &on))
         return cli_usage(&c.command, "give 'on' or 'off'");
     return client_run(&c, "POST", "/hosts/auto-restart", json_pack("{s:b}", "on", on), print_hosts);
+}
+
+static const json_t *drain_of(const json_t *report, const char *name)
+{
+    const json_t *hosts = json_object_get(report, "hosts");
+
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        if (strcmp(string_of(json_array_get(hosts, i), "name"), name) == 0)
+            return json_object_get(json_array_get(hosts, i), "drain");
+    return NULL;
+}
+
+/* The exit status, or -1 while servers are still moving. */
+static int judge_drain(const struct client *c, const json_t *drain, const char *name, json_int_t *io_left)
+{
+    json_int_t left = number_of(drain, "left"), total = number_of(drain, "total");
+
+    if (!drain) {
+        fprintf(stderr, "%s: the drain of %s was undone\n", c->command.name, name);
+        return 1;
+    }
+    if (left != *io_left && !c->json)
+        printf("%s: %lld of %lld servers moved\n", name, total - left, total);
+    fflush(stdout);
+    *io_left = left;
+    if (flag_of(drain, "moving"))
+        return -1;
+    if (left) {
+        print_held(stderr, json_object_get(drain, "blocked"));
+        fprintf(stderr, "%s: %s is not empty, and stays closed to new servers\n", c->command.name, name);
+    } else if (!c->json) {
+        printf("%s is empty; reopen it with: ringstack cluster drain %s --undo%s\n", name, name,
+               client_data_option(c));
+    }
+    return left != 0;
+}
+
+static int follow_drain(struct client *c, const char *name, uint64_t timeout_s)
+{
+    int64_t deadline_ms = daemon_now_ms() + (int64_t)timeout_s * 1000;
+    json_int_t left = -1;
+
+    while (daemon_now_ms() < deadline_ms) {
+        json_t *report = NULL;
+        if (client_call(c, "GET", "/hosts", NULL, &report))
+            return client_failed(c);
+        int status = judge_drain(c, drain_of(report, name), name, &left);
+        if (status >= 0 && c->json)
+            print_json(report);
+        json_decref(report);
+        if (status >= 0)
+            return status;
+        nanosleep(&(struct timespec){.tv_sec = DRAIN_POLL_S}, NULL);
+    }
+    fprintf(stderr, "%s: %s is not empty yet; the drain goes on\n", c->command.name, name);
+    return 1;
+}
+
+int cluster_run_drain(int argc, char **argv)
+{
+    bool undo = false, detach = false;
+    uint64_t timeout_s = 0;
+    const struct cli_option options[] = {
+        {"undo", CLI_BOOL, NULL, "begin no more migrations, and accept new servers again", &undo, 0, 0},
+        {"detach", CLI_BOOL, NULL, "do not wait until the host is empty", &detach, 0, 0},
+        {"timeout", CLI_SECONDS, "TIME", "limit of the wait (default: 24h)", &timeout_s, 1, DRAIN_TIMEOUT_S},
+        CLI_END};
+    struct client c = {
+        {"ringstack cluster drain",
+         "Migrate all servers off a compute host and keep new ones away. Without HOST, list the hosts.",
+         "[HOST]", 0, 1, options},
+        .has_json = true};
+    int status = client_parse(&c, argc, argv);
+
+    if (status >= 0)
+        return status;
+    if (c.operands == 0 && (undo || detach || timeout_s))
+        return cli_usage(&c.command, "name the host");
+    if (c.operands == 0)
+        return client_run(&c, "GET", "/hosts", NULL, print_hosts);
+    if (timeout_s && (undo || detach))
+        return cli_usage(&c.command, "--timeout does not go with --undo or --detach");
+    json_t *request = json_pack("{s:s, s:b}", "host", argv[1], "on", !undo);
+    if (undo || detach)
+        return client_run(&c, "POST", "/hosts/drain", request, print_hosts);
+    if (client_call(&c, "POST", "/hosts/drain", request, NULL))
+        return client_failed(&c);
+    return follow_drain(&c, argv[1], timeout_s ? timeout_s : DRAIN_TIMEOUT_S);
 }

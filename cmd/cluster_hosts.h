@@ -3,5 +3,6 @@
 #define CMD_CLUSTER_HOSTS_H
 
 int cluster_run_auto_restart(int argc, char **argv);
+int cluster_run_drain(int argc, char **argv);
 
 #endif

@@ -85,6 +85,7 @@ const struct admin_call admin_calls[] = {
 
     {GET("/hosts", "/hosts", host_call_status)},
     {POST("/hosts/auto-restart", "/hosts/auto-restart", host_call_auto_restart), .members = {M("on", FLAG, ADMIN_REQUIRED)}},
+    {POST("/hosts/drain", "/hosts/drain", host_call_drain), .members = {M("host", TEXT, ADMIN_REQUIRED), M("on", FLAG, ADMIN_REQUIRED)}},
 
     {GET("/classes", NULL, class_call_status)},
     {POST("/classes/set", NULL, class_call_set),

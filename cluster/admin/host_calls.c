@@ -31,3 +31,13 @@ int host_call_auto_restart(struct cloud *cloud, const json_t *request, json_t **
         rc = nova_set_auto_restart(cloud->nova, json_is_true(json_object_get(request, "on")));
     return rc ? rc : host_call_status(cloud, NULL, ret_answer, err);
 }
+
+int host_call_drain(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    int rc = require_proxy(cloud, err);
+
+    if (rc == 0)
+        rc = nova_set_drain(cloud->nova, json_string_value(json_object_get(request, "host")),
+                            json_is_true(json_object_get(request, "on")), err);
+    return rc ? rc : host_call_status(cloud, NULL, ret_answer, err);
+}

@@ -85,7 +85,8 @@ bool host_owns_record(const struct key_change *change)
         return false;
     if (before)
         return strcmp(before->id, after->id) == 0 && strcmp(before->zone, after->zone) == 0 &&
-               before->disabled == after->disabled && before->forced_down == after->forced_down;
+               before->disabled == after->disabled && before->forced_down == after->forced_down &&
+               before->drain_revision == after->drain_revision;
     return !key_lookup(change, &rs__placement_provider__descriptor, "nova/provider/", slice_str(after->id));
 }
 

@@ -41,6 +41,12 @@ bool host_is_fenced(const struct mirror *mirror, const char *host)
     return lease && LEASE_OF(lease)->fenced;
 }
 
+bool host_is_draining(const struct mirror *mirror, const char *host)
+{
+    const struct mirror_record *record = mirror_get(mirror, SERVER_HOST, host);
+    return record && SERVER_HOST_OF(record)->disabled && SERVER_HOST_OF(record)->drain_revision;
+}
+
 bool schedule_alive(const struct mirror *mirror, const Rs__NovaHost *host, int64_t now_us)
 {
     return !host->forced_down && !host_is_fenced(mirror, host->name) && llabs(now_us - host->seen_at) < (int64_t)SERVER_DEAD_S * 1000 * 1000;
@@ -78,5 +84,7 @@ Rs__NovaHost *host_change(struct rest_call *call, const struct mirror_record *re
 
     if (host)
         host->updated_at = rest_now_us(call);
+    if (host && !host->disabled)   /* Enabling it has ended its drain. */
+        host->drain_revision = 0;
     return host;
 }

@@ -18,6 +18,7 @@ json_t *host_id_json(const struct rest_call *call, const struct mirror_record *r
 const struct mirror_record *host_lease(const struct mirror *mirror, const char *host);
 bool    host_fences_itself(const struct mirror *mirror, const char *host);
 bool    host_is_fenced(const struct mirror *mirror, const char *host);
+bool    host_is_draining(const struct mirror *mirror, const char *host);
 bool    schedule_alive(const struct mirror *mirror, const Rs__NovaHost *host, int64_t now_us);
 bool    host_is_up(const struct rest_call *call, const Rs__NovaHost *host);
 

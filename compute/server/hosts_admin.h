@@ -6,5 +6,6 @@
 
 json_t *nova_hosts_report(struct nova *nova); /* NULL: no memory. */
 WAITS int nova_set_auto_restart(struct nova *nova, bool on);
+WAITS int nova_set_drain(struct nova *nova, const char *name, bool on, struct error *err);
 
 #endif

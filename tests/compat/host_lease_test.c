@@ -17,11 +17,12 @@ static void lease__of_a_fenced_host(void **state)
 
 static void host__that_knows_leases(void **state)
 {
-    static const uint8_t sample[] = "\x78\x07\xc0\x01\x07";
+    static const uint8_t sample[] = "\x78\x07\xc0\x01\x07\xc8\x01\x05\xd0\x01\x03";
     Rs__NovaHost *host = rs__nova_host__unpack(NULL, sizeof sample - 1, sample);
 
     (void)state;
     assert_true(host->started_at == 7 && host->leases_at == 7);
+    assert_true(host->drain_revision == 5 && host->drain_total == 3);
     rs__nova_host__free_unpacked(host, NULL);
 }
 

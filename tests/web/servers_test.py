@@ -225,6 +225,12 @@ def administration(site):
     browser.sees('servers is on')
     browser.press('@machines.autoRestart')
     browser.sees('servers is off')
+    browser.click(None, f'[data-host="{server[host]}"] [data-action="@machines.drain"]')
+    browser.confirm(server[host])
+    browser.sees('Closed to new servers')
+    reaches(site, server, 'ACTIVE', **{host: {'host1': 'host2', 'host2': 'host1'}[server[host]]})
+    browser.press('@machines.undrain')
+    site.until('the host is open', lambda: not any(h['disabled'] for h in site.api.get('cluster', '/hosts')['hosts']))
 
     balancers = Things(site, 'load-balancer', '/v2/lbaas/loadbalancers', 'loadbalancer')
     subnet = site.api.get('network', '/subnets?cidr=10.8.0.0/24')['subnets'][0]

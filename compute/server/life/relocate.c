@@ -63,16 +63,18 @@ WAITS static int cancel_arrival(struct work *w)
 typedef WAITS int (*server_visit)(struct work *w);
 
 /* The keys are copied first, since each visit may wait. What fails is tried in the next round. */
-WAITS static void visit_servers(struct nova *nova, const char *field, const char *host, server_visit visit)
+WAITS static void visit_servers(struct nova *nova, const char *field, const char *value, server_visit visit)
 {
     const struct mirror *mirror = &nova->rest.mirror;
-    uint32_t room = mirror_count_by(mirror, SERVER, field, host), count = 0;
+    uint32_t room = mirror_count_by(mirror, SERVER, field, value), count = 0;
     struct arena list, arena;
 
+    if (room == 0)
+        return;
     arena_init(&list, ARENA_LIMIT_DEFAULT);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    const char **keys = arena_array(&list, const char *, room + 1);
-    MIRROR_EACH_BY(r, mirror, SERVER, field, host)
+    const char **keys = arena_array(&list, const char *, room);
+    MIRROR_EACH_BY(r, mirror, SERVER, field, value)
         if (keys && count < room)
             keys[count++] = arena_str(&list, slice_str(r->key));
     for (uint32_t i = 0; i < count && keys[i] && !task_cancelled(); i++) {
@@ -97,6 +99,9 @@ void relocate_run(void *arg)
                 visit_servers(nova, "target_host", seen->name, cancel_arrival);
             if (host_is_fenced(&nova->rest.mirror, seen->name) && restart_is_on(&nova->rest.mirror))
                 visit_servers(nova, "host", seen->name, restart_server);
+            if (host_is_draining(&nova->rest.mirror, seen->name))
+                visit_servers(nova, "host", seen->name, drain_server);
         }
+        visit_servers(nova, "vm_state", "resized", drain_confirm);
     }
 }

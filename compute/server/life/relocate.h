@@ -29,4 +29,12 @@ bool restart_is_wanted(const Rs__NovaServer *s);
 const char *restart_obstacle(struct nova *nova, const Rs__NovaServer *s, struct arena *arena);
 WAITS int restart_server(struct work *w); /* Of a fenced host. -EAGAIN: not now. */
 
+/* drain.c */
+uint32_t drain_left(const struct mirror *mirror,
+                    const char *host); /* Servers on it, or on their way in or out. */
+/* Why a server of a draining host stays there; NULL: its turn will come. */
+const char *drain_obstacle(struct nova *nova, const Rs__NovaServer *s, struct arena *arena);
+WAITS int drain_server(struct work *w);  /* -EAGAIN: not now. */
+WAITS int drain_confirm(struct work *w); /* Ends a cold migration that a drain began. */
+
 #endif

@@ -60,6 +60,18 @@ static json_t *list_held(struct nova *nova, const char *host, obstacle_fn obstac
     return list;
 }
 
+static json_t *drain_json(struct nova *nova, const Rs__NovaHost *host, struct arena *arena)
+{
+    json_t *listed = list_held(nova, host->name, drain_obstacle, arena);
+    json_int_t left = drain_left(&nova->rest.mirror, host->name), blocked = 0;
+
+    MIRROR_EACH_BY(r, &nova->rest.mirror, SERVER, "host", host->name)
+        blocked += drain_obstacle(nova, SERVER_OF(r), arena) != NULL;
+    return json_pack("{s:I, s:I, s:b, s:o}", "total",
+                     left > host->drain_total ? left : (json_int_t)host->drain_total, "left", left, "moving",
+                     left > blocked, "blocked", listed);
+}
+
 static json_t *host_json(struct nova *nova, const Rs__NovaHost *host, struct arena *arena)
 {
     const struct mirror *mirror = &nova->rest.mirror;
@@ -77,6 +89,8 @@ static json_t *host_json(struct nova *nova, const Rs__NovaHost *host, struct are
                         json_integer(up && fences ? shortfall_mib(mirror, host, arena) : 0));
     json_object_set_new(json, "stranded",
                         lost ? list_held(nova, host->name, restart_obstacle, arena) : json_array());
+    if (host_is_draining(mirror, host->name))
+        json_object_set_new(json, "drain", drain_json(nova, host, arena));
     return json;
 }
 

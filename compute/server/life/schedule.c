@@ -166,7 +166,7 @@ static const Rs__NovaGroup *group_of(const struct schedule *s)
 /* Do all servers leave its host? Then the first of an affinity group chooses for the rest. */
 static bool host_is_emptied(const struct schedule *s)
 {
-    return s->server->job == RS__NOVA_JOB__NOVA_EVACUATE;
+    return s->server->job == RS__NOVA_JOB__NOVA_EVACUATE || host_is_draining(s->mirror, s->server->host);
 }
 
 /* Other members on this host, or on their way to it; '*ret_all': anywhere. */

@@ -4,6 +4,7 @@ import { bytes } from '../base/format'
 import { type Live, useLive } from '../base/live'
 import { link } from '../base/route'
 import { t } from '../base/words'
+import { ask } from '../ui/dialog'
 import { perform } from '../ui/notices'
 import { Button } from '../ui/parts'
 import { change } from './cluster'
@@ -21,6 +22,7 @@ interface Host {
     servers: number
     shortfall_mib: number
     stranded: HeldServer[]
+    drain?: { total: number; left: number; moving: boolean; blocked: HeldServer[] }
 }
 
 interface Hosts {
@@ -28,7 +30,8 @@ interface Hosts {
     hosts: Host[]
 }
 
-const isBusy = (host: Host): boolean => host.state === 'fenced' && host.servers > host.stranded.length
+const isBusy = (host: Host): boolean =>
+    !!host.drain?.moving || (host.state === 'fenced' && host.servers > host.stranded.length)
 
 export const useHosts = (): Live<Hosts> =>
     useLive(
@@ -62,6 +65,28 @@ function Held({ servers }: { servers: HeldServer[] }) {
     )
 }
 
+function Drain({ host: { name, drain } }: { host: Host }) {
+    const set = (on: boolean) => change('/hosts/drain', { host: name, on })
+    const begin = () =>
+        ask({
+            title: `${t('ops.drainHost')}: ${name}`,
+            affects: [name],
+            text: t('ops.drainHostText'),
+            button: 'ops.drainHost',
+            submit: () => set(true),
+        })
+    if (!drain) return <Button action="@machines.drain" word="ops.drainHost" onClick={begin} />
+    const moved = drain.total - drain.left
+    return (
+        <>
+            <p>{t('ops.drainHostProgress', { moved, total: drain.total })}</p>
+            {drain.moving && <progress value={moved} max={drain.total} aria-label={t('progress')} />}
+            <Held servers={drain.blocked} />
+            <Button action="@machines.undrain" word="ops.drainHostUndo" onClick={() => perform(() => set(false))} />
+        </>
+    )
+}
+
 export function HostServers({ host }: { host?: Host }) {
     if (!host) return null
     return (
@@ -73,6 +98,7 @@ export function HostServers({ host }: { host?: Host }) {
                 <p class="caution">{t('ops.hostShortfall', { size: bytes(host.shortfall_mib * 1024 ** 2) })}</p>
             )}
             <Held servers={host.stranded} />
+            <Drain host={host} />
         </div>
     )
 }

@@ -19,7 +19,7 @@ RESERVE = 32 * MIB
 READS = '/health /verdict /usage /status /rings /repair /rebuild /traffic /hosts'.split()
 CHANGES = ('/rings/preview /rings/change /rings/apply /rings/discard /rings/pace /repair /maintenance /drives/add '
            '/drives/fail /drives/replace /drives/remove /nodes/reload /join-token /rebuild /lost '
-           '/hosts/auto-restart').split()
+           '/hosts/auto-restart /hosts/drain').split()
 
 report = Report()
 
@@ -77,6 +77,7 @@ def test_one_process(cloud):
         check(admin.api.raw('POST', '/api/cluster/cluster/backup', b'{}')[0] == 404)
     with report.test('bad input is refused by name and changes nothing'):
         admin.refuses(400, "'nod'", '/maintenance', on=True, nod=1)
+        admin.refuses(404, 'no compute host', '/hosts/drain', on=True, host='nowhere')
         admin.refuses(400, "'paused'", '/repair', what='repair', paused='yes')
         admin.refuses(400, "'device'", '/drives/fail')
         admin.refuses(400, "'device'", '/drives/fail', device=-1)

@@ -397,6 +397,7 @@ static void host__keeps_what_an_admin_decided_of_it(struct cloud_model *m)
     refused(put(HOST, "nova/host/e", NOVA_HOST(.id = "2", .name = "e", .node = HOST)));
     refused(put(HOST, "nova/host/e", NOVA_HOST(.id = "1", .name = "e", .node = HOST, .zone = "z")));
     refused(put(HOST, "nova/host/e", NOVA_HOST(.id = "1", .name = "e", .node = HOST, .forced_down = true)));
+    refused(put(HOST, "nova/host/e", NOVA_HOST(.id = "1", .name = "e", .node = HOST, .drain_revision = 1)));
     allowed(put(HOST, "nova/lease/e", LEASE(.host = "e", .node = HOST)));
     refused(put(HOST, "nova/lease/e", LEASE(.host = "e", .node = 1)));
     refused(put(HOST, "nova/lease/e", LEASE(.host = "e", .node = HOST, .fenced = true)));

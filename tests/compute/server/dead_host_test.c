@@ -528,6 +528,59 @@ static void restart__whichever_end_of_a_migration_dies(void **state)
     }
 }
 
+/* --- Drain. --- */
+
+static void toggle_drain(void *arg)
+{
+    struct request *r = arg;
+
+    r->made = nova_set_drain(nova(), "host1", !host_is_draining(&nova()->rest.mirror, "host1"), NULL) == 0;
+    r->done = true;
+}
+
+static void drain__moves_what_it_can_and_is_undone(void **state)
+{
+    open_cloud(3, 1);
+    request(make_group, (struct request){.id = "affinity"});
+    add_server(SERVER_ID(2), together);
+    add_server(SERVER_ID(3), together);
+    add_server(SERVER_ID(4), on_host1);
+    request(ask, (struct request){.id = SERVER_ID(3), .job = RS__NOVA_JOB__NOVA_STOP});
+    request(ask, (struct request){.id = SERVER_ID(4), .job = RS__NOVA_JOB__NOVA_SUSPEND});
+    request(toggle_drain, (struct request){0});
+    pass(20);
+    assert_reported("\"total\": 4, \"left\": 1, \"moving\": false");
+    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 1);
+    assert_int_equal(node_of(SERVER_ID(2)), node_of(SERVER_ID(3)));
+    assert_state(SERVER_ID(3), "stopped", GUEST_OFF);
+    add_server(SERVER_ID(5), on_host1);
+    assert_int_equal(used_by("host1"), flavor.ram);
+    request(toggle_drain, (struct request){0});
+    add_server(SERVER_ID(6), on_host1);
+    pass(10);
+    assert_int_equal(node_of(SERVER_ID(6)), 1);
+    close_cloud(state);
+}
+
+static void drain__gives_up_on_a_server_until_it_is_begun_anew(void **state)
+{
+    open_cloud(2, 1);
+    fake.slow = true;
+    request(toggle_drain, (struct request){0});
+    for (int i = 0; i < 4; i++) {
+        pass(3);
+        fake.move = FAKE_STAYS;
+    }
+    fake.slow = false;
+    pass(5);
+    assert_reported("failed twice");
+    request(toggle_drain, (struct request){0});
+    request(toggle_drain, (struct request){0});
+    pass(5);
+    assert_int_equal(node_of(SERVER_ID(1)), 2);
+    close_cloud(state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -544,6 +597,8 @@ int main(void)
         cmocka_unit_test(restart__waits_for_room),
         cmocka_unit_test(restart__not_when_half_of_the_hosts_fail),
         cmocka_unit_test(restart__whichever_end_of_a_migration_dies),
+        cmocka_unit_test(drain__moves_what_it_can_and_is_undone),
+        cmocka_unit_test(drain__gives_up_on_a_server_until_it_is_begun_anew),
     };
 
     log_set_level(LOG_ERROR);
