@@ -96,7 +96,8 @@ bool host_owns_lease(const struct key_change *change)
     const Rs__NovaLease *after = unpack(change, &rs__nova_lease__descriptor, change->after);
 
     return after && is_own(change, after->host) && slice_equal(change->id, slice_str(after->host)) &&
-           after->node == change->node->id && !after->fenced;
+           after->node == change->node->id && !after->fenced && after->n_witnesses <= LEASE_WITNESSES_MAX &&
+           after->n_expired <= LEASE_EXPIRED_MAX;
 }
 
 bool host_owns_server(const struct key_change *change)

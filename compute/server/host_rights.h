@@ -6,6 +6,8 @@
 #include "base/uuid.h"
 #include "proto/server.pb-c.h"
 
+enum { LEASE_WITNESSES_MAX = 4, LEASE_EXPIRED_MAX = 64 }; /* Entries of a NovaLease. */
+
 /* Is it there, or on its way there? */
 bool host_has_server(const char *host, const Rs__NovaServer *server);
 

@@ -205,9 +205,9 @@ WAITS static void keep_heartbeat(struct peers *p)
     const Rs__NeutronHost *own = own_record(p);
     int64_t now = env_now(a->env), age_ms = (now - p->began) / NS_PER_MS;
     bool news = own && !is_reported(p, own);
-    bool urgent = news || a->fenced || a->alive < a->heartbeat_wanted || !has_majority(p, SUSPECT_PROBES);
-    bool due = !own || !a->alive || now - a->alive >= NETWORK_ALIVE_S * NS_PER_S ||
-               env_wall_stepped(a->env, a->alive);
+    bool urgent = news || a->fenced || !has_majority(p, SUSPECT_PROBES);
+    bool due = !own || !a->alive || a->alive < a->heartbeat_wanted ||
+               now - a->alive >= NETWORK_ALIVE_S * NS_PER_S || env_wall_stepped(a->env, a->alive);
 
     if (p->beating && urgent && age_ms >= HEARTBEAT_PATIENCE_MS) {
         task_group_close(&p->heartbeat);

@@ -98,7 +98,8 @@ const char *drain_obstacle(struct nova *nova, const Rs__NovaServer *s, struct ar
     if (!server_lets(s, act_for(s), true, why))
         return "only active, paused and stopped servers can migrate";
     while ((r = mirror_owned(mirror, MIGRATION, s->id, r)) != NULL) {
-        if (r->create_revision <= host->drain_revision)
+        /* A restore begins the revisions anew. */
+        if (r->create_revision <= host->drain_revision && host->drain_revision <= mirror->revision)
             continue;
         if (strcmp(MIGRATION_OF(r)->status, "cancelled") == 0)
             return "its migration was aborted";

@@ -504,6 +504,8 @@ int nova_host_start(struct nova *nova, const struct nova_host_options *options, 
         nova_tell_start(nova);
     int rc = env_mkdir(nova->options.env, options->directory);
     if (rc == 0)
+        rc = lease_start(nova, err);
+    if (rc == 0)
         rc = start_hypervisor(nova, err);
     if (rc == 0) {
         note_all(nova);
@@ -511,8 +513,6 @@ int nova_host_start(struct nova *nova, const struct nova_host_options *options, 
     }
     if (rc == 0)
         rc = sign_first(nova);
-    if (rc == 0)
-        rc = lease_start(nova, err);
     if (rc == 0)
         rc = life_volumes_start(nova, err);
     if (rc == 0)
@@ -522,6 +522,7 @@ int nova_host_start(struct nova *nova, const struct nova_host_options *options, 
     if (rc == 0)
         rc = task_spawn(nova->options.env->sched, &nova->life->tasks, "host.firmware", life_firmware_follow, nova);
     if (rc == 0) {
+        lease_serve(nova);
         log_info("host.started", "host=%s vcpus=%u memory_mib=%llu", options->name, nova->life->info.vcpus, (unsigned long long)nova->life->info.memory_mib);
         return 0;
     }

@@ -16,8 +16,8 @@ enum {
     ASK_MS = 2000,
     CATCH_UP_MS = 10000,
     FORBIDDEN_PAUSE_S =
-        60, /* A control node of release 0.2 refuses the leases of hosts that are no proxies. */
-    EXPIRED_MAX = 64,
+        60,           /* A control node of release 0.2 refuses the leases of hosts that are no proxies. */
+    STARTING_S = 120, /* A node that cannot start its hypervisor renews for so long. */
     GATE_TRIES = 3,
 };
 static_assert(GATE_LATE_MS < LEASE_MARGIN_S * 1000, "a gate must be closed when its lease counts as expired");
@@ -34,7 +34,8 @@ struct lease {
     struct terms stored, proposed; /* The store has one of the two. */
     int64_t extended_at;           /* When the last successful write or plea began. */
     bool written;                  /* By this process, so no write of an earlier one can still land. */
-    bool stale;                    /* It was fenced, and may have guests or routers that run elsewhere. */
+    bool serving;                  /* The hypervisor has started. */
+    uint64_t clean_revision;       /* Of its lease when it last dropped what it had lost. */
     bool gateless;                 /* The gate is known to be removed. */
     bool failing;
     struct event write_ended;
@@ -90,11 +91,11 @@ static void vouch_as(struct nova *nova, struct nova *ctx)
                      vouch, ctx);
 }
 
-static size_t list_expired(const struct nova *nova, uint64_t out[EXPIRED_MAX])
+static size_t list_expired(const struct nova *nova, uint64_t out[LEASE_EXPIRED_MAX])
 {
     size_t count = 0;
 
-    for (const struct sighting *seen = nova->life->sightings; seen && count < EXPIRED_MAX;
+    for (const struct sighting *seen = nova->life->sightings; seen && count < LEASE_EXPIRED_MAX;
          seen = seen->next) {
         const struct mirror_record *r = seen->expired ? host_lease(&nova->rest.mirror, seen->name) : NULL;
         if (r && !LEASE_OF(r)->fenced &&
@@ -113,6 +114,8 @@ static struct terms choose_terms(const struct lease *l)
     const struct mirror_record *own = own_lease(l), *r = own;
     struct terms terms = {0};
 
+    if (is_forced_down(mirror, l->nova->host.name))
+        return l->stored;
     while (own && terms.count < LEASE_WITNESSES_MAX) {
         r = r->after ? r->after : mirror->first[HOST_LEASE];
         if (r == own)
@@ -132,8 +135,21 @@ static bool was_fenced(const struct lease *l)
 {
     const struct mirror_record *record = own_lease(l);
 
-    /* It may also have been deleted with its host, or be hidden by a control node of release 0.2. */
-    return record && LEASE_OF(record)->host[0] ? LEASE_OF(record)->fenced : l->stored.count > 0;
+    return record ? LEASE_OF(record)->fenced : l->stored.count > 0; /* Or deleted with its host. */
+}
+
+static uint64_t own_revision(const struct lease *l)
+{
+    return own_lease(l) ? own_lease(l)->mod_revision : UINT64_MAX;
+}
+
+/* May it have guests or routers that run elsewhere? Each evacuation gives the lease a new revision. A control node
+ * of release 0.2 hides its contents. */
+static bool is_stale(const struct lease *l)
+{
+    bool hidden = own_lease(l) && !LEASE_OF(own_lease(l))->host[0];
+
+    return (hidden || was_fenced(l)) && own_revision(l) != l->clean_revision;
 }
 
 WAITS static void write_task(void *arg)
@@ -141,7 +157,7 @@ WAITS static void write_task(void *arg)
     struct lease *l = arg;
     struct nova *nova = l->nova;
     Rs__NovaLease lease = RS__NOVA_LEASE__INIT;
-    uint64_t expired[EXPIRED_MAX];
+    uint64_t expired[LEASE_EXPIRED_MAX];
     struct arena arena;
     struct txn txn;
 
@@ -152,11 +168,10 @@ WAITS static void write_task(void *arg)
     lease.stopped = l->proposed.stopped;
     lease.expired = expired;
     lease.n_expired = list_expired(nova, expired);
-    l->stale |= was_fenced(l);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     txn_begin(&txn, &nova->rest.mirror, &arena);
     txn_set(&txn, HOST_LEASE, lease.host, &lease.base);
-    l->write_rc = txn_commit(&txn);
+    l->write_rc = is_stale(l) ? -E_FENCED : txn_commit(&txn);
     arena_done(&arena);
     event_set(&l->write_ended);
 }
@@ -184,7 +199,6 @@ WAITS static int set_gate(struct lease *l, int64_t until)
     struct error err = {0};
     int rc = -ETIMEDOUT;
 
-    assert(!l->stale || until == 0);
     if (until == TASK_FOREVER && l->gateless)
         return 0;
     for (int tries = 0; rc == -ETIMEDOUT && tries < GATE_TRIES; tries++)
@@ -195,35 +209,39 @@ WAITS static int set_gate(struct lease *l, int64_t until)
     return rc;
 }
 
+/* A host that cannot do this stays fenced. */
 WAITS static int clean_up(struct lease *l)
 {
+    uint64_t revision = own_revision(l);
     struct error err = {0};
-    int rc = life_drop_stale_guests(l->nova, &err);
 
-    return rc ? rc
-              : network_gate_catch_up(l->nova->host.network,
-                                      env_now(l->nova->options.env) + CATCH_UP_MS * NS_PER_MS);
+    if (!l->serving)
+        return -EAGAIN;
+    int rc =
+        network_gate_catch_up(l->nova->host.network, env_now(l->nova->options.env) + CATCH_UP_MS * NS_PER_MS);
+    if (rc == 0)
+        rc = life_drop_stale_guests(l->nova, &err);
+    if (rc == 0)
+        l->clean_revision = revision;
+    return rc;
 }
 
 WAITS static int renew(struct lease *l)
 {
-    struct error err = {0};
-    int rc = 0;
+    bool fenced = was_fenced(l);
 
-    if (was_fenced(l)) {
-        set_gate(l, 0);                             /* It is open only if the kernel's clock stood still. */
-        rc = life_drop_stale_guests(l->nova, &err); /* A host that cannot do that stays fenced. */
+    if (fenced) { /* The gate is open only if the kernel's clock stood still. */
+        set_gate(l, 0);
+        l->clean_revision = 0; /* Deletions leave the revision as it is. */
     }
+    int rc = is_stale(l) ? clean_up(l) : 0;
     int64_t began = env_now(l->nova->options.env);
     if (rc == 0)
         rc = write_lease(l);
-    if (rc == 0 && l->stale) /* Only now can nothing more be taken from it. */
-        rc = clean_up(l);
     if (rc)
         return rc;
-    if (l->stale)
+    if (fenced)
         log_info("host.unfenced", "host=%s", l->nova->host.name);
-    l->stale = false;
     l->extended_at = began;
     struct terms next = choose_terms(l);
     rc = set_gate(l, l->stored.count || next.count ? began + LEASE_S * NS_PER_S : TASK_FOREVER);
@@ -261,7 +279,7 @@ WAITS static void plead(struct lease *l, bool stopped)
 {
     int64_t began = env_now(l->nova->options.env);
 
-    if (l->stale || was_fenced(l) || !(l->stored.count || l->proposed.count))
+    if (was_fenced(l) || !(l->stored.count || l->proposed.count))
         return;
     if (is_vouched_for(l, &l->stored, stopped) && is_vouched_for(l, &l->proposed, stopped) &&
         set_gate(l, began + (stopped ? LEASE_STOPPED_S : LEASE_S) * NS_PER_S) == 0)
@@ -273,15 +291,23 @@ static bool is_old(const struct lease *l)
     return env_now(l->nova->options.env) - l->extended_at >= LEASE_RENEW_S * NS_PER_S;
 }
 
+static bool may_renew(const struct lease *l)
+{
+    if (l->stored.count && is_forced_down(&l->nova->rest.mirror, l->nova->host.name))
+        return false;
+    return l->serving || (l->stored.count && !was_fenced(l) &&
+                          env_now(l->nova->options.env) - l->nova->life->started_at < STARTING_S * NS_PER_S);
+}
+
 static bool is_due(const struct lease *l)
 {
     const struct mirror *mirror = &l->nova->rest.mirror;
     const struct mirror_record *own = own_lease(l);
-    uint64_t expired[EXPIRED_MAX];
+    uint64_t expired[LEASE_EXPIRED_MAX];
 
     if (!own && !l->written && mirror_count_by(mirror, SERVER_HOST, NULL, NULL) <= LEASE_WITNESSES_MIN)
         return false;
-    if (l->stored.count && is_forced_down(mirror, l->nova->host.name))
+    if (!may_renew(l))
         return false;
     return !own || is_old(l) || l->failing || was_fenced(l) || l->stored.count != l->proposed.count ||
            l->stored.stopped || list_expired(l->nova, expired) > LEASE_OF(own)->n_expired;
@@ -328,12 +354,17 @@ int lease_start(struct nova *nova, struct error *err)
     l->stored.stopped = own && LEASE_OF(own)->stopped;
     l->proposed = l->stored;
     if (l->stored.count) /* After a boot there is no gate yet. */
-        rc = is_forced_down(&nova->rest.mirror, nova->host.name) ? set_gate(l, 0) : renew(l);
+        rc = may_renew(l) ? renew(l) : set_gate(l, 0);
     else if (!own) /* One may be left from before the host was deleted. */
         set_gate(l, TASK_FOREVER);
     if (rc)
         return error_set(err, -E_UNAVAILABLE, "cannot renew this host's lease: %s", error_text(rc));
     return task_spawn(nova->options.env->sched, &l->task, "host.lease", keep, l);
+}
+
+void lease_serve(struct nova *nova)
+{
+    nova->life->lease->serving = true;
 }
 
 /* Guests stay connected until the next process is there. */
@@ -347,7 +378,7 @@ WAITS static void extend_for_stop(struct lease *l)
         rc = write_lease(l);
     if (rc)
         plead(l, true);
-    else if (!l->stale)
+    else
         set_gate(l, l->stored.count ? began + LEASE_STOPPED_S * NS_PER_S : TASK_FOREVER);
 }
 
@@ -358,7 +389,7 @@ void lease_stop(struct nova *nova)
     if (!l)
         return;
     task_group_close(&l->task);
-    if (l->written && !l->stale && !was_fenced(l) && !is_forced_down(&nova->rest.mirror, nova->host.name))
+    if (l->written && l->serving && !was_fenced(l) && !is_forced_down(&nova->rest.mirror, nova->host.name))
         extend_for_stop(l);
     vouch_as(nova, NULL);
     nova->life->lease = NULL;

@@ -3,6 +3,7 @@
 #ifndef COMPUTE_SERVER_LIFE_LEASE_H
 #define COMPUTE_SERVER_LIFE_LEASE_H
 
+#include "compute/server/host_rights.h"
 #include "compute/server/life/life.h"
 
 enum {
@@ -13,7 +14,6 @@ enum {
     LEASE_TICK_MS = 500,
     /* With one, a host could not tell the loss of a control store on that witness from being cut off. */
     LEASE_WITNESSES_MIN = 2,
-    LEASE_WITNESSES_MAX = 4,
 };
 
 /* So many witnesses are, with the host itself, a majority. */
@@ -45,7 +45,8 @@ bool liveness_is_overdue(const struct nova *nova,
 bool life_host_is_dead(const struct nova *nova, const char *host);
 
 /* --- lease.c: this host's own lease, and its word for others. --- */
-WAITS int lease_start(struct nova *nova, struct error *err); /* Before any guest starts. */
+WAITS int lease_start(struct nova *nova, struct error *err); /* First: after a crash, time is short. */
+void lease_serve(struct nova *nova);                         /* The host has started. */
 WAITS void lease_stop(struct nova *nova);
 
 /* disk.c: a disk that a dead process had open can be deleted, resized or copied only after another has opened it. */

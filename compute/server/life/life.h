@@ -33,6 +33,7 @@ struct life {
     struct task_group watchers;          /* Of all hosts; they run without nova_host_start() too. */
     struct sighting  *sightings;         /* lease.h */
     struct lease     *lease;
+    int64_t           started_at;
 };
 
 /* For service.c, after the records are there and before they go. */

@@ -188,13 +188,25 @@ static int64_t members(const struct schedule *s, const Rs__NovaGroup *group, con
     return here;
 }
 
+/* Of those members that are to follow it. */
+static bool has_memory_for_group(const struct schedule *s, const struct option *o)
+{
+    const Rs__PlacementInventory *memory = placement_inventory(o->provider, "MEMORY_MB");
+    int64_t                       needed = placement_used(o->provider, "MEMORY_MB");
+
+    MIRROR_EACH_BY(r, s->mirror, SERVER, "host", s->server->host)
+        if (strcmp(SERVER_OF(r)->group_id, s->server->group_id) == 0)
+            needed += SERVER_OF(r)->flavor->ram;
+    return memory && needed <= placement_capacity(memory);
+}
+
 static bool group(const struct schedule *s, const struct option *o)
 {
     const Rs__NovaGroup *g = group_of(s);
     int64_t              all, here = g ? members(s, g, o->host->name, &all) : 0;
 
     if (g && strcmp(g->policy, "affinity") == 0)
-        return all == 0 || here > 0;
+        return all ? here > 0 : !host_is_emptied(s) || has_memory_for_group(s, o);
     if (g && strcmp(g->policy, "anti-affinity") == 0)
         return here < (g->max_server_per_host > 0 ? g->max_server_per_host : 1);
     return true;

@@ -141,6 +141,7 @@ int life_start(struct nova *nova, struct error *err)
     if (nova->life == NULL)
         return error_set(err, -ENOMEM, "no memory");
     task_group_init(&nova->life->tasks, nova->options.env->sched);
+    nova->life->started_at = env_now(nova->options.env);
     task_group_init(&nova->life->watchers, nova->options.env->sched);
     if (nova->options.proxy_for)
         return liveness_start(nova);

@@ -29,6 +29,7 @@ WAITS static int seize(struct work *w) { return w->s->wants_power || life_delega
 
 typedef WAITS int (*step)(struct work *w);
 enum { STEPS_MAX = 8 };
+enum { EVACUATE_TRIES_MAX = 12 };   /* Five minutes: the failure of its host may have upset the storage too. */
 #define ON life_disks, life_nics, life_guest_on, life_disks_came
 #define AS_WANTED life_disks, life_nics, life_guest_as_wanted, life_disks_came
 #define ROW(job) [RS__NOVA_JOB__NOVA_##job]
@@ -96,7 +97,8 @@ WAITS static int do_job(struct work *w)
     }
     if (rc == -ECANCELED || rc == -EAGAIN || rc == -E_STALE)
         return rc == -E_STALE ? 0 : rc;
-    if (rc && (w->s->job == RS__NOVA_JOB__NOVA_DELETE || (life_may_pass(rc) && w->tries < LIFE_TRIES_MAX)))
+    uint32_t tries_max = w->s->job == RS__NOVA_JOB__NOVA_EVACUATE ? EVACUATE_TRIES_MAX : LIFE_TRIES_MAX;
+    if (rc && (w->s->job == RS__NOVA_JOB__NOVA_DELETE || (life_may_pass(rc) && w->tries < tries_max)))
         return rc;
     return !life_still(w) ? 0 : rc ? failed(w, rc) : life_end(w, 0, parts_settled, NULL);
 }

@@ -280,6 +280,18 @@ static void fence__a_stopped_node_has_five_minutes(void **state)
     stop_node(1);
     pass(LEASE_STOPPED_S + 10);
     assert_true(is_fenced(1));
+    start_node(1);
+    pass(2);
+    pass_connected(30);
+    close_cloud(state);
+}
+
+static void fence__not_a_host_that_was_forced_down_before_it_had_a_lease(void **state)
+{
+    open_cloud(2, 1);
+    edit_host("host1", forced_down);
+    start_node(++hosts);
+    pass_connected(60);
     close_cloud(state);
 }
 
@@ -497,6 +509,24 @@ static void restart__waits_for_room(void **state)
     close_cloud(state);
 }
 
+static void restart__an_affinity_group_needs_room_for_all(void **state)
+{
+    open_cloud(3, 1);
+    request(turn_on, (struct request){0});
+    request(make_group, (struct request){.id = "affinity"});
+    edit_host("host3", toggle_disabled);
+    flavor.ram = 1500;
+    add_server(SERVER_ID(2), together);
+    add_server(SERVER_ID(3), together);
+    add_server(SERVER_ID(4), on_host2);
+    isolate(1);
+    pass(30);
+    edit_host("host3", toggle_disabled);
+    pass(5);
+    assert_true(node_of(SERVER_ID(2)) == 3 && node_of(SERVER_ID(3)) == 3);
+    close_cloud(state);
+}
+
 static void restart__not_when_half_of_the_hosts_fail(void **state)
 {
     open_cloud(4, 1);
@@ -587,6 +617,7 @@ int main(void)
         cmocka_unit_test(fence__holds_under_random_partitions),
         cmocka_unit_test(fence__not_for_an_outage_of_the_store),
         cmocka_unit_test(fence__a_stopped_node_has_five_minutes),
+        cmocka_unit_test(fence__not_a_host_that_was_forced_down_before_it_had_a_lease),
         cmocka_unit_test(fence__never_with_fewer_than_three_hosts),
         cmocka_unit_test(fence__not_by_a_lease_that_an_older_release_left),
         cmocka_unit_test(evacuate__waits_for_the_fence_of_a_host_that_is_forced_down),
@@ -595,6 +626,7 @@ int main(void)
         cmocka_unit_test(restart__within_30_s_and_three_times_at_most),
         cmocka_unit_test(restart__keeps_groups_and_wishes),
         cmocka_unit_test(restart__waits_for_room),
+        cmocka_unit_test(restart__an_affinity_group_needs_room_for_all),
         cmocka_unit_test(restart__not_when_half_of_the_hosts_fail),
         cmocka_unit_test(restart__whichever_end_of_a_migration_dies),
         cmocka_unit_test(drain__moves_what_it_can_and_is_undone),
