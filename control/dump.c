@@ -354,6 +354,12 @@ int dump_verify(const struct dump_source *source, struct dump_summary *ret_summa
     return read_all(source, NULL, ret_summary, err);
 }
 
+/* Leases speak of processes and revisions that a restored store knows nothing of. Those of compute hosts are plain keys. */
+static bool is_transient(const struct control_entry *entry)
+{
+    return entry->lease || slice_starts(entry->key, SLICE("nova/lease/"));
+}
+
 /* --- Into an embedded store: its index, written before it is first opened. --- */
 
 struct index_sink {
@@ -370,7 +376,7 @@ WAITS static int index_record(void *ctx, const struct control_change *change)
     if (change->entry.key.size == 0 || change->entry.key.size > CONTROL_KEY_MAX)
         return -E_CORRUPT;
     record_key_data(&key, change->entry.key);
-    if (change->deleted || change->entry.lease)
+    if (change->deleted || is_transient(&change->entry))
         return kv_batch_delete(s->batch, record_slice(&key));
     Rs__ControlRecord record = RS__CONTROL_RECORD__INIT;
     record.create_revision = change->entry.create_revision;
@@ -456,7 +462,7 @@ WAITS static int txn_flush(void *ctx)
 WAITS static int txn_record(void *ctx, const struct control_change *change)
 {
     struct txn_sink *s = ctx;
-    bool             drop = change->deleted || change->entry.lease;
+    bool             drop = change->deleted || is_transient(&change->entry);
     size_t           bytes = change->entry.key.size + (drop ? 0 : change->entry.value.size);
     int              rc = s->ops == CONTROL_TXN_OPS_MAX || s->bytes + bytes > CONTROL_TXN_BYTES_MAX ? txn_flush(s) : 0;
 
