@@ -85,8 +85,19 @@ bool host_owns_record(const struct key_change *change)
         return false;
     if (before)
         return strcmp(before->id, after->id) == 0 && strcmp(before->zone, after->zone) == 0 &&
-               before->disabled == after->disabled && before->forced_down == after->forced_down;
+               before->disabled == after->disabled && before->forced_down == after->forced_down &&
+               before->drain_revision == after->drain_revision;
     return !key_lookup(change, &rs__placement_provider__descriptor, "nova/provider/", slice_str(after->id));
+}
+
+/* It testifies under its own node's id only. */
+bool host_owns_lease(const struct key_change *change)
+{
+    const Rs__NovaLease *after = unpack(change, &rs__nova_lease__descriptor, change->after);
+
+    return after && is_own(change, after->host) && slice_equal(change->id, slice_str(after->host)) &&
+           after->node == change->node->id && !after->fenced && after->n_witnesses <= LEASE_WITNESSES_MAX &&
+           after->n_expired <= LEASE_EXPIRED_MAX;
 }
 
 bool host_owns_server(const struct key_change *change)

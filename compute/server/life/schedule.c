@@ -44,7 +44,7 @@ uint32_t schedule_needs(const Rs__NovaServer *server, const Rs__NovaFlavorCopy *
 
 /* --- Filters. --- */
 
-static bool alive(const struct schedule *s, const struct option *o) { return schedule_alive(o->host, s->now_us); }
+static bool alive(const struct schedule *s, const struct option *o) { return schedule_alive(s->mirror, o->host, s->now_us); }
 
 static bool enabled(const struct schedule *s, const struct option *o)
 {
@@ -163,6 +163,12 @@ static const Rs__NovaGroup *group_of(const struct schedule *s)
     return r ? SERVER_GROUP_OF(r) : NULL;
 }
 
+/* Do all servers leave its host? Then the first of an affinity group chooses for the rest. */
+static bool host_is_emptied(const struct schedule *s)
+{
+    return s->server->job == RS__NOVA_JOB__NOVA_EVACUATE || host_is_draining(s->mirror, s->server->host);
+}
+
 /* Other members on this host, or on their way to it; '*ret_all': anywhere. */
 static int64_t members(const struct schedule *s, const Rs__NovaGroup *group, const char *host, int64_t *ret_all)
 {
@@ -174,10 +180,24 @@ static int64_t members(const struct schedule *s, const Rs__NovaGroup *group, con
         const Rs__NovaServer *other = SERVER_OF(r);
         if (strcmp(other->group_id, group->id) != 0 || strcmp(other->id, s->server->id) == 0 || other->host[0] == '\0')
             continue;
+        if (strcmp(other->host, s->server->host) == 0 && other->target_host[0] == '\0' && host_is_emptied(s))
+            continue;
         ++*ret_all;
         here += strcmp(other->host, host) == 0 || strcmp(other->target_host, host) == 0;
     }
     return here;
+}
+
+/* Of those members that are to follow it. */
+static bool has_memory_for_group(const struct schedule *s, const struct option *o)
+{
+    const Rs__PlacementInventory *memory = placement_inventory(o->provider, "MEMORY_MB");
+    int64_t                       needed = placement_used(o->provider, "MEMORY_MB");
+
+    MIRROR_EACH_BY(r, s->mirror, SERVER, "host", s->server->host)
+        if (strcmp(SERVER_OF(r)->group_id, s->server->group_id) == 0)
+            needed += SERVER_OF(r)->flavor->ram;
+    return memory && needed <= placement_capacity(memory);
 }
 
 static bool group(const struct schedule *s, const struct option *o)
@@ -186,7 +206,7 @@ static bool group(const struct schedule *s, const struct option *o)
     int64_t              all, here = g ? members(s, g, o->host->name, &all) : 0;
 
     if (g && strcmp(g->policy, "affinity") == 0)
-        return all == 0 || here > 0;
+        return all ? here > 0 : !host_is_emptied(s) || has_memory_for_group(s, o);
     if (g && strcmp(g->policy, "anti-affinity") == 0)
         return here < (g->max_server_per_host > 0 ? g->max_server_per_host : 1);
     return true;

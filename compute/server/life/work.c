@@ -2,7 +2,7 @@
  *
  * Every attempt begins with the first step, and each step finds out by itself what is left of it to do. */
 #include "base/log.h"
-#include "compute/server/life/life.h"
+#include "compute/server/life/lease.h"
 
 /* --- Steps that are calls of the hypervisor. --- */
 
@@ -22,10 +22,14 @@ WAITS static int suspend(struct work *w) { return guest_save(w->nova->hypervisor
 WAITS static int resume(struct work *w) { return guest_wake(w->nova->hypervisor, w->s->id, w->err); }
 WAITS static int crash(struct work *w) { return guest_nmi(w->nova->hypervisor, w->s->id, w->err); }
 
+/* A guest that starts does so itself. */
+WAITS static int seize(struct work *w) { return w->s->wants_power || life_delegates(w) ? 0 : life_disks_seize(w); }
+
 /* --- Jobs. --- */
 
 typedef WAITS int (*step)(struct work *w);
 enum { STEPS_MAX = 8 };
+enum { EVACUATE_TRIES_MAX = 12 };   /* Five minutes: the failure of its host may have upset the storage too. */
 #define ON life_disks, life_nics, life_guest_on, life_disks_came
 #define AS_WANTED life_disks, life_nics, life_guest_as_wanted, life_disks_came
 #define ROW(job) [RS__NOVA_JOB__NOVA_##job]
@@ -50,7 +54,7 @@ static const step jobs[][STEPS_MAX] = {
     ROW(SHELVE) = { life_guest_off, life_shelve_image, life_offload },
     ROW(OFFLOAD) = { life_offload },
     ROW(UNSHELVE) = { ON, life_drop_shelved_image },
-    ROW(EVACUATE) = { AS_WANTED },
+    ROW(EVACUATE) = { seize, AS_WANTED },
     ROW(RESTORE) = { ON },
     ROW(CRASH) = { crash },
 };
@@ -93,7 +97,8 @@ WAITS static int do_job(struct work *w)
     }
     if (rc == -ECANCELED || rc == -EAGAIN || rc == -E_STALE)
         return rc == -E_STALE ? 0 : rc;
-    if (rc && (w->s->job == RS__NOVA_JOB__NOVA_DELETE || (life_may_pass(rc) && w->tries < LIFE_TRIES_MAX)))
+    uint32_t tries_max = w->s->job == RS__NOVA_JOB__NOVA_EVACUATE ? EVACUATE_TRIES_MAX : LIFE_TRIES_MAX;
+    if (rc && (w->s->job == RS__NOVA_JOB__NOVA_DELETE || (life_may_pass(rc) && w->tries < tries_max)))
         return rc;
     return !life_still(w) ? 0 : rc ? failed(w, rc) : life_end(w, 0, parts_settled, NULL);
 }
