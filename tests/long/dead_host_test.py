@@ -7,6 +7,7 @@ import concurrent.futures
 import contextlib
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -281,6 +282,10 @@ def by_hand(drill, machine):
     for option in '--no-ha', '--ha':
         check(drill.openstack(f'router set {option} edge').returncode == 0)
         check(drill.neutron(200, 'GET', 'routers/' + drill.router['id'])['router']['ha'] == (option == '--ha'))
+    for word in 'off', 'on':
+        check(drill.command('cluster', 'auto-restart', word).returncode == 0)
+        shown = drill.command('cluster', 'auto-restart').stdout
+        check(re.search(rf'restart\b.* {word}\b', shown) and machine.host in shown, shown)
     with isolate(machine):
         until('health lists it', lambda: f'{doomed} is stranded' in drill.command('health').stdout)
         lab.api.ok(202, 'DELETE', f'/servers/{doomed}/os-volume_attachments/{volume}')
@@ -289,10 +294,15 @@ def by_hand(drill, machine):
         lab.api.ok(202, 'DELETE', path, service='volume')
         until('the volume is deleted', lambda: lab.api.call('GET', path, service='volume')[0] == 404)
         lab.delete(doomed)
+        check(drill.openstack(f'compute service set --down {machine.host} nova-compute').returncode == 0)
+        check(drill.openstack(f'server set --state error {drill.server}').returncode == 0)
         done = drill.openstack(f'server evacuate {drill.server}')
         check(done.returncode == 0 or 'TupleWithMeta' in done.stdout)   # Debian 12's client fails to print the answer.
         drill.count()
+    check(drill.openstack(f'compute service set --up {machine.host} nova-compute').returncode == 0)
     until('the host cleans up', lambda: len(lab.guests()) == 1)
+    downgrade = run('ip', 'netns', 'exec', machine.taps(), 'nft', 'delete table bridge rs_gate')
+    check(downgrade.returncode == 0, downgrade)
 
 
 def chosen(*cases):

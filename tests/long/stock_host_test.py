@@ -124,6 +124,7 @@ class Compute(Drill):
         """the guest has a cgroup of its own, and all guests together weigh no more than the services"""
         qemu = self.qemu()
         group = self.host.wait(f'grep ^0::/machine.slice/ringstack-guest-{self.work.server} {qemu}/cgroup')[3:]
+        check('ringstack-guest-' in self.host.run('systemd-cgtop machine.slice'))
         self.host.run(f'''cd /sys/fs/cgroup
             [ -e .{group}/memory.current ]; [ -e .{group}/cpu.weight ]
             [ $(<machine.slice/cpu.weight) -le $(<system.slice/cpu.weight) ]
