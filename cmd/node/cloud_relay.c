@@ -64,6 +64,7 @@ int cloud_relay_main(int argc, char **argv)
     pid_t pid = fork(); /* The node's successor would not reap it. */
     if (pid != 0)
         _exit(pid < 0);
+    signal(SIGPIPE, SIG_IGN); /* The reader of the node's log may end first. */
     prctl(PR_SET_NAME, RELAY_COMMAND);
     int rc = kernel_main(&kernel, run_relay, &options);
     tls_free(options.tls);
@@ -109,7 +110,6 @@ static void launch(void *arg)
     posix_spawn_file_actions_init(&files);
     if (posix_spawn_file_actions_adddup2(&files, l->channel, CHANNEL_FD) ||
         posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0) ||
-        posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO) ||
         posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1))
         l->rc = -ENOMEM;
     else

@@ -9,6 +9,18 @@
 
 #define TERMINATED(text) (memchr(text, '\0', sizeof(text)) != NULL)
 
+bool nbd_detour_valid(const struct nbd_detour *d, int64_t now_ms)
+{
+    if (memcmp(d->magic, NBD_DETOUR_MAGIC, sizeof d->magic) != 0 || d->count == 0 ||
+        d->count > NBD_DETOUR_PROXIES)
+        return false;
+    for (uint32_t i = 0; i < d->count; i++)
+        if (!TERMINATED(d->proxies[i].address))
+            return false;
+    return TERMINATED(d->cert) && TERMINATED(d->key) && TERMINATED(d->ca) && d->began_ms <= now_ms &&
+           d->began_ms > now_ms - NBD_DETOUR_MS;
+}
+
 bool nbd_detour_read(const char *directory, int64_t now_ms, struct nbd_detour *ret)
 {
     char path[ENV_PATH_MAX];
@@ -19,14 +31,7 @@ bool nbd_detour_read(const char *directory, int64_t now_ms, struct nbd_detour *r
         return false;
     ssize_t size = read(fd, ret, sizeof *ret);
     close(fd);
-    if (size != sizeof *ret || memcmp(ret->magic, NBD_DETOUR_MAGIC, sizeof ret->magic) != 0 ||
-        ret->count == 0 || ret->count > NBD_DETOUR_PROXIES)
-        return false;
-    for (uint32_t i = 0; i < ret->count; i++)
-        if (!TERMINATED(ret->proxies[i].address))
-            return false;
-    return TERMINATED(ret->cert) && TERMINATED(ret->key) && TERMINATED(ret->ca) && ret->began_ms <= now_ms &&
-           ret->began_ms > now_ms - NBD_DETOUR_MS;
+    return size == sizeof *ret && nbd_detour_valid(ret, now_ms);
 }
 
 int nbd_detour_connect(struct env *env, const struct nbd_detour *detour, uint32_t attempt,

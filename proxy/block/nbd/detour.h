@@ -22,6 +22,7 @@ struct nbd_detour { /* In the machine's byte order. */
     char cert[512], key[512], ca[512]; /* The node's files. */
 };
 
+bool nbd_detour_valid(const struct nbd_detour *d, int64_t now_ms);
 bool nbd_detour_read(const char *directory, int64_t now_ms, struct nbd_detour *ret); /* False: none holds. */
 typedef bool (*nbd_names_node)(struct env *env, const struct conn *conn,
                                uint32_t node); /* By its certificate. */

@@ -1,7 +1,9 @@
 /* proxy/block/nbd/export.c - from the names of exports to open disks. */
+#include "base/bytes.h"
 #include "base/log.h"
 #include "proxy/block/disk/shared.h"
 #include "proxy/block/nbd/private.h"
+#include "proxy/block/nbd/relay.h"
 
 WAITS static int look_up(struct nbd_connection *c, struct nbd_export *ret, struct error *err)
 {
@@ -101,6 +103,8 @@ WAITS static int open_export(struct nbd_connection *c, const struct nbd_export *
     ret_found->size = disk_size(disk);
     if (nbd_handshake_opens(&c->shake)) {
         rc = check_contexts(c, disk, err);
+        if (rc == 0 && is_guest(c) && !export->multiattach)   /* Its server may have been evacuated while the disk was being opened. */
+            rc = look_up(c, &(struct nbd_export) { 0 }, err);
         if (rc == 0)
             rc = join(c, export, deadline, err);
         if (rc == 0) {
@@ -140,7 +144,8 @@ int nbd_open_late(struct nbd_connection *c)
 }
 
 /* A client that only looks does not take the disk from who has it. */
-WAITS static int find_export(struct nbd_connection *c, int64_t deadline, struct nbd_found *ret_found, struct error *err)
+WAITS static int find_export(struct nbd_connection *c, int64_t deadline, struct nbd_found *ret_found, bool *ret_exclusive,
+                             struct error *err)
 {
     const struct nbd_options *options = &c->server->options;
     struct nbd_export         export = { 0 };
@@ -150,6 +155,7 @@ WAITS static int find_export(struct nbd_connection *c, int64_t deadline, struct 
     if (rc != 0)
         return rc;
     ret_found->read_only = export.read_only || export.at_snapshot;
+    *ret_exclusive = !ret_found->read_only && !export.multiattach;
     bool opens = nbd_handshake_opens(&c->shake), late = opens && may_wait(c, &export);
     if ((opens && !late) || export.at_snapshot)
         return open_export(c, &export, deadline, ret_found, err);
@@ -170,18 +176,36 @@ const char *nbd_logged_name(const struct nbd_connection *c, char out[NBD_EXPORT_
     return log_escape(out, NBD_EXPORT_NAME_MAX + 1, name->bytes, mark ? (size_t)(mark - name->bytes) : name->size);
 }
 
+WAITS static uint64_t own_epoch(struct nbd_connection *c, int64_t deadline)
+{
+    struct disk_info info;
+    struct error     err;
+
+    if (!c->disk || disk_info(c->server->options.disks, &c->shared->id, deadline, &info, &err) != 0)
+        return NBD_EPOCH_UNKNOWN;
+    return info.owner == c->server->env->node_id ? info.epoch : NBD_EPOCH_UNKNOWN;
+}
+
 enum nbd_step nbd_answer_export(struct nbd_connection *c, int64_t deadline, struct text *out)
 {
     struct nbd_found found = { 0 };
     struct error     err = { 0 };
-    int              rc = find_export(c, deadline, &found, &err);
+    bool             exclusive = false;
+    int              rc = find_export(c, deadline, &found, &exclusive, &err);
 
     if (rc != 0) {
         char name[NBD_EXPORT_NAME_MAX + 1];
         log_info("nbd.refused", "peer=%s export=\"%s\" rc=%s", c->client.peer,
                  nbd_logged_name(c, name), error_name(rc));
     }
-    return nbd_handshake_found(&c->shake, rc, err.text[0] ? err.text : error_text(rc), &found, out);
+    enum nbd_step step = nbd_handshake_found(&c->shake, rc, err.text[0] ? err.text : error_text(rc), &found, out);
+    if (step == NBD_GO && c->client.relayed && !c->client.guest) {
+        uint8_t epoch[sizeof(uint64_t)];
+
+        put_u64be(epoch, exclusive ? own_epoch(c, deadline) : NBD_EPOCH_ANY);
+        text_add(out, slice_of(epoch, sizeof epoch));
+    }
+    return step;
 }
 
 void nbd_answer_list(struct nbd_connection *c, struct text *out)

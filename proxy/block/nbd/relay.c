@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/conn_pass.h"
 #include "base/daemon.h"
+#include "base/log.h"
 #include "proxy/block/nbd/relay_link.h"
 
 enum {
@@ -46,6 +47,13 @@ struct session {
 static int64_t in_ms(const struct session *s, int64_t ms)
 {
     return env_now(s->link.env) + ms * NS_PER_MS;
+}
+
+static void log_drop(const struct relay_link *link, const char *during, int rc)
+{
+    if (rc == 0 || rc == -ECANCELED || conn_hung_up(link->client.conn))
+        return;
+    log_info("nbd.dropped", "peer=%s why=%s during=%s", link->hello.peer, error_name(rc), during);
 }
 
 /* --- Requests. --- */
@@ -99,6 +107,15 @@ static void forget(struct session *s, struct pending *p)
     free(p);
 }
 
+static void forget_all(struct session *s)
+{
+    for (struct pending *p = TAILQ_FIRST(&s->pending), *next; p; p = next) {
+        next = TAILQ_NEXT(p, in_session);
+        give_room(s, &p->call);
+        free(p);
+    }
+}
+
 WAITS static int queue_request(struct session *s)
 {
     struct nbd_input *in = &s->link.client;
@@ -133,11 +150,15 @@ WAITS static void queue_requests(void *session)
 {
     struct session *s = session;
 
-    while (!s->leaving)
-        if (queue_request(s)) {
+    while (!s->leaving) {
+        int rc = queue_request(s);
+
+        if (rc) {
+            log_drop(&s->link, "request", rc);
             task_cancel(s->task);
             return;
         }
+    }
 }
 
 WAITS static void send_requests(void *session)
@@ -233,6 +254,7 @@ WAITS static int serve(struct session *s)
         text_done(&out);
     }
     task_group_close(&sender);
+    log_drop(&s->link, "reply", rc);
     return task_cancelled() ? -ECANCELED : rc;
 }
 
@@ -260,10 +282,14 @@ WAITS static bool resume(struct session *s)
             s->give_up_at = 0;
         if (rc == 0)
             return true;
-        if (rc == -E_GONE || (!guest && (rc == -ECONNREFUSED || tries == CLIENT_TRIES)) ||
-            task_sleep(RETRY_MS * NS_PER_MS))
+        if (rc == -E_GONE || rc == -E_FENCED || (!guest && (rc == -ECONNREFUSED || tries == CLIENT_TRIES))) {
+            log_drop(&s->link, "resume", rc);
+            return false;
+        }
+        if (task_sleep(RETRY_MS * NS_PER_MS))
             return false;
     }
+    log_drop(&s->link, "resume", -ETIMEDOUT);
     return false;
 }
 
@@ -275,16 +301,16 @@ WAITS static void run_session(void *session)
     s->task = task_self();
     TAILQ_INIT(&s->pending);
     task_group_init(&reader, s->link.env->sched);
-    bool open = relay_link_begin(&s->link) == 0 &&
-                task_spawn(s->link.env->sched, &reader, "relay.queue", queue_requests, s) == 0;
+    int rc = relay_link_begin(&s->link);
+    if (rc == 0)
+        rc = task_spawn(s->link.env->sched, &reader, "relay.queue", queue_requests, s);
+    if (rc != -E_CLOSED) /* The client has aborted, or the node has logged its refusal. */
+        log_drop(&s->link, "handshake", rc);
+    bool open = rc == 0;
     while (open)
         open = serve(s) == 0 && resume(s);
     task_group_close(&reader);
-    for (struct pending *p = TAILQ_FIRST(&s->pending), *next; p; p = next) {
-        next = TAILQ_NEXT(p, in_session);
-        give_room(s, &p->call);
-        free(p);
-    }
+    forget_all(s);
     relay_link_done(&s->link);
     free(s);
 }
@@ -308,6 +334,7 @@ void nbd_relay_run(struct env *env, struct conn *channel, const struct nbd_relay
         if (s)
             *s = (struct session){.link = link, .large = &large};
         if (!s || task_spawn(env->sched, &sessions, "relay.session", run_session, s)) {
+            log_drop(&link, "accept", -E_LIMIT);
             conn_free(link.client.conn);
             free(s);
         }

@@ -20,6 +20,10 @@ struct nbd_hello {
     char peer[64];
 };
 
+/* Unless the client is a guest, the node ends the handshake with the disk's epoch (64 bits, big-endian) or: */
+#define NBD_EPOCH_UNKNOWN UINT64_C(0)
+#define NBD_EPOCH_ANY UINT64_MAX /* The client is not the disk's only writer. */
+
 struct nbd_relay_options {
     const char *server;    /* "unix:PATH" */
     const char *directory; /* Of NBD_DETOUR_FILE. */

@@ -163,6 +163,29 @@ WAITS static int negotiate(struct relay_link *link, struct slice option, int64_t
     return rc ? rc : exchange(link, option, deadline, replies, ret_last);
 }
 
+/* Opening the disk again takes one epoch. In any further one, another client may have written. */
+static bool undisturbed(uint64_t before, uint64_t now)
+{
+    if (before == NBD_EPOCH_UNKNOWN || now == NBD_EPOCH_UNKNOWN)
+        return false;
+    return now == before || now == before + 1;
+}
+
+WAITS static int follow_epoch(struct relay_link *link, int64_t deadline)
+{
+    uint8_t epoch[sizeof(uint64_t)];
+
+    if (link->hello.flags & NBD_HELLO_GUEST) /* Its server's record says whose disk it is. */
+        return 0;
+    int rc = nbd_input_read(&link->server, epoch, sizeof epoch, deadline);
+    if (rc)
+        return rc;
+    if ((link->hello.flags & NBD_HELLO_RESUMED) && !undisturbed(link->epoch, get_u64be(epoch)))
+        return -E_FENCED;
+    link->epoch = get_u64be(epoch);
+    return 0;
+}
+
 int relay_link_begin(struct relay_link *link)
 {
     int64_t deadline = env_now(link->env) + NBD_HANDSHAKE_MS * NS_PER_MS;
@@ -188,7 +211,7 @@ int relay_link_begin(struct relay_link *link)
     }
     text_done(&option);
     text_done(&replies);
-    return rc < 0 ? rc : 0;
+    return rc < 0 ? rc : follow_epoch(link, deadline);
 }
 
 WAITS static int repeat_options(struct relay_link *link, int64_t deadline)
@@ -218,7 +241,9 @@ int relay_link_resume(struct relay_link *link, int64_t deadline)
     link->hello.flags |= NBD_HELLO_RESUMED;
     link->detoured = false;
     int rc = dial(link, deadline);
-    return rc ? rc : repeat_options(link, deadline);
+    if (rc == 0)
+        rc = repeat_options(link, deadline);
+    return rc ? rc : follow_epoch(link, deadline);
 }
 
 bool relay_link_detour(struct relay_link *link)

@@ -16,11 +16,12 @@ struct relay_link {
     uint8_t flags[NBD_CLIENT_FLAGS_BYTES];
     struct text agreed; /* The options that changed the connection's state, */
     uint64_t digest;    /* and a hash of their replies. */
+    uint64_t epoch;     /* As the last server told it. */
 };
 
 WAITS int relay_link_begin(struct relay_link *link); /* 0: requests follow. */
 /* Repeats the handshake on a new connection. -ECONNREFUSED: no server listens. -E_GONE: the export has changed,
- * or is no longer this client's. */
+ * or is no longer this client's. -E_FENCED: another client may have had the disk. */
 WAITS int relay_link_resume(struct relay_link *link, int64_t deadline);
 WAITS bool relay_link_detour(struct relay_link *link); /* The same with another proxy, if the node reloads. */
 void relay_link_done(struct relay_link *link);

@@ -82,6 +82,21 @@ with cloud:
         with Disk(port, name) as idle:
             check(work_through_reload(connect(name)) == idle.read(0, 4096))
         until('the relay of the earlier process ends', lambda: not relays())
+    with report.test('a write is not repeated over that of a client who came and went'):
+        overtaken = connect(name)
+        (frozen,) = relays()
+        os.kill(frozen, signal.SIGSTOP)
+        try:
+            overtaken.aio_pwrite(nbd.Buffer.from_bytearray(bytearray(b'old!' * 128)), 0)
+            reload(cloud.process)
+            with Disk(port, name) as other:
+                other.write(0, b'new!' * 128)
+            reload(cloud.process)   # Its epoch is over, as on another proxy.
+        finally:
+            os.kill(frozen, signal.SIGCONT)
+        check(fails(lambda: overtaken.pread(512, 0)))
+        until('the relays end', lambda: not relays())
+        check(connect(name).pread(512, 0) == b'new!' * 128 and 'during=resume' in cloud.log())
     with report.test('bad clients are refused, and others go on'), Disk(port, name) as good:
         check(fails(lambda: connect(volume)), 'no credential')
         for junk in bytes(28), struct.pack('>IHHQQI', 0x25609513, 0, 1, 1, 0, 1 << 31):
@@ -90,6 +105,7 @@ with cloud:
             check(fails(lambda: bad.read_exactly(1)))
         check(fails(lambda: Disk(port, 'x' * 100000)))
         good.write(0, bytes(512))
+        until('the relay says why', lambda: 'during=request' in cloud.log())
     with report.test('a relay that was killed is replaced'):
         (first,) = relays()
         lost = Disk(port, name)

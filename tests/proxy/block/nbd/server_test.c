@@ -384,6 +384,25 @@ TEST(a_late_open_is_authorised_again)
     client_close(&c);
 }
 
+static int find_once(void *ctx, struct slice name, struct nbd_export *ret, struct error *err)
+{
+    struct fixture *f = ctx;
+
+    f->server->options.find = find_evacuated;
+    return fixture_find(f, name, ret, err);
+}
+
+TEST(a_guest_evacuated_during_the_open_is_refused)
+{
+    struct client c;
+
+    client_connect(&c, f->env, f->unix_address);
+    LIST_FIRST(&f->server->connections)->client.guest = true;
+    f->server->options.find = find_once;
+    assert_int_equal(client_go(&c, NBD_OPT_GO, "disk"), NBD_REP_ERR_POLICY);
+    client_close(&c);
+}
+
 /* A local guest is evacuated to host 2, which reconnects; then to host 3, and back. */
 TEST(a_guest_ends_its_predecessor)
 {
@@ -604,6 +623,7 @@ int main(void)
         cmocka_unit_test(server__looking_opens_nothing),
         cmocka_unit_test(server__late_exports_take_the_disk_with_the_first_request),
         cmocka_unit_test(server__a_late_open_is_authorised_again),
+        cmocka_unit_test(server__a_guest_evacuated_during_the_open_is_refused),
         cmocka_unit_test(server__a_guest_ends_its_predecessor),
         cmocka_unit_test(server__read_only_exports),
         cmocka_unit_test(server__snapshots_as_exports),
