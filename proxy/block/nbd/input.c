@@ -20,6 +20,7 @@ static int make_room(struct nbd_input *in, uint32_t size)
         if (in->start + size <= NBD_INPUT_BYTES && NBD_INPUT_BYTES - in->end >= NBD_INPUT_ROOM_MIN)
             return 0;
     }
+    assert(in->buf || unread == 0);
     if (in->buf && in->floor == 0) {
         memmove(in->buf->data, in->buf->data + in->start, unread);
     } else {
