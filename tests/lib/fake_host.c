@@ -84,6 +84,8 @@ static struct hypervisor *hypervisors[4];
 
 int hypervisor_start(const struct hypervisor_options *options, struct hypervisor **ret_hypervisor, struct error *err)
 {
+    if (fake.hypervisor_failure)
+        return fake.hypervisor_failure;
     struct hypervisor *h = calloc(1, sizeof *h);
     const char        *name = strrchr(options->directory, '/');
 

@@ -204,6 +204,7 @@ WAITS static int set_gate(struct lease *l, int64_t until)
     for (int tries = 0; rc == -ETIMEDOUT && tries < GATE_TRIES; tries++)
         rc = network_gate_set(l->nova->host.network, until, &err);
     l->gateless = rc == 0 && until == TASK_FOREVER;
+    l->nova->life->gated = rc == 0 && until != TASK_FOREVER;
     if (rc && !task_cancelled())
         log_warn("host.gate_failed", "error=%s why=\"%s\"", error_name(rc), err.text);
     return rc;
@@ -244,7 +245,9 @@ WAITS static int renew(struct lease *l)
         log_info("host.unfenced", "host=%s", l->nova->host.name);
     l->extended_at = began;
     struct terms next = choose_terms(l);
-    rc = set_gate(l, l->stored.count || next.count ? began + LEASE_S * NS_PER_S : TASK_FOREVER);
+    next.stopped = l->stored.stopped && !l->serving; /* The start may yet be interrupted. */
+    int64_t until = began + (next.stopped ? LEASE_STOPPED_S : LEASE_S) * NS_PER_S;
+    rc = set_gate(l, l->stored.count || next.count ? until : TASK_FOREVER);
     l->proposed = rc ? (struct terms){0} : next;
     if (rc && !l->stored.count) /* Nobody relies on the old deadline any more. */
         set_gate(l, TASK_FOREVER);
@@ -310,7 +313,7 @@ static bool is_due(const struct lease *l)
     if (!may_renew(l))
         return false;
     return !own || is_old(l) || l->failing || was_fenced(l) || l->stored.count != l->proposed.count ||
-           l->stored.stopped || list_expired(l->nova, expired) > LEASE_OF(own)->n_expired;
+           (l->stored.stopped && l->serving) || list_expired(l->nova, expired) > LEASE_OF(own)->n_expired;
 }
 
 WAITS static void keep(void *arg)
@@ -353,8 +356,11 @@ int lease_start(struct nova *nova, struct error *err)
         l->stored.witness[l->stored.count++] = LEASE_OF(own)->witnesses[i];
     l->stored.stopped = own && LEASE_OF(own)->stopped;
     l->proposed = l->stored;
-    if (l->stored.count) /* After a boot there is no gate yet. */
-        rc = may_renew(l) ? renew(l) : set_gate(l, 0);
+    if (l->stored.count && may_renew(l))
+        rc = renew(l);
+    else if (l->stored.count &&
+             (!nova->life->gated || was_fenced(l))) /* After a boot there is no gate yet. */
+        rc = set_gate(l, 0);
     else if (!own) /* One may be left from before the host was deleted. */
         set_gate(l, TASK_FOREVER);
     if (rc)

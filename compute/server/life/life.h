@@ -33,6 +33,7 @@ struct life {
     struct task_group watchers;          /* Of all hosts; they run without nova_host_start() too. */
     struct sighting  *sightings;         /* lease.h */
     struct lease     *lease;
+    bool              gated;   /* This process has given the gate a deadline, perhaps in a start that failed. */
     int64_t           started_at;
 };
 

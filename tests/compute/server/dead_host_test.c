@@ -89,7 +89,7 @@ static void boot(void *arg)
     assert_int_equal(rest_start(&p->nova.rest, &api, env, p->control, NULL, &p->nova, &err), 0);
     assert_int_equal(life_start(&p->nova, &err), 0);
     if (env->node_id != STORE)
-        assert_int_equal(nova_host_start(&p->nova, &host, &err), 0);
+        assert_int_equal(nova_host_start(&p->nova, &host, &err), fake.hypervisor_failure);
 }
 
 static void start_node(uint32_t n)
@@ -283,6 +283,18 @@ static void fence__a_stopped_node_has_five_minutes(void **state)
     start_node(1);
     pass(2);
     pass_connected(30);
+    close_cloud(state);
+}
+
+static void fence__a_start_that_fails_keeps_the_lease_of_a_stop(void **state)
+{
+    open_cloud(3, 1);
+    stop_node(1);
+    fake.hypervisor_failure = -E_UNAVAILABLE;
+    start_node(1);
+    pass_connected(LEASE_STOPPED_S - 10);
+    pass(LEASE_S);
+    assert_true(is_fenced(1));
     close_cloud(state);
 }
 
@@ -618,6 +630,7 @@ int main(void)
         cmocka_unit_test(fence__not_for_an_outage_of_the_store),
         cmocka_unit_test(fence__a_stopped_node_has_five_minutes),
         cmocka_unit_test(fence__not_a_host_that_was_forced_down_before_it_had_a_lease),
+        cmocka_unit_test(fence__a_start_that_fails_keeps_the_lease_of_a_stop),
         cmocka_unit_test(fence__never_with_fewer_than_three_hosts),
         cmocka_unit_test(fence__not_by_a_lease_that_an_older_release_left),
         cmocka_unit_test(evacuate__waits_for_the_fence_of_a_host_that_is_forced_down),
