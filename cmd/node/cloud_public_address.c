@@ -210,6 +210,8 @@ void cloud_public_address_stop(struct cloud *cloud)
     while (candidate.won && has_requests(cloud) && env_now(cloud->env) < deadline)
         if (task_sleep(LULL_LOOK_MS * NS_PER_MS))
             break;
+    if (candidate.won) /* The service manager allows for one drain. */
+        cloud_stop_takes_longer();
     event_set(&candidate.stop);
     wait_group_wait_shielded(&candidate.running);
 }
