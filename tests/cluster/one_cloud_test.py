@@ -63,8 +63,7 @@ def isolation(rack: Rack, token: str, account: str) -> None:
 
 def main() -> None:
     enclose()
-    with Rack(drives=1, policies='replicated-3', init=['--etcd', 'none', '--public-address', PUBLIC],
-              roles=['control storage', 'storage proxy', 'storage proxy'], logs='one_cloud') as rack:
+    with Rack(drives=1, policies='replicated-3', init=['--public-address', PUBLIC], logs='one_cloud') as rack:
         client = rack.machines[1].client()
         agreement(rack, client.token, client.path)
         isolation(rack, client.token, client.path)

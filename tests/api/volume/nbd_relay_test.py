@@ -118,6 +118,8 @@ with cloud:
         back.sendall(Path(TOP, 'tests/compat/nbd-relay-hello').read_bytes()
                      + struct.pack('>I8sII', 3, b'IHAVEOPT', 1, len(name)) + name.encode())
         until('it is served', lambda: 'nbd.opened peer=192.0.2.7:4711' in cloud.log())
+        greeting, size, epoch = struct.unpack('>16s2xQ2xQ', back.recv(36, socket.MSG_WAITALL))
+        check(greeting == b'NBDMAGICIHAVEOPT' and size == 1024 * MIB and f' epoch={epoch} ' in cloud.log(), epoch)
     with report.test('a stop closes the connections of clients that are no guests'):
         idle = Disk(port, name)
         check(cloud.process.stop() == 0 and fails(lambda: idle.read_exactly(1)))
