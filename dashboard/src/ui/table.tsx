@@ -233,13 +233,13 @@ export function Menu({ name, items }: { name: string, items: Item[] }) {
     }
     const toggle = () => {
         const { bottom, right } = button.current!.getBoundingClientRect()
-        const height = items.length * 32 + 16
-        setPlace(place ? null : { top: Math.max(8, Math.min(bottom, innerHeight - height)), right: innerWidth - right })
+        setPlace(place ? null : { top: bottom, right: innerWidth - right })
     }
     if (!items.length) return null
+    const lowest = innerHeight - (items.length * 32 + 16) // Items come and go while it is open.
     return <>
         <button ref={button} class="quiet" data-action="@menu.open" aria-haspopup="menu" aria-expanded={!!place} aria-label={t('actionsOf', { name })} onClick={toggle}><Icon name="more" /></button>
-        {place && <div ref={box} class="menu" popover="manual" role="menu" style={{ top: place.top + 'px', right: place.right + 'px' }} onKeyDown={keys}>
+        {place && <div ref={box} class="menu" popover="manual" role="menu" style={{ top: Math.max(8, Math.min(place.top, lowest)) + 'px', right: place.right + 'px' }} onKeyDown={keys}>
             {items.map(item => <button key={item.word} role="menuitem" data-action={item.id} onClick={() => {
                 setPlace(null)
                 button.current?.focus()
