@@ -190,18 +190,35 @@ static bool has_safe_machines(const struct cloud_plan *plan)
     return hosts == SAFE_HOSTS;
 }
 
+static bool needs_every_host(const struct judging *j, const struct policy *policy)
+{
+    const struct ring *ring = j->cloud->object_ring[policy->index];
+    unsigned hosts = ring ? count_hosts(ring) : 0;
+
+    return policy_losses(policy) == 0 ||
+           (hosts >= SAFE_HOSTS && policy_losses(policy) * hosts < policy_fragments(policy));
+}
+
 /* Only its removal shows that the policy with which a cluster began holds nothing any more. */
 static void check_outgrown(const struct judging *j, const struct policy *standard)
 {
-    const struct policy *first = &j->plan->policies[0];
     char fix[CAUSE_MAX];
 
-    if (!j->plan->stored || first->removed || policy_losses(first) > 0 || policy_losses(standard) == 0)
+    if (!j->plan->stored || needs_every_host(j, standard))
         return;
-    snprintf(fix, sizeof fix, "ringstack cluster remove-policy %s --move-to %s", first->name, standard->name);
-    found(j, CHECK_SINGLE_COPY, HEALTH_WARN,
-          first->successor ? "wait for its removal; 'ringstack cluster migrations' shows the progress" : fix,
-          "what is still stored in policy %s tolerates no failure", first->name);
+    for (uint32_t i = 0; i < j->plan->policy_count; i++) {
+        const struct policy *old = &j->plan->policies[i];
+
+        if ((i > 0 && !old->successor) || old->removed || !needs_every_host(j, old))
+            continue;
+        snprintf(fix, sizeof fix, "ringstack cluster remove-policy %s --move-to %s", old->name,
+                 standard->name);
+        found(j, CHECK_SINGLE_COPY, HEALTH_WARN,
+              old->successor ? "wait for its removal; 'ringstack cluster migrations' shows the progress"
+                             : fix,
+              "what is still stored in policy %s tolerates no failure%s", old->name,
+              policy_losses(old) ? " of a machine" : "");
+    }
 }
 
 /* A code with little parity suits one machine, and has too many fragments on each of a few. */
@@ -210,7 +227,7 @@ static void check_too_wide(const struct judging *j, const struct policy *standar
     const char *safer = NULL;
     char fix[CAUSE_MAX];
 
-    if (hosts < SAFE_HOSTS || policy_losses(standard) * hosts >= policy_fragments(standard))
+    if (!needs_every_host(j, standard))
         return;
     for (const struct policy *p = j->plan->policies; p < j->plan->policies + j->plan->policy_count; p++)
         if (!p->successor && policy_losses(p) * hosts >= policy_fragments(p))

@@ -283,6 +283,13 @@ static void single_copy(struct cloud_model *m)
     m->plan.policy_count = 0;
     assert_int_equal(cloud_set_policies(&m->plan, "ec-3-1 ec-2-1", NULL, NULL), 0);
     expect(m, "single_copy WARN", "remove-policy ec-3-1 --move-to ec-2-1");
+    m->plan.policies[0].is_default = false;
+    m->plan.policies[1].is_default = true;
+    expect(m, "single_copy WARN", "no failure of a machine");
+    m->plan.policies[0].successor = &m->plan.policies[1];
+    expect(m, "single_copy WARN", "cluster migrations");
+    m->plan.policies[0].removed = true;
+    quiet(m);
     m->plan.policy_count = 0;
     assert_int_equal(cloud_set_policies(&m->plan, "replicated-1", NULL, NULL), 0);
     expect(m, "single_copy WARN", "add-policy replicated-3");
