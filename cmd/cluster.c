@@ -119,7 +119,7 @@ static void print_status(const json_t *status)
         printf("%-25s %-6" JSON_INTEGER_FORMAT " %-9" JSON_INTEGER_FORMAT " %-11" JSON_INTEGER_FORMAT " %-8" JSON_INTEGER_FORMAT " %" JSON_INTEGER_FORMAT "\n",
                string_of(ring, "name"), number_of(ring, "epoch"), number_of(ring, "replicas"), number_of(ring, "partitions"), number_of(ring, "devices"),
                number_of(ring, "moving"));
-    cluster_print_policies(json_object_get(status, "policies"));
+    cluster_print_policies(json_object_get(status, "policies"), json_object_get(status, "rings"));
     cluster_print_classes(json_object_get(status, "drive_classes"));
     putchar('\n');
     cluster_print_rebuild(json_object_get(status, "rebuild"));

@@ -175,9 +175,10 @@ static void print_migrations(const json_t *answer)
     for (size_t i = 0; i < json_array_size(removals); i++)
         print_removal(json_array_get(removals, i));
     if (json_array_size(list) == 0) {
-        puts("no bucket is being migrated");
-        if (json_array_size(removals))
+        if (json_array_size(removals)) /* Its next pass may yet find buckets. */
             print_paused(answer);
+        else
+            puts("no bucket is being migrated");
         return;
     }
     puts("CHECKED     MOVED       BYTES       BUCKET");

@@ -62,7 +62,7 @@ static void print_policy(const json_t *policy)
     putchar('\n');
 }
 
-static void print_warnings(const json_t *policy)
+static void print_warnings(const json_t *policy, bool moving)
 {
     const char *name = json_string_value(json_object_get(policy, "name"));
     const json_t *capacity = json_object_get(policy, "capacity");
@@ -72,30 +72,33 @@ static void print_warnings(const json_t *policy)
         printf("WARNING: %s: %lld partitions have more replicas in one failure domain than necessary; "
                "fix: ringstack ring disperse\n",
                name, number_of(policy, "undispersed_partitions"));
-    if (raw > 0 && unusable >= raw / 100 * UNUSABLE_NOTE_PERCENT)
+    /* Drives that are being vacated count as unusable. */
+    if (!moving && raw > 0 && unusable >= raw / 100 * UNUSABLE_NOTE_PERCENT)
         printf("note: %s: %.0f%% of the raw capacity is unusable, because drive %lld fills first; "
                "even out the failure domains, and weight drives by size\n",
                name, 100.0 * (double)unusable / (double)raw, number_of(capacity, "first_full_device"));
 }
 
-void cluster_print_policies(const json_t *policies)
+void cluster_print_policies(const json_t *policies, const json_t *rings)
 {
+    bool moving = false;
+
+    for (size_t i = 0; i < json_array_size(rings); i++)
+        moving = moving || number_of(json_array_get(rings, i), "moving") > 0;
     if (json_array_size(policies) == 0)
         return;
     printf("\nPOLICY              CAPACITY    UNUSABLE RAW  TOLERATES\n");
     for (size_t i = 0; i < json_array_size(policies); i++)
         print_policy(json_array_get(policies, i));
     for (size_t i = 0; i < json_array_size(policies); i++)
-        print_warnings(json_array_get(policies, i));
+        print_warnings(json_array_get(policies, i), moving);
 }
 
 int cluster_run_add_policy(int argc, char **argv)
 {
-    struct client c = {
-        .command = {
-            "ringstack cluster add-policy",
-            "Add a storage policy, such as ec-4-2, to the running cluster. It cannot be removed again.",
-            "NAME", 1, 1, NULL}};
+    struct client c = {.command = {"ringstack cluster add-policy",
+                                   "Add a storage policy, such as ec-4-2, to the running cluster.", "NAME", 1,
+                                   1, NULL}};
     int status = client_parse(&c, argc, argv);
 
     if (status >= 0)

@@ -5,7 +5,7 @@
 #include <jansson.h>
 
 /* Prints the member "policies" of the cluster's status, with its warnings. Accepts NULL. */
-void cluster_print_policies(const json_t *policies);
+void cluster_print_policies(const json_t *policies, const json_t *rings);
 
 int cluster_run_add_policy(int argc, char **argv);
 
