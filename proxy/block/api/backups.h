@@ -1,0 +1,85 @@
+/* proxy/block/api/backups.h - volume backups for other services: schedules, server backups and the operator's calls.
+ *
+ * These are the records that /backups shows, in the sealed format of docs/formats/backup.md. Any one can be deleted at any
+ * time without harm to the others. Every call can be repeated. All run on the loop thread. */
+#ifndef PROXY_BLOCK_API_BACKUPS_H
+#define PROXY_BLOCK_API_BACKUPS_H
+
+#include "proxy/block/api/cinder.h"
+
+enum {
+    CINDER_DOCUMENT_MAX = 8 * 1024 * 1024,
+    CINDER_CATALOG_PAGE = 100, /* Backups that one cinder_backup_catalog() returns. */
+};
+
+/* "" and NULL are the same. */
+struct cinder_backup_want {
+    const char *id; /* A UUID, chosen by the caller. */
+    const char *project, *user, *name, *description, *trace;
+    const char *volume_id;
+    const char *target;   /* Its name; none: the project's container "volumebackups". */
+    const char *group_id; /* Any text up to 255 bytes. It comes back after an import. */
+    int64_t time_us;      /* Of the contents; 0: now. */
+    struct slice document;
+};
+/* Backs up the snapshot of the volume's disk that has the backup's ID. To save several disks at one instant, take those with
+ * disk_snapshot() first; otherwise it is taken here. After success the snapshot belongs to the backup. The volume's status
+ * does not change. The backup is incremental on the volume's last one in the same place, if there is one.
+ * -ENOENT: no such volume. -EINVAL: the target is unknown or not the project's, or there is no recovery key. -E_LIMIT: quota. */
+WAITS int cinder_backup_begin(struct cinder *cinder, const struct cinder_backup_want *want,
+                              struct error *err);
+
+/* All in the arena, and never NULL. */
+struct cinder_backup {
+    const char *id, *project, *name, *volume_id, *target, *group_id;
+    const char *status;      /* creating, available, restoring, deleting, error, error_deleting */
+    const char *fail_reason; /* Also while it is being retried. */
+    int64_t size;            /* GiB. */
+    int64_t time_us, stored_bytes;
+    int64_t verified_at; /* Unix microseconds; 0: never. */
+    bool has_document, encrypted, verifying;
+};
+/* As it is now. Does not wait. -ENOENT. */
+int cinder_backup_get(struct cinder *cinder, const char *id, struct arena *arena, struct cinder_backup *ret);
+/* The next backup with a group ID, in any project and no order. 'cursor' starts as NULL. Do not wait between calls.
+ * -ENOENT: no more. */
+int cinder_backup_next_grouped(struct cinder *cinder, const void **cursor, struct arena *arena,
+                               struct cinder_backup *ret);
+
+/* Starts the deletion, also of one that is being made. 0 also when it is gone. -EAGAIN: it is being restored. */
+WAITS int cinder_backup_drop(struct cinder *cinder, const char *id, struct error *err);
+
+/* Starts a restore to the new volume want->id, in want->project, which must own the backup. Of 'want', only id, project, user,
+ * name and trace count. The volume is "restoring-backup" in cinder_volume_get(), then "available" or "error_restoring".
+ * 0 also if the volume exists. -EAGAIN: the backup is busy. */
+WAITS int cinder_backup_restore(struct cinder *cinder, const char *id, const struct cinder_volume_want *want,
+                                struct error *err);
+/* Reads it from the cluster or the target, authenticated. The arena needs room for CINDER_DOCUMENT_MAX. Empty: it has none. */
+WAITS int cinder_backup_document(struct cinder *cinder, const char *id, struct arena *arena,
+                                 struct slice *ret, struct error *err);
+
+/* Starts reading and checking all of it. 'verifying' is set until that ends. -EAGAIN: it is busy. */
+WAITS int cinder_backup_verify(struct cinder *cinder, const char *id, struct error *err);
+
+/* --- What a target holds, whichever cloud wrote it. Only for operators. --- */
+
+struct cinder_catalog_request {
+    const char *target;
+    struct slice recovery_key; /* Its text. */
+    const char *marker;        /* 'next' of the page before. */
+    const char *id;      /* Only the backup with this ID, or those with this group, volume or project ID. */
+    bool import;         /* Make records of those that have none. */
+    const char *project; /* Of those records; none: the one they had, which must exist. */
+    bool
+        take_over; /* The cloud that wrote them is gone: deleting one deletes its objects, not only its record. */
+};
+struct cinder_catalog {
+    struct cinder_backup
+        *backups; /* 'status' is "" if there is no record, and 'fail_reason' says why one cannot be read. */
+    uint32_t count;
+    const char *next; /* NULL: this is the last page. */
+};
+WAITS int cinder_backup_catalog(struct cinder *cinder, const struct cinder_catalog_request *request,
+                                struct arena *arena, struct cinder_catalog *ret, struct error *err);
+
+#endif
