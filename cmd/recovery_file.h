@@ -1,0 +1,10 @@
+/* cmd/recovery_file.h - the recovery key as commands take it: from a file, never from an argument. */
+#ifndef CMD_RECOVERY_FILE_H
+#define CMD_RECOVERY_FILE_H
+
+#include "control/recovery_key.h"
+
+/* 'path' "-" is standard input. */
+int recovery_file_read(const char *path, struct recovery_key *ret, struct error *err);
+
+#endif
