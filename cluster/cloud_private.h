@@ -148,6 +148,7 @@ struct cloud {
     struct nbd_server     *nbd;
     struct crypt_keys     *object_keys;   /* Of the proxy: master keys of encrypted objects. */
     struct kms            *kms;           /* Of the proxy. */
+    struct targets        *targets;       /* Likewise. */
     struct http_server    *http[RANKS];   /* NULL: this process has no such server. */
     struct http_server    *operator_;     /* operator.h */
     struct http_server    *admin_api;     /* Reached through the dashboard's port. */

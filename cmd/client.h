@@ -44,6 +44,14 @@ int client_ask_local(const char *data, const char *method, const char *path, con
 int client_ask(const char *address, struct tls *tls, const char *method, const char *path,
                const json_t *request, json_t **ret_answer, struct error *err);
 
+/* For a command that has subcommands. The table ends with a row without a name. Returns the exit status. */
+struct subcommand {
+    const char *name, *summary;
+    int (*run)(int argc, char **argv);
+};
+int run_subcommand(const char *name, const char *summary, const struct subcommand *table, int argc,
+                   char **argv);
+
 /* The operand of 'limit': bytes per second ("50M", "1.5 GiB/s"), "default" (also "0"), or "none". */
 #define RATE_FORMS "a rate in bytes per second, such as 50M, or 'default' or 'none'"
 #define RATE_MAX ((json_int_t)1 << 50) /* Higher rates are read as this one. */

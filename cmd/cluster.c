@@ -156,10 +156,7 @@ static int run_set_address(int argc, char **argv)
     return status >= 0 ? status : client_run(&c, "POST", "/cluster/public-address", json_pack("{s:s}", "address", argv[1]), print_public_address);
 }
 
-static const struct {
-    const char *name, *summary;
-    int (*run)(int argc, char **argv);
-} commands[] = {
+static const struct subcommand commands[] = {
     { "init", "create a cluster on this machine", cluster_run_init },
     { "join", "add this machine to a cluster", cluster_run_join },
     { "token", "create a join token", cluster_run_token },
@@ -186,23 +183,11 @@ static const struct {
     { "drain", "migrate all servers off a compute host", cluster_run_drain },
     { "backup", "back up the control store", cluster_run_backup },
     { "restore", "restore the control store from a backup", cluster_run_restore },
+    { 0 },
 };
-enum { COMMANDS = sizeof commands / sizeof commands[0] };
 
 int cmd_cluster(int argc, char **argv)
 {
-    bool help = argc > 1 && (!strcmp(argv[1], "--help") || !strcmp(argv[1], "-h"));
-
     log_set_level(LOG_ERROR);
-    for (size_t i = 0; i < COMMANDS && argc > 1; i++)
-        if (!strcmp(argv[1], commands[i].name))
-            return commands[i].run(argc - 1, argv + 1);
-    if (argc > 1 && !help) {
-        fprintf(stderr, "ringstack cluster: unknown command '%s'; see ringstack cluster --help\n", argv[1]);
-        return 2;
-    }
-    fprintf(help ? stdout : stderr, "usage: ringstack cluster COMMAND [OPTION]...\nCreate, inspect and maintain a cluster.\n\n");
-    for (size_t i = 0; i < COMMANDS; i++)
-        fprintf(help ? stdout : stderr, "  %-14s %s\n", commands[i].name, commands[i].summary);
-    return help ? 0 : 2;
+    return run_subcommand("ringstack cluster", "Create, inspect and maintain a cluster.", commands, argc, argv);
 }

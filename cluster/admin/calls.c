@@ -9,6 +9,7 @@
 #include "cluster/admin/health.h"
 #include "cluster/admin/host_calls.h"
 #include "cluster/admin/node_calls.h"
+#include "cluster/admin/target_calls.h"
 #include "cluster/admin/traffic.h"
 #include "cluster/admin/usage.h"
 #include "cluster/cloud_actions.h"
@@ -31,6 +32,11 @@
 #define DEVICE      {"device", ADMIN_COUNT, ADMIN_REQUIRED, "drive"}
 #define RING        M("ring", TEXT, ADMIN_SOCKET_ONLY)
 #define RING_CHANGE M("action", TEXT, ADMIN_REQUIRED), M("devices", LIST, 0), M("node", COUNT, 0), M("weight", NUMBER, 0), RING
+#define NAME        M("name", TEXT, ADMIN_REQUIRED)
+#define TARGET \
+    NAME, M("endpoint", TEXT, 0), M("region", TEXT, 0), M("access_key", TEXT, 0), M("secret_key", TEXT, 0), M("ca", TEXT, 0), \
+    M("bucket", TEXT, 0), M("prefix", TEXT, 0), M("realm", TEXT, 0), M("projects", LIST, 0), M("all_projects", FLAG, 0), \
+    M("bytes_per_s", COUNT, 0), M("check", FLAG, 0)
 
 /* Commands also send three members that the handler does not read: 'kind' to backup, 'ring' to pace, 'what' to replace. */
 const struct admin_call admin_calls[] = {
@@ -87,6 +93,12 @@ const struct admin_call admin_calls[] = {
     {GET("/hosts", "/hosts", host_call_status)},
     {POST("/hosts/auto-restart", "/hosts/auto-restart", host_call_auto_restart), .members = {M("on", FLAG, ADMIN_REQUIRED)}},
     {POST("/hosts/drain", "/hosts/drain", host_call_drain), .members = {M("host", TEXT, ADMIN_REQUIRED), M("on", FLAG, ADMIN_REQUIRED)}},
+
+    {GET("/targets", "/targets", target_call_list)},
+    {POST("/targets/add", "/targets/add", target_call_add), .members = {TARGET}},
+    {POST("/targets/set", "/targets/set", target_call_set), .members = {TARGET}},
+    {POST("/targets/check", "/targets/check", target_call_check), .members = {NAME}},
+    {POST("/targets/remove", "/targets/remove", target_call_remove), .members = {NAME}},
 
     {GET("/classes", NULL, class_call_status)},
     {POST("/classes/set", NULL, class_call_set),

@@ -50,6 +50,7 @@
 #include "proxy/s3/log_work.h"
 #include "proxy/s3/s3.h"
 #include "proxy/secret/barbican.h"
+#include "proxy/target/target.h"
 
 #define CLOUD_STOP_MS 10000  /* Calls of other nodes that are being served get this long at the end. */
 #define CLOUD_GRACE_MS 500   /* Handlers that take longer at a stop wait for something. */
@@ -340,6 +341,8 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
         rc = crypt_keys_rotate(cloud->object_keys, err);
     if (rc == 0)
         rc = start_kms(cloud, err);
+    if (rc == 0)
+        rc = targets_open(cloud->env, cloud->control, cloud->object_keys, &cloud->targets, err);
     if (rc == 0)
         rc = cloud_objects_start(cloud, err);
     if (rc == 0)
@@ -649,6 +652,7 @@ static void cloud_free(struct cloud *cloud)
     cloud_objects_free(cloud);
     cloud_loops_free(cloud);
     kms_free(cloud->kms);
+    targets_free(cloud->targets);
     crypt_keys_close(cloud->object_keys);
     identity_free(cloud->identity);
     barrier_free(cloud->barrier);

@@ -21,12 +21,13 @@ struct target_client;
 WAITS int target_client_open(struct targets *targets, struct env *env, const char *name,
                              struct target_client **ret_client, struct error *err);
 /* For a target that is in no registry. Copies 'settings'. */
-int target_client_of(struct env *env, const struct target_settings *settings, struct target_client **ret_client,
-                     struct error *err);
+int target_client_of(struct env *env, const struct target_settings *settings,
+                     struct target_client **ret_client, struct error *err);
 struct target_client *target_client_free(struct target_client *client); /* Accepts NULL. */
 /* Its target as of the last call; borrowed until the next. */
 const Rs__Target *target_client_record(const struct target_client *client);
-const char *target_client_secret(const struct target_client *client); /* Of a Swift target: the realm's key. */
+const char *target_client_secret(
+    const struct target_client *client); /* Of a Swift target: the realm's key. */
 
 struct target_header {
     const char *name, *value;
@@ -104,5 +105,8 @@ struct target_entry {
 WAITS int target_list(struct target_client *client, const char *prefix, bool delimited,
                       WAITS int (*visit)(void *ctx, const struct target_entry *entry, struct error *err),
                       void *ctx, struct error *err);
+
+/* Tries the endpoint and the credentials; with a bucket for backups, by writing, reading, listing and deleting. */
+WAITS int target_probe(struct target_client *client, int64_t deadline, struct error *err);
 
 #endif

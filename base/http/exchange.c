@@ -1,0 +1,358 @@
+/* base/http/exchange.c - see exchange.h.
+ *
+ * libcurl runs on a worker in non-blocking steps. Between them the task waits for the session's epoll set, which
+ * has libcurl's sockets. A slow server therefore holds neither the event loop nor a worker thread. */
+#include "base/http/exchange.h"
+
+#include <assert.h>
+#include <curl/curl.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "base/env_kernel_private.h"
+#include "base/loops.h"
+
+enum {
+    BUFFER_BYTES = 128 * 1024,  /* libcurl's, in each direction. */
+    STEP_BYTES = 512 * 1024,    /* Receiving pauses past this, until the sink has taken it. */
+    EXPECT_BYTES = 1024 * 1024, /* From this size on, the server can refuse a body before it is sent. */
+    STEP_ROUNDS = 16,
+    EVENTS_MAX = 8
+};
+
+struct http_session {
+    struct env *env;
+    uint32_t loop;
+    struct http_session_options options;
+    CURLM *multi;
+    CURL *easy;
+    struct poller_fd sockets;
+    struct text head, body;
+
+    /* Of the request in progress. During a step they are the worker's. */
+    struct http_exchange *exchange;
+    char origin[272];
+    struct slice pending; /* Lent by the source, and not yet sent. */
+    uint64_t sent, moved;
+    bool send_paused, receive_paused;
+    bool refused, permitted; /* By the guard, at least one address each. */
+    int running;
+    long timeout_ms;
+};
+
+static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *to)
+{
+    struct http_session *s = ctx;
+    struct sockaddr_storage address = {0};
+
+    if (purpose != CURLSOCKTYPE_IPCXN || to->addrlen > sizeof address)
+        return CURL_SOCKET_BAD;
+    memcpy(&address, &to->addr, to->addrlen);
+    if (!s->options.allowed(s->options.ctx, s->origin, &address)) {
+        s->refused = true;
+        return CURL_SOCKET_BAD;
+    }
+    s->permitted = true;
+    return socket(to->family, to->socktype | SOCK_CLOEXEC | SOCK_NONBLOCK, to->protocol);
+}
+
+static int watch_socket(CURL *easy, curl_socket_t fd, int what, void *ctx, void *socket_ctx)
+{
+    const struct http_session *s = ctx;
+    struct epoll_event event = {.data.fd = fd};
+
+    (void)easy;
+    (void)socket_ctx;
+    epoll_ctl(s->sockets.fd, EPOLL_CTL_DEL, fd, NULL);
+    if (what == CURL_POLL_REMOVE)
+        return 0;
+    event.events = (what & CURL_POLL_IN ? EPOLLIN : 0) | (what & CURL_POLL_OUT ? EPOLLOUT : 0);
+    epoll_ctl(s->sockets.fd, EPOLL_CTL_ADD, fd, &event); /* If it fails, the request stalls. */
+    return 0;
+}
+
+static size_t on_header(char *data, size_t size, size_t count, void *ctx)
+{
+    struct http_session *s = ctx;
+    struct slice line = slice_of(data, size * count);
+
+    s->moved += line.size;
+    if (slice_starts(line, SLICE("HTTP/")))
+        s->head.size = 0; /* What came before belonged to "100 Continue". */
+    else
+        text_add(&s->head, line);
+    return s->head.failed ? 0 : line.size;
+}
+
+static size_t on_receive(char *data, size_t size, size_t count, void *ctx)
+{
+    struct http_session *s = ctx;
+
+    if (s->body.size >= STEP_BYTES) {
+        s->receive_paused = true;
+        return CURL_WRITEFUNC_PAUSE;
+    }
+    s->moved += size * count;
+    text_add(&s->body, slice_of(data, size * count));
+    return s->body.failed ? 0 : size * count;
+}
+
+static size_t on_send(char *out, size_t size, size_t count, void *ctx)
+{
+    struct http_session *s = ctx;
+    size_t n = s->pending.size < size * count ? s->pending.size : size * count;
+
+    if (n == 0 && s->sent < s->exchange->size) {
+        s->send_paused = true;
+        return CURL_READFUNC_PAUSE;
+    }
+    slice_put((uint8_t *)out, slice_of(s->pending.data, n));
+    s->pending = slice_from(s->pending, n);
+    s->sent += n;
+    s->moved += n;
+    return n;
+}
+
+static int on_rewind(void *ctx, curl_off_t offset, int origin)
+{
+    struct http_session *s = ctx;
+
+    if (offset != 0 || origin != SEEK_SET)
+        return CURL_SEEKFUNC_FAIL;
+    s->sent = 0;
+    s->pending = SLICE_NONE;
+    return CURL_SEEKFUNC_OK;
+}
+
+struct http_session *http_session_new(struct env *env, const struct http_session_options *options)
+{
+    struct http_session *s = malloc(sizeof *s);
+
+    if (!s)
+        return NULL;
+    *s = (struct http_session){.env = env, .loop = task_loop(), .options = *options, .sockets.fd = -1};
+    s->easy = curl_easy_init(); /* First: it initializes the library. */
+    s->multi = curl_multi_init();
+    int fd = epoll_create1(EPOLL_CLOEXEC);
+    if (fd < 0 || poller_add(&kernel_of(env)->poller, &s->sockets, fd) != 0 || !s->easy || !s->multi ||
+        curl_multi_setopt(s->multi, CURLMOPT_SOCKETFUNCTION, watch_socket) != CURLM_OK ||
+        curl_multi_setopt(s->multi, CURLMOPT_SOCKETDATA, s) != CURLM_OK ||
+        curl_multi_setopt(s->multi, CURLMOPT_MAXCONNECTS, 1L) != CURLM_OK)
+        return http_session_free(s);
+    return s;
+}
+
+struct http_session *http_session_free(struct http_session *s)
+{
+    if (!s)
+        return NULL;
+    assert(!s->exchange);
+    curl_easy_cleanup(s->easy);
+    curl_multi_cleanup(s->multi);
+    if (s->sockets.fd >= 0)
+        poller_close(&kernel_of(s->env)->poller, &s->sockets);
+    text_done(&s->head);
+    free(s);
+    return NULL;
+}
+
+static bool parse_url(struct http_session *s, CURLU *parsed, const char *url)
+{
+    char *host = NULL, *port = NULL;
+    bool valid = strlen(url) <= HTTP_EXCHANGE_URL_MAX &&
+                 !curl_url_set(parsed, CURLUPART_URL, url, CURLU_DISALLOW_USER | CURLU_PATH_AS_IS) &&
+                 !curl_url_get(parsed, CURLUPART_HOST, &host, 0) &&
+                 !curl_url_get(parsed, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) &&
+                 snprintf(s->origin, sizeof s->origin, "%s:%s", host, port) < (int)sizeof s->origin;
+
+    curl_free(host);
+    curl_free(port);
+    return valid;
+}
+
+static struct curl_slist *header_list(const struct http_exchange *x)
+{
+    struct curl_slist *list =
+        curl_slist_append(NULL, x->size >= EXPECT_BYTES ? "Expect: 100-continue" : "Expect:");
+
+    for (uint32_t i = 0; list && i < x->header_count; i++)
+        if (!curl_slist_append(list, x->headers[i])) {
+            curl_slist_free_all(list);
+            return NULL;
+        }
+    return list;
+}
+
+#define SET(option, value) (curl_easy_setopt(s->easy, CURLOPT_##option, value) == CURLE_OK)
+
+static bool set_trust(struct http_session *s)
+{
+    const char *ca = s->options.ca, *ca_file = getenv("SSL_CERT_FILE");
+
+    if (ca) {
+        struct curl_blob blob = {(char *)ca, strlen(ca), CURL_BLOB_NOCOPY};
+        return SET(CAINFO, NULL) && SET(CAPATH, NULL) && SET(CAINFO_BLOB, &blob);
+    }
+    return !ca_file || (SET(CAINFO, ca_file) && SET(CAPATH, NULL));
+}
+
+static bool set_method(struct http_session *s, const struct http_exchange *x)
+{
+    if (strcmp(x->method, "HEAD") == 0)
+        return SET(NOBODY, 1L);
+    if (!SET(CUSTOMREQUEST, x->method))
+        return false;
+    if (x->size == 0 && strcmp(x->method, "PUT") != 0 && strcmp(x->method, "POST") != 0)
+        return true;
+    return SET(UPLOAD, 1L) && SET(INFILESIZE_LARGE, (curl_off_t)x->size) &&
+           SET(UPLOAD_BUFFERSIZE, (long)BUFFER_BYTES) && SET(READFUNCTION, on_send) && SET(READDATA, s) &&
+           SET(SEEKFUNCTION, on_rewind) && SET(SEEKDATA, s);
+}
+
+static bool configure(struct http_session *s, CURLU *url, struct curl_slist *headers)
+{
+    /* QUICK_EXIT: cleaning up does not wait for a DNS lookup that hangs. */
+    return set_trust(s) && set_method(s, s->exchange) && SET(CURLU, url) && SET(PATH_AS_IS, 1L) &&
+           SET(HTTPHEADER, headers) && SET(PROTOCOLS_STR, "http,https") && SET(PROXY, "") &&
+           SET(NOSIGNAL, 1L) && SET(QUICK_EXIT, 1L) && SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
+           SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(USERAGENT, "ringstack") &&
+           SET(FRESH_CONNECT, (long)s->exchange->once) && SET(BUFFERSIZE, (long)BUFFER_BYTES) &&
+           SET(OPENSOCKETFUNCTION, open_socket) && SET(OPENSOCKETDATA, s) && SET(HEADERFUNCTION, on_header) &&
+           SET(HEADERDATA, s) && SET(WRITEFUNCTION, on_receive) && SET(WRITEDATA, s) &&
+           curl_multi_add_handle(s->multi, s->easy) == CURLM_OK;
+}
+
+static void act(struct http_session *s, curl_socket_t fd, int events)
+{
+    if (curl_multi_socket_action(s->multi, fd, events, &s->running) != CURLM_OK)
+        s->running = 0;
+}
+
+static bool needs_task(const struct http_session *s)
+{
+    return !s->running || s->receive_paused || s->send_paused;
+}
+
+/* Ends with 'timeout_ms' 0 unless the sockets have nothing more to do: their set tells only of new events. */
+static void step(void *arg)
+{
+    struct http_session *s = arg;
+    struct epoll_event ready[EVENTS_MAX];
+
+    if (s->send_paused || s->receive_paused) {
+        s->send_paused = s->receive_paused = false;
+        if (curl_easy_pause(s->easy, CURLPAUSE_CONT) != CURLE_OK)
+            s->running = 0;
+    }
+    s->timeout_ms = 0;
+    for (int round = 0; round < STEP_ROUNDS && !needs_task(s); round++) {
+        act(s, CURL_SOCKET_TIMEOUT, 0);
+        int count = epoll_wait(s->sockets.fd, ready, EVENTS_MAX, 0);
+        for (int i = 0; i < count && s->running; i++)
+            act(s, ready[i].data.fd, 0);
+        if (count == 0 && !needs_task(s)) {
+            curl_multi_timeout(s->multi, &s->timeout_ms);
+            return;
+        }
+    }
+}
+
+/* Gives the sink what has arrived, and asks the source for what is to be sent next. */
+WAITS static int serve_callbacks(struct http_session *s, struct error *err)
+{
+    struct http_exchange *x = s->exchange;
+    long status = 0;
+
+    curl_easy_getinfo(s->easy, CURLINFO_RESPONSE_CODE, &status);
+    x->status = status >= 200 ? (int)status : 0;
+    x->head = text_slice(&s->head);
+    int rc = s->body.size ? x->sink(x->ctx, text_slice(&s->body), err) : 0;
+    s->body.size = 0;
+    if (rc || !s->running || s->pending.size || s->sent == x->size)
+        return rc;
+    rc = x->source(x->ctx, s->sent, &s->pending, err);
+    if (rc == 0 && (s->pending.size == 0 || s->pending.size > x->size - s->sent))
+        return error_set(err, -EIO, "%s: the body does not have the size that was announced", s->origin);
+    return rc;
+}
+
+WAITS static int await_sockets(struct http_session *s, int64_t limit)
+{
+    int64_t due = s->timeout_ms < 0 ? limit : env_now(s->env) + s->timeout_ms * NS_PER_MS;
+    int rc = s->timeout_ms ? poller_wait_readable(&s->sockets, due < limit ? due : limit) : 0;
+
+    if (task_cancelled())
+        return -ECANCELED;
+    return rc == -ETIMEDOUT ? 0 : rc;
+}
+
+static int outcome(struct http_session *s, struct error *err)
+{
+    int queued;
+    const CURLMsg *end = curl_multi_info_read(s->multi, &queued);
+    CURLcode code = end ? end->data.result : CURLE_OUT_OF_MEMORY;
+
+    if (code == CURLE_OK)
+        return 0;
+    if (s->refused && !s->permitted)
+        return error_set(err, -E_FORBIDDEN, "%s: this address or port is not allowed", s->origin);
+    if (s->head.failed)
+        return error_set(err, -E_UNAVAILABLE, "%s: the answer's headers are too large", s->origin);
+    return error_set(err, -E_UNAVAILABLE, "%s: %s", s->origin, curl_easy_strerror(code));
+}
+
+WAITS static int run(struct http_session *s, struct error *err)
+{
+    const struct http_exchange *x = s->exchange;
+    int64_t stalls_at = 0;
+
+    for (uint64_t moved = UINT64_MAX;;) {
+        int rc = serve_callbacks(s, err);
+        if (rc || !s->running)
+            return rc ? rc : outcome(s, err);
+        if (moved != s->moved) /* After the callbacks: their time is not the server's. */
+            stalls_at = env_now(s->env) + x->stall;
+        moved = s->moved;
+        int64_t limit = stalls_at < x->deadline ? stalls_at : x->deadline;
+        if (env_now(s->env) >= limit)
+            return error_set(err, -ETIMEDOUT, "%s: the request timed out", s->origin);
+        rc = await_sockets(s, limit);
+        s->sockets.readable = false;
+        if (rc == 0)
+            rc = env_work(s->env, WORK_IO, step, s);
+        if (rc)
+            return error_set(err, rc, "%s: %s", s->origin, error_text(rc));
+    }
+}
+
+int http_exchange(struct http_session *s, struct http_exchange *x, struct error *err)
+{
+    assert(s->loop == task_loop() && !s->exchange);
+    CURLU *url = curl_url();
+    struct curl_slist *headers = header_list(x);
+    int rc;
+
+    text_done(&s->head);
+    s->head = (struct text){.limit = HTTP_EXCHANGE_HEAD_MAX};
+    s->body = (struct text){.limit = 4 * STEP_BYTES};
+    s->exchange = x;
+    s->pending = x->head = SLICE_NONE;
+    s->sent = s->moved = 0;
+    s->send_paused = s->receive_paused = s->refused = s->permitted = false;
+    s->running = 1;
+    s->timeout_ms = x->status = 0;
+    if (url && !parse_url(s, url, x->url))
+        rc = error_set(err, -EINVAL, "the URL is malformed, too long, or has a user name");
+    else if (url && headers && configure(s, url, headers))
+        rc = run(s, err);
+    else
+        rc = error_set(err, -ENOMEM, "no memory");
+    curl_multi_remove_handle(s->multi, s->easy);
+    curl_easy_reset(s->easy);
+    curl_slist_free_all(headers);
+    curl_url_cleanup(url);
+    text_done(&s->body);
+    s->exchange = NULL;
+    return rc;
+}

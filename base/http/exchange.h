@@ -1,0 +1,55 @@
+/* base/http/exchange.h - requests to servers outside the cluster, with libcurl.
+ *
+ * The caller's guard sees every address just before a socket is opened to it, so DNS answers do not get around
+ * it. For the same reason redirects are not followed, and proxy settings in the environment are ignored. */
+#ifndef BASE_HTTP_EXCHANGE_H
+#define BASE_HTTP_EXCHANGE_H
+
+#include <sys/socket.h>
+
+#include "base/env.h"
+#include "base/text.h"
+
+enum {
+    HTTP_EXCHANGE_URL_MAX = 16 * 1024,
+    HTTP_EXCHANGE_HEAD_MAX = 256 * 1024 /* Bytes of an answer's headers. */
+};
+
+/* A kept-alive connection. It belongs to the loop of its env, and serves one task at a time. */
+struct http_session;
+
+struct http_session_options {
+    /* The guard; runs on a worker thread. 'origin' is the URL's "host:port". */
+    bool (*allowed)(void *ctx, const char *origin, const struct sockaddr_storage *address);
+    void *ctx;
+    const char
+        *ca; /* PEM; borrowed. NULL: the system's certificate authorities, or those in SSL_CERT_FILE. */
+};
+
+struct http_session *http_session_new(struct env *env, const struct http_session_options *options);
+struct http_session *http_session_free(struct http_session *session); /* Accepts NULL. */
+
+struct http_exchange {
+    const char *method, *url;
+    const char *const *headers; /* "Name: value", or "Name;" for an empty value. */
+    uint32_t header_count;
+    uint64_t size; /* Of the body. */
+    /* Lends the bytes from 'offset' on, at least one, until it is called again. It may be asked from 0 again. */
+    WAITS int (*source)(void *ctx, uint64_t offset, struct slice *ret_bytes, struct error *err);
+    /* Receives the answer's body in pieces. 'status' and 'head' are set by then. */
+    WAITS int (*sink)(void *ctx, struct slice bytes, struct error *err);
+    void *ctx;
+    bool once;     /* Use a new connection: libcurl repeats a request when a reused one turns out closed. */
+    int64_t stall; /* For how long nothing may move, in ns. */
+    int64_t deadline;
+
+    int status;        /* 0: there was no answer. */
+    struct slice head; /* Its header lines; borrowed until the session's next request. */
+};
+
+/* 0: the whole answer was taken, whatever its status. -EINVAL: bad URL; -E_FORBIDDEN: refused by the guard;
+ * -ETIMEDOUT; -E_UNAVAILABLE: any other failure; or a callback's error. Errors name only the origin: a query may
+ * hold a signature. */
+WAITS int http_exchange(struct http_session *session, struct http_exchange *exchange, struct error *err);
+
+#endif

@@ -1,0 +1,16 @@
+/* cluster/admin/target_calls.h - the admin calls that register, change, try and remove targets. */
+#ifndef CLUSTER_ADMIN_TARGET_CALLS_H
+#define CLUSTER_ADMIN_TARGET_CALLS_H
+
+#include "cluster/admin/calls.h"
+
+WAITS int target_call_list(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                           struct error *err);
+WAITS int target_call_add(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+WAITS int target_call_set(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+WAITS int target_call_check(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                            struct error *err);
+WAITS int target_call_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                             struct error *err);
+
+#endif

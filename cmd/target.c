@@ -1,0 +1,253 @@
+/* cmd/target.c - `ringstack target`: outside endpoints for backups and replication. */
+#include "cmd/target.h"
+
+#include <stdlib.h>
+
+#include "base/text.h"
+#include "base/typed.h"
+#include "cmd/client.h"
+#include "cmd/commands.h"
+
+enum { FILE_BYTES_MAX = 256 * 1024 };
+
+static int set_text(json_t *request, const char *member, const char *text, struct error *err)
+{
+    if (text && json_object_set_new(request, member, json_string(text)) != 0)
+        return error_set(err, -E_SYNTAX, "'%s' is not UTF-8", member);
+    return 0;
+}
+
+static int set_from_file(json_t *request, const char *member, const char *path, struct error *err)
+{
+    struct error why = {0};
+    char *text = NULL;
+
+    if (!path || !path[0])
+        return set_text(request, member, path, err);
+    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    if (!file)
+        return error_set(err, -errno, "%s: %s", path, error_text(-errno));
+    int rc = typed_read(file, FILE_BYTES_MAX, &text, &why);
+    if (file != stdin)
+        fclose(file);
+    if (rc)
+        return error_set(err, rc, "%s: %s", path, why.text);
+    struct slice trimmed = slice_trim(slice_str(text));
+    if (trimmed.size == 0)
+        rc = error_set(err, -E_SYNTAX, "%s is empty", path);
+    else if (json_object_set_new(request, member, json_stringn((const char *)trimmed.data, trimmed.size)) !=
+             0)
+        rc = error_set(err, -E_SYNTAX, "%s is not text", path);
+    explicit_bzero(text, strlen(text));
+    free(text);
+    return rc;
+}
+
+int target_options_request(const struct target_options *o, json_t *request, struct error *err)
+{
+    if (set_text(request, "endpoint", o->endpoint, err) || set_text(request, "region", o->region, err) ||
+        set_text(request, "access_key", o->access_key, err) || set_text(request, "bucket", o->bucket, err) ||
+        set_text(request, "prefix", o->prefix, err))
+        return -E_SYNTAX;
+    int rc = set_from_file(request, "secret_key", o->secret_file, err);
+    return rc ? rc : set_from_file(request, "ca", o->ca_file, err);
+}
+
+/* Names of projects are their owners' text. */
+static void print_name(const char *name)
+{
+    for (const unsigned char *c = (const unsigned char *)name; *c; c++)
+        putchar(*c < ' ' || *c == 0x7f ? '?' : *c);
+}
+
+static void print_projects(const json_t *target)
+{
+    const json_t *projects = json_object_get(target, "projects");
+
+    if (json_array_size(projects) == 0)
+        printf("%s", flag_of(target, "all_projects") ? "all" : "none");
+    for (size_t i = 0; i < json_array_size(projects); i++) {
+        const json_t *project = json_array_get(projects, i);
+
+        printf("%s", i ? ", " : "");
+        print_name(string_of(project, string_of(project, "name")[0] ? "name" : "id"));
+    }
+}
+
+static void print_target(const json_t *target)
+{
+    json_int_t rate = number_of(target, "bytes_per_s");
+    char size[16];
+
+    printf("%s\n  endpoint   %s\n", string_of(target, "name"), string_of(target, "endpoint"));
+    if (string_of(target, "realm")[0])
+        printf("  realm      %s (Swift container sync)\n", string_of(target, "realm"));
+    else
+        printf("  region     %s\n  access key %s\n", string_of(target, "region"),
+               string_of(target, "access_key"));
+    if (string_of(target, "bucket")[0])
+        printf("  backups    %s/%s\n", string_of(target, "bucket"), string_of(target, "prefix"));
+    if (rate)
+        printf("  limit      %s/s for each proxy\n", size_text(size, rate));
+    printf("  projects   ");
+    print_projects(target);
+    putchar('\n');
+}
+
+static void print_targets(const json_t *answer)
+{
+    const json_t *targets = json_object_get(answer, "targets");
+
+    if (json_array_size(targets) == 0)
+        printf("There are no targets. Register one with 'ringstack target add'.\n");
+    for (size_t i = 0; i < json_array_size(targets); i++)
+        print_target(json_array_get(targets, i));
+}
+
+static int run_list(int argc, char **argv)
+{
+    struct client c = {
+        {"ringstack target list", "List the targets. Run it on a proxy node.", NULL, 0, 0, NULL},
+        .has_json = true};
+    int status = client_parse(&c, argc, argv);
+
+    return status >= 0 ? status : client_run(&c, "GET", "/targets", NULL, print_targets);
+}
+
+struct change {
+    struct target_options target;
+    const char *realm, *limit;
+    struct cli_list projects;
+    bool all_projects, no_projects, skip_check;
+};
+
+static int add_members(const struct change *change, json_t *request, struct error *err)
+{
+    if (change->projects.count || change->no_projects) {
+        json_t *projects = json_array();
+
+        json_object_set_new(request, "projects", projects);
+        for (uint32_t i = 0; i < change->projects.count; i++)
+            if (json_array_append_new(projects, json_string(change->projects.value[i])) != 0)
+                return error_set(err, -E_SYNTAX, "a project's name is not UTF-8");
+    }
+    if (change->all_projects)
+        json_object_set_new(request, "all_projects", json_true());
+    int rc = set_text(request, "realm", change->realm, err);
+    return rc ? rc : target_options_request(&change->target, request, err);
+}
+
+static int run_change(int argc, char **argv, struct cli_command command, bool adding)
+{
+    struct change change = {0};
+    json_int_t rate = 0;
+    const struct cli_option options[] = {
+        TARGET_CLI_OPTIONS(change.target),
+        {"realm", CLI_STRING, "NAME",
+         "it is a Swift cluster in this container sync realm, whose key is the secret key", &change.realm, 0,
+         0},
+        {"project", CLI_LIST, "PROJECT",
+         "a project that may use it, by name, DOMAIN/NAME or ID; repeat it for more", &change.projects, 0, 0},
+        {"all-projects", CLI_BOOL, NULL, "every project may use it", &change.all_projects, 0, 0},
+        {"operator-only", CLI_BOOL, NULL, "no project may use it, as in a new target", &change.no_projects, 0,
+         0},
+        {"limit", CLI_STRING, "RATE", "bytes per second for each proxy and direction, such as 50M, or 'none'",
+         &change.limit, 0, 0},
+        {"skip-check", CLI_BOOL, NULL, "save the settings without trying them", &change.skip_check, 0, 0},
+        CLI_END};
+    struct client c = {command, .has_json = true};
+
+    c.command.options = options;
+    int status = client_parse(&c, argc, argv);
+    if (status >= 0)
+        return status;
+    if (adding && (!change.target.endpoint || !change.target.secret_file ||
+                   !(change.target.access_key || change.realm)))
+        return cli_usage(&c.command, "give --endpoint, --secret-key-file, and --access-key or --realm");
+    if ((change.projects.count > 0) + change.all_projects + change.no_projects > 1)
+        return cli_usage(&c.command, "give only one of --project, --all-projects and --operator-only");
+    if (change.limit && !parse_rate(change.limit, &rate))
+        return cli_usage(&c.command, "--limit takes " RATE_FORMS);
+    json_t *request = json_pack("{s:b}", "check", !change.skip_check);
+    if (change.limit)
+        json_object_set_new(request, "bytes_per_s", json_integer(rate > 0 ? rate : 0));
+    if (set_text(request, "name", argv[1], &c.err) || add_members(&change, request, &c.err)) {
+        json_decref(request);
+        return client_failed(&c);
+    }
+    return client_run(&c, "POST", adding ? "/targets/add" : "/targets/set", request, print_targets);
+}
+
+static int run_add(int argc, char **argv)
+{
+    const struct cli_command command = {
+        "ringstack target add", "Try an outside endpoint, and register it as a target.", "NAME", 1, 1, NULL};
+
+    return run_change(argc, argv, command, true);
+}
+
+static int run_set(int argc, char **argv)
+{
+    const struct cli_command command = {
+        "ringstack target set",
+        "Change a target. Options that are left out keep their values; --project replaces the list.",
+        "NAME",
+        1,
+        1,
+        NULL};
+
+    return run_change(argc, argv, command, false);
+}
+
+static int run_named(int argc, char **argv, struct cli_command command, const char *path, const char *done)
+{
+    struct client c = {.command = command};
+    int status = client_parse(&c, argc, argv);
+
+    if (status >= 0)
+        return status;
+    if (client_call(&c, "POST", path, json_pack("{s:s}", "name", argv[1]), NULL))
+        return client_failed(&c);
+    printf("Target %s %s.\n", argv[1], done);
+    return 0;
+}
+
+static int run_check(int argc, char **argv)
+{
+    const struct cli_command command = {"ringstack target check",
+                                        "Try a target's endpoint, credentials and bucket from this node.",
+                                        "NAME",
+                                        1,
+                                        1,
+                                        NULL};
+
+    return run_named(argc, argv, command, "/targets/check", "works");
+}
+
+static int run_remove(int argc, char **argv)
+{
+    const struct cli_command command = {
+        "ringstack target remove",
+        "Forget a target. What it stores stays there; backups and replication to it fail.",
+        "NAME",
+        1,
+        1,
+        NULL};
+
+    return run_named(argc, argv, command, "/targets/remove", "is removed. What it stores was not deleted");
+}
+
+int cmd_target(int argc, char **argv)
+{
+    static const struct subcommand commands[] = {
+        {"add", "register an outside endpoint", run_add},
+        {"list", "list the targets", run_list},
+        {"set", "change a target's credentials, projects or bandwidth limit", run_set},
+        {"check", "try a target", run_check},
+        {"remove", "forget a target", run_remove},
+        {0},
+    };
+
+    return run_subcommand("ringstack target", "Manage the outside endpoints that take backups and replicas.",
+                          commands, argc, argv);
+}

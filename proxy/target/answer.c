@@ -1,0 +1,120 @@
+/* proxy/target/answer.c - what a target's answer means. Its text is an outsider's. */
+#include <ctype.h>
+
+#include "proxy/aws/xml.h"
+#include "proxy/target/private.h"
+
+enum { CODE_MAX = 64, MESSAGE_MAX = 120, ERROR_BODY_MAX = 64 * 1024 };
+
+/* AWS's SDKs retry these whatever the status. */
+static const char *const transient_codes[] = {"BandwidthLimitExceeded",
+                                              "InternalError",
+                                              "OperationAborted",
+                                              "PriorRequestNotComplete",
+                                              "RequestLimitExceeded",
+                                              "RequestThrottled",
+                                              "RequestTimeout",
+                                              "RequestTimeoutException",
+                                              "SlowDown",
+                                              "Throttling",
+                                              "ThrottlingException",
+                                              "TooManyRequestsException",
+                                              NULL};
+
+int target_answer_parse_head(struct slice head, struct arena *arena, struct target_answer *answer)
+{
+    uint32_t lines = 1;
+
+    for (size_t i = 0; i < head.size; i++)
+        lines += head.data[i] == '\n';
+    struct target_header *headers = arena_array(arena, struct target_header, lines);
+    if (!headers)
+        return -ENOMEM;
+    answer->headers = headers;
+    answer->header_count = 0;
+    while (head.size) {
+        struct slice value = slice_cut(&head, '\n');
+        char *name = arena_str(arena, slice_trim(slice_cut(&value, ':')));
+        const char *text = arena_str(arena, slice_trim(value));
+
+        if (!name || !text)
+            return -ENOMEM;
+        for (char *c = name; *c; c++)
+            *c = (char)tolower((uint8_t)*c);
+        if (name[0])
+            headers[answer->header_count++] = (struct target_header){name, text};
+    }
+    return 0;
+}
+
+const char *target_answer_header(const struct target_answer *answer, const char *name)
+{
+    for (uint32_t i = 0; i < answer->header_count; i++)
+        if (strcmp(answer->headers[i].name, name) == 0)
+            return answer->headers[i].value;
+    return "";
+}
+
+/* Safe for logs and terminals. */
+static const char *printable(struct slice text, size_t size_max, struct arena *arena)
+{
+    char *out = arena_str(arena, slice_of(text.data, text.size < size_max ? text.size : size_max));
+
+    for (char *c = out; c && *c; c++)
+        if (*c < ' ' || *c > '~' || *c == '"')
+            *c = '?';
+    return out ? out : "";
+}
+
+static int result_of(const struct target_answer *answer)
+{
+    int status = answer->status;
+
+    if (slice_is_one_of(slice_str(answer->code), transient_codes))
+        return -E_UNAVAILABLE;
+    switch (status) {
+    case 401:
+    case 403:
+        return -E_FORBIDDEN;
+    case 404:
+        return -ENOENT;
+    case 304:
+    case 412:
+        return -E_CONDITION;
+    case 409:
+        return -E_CONFLICT;
+    case 408:
+    case 429:
+        return -E_UNAVAILABLE;
+    case 501:
+        return -E_SYNTAX;
+    default:
+        return status < 300 || status >= 500 ? -E_UNAVAILABLE : -E_SYNTAX;
+    }
+}
+
+int target_answer_judge(const char *name, const struct target_call *call, struct arena *arena,
+                        struct target_answer *answer, struct error *err)
+{
+    bool success = answer->status / 100 == 2;
+    struct xml_node *root = NULL;
+
+    /* A copy or a completion can fail after its 200 was sent. The body of a GET is the object's. */
+    if (success && (answer->body.size == 0 || strcmp(call->method, "GET") == 0))
+        return 0;
+    if (answer->body.size > ERROR_BODY_MAX ||
+        xml_parse(arena, slice_trim(answer->body), "Error", &root, NULL) != 0)
+        root = NULL;
+    if (success && !root)
+        return 0;
+    answer->code = root ? printable(xml_word(root, "Code"), CODE_MAX, arena) : "";
+    const char *message = root ? printable(xml_word(root, "Message"), MESSAGE_MAX, arena) : "";
+    const char *region = target_answer_header(answer, "x-amz-bucket-region");
+    if (answer->status == 301 && region[0])
+        return error_set(err, -E_SYNTAX,
+                         "target '%s' has the bucket in region %s; use that region and its endpoint", name,
+                         printable(slice_str(region), CODE_MAX, arena));
+    return error_set(err, result_of(answer), "target '%s' answered %s with %d%s%s%s%s", name, call->method,
+                     answer->status, answer->code[0] ? " " : "", answer->code, message[0] ? ": " : "",
+                     message);
+}

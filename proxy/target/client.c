@@ -1,0 +1,411 @@
+/* proxy/target/client.c - see client.h.
+ *
+ * Retries follow the standard mode of AWS's SDKs: exponential backoff with full jitter, a quota that ends retries
+ * while the target keeps failing, and correction of clock skew. */
+#include <assert.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/counter.h"
+#include "base/http/exchange.h"
+#include "base/record.h"
+#include "proxy/target/private.h"
+
+COUNTER(target_requests, "Requests to targets, retries included.");
+COUNTER(target_retries, "Requests to targets that were repeated.");
+COUNTER(target_failures, "Calls that a target refused or did not answer, after their retries.");
+COUNTER(target_sent_bytes, "Bytes of request bodies sent to targets.");
+COUNTER(target_received_bytes, "Bytes of response bodies received from targets.");
+
+enum {
+    BACKOFF_MAX_S = 20,
+    RETRY_QUOTA = 500,
+    RETRY_COST = 5,
+    SKEW_MAX_S = 4 * 60,         /* A refusal by a clock further off than this is put down to that. */
+    HASH_INLINE_MAX = 32 * 1024, /* Larger bodies are hashed by a worker. */
+    PIECES_PER_S = 16,           /* Under a bandwidth limit. */
+    ERROR_BODY_MAX = 1024 * 1024
+};
+
+struct target_client {
+    struct env *env;
+    struct targets *targets; /* NULL: its target is in no registry. */
+    char name[TARGET_NAME_MAX + 1];
+    uint64_t revision;
+    struct arena arena; /* Of the settings. */
+    struct target_settings settings;
+    struct target_link *link, own_link;
+    struct http_session *session;
+    int64_t skew_s;
+    uint32_t retry_quota;
+    bool busy;
+};
+
+struct attempt {
+    struct target_client *client;
+    const struct target_call *call;
+    struct arena *arena;
+    struct target_answer *answer;
+    struct http_exchange exchange;
+    struct slice lent; /* By the caller's source, from 'lent_at' on. */
+    uint64_t lent_at, received;
+    struct text body;
+    bool caller_failed;
+};
+
+/* --- The address guard. --- */
+
+static bool names_loopback(const char *origin)
+{
+    size_t host = (size_t)(strrchr(origin, ':') - origin);
+
+    return strncasecmp(origin, "localhost:", 10) == 0 || strncmp(origin, "[::1]:", 6) == 0 ||
+           strspn(origin, "0123456789.") == host;
+}
+
+static bool allows_ipv4(const uint8_t a[4], const char *origin)
+{
+    if (a[0] == 127)
+        return names_loopback(origin);
+    return a[0] != 0 && a[0] < 224 && !(a[0] == 169 && a[1] == 254);
+}
+
+bool target_address_allowed(void *ctx, const char *origin, const struct sockaddr_storage *address)
+{
+    (void)ctx;
+    if (address->ss_family == AF_INET)
+        return allows_ipv4((const uint8_t *)&((const struct sockaddr_in *)address)->sin_addr, origin);
+    if (address->ss_family != AF_INET6)
+        return false;
+    const struct in6_addr *a = &((const struct sockaddr_in6 *)address)->sin6_addr;
+    if (IN6_IS_ADDR_V4MAPPED(a))
+        return allows_ipv4(a->s6_addr + 12, origin);
+    if (IN6_IS_ADDR_LOOPBACK(a))
+        return names_loopback(origin);
+    return !IN6_IS_ADDR_UNSPECIFIED(a) && !IN6_IS_ADDR_LINKLOCAL(a) && !IN6_IS_ADDR_MULTICAST(a);
+}
+
+/* --- Clients. --- */
+
+static struct target_client *client_new(struct env *env, const char *name)
+{
+    struct target_client *client = calloc(1, sizeof *client);
+
+    if (!client)
+        return NULL;
+    client->env = env;
+    client->link = &client->own_link;
+    client->retry_quota = RETRY_QUOTA;
+    snprintf(client->name, sizeof client->name, "%s", name);
+    arena_init(&client->arena, TARGET_ARENA_BYTES);
+    return client;
+}
+
+static void forget_settings(struct target_client *client)
+{
+    client->session = http_session_free(client->session);
+    if (client->settings.secret)
+        explicit_bzero((char *)client->settings.secret, strlen(client->settings.secret));
+    arena_done(&client->arena);
+}
+
+struct target_client *target_client_free(struct target_client *client)
+{
+    if (!client)
+        return NULL;
+    assert(!client->busy);
+    forget_settings(client);
+    free(client);
+    return NULL;
+}
+
+WAITS static int load(struct target_client *client, const char *name, struct error *err)
+{
+    struct target_settings settings;
+    struct arena arena;
+    uint64_t revision = 0;
+
+    arena_init(&arena, TARGET_ARENA_BYTES);
+    int rc = target_fetch(client->targets, name, &arena, &settings, &revision, &client->link, err);
+    if (rc) {
+        arena_done(&arena);
+        return rc;
+    }
+    forget_settings(client);
+    client->arena = arena;
+    client->settings = settings;
+    client->revision = revision;
+    return 0;
+}
+
+int target_client_open(struct targets *targets, struct env *env, const char *name,
+                       struct target_client **ret_client, struct error *err)
+{
+    struct target_client *client = client_new(env, name);
+
+    if (!client)
+        return error_set(err, -ENOMEM, "no memory");
+    client->targets = targets;
+    int rc = load(client, name, err);
+    if (rc) {
+        target_client_free(client);
+        return rc;
+    }
+    *ret_client = client;
+    return 0;
+}
+
+int target_client_of(struct env *env, const struct target_settings *settings,
+                     struct target_client **ret_client, struct error *err)
+{
+    int rc = target_check(settings, err);
+
+    if (rc)
+        return rc;
+    struct target_client *client = client_new(env, settings->record.name);
+    const Rs__Target *copy = client ? record_copy(&client->arena, &settings->record.base) : NULL;
+    const char *secret = copy ? arena_str(&client->arena, slice_str(settings->secret)) : NULL;
+    if (!secret) {
+        target_client_free(client);
+        return error_set(err, -ENOMEM, "no memory");
+    }
+    client->settings = (struct target_settings){*copy, secret};
+    *ret_client = client;
+    return 0;
+}
+
+const Rs__Target *target_client_record(const struct target_client *client)
+{
+    return &client->settings.record;
+}
+
+const char *target_client_secret(const struct target_client *client)
+{
+    return client->settings.secret;
+}
+
+/* Follows a change of the target, and has a session for it. */
+WAITS static int prepare(struct target_client *client, struct error *err)
+{
+    if (client->targets && target_revision(client->targets, client->name) != client->revision) {
+        int rc = load(client, client->name, err);
+        if (rc == -ENOENT)
+            return error_set(err, -E_GONE, "target '%s' was removed", client->name);
+        if (rc)
+            return rc;
+    }
+    const char *ca = client->settings.record.ca;
+    const struct http_session_options options = {.allowed = target_address_allowed, .ca = ca[0] ? ca : NULL};
+    if (!client->session)
+        client->session = http_session_new(client->env, &options);
+    return client->session ? 0 : error_set(err, -ENOMEM, "no memory or file descriptors");
+}
+
+/* --- Bodies. --- */
+
+/* Books the link for these bytes, and waits for their turn. */
+WAITS static int throttle(const struct target_client *client, _Atomic int64_t *free_at, size_t size)
+{
+    uint64_t rate = client->settings.record.bytes_per_s;
+
+    if (rate == 0)
+        return 0;
+    int64_t cost = (int64_t)((double)size * NS_PER_S / (double)rate), now = env_now(client->env);
+    int64_t seen = *free_at, turn;
+    do
+        turn = seen > now ? seen : now;
+    while (!atomic_compare_exchange_weak(free_at, &seen, turn + cost));
+    return turn > now ? task_sleep_until(turn) : 0;
+}
+
+WAITS static int give(void *ctx, uint64_t offset, struct slice *ret_bytes, struct error *err)
+{
+    struct attempt *a = ctx;
+    uint64_t piece = a->client->settings.record.bytes_per_s / PIECES_PER_S;
+
+    if (a->call->source && (offset < a->lent_at || offset >= a->lent_at + a->lent.size)) {
+        int rc = a->call->source(a->call->ctx, offset, &a->lent, err);
+        a->caller_failed = rc != 0;
+        if (rc)
+            return rc;
+        a->lent_at = offset;
+    }
+    *ret_bytes = slice_from(a->lent, offset - a->lent_at);
+    if (piece && ret_bytes->size > piece)
+        ret_bytes->size = piece;
+    counter_add(target_sent_bytes, ret_bytes->size);
+    return throttle(a->client, &a->client->link->send_free_at, ret_bytes->size);
+}
+
+static int note_head(struct attempt *a)
+{
+    if (a->answer->status || !a->exchange.status)
+        return 0;
+    a->answer->status = a->exchange.status;
+    return target_answer_parse_head(a->exchange.head, a->arena, a->answer);
+}
+
+WAITS static int take(void *ctx, struct slice bytes, struct error *err)
+{
+    struct attempt *a = ctx;
+    const struct target_call *call = a->call;
+    bool success = a->exchange.status / 100 == 2;
+    int rc = note_head(a);
+
+    counter_add(target_received_bytes, bytes.size);
+    if (rc == 0)
+        rc = throttle(a->client, &a->client->link->receive_free_at, bytes.size);
+    if (rc)
+        return rc;
+    if (success && call->sink) {
+        rc = call->sink(call->ctx, a->received, bytes, err);
+        a->caller_failed = rc != 0;
+        a->received += bytes.size;
+        return rc;
+    }
+    size_t limit = call->body_max ? call->body_max : TARGET_BODY_DEFAULT;
+    if (!success)
+        limit = ERROR_BODY_MAX;
+    if (bytes.size > limit - a->body.size)
+        return error_set(err, success ? -E_LIMIT : -E_UNAVAILABLE, "target '%s' answered with over %zu bytes",
+                         a->client->name, limit);
+    text_add(&a->body, bytes);
+    return a->body.failed ? -ENOMEM : 0;
+}
+
+struct hashing {
+    struct slice body;
+    struct target_payload *payload;
+};
+
+static void hash_work(void *arg)
+{
+    const struct hashing *h = arg;
+
+    target_hash_payload(h->body, h->payload);
+}
+
+WAITS static int describe_payload(struct target_client *client, const struct target_call *call,
+                                  struct target_payload *ret_payload)
+{
+    struct hashing hashing = {call->body, ret_payload};
+
+    *ret_payload = (struct target_payload){.sha256 = "UNSIGNED-PAYLOAD"};
+    if (call->source || client->settings.record.realm[0])
+        return 0;
+    if (call->body.size > HASH_INLINE_MAX)
+        return env_work(client->env, WORK_CPU, hash_work, &hashing);
+    hash_work(&hashing);
+    return 0;
+}
+
+/* --- Calls. --- */
+
+WAITS static int transfer(struct attempt *a, const struct target_payload *payload, struct error *err)
+{
+    struct target_client *client = a->client;
+    const struct target_call *call = a->call;
+    struct target_request request;
+    struct error why = {0};
+    int rc = target_request_make(&client->settings, call, payload,
+                                 env_wall(client->env) / NS_PER_S + client->skew_s, a->arena, &request, err);
+
+    if (rc)
+        return rc;
+    a->exchange = (struct http_exchange){.method = call->method,
+                                         .url = request.url,
+                                         .headers = request.lines,
+                                         .header_count = request.line_count,
+                                         .size = call->source ? call->size : call->body.size,
+                                         .source = give,
+                                         .sink = take,
+                                         .ctx = a,
+                                         .once = call->attempts == 1,
+                                         .stall = TARGET_STALL_S * NS_PER_S,
+                                         .deadline = call->deadline ? call->deadline : TASK_FOREVER};
+    counter_inc(target_requests);
+    rc = http_exchange(client->session, &a->exchange, &why);
+    if (rc == 0)
+        rc = note_head(a);
+    if (rc == 0)
+        return 0;
+    const char *text = why.text[0] ? why.text : error_text(rc);
+    if (a->caller_failed || rc == -E_LIMIT)
+        return error_set(err, rc, "%s", text);
+    if (rc == -ETIMEDOUT || rc == -E_OVERLOAD)
+        rc = -E_UNAVAILABLE;
+    return error_set(err, rc == -EINVAL ? -E_SYNTAX : rc, "target '%s': %s", client->name, text);
+}
+
+/* True if the target's clock explains a refusal; later requests are then signed with its time. */
+static bool correct_skew(struct target_client *client, const struct target_answer *answer)
+{
+    int64_t theirs;
+
+    if (answer->status != 403 || !http_date_parse(slice_str(target_answer_header(answer, "date")), &theirs))
+        return false;
+    int64_t skew_s = theirs - env_wall(client->env) / NS_PER_S;
+    if (llabs(skew_s - client->skew_s) <= SKEW_MAX_S)
+        return false;
+    client->skew_s = skew_s;
+    return true;
+}
+
+WAITS static int try_once(struct attempt *a, const struct target_payload *payload, bool *ret_again,
+                          struct error *err)
+{
+    *a->answer = (struct target_answer){.code = ""};
+    int rc = transfer(a, payload, err);
+
+    if (rc == 0) {
+        a->answer->body = arena_dup(a->arena, text_slice(&a->body));
+        rc = a->answer->body.data ? target_answer_judge(a->client->name, a->call, a->arena, a->answer, err)
+                                  : error_set(err, -ENOMEM, "no memory");
+    }
+    text_done(&a->body);
+    *ret_again = !a->caller_failed && (rc == -E_UNAVAILABLE || correct_skew(a->client, a->answer));
+    return rc;
+}
+
+/* False: there is to be no further attempt. */
+WAITS static bool back_off(struct target_client *client, const struct target_call *call, uint32_t failed)
+{
+    int64_t ceiling = (failed <= 5 ? INT64_C(1) << (failed - 1) : BACKOFF_MAX_S) * NS_PER_S;
+    int64_t until = env_now(client->env) + (int64_t)(env_random64(client->env) % (uint64_t)ceiling);
+
+    if (failed >= (call->attempts ? call->attempts : TARGET_ATTEMPTS) || client->retry_quota < RETRY_COST ||
+        (call->deadline && until >= call->deadline))
+        return false;
+    client->retry_quota -= RETRY_COST;
+    counter_inc(target_retries);
+    return task_sleep_until(until) == 0;
+}
+
+int target_call(struct target_client *client, const struct target_call *call, struct arena *arena,
+                struct target_answer *ret_answer, struct error *err)
+{
+    assert(!client->busy && !(call->source && call->body.size));
+    struct target_payload payload;
+    uint32_t failed = 0;
+
+    *ret_answer = (struct target_answer){.code = ""};
+    client->busy = true;
+    int rc = prepare(client, err);
+    if (rc == 0 && (rc = describe_payload(client, call, &payload)) != 0)
+        error_set(err, rc, "%s", error_text(rc));
+    for (bool again = rc == 0; again;) {
+        struct attempt a = {client, call, arena, ret_answer, .lent = call->body, .body.limit = SIZE_MAX / 2};
+
+        rc = try_once(&a, &payload, &again, err);
+        again = again && back_off(client, call, ++failed);
+    }
+    client->busy = false;
+    if (rc == 0) {
+        uint32_t refunded = client->retry_quota + (failed ? RETRY_COST : 1);
+        client->retry_quota = refunded < RETRY_QUOTA ? refunded : RETRY_QUOTA;
+    }
+    if (rc == -E_UNAVAILABLE || rc == -E_FORBIDDEN)
+        counter_inc(target_failures);
+    return rc && task_cancelled() ? -ECANCELED : rc;
+}

@@ -1,0 +1,58 @@
+/* proxy/target/private.h - what the files of proxy/target share. */
+#ifndef PROXY_TARGET_PRIVATE_H
+#define PROXY_TARGET_PRIVATE_H
+
+#include <sys/socket.h>
+
+#include "proxy/target/client.h"
+
+enum { TARGET_ARENA_BYTES = 4 * 1024 * 1024 };
+
+/* When the link to a target is free again, by env_now(). Any loop. */
+struct target_link {
+    _Atomic int64_t send_free_at, receive_free_at;
+};
+
+/* target.c. Any loop. */
+uint64_t target_revision(const struct targets *targets, const char *name); /* 0: there is no such target. */
+/* As target_read(). The link lives as long as the registry. */
+WAITS int target_fetch(struct targets *targets, const char *name, struct arena *arena,
+                       struct target_settings *ret_settings, uint64_t *ret_revision,
+                       struct target_link **ret_link, struct error *err);
+
+/* client.c: the address guard. A second site may have private addresses. What only this machine or its link can
+ * reach, such as a metadata service, is refused; the loopback too, unless the endpoint names it itself. */
+bool target_address_allowed(void *ctx, const char *origin, const struct sockaddr_storage *address);
+
+/* request.c: a call as libcurl takes it. */
+struct target_request {
+    const char *url;
+    const char **lines;
+    uint32_t line_count;
+};
+struct target_payload {
+    char sha256[65]; /* As it is signed. */
+    char md5[25];    /* "": no Content-MD5. */
+};
+void target_hash_payload(struct slice body, struct target_payload *ret_payload);
+int target_request_make(const struct target_settings *settings, const struct target_call *call,
+                        const struct target_payload *payload, int64_t now_s, struct arena *arena,
+                        struct target_request *ret_request, struct error *err);
+
+/* answer.c */
+int target_answer_parse_head(struct slice head, struct arena *arena,
+                             struct target_answer *answer); /* -ENOMEM */
+/* The result of target_call() for a whole answer; sets its code. -E_UNAVAILABLE is worth a retry. */
+int target_answer_judge(const char *name, const struct target_call *call, struct arena *arena,
+                        struct target_answer *answer, struct error *err);
+
+/* objects.c: one page of ListObjectsV2. Keys lose 'prefix'. -E_SYNTAX, -ENOMEM. */
+struct target_page {
+    struct target_entry *entries;
+    uint32_t count;
+    struct slice token; /* Empty: this is the last page. */
+};
+int target_page_parse(struct slice xml, const char *prefix, struct arena *arena,
+                      struct target_page *ret_page);
+
+#endif

@@ -1,0 +1,349 @@
+/* proxy/target/target.c - see target.h. The stored form is in docs/formats/targets.md. */
+#include "proxy/target/private.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/loops.h"
+#include "base/text.h"
+#include "control/txn.h"
+#include "proxy/object/crypt_keys.h"
+
+enum { RECORD, CLAIM, KINDS };
+enum { SEAL_HEAD_BYTES = CRYPT_KEY_ID_BYTES + CRYPT_SALT_BYTES };
+
+static const struct mirror_kind kinds[KINDS] = {
+    [RECORD] = {.prefix = "record/", .type = &rs__target__descriptor},
+    [CLAIM] = {.prefix = "claim/", .type = &rs__target_claim__descriptor},
+};
+
+struct targets {
+    struct mirror mirror;
+    struct crypt_keys *keys;
+    struct {
+        char name[TARGET_NAME_MAX + 1];
+        struct target_link link;
+    } slots[TARGETS_MAX];
+};
+
+WAITS static void follow(void *mirror)
+{
+    mirror_follow(mirror);
+}
+
+int targets_open(struct env *env, struct control *control, struct crypt_keys *keys,
+                 struct targets **ret_targets, struct error *err)
+{
+    struct targets *targets = calloc(1, sizeof *targets);
+
+    if (!targets)
+        return error_set(err, -ENOMEM, "no memory");
+    targets->keys = keys;
+    int rc = mirror_init(&targets->mirror, env, control, "target/", kinds, KINDS);
+    if (rc == 0)
+        rc = mirror_load(&targets->mirror);
+    targets->mirror.shared = true;
+    if (rc == 0)
+        rc = env_spawn(env, "targets.follow", follow, &targets->mirror);
+    if (rc) {
+        targets_free(targets);
+        return error_set(err, rc, "cannot read the targets: %s", error_text(rc));
+    }
+    *ret_targets = targets;
+    return 0;
+}
+
+struct targets *targets_free(struct targets *targets)
+{
+    if (targets)
+        mirror_done(&targets->mirror);
+    free(targets);
+    return NULL;
+}
+
+static const struct mirror_record *record_of(const struct targets *targets, const char *name)
+{
+    return targets ? mirror_get(&targets->mirror, RECORD, name) : NULL;
+}
+
+const Rs__Target *target_find(const struct targets *targets, const char *name)
+{
+    const struct mirror_record *record = record_of(targets, name);
+
+    return record ? MIRROR_MESSAGE(record, Rs__Target) : NULL;
+}
+
+uint64_t target_revision(const struct targets *targets, const char *name)
+{
+    const struct mirror_record *record = record_of(targets, name);
+
+    return record ? record->mod_revision : 0;
+}
+
+const Rs__Target *target_next(const struct targets *targets, const char *after)
+{
+    const Rs__Target *next = NULL;
+
+    for (const struct mirror_record *r = targets ? targets->mirror.first[RECORD] : NULL; r; r = r->after) {
+        const Rs__Target *target = MIRROR_MESSAGE(r, Rs__Target);
+
+        if ((!after || strcmp(target->name, after) > 0) && (!next || strcmp(target->name, next->name) < 0))
+            next = target;
+    }
+    return next;
+}
+
+bool target_serves(const Rs__Target *target, const char *project)
+{
+    return target->all_projects || texts_have(target->projects, target->n_projects, project);
+}
+
+int target_authorize(const struct targets *targets, const char *name, const char *project, struct error *err)
+{
+    const Rs__Target *target = target_find(targets, name);
+
+    if (target && target_serves(target, project))
+        return 0;
+    return error_set(err, -ENOENT, "This project has no target named '%.*s'. Ask the operator for one.",
+                     TARGET_NAME_MAX, name);
+}
+
+static int no_such_target(const char *name, struct error *err)
+{
+    return error_set(err, -ENOENT, "there is no target '%.*s'; see 'ringstack target list'", TARGET_NAME_MAX,
+                     name);
+}
+
+static int store_failed(int rc, struct error *err)
+{
+    return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
+}
+
+/* --- Secret keys. A sealed one is bound to its target's name and endpoint. --- */
+
+static struct slice seal_context(const Rs__Target *target, struct arena *arena)
+{
+    return slice_str(arena_printf(arena, "target %s %s", target->name, target->endpoint));
+}
+
+static int seal_secret(struct targets *targets, Rs__Target *target, struct slice secret, struct arena *arena)
+{
+    size_t size = SEAL_HEAD_BYTES + CRYPT_BOX_BYTES + secret.size;
+    uint8_t *sealed = arena_alloc(arena, size), nonce[CRYPT_NONCE_BYTES];
+    struct slice context = seal_context(target, arena);
+    struct crypt_key master, by;
+
+    if (!sealed || !context.data)
+        return -ENOMEM;
+    crypt_keys_current(targets->keys, sealed, &master);
+    env_random(targets->mirror.env, sealed + CRYPT_KEY_ID_BYTES, CRYPT_SALT_BYTES);
+    env_random(targets->mirror.env, nonce, sizeof nonce);
+    int rc = crypt_derive(&master, slice_of(sealed + CRYPT_KEY_ID_BYTES, CRYPT_SALT_BYTES), &by);
+    if (rc == 0)
+        rc = crypt_box(&by, nonce, context, secret, sealed + SEAL_HEAD_BYTES);
+    crypt_wipe(&master);
+    crypt_wipe(&by);
+    target->sealed_secret = pb_data(slice_of(sealed, size));
+    return rc;
+}
+
+WAITS static int open_secret(struct targets *targets, const Rs__Target *target, struct arena *arena,
+                             const char **ret_secret)
+{
+    struct slice sealed = pb_slice(target->sealed_secret), context = seal_context(target, arena);
+    char *secret = arena_alloc(arena, sealed.size + 1);
+    struct crypt_key master, by;
+
+    if (!secret || !context.data)
+        return -ENOMEM;
+    if (sealed.size < SEAL_HEAD_BYTES + CRYPT_BOX_BYTES)
+        return -E_CORRUPT;
+    int rc = crypt_keys_find(targets->keys, slice_of(sealed.data, CRYPT_KEY_ID_BYTES), &master);
+    if (rc == 0)
+        rc = crypt_derive(&master, slice_of(sealed.data + CRYPT_KEY_ID_BYTES, CRYPT_SALT_BYTES), &by);
+    if (rc == 0)
+        rc = crypt_unbox(&by, context, slice_from(sealed, SEAL_HEAD_BYTES), (uint8_t *)secret);
+    crypt_wipe(&master);
+    crypt_wipe(&by);
+    *ret_secret = secret;
+    return rc == -ENOENT || rc == -E_UNAUTHORIZED ? -E_CORRUPT : rc;
+}
+
+int target_read(struct targets *targets, const char *name, struct arena *arena,
+                struct target_settings *ret_settings, uint64_t *ret_revision, struct error *err)
+{
+    assert(task_loop() == 0);
+    const struct mirror_record *record = record_of(targets, name);
+
+    if (!record)
+        return no_such_target(name, err);
+    const Rs__Target *copy = record_copy(arena, record->message);
+    if (!copy)
+        return error_set(err, -ENOMEM, "no memory");
+    *ret_revision = record->mod_revision;
+    *ret_settings = (struct target_settings){.record = *copy};
+    ret_settings->record.sealed_secret = pb_data(SLICE_NONE);
+    int rc = open_secret(targets, copy, arena, &ret_settings->secret);
+    if (rc)
+        return error_set(err, rc, "the secret key of target '%s' cannot be unsealed: %s", name,
+                         error_text(rc));
+    return 0;
+}
+
+static struct target_link *link_of(struct targets *targets, const char *name)
+{
+    uint32_t spare = 0;
+
+    for (uint32_t i = 0; i < TARGETS_MAX; i++) {
+        if (strcmp(targets->slots[i].name, name) == 0)
+            return &targets->slots[i].link;
+        if (!record_of(targets, targets->slots[i].name))
+            spare = i;
+    }
+    snprintf(targets->slots[spare].name, sizeof targets->slots[spare].name, "%s", name);
+    return &targets->slots[spare].link;
+}
+
+int target_fetch(struct targets *targets, const char *name, struct arena *arena,
+                 struct target_settings *ret_settings, uint64_t *ret_revision, struct target_link **ret_link,
+                 struct error *err)
+{
+    struct task_visit visit;
+
+    if (!targets)
+        return no_such_target(name, err);
+    task_visit(&visit, targets->mirror.env);
+    int rc = target_read(targets, name, arena, ret_settings, ret_revision, err);
+    if (rc == 0)
+        *ret_link = link_of(targets, name);
+    task_visit_end(&visit);
+    return rc;
+}
+
+/* --- Changes. --- */
+
+static uint32_t count_targets(const struct targets *targets)
+{
+    uint32_t count = 0;
+
+    for (const struct mirror_record *r = targets->mirror.first[RECORD]; r; r = r->after)
+        count++;
+    return count;
+}
+
+static bool has_claim(const struct targets *targets, const char *name, const char *bucket)
+{
+    char id[MIRROR_KEY_MAX];
+
+    return mirror_key(id, "%s/%s", name, bucket) == 0 && mirror_get(&targets->mirror, CLAIM, id);
+}
+
+int target_store(struct targets *targets, const struct target_settings *settings, uint64_t revision,
+                 struct error *err)
+{
+    assert(task_loop() == 0);
+    Rs__Target target = settings->record;
+    struct arena arena;
+    struct txn txn;
+    int rc = target_check(settings, err);
+
+    if (rc)
+        return rc;
+    if (revision == 0 && count_targets(targets) >= TARGETS_MAX)
+        return error_set(err, -E_LIMIT, "a cluster has at most %d targets", TARGETS_MAX);
+    if (has_claim(targets, target.name, target.bucket))
+        return error_set(err, -E_CONFLICT,
+                         "the bucket '%s' takes a project's replicas; choose another for backups",
+                         target.bucket);
+    arena_init(&arena, TARGET_ARENA_BYTES);
+    rc = seal_secret(targets, &target, slice_str(settings->secret), &arena);
+    if (rc == 0) {
+        txn_begin(&txn, &targets->mirror, &arena);
+        txn_require(&txn, CONTROL_IF_MOD_REVISION, revision, "record/%s", target.name);
+        txn_put(&txn, &target.base, "record/%s", target.name);
+        rc = txn_commit(&txn);
+    }
+    arena_done(&arena);
+    if (rc != -E_CONDITION)
+        return store_failed(rc, err);
+    if (revision)
+        return error_set(err, -E_CONFLICT, "target '%s' was changed meanwhile; try again", target.name);
+    return error_set(err, -E_CONFLICT, "target '%s' exists; change it with 'ringstack target set'",
+                     target.name);
+}
+
+int target_remove(struct targets *targets, const char *name, struct error *err)
+{
+    assert(task_loop() == 0);
+    const struct mirror_record *record = record_of(targets, name);
+    struct arena arena;
+    struct txn txn;
+
+    if (!record)
+        return no_such_target(name, err);
+    arena_init(&arena, TARGET_ARENA_BYTES);
+    txn_begin(&txn, &targets->mirror, &arena);
+    txn_replace(&txn, record, NULL);
+    MIRROR_EACH_BY(claim, &targets->mirror, CLAIM, "target", name)
+        txn_replace(&txn, claim, NULL);
+    int rc = txn_commit(&txn);
+    arena_done(&arena);
+    if (rc == -E_CONDITION)
+        return error_set(err, -E_CONFLICT, "target '%s' was changed meanwhile; try again", name);
+    return store_failed(rc, err);
+}
+
+WAITS static int try_claim(struct targets *targets, const char *name, const char *project, const char *bucket,
+                           struct arena *arena, struct error *err)
+{
+    Rs__TargetClaim claim = RS__TARGET_CLAIM__INIT;
+    char id[MIRROR_KEY_MAX];
+    struct txn txn;
+    int rc = target_authorize(targets, name, project, err);
+
+    if (rc)
+        return rc;
+    if (!bucket[0] || strchr(bucket, '/') || mirror_key(id, "%s/%s", name, bucket) != 0)
+        return error_set(err, -E_SYNTAX, "The destination bucket's name is not valid.");
+    const Rs__Target *target = target_find(targets, name);
+    const struct mirror_record *old = mirror_get(&targets->mirror, CLAIM, id);
+    const char *owner = old ? MIRROR_MESSAGE(old, Rs__TargetClaim)->project_id : NULL;
+    if (owner && strcmp(owner, project) == 0)
+        return 0;
+    if (strcmp(bucket, target->bucket) == 0 || (owner && target_serves(target, owner)))
+        return error_set(err, -E_FORBIDDEN, "That bucket of target '%s' is in use by others. Choose another.",
+                         name);
+    uint32_t held = 0;
+    MIRROR_EACH_BY(r, &targets->mirror, CLAIM, "project_id", project)
+        held += strcmp(MIRROR_MESSAGE(r, Rs__TargetClaim)->target, name) == 0;
+    if (held >= TARGET_CLAIMS_MAX)
+        return error_set(err, -E_LIMIT, "A project may use %d buckets of a target.", TARGET_CLAIMS_MAX);
+    claim.project_id = (char *)project;
+    claim.target = (char *)name;
+    txn_begin(&txn, &targets->mirror, arena);
+    txn_require_same(&txn, record_of(targets, name));
+    txn_require(&txn, CONTROL_IF_MOD_REVISION, old ? old->mod_revision : 0, "claim/%s", id);
+    txn_put(&txn, &claim.base, "claim/%s", id);
+    return store_failed(txn_commit(&txn), err);
+}
+
+int target_claim_bucket(struct targets *targets, const char *name, const char *project, const char *bucket,
+                        struct error *err)
+{
+    struct task_visit visit;
+    struct arena arena;
+    int rc = -E_CONDITION;
+
+    if (!targets)
+        return target_authorize(targets, name, project, err);
+    task_visit(&visit, targets->mirror.env);
+    arena_init(&arena, TARGET_ARENA_BYTES);
+    for (int i = 0; i < TXN_TRIES_MAX && rc == -E_CONDITION; i++) {
+        arena_reset(&arena);
+        rc = try_claim(targets, name, project, bucket, &arena, err);
+    }
+    arena_done(&arena);
+    task_visit_end(&visit);
+    return rc;
+}
