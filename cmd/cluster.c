@@ -15,6 +15,7 @@
 #include "cmd/cluster_policies.h"
 #include "cmd/cluster_rebuild.h"
 #include "cmd/cluster_stop.h"
+#include "cmd/cluster_volume_backup.h"
 #include "cmd/commands.h"
 #include "cmd/health.h"
 
@@ -181,6 +182,7 @@ static const struct subcommand commands[] = {
     { "auto-rebuild", "set when drives that stay down are rebuilt", cluster_run_auto_rebuild },
     { "auto-restart", "set whether the servers of a dead host restart elsewhere", cluster_run_auto_restart },
     { "drain", "migrate all servers off a compute host", cluster_run_drain },
+    { "volume-backup", "list, import and verify volume backups", cluster_run_volume_backup },
     { "backup", "back up the control store", cluster_run_backup },
     { "restore", "restore the control store from a backup", cluster_run_restore },
     { 0 },

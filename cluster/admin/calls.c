@@ -12,6 +12,7 @@
 #include "cluster/admin/target_calls.h"
 #include "cluster/admin/traffic.h"
 #include "cluster/admin/usage.h"
+#include "cluster/admin/volume_backups.h"
 #include "cluster/cloud_actions.h"
 #include "cluster/drives/class_calls.h"
 #include "cluster/drives/healing.h"
@@ -58,6 +59,13 @@ const struct admin_call admin_calls[] = {
     {POST("/cluster/raise-metadata", NULL, growth_raise_metadata), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/set-default", NULL, growth_set_default), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/remove-policy", NULL, growth_remove_policy), .members = {M("policy", TEXT, ADMIN_REQUIRED), M("to", TEXT, 0)}},
+    {GET("/volume-backups", "/volume-backups", volume_backups_known), .members = {M("id", TEXT, 0), M("target", TEXT, 0)}},
+    {POST("/volume-backups/verify", "/volume-backups/verify", volume_backups_verify), .members = {M("id", TEXT, ADMIN_REQUIRED)}},
+    {POST("/volume-backups/list", "/volume-backups/list", volume_backups_list),
+     .members = {M("target", TEXT, ADMIN_REQUIRED), M("recovery_key", TEXT, ADMIN_REQUIRED), M("marker", TEXT, 0), M("id", TEXT, 0)}},
+    {POST("/volume-backups/import", "/volume-backups/import", volume_backups_import),
+     .members = {M("target", TEXT, ADMIN_REQUIRED), M("recovery_key", TEXT, ADMIN_REQUIRED), M("marker", TEXT, 0), M("id", TEXT, 0),
+                 M("project", TEXT, 0), M("take_over", FLAG, 0)}},
     {GET("/migrations", NULL, growth_migrations)},
     {GET("/migrations/accounts", NULL, growth_accounts)},
     {POST("/migrations", NULL, growth_migrate),

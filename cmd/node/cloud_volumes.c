@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "proxy/block/api/backups.h"
+
 /* Where hypervisors find the NBD server, as cloud_nbd.c has it listen; NULL: where clients find this one. */
 static const char *nbd_host(const struct cloud_plan *plan)
 {
@@ -20,6 +22,8 @@ int cloud_volumes_start(struct cloud *cloud, struct error *err)
     int rc = cloud_nbd_credentials(cloud) ? cloud_secret(cloud, "cloud/nbd-secret", &options.nbd_secret, err) : 0;
     if (rc == 0)
         rc = cinder_start(&options, &cloud->cinder, err);
+    if (rc == 0)
+        rc = cinder_backups_connect(cloud->cinder, cloud->kms, cloud->targets, err);
 
     return rc ? rc : cloud_listen(cloud, RANK_VOLUME, cinder_handle, cloud->cinder, err);
 }

@@ -4,6 +4,7 @@
 #include "proxy/kms/private.h"
 
 #define CONTEXT_BYTES 17
+#define NOUN_AT 11 /* The context ends with "volume" or the like. */
 
 static const struct {
     const char *owner; /* Not a possible project ID. */
@@ -14,6 +15,8 @@ static const struct {
                          "\x07\0purpose\x06\0volume"},
     [KMS_FOR_SECRETS] = {".secrets", "alias/aws/secretsmanager", "Protects the data keys of secrets",
                          "\x07\0purpose\x06\0secret"},
+    [KMS_FOR_BACKUPS] = {".backups", "alias/aws/backup", "Protects the data keys of backups",
+                         "\x07\0purpose\x06\0backup"},
 };
 
 static int explain(enum kms_purpose purpose, int rc, struct error *err)
@@ -21,7 +24,7 @@ static int explain(enum kms_purpose purpose, int rc, struct error *err)
     if (rc <= 0)
         return rc;
     return error_set(err, -E_FORBIDDEN, "the key service of this cluster does not have the %s's key",
-                     purpose == KMS_FOR_VOLUMES ? "volume" : "secret");
+                     purposes[purpose].context + NOUN_AT);
 }
 
 int kms_wrap(struct kms *kms, enum kms_purpose purpose, struct slice key, struct arena *arena,

@@ -1,4 +1,4 @@
-/* Wraps the data keys of encrypted volumes and of the key manager's secrets.
+/* Wraps the data keys of encrypted volumes, of sealed backups and of the key manager's secrets.
  *
  * The wrapping key belongs to the service, not to a project. A volume can therefore change its
  * project, and no tenant can disable the key or have it decrypt. It is created on first use. */
@@ -7,7 +7,7 @@
 
 #include "proxy/kms/kms.h"
 
-enum kms_purpose { KMS_FOR_VOLUMES, KMS_FOR_SECRETS };
+enum kms_purpose { KMS_FOR_VOLUMES, KMS_FOR_SECRETS, KMS_FOR_BACKUPS };
 
 /* Results are in the arena; the caller wipes 'ret_key'. Both return 0 or a negative code, -E_FORBIDDEN
  * if the key service refuses. */

@@ -23,10 +23,10 @@ static const struct rest_field fields[] = {
 };
 const struct cinder_resource cinder_backup_resource = { "backup", fields, REST_COUNT(fields) };
 
-/* Has another backup been made on top of it? */
+/* Has another backup been made on top of it? Sealed ones do not depend on each other's records. */
 static bool backup_has_children(const struct mirror *mirror, const Rs__CinderBackup *backup)
 {
-    return mirror_count_by(mirror, BACKUP, "parent_id", backup->id) > 0;
+    return !backup->sealed && mirror_count_by(mirror, BACKUP, "parent_id", backup->id) > 0;
 }
 
 json_t *backup_json(struct rest_call *call, const Rs__CinderBackup *backup, bool brief)
@@ -35,9 +35,15 @@ json_t *backup_json(struct rest_call *call, const Rs__CinderBackup *backup, bool
 
     json_object_set_new(object, "links", cinder_links_json(call, "backups", backup->id));
     if (!brief) {
-        json_object_set_new(object, "is_incremental", json_boolean(backup->parent_id[0] != '\0'));
+        json_object_set_new(object, "is_incremental", json_boolean(backup->parent_id[0] || (backup->wants_parent && !backup->prefix[0])));
         json_object_set_new(object, "has_dependent_backups", json_boolean(backup_has_children(call->mirror, backup)));
     }
+    if (!brief && backup->target[0])
+        json_object_set_new(object, "ringstack:target", json_string(backup->target));
+    if (!brief && backup->verified_at)
+        json_object_set_new(object, "ringstack:verified_at", rest_time(backup->verified_at));
+    if (!brief && backup_job_of(backup) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
+        json_object_set_new(object, "ringstack:verifying", json_true());
     return object;
 }
 
@@ -87,12 +93,10 @@ static const struct mirror_record *find_parent(struct rest_call *call, const cha
 
     while ((r = mirror_owned(call->mirror, BACKUP, call->project, r)) != NULL) {
         const Rs__CinderBackup *b = BACKUP_OF(r);
-        if (strcmp(b->volume_id, volume_id) == 0 && strcmp(b->status, "available") == 0 && b->data_timestamp < before &&
+        if (!b->sealed && strcmp(b->volume_id, volume_id) == 0 && strcmp(b->status, "available") == 0 && b->data_timestamp < before &&
             (best == NULL || b->data_timestamp > BACKUP_OF(best)->data_timestamp))
             best = r;
     }
-    if (best == NULL)
-        rest_fail(call, 400, "Invalid backup: No backups available to do an incremental backup.");
     return best;
 }
 
@@ -127,46 +131,85 @@ static int hold_source(struct rest_call *call, Rs__CinderVolume *volume, const s
     return rest_put(call, record, &snapshot->base);
 }
 
-static int create(struct rest_call *call)
+void backup_init(struct rest_call *call, Rs__CinderBackup *backup, const Rs__CinderVolume *volume, const char *target)
 {
+    backup->id = rest_new_id(call);
+    backup->created_at = rest_now_us(call);
+    backup->project_id = rest_str(call, call->project);
+    backup->user_id = rest_str(call, call->who.user_id);
+    backup->name = rest_text(call, "name");
+    backup->description = rest_text(call, "description");
+    if (volume) {
+        backup->volume_id = volume->id;
+        backup->size = volume->size;
+        backup->type_id = volume->type_id;
+        backup->type_name = rest_str(call, cinder_type_name(call->mirror, volume->type_id));
+        backup->encrypted = cinder_volume_encrypted(volume);
+    }
+    backup->target = rest_str(call, target);
+    backup->availability_zone = target[0] ? backup->target : CINDER_ZONE;
+    if (target[0] == '\0') {
+        backup->account = rest_str(call, arena_printf(call->arena, "AUTH_%s", call->project));
+        backup->container = BACKUP_CONTAINER;
+    }
+    backup->request_id = rest_str(call, call->rq->trace);
+    backup->status = "creating";
+}
+
+/* A backup's availability zone is the cluster's, or the name of a target. */
+WAITS static int read_target(struct rest_call *call, const char **ret_target)
+{
+    const char  *zone = rest_text(call, "availability_zone");
+    struct error err = { 0 };
+
+    *ret_target = strcmp(zone, CINDER_ZONE) == 0 ? "" : zone;
+    if ((*ret_target)[0] == '\0')
+        return 0;
+    int rc = backup_check_target(cinder_of(call), zone, call->project, NULL, &err);
+    if (rc)
+        return rest_fail(call, rc == -EINVAL ? 400 : 503, "Availability zone '%s' is invalid: %s.", zone, err.text);
+    if (rest_text(call, "container")[0])
+        return rest_fail(call, 400, "Invalid input for field/attribute container. A backup at a target has none.");
+    return 0;
+}
+
+WAITS static int create(struct rest_call *call)
+{
+    const char *target;
+
+    if (read_target(call, &target))
+        return call->status;
     const struct mirror_record *record = rest_find(call, VOLUME, rest_text(call, "volume_id"), "Volume"), *parent = NULL;
     Rs__CinderVolume           *volume = record ? rest_copy(call, record) : NULL;
     Rs__CinderBackup            backup = RS__CINDER_BACKUP__INIT;
-    char                       *container = rest_text(call, "container"), *zone = rest_text(call, "availability_zone");
+    char                       *container = rest_text(call, "container");
     struct rest_pairs           metadata;
 
     if (volume == NULL || rest_pairs_merge(call, (struct rest_pairs) { 0 }, json_object_get(call->body, "metadata"), &metadata))
         return call->status;
     if (strchr(container, '/') || strlen(container) > CONTAINER_NAME_MAX)
         return rest_fail(call, 400, "Invalid input for field/attribute container. It has up to %d bytes and no '/'.", CONTAINER_NAME_MAX);
-    if (zone[0] && strcmp(zone, CINDER_ZONE) != 0)
-        return rest_fail(call, 400, "Availability zone '%s' is invalid.", zone);
     SET_PAIRS(&backup, metadata, metadata);
-    backup.id = rest_new_id(call);
-    backup.created_at = rest_now_us(call);
+    backup_init(call, &backup, volume, target);
+    backup.sealed = target[0] != '\0';
     if (cinder_service_check_backup(call) || hold_source(call, volume, record, &backup) || backup_claim(call, volume->size))
         return call->status;
     if (rest_bool(call, "incremental", false)) {
-        parent = find_parent(call, volume->id, backup.data_timestamp);
+        parent = backup.sealed ? backup_sealed_before(call->mirror, &backup) : find_parent(call, volume->id, backup.data_timestamp);
         if (parent == NULL)
-            return call->status;
+            return rest_fail(call, 400, "Invalid backup: No backups available to do an incremental backup.");
+        backup.wants_parent = backup.sealed;
+    }
+    if (parent && !backup.sealed) {
         txn_require_same(call->txn, parent);
         backup.parent_id = rest_str(call, BACKUP_OF(parent)->id);
+        backup.container = rest_str(call, BACKUP_OF(parent)->container);
     }
-    backup.project_id = rest_str(call, call->project);
-    backup.user_id = rest_str(call, call->who.user_id);
-    backup.name = rest_text(call, "name");
-    backup.description = rest_text(call, "description");
-    backup.volume_id = volume->id;
-    backup.size = volume->size;
-    backup.type_id = cinder_volume_encrypted(volume) ? volume->type_id : "";
-    backup.availability_zone = CINDER_ZONE;
-    backup.account = rest_str(call, arena_printf(call->arena, "AUTH_%s", call->project));
-    backup.container = container[0] ? container : parent ? rest_str(call, BACKUP_OF(parent)->container) : BACKUP_CONTAINER;
-    backup.prefix = rest_str(call, arena_printf(call->arena, "volume_%s/%s", volume->id, backup.id));
-    backup.request_id = rest_str(call, call->rq->trace);
-    backup.status = "creating";
-    backup.job = RS__CINDER_BACKUP_JOB__BACKUP_CREATE;
+    if (container[0])
+        backup.container = container;
+    if (!backup.sealed)
+        backup.prefix = rest_str(call, arena_printf(call->arena, "volume_%s/%s", volume->id, backup.id));
+    backup_set_job(&backup, RS__CINDER_BACKUP_JOB__BACKUP_CREATE);
     txn_put(call->txn, &backup.base, "backup/%s", backup.id);
     return rest_answer_one(call, "backup", backup_json(call, &backup, true));
 }
@@ -203,19 +246,37 @@ static int erase(struct rest_call *call, bool force)
 
     if (backup == NULL)
         return call->status;
-    if (!force && !rest_is_word("available error", slice_str(backup->status)))
+    bool stuck = backup->failing_since && backup_job_of(backup) == RS__CINDER_BACKUP_JOB__BACKUP_CREATE;   /* Its owner may give up. */
+    if (!force && !stuck && !rest_is_word("available error", slice_str(backup->status)))
         return rest_fail(call, 400, "Invalid backup: Backup status must be available or error");
     if (backup_has_children(call->mirror, backup))
         return rest_fail(call, 400, "Invalid backup: Incremental backups exist for this backup.");
     rest_gate(call, backup->project_id);   /* An incremental one may just be begun. */
     backup->status = "deleting";
-    backup->job = RS__CINDER_BACKUP_JOB__BACKUP_DELETE;
+    backup->fail_reason = "";
+    backup_set_job(backup, RS__CINDER_BACKUP_JOB__BACKUP_DELETE);
     backup->request_id = rest_str(call, call->rq->trace);
     return rest_put(call, record, &backup->base);
 }
 
 static int delete(struct rest_call *call) { return erase(call, false); }
-static int force_delete(struct rest_call *call) { return erase(call, true); }
+int backup_api_force_delete(struct rest_call *call) { return erase(call, true); }
+
+int backup_api_verify(struct rest_call *call)
+{
+    const struct mirror_record *record;
+    Rs__CinderBackup           *backup = copy(call, &record);
+
+    if (backup == NULL || backup_job_of(backup) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
+        return call->status;
+    if (strcmp(backup->status, "available") != 0 && !(backup->damaged && strcmp(backup->status, "error") == 0))
+        return rest_fail(call, 400, "Invalid backup: Backup status must be available");
+    backup_set_job(backup, RS__CINDER_BACKUP_JOB__BACKUP_VERIFY);
+    backup->done_bytes = 0;
+    backup->verified_at = 0;   /* So that an interrupted verification does not look like one that passed. */
+    backup->request_id = rest_str(call, call->rq->trace);
+    return rest_put(call, record, &backup->base);
+}
 
 /* As an admin says who knows better; what was going on is ended. */
 static int reset(struct rest_call *call)
@@ -225,10 +286,10 @@ static int reset(struct rest_call *call)
 
     if (backup == NULL)
         return call->status;
-    if (backup->job != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING && backup_let_go(call->txn, backup, false, SLICE_NONE))
+    if (backup_job_of(backup) != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING && backup_let_go(call->txn, backup, false, SLICE_NONE))
         return rest_no_memory(call);
     backup->status = rest_text(call, "status");
-    backup->job = RS__CINDER_BACKUP_JOB__BACKUP_NOTHING;
+    backup_set_job(backup, RS__CINDER_BACKUP_JOB__BACKUP_NOTHING);
     backup->restore_volume_id = "";
     return rest_put(call, record, &backup->base);
 }
@@ -242,10 +303,11 @@ static int begin_restore(struct rest_call *call, const struct mirror_record *rec
 
     if (backup == NULL)
         return call->status;
-    if (backup->wrapped_key.len && !cinder_volume_encrypted(volume))
+    if (backup_is_encrypted(backup) && !cinder_volume_encrypted(volume))
         return rest_fail(call, 400, "Invalid backup: The backup is encrypted, so it needs a volume of an encrypted type.");
     backup->status = "restoring";
-    backup->job = RS__CINDER_BACKUP_JOB__BACKUP_RESTORE;
+    backup->fail_reason = "";
+    backup_set_job(backup, RS__CINDER_BACKUP_JOB__BACKUP_RESTORE);
     backup->done_bytes = 0;
     backup->restore_volume_id = rest_str(call, volume->id);
     backup->restore_new = new_volume;
@@ -272,10 +334,34 @@ int cinder_backup_fill(struct rest_call *call, const struct mirror_record *backu
     return begin_restore(call, backup, volume, true);
 }
 
-/* A volume as large as the backup, of the default type or of the encrypted type that was saved. */
+/* The saved volume's type, which in another cloud has only its name; or any that is encrypted as it was; or the default. */
+static const struct mirror_record *restored_type(struct rest_call *call, const Rs__CinderBackup *backup)
+{
+    const struct mirror_record *named = NULL, *encrypted = NULL;
+
+    for (const struct mirror_record *r = call->mirror->first[TYPE]; r; r = r->after) {
+        const Rs__CinderType *type = TYPE_OF(r);
+        bool                  compress;
+
+        if (!cinder_type_usable(call, type) || (type->encryption != NULL) != backup_is_encrypted(backup) ||
+            cinder_type_place(cinder_of(call), type, &compress) == NULL)
+            continue;
+        if (strcmp(type->id, backup->type_id) == 0)
+            return r;
+        if (strcmp(type->name, backup->type_name) == 0)
+            named = r;
+        if (type->encryption && encrypted == NULL)
+            encrypted = r;
+    }
+    if (named)
+        return named;
+    return encrypted ? encrypted : cinder_type_find(call, "");
+}
+
+/* A volume as large as the backup. */
 static int new_volume(struct rest_call *call, const Rs__CinderBackup *backup, Rs__CinderVolume *volume)
 {
-    const struct mirror_record *type = cinder_type_find(call, mirror_get(call->mirror, TYPE, backup->type_id) ? backup->type_id : "");
+    const struct mirror_record *type = restored_type(call, backup);
     const char                 *name = rest_text(call, "name");
 
     if (type == NULL || cinder_quota_claim(call, call->project, TYPE_OF(type)->id, 1, 0, backup->size))
@@ -284,17 +370,22 @@ static int new_volume(struct rest_call *call, const Rs__CinderBackup *backup, Rs
     volume->project_id = rest_str(call, call->project);
     volume->user_id = rest_str(call, call->who.user_id);
     volume->name = rest_str(call, name[0] ? name : arena_printf(call->arena, "restore_backup_%s", backup->id));
-    volume->description = "auto-created_from_restore_from_backup";
+    volume->description = BACKUP_RESTORED_TEXT;
     volume->size = backup->size;
     cinder_type_apply(call, type, volume);
+    if (backup->sealed && backup->encrypted && !cinder_volume_encrypted(volume)) {   /* A new cloud has no encrypted type yet. */
+        volume->policy = rest_str(call, cinder_stored_policy(call->arena, volume->policy, true));
+        volume->compress = false;
+    }
     volume->availability_zone = CINDER_ZONE;
     volume->status = "restoring-backup";
     volume->created_at = rest_now_us(call);
+    txn_require(call->txn, CONTROL_IF_MISSING, 0, "volume/%s", volume->id);
     txn_put(call->txn, &volume->base, "volume/%s", volume->id);
     return 0;
 }
 
-static int restore(struct rest_call *call)
+int backup_api_restore(struct rest_call *call)
 {
     int64_t                     size;
     const struct mirror_record *record = cinder_backup_source(call, call->param[0], &size), *r;
@@ -348,9 +439,11 @@ static const struct rest_route routes[] = {
     { "backup:get", "GET", "/backups/{id}", POLICY_READER, show, .status = 200 },
     { "backup:update", "PUT", "/backups/{id}", POLICY_MEMBER, update, 200, "backup", &update_body, 9, 0 },
     { "backup:delete", "DELETE", "/backups/{id}", POLICY_MEMBER, delete, .status = 202 },
-    { "backup:restore", "POST", "/backups/{id}/restore", POLICY_MEMBER, restore, 202, "restore", &restore_body, 0, 0 },
+    { "backup:restore", "POST", "/backups/{id}/restore", POLICY_MEMBER, backup_api_restore, 202, "restore", &restore_body, 0, 0 },
     { "backup:export", "GET", "/backups/{id}/export_record", POLICY_ADMIN, backup_export, .status = 200 },
     { "backup:reset_status", "POST", "/backups/{id}/action", POLICY_ADMIN, reset, 202, "os-reset_status", &reset_body, 0, 0 },
-    { "backup:force_delete", "POST", "/backups/{id}/action", POLICY_ADMIN, force_delete, 202, "os-force_delete", NULL, 0, 0 },
+    { "backup:force_delete", "POST", "/backups/{id}/action", POLICY_ADMIN, backup_api_force_delete, 202, "os-force_delete", NULL, 0, 0 },
+    { "backup:verify", "POST", "/backups/{id}/action", POLICY_MEMBER, backup_api_verify, 202, "ringstack-verify", NULL, 0, 0 },
+    { "backup:get_targets", "GET", "/backup-targets", POLICY_READER, backup_target_list, .status = 200 },
 };
 const struct rest_routes cinder_backup_routes = { routes, REST_COUNT(routes) };

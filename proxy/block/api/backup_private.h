@@ -3,7 +3,9 @@
  *   creating ---> available <---> restoring (a volume from it)
  *      '--> error     '---------> deleting ---> gone, or error_deleting
  *
- * The volume (or snapshot) is "backing-up" meanwhile, and the one that is restored to "restoring-backup". */
+ * The volume (or snapshot) is "backing-up" meanwhile, and the one that is restored to "restoring-backup".
+ *
+ * Backups at targets, and those that other services ask for, are *sealed* (../backup/backup.h). They have an agent of their own. */
 #ifndef PROXY_BLOCK_API_BACKUP_PRIVATE_H
 #define PROXY_BLOCK_API_BACKUP_PRIVATE_H
 
@@ -14,13 +16,93 @@
 #define BACKUP_OF(record) MIRROR_MESSAGE(record, Rs__CinderBackup)
 #define BACKUP_CONTAINER "volumebackups"     /* Unless the client names another one. */
 
+#define BACKUP_RESTORED_TEXT "auto-created_from_restore_from_backup"   /* Describes a new volume, unless the saved one had a description. */
+#define BACKUP_KEY_CONTEXT SLICE("volume-backup")   /* Of a series' key under the recovery key. */
+
+static inline Rs__CinderBackupJob backup_job_of(const Rs__CinderBackup *b) { return b->job ? b->job : b->work; }
+static inline void backup_set_job(Rs__CinderBackup *b, Rs__CinderBackupJob job)
+{
+    bool new_kind = b->sealed || job == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY;
+
+    b->job = new_kind ? RS__CINDER_BACKUP_JOB__BACKUP_NOTHING : job;
+    b->work = new_kind ? job : RS__CINDER_BACKUP_JOB__BACKUP_NOTHING;
+    b->failing_since = 0;
+    b->settled_parts = 0;
+}
+static inline bool backup_is_encrypted(const Rs__CinderBackup *b) { return b->encrypted || b->wrapped_key.len; }
+
 /* backup_api.c */
 json_t *backup_json(struct rest_call *call, const Rs__CinderBackup *backup, bool brief);
 int     backup_claim(struct rest_call *call, int64_t gigabytes);   /* One more backup of that size. */
+/* What every new backup has. 'volume' NULL: of a server's disk. 'target' "": in the cluster. */
+void    backup_init(struct rest_call *call, Rs__CinderBackup *backup, const Rs__CinderVolume *volume, const char *target);
+HANDLER(backup_api_force_delete);
+HANDLER(backup_api_restore);
+HANDLER(backup_api_verify);
+
+/* backup_about.c: what a backup says of itself and its volume. 'volume' NULL: a server's disk. Data NULL: no memory. */
+struct slice backup_describe(struct cinder *cinder, const Rs__CinderBackup *backup, const Rs__CinderVolume *volume, struct arena *arena);
+int          backup_take_about(struct arena *arena, struct slice about, Rs__CinderVolume *volume, bool new_volume);   /* -ENOMEM. */
+/* Into the record of an imported one. -ENOMEM, -E_CORRUPT. */
+int          backup_read_about(struct arena *arena, struct slice about, Rs__CinderBackup *backup, const char **ret_project_name,
+                               const char **ret_volume_name);
+
+/* backup_access.c: what it takes to reach a backup's objects. */
+struct backup_access {
+    struct backups      tools;
+    struct backup_place place;
+    uint8_t             key[BACKUP_KEY_BYTES];
+};
+/* Borrows from 'backup'. Close it also after a failure. */
+WAITS int backup_access_open(struct cinder *cinder, const Rs__CinderBackup *backup, struct backup_access *ret, struct error *err);
+void      backup_access_close(struct backup_access *access);
+WAITS int backup_key_wrap(struct cinder *cinder, const uint8_t key[BACKUP_KEY_BYTES], struct arena *arena, ProtobufCBinaryData *ret,
+                          struct error *err);
+/* May the project back up to it? -EINVAL. 'ret_sealer' may be NULL. */
+struct recovery_sealer;
+WAITS int backup_check_target(struct cinder *cinder, const char *target, const char *project, struct recovery_sealer *ret_sealer,
+                              struct error *err);
+/* A document waits in the project's container until its backup is made. */
+WAITS int backup_stage_put(struct cinder *cinder, const char *project, const char *id, struct slice document, struct error *err);
+WAITS int backup_stage_get(struct cinder *cinder, const Rs__CinderBackup *backup, struct arena *arena, struct slice *ret, struct error *err);
+WAITS int backup_stage_drop(struct cinder *cinder, const char *project, const char *id, struct error *err);
+
+/* backup_work.c: one attempt at a record's job. */
+struct backup_job {
+    struct cinder          *cinder;
+    struct agent           *agent;
+    const char             *key;
+    const Rs__CinderBackup *b;               /* As it was when the job began. */
+    struct arena           *arena;
+    struct backup_progress  progress;
+    int64_t                 said;
+    struct slice            about;           /* Of a restored volume. */
+    struct disk_info        disk;            /* Of a saved one. */
+    bool                    encrypted;       /* Likewise. */
+    struct backup_job      *next;            /* In cinder->pruning. */
+};
+static inline int64_t backup_job_soon(const struct backup_job *j) { return env_now(j->cinder->options.env) + CINDER_JOB_MS * NS_PER_MS; }
+/* Commits what 'change' does to a copy of the record. -E_GONE: the job is not wanted any more. */
+WAITS int backup_job_change(struct backup_job *j, int (*change)(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, const void *arg),
+                            const void *arg);
+WAITS int backup_job_moved(void *job, const struct backup_progress *progress);   /* For a backup_watch. */
+
+/* backup_sealed.c */
+/* The newest finished backup of the same volume in the same place that is not newer than this one; NULL: none. */
+const struct mirror_record *backup_sealed_before(const struct mirror *mirror, const Rs__CinderBackup *backup);
+WAITS int backup_sealed_save(struct backup_job *j, struct error *err);
+WAITS int backup_sealed_erase(struct backup_job *j, struct error *err);
+void      backup_sealed_wake(const struct backup_job *j);   /* The jobs that may have waited for this one. */
+void      backup_sealed_close_series(struct txn *txn, Rs__CinderBackup *backup);
+HANDLER(backup_target_list);
 
 /* backup_work.c: into a transaction that ends the backup's job: what was held for it gets its status back. 'about': of the volume that was
  * restored. -ENOMEM. */
 int     backup_let_go(struct txn *txn, const Rs__CinderBackup *backup, bool restored, struct slice about);
+
+/* backup_inside.c: borrows from the record. */
+struct cinder_backup;
+void backup_view(const Rs__CinderBackup *backup, struct cinder_backup *ret);
 
 /* backup_record.c */
 HANDLER(backup_export);

@@ -26,6 +26,9 @@ int backup_export(struct rest_call *call)
     const Rs__CinderBackup *b = BACKUP_OF(record);
     if (strcmp(b->status, "available") != 0)
         return rest_fail(call, 400, "Invalid backup: Backup status must be available and not %s.", b->status);
+    if (b->sealed)
+        return rest_fail(call, 400, "Invalid backup: A backup at a target, of a schedule or of a server has no record to export. "
+                         "Another cloud imports it from its target.");
     json_t *object = json_pack("{s:I, s:I, s:I, s:o}", "size", (json_int_t)b->size, "object_count", (json_int_t)b->object_count, "stored_bytes",
                                (json_int_t)b->stored_bytes, "data_timestamp", rest_time(b->data_timestamp));
     for (int i = 0; i < TEXTS; i++)

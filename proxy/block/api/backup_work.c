@@ -2,117 +2,136 @@
  *
  * A backup is made of a snapshot that the disk gets for it, with the backup's id. After an incremental one that snapshot stays, so that
  * the next one need only read what changed since; it goes with that next one, with the backup or with the volume. A full backup keeps
- * none: who never makes incremental ones pays nothing for them.
+ * none: who never makes incremental ones pays nothing for them. backup_sealed.c makes and deletes the sealed ones.
  *
  * Every job can be begun again (proxy/block/backup/backup.h). Progress is written into the record now and then, and on that occasion it
  * shows whether the job is still wanted. */
-#include <stdlib.h>
-
 #include "base/log.h"
 #include "proxy/block/api/backup_private.h"
+#include "proxy/block/api/backups.h"
 #include "proxy/block/api/message.h"
 
 enum {
     MOVERS_MAX = 2,                /* Volumes that are saved or restored at a time; others wait, */
     WAITERS_MAX = 64,              /* up to so many. */
+    JOB_ARENA = 32 * 1024 * 1024,
     TRIES_MAX = 20,                /* About a quarter of an hour. */
+    BRIEF_TRIES_MAX = 4,           /* A few seconds: after a target's refusal, and for a verification. */
+    OUTAGE_S = 24 * 3600,          /* Without progress at a target, */
+    TROUBLE_S = 15 * 60,           /* and with a sealed backup in the cluster. */
     SAY_MS = 3000                  /* Between notes of the progress. */
 };
 
-struct job {
-    struct cinder                *cinder;
-    const char                   *key;
-    const Rs__CinderBackup       *b;         /* As it was when the job began. */
-    struct arena                 *arena;
-    struct backup_progress        progress;
-    int64_t                       said;
-    struct slice                  about;     /* Of a restored volume. */
-    struct disk_info              disk;      /* Of a saved one. */
-};
-
-static struct backups tools(const struct job *j)
+static struct backups tools(const struct backup_job *j)
 {
-    return (struct backups) { j->cinder->options.env, j->cinder->options.disks, j->cinder->options.objects };
+    return (struct backups) { j->cinder->options.env, j->cinder->options.disks, j->cinder->options.objects, NULL };
 }
 
 static struct backup_place place_of(const Rs__CinderBackup *b)
 {
-    return (struct backup_place) { slice_str(b->account), slice_str(b->container), slice_str(b->prefix) };
+    return (struct backup_place) { slice_str(b->account), slice_str(b->container), slice_str(b->prefix), NULL };
 }
-
-static int64_t soon(const struct job *j) { return env_now(j->cinder->options.env) + CINDER_JOB_MS * NS_PER_MS; }
 
 /* --- Progress. --- */
 
 /* A copy of the record as it is now, in a new transaction; NULL: the job is not wanted any more, or *ret_rc. */
-static Rs__CinderBackup *reopen(struct job *j, struct txn *txn, const struct mirror_record **ret_record, int *ret_rc)
+static Rs__CinderBackup *reopen(struct backup_job *j, struct txn *txn, const struct mirror_record **ret_record, int *ret_rc)
 {
     *ret_record = mirror_find(&j->cinder->rest.mirror, BACKUP, j->key);
     *ret_rc = 0;
-    if (*ret_record == NULL || BACKUP_OF(*ret_record)->job != j->b->job)
+    if (*ret_record == NULL || backup_job_of(BACKUP_OF(*ret_record)) != backup_job_of(j->b))
         return NULL;
     Rs__CinderBackup *copy = record_copy(txn->arena, (*ret_record)->message);
     *ret_rc = copy ? 0 : -ENOMEM;
     txn_begin(txn, &j->cinder->rest.mirror, txn->arena);
-    agent_fence(j->cinder->backups, txn);
+    agent_fence(j->agent, txn);
     return copy;
 }
 
-static void note(Rs__CinderBackup *b, const struct backup_progress *p)
+int backup_job_change(struct backup_job *j, int (*change)(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, const void *arg),
+                      const void *arg)
 {
-    if (b->job == RS__CINDER_BACKUP_JOB__BACKUP_CREATE) {
-        b->object_count = p->objects;
-        b->stored_bytes = (int64_t)p->stored_bytes;
-    }
-    b->done_bytes = (int64_t)p->done;
-}
+    struct arena arena;
+    int          rc = -E_CONDITION;
 
-/* A backup_watch. -E_GONE: nobody wants it any more. */
-WAITS static int moved(void *ctx, const struct backup_progress *progress)
-{
-    struct job                 *j = ctx;
-    int64_t                     now = env_now(j->cinder->options.env);
-    const struct mirror_record *record = mirror_find(&j->cinder->rest.mirror, BACKUP, j->key);
-    struct arena                arena;
-    int                         rc = 0;
+    arena_init(&arena, JOB_ARENA);
+    for (int tries = 0; rc == -E_CONDITION && tries < REST_TRIES_MAX; tries++) {
+        const struct mirror_record *record;
 
-    j->progress = *progress;
-    if (record == NULL || BACKUP_OF(record)->job != j->b->job)
-        return -E_GONE;
-    if (now - j->said < SAY_MS * NS_PER_MS)
-        return 0;
-    j->said = now;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    struct txn *txn = arena_new(&arena, struct txn);
-    if (txn) {
+        arena_reset(&arena);
+        struct txn *txn = arena_new(&arena, struct txn);
+        if (txn == NULL) {
+            rc = -ENOMEM;
+            break;
+        }
         txn->arena = &arena;
         Rs__CinderBackup *b = reopen(j, txn, &record, &rc);
-        if (b) {
-            note(b, progress);
-            txn_replace(txn, record, &b->base);
-            rc = txn_commit(txn);   /* Who came between does not matter: the next time will do. */
+        if (b == NULL) {
+            rc = rc ? rc : -E_GONE;
+            break;
         }
+        rc = change(j, txn, b, arg);
+        txn_replace(txn, record, &b->base);
+        if (rc == 0)
+            rc = txn_commit(txn);
     }
     arena_done(&arena);
+    return rc;
+}
+
+static int note_progress(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, const void *arg)
+{
+    (void)txn, (void)arg;
+    if (backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_CREATE) {
+        b->object_count = j->progress.objects;
+        b->stored_bytes = (int64_t)j->progress.stored_bytes;
+    }
+    if (b->work == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE)
+        b->settled_parts = j->progress.settled;
+    if (b->failing_since)
+        b->fail_reason = "";
+    b->failing_since = 0;
+    b->done_bytes = (int64_t)j->progress.done;
+    return 0;
+}
+
+/* -E_GONE: nobody wants it any more. */
+int backup_job_moved(void *job, const struct backup_progress *progress)
+{
+    struct backup_job          *j = job;
+    int64_t                     now = env_now(j->cinder->options.env);
+    const struct mirror_record *record = mirror_find(&j->cinder->rest.mirror, BACKUP, j->key);
+
+    j->progress = *progress;
+    if (record == NULL || backup_job_of(BACKUP_OF(record)) != backup_job_of(j->b))
+        return -E_GONE;
+    if (now - j->said < SAY_MS * NS_PER_MS || (int64_t)progress->done <= BACKUP_OF(record)->done_bytes)   /* A retry is catching up. */
+        return 0;
+    j->said = now;
+    int rc = backup_job_change(j, note_progress, NULL);   /* If it fails, the next time will do. */
     return rc == -ECANCELED ? rc : 0;
+}
+
+/* The job will be retried, perhaps for hours. Its snapshot is taken, so the volume need not wait. */
+static int note_trouble(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, const void *why)
+{
+    bool has_snapshot = b->work == RS__CINDER_BACKUP_JOB__BACKUP_CREATE && b->snapshot_id[0] == '\0' && (b->prefix[0] || j->disk.size);
+
+    b->fail_reason = arena_printf(txn->arena, "Retrying: %s", (const char *)why);
+    b->updated_at = env_wall(j->cinder->options.env) / NS_PER_US;
+    if (b->failing_since == 0)
+        b->failing_since = b->updated_at;
+    if (b->fail_reason == NULL)
+        return -ENOMEM;
+    if (!has_snapshot || b->detached)
+        return 0;
+    b->detached = true;
+    return backup_let_go(txn, b, false, SLICE_NONE);
 }
 
 /* --- The jobs. --- */
 
-static struct slice describe(struct job *j, const Rs__CinderVolume *v)
-{
-    json_t *object = json_pack("{s:s, s:s, s:s, s:b, s:s, s:o}", "id", v->id, "name", v->name, "description", v->description, "bootable",
-                               v->bootable, "volume_type", cinder_type_name(&j->cinder->rest.mirror, v->type_id), "metadata",
-                               rest_pairs_json(v->metadata, v->n_metadata));
-    char        *text = object ? json_dumps(object, JSON_COMPACT) : NULL;
-    struct slice copy = text ? arena_dup(j->arena, slice_str(text)) : SLICE_NONE;
-
-    free(text);
-    json_decref(object);
-    return copy;
-}
-
-WAITS static int save(struct job *j, struct error *err)
+WAITS static int save(struct backup_job *j, struct error *err)
 {
     const struct mirror        *mirror = &j->cinder->rest.mirror;
     const Rs__CinderBackup     *b = j->b, *parent = NULL;
@@ -122,11 +141,13 @@ WAITS static int save(struct job *j, struct error *err)
     struct backups              t = tools(j);
     struct backup_place         before;
     struct backup_request       r = { .place = place_of(b), .disk = disk, .snapshot = b->snapshot_id[0] ? disk_id_of(b->snapshot_id) : own,
-                                      .compress = true, .time_us = (uint64_t)b->data_timestamp, .watch = { moved, j } };
+                                      .compress = true, .time_us = (uint64_t)b->data_timestamp, .watch = { backup_job_moved, j, 0 } };
 
     if (volume == NULL || (b->parent_id[0] && p == NULL))
         return error_set(err, -ENOENT, volume ? "the backup that this one was to be based on is gone" : "the volume is gone");
-    r.about = describe(j, VOLUME_OF(volume));
+    r.about = backup_describe(j->cinder, b, VOLUME_OF(volume), j->arena);
+    if (r.about.data == NULL)
+        return -ENOMEM;
     if (p) {
         parent = record_copy(j->arena, p->message);
         if (parent == NULL)
@@ -137,42 +158,54 @@ WAITS static int save(struct job *j, struct error *err)
         r.since = parent->basis[0] ? &since : NULL;
     }
     memcpy(r.id, own.bytes, UUID_BYTES);
-    int rc = disk_info(disks, &disk, soon(j), &j->disk, err);
+    int rc = disk_info(disks, &disk, backup_job_soon(j), &j->disk, err);
     if (rc == 0 && b->snapshot_id[0] == '\0')
-        rc = disk_snapshot(disks, &disk, &own, 1, soon(j), err);
+        rc = disk_snapshot(disks, &disk, &own, 1, backup_job_soon(j), err);
     if (rc == 0)
         rc = backup_make(&t, &r, &j->progress, err);
     if (rc)
         return rc;
     /* From here on the backup needs no snapshot. */
     if (b->snapshot_id[0] == '\0' && parent == NULL)
-        rc = disk_snapshot_delete(disks, &disk, &own, soon(j), err);
+        rc = disk_snapshot_delete(disks, &disk, &own, backup_job_soon(j), err);
     else if (r.since && strcmp(parent->basis, parent->id) == 0)
-        rc = disk_snapshot_delete(disks, &disk, &since, soon(j), err);
+        rc = disk_snapshot_delete(disks, &disk, &since, backup_job_soon(j), err);
     return rc == -ENOENT ? 0 : rc;
 }
 
-WAITS static int restore(struct job *j, struct error *err)
+/* 'volume' NULL: only checks it. The manifest is read first, so that a target that does not answer holds no mover. */
+WAITS static int read_back(struct backup_job *j, const Rs__CinderVolume *volume, struct error *err)
 {
-    const Rs__CinderBackup     *b = j->b;
-    const struct mirror_record *record = mirror_get(&j->cinder->rest.mirror, VOLUME, b->restore_volume_id);
+    const Rs__CinderBackup *b = j->b;
+    struct disk_id          disk = disk_id_of(b->restore_volume_id);
+    struct backup_watch     watch = { backup_job_moved, j, b->job ? 0 : b->settled_parts };
+    struct backup_access    access;
+    struct backup_info      info;
+    int                     rc = backup_access_open(j->cinder, b, &access, err);
+
+    if (rc == 0 && volume && b->restore_new)
+        rc = cinder_disk_create(j->cinder, volume, backup_job_soon(j), err);
+    if (rc == 0)
+        rc = backup_look(&access.tools, &access.place, j->arena, &info, err);
+    if (rc == 0)
+        rc = credit_take(&j->cinder->movers, 1, TASK_FOREVER);
+    if (rc == 0) {
+        j->about = info.about;
+        rc = backup_restore(&access.tools, &access.place, slice_of(b->wrapped_key.data, b->wrapped_key.len), volume ? &disk : NULL, &watch, err);
+        credit_give(&j->cinder->movers, 1);
+    }
+    backup_access_close(&access);
+    return rc;
+}
+
+WAITS static int restore(struct backup_job *j, struct error *err)
+{
+    const struct mirror_record *record = mirror_get(&j->cinder->rest.mirror, VOLUME, j->b->restore_volume_id);
     const Rs__CinderVolume     *volume = record ? record_copy(j->arena, record->message) : NULL;
-    struct disk_id              disk = disk_id_of(b->restore_volume_id);
-    struct backup_place         place = place_of(b);
-    struct backup_watch         watch = { moved, j };
-    struct backup_info          info;
-    struct backups              t = tools(j);
-    int                         rc;
 
     if (volume == NULL)
         return record ? -ENOMEM : error_set(err, -ENOENT, "the volume is gone");
-    rc = b->restore_new ? cinder_disk_create(j->cinder, volume, soon(j), err) : 0;
-    if (rc == 0)
-        rc = backup_look(&t, &place, j->arena, &info, err);
-    if (rc)
-        return rc;
-    j->about = info.about;
-    return backup_restore(&t, &place, slice_of(b->wrapped_key.data, b->wrapped_key.len), &disk, &watch, err);
+    return read_back(j, volume, err);
 }
 
 /* An imported record may name objects that another one has, too. */
@@ -187,20 +220,24 @@ static bool is_shared(const struct mirror *mirror, const Rs__CinderBackup *b)
     return false;
 }
 
-WAITS static int erase(struct job *j, struct error *err)
+WAITS static int erase(struct backup_job *j, struct error *err)
 {
     struct disk_id      disk = disk_id_of(j->b->volume_id), own = disk_id_of(j->b->id);
     struct backup_place place = place_of(j->b);
     struct backups      t = tools(j);
-    int                 rc = is_shared(&j->cinder->rest.mirror, j->b) ? 0 : backup_delete(&t, &place, err);
+    int                 rc = 0;
 
+    if (j->b->sealed)
+        rc = backup_sealed_erase(j, err);
+    else if (!is_shared(&j->cinder->rest.mirror, j->b))
+        rc = backup_delete(&t, &place, err);
     if (rc == 0)
-        rc = disk_snapshot_delete(j->cinder->options.disks, &disk, &own, soon(j), err);
+        rc = disk_snapshot_delete(j->cinder->options.disks, &disk, &own, backup_job_soon(j), err);
     return rc == -ENOENT ? 0 : rc;
 }
 
 /* The objects are in the account that the record names, or, in another cluster, in that of the project. */
-WAITS static int look(struct job *j, struct error *err)
+WAITS static int look(struct backup_job *j, struct error *err)
 {
     struct backup_place place = place_of(j->b);
     struct backup_info  info;
@@ -222,48 +259,12 @@ WAITS static int look(struct job *j, struct error *err)
 
 /* --- What became of it. --- */
 
-/* What the backup knows of the volume that it was made of. */
-static int take_about(struct arena *arena, struct slice text, Rs__CinderVolume *v, bool new_volume)
-{
-    json_t      *about = NULL, *metadata, *value;
-    const char  *name;
-    size_t       n = v->n_metadata;
-    bool         bad = false;
-
-    if (json_parse(text, text.size, &about, NULL))
-        return 0;
-    metadata = json_object_get(about, "metadata");
-    Rs__RestPair **pairs = arena_array(arena, Rs__RestPair *, n + json_object_size(metadata) + 1);
-    for (size_t i = 0; pairs && i < n; i++)
-        pairs[i] = v->metadata[i];
-    json_object_foreach (metadata, name, value) {
-        Rs__RestPair *pair = arena_new(arena, Rs__RestPair);
-        if (!pairs || !pair || n >= REST_PAIRS_MAX || !json_is_string(value) || rest_pair(v->metadata, v->n_metadata, name))
-            continue;
-        rs__rest_pair__init(pair);
-        pair->name = arena_str(arena, slice_str(name));
-        pair->value = arena_str(arena, slice_str(json_string_value(value)));
-        if (pair->name && pair->value)
-            pairs[n++] = pair;
-    }
-    if (pairs) {
-        v->metadata = pairs;
-        v->n_metadata = n;
-    }
-    v->bootable |= json_is_true(json_object_get(about, "bootable"));
-    struct slice old = json_text(about, "name", &bad);
-    if (new_volume && old.size && strncmp(v->name, "restore_backup_", 15) == 0)
-        v->name = arena_str(arena, old);
-    json_decref(about);
-    return pairs && v->name ? 0 : -ENOMEM;
-}
-
 /* Is another backup being made of the same volume or snapshot? */
 static bool is_held(const struct mirror *mirror, const Rs__CinderBackup *b)
 {
     for (const struct mirror_record *r = mirror->first[BACKUP]; r; r = r->after) {
         const Rs__CinderBackup *other = BACKUP_OF(r);
-        if (other->job == RS__CINDER_BACKUP_JOB__BACKUP_CREATE && strcmp(other->id, b->id) != 0 &&
+        if (backup_job_of(other) == RS__CINDER_BACKUP_JOB__BACKUP_CREATE && !other->detached && strcmp(other->id, b->id) != 0 &&
             strcmp(other->volume_id, b->volume_id) == 0 && strcmp(other->snapshot_id, b->snapshot_id) == 0)
             return true;
     }
@@ -278,7 +279,7 @@ static int free_restored(struct txn *txn, const Rs__CinderBackup *b, bool restor
     if (record == NULL || !rest_is_word("restoring-backup creating", slice_str(VOLUME_OF(record)->status)))
         return 0;
     v = record_copy(txn->arena, record->message);
-    if (v == NULL || (restored && take_about(txn->arena, about, v, b->restore_new)))
+    if (v == NULL || (restored && backup_take_about(txn->arena, about, v, b->restore_new)))
         return -ENOMEM;
     v->status = restored ? "available" : strcmp(v->status, "creating") == 0 ? "error" : "error_restoring";
     txn_replace(txn, record, &v->base);
@@ -310,26 +311,47 @@ int backup_let_go(struct txn *txn, const Rs__CinderBackup *b, bool restored, str
     return 0;
 }
 
-static void settle(struct job *j, Rs__CinderBackup *b, int result, const struct error *err)
+static void settle_verified(struct txn *txn, Rs__CinderBackup *b, int result)
 {
-    bool made = b->job == RS__CINDER_BACKUP_JOB__BACKUP_CREATE, imported = b->job == RS__CINDER_BACKUP_JOB__BACKUP_IMPORT;
+    if (result == 0) {
+        b->verified_at = b->updated_at;
+        b->damaged = false;
+    } else if (result == -ENOENT || result == -E_CORRUPT) {
+        b->damaged = true;
+        backup_sealed_close_series(txn, b);
+    }
+    if (result == 0 || b->damaged)
+        b->status = b->damaged ? "error" : "available";
+}
 
-    if (result == 0 && made)
+static void settle(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, int result, const struct error *err)
+{
+    Rs__CinderBackupJob job = backup_job_of(b);
+    bool                made = job == RS__CINDER_BACKUP_JOB__BACKUP_CREATE, imported = job == RS__CINDER_BACKUP_JOB__BACKUP_IMPORT;
+
+    b->updated_at = env_wall(j->cinder->options.env) / NS_PER_US;
+    if (result == 0 && made && b->sealed)
+        b->encrypted = j->encrypted;
+    else if (result == 0 && made)
         b->wrapped_key = (ProtobufCBinaryData) { j->disk.key.size, j->disk.key.bytes };
     if (result == 0 && (made || imported)) {
         b->object_count = j->progress.objects;
         b->stored_bytes = (int64_t)j->progress.stored_bytes;
         b->account = j->b->account;
-        b->basis = made && b->snapshot_id[0] ? b->snapshot_id : made && b->parent_id[0] ? b->id : "";
+        b->basis = made && b->snapshot_id[0] ? b->snapshot_id : made && (b->parent_id[0] || b->sealed) ? b->id : "";
     }
-    b->status = b->job == RS__CINDER_BACKUP_JOB__BACKUP_DELETE ? "error_deleting" : result && (made || imported) ? "error" : "available";
+    if (job == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE && result == -E_CORRUPT)
+        backup_sealed_close_series(txn, b);
+    if (job == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
+        settle_verified(txn, b, result);
+    else
+        b->status = job == RS__CINDER_BACKUP_JOB__BACKUP_DELETE ? "error_deleting" : result && (made || imported) ? "error" : "available";
     b->fail_reason = result ? (char *)(uintptr_t)(err->text[0] ? err->text : error_text(result)) : "";
-    b->job = RS__CINDER_BACKUP_JOB__BACKUP_NOTHING;
+    backup_set_job(b, RS__CINDER_BACKUP_JOB__BACKUP_NOTHING);
     b->restore_volume_id = "";
-    b->updated_at = env_wall(j->cinder->options.env) / NS_PER_US;
 }
 
-static void explain(struct job *j, struct txn *txn)
+static void explain(struct backup_job *j, struct txn *txn)
 {
     static const struct { enum message_action action; enum message_detail detail; } words[] = {
         [RS__CINDER_BACKUP_JOB__BACKUP_CREATE] = { MESSAGE_BACKUP_CREATE, DETAIL_BACKUP_CREATE },
@@ -337,11 +359,15 @@ static void explain(struct job *j, struct txn *txn)
         [RS__CINDER_BACKUP_JOB__BACKUP_DELETE] = { MESSAGE_BACKUP_DELETE, DETAIL_BACKUP_DELETE },
         [RS__CINDER_BACKUP_JOB__BACKUP_IMPORT] = { MESSAGE_BACKUP_CREATE, DETAIL_BACKUP_CREATE },
     };
-    cinder_message_add(txn, &(struct cinder_message) { j->b->project_id, j->b->request_id, "VOLUME_BACKUP", j->b->id, words[j->b->job].action,
-                                                       words[j->b->job].detail });
+    Rs__CinderBackupJob job = backup_job_of(j->b);
+
+    if (job == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
+        return;
+    cinder_message_add(txn, &(struct cinder_message) { j->b->project_id, j->b->request_id, "VOLUME_BACKUP", j->b->id, words[job].action,
+                                                       words[job].detail });
 }
 
-WAITS static int report(struct job *j, int result, const struct error *err)
+WAITS static int report(struct backup_job *j, int result, const struct error *err)
 {
     struct txn                 *txn = arena_new(j->arena, struct txn);
     const struct mirror_record *record;
@@ -352,9 +378,9 @@ WAITS static int report(struct job *j, int result, const struct error *err)
         Rs__CinderBackup *b = reopen(j, txn, &record, &rc);
         if (b == NULL)
             return rc;   /* Who changed the job has taken care of the volume, or will. */
-        bool gone = result == 0 && b->job == RS__CINDER_BACKUP_JOB__BACKUP_DELETE;
-        rc = backup_let_go(txn, b, result == 0 && b->job == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE, j->about);
-        settle(j, b, result, err);
+        bool gone = result == 0 && backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_DELETE;
+        rc = backup_let_go(txn, b, result == 0 && backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE, j->about);
+        settle(j, txn, b, result, err);
         txn_replace(txn, record, gone ? NULL : &b->base);
         if (result)
             explain(j, txn);
@@ -366,51 +392,103 @@ WAITS static int report(struct job *j, int result, const struct error *err)
 
 /* --- The agent. --- */
 
-WAITS static int do_job(struct job *j, struct error *err)
+WAITS static int save_in_turn(struct backup_job *j, struct error *err)
 {
-    bool moves = j->b->job == RS__CINDER_BACKUP_JOB__BACKUP_CREATE || j->b->job == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE;
-    int  rc = moves ? credit_take(&j->cinder->movers, 1, TASK_FOREVER) : 0;
+    int rc = credit_take(&j->cinder->movers, 1, TASK_FOREVER);
 
     if (rc)
         return rc;
-    switch (j->b->job) {
-    case RS__CINDER_BACKUP_JOB__BACKUP_CREATE: rc = save(j, err); break;
-    case RS__CINDER_BACKUP_JOB__BACKUP_RESTORE: rc = restore(j, err); break;
-    case RS__CINDER_BACKUP_JOB__BACKUP_DELETE: rc = erase(j, err); break;
-    default: rc = look(j, err);
-    }
-    if (moves)
-        credit_give(&j->cinder->movers, 1);
+    rc = save(j, err);
+    credit_give(&j->cinder->movers, 1);
     return rc;
 }
 
-WAITS static int make(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+WAITS static int do_job(struct backup_job *j, struct error *err)
 {
-    struct cinder              *cinder = ctx;
-    const struct mirror_record *record = mirror_find(&cinder->rest.mirror, BACKUP, key);
-    struct job                  j = { .cinder = cinder, .key = key, .arena = arena, .b = record ? record_copy(arena, record->message) : NULL };
-    int64_t                     began = env_now(cinder->options.env);
+    switch (backup_job_of(j->b)) {
+    case RS__CINDER_BACKUP_JOB__BACKUP_CREATE: return j->b->sealed ? backup_sealed_save(j, err) : save_in_turn(j, err);
+    case RS__CINDER_BACKUP_JOB__BACKUP_RESTORE: return restore(j, err);
+    case RS__CINDER_BACKUP_JOB__BACKUP_VERIFY: return read_back(j, NULL, err);
+    case RS__CINDER_BACKUP_JOB__BACKUP_DELETE: return erase(j, err);
+    default: return look(j, err);
+    }
+}
 
-    if (j.b == NULL || j.b->job == RS__CINDER_BACKUP_JOB__BACKUP_NOTHING)
-        return record && j.b == NULL ? -ENOMEM : 0;
-    int rc = do_job(&j, err);
-    if (rc == -E_GONE)
-        return 0;
-    if (rc && (rc == -ECANCELED || (cinder_may_pass(rc) && tries < TRIES_MAX)))
+static bool is_worth_retrying(const struct backup_job *j, const Rs__CinderBackup *now, int rc, uint32_t tries)
+{
+    if (!cinder_may_pass(rc) || rc == -ENODEV)
+        return false;
+    if (now->job)
+        return tries < TRIES_MAX;
+    if (rc == -E_FORBIDDEN || rc == -E_SYNTAX || rc == -E_TOO_NEW || now->work == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
+        return tries < BRIEF_TRIES_MAX;
+    int64_t failing_us = now->failing_since ? env_wall(j->cinder->options.env) / NS_PER_US - now->failing_since : 0;
+    return failing_us / 1000000 < (now->target[0] ? OUTAGE_S : TROUBLE_S);
+}
+
+WAITS static int run_job(struct backup_job *j, uint32_t tries, struct error *err)
+{
+    int64_t began = env_now(j->cinder->options.env);
+    int     job = (int)backup_job_of(j->b), rc = do_job(j, err);
+
+    if (rc == -ECANCELED || rc == -EAGAIN)
         return rc;
-    int64_t ms = (env_now(cinder->options.env) - began) / NS_PER_MS;
+    const struct mirror_record *record = mirror_find(&j->cinder->rest.mirror, BACKUP, j->key);
+    if (rc == -E_GONE || record == NULL)
+        return 0;
+    if (rc && is_worth_retrying(j, BACKUP_OF(record), rc, tries)) {
+        /* A change of the record ends the agent's pause, so it is not made after every attempt. */
+        if (j->b->job == RS__CINDER_BACKUP_JOB__BACKUP_NOTHING && (BACKUP_OF(record)->failing_since == 0 || tries % 8 == 0))
+            backup_job_change(j, note_trouble, err->text[0] ? err->text : error_text(rc));
+        return rc;
+    }
+    int64_t ms = (env_now(j->cinder->options.env) - began) / NS_PER_MS;
     if (rc)
-        log_warn("backup.failed", "backup=%s job=%d error=%s why=\"%s\"", j.b->id, (int)j.b->job, error_name(rc), err->text);
+        log_warn("backup.failed", "backup=%s job=%d error=%s why=\"%s\"", j->b->id, job, error_name(rc), err->text);
     else
-        log_info("backup.done", "backup=%s job=%d ms=%lld disk_bytes=%llu stored_bytes=%llu objects=%u", j.b->id, (int)j.b->job, (long long)ms,
-                 (unsigned long long)j.progress.done, (unsigned long long)j.progress.stored_bytes, j.progress.objects);
-    return report(&j, rc, err);
+        log_info("backup.done", "backup=%s job=%d ms=%lld disk_bytes=%llu stored_bytes=%llu objects=%u", j->b->id, job, (long long)ms,
+                 (unsigned long long)j->progress.done, (unsigned long long)j->progress.stored_bytes, j->progress.objects);
+    return report(j, rc, err);
 }
 
 static bool wants(void *ctx, const struct mirror_record *record)
 {
     (void)ctx;
     return BACKUP_OF(record)->job != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING;
+}
+
+static bool wants_sealed(void *ctx, const struct mirror_record *record)
+{
+    return !wants(ctx, record) && BACKUP_OF(record)->work != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING;
+}
+
+WAITS static int make_by(struct cinder *cinder, bool sealed, const char *key, uint32_t tries, struct error *err)
+{
+    const struct mirror_record *record = mirror_find(&cinder->rest.mirror, BACKUP, key);
+    struct arena                arena;   /* The agent's has no room for a volume with all its metadata, several times. */
+    struct backup_job           j = { .cinder = cinder, .agent = sealed ? cinder->sealed_backups : cinder->backups, .key = key, .arena = &arena };
+
+    if (record == NULL || !(sealed ? wants_sealed(cinder, record) : wants(cinder, record)))
+        return 0;
+    arena_init(&arena, JOB_ARENA);
+    j.b = record_copy(&arena, record->message);
+    int rc = j.b ? run_job(&j, tries, err) : -ENOMEM;
+    if (rc == 0 && sealed)
+        backup_sealed_wake(&j);
+    arena_done(&arena);
+    return rc;
+}
+
+WAITS static int make(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+{
+    (void)arena;
+    return make_by(ctx, false, key, tries, err);
+}
+
+WAITS static int make_sealed(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+{
+    (void)arena;
+    return make_by(ctx, true, key, tries, err);
 }
 
 int cinder_backups_start(struct cinder *cinder, struct error *err)
@@ -421,4 +499,15 @@ int cinder_backups_start(struct cinder *cinder, struct error *err)
     credit_init(&cinder->movers, MOVERS_MAX, WAITERS_MAX);
     int rc = agent_start(&options, &cinder->backups);
     return rc ? error_set(err, rc, "the agent of backups cannot start: %s", error_text(rc)) : 0;
+}
+
+int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct targets *targets, struct error *err)
+{
+    struct agent_options options = { .mirror = &cinder->rest.mirror, .name = "sealed-backups", .kind = BACKUP, .alone = true,
+                                     .at_once = WAITERS_MAX / 2, .wants = wants_sealed, .make = make_sealed, .ctx = cinder };
+
+    cinder->kms = kms;
+    cinder->targets = targets;
+    int rc = agent_start(&options, &cinder->sealed_backups);
+    return rc ? error_set(err, rc, "the agent of sealed backups cannot start: %s", error_text(rc)) : 0;
 }

@@ -9,8 +9,14 @@
 
 enum {
     CINDER_DOCUMENT_MAX = 8 * 1024 * 1024,
-    CINDER_CATALOG_PAGE = 100, /* Backups that one cinder_backup_catalog() returns. */
+    CINDER_CATALOG_PAGE = 50, /* Backups that one cinder_backup_catalog() looks at. */
 };
+
+/* Once, after cinder_start(): from now on sealed backups work. Borrows its arguments. */
+struct kms;
+struct targets;
+int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct targets *targets,
+                           struct error *err);
 
 /* "" and NULL are the same. */
 struct cinder_backup_want {
@@ -21,28 +27,35 @@ struct cinder_backup_want {
     const char *group_id; /* Any text up to 255 bytes. It comes back after an import. */
     int64_t time_us;      /* Of the contents; 0: now. */
     struct slice document;
+    int64_t own_disk_gib; /* Not 0: 'volume_id' is a disk of at most this size that has no volume record. */
+    struct rest_pairs image_metadata; /* Of such a disk. With any, it is bootable. */
 };
 /* Backs up the snapshot of the volume's disk that has the backup's ID. To save several disks at one instant, take those with
  * disk_snapshot() first; otherwise it is taken here. After success the snapshot belongs to the backup. The volume's status
  * does not change. The backup is incremental on the volume's last one in the same place, if there is one.
- * -ENOENT: no such volume. -EINVAL: the target is unknown or not the project's, or there is no recovery key. -E_LIMIT: quota. */
+ * -ENOENT: no such volume. -EINVAL: the target is unknown or not the project's, or there is no recovery key.
+ * -E_LIMIT: quota. */
 WAITS int cinder_backup_begin(struct cinder *cinder, const struct cinder_backup_want *want,
                               struct error *err);
 
 /* All in the arena, and never NULL. */
 struct cinder_backup {
     const char *id, *project, *name, *volume_id, *target, *group_id;
+    const char *project_name, *volume_name; /* Only in a catalog: as they were. */
     const char *status;      /* creating, available, restoring, deleting, error, error_deleting */
     const char *fail_reason; /* Also while it is being retried. */
     int64_t size;            /* GiB. */
     int64_t time_us, stored_bytes;
-    int64_t verified_at; /* Unix microseconds; 0: never. */
+    int64_t verified_at; /* Unix microseconds; 0: the last verification, if any, has not passed. */
     bool has_document, encrypted, verifying;
+    bool finished; /* It can be restored, or could until a verification found damage. */
 };
 /* As it is now. Does not wait. -ENOENT. */
 int cinder_backup_get(struct cinder *cinder, const char *id, struct arena *arena, struct cinder_backup *ret);
-/* The next backup with a group ID, in any project and no order. 'cursor' starts as NULL. Do not wait between calls.
- * -ENOENT: no more. */
+/* The next backup, in any project and no order. 'cursor' starts as NULL. Do not wait between calls. -ENOENT: no more. */
+int cinder_backup_next(struct cinder *cinder, const void **cursor, struct arena *arena,
+                       struct cinder_backup *ret);
+/* The same for those with a group ID. */
 int cinder_backup_next_grouped(struct cinder *cinder, const void **cursor, struct arena *arena,
                                struct cinder_backup *ret);
 
@@ -69,7 +82,7 @@ struct cinder_catalog_request {
     const char *marker;        /* 'next' of the page before. */
     const char *id;      /* Only the backup with this ID, or those with this group, volume or project ID. */
     bool import;         /* Make records of those that have none. */
-    const char *project; /* Of those records; none: the one they had, which must exist. */
+    const char *project; /* Of those records; none: the one they had, or one of its name. */
     bool
         take_over; /* The cloud that wrote them is gone: deleting one deletes its objects, not only its record. */
 };

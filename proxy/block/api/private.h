@@ -41,8 +41,11 @@ enum {
 struct cinder {
     struct cinder_options options;
     struct rest           rest;
-    struct agent         *volumes, *copies, *image_copies, *snapshots, *backups, *groups, *group_snapshots;
+    struct agent         *volumes, *copies, *image_copies, *snapshots, *backups, *sealed_backups, *groups, *group_snapshots;
     struct credit         movers;            /* Backups that move data now. */
+    struct kms           *kms;               /* These two come with cinder_backups_connect(). */
+    struct targets       *targets;
+    struct backup_job    *pruning;           /* Deletions of sealed backups that run now. */
     struct nbd_server    *nbd;
     const struct cinder_images *images;      /* NULL: there is no image service yet. */
     struct mirror_listener limits;           /* Of its connections. */
@@ -66,6 +69,7 @@ const struct mirror_record *cinder_snapshot_of(const struct mirror *mirror, cons
 /* --- Types (type.c): what a volume gets by its type. --- */
 /* By id or name, if the caller may use it; "" is the default. NULL: call->status is 404. */
 const struct mirror_record *cinder_type_find(struct rest_call *call, const char *name);
+bool cinder_type_usable(const struct rest_call *call, const Rs__CinderType *type);   /* By the caller. */
 const Rs__CinderType *cinder_type_default(struct rest_call *call, const char *project);   /* NULL: there is none. */
 const char *cinder_type_name(const struct mirror *mirror, const char *id);   /* "" when it is gone. */
 /* The storage policy that a type asks for; NULL: no pool has what it asks for. */

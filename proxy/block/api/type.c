@@ -12,7 +12,7 @@
 
 /* --- Finding one. --- */
 
-static bool may_use(const struct rest_call *call, const Rs__CinderType *type)
+bool cinder_type_usable(const struct rest_call *call, const Rs__CinderType *type)
 {
     if (texts_have(type->projects, type->n_projects, call->project))
         return true;
@@ -38,7 +38,7 @@ const struct mirror_record *cinder_type_find(struct rest_call *call, const char 
     for (const struct mirror_record *r = call->mirror->first[TYPE]; r && record == NULL && name[0]; r = r->after)
         if (strcmp(TYPE_OF(r)->name, name) == 0)
             record = r;
-    if (record && (standard || may_use(call, TYPE_OF(record))))
+    if (record && (standard || cinder_type_usable(call, TYPE_OF(record))))
         return record;
     rest_fail(call, 404, name[0] ? "Volume type %.255s could not be found." : "Default volume type can not be found.%s", name);
     return NULL;

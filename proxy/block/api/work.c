@@ -380,6 +380,7 @@ void cinder_work_stop(struct cinder *cinder)
     cinder->image_copies = agent_stop(cinder->image_copies);
     cinder->snapshots = agent_stop(cinder->snapshots);
     cinder->backups = agent_stop(cinder->backups);
+    cinder->sealed_backups = agent_stop(cinder->sealed_backups);
     cinder->groups = agent_stop(cinder->groups);
     cinder->group_snapshots = agent_stop(cinder->group_snapshots);
 }

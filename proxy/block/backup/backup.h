@@ -1,8 +1,11 @@
-/* proxy/block/backup/backup.h - backups of virtual disks in containers of the object service.
+/* proxy/block/backup/backup.h - backups of virtual disks, in containers of the object service or at a target.
  *
  * A backup is a handful of ordinary objects below one prefix, in a format that names nothing of this cluster
  * (docs/formats/backup.md): whoever copies them, with any client, can restore them elsewhere. An incremental one has only what
  * changed since its parent, and needs the parent's objects.
+ *
+ * A *sealed* backup is encrypted with the key of its *series*: a full backup and all that follow it. Any backup of a series can be
+ * deleted, and a series can go on for ever.
  *
  * All calls can be repeated after a failure or a death in the middle: what is there already is not done again. Their memory does not
  * grow with the disk. They run for hours, as tasks on the loop thread, and are ended by the watch or by cancelling the task. */
@@ -14,7 +17,9 @@
 #include "proxy/object/object.h"
 
 enum {
-    BACKUP_AT_ONCE = 2,              /* Parts of a disk that one call works on: each takes about 16 MiB. */
+    BACKUP_AT_ONCE = 2,              /* Parts of a disk that one call works on: each takes 16 to 24 MiB. */
+    BACKUP_KEY_BYTES = 32,
+    BACKUP_DOCUMENT_MAX = 8 * 1024 * 1024,
     BACKUP_PREFIX_MAX = 512          /* Bytes. */
 };
 
@@ -22,20 +27,31 @@ struct backups {                     /* What does the work; all borrowed. */
     struct env            *env;
     struct disk_service   *disks;
     struct object_service *objects;
+    struct backup_target  *target;   /* Where the objects are; NULL: in the object service. */
 };
 struct backup_place {
-    struct slice account, container, prefix;
+    struct slice   account, container;   /* Unused at a target. */
+    struct slice   prefix;               /* Of a sealed backup: "SERIES/ID", two UUIDs. */
+    const uint8_t *key;                  /* BACKUP_KEY_BYTES; NULL: it is not sealed. */
 };
+
+/* Connections to a target, opened on demand. Any number of tasks of one loop may share them. Borrows its arguments. NULL: no memory.
+ * Calls fail with -ENODEV if the target is not registered, and with -E_UNAVAILABLE if it does not answer. */
+struct targets;
+struct backup_target *backup_target_new(struct targets *targets, struct env *env, const char *name);
+struct backup_target *backup_target_free(struct backup_target *target);   /* Accepts NULL. */
 
 struct backup_progress {
     uint64_t size, done;             /* Of the disk, and what of it is dealt with; bytes. */
     uint32_t objects;                /* Of this backup, so far. */
     uint64_t stored_bytes;
+    uint32_t settled;                /* All parts before this one are done. */
 };
 /* After each part. Any code but 0 ends the call, which returns it. */
 struct backup_watch {
     WAITS int (*moved)(void *ctx, const struct backup_progress *progress);   /* NULL: nobody watches. */
     void       *ctx;
+    uint32_t    settled;             /* A restore skips so many parts: an earlier call has reported them. */
 };
 
 struct backup_request {
@@ -47,6 +63,8 @@ struct backup_request {
     bool                       compress;
     uint64_t                   time_us;     /* Of the snapshot, since 1970. */
     struct slice               about;       /* JSON of an object, to be found again by backup_look(). */
+    struct slice               wrapped_key; /* Sealed ones: for backup_wrapped_key(). */
+    struct slice               document;    /* Sealed ones: for backup_document_read(). */
     struct backup_watch        watch;
 };
 /* -EDQUOT: the account or container is full. -E_LIMIT: the chain is too long. */
@@ -57,17 +75,37 @@ struct backup_info {
     uint64_t     size, time_us, stored_bytes;
     uint32_t     objects, chain;     /* How many backups it takes to restore it. */
     struct slice about;
+    bool         encrypted;          /* The disk was. */
+    bool         has_document;
 };
 /* In the arena. -ENOENT: there is none, or it was never finished. */
 WAITS int backup_look(const struct backups *b, const struct backup_place *place, struct arena *arena, struct backup_info *ret_info,
                       struct error *err);
 
 /* Onto the beginning of a disk that is at least as large, and that nobody else may have open. -EINVAL: it is smaller.
- * The backup of an encrypted disk needs that disk's wrapped key, and an encrypted disk to restore to; otherwise -EINVAL.
+ * The backup of an encrypted disk needs an encrypted disk to restore to and, unless it is sealed, the wrapped key; otherwise -EINVAL.
  * Without a disk, it only reads and checks everything. */
 WAITS int backup_restore(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
                          const struct backup_watch *watch, struct error *err);
 /* Those that need it are lost: the caller keeps account of them. 0 also when nothing is there. */
 WAITS int backup_delete(const struct backups *b, const struct backup_place *place, struct error *err);
+
+/* --- Sealed backups only. --- */
+
+/* Deletes the backup, and all objects of its series that no remaining backup needs. 'keeps' is asked about the prefix of each backup
+ * without a manifest, which may be in the making. No other deletion in the series, and no backup on top of this one, may be running. */
+WAITS int backup_prune(const struct backups *b, const struct backup_place *place, bool (*keeps)(void *ctx, struct slice prefix), void *ctx,
+                       struct error *err);
+/* The prefixes of all finished backups at the target, in order. 'visit' returns 0 to go on. */
+typedef WAITS int (*backup_visit)(void *ctx, struct slice prefix, struct error *err);
+WAITS int backup_each(const struct backups *b, backup_visit visit, void *ctx, struct error *err);
+/* The key that was stored with the manifest, or with the document; in the arena. place->key is set, to any bytes. */
+WAITS int backup_wrapped_key(const struct backups *b, const struct backup_place *place, bool of_document, struct arena *arena,
+                             struct slice *ret_wrapped, struct error *err);
+WAITS int backup_document_write(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, struct slice document,
+                                struct error *err);
+WAITS int backup_document_read(const struct backups *b, const struct backup_place *place, struct arena *arena, struct slice *ret_document,
+                               struct error *err);
+WAITS int backup_document_delete(const struct backups *b, const struct backup_place *place, struct error *err);
 
 #endif

@@ -7,7 +7,7 @@
 #include "base/hex.h"
 #include "base/text.h"
 
-enum { FORMAT_VERSION = 1, ENCRYPTED_VERSION = 2, FOOTER_HASHED = 48, FOOTER_HASH_BYTES = 16, SHA256_BYTES = 32, SHA256_HEX = 64 };
+enum { FORMAT_VERSION = 1, ENCRYPTED_VERSION = 2, SEALED_VERSION = 3, FOOTER_HASHED = 48, FOOTER_HASH_BYTES = 16, SHA256_BYTES = 32, SHA256_HEX = 64 };
 #define FORMAT_NAME "ringstack-backup"
 static const uint8_t magic[8] = { 'R', 'S', 'B', 'A', 'C', 'K', 'U', 'P' };
 
@@ -32,10 +32,14 @@ size_t part_index_encode(const struct part_index *index, uint8_t *out)
         put_u32le(at + 4, e->offset);
         put_u32le(at + 8, e->size);
         memcpy(at + 12, e->hash, BACKUP_HASH_BYTES);
+        if (index->sealed) {
+            put_u16le(at + 28, e->stored);
+            put_u16le(at + 30, e->live);
+        }
     }
     memset(at, 0, BACKUP_FOOTER_BYTES);
     memcpy(at, magic, sizeof magic);
-    put_u32le(at + 8, FORMAT_VERSION);
+    put_u32le(at + 8, index->sealed ? SEALED_VERSION : FORMAT_VERSION);
     put_u32le(at + 12, index->number);
     put_u32le(at + 16, index->count);
     put_u64le(at + 24, index->at);
@@ -45,13 +49,16 @@ size_t part_index_encode(const struct part_index *index, uint8_t *out)
     return (size_t)(at - out) + BACKUP_FOOTER_BYTES;
 }
 
-static bool entry_decode(const uint8_t *at, uint32_t chain, struct chunk_entry *ret)
+static bool entry_decode(const uint8_t *at, uint32_t chain, bool sealed, struct chunk_entry *ret)
 {
+    uint32_t seal = sealed ? BACKUP_SEAL_BYTES : 0;
+
     *ret = (struct chunk_entry) { .chunk = get_u16le(at), .backup = get_u16le(at + 2), .offset = get_u32le(at + 4),
-                                  .size = get_u32le(at + 8) };
-    memcpy(ret->hash, at + 12, BACKUP_HASH_BYTES);
-    return ret->chunk < BACKUP_PART_CHUNKS && ret->backup < chain && ret->size > 0 && ret->size <= BACKUP_CHUNK &&
-           ret->offset <= BACKUP_PART - ret->size;
+                                  .size = get_u32le(at + 8), .stored = sealed ? get_u16le(at + 28) : BACKUP_ALL_BLOCKS,
+                                  .live = sealed ? get_u16le(at + 30) : BACKUP_ALL_BLOCKS };
+    memcpy(ret->hash, at + 12, sealed ? BACKUP_SEALED_HASH_BYTES : BACKUP_HASH_BYTES);
+    return ret->chunk < BACKUP_PART_CHUNKS && ret->backup < chain && ret->live && !(ret->live & ~ret->stored) && ret->size > seal &&
+           ret->size <= entry_plain_bytes(ret) + seal && ret->offset <= BACKUP_PART + BACKUP_PART_CHUNKS * seal - ret->size;
 }
 
 int part_index_decode(struct slice tail, uint64_t size, uint32_t chain, struct part_index *ret, struct error *err)
@@ -60,13 +67,15 @@ int part_index_decode(struct slice tail, uint64_t size, uint32_t chain, struct p
     uint8_t        digest[SHA256_BYTES];
     uint32_t       count;
     int            last = -1;
+    uint16_t       taken = 0;   /* Blocks of chunk 'last'. */
 
     if (!footer || memcmp(footer, magic, sizeof magic) != 0)
         return error_set(err, -E_CORRUPT, "it is no part of a backup");
-    if (get_u32le(footer + 8) != FORMAT_VERSION)
+    ret->sealed = get_u32le(footer + 8) == SEALED_VERSION;
+    if (get_u32le(footer + 8) != FORMAT_VERSION && !ret->sealed)
         return error_set(err, -E_TOO_NEW, "the backup has format %u", get_u32le(footer + 8));
     count = get_u32le(footer + 16);
-    if (count > BACKUP_PART_CHUNKS || count * (size_t)BACKUP_ENTRY_BYTES > tail.size - BACKUP_FOOTER_BYTES)
+    if (count > BACKUP_ENTRIES_MAX || count * (size_t)BACKUP_ENTRY_BYTES > tail.size - BACKUP_FOOTER_BYTES)
         return error_set(err, -E_CORRUPT, "the index of a part is cut off");
     first = footer - count * (size_t)BACKUP_ENTRY_BYTES;
     if (!hash_tail(first, (size_t)(footer - first) + FOOTER_HASHED, digest))
@@ -79,9 +88,16 @@ int part_index_decode(struct slice tail, uint64_t size, uint32_t chain, struct p
     memcpy(ret->id, footer + 32, UUID_BYTES);
     if (ret->at != size - (uint64_t)(footer - first) - BACKUP_FOOTER_BYTES)
         return error_set(err, -E_CORRUPT, "a part has another length");
-    for (uint32_t i = 0; i < count; last = ret->entry[i++].chunk)
-        if (!entry_decode(first + i * (size_t)BACKUP_ENTRY_BYTES, chain, &ret->entry[i]) || ret->entry[i].chunk <= last)
+    for (uint32_t i = 0; i < count; last = ret->entry[i++].chunk) {
+        struct chunk_entry *e = &ret->entry[i];
+        bool                good = entry_decode(first + i * (size_t)BACKUP_ENTRY_BYTES, chain, ret->sealed, e);
+
+        if (e->chunk != last)
+            taken = 0;
+        if (!good || e->chunk < last || (e->live & taken))
             return error_set(err, -E_CORRUPT, "the index of a part names what can't be");
+        taken |= e->live;
+    }
     return 0;
 }
 
@@ -122,18 +138,36 @@ static void put_parts(struct text *t, const struct manifest *m)
     text_lit(t, "\"");
 }
 
+static void put_use(struct text *t, const struct backup_link *link)
+{
+    char   needs[2 * sizeof link->needs];
+    size_t size = sizeof link->needs;
+
+    while (size && link->needs[size - 1] == 0)
+        size--;
+    put_number(t, "stored", link->stored);
+    put_number(t, "live", link->live);
+    put_member(t, "needs", slice_of(needs, hex_put(needs, link->needs, size)));
+}
+
 static void put_chain(struct text *t, const struct manifest *m)
 {
     char id[UUID_TEXT_MAX];
 
     text_lit(t, ",\n \"chain\": [");
     for (uint32_t i = 0; i < m->chain_count; i++) {
+        if (m->chain[i].prefix.size == 0 && m->sealed) {
+            text_add(t, i ? SLICE(", null") : SLICE("null"));
+            continue;
+        }
         uuid_text(m->chain[i].id, id);
         text_add(t, i ? SLICE(",\n  {\"id\": ") : SLICE("\n  {\"id\": "));
         text_json(t, slice_str(id));
         if (m->chain[i].container.size)
             put_member(t, "container", m->chain[i].container);
         put_member(t, "prefix", m->chain[i].prefix);
+        if (m->sealed)
+            put_use(t, &m->chain[i]);
         text_lit(t, "}");
     }
     text_lit(t, "]");
@@ -151,7 +185,14 @@ int manifest_encode(const struct manifest *m, struct arena *arena, struct slice 
     if (m->about.size > BACKUP_ABOUT_MAX)
         return error_set(err, -E_LIMIT, "a backup keeps up to %d bytes about its volume", BACKUP_ABOUT_MAX);
     text_lit(&t, "{\"format\": \"" FORMAT_NAME "\"");
-    put_number(&t, "version", m->encrypted ? ENCRYPTED_VERSION : FORMAT_VERSION);
+    if (m->sealed) {
+        put_number(&t, "version", SEALED_VERSION);
+        put_number(&t, "self", m->self);
+        text_add(&t, m->encrypted ? SLICE(", \"encrypted\": true") : SLICE(""));
+        text_add(&t, m->has_document ? SLICE(", \"document\": true") : SLICE(""));
+    } else {
+        put_number(&t, "version", m->encrypted ? ENCRYPTED_VERSION : FORMAT_VERSION);
+    }
     put_number(&t, "size", m->size);
     text_lit(&t, ", \"time\": \"");
     text_iso_time(&t, m->time_us);
@@ -216,12 +257,21 @@ static bool read_parts(struct slice text, struct manifest *m)
             return false;
         if (text.size && text.data[0] == '-')
             text = slice_from(text, text.size > 1 && text.data[1] == ' ' ? 2 : 1);
-        else if (!number_until(&text, ' ', &backup) || backup >= m->chain_count)
+        else if (!number_until(&text, ' ', &backup) || backup >= m->chain_count || m->chain[backup].prefix.size == 0)
             return false;
         while (n--)
             m->part[done++] = (uint16_t)backup;
     }
     return done == m->part_count;
+}
+
+static bool read_use(const json_t *object, struct backup_link *link)
+{
+    bool         bad = false;
+    struct slice needs = json_text(object, "needs", &bad);
+
+    return !bad && needs.size <= 2 * sizeof link->needs && hex_decode(link->needs, needs.size / 2, needs) &&
+           read_number(object, "stored", INT64_MAX, &link->stored) && read_number(object, "live", INT64_MAX, &link->live);
 }
 
 static bool read_chain(const json_t *chain, struct arena *arena, struct manifest *m)
@@ -232,6 +282,10 @@ static bool read_chain(const json_t *chain, struct arena *arena, struct manifest
 
     json_array_foreach (chain, i, one) {
         struct backup_link *link = &m->chain[i];
+        if (m->sealed && json_is_null(one) && i != m->self)
+            continue;
+        if (m->sealed && !read_use(one, link))
+            return false;
         link->container = arena_dup(arena, json_text(one, "container", &bad));
         link->prefix = arena_dup(arena, json_text(one, "prefix", &bad));
         if (!uuid_parse(json_text(one, "id", &bad), link->id) || link->prefix.size == 0 || bad)
@@ -244,7 +298,7 @@ static int read_all(const json_t *root, struct arena *arena, struct manifest *m)
 {
     const json_t *chain = json_object_get(root, "chain"), *about = json_object_get(root, "volume");
     bool          bad = false;
-    uint64_t      chunk, chunks, objects;
+    uint64_t      chunk, chunks, objects, self = json_array_size(chain) - 1;
     char         *text;
 
     if (!read_number(root, "size", BACKUP_PARTS_MAX * BACKUP_PART, &m->size) || m->size == 0 ||
@@ -254,6 +308,10 @@ static int read_all(const json_t *root, struct arena *arena, struct manifest *m)
         !time_parse(json_text(root, "time", &bad), &m->time_us) || !json_is_object(about) || json_array_size(chain) == 0 ||
         json_array_size(chain) > BACKUP_CHAIN_MAX)
         return -E_CORRUPT;
+    if (m->sealed && !read_number(root, "self", self, &self))
+        return -E_CORRUPT;
+    m->self = (uint32_t)self;
+    m->has_document = m->sealed && json_is_true(json_object_get(root, "document"));
     m->objects = (uint32_t)objects;
     m->chain_count = (uint32_t)json_array_size(chain);
     m->part_count = backup_parts(m->size);
@@ -298,11 +356,12 @@ int manifest_decode(struct slice text, struct arena *arena, struct manifest *ret
         return rc == -ENOMEM ? rc : -E_CORRUPT;
     if (!slice_equal(json_text(root, "format", &bad), SLICE(FORMAT_NAME)) || !read_number(root, "version", INT32_MAX, &version))
         rc = error_set(err, -E_CORRUPT, "it is no manifest of a backup");
-    else if (version != FORMAT_VERSION && version != ENCRYPTED_VERSION)
+    else if (version < FORMAT_VERSION || version > SEALED_VERSION)
         rc = error_set(err, -E_TOO_NEW, "the backup has format %llu", (unsigned long long)version);
-    else if ((rc = read_all(root, arena, ret)) != 0)
+    ret->sealed = version == SEALED_VERSION;
+    if (rc == 0 && (rc = read_all(root, arena, ret)) != 0)
         rc = error_set(err, rc, "the backup's manifest can't be read: %s", error_text(rc));
-    ret->encrypted = version == ENCRYPTED_VERSION;
+    ret->encrypted = ret->sealed ? json_is_true(json_object_get(root, "encrypted")) : version == ENCRYPTED_VERSION;
     json_decref(root);
     return rc;
 }

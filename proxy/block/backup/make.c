@@ -4,20 +4,22 @@
  * hashed, and stored if the parent's index has another hash. So what is told only spares reading: when nothing can be told, because
  * the parent's snapshot is gone, all that is allocated is read. An object exists only when it is whole, therefore a call that is
  * repeated goes on with the parts that have none. */
+#include <assert.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
 #include <zstd.h>
 
 #include "base/counter.h"
-#include "base/text.h"
 #include "proxy/block/backup/private.h"
 
 COUNTER(backup_read_bytes, "Bytes of disks that backups have read.");
 COUNTER(backup_stored_bytes, "Bytes that backups have stored.");
 
-enum { ZSTD_LEVEL = 1, EXTENTS = 64, READ_ARENA = 8 * 1024 * 1024, PUT_ARENA = 16 * 1024 * 1024 };
+enum { ZSTD_LEVEL = 1, EXTENTS = 64, READ_ARENA = 8 * 1024 * 1024, PUT_ARENA = 32 * 1024 * 1024 };
 
-enum chunk_state { CHUNK_KEPT = 0, CHUNK_CHANGED = 1, CHUNK_DATA = 2 };   /* As bits: changed without data is zeros. */
+struct chunk_state {                           /* Blocks, as bits. */
+    uint16_t changed, filled;                  /* What is changed and not filled is zeros. */
+};
 
 struct making {
     struct team                  team;
@@ -26,6 +28,7 @@ struct making {
     struct manifest              parent, own;
     uint16_t                     me;           /* In the chain. */
     uint64_t                    *have;         /* By part: bytes of its object, which an earlier call has written; 0: none. */
+    uint64_t                     retire[BACKUP_CHAIN_MAX];   /* By chain_plan(). */
 };
 
 /* --- Chunks, on a worker. --- */
@@ -35,9 +38,15 @@ struct batch {
     uint32_t                  part_count, count;
     uint8_t                  *plain, *packed;  /* BATCH_CHUNKS chunks each. */
     ZSTD_CCtx                *zstd;            /* NULL: they are stored as they are. */
-    const struct chunk_entry *old[BATCH_CHUNKS];
-    struct chunk_entry        out[BATCH_CHUNKS];   /* 'size' 0: zeros; 'backup' and 'offset' are to be filled in. */
-    bool                      same[BATCH_CHUNKS];
+    struct gcm               *gcm;             /* NULL: they are not sealed. */
+    uint8_t                   nonce[BATCH_CHUNKS][GCM_NONCE_BYTES];
+    struct chunk_work {
+        const struct chunk_entry *old;         /* The parent's entries. */
+        uint32_t                  olds;
+        uint16_t                  changed;     /* The worker takes off the blocks that are as they were. */
+        struct chunk_entry        out;         /* 'size' 0: zeros; 'chunk', 'backup' and 'offset' are to be filled in. */
+    } chunk[BATCH_CHUNKS];
+    uint8_t                   picked[BACKUP_CHUNK], squeezed[BACKUP_CHUNK];
     bool                      failed;
 };
 
@@ -57,34 +66,73 @@ static void gather(const struct batch *b)
     memset(at, 0, (size_t)(b->plain + b->count * (size_t)BACKUP_CHUNK - at));
 }
 
+/* Some blocks of a chunk, without gaps. */
+static struct slice pick(struct batch *b, const uint8_t *plain, uint16_t blocks)
+{
+    size_t size = 0;
+
+    if (blocks == BACKUP_ALL_BLOCKS)
+        return slice_of(plain, BACKUP_CHUNK);
+    for (size_t i = 0; i < BACKUP_CHUNK_BLOCKS; i++)
+        if (blocks >> i & 1) {
+            memcpy(b->picked + size, plain + i * BACKUP_BLOCK, BACKUP_BLOCK);
+            size += BACKUP_BLOCK;
+        }
+    return slice_of(b->picked, size);
+}
+
+/* Into out->hash, unless that is of these blocks already. */
+static void hash_blocks(struct batch *b, const uint8_t *plain, uint16_t blocks, struct chunk_entry *out)
+{
+    uint8_t digest[EVP_MAX_MD_SIZE] = { 0 };
+
+    if (out->stored == blocks)
+        return;
+    struct slice bytes = pick(b, plain, blocks);
+    b->failed |= EVP_Digest(bytes.data, bytes.size, digest, NULL, EVP_sha256(), NULL) != 1;
+    memcpy(out->hash, digest, b->gcm ? BACKUP_SEALED_HASH_BYTES : BACKUP_HASH_BYTES);
+    out->stored = blocks;
+}
+
+static void look_at_chunk(struct batch *b, uint32_t i, uint8_t *to)
+{
+    const uint8_t     *plain = b->plain + i * (size_t)BACKUP_CHUNK;
+    struct chunk_work *c = &b->chunk[i];
+
+    for (const struct chunk_entry *old = c->old; old < c->old + c->olds; old++) {
+        if (!(old->live & c->changed))
+            continue;
+        hash_blocks(b, plain, old->stored, &c->out);
+        if (memcmp(old->hash, c->out.hash, BACKUP_HASH_BYTES) == 0)
+            c->changed &= (uint16_t)~old->live;
+    }
+    if (c->changed == 0)
+        return;
+    hash_blocks(b, plain, c->changed, &c->out);
+    struct slice bytes = pick(b, plain, c->changed);
+    if (is_zero(bytes.data, bytes.size))
+        return;
+    if (b->zstd) {   /* One that does not get shorter is an error there: no room. */
+        size_t n = ZSTD_compressCCtx(b->zstd, b->squeezed, bytes.size - 1, bytes.data, bytes.size, ZSTD_LEVEL);
+        if (!ZSTD_isError(n))
+            bytes = slice_of(b->squeezed, n);
+    }
+    if (b->gcm)
+        b->failed |= seal_chunk(b->gcm, b->nonce[i], bytes, to) != 0;
+    else
+        slice_put(to, bytes);
+    c->out.size = (uint32_t)bytes.size + (b->gcm ? BACKUP_SEAL_BYTES : 0);
+    c->out.live = c->changed;
+}
+
 static void look_at_chunks(void *arg)
 {
     struct batch *b = arg;
     uint8_t      *to = b->packed;
 
     gather(b);
-    for (uint32_t i = 0; i < b->count && !b->failed; i++) {
-        const uint8_t      *plain = b->plain + i * (size_t)BACKUP_CHUNK;
-        struct chunk_entry *out = &b->out[i];
-        uint8_t             digest[EVP_MAX_MD_SIZE];
-        size_t              n = BACKUP_CHUNK;
-
-        out->size = 0;
-        b->same[i] = false;
-        if (is_zero(plain, BACKUP_CHUNK))
-            continue;
-        b->failed = EVP_Digest(plain, BACKUP_CHUNK, digest, NULL, EVP_sha256(), NULL) != 1;
-        memcpy(out->hash, digest, BACKUP_HASH_BYTES);
-        b->same[i] = b->old[i] && memcmp(b->old[i]->hash, out->hash, BACKUP_HASH_BYTES) == 0;
-        if (b->same[i])
-            continue;
-        if (b->zstd)   /* One that does not get shorter is an error there: no room. */
-            n = ZSTD_compressCCtx(b->zstd, to, BACKUP_CHUNK - 1, plain, BACKUP_CHUNK, ZSTD_LEVEL);
-        if (!b->zstd || ZSTD_isError(n))
-            memcpy(to, plain, n = BACKUP_CHUNK);
-        out->size = (uint32_t)n;
-        to += n;
-    }
+    for (uint32_t i = 0; i < b->count && !b->failed; to += b->chunk[i++].out.size)
+        look_at_chunk(b, i, to);
 }
 
 /* --- One part. --- */
@@ -93,12 +141,26 @@ struct mind {
     struct making     *making;
     struct batch       batch;
     struct part_index  old, index;
-    uint8_t            state[BACKUP_PART_CHUNKS];
+    struct chunk_state state[BACKUP_PART_CHUNKS];
     uint32_t           number, chunks, at_old;  /* Of the part; 'at_old' walks through the parent's index. */
-    struct object_put *put;
+    void              *put;
     bool               changed;
     struct arena       arena, reading;          /* Of the object; of a batch. */
 };
+
+/* 'from' and 'to' are offsets in the part. Only a sealed backup can store less than a chunk. */
+static void mark(struct mind *m, uint64_t from, uint64_t to, bool changed, bool filled)
+{
+    uint32_t unit = m->making->own.sealed ? BACKUP_BLOCK : BACKUP_CHUNK;
+
+    for (uint64_t at = from / unit * unit; at < to; at += unit) {
+        struct chunk_state *state = &m->state[at / BACKUP_CHUNK];
+        uint16_t            blocks = unit == BACKUP_CHUNK ? BACKUP_ALL_BLOCKS : (uint16_t)(1u << at % BACKUP_CHUNK / BACKUP_BLOCK);
+
+        state->changed |= changed ? blocks : 0;
+        state->filled |= filled ? blocks : 0;
+    }
+}
 
 /* Which chunks are to be read, by what is known without reading. */
 WAITS static int find_changes(struct mind *m, struct error *err)
@@ -121,59 +183,90 @@ WAITS static int find_changes(struct mind *m, struct error *err)
             rc = 0;
             continue;
         }
-        for (uint32_t i = 0; rc == 0 && i < count; at += extents[i++].size) {
-            uint8_t bits = (uint8_t)((!since || extents[i].flags & DISK_DIRTY ? CHUNK_CHANGED : 0) | (extents[i].flags & DISK_ZERO ? 0 : CHUNK_DATA));
-            for (uint64_t c = (at - start) / BACKUP_CHUNK; c * BACKUP_CHUNK < at - start + extents[i].size; c++)
-                m->state[c] |= bits;
-        }
+        for (uint32_t i = 0; rc == 0 && i < count; at += extents[i++].size)
+            mark(m, at - start, at - start + extents[i].size, !since || extents[i].flags & DISK_DIRTY, !(extents[i].flags & DISK_ZERO));
         if (rc == 0 && count == 0)
             rc = error_set(err, -E_CORRUPT, "the disk does not say what it has");
     }
     return rc;
 }
 
-static const struct chunk_entry *old_entry(struct mind *m, uint32_t chunk)
+/* Takes entries out of the parent's index as chain_plan() says, so that their blocks are stored anew. */
+static void retire(struct mind *m, uint16_t holder)
 {
-    while (m->at_old < m->old.count && m->old.entry[m->at_old].chunk < chunk)
-        m->at_old++;
-    return m->at_old < m->old.count && m->old.entry[m->at_old].chunk == chunk ? &m->old.entry[m->at_old] : NULL;
+    uint64_t left[BACKUP_CHAIN_MAX];
+    uint32_t kept = 0;
+
+    memcpy(left, m->making->retire, sizeof left);
+    m->changed |= left[holder] == RETIRE_WHOLE;
+    for (uint32_t i = 0; i < m->old.count; i++) {
+        struct chunk_entry e = m->old.entry[i];
+        uint64_t           cost = e.size * block_count(e.live) / block_count(e.stored) + 1;
+
+        if (left[e.backup] == 0) {
+            m->old.entry[kept++] = e;
+            continue;
+        }
+        left[e.backup] -= cost < left[e.backup] ? cost : left[e.backup];
+        m->state[e.chunk].changed |= e.live;
+        m->changed = true;
+    }
+    m->old.count = kept;
 }
 
-static void keep(struct mind *m, const struct chunk_entry *entry)
+/* Chunks are asked for in order. */
+static struct chunk_work work_of(struct mind *m, uint32_t chunk)
 {
-    m->index.entry[m->index.count++] = *entry;
+    struct chunk_work c = { .old = m->old.entry + m->at_old, .changed = m->state[chunk].changed };
+
+    for (; m->at_old < m->old.count && m->old.entry[m->at_old].chunk == chunk; m->at_old++)
+        c.olds++;
+    return c;
+}
+
+/* The parent's entries, less the blocks that changed. */
+static void keep(struct mind *m, const struct chunk_work *c)
+{
+    for (uint32_t i = 0; i < c->olds; i++) {
+        struct chunk_entry e = c->old[i];
+
+        m->changed |= (e.live & c->changed) != 0;
+        e.live &= (uint16_t)~c->changed;
+        if (e.live)
+            m->index.entry[m->index.count++] = e;
+    }
+}
+
+WAITS static int put_bytes(struct mind *m, struct slice bytes, struct error *err)
+{
+    const struct backups      *b = m->making->team.b;
+    const struct backup_place *place = &m->making->r->place;
+    int rc = m->put ? 0 : store_of(b)->put_begin(b, place, part_name(place, m->number, &m->arena), &m->arena, &m->put, err);
+
+    return rc ? rc : store_of(b)->put_bytes(m->put, bytes, err);
 }
 
 /* What the worker found, into the object and its index. */
 WAITS static int add_batch(struct mind *m, uint32_t first, struct error *err)
 {
-    struct making *k = m->making;
-    struct batch  *b = &m->batch;
-    uint8_t       *from = b->packed;
-    uint64_t       bytes = 0;
-    int            rc = 0;
+    struct batch *b = &m->batch;
+    uint64_t      bytes = 0;
 
     for (uint32_t i = 0; i < b->count; i++) {
-        struct chunk_entry *e = &b->out[i];
-        if (b->same[i]) {
-            keep(m, b->old[i]);
-            continue;
-        }
-        m->changed |= e->size > 0 || b->old[i];
+        struct chunk_entry *e = &b->chunk[i].out;
+
+        keep(m, &b->chunk[i]);
         if (e->size == 0)
             continue;
+        m->changed = true;
         e->chunk = (uint16_t)(first + i);
-        e->backup = k->me;
+        e->backup = m->making->me;
         e->offset = (uint32_t)(m->index.at + bytes);
         bytes += e->size;
-        keep(m, e);
+        m->index.entry[m->index.count++] = *e;
     }
-    if (bytes && !m->put)
-        rc = put_begin_object(k->team.b, &k->r->place, part_name(&k->r->place, m->number, &m->arena), &m->arena, &m->put, err);
-    if (rc == 0 && bytes)
-        rc = object_put_bytes(m->put, slice_of(from, bytes), err);
     m->index.at += bytes;
-    return rc;
+    return bytes ? put_bytes(m, slice_of(b->packed, bytes), err) : 0;
 }
 
 WAITS static int read_batch(struct mind *m, uint32_t first, uint32_t count, struct error *err)
@@ -189,8 +282,10 @@ WAITS static int read_batch(struct mind *m, uint32_t first, uint32_t count, stru
     b->count = count;
     b->failed = false;
     for (uint32_t i = 0; i < count; i++)
-        b->old[i] = old_entry(m, first + i);
-    rc = disk_read_stored(k->disk, offset, (uint32_t)size, &m->reading, &parts, &b->part_count, err);
+        b->chunk[i] = work_of(m, first + i);
+    if (b->gcm)
+        env_random(k->team.b->env, b->nonce, count * sizeof b->nonce[0]);
+    rc = (b->gcm ? disk_read : disk_read_stored)(k->disk, offset, (uint32_t)size, &m->reading, &parts, &b->part_count, err);
     if (rc)
         return rc;
     b->parts = parts;
@@ -204,44 +299,58 @@ WAITS static int read_batch(struct mind *m, uint32_t first, uint32_t count, stru
     return add_batch(m, first, err);
 }
 
+static bool needs_reading(const struct mind *m, uint32_t chunk)
+{
+    return chunk < m->chunks && (m->state[chunk].changed & m->state[chunk].filled);
+}
+
 WAITS static int walk(struct mind *m, struct error *err)
 {
     int rc = 0;
 
     for (uint32_t c = 0, n; c < m->chunks && rc == 0; c += n) {
         n = 1;
-        if (m->state[c] == (CHUNK_CHANGED | CHUNK_DATA)) {
-            while (n < BATCH_CHUNKS && c + n < m->chunks && m->state[c + n] == m->state[c])
+        if (needs_reading(m, c)) {
+            while (n < BATCH_CHUNKS && needs_reading(m, c + n))
                 n++;
             rc = read_batch(m, c, n, err);
             continue;
         }
-        const struct chunk_entry *old = old_entry(m, c);
-        if (old && !(m->state[c] & CHUNK_CHANGED))
-            keep(m, old);
-        else if (old)
-            m->changed = true;   /* Zeros now. */
+        struct chunk_work work = work_of(m, c);
+        keep(m, &work);
     }
     return rc;
+}
+
+WAITS static int put_index(struct mind *m, size_t *ret_size, struct error *err)
+{
+    struct making *k = m->making;
+    uint8_t       *bytes = arena_alloc(&m->arena, part_index_bytes(m->index.count)), length[sizeof(uint32_t)];
+
+    if (bytes == NULL)
+        return error_set(err, -ENOMEM, "no memory for the index of a backup");
+    m->index.sealed = k->own.sealed;
+    memcpy(m->index.id, k->r->id, UUID_BYTES);
+    struct slice tail = slice_of(bytes, part_index_encode(&m->index, bytes));
+    *ret_size = tail.size;
+    if (!k->own.sealed)
+        return put_bytes(m, tail, err);
+    int rc = place_pack(k->team.b, &k->r->place, SEAL_INDEX, SLICE_NONE, tail, &m->arena, &tail, err);
+    put_u32le(length, (uint32_t)tail.size);
+    *ret_size = tail.size + sizeof length;
+    if (rc == 0)
+        rc = put_bytes(m, tail, err);
+    return rc ? rc : put_bytes(m, slice_of(length, sizeof length), err);
 }
 
 WAITS static int finish_part(struct mind *m, struct error *err)
 {
     struct making *k = m->making;
-    uint8_t       *tail = arena_alloc(&m->arena, BACKUP_TAIL_MAX);
-    size_t         size;
-    int            rc = tail ? 0 : error_set(err, -ENOMEM, "no memory for the index of a backup");
+    size_t         size = 0;
+    int            rc = put_index(m, &size, err);
 
-    if (rc == 0 && !m->put)
-        rc = put_begin_object(k->team.b, &k->r->place, part_name(&k->r->place, m->number, &m->arena), &m->arena, &m->put, err);
-    if (rc)
-        return rc;
-    m->index.number = m->number;
-    memcpy(m->index.id, k->r->id, UUID_BYTES);
-    size = part_index_encode(&m->index, tail);
-    rc = object_put_bytes(m->put, slice_of(tail, size), err);
     if (rc == 0)
-        rc = put_finish_object(k->team.b, &k->r->place, m->put, "application/octet-stream", err);
+        rc = store_of(k->team.b)->put_finish(k->team.b, &k->r->place, m->put, "application/octet-stream", err);
     if (rc)
         return rc;
     k->own.part[m->number] = k->me;
@@ -251,10 +360,10 @@ WAITS static int finish_part(struct mind *m, struct error *err)
     return 0;
 }
 
-WAITS static int make_part(struct team *team, void *mind, uint32_t part, struct error *err)
+WAITS static int store_part(struct mind *m, uint32_t part, struct error *err)
 {
-    struct mind   *m = mind;
     struct making *k = m->making;
+    struct team   *team = &k->team;
     uint16_t       before = part < k->parent.part_count ? k->parent.part[part] : BACKUP_PART_NONE;
     uint64_t       left = k->own.size - part * BACKUP_PART;
     int            rc = 0;
@@ -263,9 +372,9 @@ WAITS static int make_part(struct team *team, void *mind, uint32_t part, struct 
         k->own.part[part] = k->me;
         team->progress.objects++;
         team->progress.stored_bytes += k->have[part];
-        return 0;
+        return k->own.sealed ? index_read(team->b, &k->r->place, &k->own, part, &m->arena, &m->index, err) : 0;
     }
-    m->number = part;
+    m->number = m->index.number = part;
     m->chunks = left < BACKUP_PART ? (uint32_t)((left + BACKUP_CHUNK - 1) / BACKUP_CHUNK) : BACKUP_PART_CHUNKS;
     m->old.count = m->index.count = m->at_old = 0;
     m->index.at = 0;
@@ -274,12 +383,26 @@ WAITS static int make_part(struct team *team, void *mind, uint32_t part, struct 
         rc = index_read(team->b, k->r->parent, &k->parent, part, &m->arena, &m->old, err);
     if (rc == 0)
         rc = find_changes(m, err);
+    if (rc == 0 && before != BACKUP_PART_NONE)
+        retire(m, before);
     if (rc == 0)
         rc = walk(m, err);
     k->own.part[part] = m->index.count ? before : BACKUP_PART_NONE;
     if (rc == 0 && m->changed && m->index.count)
         rc = finish_part(m, err);
-    m->put = object_put_free(m->put);
+    return rc;
+}
+
+WAITS static int make_part(struct team *team, void *mind, uint32_t part, struct error *err)
+{
+    struct mind   *m = mind;
+    struct making *k = m->making;
+    int            rc = store_part(m, part, err);
+
+    if (rc == 0 && k->own.sealed && k->own.part[part] != BACKUP_PART_NONE)
+        chain_count(&k->own, &m->index, k->own.part[part]);
+    store_of(team->b)->put_free(m->put);
+    m->put = NULL;
     arena_reset(&m->arena);
     return rc;
 }
@@ -288,7 +411,7 @@ WAITS static void mind_free(void *mind)
 {
     struct mind *m = mind;
 
-    object_put_free(m->put);
+    gcm_free(m->batch.gcm);
     ZSTD_freeCCtx(m->batch.zstd);
     free(m->batch.plain);
     free(m->batch.packed);
@@ -301,7 +424,7 @@ WAITS static void *mind_new(struct team *team)
 {
     struct making *k = (struct making *)team;
     struct mind   *m = calloc(1, sizeof *m);
-    size_t         size = (size_t)BATCH_CHUNKS * BACKUP_CHUNK;
+    size_t         size = (size_t)BATCH_CHUNKS * (BACKUP_CHUNK + BACKUP_SEAL_BYTES);
 
     if (!m)
         return NULL;
@@ -309,9 +432,10 @@ WAITS static void *mind_new(struct team *team)
     m->batch.plain = malloc(size);
     m->batch.packed = malloc(size);
     m->batch.zstd = k->r->compress ? ZSTD_createCCtx() : NULL;
+    m->batch.gcm = k->own.sealed ? seal_key(k->r->place.key, k->r->place.prefix) : NULL;
     arena_init(&m->arena, PUT_ARENA);
     arena_init(&m->reading, READ_ARENA);
-    if (m->batch.plain && m->batch.packed && (m->batch.zstd || !k->r->compress))
+    if (m->batch.plain && m->batch.packed && (m->batch.zstd || !k->r->compress) && (m->batch.gcm || !k->own.sealed))
         return m;
     mind_free(m);
     return NULL;
@@ -323,56 +447,56 @@ WAITS static void *mind_new(struct team *team)
 WAITS static int remember(void *ctx, struct slice name, uint64_t size, struct error *err)
 {
     struct making *k = ctx;
-    struct slice   number = slice_from(name, k->r->place.prefix.size + 1);
     uint64_t       part;
 
     (void)err;
-    if (slice_starts(number, SLICE("part-")) && slice_u64(slice_from(number, 5), &part) && part < k->own.part_count)
+    if (part_of_name(name, &part) && part < k->own.part_count)
         k->have[part] = size;
     return 0;
 }
 
-/* The parent's chain, and this one behind it. */
+/* The parent's chain, and this one in its first free place or behind it. */
 static int join_chain(struct making *k, struct arena *arena, struct error *err)
 {
     const struct backup_request *r = k->r;
-    uint32_t                     n = k->parent.chain_count;
+    uint32_t                     n = k->parent.chain_count, me = 0;
 
-    if (n >= BACKUP_CHAIN_MAX)
+    while (me < n && k->parent.chain[me].prefix.size)
+        me++;
+    if (me >= BACKUP_CHAIN_MAX)
         return error_set(err, -E_LIMIT, "a full backup is needed after %d incremental ones", BACKUP_CHAIN_MAX - 1);
     k->own.chain = arena_array(arena, struct backup_link, n + 1);
     if (!k->own.chain)
         return error_set(err, -ENOMEM, "no memory for a backup's manifest");
     for (uint32_t i = 0; i < n; i++) {
         struct backup_place at = link_place(r->parent, &k->parent.chain[i]);
-        k->own.chain[i] = k->parent.chain[i];
+        k->own.chain[i] = (struct backup_link) { .prefix = at.prefix, .stored = k->parent.chain[i].stored };
+        memcpy(k->own.chain[i].id, k->parent.chain[i].id, UUID_BYTES);
         k->own.chain[i].container = slice_equal(at.container, r->place.container) ? SLICE_NONE : at.container;
     }
-    memcpy(k->own.chain[n].id, r->id, UUID_BYTES);
-    k->own.chain[n].prefix = r->place.prefix;
-    k->own.chain_count = n + 1;
-    k->me = (uint16_t)n;
+    memcpy(k->own.chain[me].id, r->id, UUID_BYTES);
+    k->own.chain[me].prefix = r->place.prefix;
+    k->own.chain_count = me < n ? n : n + 1;
+    k->own.self = k->me = (uint16_t)me;
+    if (k->parent.sealed)
+        chain_plan(&k->parent, k->retire);
     return 0;
 }
 
 WAITS static int write_manifest(struct making *k, struct arena *arena, struct error *err)
 {
     const struct backup_place *place = &k->r->place;
-    struct object_put         *put = NULL;
     struct slice               text;
     int                        rc;
 
     k->own.objects = k->team.progress.objects;
     k->own.stored_bytes = k->team.progress.stored_bytes;
+    if (k->own.sealed)
+        chain_trim(&k->own);
     rc = manifest_encode(&k->own, arena, &text, err);
-    if (rc == 0)
-        rc = put_begin_object(k->team.b, place, manifest_name(place, arena), arena, &put, err);
-    if (rc == 0)
-        rc = object_put_bytes(put, text, err);
-    if (rc == 0)
-        rc = put_finish_object(k->team.b, place, put, "application/json", err);
-    object_put_free(put);
-    return rc;
+    if (rc == 0 && k->own.has_document)
+        rc = backup_document_write(k->team.b, place, SLICE_NONE, k->r->document, err);
+    return rc ? rc : stored_put(k->team.b, place, manifest_name(place, arena), SEAL_MANIFEST, k->r->wrapped_key, text, err);
 }
 
 WAITS static int prepare(struct making *k, struct arena *arena, struct error *err)
@@ -386,15 +510,18 @@ WAITS static int prepare(struct making *k, struct arena *arena, struct error *er
         return rc;
     k->own.size = k->team.progress.size = disk_size(k->disk);
     k->own.encrypted = disk_encrypted(k->disk);
+    k->own.sealed = r->place.key != NULL;
+    k->own.has_document = k->own.sealed && r->document.size;
     k->own.time_us = r->time_us;
     k->own.about = r->about;
     k->own.part_count = k->team.parts = backup_parts(k->own.size);
     k->own.part = arena_array(arena, uint16_t, k->own.part_count);
     k->have = arena_array(arena, uint64_t, k->own.part_count);
-    if (!k->own.part || !k->have)
+    const char *start = (const char *)data_name(&r->place, "", arena).data;
+    if (!k->own.part || !k->have || !start)
         return error_set(err, -ENOMEM, "no memory for a backup's manifest");
-    rc = container_need(k->team.b, &r->place, err);
-    return rc ? rc : objects_each(k->team.b, &r->place, remember, k, err);
+    rc = store_of(k->team.b)->prepare(k->team.b, &r->place, err);
+    return rc ? rc : store_of(k->team.b)->each(k->team.b, &r->place, start, remember, k, err);
 }
 
 /* -EALREADY: an earlier call has written the manifest, perhaps long ago; the snapshot may be gone. */
@@ -407,7 +534,7 @@ WAITS static int look_for_end(struct making *k, struct arena *arena, struct erro
         return rc == -ENOENT ? 0 : rc;
     if (memcmp(info.id, k->r->id, UUID_BYTES) != 0)
         return error_set(err, -E_CONFLICT, "another backup is there already");
-    k->team.progress = (struct backup_progress) { info.size, info.size, info.objects, info.stored_bytes };
+    k->team.progress = (struct backup_progress) { info.size, info.size, info.objects, info.stored_bytes, 0 };
     return -EALREADY;
 }
 
@@ -421,6 +548,7 @@ WAITS int backup_make(const struct backups *b, const struct backup_request *r, s
         return error_set(err, -ENOMEM, "no memory for a backup");
     k->team = (struct team) { .b = b, .watch = &r->watch, .work = make_part, .mind_new = mind_new, .mind_free = mind_free };
     k->r = r;
+    assert(!r->parent || !r->parent->key == !r->place.key);
     arena_init(&arena, 4 * (size_t)BACKUP_MANIFEST_MAX);
     rc = look_for_end(k, &arena, err);
     if (rc == 0)

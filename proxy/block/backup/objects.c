@@ -3,16 +3,6 @@
 
 enum { LIST_PAGE = 500, LIST_ARENA = 8 * 1024 * 1024 };
 
-struct slice part_name(const struct backup_place *place, uint32_t part, struct arena *arena)
-{
-    return slice_str(arena_printf(arena, "%.*s/part-%06u", SLICE_ARG(place->prefix), part));
-}
-
-struct slice manifest_name(const struct backup_place *place, struct arena *arena)
-{
-    return slice_str(arena_printf(arena, "%.*s/manifest", SLICE_ARG(place->prefix)));
-}
-
 /* --- Calls of the object service begin anew when the container's configuration was changed meanwhile. --- */
 
 struct call {
@@ -49,7 +39,7 @@ WAITS static int run(struct call *call, const struct backup_place *place, call_f
 
 /* --- Writing. --- */
 
-WAITS int container_need(const struct backups *b, const struct backup_place *place, struct error *err)
+WAITS static int container_need(const struct backups *b, const struct backup_place *place, struct error *err)
 {
     struct config_changes none = { 0 };
     struct container     *container = NULL;
@@ -66,8 +56,8 @@ WAITS static int begin(struct call *call, struct container *container, int64_t d
     return object_put_new(call->b->objects, container, call->name, UINT64_MAX, deadline, call->arena, &call->put, err);
 }
 
-WAITS int put_begin_object(const struct backups *b, const struct backup_place *place, struct slice name, struct arena *arena,
-                           struct object_put **ret_put, struct error *err)
+WAITS static int put_begin_object(const struct backups *b, const struct backup_place *place, struct slice name, struct arena *arena,
+                                  void **ret_put, struct error *err)
 {
     struct call call = { .b = b, .name = name, .arena = arena };
     int         rc = name.data ? run(&call, place, begin, BACKUP_PART_MS, err) : -ENOMEM;
@@ -85,8 +75,11 @@ WAITS static int commit(struct call *call, struct container *container, int64_t 
     return object_put_commit(call->put, container, &meta, 0, NULL, deadline, err);
 }
 
-WAITS int put_finish_object(const struct backups *b, const struct backup_place *place, struct object_put *put, const char *type,
-                            struct error *err)
+WAITS static int put_bytes(void *put, struct slice bytes, struct error *err) { return object_put_bytes(put, bytes, err); }
+WAITS static void put_free(void *put) { object_put_free(put); }
+
+WAITS static int put_finish_object(const struct backups *b, const struct backup_place *place, void *put, const char *type,
+                                   struct error *err)
 {
     struct call call = { .b = b, .put = put, .type = type };
     int         rc = object_put_end(put, err);
@@ -101,19 +94,22 @@ WAITS static int find(struct call *call, struct container *container, int64_t de
     return object_read(call->b->objects, container, call->name, ROW_FULL, deadline, call->arena, call->object, err);
 }
 
-WAITS int object_find(const struct backups *b, const struct backup_place *place, struct slice name, struct arena *arena,
-                      struct object *ret_object, struct error *err)
+WAITS static int object_find(const struct backups *b, const struct backup_place *place, struct slice name, struct arena *arena,
+                             struct stored *ret, struct error *err)
 {
-    struct call call = { .b = b, .name = name, .arena = arena, .object = ret_object };
-    int         rc = name.data ? run(&call, place, find, BACKUP_CALL_MS, err) : -ENOMEM;
+    struct call call = { .b = b, .name = name, .arena = arena, .object = arena_new(arena, struct object) };
+    int         rc = call.object ? run(&call, place, find, BACKUP_CALL_MS, err) : -ENOMEM;
 
-    return rc == -ENOENT ? error_set(err, rc, "the object '%.*s' of the backup is missing", SLICE_ARG(name)) : rc;
+    if (rc == 0)
+        *ret = (struct stored) { call.object->size, name, call.object };
+    return rc;
 }
 
-WAITS int object_bytes(const struct backups *b, const struct object *object, uint64_t offset, uint64_t size, uint8_t *to, struct error *err)
+WAITS static int object_bytes(const struct backups *b, const struct stored *stored, uint64_t offset, uint64_t size, uint8_t *to,
+                              struct error *err)
 {
     struct object_body body;
-    int                rc = object_body_open(b->objects, object, offset, size, soon(b, BACKUP_PART_MS), &body, err);
+    int                rc = object_body_open(b->objects, stored->object, offset, size, soon(b, BACKUP_PART_MS), &body, err);
 
     for (uint64_t at = 0; rc == 0 && at < size;) {
         struct slice bytes;
@@ -138,17 +134,15 @@ WAITS static int page(struct call *call, struct container *container, int64_t de
     return container_list(call->b->objects, container, &call->range, deadline, call->arena, &call->page, err);
 }
 
-WAITS int objects_each(const struct backups *b, const struct backup_place *place, object_visit visit, void *ctx, struct error *err)
+WAITS static int objects_each(const struct backups *b, const struct backup_place *place, const char *start, object_visit visit, void *ctx,
+                              struct error *err)
 {
     struct arena arena;
     struct call  call = { .b = b, .arena = &arena, .range = { .limit = LIST_PAGE }, .page = { .more = true } };
-    char         prefix[BACKUP_PREFIX_MAX + 2];
     uint8_t      after[OBJECT_NAME_MAX];
-    int          rc = 0, n = snprintf(prefix, sizeof prefix, "%.*s/", SLICE_ARG(place->prefix));
+    int          rc = 0;
 
-    if (n < 0 || (size_t)n >= sizeof prefix)
-        return error_set(err, -E_LIMIT, "the prefix of a backup has up to %d bytes", BACKUP_PREFIX_MAX);
-    call.range.prefix = slice_str(prefix);
+    call.range.prefix = slice_str(start);
     arena_init(&arena, LIST_ARENA);
     while (rc == 0 && call.page.more) {
         rc = run(&call, place, page, BACKUP_CALL_MS, err);
@@ -171,7 +165,7 @@ WAITS static int erase(struct call *call, struct container *container, int64_t d
     return object_delete(call->b->objects, container, call->name, deadline, err);
 }
 
-WAITS int object_remove(const struct backups *b, const struct backup_place *place, struct slice name, struct error *err)
+WAITS static int object_remove(const struct backups *b, const struct backup_place *place, struct slice name, struct error *err)
 {
     struct call call = { .b = b, .name = name };
     int         rc = name.data ? run(&call, place, erase, BACKUP_CALL_MS, err) : -ENOMEM;
@@ -179,30 +173,7 @@ WAITS int object_remove(const struct backups *b, const struct backup_place *plac
     return rc == -ENOENT ? 0 : rc;
 }
 
-struct removal {
-    const struct backups      *b;
-    const struct backup_place *place;
+const struct backup_store backup_container_store = {
+    .prepare = container_need, .put_begin = put_begin_object, .put_bytes = put_bytes, .put_finish = put_finish_object, .put_free = put_free,
+    .find = object_find, .read = object_bytes, .remove = object_remove, .each = objects_each,
 };
-
-WAITS static int remove_one(void *ctx, struct slice name, uint64_t size, struct error *err)
-{
-    struct removal *r = ctx;
-
-    (void)size;
-    return object_remove(r->b, r->place, name, err);
-}
-
-/* The manifest goes first: what is left then is no backup any more. */
-WAITS int backup_delete(const struct backups *b, const struct backup_place *place, struct error *err)
-{
-    struct removal r = { b, place };
-    struct arena   arena;
-    int            rc;
-
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    rc = object_remove(b, place, manifest_name(place, &arena), err);
-    arena_done(&arena);
-    if (rc == 0)
-        rc = objects_each(b, place, remove_one, &r, err);
-    return rc == -ENOENT ? 0 : rc;   /* The container is gone. */
-}

@@ -2,8 +2,11 @@
 #ifndef PROXY_BLOCK_BACKUP_PRIVATE_H
 #define PROXY_BLOCK_BACKUP_PRIVATE_H
 
+#include <assert.h>
+
 #include "proxy/block/backup/backup.h"
 #include "proxy/block/backup/format.h"
+#include "proxy/block/backup/seal.h"
 
 enum {
     BACKUP_CALL_MS = 60 * 1000,              /* One small call. */
@@ -13,24 +16,71 @@ enum {
 };
 static inline int64_t soon(const struct backups *b, int64_t ms) { return env_now(b->env) + ms * NS_PER_MS; }
 
-/* --- objects.c: a container, as backups use it. --- */
-/* "PREFIX/part-000012", "PREFIX/manifest"; in the arena, data NULL without memory. */
+#define SEALED_MANIFESTS "volume-backups/manifests/"
+#define SEALED_DATA "volume-backups/data/"
+
+/* --- Where objects are kept: objects.c and target.c. An object exists whole or not at all. --- */
+struct stored {
+    uint64_t       size;
+    struct slice   name;
+    struct object *object;                   /* In the object service. */
+};
+/* 'visit' returns 0 to go on, and may use the store. */
+typedef WAITS int (*object_visit)(void *ctx, struct slice name, uint64_t size, struct error *err);
+struct backup_store {
+    WAITS int (*prepare)(const struct backups *b, const struct backup_place *place, struct error *err);   /* For writing. */
+    WAITS int (*put_begin)(const struct backups *b, const struct backup_place *place, struct slice name, struct arena *arena, void **ret_put,
+                           struct error *err);
+    WAITS int (*put_bytes)(void *put, struct slice bytes, struct error *err);
+    WAITS int (*put_finish)(const struct backups *b, const struct backup_place *place, void *put, const char *type, struct error *err);
+    WAITS void (*put_free)(void *put);       /* Accepts NULL. */
+    WAITS int (*find)(const struct backups *b, const struct backup_place *place, struct slice name, struct arena *arena, struct stored *ret,
+                      struct error *err);    /* -ENOENT. */
+    /* All of the range, which is within the object and not empty. */
+    WAITS int (*read)(const struct backups *b, const struct stored *object, uint64_t offset, uint64_t size, uint8_t *to, struct error *err);
+    WAITS int (*remove)(const struct backups *b, const struct backup_place *place, struct slice name, struct error *err);   /* 0: gone. */
+    /* All objects whose names start so, in order. */
+    WAITS int (*each)(const struct backups *b, const struct backup_place *place, const char *start, object_visit visit, void *ctx,
+                      struct error *err);
+};
+extern const struct backup_store backup_container_store, backup_target_store;
+static inline const struct backup_store *store_of(const struct backups *b) { return b->target ? &backup_target_store : &backup_container_store; }
+
+/* What follows 'start' in a name that a listing of it gave. */
+static inline struct slice name_after(struct slice name, const char *start)
+{
+    assert(name.data && slice_starts(name, slice_str(start)));
+    return slice_from(name, strlen(start));
+}
+
+/* --- store.c --- */
+/* Names are in the arena, and end with a NUL; data NULL without memory. */
+struct slice data_name(const struct backup_place *place, const char *last, struct arena *arena);
 struct slice part_name(const struct backup_place *place, uint32_t part, struct arena *arena);
 struct slice manifest_name(const struct backup_place *place, struct arena *arena);
-WAITS int container_need(const struct backups *b, const struct backup_place *place, struct error *err);   /* Makes it, unless it is there. */
-WAITS int put_begin_object(const struct backups *b, const struct backup_place *place, struct slice name, struct arena *arena,
-                           struct object_put **ret_put, struct error *err);
-WAITS int put_finish_object(const struct backups *b, const struct backup_place *place, struct object_put *put, const char *type,
-                            struct error *err);
-/* With the bytes that its row has. -ENOENT. */
-WAITS int object_find(const struct backups *b, const struct backup_place *place, struct slice name, struct arena *arena,
-                      struct object *ret_object, struct error *err);
-/* All of the range into 'to'. */
-WAITS int object_bytes(const struct backups *b, const struct object *object, uint64_t offset, uint64_t size, uint8_t *to, struct error *err);
-WAITS int object_remove(const struct backups *b, const struct backup_place *place, struct slice name, struct error *err);   /* 0: gone. */
-/* All objects below the prefix, in order. 'visit' returns 0 to go on. */
-typedef WAITS int (*object_visit)(void *ctx, struct slice name, uint64_t size, struct error *err);
-WAITS int objects_each(const struct backups *b, const struct backup_place *place, object_visit visit, void *ctx, struct error *err);
+bool         part_of_name(struct slice name, uint64_t *ret_part);
+WAITS int stored_find(const struct backups *b, const struct backup_place *place, struct slice name, struct arena *arena, struct stored *ret,
+                      struct error *err);
+WAITS int stored_read(const struct backups *b, const struct stored *object, uint64_t offset, uint64_t size, uint8_t *to, struct error *err);
+/* Whole objects of up to 'size_max' bytes, sealed if the place has a key. */
+WAITS int stored_put(const struct backups *b, const struct backup_place *place, struct slice name, enum seal_kind kind,
+                     struct slice wrapped_key, struct slice bytes, struct error *err);
+WAITS int stored_get(const struct backups *b, const struct backup_place *place, struct slice name, enum seal_kind kind, size_t size_max,
+                     struct arena *arena, struct slice *ret_bytes, struct error *err);
+/* seal_pack() and seal_unpack() on a worker, with the place's key. Results are in the arena. */
+WAITS int place_pack(const struct backups *b, const struct backup_place *place, enum seal_kind kind, struct slice head, struct slice plain,
+                     struct arena *arena, struct slice *ret_sealed, struct error *err);
+WAITS int place_unpack(const struct backups *b, const struct backup_place *place, enum seal_kind kind, struct slice head, struct slice sealed,
+                       size_t size_max, struct arena *arena, struct slice *ret_plain, struct error *err);
+
+/* --- chain.c: which backups a sealed one goes on to need. Pure. --- */
+#define RETIRE_WHOLE UINT64_MAX
+/* For each place in the parent's chain: how many bytes of each part to store anew, so that old objects can go. */
+void chain_plan(const struct manifest *parent, uint64_t ret_retire[BACKUP_CHAIN_MAX]);
+/* Counts what a part needs, whose index is in the object of the backup at 'holder'. */
+void chain_count(struct manifest *manifest, const struct part_index *index, uint16_t holder);
+/* After all parts: frees the places of the backups that none needs. */
+void chain_trim(struct manifest *manifest);
 
 /* --- index.c --- */
 WAITS int manifest_read(const struct backups *b, const struct backup_place *place, struct arena *arena, struct manifest *ret_manifest,
@@ -47,6 +97,7 @@ struct team {
     const struct backup_watch *watch;
     struct backup_progress     progress;
     uint32_t                   next, parts;
+    uint32_t                   members, at[BACKUP_AT_ONCE];   /* The part that each task has not finished yet. */
     /* One part; 'mind' is the task's own memory. Fills in what it found and stored. */
     WAITS int (*work)(struct team *team, void *mind, uint32_t part, struct error *err);
     WAITS void *(*mind_new)(struct team *team);     /* NULL: no memory. */

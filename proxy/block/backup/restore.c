@@ -1,67 +1,123 @@
 /* proxy/block/backup/restore.c - from objects to a disk, or only to the certainty that it could be done.
  *
- * A part's newest index says where each chunk is, in the objects of this backup and of those before it. Chunks that lie one behind
- * the other are read together. Every chunk is compared with its hash before anything of it is written. */
+ * A part's newest index says where each chunk is, in the objects of this backup and of those before it. Those objects are read one after
+ * the other, in large ranges. Every chunk is compared with its hash before anything of it is written. */
 #include <openssl/evp.h>
 #include <stdlib.h>
 #include <zstd.h>
 
 #include "base/counter.h"
+#include "base/task_each.h"
 #include "proxy/block/backup/private.h"
 
 COUNTER(backup_restored_bytes, "Bytes that were read from backups, unpacked.");
+
+enum {
+    BATCH_BLOCKS = BATCH_CHUNKS * BACKUP_CHUNK_BLOCKS,
+    RANGE_MAX = BATCH_CHUNKS * (BACKUP_CHUNK + BACKUP_SEAL_BYTES),   /* Bytes of one read, with what is no longer needed between entries. */
+    WRITES_AT_ONCE = 16
+};
 
 struct restoring {
     struct team                team;
     const struct backup_place *place;
     struct disk               *disk;         /* NULL: nothing is written. */
     struct manifest            manifest;
-    struct disk_key            key;          /* Of an encrypted backup. */
+    struct disk_key            key;          /* If chunks hold the disk's ciphertext. */
 };
 
 /* --- Chunks, on a worker. --- */
 
-struct batch {
-    const struct chunk_entry *entry;         /* Of chunks that lie one behind the other on the disk. */
-    uint32_t                  count;
-    uint8_t                  *packed;        /* BATCH_CHUNKS chunks, as they are stored, without gaps. */
-    uint8_t                  *plain;
-    ZSTD_DCtx                *zstd;
-    uint32_t                  bad;           /* The first one that is not what it should be, + 1. */
+struct run {                                 /* Bytes that lie together, both in the batch and on the disk. */
+    uint64_t offset;
+    uint32_t at, size;
 };
 
-static void unpack(void *arg)
+struct batch {
+    const struct restoring   *restoring;
+    const struct chunk_entry *entry;         /* Of one object, by offset. */
+    uint32_t                  count;
+    uint64_t                  start;         /* Of the part on the disk. */
+    uint8_t                  *packed;        /* The object's bytes from the first entry on. */
+    struct buf               *plain;
+    struct run                run[BATCH_BLOCKS];
+    uint32_t                  runs;
+    ZSTD_DCtx                *zstd;
+    struct gcm               *gcm;           /* Of the object; NULL: it is not sealed. */
+    uint8_t                   opened[BACKUP_CHUNK];
+    int                       rc;
+    struct error              err;
+};
+
+static int unpack_entry(struct batch *b, const struct chunk_entry *e, uint8_t *to)
 {
-    struct batch  *b = arg;
-    const uint8_t *from = b->packed;
+    struct slice from = slice_of(b->packed + (e->offset - b->entry->offset), e->size);
+    size_t       size = entry_plain_bytes(e);
+    uint8_t      digest[EVP_MAX_MD_SIZE];
 
-    b->bad = 0;
-    for (uint32_t i = 0; i < b->count && !b->bad; from += b->entry[i++].size) {
-        uint8_t *to = b->plain + i * (size_t)BACKUP_CHUNK, digest[EVP_MAX_MD_SIZE];
-        size_t   n = BACKUP_CHUNK;
+    if (b->gcm) {
+        int rc = unseal_chunk(b->gcm, from, b->opened);
+        if (rc)
+            return rc;
+        from = slice_of(b->opened, e->size - BACKUP_SEAL_BYTES);
+    }
+    if (from.size == size)
+        slice_put(to, from);
+    else if (ZSTD_decompressDCtx(b->zstd, to, size, from.data, from.size) != size)
+        return -E_CORRUPT;
+    if (EVP_Digest(to, size, digest, NULL, EVP_sha256(), NULL) != 1)
+        return -ENOMEM;
+    return memcmp(digest, e->hash, b->gcm ? BACKUP_SEALED_HASH_BYTES : BACKUP_HASH_BYTES) == 0 ? 0 : -E_CORRUPT;
+}
 
-        if (b->entry[i].size == BACKUP_CHUNK)
-            memcpy(to, from, BACKUP_CHUNK);
-        else
-            n = ZSTD_decompressDCtx(b->zstd, to, BACKUP_CHUNK, from, b->entry[i].size);
-        if (n != BACKUP_CHUNK || EVP_Digest(to, BACKUP_CHUNK, digest, NULL, EVP_sha256(), NULL) != 1 ||
-            memcmp(digest, b->entry[i].hash, BACKUP_HASH_BYTES) != 0)
-            b->bad = i + 1;
+/* The entry's current blocks. 'at': where its bytes are in the batch. */
+static void add_runs(struct batch *b, const struct chunk_entry *e, uint32_t at)
+{
+    uint64_t end = b->restoring->manifest.size, offset = b->start + e->chunk * (uint64_t)BACKUP_CHUNK;
+
+    for (uint32_t i = 0; i < BACKUP_CHUNK_BLOCKS && offset < end; i++, offset += BACKUP_BLOCK) {
+        struct run *last = b->runs ? &b->run[b->runs - 1] : NULL;
+        uint32_t    size = end - offset < BACKUP_BLOCK ? (uint32_t)(end - offset) : BACKUP_BLOCK;
+        bool        live = e->live >> i & 1;
+
+        if (live && last && last->offset + last->size == offset && last->at + last->size == at)
+            last->size += size;
+        else if (live)
+            b->run[b->runs++] = (struct run) { offset, at, size };
+        if (e->stored >> i & 1)
+            at += BACKUP_BLOCK;
     }
 }
 
-struct decryption {
-    const struct disk_key *key;
-    uint64_t               offset;
-    const struct buf_part *part;
-    int                    rc;
-};
-
-static void decrypt(void *arg)
+static void unpack(void *arg)
 {
-    struct decryption *d = arg;
+    struct batch           *b = arg;
+    const struct restoring *k = b->restoring;
 
-    d->rc = disk_decrypt(d->key, d->offset, d->part->buf->data, d->part->size);
+    for (uint32_t i = 0, at = 0; i < b->count; at += entry_plain_bytes(&b->entry[i++])) {
+        b->rc = unpack_entry(b, &b->entry[i], b->plain->data + at);
+        if (b->rc == -E_CORRUPT)
+            error_set(&b->err, b->rc, "the backup is damaged: chunk %u of part %u has other bytes than were saved", b->entry[i].chunk,
+                      (unsigned)(b->start / BACKUP_PART));
+        if (b->rc)
+            return;
+        add_runs(b, &b->entry[i], at);
+    }
+    for (uint32_t i = 0; i < b->runs && b->rc == 0 && k->disk && k->manifest.encrypted && !k->manifest.sealed; i++)
+        b->rc = disk_decrypt(&k->key, b->run[i].offset, b->plain->data + b->run[i].at, b->run[i].size);
+}
+
+WAITS static void write_run(void *arg, uint32_t i)
+{
+    struct batch   *b = arg;
+    struct buf_part part = { b->plain, b->run[i].at, b->run[i].size };
+    struct error    err = { 0 };
+    int             rc = b->rc ? 0 : disk_write(b->restoring->disk, b->run[i].offset, &part, 1, &err);
+
+    if (rc && b->rc == 0) {
+        b->rc = rc;
+        b->err = err;
+    }
 }
 
 /* --- One part. --- */
@@ -70,122 +126,99 @@ struct mind {
     struct restoring  *restoring;
     struct batch       batch;
     struct part_index  index;
-    uint32_t           number;
-    struct object    **source;               /* By place in the chain: the object of this part, once it was needed. */
     struct arena       arena;
 };
 
-WAITS static int source_of(struct mind *m, uint16_t backup, const struct object **ret, struct error *err)
-{
-    struct restoring   *k = m->restoring;
-    struct backup_place place = link_place(k->place, &k->manifest.chain[backup]);
-    struct object      *object = m->source[backup];
-    int                 rc = 0;
-
-    if (!object) {
-        object = arena_new(&m->arena, struct object);
-        rc = object ? object_find(k->team.b, &place, part_name(&place, m->number, &m->arena), &m->arena, object, err) : -ENOMEM;
-        if (rc == 0)
-            m->source[backup] = object;
-    }
-    *ret = object;
-    return rc;
-}
-
-/* The stored bytes of a batch. */
-WAITS static int fetch(struct mind *m, struct error *err)
-{
-    const struct batch *b = &m->batch;
-    uint8_t            *to = b->packed;
-    int                 rc = 0;
-
-    for (uint32_t i = 0, n; i < b->count && rc == 0; i += n) {
-        const struct chunk_entry *first = &b->entry[i];
-        const struct object      *object = NULL;
-        uint64_t                  size = first->size;
-
-        for (n = 1; i + n < b->count && b->entry[i + n].backup == first->backup && b->entry[i + n].offset == first->offset + size; n++)
-            size += b->entry[i + n].size;
-        rc = source_of(m, first->backup, &object, err);
-        if (rc == 0)
-            rc = object_bytes(m->restoring->team.b, object, first->offset, size, to, err);
-        to += size;
-    }
-    return rc == -ERANGE ? error_set(err, -E_CORRUPT, "a chunk of the backup lies behind the end of its object") : rc;
-}
-
-WAITS static int restore_batch(struct mind *m, struct error *err)
+/* Takes as many of the entries as fit. */
+WAITS static int restore_batch(struct mind *m, const struct stored *object, const struct chunk_entry *e, uint32_t count, struct error *err)
 {
     struct restoring *k = m->restoring;
     struct batch     *b = &m->batch;
-    uint64_t          offset = m->number * BACKUP_PART + b->entry->chunk * (uint64_t)BACKUP_CHUNK, left = k->manifest.size - offset;
-    struct buf       *buf = buf_new(BATCH_CHUNKS * BACKUP_CHUNK);
-    struct buf_part   part = { buf, 0, b->count * BACKUP_CHUNK };
-    int               rc = buf ? fetch(m, err) : error_set(err, -ENOMEM, "no memory to restore a backup");
+    uint32_t          blocks = 0, range = 0;
 
-    if (rc == 0) {
-        b->plain = buf->data;
-        rc = env_work(k->team.b->env, WORK_CPU, unpack, b);
+    b->entry = e;
+    for (b->count = 0; b->count < count; b->count++) {
+        const struct chunk_entry *next = &e[b->count];
+        uint32_t                  end = next->offset - e->offset + next->size;
+
+        if (end > RANGE_MAX || blocks + block_count(next->stored) > BATCH_BLOCKS)
+            break;
+        blocks += block_count(next->stored);
+        range = end > range ? end : range;
     }
-    if (rc == 0 && b->bad)
-        rc = error_set(err, -E_CORRUPT, "the backup is damaged: chunk %u of part %u has other bytes than were saved",
-                       b->entry[b->bad - 1].chunk, m->number);
-    if (part.size > left)
-        part.size = (uint32_t)left;
+    b->runs = 0;
+    b->err.text[0] = '\0';
+    b->plain = buf_new(blocks * BACKUP_BLOCK);
+    if (b->plain == NULL)
+        return error_set(err, -ENOMEM, "no memory to restore a backup");
+    int rc = stored_read(k->team.b, object, e->offset, range, b->packed, err);
     if (rc == 0)
-        counter_add(backup_restored_bytes, part.size);
-    if (rc == 0 && k->disk && k->manifest.encrypted) {
-        struct decryption d = { &k->key, offset, &part, 0 };
-        rc = env_work(k->team.b->env, WORK_CPU, decrypt, &d) ?: d.rc;
-    }
-    if (rc == 0 && k->disk)
-        rc = disk_write(k->disk, offset, &part, 1, err);
-    buf_unref(buf);
+        rc = env_work(k->team.b->env, WORK_CPU, unpack, b);
+    if (rc == 0 && b->rc == 0 && k->disk)
+        task_each(k->team.b->env->sched, "backup.write", b->runs, WRITES_AT_ONCE, write_run, b);
+    buf_unref(b->plain);
+    if (rc || task_cancelled())
+        return rc ? rc : -ECANCELED;
+    if (b->rc)
+        return error_set(err, b->rc, "%s", b->err.text[0] ? b->err.text : error_text(b->rc));
+    for (uint32_t i = 0; i < b->runs; i++)
+        counter_add(backup_restored_bytes, b->run[i].size);
+    return 0;
+}
+
+/* All entries of one object. */
+WAITS static int restore_object(struct mind *m, const struct chunk_entry *e, uint32_t count, struct error *err)
+{
+    struct restoring   *k = m->restoring;
+    struct backup_place place = link_place(k->place, &k->manifest.chain[e->backup]);
+    struct stored       object;
+    int                 rc = stored_find(k->team.b, &place, part_name(&place, m->index.number, &m->arena), &m->arena, &object, err);
+
+    m->batch.gcm = place.key ? seal_key(place.key, place.prefix) : NULL;
+    if (rc == 0 && place.key && m->batch.gcm == NULL)
+        rc = error_set(err, -ENOMEM, "no memory to restore a backup");
+    for (uint32_t i = 0; i < count && rc == 0; i += m->batch.count)
+        rc = restore_batch(m, &object, e + i, count - i, err);
+    gcm_free(m->batch.gcm);
+    arena_reset(&m->arena);
     return rc;
 }
 
-WAITS static int zero(struct mind *m, uint32_t first, uint32_t end, struct error *err)
+static int by_position(const void *left, const void *right)
 {
-    struct restoring *k = m->restoring;
-    uint64_t          from = m->number * BACKUP_PART + first * (uint64_t)BACKUP_CHUNK, to = m->number * BACKUP_PART + end * (uint64_t)BACKUP_CHUNK;
+    const struct chunk_entry *a = left, *b = right;
 
-    if (to > k->manifest.size)
-        to = k->manifest.size;
-    return k->disk && from < to ? disk_zero(k->disk, from, to - from, false, err) : 0;
+    return a->backup != b->backup ? a->backup - b->backup : (a->offset > b->offset) - (a->offset < b->offset);
 }
 
 WAITS static int restore_part(struct team *team, void *mind, uint32_t part, struct error *err)
 {
-    struct mind      *m = mind;
-    struct restoring *k = m->restoring;
-    uint32_t          done = 0;              /* Chunks. */
-    int               rc = 0;
+    struct mind        *m = mind;
+    struct restoring   *k = m->restoring;
+    struct chunk_entry *entry = m->index.entry;
+    uint64_t            start = part * BACKUP_PART, left = k->manifest.size - start, size = left < BACKUP_PART ? left : BACKUP_PART;
+    uint32_t            blocks = 0;
+    int                 rc = 0;
 
-    m->number = part;
+    m->batch.start = start;
     m->index.count = 0;
     if (k->manifest.part[part] != BACKUP_PART_NONE)
         rc = index_read(team->b, k->place, &k->manifest, part, &m->arena, &m->index, err);
-    m->source = arena_array(&m->arena, struct object *, k->manifest.chain_count);
-    if (rc == 0 && !m->source)
-        rc = error_set(err, -ENOMEM, "no memory to restore a backup");
-    for (uint32_t i = 0, n; i < m->index.count && rc == 0; i += n) {
-        const struct chunk_entry *e = &m->index.entry[i];
-
-        if (part * BACKUP_PART + e->chunk * (uint64_t)BACKUP_CHUNK >= k->manifest.size)
-            return error_set(err, -E_CORRUPT, "part %u of the backup is longer than the disk", part);
-        for (n = 1; n < BATCH_CHUNKS && i + n < m->index.count && e[n].chunk == e->chunk + n; n++)
-            ;
-        m->batch.entry = e;
-        m->batch.count = n;
-        if (e->chunk > done)
-            rc = zero(m, done, e->chunk, err);
-        if (rc == 0)
-            rc = restore_batch(m, err);
-        done = e->chunk + n;
-    }
-    if (rc == 0)
-        rc = zero(m, done, BACKUP_PART_CHUNKS, err);
     arena_reset(&m->arena);
+    if (rc)
+        return rc;
+    if (m->index.count && entry[m->index.count - 1].chunk * (uint64_t)BACKUP_CHUNK >= size)
+        return error_set(err, -E_CORRUPT, "part %u of the backup is longer than the disk", part);
+    for (uint32_t i = 0; i < m->index.count; i++)
+        blocks += block_count(entry[i].live);
+    if (k->disk && blocks < BACKUP_ENTRIES_MAX)   /* One call for all that the index leaves out. */
+        rc = disk_zero(k->disk, start, size, false, err);
+    qsort(entry, m->index.count, sizeof *entry, by_position);
+    for (uint32_t i = 0, n; i < m->index.count && rc == 0; i += n) {
+        for (n = 1; i + n < m->index.count && entry[i + n].backup == entry[i].backup; n++)
+            ;
+        rc = restore_object(m, entry + i, n, err);
+    }
     return rc;
 }
 
@@ -205,8 +238,8 @@ static void *mind_new(struct team *team)
 
     if (!m)
         return NULL;
-    m->restoring = (struct restoring *)team;
-    m->batch.packed = malloc((size_t)BATCH_CHUNKS * BACKUP_CHUNK);
+    m->batch.restoring = m->restoring = (struct restoring *)team;
+    m->batch.packed = malloc(RANGE_MAX);
     m->batch.zstd = ZSTD_createDCtx();
     arena_init(&m->arena, 64 * 1024 * 1024);
     if (m->batch.packed && m->batch.zstd)
@@ -219,13 +252,13 @@ static void *mind_new(struct team *team)
 
 WAITS static int unlock(struct restoring *k, struct slice wrapped_key, struct error *err)
 {
-    if (k->manifest.encrypted != (wrapped_key.size > 0))
+    if (!k->manifest.sealed && k->manifest.encrypted != (wrapped_key.size > 0))
         return error_set(err, -EINVAL, "the backup's record and its manifest disagree on whether it is encrypted");
     if (!k->manifest.encrypted)
         return 0;
     if (!disk_encrypted(k->disk))
         return error_set(err, -EINVAL, "an encrypted backup needs an encrypted volume");
-    return disk_key_unwrap(k->team.b->disks, wrapped_key, &k->key, err);
+    return k->manifest.sealed ? 0 : disk_key_unwrap(k->team.b->disks, wrapped_key, &k->key, err);
 }
 
 WAITS int backup_restore(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
@@ -248,9 +281,13 @@ WAITS int backup_restore(const struct backups *b, const struct backup_place *pla
     if (rc == 0 && disk)
         rc = unlock(k, wrapped_key, err);
     k->team.parts = k->manifest.part_count;
-    k->team.progress = (struct backup_progress) { k->manifest.size, 0, k->manifest.objects, k->manifest.stored_bytes };
+    k->team.next = watch && watch->settled < k->team.parts ? watch->settled : 0;
+    k->team.progress = (struct backup_progress) { k->manifest.size, k->team.next * BACKUP_PART, k->manifest.objects, k->manifest.stored_bytes,
+                                                  k->team.next };
     if (rc == 0)
         rc = team_run(&k->team, err);
+    if (rc == 0 && !disk && k->manifest.has_document)
+        rc = backup_document_read(b, place, &arena, &(struct slice) { 0 }, err);
     if (k->disk)
         disk_close(k->disk);
     arena_done(&arena);

@@ -10,9 +10,9 @@ static void fail(struct team *team, int rc, const struct error *err)
     task_group_cancel(&team->tasks);
 }
 
-WAITS static int step(struct team *team, void *mind, struct error *err)
+WAITS static int step(struct team *team, uint32_t me, void *mind, struct error *err)
 {
-    uint32_t part = team->next++;
+    uint32_t part = team->at[me] = team->next++;
     uint64_t left;
     int      rc = team->work(team, mind, part, err);
 
@@ -20,6 +20,11 @@ WAITS static int step(struct team *team, void *mind, struct error *err)
         return rc;
     left = team->progress.size - part * BACKUP_PART;
     team->progress.done += left < BACKUP_PART ? left : BACKUP_PART;
+    team->at[me] = UINT32_MAX;
+    team->progress.settled = team->next;
+    for (uint32_t i = 0; i < team->members; i++)
+        if (team->at[i] < team->progress.settled)
+            team->progress.settled = team->at[i];
     return team->watch && team->watch->moved ? team->watch->moved(team->watch->ctx, &team->progress) : 0;
 }
 
@@ -30,8 +35,10 @@ WAITS static void member(void *arg)
     void        *mind = team->mind_new(team);
     int          rc = mind ? 0 : error_set(&err, -ENOMEM, "no memory to work on a backup");
 
+    uint32_t me = team->members++;
+    team->at[me] = UINT32_MAX;
     while (rc == 0 && team->next < team->parts)
-        rc = step(team, mind, &err);
+        rc = step(team, me, mind, &err);
     if (mind)
         team->mind_free(mind);
     if (rc)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proxy/block/backup/format.h"
+#include "proxy/block/backup/seal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -22,7 +23,7 @@ static void manifest(const uint8_t *data, size_t size)
     text[size + 64] = '\n';
     arena_init(&arena, 64 * 1024 * 1024);
     if (manifest_decode(slice_of(text, size + 65), &arena, &m, NULL) == 0) {
-        assert(m.chain_count > 0 && m.part_count == backup_parts(m.size));
+        assert(m.chain_count > 0 && m.part_count == backup_parts(m.size) && m.self < m.chain_count && m.chain[m.self].prefix.size);
         for (uint32_t i = 0; i < m.part_count; i++)
             assert(m.part[i] == BACKUP_PART_NONE || m.part[i] < m.chain_count);
     }
@@ -45,14 +46,33 @@ static void part(const uint8_t *data, size_t size)
     }
     if (part_index_decode(slice_of(tail, size), size, 3, &index, NULL) == 0)
         for (uint32_t i = 0; i < index.count; i++)
-            assert(index.entry[i].backup < 3 && index.entry[i].size <= BACKUP_CHUNK && (i == 0 || index.entry[i].chunk > index.entry[i - 1].chunk));
+            assert(index.entry[i].backup < 3 && index.entry[i].size <= BACKUP_CHUNK + (index.sealed ? BACKUP_SEAL_BYTES : 0) &&
+                   index.entry[i].live && (i == 0 || index.entry[i].chunk + index.sealed > index.entry[i - 1].chunk));
     free(tail);
+}
+
+/* Nothing opens without the key. */
+static void sealed(struct slice object)
+{
+    struct gcm  *gcm = seal_key((const uint8_t[GCM_KEY_BYTES]) { 0 }, SLICE("prefix"));
+    struct slice key;
+    uint8_t     *plain = NULL;
+    size_t       size;
+
+    if (seal_head_decode(object, &key, NULL) == 0) {
+        struct slice head = slice_of(object.data, SEAL_HEAD_BYTES + key.size);
+        assert(head.size <= object.size && head.size <= SEAL_HEAD_MAX);
+        assert(seal_unpack(gcm, SEAL_MANIFEST, head, slice_from(object, head.size), BACKUP_MANIFEST_MAX, &plain, &size) != 0);
+    }
+    gcm_free(gcm);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size > 0 && data[0] == '{')
         manifest(data, size);
+    else if (slice_starts(slice_of(data, size), SLICE("RSSEALED")))
+        sealed(slice_of(data, size));
     else
         part(data, size);
     return 0;

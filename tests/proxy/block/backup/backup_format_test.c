@@ -106,7 +106,7 @@ static void part_index__is_read_as_it_was_written(void **state)
     (void)state;
     one = (struct part_index) { .number = 9, .at = 5000000, .count = BACKUP_PART_CHUNKS };
     for (uint32_t i = 0; i < one.count; i++)
-        one.entry[i] = (struct chunk_entry) { (uint16_t)i, (uint16_t)(i % 3), i * 100, 1 + i % BACKUP_CHUNK, { (uint8_t)i } };
+        one.entry[i] = (struct chunk_entry) { (uint16_t)i, (uint16_t)(i % 3), i * 100, 1 + i % BACKUP_CHUNK, { (uint8_t)i }, BACKUP_ALL_BLOCKS, BACKUP_ALL_BLOCKS };
     size = part_index_encode(&one, tail);
     assert_int_equal(size, BACKUP_TAIL_MAX);
     assert_int_equal(part_index_decode(slice_of(tail, size), one.at + size, 3, &two, NULL), 0);

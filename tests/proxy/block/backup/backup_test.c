@@ -20,6 +20,8 @@ struct fixture {
     struct arena           arena;
     struct backup_progress made;
     uint32_t               moves, moves_max;   /* Parts until the watch ends it; 0: never. */
+    const uint8_t         *key;                /* Of sealed backups. */
+    uint32_t               settled;
 };
 
 static const struct ring *index_ring(void *ctx, uint8_t replicas)
@@ -119,7 +121,11 @@ static void compare(struct fixture *x, struct disk *a, struct disk *b)
 
 static struct backup_place place_of(struct fixture *x, int n)
 {
-    return (struct backup_place) { SLICE("AUTH_test"), SLICE("backups"), slice_str(arena_printf(&x->arena, "volume/%d", n)) };
+    char id[UUID_TEXT_MAX];
+
+    uuid_text(id_of((uint8_t)n).bytes, id);
+    char *prefix = x->key ? arena_printf(&x->arena, "series/%s", id) : arena_printf(&x->arena, "volume/%d", n);
+    return (struct backup_place) { SLICE("AUTH_test"), SLICE("backups"), slice_str(prefix), x->key };
 }
 
 static int moved(void *ctx, const struct backup_progress *progress)
@@ -127,6 +133,7 @@ static int moved(void *ctx, const struct backup_progress *progress)
     struct fixture *x = ctx;
 
     assert_in_range(progress->done, 1, progress->size);
+    x->settled = progress->settled;
     return ++x->moves == x->moves_max ? -ECANCELED : 0;
 }
 
@@ -136,7 +143,7 @@ static int make(struct fixture *x, int n, int parent, const struct disk_id *sinc
     struct backup_place   before = place_of(x, parent);
     struct backup_request r = { .place = place_of(x, n), .disk = x->disk, .snapshot = snapshot, .parent = parent ? &before : NULL,
                                 .since = since, .compress = true, .time_us = 5, .about = SLICE("{\"name\":\"mine\"}"),
-                                .watch = { moved, x } };
+                                .watch = { moved, x, 0 }, .document = x->key ? SLICE("papers") : SLICE_NONE };
 
     memset(r.id, n, sizeof r.id);
     x->moves = 0;
@@ -269,12 +276,15 @@ static void backup__incremental_ones_have_what_changed(void **state)
     disk_cluster_run(chain);
 }
 
-static void resumed(struct disk_cluster *f)
+static const uint8_t series_key[BACKUP_KEY_BYTES] = { 1, 2, 3 };
+
+static void resume_with(struct disk_cluster *f, const uint8_t *key)
 {
     struct fixture x;
     uint64_t       before;
 
     start(&x, f, 1100 * MIB);
+    x.key = key;
     for (int i = 0; i < 5; i++)
         fill(&x, (uint64_t)i * 256 * MIB, MIB, false);
     snapshot(&x, 1);
@@ -291,12 +301,28 @@ static void resumed(struct disk_cluster *f)
     assert_int_equal(make(&x, 1, 0, NULL, NULL), 0);   /* It is whole: nothing is read. */
     assert_int_equal(counter_value("backup_read_bytes"), before);
     assert_int_equal(x.made.objects, 5);
+
+    /* Reading back goes on, too. */
+    struct backup_place place = place_of(&x, 1);
+    x.moves = 0;
+    x.moves_max = 3;
+    assert_int_equal(backup_restore(&x.b, &place, SLICE_NONE, NULL, &(struct backup_watch) { moved, &x, 0 }, NULL), -ECANCELED);
+    uint32_t settled = x.settled;
+    assert_in_range(settled, 2, 4);
+    x.moves_max = 0;
+    before = (uint64_t)counter_value("backup_restored_bytes");
+    assert_int_equal(backup_restore(&x.b, &place, SLICE_NONE, NULL, &(struct backup_watch) { moved, &x, settled }, NULL), 0);
+    assert_int_equal(counter_value("backup_restored_bytes") - (int64_t)before, (5 - settled) * MIB);
     end(&x);
 }
+
+static void resumed(struct disk_cluster *f) { resume_with(f, NULL); }
+static void resumed_sealed(struct disk_cluster *f) { resume_with(f, series_key); }
 
 static void backup__goes_on_where_it_was_ended(void **state)
 {
     (void)state;
+    disk_cluster_run(resumed_sealed);
     disk_cluster_run(resumed);
 }
 
@@ -305,21 +331,21 @@ static void damage(struct fixture *x, int n, int64_t offset)
 {
     struct backup_place place = place_of(x, n);
     struct slice        name = part_name(&place, 0, &x->arena);
-    struct object       object;
-    struct object_put  *put = NULL;
+    struct stored       object;
+    void               *put = NULL;
     uint8_t            *bytes;
 
-    assert_int_equal(object_find(&x->b, &place, name, &x->arena, &object, NULL), 0);
+    assert_int_equal(stored_find(&x->b, &place, name, &x->arena, &object, NULL), 0);
     bytes = arena_alloc(&x->arena, object.size);
-    assert_int_equal(object_bytes(&x->b, &object, 0, object.size, bytes, NULL), 0);
+    assert_int_equal(stored_read(&x->b, &object, 0, object.size, bytes, NULL), 0);
     bytes[offset < 0 ? (int64_t)object.size + offset : offset] ^= 1;
-    assert_int_equal(put_begin_object(&x->b, &place, name, &x->arena, &put, NULL), 0);
-    assert_int_equal(object_put_bytes(put, slice_of(bytes, object.size), NULL), 0);
-    assert_int_equal(put_finish_object(&x->b, &place, put, "", NULL), 0);
-    object_put_free(put);
+    assert_int_equal(store_of(&x->b)->put_begin(&x->b, &place, name, &x->arena, &put, NULL), 0);
+    assert_int_equal(store_of(&x->b)->put_bytes(put, slice_of(bytes, object.size), NULL), 0);
+    assert_int_equal(store_of(&x->b)->put_finish(&x->b, &place, put, "", NULL), 0);
+    store_of(&x->b)->put_free(put);
 }
 
-static void damaged(struct disk_cluster *f)
+static void damage_with(struct disk_cluster *f, const uint8_t *key)
 {
     static const int64_t where[] = { 0, 100000, -1, -20, -BACKUP_FOOTER_BYTES, -BACKUP_FOOTER_BYTES - 1 };
     struct fixture       x;
@@ -328,6 +354,7 @@ static void damaged(struct disk_cluster *f)
     struct disk_id       small = id_of(7);
 
     start(&x, f, 2 * MIB);
+    x.key = key;
     fill(&x, 0, MIB, false);
     save(&x, 1, 0, NULL);
     place = place_of(&x, 1);
@@ -342,10 +369,156 @@ static void damaged(struct disk_cluster *f)
     end(&x);
 }
 
+static void damaged(struct disk_cluster *f) { damage_with(f, NULL); }
+static void damaged_sealed(struct disk_cluster *f) { damage_with(f, series_key); }
+
 static void backup__damage_is_found(void **state)
 {
     (void)state;
+    disk_cluster_run(damaged_sealed);
     disk_cluster_run(damaged);
+}
+
+/* --- Sealed series. --- */
+
+static bool keeps_none(void *ctx, struct slice prefix)
+{
+    (void)ctx, (void)prefix;
+    return false;
+}
+
+static void prune(struct fixture *x, int n)
+{
+    struct backup_place place = place_of(x, n);
+
+    assert_int_equal(backup_prune(&x->b, &place, keeps_none, NULL, NULL), 0);
+}
+
+static int add_size(void *ctx, struct slice name, uint64_t size, struct error *err)
+{
+    (void)name, (void)err;
+    *(uint64_t *)ctx += size;
+    return 0;
+}
+
+static uint64_t bytes_kept(struct fixture *x)
+{
+    struct backup_place place = place_of(x, 1);
+    uint64_t            sum = 0;
+
+    assert_int_equal(store_of(&x->b)->each(&x->b, &place, "volume-backups/", add_size, &sum, NULL), 0);
+    return sum;
+}
+
+static void random_series(struct disk_cluster *f)
+{
+    enum { ROUNDS = 16, KEPT = 3, AREA = MIB / 2 };
+    struct fixture x;
+    int            kept[KEPT + 1], count = 0;
+
+    start(&x, f, 300 * MIB + 512);
+    x.key = series_key;
+    for (int n = 1; n <= ROUNDS; n++) {
+        struct disk_id since = id_of((uint8_t)(99 + n));
+
+        for (int i = 0; i < 8; i++) {
+            uint64_t area = rng_below(&x.rng, 2) ? 0 : disk_size(x.open) - AREA;
+            uint32_t size = 512 * (1 + (uint32_t)rng_below(&x.rng, i ? 16 : 300));
+            uint64_t offset = area + 512 * rng_below(&x.rng, (AREA - size) / 512 + 1);
+
+            if (rng_below(&x.rng, 4))
+                fill(&x, offset, size, i % 2);
+            else
+                assert_int_equal(disk_zero(x.open, offset, size, false, NULL), 0);
+        }
+        save(&x, n, n - 1, n > 1 && n % 5 ? &since : NULL);
+        kept[count++] = n;
+        if (count > KEPT) {
+            int at = (int)rng_below(&x.rng, KEPT);
+            prune(&x, kept[at]);
+            memmove(kept + at, kept + at + 1, (size_t)(--count - at) * sizeof *kept);
+        }
+        check(&x, kept[rng_below(&x.rng, (uint64_t)count)]);
+        arena_reset(&x.arena);
+    }
+    while (count) {
+        check(&x, kept[--count]);
+        prune(&x, kept[count]);
+    }
+    assert_int_equal(bytes_kept(&x), 0);
+    end(&x);
+}
+
+static void sealed__any_backup_can_be_deleted(void **state)
+{
+    (void)state;
+    disk_cluster_run(random_series);
+}
+
+static void outdated(struct disk_cluster *f)
+{
+    struct fixture      x;
+    struct backup_place place;
+    struct slice        document;
+    struct disk_id      first = id_of(101), second = id_of(102), third = id_of(103);
+
+    start(&x, f, 200 * MIB);
+    x.key = series_key;
+    fill(&x, 0, 2 * MIB, false);
+    save(&x, 1, 0, NULL);
+    fill(&x, 4096, 2 * MIB - 8192, false);
+    save(&x, 2, 1, &first);
+    prune(&x, 1);
+    assert_in_range(bytes_kept(&x), 4 * MIB - 8192, 4 * MIB + BACKUP_CHUNK);   /* Two blocks of the first are still needed. */
+    save(&x, 3, 2, &second);
+    prune(&x, 2);
+    assert_in_range(bytes_kept(&x), 2 * MIB, 2 * MIB + BACKUP_CHUNK);
+    check(&x, 3);
+
+    /* A small write costs its block and the index. */
+    fill(&x, MIB + 8192, 512, false);
+    save(&x, 4, 3, &third);
+    assert_in_range(x.made.stored_bytes, 4096, 2 * 4096);
+    place = place_of(&x, 4);
+    assert_int_equal(backup_document_read(&x.b, &place, &x.arena, &document, NULL), 0);
+    assert_true(slice_is(document, "papers"));
+    place.key = (const uint8_t[BACKUP_KEY_BYTES]) { 9 };
+    assert_int_equal(backup_restore(&x.b, &place, SLICE_NONE, NULL, NULL, NULL), -E_CORRUPT);
+    end(&x);
+}
+
+static void sealed__outdated_space_is_freed(void **state)
+{
+    (void)state;
+    disk_cluster_run(outdated);
+}
+
+/* Every backup adds data that never changes, so none is ever outdated. */
+static void sealed__chain_never_fills(void **state)
+{
+    static struct backup_link chain[BACKUP_CHAIN_MAX];
+    static uint64_t           retire[BACKUP_CHAIN_MAX];
+    struct manifest           m = { .size = BACKUP_PART * 400, .part_count = 400, .sealed = true, .chain = chain };
+
+    (void)state;
+    for (int n = 0; n < 3 * BACKUP_CHAIN_MAX; n++) {
+        uint64_t moved_bytes = 0;
+
+        chain_plan(&m, retire);
+        for (m.self = 0; m.self < m.chain_count && chain[m.self].prefix.size;)
+            m.self++;
+        assert_in_range(m.self, 0, BACKUP_CHAIN_MAX - 1);
+        for (uint32_t i = 0; i < m.chain_count; i++)
+            if (retire[i] == RETIRE_WHOLE) {
+                moved_bytes += chain[i].live;
+                chain[i].live = 0;
+            }
+        assert_in_range(moved_bytes, 0, m.size / 400);
+        m.stored_bytes = 10 * MIB + moved_bytes;
+        chain[m.self] = (struct backup_link) { .prefix = SLICE("x"), .live = m.stored_bytes };
+        m.chain_count += m.self == m.chain_count;
+        chain_trim(&m);
+    }
 }
 
 int main(void)
@@ -355,6 +528,9 @@ int main(void)
         cmocka_unit_test(backup__incremental_ones_have_what_changed),
         cmocka_unit_test(backup__goes_on_where_it_was_ended),
         cmocka_unit_test(backup__damage_is_found),
+        cmocka_unit_test(sealed__any_backup_can_be_deleted),
+        cmocka_unit_test(sealed__outdated_space_is_freed),
+        cmocka_unit_test(sealed__chain_never_fills),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
