@@ -184,7 +184,10 @@ static const struct subcommand commands[] = {
     { "drain", "migrate all servers off a compute host", cluster_run_drain },
     { "volume-backup", "list, import and verify volume backups", cluster_run_volume_backup },
     { "backup", "back up the control store", cluster_run_backup },
+    { "backups", "list the automatic backups of the control store", cluster_run_backups },
+    { "recovery-key", "create or check the key that decrypts backups", cluster_run_recovery_key },
     { "restore", "restore the control store from a backup", cluster_run_restore },
+    { "restore-report", "show what a restore adopted, missed or brought back", cluster_run_restore_report },
     { 0 },
 };
 

@@ -1,7 +1,7 @@
-/* cmd/cluster_backup.c - `ringstack cluster backup` and `restore`: the control store in a file, and back (control/dump.h).
+/* cmd/cluster_backup.c - `ringstack cluster backup`: the control store in a file (control/dump.h).
  *
  * A live process gives the pieces, one by one, through the operator's socket; it keeps nothing between them. The command writes the file, as the
- * user who runs it. Restoring is for a cloud that is stopped. */
+ * user who runs it. */
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,14 +15,14 @@
 #include "base/log.h"
 #include "cmd/client.h"
 #include "cmd/cluster_form.h"
+#include "cmd/recovery_file.h"
+#include "cmd/restore.h"
 #include "cluster/cloud_private.h"
-#include "cluster/members/cluster_revive.h"
+#include "cluster/ring_file.h"
 #include "cluster/admin/handlers.h"
 #include "control/dump.h"
 
 enum { DUMP_TRIES = 3, MIB = 1024 * 1024 };
-
-/* --- Making one. --- */
 
 static int write_piece(FILE *file, const json_t *answer, uint32_t number)
 {
@@ -110,7 +110,37 @@ static int check_path(const char *path, struct dump_summary *ret_summary, struct
     return rc;
 }
 
-static const char *when(uint64_t time_us, char out[32])
+/* An automatic backup is verified by opening it. */
+static int check_sealed(const char *path, const char *key_file, struct dump_summary *ret_summary, struct error *err)
+{
+    struct text         plain = { .limit = SIZE_MAX / 2 };
+    struct recovery_key key;
+    struct sealed_dump  about;
+    uint8_t            *bytes = NULL;
+    size_t              size = 0;
+    int                 rc = ring_file_read(path, &bytes, &size, err);
+    bool                sealed = rc == 0 && sealed_dump_describe(slice_of(bytes, size), &about);
+
+    if (sealed && !key_file)
+        rc = error_set(err, -E_FORBIDDEN, "the backup is encrypted; give --recovery-key (the key with the ID %s)", about.key_id);
+    else if (sealed && (rc = recovery_file_read(key_file, &key, err)) == 0)
+        rc = sealed_dump_open(&key, slice_of(bytes, size), &plain, err);
+    recovery_key_wipe(&key);
+    free(bytes);
+    if (!sealed)
+        return check_path(path, ret_summary, err);
+    FILE *file = rc ? NULL : fmemopen(plain.data, plain.size, "r");
+    if (file) {
+        rc = check_file(file, ret_summary, err);
+        fclose(file);
+    } else if (rc == 0) {
+        rc = error_set(err, -ENOMEM, "no memory");
+    }
+    text_done(&plain);
+    return rc;
+}
+
+const char *backup_time_text(uint64_t time_us, char out[32])
 {
     time_t    s = (time_t)(time_us / 1000000);
     struct tm tm;
@@ -165,11 +195,11 @@ static int make_file(const char *path, const char *data, struct dump_summary *su
     return rc;
 }
 
-static void print_summary(const char *word, const struct dump_summary *s)
+void backup_print_summary(const char *word, const struct dump_summary *s)
 {
     char time[32];
 
-    printf("%s: cluster %016" PRIx64 ", %s, revision %" PRIu64 ", %" PRIu64 " records, %.1f MiB\n", word, s->cluster, when(s->time_us, time), s->revision,
+    printf("%s: cluster %016" PRIx64 ", %s, revision %" PRIu64 ", %" PRIu64 " records, %.1f MiB\n", word, s->cluster, backup_time_text(s->time_us, time), s->revision,
            s->records, (double)s->bytes / MIB);
 }
 
@@ -185,8 +215,10 @@ static void note_backup(struct client *c)
 int cluster_run_backup(int argc, char **argv)
 {
     bool                  verify = false;
+    const char           *key_file = NULL;
     struct cli_option     options[] = {
         { "verify", CLI_BOOL, NULL, "verify the existing backup FILE instead of writing one", &verify, 0, 0 },
+        { "recovery-key", CLI_STRING, "FILE", "a file with the recovery key, to verify an automatic backup", &key_file, 0, 0 },
         CLI_END
     };
     struct client         c = { .command = { "ringstack cluster backup",
@@ -197,197 +229,13 @@ int cluster_run_backup(int argc, char **argv)
     int status = client_parse(&c, argc, argv);
     if (status >= 0)
         return status;
-    int rc = verify ? check_path(argv[1], &summary, &c.err) : make_file(argv[1], c.data, &summary, &c.err);
+    if (key_file && !verify)
+        return cli_usage(&c.command, "--recovery-key goes with --verify; this backup is not encrypted");
+    int rc = verify ? check_sealed(argv[1], key_file, &summary, &c.err) : make_file(argv[1], c.data, &summary, &c.err);
     if (rc)
         return client_failed(&c);
-    print_summary(verify ? "valid" : "written", &summary);
+    backup_print_summary(verify ? "valid" : "written", &summary);
     if (!verify)
         note_backup(&c);
     return 0;
-}
-
-/* --- Restoring. --- */
-
-struct restore {
-    const char            *data, *config;
-    struct control_etcd    etcd;      /* members NULL: the embedded store of 'data'. */
-    bool                   replace;
-    FILE                  *file;
-    char                   moved[ENV_PATH_MAX];   /* Where the store is that was there before; "": there was none. */
-    struct dump_summary    summary;
-    struct error           err;
-    int                    rc;
-};
-
-WAITS static int restore_etcd(struct env *env, struct restore *r)
-{
-    struct dump_source source = { read_stdio, r->file };
-    struct control    *control;
-    int                rc = control_open_etcd(env, &r->etcd, &control, &r->err);
-
-    if (rc)
-        return rc;
-    rc = dump_restore(control, &source, &r->err);
-    control_close(control);
-    return rc;
-}
-
-/* The store that is there keeps its files, under another name. */
-WAITS static int move_away(struct env *env, struct restore *r, const char *path)
-{
-    char time[32];
-
-    when((uint64_t)env_wall(env) / 1000, time);
-    if (snprintf(r->moved, sizeof r->moved, "%s.replaced-%s", path, time) >= (int)sizeof r->moved)
-        return error_set(&r->err, -ENAMETOOLONG, "%s: the name is too long", path);
-    int rc = env_rename(env, path, r->moved);
-    return rc ? error_set(&r->err, rc, "cannot rename %s: %s", path, error_text(rc)) : 0;
-}
-
-/* Made beside its place, which it gets when it is whole. */
-WAITS static int restore_embedded(struct env *env, struct restore *r)
-{
-    struct dump_source source = { read_stdio, r->file };
-    char               path[ENV_PATH_MAX], temporary[ENV_PATH_MAX];
-    struct stat        st;
-
-    if (snprintf(path, sizeof path, "%s/control", r->data) >= (int)sizeof path || snprintf(temporary, sizeof temporary, "%s.restored", path) >= (int)sizeof temporary)
-        return error_set(&r->err, -ENAMETOOLONG, "%s: the name is too long", r->data);
-    bool there = lstat(path, &st) == 0;
-    if (there && !r->replace)
-        return error_set(&r->err, -E_CONFLICT, "%s already exists; --replace moves it aside", path);
-    if (lstat(temporary, &st) == 0)
-        return error_set(&r->err, -E_CONFLICT, "%s is left over from an interrupted restore; remove it first", temporary);
-    int rc = env_mkdir(env, r->data);
-    if (rc)
-        return error_set(&r->err, rc, "cannot create %s: %s", r->data, error_text(rc));
-    rc = dump_restore_embedded(env, temporary, NULL, &source, &r->err);
-    if (rc == 0 && there)
-        rc = move_away(env, r, path);
-    if (rc)
-        return rc;
-    rc = env_rename(env, temporary, path);
-    if (rc == 0)
-        rc = env_sync_dir(env, r->data);
-    return rc ? error_set(&r->err, rc, "cannot rename the backup to %s: %s", path, error_text(rc)) : 0;
-}
-
-/* The node's own member of etcd: the old one keeps its files, too. */
-WAITS static int restore_own(struct env *env, struct restore *r)
-{
-    struct dump_source source = { read_stdio, r->file };
-    char               path[ENV_PATH_MAX];
-
-    snprintf(path, sizeof path, "%.1000s/etcd", r->data);
-    bool there = cluster_revives(r->data);
-    if (there && !r->replace)
-        return error_set(&r->err, -E_CONFLICT, "%s already exists; --replace moves it aside", path);
-    int rc = there ? move_away(env, r, path) : 0;
-    return rc ? rc : cluster_revive(env, r->config, r->data, &source, &r->err);
-}
-
-WAITS static void restore(struct env *env, void *arg)
-{
-    struct restore *r = arg;
-
-    if (r->etcd.members) {
-        r->rc = restore_etcd(env, r);
-        return;
-    }
-    r->rc = cluster_revive_check(r->config, r->data, &r->err);
-    if (r->rc == 0)
-        r->rc = restore_own(env, r);
-    else if (r->rc != -E_CONFLICT && !cluster_revives(r->data))
-        r->rc = restore_embedded(env, r);
-}
-
-static int run(struct restore *r, const char *path)
-{
-    struct kernel_options options = { .cpu_threads = 1, .io_threads = 2, .no_uring = true };
-    json_t               *answer = NULL;
-    struct error          err = { 0 };
-
-    r->file = fopen(path, "re");
-    if (!r->file)
-        return error_set(&r->err, -errno, "%s: %s", path, strerror(errno));
-    int rc = check_file(r->file, &r->summary, &r->err);
-    if (rc == 0 && !r->etcd.members && client_ask_local(r->data, "GET", "/cluster/status", NULL, &answer, &err) != -E_UNAVAILABLE)
-        rc = error_set(&r->err, -E_CONFLICT, "a node is running on %s; stop the whole cluster first", r->data);
-    json_decref(answer);
-    rewind(r->file);
-    if (rc == 0 && (rc = kernel_main(&options, restore, r)) != 0)
-        error_set(&r->err, rc, "%s", error_text(rc));
-    fclose(r->file);
-    return rc ? rc : r->rc;
-}
-
-/* Of the copies that drives keep (cloud_copy.c), the newest that is whole. By time: revisions begin anew with each restore. */
-static int newest_copy(char **drives, int count, char ret_path[ENV_PATH_MAX], struct error *err)
-{
-    struct dump_summary best = { 0 }, one = { 0 };
-    char                path[ENV_PATH_MAX];
-
-    for (int i = 0; i < count; i++) {
-        snprintf(path, sizeof path, "%s/" CLUSTER_COPY_NAME, drives[i]);
-        if (check_path(path, &one, err) != 0) {
-            printf("%s: skipped: %s\n", drives[i], err->text);
-            continue;
-        }
-        print_summary(drives[i], &one);
-        if (best.records && best.cluster != one.cluster)
-            return error_set(err, -E_CONFLICT, "the drives belong to more than one cluster");
-        if (!best.records || one.time_us > best.time_us) {
-            best = one;
-            memcpy(ret_path, path, sizeof path);
-        }
-    }
-    return best.records ? 0 : error_set(err, -ENOENT, "none of the drives has an intact " CLUSTER_COPY_NAME);
-}
-
-/* Operands are a file, or drives. */
-static int restore_command(int argc, char **argv, struct cli_command command, bool drives)
-{
-    bool               installed = access("data", F_OK) != 0 && access(CLIENT_INSTALLED, F_OK) == 0;
-    struct restore     r = { .data = installed ? CLIENT_INSTALLED : "data", .config = "/etc/ringstack/node.conf", .etcd.root = "/ringstack/" };
-    struct cli_option  options[] = {
-        { "data", CLI_STRING, "DIR", "data directory of the node with the control role (default: data, or " CLIENT_INSTALLED ")", &r.data, 0, 0 },
-        { "replace", CLI_BOOL, NULL, "move an existing control store aside", &r.replace, 0, 0 },
-        { "config", CLI_STRING, "FILE", "node configuration, if the cluster runs its own etcd (default: /etc/ringstack/node.conf)", &r.config, 0, 0 },
-        { "etcd", CLI_STRING, "URLS", "restore into this external etcd instead of --data", &r.etcd.members, 0, 0 },
-        { "etcd-root", CLI_STRING, "PREFIX", "key prefix in etcd (default: /ringstack/)", &r.etcd.root, 0, 0 },
-        { "etcd-ca", CLI_STRING, "FILE", "CA certificate for etcd (PEM)", &r.etcd.ca_file, 0, 0 },
-        { "etcd-cert", CLI_STRING, "FILE", "client certificate for etcd (PEM)", &r.etcd.cert_file, 0, 0 },
-        { "etcd-key", CLI_STRING, "FILE", "private key for --etcd-cert (PEM)", &r.etcd.key_file, 0, 0 },
-        CLI_END
-    };
-    char               copy[ENV_PATH_MAX];
-    int                count;
-
-    command.options = options;
-    int status = cli_parse(&command, argc, argv, &count);
-    if (status >= 0)
-        return status;
-    log_set_level(LOG_ERROR);
-    bool failed = (drives && newest_copy(argv + 1, count, copy, &r.err) != 0) || run(&r, drives ? copy : argv[1]) != 0;
-    if (!failed)
-        print_summary("restored", &r.summary);
-    if (r.moved[0] && access(r.moved, F_OK) == 0)
-        printf("the control store that was there before: %s\n", r.moved);
-    return failed ? cli_failed(&command, &r.err) : 0;
-}
-
-int cluster_run_restore(int argc, char **argv)
-{
-    struct cli_command command = { "ringstack cluster restore", "Restore the control store of a stopped cluster from a backup.",
-                                   "FILE", 1, 1, NULL };
-
-    return restore_command(argc, argv, command, false);
-}
-
-int cluster_run_adopt(int argc, char **argv)
-{
-    struct cli_command command = { "ringstack inspect --adopt", "Rebuild the control store of a stopped cluster from its drives. Recovers rings and nodes, but not users or keys.",
-                                   "DRIVE...", 1, PRESENT_DRIVES_MAX, NULL };
-
-    return restore_command(argc, argv, command, true);
 }

@@ -25,6 +25,7 @@
 #include "cmd/client.h"
 #include "cmd/cluster_classes.h"
 #include "cmd/cluster_compute.h"
+#include "cmd/recovery_file.h"
 #include "cluster/public_link.h"
 #include "cluster/file_system.h"
 #include "cluster/members/cluster_etcd.h"
@@ -269,10 +270,11 @@ static int write_config(const struct forming *f, const struct membership *m, str
     return rc;
 }
 
-static int print(const struct forming *f, const struct membership *m, const char *token)
+static int print(const struct forming *f, const struct membership *m, const char *token, const char *recovery_key)
 {
     if (f->json) {
-        json_t *json = json_pack("{s:I, s:s, s:s*, s:s*}", "node", (json_int_t)m->node, "config", f->config, "token", token, "host_name", f->compute.name);
+        json_t *json = json_pack("{s:I, s:s, s:s*, s:s*, s:s*}", "node", (json_int_t)m->node, "config", f->config, "token", token, "host_name", f->compute.name,
+                                 "recovery_key", recovery_key);
         print_json(json);
         json_decref(json);
         return 0;
@@ -284,6 +286,10 @@ static int print(const struct forming *f, const struct membership *m, const char
         printf("the data of node %" PRIu64 " is then rebuilt here; 'ringstack ring status' shows the progress\n", f->replace);
     if (token)
         printf("add other machines, within an hour (this token grants every role; see 'cluster token --roles'):\n           ringstack cluster join %s --drive PATH\n", token);
+    if (recovery_key) {
+        putchar('\n');
+        recovery_key_print(recovery_key);
+    }
     return 0;
 }
 
@@ -394,6 +400,14 @@ int cluster_run_init(int argc, char **argv)
     seed.compute_name = f.compute.enabled ? f.compute.name : "";
     seed.drives = f.drive_at;
     seed.drive_classes = f.drive_class;
+    struct recovery_key key;
+    char                key_text[RECOVERY_TEXT_MAX];
+    if (recovery_key_new((uint64_t)time(NULL) * 1000000, &key) != 0) {
+        error_set(&err, -EIO, "OpenSSL cannot make a recovery key");
+        return cli_failed(&command, &err);
+    }
+    recovery_key_text(&key, key_text);
+    seed.sealer = &key.sealer;
     if (make_authority(&f, token.fingerprint, seed.serial, &err) != 0 || cluster_seed(&seed, token.secret, &err) != 0)
         return cli_failed(&command, &err);
     struct membership m = { .cluster = seed.cluster, .node = seed.node, .control_node = seed.node, .etcd = seed.etcd, .etcd_root = seed.root,
@@ -407,7 +421,7 @@ int cluster_run_init(int argc, char **argv)
     if (seed.drives_missing && !f.json)
         fprintf(stderr, "%s: nothing is served until other machines join with %u more drive%s%s\n", command.name, seed.drives_missing,
                 seed.drives_missing == 1 ? "" : "s", seed.drive_count ? "; a machine that stays alone needs --policies replicated-1" : "");
-    return print(&f, &m, text);
+    return print(&f, &m, text, key_text);
 }
 
 /* --- join --- */
@@ -585,7 +599,7 @@ int cluster_run_join(int argc, char **argv)
     }
     if ((ca_key && write_tls(&f, "ca-key.pem", ca_key, &err) != 0) || write_tls(&f, "node.pem", cert, &err) != 0 || write_config(&f, &m, &err) != 0)
         return cli_failed(&command, &err);
-    status = print(&f, &m, NULL);
+    status = print(&f, &m, NULL, NULL);
     json_decref(answer);
     return status;
 }

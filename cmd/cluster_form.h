@@ -11,8 +11,11 @@ int cluster_run_add_drive(int argc, char **argv);      /* cluster_drives.c */
 int cluster_run_fail_drive(int argc, char **argv);
 int cluster_run_remove_drive(int argc, char **argv);
 int cluster_run_backup(int argc, char **argv);         /* cluster_backup.c */
-int cluster_run_restore(int argc, char **argv);
+int cluster_run_restore(int argc, char **argv);        /* restore.c */
 int cluster_run_adopt(int argc, char **argv);
+int cluster_run_backups(int argc, char **argv);        /* cluster_recovery.c */
+int cluster_run_recovery_key(int argc, char **argv);
+int cluster_run_restore_report(int argc, char **argv);
 
 /* Is this an empty directory, or can it be made? -EEXIST: a used drive. -ENOTEMPTY, -errno */
 struct error;

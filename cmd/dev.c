@@ -13,6 +13,7 @@
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/cloud_preset.h"
+#include "cmd/node/cloud_recovery.h"
 #include "cmd/cluster_classes.h"
 #include "cmd/commands.h"
 #include "cmd/dev_storage.h"
@@ -52,7 +53,9 @@ static int take_directory(const char *path)
 
 WAITS static int settle_storage(struct cloud *cloud, struct error *err)
 {
-    return dev_storage_settle(cloud, &storage, err);
+    int rc = dev_storage_settle(cloud, &storage, err);
+
+    return rc ? rc : cloud_recovery_key_file(cloud, err);
 }
 
 int cmd_dev(int argc, char **argv)

@@ -40,3 +40,10 @@ int recovery_file_read(const char *path, struct recovery_key *ret, struct error 
     free(text);
     return rc ? error_set(err, rc, "%.100s: %s", piped ? "standard input" : path, why.text) : 0;
 }
+
+void recovery_key_print(const char *text)
+{
+    printf("recovery key:  %s\n"
+           "Keep it outside the cluster. It is not shown again, and backups cannot be restored without it.\n",
+           text);
+}

@@ -6,5 +6,7 @@
 
 /* 'path' "-" is standard input. */
 int recovery_file_read(const char *path, struct recovery_key *ret, struct error *err);
+/* Shows a new key, with what to do with it. */
+void recovery_key_print(const char *text);
 
 #endif

@@ -210,7 +210,41 @@ int dump_prefixes(struct control *control, const char *const *prefixes, const ch
     return rc ? rc : text->failed ? -E_LIMIT : 0;
 }
 
+int dump_entries(const struct dump_summary *about, const struct control_entry *entries, uint32_t count, struct text *text)
+{
+    Rs__ControlBackupEnd end = RS__CONTROL_BACKUP_END__INIT;
+    struct arena         arena;
+    uint32_t             number = 0;
+
+    arena_init(&arena, SIZE_MAX);
+    struct slice head = dump_head(&arena, about->cluster, about->time_us, about->program);
+    add_piece(text, DUMP_HEAD, &number, head);
+    int rc = add_entries(text, &number, &end.records, &arena, entries, count);
+    end.revision = about->revision;
+    struct slice piece = record_pack(&arena, &end.base);
+    add_piece(text, DUMP_END, &number, piece);
+    if (rc == 0 && (!head.data || !piece.data))
+        rc = -ENOMEM;
+    arena_done(&arena);
+    return rc == 0 && text->failed ? -E_LIMIT : rc;
+}
+
 /* --- Reading one. --- */
+
+static int read_slice(void *ctx, void *to, size_t size, size_t *ret_size)
+{
+    struct slice *rest = ctx;
+
+    *ret_size = size < rest->size ? size : rest->size;
+    slice_put(to, slice_of(rest->data, *ret_size));
+    *rest = slice_from(*rest, *ret_size);
+    return 0;
+}
+
+struct dump_source dump_source_of(struct slice *rest)
+{
+    return (struct dump_source) { read_slice, rest };
+}
 
 /* What a reader does with the records, one after the other; and at the end of each piece. */
 struct sink {
@@ -358,6 +392,32 @@ int dump_verify(const struct dump_source *source, struct dump_summary *ret_summa
 static bool is_transient(const struct control_entry *entry)
 {
     return entry->lease || slice_starts(entry->key, SLICE("nova/lease/"));
+}
+
+struct each_sink {
+    int (*take)(void *ctx, const struct control_entry *entry, bool deleted);
+    void *ctx;
+};
+
+static int each_record(void *ctx, const struct control_change *change)
+{
+    const struct each_sink *s = ctx;
+
+    return s->take(s->ctx, &change->entry, change->deleted || is_transient(&change->entry));
+}
+
+static int each_flush(void *ctx)
+{
+    (void)ctx;
+    return 0;
+}
+
+int dump_each(const struct dump_source *source, int (*take)(void *ctx, const struct control_entry *entry, bool deleted), void *ctx,
+              struct dump_summary *ret_summary, struct error *err)
+{
+    struct each_sink s = { take, ctx };
+
+    return read_all(source, &(struct sink) { each_record, each_flush, &s }, ret_summary, err);
 }
 
 /* --- Into an embedded store: its index, written before it is first opened. --- */

@@ -44,6 +44,10 @@ struct text;
 WAITS int dump_prefixes(struct control *control, const char *const *prefixes, const char *without, uint64_t cluster, const char *program,
                         struct text *text, uint64_t *ret_digest);
 
+/* A whole dump of these entries, which replay in their order, with the head and the revision of 'about'. -E_LIMIT as above. */
+struct dump_summary;
+int dump_entries(const struct dump_summary *about, const struct control_entry *entries, uint32_t count, struct text *text);
+
 /* --- Reading one. --- */
 
 /* The next bytes of a backup: as many as are asked for, or fewer at its end. */
@@ -57,6 +61,11 @@ struct dump_summary {
 };
 /* Reads all of it and changes nothing. -E_CORRUPT: damaged, or not whole; -E_TOO_NEW. */
 WAITS int dump_verify(const struct dump_source *source, struct dump_summary *ret_summary, struct error *err);
+/* A source that consumes '*rest'. */
+struct dump_source dump_source_of(struct slice *rest);
+/* The same as dump_verify(), and tells of each record in order. Keys that are not restored come as deleted. */
+WAITS int dump_each(const struct dump_source *source, int (*take)(void *ctx, const struct control_entry *entry, bool deleted), void *ctx,
+                    struct dump_summary *ret_summary, struct error *err);
 /* An embedded store below 'path', where there must be nothing yet: with all revisions as they were. A failure leaves a part of it: remove that. */
 WAITS int dump_restore_embedded(struct env *env, const char *path, const struct kv_backend *backend, const struct dump_source *source,
                                   struct error *err);

@@ -54,6 +54,13 @@ static size_t piece_size(size_t size, size_t offset)
 
 /* --- Reading. --- */
 
+struct slice large_value_first_key(struct arena *arena, const struct control_entry *entry)
+{
+    const Rs__LargeValue *m;
+
+    return parse_manifest(arena, entry->value, &m) ? SLICE_NONE : piece_key(arena, entry->key, m->slot, 0);
+}
+
 /* -E_CORRUPT also when the pieces were replaced meanwhile. */
 WAITS static int read_pieces(struct control *control, struct slice key, const Rs__LargeValue *m,
                              uint8_t *bytes)

@@ -23,6 +23,9 @@ WAITS int large_value_txn(struct control *control, const struct control_compare 
  * meanwhile, the entry becomes the newer one; -ENOENT if it was deleted. Other entries stay as they are. */
 WAITS int large_value_resolve(struct control *control, struct arena *arena, struct control_entry *io_entry);
 
+/* Of a manifest, the key of the value's first piece, in the arena. Empty for any other entry. */
+struct slice large_value_first_key(struct arena *arena, const struct control_entry *entry);
+
 /* control_get(), and the above. */
 WAITS int large_value_get(struct control *control, struct slice key, struct arena *arena,
                           struct control_entry *ret_entry);

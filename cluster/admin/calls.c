@@ -4,11 +4,13 @@
 #include <string.h>
 
 #include "cluster/admin/cluster_join.h"
+#include "cluster/admin/control_backups.h"
 #include "cluster/admin/growth.h"
 #include "cluster/admin/handlers.h"
 #include "cluster/admin/health.h"
 #include "cluster/admin/host_calls.h"
 #include "cluster/admin/node_calls.h"
+#include "cluster/admin/reconcile.h"
 #include "cluster/admin/target_calls.h"
 #include "cluster/admin/traffic.h"
 #include "cluster/admin/usage.h"
@@ -75,6 +77,16 @@ const struct admin_call admin_calls[] = {
      .members = {M("from", TEXT, 0), M("keys_read", FLAG, 0), M("after", INTEGER, 0), M("until", INTEGER, 0),
                  M("records", INTEGER, 0), M("kind", COUNT, 0)}},
     {POST("/cluster/backup-written", NULL, health_note_backup), .early = true},
+    {GET("/recovery-key", "/recovery-key", control_backups_key), .early = true},
+    {ROW("POST", "/recovery-key", "/recovery-key", ACTION_CLUSTER_JOIN, control_backups_new_key), .early = true, .members = {M("replace", FLAG, 0)}},
+    {GET("/control-backups", "/control-backups", control_backups_list)},
+    {POST("/control-backups", "/control-backups", control_backups_now)},
+    {GET(NULL, NULL, control_backups_here), AT(NODE, "backups")},
+    {POST(NULL, NULL, control_backup_receive), AT(NODE, "store-backup"),
+     .members = {M("name", TEXT, ADMIN_REQUIRED), M("size", COUNT, ADMIN_REQUIRED), M("offset", COUNT, ADMIN_REQUIRED), M("bytes", TEXT, ADMIN_REQUIRED)}},
+    {GET("/restore-report", "/restore-report", restore_report)},
+    {POST("/restore-report/dismiss", "/restore-report/dismiss", restore_dismiss)},
+    {GET(NULL, NULL, disk_census_page), AT(NODE, "disks"), .members = {M("device", COUNT, ADMIN_REQUIRED), M("from", TEXT, ADMIN_REQUIRED)}},
     {POST(NULL, "/nodes/reload", node_reload), AT(NODE, "reload"), .members = {M("node", COUNT, ADMIN_REQUIRED)}},
 
     {POST("/cluster/add-drive", "/drives/add", node_add_drive), AT(NODE, "add-drive"),

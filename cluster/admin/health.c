@@ -9,14 +9,16 @@
 #include "cluster/cluster_survey.h"
 #include "cluster/drives/class_calls.h"
 #include "cluster/drives/healing.h"
+#include "cluster/admin/control_backups.h"
 #include "cluster/admin/health_checks.h"
 #include "cluster/admin/health_requests.h"
 #include "cluster/admin/host_calls.h"
 #include "cluster/admin/probes.h"
+#include "cluster/admin/reconcile.h"
 #include "cluster/drives/rebuild.h"
 #include "proto/cluster.pb-c.h"
 
-#define BACKUP_KEY SLICE("backup-time") /* Seconds since 1970, in decimal. */
+#define BACKUP_KEY SLICE(BACKUP_TIME_KEY)
 
 /* With the time-outs of its calls, this keeps the verdict less than 30 s old. */
 enum { GATHER_EVERY_MS = 5000, WEBHOOKS_TIMEOUT_MS = 1000 };
@@ -81,6 +83,8 @@ WAITS static void ask_members(struct cloud *cloud, struct health_facts *facts)
 
 static void replace_facts(struct health *health, struct health_facts facts)
 {
+    json_decref(health->facts.control_backups);
+    json_decref(health->facts.restore);
     json_decref(health->facts.repair);
     json_decref(health->facts.rebuild);
     json_decref(health->facts.classes);
@@ -101,6 +105,8 @@ WAITS static void gather(struct cloud *cloud)
     /* These need the control store too, and would each wait for it. What fails stays unknown. */
     if (facts.control_code == 0 && cloud->operable) {
         ask_members(cloud, &facts);
+        facts.control_backups = control_backups_status(cloud);
+        facts.restore = restore_status(cloud);
         host_call_status(cloud, NULL, &facts.hosts, &err);
         healing_status(cloud, NULL, &facts.repair, &err);
         if (rebuild_status(cloud, NULL, &facts.rebuild, &err) == 0)
@@ -208,6 +214,7 @@ void health_metrics(struct cloud *cloud, struct text *text)
         text_number(text, verdict.by_check[check]);
         text_lit(text, "\n");
     }
+    control_backups_metrics(cloud, cloud->health->facts.control_backups, text);
     webhook_metrics(&cloud->health->facts, text);
 }
 

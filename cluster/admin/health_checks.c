@@ -8,6 +8,7 @@
 
 #include "base/failures.h"
 #include "base/version.h"
+#include "base/json.h"
 #include "cluster/cloud_private.h"
 #include "cluster/cluster_clock.h"
 #include "cluster/members/cluster_etcd.h"
@@ -65,6 +66,10 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_ETCD_QUOTA] = "etcd_quota",
     [CHECK_SCRUB_OVERDUE] = "scrub_overdue",
     [CHECK_BACKUP_OVERDUE] = "backup_overdue",
+    [CHECK_RECOVERY_KEY_MISSING] = "recovery_key_missing",
+    [CHECK_CONTROL_BACKUP_FAILING] = "control_backup_failing",
+    [CHECK_RESTORE_REPORT] = "restore_report",
+    [CHECK_RINGS_BEHIND] = "rings_behind",
     [CHECK_POLICY_FILE] = "policy_file",
     [CHECK_WEBHOOK_BEHIND] = "webhook_behind",
     [CHECK_WEBHOOK_FULL] = "webhook_full",
@@ -624,7 +629,49 @@ static void check_control_store(const struct judging *j)
               percent);
     if (facts->backup_known && days >= BACKUP_OVERDUE_DAYS)
         found(j, CHECK_BACKUP_OVERDUE, HEALTH_WARN, "ringstack cluster backup FILE",
-              "the control store has not been backed up for %lld days", (long long)days);
+              "the control store has not been backed up to a file or a target for %lld days",
+              (long long)days);
+}
+
+static void check_control_backups(const struct judging *j)
+{
+    const json_t *status = j->facts->control_backups, *destinations = json_object_get(status, "destinations");
+
+    if (status && !json_text_of(status, "recovery_key")[0])
+        found(j, CHECK_RECOVERY_KEY_MISSING, HEALTH_WARN, "ringstack cluster recovery-key create",
+              "the cluster has no recovery key, so the control store is not backed up automatically");
+    for (size_t i = 0; i < json_array_size(destinations); i++) {
+        const json_t *d = json_array_get(destinations, i);
+
+        if (json_text_of(d, "error")[0])
+            found(j, CHECK_CONTROL_BACKUP_FAILING, HEALTH_WARN,
+                  "remove the cause; 'ringstack cluster backups --now' tries again",
+                  "the control store cannot be backed up to %s: %s", json_text_of(d, "name"),
+                  json_text_of(d, "error"));
+    }
+}
+
+static void check_restore(const struct judging *j)
+{
+    const json_t *status = j->facts->restore, *behind = json_object_get(status, "behind");
+    const char *obstacle = json_text_of(status, "obstacle");
+
+    if (json_is_true(json_object_get(status, "pending")))
+        found(j, CHECK_RESTORE_REPORT, HEALTH_WARN,
+              "start all nodes; 'ringstack cluster restore-report' shows the progress",
+              "the restored records are still being compared with the drives%s%s", obstacle[0] ? ": " : "",
+              obstacle);
+    else if (json_is_true(json_object_get(status, "findings")))
+        found(j, CHECK_RESTORE_REPORT, HEALTH_WARN,
+              "read 'ringstack cluster restore-report', then run it with --dismiss",
+              "the restored backup was out of date: users, keys, volumes or servers differ");
+    for (size_t i = 0; i < json_array_size(behind); i++)
+        found(j, CHECK_RINGS_BEHIND, HEALTH_ERROR,
+              "copy that file into a directory on a control node, and repeat 'ringstack cluster restore' "
+              "with --drive DIR",
+              "the control store has older rings or members than %s on node %lld",
+              json_text_of(json_array_get(behind, i), "file"),
+              json_number_of(json_array_get(behind, i), "node"));
 }
 
 /* One finding, since a file from another cloud has hundreds of such names. */
@@ -724,6 +771,8 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     for (uint32_t i = 0; i < plan->policy_count; i++)
         check_policy(&j, &plan->policies[i]);
     check_single_copy(&j);
+    check_control_backups(&j);
+    check_restore(&j);
     check_failures(&j);
     check_repair(&j);
     check_rebuild(&j);

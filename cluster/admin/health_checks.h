@@ -15,6 +15,8 @@ struct health_facts {
     int64_t backup_s;         /* Time of the last backup, since 1970; 0: none. */
     uint64_t etcd_bytes;      /* Size of the managed etcd's database. */
     uint32_t etcd_silent;     /* A running node whose member of it does not answer; 0: none. */
+    json_t *control_backups;  /* Of control_backups_status(); NULL: unknown. */
+    json_t *restore;          /* Of restore_status(); NULL: unknown. */
     json_t *repair, *rebuild; /* The answers of healing_status() and rebuild_status(); NULL: unknown. */
     json_t *classes;          /* Of class_call_status(); NULL: unknown. */
     json_t *failures;         /* Of health_requests_gather(); NULL: unknown. */
@@ -53,6 +55,10 @@ enum health_check {
     CHECK_ETCD_QUOTA,
     CHECK_SCRUB_OVERDUE,
     CHECK_BACKUP_OVERDUE,
+    CHECK_RECOVERY_KEY_MISSING,
+    CHECK_CONTROL_BACKUP_FAILING,
+    CHECK_RESTORE_REPORT,
+    CHECK_RINGS_BEHIND,
     CHECK_POLICY_FILE,
     CHECK_WEBHOOK_BEHIND,
     CHECK_WEBHOOK_FULL,

@@ -225,8 +225,8 @@ static bool answers(const struct cloud *cloud, uint32_t node)
     return false;
 }
 
-WAITS static int run_at(struct cloud *cloud, json_int_t node, const char *name, int64_t timeout_ms,
-                        json_t *request, json_t **ret_answer, struct error *err)
+int node_ask(struct cloud *cloud, json_int_t node, const char *name, int64_t timeout_ms, json_t *request,
+             json_t **ret_answer, struct error *err)
 {
     if (node == cloud->plan->node_id)
         return run_here(cloud, name, request, ret_answer, err);
@@ -266,11 +266,11 @@ int node_call(struct cloud *cloud, const struct admin_call *call, json_t *reques
             return call->run(cloud, request, ret_answer, err);
         node = device->node;
     }
-    return run_at(cloud, node, call->path[ADMIN_RPC], OPERATOR_CALL_MS, request, ret_answer, err);
+    return node_ask(cloud, node, call->path[ADMIN_RPC], OPERATOR_CALL_MS, request, ret_answer, err);
 }
 
 int node_ask_traffic(struct cloud *cloud, uint32_t node, json_t *request, json_t **ret_answer,
                      struct error *err)
 {
-    return run_at(cloud, node, "traffic", TRAFFIC_MS, request, ret_answer, err);
+    return node_ask(cloud, node, "traffic", TRAFFIC_MS, request, ret_answer, err);
 }

@@ -12,6 +12,9 @@ void node_calls_init(struct cloud *cloud, struct rpc *rpc);
 /* Runs a checked request on the node that call->where names. -E_CONFLICT: that node's release lacks the call. */
 WAITS int node_call(struct cloud *cloud, const struct admin_call *call, json_t *request, json_t **ret_answer,
                     struct error *err);
+/* Runs the call with this name between nodes, on that node or this one. Borrows 'request'. */
+WAITS int node_ask(struct cloud *cloud, json_int_t node, const char *name, int64_t timeout_ms,
+                   json_t *request, json_t **ret_answer, struct error *err);
 /* The answer of traffic_local() at that node. */
 WAITS int node_ask_traffic(struct cloud *cloud, uint32_t node, json_t *request, json_t **ret_answer,
                            struct error *err);

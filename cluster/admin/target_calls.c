@@ -121,15 +121,12 @@ static bool normalize(Rs__Target *target, struct arena *arena)
     return target->endpoint && target->prefix;
 }
 
-/* Members that the request lacks stay as they are. */
-static int take_members(struct cloud *cloud, const json_t *request, struct target_settings *settings,
-                        struct arena *arena, struct error *err)
+int target_settings_take(const json_t *request, struct arena *arena, struct target_settings *settings,
+                         struct error *err)
 {
     static const char *const texts[] = {"name", "endpoint", "region", "access_key",
                                         "ca",   "bucket",   "prefix", "realm"};
     Rs__Target *target = &settings->record;
-    const json_t *projects = json_object_get(request, "projects"),
-                 *all = json_object_get(request, "all_projects");
 
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
         if (json_object_get(request, texts[i]))
@@ -138,12 +135,23 @@ static int take_members(struct cloud *cloud, const json_t *request, struct targe
         settings->secret = json_text_of(request, "secret_key");
     if (json_object_get(request, "bytes_per_s"))
         target->bytes_per_s = (uint64_t)json_number_of(request, "bytes_per_s");
+    return normalize(target, arena) ? 0 : error_set(err, -ENOMEM, "no memory");
+}
+
+static int take_members(struct cloud *cloud, const json_t *request, struct target_settings *settings,
+                        struct arena *arena, struct error *err)
+{
+    Rs__Target *target = &settings->record;
+    const json_t *projects = json_object_get(request, "projects"),
+                 *all = json_object_get(request, "all_projects");
+    int rc = target_settings_take(request, arena, settings, err);
+
+    if (rc)
+        return rc;
     if (json_is_true(all) && json_array_size(projects))
         return error_set(err, -E_SYNTAX, "allow all projects or name some, not both");
     if (all || projects)
         target->all_projects = json_is_true(all);
-    if (!normalize(target, arena))
-        return error_set(err, -ENOMEM, "no memory");
     return projects || json_is_true(all) ? take_projects(cloud, projects, target, arena, err) : 0;
 }
 

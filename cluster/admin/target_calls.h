@@ -4,6 +4,13 @@
 
 #include "cluster/admin/calls.h"
 
+struct arena;
+struct target_settings;
+
+/* Sets the members that the request has, but for the projects. Borrows its strings. */
+int target_settings_take(const json_t *request, struct arena *arena, struct target_settings *settings,
+                         struct error *err);
+
 WAITS int target_call_list(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                            struct error *err);
 WAITS int target_call_add(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);

@@ -2,34 +2,30 @@
  *
  * Who loses the control store and has no backup has whole drives, and nobody knows what is where. So each drive has a copy of the few records
  * that tell: rings, machines, drives, the cluster's id. No users, no keys, no tokens: drives are thrown away some day. The file is what
- * `ringstack cluster restore` takes (control/dump.h). */
+ * `ringstack cluster restore` takes (control/dump.h). The data directory has one too, for control nodes without drives.
+ *
+ * A copy is never replaced by older records. The store is raised to it instead. */
 #include <stdio.h>
 
 #include "base/log.h"
-#include "base/version.h"
-#include "cluster/drive_classes.h"
 #include "cluster/drives/drives.h"
-#include "control/dump.h"
-#include "control/large_value.h"
+#include "cluster/drives/layout.h"
 
 enum {
-    LOOK_MS = 1000,                 /* How often the rings are looked at, which costs nothing, ... */
-    LOOKS = 300,                    /* ...and after how many looks everything is read. */
-    COPY_BYTES_MAX = 512 * 1024 * 1024
+    LOOK_MS = 100,                  /* How often changes are looked for, which costs nothing, ... */
+    LOOKS = 3000,                   /* ...and after how many looks everything is read. */
+    RETRY_LOOKS = 50,
+    REST_FACTOR = 2,                /* After a pass, it rests for a multiple of its time. */
+    DATA_PLACE = CLOUD_DEVICES_MAX  /* That of the data directory, among the drives'. */
 };
 
-/* Grows with each change of a ring, and when data begins to leave a policy. */
-static uint64_t ring_epochs(const struct cloud *cloud)
-{
-    uint64_t sum = 0;
+static uint64_t record_changes;
 
-    for (uint32_t i = 0; i < cloud->index_rings; i++)
-        sum += ring_epoch(cloud->index_ring[i].ring);
-    for (uint32_t i = 0; i < POLICIES_MAX; i++)
-        sum += cloud->object_ring[i] ? ring_epoch(cloud->object_ring[i]) : 0;
-    for (uint32_t i = 0; i < cloud->plan->policy_count; i++)
-        sum += cloud->plan->policies[i].successor != NULL;
-    return sum;
+static void count_change(struct cloud *cloud, const struct control_entry *entry, bool deleted)
+{
+    (void)cloud;
+    (void)deleted;
+    record_changes += !slice_is(entry->key, "cluster/backup") && !slice_starts(entry->key, SLICE("cluster/token/"));
 }
 
 /* Only onto a drive: an empty directory that is mounted in its place has to stay empty, to become one. */
@@ -41,7 +37,7 @@ WAITS static int write_copy(struct cloud *cloud, const char *drive, struct slice
     if ((size_t)snprintf(path, sizeof path, "%s/" CLUSTER_COPY_NAME, drive) >= sizeof path ||
         (size_t)snprintf(fresh, sizeof fresh, "%s/" CLUSTER_COPY_NAME ".new", drive) >= sizeof fresh)
         return -ENAMETOOLONG;
-    if (!cloud_is_device(cloud->env, drive))
+    if (drive != cloud->plan->data && !cloud_is_device(cloud->env, drive))
         return -ENODEV;
     int rc = env_open(cloud->env, fresh, FILE_CREATE, &file);
     if (rc)
@@ -64,77 +60,115 @@ static bool is_own(const struct cloud *cloud, uint32_t place)
     return device && device->state == DEVICE_IN_SERVICE;
 }
 
-/* Raises '*ret' to the revision at which a ring, or a builder, last changed. */
-WAITS static int rings_revision(struct cloud *cloud, struct slice prefix, uint64_t *ret)
+/* Changes with the records of the cluster, with each ring, and when a drive of this node comes into service. */
+static uint64_t changes(const struct cloud *cloud)
 {
-    struct control_entry *rings;
-    struct arena          arena;
-    uint64_t              revision;
-    uint32_t              count = 0;
+    uint64_t sum = record_changes;
 
-    arena_init(&arena, COPY_BYTES_MAX);
-    int rc = control_prefix(cloud->control, prefix, &arena, &rings, &count, &revision);
-    for (uint32_t i = 0; rc == 0 && i < count; i++)
-        *ret = rings[i].mod_revision > *ret ? rings[i].mod_revision : *ret;
-    arena_done(&arena);
+    for (uint32_t i = 0; i < cloud->index_rings; i++)
+        sum += ring_epoch(cloud->index_ring[i].ring);
+    for (uint32_t i = 0; i < POLICIES_MAX; i++)
+        sum += cloud->object_ring[i] ? ring_epoch(cloud->object_ring[i]) : 0;
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
+        sum += (uint64_t)is_own(cloud, i) << 48;
+    return sum;
+}
+
+static const char *directory_at(const struct cloud *cloud, uint32_t place)
+{
+    if (place == DATA_PLACE)
+        return cloud->plan->data;
+    return place < cloud->plan->device_count && is_own(cloud, place) ? cloud->plan->devices[place].path : NULL;
+}
+
+/* Tells health of a copy that is newer than the store. 'directory' NULL: there is none. */
+WAITS static void note_behind(struct cloud *cloud, const char *directory)
+{
+    static enum { UNKNOWN, BEHIND, LEVEL } noted;
+    char key[sizeof LAYOUT_BEHIND + 16], file[ENV_PATH_MAX + sizeof CLUSTER_COPY_NAME];
+
+    if (noted == (directory ? BEHIND : LEVEL) || cloud->plan->control || !cloud->plan->storage || cloud->stopping)
+        return;
+    snprintf(key, sizeof key, LAYOUT_BEHIND "%u", cloud->plan->node_id);
+    snprintf(file, sizeof file, "%s/" CLUSTER_COPY_NAME, directory ? directory : "");
+    int rc = directory ? control_put(cloud->control, slice_str(key), slice_str(file), NULL) : control_delete(cloud->control, slice_str(key), NULL);
+    if (rc == 0 || rc == -ENOENT)
+        noted = directory ? BEHIND : LEVEL;
+}
+
+/* -EAGAIN: a copy was newer than 'text'. Drives are read only before this process first writes them. */
+WAITS static int check_copies(struct cloud *cloud, struct slice text, uint64_t digest, const uint64_t *written)
+{
+    struct keyset stored = { 0 }, old = { 0 };
+    int           rc = keyset_load(&stored, text, NULL);
+
+    for (uint32_t i = 0; rc == 0 && i <= DATA_PLACE; i++) {
+        const char *directory = directory_at(cloud, i);
+
+        if (!directory || written[i] == digest || (written[i] && i != DATA_PLACE) || layout_load(cloud->env, directory, &old, NULL) != 0)
+            continue;
+        if (old.summary.cluster == cloud->cluster_id && layout_ahead(&stored, &old)) {
+            rc = cloud->stopping ? -ECANCELED : layout_raise(cloud, directory, &old);
+            if (rc == -E_FORBIDDEN)
+                note_behind(cloud, directory);
+            rc = rc ? rc : -EAGAIN;
+        }
+        keyset_done(&old);
+    }
+    keyset_done(&stored);
     return rc;
 }
 
-/* -EAGAIN: a ring changed meanwhile, so its manifest and its pieces may not belong together. */
-WAITS static int read_copy(struct cloud *cloud, struct text *text, uint64_t *ret_digest)
-{
-    uint64_t before = 0, after = 0;
-    bool     builders;   /* Only they have the weights of the drives that a class keeps out of a ring. */
-    int      rc = cloud_classes_matter(cloud, &builders, NULL);
-
-    const char *const prefixes[] = { "cluster/", "device/", "ring/", (LARGE_VALUE_PIECES "ring/"), DRIVE_CLASSES_KEY,
-                                     builders ? "ring-builder/" : NULL, (LARGE_VALUE_PIECES "ring-builder/"), NULL };
-    if (rc == 0)
-        rc = rings_revision(cloud, SLICE("ring/"), &before);
-    if (rc == 0 && builders)
-        rc = rings_revision(cloud, SLICE("ring-builder/"), &before);
-    if (rc == 0)
-        rc = dump_prefixes(cloud->control, prefixes, "cluster/token/", cloud->cluster_id, RINGSTACK_VERSION, text, ret_digest);
-    if (rc == 0)
-        rc = rings_revision(cloud, SLICE("ring/"), &after);
-    if (rc == 0 && builders)
-        rc = rings_revision(cloud, SLICE("ring-builder/"), &after);
-    return rc == 0 && before != after ? -EAGAIN : rc;
-}
-
 /* Writes it where it is not yet as it should be. */
-WAITS static void copy(struct cloud *cloud, uint64_t written[CLOUD_DEVICES_MAX])
+WAITS static int copy(struct cloud *cloud, uint64_t written[DATA_PLACE + 1])
 {
-    struct text text = { .limit = COPY_BYTES_MAX };
+    struct text text = { .limit = LAYOUT_BYTES_MAX };
     uint64_t    digest = 0;
-    int         rc = read_copy(cloud, &text, &digest);
+    bool        checked[DATA_PLACE + 1];
+    int         rc = layout_read(cloud, &text, &digest);
 
-    for (uint32_t i = 0; rc == 0 && i < cloud->plan->device_count; i++) {
-        if (written[i] == digest || !is_own(cloud, i))
+    for (uint32_t i = 0; i <= DATA_PLACE; i++)
+        checked[i] = directory_at(cloud, i) != NULL;
+    if (rc == 0)
+        rc = check_copies(cloud, text_slice(&text), digest, written);
+    for (uint32_t n = 0; rc == 0 && n <= DATA_PLACE; n++) {
+        uint32_t    i = n ? n - 1 : DATA_PLACE;   /* First, since a drive may hang. */
+        const char *directory = directory_at(cloud, i);
+
+        if (written[i] == digest || !directory || !checked[i])
             continue;
-        int failed = write_copy(cloud, cloud->plan->devices[i].path, text_slice(&text));
+        int failed = write_copy(cloud, directory, text_slice(&text));
         if (failed == 0)
             written[i] = digest;
         else if (failed != -ENODEV && failed != -ECANCELED)
-            log_warn("cloud.copy", "device=%u code=%s", cloud->plan->devices[i].id, error_name(failed));
+            log_warn("cloud.copy", "path=\"%s\" code=%s", directory, error_name(failed));
     }
-    if (rc && rc != -EAGAIN && rc != -ECANCELED && rc != -E_CLOSED)
+    if (rc == 0)
+        note_behind(cloud, NULL);
+    else if (rc == -E_FORBIDDEN)
+        log_error("cloud.copy", "why=\"the control store has older rings or members than this node's drives; see 'ringstack health'\"");
+    else if (rc != -EAGAIN && rc != -ECANCELED && rc != -E_CLOSED)
         log_info("cloud.copy", "why=\"the control store can't be read\" code=%s", error_name(rc));
     text_done(&text);
+    return rc;
 }
 
 WAITS static void copy_task(void *arg)
 {
     struct cloud *cloud = arg;
-    uint64_t     *written = calloc(CLOUD_DEVICES_MAX, sizeof *written);
-    uint64_t      seen = UINT64_MAX;
+    uint64_t     *written = calloc(DATA_PLACE + 1, sizeof *written);
+    uint64_t      seen = 0;
 
-    for (uint32_t look = 0; written && !cloud->stopping; look++) {
-        uint64_t now = ring_epochs(cloud);
-        if (now != seen || look % LOOKS == 0)
-            copy(cloud, written);
+    if (cloud->plan->etcd.members && !cloud->plan->etcd_own)   /* For a restore that finds no configuration. */
+        cloud_write_file(cloud, LAYOUT_EXTERNAL_NAME, cloud->plan->etcd.members, NULL);
+    for (uint32_t looks_left = 0; written && !cloud->stopping; looks_left--) {
+        uint64_t now = changes(cloud);
+        int64_t  began = env_now(cloud->env);
+        if (now != seen || looks_left == 0)
+            looks_left = copy(cloud, written) == 0 ? LOOKS : RETRY_LOOKS;
         seen = now;
-        if (task_sleep(LOOK_MS * NS_PER_MS) != 0)
+        int64_t rest = REST_FACTOR * (env_now(cloud->env) - began);
+        if (task_sleep(LOOK_MS * NS_PER_MS + (rest < NS_PER_S ? rest : NS_PER_S)) != 0)
             break;
     }
     free(written);
@@ -142,8 +176,11 @@ WAITS static void copy_task(void *arg)
 
 int cloud_copy_start(struct cloud *cloud)
 {
-    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
-        if (cloud->plan->devices[i].node == cloud->plan->node_id)
-            return env_spawn(cloud->env, "control.copy", copy_task, cloud);
-    return 0;
+    static struct following records;
+
+    if (!cloud->plan->control && !cloud->plan->storage)
+        return 0;
+    records = (struct following) { .cloud = cloud, .prefix = "cluster/", .take = count_change };
+    int rc = cloud_follow(&records);
+    return rc ? rc : env_spawn(cloud->env, "control.copy", copy_task, cloud);
 }

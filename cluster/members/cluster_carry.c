@@ -78,20 +78,10 @@ int cluster_carry_read(struct env *env, const char *path, struct text *ret_text,
     return rc ? error_set(err, rc, "%.150s: %s", path, error_text(rc)) : 0;
 }
 
-static int read_text(void *ctx, void *to, size_t size, size_t *ret_size)
-{
-    struct slice *rest = ctx;
-
-    *ret_size = size < rest->size ? size : rest->size;
-    memcpy(to, rest->data, *ret_size);
-    *rest = slice_from(*rest, *ret_size);
-    return 0;
-}
-
 int cluster_carry_write(struct control *control, const struct text *text, struct error *err)
 {
     struct slice       rest = text_slice(text);
-    struct dump_source source = { read_text, &rest };
+    struct dump_source source = dump_source_of(&rest);
 
     return dump_restore(control, &source, err);
 }

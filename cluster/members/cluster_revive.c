@@ -68,13 +68,6 @@ WAITS static int fill(struct env *env, struct revived *r, const struct dump_sour
     return rc;
 }
 
-bool cluster_revives(const char *data)
-{
-    char path[ENV_PATH_MAX];
-
-    return snprintf(path, sizeof path, "%s/etcd", data) < (int)sizeof path && access(path, F_OK) == 0;
-}
-
 int cluster_revive_check(const char *config_file, const char *data, struct error *err)
 {
     struct config *config = NULL;

@@ -4,8 +4,6 @@
 
 #include "control/dump.h"
 
-/* Has this data directory a member of it? */
-bool cluster_revives(const char *data);
 /* 0: the file configures such a node with this data directory. -E_CONFLICT: one with an external etcd. */
 int cluster_revive_check(const char *config_file, const char *data, struct error *err);
 /* Makes the node of this configuration the only member of a new one, which has what was dumped; the old member's files are out of the way. */

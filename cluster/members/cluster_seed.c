@@ -21,6 +21,7 @@
 #include "cluster/members/cluster_members.h"
 #include "cluster/member_text.h"
 #include "cluster/policy_fit.h"
+#include "control/recovery_key.h"
 
 #define DEFAULT_POLICIES "replicated-3"
 
@@ -321,6 +322,8 @@ WAITS static void fill(struct env *env, struct seeding *s)
         s->rc = control_put(s->control, slice_str(CREDENTIALS_NODE), SLICE("1"), NULL);
         s->rc = s->rc ? store_error(s, s->rc) : 0;
     }
+    if (s->rc == 0 && (s->rc = recovery_sealer_store(s->control, s->seed->sealer, true)) != 0)
+        store_error(s, s->rc);
     if (s->rc == 0)
         s->rc = add_node(env, s, carried > 0);   /* At last: from then on it is a cluster. */
 }

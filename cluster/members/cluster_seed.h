@@ -21,6 +21,7 @@ struct seed {
     const char *const *drive_classes;         /* For each drive; NULL: to be detected. */
     uint32_t           drive_count;
     bool               by_size;               /* Rather than 'weight'. */
+    const struct recovery_sealer *sealer;     /* Of the recovery key. */
     /* Filled. */
     uint64_t           cluster;
     uint32_t           node;

@@ -24,9 +24,11 @@
 #include "cluster/cluster_clock.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/admin/cluster_join.h"
+#include "cluster/admin/control_backups.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/drive_classes.h"
 #include "cluster/drives/drives.h"
+#include "cluster/drives/layout.h"
 #include "cluster/members/gateway.h"
 #include "cluster/admin/handlers.h"
 #include "cluster/drives/healing.h"
@@ -425,7 +427,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         return error_set(err, rc, "no memory");
     if ((rc = operator_start(cloud, err)) != 0)   /* What follows may wait long for machines and devices: one can ask what for. */
         return rc;
-    if ((rc = cluster_join_start(cloud, err)) != 0 || (rc = cluster_members_load(cloud, err)) != 0)
+    if ((rc = cluster_join_start(cloud, err)) != 0 || (rc = layout_await(cloud, err)) != 0 || (rc = cluster_members_load(cloud, err)) != 0)
         return rc;
     control_set_patient(cloud->control, true);   /* An election among its members must not end the start. */
     if ((rc = cluster_large_start(cloud)) != 0)
@@ -446,6 +448,8 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         return rc;
     if (cloud->plan->compute && !cloud->plan->proxy && (rc = cloud_hypervisor_start(cloud, err)) != 0)
         return rc;
+    if ((rc = control_backups_start(cloud)) != 0)
+        return error_set(err, rc, "no memory");
     cloud_policies_offer(cloud);   /* Those that were added while the services started. */
     rc = cloud_public_address_start(cloud, err);
     return rc ? rc : start_metrics(cloud, err);
@@ -508,6 +512,7 @@ WAITS static void stop(struct cloud *cloud)
     close_server(&cloud->http[RANK_DASHBOARD], deadline);   /* It has a way to the others. */
     close_server(&cloud->admin_api, deadline);
     health_stop(cloud);
+    control_backups_stop();
     if (cloud->http[RANK_OBJECT])
         http_server_stop(cloud->http[RANK_OBJECT], deadline);
     if (cloud->http[RANK_IDENTITY])

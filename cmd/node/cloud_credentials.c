@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "cluster/admin/reconcile.h"
 #include "cmd/node/assembly.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/ring_file.h"
@@ -233,10 +234,32 @@ WAITS int cloud_credentials_prepare(struct cloud *cloud, struct error *err)
     return rc;
 }
 
+/* After `cluster restore --reset-admin`: the old password may have been lost with the machines. */
+WAITS static int reset_admin(struct cloud *cloud, struct error *err)
+{
+    struct control_entry entry;
+    int                  rc = control_get(cloud->control, SLICE(RESTORE_RESET_ADMIN), &cloud->arena, &entry);
+
+    if (rc)
+        return rc == -ENOENT ? 0 : error_set(err, rc, "control store: %s", error_text(rc));
+    const char *user = arena_str(&cloud->arena, slice_str(identity_user_id(cloud->identity, "admin")));
+    const char *password = read_password(cloud, "openrc"), *url = service_url(cloud, RANK_IDENTITY, "/v3");
+    if (!password && (password = random_password(cloud)) != NULL && url)
+        rc = write_user(cloud, "openrc", "admin", "admin", password, url, err);
+    if (rc || !user || !password || !url)
+        return rc ? rc : error_set(err, -ENOMEM, "no memory");
+    rc = user[0] ? identity_set_password(cloud->identity, user, slice_str(password)) : -ENOENT;
+    if (rc)
+        log_error("cloud.admin_not_reset", "code=%s", error_name(rc));
+    if (rc == 0 || rc == -ENOENT)
+        control_delete(cloud->control, SLICE(RESTORE_RESET_ADMIN), NULL);
+    return 0;
+}
+
 WAITS int cloud_credentials_made(struct cloud *cloud, struct error *err)
 {
     if (!cloud->admin_password)
-        return 0;
+        return reset_admin(cloud, err);
     int rc = control_put(cloud->control, made_key, SLICE("1"), NULL);
     return rc == 0 ? 0 : error_set(err, rc, "control store: %s", error_text(rc));
 }

@@ -225,6 +225,13 @@ def growth(op):
         check('upgrade' in (refusal := op.run('cluster', *words.split(), status=1).stderr), refusal)
 
 
+def recovery(op):
+    if not op.nodes_are_old:
+        return
+    for words in 'backups', 'recovery-key create', 'restore-report':
+        check('upgrade' in (refusal := op.run('cluster', *words.split(), status=1).stderr), refusal)
+
+
 def no_command_is_left_out(op):
     walk = runpy.run_path(TOP + '/tools/commands.py')['walk']
     commands = {command.words for command in walk(op.program) if any(o.flag == '--data' for o in command.options)}
@@ -233,7 +240,7 @@ def no_command_is_left_out(op):
 
 def run_all(report, name, op):
     for step in (reports, repair_settings, rebalance_settings, maintenance, staged_changes, membership, new_drive,
-                 backup, new_policy, drive_classes, growth, no_command_is_left_out):
+                 backup, new_policy, drive_classes, growth, recovery, no_command_is_left_out):
         with report.test(f'{name}__{step.__name__}'):
             step(op)
 
@@ -249,6 +256,9 @@ def main():
             machine.install(PROGRAM)
             machine.start()
             rack.in_service()
+        with report.test('upgraded__health_asks_for_a_recovery_key'):
+            check('recovery_key_missing' in [found['name'] for found in rack.machines[0].health()['checks']])
+            rack.machines[0].command('cluster', 'recovery-key', 'create')
         with report.test('upgraded__replaced_and_removed_drives_have_no_metrics'):
             with urllib.request.urlopen(f'http://{rack.machines[0].address}:{BASE + METRICS_RANK}/metrics') as answer:
                 up = re.findall(rb'^ringstack_device_up{.*} (.)$', answer.read(), re.M)

@@ -52,6 +52,8 @@ static void judge(struct cloud_model *m, const struct health_facts *facts, const
     if (!says(findings, part))
         fail_msg("'%s' is not in %s", part, json_dumps(findings, 0));
     json_decref(findings);
+    json_decref(facts->control_backups);
+    json_decref(facts->restore);
     json_decref(facts->repair);
     json_decref(facts->rebuild);
     json_decref(facts->classes);
@@ -135,6 +137,31 @@ static void backup_overdue(struct cloud_model *m)
     m->node[2].record.joined_ms = (uint64_t)week_ago * 1000;
     judge(m, FACTS(.backup_known = true), "backup_overdue WARN", "for 7 days");
     quiet_with(m, FACTS(.backup_known = false));
+}
+
+static json_t *backups(const char *key, const char *error)
+{
+    return json_pack("{s:s?, s:[{s:s, s:s?}]}", "recovery_key", key, "destinations", "name", "drives",
+                     "error", error);
+}
+
+static void control_backups(struct cloud_model *m)
+{
+    quiet_with(m, FACTS(.control_backups = backups("0123", NULL)));
+    judge(m, FACTS(.control_backups = backups(NULL, NULL)), "recovery_key_missing WARN",
+          "recovery-key create");
+    judge(m, FACTS(.control_backups = backups("0123", "full")), "control_backup_failing WARN",
+          "drives: full");
+}
+
+static void restored(struct cloud_model *m)
+{
+    quiet_with(m, FACTS(.restore = json_pack("{s:b, s:b}", "pending", false, "findings", false)));
+    judge(m, FACTS(.restore = json_pack("{s:b, s:s}", "pending", true, "obstacle", "drive 3")),
+          "restore_report WARN", "drives: drive 3");
+    judge(m, FACTS(.restore = json_pack("{s:b}", "findings", true)), "restore_report WARN", "--dismiss");
+    judge(m, FACTS(.restore = json_pack("{s:[{s:i, s:s}]}", "behind", "node", 2, "file", "/copy")),
+          "rings_behind ERROR", "/copy on node 2");
 }
 
 /* --- Requests. --- */
@@ -587,6 +614,8 @@ int main(void)
         ON_THREE_MACHINES(public_address_down),
         ON_THREE_MACHINES(etcd_quota),
         ON_THREE_MACHINES(backup_overdue),
+        ON_THREE_MACHINES(control_backups),
+        ON_THREE_MACHINES(restored),
         ON_THREE_MACHINES(probe_failing),
         ON_THREE_MACHINES(requests_failing__is_an_error_when_it_goes_on),
         ON_THREE_MACHINES(webhook_behind_and_full),

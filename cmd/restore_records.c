@@ -1,0 +1,385 @@
+/* cmd/restore_records.c - see restore.h: what a restore changes in the records of a backup. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/record.h"
+#include "cluster/admin/control_backups.h"
+#include "cluster/admin/recent_changes.h"
+#include "cluster/admin/reconcile.h"
+#include "cluster/drives/layout.h"
+#include "cmd/restore.h"
+#include "proto/cinder.pb-c.h"
+#include "proto/cinder_backup.pb-c.h"
+#include "proto/identity.pb-c.h"
+#include "proto/server.pb-c.h"
+
+#define USERS "identity/user/"
+
+enum { NAMES_SHOWN = 50 };
+
+struct editing {
+    struct restore *r;
+    struct keyset *records;
+    struct keyset findings; /* Apart, since adding a key moves the entries that are being walked. */
+    struct arena arena;
+};
+
+static void delete_all(struct keyset *set, const char *const *prefixes)
+{
+    for (; *prefixes; prefixes++)
+        keyset_delete_prefix(set, slice_str(*prefixes));
+}
+
+/* --- The layout. --- */
+
+/* The first intact copy stands in for the backup. */
+WAITS static int read_adopted(struct restore *r)
+{
+    for (int i = 0; i < r->adopted_count; i++) {
+        struct keyset copy = {0};
+
+        if (layout_load(r->env, r->adopted[i], &copy, &r->err) != 0) {
+            printf("%s: skipped: %s\n", r->adopted[i], r->err.text);
+            continue;
+        }
+        backup_print_summary(r->adopted[i], &copy.summary);
+        bool foreign = r->records.count && r->records.summary.cluster != copy.summary.cluster;
+        if (r->records.count)
+            keyset_done(&copy);
+        else
+            r->records = copy;
+        if (foreign)
+            return error_set(&r->err, -E_CONFLICT, "the drives belong to more than one cluster");
+    }
+    return r->records.count
+               ? 0
+               : error_set(&r->err, -ENOENT, "none of the drives has an intact " CLUSTER_COPY_NAME);
+}
+
+/* Merges this machine's copies of that cluster into 'set', and counts them. '*ret_other' is another cluster that has some. */
+WAITS static uint32_t merge_copies(struct restore *r, struct keyset *set, uint64_t cluster,
+                                   uint64_t *ret_other)
+{
+    uint32_t merged = 0;
+
+    for (void *at = json_object_iter(r->places); at; at = json_object_iter_next(r->places, at)) {
+        struct keyset copy = {0};
+        struct error why = {0};
+        int rc = layout_load(r->env, json_object_iter_key(at), &copy, &why);
+
+        if (rc && rc != -ENOENT && !r->adopted_count)
+            printf("%s/" CLUSTER_COPY_NAME ": skipped: %s\n", json_object_iter_key(at), why.text);
+        if (rc == 0 && copy.summary.cluster != cluster && !*ret_other)
+            *ret_other = copy.summary.cluster;
+        if (rc == 0 && copy.summary.cluster == cluster) {
+            if (set->count && layout_ahead(set, &copy))
+                printf("%s: has newer rings or members, which are kept\n", json_object_iter_key(at));
+            layout_merge(set, &copy);
+            merged++;
+        }
+        keyset_done(&copy);
+    }
+    return merged;
+}
+
+WAITS static int keep_newest_layout(struct restore *r)
+{
+    uint64_t cluster = r->restored.cluster, other = 0;
+
+    layout_drives(&r->records, 0, r->places);
+    uint32_t merged = merge_copies(r, &r->records, cluster, &other);
+    if (r->cluster ? r->cluster != cluster : !merged && other)
+        return error_set(&r->err, -E_CONFLICT,
+                         "the backup is of cluster %016" PRIx64 ", and this node of %016" PRIx64
+                         "; --import restores its users, keys and records into this cluster",
+                         cluster, r->cluster ? r->cluster : other);
+    if (!merged)
+        printf("warning: this machine has no " CLUSTER_COPY_NAME
+               ", so the rings are the backup's; if they have changed "
+               "since, restore again with --drive\n");
+    return 0;
+}
+
+/* All that speaks of the machines and drives of the lost cluster gives way to this cluster's layout. */
+WAITS static int take_own_layout(struct restore *r)
+{
+    static const char *const of_machines[] = {"cluster/",
+                                              "device/",
+                                              "ring/",
+                                              "ring-",
+                                              "recover/",
+                                              "healing",
+                                              "backup-time",
+                                              "bucket-migrations",
+                                              "policy-removal/",
+                                              "cloud/s3-bucket/",
+                                              "nova/host/",
+                                              "nova/provider/",
+                                              "nova/consumer/",
+                                              "nova/migration/",
+                                              "nova/console/",
+                                              "neutron/host/",
+                                              "neutron/firewall-report/",
+                                              "neutron/lb-report/",
+                                              "neutron/vpn-report/",
+                                              NULL};
+    struct keyset layout = {0};
+    uint64_t own = r->cluster, other = 0;
+
+    if (!own)
+        merge_copies(r, &layout, 0, &own);
+    if (own == r->restored.cluster)
+        return error_set(&r->err, -E_CONFLICT, "the backup is of this cluster; leave out --import");
+    if (!own || merge_copies(r, &layout, own, &other) == 0)
+        return error_set(&r->err, -ENOENT,
+                         "the new cluster has no rings yet; start all its nodes once, then stop them");
+    delete_all(&r->records, of_machines);
+    KEYSET_EACH(e, &layout, "")
+        keyset_put(&r->records, e);
+    r->records.summary.cluster = own;
+    r->records.failed |= layout.failed;
+    keyset_done(&layout);
+    return 0;
+}
+
+/* --- Records that must not be acted on. --- */
+
+static void note(struct editing *e, const struct finding *finding)
+{
+    struct control_entry entry = finding_entry(&e->arena, finding);
+
+    e->records->failed |= entry.value.size == 0;
+    keyset_put(&e->findings, &entry);
+}
+
+/* 'outcome' NULL: there is nothing to report. */
+static void replace(struct editing *e, struct slice key, const ProtobufCMessage *record, const char *kind,
+                    const char *outcome)
+{
+    struct slice value = record_pack(&e->arena, record);
+
+    e->records->failed |= !value.data;
+    keyset_set(e->records, key, value);
+    if (outcome)
+        note(e, &(struct finding){kind, record_text(record, "id"), record_text(record, "name"), outcome});
+}
+
+/* A job that overwrites a disk has probably finished since, and running it again would destroy newer data. */
+static void edit_volume(struct editing *e, const struct control_entry *entry)
+{
+    Rs__CinderVolume *v = RECORD_UNPACK(&e->arena, rs__cinder_volume, entry->value);
+
+    if (!v || v->job == RS__CINDER_JOB__CINDER_DELETE)
+        return;
+    bool copies = v->job == RS__CINDER_JOB__CINDER_COPY_IMAGE ||
+                  (v->job == RS__CINDER_JOB__CINDER_CREATE && v->image_id[0] && strchr(v->policy, ':'));
+    if (!e->r->import && !copies && v->job != RS__CINDER_JOB__CINDER_REVERT &&
+        v->job != RS__CINDER_JOB__CINDER_REIMAGE && strcmp(v->status, "restoring-backup") != 0)
+        return;
+    v->job = RS__CINDER_JOB__CINDER_NOTHING;
+    v->status = "error";
+    replace(e, entry->key, &v->base, "volume", e->r->import ? "missing" : "interrupted");
+}
+
+static void edit_backup(struct editing *e, const struct control_entry *entry)
+{
+    Rs__CinderBackup *b = RECORD_UNPACK(&e->arena, rs__cinder_backup, entry->value);
+
+    if (!b)
+        return;
+    Rs__CinderBackupJob *job = b->job ? &b->job : &b->work;
+    bool lost = e->r->import && !b->target[0];
+    if (*job == RS__CINDER_BACKUP_JOB__BACKUP_DELETE ||
+        (!lost && *job != RS__CINDER_BACKUP_JOB__BACKUP_RESTORE))
+        return;
+    *job = RS__CINDER_BACKUP_JOB__BACKUP_NOTHING;
+    b->restore_volume_id = "";
+    b->status = lost ? "error" : "available";
+    if (lost)
+        b->fail_reason = "The backup was stored in the cluster that was lost.";
+    replace(e, entry->key, &b->base, "volume-backup", lost ? "missing" : NULL);
+}
+
+static void edit_server(struct editing *e, const struct control_entry *entry)
+{
+    Rs__NovaServer *s = RECORD_UNPACK(&e->arena, rs__nova_server, entry->value);
+    Rs__NovaFault fault = RS__NOVA_FAULT__INIT;
+    bool import = e->r->import;
+
+    if (!s || (!import && s->job != RS__NOVA_JOB__NOVA_REBUILD))
+        return;
+    fault.code = 500;
+    fault.message =
+        import ? "The server's disks were lost with the cluster. Restore it from a backup."
+               : "The control store was restored from a backup that was made during the server's rebuild.";
+    fault.created_at = env_wall(e->r->env) / NS_PER_US;
+    s->fault = &fault;
+    s->vm_state = "error";
+    s->task_state = "";
+    if (s->job != RS__NOVA_JOB__NOVA_DELETE)
+        s->job = RS__NOVA_JOB__NOVA_NOTHING;
+    if (import) {
+        s->host = s->target_host = s->source_host = s->migration_id = s->started_on = "";
+        s->power_state = 0;
+        s->wants_power = false;
+    }
+    replace(e, entry->key, &s->base, "server", import ? "missing" : "interrupted");
+}
+
+static void edit_each(struct editing *e, const char *prefix,
+                      void (*edit)(struct editing *e, const struct control_entry *entry))
+{
+    KEYSET_EACH(entry, e->records, prefix) {
+        edit(e, entry);
+        arena_reset(&e->arena);
+    }
+}
+
+/* --- Users and keys. --- */
+
+static const char *user_name(struct editing *e, const char *id)
+{
+    const struct control_entry *entry =
+        keyset_find(e->records, slice_str(arena_printf(&e->arena, USERS "%s", id)));
+    const Rs__IdentityUser *user = entry ? RECORD_UNPACK(&e->arena, rs__identity_user, entry->value) : NULL;
+
+    return user ? user->name : "";
+}
+
+/* Of a user, or of a credential's. */
+static const char *name_of(struct editing *e, const struct control_entry *entry, const char *id)
+{
+    const ProtobufCMessageDescriptor *type = &rs__identity_application_credential__descriptor;
+
+    if (slice_starts(entry->key, SLICE(USERS)))
+        return user_name(e, id);
+    if (slice_starts(entry->key, SLICE("identity/credential/")))
+        type = &rs__identity_credential__descriptor;
+    else if (!slice_starts(entry->key, SLICE("identity/application_credential/")))
+        return "";
+    const ProtobufCMessage *credential = record_unpack(&e->arena, type, entry->value);
+    return credential ? user_name(e, record_text(credential, "user_id")) : "";
+}
+
+static void compare_hint(struct editing *e, const struct recent_kind *kind, const struct control_entry *hint)
+{
+    const struct control_entry *stored = keyset_find(e->records, hint->key);
+    const char *id = arena_str(&e->arena, slice_from(hint->key, strlen(kind->prefix)));
+    bool deleted = hint->version == 0;
+
+    if (!id || (stored ? stored->mod_revision == hint->mod_revision : deleted))
+        return;
+    if (stored)
+        note(e,
+             &(struct finding){kind->word, id, name_of(e, stored, id), deleted ? "came-back" : "reverted"});
+    else
+        note(e, &(struct finding){kind->word, id, "", "lost"});
+}
+
+WAITS static void compare_hints(struct editing *e)
+{
+    const struct restore *r = e->r;
+    struct keyset hints = {0};
+
+    recent_changes_load(r->env, r->data, r->restored.cluster, r->restored.time_us, &hints);
+    for (const struct recent_kind *kind = recent_kinds; kind->prefix; kind++) {
+        KEYSET_EACH(hint, &hints, kind->prefix) {
+            if (kind->secret)
+                compare_hint(e, kind, hint);
+            arena_reset(&e->arena);
+        }
+    }
+    keyset_done(&hints);
+}
+
+/* --- All of it. --- */
+
+static void add_state(struct restore *r)
+{
+    char text[128];
+
+    snprintf(text, sizeof text,
+             "{\"pending\":true,\"import\":%s,\"backup_time\":%" PRIu64 ",\"time\":%" PRId64 "}",
+             r->import ? "true" : "false", r->restored.time_us / 1000000,
+             (int64_t)(env_wall(r->env) / NS_PER_S));
+    keyset_set(&r->records, SLICE(RESTORE_STATE), slice_str(text));
+    if (r->reset_admin)
+        keyset_set(&r->records, SLICE(RESTORE_RESET_ADMIN), SLICE("1"));
+}
+
+int restore_prepare(struct restore *r)
+{
+    static const char *const of_the_moment[] = {RESTORE_PREFIX,       LAYOUT_RESTORED, LAYOUT_BEHIND,
+                                                BACKUP_STATUS_PREFIX, "probe/",        NULL};
+    struct editing e = {.r = r, .records = &r->records};
+    int rc = r->adopted_count ? read_adopted(r) : 0;
+
+    r->restored = r->records.summary;
+    if (rc || (rc = r->import ? take_own_layout(r) : keep_newest_layout(r)) != 0)
+        return rc;
+    delete_all(&r->records, of_the_moment);
+    arena_init(&e.arena, DUMP_ARENA);
+    edit_each(&e, "cinder/volume/", edit_volume);
+    edit_each(&e, "cinder/backup/", edit_backup);
+    edit_each(&e, "nova/server/", edit_server);
+    if (!r->adopted_count)
+        compare_hints(&e);
+    KEYSET_EACH(finding, &e.findings, "")
+        keyset_set(&r->records, finding->key, finding->value);
+    r->records.failed |= e.findings.failed;
+    add_state(r);
+    keyset_done(&e.findings);
+    arena_done(&e.arena);
+    return 0;
+}
+
+static uint32_t count_of(const struct keyset *set, const char *prefix)
+{
+    uint32_t count = 0;
+
+    KEYSET_EACH(e, set, prefix)
+        count++;
+    return count;
+}
+
+static void print_users(const struct keyset *records)
+{
+    uint32_t count = count_of(records, USERS), shown = 0;
+    struct arena arena;
+
+    if (count == 0)
+        return;
+    printf(
+        "users and keys are as they were then, also those that were deleted or disabled since:\n  %u users:",
+        count);
+    arena_init(&arena, DUMP_ARENA);
+    for (const struct control_entry *e = NULL; shown < NAMES_SHOWN && (e = keyset_next(records, USERS, e));
+         shown++) {
+        const Rs__IdentityUser *user = RECORD_UNPACK(&arena, rs__identity_user, e->value);
+
+        printf("%s ", shown ? "," : "");
+        backup_print_text(user ? user->name : "?");
+        arena_reset(&arena);
+    }
+    arena_done(&arena);
+    printf("%s\n  %u access keys and other credentials, %u application credentials\n",
+           shown < count ? ", ..." : "", count_of(records, "identity/credential/"),
+           count_of(records, "identity/application_credential/"));
+}
+
+void restore_print(const struct restore *r)
+{
+    backup_print_summary("restored", &r->restored);
+    print_users(&r->records);
+    KEYSET_EACH(e, &r->records, RESTORE_FINDINGS) {
+        json_t *finding = json_loadb((const char *)e->value.data, e->value.size, 0, NULL);
+
+        backup_print_finding(finding);
+        json_decref(finding);
+    }
+    if (r->import && keyset_find(&r->records, SLICE(RECOVERY_SEALER_KEY)))
+        printf(
+            "this cluster now uses the recovery key of the backup, not the one that it was created with\n");
+    printf("next: start all nodes; 'ringstack cluster restore-report' then shows how the records differ from "
+           "the drives\n");
+}

@@ -1,0 +1,238 @@
+#!/usr/bin/env tests/python
+"""Goal: automatic backups open only with the recovery key, a restore keeps what the drives know better, and a new
+cloud takes over from a lost one. tests/long/control_restore_test.py does it on three machines."""
+import base64
+import json
+import os
+import shutil
+import subprocess
+import urllib.request
+from pathlib import Path
+
+from testkit import glance, nova
+from testkit.cinder import Api
+from testkit.cloud import PASSWORD, PROGRAM, Cloud, Report, check, payload, until, until_seen
+from testkit.keystone import demo_password, keystone
+from testkit.nbd_client import Disk
+from testkit.s3_client import client, clients, kms_client
+from testkit.targets import add_target, endpoint_of
+
+BLOCK = payload('block', 4096)
+OPTIONS = '--no-compute', '--drives', '3'
+NEW_OPTIONS = '--no-compute', '--drives', '4', '--admin-password', PASSWORD + 'new'
+report = Report()
+
+
+def ringstack(cloud, *words, status=0, stdin=None):
+    done = subprocess.run([PROGRAM, *map(str, words), '--data', cloud.data], input=stdin, capture_output=True,
+                          text=True,
+                          timeout=120)
+    check(status in (None, done.returncode), f'{words}: exit status {done.returncode}: {done.stdout}{done.stderr}')
+    return done.stderr if status and done.stderr else done.stdout
+
+
+def ask(cloud, *words, **options):
+    return json.loads(ringstack(cloud, *words, '--json', **options))
+
+
+def warnings(cloud):
+    return {c['name'] for c in ask(cloud, 'health', status=None)['checks']}
+
+
+def findings(cloud):
+    done = until_seen('the comparison', lambda: ask(cloud, 'cluster', 'restore-report'),
+                      lambda seen: not seen['restore']['pending'])
+    return {(f['outcome'], f['kind'], f['id']) for f in done['findings']}
+
+
+def dump(cloud):
+    ringstack(cloud, 'cluster', 'backup', cloud.dir + '/dump')
+    return Path(cloud.dir, 'dump').read_bytes()
+
+
+def lose_store(cloud):
+    cloud.process.kill()
+    shutil.rmtree(Path(cloud.data, 'control'))
+
+
+def on_drives(cloud):
+    return sorted(Path(cloud.data).glob('drive*/control-backups/*'))
+
+
+def test_key(cloud, key):
+    check(key.stat().st_mode & 0o777 == 0o600)
+    ringstack(cloud, 'cluster', 'recovery-key', 'check', '-', stdin='\ufeff' + key.read_text().lower().replace('\n',
+                                                                                                               '\r\n'))
+    check('--replace' in ringstack(cloud, 'cluster', 'recovery-key', 'create', status=1))
+    text = key.read_text().strip()
+    check(text not in ringstack(cloud, 'cluster', 'recovery-key', 'check', text, status=1), 'the error repeats the key')
+    ringstack(cloud, 'cluster', 'backups', '--now')
+    check(len(on_drives(cloud)) == 3 and all(b'identity/' not in f.read_bytes() for f in on_drives(cloud)))
+    check('--recovery-key' in ringstack(cloud, 'cluster', 'backup', '--verify', on_drives(cloud)[0], status=1))
+    ringstack(cloud, 'cluster', 'backup', '--verify', on_drives(cloud)[0], '--recovery-key', key)
+    check(not warnings(cloud), warnings(cloud))
+    with urllib.request.urlopen(f'http://127.0.0.1:{cloud.base + 12}/metrics') as answer:
+        check(b'\nringstack_control_backup_age_seconds{destination="drives"} ' in answer.read())
+
+
+def test_retention(cloud):
+    cluster, _, key_id = on_drives(cloud)[0].name.split('-')
+    times = [f'202001{day:02}T{hour:02}{minute:02}00Z'
+             for day in range(1, 10) for hour in range(8) for minute in (0, 30)]
+    folder = Path(cloud.data, 'drive1', 'control-backups')
+    for path in folder.iterdir():
+        path.unlink()
+    for name in [f'{cluster}-{time}-{key_id}' for time in times] + ['notes', f'{cluster}-{times[0]}-{key_id}.part']:
+        (folder / name).touch()
+    ringstack(cloud, 'cluster', 'backups', '--now')
+    kept = {name.split('-')[1][6:13] for name in os.listdir(folder) if '-2020' in name}
+    latest, hourly = {'09T0730', '09T0700', '09T0630', '09T0600'}, {'09T0530', '09T0430', '09T0330'}
+    check(kept == latest | hourly | {f'{day:02}T0730' for day in range(4, 9)}, kept)
+    check((folder / 'notes').exists() and len(os.listdir(folder)) == len(kept) + 2)
+
+
+def test_reconcile(cloud, key):
+    demo = Api(cloud, 'demo', demo_password(cloud))
+    admin, images = Api(cloud), glance.Api(cloud)
+    grown, gone = demo.volume()['id'], demo.volume()['id']
+    old_snapshot, old_image = demo.snapshot(grown)['id'], images.image(BLOCK)['id']
+    user = keystone(cloud, 'POST', '/users', {'user': {'name': 'dismissed'}}, admin.token)[0]['user']['id']
+    ringstack(cloud, 'cluster', 'backups', '--now')
+    backup = on_drives(cloud)[-1].name
+    demo.delete('/volumes/' + gone)
+    demo.delete('/snapshots/' + old_snapshot)
+    images.ok(204, 'DELETE', '/v2/images/' + old_image)
+    keystone(cloud, 'DELETE', '/users/' + user, token=admin.token)
+    demo.action('/volumes/' + grown, 'os-extend', {'new_size': 2})
+    demo.until('/volumes/' + grown, 'available')
+    new, image = demo.volume(name='newer')['id'], images.image(BLOCK, name='fresh')['id']
+    with Disk(cloud.base + 9, new) as disk:
+        disk.write(0, BLOCK)
+    snapshot = demo.snapshot(new, name='later')['id']
+    until('the disk of the image is deleted', lambda: b'glance/trash/' not in dump(cloud))
+    noted = base64.b64encode(b'cinder/snapshot/' + snapshot.encode())
+    until('the changes are noted', lambda: noted in Path(cloud.data, 'control-changes').read_bytes())
+    lose_store(cloud)
+    said = ringstack(cloud, 'cluster', 'restore', backup, '--recovery-key', key)
+    check(any(line.split() == ['came-back', 'user', user, 'dismissed'] for line in said.splitlines()), said)
+    cloud.start()
+    wanted = {('came-back', 'user', user), ('missing', 'volume', gone), ('missing', 'snapshot', old_snapshot),
+              ('missing', 'image', old_image), ('resized', 'volume', grown), ('adopted', 'volume', new),
+              ('adopted', 'snapshot', snapshot), ('adopted', 'image', image)}
+    check(findings(cloud) == wanted, findings(cloud) ^ wanted)
+    until_seen('the volumes', lambda: {v['id']: (v['status'],
+                                                 v['size']) for v in demo.ok(200, 'GET', '/volumes/detail')['volumes']},
+               lambda seen: seen == {gone: ('error', 1), grown: ('available', 2), new: ('available', 1)})
+    check(demo.until('/snapshots/' + snapshot, 'available')['name'] == 'later')
+    check(images.raw('GET', f'/v2/images/{image}/file')[2] == BLOCK)
+    with Disk(cloud.base + 9, demo.volume(snapshot_id=snapshot)['id']) as disk:
+        check(disk.read(0, len(BLOCK)) == BLOCK)
+    demo.ok(202, 'DELETE', '/volumes/' + gone)
+    demo.until('/volumes/' + gone, None)
+    check(warnings(cloud) == {'restore_report'}, warnings(cloud))
+    ringstack(cloud, 'cluster', 'restore-report', '--dismiss')
+    check(not warnings(cloud), warnings(cloud))
+    return backup, new
+
+
+def test_without_hints(cloud, key, backup, volume):
+    lose_store(cloud)
+    Path(cloud.data, 'control-changes').unlink()
+    damaged = Path(cloud.data, 'drive1', 'control-backups', backup)
+    damaged.write_bytes(damaged.read_bytes()[:-1] + b'!?')
+    check('skipped' in ringstack(cloud, 'cluster', 'restore', backup, '--recovery-key', key))
+    cloud.start()
+    check(('adopted', 'volume', volume) in findings(cloud), findings(cloud))
+    admin = Api(cloud)
+    until_seen('it is the admin\'s', lambda: admin.ok(200, 'GET', '/volumes')['volumes'],
+               lambda seen: 'recovered-' + volume in [v['name'] for v in seen])
+    with Disk(cloud.base + 9, volume) as disk:
+        check(disk.read(0, len(BLOCK)) == BLOCK)
+
+
+def test_wrong_store(cloud, key):
+    config = Path(cloud.dir, 'node.conf')
+    cluster = on_drives(cloud)[0].name.split('-')[0]
+    base = f'[cluster]\nid = {cluster}\n[self]\nnode = 1\nroles = control\ndata = {cloud.data}\n'
+    etcd = '--etcd', 'http://127.0.0.1:%d' % cloud.base
+    cloud.process.stop()
+    for text, options, why in ((base, etcd, 'embedded'), (base + '[etcd]\nown = true\n', etcd, 'own etcd'),
+                               (base + '[etcd]\nroot = /a/\n', (*etcd, '--etcd-root', '/b/'), '/a/'),
+                               (base.replace('node = 1', 'node = 2'), (), 'control role'),
+                               (base.replace(cloud.data, cloud.dir), (), 'data directory'),
+                               (base.replace(cluster, '1'), (), '--import')):
+        config.write_text(text)
+        said = ringstack(cloud, 'cluster', 'restore', on_drives(cloud)[-1], '--recovery-key', key, '--replace',
+                         '--config', config,
+                         *options, status=1)
+        check(why in said and not list(Path(cloud.data).glob('*.replaced-*')), said)
+    cloud.start()
+
+
+def test_import(old, key, vault, new):
+    s3, own = clients(vault)[0], clients(old)[1]
+    s3.create_bucket(Bucket='vault')
+    add_target(old.data, 'far', endpoint_of(vault), s3.keys, '--bucket', 'vault', '--prefix', 'site')
+    servers = nova.Api(old)
+    shape = {'name': 'kept', 'ram': 64, 'vcpus': 1, 'disk': 1}
+    flavor = servers.ok(200, 'POST', '/flavors', {'flavor': shape})['flavor']['id']
+    wanted = {'name': 'lost', 'flavorRef': flavor, 'imageRef': nova.image(servers), 'networks': 'none'}
+    server = servers.ok(202, 'POST', '/servers', {'server': wanted}, version='2.37')['server']['id']
+    volume, password = Api(old).volume()['id'], demo_password(old)
+    kms = kms_client(old, own.keys)
+    sealed = kms.encrypt(KeyId=kms.create_key()['KeyMetadata']['KeyId'], Plaintext=b'secret')['CiphertextBlob']
+    ringstack(old, 'cluster', 'backups', '--now')
+    vault.process.stop()
+    ringstack(old, 'cluster', 'backups', '--now', status=1)
+    check('control_backup_failing' in warnings(old))
+    old.process.kill()
+    vault.start()
+    new.process.stop()
+    restore = ('cluster', 'restore', '--replace', '--endpoint', endpoint_of(vault), '--bucket', 'vault', '--prefix',
+               'site',
+               '--access-key', s3.keys['access'], '--secret-key-file', '-', '--recovery-key')
+    secret = {'stdin': s3.keys['secret']}
+    check('needs the recovery key' in ringstack(new, *restore, Path(new.data, 'recovery-key'), '--import', status=1,
+                                                **secret))
+    check('--import' in ringstack(new, *restore, key, status=1, **secret))
+    ringstack(new, *restore, key, '--import', '--reset-admin', **secret)
+    new.start()
+    check({('missing', 'volume', volume), ('missing', 'server', server)} <= findings(new), findings(new))
+    Api(new, 'demo', password)
+    servers = nova.Api(new, 'admin', PASSWORD + 'new')
+    servers.ok(200, 'GET', '/flavors/' + flavor)
+    check(servers.ok(200, 'GET', '/servers/' + server)['server']['status'] == 'ERROR')
+    servers.ok(204, 'DELETE', '/servers/' + server)
+    until_seen('the server is deleted', lambda: servers.call('GET', '/servers/' + server)[0],
+               lambda status: status == 404)
+    check(kms_client(new, own.keys).decrypt(CiphertextBlob=sealed)['Plaintext'] == b'secret')
+    again = client(new, own.keys['access'], own.keys['secret'])
+    again.create_bucket(Bucket='again')
+    again.put_object(Bucket='again', Key='o', Body=BLOCK * 50, ServerSideEncryption='AES256')
+    check(again.get_object(Bucket='again', Key='o')['Body'].read() == BLOCK * 50)
+    ringstack(new, 'cluster', 'recovery-key', 'check', key)
+    at_target = ask(new, 'cluster', 'backups', '--now')['destinations'][1]['backups']
+    check(len({backup['name'].split('-')[0] for backup in at_target}) == 2, at_target)
+
+
+def main():
+    with Cloud(*OPTIONS) as cloud:
+        key = Path(cloud.data, 'recovery-key')
+        with report.test('control_recovery.backups_need_the_key', essential=True):
+            test_key(cloud, key)
+        with report.test('control_recovery.old_backups_expire'):
+            test_retention(cloud)
+        with report.test('control_recovery.records_follow_the_drives', essential=True):
+            backup, volume = test_reconcile(cloud, key)
+        with report.test('control_recovery.a_volume_of_nobody_goes_to_the_admin', essential=True):
+            test_without_hints(cloud, key, backup, volume)
+        with report.test('control_recovery.the_wrong_store_is_refused', essential=True):
+            test_wrong_store(cloud, key)
+        with report.test('control_recovery.a_new_cloud_takes_over'):
+            with Cloud(*OPTIONS) as vault, Cloud(*NEW_OPTIONS) as new:
+                test_import(cloud, key, vault, new)
+
+
+if __name__ == '__main__':
+    main()
+    report.exit()
