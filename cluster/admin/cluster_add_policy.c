@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "base/record.h"
+#include "cluster/admin/settings.h"
 #include "cluster/cloud_private.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/admin/growth.h"
@@ -133,15 +134,13 @@ static int stage(struct addition *a, const char *key, uint64_t revision, struct 
 
 WAITS static int stage_settings(struct addition *a, const char *name, struct error *err)
 {
-    struct control_entry entry;
+    struct stored_settings stored;
     struct cloud_plan *plan = NULL;
-    int rc = control_get(a->cloud->control, SLICE(MEMBER_SETTINGS), &a->arena, &entry);
+    int rc = stored_settings_load(a->cloud, &a->arena, &stored, err);
 
     if (rc)
-        return error_set(err, rc, "control store: %s", error_text(rc));
-    Rs__ClusterSettings *settings = record_unpack(&a->arena, &rs__cluster_settings__descriptor, entry.value);
-    if (!settings)
-        return error_set(err, -E_CORRUPT, "the cluster's settings can't be read");
+        return rc;
+    Rs__ClusterSettings *settings = stored.record;
     settings->policies =
         arena_printf(&a->arena, "%s%s %s", settings->policies,
                      strstr(settings->policies, POLICIES_ADDED) ? "" : " " POLICIES_ADDED, name);
@@ -151,8 +150,7 @@ WAITS static int stage_settings(struct addition *a, const char *name, struct err
     if (rc == 0 && plan && plan->policy_count != a->policy.index + 1u)
         rc = error_set(err, -E_CONFLICT, "another policy was just added; try again");
     free(plan);
-    return rc ? rc
-              : stage(a, MEMBER_SETTINGS, entry.mod_revision, record_pack(&a->arena, &settings->base), err);
+    return rc ? rc : stage(a, MEMBER_SETTINGS, stored.revision, record_pack(&a->arena, &settings->base), err);
 }
 
 static int stage_ring(struct addition *a, bool index, struct error *err)

@@ -1,7 +1,7 @@
 /* cluster/admin/growth.c - see growth.h. */
 #include "cluster/admin/growth.h"
 
-#include "base/record.h"
+#include "cluster/admin/settings.h"
 #include "cluster/drives/ring_direct.h"
 #include "cluster/members/cluster_members.h"
 
@@ -85,41 +85,16 @@ int growth_raise_metadata(struct cloud *cloud, const json_t *request, json_t **r
 
 /* --- The default policy. --- */
 
-int growth_store_settings(struct cloud *cloud, const Rs__ClusterSettings *settings, uint64_t revision,
-                          struct arena *arena, struct error *err)
-{
-    struct cloud_plan *plan = arena_new(arena, struct cloud_plan);
-
-    if (!plan || !settings->policies)
-        return error_set(err, -ENOMEM, "no memory");
-    /* No node could start with settings that this refuses. */
-    int rc = cloud_set_policies(plan, settings->policies,
-                                settings->default_policy[0] ? settings->default_policy : NULL, err);
-    if (rc)
-        return rc;
-    struct control_compare same = {
-        .kind = CONTROL_IF_MOD_REVISION, .key = SLICE(MEMBER_SETTINGS), .revision = revision};
-    struct control_op put = {
-        .kind = CONTROL_PUT, .key = same.key, .value = record_pack(arena, &settings->base)};
-    rc = put.value.data ? control_txn(cloud->control, &same, 1, &put, 1, NULL, NULL) : -ENOMEM;
-    if (rc == -E_CONDITION)
-        return error_set(err, -E_CONFLICT, "the policies were just changed; try again");
-    return rc ? error_set(err, rc, "the cluster's settings: %s", error_text(rc)) : 0;
-}
-
 WAITS static int store_default(struct cloud *cloud, const struct policy *policy, struct arena *arena,
                                struct error *err)
 {
-    struct control_entry entry;
-    int rc = control_get(cloud->control, SLICE(MEMBER_SETTINGS), arena, &entry);
+    struct stored_settings settings;
+    int rc = stored_settings_load(cloud, arena, &settings, err);
 
     if (rc)
-        return error_set(err, rc, "control store: %s", error_text(rc));
-    Rs__ClusterSettings *settings = record_unpack(arena, &rs__cluster_settings__descriptor, entry.value);
-    if (!settings)
-        return error_set(err, -E_CORRUPT, "the cluster's settings can't be read");
-    settings->default_policy = (char *)policy->name;
-    return growth_store_settings(cloud, settings, entry.mod_revision, arena, err);
+        return rc;
+    settings.record->default_policy = (char *)policy->name;
+    return stored_settings_save(cloud, &settings, arena, err);
 }
 
 int growth_set_default(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)

@@ -16,9 +16,6 @@ int growth_check_proxy(const struct cloud *cloud, struct error *err);
 /* Rows stay on the index ring of 'rows', which must be as safe as the status says that 'to' is. */
 int growth_check_metadata(struct cloud *cloud, const struct policy *rows, const struct policy *to,
                           struct error *err);
-/* If their policies are valid, and the stored ones still have that revision. */
-WAITS int growth_store_settings(struct cloud *cloud, const Rs__ClusterSettings *settings, uint64_t revision,
-                                struct arena *arena, struct error *err);
 uint64_t growth_bytes_s(void *ctx); /* Of a cloud: the limit of a migration; 0: paused. */
 
 /* POST /cluster/raise-metadata {"policy"} */

@@ -11,7 +11,7 @@
 
 #include "base/json.h"
 #include "base/log.h"
-#include "base/record.h"
+#include "cluster/admin/settings.h"
 #include "cluster/drives/policy_use.h"
 #include "cluster/members/cluster_members.h"
 #include "proxy/block/disk/relocate.h"
@@ -35,16 +35,13 @@ enum {
 
 WAITS static int store_word(struct cloud *cloud, const char *word, struct arena *arena, struct error *err)
 {
-    struct control_entry entry;
-    int rc = control_get(cloud->control, SLICE(MEMBER_SETTINGS), arena, &entry);
+    struct stored_settings settings;
+    int rc = stored_settings_load(cloud, arena, &settings, err);
 
     if (rc)
-        return error_set(err, rc, "control store: %s", error_text(rc));
-    Rs__ClusterSettings *settings = record_unpack(arena, &rs__cluster_settings__descriptor, entry.value);
-    if (!settings)
-        return error_set(err, -E_CORRUPT, "the cluster's settings can't be read");
-    settings->policies = arena_printf(arena, "%s %s", settings->policies, word);
-    return growth_store_settings(cloud, settings, entry.mod_revision, arena, err);
+        return rc;
+    settings.record->policies = arena_printf(arena, "%s %s", settings.record->policies, word);
+    return stored_settings_save(cloud, &settings, arena, err);
 }
 
 /* 'to' NULL: it is empty. */

@@ -1,7 +1,6 @@
 /* cluster/admin/public_address.c - sets, changes or removes the cluster's public address. */
-#include "base/record.h"
-#include "cluster/admin/growth.h"
 #include "cluster/admin/handlers.h"
+#include "cluster/admin/settings.h"
 #include "cluster/cloud_private.h"
 #include "cluster/cluster_ca.h"
 #include "cluster/member_text.h"
@@ -68,19 +67,16 @@ WAITS static int check(struct cloud *cloud, const char *address, struct error *e
 WAITS static int store(struct cloud *cloud, const char *address, const char *expected, struct arena *arena,
                        const char **ret_old, struct error *err)
 {
-    struct control_entry entry;
-    int rc = control_get(cloud->control, SLICE(MEMBER_SETTINGS), arena, &entry);
+    struct stored_settings settings;
+    int rc = stored_settings_load(cloud, arena, &settings, err);
 
     if (rc)
-        return error_set(err, rc, "control store: %s", error_text(rc));
-    Rs__ClusterSettings *settings = record_unpack(arena, &rs__cluster_settings__descriptor, entry.value);
-    if (!settings)
-        return error_set(err, -E_CORRUPT, "the cluster's settings can't be read");
-    if (expected && strcmp(settings->public_address, expected) != 0)
+        return rc;
+    if (expected && strcmp(settings.record->public_address, expected) != 0)
         return error_set(err, -E_CONFLICT, "the public address was changed by another command");
-    *ret_old = settings->public_address;
-    settings->public_address = (char *)address;
-    return growth_store_settings(cloud, settings, entry.mod_revision, arena, err);
+    *ret_old = settings.record->public_address;
+    settings.record->public_address = (char *)address;
+    return stored_settings_save(cloud, &settings, arena, err);
 }
 
 WAITS static int change(struct cloud *cloud, const char *address, struct arena *arena, struct error *err)
