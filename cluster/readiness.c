@@ -3,12 +3,16 @@
 
 #include "base/log.h"
 #include "cluster/cloud_private.h"
+#include "cluster/credential_lease.h"
 #include "control/barrier.h"
 
 enum {
-    LOOK_MS = 200,
+    LOOK_MS = 100,
     RECENT_MS = 4000,
-    BEHIND_MS = 5000 /* Longer than proxies differ on when the store went down or came back. */
+    CURRENT_MS = BARRIER_IDLE_MS + 500,
+    /* When the store goes down, no proxy is current for so long after another's last round. */
+    OUTLIVES_MS = BARRIER_IDLE_MS + CURRENT_MS + 500,
+    RETURN_MS = 5000 /* Longer than proxies differ on when the store came back. */
 };
 
 static bool is_recent(const struct cloud *cloud, int64_t time)
@@ -18,7 +22,7 @@ static bool is_recent(const struct cloud *cloud, int64_t time)
 
 bool readiness_current(const struct cloud *cloud)
 {
-    return cloud->barrier && is_recent(cloud, barrier_passed(cloud->barrier));
+    return cloud->barrier && env_now(cloud->env) - barrier_passed(cloud->barrier) < CURRENT_MS * NS_PER_MS;
 }
 
 bool readiness_ready(const struct cloud *cloud)
@@ -26,7 +30,7 @@ bool readiness_ready(const struct cloud *cloud)
     return cloud->ready && !cloud->stopping && !cloud->alone && !cloud->behind;
 }
 
-static bool has_drives(const struct cloud_plan *plan, uint32_t node)
+bool readiness_has_drives(const struct cloud_plan *plan, uint32_t node)
 {
     for (uint32_t i = 0; i < plan->device_count; i++)
         if (plan->devices[i].node == node && !plan->devices[i].left)
@@ -40,7 +44,7 @@ static bool reaches_storage(const struct cloud *cloud)
     uint32_t all = 0, heard = 0;
 
     for (uint32_t i = 0; i < plan->node_count; i++) {
-        if (!has_drives(plan, plan->nodes[i].id))
+        if (!readiness_has_drives(plan, plan->nodes[i].id))
             continue;
         all++;
         heard += plan->nodes[i].id == plan->node_id || is_recent(cloud, cloud->view[i].heard);
@@ -48,23 +52,44 @@ static bool reaches_storage(const struct cloud *cloud)
     return 2 * heard > all;
 }
 
-static bool another_is_current(const struct cloud *cloud)
+/* When another proxy last said that it reaches the store; 0: none does. */
+static int64_t another_was_current(const struct cloud *cloud)
 {
-    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
-        if (cloud->view[i].current && cloud->view[i].ready && is_recent(cloud, cloud->view[i].heard))
-            return true;
-    return false;
+    int64_t last = 0;
+
+    for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
+        const struct node_view *view = &cloud->view[i];
+
+        if (view->current && view->ready && is_recent(cloud, view->heard) && view->heard > last)
+            last = view->heard;
+    }
+    return last;
+}
+
+/* Of a proxy whose barrier has stalled. '*outage': when the store last seemed down for all. */
+static bool is_behind(const struct cloud *cloud, int64_t *outage)
+{
+    int64_t now = env_now(cloud->env), other = another_was_current(cloud);
+    int64_t passed = barrier_passed(cloud->barrier);
+
+    if (!other)
+        *outage = now;
+    if (credential_lease_lacks_change(cloud))
+        return true;
+    if (*outage > passed && now - *outage < RETURN_MS * NS_PER_MS)
+        return false;
+    return other > passed + OUTLIVES_MS * NS_PER_MS;
 }
 
 WAITS static void judge_task(void *arg)
 {
     struct cloud *cloud = arg;
 
-    for (uint32_t behind_ms = 0; task_sleep(LOOK_MS * NS_PER_MS) == 0 && !cloud->stopping;) {
-        bool current = readiness_current(cloud), alone = !current && !reaches_storage(cloud);
+    credential_lease_learn(cloud);
+    for (int64_t outage = 0; task_sleep(LOOK_MS * NS_PER_MS) == 0 && !cloud->stopping;) {
+        bool stalled = !is_recent(cloud, barrier_passed(cloud->barrier));
+        bool alone = stalled && !reaches_storage(cloud), behind = stalled && is_behind(cloud, &outage);
 
-        behind_ms = !current && another_is_current(cloud) ? behind_ms + LOOK_MS : 0;
-        bool behind = behind_ms >= BEHIND_MS;
         if (alone != cloud->alone || behind != cloud->behind)
             log_write(alone || behind ? LOG_WARN : LOG_INFO, "cloud.readiness", "alone=%s behind=%s",
                       alone ? "yes" : "no", behind ? "yes" : "no");

@@ -46,6 +46,7 @@ struct barrier {
     struct waitq done;
     int64_t began, passed;  /* The start of the last round; the end of the last that succeeded, */
     _Atomic int64_t covers; /* and its start. */
+    uint64_t revision;      /* What it read. */
     atomic_bool renewing, stalled;
 };
 
@@ -207,8 +208,10 @@ WAITS static int run_round(struct barrier *b)
         bool unknown = false;
         const struct mirror *behind = find_behind(b, revision, &unknown);
 
-        if (!behind)
+        if (!behind) {
+            b->revision = revision;
             return 0;
+        }
         if (unknown && behind->prefix != nudged) {
             nudged = behind->prefix;
             rc = nudge(b, nudged);
@@ -284,6 +287,24 @@ bool barrier_lease(struct barrier *b)
         b->stalled = true;
     task_visit_end(&visit);
     return rc == 0;
+}
+
+bool barrier_covers(const struct barrier *b, int64_t since)
+{
+    return b->covers > since;
+}
+
+uint64_t barrier_revision(const struct barrier *b)
+{
+    return b->revision;
+}
+
+uint64_t barrier_last_change(const struct barrier *b, const char *prefix)
+{
+    for (const struct control_follower *f = b->control->followers; f; f = f->next)
+        if (strcmp(f->mirror->prefix, prefix) == 0)
+            return f->mirror->revision;
+    return 0;
 }
 
 int64_t barrier_passed(const struct barrier *b)

@@ -29,6 +29,10 @@ WAITS int barrier_wait(struct barrier *barrier, int64_t since, int64_t deadline)
 /* On any loop. Do the mirrors have all that was committed BARRIER_LEASE_MS ago? Under steady use it does
  * not wait. Once it has waited in vain, it says no at once until a round succeeds. */
 WAITS bool barrier_lease(struct barrier *barrier);
-int64_t barrier_passed(const struct barrier *barrier); /* When the last round succeeded. */
+bool barrier_covers(const struct barrier *barrier, int64_t since); /* Would barrier_wait() return at once? */
+int64_t barrier_passed(const struct barrier *barrier);             /* When the last round succeeded. */
+uint64_t barrier_revision(const struct barrier *barrier);          /* The store's, in that round. */
+/* The revision up to which the mirror of this prefix has everything; 0: there is no such mirror. */
+uint64_t barrier_last_change(const struct barrier *barrier, const char *prefix);
 
 #endif

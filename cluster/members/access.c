@@ -1,4 +1,5 @@
 /* cluster/members/access.c - who a peer is, and which calls it may make. */
+#include "cluster/credential_lease.h"
 #include "cluster/members/access.h"
 
 #include "base/counter.h"
@@ -23,6 +24,7 @@ static const struct {
     {METHOD_SEGMENTS_NEEDED, METHOD_SEGMENTS_NEEDED, NODE_STORAGE | NODE_PROXY},
     {METHOD_POLICY_USE, METHOD_POLICY_USE, NODE_PROXY},
     {METHOD_PUBLIC_CLAIM, METHOD_PUBLIC_CLAIM, NODE_PROXY},
+    {METHOD_CREDENTIAL_REVISION, METHOD_CREDENTIAL_REVISION, NODE_PROXY},
     {METHOD_PROXY_FAILURES, METHOD_PROXY_FAILURES, NODE_MEMBER},
     {METHOD_SERVER_ASK, METHOD_SERVER_ASK, NODE_PROXY},
     {METHOD_HOST_STEP, METHOD_HOST_VOUCH, NODE_COMPUTE},

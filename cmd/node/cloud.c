@@ -37,6 +37,7 @@
 #include "cluster/admin/node_calls.h"
 #include "cluster/admin/operator.h"
 #include "cluster/drives/recover.h"
+#include "cluster/credential_lease.h"
 #include "cluster/readiness.h"
 #include "cluster/ring_file.h"
 #include "cluster/drives/policy_use.h"
@@ -126,6 +127,7 @@ WAITS static int start_rpc(struct cloud *cloud, struct error *err)
     cluster_nodes_init(cloud, cloud->rpc);
     node_calls_init(cloud, cloud->rpc);
     public_vote_serve(cloud, cloud->rpc);
+    credential_lease_serve(cloud);
     healing_init(cloud);
     if (cloud_loops_serve(cloud) != 0)
         return error_set(err, -ENOMEM, "no memory");

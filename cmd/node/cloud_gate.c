@@ -1,6 +1,7 @@
 /* cmd/node/cloud_gate.c - holds a request until this proxy knows what the others have acknowledged, and refuses it
  * when it cannot (docs/design/failover.md). */
 #include "base/http/failure.h"
+#include "cluster/credential_lease.h"
 #include "cluster/readiness.h"
 #include "cmd/node/assembly.h"
 #include "control/barrier.h"
@@ -23,11 +24,6 @@ WAITS static bool refuse(struct http_request *rq)
     return false;
 }
 
-static bool is_cut_off(const struct cloud *cloud)
-{
-    return cloud->alone || cloud->behind;
-}
-
 WAITS static bool gate_records(void *ctx, struct http_request *rq)
 {
     struct cloud *cloud = ctx;
@@ -38,7 +34,7 @@ WAITS static bool gate_records(void *ctx, struct http_request *rq)
 
         if (rc == 0)
             return true;
-        if (rc != -ETIMEDOUT || is_cut_off(cloud) || env_now(rq->env) >= deadline)
+        if (rc != -ETIMEDOUT || cloud->alone || cloud->behind || env_now(rq->env) >= deadline)
             return refuse(rq);
     }
 }
@@ -46,19 +42,16 @@ WAITS static bool gate_records(void *ctx, struct http_request *rq)
 /* For what needs only users and keys, and has to go on without the control store. On any loop. */
 WAITS static bool gate_credentials(void *ctx, struct http_request *rq)
 {
-    struct cloud *cloud = ctx;
-
-    return barrier_lease(cloud->barrier) || !is_cut_off(cloud) || refuse(rq);
+    return credential_lease_take(ctx) || refuse(rq);
 }
 
 void cloud_outlast_leases(void *ctx, struct http_request *rq)
 {
     struct cloud *cloud = ctx;
-    int64_t changed = identity_changed_at(cloud->identity);
 
     assert(task_loop() == 0);
-    if (cloud->barrier && changed >= rq->started)
-        (void)task_sleep_until(changed + BARRIER_OUTLAST_MS * NS_PER_MS);
+    if (cloud->barrier && identity_changed_at(cloud->identity) >= rq->started)
+        credential_lease_outlast(cloud);
 }
 
 /* Swift's clients need version discovery and logins. */

@@ -1,7 +1,7 @@
 #!/usr/bin/env tests/python
 """Goal: three machines are one cloud, whichever proxy answers.
 
-They have no etcd, which is slow to form. tests/long/public_address_test.py has it, and more faults."""
+tests/long/public_address_test.py and revocation_test.py have more faults."""
 from pathlib import Path
 
 from testkit.cloud import Report, check, until
@@ -47,6 +47,7 @@ def isolation(rack: Rack, token: str, account: str) -> None:
     with isolated(rack, lost):
         with report.test('the others go on writing while a machine is cut off'):
             revoke(other, token)
+            check(call(lost.address, OBJECTS, 'HEAD', account, token)[0] == 503, 'it takes a revoked token')
             until('objects', lambda: call(other.address, OBJECTS, 'HEAD', account, token)[0] == 401, 60)
         with report.test('a proxy alone is unready, and refuses what it cannot know'):
             check(call(lost.address, NEUTRON, 'GET', '/v2.0/networks', token)[0] == 503)

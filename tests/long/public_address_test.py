@@ -2,15 +2,14 @@
 """Goal: the public address is set, changed and removed under HTTPS, outlives the control store and its holder, and
 is never on two machines."""
 import http.client
-import os
 import signal
 import ssl
 import time
 from pathlib import Path
 
 from testkit.cloud import Client, Report, check, until
-from testkit.hosts import BASE, enclose, run
-from testkit.one_cloud import OBJECTS, PUBLIC, await_holder, holders, is_ready, isolated
+from testkit.hosts import BASE, enclose
+from testkit.one_cloud import OBJECTS, PUBLIC, await_holder, holders, is_ready, isolated, signal_store, without_store
 from testkit.rack import Rack
 
 FIRST = '10.77.0.101'
@@ -45,11 +44,8 @@ def setting(rack: Rack) -> None:
 
 def faults(rack: Rack) -> None:
     with report.test('without the control store, proxies are ready and objects reachable'):
-        members = [p for m in rack.machines for p in m.pids() if Path('/proc/%d/comm' % p).read_text() == 'etcd\n']
-        check(len(members) == 3, members)
         client, end = login(rack), time.monotonic() + LONGER_THAN_ANY_VERDICT_S
-        for pid in members:
-            os.kill(pid, signal.SIGSTOP)
+        signal_store(rack, signal.SIGSTOP)
         while time.monotonic() < end:
             check(client.call('PUT', '/c/o', b'x')[0] == 201 and all(map(is_ready, rack.machines)))
             time.sleep(0.2)
@@ -82,12 +78,10 @@ def faults(rack: Rack) -> None:
         rack.in_service()
     with report.test('a proxy that alone has lost the control store refuses its clients'):
         last = rack.machines[-1]
-        client, nft = login(rack, last.address), ('ip', 'netns', 'exec', last.link, 'nft')
-        run(*nft, 'add table ip t; add chain ip t c { type filter hook output priority 0; }; '
-                  'add rule ip t c tcp dport 6202 drop')
-        until('it is unready', lambda: not is_ready(last), 60)
-        check(b'control store' in client.call('GET', '/c/o')[2])
-        run(*nft, 'delete table ip t')
+        client = login(rack, last.address)
+        with without_store(last):
+            until('it is unready', lambda: not is_ready(last), 60)
+            until('it refuses', lambda: b'control store' in client.call('GET', '/c/o')[2], 60)
         until('it is ready again', lambda: is_ready(last))
     with report.test('it is served after a reload of each node'):
         for machine in rack.machines:

@@ -2,6 +2,9 @@
 import contextlib
 import http.client
 import json
+import os
+import signal
+from pathlib import Path
 from typing import Any, Iterator, Optional
 
 from testkit.cloud import check, until
@@ -52,3 +55,23 @@ def isolated(rack: Rack, machine: Machine) -> Iterator[None]:
     rack.cut(rack.others(machine), [machine])
     yield
     rack.heal()
+
+
+@contextlib.contextmanager
+def without_store(machine: Machine) -> Iterator[None]:
+    """Its node reaches no etcd member, and all else."""
+    nft = 'ip', 'netns', 'exec', machine.link, 'nft'
+    run(*nft, 'add table ip t; add chain ip t c { type filter hook output priority 0; }; '
+              'add rule ip t c tcp dport 6202 drop; add chain ip t i { type filter hook input priority 0; }; '
+              'add rule ip t i tcp sport 6202 drop')
+    try:
+        yield
+    finally:
+        run(*nft, 'delete table ip t')
+
+
+def signal_store(rack: Rack, number: signal.Signals) -> None:
+    members = [p for m in rack.machines for p in m.pids() if Path('/proc/%d/comm' % p).read_text() == 'etcd\n']
+    check(len(members) == len(rack.machines), members)
+    for pid in members:
+        os.kill(pid, number)
