@@ -251,8 +251,8 @@ WAITS static void offer_detour(const struct cloud *cloud)
         const struct node_view *view = &cloud->view[i];
         uint32_t node = plan->nodes[i].id;
 
-        /* Release 0.2, which lacks this feature, would take shared volumes for itself. */
-        if (node != plan->node_id && view->up && (view->features & NODE_KNOWS_CLASSES) &&
+        /* Without the feature it would take shared volumes for itself. */
+        if (node != plan->node_id && view->up && (view->features & NODE_SHARES_DISKS) &&
             plan->nodes[i].record && (plan->nodes[i].record->roles & NODE_PROXY) &&
             !plan->nodes[i].record->left && COPY(d.proxies[d.count].address, plan->nodes[i].address))
             d.proxies[d.count++].node = node;

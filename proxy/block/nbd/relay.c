@@ -4,6 +4,7 @@
  * passes replies back. Only whole replies reach the client, so a server may end at any byte. */
 #include "proxy/block/nbd/relay.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/queue.h>
 
@@ -41,12 +42,18 @@ struct session {
     uint64_t bytes;
     struct waitq room, work;
     bool leaving;       /* The client has sent DISC. */
+    int64_t owed_since; /* The last reply, new server, or request to an idle one. */
     int64_t give_up_at; /* 0: there was a reply since the last loss of a server. */
 };
 
 static int64_t in_ms(const struct session *s, int64_t ms)
 {
     return env_now(s->link.env) + ms * NS_PER_MS;
+}
+
+static int64_t silence_ms(const struct session *s)
+{
+    return s->link.options->silence_ms ? s->link.options->silence_ms : NBD_RELAY_SILENCE_MS;
 }
 
 static void log_drop(const struct relay_link *link, const char *during, int rc)
@@ -74,18 +81,20 @@ static struct pending *find(const struct session *s, uint64_t cookie, const stru
 /* A cookie that is in use waits too: replies could not be told apart. */
 WAITS static int take_room(struct session *s, const struct nbd_call *call)
 {
+    int64_t deadline = in_ms(s, silence_ms(s) + HOLD_MS);
     uint64_t cost = cost_of(call);
     int rc = 0;
 
     while (rc == 0 && s->count > 0 &&
            (s->count >= NBD_REQUESTS_MAX || s->bytes + cost > SESSION_BYTES || find(s, call->cookie, NULL)))
-        rc = waitq_wait(&s->room, TASK_FOREVER);
+        rc = waitq_wait(&s->room, deadline);
     if (rc == 0 && cost > SESSION_BYTES)
-        rc = credit_take(s->large, cost, TASK_FOREVER);
+        rc = credit_take(s->large, cost, deadline);
     if (rc)
         return rc;
     s->count++;
     s->bytes += cost;
+    assert(s->count <= NBD_REQUESTS_MAX && (s->bytes <= SESSION_BYTES || s->count == 1));
     return 0;
 }
 
@@ -93,6 +102,7 @@ static void give_room(struct session *s, const struct nbd_call *call)
 {
     uint64_t cost = cost_of(call);
 
+    assert(s->count > 0 && s->bytes >= cost);
     if (cost > SESSION_BYTES)
         credit_give(s->large, cost);
     s->count--;
@@ -102,6 +112,7 @@ static void give_room(struct session *s, const struct nbd_call *call)
 
 static void forget(struct session *s, struct pending *p)
 {
+    assert(p != s->unsent);
     TAILQ_REMOVE(&s->pending, p, in_session);
     give_room(s, &p->call);
     free(p);
@@ -114,6 +125,7 @@ static void forget_all(struct session *s)
         give_room(s, &p->call);
         free(p);
     }
+    assert(s->count == 0 && s->bytes == 0);
 }
 
 WAITS static int queue_request(struct session *s)
@@ -138,6 +150,8 @@ WAITS static int queue_request(struct session *s)
     }
     p->call = call;
     p->size = head + call.payload;
+    if (TAILQ_EMPTY(&s->pending))
+        s->owed_since = in_ms(s, 0);
     TAILQ_INSERT_TAIL(&s->pending, p, in_session);
     if (!s->unsent)
         s->unsent = p;
@@ -172,13 +186,26 @@ WAITS static void send_requests(void *session)
 
         for (; s->unsent && count < GATHER_REQUESTS; s->unsent = TAILQ_NEXT(s->unsent, in_session))
             iov[count++] = (struct iovec){s->unsent->bytes, s->unsent->size};
-        rc = count ? conn_write(s->link.server.conn, iov, count, TASK_FOREVER)
+        /* The reader of replies gives up first. */
+        rc = count ? conn_write(s->link.server.conn, iov, count, in_ms(s, silence_ms(s) + HOLD_MS))
                    : waitq_wait(&s->work, TASK_FOREVER);
     }
     conn_end(s->link.server.conn);
 }
 
 /* --- Replies. --- */
+
+/* For as long as the client is idle, but only so long for a reply that is owed. */
+WAITS static int await_reply(struct session *s)
+{
+    for (;;) {
+        int64_t since = TAILQ_EMPTY(&s->pending) ? in_ms(s, 0) : s->owed_since;
+        int rc = nbd_input_need(&s->link.server, NBD_SIMPLE_REPLY_BYTES, since + silence_ms(s) * NS_PER_MS);
+
+        if (rc != -ETIMEDOUT || (!TAILQ_EMPTY(&s->pending) && s->owed_since == since))
+            return rc;
+    }
+}
 
 /* Appends one reply, whose chunks our server sends together, and forgets its request. */
 WAITS static int take_reply(struct session *s, struct text *out)
@@ -187,14 +214,15 @@ WAITS static int take_reply(struct session *s, struct text *out)
     bool extended = s->link.terms.extended;
 
     for (;;) {
-        int rc = nbd_input_need(in, NBD_SIMPLE_REPLY_BYTES, TASK_FOREVER);
+        int rc = await_reply(s);
         if (rc)
             return rc;
+        int64_t deadline = in_ms(s, silence_ms(s));
         bool simple = get_u32be(relay_unread(in)) == NBD_SIMPLE_REPLY_MAGIC;
         uint32_t head_bytes = extended ? NBD_EXTENDED_REPLY_BYTES : NBD_CHUNK_BYTES;
         if (simple)
             head_bytes = NBD_SIMPLE_REPLY_BYTES;
-        rc = nbd_input_need(in, head_bytes, TASK_FOREVER);
+        rc = nbd_input_need(in, head_bytes, deadline);
         if (rc)
             return rc;
 
@@ -208,11 +236,14 @@ WAITS static int take_reply(struct session *s, struct text *out)
             size = extended ? get_u64be(head + 24) : get_u32be(head + 16);
         else if (p->call.command == NBD_CMD_READ && get_u32be(head + 4) == NBD_OK)
             size = p->call.size;
-        rc = relay_append(in, out, head_bytes + size, TASK_FOREVER);
+        if (size > REPLY_BYTES_MAX)
+            return -EPROTO;
+        rc = relay_append(in, out, head_bytes + size, deadline);
         if (rc)
             return rc;
         if (last) {
             forget(s, p);
+            s->owed_since = in_ms(s, 0);
             s->give_up_at = 0;
             return 0;
         }
@@ -230,14 +261,16 @@ WAITS static void end_detour(void *session)
     conn_shutdown(s->link.server.conn);
 }
 
-/* Until the server is lost (0), or the client. */
+/* Until the server is lost (0), or the client. A silent server is not lost: it may yet carry out its requests, so
+ * they must not be repeated. */
 WAITS static int serve(struct session *s)
 {
     struct task_group sender;
-    bool lost = false;
+    int lost = 0;
 
     task_group_init(&sender, s->link.env->sched);
     s->unsent = TAILQ_FIRST(&s->pending);
+    s->owed_since = in_ms(s, 0);
     int rc = task_spawn(s->link.env->sched, &sender, "relay.send", send_requests, s);
     if (rc == 0 && s->link.detoured)
         rc = task_spawn(s->link.env->sched, &sender, "relay.detour", end_detour, s);
@@ -246,7 +279,7 @@ WAITS static int serve(struct session *s)
         size_t whole = 0;
 
         do {
-            lost = take_reply(s, &out) != 0;
+            lost = take_reply(s, &out);
             whole = lost ? whole : out.size;
         } while (!lost && whole < GATHER_BYTES && nbd_input_unread(&s->link.server).size > 0);
         if (whole > 0)
@@ -254,6 +287,8 @@ WAITS static int serve(struct session *s)
         text_done(&out);
     }
     task_group_close(&sender);
+    if (rc == 0 && lost == -ETIMEDOUT && !s->link.detoured) /* The way back from a detour fences it. */
+        rc = lost;
     log_drop(&s->link, "reply", rc);
     return task_cancelled() ? -ECANCELED : rc;
 }

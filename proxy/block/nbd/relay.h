@@ -24,11 +24,15 @@ struct nbd_hello {
 #define NBD_EPOCH_UNKNOWN UINT64_C(0)
 #define NBD_EPOCH_ANY UINT64_MAX /* The client is not the disk's only writer. */
 
+/* A server that owes replies and sends none for so long loses its client. Far above a disk's own time-outs. */
+enum { NBD_RELAY_SILENCE_MS = 10 * 60 * 1000 };
+
 struct nbd_relay_options {
     const char *server;    /* "unix:PATH" */
     const char *directory; /* Of NBD_DETOUR_FILE. */
     nbd_names_node names_node;
-    struct tls *tls; /* As the server's; NULL: it has none. */
+    struct tls *tls;     /* As the server's; NULL: it has none. */
+    uint32_t silence_ms; /* 0: NBD_RELAY_SILENCE_MS. */
 };
 
 /* Serves the clients that conn_pass() sends over 'channel' with a hello, until it and all of them have ended. */
