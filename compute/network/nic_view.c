@@ -1,4 +1,5 @@
 /* compute/network/nic_view.c - a server's port as its "addresses", its metadata and its network_data.json need it. */
+#include "compute/network/name_servers.h"
 #include "compute/network/private.h"
 
 static const char *copy(struct arena *arena, const char *text, bool *ok)
@@ -44,7 +45,8 @@ static void view_address(const struct mirror *mirror, const Rs__NeutronPort *por
     a->gateway = copy(arena, subnet ? subnet->gateway_ip : "", ok);
     a->dhcp = subnet && subnet->enable_dhcp;
     a->v6_mode = copy(arena, subnet ? subnet->ipv6_address_mode : "", ok);
-    a->dns = copy_all(arena, subnet ? subnet->dns_nameservers : NULL, subnet ? subnet->n_dns_nameservers : 0, ok);
+    const Rs__NeutronSubnet *servers = subnet ? name_servers_of(mirror, subnet) : NULL;
+    a->dns = copy_all(arena, servers ? servers->dns_nameservers : NULL, servers ? servers->n_dns_nameservers : 0, ok);
     size_t       count = subnet ? subnet->n_host_routes : 0;
     const char **routes = arena_array(arena, const char *, 2 * count + 1);
     *ok &= routes != NULL;

@@ -152,7 +152,7 @@ static void put_subnet(struct want_draft *d, struct want_space *space, const str
     ip_text(address, text);
     want_text(out, gateway ? "tag:s%d,option:router,%s\n" : "tag:s%d,option:router\n", number, text);
     want_text(out, "tag:s%d,option:mtu,%u\n", number, net->mtu);
-    const Rs__NeutronSubnet *servers = dns_servers_of(d, net, subnet);
+    const Rs__NeutronSubnet *servers = dns_servers_of(d, subnet);
     if (servers->n_dns_nameservers) {
         want_text(out, "tag:s%d,option:dns-server", number);
         for (size_t i = 0; i < servers->n_dns_nameservers; i++)
@@ -197,6 +197,8 @@ void want_dhcp(struct want_draft *d, struct want_net *net)
     for (uint32_t i = 0; i < net->port_count && port == NULL; i++)
         if (strcmp(net->ports[i]->device_owner, "network:dhcp") == 0 && net->ports[i]->n_fixed_ips > 0)
             port = net->ports[i];
+    if (port == NULL)
+        port = dns_stand_in(net);
     if (port == NULL || texts_have(net->network->without_dhcp, net->network->n_without_dhcp, d->options->host) || !ip_parse(WANT_METADATA, &metadata))
         return;
     want_name(name, 'd', net->network->id);
@@ -205,7 +207,8 @@ void want_dhcp(struct want_draft *d, struct want_net *net)
     if (link == NULL)
         return;
     want_mac(port->mac, link->mac);
-    want_made(d, net, port, NULL);
+    if (port->id[0])
+        want_made(d, net, port, NULL);
     want_address_add(d, space, name, metadata, 32, false);
     domain_of(net->network, domain);
     begin(d, space);
@@ -219,7 +222,7 @@ void want_dhcp(struct want_draft *d, struct want_net *net)
         if (own.version == 4 && subnet->enable_dhcp)
             put_subnet(d, space, net, subnet, subnets++, own);
     }
-    dns_receive(d, net, space, port);
+    dns_receive(d, net, space, name, port);
     for (uint32_t i = 0; i < net->port_count; i++) {
         put_port(d, space, net->ports[i], 4);
         put_names(d, net, space, net->ports[i], domain);

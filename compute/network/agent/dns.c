@@ -5,8 +5,10 @@
 #include <ctype.h>
 #include <strings.h>
 
+#include "base/bytes.h"
 #include "base/hex.h"
 #include "compute/network/agent/interest.h"
+#include "compute/network/name_servers.h"
 
 enum {
     NAME_AT = 20, /* After the headers of UDP and DNS. */
@@ -14,6 +16,8 @@ enum {
     MATCH_BYTES_MAX = 16,      /* Of one comparison by nftables. */
     RULE_BYTES = 80,           /* A rule has at most this, ... */
     RULE_BYTES_PER_LETTER = 6, /* ... and this. */
+    SLAAC_BITS = 64,
+    PREFIX6_BITS_MAX = 126,
     CASE_BIT = 0x20,
     TYPE_A = 1,
     TYPE_AAAA = 28
@@ -39,14 +43,9 @@ static bool is_guest(const Rs__NeutronPort *port)
            !slice_starts(slice_str(port->device_owner), SLICE("network:"));
 }
 
-static bool is_gateway(const Rs__NeutronPort *port)
-{
-    return strcmp(port->device_owner, "network:router_gateway") == 0;
-}
-
 static bool is_interface(const Rs__NeutronPort *port)
 {
-    return want_is_router_port(port) && !is_gateway(port);
+    return want_is_router_port(port) && strcmp(port->device_owner, "network:router_gateway") != 0;
 }
 
 static void add_peer(struct want_draft *d, const struct want_net *net, const char *id,
@@ -86,74 +85,104 @@ uint32_t dns_peers(struct want_draft *d, const struct want_net *net,
 
 /* --- Name servers. --- */
 
-static const Rs__NeutronSubnet *external_servers(struct want_draft *d, const char *router_id)
+const Rs__NeutronSubnet *dns_servers_of(struct want_draft *d, const Rs__NeutronSubnet *subnet)
 {
-    MIRROR_EACH_BY(r, d->options->mirror, PORT, "device_id", router_id) {
-        const Rs__NeutronPort *port = PORT_OF(r);
+    const Rs__NeutronPort *gateway = name_servers_gateway(d->options->mirror, subnet);
 
-        for (size_t i = 0; is_gateway(port) && i < port->n_fixed_ips; i++) {
-            const Rs__NeutronSubnet *subnet = want_subnet_of(d, port->fixed_ips[i]->subnet_id);
-
-            interest_add(d, port->fixed_ips[i]->subnet_id);
-            if (subnet && subnet->ip_version == 4 && subnet->n_dns_nameservers &&
-                !strchr(subnet->dns_nameservers[0], ':'))
-                return subnet;
-        }
-    }
-    return NULL;
+    for (size_t i = 0; gateway && i < gateway->n_fixed_ips; i++)
+        interest_add(d, gateway->fixed_ips[i]->subnet_id);
+    return name_servers_of(d->options->mirror, subnet);
 }
 
-const Rs__NeutronSubnet *dns_servers_of(struct want_draft *d, const struct want_net *net,
-                                        const Rs__NeutronSubnet *subnet)
+static bool has_ipv6_server(const Rs__NeutronSubnet *subnet)
 {
-    for (uint32_t i = 0; i < net->port_count && subnet->n_dns_nameservers == 0; i++) {
-        const Rs__NeutronPort *port = net->ports[i];
+    for (size_t i = 0; i < subnet->n_dns_nameservers; i++)
+        if (strchr(subnet->dns_nameservers[i], ':'))
+            return true;
+    return false;
+}
 
-        if (!is_interface(port) || !port->n_fixed_ips ||
-            strcmp(port->fixed_ips[0]->ip, subnet->gateway_ip) != 0)
+/* The DHCP port has no IPv6 addresses, so dnsmasq takes one that SLAAC would give it. A longer prefix has no room
+ * for that, but its first address is never a port's. False: the subnet has no IPv6 queries to divert. */
+static bool own_ipv6(const Rs__NeutronSubnet *subnet, const uint8_t mac[6], struct prefix *ret_prefix,
+                     struct ip *ret)
+{
+    const uint8_t id[8] = {mac[0] ^ 2, mac[1], mac[2], 0xff, 0xfe, mac[3], mac[4], mac[5]};
+
+    if (subnet->ip_version != 6 || !subnet->enable_dhcp || !has_ipv6_server(subnet) ||
+        !prefix_parse(subnet->cidr, ret_prefix, NULL) || ret_prefix->bits > PREFIX6_BITS_MAX)
+        return false;
+    *ret = ret_prefix->first;
+    if (ret_prefix->bits <= SLAAC_BITS)
+        ret->number |= get_u64be(id);
+    return true;
+}
+
+/* Writes a rule for each name server: the condition, then 'action', or without one the DNAT to dnsmasq. */
+static void put_servers(struct text *out, struct prefix prefix, const Rs__NeutronSubnet *servers,
+                        struct ip own, const char *action)
+{
+    const char *family = own.version == 4 ? "ip" : "ip6";
+    char from[PREFIX_TEXT_MAX], to[IP_TEXT_MAX];
+    struct ip other;
+
+    for (size_t i = 0; i < servers->n_dns_nameservers; i++) {
+        if (!ip_parse(servers->dns_nameservers[i], &other) || other.version != own.version ||
+            ip_equal(other, own))
             continue;
-        const Rs__NeutronSubnet *external = external_servers(d, port->device_id);
-        return external ? external : subnet;
+        want_text(out, "  %s saddr %s %s daddr %s udp dport 53 ", family, prefix_text(prefix, from), family,
+                  ip_text(other, to));
+        if (action)
+            want_text(out, "%s\n", action);
+        else
+            want_text(out, "dnat %s to %s\n", family, ip_text(own, to));
     }
-    return subnet;
 }
 
-/* Writes a rule for each subnet and name server: the condition, then 'action', or without one the DNAT to dnsmasq. */
 static void put_queries(struct want_draft *d, const struct want_net *net, const Rs__NeutronPort *server,
                         struct text *out, const char *action)
 {
-    char from[PREFIX_TEXT_MAX], to[IP_TEXT_MAX];
+    uint8_t mac[6] = {0};
+    struct prefix prefix;
+    struct ip own;
 
     for (size_t i = 0; i < server->n_fixed_ips; i++) {
         const Rs__NeutronSubnet *subnet = want_subnet_of(d, server->fixed_ips[i]->subnet_id);
-        struct prefix prefix;
-        struct ip own, other;
 
-        if (!subnet || !subnet->enable_dhcp || !prefix_parse(subnet->cidr, &prefix, NULL) ||
-            !ip_parse(server->fixed_ips[i]->ip, &own) || own.version != 4)
-            continue;
-        const Rs__NeutronSubnet *servers = dns_servers_of(d, net, subnet);
-        for (size_t k = 0; k < servers->n_dns_nameservers; k++) {
-            if (!ip_parse(servers->dns_nameservers[k], &other) || other.version != 4 || ip_equal(other, own))
-                continue;
-            want_text(out, "  ip saddr %s ip daddr %s udp dport 53 ", prefix_text(prefix, from),
-                      ip_text(other, to));
-            if (action)
-                want_text(out, "%s\n", action);
-            else
-                want_text(out, "dnat to %s\n", ip_text(own, to));
-        }
+        if (subnet && subnet->enable_dhcp && prefix_parse(subnet->cidr, &prefix, NULL) &&
+            ip_parse(server->fixed_ips[i]->ip, &own) && own.version == 4)
+            put_servers(out, prefix, dns_servers_of(d, subnet), own, action);
     }
+    want_mac(server->mac, mac);
+    for (uint32_t i = 0; i < net->subnet_count; i++)
+        if (own_ipv6(net->subnets[i], mac, &prefix, &own))
+            put_servers(out, prefix, net->subnets[i], own, action);
 }
 
-void dns_receive(struct want_draft *d, struct want_net *net, struct want_space *space,
+const Rs__NeutronPort *dns_stand_in(const struct want_net *net)
+{
+    static const Rs__NeutronPort port = {.id = "", .mac = "fe:16:3e:00:00:53"};
+
+    for (uint32_t i = 0; i < net->subnet_count; i++)
+        if (net->subnets[i]->ip_version == 6 && net->subnets[i]->enable_dhcp &&
+            has_ipv6_server(net->subnets[i]))
+            return &port;
+    return NULL;
+}
+
+void dns_receive(struct want_draft *d, struct want_net *net, struct want_space *space, const char *link,
                  const Rs__NeutronPort *server)
 {
     struct text *out = &space->rules;
+    char text[IP_TEXT_MAX];
+    uint8_t mac[6] = {0};
+    struct prefix prefix;
+    struct ip own;
 
     assert(space->type == WANT_DHCP && out->size == 0);
-    want_text(out, "table ip rs\ndelete table ip rs\ntable ip rs {\n chain dns {\n  type nat hook prerouting "
-                   "priority -100\n");
+    want_text(
+        out, "table inet rs\ndelete table inet rs\ntable inet rs {\n chain dns {\n  type nat hook prerouting "
+             "priority -100\n");
     size_t empty = out->size;
     put_queries(d, net, server, out, NULL);
     if (out->size == empty) { /* An earlier table may stay: nothing is sent to it. */
@@ -162,6 +191,14 @@ void dns_receive(struct want_draft *d, struct want_net *net, struct want_space *
     }
     want_text(out, " }\n}\n");
     net->diverted_to = server;
+    want_mac(server->mac, mac);
+    for (uint32_t i = 0; i < net->subnet_count; i++) {
+        if (!own_ipv6(net->subnets[i], mac, &prefix, &own))
+            continue;
+        want_address_add(d, space, link, own, prefix.bits, false);
+        /* dnsmasq binds only when it starts, which a change of this file makes it do. */
+        want_text(&space->conf, "# %s\n", ip_text(own, text));
+    }
 }
 
 /* --- Names. --- */

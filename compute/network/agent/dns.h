@@ -16,11 +16,12 @@ enum {
 /* The project's other networks on the same routers. None if the network has guests of another project. */
 uint32_t dns_peers(struct want_draft *draft, const struct want_net *net,
                    const Rs__NeutronNetwork *ret_peers[DNS_PEERS_MAX]);
-/* The subnet whose name servers its guests get: itself if it has any, else the external one of its router. */
-const Rs__NeutronSubnet *dns_servers_of(struct want_draft *draft, const struct want_net *net,
-                                        const Rs__NeutronSubnet *subnet);
-/* dnsmasq, which has the port 'server' and runs in 'space', takes diverted queries. Sets net->diverted_to if there can be any. */
-void dns_receive(struct want_draft *draft, struct want_net *net, struct want_space *space,
+/* name_servers_of(), and a round when its answer may change. */
+const Rs__NeutronSubnet *dns_servers_of(struct want_draft *draft, const Rs__NeutronSubnet *subnet);
+/* For a network without a DHCP port, which only IPv4 needs: a port without a record. NULL: it has nothing to divert. */
+const Rs__NeutronPort *dns_stand_in(const struct want_net *net);
+/* dnsmasq, which has the port 'server' and runs on 'link' in 'space', takes diverted queries. Sets net->diverted_to if there can be any. */
+void dns_receive(struct want_draft *draft, struct want_net *net, struct want_space *space, const char *link,
                  const Rs__NeutronPort *server);
 /* False: the project or the host has no room for that much more text. */
 bool dns_spend(struct want_draft *draft, const char *project, size_t bytes);

@@ -333,6 +333,8 @@ static int sync_addresses(struct scene *scene, const struct want_space *space, s
         rc = netlink_address(
             scene->netlink,
             &(struct netlink_address){.link = link->index, .address = a->address, .bits = a->bits}, true);
+        if (rc == -EOPNOTSUPP && space->type == WANT_DHCP && a->address.version == 6)
+            rc = 0; /* A kernel without IPv6 still serves DHCP. */
         if (rc == 0 && a->announce)
             netlink_announce(link, a->address); /* A hint; neighbours find out by themselves, too. */
     }

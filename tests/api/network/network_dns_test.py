@@ -15,13 +15,15 @@ A, TXT, AAAA = 1, 16, 28
 report = Report()
 
 
-def resolve(lab, guest, name, kind=A):
-    """By the lease's name server. The number of answers if that is not one, and None without a reply."""
+def resolve(lab, guest, name, kind=A, server=None):
+    """By default asks the lease's name server. The number of answers if that is not one, and None without a reply."""
     question = b''.join(bytes([len(label)]) + label.encode() for label in (name + '.').split('.'))
     query = struct.pack('!3H6x', 7, 0x100, 1) + question + struct.pack('!2H', kind, 1)
-    with lab.socket(guest, socket.AF_INET, socket.SOCK_DGRAM) as udp, contextlib.suppress(OSError):
+    server = server or guest.lease['dns']
+    family = socket.AF_INET6 if ':' in server else socket.AF_INET
+    with lab.socket(guest, family, socket.SOCK_DGRAM) as udp, contextlib.suppress(OSError):
         udp.settimeout(1)
-        udp.connect((guest.lease['dns'], 53))
+        udp.connect((server, 53))
         udp.send(query)
         reply = udp.recv(512)
         count, data = reply[7], reply[len(query) + 12:]
@@ -35,13 +37,17 @@ def everything(site):
     lab = Lab(site)
     net = Routed(lab)
     a, b = net.a, net.b
-    world = site.enter_context(subprocess.Popen([
-        '/usr/sbin/dnsmasq', '-k', '--conf-file=/dev/null', '--pid-file', '--no-resolv', '--no-hosts',
-        '--bind-interfaces', '--listen-address=' + OUTSIDE, '--address=/#/' + WORLD, '--txt-record=web.shop.test,x']))
-    site.callback(world.terminate)
 
-    def expect(guest, name, wanted, kind=A):
-        until_seen(name, lambda: resolve(lab, guest, name, kind), lambda answer: answer == wanted, 30)
+    def serve(address, *before):
+        world = site.enter_context(subprocess.Popen([
+            *before, '/usr/sbin/dnsmasq', '-k', '--conf-file=/dev/null', '--pid-file', '--no-resolv', '--no-hosts',
+            '--bind-interfaces', '--listen-address=' + address, '--address=/#/' + WORLD,
+            '--txt-record=web.shop.test,x']))
+        site.callback(world.terminate)
+    serve(OUTSIDE)
+
+    def expect(guest, name, wanted, kind=A, server=None):
+        until_seen(name, lambda: resolve(lab, guest, name, kind, server), lambda answer: answer == wanted, 30)
 
     def use_world(guest, subnet):
         lab.update('subnets', 'subnet', {'id': subnet}, dns_nameservers=[OUTSIDE])
@@ -61,6 +67,29 @@ def everything(site):
         expect(a, LONG, b.ip6, AAAA)
         for name in 'example.test', 'web.example.test', 'wec', LONG[:-1] + '2':
             expect(a, name, WORLD)
+
+    with report.test('the same holds for a name server with an IPv6 address'):
+        for number, guest in enumerate((a, b), 1):   # A new lease has flushed them.
+            guest('ip', 'addr', 'replace', guest.ip6 + '/64', 'dev', 'eth0', 'nodad')
+            guest('ip', '-6', 'route', 'replace', 'default', 'via', f'fd00:{number}::1', 'metric', '1')
+        serve(b.ip6, 'ip', 'netns', 'exec', b.name)
+        lab.update('subnets', 'subnet', {'id': a.port['fixed_ips'][1]['subnet_id']}, dns_nameservers=[b.ip6])
+        expect(a, LONG, b.ip, server=b.ip6)
+        expect(a, 'web.openstacklocal', a.ip6, AAAA, b.ip6)
+        expect(a, 'example.test', WORLD, server=b.ip6)
+
+    with report.test('and in a network without IPv4'):
+        network = lab.neutron.create('network')
+        subnet = lab.neutron.create('subnet', network_id=network['id'], ip_version=6, cidr='fd00:3::/112',
+                                    dns_nameservers=[b.ip6])
+        lab.neutron(f'routers/{net.router["id"]}/add_router_interface', 'PUT', {'subnet_id': subnet['id']})
+        port = lab.neutron.create('port', network_id=network['id'], device_owner='compute:nova',
+                                  **{'binding:host_id': lab.one.host})
+        c = site.guest_at(lab.neutron, lab.one, network, port, dhcp=False)
+        c('ip', 'addr', 'add', c.ip + '/112', 'dev', 'eth0', 'nodad')
+        c('ip', '-6', 'route', 'add', 'default', 'via', 'fd00:3::1', 'metric', '1')
+        expect(c, LONG, b.ip6, AAAA, b.ip6)
+        expect(c, 'example.test', WORLD, server=b.ip6)
 
     with report.test("a subnet inherits the external one's name server, which keeps the rest of a shared domain"):
         use_world(b, lab.neutron.network('public')['subnets'][0])

@@ -91,6 +91,17 @@ def test_network_data(lab, server):
         dhcp, static = json.loads(text)['networks']
         check(dhcp['routes'] == [] and static['services'] == [{'type': 'dns', 'address': '10.8.0.53'}], text)
         check(static['routes'][1:] == [{'network': '10.7.0.0', 'netmask': '255.255.0.0', 'gateway': '10.8.0.9'}], text)
+    with report.test("network_data.json: a subnet without DNS servers has those of its router's external subnet"):
+        def create(kind, **fields):
+            return lab.api.ok(201, 'POST', '//v2.0/%ss' % kind, {kind: fields}, service='network')[kind]['id']
+        outside, inside = create('network', **{'router:external': True}), create('network')
+        create('subnet', network_id=outside, cidr='10.9.0.0/24', ip_version=4, dns_nameservers=['10.9.0.53'])
+        subnet = create('subnet', network_id=inside, cidr='10.10.0.0/24', ip_version=4, enable_dhcp=False)
+        router = create('router', external_gateway_info={'network_id': outside})
+        lab.api.ok(200, 'PUT', '//v2.0/routers/%s/add_router_interface' % router, {'subnet_id': subnet}, service='network')
+        lab.api.ok(200, 'POST', '/servers/%s/os-interface' % server, {'interfaceAttachment': {'net_id': inside}})
+        text = Guest(lab.cloud, server, lab.api.project).get('/openstack/latest/network_data.json')
+        check(json.loads(text)['networks'][2]['services'] == [{'type': 'dns', 'address': '10.9.0.53'}], text)
 
 
 def test_shutdown(lab, path):

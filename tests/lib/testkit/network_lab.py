@@ -59,14 +59,14 @@ class Site(contextlib.ExitStack):
                               **{'binding:host_id': machine.host}, **fixed)
         return self.guest_at(neutron, machine, network, port)
 
-    def guest_at(self, neutron, machine, network, port):
+    def guest_at(self, neutron, machine, network, port, dhcp=True):
         until('the port is not ACTIVE', lambda: neutron.status(port) == 'ACTIVE', 30)
         self.guests += 1
         guest = Guest(f'rsg-{os.getpid()}-{self.guests}', machine.taps(), 'rst-' + port['id'][:11],
                       port['mac_address'], network['mtu'])
         self.callback(guest.stop)
         guest.port, guest.ip = port, port['fixed_ips'][0]['ip_address']
-        check(guest.dhcp(10).get('ip') == guest.ip, guest.lease)
+        check(not dhcp or guest.dhcp(10).get('ip') == guest.ip, guest.lease)
         return guest
 
 
