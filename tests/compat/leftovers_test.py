@@ -55,6 +55,16 @@ def test_probes(cloud):
         check('row.damaged' not in cloud.log(), cloud.log())
 
 
+def test_barrier_keys(cloud):
+    with report.test('services load their records past the keys of the read barrier'):
+        keys = dict(entry for name, entry in index_samples().items() if name.startswith('barrier-'))
+        cloud.process.stop()
+        write_index(Path(cloud.data, 'control'), keys)
+        check(len(keys) == 3 and all(key[1:] in Stored(cloud.data).control for key in keys))
+        check(cloud.start().client().call('HEAD', '')[0] == 204)
+        check('mirror.record' not in cloud.log(), cloud.log())
+
+
 def test_cluster_time(cloud):
     with report.test('cluster-time: the first number is the last known time'):
         start_with_time(cloud, 'cluster-time-2020')
@@ -72,5 +82,6 @@ def test_cluster_time(cloud):
 
 with Cloud('--no-compute') as dev:
     test_probes(dev)
+    test_barrier_keys(dev)
     test_cluster_time(dev)
 report.exit()

@@ -1,0 +1,69 @@
+/* Fixed samples of messages that release 0.3 added keep their meaning, since nodes of two releases exchange them. */
+#include "tests/lib/test.h"
+
+#include "cluster/cluster.h"
+#include "cluster/credential_lease.h"
+#include "proto/cluster.pb-c.h"
+#include "proto/credentials.pb-c.h"
+#include "proto/disk.pb-c.h"
+
+static void status__of_a_proxy_that_reaches_the_store(void **state)
+{
+    static const uint8_t sample[] = "\x10\x04\x28\x01\x38\x80\x84\x30\xe0\x03\x01";
+    Rs__NodeStatusReply *status = rs__node_status_reply__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_true(status->roles == NODE_PROXY && status->ready && status->current);
+    assert_int_equal(status->features, NODE_VOTES_ADDRESS | NODE_KEEPS_REVISION | NODE_SHARES_DISKS);
+    rs__node_status_reply__free_unpacked(status, NULL);
+}
+
+static void credentials__revision(void **state)
+{
+    static const uint8_t sample[] = "\x08\xac\x02";
+    Rs__CredentialRevision *told = rs__credential_revision__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_int_equal(METHOD_CREDENTIAL_REVISION, 96);
+    assert_int_equal(told->revision, 300);
+    rs__credential_revision__free_unpacked(told, NULL);
+}
+
+static void shared_disk__request(void **state)
+{
+    static const uint8_t sample[] = "\x08\x07\x52\x23\x08\x03\x11\x05\0\0\0\0\0\0\0\x18\x80\x20\x20\x80\x04"
+                                    "\x29\x02\x01\0\0\0\0\0\0\x30\x09\x38\x01\x40\x0b\x4a\x01s";
+    Rs__DiskAsk *ask = rs__disk_ask__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_non_null(ask);
+    const Rs__DiskIo *io = ask->io;
+    assert_true(ask->what == RS__DISK_ASK__WHAT__IO && io->op == RS__DISK_IO__OP__ZERO && io->epoch == 5);
+    assert_true(io->offset == 4096 && io->size == 512 && io->sender == 0x102 && io->sequence == 9);
+    assert_true(io->keep_allocated && io->extents == 11 && io->since.len == 1);
+    assert_true(RS__DISK_IO__OP__READ == 1 && RS__DISK_IO__OP__WRITE == 2 && RS__DISK_IO__OP__EXTENTS == 4);
+    rs__disk_ask__free_unpacked(ask, NULL);
+}
+
+static void shared_disk__reply(void **state)
+{
+    static const uint8_t sample[] = "\x18\x09\x22\x04\x83\x20\x80\x04";
+    Rs__DiskTold *told = rs__disk_told__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_true(told->error == -EIO && told->n_extents == 2);
+    assert_true(told->extents[0] == 4096 + 3 && told->extents[1] == 512);
+    rs__disk_told__free_unpacked(told, NULL);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(status__of_a_proxy_that_reaches_the_store),
+        cmocka_unit_test(credentials__revision),
+        cmocka_unit_test(shared_disk__request),
+        cmocka_unit_test(shared_disk__reply),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
