@@ -56,7 +56,7 @@ const struct admin_call admin_calls[] = {
     {POST("/cluster/remove", NULL, cluster_remove), .early = true, .members = {M("node", COUNT, 0)}},
     {POST("/cluster/roles", NULL, cluster_set_roles),
      .members = {M("roles", TEXT, ADMIN_REQUIRED), M("token", TEXT, 0), M("check", FLAG, 0)}},
-    {POST("/cluster/public-address", NULL, cluster_set_public_address), .members = {M("address", TEXT, ADMIN_REQUIRED)}},
+    {POST("/cluster/public-address", "/public-address", cluster_set_public_address), .members = {M("address", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/add-policy", NULL, cluster_add_policy), .members = {M("name", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/raise-metadata", NULL, growth_raise_metadata), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/set-default", NULL, growth_set_default), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},

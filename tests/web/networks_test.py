@@ -180,9 +180,10 @@ def load_balancers(site):
 
     create(browser, '@balancers.addPool', name='other', protocol='HTTP')
     in_pool(browser, 'other', '@balancers.editPool')
-    browser.fill(algorithm='Least connections')
+    browser.fill(algorithm='Least connections', tls=True)
     browser.submit()
-    check(pools.named('other')['lb_algorithm'] == 'LEAST_CONNECTIONS')
+    check(pools.named('other')['lb_algorithm'] == 'LEAST_CONNECTIONS' and pools.named('other')['tls_enabled'])
+    browser.sees('TLS to members, not verified')
     create(browser, '@balancers.addListener', name=awkward('http'), port=81, pool='other')
     do(browser, awkward('http'), '@balancers.editListener', allowed=office.cidr)
     listeners.becomes(awkward('http'), default_pool_id=pools.named('other')['id'], allowed_cidrs=[office.cidr])

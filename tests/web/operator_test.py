@@ -54,6 +54,17 @@ def drive_classes(site):
     site.browser.row_says(other, 'sata')
 
 
+def public_address(site):
+    browser = site.browser
+    browser.open('machines')
+    browser.press('@machines.address')
+    browser.fill(address='127.0.0.9')
+    browser.refused('unicast')
+    browser.press('@machines.address')
+    browser.submit()
+    check(status(site)['public_address'] is None)
+
+
 def maintenance(site):
     browser = site.browser
 
@@ -257,8 +268,9 @@ def main():
         machines[0].dir = lab.top
         with site_of(machines[0], lab.password) as site:
             site.lab, site.machines = lab, machines
-            run_tests(report, site, [health, maintenance, repair_settings, fail_and_replace, add_and_drain,
-                                     staged_changes, charts, usage, drive_classes, join, reload_and_lose])
+            run_tests(report, site, [health, public_address, maintenance, repair_settings, fail_and_replace,
+                                     add_and_drain, staged_changes, charts, usage, drive_classes, join,
+                                     reload_and_lose])
     report.exit()
 
 

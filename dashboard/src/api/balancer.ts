@@ -27,6 +27,8 @@ export interface Listener extends BalancerPart {
 export interface Pool extends BalancerPart {
     protocol: string
     lb_algorithm: string
+    tls_enabled: boolean
+    ca_tls_container_ref: string | null
     healthmonitor_id: string | null
     listeners: { id: string }[]
 }

@@ -41,7 +41,7 @@ export interface Port extends NamedResource {
 
 export interface Router extends NamedResource {
     status: string
-    external_gateway_info: { network_id: string; external_fixed_ips: FixedIp[] } | null
+    external_gateway_info: { network_id: string; enable_snat: boolean; external_fixed_ips: FixedIp[] } | null
 }
 export interface FloatingIp extends Resource {
     floating_ip_address: string

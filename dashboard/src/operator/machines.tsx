@@ -146,6 +146,23 @@ function MachineState({ status, machine }: { status: Status; machine: Machine })
     )
 }
 
+function addressQuestion(status: Status): Question {
+    return {
+        title: t('ops.publicAddress'),
+        text: t('ops.publicAddressText'),
+        button: 'save',
+        fields: [
+            {
+                name: 'address',
+                word: 'address',
+                hint: 'ops.publicAddressHint',
+                initial: status.public_address?.address,
+            },
+        ],
+        submit: values => change('/public-address', { address: values.address.trim() || 'none' }),
+    }
+}
+
 function Tools({ status }: { status: Status }) {
     const maintainAll = () =>
         ask({
@@ -167,6 +184,13 @@ function Tools({ status }: { status: Status }) {
                 />
             ) : (
                 <Button action="@machines.maintainAll" word="ops.maintainAll" onClick={maintainAll} />
+            )}
+            {status.joinable && (
+                <Button
+                    action="@machines.address"
+                    word="ops.publicAddress"
+                    onClick={() => ask(addressQuestion(status))}
+                />
             )}
             <Button action="@machines.join" word="ops.addMachine" create onClick={join} />
         </>

@@ -175,14 +175,33 @@ const listenerActions = (all: Pool[]): Action<Listener>[] => [
     { id: '@balancers.deleteListener', word: 'delete', sure: true, run: l => listeners.remove(l.id) },
 ]
 
+const tlsFields = (p?: Pool): Field[] => [
+    { name: 'tls', word: 'memberTls', kind: 'check', initial: p?.tls_enabled, when: v => (p ?? v).protocol !== 'UDP' },
+    {
+        name: 'ca',
+        word: 'memberCa',
+        hint: 'memberCaHint',
+        initial: p?.ca_tls_container_ref,
+        when: v => v.tls && (p ?? v).protocol !== 'UDP',
+    },
+]
+const tlsBody = (v: Values, protocol: string): object =>
+    protocol === 'UDP' ? {} : { tls_enabled: v.tls, ...(v.tls && { ca_tls_container_ref: v.ca.trim() || null }) }
 const newPool = (balancer: string): Form => ({
     fields: [
         nameField(),
         pick('protocol', 'protocol', literal('HTTP', 'HTTPS', 'TCP', 'UDP', 'PROXY', 'PROXYV2')),
         algorithmField(),
+        ...tlsFields(),
     ],
     submit: v =>
-        pools.create({ loadbalancer_id: balancer, name: v.name, protocol: v.protocol, lb_algorithm: v.algorithm }),
+        pools.create({
+            loadbalancer_id: balancer,
+            name: v.name,
+            protocol: v.protocol,
+            lb_algorithm: v.algorithm,
+            ...tlsBody(v, v.protocol),
+        }),
 })
 
 function healthCheck(pool: PoolRow): Form {
@@ -232,8 +251,8 @@ function healthCheck(pool: PoolRow): Form {
 const poolActions: Action<PoolRow>[] = [
     asking('@balancers.editPool', 'changeSettings', p => ({
         button: 'save',
-        fields: [nameField(p.name), algorithmField(p.lb_algorithm)],
-        submit: v => pools.update(p.id, { name: v.name, lb_algorithm: v.algorithm }),
+        fields: [nameField(p.name), algorithmField(p.lb_algorithm), ...tlsFields(p)],
+        submit: v => pools.update(p.id, { name: v.name, lb_algorithm: v.algorithm, ...tlsBody(v, p.protocol) }),
     })),
     asking('@balancers.check', 'healthCheck', healthCheck),
     asking(
@@ -341,6 +360,7 @@ function PoolSection({ pool, port }: { pool: PoolRow; port: number | undefined }
             about={
                 <>
                     <Health of={pool} /> · {pool.protocol} · {t(ALGORITHMS[pool.lb_algorithm])} · {check}
+                    {pool.tls_enabled && ` · ${t(pool.ca_tls_container_ref ? 'memberTls' : 'memberTlsUnverified')}`}
                 </>
             }
             rows={pool.members}

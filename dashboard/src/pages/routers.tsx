@@ -3,6 +3,7 @@ import { call } from '../api/client'
 import type { Port, Router } from '../api/network'
 import { useLive } from '../base/live'
 import { link } from '../base/route'
+import { isAdmin } from '../base/session'
 import { t } from '../base/words'
 import { Trouble } from '../ui/notices'
 import { Copy, Facts, Head, State } from '../ui/parts'
@@ -64,9 +65,21 @@ const routerActions: Action<RouterRow>[] = [
                 options: externalOptions,
                 initial: r.external_gateway_info?.network_id ?? '',
             },
+            {
+                name: 'snat',
+                word: 'snat',
+                hint: 'snatHint',
+                kind: 'check',
+                initial: r.external_gateway_info?.enable_snat ?? true,
+                when: v => isAdmin() && !!v.outside,
+            },
         ],
-        submit: ({ outside }) =>
-            routers.update(r.id, { external_gateway_info: outside ? { network_id: outside } : null }),
+        submit: ({ outside, snat }) =>
+            routers.update(r.id, {
+                external_gateway_info: outside
+                    ? { network_id: outside, ...(isAdmin() && { enable_snat: snat }) }
+                    : null,
+            }),
     })),
     renaming('@routers.rename', (r, name) => routers.update(r.id, { name })),
     {
@@ -122,6 +135,7 @@ function RouterPage({ id }: { id: string }) {
                     facts={[
                         ['id', <Copy text={r.id} />],
                         ['outside', outsideOf(r) || t('none')],
+                        ['snat', t(r.external_gateway_info?.enable_snat ? 'yes' : 'no')],
                     ]}
                 />
             </section>

@@ -19,7 +19,7 @@ RESERVE = 32 * MIB
 READS = '/health /verdict /usage /status /rings /repair /rebuild /traffic /hosts'.split()
 CHANGES = ('/rings/preview /rings/change /rings/apply /rings/discard /rings/pace /repair /maintenance /drives/add '
            '/drives/fail /drives/replace /drives/remove /nodes/reload /join-token /rebuild /lost '
-           '/hosts/auto-restart /hosts/drain').split()
+           '/public-address /hosts/auto-restart /hosts/drain').split()
 
 report = Report()
 
