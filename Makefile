@@ -340,6 +340,10 @@ $(B)/tests/compute/server/life_test $(B)/tests/compute/server/life_kill_test $(B
 $(B)/tests/%: $(B)/obj/tests/%.o $(TESTLIB) $(LIB)
 	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) $(TEST_LD) -o $@ $(filter %.o,$^) $(TESTLIB) $(LIB) $(LDLIBS) -lcmocka
 
+# For tests/bench/barrier_bench.py: object requests take no lease.
+$(B)/tests/bench/ringstack-ungated: $(CMD_O) $(B)/obj/tests/lib/fake_lease.o $(LIB)
+	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) -Wl,--wrap=credential_lease_take -o $@ $^ $(LDLIBS)
+
 $(FAULTS): tests/cluster/faults.c
 	$(Q)mkdir -p $(@D) && $(CC) -std=gnu17 -O2 $(WARN) -D_GNU_SOURCE -shared -fPIC -o $@ $< -ldl
 

@@ -4,7 +4,8 @@
     tools/isolate tests/bench/pause_bench.py [power-off] [freeze] [isolation]
 
 Each fault hits each machine in turn. A JSON line gives the longest time between two successes of: control-plane
-writes, object writes and volume writes through a survivor, and requests to the public address."""
+writes, object writes and volume writes through a survivor, and requests to the public address. For an
+isolated machine it also has the time until it is unready."""
 import concurrent.futures
 import contextlib
 import json
@@ -80,6 +81,10 @@ def measure(rack: Rack, fault: str, victim: Machine, volume: str) -> dict[str, o
         pauses = {name: pool.submit(longest_pause, request) for name, request in requests.items()}
         time.sleep(WARM_S)
         with FAULTS[fault](rack, victim):
+            if fault == 'isolation':
+                began = time.monotonic()
+                until('it is unready', lambda: not is_ready(victim), GIVE_UP_S, pause=GAP_S)
+                line['unready_s'] = round(time.monotonic() - began, 1)
             line.update({name: pause.result() for name, pause in pauses.items()})
     rack.in_service()
     until('all are ready', lambda: all(map(is_ready, rack.machines)))

@@ -1,0 +1,53 @@
+#!/usr/bin/env tests/python
+"""What the read barrier costs S3 and Swift. See docs/design/failover.md. T: seconds per measurement (3)
+
+The first of three machines runs the program in turn with one whose object requests take no lease. Each JSON line
+has the rate of 4 KiB requests with the barrier over the rate without."""
+import json
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from systems import SECONDS, System, report
+from testkit.cloud import PROGRAM, TOP, check, until
+from testkit.hosts import BASE, enclose
+from testkit.one_cloud import OBJECTS, is_ready
+from testkit.rack import Machine, Rack
+
+PROGRAMS = {'barrier': PROGRAM, 'none': TOP + '/build/tests/bench/ringstack-ungated'}
+ROUNDS = 5
+
+
+def measure(machine: Machine, *options: str) -> dict[str, Any]:
+    done = subprocess.run([PROGRAM, 'bench', '--json', '--secs=' + SECONDS, '--objects=200',
+                           f'--pid={machine.process.process.pid}', *options], capture_output=True, text=True)
+    check(done.returncode == 0, done)
+    return dict(json.loads(done.stdout))
+
+
+def main() -> None:
+    enclose()
+    with Rack(policies='replicated-3', logs='barrier') as rack:
+        machine, keys = rack.machines[0], System()
+        keys.take_keys(next(m.data for m in rack.machines if Path(m.data, 's3.env').exists()))
+        url, swift = f'--url=http://{machine.address}:{BASE + OBJECTS}', machine.client()
+        apis = {'s3': [url + '/s3', '--s3-key=' + keys.key, '--s3-secret=' + keys.secret],
+                'swift': [url + swift.path + '/swift', '--token=' + swift.token]}
+        cases = [(api, op) for api in apis for op in ('put', 'get')]
+        for options in apis.values():
+            measure(machine, *options, '--op=put', '--secs=60', '--count=200')
+        rounds: dict[tuple[str, str], list[dict[str, Any]]] = {case: [{} for _ in range(ROUNDS)] for case in cases}
+        for number in range(ROUNDS):
+            for name, program in PROGRAMS.items():
+                machine.install(program)
+                machine.renew()
+                rack.in_service()
+                until('all are ready', lambda: all(map(is_ready, rack.machines)))
+                for api, op in cases:
+                    rounds[api, op][number][name] = measure(machine, *apis[api], '--op=' + op)
+        for api, op in cases:
+            report(rounds[api, op], api=api, op=op)
+
+
+if __name__ == '__main__':
+    main()
