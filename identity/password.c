@@ -5,6 +5,7 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -139,6 +140,7 @@ struct password_guard *password_guard_new(struct env *env, bool weak)
 {
     struct password_guard *guard = calloc(1, sizeof *guard);
     uint8_t                random[SALT_BYTES + 16];
+    char                   cheap[PASSWORD_HASH_MAX];
 
     if (guard == NULL)
         return NULL;
@@ -148,13 +150,13 @@ struct password_guard *password_guard_new(struct env *env, bool weak)
     env_random(env, guard->known_key, sizeof guard->known_key);
     credit_init(&guard->credit, PASSWORD_AT_ONCE, PASSWORD_WAITING_MAX);
     env_random(env, random, sizeof random);
-    /* A hash with the usual cost whose password nobody knows. */
-    if (argon2id_hash_encoded(weak ? 1 : PASSWORD_PASSES, weak ? WEAK_MEMORY_KIB : PASSWORD_MEMORY_KIB, 1,
-                              random + SALT_BYTES, 16, random, SALT_BYTES, HASH_BYTES, guard->dummy,
-                              sizeof guard->dummy) != ARGON2_OK) {
+    /* A hash whose password nobody knows. It only has to name the usual cost: paying that would delay every start. */
+    if (argon2id_hash_encoded(1, WEAK_MEMORY_KIB, 1, random + SALT_BYTES, 16, random, SALT_BYTES, HASH_BYTES, cheap, sizeof cheap) != ARGON2_OK) {
         free(guard);
         return NULL;
     }
+    snprintf(guard->dummy, sizeof guard->dummy, "$argon2id$v=%d$m=%d,t=%d%.80s", ARGON2_VERSION_NUMBER,
+             weak ? WEAK_MEMORY_KIB : PASSWORD_MEMORY_KIB, weak ? 1 : PASSWORD_PASSES, strstr(cheap, ",p="));
     return guard;
 }
 

@@ -4,10 +4,14 @@
 #include "cluster/members/cluster_etcd.h"
 
 #include <arpa/inet.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <xxhash.h>
@@ -494,9 +498,36 @@ int cluster_etcd_start(struct cloud *cloud, struct error *err)
     return rc ? rc : env_spawn(cloud->env, "etcd.tend", tend_task, cloud);
 }
 
+struct ending {
+    pid_t pid;
+    char  database[ENV_PATH_MAX + 32];
+};
+
+/* etcd hands over its leadership and closes its database. Then it waits a second for its peers' streams, which never end. */
+static void end_promptly(void *arg)
+{
+    enum { CLOSED_LOOK_MS = 10 };
+    const struct ending *e = arg;
+    int64_t              until = daemon_now_ms() + DAEMON_STOP_MS;
+    int                  fd = open(e->database, O_RDONLY | O_CLOEXEC);
+
+    if (fd >= 0) {
+        kill(e->pid, SIGTERM);
+        while (flock(fd, LOCK_SH | LOCK_NB) != 0 && daemon_now_ms() < until)
+            poll(NULL, 0, CLOSED_LOOK_MS);
+        kill(e->pid, SIGKILL);
+        close(fd);
+    }
+    daemon_stop(e->pid);
+}
+
 void cluster_etcd_stop(struct cloud *cloud)
 {
-    etcd_seat_stop(cloud->env, cloud->etcd);
+    struct ending e = { .pid = cloud->etcd };
+
+    snprintf(e.database, sizeof e.database, "%s/etcd/data/member/snap/db", cloud->plan->data);
+    if (e.pid > 0)
+        env_work(cloud->env, WORK_IO, end_promptly, &e);
     cloud->etcd = 0;
 }
 
