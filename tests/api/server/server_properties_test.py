@@ -98,7 +98,8 @@ def test_network_data(lab, server):
         create('subnet', network_id=outside, cidr='10.9.0.0/24', ip_version=4, dns_nameservers=['10.9.0.53'])
         subnet = create('subnet', network_id=inside, cidr='10.10.0.0/24', ip_version=4, enable_dhcp=False)
         router = create('router', external_gateway_info={'network_id': outside})
-        lab.api.ok(200, 'PUT', '//v2.0/routers/%s/add_router_interface' % router, {'subnet_id': subnet}, service='network')
+        lab.api.ok(200, 'PUT', '//v2.0/routers/%s/add_router_interface' % router, {'subnet_id': subnet},
+                   service='network')
         lab.api.ok(200, 'POST', '/servers/%s/os-interface' % server, {'interfaceAttachment': {'net_id': inside}})
         text = Guest(lab.cloud, server, lab.api.project).get('/openstack/latest/network_data.json')
         check(json.loads(text)['networks'][2]['services'] == [{'type': 'dns', 'address': '10.9.0.53'}], text)

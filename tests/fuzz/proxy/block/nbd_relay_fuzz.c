@@ -27,7 +27,7 @@ int fuzz_write(struct conn *conn, const struct iovec *iov, int count, int64_t de
 #include "proxy/block/nbd/relay_link.h"
 
 #define env_now(env) ((void)(env), INT64_C(0))
-#define waitq_wait(queue, deadline) (-E_LIMIT)
+#define waitq_wait(queue, deadline) ((void)(deadline), -E_LIMIT)
 #define credit_take(credit, amount, deadline) 0
 #define credit_give(credit, amount) ((void)0)
 /* NOLINTBEGIN(bugprone-suspicious-include) */
