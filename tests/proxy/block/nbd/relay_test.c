@@ -3,6 +3,7 @@
 #include "tests/lib/test.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -134,7 +135,8 @@ static void begin(uint32_t silence_ms)
     say(t.client, export_name, sizeof export_name - 1);
     welcome();
     expect(t.client, t.welcome + NBD_GREETING_BYTES, EXPORT_BYTES);
-    usleep(3 * silence_ms * 1000); /* An idle client has no deadline. */
+    struct pollfd idle = {.fd = t.client, .events = POLLIN}; /* It has no deadline. */
+    assert_int_equal(poll(&idle, 1, 3 * (int)silence_ms), 0);
     say(t.client, flush, sizeof flush);
     expect(t.server, flush, sizeof flush);
 }
