@@ -16,8 +16,8 @@ struct upload {
     Rs__GlanceCopy   *copy;
     uint16_t          policy;
     struct image_sums sums;
-    int64_t           virtual_size;
-    char             *disk_format;
+    struct image_disk inside;
+    Rs__GlanceImage  *image;             /* As it was at the beginning. */
 };
 
 /* --- Beginning. --- */
@@ -48,7 +48,7 @@ WAITS static int begin(struct upload *u)
         return rest_fail(call, 400, "There is no store '%.*s'.", (int)(wanted.size < 100 ? wanted.size : 100), (const char *)wanted.data);
     u->id = image->id;
     u->policy = store->index;
-    u->disk_format = image->disk_format;
+    u->image = image;
     u->copy = glance_copy_new(call->arena, store->name, rest_new_id(call));
     if (u->copy == NULL)
         return -ENOMEM;
@@ -80,7 +80,8 @@ static int finish(void *ctx, struct txn *txn, Rs__GlanceImage *image)
     image->size = (int64_t)u->sums.size;
     image->checksum = u->sums.checksum;
     image->hash = u->sums.hash;
-    image->virtual_size = u->virtual_size;
+    if (glance_note_disk(txn->arena, image, &u->inside))
+        return -ENOMEM;
     if (u->stage) {
         image->staged = u->copy;
         return 0;
@@ -155,10 +156,11 @@ WAITS static int store(struct upload *u, struct error *err)
     if (rc == 0)
         rc = receive(u, sink, err);
     image_sink_free(sink);
-    if (rc == 0)
-        u->virtual_size = glance_look_inside(u->glance, &disk, u->sums.size, u->disk_format);
     credit_give(&u->glance->uploads, 1);
-    return rc;
+    if (rc || (u->stage && (u->image->disk_format[0] == '\0' || u->image->container_format[0] == '\0')))
+        return rc;   /* Without them it cannot be imported. */
+    rc = glance_examine(u->glance, &disk, u->sums.size, u->image, &u->inside, err);
+    return glance_unusable(rc) ? rest_fail(u->call, 415, "The image cannot be used: %s.", err->text) : rc;
 }
 
 WAITS static int upload(struct rest_call *call, bool stage)

@@ -15,7 +15,7 @@ struct step {
     Rs__GlanceCopy        *copy;             /* To be. */
     struct image_sink     *sink;
     struct image_sums      sums;
-    int64_t                virtual_size;
+    struct image_disk      inside;
     bool                   adopted;          /* It is the staged one. */
     int                    rc;
     struct error           err;
@@ -110,9 +110,9 @@ static int done(void *ctx, struct txn *txn, Rs__GlanceImage *image)
             image->size = (int64_t)s->sums.size;
             image->checksum = s->sums.checksum;
             image->hash = s->sums.hash;
-            image->virtual_size = s->virtual_size;
         }
-        if (add_copy(txn->arena, image, s->copy) || (s->source && take_properties(txn->arena, image, s->source)))
+        if (add_copy(txn->arena, image, s->copy) || (s->source && take_properties(txn->arena, image, s->source)) ||
+            (image->n_copies == 1 && glance_note_disk(txn->arena, image, &s->inside)))
             return -ENOMEM;
         image->staged = s->adopted ? NULL : image->staged;
     } else {
@@ -238,8 +238,8 @@ WAITS static int store(struct step *s, struct arena *arena)
     s->sink = image_sink_free(s->sink);
     if (rc == 0 && known && s->image->hash[0] && strcmp(s->sums.hash, s->image->hash) != 0)
         rc = error_set(&s->err, -E_CORRUPT, "the copy is not what the image was");
-    if (rc == 0 && !known)
-        s->virtual_size = glance_look_inside(s->glance, &disk, s->sums.size, s->source ? s->source->disk_format : s->image->disk_format);
+    if (rc == 0 && s->image->n_copies == 0)
+        rc = glance_examine(s->glance, &disk, s->sums.size, s->source ? s->source : s->image, &s->inside, &s->err);
     return rc;
 }
 
@@ -271,18 +271,21 @@ WAITS static int make_import(void *ctx, const char *key, uint32_t tries, struct 
     s->copy = glance_copy_new(arena, import->left[0], s->adopted ? staged->disk : id);
     if (s->copy == NULL)
         return -ENOMEM;
-    if (!s->adopted) {
+    if (s->adopted) {
+        struct disk_id disk = disk_id_of(staged->disk);
+        s->rc = glance_examine(g, &disk, (uint64_t)s->image->size, s->image, &s->inside, &s->err);
+    } else {
         int rc = glance_change(g, s->image->id, plan, s, arena);
         if (rc)
             return rc == -EALREADY || rc == -ENOENT ? 0 : rc;
         s->rc = store(s, arena);
-        if (s->rc && may_pass(s->rc, tries)) {
-            *err = s->err;
-            return s->rc;
-        }
-        if (s->rc)
-            log_info("image.import_failed", "image=%s store=%s error=%s why=\"%s\"", s->image->id, s->copy->store, error_name(s->rc), s->err.text);
     }
+    if (s->rc && may_pass(s->rc, tries)) {
+        *err = s->err;
+        return s->rc;
+    }
+    if (s->rc)
+        log_info("image.import_failed", "image=%s store=%s error=%s why=\"%s\"", s->image->id, s->copy->store, error_name(s->rc), s->err.text);
     int rc = glance_change(g, s->image->id, done, s, arena);
     if (rc == -ENOENT && !s->adopted)   /* The image was deleted meanwhile, perhaps before there was a disk. */
         rc = glance_trash_now(g, s->copy, arena);

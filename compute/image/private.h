@@ -12,7 +12,7 @@
 
 #include "compute/image/bytes.h"
 #include "compute/image/glance.h"
-#include "compute/image/inspect.h"
+#include "compute/image/locate.h"
 #include "control/agent.h"
 #include "proto/image.pb-c.h"
 #include "proxy/block/api/images.h"
@@ -40,7 +40,7 @@ struct glance {
     struct conversion    *conversions;
     atomic_bool           stopping;
     struct cinder_images  volumes;       /* What volumes ask. */
-    struct credit         uploads;
+    struct credit         uploads, checks;
     char                  life[40];      /* "NODE/RANDOM": this process, this time. */
 };
 static inline struct glance *glance_of(const struct rest_call *call) { return call->ctx; }
@@ -84,9 +84,17 @@ WAITS void glance_agents_stop(struct glance *glance);
 /* Uploads that an earlier life of this process has left half done. */
 WAITS int glance_recover(struct glance *glance);
 
+/* --- Whether bytes can give a volume (examine.c). 'formats' has their disk_format and container_format. --- */
+WAITS int glance_locate(struct glance *glance, const struct disk_id *disk, uint64_t size, const Rs__GlanceImage *formats,
+                        struct image_disk *ret, struct error *err);
+/* The same, and qemu-img checks the file's structure. */
+WAITS int glance_examine(struct glance *glance, const struct disk_id *disk, uint64_t size, const Rs__GlanceImage *formats,
+                         struct image_disk *ret, struct error *err);
+bool glance_unusable(int rc);   /* The error is the bytes' fault. */
+int  glance_note_disk(struct arena *arena, Rs__GlanceImage *image, const struct image_disk *disk);   /* Its size and firmware. */
+
 /* --- The disk in an image (view.c). --- */
-/* How long it is, if that can be told; else 0. */
-WAITS int64_t glance_look_inside(struct glance *glance, const struct disk_id *disk, uint64_t size, const char *format);
+WAITS int glance_check_structure(struct glance *glance, const struct disk_id *disk, const struct image_disk *located, struct error *err);
 /* With the snapshot of the same id; NULL: it is not made yet, or will not be. 'store': rather there. */
 const char *glance_view(const Rs__GlanceImage *image, const char *store);
 bool glance_view_comes(const Rs__GlanceImage *image);

@@ -21,6 +21,8 @@ enum {
     VIEW_HOURS_MAX = 2,                      /* For one of them. */
     VIEW_CPU_S_MAX = 3600,
     VIEW_TRIES_MAX = 5,
+    CHECKS_AT_ONCE = 2,                      /* Each holds a worker. */
+    CHECK_S_MAX = 30,
     EXPORT_MAX = 40
 };
 #define VIEW_MEMORY_MAX (UINT64_C(2) << 30)
@@ -31,12 +33,14 @@ struct conversion {
     struct conversion *next;
     char               from[EXPORT_MAX], to[EXPORT_MAX];
     struct disk_id     source, target;
+    bool               writes;   /* There is a target. */
 };
 
 static bool is_plain(const Rs__GlanceImage *image)
 {
     struct image_inside inside = { 0 };
-    return image_inspect(SLICE_NONE, 0, image->disk_format, &inside, NULL) == 0;   /* Only they need not be looked into. */
+    return strcmp(image->container_format, "ova") != 0 &&
+           image_inspect(SLICE_NONE, 0, image->disk_format, &inside, NULL) == 0;   /* Only they need not be looked into. */
 }
 
 const char *glance_view(const Rs__GlanceImage *image, const char *store)
@@ -53,21 +57,7 @@ const char *glance_view(const Rs__GlanceImage *image, const char *store)
 
 bool glance_view_comes(const Rs__GlanceImage *image)
 {
-    return image->n_copies && !is_plain(image) && !image->viewed && image->view_error[0] == '\0';
-}
-
-int64_t glance_look_inside(struct glance *g, const struct disk_id *disk, uint64_t size, const char *format)
-{
-    struct image_source source = { 0 };
-    struct image_inside inside = { 0 };
-    struct slice        head = SLICE_NONE;
-    int64_t             soon = env_now(g->options.env) + GLANCE_CALL_MS * NS_PER_MS;
-
-    if (image_source_open(g->options.disks, disk, 0, size < INSPECT_BYTES ? size : INSPECT_BYTES, soon, &source, NULL) ||
-        image_source_next(&source, &head, NULL) || image_inspect(head, size, format, &inside, NULL) || inside.size > INT64_MAX)
-        inside.size = 0;
-    image_source_close(&source);
-    return (int64_t)inside.size;
+    return image->n_copies && !is_plain(image) && !image->viewed && !image->view_final;
 }
 
 /* --- The socket. --- */
@@ -79,7 +69,7 @@ WAITS static int find_export(void *ctx, struct slice name, struct nbd_export *re
     for (struct conversion *c = g->conversions; c; c = c->next) {
         if (slice_equal(name, slice_str(c->from)))
             *ret = (struct nbd_export) { .disk = c->source, .snapshot = c->source, .at_snapshot = true, .read_only = true };
-        else if (slice_equal(name, slice_str(c->to)))
+        else if (c->writes && slice_equal(name, slice_str(c->to)))
             *ret = (struct nbd_export) { .disk = c->target };
         else
             continue;
@@ -109,29 +99,66 @@ static void end(struct glance *g, struct conversion *c)
 
 /* --- qemu-img. --- */
 
-WAITS static int convert(struct glance *g, const struct conversion *c, const char *driver, struct arena *arena, struct error *err)
+/* How qemu-img is to open the disk: by this driver, in this range of the export, and nothing else. NULL: no memory. */
+static const char *source_of(const struct conversion *c, const struct image_disk *disk, struct arena *arena)
 {
-    json_t *source = json_pack("{s:s, s:{s:s, s:{s:s, s:s}, s:s}}", "driver", driver, "file", "driver", "nbd", "server", "type", "unix", "path",
-                               CHILD_SOCKET, "export", c->from);
-    if (strcmp(driver, "qcow2") == 0 || strcmp(driver, "vmdk") == 0)
-        json_object_set_new(source, "backing", json_null());
-    char       *text = json_dumps(source, JSON_COMPACT);
-    const char *from = text ? arena_printf(arena, "json:%s", text) : NULL;
-    const char *to = arena_printf(arena, "driver=raw,file.driver=nbd,file.server.type=unix,file.server.path=" CHILD_SOCKET ",file.export=%s", c->to);
-    const char *const  argv[] = { QEMU_IMG, "convert", "-n", "--target-is-zero", "-W", "--target-image-opts", from, to, NULL };
-    const struct child child = { .argv = argv, .socket = g->socket, .memory_max = VIEW_MEMORY_MAX, .cpu_s_max = VIEW_CPU_S_MAX, .stop = &g->stopping };
-    struct child_end  *ended = arena_new(arena, struct child_end);
-    int                rc = from && to && ended ? 0 : -ENOMEM;
+    const char *driver = disk->inside.driver ? disk->inside.driver : "raw";
+    uint64_t    length = (disk->length + DISK_SECTOR - 1) / DISK_SECTOR * DISK_SECTOR;
+    bool        has_backing = strcmp(driver, "qcow2") == 0 || strcmp(driver, "vmdk") == 0;
 
-    if (rc == 0)
-        rc = child_run(g->options.env, &child, env_now(g->options.env) + VIEW_HOURS_MAX * 3600 * NS_PER_S, ended, err);
+    return arena_printf(arena, "json:{\"driver\":\"%s\",%s\"file\":{\"driver\":\"raw\",\"offset\":%llu,\"size\":%llu,\"file\":{"
+                               "\"driver\":\"nbd\",\"server\":{\"type\":\"unix\",\"path\":\"" CHILD_SOCKET "\"},\"export\":\"%s\"}}}",
+                        driver, has_backing ? "\"backing\":null," : "", (unsigned long long)disk->offset, (unsigned long long)length, c->from);
+}
+
+WAITS static int run_qemu_img(struct glance *g, const char *const *argv, int64_t seconds, struct child_end *ret_end, struct error *err)
+{
+    const struct child child = { .argv = argv, .socket = g->socket, .memory_max = VIEW_MEMORY_MAX, .cpu_s_max = VIEW_CPU_S_MAX, .stop = &g->stopping };
+
+    return child_run(g->options.env, &child, env_now(g->options.env) + seconds * NS_PER_S, ret_end, err);
+}
+
+/* Its first line, without our own description of the source. */
+static int unreadable(const struct child_end *ended, struct error *err)
+{
+    const char *why = ended->output, *source_end = strstr(why, "}}}'");
+
+    if (source_end && source_end < strchrnul(why, '\n'))
+        why = source_end + 4 + strspn(source_end + 4, ": ");
+    return error_set(err, -EINVAL, "qemu-img cannot read it: %.*s", (int)strcspn(why, "\n"), why);
+}
+
+WAITS static int convert(struct glance *g, const struct conversion *c, const struct image_disk *disk, struct arena *arena, struct error *err)
+{
+    const char *from = source_of(c, disk, arena);
+    const char *to = arena_printf(arena, "driver=raw,file.driver=nbd,file.server.type=unix,file.server.path=" CHILD_SOCKET ",file.export=%s", c->to);
+    const char *const argv[] = { QEMU_IMG, "convert", "-n", "--target-is-zero", "-W", "--target-image-opts", from, to, NULL };
+    struct child_end *ended = arena_new(arena, struct child_end);
+    int               rc = from && to && ended ? run_qemu_img(g, argv, VIEW_HOURS_MAX * 3600, ended, err) : -ENOMEM;
+
     if (rc == 0 && ended->status == 127)
-        rc = error_set(err, -ENOTSUP, "qemu-img is not installed");
-    else if (rc == 0 && ended->status)
-        rc = error_set(err, -EINVAL, "qemu-img cannot read it: %.200s", ended->output);
-    free(text);
-    json_decref(source);
-    return rc;
+        return error_set(err, -ENOTSUP, "qemu-img is not installed");
+    return rc == 0 && ended->status ? unreadable(ended, err) : rc;
+}
+
+/* What cannot be checked now passes: the unpacking reads all of it. */
+int glance_check_structure(struct glance *g, const struct disk_id *disk, const struct image_disk *located, struct error *err)
+{
+    enum { NOT_OPENED = 1, CORRUPT = 2 };   /* Leaked clusters and a format without a check have other statuses. */
+    struct conversion c = { .source = *disk };
+    struct child_end  ended = { 0 };
+    struct arena      arena;
+
+    if (g->nbd == NULL || credit_take(&g->checks, 1, env_now(g->options.env) + CHECK_S_MAX * NS_PER_S))
+        return 0;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    begin(g, &c);
+    const char *const argv[] = { QEMU_IMG, located->unchecked ? "info" : "check", source_of(&c, located, &arena), NULL };
+    int               rc = argv[2] ? run_qemu_img(g, argv, CHECK_S_MAX, &ended, NULL) : -ENOMEM;
+    end(g, &c);
+    arena_done(&arena);
+    credit_give(&g->checks, 1);
+    return rc == 0 && (ended.status == NOT_OPENED || ended.status == CORRUPT) ? unreadable(&ended, err) : 0;
 }
 
 /* --- One image. --- */
@@ -164,8 +191,10 @@ static int finish(void *ctx, struct txn *txn, Rs__GlanceImage *image)
         glance_trash(txn, v->glance->options.env, image->view, "");
         image->view = NULL;
         image->view_error = v->err.text[0] ? v->err.text : (char *)(uintptr_t)error_text(v->err.code);
+        image->view_final = true;
         return 0;
     }
+    image->view_error = "";
     image->viewed = true;
     image->virtual_size = v->size;
     return 0;
@@ -174,43 +203,35 @@ static int finish(void *ctx, struct txn *txn, Rs__GlanceImage *image)
 WAITS static int unpack(struct view *v, const Rs__GlanceImage *image, struct arena *arena, struct error *err)
 {
     struct glance_options *o = &v->glance->options;
-    struct conversion      c = { .source = disk_id_of(image->copies[0]->disk), .target = disk_id_of(image->view->disk) };
+    struct conversion      c = { .source = disk_id_of(image->copies[0]->disk), .target = disk_id_of(image->view->disk), .writes = true };
     int64_t                soon = env_now(o->env) + GLANCE_CALL_MS * NS_PER_MS;
-    uint64_t               size = (uint64_t)image->size < INSPECT_BYTES ? (uint64_t)image->size : INSPECT_BYTES;
     const struct policy   *policy = glance_store(v->glance, slice_str(image->view->store));
-    struct image_source    source = { 0 };
-    struct image_inside    inside = { 0 };
-    struct slice           head = SLICE_NONE;
+    struct image_disk      disk = { 0 };
 
     if (policy == NULL || v->glance->nbd == NULL)
         return error_set(err, -ENOTSUP, "other formats than raw cannot be read here");
-    int rc = image_source_open(o->disks, &c.source, 0, size, soon, &source, err);
-    if (rc == 0)
-        rc = image_source_next(&source, &head, err);
-    if (rc == 0)
-        rc = image_inspect(head, (uint64_t)image->size, image->disk_format, &inside, err);
-    image_source_close(&source);
-    if (rc == 0 && (inside.size == 0 || inside.size > DISK_SIZE_MAX))
-        rc = error_set(err, -EINVAL, "the disk in the image has %llu bytes", (unsigned long long)inside.size);
+    int rc = glance_locate(v->glance, &c.source, (uint64_t)image->size, image, &disk, err);
+    if (rc == 0 && disk.inside.size == 0)
+        rc = error_set(err, -EINVAL, "the image is empty");
     if (rc == 0)
         rc = disk_delete(o->disks, &c.target, soon, err);   /* What an earlier attempt has left. */
-    struct disk_shape shape = { .size = (inside.size + DISK_SECTOR - 1) / DISK_SECTOR * DISK_SECTOR, .policy = policy->index };
+    struct disk_shape shape = { .size = (disk.inside.size + DISK_SECTOR - 1) / DISK_SECTOR * DISK_SECTOR, .policy = policy->index };
     if (rc == 0)
         rc = disk_create(o->disks, &c.target, &shape, soon, err);
     if (rc)
         return rc;
     begin(v->glance, &c);
-    rc = convert(v->glance, &c, inside.driver, arena, err);
+    rc = convert(v->glance, &c, &disk, arena, err);
     end(v->glance, &c);
     if (rc == 0)
         rc = disk_snapshot(o->disks, &c.target, &c.target, 1, env_now(o->env) + GLANCE_CALL_MS * NS_PER_MS, err);
-    v->size = (int64_t)inside.size;
+    v->size = (int64_t)disk.inside.size;
     return rc;
 }
 
 static bool may_pass(int rc, uint32_t tries)
 {
-    return rc == -ECANCELED || rc == -EBUSY || (tries < VIEW_TRIES_MAX && rc != -EINVAL && rc != -E_SYNTAX && rc != -E_FORBIDDEN && rc != -ENOTSUP);
+    return rc == -ECANCELED || rc == -EBUSY || (tries < VIEW_TRIES_MAX && !glance_unusable(rc));
 }
 
 /* The record names the disk before there is one. */
@@ -302,6 +323,7 @@ WAITS int glance_views_start(struct glance *g, struct error *err)
     struct nbd_options   nbd = { .env = g->options.env, .disks = g->options.disks, .unix_path = g->socket, .find = find_export, .ctx = g };
     int                  rc = g->socket[0] ? nbd_start(&nbd, &g->nbd, err) : 0;
 
+    credit_init(&g->checks, CHECKS_AT_ONCE, GLANCE_UPLOADS_WAITING);
     sums.name = "sums";
     sums.at_once = 1;
     sums.wants = wants_sums;

@@ -13,7 +13,7 @@ import { imageGib, inTransition } from './cinder'
 import { asking, changing, Create, type Form, literal, nameOf, only, pick, renaming } from './resource'
 import { volumeForm } from './volumes'
 
-const FORMATS = ['qcow2', 'raw', 'iso', 'vmdk', 'vhd', 'vdi', 'ami', 'ari', 'aki']
+const FORMATS = ['qcow2', 'raw', 'iso', 'vmdk', 'vhd', 'vhdx', 'ova', 'vdi', 'ami', 'ari', 'aki']
 const FAILURES_MAX = 5   // Failed imports whose reason is looked up.
 const visibilityField = (initial: string): Field =>
     pick('visibility', 'visibility', literal('private', 'shared', 'community', ...isAdmin() ? ['public'] : []), initial)
@@ -24,12 +24,13 @@ const stem = (file: string): string => file.replace(/\.\w+$/, '')
 async function formatOf(file: File): Promise<string> {
     const first = new Uint8Array(await file.slice(0, 4).arrayBuffer())
     const mark = String.fromCharCode(...first)
-    return mark === 'QFI\xfb' ? 'qcow2' : mark === 'KDMV' ? 'vmdk' : formatByName(file.name) ?? 'raw'
+    return mark === 'QFI\xfb' ? 'qcow2' : mark === 'KDMV' ? 'vmdk' : mark === 'vhdx' ? 'vhdx' : formatByName(file.name) ?? 'raw'
 }
 
 // An image whose data cannot be sent or asked for is not left behind.
-async function createImage(body: object, fill: (path: string) => Promise<unknown>) {
-    const image = await call('image', 'POST', '/images', { ...body, container_format: 'bare' })
+async function createImage(body: { disk_format: string, name: string, visibility: string }, fill: (path: string) => Promise<unknown>) {
+    const formats = body.disk_format === 'ova' ? { disk_format: 'vmdk', container_format: 'ova' } : { container_format: 'bare' }
+    const image = await call('image', 'POST', '/images', { ...body, ...formats })
     try {
         await fill('/images/' + image.id)
     } catch (error) {

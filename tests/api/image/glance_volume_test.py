@@ -7,7 +7,7 @@ import time
 
 from testkit.cinder import Api as Cinder
 from testkit.cloud import Cloud, Report, check, payload
-from testkit.glance import MIB, Api as Glance, await_status
+from testkit.glance import DATA, MIB, Api as Glance, await_status
 from testkit.keystone import demo_password
 from testkit.nbd_client import Disk
 
@@ -104,11 +104,9 @@ def test_refused(cloud, images, volumes):
     broken[23] = 99   # Size of clusters: what only qemu-img sees.
     for kind, data in (('qcow2', backed), ('qcow2', outside), ('vmdk', flat), ('qcow2', payload(1, 1000)), ('vdi', b''), ('vhdx', payload(1, 1000)),
                        ('qcow2', bytes(broken))):
-        image = images.image(data, disk_format=kind)
-        check(image['status'] == 'active')   # Its owner can have it back.
-        v = volumes.ok(202, 'POST', '/volumes', {'volume': {'size': 1, 'imageRef': image['id']}})['volume']
-        volumes.until('/volumes/' + v['id'], 'error')
-        volumes.delete('/volumes/' + v['id'])
+        image = images.image(disk_format=kind)
+        check(images.raw('PUT', image['file'], data, DATA)[0] == 415, kind)
+        check(images.ok(200, 'GET', image['self'])['status'] == 'queued')
     large = images.image(make('large', '-f', 'qcow2'), disk_format='qcow2', min_disk=2)
     volumes.ok(400, 'POST', '/volumes', {'volume': {'size': 1, 'imageRef': large['id']}})
     volumes.ok(400, 'POST', '/volumes', {'volume': {'size': 1, 'imageRef': images.image()['id']}})   # Nothing was uploaded.

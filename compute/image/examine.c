@@ -1,0 +1,99 @@
+/* compute/image/examine.c - whether stored bytes can give a volume, before their image becomes active. */
+#include <assert.h>
+#include <stdlib.h>
+
+#include "compute/image/private.h"
+
+enum { WINDOW_BYTES = INSPECT_BYTES };
+
+/* Headers are read in many small pieces, mostly close together. */
+struct window {
+    struct glance *glance;
+    const struct disk_id *disk;
+    uint64_t image_size, offset;
+    size_t size;
+    uint8_t bytes[WINDOW_BYTES];
+};
+
+WAITS static int move_window(struct window *w, uint64_t offset, struct error *err)
+{
+    const struct glance_options *o = &w->glance->options;
+    uint64_t left = w->image_size - offset, wanted = left < WINDOW_BYTES ? left : WINDOW_BYTES;
+    struct image_source source = {0};
+    int rc = image_source_open(o->disks, w->disk, offset, wanted,
+                               env_now(o->env) + GLANCE_CALL_MS * NS_PER_MS, &source, err);
+
+    w->offset = offset;
+    w->size = 0;
+    while (rc == 0 && w->size < wanted) {
+        struct slice bytes = SLICE_NONE;
+
+        rc = image_source_next(&source, &bytes, err);
+        slice_put(w->bytes + w->size, bytes);
+        w->size += bytes.size;
+    }
+    image_source_close(&source);
+    return rc;
+}
+
+WAITS static int read_bytes(void *ctx, uint64_t offset, uint8_t *out, size_t size, struct error *err)
+{
+    struct window *w = ctx;
+
+    assert(size <= WINDOW_BYTES && offset + size <= w->image_size);
+    int rc = offset < w->offset || offset + size > w->offset + w->size ? move_window(w, offset, err) : 0;
+    if (rc == 0)
+        memcpy(out, w->bytes + (offset - w->offset), size);
+    return rc;
+}
+
+int glance_locate(struct glance *g, const struct disk_id *disk, uint64_t size, const Rs__GlanceImage *formats,
+                  struct image_disk *ret, struct error *err)
+{
+    struct window *window = calloc(1, sizeof *window);
+
+    if (!window)
+        return error_set(err, -ENOMEM, "no memory");
+    window->glance = g;
+    window->disk = disk;
+    window->image_size = size;
+    const struct image_file file = {.read = read_bytes, .ctx = window, .size = size};
+    int rc = image_locate(&file, formats->disk_format, formats->container_format, ret, err);
+    free(window);
+    if (rc == 0 && (ret->inside.size > DISK_SIZE_MAX || (ret->inside.size == 0 && size)))
+        return error_set(err, -EINVAL, "the disk in the image has %llu bytes",
+                         (unsigned long long)ret->inside.size);
+    return rc;
+}
+
+bool glance_unusable(int rc)
+{
+    return rc == -EINVAL || rc == -E_SYNTAX || rc == -E_FORBIDDEN || rc == -ENOTSUP;
+}
+
+int glance_examine(struct glance *g, const struct disk_id *disk, uint64_t size,
+                   const Rs__GlanceImage *formats, struct image_disk *ret, struct error *err)
+{
+    int rc = glance_locate(g, disk, size, formats, ret, err);
+
+    return rc || !ret->inside.driver ? rc : glance_check_structure(g, disk, ret, err);
+}
+
+int glance_note_disk(struct arena *arena, Rs__GlanceImage *image, const struct image_disk *disk)
+{
+    image->virtual_size = (int64_t)disk->inside.size;
+    if (!disk->uefi || rest_pair(image->properties, image->n_properties, "hw_firmware_type") ||
+        image->n_properties >= REST_PAIRS_MAX)
+        return 0;
+    Rs__RestPair **all = arena_array(arena, Rs__RestPair *, image->n_properties + 1);
+    Rs__RestPair *pair = record_new(arena, &rs__rest_pair__descriptor);
+    if (!all || !pair)
+        return -ENOMEM;
+    for (size_t i = 0; i < image->n_properties; i++)
+        all[i] = image->properties[i];
+    pair->name = "hw_firmware_type";
+    pair->value = "uefi";
+    all[image->n_properties++] = pair;
+    image->properties = all;
+    return 0;
+}

@@ -1,0 +1,154 @@
+/* compute/image/locate.c - see locate.h. */
+#include "compute/image/locate.h"
+
+#include <stdlib.h>
+
+#include "base/bytes.h"
+
+enum {
+    SECTOR = 512,
+    VHD_FIXED = 2,
+    VHD_TYPE_AT = 60,
+    VHD_SIZE_AT = 48,
+    QCOW2_DIRTY_AT = 79,
+    TAR_NAME_BYTES = 100
+};
+
+int image_file_read(const struct image_file *file, uint64_t offset, uint8_t *out, size_t size,
+                    struct error *err)
+{
+    if (offset > file->size || size > file->size - offset)
+        return error_set(err, -E_SYNTAX, "the file is truncated");
+    return size ? file->read(file->ctx, file->offset + offset, out, size, err) : 0;
+}
+
+static bool has_at(struct slice head, size_t offset, struct slice mark)
+{
+    return head.size >= offset && slice_starts(slice_from(head, offset), mark);
+}
+
+/* The format that the first bytes announce; NULL: none. */
+static const char *format_by_mark(struct slice head)
+{
+    if (has_at(head, 0, SLICE("QFI\xfb")))
+        return "qcow2";
+    if (has_at(head, 0, SLICE("KDMV")) || has_at(head, 0, SLICE("# Disk DescriptorFile")))
+        return "vmdk";
+    if (has_at(head, 0, SLICE("vhdxfile")))
+        return "vhdx";
+    if (has_at(head, 0, SLICE("conectix")))
+        return "vhd";
+    return has_at(head, 64, SLICE("\x7f\x10\xda\xbe")) ? "vdi" : NULL;
+}
+
+static bool is_tar(struct slice head)
+{
+    return has_at(head, 257, SLICE("ustar"));
+}
+
+static bool is_compressed(struct slice head)
+{
+    return has_at(head, 0, SLICE("\x1f\x8b")) ||
+           has_at(head, 0,
+                  SLICE("\xfd"
+                        "7zXZ")) ||
+           has_at(head, 0, SLICE("\x28\xb5\x2f\xfd")) || has_at(head, 0, SLICE("BZh")) ||
+           has_at(head, 0, SLICE("PK\3\4"));
+}
+
+/* A fixed VHD is the disk, followed by a footer. */
+WAITS static int inspect_fixed_vhd(const struct image_file *file, struct image_disk *disk, struct error *err)
+{
+    uint8_t footer[SECTOR] = {0};
+    int rc = file->size > SECTOR ? image_file_read(file, file->size - SECTOR, footer, SECTOR, err) : 0;
+
+    if (rc)
+        return rc;
+    if (memcmp(footer, "conectix", 8) != 0 || get_u32be(footer + VHD_TYPE_AT) != VHD_FIXED)
+        return error_set(err, -E_SYNTAX, "this is no vhd image");
+    disk->length = get_u64be(footer + VHD_SIZE_AT);
+    if (disk->length > file->size - SECTOR)
+        return error_set(err, -E_SYNTAX, "the file is truncated");
+    disk->inside = (struct image_inside){.size = disk->length};
+    return 0;
+}
+
+WAITS static int inspect(const struct image_file *file, struct slice head, const char *format,
+                         struct image_disk *disk, struct error *err)
+{
+    disk->offset = file->offset;
+    disk->length = file->size;
+    /* Refcounts of a qcow2 file that was not closed lag behind, which loses no data. */
+    disk->unchecked = strcmp(format, "qcow2") == 0 && head.size > QCOW2_DIRTY_AT &&
+                      get_u32be(head.data + 4) == 3 && head.data[QCOW2_DIRTY_AT] & 1;
+    if (strcmp(format, "vhdx") == 0)
+        return vhdx_inspect(file, &disk->inside, err);
+    if (strcmp(format, "vhd") == 0 && !format_by_mark(head))
+        return inspect_fixed_vhd(file, disk, err);
+    return image_inspect(head, file->size, format, &disk->inside, err);
+}
+
+WAITS static int read_head(const struct image_file *file, uint8_t *buffer, struct slice *ret_head,
+                           struct error *err)
+{
+    *ret_head = slice_of(buffer, file->size < INSPECT_BYTES ? file->size : INSPECT_BYTES);
+    return image_file_read(file, 0, buffer, ret_head->size, err);
+}
+
+WAITS static int locate_in_ova(const struct image_file *archive, uint8_t *buffer, const char *disk_format,
+                               struct image_disk *disk, struct error *err)
+{
+    struct image_file file;
+    struct slice head;
+    int rc = ova_find_disk(archive, &file, &disk->uefi, err);
+
+    if (rc == 0)
+        rc = read_head(&file, buffer, &head, err);
+    if (rc)
+        return rc;
+    if (is_compressed(head))
+        return error_set(err, -ENOTSUP,
+                         "the OVA's disk is compressed; extract it with tar, decompress it, and upload it");
+    const char *format = format_by_mark(head);
+    return inspect(&file, head, format ? format : disk_format, disk, err);
+}
+
+/* What is not what it was declared as would give volumes that hold the file instead of its disk. */
+static int check_declared(struct slice head, const char *disk_format, const char *container_format,
+                          struct error *err)
+{
+    const char *marked = format_by_mark(head);
+    bool packed = strcmp(container_format, "compressed") == 0 || strcmp(container_format, "ova") == 0;
+    bool opaque =
+        slice_is_one_of(slice_str(disk_format), (const char *const[]){"raw", "aki", "ari", "ami", NULL});
+
+    if (marked && strcmp(marked, disk_format) != 0)
+        return error_set(err, -E_SYNTAX, "the file is a %s image, not %s; set disk_format to %s", marked,
+                         disk_format, marked);
+    if (is_tar(head) && (!opaque || memmem(head.data, TAR_NAME_BYTES, ".ovf", 5)))
+        return error_set(err, -E_SYNTAX,
+                         "the file is a tar archive; for an OVA, set container_format to ova");
+    if (is_compressed(head) && (packed || !opaque))
+        return error_set(err, -ENOTSUP, "the file is compressed; decompress it first");
+    return 0;
+}
+
+int image_locate(const struct image_file *file, const char *disk_format, const char *container_format,
+                 struct image_disk *ret_disk, struct error *err)
+{
+    uint8_t *buffer = malloc(INSPECT_BYTES);
+    struct image_disk disk = {0};
+    struct slice head;
+
+    if (!buffer)
+        return error_set(err, -ENOMEM, "no memory");
+    int rc = read_head(file, buffer, &head, err);
+    if (rc == 0 && is_tar(head) && strcmp(container_format, "ova") == 0)
+        rc = locate_in_ova(file, buffer, disk_format, &disk, err);
+    else if (rc == 0 && (rc = check_declared(head, disk_format, container_format, err)) == 0)
+        rc = inspect(file, head, disk_format, &disk, err);
+    free(buffer);
+    if (rc == 0)
+        *ret_disk = disk;
+    return rc;
+}

@@ -1,0 +1,37 @@
+/* compute/image/locate.h - finds the disk in an image: in the file itself, or in an OVA archive.
+ *
+ * The bytes are anybody's. Errors are those of inspect.h, with a sentence for the image's owner, or the reader's. */
+#ifndef COMPUTE_IMAGE_LOCATE_H
+#define COMPUTE_IMAGE_LOCATE_H
+
+#include "compute/image/inspect.h"
+
+/* A range of an image's bytes. */
+struct image_file {
+    WAITS int (*read)(void *ctx, uint64_t offset, uint8_t *out, size_t size, struct error *err);
+    void *ctx;
+    uint64_t offset, size;
+};
+
+struct image_disk {
+    uint64_t offset, length; /* Of the disk's file in the image. */
+    struct image_inside inside;
+    bool unchecked; /* Its format's consistency check would object to what is harmless. */
+    bool uefi;      /* An OVA says that it boots by UEFI. */
+};
+
+/* The formats are as Glance calls them. In an OVA the disk's own header counts, not 'disk_format'. */
+WAITS int image_locate(const struct image_file *file, const char *disk_format, const char *container_format,
+                       struct image_disk *ret_disk, struct error *err);
+
+/* --- For the readers of each format. --- */
+
+/* 'offset' is in the range. -E_SYNTAX: the range ends before. */
+WAITS int image_file_read(const struct image_file *file, uint64_t offset, uint8_t *out, size_t size,
+                          struct error *err);
+WAITS int vhdx_inspect(const struct image_file *file, struct image_inside *ret, struct error *err);
+/* Narrows '*ret_disk_file' to the archive's one disk. */
+WAITS int ova_find_disk(const struct image_file *file, struct image_file *ret_disk_file, bool *ret_uefi,
+                        struct error *err);
+
+#endif

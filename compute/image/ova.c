@@ -1,0 +1,260 @@
+/* compute/image/ova.c - the disk of an OVA: a tar archive with an OVF descriptor (DMTF DSP0243).
+ *
+ * Nothing is extracted. Names in the descriptor are only compared with those of the archive's members. */
+#include <archive.h>
+#include <archive_entry.h>
+#include <expat.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/hex.h"
+#include "compute/image/locate.h"
+
+enum { MEMBERS_MAX = 64, NAME_BYTES = 512, DESCRIPTOR_MAX = 4 * 1024 * 1024, READ_BYTES = 16 * 1024 };
+
+struct ova {
+    const struct image_file *file;
+    struct error *err;
+    int read_rc;
+    uint64_t position;
+    uint8_t buffer[READ_BYTES];
+
+    struct member {
+        char name[NAME_BYTES];
+        uint64_t offset, size;
+        bool sparse;
+    } members[MEMBERS_MAX];
+    uint32_t member_count;
+
+    /* Of the descriptor. */
+    XML_Parser parser;
+    struct reference {
+        char id[NAME_BYTES], href[NAME_BYTES];
+        bool chunked;
+    } references[MEMBERS_MAX];
+    uint32_t reference_count, disk_count;
+    char disk_id[NAME_BYTES];
+    bool has_parent, uefi;
+};
+
+/* --- The archive. --- */
+
+WAITS static la_ssize_t on_read(struct archive *archive, void *ctx, const void **ret_data)
+{
+    struct ova *ova = ctx;
+    uint64_t left = ova->file->size - ova->position;
+    size_t size = left < READ_BYTES ? (size_t)left : READ_BYTES;
+
+    (void)archive;
+    ova->read_rc = image_file_read(ova->file, ova->position, ova->buffer, size, ova->err);
+    if (ova->read_rc)
+        return -1;
+    ova->position += size;
+    *ret_data = ova->buffer;
+    return (la_ssize_t)size;
+}
+
+static la_int64_t on_skip(struct archive *archive, void *ctx, la_int64_t wanted)
+{
+    struct ova *ova = ctx;
+    uint64_t left = ova->file->size - ova->position;
+    uint64_t size = (uint64_t)wanted < left ? (uint64_t)wanted : left;
+
+    (void)archive;
+    ova->position += size;
+    return (la_int64_t)size;
+}
+
+static const char *base_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+
+    return slash ? slash + 1 : path;
+}
+
+WAITS static int list_members(struct ova *ova, struct archive *archive)
+{
+    struct archive_entry *entry;
+    int status = archive_read_support_format_tar(archive);
+
+    if (status == ARCHIVE_OK)
+        status = archive_read_open2(archive, ova, NULL, on_read, on_skip, NULL);
+    for (uint32_t seen = 0; status == ARCHIVE_OK || status == ARCHIVE_WARN; seen++) {
+        status = archive_read_next_header(archive, &entry);
+        if (status != ARCHIVE_OK && status != ARCHIVE_WARN)
+            break;
+        if (seen == MEMBERS_MAX)
+            return error_set(ova->err, -ENOTSUP, "the OVA has more than %d files", MEMBERS_MAX);
+        if (archive_entry_filetype(entry) != AE_IFREG || !archive_entry_pathname(entry))
+            continue;
+        struct member *member = &ova->members[ova->member_count++];
+        snprintf(member->name, sizeof member->name, "%s", base_name(archive_entry_pathname(entry)));
+        member->offset = (uint64_t)archive_filter_bytes(archive, 0);
+        member->size = (uint64_t)archive_entry_size(entry);
+        member->sparse = archive_entry_sparse_count(entry) > 0;
+    }
+    if (ova->read_rc)
+        return ova->read_rc;
+    return status == ARCHIVE_EOF ? 0 : error_set(ova->err, -E_SYNTAX, "the OVA is truncated or damaged");
+}
+
+static int file_of(const struct ova *ova, const struct member *member, struct image_file *ret)
+{
+    if (member->sparse)
+        return error_set(ova->err, -ENOTSUP, "the OVA was made with tar --sparse; make it again without");
+    if (member->offset > ova->file->size || member->size > ova->file->size - member->offset)
+        return error_set(ova->err, -E_SYNTAX, "the OVA is truncated or damaged");
+    *ret = *ova->file;
+    ret->offset += member->offset;
+    ret->size = member->size;
+    return 0;
+}
+
+/* --- The descriptor. --- */
+
+static const char *local_name(const char *name)
+{
+    const char *colon = strrchr(name, ':');
+
+    return colon ? colon + 1 : name;
+}
+
+static const char *attribute(const char **attributes, const char *name)
+{
+    for (; attributes[0]; attributes += 2)
+        if (strcmp(local_name(attributes[0]), name) == 0)
+            return attributes[1];
+    return "";
+}
+
+static void on_element(void *ctx, const char *qualified, const char **attributes)
+{
+    struct ova *ova = ctx;
+    const char *name = local_name(qualified);
+
+    if (strcmp(name, "File") == 0 && ova->reference_count < MEMBERS_MAX) {
+        struct reference *reference = &ova->references[ova->reference_count++];
+
+        snprintf(reference->id, sizeof reference->id, "%s", attribute(attributes, "id"));
+        snprintf(reference->href, sizeof reference->href, "%s", base_name(attribute(attributes, "href")));
+        reference->chunked = attribute(attributes, "chunkSize")[0] != '\0';
+    } else if (strcmp(name, "Disk") == 0 && attribute(attributes, "fileRef")[0]) {
+        ova->disk_count++;
+        snprintf(ova->disk_id, sizeof ova->disk_id, "%s", attribute(attributes, "fileRef"));
+        ova->has_parent |= attribute(attributes, "parentRef")[0] != '\0';
+    } else if (strcmp(name, "Config") == 0 && strcmp(attribute(attributes, "key"), "firmware") == 0) {
+        ova->uefi = strcasecmp(attribute(attributes, "value"), "efi") == 0; /* VMware's. */
+    } else if (strcmp(name, "Firmware") == 0) {
+        ova->uefi = strncasecmp(attribute(attributes, "type"), "efi", 3) == 0; /* VirtualBox's. */
+    }
+}
+
+static void on_doctype(void *ctx, const char *name, const char *system, const char *public, int internal)
+{
+    (void)name;
+    (void)system;
+    (void)public;
+    (void)internal;
+    XML_StopParser(((struct ova *)ctx)->parser, XML_FALSE); /* Its entities could expand without bound. */
+}
+
+static const struct member *find_descriptor(const struct ova *ova)
+{
+    for (const struct member *m = ova->members; m < ova->members + ova->member_count; m++) {
+        size_t size = strlen(m->name);
+
+        /* macOS's tar adds a file "._NAME" for each. */
+        if (size >= 4 && strcasecmp(m->name + size - 4, ".ovf") == 0 && strncmp(m->name, "._", 2) != 0)
+            return m;
+    }
+    return NULL;
+}
+
+WAITS static int read_descriptor(struct ova *ova)
+{
+    const struct member *member = find_descriptor(ova);
+    struct image_file file = {0};
+
+    if (!member || member->size == 0 || member->size > DESCRIPTOR_MAX)
+        return error_set(ova->err, -E_SYNTAX, "the archive has no .ovf descriptor of up to %d MiB",
+                         DESCRIPTOR_MAX >> 20);
+    int rc = file_of(ova, member, &file);
+    XML_SetUserData(ova->parser, ova);
+    XML_SetStartElementHandler(ova->parser, on_element);
+    XML_SetStartDoctypeDeclHandler(ova->parser, on_doctype);
+    for (uint64_t at = 0; rc == 0 && at < file.size; at += READ_BYTES) {
+        size_t size = file.size - at < READ_BYTES ? (size_t)(file.size - at) : READ_BYTES;
+
+        rc = image_file_read(&file, at, ova->buffer, size, ova->err);
+        if (rc == 0 && XML_Parse(ova->parser, (const char *)ova->buffer, (int)size, at + size == file.size) !=
+                           XML_STATUS_OK)
+            return error_set(ova->err, -E_SYNTAX,
+                             "the OVA's descriptor is not well-formed XML without a DTD");
+    }
+    return rc;
+}
+
+/* An href is a URL, but some writers do not escape it. */
+static bool names_member(const char *href, const char *name)
+{
+    if (strcmp(href, name) == 0)
+        return true;
+    for (; *href && *name; name++) {
+        uint8_t byte = (uint8_t)*href;
+
+        href += *href == '%' && href[1] && hex_decode(&byte, 1, slice_of(href + 1, 2)) ? 3 : 1;
+        if (byte != (uint8_t)*name)
+            return false;
+    }
+    return !*href && !*name;
+}
+
+static int find_disk(const struct ova *ova, struct image_file *ret)
+{
+    const struct reference *reference = ova->references, *end = reference + ova->reference_count;
+
+    if (ova->disk_count == 0)
+        return error_set(ova->err, -E_SYNTAX, "the OVA has no disk");
+    if (ova->disk_count > 1)
+        return error_set(
+            ova->err, -ENOTSUP,
+            "the OVA has %u disks and an image holds one; extract them with tar, and upload each",
+            ova->disk_count);
+    if (ova->has_parent)
+        return error_set(ova->err, -E_FORBIDDEN,
+                         "the OVA's disk needs a parent; export it without snapshots");
+    while (reference < end && strcmp(reference->id, ova->disk_id) != 0)
+        reference++;
+    if (reference < end && reference->chunked)
+        return error_set(ova->err, -ENOTSUP,
+                         "the OVA's disk is split into chunks; join them, and upload the result");
+    for (const struct member *m = ova->members; reference < end && m < ova->members + ova->member_count; m++)
+        if (names_member(reference->href, m->name))
+            return file_of(ova, m, ret);
+    return error_set(ova->err, -E_SYNTAX, "the OVA lacks the disk that its descriptor names");
+}
+
+int ova_find_disk(const struct image_file *file, struct image_file *ret_disk_file, bool *ret_uefi,
+                  struct error *err)
+{
+    struct ova *ova = calloc(1, sizeof *ova);
+    struct archive *archive = archive_read_new();
+    XML_Parser parser = XML_ParserCreate(NULL);
+    int rc = -ENOMEM;
+
+    if (ova && archive && parser) {
+        ova->file = file;
+        ova->err = err;
+        ova->parser = parser;
+        rc = list_members(ova, archive);
+        if (rc == 0)
+            rc = read_descriptor(ova);
+        if (rc == 0)
+            rc = find_disk(ova, ret_disk_file);
+        *ret_uefi = ova->uefi;
+    }
+    XML_ParserFree(parser);
+    archive_read_free(archive);
+    free(ova);
+    return rc;
+}
