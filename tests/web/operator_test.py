@@ -7,6 +7,7 @@ import subprocess
 
 from harness import Report, awkward, check, run_tests, site_of
 from testkit.lab import PROGRAM, Lab, on, rings, settle
+from testkit.targets import endpoint_of
 
 MIB = 1 << 20
 SLOW_S = 240   # For rounds of a rebalance on a busy machine.
@@ -217,6 +218,31 @@ def usage(site):
     check(rows['admin']['objects'] == '40' and "'" + name in rows, rows)
 
 
+def targets(site):
+    browser, me = site.browser, site.api.get('identity', '/users?name=admin')['users'][0]['id']
+    project = site.api.get('identity', '/projects?name=admin')['projects'][0]['id']
+    key = site.api.call('POST', 'identity', f'/users/{me}/credentials/OS-EC2', {'tenant_id': project})['credential']
+    browser.open('targets')
+    browser.press('@targets.add')
+    browser.fill(name='far', endpoint=endpoint_of(site.cloud), access_key=key['access'], secret_key='wrong', limit=5,
+                 projects=['admin'])
+    browser.refused('SignatureDoesNotMatch')
+    browser.fill(secret_key=key['secret'])
+    browser.submit()
+    browser.row_says('far', 'admin')
+    browser.audit('targets')
+    browser.act('far', '@targets.edit')
+    browser.fill(all_projects=True)
+    browser.submit()
+    saved, = site.api.get('cluster', '/targets')['targets']
+    check(saved['all_projects'] and saved['bytes_per_s'] == 5 * MIB, saved)
+    browser.act('far', '@targets.check')
+    browser.sees('far works')
+    browser.act('far', '@targets.remove')
+    browser.confirm('far')
+    browser.gone('far')
+
+
 def copied_join_command(site):
     site.browser.submit()
     site.browser.click(None, 'dialog [data-action="@text.copy"]')
@@ -269,7 +295,7 @@ def main():
         with site_of(machines[0], lab.password) as site:
             site.lab, site.machines = lab, machines
             run_tests(report, site, [health, public_address, maintenance, repair_settings, fail_and_replace,
-                                     add_and_drain, staged_changes, charts, usage, drive_classes, join,
+                                     add_and_drain, staged_changes, charts, usage, targets, drive_classes, join,
                                      reload_and_lose])
     report.exit()
 

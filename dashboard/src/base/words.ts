@@ -9,12 +9,14 @@ import operatorEn from '../words/operator.en.json'
 import operatorKo from '../words/operator.ko.json'
 import serversEn from '../words/servers.en.json'
 import serversKo from '../words/servers.ko.json'
+import targetsEn from '../words/targets.en.json'
+import targetsKo from '../words/targets.ko.json'
 import commonEn from '../words/en.json'
 import commonKo from '../words/ko.json'
 import { remember, remembered, Store } from './store'
 
-const en = { ...commonEn, ...adminEn, ...networksEn, ...objectsEn, ...operatorEn, ...serversEn }
-const ko = { ...commonKo, ...adminKo, ...networksKo, ...objectsKo, ...operatorKo, ...serversKo }
+const en = { ...commonEn, ...adminEn, ...networksEn, ...objectsEn, ...operatorEn, ...serversEn, ...targetsEn }
+const ko = { ...commonKo, ...adminKo, ...networksKo, ...objectsKo, ...operatorKo, ...serversKo, ...targetsKo }
 
 export type Word = keyof typeof en
 export type Language = 'en' | 'ko'

@@ -1,0 +1,72 @@
+/* Fixed samples of the records in docs/formats/targets.md keep their meaning. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/env_kernel.h"
+#include "proxy/object/crypt_keys.h"
+#include "proxy/target/target.h"
+#include "tests/lib/test.h"
+#include "tests/lib/tree.h"
+
+#define KEY_ID "IIIIIIIIIIIIIIII"
+#define SEALED                                                                                               \
+    KEY_ID "SSSSSSSSSSSSSSSS"                                                                                \
+           "NNNNNNNNNNNN"                                                                                    \
+           "\x16\x11\x29\xa1\x2a\x65\x6d\x26\x3a\xf1\x12\xed\x8f\x35\xe4\x1a\x36\xac\x4a\xe6\xb7\x57"
+
+static const char *const records[][2] = {
+    {"object/master-keys/49494949494949494949494949494949", "MMMMMMMMMMMMMMMMMMMMMMMMMMMMMMMM"},
+    {"target/record/far", "\n\3far\x12\nhttp://far\x1a\1r\"\2id*B" SEALED ":\5vault"
+                          "B\2p/"
+                          "J\2p1"
+                          "J\2p2"
+                          "X\x80\x80\4"},
+    {"target/claim/far/b", "\n\2p1\x12\3far"},
+};
+
+static struct targets *targets;
+static struct crypt_keys *keys;
+
+WAITS static void read_samples(struct env *env, void *dir)
+{
+    struct control *control = NULL;
+    struct target_settings far;
+    struct arena arena;
+    uint64_t revision;
+
+    assert_int_equal(control_open_embedded(env, dir, NULL, &control, NULL), 0);
+    for (size_t i = 0; i < sizeof records / sizeof records[0]; i++)
+        assert_int_equal(control_put(control, slice_str(records[i][0]), slice_str(records[i][1]), NULL), 0);
+    assert_int_equal(crypt_keys_open(env, control, &keys, NULL), 0);
+    assert_int_equal(targets_open(env, control, keys, &targets, NULL), 0);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    assert_int_equal(target_read(targets, "far", &arena, &far, &revision, NULL), 0);
+    assert_string_equal(far.secret, "secret");
+    assert_string_equal(far.record.access_key, "id");
+    assert_string_equal(far.record.bucket, "vault");
+    assert_string_equal(far.record.prefix, "p/");
+    assert_int_equal(far.record.bytes_per_s, 65536);
+    assert_int_equal(target_claim_bucket(targets, "far", "p1", "b", NULL), 0);
+    assert_int_equal(target_claim_bucket(targets, "far", "p2", "b", NULL), -E_FORBIDDEN);
+    arena_done(&arena);
+    control_close(control);
+}
+
+static void target__its_secret_and_its_claim(void **state)
+{
+    char dir[] = "/tmp/target_sample.XXXXXX";
+
+    (void)state;
+    assert_non_null(mkdtemp(dir));
+    assert_int_equal(kernel_main(NULL, read_samples, dir), 0);
+    targets_free(targets);
+    crypt_keys_close(keys);
+    test_remove_tree(dir);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(target__its_secret_and_its_claim)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
