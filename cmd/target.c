@@ -1,56 +1,22 @@
 /* cmd/target.c - `ringstack target`: outside endpoints for backups and replication. */
 #include "cmd/target.h"
 
-#include <stdlib.h>
+#include <stdio.h>
 
-#include "base/text.h"
-#include "base/typed.h"
 #include "cmd/client.h"
 #include "cmd/commands.h"
-
-enum { FILE_BYTES_MAX = 256 * 1024 };
-
-static int set_text(json_t *request, const char *member, const char *text, struct error *err)
-{
-    if (text && json_object_set_new(request, member, json_string(text)) != 0)
-        return error_set(err, -E_SYNTAX, "'%s' is not UTF-8", member);
-    return 0;
-}
-
-static int set_from_file(json_t *request, const char *member, const char *path, struct error *err)
-{
-    struct error why = {0};
-    char *text = NULL;
-
-    if (!path || !path[0])
-        return set_text(request, member, path, err);
-    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
-    if (!file)
-        return error_set(err, -errno, "%s: %s", path, error_text(-errno));
-    int rc = typed_read(file, FILE_BYTES_MAX, &text, &why);
-    if (file != stdin)
-        fclose(file);
-    if (rc)
-        return error_set(err, rc, "%s: %s", path, why.text);
-    struct slice trimmed = slice_trim(slice_str(text));
-    if (trimmed.size == 0)
-        rc = error_set(err, -E_SYNTAX, "%s is empty", path);
-    else if (json_object_set_new(request, member, json_stringn((const char *)trimmed.data, trimmed.size)) !=
-             0)
-        rc = error_set(err, -E_SYNTAX, "%s is not text", path);
-    explicit_bzero(text, strlen(text));
-    free(text);
-    return rc;
-}
+#include "cmd/request.h"
 
 int target_options_request(const struct target_options *o, json_t *request, struct error *err)
 {
-    if (set_text(request, "endpoint", o->endpoint, err) || set_text(request, "region", o->region, err) ||
-        set_text(request, "access_key", o->access_key, err) || set_text(request, "bucket", o->bucket, err) ||
-        set_text(request, "prefix", o->prefix, err))
+    if (request_set_text(request, "endpoint", o->endpoint, err) ||
+        request_set_text(request, "region", o->region, err) ||
+        request_set_text(request, "access_key", o->access_key, err) ||
+        request_set_text(request, "bucket", o->bucket, err) ||
+        request_set_text(request, "prefix", o->prefix, err))
         return -E_SYNTAX;
-    int rc = set_from_file(request, "secret_key", o->secret_file, err);
-    return rc ? rc : set_from_file(request, "ca", o->ca_file, err);
+    int rc = request_set_file(request, "secret_key", o->secret_file, err);
+    return rc ? rc : request_set_file(request, "ca", o->ca_file, err);
 }
 
 /* Names of projects are their owners' text. */
@@ -123,17 +89,12 @@ struct change {
 
 static int add_members(const struct change *change, json_t *request, struct error *err)
 {
-    if (change->projects.count || change->no_projects) {
-        json_t *projects = json_array();
-
-        json_object_set_new(request, "projects", projects);
-        for (uint32_t i = 0; i < change->projects.count; i++)
-            if (json_array_append_new(projects, json_string(change->projects.value[i])) != 0)
-                return error_set(err, -E_SYNTAX, "a project's name is not UTF-8");
-    }
+    if ((change->projects.count || change->no_projects) &&
+        request_set_list(request, "projects", &change->projects, err))
+        return -E_SYNTAX;
     if (change->all_projects)
         json_object_set_new(request, "all_projects", json_true());
-    int rc = set_text(request, "realm", change->realm, err);
+    int rc = request_set_text(request, "realm", change->realm, err);
     return rc ? rc : target_options_request(&change->target, request, err);
 }
 
@@ -171,7 +132,7 @@ static int run_change(int argc, char **argv, struct cli_command command, bool ad
     json_t *request = json_pack("{s:b}", "check", !change.skip_check);
     if (change.limit)
         json_object_set_new(request, "bytes_per_s", json_integer(rate > 0 ? rate : 0));
-    if (set_text(request, "name", argv[1], &c.err) || add_members(&change, request, &c.err)) {
+    if (request_set_text(request, "name", argv[1], &c.err) || add_members(&change, request, &c.err)) {
         json_decref(request);
         return client_failed(&c);
     }

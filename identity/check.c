@@ -9,7 +9,7 @@
 
 #include "base/base64.h"
 #include "base/counter.h"
-#include "identity/private.h"
+#include "identity/external.h"
 
 COUNTER(identity_tokens_checked, "Tokens checked.");
 COUNTER(identity_tokens_unsealed, "Tokens that were not in the cache.");
@@ -65,7 +65,8 @@ int check_user(struct identity *identity, const char *id, int64_t issued_us, str
 {
     const Rs__IdentityUser *user = model_user(&identity->model, id);
 
-    if (user == NULL || !user->enabled || !domain_enabled(identity, user->domain_id) || issued_us < user->tokens_after_us)
+    if (user == NULL || !user->enabled || !domain_enabled(identity, user->domain_id) || issued_us < user->tokens_after_us ||
+        external_valid_until(identity, user) <= env_wall(identity->env) / NS_PER_US)
         return -E_UNAUTHORIZED;
     text_copy(ret->user_id, sizeof ret->user_id, user->id);
     text_copy(ret->user_name, sizeof ret->user_name, user->name);

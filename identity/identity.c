@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "identity/policy.h"
+#include "identity/external.h"
 #include "identity/private.h"
 
 static void unref(struct identity *identity)
@@ -102,6 +103,7 @@ int identity_new(struct env *env, struct control *control, const struct identity
     snprintf(identity->public_host, sizeof identity->public_host, "%s",
              options->public_host ? options->public_host : "127.0.0.1");
     json_object_seed((size_t)env_random64(env));
+    external_init(identity);
     identity->ring = token_ring_new();
     identity->guard = password_guard_new(env, options->weak_passwords);
     int rc = model_init(&identity->model, env, control);

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "identity/private.h"
+#include "identity/external.h"
 
 COUNTER(identity_logins, "Tokens issued for a password.");
 COUNTER(identity_logins_failed, "Logins refused.");
@@ -40,6 +40,8 @@ static const Rs__IdentityUser *user_of(struct identity *identity, const struct i
     const char *domain = domain_of(identity, login->user_domain);
     take(login->user_name, name);
     const char *id = domain ? model_id_of_name(&identity->model, "user", domain, name) : NULL;
+    if (id == NULL && domain && model_directory(identity, domain))
+        id = model_id_of_name(&identity->model, "user", domain, directory_fold(name));
     return id ? model_user(&identity->model, id) : NULL;
 }
 
@@ -196,7 +198,8 @@ WAITS static int check_password(struct identity *identity, const struct identity
     if (login->password.data || login->passcode.data == NULL) {
         token->methods |= TOKEN_BY_PASSWORD;
         bool more = user && strstr(user->options, "multi_factor_auth_rules");
-        rc = password_check(identity->guard, hash, login->password, more);   /* 'user' may be gone afterwards. */
+        rc = user && user->directory_dn[0] ? directory_login(identity, user, login->password, err)
+                                           : password_check(identity->guard, hash, login->password, more);   /* 'user' may be gone afterwards. */
         explicit_bzero(hash, sizeof hash);
     }
     if (rc == 0 && login->passcode.data) {
@@ -293,6 +296,21 @@ int login_by_oauth(struct identity *identity, const char *user_id, const char *a
     token.expires_us = token.issued_us + (int64_t)TOKEN_LIFETIME_S * 1000000;
     token.issued_us = check_issue_time(identity, user_id, token.issued_us);
     return issue(identity, &login, &token, ret_token, ret_context, err);
+}
+
+int login_by_federation(struct identity *identity, const char *user_id, char ret_token[TOKEN_TEXT_MAX],
+                        struct identity_context *ret_context, struct error *err)
+{
+    struct token            token = { .methods = TOKEN_BY_FEDERATION };
+    const Rs__IdentityUser *user = model_user(&identity->model, user_id);
+
+    text_copy(token.user_id, sizeof token.user_id, user_id);
+    token.issued_us = env_wall(identity->env) / NS_PER_US;
+    token.expires_us = token.issued_us + (int64_t)TOKEN_LIFETIME_S * 1000000;
+    if (user && user->valid_until_us < token.expires_us)
+        token.expires_us = user->valid_until_us;
+    token.issued_us = check_issue_time(identity, user_id, token.issued_us);
+    return issue(identity, &(struct identity_login) { .unscoped = true }, &token, ret_token, ret_context, err);
 }
 
 int identity_rescope(struct identity *identity, struct slice text, const struct identity_login *login,

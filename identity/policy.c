@@ -126,6 +126,9 @@ static const struct {
       "get_endpoint_group_in_project add_endpoint_group_to_project remove_endpoint_group_from_project "
       "create_registered_limits update_registered_limit delete_registered_limit create_limits update_limit delete_limit "
       "list_consumers get_consumer create_consumer update_consumer delete_consumer "
+      "list_identity_providers get_identity_provider create_identity_provider update_identity_provider delete_identity_provider "
+      "list_mappings get_mapping create_mapping update_mapping delete_mapping "
+      "list_protocols get_protocol create_protocol update_protocol delete_protocol "
       "get_domain_config_default get_domain_config create_domain_config update_domain_config delete_domain_config" },
 };
 

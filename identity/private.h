@@ -75,6 +75,10 @@ struct identity {
     bool                   tls, closing;
     uint32_t               refs;          /* The owner's and the tasks'. */
     struct task           *tasks[2];
+    struct task           *syncer;        /* Reads the directories: external.c. */
+    struct wait_group      syncing;
+    atomic_bool            sync_ends;
+    struct credit          directory_logins, provider_logins;
 };
 
 /* Copies a text that was checked to fit; cuts it otherwise. */
@@ -217,6 +221,10 @@ int ec2_unbase64(struct arena *arena, struct slice text, struct slice *ret);
 /* A token for the user and project of an access key whose signature was checked. */
 int login_by_key(struct identity *identity, const char *user_id, const char *project_id,
                  char ret_token[TOKEN_TEXT_MAX], struct identity_context *ret_context, struct error *err);
+
+/* An unscoped token for a user whom a provider vouches for. */
+int login_by_federation(struct identity *identity, const char *user_id, char ret_token[TOKEN_TEXT_MAX],
+                        struct identity_context *ret_context, struct error *err);
 
 /* --- iam.c, iam_key.c --- */
 void iam_letters(struct identity *identity, char *out, size_t count);   /* Random ones, and digits; ends with a NUL. */

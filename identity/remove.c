@@ -297,6 +297,10 @@ int remove_domain(struct identity *identity, const char *domain_id)
     rc = drop(identity, "domain", domain_id, "", domain->name);
     if (rc == 0)
         rc = sweep(identity, MODEL_DOMAIN_CONFIG, key_ends, domain_id);
+    if (rc == 0)
+        rc = sweep(identity, MODEL_DIRECTORY, key_ends, domain_id);
+    while (rc == 0 && one_of(identity, MODEL_PROVIDER, "domain_id", domain_id, id))
+        rc = remove_plain(identity, MODEL_PROVIDER, id);
     return rc ? rc : sweep(identity, MODEL_GRANT, grant_on, domain_id);
 }
 

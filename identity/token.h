@@ -23,7 +23,7 @@ enum {
 enum token_scope { TOKEN_UNSCOPED, TOKEN_PROJECT, TOKEN_DOMAIN, TOKEN_SYSTEM };
 enum token_method {   /* Bits. */
     TOKEN_BY_PASSWORD = 1, TOKEN_BY_TOKEN = 2, TOKEN_BY_EC2 = 4, TOKEN_BY_APPLICATION = 8, TOKEN_BY_TOTP = 16,
-    TOKEN_BY_OAUTH = 32
+    TOKEN_BY_OAUTH = 32, TOKEN_BY_FEDERATION = 64
 };
 
 struct token {

@@ -6,6 +6,7 @@
 
 #include <assert.h>
 #include <curl/curl.h>
+#include <netinet/in.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <unistd.h>
@@ -355,4 +356,34 @@ int http_exchange(struct http_session *s, struct http_exchange *x, struct error 
     text_done(&s->body);
     s->exchange = NULL;
     return rc;
+}
+
+static bool names_loopback(const char *origin)
+{
+    size_t host = (size_t)(strrchr(origin, ':') - origin);
+
+    return strncasecmp(origin, "localhost:", 10) == 0 || strncmp(origin, "[::1]:", 6) == 0 ||
+           strspn(origin, "0123456789.") == host;
+}
+
+static bool allows_ipv4(const uint8_t a[4], const char *origin)
+{
+    if (a[0] == 127)
+        return names_loopback(origin);
+    return a[0] != 0 && a[0] < 224 && !(a[0] == 169 && a[1] == 254);
+}
+
+bool http_operator_guard(void *ctx, const char *origin, const struct sockaddr_storage *address)
+{
+    (void)ctx;
+    if (address->ss_family == AF_INET)
+        return allows_ipv4((const uint8_t *)&((const struct sockaddr_in *)address)->sin_addr, origin);
+    if (address->ss_family != AF_INET6)
+        return false;
+    const struct in6_addr *a = &((const struct sockaddr_in6 *)address)->sin6_addr;
+    if (IN6_IS_ADDR_V4MAPPED(a))
+        return allows_ipv4(a->s6_addr + 12, origin);
+    if (IN6_IS_ADDR_LOOPBACK(a))
+        return names_loopback(origin);
+    return !IN6_IS_ADDR_UNSPECIFIED(a) && !IN6_IS_ADDR_LINKLOCAL(a) && !IN6_IS_ADDR_MULTICAST(a);
 }

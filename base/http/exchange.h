@@ -26,6 +26,10 @@ struct http_session_options {
         *ca; /* PEM; borrowed. NULL: the system's certificate authorities, or those in SSL_CERT_FILE. */
 };
 
+/* The guard for servers that the operator names, which may have private addresses. What only this machine or its
+ * link can reach, such as a metadata service, is refused; the loopback too, unless the URL names it itself. */
+bool http_operator_guard(void *ctx, const char *origin, const struct sockaddr_storage *address);
+
 struct http_session *http_session_new(struct env *env, const struct http_session_options *options);
 struct http_session *http_session_free(struct http_session *session); /* Accepts NULL. */
 

@@ -9,6 +9,7 @@
 #include "cluster/admin/handlers.h"
 #include "cluster/admin/health.h"
 #include "cluster/admin/host_calls.h"
+#include "cluster/admin/login_calls.h"
 #include "cluster/admin/node_calls.h"
 #include "cluster/admin/reconcile.h"
 #include "cluster/admin/target_calls.h"
@@ -113,6 +114,16 @@ const struct admin_call admin_calls[] = {
     {GET("/hosts", "/hosts", host_call_status)},
     {POST("/hosts/auto-restart", "/hosts/auto-restart", host_call_auto_restart), .members = {M("on", FLAG, ADMIN_REQUIRED)}},
     {POST("/hosts/drain", "/hosts/drain", host_call_drain), .members = {M("host", TEXT, ADMIN_REQUIRED), M("on", FLAG, ADMIN_REQUIRED)}},
+
+    {GET("/logins", NULL, login_call_list)},
+    {POST("/logins/ldap", NULL, login_call_ldap),
+     .members = {NAME, M("url", TEXT, 0), M("base_dn", TEXT, 0), M("bind_dn", TEXT, 0), M("bind_password", TEXT, 0), M("ca", TEXT, 0),
+                 M("user_filter", TEXT, 0), M("group_filter", TEXT, 0), M("name_attribute", TEXT, 0), M("interval_s", COUNT, 0),
+                 M("grace_s", COUNT, 0), M("grants", LIST, 0)}},
+    {POST("/logins/oidc", NULL, login_call_oidc),
+     .members = {NAME, M("issuer", TEXT, 0), M("client_id", TEXT, 0), M("client_secret", TEXT, 0), M("ca", TEXT, 0), M("scope", TEXT, 0),
+                 M("groups_claim", TEXT, 0), M("audiences", LIST, 0), M("authorization_ttl", COUNT, 0), M("grants", LIST, 0)}},
+    {POST("/logins/remove", NULL, login_call_remove), .members = {NAME}},
 
     {GET("/targets", "/targets", target_call_list)},
     {POST("/targets/add", "/targets/add", target_call_add), .members = {TARGET}},

@@ -17,6 +17,7 @@
 #include "cluster/file_system.h"
 #include "cluster/ring_report.h"
 #include "control/cluster_time.h"
+#include "identity/logins.h"
 #include "identity/policy.h"
 #include "proto/cluster.pb-c.h"
 
@@ -71,6 +72,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_RESTORE_REPORT] = "restore_report",
     [CHECK_RINGS_BEHIND] = "rings_behind",
     [CHECK_POLICY_FILE] = "policy_file",
+    [CHECK_DIRECTORY_DOWN] = "directory_down",
     [CHECK_WEBHOOK_BEHIND] = "webhook_behind",
     [CHECK_WEBHOOK_FULL] = "webhook_full",
     [CHECK_SERVERS_STRANDED] = "servers_stranded",
@@ -689,6 +691,25 @@ static void check_policy_file(const struct judging *j)
               policy_warning_at(set, 0));
 }
 
+static void check_directories(const struct judging *j)
+{
+    json_t *logins = j->cloud->identity ? logins_describe(j->cloud->identity) : NULL;
+    const json_t *directories = json_object_get(logins, "directories");
+
+    for (size_t i = 0; i < json_array_size(directories); i++) {
+        const json_t *directory = json_array_get(directories, i);
+        const char *why = json_text_of(directory, "error");
+        bool locked_out = json_is_true(json_object_get(directory, "locked_out"));
+
+        if (locked_out || why[0])
+            found(j, CHECK_DIRECTORY_DOWN, locked_out ? HEALTH_ERROR : HEALTH_WARN,
+                  "bring it back, or correct its settings with 'ringstack login ldap'",
+                  "the directory of domain %s cannot be read%s%s%s", json_text_of(directory, "name"),
+                  locked_out ? ", so its users are locked out" : "", why[0] ? ": " : "", why);
+    }
+    json_decref(logins);
+}
+
 static void check_webhook(const struct judging *j, const struct event_report *webhook)
 {
     const char *fix = webhook->served ? "bring its receiver back, or raise its 'backlog' setting"
@@ -788,6 +809,7 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     check_gc(&j);
     check_compute_hosts(&j);
     check_policy_file(&j);
+    check_directories(&j);
     for (uint32_t i = 0; i < facts->webhook_count; i++)
         check_webhook(&j, &facts->webhooks[i]);
 }

@@ -2,26 +2,13 @@
 #include "cluster/admin/target_calls.h"
 
 #include "base/json.h"
+#include "cluster/admin/proxy_call.h"
 #include "cluster/cloud_private.h"
-#include "control/barrier.h"
 #include "proxy/target/client.h"
 
-enum { PROBE_MS = 20000, CATCH_UP_MS = 5000 };
+enum { PROBE_MS = 20000 };
 
 #define DEFAULT_REGION "us-east-1"
-
-WAITS static int begin(struct cloud *cloud, struct error *err)
-{
-    int64_t now = env_now(cloud->env);
-
-    if (!cloud->plan->proxy)
-        return error_set(err, -E_CONFLICT, "this node lacks the proxy role; run the command on a proxy node");
-    if (!cloud->ready || cloud->stopping)
-        return error_set(err, -E_UNAVAILABLE, "this node is starting or stopping");
-    if (cloud->barrier && barrier_wait(cloud->barrier, now, now + CATCH_UP_MS * NS_PER_MS) != 0)
-        return error_set(err, -E_UNAVAILABLE, "the control store does not answer; see 'ringstack health'");
-    return 0;
-}
 
 static json_t *describe(struct cloud *cloud, const Rs__Target *t)
 {
@@ -42,7 +29,7 @@ static json_t *describe(struct cloud *cloud, const Rs__Target *t)
 
 int target_call_list(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    int rc = begin(cloud, err);
+    int rc = proxy_call_begin(cloud, err);
 
     (void)request;
     if (rc)
@@ -210,7 +197,7 @@ WAITS static int add_or_set(struct cloud *cloud, const json_t *request, bool exi
                             struct error *err)
 {
     struct arena arena;
-    int rc = begin(cloud, err);
+    int rc = proxy_call_begin(cloud, err);
 
     if (rc)
         return rc;
@@ -235,7 +222,7 @@ int target_call_check(struct cloud *cloud, const json_t *request, json_t **ret_a
     struct target_settings settings;
     struct arena arena;
     uint64_t revision;
-    int rc = begin(cloud, err);
+    int rc = proxy_call_begin(cloud, err);
 
     (void)ret_answer;
     if (rc)
@@ -250,7 +237,7 @@ int target_call_check(struct cloud *cloud, const json_t *request, json_t **ret_a
 
 int target_call_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    int rc = begin(cloud, err);
+    int rc = proxy_call_begin(cloud, err);
 
     (void)ret_answer;
     return rc ? rc : target_remove(cloud->targets, json_text_of(request, "name"), err);

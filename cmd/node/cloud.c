@@ -53,6 +53,7 @@
 #include "proxy/s3/log_work.h"
 #include "proxy/s3/s3.h"
 #include "proxy/secret/barbican.h"
+#include "identity/logins.h"
 #include "proxy/target/target.h"
 
 #define CLOUD_STOP_MS 10000  /* Calls of other nodes that are being served get this long at the end. */
@@ -340,6 +341,8 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = start_identity(cloud, err);
     if (rc == 0)
+        rc = logins_start(cloud->identity, err);
+    if (rc == 0)
         rc = crypt_keys_open(cloud->env, cloud->control, &cloud->object_keys, err);
     if (rc == 0 && plan->new_object_key)
         rc = crypt_keys_rotate(cloud->object_keys, err);
@@ -548,6 +551,7 @@ WAITS static void stop(struct cloud *cloud)
     cloud->disks = disk_service_free(cloud->disks);   /* Everything goes into segments, while devices and rows answer. */
     if (cloud->http[RANK_METRICS])
         http_server_stop(cloud->http[RANK_METRICS], deadline);
+    logins_stop(cloud->identity);
     barrier_stop(cloud->barrier);
     /* Background work and other nodes may call still: devices go only when no handler uses them. */
     int64_t now = env_now(cloud->env);

@@ -24,7 +24,7 @@ int image_file_read(const struct image_file *file, uint64_t offset, uint8_t *out
 
 static bool has_at(struct slice head, size_t offset, struct slice mark)
 {
-    return head.size >= offset && slice_starts(slice_from(head, offset), mark);
+    return head.size >= offset + mark.size && memcmp(head.data + offset, mark.data, mark.size) == 0;
 }
 
 /* The format that the first bytes announce; NULL: none. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/http/forwarded.h"
+#include "identity/api/federation_api.h"
 #include "identity/private.h"
 #include "identity/resource.h"
 
@@ -110,6 +111,8 @@ json_t *auth_token_json(struct identity *identity, const struct identity_context
     } else if (who->system) {
         json_object_set_new(token, "system", json_pack("{s:b}", "all", 1));
     }
+    if (who->methods & TOKEN_BY_FEDERATION)
+        federation_describe_token(identity, who, token);
     if (who->via)
         add_via(identity, who, token);
     if (who->project_id[0] || who->domain_id[0] || who->system) {

@@ -11,6 +11,10 @@ WAITS static bool accept_group(struct change *c)
 {
     Rs__IdentityGroup *group = RECORD(c, Rs__IdentityGroup);
 
+    if (c->old && group->from_directory && strcmp(group->name, OLD(c, Rs__IdentityGroup)->name) != 0) {
+        reply_error(c->identity, c->rq, 403, "The name of group %s is its directory's.", c->id);
+        return false;
+    }
     if (c->old)
         return true;
     if (group->domain_id[0] == '\0')
@@ -115,6 +119,10 @@ WAITS static void change_member(struct identity *identity, struct http_request *
     int                rc = w ? 0 : -ENOMEM;
     bool               is = member_of(identity, group, user) != NULL;
 
+    if (is && !add && MIRROR_MESSAGE(member_of(identity, group, user), Rs__IdentityMember)->external) {
+        reply_error(identity, rq, 403, "User %s is in group %s by its directory or provider: remove it there.", user, group);
+        return;
+    }
     if (rc == 0 && is != add) {
         txn_begin(w, &identity->model, &rq->arena);
         txn_require(w, CONTROL_IF_EXISTS, 0, "user/%s", user);

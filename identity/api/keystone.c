@@ -1,4 +1,5 @@
 /* identity/api/keystone.c - the Keystone v3 API as a table. Policy: identity/policy.c. */
+#include "identity/api/federation_api.h"
 #include "identity/resource.h"
 
 /* Roles of WHO: a user or group. 'end' is at the end of all paths. */
@@ -23,6 +24,7 @@ static const struct http_route routes[] = {
     { "GET", "/v3/auth/projects", auth_projects, "identity:get_auth_projects" },
     { "GET", "/v3/auth/domains", auth_domains, "identity:get_auth_domains" },
     { "GET", "/v3/auth/system", auth_system, "identity:get_auth_system" },
+    FEDERATION_ROUTES,
     RESOURCE_ROUTES("users", user),
     { "GET", "/v3/users/{user_id}/application_credentials", application_list, "identity:list_application_credentials" },
     { "POST", "/v3/users/{user_id}/application_credentials", application_create, "identity:create_application_credential" },

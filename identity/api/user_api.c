@@ -1,6 +1,7 @@
 /* identity/api/user_api.c - /v3/users. Passwords and their hashes never leave. */
 #include <stdlib.h>
 
+#include "identity/external.h"
 #include "identity/resource.h"
 
 static const struct field fields[] = {
@@ -15,7 +16,8 @@ static const struct field fields[] = {
 static void show(struct identity *identity, const ProtobufCMessage *record, json_t *object)
 {
     (void)identity;
-    (void)record;
+    if (((const Rs__IdentityUser *)record)->directory_disabled)
+        json_object_set_new(object, "enabled", json_false());
     json_object_set_new(object, "password_expires_at", json_null());
 }
 
@@ -54,6 +56,10 @@ WAITS static bool accept_user(struct change *c)
     Rs__IdentityUser *user = RECORD(c, Rs__IdentityUser);
     bool              given;
 
+    if (c->old && external_user(user) && (json_object_get(c->body, "password") || strcmp(user->name, OLD(c, Rs__IdentityUser)->name) != 0)) {
+        reply_error(c->identity, c->rq, 403, "The name and password of user %s are its directory's or provider's.", c->id);
+        return false;
+    }
     if (c->old == NULL && user->domain_id[0] == '\0')
         user->domain_id = (char *)(uintptr_t)DOMAIN_DEFAULT;
     if ((c->old == NULL && !resource_domain_exists(c, user->domain_id)) || !read_password(c, &given))
@@ -114,9 +120,13 @@ WAITS static void change_password(struct identity *identity, struct http_request
     }
     const Rs__IdentityUser  *user = model_user(&identity->model, id);
     struct identity_context *who = arena_new(&rq->arena, struct identity_context);
-    bool                     locked = user && option_is(&user->base, "lock_password");
+    bool                     locked = user && option_is(&user->base, "lock_password"), external = user && external_user(user);
     int rc = who ? identity_login(identity, &login, token, who, &err) : -ENOMEM;
     explicit_bzero(token, sizeof token);
+    if (rc == 0 && external) {
+        reply_error(identity, rq, 403, "The password of user %s is its directory's: change it there.", id);
+        return;
+    }
     if (rc == 0 && locked) {
         reply_error(identity, rq, 403, "The password of user %s is locked: only an administrator changes it.", id);
         return;

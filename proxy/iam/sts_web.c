@@ -5,7 +5,7 @@
  * come with a certificate of a registered thumbprint, as Ceph's gateway has it. */
 #include <strings.h>
 
-#include "proxy/iam/jwt.h"
+#include "identity/jwt.h"
 #include "proxy/iam/sts.h"
 #include "proxy/iam/web_keys.h"
 

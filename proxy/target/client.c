@@ -3,7 +3,6 @@
  * Retries follow the standard mode of AWS's SDKs: exponential backoff with full jitter, a quota that ends retries
  * while the target keeps failing, and correction of clock skew. */
 #include <assert.h>
-#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -53,38 +52,6 @@ struct attempt {
     struct text body;
     bool caller_failed;
 };
-
-/* --- The address guard. --- */
-
-static bool names_loopback(const char *origin)
-{
-    size_t host = (size_t)(strrchr(origin, ':') - origin);
-
-    return strncasecmp(origin, "localhost:", 10) == 0 || strncmp(origin, "[::1]:", 6) == 0 ||
-           strspn(origin, "0123456789.") == host;
-}
-
-static bool allows_ipv4(const uint8_t a[4], const char *origin)
-{
-    if (a[0] == 127)
-        return names_loopback(origin);
-    return a[0] != 0 && a[0] < 224 && !(a[0] == 169 && a[1] == 254);
-}
-
-bool target_address_allowed(void *ctx, const char *origin, const struct sockaddr_storage *address)
-{
-    (void)ctx;
-    if (address->ss_family == AF_INET)
-        return allows_ipv4((const uint8_t *)&((const struct sockaddr_in *)address)->sin_addr, origin);
-    if (address->ss_family != AF_INET6)
-        return false;
-    const struct in6_addr *a = &((const struct sockaddr_in6 *)address)->sin6_addr;
-    if (IN6_IS_ADDR_V4MAPPED(a))
-        return allows_ipv4(a->s6_addr + 12, origin);
-    if (IN6_IS_ADDR_LOOPBACK(a))
-        return names_loopback(origin);
-    return !IN6_IS_ADDR_UNSPECIFIED(a) && !IN6_IS_ADDR_LINKLOCAL(a) && !IN6_IS_ADDR_MULTICAST(a);
-}
 
 /* --- Clients. --- */
 
@@ -196,7 +163,7 @@ WAITS static int prepare(struct target_client *client, struct error *err)
             return rc;
     }
     const char *ca = client->settings.record.ca;
-    const struct http_session_options options = {.allowed = target_address_allowed, .ca = ca[0] ? ca : NULL};
+    const struct http_session_options options = {.allowed = http_operator_guard, .ca = ca[0] ? ca : NULL};
     if (!client->session)
         client->session = http_session_new(client->env, &options);
     return client->session ? 0 : error_set(err, -ENOMEM, "no memory or file descriptors");

@@ -2,8 +2,6 @@
 #ifndef PROXY_TARGET_PRIVATE_H
 #define PROXY_TARGET_PRIVATE_H
 
-#include <sys/socket.h>
-
 #include "proxy/target/client.h"
 
 enum { TARGET_ARENA_BYTES = 4 * 1024 * 1024 };
@@ -19,10 +17,6 @@ uint64_t target_revision(const struct targets *targets, const char *name); /* 0:
 WAITS int target_fetch(struct targets *targets, const char *name, struct arena *arena,
                        struct target_settings *ret_settings, uint64_t *ret_revision,
                        struct target_link **ret_link, struct error *err);
-
-/* client.c: the address guard. A second site may have private addresses. What only this machine or its link can
- * reach, such as a metadata service, is refused; the loopback too, unless the endpoint names it itself. */
-bool target_address_allowed(void *ctx, const char *origin, const struct sockaddr_storage *address);
 
 /* request.c: a call as libcurl takes it. */
 struct target_request {

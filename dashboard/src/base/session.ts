@@ -52,7 +52,16 @@ async function issue(identity: object, scope: object | undefined): Promise<Sessi
 export async function logIn(user: string, password: string, domain: string, project: string, passcode: string) {
     const who = { name: user, domain: { name: domain } }
     const identity = { methods: passcode ? ['password', 'totp'] : ['password'], password: { user: { ...who, password } }, ...passcode && { totp: { user: { ...who, passcode } } } }
-    const next = await issue(identity, project ? { project: { name: project, domain: { name: domain } } } : undefined)
+    await begin(await issue(identity, project ? { project: { name: project, domain: { name: domain } } } : undefined))
+}
+
+// With what the browser brought back from an OpenID provider.
+export async function logInByCode(path: string, json: object) {
+    const answer = await ask('identity', 'POST', path, { json, anonymous: true })
+    await begin(await issue({ methods: ['token'], token: { id: answer.headers.get('X-Subject-Token') } }, undefined))
+}
+
+async function begin(next: Session) {
     farewell.set('')
     keep(next)
     if (!next.project) {

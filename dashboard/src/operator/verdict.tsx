@@ -52,6 +52,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     restore_report: ['ops.check.restoreReport'],
     rings_behind: ['ops.check.ringsBehind'],
     gc_backlog_growing: ['ops.check.gcBacklogGrowing'],
+    directory_down: ['ops.check.directoryDown'],
     policy_file: ['ops.check.policyFile'],
     webhook_behind: ['ops.check.webhookBehind'],
     webhook_full: ['ops.check.webhookFull'],

@@ -1,5 +1,6 @@
 // pages/login.tsx - name and password; domain and project for those who need them.
 import { useState } from 'preact/hooks'
+import { Providers } from '../account/providers'
 import { ApiError } from '../base/api'
 import { farewell, logIn } from '../base/session'
 import { useStore } from '../base/store'
@@ -41,6 +42,7 @@ export function LogIn() {
             <details><summary>{t('domainAndProject')}</summary><Fields fields={more} values={values} change={setValues} /></details>
             <Trouble error={error} />
             <button class="main" disabled={busy}>{t('logIn')}</button>
+            <Providers failed={setError} />
         </form>
         <Choices />
     </main>

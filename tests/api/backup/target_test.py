@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""`ringstack target`: what is registered works, what cannot work is refused with its reason, and secrets stay sealed."""
+"""`ringstack target`: what is registered works, what cannot is refused with its reason, and secrets stay sealed."""
 import email.utils
 import http.server
 import json
@@ -119,7 +119,8 @@ with Cloud() as cloud:
 
     with report.test("a request is signed again by the target's clock"):
         theirs = time.time() + 3 * 365 * 86400
-        mock.script, mock.seen = [(403, 'RequestTimeTooSkewed', {'Date': email.utils.formatdate(theirs, usegmt=True)})], []
+        date = email.utils.formatdate(theirs, usegmt=True)
+        mock.script, mock.seen = [(403, 'RequestTimeTooSkewed', {'Date': date})], []
         check(target(cloud.data, 'check', 'mock').returncode == 0)
         check(int(mock.seen[1]['x-amz-date'][:4]) >= time.gmtime(theirs).tm_year, mock.seen[1])
 

@@ -135,7 +135,8 @@ with Cloud('--image-source', source) as cloud:
         for stores in (['replicated-3'], ['ec-4-2']):
             image = images.image(disk_format='vmdk', container_format='ova')
             check(images.raw('PUT', image['self'] + '/stage', qcow2, DATA)[0] == 415)
-            check(images.raw('PUT', image['self'] + '/stage', ova(stream, system='<Firmware type="EFI"/>'), DATA)[0] == 204)
+            data = ova(stream, system='<Firmware type="EFI"/>')
+            check(images.raw('PUT', image['self'] + '/stage', data, DATA)[0] == 204)
             image, task = imported(image, {'name': 'glance-direct'}, stores=stores)
             check(task['status'] == 'success' and image['hw_firmware_type'] == 'uefi', task)
             gives_the_disk(image)
@@ -143,6 +144,7 @@ with Cloud('--image-source', source) as cloud:
     with report.test('a download that cannot be used fails its import'):
         web.RequestHandlerClass = functools.partial(http.server.SimpleHTTPRequestHandler, directory=cloud.dir)
         threading.Thread(target=web.serve_forever, daemon=True).start()
-        image, task = imported(images.image(disk_format='vhdx'), {'name': 'web-download', 'uri': f'http://{source}/disk.raw'})
+        method = {'name': 'web-download', 'uri': f'http://{source}/disk.raw'}
+        image, task = imported(images.image(disk_format='vhdx'), method)
         check(image['status'] == 'queued' and 'no vhdx image' in task['message'], task)
 report.exit()

@@ -2,6 +2,9 @@
  * Method: one cause at a time in a model of a healthy cluster, on both sides of each threshold. */
 #include "tests/lib/test.h"
 
+#include "base/record.h"
+#include "proto/identity.pb-c.h"
+
 #include <stdio.h>
 
 #include "base/record.h"
@@ -595,6 +598,28 @@ static void policy_file(struct cloud_model *m)
     identity_free(m->cloud.identity);
 }
 
+static void directory_down(struct cloud_model *m)
+{
+    Rs__IdentityDirectory directory = RS__IDENTITY_DIRECTORY__INIT;
+    const char *const findings[] = {NULL, "directory_down WARN", "directory_down ERROR"};
+
+    directory.id = "default";
+    directory.grace_s = 300;
+    for (int step = 0; step < 3; step++) {
+        directory.error = step == 1 ? "no TLS" : "";
+        directory.synced_us = (now_s(m) - (step == 2 ? 301 : 60)) * 1000000;
+        assert_int_equal(control_put(m->cloud.control, SLICE("identity/directory/default"),
+                                     record_pack(&m->cloud.arena, &directory.base), NULL),
+                         0);
+        load_policy_file(&m->cloud, "");
+        if (step)
+            expect(m, findings[step], step == 1 ? "no TLS" : "domain Default cannot be read, so its users");
+        else
+            quiet(m);
+        identity_free(m->cloud.identity);
+    }
+}
+
 static void every_check_has_a_test_above(void **state)
 {
     (void)state;
@@ -644,6 +669,7 @@ int main(void)
         ON_THREE_MACHINES(mixed_versions__once_no_node_has_started_for_an_hour),
         ON_THREE_MACHINES(certificate_expiry),
         ON_THREE_MACHINES(policy_file),
+        ON_THREE_MACHINES(directory_down),
         cmocka_unit_test(every_check_has_a_test_above),
     };
 

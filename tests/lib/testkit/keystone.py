@@ -10,9 +10,9 @@ from testkit.cloud import PASSWORD, check
 DOMAIN = {'id': 'default'}
 
 
-def request(url, method='GET', body=None, token='', **options):
+def request(url, method='GET', body=None, token='', headers=(), **options):
     """Sends JSON, through no proxy. A status of 400 or more raises HTTPError."""
-    headers = {'Content-Type': 'application/json', **({'X-Auth-Token': token} if token else {})}
+    headers = {'Content-Type': 'application/json', **({'X-Auth-Token': token} if token else {}), **dict(headers)}
     data = None if body is None else json.dumps(body).encode()
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     return opener.open(urllib.request.Request(url, data, headers, method=method), **options)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/env_kernel.h"
+#include "base/http/exchange.h"
 #include "proxy/object/crypt_keys.h"
 #include "proxy/target/private.h"
 #include "tests/lib/test.h"
@@ -243,7 +244,7 @@ static bool allowed(const char *origin, const char *text)
                                                : (void *)&((struct sockaddr_in6 *)&address)->sin6_addr;
 
     assert_int_equal(inet_pton(address.ss_family, text, bytes), 1);
-    return target_address_allowed(NULL, origin, &address);
+    return http_operator_guard(NULL, origin, &address);
 }
 
 static void a_name_may_not_lead_to_this_machine_or_its_link(void **state)

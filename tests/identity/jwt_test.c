@@ -1,6 +1,6 @@
-/* tests/proxy/iam/jwt_test.c - tokens of OpenID providers. Keys and signatures were made once by Python's cryptography package. */
+/* tests/identity/jwt_test.c - tokens of OpenID providers. Keys and signatures were made once by Python's cryptography package. */
 #include "base/base64.h"
-#include "proxy/iam/jwt.h"
+#include "identity/jwt.h"
 
 #include <stdio.h>
 #include <stdlib.h>

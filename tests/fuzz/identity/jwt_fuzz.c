@@ -1,7 +1,7 @@
-/* tests/fuzz/proxy/iam/jwt_fuzz.c - a token and, behind a line end, a set of keys: any bytes are read and checked without trouble. */
+/* tests/fuzz/identity/jwt_fuzz.c - a token and, behind a line end, a set of keys: any bytes are read and checked without trouble. */
 #include <assert.h>
 
-#include "proxy/iam/jwt.h"
+#include "identity/jwt.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,8 +1,8 @@
-/* proxy/iam/jwt.h - JSON Web Tokens of OpenID providers: read, and checked against the provider's published keys.
+/* identity/jwt.h - JSON Web Tokens of OpenID providers: read, and checked against the provider's published keys.
  *
- * RFC 7515 in its compact form, RFC 7517, 7518: RS256, RS384, RS512, ES256, ES384. Pure; any thread. */
-#ifndef PROXY_AWS_JWT_H
-#define PROXY_AWS_JWT_H
+ * RFC 7515 in its compact form, RFC 7517, 7518: RS and PS with 256 to 512, ES256, ES384. cjose checks the signature. Pure; any thread. */
+#ifndef IDENTITY_JWT_H
+#define IDENTITY_JWT_H
 
 #include <jansson.h>
 
@@ -16,7 +16,7 @@ enum {
 
 struct jwt {
     json_t      *header, *claims;
-    struct slice signing_input, signature;   /* In the arena. */
+    struct slice text;   /* In the arena. */
 };
 
 /* -E_SYNTAX, -ENOMEM. What was read is to be done with jwt_done(), also after a failure. */

@@ -1,0 +1,13 @@
+/* cluster/admin/login_calls.h - the admin calls that set up logins by LDAP and OpenID Connect. */
+#ifndef CLUSTER_ADMIN_LOGIN_CALLS_H
+#define CLUSTER_ADMIN_LOGIN_CALLS_H
+
+#include "cluster/admin/calls.h"
+
+WAITS int login_call_list(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+WAITS int login_call_ldap(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+WAITS int login_call_oidc(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+WAITS int login_call_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                            struct error *err);
+
+#endif

@@ -1,0 +1,10 @@
+/* cluster/admin/proxy_call.h - the start of an admin call that works on a proxy's services. */
+#ifndef CLUSTER_ADMIN_PROXY_CALL_H
+#define CLUSTER_ADMIN_PROXY_CALL_H
+
+#include "cluster/admin/calls.h"
+
+/* 0: this is a proxy that serves, and it has all that was committed before the call. */
+WAITS int proxy_call_begin(struct cloud *cloud, struct error *err);
+
+#endif

@@ -1,0 +1,25 @@
+/* identity/logins.h - company logins as the operator sets them up (docs/operations/logins.md).
+ *
+ * Requests and answers are those of the admin calls under /logins. All on the control loop. */
+#ifndef IDENTITY_LOGINS_H
+#define IDENTITY_LOGINS_H
+
+#include <jansson.h>
+
+#include "base/error.h"
+
+struct identity;
+
+/* Follows the directories, and ends the time of users who logged in elsewhere. Stop before the store closes. */
+int logins_start(struct identity *identity, struct error *err);
+WAITS void logins_stop(struct identity *identity); /* Accepts NULL. */
+
+/* {"directories": [...], "providers": [...]}, without secrets. */
+json_t *logins_describe(struct identity *identity);
+/* Both try the settings, and then make or replace all that the login needs. -E_SYNTAX, -E_CONFLICT. */
+WAITS int logins_set_ldap(struct identity *identity, const json_t *request, struct error *err);
+WAITS int logins_set_oidc(struct identity *identity, const json_t *request, struct error *err);
+/* The directory of the domain of this name, or the provider. -ENOENT. */
+WAITS int logins_remove(struct identity *identity, const char *name, struct error *err);
+
+#endif

@@ -1,0 +1,128 @@
+#!/usr/bin/env tests/python
+"""A domain whose users and groups are those of a real slapd (docs/operations/logins.md)."""
+import json
+import signal
+import subprocess
+
+from testkit.cloud import PROGRAM, Cloud, Report, check, make_ca, until
+from testkit.directory import BASE, PASSWORD, READER, Directory, group, person
+from testkit.keystone import Session, keystone, password_auth
+from testkit.logins import Holder, status_of
+from testkit.openid import login_command
+
+ALL, NONE = (True, True, True), (False, False, False)
+ann, bob = person('Ann', 'ann secret', mail='ann@example.org'), person('bob', 'bob secret')
+
+
+def set_up(*options, url=None, ca=None, password=PASSWORD, grace='10m'):
+    return login_command(cloud.data, 'ldap', 'corp', '--url', url or ldap.tls_url, '--base-dn', BASE, '--bind-dn',
+                         READER,
+                         '--bind-password-file', '-', '--ca-file', ca or ldap.ca, '--interval', '1', '--grace', grace,
+                         *options, secret=password)
+
+
+def refused(done, why):
+    check(done.returncode == 1 and why in done.stderr, done.stderr)
+
+
+def log_in(name, password):
+    auth = password_auth({'name': name, 'domain': {'name': 'corp'}}, password)
+    return keystone(cloud, 'POST', '/auth/tokens', auth)[1]
+
+
+def admin(method, path, body=None):
+    return keystone(cloud, method, path, body, Session(cloud).token)[0]
+
+
+def user_named(name):
+    return next(iter(admin('GET', '/users?name=' + name)['users']), None)
+
+
+def health():
+    return subprocess.run([PROGRAM, 'health', '--data', cloud.data], capture_output=True, text=True).stdout
+
+
+report = Report()
+with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
+    ldap.add(ann, bob, group('inner', ann[0].upper(), 'cn=developers,' + BASE),
+             group('developers', 'cn=inner, ' + BASE),
+             (f'cn=unix,{BASE}', {'objectClass': 'posixGroup', 'cn': 'unix', 'gidNumber': 1, 'memberUid': 'bob'}),
+             *(person(f'u{i}', 'x') for i in range(600)))
+
+    with report.test('settings that cannot work are refused, and leave no domain'):
+        make_ca(cloud.dir, 'other')
+        refused(set_up(password='wrong'), 'Invalid credentials')
+        refused(set_up(ca=cloud.dir + '/other.pem'), 'no TLS')
+        refused(set_up(ca=cloud.dir + '/other.pem', url=ldap.url), 'no TLS')
+        refused(set_up(url=ldap.tls_url.replace('127.0.0.1', '127.0.0.2')), 'does not accept')
+        refused(set_up(url='127.0.0.1'), 'URLs such as')
+        refused(set_up('--user-filter', '(uid=nobody)'), 'no user was found')
+        refused(set_up('--user-filter', '(uid='), 'Bad search filter')
+        refused(set_up('--grant', 'missing=demo:member'), "no group whose cn is 'missing'")
+        refused(set_up('--grant', 'unix=missing:member'), "no project 'missing'")
+        check(admin('GET', '/domains?name=corp')['domains'] == [])
+
+    with report.test('one command brings users, nested groups and roles, past a dead server', essential=True):
+        done = set_up('--url', ldap.url, '--grant', 'developers=demo:member', '--grant', 'unix=Default/demo:member',
+                      url=f'ldaps://127.0.0.1:{ldap.port + 2}')
+        check(done.returncode == 0 and '602 users and 3 groups' in done.stdout, done.stdout + done.stderr)
+        anns = Holder(cloud, log_in('ANN', 'ann secret'), 'demo')
+        bobs = Holder(cloud, log_in('bob', 'bob secret'), 'demo')
+        check(anns.roles == {'member', 'reader'} and anns.works() == bobs.works() == ALL)
+        check(user_named('ann')['email'] == 'ann@example.org')
+        check(PASSWORD not in cloud.log() + login_command(cloud.data, 'list', '--json').stdout)
+
+    with report.test('only the password in the directory counts'):
+        for password in ('wrong', '', '\0', PASSWORD):
+            check(status_of(log_in, 'ann', password) in (400, 401), password)
+        check(status_of(admin, 'PATCH', '/users/' + anns.user, {'user': {'password': 'local'}}) == 403)
+        change = {'user': {'original_password': 'ann secret', 'password': 'local'}}
+        check(status_of(keystone, cloud, 'POST', f'/users/{anns.user}/password', change) == 403)
+        member = '/groups/%s/users/%s' % (admin('GET', '/groups?name=developers')['groups'][0]['id'], anns.user)
+        check(status_of(admin, 'DELETE', member) == 403)
+
+    with report.test('a disabled user loses tokens and keys; enabled again, it has its keys but not its tokens'):
+        for name, off, on in (('userAccountControl', 514, 512), ('shadowExpire', 1, -1)):
+            ldap.set(ann[0], name, off)
+            check(status_of(log_in, 'ann', 'ann secret') == 401)
+            until('all is refused', lambda: anns.works() == NONE, 60)
+            check(not user_named('ann')['enabled'] and bobs.works() == ALL)
+            ldap.set(ann[0], name, on)
+            until('the keys are back', lambda: anns.works() == (False, True, True), 60)
+        anns = Holder(cloud, log_in('ann', 'ann secret'), 'demo')
+
+    with report.test('a renamed user keeps its roles, and a new one of its old name does not get its keys'):
+        ldap.change(f'dn: {bob[0]}\nchangetype: modrdn\nnewrdn: uid=rob\ndeleteoldrdn: 1\n')
+        ldap.set(f'cn=unix,{BASE}', 'memberUid', 'rob')
+        ldap.add(person('bob', 'another'))
+        until('both are there', lambda: user_named('rob') and user_named('bob') and bobs.works() == ALL, 60)
+        check(user_named('rob')['id'] == bobs.user != user_named('bob')['id'] and log_in('bob', 'another'))
+        ldap.delete(f'uid=rob,{BASE}')
+        until('the deleted one is refused', lambda: bobs.works() == NONE, 60)
+
+    with report.test('leaving a group ends its roles'):
+        ldap.set(f'cn=inner,{BASE}', 'member', READER)
+        until('all is refused', lambda: anns.works() == NONE, 60)
+        ldap.set(f'cn=inner,{BASE}', 'member', ann[0])
+        until('all is back', lambda: anns.works() == ALL, 60)
+
+    with report.test('while the directory hangs, its users run out, health says so, and the admin works'):
+        check(set_up(grace='4').returncode == 0)
+        ldap.process.send_signal(signal.SIGSTOP)
+        check(status_of(log_in, 'ann', 'ann secret') == 503)
+        until('all is refused', lambda: anns.works() == NONE, 60)
+        check(json.loads(login_command(cloud.data, 'list', '--json').stdout)['directories'][0]['locked_out'])
+        until('health names it', lambda: 'directory of domain corp' in health(), 60)
+        check(Session(cloud).token)
+        ldap.process.send_signal(signal.SIGCONT)
+        until('all is back', lambda: anns.works() == ALL, 60)
+
+    with report.test('it outlives a crash, and its removal locks its users out'):
+        check(set_up().returncode == 0)
+        cloud.process.kill()
+        cloud.start()
+        check(log_in('ann', 'ann secret') and anns.works() == ALL)
+        check(login_command(cloud.data, 'remove', 'corp').returncode == 0)
+        check(anns.works() == NONE and status_of(log_in, 'ann', 'ann secret') == 401)
+        refused(login_command(cloud.data, 'remove', 'corp'), 'no login')
+report.exit()
