@@ -108,9 +108,10 @@ static char *value_of(const char *raw)
 
     if (!copy)
         return NULL;
-    for (char *c = copy; (c = strstr(c, "\u00a0")) != NULL; memmove(c + 1, c + 2, strlen(c + 1)))
-        *c = ' ';   /* A no-break space, pasted from a web page. */
+    typed_blanks(copy);
     char *value = copy + strspn(copy, " \t");
+    if (strncmp(value, "\xe2\x80", 2) == 0)   /* It may begin with a typographic quote. */
+        typed_quotes(value);
     char *quote = *value == '"' || *value == '\'' ? strchr(value + 1, *value) : NULL;
     const char *behind = quote ? quote + 1 + strspn(quote + 1, " \t") : NULL;
     if (behind && (*behind == 0 || *behind == '#' || *behind == ';')) {
@@ -180,6 +181,21 @@ static int parse_key(struct config *config, char *line, uint32_t number, struct 
     return 0;
 }
 
+/* Only up to the value, which config_path() also needs as it was written. */
+static void plain_blanks(char *line)
+{
+    char *equals = strchr(line, '=');
+
+    if (equals)
+        *equals = 0;
+    typed_blanks(line);
+    if (!equals)
+        return;
+    size_t size = strlen(line);
+    memset(line + size, ' ', (size_t)(equals - line) - size);
+    *equals = '=';
+}
+
 static int parse_lines(struct config *config, struct error *err)
 {
     struct config_section *section = NULL;
@@ -196,6 +212,7 @@ static int parse_lines(struct config *config, struct error *err)
             return complain(config, number, -E_LIMIT, err, "the line is too long");
         if (*next)
             *next++ = 0;
+        plain_blanks(line);
         line = trim(line);
         if (*line == '[')
             rc = parse_header(config, uncomment(line), number, &section, err);
@@ -382,6 +399,21 @@ int config_u64(struct config_section *section, const char *key, uint64_t fallbac
                uint64_t *ret_value, struct error *err)
 {
     return number(section, key, fallback, min, max, typed_integer, "digits only", "", ret_value, err);
+}
+
+int config_real(struct config_section *section, const char *key, double fallback, double max, double *ret_value,
+                struct error *err)
+{
+    const struct config_key *found = find_key(section, key);
+    double                   value = fallback;
+
+    if (found && !typed_decimal(found->value, &value))
+        return error_set(err, -E_SYNTAX, "%s:%u: '%s' is not a number that can be used: '%.60s'; write one such as 12.5 or 1500",
+                         section->config->file_name, found->line, key, found->value);
+    if (found && value > max)
+        return error_set(err, -E_LIMIT, "%s:%u: '%s' must be from 0 to %.0f", section->config->file_name, found->line, key, max);
+    *ret_value = value;
+    return 0;
 }
 
 int config_mib(struct config_section *section, const char *key, uint64_t fallback, uint64_t min, uint64_t max,

@@ -53,6 +53,8 @@ int config_path(struct config_section *section, const char *key, const char *fal
                 struct error *err);
 int config_u64(struct config_section *section, const char *key, uint64_t fallback, uint64_t min, uint64_t max,
                uint64_t *ret_value, struct error *err);   /* Numbers are as base/typed.h says. */
+int config_real(struct config_section *section, const char *key, double fallback, double max, double *ret_value,
+                struct error *err);
 int config_mib(struct config_section *section, const char *key, uint64_t fallback, uint64_t min, uint64_t max,
                uint64_t *ret_value, struct error *err);
 int config_seconds(struct config_section *section, const char *key, uint64_t fallback, uint64_t min, uint64_t max,

@@ -78,6 +78,81 @@ int typed_read(FILE *file, size_t size_max, char **ret_text, struct error *err)
     return rc;
 }
 
+/* --- Pasted text --- */
+
+/* The character at 'at', if it has one to three bytes; else its first byte, negated. */
+static int32_t character_at(const char *at, size_t *ret_size)
+{
+    const uint8_t *c = (const uint8_t *)at;
+
+    *ret_size = 1;
+    if (c[0] < 0x80)
+        return c[0];
+    if (c[0] < 0xc2 || c[0] >= 0xf0 || (c[1] & 0xc0) != 0x80)
+        return -c[0];
+    if (c[0] < 0xe0) {
+        *ret_size = 2;
+        return (c[0] & 0x1f) << 6 | (c[1] & 0x3f);
+    }
+    if ((c[2] & 0xc0) != 0x80)
+        return -c[0];
+    *ret_size = 3;
+    return (c[0] & 0x0f) << 12 | (c[1] & 0x3f) << 6 | (c[2] & 0x3f);
+}
+
+static bool is_other_space(int32_t c)
+{
+    return c == '\v' || c == '\f' || c == 0xa0 || c == 0x1680 || (c >= 0x2000 && c <= 0x200a) ||
+           c == 0x202f || c == 0x205f || c == 0x3000;
+}
+
+static bool is_invisible(int32_t c)
+{
+    return c == 0xad || c == 0x200b || c == 0x200e || c == 0x200f || (c >= 0x202a && c <= 0x202e) ||
+           c == 0x2060 || c == 0xfeff;
+}
+
+void typed_blanks(char *text)
+{
+    char *to = text;
+
+    for (size_t size; *text; text += size) {
+        int32_t c = character_at(text, &size);
+        if (is_other_space(c))
+            *to++ = ' ';
+        else if (!is_invisible(c))
+            to = (char *)memmove(to, text, size) + size;
+    }
+    *to = '\0';
+}
+
+/* All typographic quotes have three bytes. */
+static void straighten(char *quote, char straight)
+{
+    *quote = straight;
+    memmove(quote + 1, quote + 3, strlen(quote + 3) + 1);
+}
+
+void typed_quotes(char *text)
+{
+    static const struct {
+        const char *open, *close;
+        char straight;
+    } pairs[] = {{"\u201c", "\u201d", '"'}, {"\u201e", "\u201c", '"'}, {"\u2018", "\u2019", '\''}};
+
+    for (; *text; text++) {
+        for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
+            if (strncmp(text, pairs[i].open, 3) != 0)
+                continue;
+            char *close = memmem(text + 3, strcspn(text + 3, "\n"), pairs[i].close, 3);
+            if (!close)
+                continue;
+            straighten(close, pairs[i].straight);
+            straighten(text, pairs[i].straight);
+        }
+    }
+}
+
 /* --- Numbers --- */
 
 /* digits * 10^exponent, so that integers stay exact. */
@@ -178,6 +253,15 @@ bool typed_real(const char *text, double *ret)
     double power = pow(10, abs(number.exponent));
     *ret = number.exponent < 0 ? (double)number.digits / power : (double)number.digits * power;
     return true;
+}
+
+bool typed_decimal(const char *text, double *ret)
+{
+    struct decimal number;
+
+    if (!take_decimal(text, &number) || (number.ambiguous && number.digits % 100 == 0))
+        return false;
+    return typed_real(text, ret);
 }
 
 bool typed_integer(const char *text, uint64_t *ret)
@@ -286,6 +370,8 @@ void typed_json(char *text)
 {
     char *comma = NULL; /* The last token, if it is one. */
 
+    typed_blanks(text);
+    typed_quotes(text);
     while (*text) {
         if (*text == '#' || strncmp(text, "//", 2) == 0)
             memset(text, ' ', strcspn(text, "\n"));

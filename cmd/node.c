@@ -54,7 +54,7 @@ static int parse_peer(struct cloud_plan *plan, struct config_section *s, struct 
 static int parse_device(struct cloud_plan *plan, struct config_section *s, struct error *err)
 {
     struct cloud_device *d = &plan->devices[plan->device_count];
-    uint64_t             id, node, region, zone, weight;
+    uint64_t             id, node, region, zone;
 
     if (plan->device_count >= PRESENT_DRIVES_MAX)
         return error_set(err, -E_LIMIT, "more than %d devices", PRESENT_DRIVES_MAX);
@@ -65,7 +65,7 @@ static int parse_device(struct cloud_plan *plan, struct config_section *s, struc
     TRY(config_u64(s, "node", 0, 1, UINT32_MAX, &node, err));
     TRY(config_u64(s, "region", 1, 1, 65535, &region, err));
     TRY(config_u64(s, "zone", 1, 1, 65535, &zone, err));
-    TRY(config_u64(s, "weight", 100, 0, 1000000, &weight, err));
+    TRY(config_real(s, "weight", 100, 1000000, &d->weight, err));
     TRY(config_path(s, "path", NULL, &d->path, err));
     TRY(config_string(s, "host", NULL, &d->host, err));
     TRY(config_string(s, "class", NULL, &d->drive_class, err));
@@ -78,7 +78,6 @@ static int parse_device(struct cloud_plan *plan, struct config_section *s, struc
     d->node = (uint32_t)node;
     d->region = (uint32_t)region;
     d->zone = (uint32_t)zone;
-    d->weight = (double)weight;
     for (uint32_t i = 0; i < plan->node_count; i++)
         if (plan->nodes[i].id == d->node) {
             if (!d->host)

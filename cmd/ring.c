@@ -22,7 +22,9 @@ bool ring_number(const char *text, double *ret_value)
     if (!text || !*text || strchr(" \t\n", *text))
         return false;
     value = strtod(text, &end);
-    if (*end || !isfinite(value))
+    if (*end)
+        return typed_real(text, ret_value);
+    if (!isfinite(value))
         return false;
     *ret_value = value;
     return true;

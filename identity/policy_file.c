@@ -126,6 +126,8 @@ int policy_read_file(struct slice file, policy_rule_fn each, void *arg, struct e
     int rc = typed_text(file, &text, err);
     if (rc != 0)
         return rc;
+    typed_blanks(text);
+    typed_quotes(text);
     rc = read_yaml(slice_str(text), each, arg, &malformed, err);
     /* The first release read files that are not quite YAML, such as "name: @". They must keep working. */
     if (malformed && policy_read_lines(slice_str(text), each, arg, NULL) == 0)

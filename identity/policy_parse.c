@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "base/regex.h"
 #include "base/text.h"
+#include "base/typed.h"
 #include "identity/policy_match.h"
 
 /* --- One rule: words, of which brackets are cut off. --- */
@@ -207,8 +208,12 @@ static int parse_or(struct parser *p)
 int policy_compile(struct arena *arena, const char *text, struct policy_node *nodes, uint32_t nodes_max, uint32_t *count,
                    int32_t *ret_root, struct error *err)
 {
-    struct parser p = { .arena = arena, .at = text, .nodes = nodes, .max = nodes_max, .count = count, .err = err };
+    char         *plain = arena_str(arena, slice_str(text));
+    struct parser p = { .arena = arena, .at = plain, .nodes = nodes, .max = nodes_max, .count = count, .err = err };
 
+    if (plain == NULL)
+        return error_set(err, -ENOMEM, "out of memory");
+    typed_blanks(plain);   /* JSON and YAML writers escape a no-break space, so the file need not show one. */
     skip(&p);
     int root = *p.at ? parse_or(&p) : add(&p, (struct policy_node) { .kind = POLICY_TRUE });   /* As in oslo.policy. */
     if (root < 0)

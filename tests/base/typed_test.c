@@ -120,6 +120,40 @@ static void config__comments_quotes_and_letter_case(void **state)
     config_free(config);
 }
 
+static void pasted__blanks_and_quotes_become_plain(void **state)
+{
+    char text[] = "\u201ca\u00a0b\u201d\u200b:\u3000\u201ec\u201c \u2018d\u2019 O\u2019Neil \u201c\n\u201d \u00fc\xc2";
+
+    (void)state;
+    typed_blanks(text);
+    typed_quotes(text);
+    assert_string_equal(text, "\"a b\": \"c\" 'd' O\u2019Neil \u201c\n\u201d \u00fc\xc2");
+}
+
+static void config__pasted_lines_and_fractions(void **state)
+{
+    struct config *config;
+    const char *text;
+    double weight;
+
+    (void)state;
+    assert_int_equal(config_parse(SLICE("\u00a0[device\u00a00]\u202f\n\u00a0\n\u00a0# a = b\n"
+                                        "\u00a0a\u00a0=\u200912.5\u200b\nb = 0,25\nc = 3.638\nd = 1.500\n"
+                                        "e = 100.5\npath = \u201c/srv/a b\u201d\n"),
+                                  "t", &config, NULL),
+                     0);
+    struct config_section *section = config_find(config, "device", "0");
+    assert_true(config_real(section, "a", 1, 100, &weight, NULL) == 0 && weight == 12.5);
+    assert_true(config_real(section, "b", 1, 100, &weight, NULL) == 0 && weight == 0.25);
+    assert_true(config_real(section, "c", 1, 100, &weight, NULL) == 0 && weight == 3638 / 1000.0);
+    assert_true(config_real(section, "none", 7, 100, &weight, NULL) == 0 && weight == 7);
+    assert_int_equal(config_real(section, "d", 1, 100, &weight, NULL), -E_SYNTAX);
+    assert_int_equal(config_real(section, "e", 1, 100, &weight, NULL), -E_LIMIT);
+    assert_int_equal(config_path(section, "path", NULL, &text, NULL), 0);
+    assert_string_equal(text, "/srv/a b");
+    config_free(config);
+}
+
 static void config__a_path_named_with_its_comment_is_still_found(void **state)
 {
     char directory[] = "/tmp/ringstack-test  # XXXXXX", line[64];
@@ -147,6 +181,8 @@ int main(void)
         cmocka_unit_test(mib__a_bare_number_keeps_its_unit),
         cmocka_unit_test(seconds__spellings),
         cmocka_unit_test(config__comments_quotes_and_letter_case),
+        cmocka_unit_test(pasted__blanks_and_quotes_become_plain),
+        cmocka_unit_test(config__pasted_lines_and_fractions),
         cmocka_unit_test(config__a_path_named_with_its_comment_is_still_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

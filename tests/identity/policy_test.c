@@ -124,6 +124,27 @@ static void policy__an_operators_file_replaces_rules(void **state)
     policy_set_free(own);
 }
 
+static void policy__a_pasted_file_means_what_it_shows(void **state)
+{
+    static const char *const files[] = {
+        "\"identity:list_users\": \"role:auditor\u00a0or\u00a0role:clerk\"",
+        "\u00a0\u00a0identity:list_users:\u00a0role:auditor\u2003or role:clerk\u200b\u00a0",
+        "\u201cidentity:list_users\u201d: \u201crole:auditor or role:clerk\u201d",
+        "{\"identity:list_users\": \"role:auditor\\u00a0or\\u202frole:clerk\"}",
+        "identity:list_users: not role:admin\u00a0",
+    };
+    struct identity_context clerk = who_is("u", "clerk"), admin = who_is("a", "admin");
+    struct policy_set      *own;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+        assert_int_equal(policy_set_new(slice_str(files[i]), NULL, &own, NULL), 0);
+        assert_true(policy_allows(own, "identity:list_users", POLICY_NOBODY, &clerk, NULL));
+        assert_false(policy_allows(own, "identity:list_users", POLICY_NOBODY, &admin, NULL));
+        policy_set_free(own);
+    }
+}
+
 static void policy__what_is_no_rule_is_refused(void **state)
 {
     static const char *const files[] = {
@@ -184,6 +205,7 @@ int main(void)
         cmocka_unit_test(policy__unknown_actions_are_refused_even_to_admin),
         cmocka_unit_test(policy__syntax),
         cmocka_unit_test(policy__an_operators_file_replaces_rules),
+        cmocka_unit_test(policy__a_pasted_file_means_what_it_shows),
         cmocka_unit_test(policy__what_is_no_rule_is_refused),
         cmocka_unit_test(policy__a_check_is_cheap),
     };
