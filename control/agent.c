@@ -1,4 +1,5 @@
-/* control/agent.c - see agent.h. One task holds the lock and hands out the work, up to 'at_once' others do it. */
+/* control/agent.c - see agent.h. One task holds the lock and hands out the work, up to 'at_once' others do it.
+ * The records' owners take turns. An agent with 'at_once' 1 does one thing at a time whoever owns it. */
 #include "control/agent.h"
 
 #include <stdio.h>
@@ -12,12 +13,27 @@
 COUNTER(agent_made, "Records that an agent made so.");
 COUNTER(agent_failures, "Attempts of agents that failed; they are repeated.");
 
-enum { JOB_SLOTS = 1024, ARENA_BYTES = 1024 * 1024 };
+enum {
+    JOB_SLOTS = 1024,
+    ARENA_BYTES = 1024 * 1024,
+    AGENT_SPARE = 12   /* Workers beyond 'at_once', each for an owner that has none: long jobs of one project hold up no other. */
+};
 
 enum job_state { JOB_READY, JOB_RUNNING, JOB_WAITING };
 
+TAILQ_HEAD(jobs, job);
+
+/* Whose records they are, usually a project. It lives as long as it has jobs. */
+struct owner {
+    TAILQ_ENTRY(owner) in_list;
+    struct jobs        ready;
+    uint32_t           jobs, running;
+    uint64_t           hash;            /* Of its name. */
+};
+
 struct job {
     struct agent  *agent;
+    struct owner  *owner;
     struct job    *next;                /* In its slot. */
     TAILQ_ENTRY(job) in_list;           /* Of its state. */
     enum job_state state;
@@ -33,7 +49,8 @@ struct agent {
     struct task_group      workers;
     struct task_group      own;         /* The task that hands out. */
     struct job            *slot[JOB_SLOTS];
-    TAILQ_HEAD(, job)      list[3];     /* By state. */
+    TAILQ_HEAD(, owner)    owners;      /* Who was served last is last. */
+    struct jobs            started, waiting;
     uint32_t               running;
     struct event           news;
     uint64_t               lease, fence;   /* Of the lock; 'fence' is its revision, 0: it is not ours. */
@@ -52,15 +69,52 @@ static struct job **find(struct agent *a, const char *key)
     return at;
 }
 
+/* NULL: no memory. */
+static struct owner *owner_of(struct agent *a, const struct mirror_record *record)
+{
+    const char   *field = a->options.mirror->kinds[a->options.kind].owner;
+    const char   *name = field ? record_text(record->message, field) : "";
+    uint64_t      hash = XXH3_64bits(name, strlen(name));
+    struct owner *owner;
+
+    TAILQ_FOREACH(owner, &a->owners, in_list)
+        if (owner->hash == hash)
+            return owner;
+    owner = calloc(1, sizeof *owner);
+    if (owner == NULL)
+        return NULL;
+    owner->hash = hash;
+    TAILQ_INIT(&owner->ready);
+    TAILQ_INSERT_TAIL(&a->owners, owner, in_list);
+    return owner;
+}
+
+static struct jobs *list_of(struct job *job)
+{
+    if (job->state == JOB_READY)
+        return &job->owner->ready;
+    return job->state == JOB_RUNNING ? &job->agent->started : &job->agent->waiting;
+}
+
 static void enter(struct job *job, enum job_state state)
 {
     job->state = state;
-    TAILQ_INSERT_TAIL(&job->agent->list[state], job, in_list);
+    job->owner->running += state == JOB_RUNNING;
+    struct jobs *list = list_of(job);
+    TAILQ_INSERT_TAIL(list, job, in_list);
+}
+
+static void leave(struct job *job)
+{
+    struct jobs *list = list_of(job);
+
+    job->owner->running -= job->state == JOB_RUNNING;
+    TAILQ_REMOVE(list, job, in_list);
 }
 
 static void move(struct job *job, enum job_state state)
 {
-    TAILQ_REMOVE(&job->agent->list[job->state], job, in_list);
+    leave(job);
     enter(job, state);
     event_set(&job->agent->news);
 }
@@ -69,16 +123,22 @@ static void forget(struct job *job)
 {
     struct job **at = find(job->agent, job->key);
 
-    TAILQ_REMOVE(&job->agent->list[job->state], job, in_list);
+    leave(job);
+    if (--job->owner->jobs == 0) {
+        TAILQ_REMOVE(&job->agent->owners, job->owner, in_list);
+        free(job->owner);
+    }
     *at = job->next;
     free(job);
 }
 
 static void forget_all(struct agent *a)
 {
-    for (int state = JOB_READY; state <= JOB_WAITING; state++) {
-        while (TAILQ_FIRST(&a->list[state]))
-            forget(TAILQ_FIRST(&a->list[state]));
+    for (size_t i = 0; i < JOB_SLOTS; i++) {
+        for (struct job *job = a->slot[i], *next; job; job = next) {
+            next = job->next;
+            forget(job);
+        }
     }
 }
 
@@ -98,8 +158,11 @@ static void look_at(struct agent *a, const struct mirror_record *record)
         return;   /* Who gets the lock looks at all records. */
     size_t      size = strlen(record->key) + 1;
     struct job *job = calloc(1, sizeof *job + size);
-    if (job == NULL)
+    if (job == NULL || (job->owner = owner_of(a, record)) == NULL) {
+        free(job);
         return;
+    }
+    job->owner->jobs++;
     memcpy(job->key, record->key, size);
     job->agent = a;
     *at = job;
@@ -182,7 +245,7 @@ static void wake_due(struct agent *a)
 {
     int64_t now = env_now(a->env);
 
-    for (struct job *job = TAILQ_FIRST(&a->list[JOB_WAITING]), *after; job; job = after) {
+    for (struct job *job = TAILQ_FIRST(&a->waiting), *after; job; job = after) {
         after = TAILQ_NEXT(job, in_list);
         if (job->due <= now)
             move(job, JOB_READY);
@@ -193,19 +256,36 @@ static int64_t next_due(const struct agent *a)
 {
     int64_t due = TASK_FOREVER;
 
-    for (const struct job *job = TAILQ_FIRST(&a->list[JOB_WAITING]); job; job = TAILQ_NEXT(job, in_list))
+    for (const struct job *job = TAILQ_FIRST(&a->waiting); job; job = TAILQ_NEXT(job, in_list))
         due = job->due < due ? job->due : due;
     return due;
 }
 
+/* Of the owner with the fewest workers. NULL: none may start. */
+static struct job *next_job(const struct agent *a)
+{
+    const struct owner *owner, *best = NULL;
+    uint32_t            spare = a->options.at_once > 1 ? AGENT_SPARE : 0;
+
+    if (a->running >= a->options.at_once + spare)
+        return NULL;
+    TAILQ_FOREACH(owner, &a->owners, in_list)
+        if (!TAILQ_EMPTY(&owner->ready) && (best == NULL || owner->running < best->running))
+            best = owner;
+    if (best == NULL || (a->running >= a->options.at_once && best->running > 0))
+        return NULL;
+    return TAILQ_FIRST(&best->ready);
+}
+
 static void hand_out(struct agent *a)
 {
-    while (a->running < a->options.at_once && TAILQ_FIRST(&a->list[JOB_READY])) {
-        struct job *job = TAILQ_FIRST(&a->list[JOB_READY]);
+    for (struct job *job; (job = next_job(a)) != NULL;) {
         if (task_spawn(a->env->sched, &a->workers, a->options.name, work, job))
             return;   /* Too many tasks: the next news try again. */
         move(job, JOB_RUNNING);
         a->running++;
+        TAILQ_REMOVE(&a->owners, job->owner, in_list);
+        TAILQ_INSERT_TAIL(&a->owners, job->owner, in_list);
     }
 }
 
@@ -356,8 +436,9 @@ int agent_start(const struct agent_options *options, struct agent **ret_agent)
 
     if (a == NULL)
         return -ENOMEM;
-    for (int state = JOB_READY; state <= JOB_WAITING; state++)
-        TAILQ_INIT(&a->list[state]);
+    TAILQ_INIT(&a->owners);
+    TAILQ_INIT(&a->started);
+    TAILQ_INIT(&a->waiting);
     a->options = *options;
     if (a->options.at_once == 0)
         a->options.at_once = AGENT_AT_ONCE;

@@ -332,28 +332,6 @@ int identity_rescope(struct identity *identity, struct slice text, const struct 
     return rc == 0 && login->trust.size ? trust_spend(identity, token.via_id) : rc;
 }
 
-int identity_revoke(struct identity *identity, struct slice text)
-{
-    struct identity_context  who;
-    Rs__IdentityRevocation   record = RS__IDENTITY_REVOCATION__INIT;
-    struct txn        *w = malloc(sizeof *w);
-    struct arena             arena;
-
-    if (w == NULL)
-        return -ENOMEM;
-    int rc = check_subject(identity, text, &who);
-    if (rc == 0) {
-        arena_init(&arena, ARENA_LIMIT_DEFAULT);
-        txn_begin(w, &identity->model, &arena);
-        record.expires_us = who.expires_us;
-        txn_put(w, &record.base, "revoked/%s", who.audit_id);
-        rc = txn_commit(w);
-        arena_done(&arena);
-    }
-    free(w);
-    return rc;
-}
-
 const char *identity_user_id(struct identity *identity, const char *name)
 {
     return model_id_of_name(&identity->model, "user", DOMAIN_DEFAULT, name);

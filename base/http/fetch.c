@@ -122,6 +122,8 @@ WAITS static int run(struct env *env, struct transfer *t, struct error *err)
     do {
         if (env_now(env) >= t->fetch->deadline)
             return error_set(err, -ETIMEDOUT, "%s: the download timed out", t->origin);
+        if (t->fetch->wanted && !t->fetch->wanted(t->fetch->ctx))
+            return error_set(err, -ENOENT, "%s: the download is no longer wanted", t->origin);
         int rc = task_sleep(sleep_ms * NS_PER_MS);
         if (rc == 0)
             rc = env_work(env, WORK_IO, step, t);

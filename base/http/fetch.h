@@ -17,6 +17,8 @@ struct http_fetch {
     bool (*allowed)(void *ctx, const char *origin, const char *address, bool global);
     /* Receives the body in pieces. An error ends the fetch. */
     WAITS int (*take)(void *ctx, struct slice bytes, struct error *err);
+    /* Asked all along, also while nothing arrives. False ends the fetch with -ENOENT. May be NULL. */
+    bool (*wanted)(void *ctx);
     void *ctx;
     int redirects_max;
     int64_t deadline;

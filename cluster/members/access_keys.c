@@ -15,6 +15,7 @@
 COUNTER(node_keys_forbidden,
         "Reads and writes of the control store that the roles of another node do not allow.");
 
+WAITS static bool sets_flag(const struct key_change *change);
 WAITS static bool node_leaves(const struct key_change *change);
 WAITS static bool drive_is_own(const struct key_change *change);
 WAITS static bool names_own_drive(const struct key_change *change);
@@ -33,7 +34,7 @@ static const struct key_rule rules[] = {
     /* Membership. Of join tokens it has only hashes. */
     {"cluster/", .readers = NODE_MEMBER},
     {"cluster/credentials", .readers = NODE_MEMBER, .writers = NODE_PROXY},
-    {"cluster/large-changes", .readers = NODE_MEMBER, .writers = NODE_MEMBER},
+    {"cluster/large-changes", .readers = NODE_MEMBER, .owners = NODE_MEMBER, .owns = sets_flag},
     {"cluster/settings", .readers = NODE_MEMBER, .writers = NODE_PROXY},
     {"cluster/node/", .readers = NODE_MEMBER, .owners = NODE_MEMBER, .owns = node_leaves},
     {"cluster/device/", .readers = NODE_MEMBER, .owners = NODE_MEMBER, .owns = drive_is_own},
@@ -98,6 +99,12 @@ static bool is_number(struct slice text, uint32_t number)
 
     snprintf(written, sizeof written, "%u", number);
     return slice_equal(text, slice_str(written));
+}
+
+/* The key itself and none below it, with the one value that it can have. */
+static bool sets_flag(const struct key_change *change)
+{
+    return change->id.size == 0 && slice_equal(change->after, SLICE("1"));
 }
 
 static bool node_leaves(const struct key_change *change)

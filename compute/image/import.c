@@ -144,10 +144,19 @@ static int done(void *ctx, struct txn *txn, Rs__GlanceImage *image)
 
 /* --- Bytes. --- */
 
+static bool image_exists(void *ctx)
+{
+    const struct step *s = ctx;
+
+    return mirror_get(&s->glance->rest.mirror, IMAGE, s->image->id) != NULL;
+}
+
 WAITS static int take(void *ctx, struct slice bytes, struct error *err)
 {
     struct step *s = ctx;
 
+    if (!image_exists(s))
+        return error_set(err, -ENOENT, "the image was deleted");
     s->sums.size += bytes.size;
     if (s->sums.size > GLANCE_SIZE_MAX)
         return error_set(err, -E_LIMIT, "an image has up to %llu bytes", (unsigned long long)GLANCE_SIZE_MAX);
@@ -167,7 +176,7 @@ static bool allowed(void *ctx, const char *origin, const char *address, bool glo
 WAITS static int download(struct step *s)
 {
     struct env       *env = s->glance->options.env;
-    struct http_fetch fetch = { .allowed = allowed, .take = take, .ctx = s, .redirects_max = IMPORT_REDIRECTS_MAX,
+    struct http_fetch fetch = { .allowed = allowed, .take = take, .wanted = image_exists, .ctx = s, .redirects_max = IMPORT_REDIRECTS_MAX,
                                 .deadline = env_now(env) + IMPORT_DOWNLOAD_MAX_S * NS_PER_S };
 
     return http_fetch(env, s->image->import->uri, &fetch, &s->err);

@@ -8,7 +8,7 @@
 
 #include "identity/resource.h"
 
-enum { REQUEST_S = 8 * 3600, ACCESS_S = 24 * 3600, TOKENS_MAX = 10000 };   /* How long they live, as Keystone's; in all. */
+enum { REQUEST_S = 8 * 3600, ACCESS_S = 24 * 3600, TOKENS_MAX = 10000 };   /* How long they live, as Keystone's; of one consumer. */
 
 /* --- Consumers. --- */
 
@@ -93,7 +93,7 @@ HANDLER(oauth_request_token)
         return;
     }
     for (const struct mirror_record *o = identity->model.first[MODEL_OAUTH_TOKEN]; o; o = o->after)
-        count++;
+        count += strcmp(MIRROR_MESSAGE(o, Rs__IdentityOauthToken)->consumer_id, token.consumer_id) == 0;
     token.expires_us = env_wall(identity->env) / NS_PER_US + (int64_t)REQUEST_S * 1000000;
     if (model_project(&identity->model, token.project_id) == NULL)
         resource_missing(identity, rq, "project", token.project_id);

@@ -138,7 +138,8 @@ WAITS static int check_signature(struct web *w)
     bool             plain = w->provider->plain_http;
     char            *issuer = arena_printf(c->arena, "%s://%s", plain ? "http" : "https", w->name), **thumbprints = NULL;
     size_t           count = 0;
-    int              rc = issuer ? -ENOENT : -ENOMEM;
+    const char      *account = arena_str(c->arena, slice_str(w->provider->account));
+    int              rc = issuer && account ? -ENOENT : -ENOMEM;
 
     /* The provider's record may go while we wait. */
     for (size_t i = 0; plain && i < w->provider->n_thumbprints; i++) {
@@ -150,7 +151,7 @@ WAITS static int check_signature(struct web *w)
         return bad_token(c, "A provider with an http URL needs the thumbprint of the certificate that comes with its key.");
     for (int again = 0; rc == -ENOENT && again < 2; again++) {
         json_t *set = NULL;
-        rc = web_keys_get(c->aws->web_keys, c->rq->env, issuer, again, &set, &c->err);
+        rc = web_keys_get(c->aws->web_keys, c->rq->env, account, issuer, again, &set, &c->err);
         if (rc)
             return rc == -ECANCELED ? rc : aws_error(c, 400, "IDPCommunicationError", "The keys of the provider cannot be had.");
         rc = jwt_verify(&w->jwt, set, thumbprints, count);

@@ -15,6 +15,7 @@ struct provider {
     int64_t      asked_ns, had_ns;   /* env_now(); 0: never. */
     uint64_t     used;
     bool         asking;
+    const char  *asker;              /* The account, while asking. */
     uint32_t     waiting;            /* In 'answered'. */
     struct waitq answered;
 };
@@ -49,8 +50,17 @@ struct web_keys *web_keys_free(struct web_keys *keys)
     return NULL;
 }
 
-/* NULL: no memory, or all are being asked. */
-static struct provider *find(struct web_keys *keys, const char *issuer)
+static bool may_ask(const struct web_keys *keys, const char *account)
+{
+    int count = 0;
+
+    for (int i = 0; i < WEB_KEYS_MAX; i++)
+        count += keys->provider[i].asking && strcmp(keys->provider[i].asker, account) == 0;
+    return count < WEB_KEYS_ASKING_MAX;
+}
+
+/* NULL: no memory, or too many are being asked. */
+static struct provider *find(struct web_keys *keys, const char *account, const char *issuer)
 {
     struct provider *oldest = NULL;
 
@@ -61,11 +71,11 @@ static struct provider *find(struct web_keys *keys, const char *issuer)
         if (!p->asking && (!oldest || p->used < oldest->used))
             oldest = p;
     }
-    if (oldest) {
-        forget(oldest);
-        oldest->issuer = strdup(issuer);
-    }
-    return oldest && oldest->issuer ? oldest : NULL;
+    if (!oldest || !may_ask(keys, account))
+        return NULL;
+    forget(oldest);
+    oldest->issuer = strdup(issuer);
+    return oldest->issuer ? oldest : NULL;
 }
 
 struct download {
@@ -133,9 +143,10 @@ WAITS static int ask(struct env *env, const char *sources, const char *issuer, j
     return rc;
 }
 
-int web_keys_get(struct web_keys *keys, struct env *env, const char *issuer, bool again, json_t **ret_set, struct error *err)
+int web_keys_get(struct web_keys *keys, struct env *env, const char *account, const char *issuer, bool again, json_t **ret_set,
+                 struct error *err)
 {
-    struct provider *p = find(keys, issuer);
+    struct provider *p = find(keys, account, issuer);
     int64_t          now = env_now(env);
     json_t          *set = NULL;
     int              rc = 0;
@@ -154,8 +165,9 @@ int web_keys_get(struct web_keys *keys, struct env *env, const char *issuer, boo
         again = false;
     }
     bool stale = !p->set || again || now - p->had_ns > WEB_KEYS_FRESH_S * NS_PER_S;
-    if (stale && (p->asked_ns == 0 || now - p->asked_ns > WEB_KEYS_RETRY_S * NS_PER_S)) {
+    if (stale && (p->asked_ns == 0 || now - p->asked_ns > WEB_KEYS_RETRY_S * NS_PER_S) && may_ask(keys, account)) {
         p->asking = true;
+        p->asker = account;
         p->asked_ns = now;
         rc = ask(env, keys->sources, issuer, &set, err);
         p->asking = false;

@@ -12,6 +12,7 @@
 
 enum {
     WEB_KEYS_MAX = 64,                  /* Providers; the one not used for longest goes. */
+    WEB_KEYS_ASKING_MAX = 8,            /* Of them that are being asked for one account: these keep their places. */
     WEB_KEYS_BYTES_MAX = 256 * 1024,    /* Of a document. */
     WEB_KEYS_FRESH_S = 3600,
     WEB_KEYS_RETRY_S = 10,
@@ -26,6 +27,7 @@ struct web_keys *web_keys_free(struct web_keys *keys);   /* Accepts NULL; return
 
 /* The set of an issuer ("https://host/path"): a new reference. 'again': what is kept did not have the key; ask, unless that was done
  * just now. -E_UNAVAILABLE, -E_OVERLOAD (too many wait for it) with a sentence: it cannot be had. */
-WAITS int web_keys_get(struct web_keys *keys, struct env *env, const char *issuer, bool again, json_t **ret_set, struct error *err);
+WAITS int web_keys_get(struct web_keys *keys, struct env *env, const char *account, const char *issuer, bool again, json_t **ret_set,
+                       struct error *err);
 
 #endif

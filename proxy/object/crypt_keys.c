@@ -30,6 +30,16 @@ static struct slice path_of(const uint8_t id[CRYPT_KEY_ID_BYTES], char text[size
     return slice_of(text, (size_t)n + hex_encode(text + n, id, CRYPT_KEY_ID_BYTES));
 }
 
+static bool key_find(const struct crypt_keys *keys, struct slice id, uint32_t *ret_at)
+{
+    for (uint32_t i = 0; i < keys->count; i++)
+        if (memcmp(keys->keys[i].id, id.data, CRYPT_KEY_ID_BYTES) == 0) {
+            *ret_at = i;
+            return true;
+        }
+    return false;
+}
+
 /* Its place; -ENOENT, -E_LIMIT. */
 WAITS static int key_load(struct crypt_keys *keys, struct slice id, uint32_t *ret_at)
 {
@@ -41,19 +51,17 @@ WAITS static int key_load(struct crypt_keys *keys, struct slice id, uint32_t *re
 
     if (id.size != CRYPT_KEY_ID_BYTES)
         return -ENOENT;
-    for (uint32_t i = 0; i < keys->count; i++)
-        if (memcmp(keys->keys[i].id, id.data, CRYPT_KEY_ID_BYTES) == 0) {
-            *ret_at = i;
-            return 0;
-        }
+    if (key_find(keys, id, ret_at))
+        return 0;
     task_visit(&visit, keys->env);
     arena_init(&arena, KEY_ARENA_MAX);
     rc = control_get(keys->control, path_of(id.data, text), &arena, &entry);
     if (rc == 0 && entry.value.size != CRYPT_KEY_BYTES)
         rc = -E_CORRUPT;
-    if (rc == 0 && keys->count == CRYPT_KEYS_MAX)
+    bool is_new = rc == 0 && !key_find(keys, id, ret_at);   /* Another request may have loaded it meanwhile. */
+    if (is_new && keys->count == CRYPT_KEYS_MAX)
         rc = -E_LIMIT;
-    if (rc == 0) {
+    if (is_new && rc == 0) {
         struct master_key *k = &keys->keys[keys->count];
 
         task_exclusive();

@@ -122,7 +122,8 @@ static void config__comments_quotes_and_letter_case(void **state)
 
 static void pasted__blanks_and_quotes_become_plain(void **state)
 {
-    char text[] = "\u201ca\u00a0b\u201d\u200b:\u3000\u201ec\u201c \u2018d\u2019 O\u2019Neil \u201c\n\u201d \u00fc\xc2";
+    char text[] =
+        "\u201ca\u00a0b\u201d\u200b:\u3000\u201ec\u201c \u2018d\u2019 O\u2019Neil \u201c\n\u201d \u00fc\xc2";
 
     (void)state;
     typed_blanks(text);

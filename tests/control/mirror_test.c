@@ -289,6 +289,30 @@ static void agent__makes_what_is_there_and_what_comes(struct fixture *f)
     agent_stop(w.agent);
 }
 
+static void agent__one_owner_holds_up_no_other(struct fixture *f)
+{
+    struct worker w = { .hangs = true };
+    char          id[8];
+
+    for (int i = 0; i < 10; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        create(f, id, "x", true);
+    }
+    start(f, &w, true);
+    while (w.now < 3) {
+        event_clear(&w.progress);
+        assert_int_equal(event_wait(&w.progress, env_now(f->env) + 20 * NS_PER_S), 0);
+    }
+    w.hangs = false;
+    create(f, "a", "y", true);
+    create(f, "b", "y", true);
+    until_done(f, "a");
+    until_done(f, "b");
+    assert_int_equal(w.calls, 5);
+    assert_int_equal(w.most, 4);
+    agent_stop(w.agent);
+}
+
 static void agent__tries_again_later(struct fixture *f)
 {
     struct worker w = { .failures = 2 };
@@ -395,6 +419,7 @@ int main(void)
         TEST(txn__that_deletes_nothing_is_no_unknown_outcome),
         TEST(agent__makes_what_is_there_and_what_comes),
         TEST(agent__tries_again_later),
+        TEST(agent__one_owner_holds_up_no_other),
         TEST(agent__of_an_earlier_life_is_followed_at_once),
         TEST(agent__leaves_the_work_to_who_has_the_lock),
         TEST(agent__waits_for_the_lock_on_one_watch),

@@ -1,5 +1,6 @@
 #!/usr/bin/env tests/python
 """Imports of images: staged, from a URL, from another image, into further stores; and what a URL may not reach."""
+import contextlib
 import hashlib
 import http.server
 import os
@@ -7,7 +8,7 @@ import ssl
 import tempfile
 import threading
 
-from testkit.cloud import Cloud, Report, check, openssl, payload, until_seen
+from testkit.cloud import Cloud, Report, check, openssl, payload, until, until_seen
 from testkit.glance import DATA, MIB, Api as Glance
 from testkit.keystone import demo_password
 
@@ -17,9 +18,10 @@ SIGNED = '/file?X-Amz-Credential=a%2Fb@c&X-Amz-Signature=' + 'secret' * 2000
 
 
 class Web(http.server.BaseHTTPRequestHandler):
-    """/file, /chunked, /cut, /stall, /headers, the redirects, all else 404."""
+    """/file, /chunked, /cut, /stall, /slow, /headers, the redirects, all else 404."""
     protocol_version = 'HTTP/1.1'
     asked = []
+    slow = []
     redirects = {}
 
     def do_GET(self):
@@ -46,6 +48,12 @@ class Web(http.server.BaseHTTPRequestHandler):
             self.close_connection = True
         elif self.path == '/stall':
             self.rfile.read()
+        elif self.path == '/slow':
+            Web.slow.append(self)
+            self.wfile.write(b'HTTP/1.1 200 OK\r\nContent-Length: 1000000\r\n\r\n')
+            with contextlib.suppress(OSError):
+                self.rfile.read()
+            Web.slow.remove(self)
         elif self.path == '/headers':
             self.wfile.write(b'HTTP/1.1 200 OK\r\n' + (b'A: ' + b'b' * 1000 + b'\r\n') * 2000)
         else:
@@ -169,6 +177,21 @@ def test_glance(cloud, admin, demo, web):
         image = finished(demo, image)
         check(image['status'] == 'queued' and image['a'] == 'b', image)
     start(demo, demo.image(), 'glance-download', 400, method={**there, 'glance_image_id': 'x'})
+
+
+def test_slow_downloads_hold_up_no_other_project(cloud, admin, demo, web):
+    slow = [demo.image() for _ in range(6)]
+    for image in slow:
+        start(demo, image, 'web-download', method={'uri': web + 'slow'})
+    until('four downloads run', lambda: len(Web.slow) == 4, 30)
+    first = list(Web.slow)
+    image = admin.image()
+    start(admin, image, 'web-download', method={'uri': web + 'file'})
+    check(finished(admin, image)['status'] == 'active')
+    check(Web.slow == first, 'the slow downloads ended first')
+    for image in reversed(slow):
+        demo.ok(204, 'DELETE', image['self'])
+    until('the downloads of deleted images end', lambda: not Web.slow, 30)
 
 
 def main():

@@ -136,7 +136,7 @@ static void roles__have_their_rights_on_records_of_others(struct cloud_model *m)
         {"cluster/token/1", "wrrr"},
         {"cluster/credentials", "wwrr"},
         {"cluster/settings", "wwrr"},
-        {"cluster/large-changes", "wwww"},
+        {"cluster/large-changes", "wrrr"},
         {"cluster/node/1", "wrrr"},
         {"cluster/device/0", "wrrr"},
         {"device/0", "wrrr"},
@@ -183,6 +183,8 @@ static void roles__have_their_rights_on_records_of_others(struct cloud_model *m)
             store(key, ANY);
         }
     }
+    allowed(put(HOST, "cluster/large-changes", SLICE("1")));
+    refused(put(HOST, "cluster/large-changes/more", SLICE("1")));
     close_nodes();
 }
 

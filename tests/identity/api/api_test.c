@@ -5,6 +5,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "identity/revoke.h"
 #include "tests/lib/keystone.h"
 #include "tests/lib/test.h"
 
@@ -550,6 +551,28 @@ static void revocations__are_forgotten_when_over(struct ks *f)
     assert_null(f->identity->model.first[MODEL_REVOKED]);
 }
 
+static void revocations__are_bounded_for_each_user(struct ks *f)
+{
+    enum { BOUND = 4, TOKENS = 12 };
+    struct identity_context who;
+    const char             *token[TOKENS];
+
+    for (int i = 0; i < TOKENS; i++)
+        token[i] = ks_token(f, "demo", f->demo_password, NULL);
+    const char *newest = ks_token(f, "demo", f->demo_password, NULL);
+    for (int i = 0; i < TOKENS; i++) {
+        uint32_t records = 0;
+        assert_int_equal(revoke_token(f->identity, slice_str(token[i]), BOUND), 0);
+        for (const struct mirror_record *o = f->identity->model.first[MODEL_REVOKED]; o; o = o->after)
+            records++;
+        assert_in_range(records, 1, BOUND);
+    }
+    for (int i = 0; i < TOKENS; i++)
+        assert_int_equal(identity_check_token(f->identity, slice_str(token[i]), &who), -E_UNAUTHORIZED);
+    assert_int_equal(identity_check_token(f->identity, slice_str(newest), &who), 0);
+    assert_int_equal(identity_check_token(f->identity, slice_str(f->token), &who), 0);
+}
+
 /* Two processes on one store: what one changes, the other honours. */
 static void model__other_processes_follow(struct ks *f)
 {
@@ -578,6 +601,7 @@ int main(void)
         KS_TEST(discovery__as_keystone),
         KS_TEST(login__project_scope_has_roles_and_catalog),
         KS_TEST(login__scopes),
+        KS_TEST(revocations__are_bounded_for_each_user),
         KS_TEST(login__wrong_credentials_are_401),
         KS_TEST(login__malformed_bodies_are_400),
         KS_TEST(login__guessing_is_limited_by_user_and_address),

@@ -38,7 +38,7 @@ static void get(void *arg)
     struct fixture *f = arg;
     struct error    err = { 0 };
     json_t         *set = NULL;
-    int             rc = web_keys_get(f->keys, f->env, f->issuer, false, &set, &err);
+    int             rc = web_keys_get(f->keys, f->env, "account", f->issuer, false, &set, &err);
 
     f->codes[rc == 0 ? 0 : rc == -E_OVERLOAD ? 1 : 2]++;
     json_decref(set);
