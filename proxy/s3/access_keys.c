@@ -64,6 +64,8 @@ static void add_headers(struct policy_keys *k, const struct s3_call *c)
     while (http_header_prefix(c->rq, "x-amz-", &at, &h)) {
         if (is_repeated(c->rq, &h))
             continue;   /* The first line takes effect, so it alone is judged. */
+        if (c->op && c->op->query && strcmp(c->op->query, "tagging") == 0 && slice_is_nocase(h.name, "x-amz-tagging"))
+            continue;   /* It has no effect there, and must not pass for an upload with tags. */
         char *name = arena_printf(k->arena, "s3:%.*s", SLICE_ARG(h.name));
         for (char *p = name; p && *p; p++)
             *p = (char)tolower((unsigned char)*p);

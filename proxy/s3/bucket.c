@@ -5,6 +5,7 @@
  * back (container_create() does that). A claim without a container is harmless: its account may create the bucket. */
 #include <arpa/inet.h>
 
+#include "identity/iam.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/object.h"
 #include "proxy/aws/token.h"
@@ -54,6 +55,7 @@ struct buckets {
     struct text     xml;
     uint32_t        count;
     bool            more;
+    bool            only_permitted;
     char            last[CONTAINER_NAME_MAX + 1];
     size_t          last_size;
 };
@@ -78,6 +80,25 @@ static int buckets_parse(struct buckets *b)
     return 0;
 }
 
+/* As in MinIO, an IAM user with this tag sees the buckets that it may use instead of being refused. */
+static bool lists_permitted(const struct s3_call *c)
+{
+    const Rs__IamEntity *user = c->who->principal == IDENTITY_IAM_USER ? iam_get(c->s3->identity, c->who->user_id) : NULL;
+
+    for (size_t i = 0; user && i < user->n_tags; i++)
+        if (strcmp(user->tags[i]->key, "ringstack:list-buckets") == 0)
+            return strcmp(user->tags[i]->value, "permitted") == 0;
+    return false;
+}
+
+static bool is_permitted(const struct s3_call *c, struct slice bucket)
+{
+    struct s3_call asking = *c;
+
+    asking.bucket = bucket;
+    return s3_account_allowed(&asking, S3_DO_LIST_BUCKET) || s3_account_allowed(&asking, S3_DO_GET_BUCKET_LOCATION);
+}
+
 WAITS static int buckets_step(struct buckets *b, struct slice account, struct arena *arena)
 {
     struct row_range       range = { .prefix = b->prefix, .after = slice_of(b->last, b->last_size) };
@@ -91,15 +112,17 @@ WAITS static int buckets_step(struct buckets *b, struct slice account, struct ar
     if (rc)
         return rc;
     for (uint32_t i = 0; i < count; i++) {
+        b->last_size = items[i].name.size <= CONTAINER_NAME_MAX ? items[i].name.size : CONTAINER_NAME_MAX;
+        memcpy(b->last, items[i].name.data, b->last_size);
+        if (b->only_permitted && !is_permitted(b->c, items[i].name))
+            continue;
         xml_open(&b->xml, "Bucket");
         xml_leaf(&b->xml, "Name", items[i].name);
         xml_leaf_time(&b->xml, "CreationDate", items[i].modified_us);
         xml_leaf(&b->xml, "BucketRegion", s3_region(b->c));
         xml_close(&b->xml, "Bucket");
-        b->last_size = items[i].name.size <= CONTAINER_NAME_MAX ? items[i].name.size : CONTAINER_NAME_MAX;
-        memcpy(b->last, items[i].name.data, b->last_size);
+        b->count++;
     }
-    b->count += count;
     b->more = b->more && count > 0;
     return b->xml.failed ? -ENOMEM : 0;
 }
@@ -150,7 +173,8 @@ int s3_list_buckets(struct s3_call *c)
 
     if (rc)
         return rc;
-    if (c->who && !s3_account_allowed(c, S3_DO_LIST_ALL_MY_BUCKETS))
+    b.only_permitted = c->who && !s3_account_allowed(c, S3_DO_LIST_ALL_MY_BUCKETS);
+    if (b.only_permitted && !lists_permitted(c))
         return s3_error(c, S3_ACCESS_DENIED);
     xml_begin(&b.xml, "ListAllMyBucketsResult");
     xml_open(&b.xml, "Buckets");

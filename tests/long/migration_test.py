@@ -6,46 +6,19 @@ import datetime
 import gzip
 import io
 import json
-import re
-import subprocess
 import time
 from pathlib import Path
-from types import SimpleNamespace
 
 from testkit import pages
-from testkit.cloud import TOP, Client, Cloud, Report, check, free_base, payload
+from testkit.cloud import TOP, Client, Cloud, Report, check, payload
+from testkit.migration import ROOT, TOOLS, Shell
 from testkit.s3_client import client, fails
 from testkit.webhook import Receiver
 
 GUIDE = Path(TOP, 'docs/operations/migration.md')
-TOOLS = Path(TOP, 'build/migration/bin')
-ROOT = 'minio-root', 'root secret+/1'
 UNTIL = datetime.datetime(2099, 1, 1, tzinfo=datetime.timezone.utc)
 LARGE = payload('large', 12 << 20)
 report = Report()
-
-
-class Shell:
-    """With the cloud's credential files loaded."""
-
-    def __init__(self, cloud):
-        self.home = Path(cloud.dir, 'home')
-        self.home.mkdir()
-        (self.home / 'ringstack-migrate').symlink_to(Path(TOP, 'tools/migrate'))
-        self.prelude = f'. {cloud.data}/s3.env; . {cloud.data}/openrc\n'
-        self.env = {'PATH': f'{self.home}:{TOOLS}:/usr/bin:/bin', 'HOME': str(self.home), 'LANG': 'C.UTF-8'}
-
-    def run(self, script, status=0):
-        done = subprocess.run(['bash', '-euc', self.prelude + script], env=self.env, cwd=self.home, text=True,
-                              capture_output=True, timeout=600)
-        check(done.returncode == status, (script, done.stdout[-1000:], done.stderr[-2000:]))
-        return re.findall('^not carried over: (.*?): ', done.stderr, re.M)
-
-    def start(self, stack, *command, **env):
-        process = stack.enter_context(subprocess.Popen(command, env=self.env | env, cwd=self.home, text=True,
-                                                       stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
-        stack.callback(process.kill)
-        return process
 
 
 def policy(effect, actions, *resources):
@@ -59,9 +32,8 @@ def fill_minio(shell, old):
         'odd': [policy('Allow', ['s3:*'], '*'), policy('Deny', ['s3:ListenBucketNotification'], '*')]}
     for name, statements in documents.items():
         (shell.home / name).write_text(json.dumps({'Version': '2012-10-17', 'Statement': statements}))
-    shell.run('''mc alias set setup "$MINIO_URL" "$MINIO_ROOT_USER" "$MINIO_ROOT_PASSWORD" --api s3v4
-        timeout 120 mc ready setup
-        mc mb setup/photos setup/public setup/empty; mc mb --with-lock setup/vault; mc version enable setup/photos
+    shell.run('''mc mb setup/photos setup/public setup/empty; mc mb --with-lock setup/vault
+        mc version enable setup/photos
         mc anonymous set download setup/public; mc tag set setup/photos team=a; mc quota set setup/public --size 1GiB
         mc ilm rule add setup/photos --prefix tmp/ --expire-days 30
         mc retention set --default governance 1d setup/vault
@@ -76,7 +48,7 @@ def fill_minio(shell, old):
     for body in b'first', b'second':
         old.put_object(Bucket='photos', Key='dir/ü +%.txt', Body=body, ContentType='text/x-note', Tagging='a=b%20c',
                        Metadata={'colour': 'red'}, CacheControl='no-store', ContentDisposition='inline')
-    old.put_object(Bucket='photos', Key='folder/', Body=b'')
+    old.put_object(Bucket='public', Key='folder/', Body=b'')
     old.upload_fileobj(io.BytesIO(LARGE), 'photos', 'large')
     old.put_object(Bucket='public', Key='page', Body=gzip.compress(b'text', mtime=0), ContentEncoding='gzip')
     old.put_object(Bucket='vault', Key='plain', Body=b'')
@@ -91,7 +63,7 @@ def located(path):
 def check_objects(cloud, old):
     new = client(cloud, *ROOT)
     buckets = [bucket['Name'] for bucket in new.list_buckets()['Buckets']]
-    check(buckets == ['empty', 'photos', 'photos-history', 'public', 'vault'], buckets)
+    check(buckets == ['empty', 'photos', 'public', 'vault'], buckets)
     fields = ('ContentType', 'CacheControl', 'ContentDisposition', 'ContentEncoding', 'TagCount', 'ObjectLockMode',
               'ObjectLockRetainUntilDate', 'ObjectLockLegalHoldStatus')
     for at in map(located, ('photos/dir/ü +%.txt', 'photos/large', 'public/page', 'vault/held', 'vault/plain')):
@@ -101,9 +73,8 @@ def check_objects(cloud, old):
         check(before['Metadata'].items() <= after['Metadata'].items(), after)
         check((before['ETag'] == after['ETag']) == (at['Key'] != 'large'), (before, after))
         check(old.get_object_tagging(**at)['TagSet'] == new.get_object_tagging(**at)['TagSet'], at)
-    check(len(new.list_object_versions(Bucket='photos', Prefix='dir/')['Versions']) == 1)
-    history = new.list_objects_v2(Bucket='photos-history', Prefix='dir/')['Contents']
-    check(sorted(entry['Size'] for entry in history) == [5, 6], history)
+    history = new.list_object_versions(Bucket='photos', Prefix='dir/')['Versions']
+    check([entry['Size'] for entry in history] == [6, 5], history)
 
 
 def check_settings(cloud, hook):
@@ -130,20 +101,15 @@ def rights(server, access):
 
 
 def from_minio(cloud, shell, stack, hook):
-    minio = SimpleNamespace(base=free_base())
-    address = f'127.0.0.1:{minio.base + 1}'
-    shell.env |= {'MINIO_URL': 'http://' + address, 'MINIO_ROOT_USER': ROOT[0], 'MINIO_ROOT_PASSWORD': ROOT[1]}
-    shell.start(stack, 'minio', 'server', '--quiet', '--address', address, 'minio-data', MINIO_UPDATE='off',
-                MINIO_BROWSER='off', MINIO_NOTIFY_WEBHOOK_ENABLE='on', MINIO_NOTIFY_WEBHOOK_ENDPOINT=hook.url)
+    minio = shell.start_minio(stack, MINIO_NOTIFY_WEBHOOK_ENABLE='on', MINIO_NOTIFY_WEBHOOK_ENDPOINT=hook.url)
     old = client(minio, *ROOT)
     fill_minio(shell, old)
-    users, data, settings, history = pages.blocks(pages.section(GUIDE, 'From MinIO'), 'sh')
+    users, data, settings = pages.blocks(pages.section(GUIDE, 'From MinIO'), 'sh')
     with report.test("MinIO: the guide's steps run twice, and name what they leave behind"):
         for _ in range(2):
             shell.run(users + data)
             left = shell.run(settings, status=1)
-            check(sorted(left) == ['object photos/folder/', 'quota of public'], left)
-        shell.run(history)
+            check(sorted(left) == ['object public/folder/', 'quota of public'], left)
     with report.test('MinIO: data, metadata, tags and retention arrive'):
         check_objects(cloud, old)
     with report.test('MinIO: bucket settings are in force'):
