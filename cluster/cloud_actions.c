@@ -21,7 +21,7 @@ const struct rest_api *cloud_api_at(uint32_t i)
 int cloud_declare_actions(struct policy_set *set, struct error *err)
 {
     static const char *const own[] = {ACTION_CLUSTER_STATUS, ACTION_CLUSTER_CHANGE, ACTION_CLUSTER_JOIN,
-                                      ACTION_CLUSTER_LOST};
+                                      ACTION_CLUSTER_LOST, ACTION_CLUSTER_REMOVE_PROJECT};
     int rc = 0;
 
     for (uint32_t i = 0; rc == 0 && i < REST_COUNT(own); i++)

@@ -11,6 +11,7 @@ int cmd_cluster(int argc, char **argv);
 int cmd_health(int argc, char **argv);
 int cmd_usage(int argc, char **argv);
 int cmd_login(int argc, char **argv);
+int cmd_project(int argc, char **argv);
 int cmd_target(int argc, char **argv);
 int cmd_network(int argc, char **argv);
 int cmd_ring(int argc, char **argv);

@@ -17,6 +17,7 @@ static const struct {
     { "health", "check the cluster, and print each problem with its fix", cmd_health },
     { "usage", "show what each project stores and runs", cmd_usage },
     { "login", "let users log in by LDAP, Active Directory or OpenID Connect", cmd_login },
+    { "project", "show what a project owns, or remove it with all of that", cmd_project },
     { "target", "register outside S3 endpoints for backups and replication", cmd_target },
     { "network", "trace a packet through security groups, routes, NAT and firewalls", cmd_network },
     { "ring", "build ring files, or change the rings of a running cluster", cmd_ring },

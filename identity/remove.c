@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "identity/resource.h"
+#include "identity/retire.h"
 
 enum { AT_ONCE = 100 };   /* Grants swept in one transaction. */
 
@@ -257,7 +258,10 @@ int remove_project(struct identity *identity, const char *id)
         return -ENOENT;
     if (project_has_children(identity, id))
         return -E_FORBIDDEN;
-    int rc = drop(identity, "project", id, project->domain_id, project->name);
+    int rc = retire_note(identity, id);
+    project = model_project(&identity->model, id);
+    if (rc == 0)
+        rc = project ? drop(identity, "project", id, project->domain_id, project->name) : -ENOENT;
     if (rc == 0)
         rc = sweep(identity, MODEL_GRANT, grant_on, id);
     if (rc == 0)

@@ -13,6 +13,7 @@
 #include "cluster/admin/node_calls.h"
 #include "cluster/admin/reconcile.h"
 #include "cluster/admin/target_calls.h"
+#include "cluster/admin/project_calls.h"
 #include "cluster/admin/traffic.h"
 #include "cluster/admin/usage.h"
 #include "cluster/admin/volume_backups.h"
@@ -48,6 +49,10 @@ const struct admin_call admin_calls[] = {
     {GET("/health", "/health", health_call), .early = true},
     {GET(NULL, "/verdict", health_verdict)},
     {GET("/usage", "/usage", usage_call)},
+    {ROW("POST", "/projects/owned", "/projects/owned", ACTION_CLUSTER_REMOVE_PROJECT, project_call_show),
+     .members = {M("project", TEXT, ADMIN_REQUIRED)}},
+    {ROW("POST", "/projects/remove", "/projects/remove", ACTION_CLUSTER_REMOVE_PROJECT, project_call_remove),
+     .members = {M("project", TEXT, ADMIN_REQUIRED)}},
     {GET(NULL, "/traffic", traffic_call), .members = {M("seconds", TEXT, 0)}},
     {GET(NULL, NULL, traffic_local), AT(NODE, "traffic"), .members = {M("step", COUNT, ADMIN_REQUIRED)}},
 

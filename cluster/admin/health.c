@@ -13,6 +13,7 @@
 #include "cluster/admin/health_checks.h"
 #include "cluster/admin/health_requests.h"
 #include "cluster/admin/host_calls.h"
+#include "cluster/admin/orphans.h"
 #include "cluster/admin/probes.h"
 #include "cluster/admin/reconcile.h"
 #include "cluster/drives/rebuild.h"
@@ -90,6 +91,7 @@ static void replace_facts(struct health *health, struct health_facts facts)
     json_decref(health->facts.classes);
     json_decref(health->facts.failures);
     json_decref(health->facts.hosts);
+    json_decref(health->facts.orphans);
     health->facts = facts;
 }
 
@@ -108,6 +110,7 @@ WAITS static void gather(struct cloud *cloud)
         facts.control_backups = control_backups_status(cloud);
         facts.restore = restore_status(cloud);
         host_call_status(cloud, NULL, &facts.hosts, &err);
+        facts.orphans = orphans_found();
         healing_status(cloud, NULL, &facts.repair, &err);
         if (rebuild_status(cloud, NULL, &facts.rebuild, &err) == 0)
             class_call_status(cloud, NULL, &facts.classes, &err);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/failures.h"
+#include "base/log.h"
 #include "base/version.h"
 #include "base/json.h"
 #include "cluster/cloud_private.h"
@@ -34,6 +35,7 @@ enum {
     VOLUME_JOURNALS = 3,
     SAFE_HOSTS = 3,      /* The fewest of which one can fail. */
     STRANDED_SHOWN = 10, /* Of one host. */
+    ORPHANS_SHOWN = 10,  /* Owners. */
     CAUSE_MAX = 1024
 };
 
@@ -73,6 +75,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_RINGS_BEHIND] = "rings_behind",
     [CHECK_POLICY_FILE] = "policy_file",
     [CHECK_DIRECTORY_DOWN] = "directory_down",
+    [CHECK_ORPHANED_RESOURCES] = "orphaned_resources",
     [CHECK_WEBHOOK_BEHIND] = "webhook_behind",
     [CHECK_WEBHOOK_FULL] = "webhook_full",
     [CHECK_SERVERS_STRANDED] = "servers_stranded",
@@ -734,6 +737,31 @@ static void check_public_address(const struct judging *j)
               "no proxy holds the public address %s", j->cloud->public_address);
 }
 
+static void check_orphans(const struct judging *j)
+{
+    const char *project;
+    json_t *owned;
+    size_t shown = 0;
+
+    json_object_foreach(j->facts->orphans, project, owned)
+    {
+        char kinds[CAUSE_MAX / 2] = "", id[IDENTITY_ID_MAX];
+        size_t size = 0;
+
+        if (shown++ == ORPHANS_SHOWN)
+            break;
+        for (size_t i = 0; i < json_array_size(owned) && size < sizeof kinds; i++) {
+            const json_t *kind = json_array_get(owned, i);
+            size += (size_t)snprintf(kinds + size, sizeof kinds - size, "%s%s: %lld", i ? ", " : "",
+                                     json_string_value(json_object_get(kind, "kind")),
+                                     (long long)json_integer_value(json_object_get(kind, "count")));
+        }
+        log_escape(id, sizeof id, project, strlen(project));
+        found(j, CHECK_ORPHANED_RESOURCES, HEALTH_WARN, "run 'ringstack project remove ID'",
+              "project %s does not exist, but has resources (%s)", id, kinds);
+    }
+}
+
 static void check_gc(const struct judging *j)
 {
     char cause[CAUSE_MAX];
@@ -810,6 +838,7 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     check_compute_hosts(&j);
     check_policy_file(&j);
     check_directories(&j);
+    check_orphans(&j);
     for (uint32_t i = 0; i < facts->webhook_count; i++)
         check_webhook(&j, &facts->webhooks[i]);
 }

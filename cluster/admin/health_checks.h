@@ -21,6 +21,7 @@ struct health_facts {
     json_t *classes;          /* Of class_call_status(); NULL: unknown. */
     json_t *failures;         /* Of health_requests_gather(); NULL: unknown. */
     json_t *hosts;            /* Of host_call_status(); NULL: unknown. */
+    json_t *orphans;          /* Of orphans_found(); NULL: unknown. */
     struct event_report webhooks[EVENT_QUEUES_MAX];
     uint32_t webhook_count;
 };
@@ -61,6 +62,7 @@ enum health_check {
     CHECK_RINGS_BEHIND,
     CHECK_POLICY_FILE,
     CHECK_DIRECTORY_DOWN,
+    CHECK_ORPHANED_RESOURCES,
     CHECK_WEBHOOK_BEHIND,
     CHECK_WEBHOOK_FULL,
     CHECK_SERVERS_STRANDED,

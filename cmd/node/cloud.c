@@ -36,6 +36,7 @@
 #include "cluster/admin/health_requests.h"
 #include "cluster/admin/node_calls.h"
 #include "cluster/admin/operator.h"
+#include "cluster/admin/orphans.h"
 #include "cluster/drives/recover.h"
 #include "cluster/credential_lease.h"
 #include "cluster/readiness.h"
@@ -378,6 +379,8 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = cloud_balancers_start(cloud, err);
     if (rc == 0)
+        rc = orphans_start(cloud, err);
+    if (rc == 0)
         rc = cloud_nbd_start(cloud, err);
     if (rc == 0)
         rc = cloud_compute_start(cloud, err);
@@ -518,6 +521,7 @@ WAITS static void stop(struct cloud *cloud)
     close_server(&cloud->admin_api, deadline);
     health_stop(cloud);
     control_backups_stop();
+    orphans_stop();
     if (cloud->http[RANK_OBJECT])
         http_server_stop(cloud->http[RANK_OBJECT], deadline);
     if (cloud->http[RANK_IDENTITY])

@@ -16,6 +16,7 @@ WAITS struct barbican *barbican_stop(
     struct barbican *barbican); /* After the last request. Accepts NULL; returns NULL. */
 bool barbican_claims(const struct http_request *rq);
 WAITS void barbican_handle(struct barbican *barbican, struct http_request *rq);
+struct rest *barbican_rest(struct barbican *barbican);
 extern const struct rest_api barbican_api;
 
 /* For a request to another service: the certificate, chain and unencrypted key that 'ref' names, as PEM in the call's

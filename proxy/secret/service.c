@@ -241,3 +241,8 @@ void barbican_handle(struct barbican *barbican, struct http_request *rq)
     rest_handle(&barbican->rest, rq);
     rq->raw_path = whole;
 }
+
+struct rest *barbican_rest(struct barbican *barbican)
+{
+    return &barbican->rest;
+}

@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import random
+import zipfile
 
 from testkit.cloud import Cloud, Report, check
 from testkit.migration import ROOT, TOOLS, Shell
@@ -85,21 +86,24 @@ def rights(server, access):
 
 
 def migrate(shell, policies):
-    for name, statements in policies.items():
-        (shell.home / name).write_text(json.dumps({'Version': '2012-10-17', 'Statement': statements}))
+    documents = {name: {'Version': '2012-10-17', 'Statement': statements} for name, statements in policies.items()}
+    with zipfile.ZipFile(shell.home / 'users.zip', 'w') as archive:
+        for file, entries in (('policies', documents),
+                              ('users', {name: {'secretKey': name + ' secret', 'status': 'enabled'}
+                                         for name in policies}),
+                              ('user_mappings', {name: {'version': 1, 'policy': name} for name in policies})):
+            archive.writestr(f'iam-assets/{file}.json', json.dumps(entries))
+    (shell.home / 'keeper').write_text(json.dumps(documents['keeper']))
     (shell.home / 'public').write_text(json.dumps(
         {'Version': '2012-10-17', 'Statement': [statement | {'Principal': {'AWS': ['*']}} for statement in PUBLIC]}))
     shell.run(f'''for bucket in {' '.join(BUCKETS)}; do mc mb --with-versioning setup/$bucket; done
         mc anonymous set-json public setup/work-logs
-        for name in {' '.join(policies)}; do
-            mc admin policy create setup $name $name; mc admin user add setup $name "$name secret"
-            mc admin policy attach setup $name --user $name
-        done
+        mc admin cluster iam import setup users.zip
         mc admin user svcacct add setup ann --access-key ANNKEY --secret-key 'ANNKEY secret'
         mc admin user svcacct add setup objects --access-key LIMITED --secret-key 'LIMITED secret' --policy keeper
         mc admin user add setup idle 'idle secret'; mc admin policy attach setup readwrite --user idle
         mc admin group add setup gone idle; mc admin group disable setup gone
-        mc admin cluster iam export setup; mc admin cluster bucket export setup
+        mc --debug admin cluster iam export setup; mc admin cluster bucket export setup
         ringstack-migrate minio-buckets setup-bucket-metadata.zip''')
     named = shell.run('ringstack-migrate minio-users setup-iam-info.zip', status=1)
     shell.run('ringstack-migrate minio-settings setup-bucket-metadata.zip')

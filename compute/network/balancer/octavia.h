@@ -13,6 +13,7 @@ int octavia_start(struct neutron *neutron, struct barbican *barbican, struct oct
 WAITS struct octavia *octavia_stop(
     struct octavia *octavia); /* After the last request. Accepts NULL; returns NULL. */
 WAITS void octavia_handle(struct octavia *octavia, struct http_request *rq);
+struct rest *octavia_rest(struct octavia *octavia);
 extern const struct rest_api octavia_api;
 
 #endif

@@ -237,3 +237,8 @@ void octavia_handle(struct octavia *octavia, struct http_request *rq)
 {
     rest_handle(&octavia->rest, rq);
 }
+
+struct rest *octavia_rest(struct octavia *octavia)
+{
+    return &octavia->rest;
+}

@@ -21,6 +21,7 @@ import {
     update,
     useAll,
 } from './identity'
+import { removalQuestion } from './project-removal'
 
 const isOther = (project: Labelled<'project'>): boolean => project.id !== session.value!.project!.id
 
@@ -99,6 +100,7 @@ const actions: Action<Labelled<'project'>>[] = [
         run: p => update('project', p.id, { enabled: true }),
     },
     { id: '@projects.delete', word: 'delete', when: isOther, form: deleteQuestion },
+    { id: '@projects.remove', word: 'admin.removeAll', when: isOther, form: removalQuestion },
 ]
 
 function AllProjects() {

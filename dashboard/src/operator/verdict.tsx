@@ -55,6 +55,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     directory_down: ['ops.check.directoryDown'],
     policy_file: ['ops.check.policyFile'],
     webhook_behind: ['ops.check.webhookBehind'],
+    orphaned_resources: ['ops.check.orphanedResources'],
     webhook_full: ['ops.check.webhookFull'],
     servers_stranded: ['ops.check.serversStranded', MACHINES],
     failover_capacity: ['ops.check.failoverCapacity', MACHINES],

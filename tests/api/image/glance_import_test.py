@@ -180,6 +180,8 @@ def test_glance(cloud, admin, demo, web):
 
 
 def test_slow_downloads_hold_up_no_other_project(cloud, admin, demo, web):
+    for image in demo.ok(200, 'GET', '/v2/images?status=importing')['images']:
+        demo.ok(204, 'DELETE', image['self'])
     slow = [demo.image() for _ in range(6)]
     for image in slow:
         start(demo, image, 'web-download', method={'uri': web + 'slow'})

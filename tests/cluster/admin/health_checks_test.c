@@ -211,6 +211,15 @@ static void webhook_behind_and_full(struct cloud_model *m)
     judge(m, WEBHOOK(.served = true, .count = 100, .oldest_s = 60), "webhook_full ERROR", "are refused");
 }
 
+static void orphaned_resources(struct cloud_model *m)
+{
+    quiet_with(m, FACTS(.orphans = model_json("{}")));
+    judge(m,
+          FACTS(.orphans =
+                    model_json("{'7': [{'kind': 'volume', 'count': 2}, {'kind': 'bucket', 'count': 1}]}")),
+          "orphaned_resources WARN", "project 7 does not exist, but has resources (volume: 2, bucket: 1)");
+}
+
 #define HOSTS(on, list) FACTS(.hosts = model_json("{'auto_restart': " on ", 'hosts': [" list "]}"))
 
 static void servers_stranded_and_failover_capacity(struct cloud_model *m)
@@ -643,6 +652,7 @@ int main(void)
         ON_THREE_MACHINES(restored),
         ON_THREE_MACHINES(probe_failing),
         ON_THREE_MACHINES(requests_failing__is_an_error_when_it_goes_on),
+        ON_THREE_MACHINES(orphaned_resources),
         ON_THREE_MACHINES(webhook_behind_and_full),
         ON_THREE_MACHINES(servers_stranded_and_failover_capacity),
         ON_THREE_MACHINES(data__by_the_drives_in_service),

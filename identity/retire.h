@@ -1,0 +1,24 @@
+/* identity/retire.h - Keystone's part in the end of a project.
+ *
+ * A deleted project leaves the key "deleted-projects/ID" until it owns nothing any more. Its buckets could not be
+ * found otherwise. */
+#ifndef IDENTITY_RETIRE_H
+#define IDENTITY_RETIRE_H
+
+#include <jansson.h>
+
+#include "identity/identity.h"
+
+/* Disables it, so that it gains nothing while it is emptied. Accepts one that is gone. -E_CONFLICT: it must stay. */
+WAITS int retire_begin(struct identity *identity, const char *id, struct error *err);
+/* Deletes it, once it owns nothing. */
+WAITS int retire_finish(struct identity *identity, const char *id, struct error *err);
+
+WAITS int retire_note(struct identity *identity, const char *id); /* Before any deletion of a project. */
+WAITS int retire_forget(struct identity *identity, const char *id);
+/* Sets the member of each noted ID to true. */
+WAITS int retire_noted(struct identity *identity, json_t *ids);
+/* Asks the store: this process may not have heard of a new project yet. */
+WAITS int retire_is_gone(struct identity *identity, const char *id, bool *ret_gone);
+
+#endif
