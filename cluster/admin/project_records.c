@@ -344,8 +344,14 @@ WAITS static int delete_record(struct step *step)
         return 0;
     }
     int status = step->kind->delete ? step->kind->delete (step) : ask(step, "DELETE", "", NULL);
-    step->round->removed += status == 0;
-    return status;
+    if (status != 0)
+        return status;
+    const struct mirror *mirror = mirror_of(step->round->cloud, step->kind);
+    if (mirror_get(mirror, kind_number(mirror, step->kind->prefix), step->id))
+        step->round->unfinished = true;
+    else
+        step->round->removed++;
+    return 0;
 }
 
 WAITS static void each_record(struct project_round *round, const struct kind *kind,

@@ -5,6 +5,8 @@
 #include <sys/queue.h>
 #include <xxhash.h>
 
+#include "proxy/aws/account.h"
+
 enum { SLOTS = 2048 };   /* Of the hash table: a power of two, twice the entries. */
 
 struct entry {
@@ -21,6 +23,7 @@ struct compiled {
     struct entry         *slots[SLOTS];
     TAILQ_HEAD(, entry)   by_use;   /* The oldest first. */
     struct compiled_stats stats;
+    struct identity      *identity;
 };
 
 struct compiled *compiled_new(void)
@@ -31,6 +34,13 @@ struct compiled *compiled_new(void)
         TAILQ_INIT(&c->by_use);
     return c;
 }
+
+void compiled_set_identity(struct compiled *c, struct identity *identity)
+{
+    c->identity = identity;
+}
+
+static bool compiles_policy(compile_fn compile);
 
 static void entry_free(struct entry *e)
 {
@@ -82,10 +92,13 @@ static int add(struct compiled *c, compile_fn compile, uint64_t hash, struct sli
     arena_init(&e->arena, COMPILED_ONE_BYTES_MAX);
     e->document = arena_dup(&e->arena, document);
     e->bucket = arena_dup(&e->arena, bucket);
-    if (!e->document.data || !e->bucket.data)
+    document = e->document;
+    if (document.data && c->identity && compiles_policy(compile))
+        document = account_in_policy(&(struct accounts) { .identity = c->identity }, &e->arena, document);
+    if (!document.data || !e->bucket.data)
         rc = -ENOMEM;
     if (rc == 0)
-        rc = compile(&e->arena, e->document, e->bucket, &e->value, err);
+        rc = compile(&e->arena, document, e->bucket, &e->value, err);
     if (rc) {
         entry_free(e);
         return rc;
@@ -139,6 +152,11 @@ static int compile_trust(struct arena *arena, struct slice document, struct slic
 {
     (void)bucket;
     return s3_policy_parse_for(arena, document, POLICY_OF_TRUST, (struct s3_policy **)ret, err);
+}
+
+static bool compiles_policy(compile_fn compile)
+{
+    return compile == compile_bucket || compile == compile_principal || compile == compile_trust;
 }
 
 int compiled_policy(struct compiled *c, struct slice document, struct slice bucket, const struct s3_policy **ret,

@@ -20,6 +20,9 @@ struct compiled;
 
 struct compiled *compiled_new(void);                             /* NULL: memory is out. */
 struct compiled *compiled_free(struct compiled *compiled);       /* Accepts NULL; returns NULL. */
+/* Whose projects the account numbers in policies stand for (account.h). */
+struct identity;
+void compiled_set_identity(struct compiled *compiled, struct identity *identity);
 
 /* What 'compile' makes of the document, or its error. The function and the bucket are part of the key. */
 typedef int (*compile_fn)(struct arena *arena, struct slice document, struct slice bucket, void **ret, struct error *err);

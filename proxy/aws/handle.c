@@ -4,6 +4,7 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/aws/call.h"
+#include "proxy/aws/account.h"
 #include "proxy/aws/auth.h"
 
 COUNTER(aws_requests, "Requests to AWS services other than S3.");
@@ -114,6 +115,23 @@ WAITS static int read_body(struct aws_call *c)
                           : rc;
 }
 
+/* Before anything is authorized, so that policies see one spelling of each ARN. */
+static int resolve_accounts(struct aws_call *c)
+{
+    const struct accounts accounts = { .identity = c->aws->identity };
+
+    for (uint32_t i = 0; i < c->field_count; i++) {
+        struct http_query *field = &c->fields[i];
+        bool is_arn = field->name.size >= 3 && slice_is_nocase(slice_from(field->name, field->name.size - 3), "arn");
+        if (!field->value.size || (!is_arn && !slice_is(field->name, "PermissionsBoundary")))
+            continue;
+        field->value = account_in_arn(&accounts, c->arena, field->value);
+        if (!field->value.data)
+            return -ENOMEM;
+    }
+    return 0;
+}
+
 WAITS static int serve(struct aws_call *c)
 {
     struct slice target = http_header(c->rq, "X-Amz-Target"), name = SLICE_NONE;
@@ -135,7 +153,8 @@ WAITS static int serve(struct aws_call *c)
         return aws_error(c, 501, c->service->target ? "UnsupportedOperationException" : "NotImplemented",
                          "%.*s is not implemented.", SLICE_ARG(name));
     c->rq->action = c->op->name;
-    return c->op->fn(c);
+    rc = resolve_accounts(c);
+    return rc ? rc : c->op->fn(c);
 }
 
 void aws_handle(void *ctx, struct http_request *rq)

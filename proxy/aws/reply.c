@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/http/failure.h"
+#include "proxy/aws/account.h"
 #include "proxy/aws/call.h"
 #include "proxy/aws/xml.h"
 
@@ -47,6 +48,12 @@ int aws_result_reply(struct aws_call *c, struct text *xml)
     xml_leaf(xml, "RequestId", slice_str(c->rq->trace));
     xml_close(xml, "ResponseMetadata");
     element(xml, "</", c, "Response>");
+    if (!xml->failed && c->who && account_wants_number(c->rq)) {
+        struct text numbered = { .limit = xml->limit };
+        account_show_number(text_slice(xml), c->who->project_id, &numbered);
+        text_done(xml);
+        *xml = numbered;
+    }
     failed = xml->failed;
     if (!failed) {
         begin(c, 200);

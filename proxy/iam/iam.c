@@ -1,6 +1,8 @@
 /* proxy/iam/iam.c - AWS IAM as a table, and who may use it. docs/api/iam.md says what is there. */
 #include "proxy/iam/iam.h"
 
+#include "proxy/iam/iam_absent.h"
+
 const struct iam_noun iam_nouns[IAM_KINDS] = {
     [IAM_USER] = { "User", "Users", "UserName", "UserId", 64, 2048 },
     [IAM_GROUP] = { "Group", "Groups", "GroupName", "GroupId", 128, 5120 },
@@ -60,23 +62,28 @@ static const struct aws_operation operations[] = {
 
     OP(GetAccountSummary, iam_summary, KINDS),
 
+    OP(GetLoginProfile, iam_no_login_profile, USER), OP(DeleteLoginProfile, iam_no_login_profile, USER),
+    OP(ListMFADevices, iam_list_none, USER), OP(ListSigningCertificates, iam_list_none, USER),
+    OP(ListSSHPublicKeys, iam_list_none, USER), OP(ListServiceSpecificCredentials, iam_list_none, USER),
+    OP(ListInstanceProfilesForRole, iam_list_none, ROLE),
+    OP(ListVirtualMFADevices, iam_list_none, KINDS), OP(ListAccountAliases, iam_list_none, KINDS),
+
     /* Not built: 501. */
 #define NOT(operation) { .name = #operation }
     NOT(GetAccessKeyLastUsed), NOT(GetAccountAuthorizationDetails), NOT(SimulateCustomPolicy), NOT(SimulatePrincipalPolicy),
     NOT(GetContextKeysForCustomPolicy), NOT(GetContextKeysForPrincipalPolicy), NOT(GenerateCredentialReport), NOT(GetCredentialReport),
     NOT(GenerateServiceLastAccessedDetails), NOT(GetServiceLastAccessedDetails),
-    NOT(CreateAccountAlias), NOT(DeleteAccountAlias), NOT(ListAccountAliases),
-    NOT(CreateLoginProfile), NOT(GetLoginProfile), NOT(UpdateLoginProfile), NOT(DeleteLoginProfile), NOT(ChangePassword),
+    NOT(CreateAccountAlias), NOT(DeleteAccountAlias),
+    NOT(CreateLoginProfile), NOT(UpdateLoginProfile), NOT(ChangePassword),
     NOT(GetAccountPasswordPolicy), NOT(UpdateAccountPasswordPolicy), NOT(DeleteAccountPasswordPolicy),
     NOT(CreateVirtualMFADevice), NOT(DeleteVirtualMFADevice), NOT(EnableMFADevice), NOT(DeactivateMFADevice), NOT(ResyncMFADevice),
-    NOT(ListMFADevices), NOT(ListVirtualMFADevices),
     NOT(CreateInstanceProfile), NOT(GetInstanceProfile), NOT(DeleteInstanceProfile), NOT(ListInstanceProfiles),
-    NOT(ListInstanceProfilesForRole), NOT(AddRoleToInstanceProfile), NOT(RemoveRoleFromInstanceProfile),
+    NOT(AddRoleToInstanceProfile), NOT(RemoveRoleFromInstanceProfile),
     NOT(CreateSAMLProvider), NOT(GetSAMLProvider), NOT(UpdateSAMLProvider), NOT(DeleteSAMLProvider), NOT(ListSAMLProviders),
     NOT(UploadServerCertificate), NOT(GetServerCertificate), NOT(UpdateServerCertificate), NOT(DeleteServerCertificate),
     NOT(ListServerCertificates), NOT(UploadSigningCertificate), NOT(UpdateSigningCertificate), NOT(DeleteSigningCertificate),
-    NOT(ListSigningCertificates), NOT(UploadSSHPublicKey), NOT(GetSSHPublicKey), NOT(UpdateSSHPublicKey), NOT(DeleteSSHPublicKey),
-    NOT(ListSSHPublicKeys), NOT(CreateServiceSpecificCredential), NOT(ListServiceSpecificCredentials),
+    NOT(UploadSSHPublicKey), NOT(GetSSHPublicKey), NOT(UpdateSSHPublicKey), NOT(DeleteSSHPublicKey),
+    NOT(CreateServiceSpecificCredential),
     NOT(CreateServiceLinkedRole), NOT(DeleteServiceLinkedRole), NOT(GetServiceLinkedRoleDeletionStatus),
 #undef NOT
 };

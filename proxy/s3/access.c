@@ -17,6 +17,7 @@
  * takes away what policies and ACLs give to everybody; BucketOwnerEnforced takes away all ACLs. Whether an action on
  * an object is allowed may depend on the object (its owner, ACL, tags), which is only known once it was read: then
  * s3_bucket_open() leaves c->ask_object, and s3_object_allowed() decides. */
+#include "proxy/aws/account.h"
 #include "proxy/s3/access.h"
 #include "proxy/aws/compiled.h"
 #include "proxy/s3/log_call.h"
@@ -472,7 +473,7 @@ static int check_expected_owner(struct s3_call *c, const struct container *conta
     struct slice expected = s3_header(c, slice_equal(name, c->bucket) ? "x-amz-expected-bucket-owner"
                                                                       : "x-amz-source-expected-bucket-owner");
 
-    return !expected.data || slice_equal(expected, s3_project_of(container)) ? 0 : denied(c);
+    return !expected.data || account_is(expected, s3_project_of(container)) ? 0 : denied(c);
 }
 
 int s3_bucket_find(struct s3_call *c, struct slice name, bool fresh, struct container **ret_container)

@@ -4,6 +4,7 @@
 #include "proxy/aws/auth.h"
 #include "proxy/aws/compiled.h"
 #include "proxy/s3/config.h"
+#include "proxy/s3/control.h"
 #include "proxy/s3/keepalive.h"
 #include "proxy/s3/log_call.h"
 #include "proxy/s3/settings.h"
@@ -129,7 +130,7 @@ WAITS static int serve(struct s3_call *c)
         rc = s3_hoist_settings(c);
     if (rc == 0)
         rc = s3_refuse_unsupported(c);
-    if (rc == 0)
+    if (rc == 0 && !s3_control_route(c))
         rc = find_op(c);
     if (rc == 0)
         rc = find_version(c);
@@ -154,6 +155,8 @@ int s3_ready(struct s3 *s3)
 {
     if (!s3->compiled)
         s3->compiled = compiled_new();
+    if (s3->compiled)
+        compiled_set_identity(s3->compiled, s3->identity);
     return s3->compiled ? 0 : -ENOMEM;
 }
 

@@ -1,4 +1,5 @@
 /* proxy/s3/large.c - see large.h. */
+#include "proxy/aws/account.h"
 #include "proxy/s3/large.h"
 
 /* Segments are in containers of the large object's account, whoever asks. */
@@ -164,7 +165,7 @@ int s3_copied_open(struct s3_call *c, const struct s3_copy_from *from, struct s3
             return rc;
         /* Opening has not compared it if this is the call's own bucket. */
         struct slice owner = s3_header(c, "x-amz-source-expected-bucket-owner");
-        if (owner.data && !slice_equal(owner, s3_project_of(container)))
+        if (owner.data && !account_is(owner, s3_project_of(container)))
             rc = s3_error(c, S3_ACCESS_DENIED);
         else
             rc = source_read(c, from, &need, container, copied);

@@ -1,4 +1,5 @@
 /* proxy/s3/logging_allow.c - whether a bucket lets the logs of another one in; see logging.h. */
+#include "proxy/aws/account.h"
 #include "proxy/s3/call.h"
 #include "proxy/s3/logging.h"
 #include "proxy/aws/policy.h"
@@ -64,7 +65,8 @@ static enum policy_verdict policy_says(const struct container *target, const str
 
     if (!document.size)
         return POLICY_NONE;
-    if (!epoch || s3_policy_parse(arena, document, target->name, &policy, NULL))
+    document = account_in_policy(&(struct accounts) { .project = source->project }, arena, document);
+    if (!epoch || !document.data || s3_policy_parse(arena, document, target->name, &policy, NULL))
         return POLICY_DENY;
     verdict = judge_both(policy, arena, target->name, prefix, key, keys, count);
     /* Who lets in everybody's logs without a word about the source means his own. */

@@ -22,9 +22,10 @@ const char *barbican_id(const char *ref)
 static bool is_visible(const struct rest_call *call, const struct mirror_record *record)
 {
     int64_t expiration = record->kind == SECRET ? SECRET_OF(record)->expiration : 0;
+    bool removes_project = call->admin && !call->who.user_id[0]; /* No user asks, but the cloud itself. */
 
     return strcmp(record_text(record->message, "project_id"), call->project) == 0 &&
-           (!expiration || expiration > rest_now_us(call));
+           (!expiration || removes_project || expiration > rest_now_us(call));
 }
 
 const struct mirror_record *barbican_get(const struct barbican *barbican, const struct rest_call *call,

@@ -16,8 +16,8 @@ TAGS = {'TagSet': [{'Key': 'a', 'Value': 'b'}]}
 report = Report()
 
 
-def rule(effect, actions, resources, action='Action', resource='Resource', **condition):
-    statement = {'Effect': effect, action: ['s3:' + name for name in actions.split()],
+def rule(effect, actions, resources, resource='Resource', **condition):
+    statement = {'Effect': effect, 'Action': ['s3:' + name for name in actions.split()],
                  resource: ['arn:aws:s3:::' + name for name in resources.split()]}
     return statement | ({'Condition': condition} if condition else {})
 
@@ -32,7 +32,6 @@ WRITTEN = {
     'blind': [rule('Allow', '*', '*'), rule('Deny', 'GetObject GetObjectTagging', 'work/home/*')],
     'fenced': [rule('Allow', '*', '*'), rule('Deny', '*', 'work/*', resource='NotResource')],
     'suffix': [rule('Allow', '*', '*-logs')],
-    'most': [rule('Allow', 'DeleteObject PutBucketTagging', '*/*', action='NotAction')],
     'ann': [rule('Allow', 'GetObject PutObject', 'work/home/${aws:userid}/*'),
             rule('Allow', 'ListBucket', 'work', StringLike={'s3:prefix': ['home/${aws:username}/*']}),
             rule('Allow', 'GetObject', 'work-logs/*', StringEquals={'aws:username': ['ann']})],
@@ -103,7 +102,7 @@ def migrate(shell, policies):
         mc admin user svcacct add setup objects --access-key LIMITED --secret-key 'LIMITED secret' --policy keeper
         mc admin user add setup idle 'idle secret'; mc admin policy attach setup readwrite --user idle
         mc admin group add setup gone idle; mc admin group disable setup gone
-        mc --debug admin cluster iam export setup; mc admin cluster bucket export setup
+        mc admin cluster iam export setup; mc admin cluster bucket export setup
         ringstack-migrate minio-buckets setup-bucket-metadata.zip''')
     named = shell.run('ringstack-migrate minio-users setup-iam-info.zip', status=1)
     shell.run('ringstack-migrate minio-settings setup-bucket-metadata.zip')

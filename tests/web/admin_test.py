@@ -134,6 +134,20 @@ def projects(site):
     check(not site.api.named('identity', '/projects', name))
 
 
+def project_removal(site):
+    browser, name = site.browser, awkward('closing')
+    project = make(site, 'project', name)
+    network = {'name': awkward('left'), 'project_id': project['id']}
+    site.api.call('POST', 'network', '/networks', {'network': network})
+    browser.open('projects')
+    browser.act(name, '@projects.remove')
+    browser.fill(typed=name)
+    browser.confirm(name, network['name'])
+    browser.gone(name)
+    check(not site.api.named('identity', '/projects', name))
+    check(not site.api.named('network', '/networks', network['name']))
+
+
 def roles(site):
     browser, name = site.browser, awkward('auditor')
 
@@ -377,5 +391,5 @@ def second_factor(site):
 
 
 if __name__ == '__main__':
-    main([users, groups, projects, roles, quotas, flavors, volume_types, image_properties, client_settings, credentials,
-          password, second_factor], '--no-compute')
+    main([users, groups, projects, project_removal, roles, quotas, flavors, volume_types, image_properties,
+          client_settings, credentials, password, second_factor], '--no-compute')

@@ -20,7 +20,8 @@ def command(status, *args):
 
 
 def owned(project):
-    return {kind['kind']: kind['count'] for kind in json.loads(command(0, 'project', 'show', project, '--json'))['owned']}
+    answer = json.loads(command(0, 'project', 'show', project, '--json'))
+    return {kind['kind']: kind['count'] for kind in answer['owned']}
 
 
 class Tenant:
@@ -81,6 +82,7 @@ class Tenant:
         self.make(COMPUTE, '/v2.1/servers', 'server', name='app', imageRef=image, flavorRef=flavor,
                   networks=[{'uuid': self.network}])
         self.make(BALANCER, '/key-manager/v1/secrets', None, payload='text', payload_content_type='text/plain')
+        self.kms.create_key()
         self.s3.create_bucket(Bucket='files')
         self.s3.put_object(Bucket='files', Key='k')
         self.s3.put_bucket_versioning(Bucket='files', VersioningConfiguration={'Status': 'Enabled'})
@@ -102,8 +104,9 @@ def identity(method, path, body=None):
 def serving(tenant):
     def get(rank, path, member):
         return at(admin, rank).ok(200, 'GET', path)[member]
+    tunnel = get(NETWORK, '/v2.0/vpn/ipsec-site-connections/' + tenant.tunnel, 'ipsec_site_connection')
     return [get(BALANCER, '/v2/lbaas/loadbalancers/' + tenant.balancer, 'loadbalancer')['admin_state_up'],
-            get(NETWORK, '/v2.0/vpn/ipsec-site-connections/' + tenant.tunnel, 'ipsec_site_connection')['admin_state_up'],
+            tunnel['admin_state_up'],
             bool(get(NETWORK, '/v2.0/floatingips/' + tenant.ip, 'floatingip')['port_id']),
             bool(get(NETWORK, f'/v2.0/floatingips/{tenant.shared_ip}/port_forwardings', 'port_forwardings'))]
 

@@ -63,3 +63,11 @@ def post(cloud, keys, service, headers, body):
     check(answer.headers['x-amzn-RequestId'], dict(answer.headers))
     connection.close()
     return answer.status, text
+
+
+def account_number(cloud, keys):
+    """As OpenTofu's AWS provider is told it."""
+    sts = service(cloud, 'sts', keys['access'], keys['secret'])
+    sts.meta.events.register('before-send.sts',
+                             lambda request, **_: request.headers.update({'User-Agent': 'terraform-provider-aws/6'}))
+    return sts.get_caller_identity()['Account']
