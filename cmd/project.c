@@ -1,12 +1,12 @@
 /* cmd/project.c - `ringstack project`: what a project owns, and removing it with all of that. */
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cmd/client.h"
 #include "cmd/commands.h"
 
-enum { PAUSE_US = 500000, IDLE_ROUNDS_MAX = 1200 /* Ten minutes in which nothing was deleted. */ };
+enum { PAUSE_MS = 500, IDLE_ROUNDS_MAX = 1200 /* Ten minutes in which nothing was deleted. */ };
 
 /* Names are users' text, and must not steer the terminal. */
 static void print_text(FILE *out, const char *text)
@@ -75,7 +75,7 @@ static int remove_all(struct client *c, const char *id)
             break;
         if (number_of(answer, "removed") > 0)
             idle = 0;
-        usleep(PAUSE_US);
+        poll(NULL, 0, PAUSE_MS);
     }
     int status = print_outcome(answer);
     json_decref(answer);

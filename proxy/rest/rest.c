@@ -537,7 +537,8 @@ int rest_ask_as(struct rest *rest, struct rest_call *caller, const char *method,
     rq->header_count = body ? 1 : 0;
     snprintf(rq->trace, sizeof rq->trace, "%s", caller->rq->trace);
     arena_init(&rq->arena, ARENA_LIMIT_DEFAULT);
-    *call = (struct rest_call) { .rest = rest, .ctx = rest->ctx, .rq = rq, .arena = &rq->arena, .mirror = &rest->mirror, .who = caller->who,
+    *call = (struct rest_call) { .rest = rest, .ctx = rest->ctx, .rq = rq, .arena = &rq->arena, .who = caller->who,
+                                 .mirror = rest->borrowed ? rest->borrowed : &rest->mirror,
                                  .admin = caller->admin, .version = rest->api->newest, .root = json_incref(body),
                                  .has_turn = caller->has_turn && caller->rest == rest };
     call->project = call->who.project_id;

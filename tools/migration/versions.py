@@ -9,7 +9,7 @@ import itertools
 import os
 import re
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from urllib.parse import quote, unquote_plus, urlencode
 from xml.etree import ElementTree
@@ -48,7 +48,9 @@ def list_versions(s3: Aws, bucket: str, prefix: str, page_size: int) -> Iterator
     query = {'versions': '', 'encoding-type': 'url', 'prefix': prefix, 'max-keys': str(page_size)}
     while True:
         page = ElementTree.fromstring(s3.get('/' + bucket, query))
-        decode = unquote_plus if page.findtext('{*}EncodingType') == 'url' else str
+        decode: Callable[[str], str] = str
+        if page.findtext('{*}EncodingType') == 'url':
+            decode = unquote_plus
         entries = [Version(decode(entry.findtext('{*}Key', '')), entry.findtext('{*}VersionId') or 'null',
                            entry.findtext('{*}LastModified', ''), entry.tag.endswith('DeleteMarker'),
                            entry.findtext('{*}IsLatest') == 'true', int(entry.findtext('{*}Size') or 0),

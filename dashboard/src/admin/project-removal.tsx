@@ -36,7 +36,8 @@ async function removeAll(id: string, signal: AbortSignal) {
         const round = await change<Round>('/projects/remove', { project: id })
         if (round.done) break
         if (round.removed) idle = 0
-        if (!round.again || idle >= IDLE_ROUNDS_MAX) throw new Error([t('admin.notRemoved'), ...round.obstacles].join(' '))
+        if (!round.again || idle >= IDLE_ROUNDS_MAX)
+            throw new Error([t('admin.notRemoved'), ...round.obstacles].join(' '))
         await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
     }
     if (location.hash === link('projects', id)) go('projects')

@@ -123,10 +123,12 @@ with Cloud('--no-compute') as cloud:
         check(serving(sales) == [True] * 4 and identity('GET', '/projects/' + sales.id)['project']['enabled'])
     with report.test('only an admin removes a project, and never the admin project'):
         for path in 'owned', 'remove':
-            check(at(demo, ADMIN).call('POST', '/api/cluster/projects/' + path, {'project': sales.id})[0] == 403)
+            body = json.dumps({'project': sales.id})
+            check(at(demo, ADMIN).raw('POST', '/api/cluster/projects/' + path, body)[0] == 403)
         check('cannot be removed' in command(1, 'project', 'remove', 'admin', '--yes'))
         check('no such project' in command(1, 'project', 'remove', 'sale', '--yes'))
-        check(at(admin, ADMIN).call('POST', '/api/cluster/projects/remove', {'project': ''})[0] == 400)
+        check(at(admin, ADMIN).raw('POST', '/api/cluster/projects/remove', '{"project": ""}',
+                                   {'Content-Type': 'application/json'})[0] == 400)
     with report.test("a deleted project stops serving, and health names it, also if it has only a bucket"):
         lone = Tenant('lone')
         lone.s3.create_bucket(Bucket='lone')

@@ -6,7 +6,10 @@ terraform {
   }
 }
 
-variable "tags" { default = { team = "a", stage = "test" } }
+variable "tags" {
+  type    = map(string)
+  default = { team = "a", stage = "test" }
+}
 
 data "aws_caller_identity" "me" {}
 
