@@ -1,0 +1,25 @@
+/* For commands that call an OpenStack API as the user of the OS_* variables. Everything blocks. */
+#ifndef CMD_API_CLIENT_H
+#define CMD_API_CLIENT_H
+
+#include <jansson.h>
+
+#include "base/error.h"
+
+struct api_client;
+
+/* Logs in, and finds the service of this type in the catalog. 'version' is its root, as "/v2.0". NULL: it failed. */
+struct api_client *api_client_open(const char *type, const char *version, struct error *err);
+struct api_client *api_client_free(struct api_client *client); /* Accepts NULL; returns NULL. */
+
+struct api_request {
+    const char *method, *path;
+    const char *id,
+        *suffix; /* The path goes on with "/ID", escaped, and then the suffix. Both may be NULL. */
+    const char *const *query; /* Names and values, ended by a NULL name. NULL values are left out. */
+    const json_t *body;
+};
+/* The answer is the caller's. NULL: it failed. */
+json_t *api_client_call(struct api_client *client, const struct api_request *request, struct error *err);
+
+#endif
