@@ -11,6 +11,7 @@
 #include "cluster/members/access.h"
 #include "cluster/cloud_host.h"
 #include "cmd/node/assembly.h"
+#include "compute/server/freeze.h"
 #include "cluster/drives/drives.h"
 #include "compute/server/host_shutdown.h"
 
@@ -124,7 +125,8 @@ WAITS static int start(struct cloud *cloud, struct error *err)
     if (rc != 0)
         return rc;
     host.network = cloud->network_agent;
-    return start_host(cloud, &host, err);
+    rc = start_host(cloud, &host, err);
+    return rc ? rc : freezer_start(cloud->nova, err);
 }
 
 int cloud_compute_start(struct cloud *cloud, struct error *err)

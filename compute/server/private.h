@@ -85,6 +85,7 @@ struct nova {
     struct nova_host_options host;           /* Of this process; its name is NULL without nova_host_start(). */
     struct hypervisor       *hypervisor;     /* Likewise NULL. */
     struct life             *life;           /* What makes servers so (life/). */
+    struct freezer          *freezer;        /* Guests of this host that may be frozen (freeze.c). */
     struct waitq             told;           /* Woken when 'telling' is 0 (tell.c). */
     uint32_t                 telling;
     bool                     silent;

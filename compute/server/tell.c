@@ -3,6 +3,7 @@
  * Clients ask any proxy; one that has not the server asks the process of its host (METHOD_SERVER_ASK), which does the same as if it had been asked itself. */
 #include <stdio.h>
 
+#include "compute/server/freeze.h"
 #include "compute/server/hypervisor/hypervisor.h"
 #include "compute/server/plain_text.h"
 #include "compute/server/server.h"
@@ -109,6 +110,14 @@ WAITS static int tell(struct nova *nova, const Rs__NovaServer *s, const Rs__Nova
         rc = guest_set_password(nova->hypervisor, s->id, server_admin_user(s), q->password, err);
         *ret = json_null();
         break;
+    case RS__NOVA_ASK__WHAT__FREEZE:
+        rc = freezer_freeze(nova, s->id, err);
+        *ret = json_null();
+        break;
+    case RS__NOVA_ASK__WHAT__THAW:
+        rc = 0;
+        *ret = freezer_thaw(nova, s->id) ? json_true() : json_false();
+        break;
     default:
         return error_set(err, -E_TOO_NEW, "this version does not know that question");
     }
@@ -208,4 +217,5 @@ void nova_tell_stop(struct nova *nova)
     answer_by(nova, NULL);
     while (nova->telling > 0 && waitq_wait(&nova->told, TASK_FOREVER) == 0)
         ;
+    freezer_stop(nova);
 }
