@@ -1,6 +1,7 @@
 /* cluster/cloud_actions.c - see cloud_actions.h. */
 #include "cluster/cloud_actions.h"
 
+#include "compute/backup/recovery.h"
 #include "compute/image/glance.h"
 #include "compute/network/balancer/octavia.h"
 #include "compute/network/neutron.h"
@@ -13,7 +14,7 @@
 const struct rest_api *cloud_api_at(uint32_t i)
 {
     const struct rest_api *const apis[] = {&cinder_api,    &glance_api,  neutron_api(), &nova_api,
-                                           &placement_api, &octavia_api, &barbican_api};
+                                           &placement_api, &octavia_api, &barbican_api, &recovery_api};
 
     return i < REST_COUNT(apis) ? apis[i] : NULL;
 }

@@ -172,6 +172,7 @@ struct cloud {
     atomic_bool            force_stop;      /* A second signal came: guests are not waited for. */
     const struct Rs__ClusterSettings *settings;   /* NULL: members are not stored. */
     struct nova           *nova;
+    struct recovery       *recovery;
     const char            *metadata_secret;
     struct placement      *placement;
     struct octavia        *octavia;

@@ -13,6 +13,8 @@ int cmd_usage(int argc, char **argv);
 int cmd_login(int argc, char **argv);
 int cmd_project(int argc, char **argv);
 int cmd_target(int argc, char **argv);
+int cmd_backup(int argc, char **argv);
+int cmd_schedule(int argc, char **argv);
 int cmd_network(int argc, char **argv);
 int cmd_ring(int argc, char **argv);
 int cmd_rebalance(int argc, char **argv);

@@ -19,6 +19,8 @@ static const struct {
     { "login", "let users log in by LDAP, Active Directory or OpenID Connect", cmd_login },
     { "project", "show what a project owns, or remove it with all of that", cmd_project },
     { "target", "register outside S3 endpoints for backups and replication", cmd_target },
+    { "backup", "back up or snapshot a server or volume, and restore it", cmd_backup },
+    { "schedule", "make backups or snapshots regularly, with retention", cmd_schedule },
     { "network", "trace a packet through security groups, routes, NAT and firewalls", cmd_network },
     { "ring", "build ring files, or change the rings of a running cluster", cmd_ring },
     { "rebalance", "show, start, pause or rate-limit data movement after a ring change", cmd_rebalance },

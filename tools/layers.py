@@ -17,7 +17,7 @@ ORDER = '''
     proxy/block/disk proxy/block/nbd proxy/block/backup proxy/block/api
     compute/image compute/network compute/network/balancer compute/network/agent compute/placement
     compute/server/hypervisor compute/server compute/server/guest_data compute/server/console compute/server/life
-    compute/server/api
+    compute/server/api compute/backup
     cluster cluster/members cluster/drives cluster/admin
     tools/sim cmd/node cmd
 '''.split()

@@ -14,6 +14,7 @@
 #include "cluster/admin/health_requests.h"
 #include "cluster/admin/host_calls.h"
 #include "cluster/admin/orphans.h"
+#include "compute/backup/recovery.h"
 #include "cluster/admin/probes.h"
 #include "cluster/admin/reconcile.h"
 #include "cluster/drives/rebuild.h"
@@ -89,6 +90,7 @@ static void replace_facts(struct health *health, struct health_facts facts)
     json_decref(health->facts.repair);
     json_decref(health->facts.rebuild);
     json_decref(health->facts.classes);
+    json_decref(health->facts.schedules);
     json_decref(health->facts.failures);
     json_decref(health->facts.hosts);
     json_decref(health->facts.orphans);
@@ -109,6 +111,7 @@ WAITS static void gather(struct cloud *cloud)
         ask_members(cloud, &facts);
         facts.control_backups = control_backups_status(cloud);
         facts.restore = restore_status(cloud);
+        facts.schedules = recovery_troubles(cloud->recovery);
         host_call_status(cloud, NULL, &facts.hosts, &err);
         facts.orphans = orphans_found();
         healing_status(cloud, NULL, &facts.repair, &err);

@@ -73,6 +73,8 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_CONTROL_BACKUP_FAILING] = "control_backup_failing",
     [CHECK_RESTORE_REPORT] = "restore_report",
     [CHECK_RINGS_BEHIND] = "rings_behind",
+    [CHECK_SCHEDULE_FAILED] = "schedule_failed",
+    [CHECK_SCHEDULE_LATE] = "schedule_late",
     [CHECK_POLICY_FILE] = "policy_file",
     [CHECK_DIRECTORY_DOWN] = "directory_down",
     [CHECK_ORPHANED_RESOURCES] = "orphaned_resources",
@@ -771,6 +773,19 @@ static void check_gc(const struct judging *j)
         found(j, CHECK_GC_BACKLOG_GROWING, HEALTH_WARN, fix, "%s", cause);
 }
 
+static void check_schedules(const struct judging *j)
+{
+    for (size_t i = 0; i < json_array_size(j->facts->schedules); i++) {
+        const json_t *trouble = json_array_get(j->facts->schedules, i);
+        bool late = json_is_true(json_object_get(trouble, "late"));
+
+        found(j, late ? CHECK_SCHEDULE_LATE : CHECK_SCHEDULE_FAILED, HEALTH_WARN,
+              late ? "see 'ringstack backup list --all-projects' for the run that has not finished"
+                   : "remove the cause, then 'ringstack schedule run ID'; or delete the schedule",
+              "%s", json_string_value(json_object_get(trouble, "cause")));
+    }
+}
+
 static void check_stranded(const struct judging *j, const char *host, const json_t *servers)
 {
     for (size_t i = 0; i < json_array_size(servers) && i < STRANDED_SHOWN; i++) {
@@ -835,6 +850,7 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     check_versions(&j);
     check_scrub(&j);
     check_gc(&j);
+    check_schedules(&j);
     check_compute_hosts(&j);
     check_policy_file(&j);
     check_directories(&j);

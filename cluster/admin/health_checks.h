@@ -22,6 +22,7 @@ struct health_facts {
     json_t *failures;         /* Of health_requests_gather(); NULL: unknown. */
     json_t *hosts;            /* Of host_call_status(); NULL: unknown. */
     json_t *orphans;          /* Of orphans_found(); NULL: unknown. */
+    json_t *schedules;        /* Of recovery_troubles(); NULL: unknown. */
     struct event_report webhooks[EVENT_QUEUES_MAX];
     uint32_t webhook_count;
 };
@@ -60,6 +61,8 @@ enum health_check {
     CHECK_CONTROL_BACKUP_FAILING,
     CHECK_RESTORE_REPORT,
     CHECK_RINGS_BEHIND,
+    CHECK_SCHEDULE_FAILED,
+    CHECK_SCHEDULE_LATE,
     CHECK_POLICY_FILE,
     CHECK_DIRECTORY_DOWN,
     CHECK_ORPHANED_RESOURCES,

@@ -46,6 +46,7 @@
 #include "cluster/admin/traffic.h"
 #include "cluster/members/access.h"
 #include "cluster/members/roster.h"
+#include "compute/backup/recovery.h"
 #include "compute/network/balancer/octavia.h"
 #include "compute/placement/placement.h"
 #include "control/barrier.h"
@@ -537,6 +538,7 @@ WAITS static void stop(struct cloud *cloud)
     close_server(&cloud->http[RANK_COMPUTE], deadline);
     close_server(&cloud->http[RANK_CONSOLE], deadline);
     close_server(&cloud->http[RANK_METADATA], deadline);
+    cloud->recovery = recovery_stop(cloud->recovery);
     cloud->nova = nova_stop(cloud->nova);
     close_server(&cloud->http[RANK_PLACEMENT], deadline);
     cloud->placement = placement_stop(cloud->placement);

@@ -1,6 +1,17 @@
 /* cmd/node/cloud_servers.c - the server service of a process with the proxy role. */
 #include "cluster/members/access.h"
 #include "cmd/node/assembly.h"
+#include "compute/backup/recovery.h"
+
+WAITS static void handle(void *ctx, struct http_request *rq)
+{
+    struct cloud *cloud = ctx;
+
+    if (recovery_claims(rq))
+        recovery_handle(cloud->recovery, rq);
+    else
+        nova_handle(cloud->nova, rq);
+}
 
 int cloud_servers_start(struct cloud *cloud, struct error *err)
 {
@@ -17,6 +28,8 @@ int cloud_servers_start(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = nova_start(&options, &cloud->nova, err);
     if (rc == 0)
-        rc = cloud_listen(cloud, RANK_COMPUTE, nova_handle, cloud->nova, err);
+        rc = recovery_start(cloud->nova, cloud->targets, &cloud->recovery, err);
+    if (rc == 0)
+        rc = cloud_listen(cloud, RANK_COMPUTE, handle, cloud, err);
     return rc ? rc : cloud_consoles_start(cloud, err);
 }

@@ -7,6 +7,8 @@ import objectsEn from '../words/objects.en.json'
 import objectsKo from '../words/objects.ko.json'
 import operatorEn from '../words/operator.en.json'
 import operatorKo from '../words/operator.ko.json'
+import recoveryEn from '../words/recovery.en.json'
+import recoveryKo from '../words/recovery.ko.json'
 import serversEn from '../words/servers.en.json'
 import serversKo from '../words/servers.ko.json'
 import targetsEn from '../words/targets.en.json'
@@ -15,8 +17,8 @@ import commonEn from '../words/en.json'
 import commonKo from '../words/ko.json'
 import { remember, remembered, Store } from './store'
 
-const en = { ...commonEn, ...adminEn, ...networksEn, ...objectsEn, ...operatorEn, ...serversEn, ...targetsEn }
-const ko = { ...commonKo, ...adminKo, ...networksKo, ...objectsKo, ...operatorKo, ...serversKo, ...targetsKo }
+const en = { ...commonEn, ...adminEn, ...networksEn, ...objectsEn, ...operatorEn, ...recoveryEn, ...serversEn, ...targetsEn }
+const ko = { ...commonKo, ...adminKo, ...networksKo, ...objectsKo, ...operatorKo, ...recoveryKo, ...serversKo, ...targetsKo }
 
 export type Word = keyof typeof en
 export type Language = 'en' | 'ko'

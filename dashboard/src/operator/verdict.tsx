@@ -53,6 +53,8 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     rings_behind: ['ops.check.ringsBehind'],
     gc_backlog_growing: ['ops.check.gcBacklogGrowing'],
     directory_down: ['ops.check.directoryDown'],
+    schedule_failed: ['ops.check.scheduleFailed'],
+    schedule_late: ['ops.check.scheduleLate'],
     policy_file: ['ops.check.policyFile'],
     webhook_behind: ['ops.check.webhookBehind'],
     orphaned_resources: ['ops.check.orphanedResources'],

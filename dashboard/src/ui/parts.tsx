@@ -30,7 +30,7 @@ export function Icon({ name }: { name: IconName }) {
     return <svg class="icon" viewBox="0 0 24 24" aria-hidden="true"><path d={icons[name]} /></svg>
 }
 
-const good = /^(active|available|in-use|up|enabled|ok|accepted|success|finished|online)$/i, bad = /(error|down|killed|failed|disabled)/i
+const good = /^(active|available|in-use|up|enabled|ok|accepted|success|finished|completed|online)$/i, bad = /(error|down|killed|failed|disabled|incomplete|^late$)/i
 const still = /^(shutoff|paused|suspended|queued|deactivated|shelved|shelved_offloaded|stopped|deleted|soft_deleted|rescue|offline|no_monitor|inactive|draining)$/i
 
 // The state that a service names, and a task on top of it.

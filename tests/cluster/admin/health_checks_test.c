@@ -60,6 +60,7 @@ static void judge(struct cloud_model *m, const struct health_facts *facts, const
     json_decref(facts->repair);
     json_decref(facts->rebuild);
     json_decref(facts->classes);
+    json_decref(facts->schedules);
     json_decref(facts->failures);
     json_decref(facts->hosts);
 }
@@ -117,6 +118,15 @@ static void public_address_down(struct cloud_model *m)
     quiet(m);
     m->cloud.public_vote.held_at -= PUBLIC_VOTE_MS * NS_PER_MS;
     expect(m, "public_address_down ERROR", "no proxy");
+}
+
+static void schedule_failed_and_late(struct cloud_model *m)
+{
+    quiet_with(m, FACTS(.schedules = json_array()));
+    judge(m, FACTS(.schedules = json_pack("[{s:b, s:s}]", "late", false, "cause", "over quota")),
+          "schedule_failed WARN", "over quota");
+    judge(m, FACTS(.schedules = json_pack("[{s:b, s:s}]", "late", true, "cause", "not begun")),
+          "schedule_late WARN", "not begun");
 }
 
 static void etcd_quota(struct cloud_model *m)
@@ -646,6 +656,7 @@ int main(void)
         ON_THREE_MACHINES(control_store_down),
         ON_THREE_MACHINES(etcd_member_down),
         ON_THREE_MACHINES(public_address_down),
+        ON_THREE_MACHINES(schedule_failed_and_late),
         ON_THREE_MACHINES(etcd_quota),
         ON_THREE_MACHINES(backup_overdue),
         ON_THREE_MACHINES(control_backups),

@@ -38,8 +38,8 @@ class User:
         check(status in want, '%s %s through machine %d: %d %r' % (method, path, machine.node, status, data[:200]))
         return data
 
-    def api(self, machine, port, want, method, path, body=None):
-        status, _, data = self.send(machine, port, method, '/v3' + path, body and json.dumps(body),
+    def api(self, machine, port, want, method, path, body=None, root='/v3'):
+        status, _, data = self.send(machine, port, method, root + path, body and json.dumps(body),
                                     {'Content-Type': 'application/json'})
         check(status == want, '%s %s through machine %d: %d %r' % (method, path, machine.node, status, data[:200]))
         return json.loads(data) if data else None

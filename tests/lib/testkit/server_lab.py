@@ -22,11 +22,13 @@ def missing():
 
 
 class Lab:
-    """One cloud with an image, a flavor and a network."""
+    """One cloud with an image, a flavor and a network; without a path, with none of them."""
 
     def __init__(self, cloud, path):
         self.cloud, self.made = cloud, []
         self.login()
+        if path is None:
+            return
         api = self.api
         self.image = self.new_image('guest', path)
         api.ok(200, 'POST', '/flavors', {'flavor': {'name': 'small', 'id': 's', 'ram': 128, 'vcpus': 1, 'disk': 1}})

@@ -208,6 +208,18 @@ class Tenant:
         until('no host takes it', lambda: self.member.do('nova', 'GET', path)['server']['status'] == 'ERROR')
         actions = self.member.do('nova', 'GET', path + '/os-instance-actions')['instanceActions']
         self.ids['os-instance-actions'] = actions[0]['request_id']
+        self.add_recovery()
+
+    def add_recovery(self):
+        source = {'name': self.name, 'volume_id': self.ids['cinder/volumes'], 'method': 'snapshot'}
+        self.make('nova', '/v2.1/backup-schedules', 'schedule', every='1d', keep_last=1, enabled=False, **source)
+        point = self.make('nova', '/v2.1/recovery-points', 'recovery_point', **source)
+        self.await_status(f'/v2.1/recovery-points/{point}', 'recovery_point', 'available')
+        restore = self.make('nova', '/v2.1/restores', 'restore', recovery_point_id=point)
+        self.await_status(f'/v2.1/restores/{restore}', 'restore', 'completed')
+
+    def await_status(self, path, member, status):
+        until(path, lambda: self.member.do('nova', 'GET', path)[member]['status'] == status)
 
     def id_of(self, service, segment):
         return self.ids.get(f'{service}/{segment}') or self.ids.get(segment)

@@ -1,0 +1,181 @@
+/* A point's document: what a restore needs besides the disks (docs/formats/recovery-points.md). It is in the control store,
+ * outside every mirror, until a backup has it. */
+#include "compute/backup/private.h"
+#include "proxy/block/api/backups.h"
+
+#define DOCUMENT_KEY "recovery-document/%s"
+
+enum { SUBNETS_MAX = 16, GROUPS_MAX = 256 /* Of one port. */ };
+
+static size_t count_texts(const char *const *texts)
+{
+    size_t count = 0;
+
+    while (texts && texts[count])
+        count++;
+    return count;
+}
+
+static int describe_port(struct attempt *a, const Rs__NovaNic *nic, Rs__RecoveryPort *port)
+{
+    struct neutron_nic seen;
+    int rc = neutron_nic_get(a->services->neutron, nic->port_id, a->arena, &seen);
+
+    if (rc)
+        return rc;
+    port->network_id = (char *)seen.network_id;
+    port->network_name = (char *)seen.network;
+    port->tag = nic->tag;
+    port->security_groups = (char **)seen.groups;
+    port->n_security_groups = count_texts(seen.groups);
+    port->subnets = arena_array(a->arena, Rs__RecoverySubnet *, SUBNETS_MAX);
+    for (uint32_t i = 0; i < seen.addresses && i < SUBNETS_MAX; i++) {
+        const struct neutron_address *address = &seen.address[i];
+        Rs__RecoverySubnet *subnet = record_new(a->arena, &rs__recovery_subnet__descriptor);
+        if (subnet == NULL || port->subnets == NULL)
+            return -ENOMEM;
+        subnet->cidr = (char *)address->cidr;
+        subnet->ip_version = address->version;
+        subnet->gateway = (char *)address->gateway;
+        subnet->dhcp = address->dhcp;
+        subnet->v6_mode = (char *)address->v6_mode;
+        subnet->dns = (char **)address->dns;
+        subnet->n_dns = count_texts(address->dns);
+        subnet->address = (char *)address->ip;
+        port->subnets[port->n_subnets++] = subnet;
+    }
+    return 0;
+}
+
+static int describe_ports(struct attempt *a, const Rs__NovaServer *s, Rs__RecoveryDocument *document)
+{
+    document->ports = arena_array(a->arena, Rs__RecoveryPort *, s->n_nics + 1);
+    for (size_t i = 0; i < s->n_nics; i++) {
+        Rs__RecoveryPort *port = record_new(a->arena, &rs__recovery_port__descriptor);
+        int rc = port && document->ports ? describe_port(a, s->nics[i], port) : -ENOMEM;
+        if (rc == -ENOENT)
+            continue; /* The port was deleted, or is yet to be made. */
+        if (rc)
+            return rc;
+        document->ports[document->n_ports++] = port;
+    }
+    return 0;
+}
+
+/* User data and files stay out: cloud-init would run them again on a server with a new ID, over the restored disks. */
+static void describe_server(const Rs__NovaServer *s, Rs__NovaServer *saved)
+{
+    saved->id = s->id;
+    saved->name = s->name;
+    saved->description = s->description;
+    saved->hostname = s->hostname;
+    saved->flavor = s->flavor;
+    saved->image_properties = s->image_properties;
+    saved->n_image_properties = s->n_image_properties;
+    saved->key_name = s->key_name;
+    saved->key_type = s->key_type;
+    saved->public_key = s->public_key;
+    saved->config_drive = s->config_drive;
+    saved->metadata = s->metadata;
+    saved->n_metadata = s->n_metadata;
+    saved->tags = s->tags;
+    saved->n_tags = s->n_tags;
+    saved->disks = s->disks;
+    saved->n_disks = s->n_disks;
+    saved->manual_disk = s->manual_disk;
+}
+
+int document_store(struct attempt *a, const Rs__RecoveryPoint *point, const Rs__NovaServer *server,
+                   const Rs__NovaFirmware *firmware)
+{
+    Rs__RecoveryDocument document = RS__RECOVERY_DOCUMENT__INIT;
+    Rs__NovaServer saved = RS__NOVA_SERVER__INIT;
+
+    document.version = DOCUMENT_VERSION;
+    document.point = (Rs__RecoveryPoint *)point;
+    document.firmware = (Rs__NovaFirmware *)firmware;
+    if (server) {
+        describe_server(server, &saved);
+        document.server = &saved;
+        int rc = describe_ports(a, server, &document);
+        if (rc)
+            return rc;
+    }
+    const char *key = arena_printf(a->arena, DOCUMENT_KEY, point->id);
+    const char *own = arena_printf(a->arena, "%s%s", recovery_api.records, a->key);
+    struct slice value = record_pack(a->arena, &document.base);
+    if (key == NULL || own == NULL || value.data == NULL)
+        return -ENOMEM;
+    const struct control_compare same = {
+        .kind = CONTROL_IF_MOD_REVISION, .key = slice_str(own), .revision = a->revision};
+    const struct control_op put = {.kind = CONTROL_PUT, .key = slice_str(key), .value = value};
+    return control_txn(a->services->control, &same, 1, &put, 1, NULL, NULL);
+}
+
+void document_drop(struct txn *txn, const char *point_id)
+{
+    const char *key = arena_printf(txn->arena, DOCUMENT_KEY, point_id);
+
+    if (key)
+        txn_drop_foreign(txn, slice_str(key));
+    else
+        txn->rc = -ENOMEM;
+}
+
+/* --- Reading. Another cloud may have written it. --- */
+
+static bool is_sound(const Rs__RecoveryDocument *document)
+{
+    const Rs__RecoveryPoint *point = document->point;
+    const Rs__NovaServer *s = document->server;
+
+    if (!point || !uuid_parse(slice_str(point->id), NULL) || point->n_parts == 0 ||
+        point->n_parts > SERVER_DISKS_MAX || document->n_ports > SERVER_NICS_MAX)
+        return false;
+    for (size_t i = 0; i < document->n_ports; i++)
+        if (document->ports[i]->n_subnets > SUBNETS_MAX || document->ports[i]->n_security_groups > GROUPS_MAX)
+            return false;
+    if (s == NULL)
+        return text_is(point->source_type, "volume") && point->n_parts == 1;
+    return text_is(point->source_type, "server") && s->flavor && s->n_disks <= SERVER_DISKS_MAX &&
+           server_root(s);
+}
+
+int document_unpack(struct arena *arena, struct slice bytes, Rs__RecoveryDocument **ret_document,
+                    struct error *err)
+{
+    Rs__RecoveryDocument *document = record_unpack(arena, &rs__recovery_document__descriptor, bytes);
+
+    if (document && document->version > DOCUMENT_VERSION)
+        return error_set(err, -E_TOO_NEW, "A later release made this recovery point.");
+    if (document == NULL || !is_sound(document))
+        return error_set(err, -E_CORRUPT, "The description of the recovery point is damaged.");
+    *ret_document = document;
+    return 0;
+}
+
+int document_of_backup(struct recovery *recovery, const char *backup_id, struct arena *arena,
+                       Rs__RecoveryDocument **ret_document, struct error *err)
+{
+    size_t limit = arena->used + (size_t)3 * CINDER_DOCUMENT_MAX;
+    struct slice bytes;
+
+    if (arena->limit < limit)
+        arena->limit = limit;
+    int rc = cinder_backup_document(recovery->nova->options.cinder, backup_id, arena, &bytes, err);
+    return rc ? rc : document_unpack(arena, bytes, ret_document, err);
+}
+
+int document_load(struct recovery *recovery, const Rs__RecoveryPoint *point, struct arena *arena,
+                  Rs__RecoveryDocument **ret_document, struct error *err)
+{
+    struct control_entry entry;
+
+    if (text_is(point->method, "backup") && point->handed)
+        return document_of_backup(recovery, point->parts[0]->id, arena, ret_document, err);
+    const char *key = arena_printf(arena, DOCUMENT_KEY, point->id);
+    int rc = key ? control_get(recovery->rest.mirror.control, slice_str(key), arena, &entry) : -ENOMEM;
+    if (rc)
+        return error_set(err, rc, "The description of the recovery point cannot be read: %s", error_text(rc));
+    return document_unpack(arena, entry.value, ret_document, err);
+}

@@ -1,0 +1,184 @@
+/* What the files of this folder share. */
+#ifndef COMPUTE_BACKUP_PRIVATE_H
+#define COMPUTE_BACKUP_PRIVATE_H
+
+#include <assert.h>
+#include <stdio.h>
+
+#include "base/log.h"
+#include "compute/backup/calendar.h"
+#include "compute/backup/recovery.h"
+#include "compute/server/server.h"
+#include "proto/recovery.pb-c.h"
+
+enum recovery_kind { SCHEDULE = REST_KINDS, POINT, RESTORE, RECOVERY_KINDS };
+
+#define SCHEDULE_OF(record) MIRROR_MESSAGE(record, Rs__RecoverySchedule)
+#define POINT_OF(record) MIRROR_MESSAGE(record, Rs__RecoveryPoint)
+#define RESTORE_OF(record) MIRROR_MESSAGE(record, Rs__RecoveryRestore)
+#define STAGE(name) RS__RECOVERY_STAGE__RECOVERY_##name
+#define FIRMWARE_KEY "nova-firmware/%s"
+
+enum {
+    /* Of one project. */
+    SCHEDULES_MAX = 1000,
+    POINTS_MAX = 10000,
+    RESTORES_MAX = 100,
+
+    /* Agents look at unfinished records this often, so their 'tries' count seconds, whatever the wall clock does. */
+    TICK_MS = 1000,
+    BUSY_TRIES_MAX =
+        3600, /* At a server or volume that does something else, or at a store that does not answer. */
+    STEP_MS = 60 * 1000,
+    DOCUMENT_VERSION = 1
+};
+
+struct recovery {
+    struct rest rest;
+    struct nova *nova;
+    const struct targets *targets;
+    struct agent *schedules, *points, *restores;
+    struct task_group tasks;
+    struct mirror_listener backups; /* Of the volume service. */
+    struct event orphans;           /* Set when a backup has come that belongs to no point here. */
+};
+
+static inline struct recovery *recovery_of(const struct rest_call *call)
+{
+    return call->ctx;
+}
+
+static inline bool text_is(const char *text, const char *word)
+{
+    return strcmp(text, word) == 0;
+}
+
+static inline int64_t recovery_now_us(const struct recovery *recovery)
+{
+    return env_wall(recovery->rest.env) / NS_PER_US;
+}
+
+/* --- One attempt of an agent at a record (attempt.c). --- */
+
+struct attempt {
+    struct recovery *recovery;
+    const struct nova_options *services;
+    struct agent *agent;
+    int kind;
+    const char *key;
+    const char *trace; /* A request ID, made of the record's. */
+    uint32_t tries;
+    struct arena *arena;
+    struct error *err;
+    uint64_t revision; /* Of the record that the copy follows. */
+};
+/* Fills in the rest of 'a'. Returns a copy of the record to change; NULL: it is gone, or there is no memory. */
+void *attempt_open(struct attempt *a);
+/* A transaction that holds only while the agent has its lock and the record is as it was. NULL: no memory. */
+struct txn *attempt_txn(struct attempt *a);
+/* Writes the copy in 'txn', or alone if that is NULL. A NULL copy deletes the record. -E_CONDITION: it was changed. */
+WAITS int attempt_commit(struct attempt *a, struct txn *txn, ProtobufCMessage *copy);
+int64_t attempt_deadline(const struct attempt *a);
+char *attempt_new_id(struct attempt *a); /* NULL: no memory. */
+/* a->err as text that JSON can hold, never empty or NULL. */
+char *attempt_reason(struct attempt *a, int rc);
+bool attempt_may_pass(int rc);
+int attempt_result(const struct attempt *a, int rc); /* For the agent. */
+bool project_is_gone(const struct recovery *recovery, const char *project);
+
+/* --- Schedules (schedule_api.c, schedule_work.c). --- */
+
+extern const struct rest_routes recovery_schedule_routes;
+static inline struct calendar schedule_calendar(const Rs__RecoverySchedule *s)
+{
+    return (struct calendar){s->interval_s, s->offset_s};
+}
+enum schedule_state { SCHEDULE_OK, SCHEDULE_DISABLED, SCHEDULE_FAILED, SCHEDULE_LATE };
+/* '*ret_why' is borrowed from the mirror. */
+enum schedule_state schedule_state(const struct recovery *recovery, const Rs__RecoverySchedule *s,
+                                   const char **ret_why);
+/* Puts the next run's point into 'txn' and notes it in 's', which the caller puts. -E_LIMIT: POINTS_MAX. */
+int schedule_begin_run(struct recovery *recovery, struct txn *txn, Rs__RecoverySchedule *s,
+                       Rs__RecoveryPoint **ret_point);
+bool schedule_wants(void *recovery, const struct mirror_record *record);
+WAITS int schedule_work(void *recovery, const char *key, uint32_t tries, struct arena *arena,
+                        struct error *err);
+
+/* --- Points (point_api.c, point_work.c). --- */
+
+extern const struct rest_routes recovery_point_routes;
+#define SOURCE_FIELDS                                                                                        \
+    {.name = "server_id", REST_UUID, REST_NULL}, {.name = "volume_id", REST_UUID, REST_NULL},                \
+        {.name = "method", REST_TEXT, .words = "snapshot backup"},                                           \
+    {                                                                                                        \
+        .name = "target", REST_TEXT, REST_NULL                                                               \
+    }
+/* Reads and authorizes SOURCE_FIELDS into the point's source, method, target and owner. */
+int point_read_source(struct rest_call *call, Rs__RecoveryPoint *point);
+/* Fails with 403 unless the caller may make what this method makes of this type of source. */
+int point_authorize(struct rest_call *call, const char *source_type, const char *method);
+json_t *point_json(struct rest_call *call, const ProtobufCMessage *point);
+/* Gives it an ID and queues it. -E_LIMIT: POINTS_MAX. */
+int point_queue(struct recovery *recovery, struct txn *txn, Rs__RecoveryPoint *point);
+/* Starts the deletion. -EBUSY: it is being restored. */
+int point_delete(struct txn *txn, const struct mirror_record *record);
+/* The stored status, or "incomplete" for an available point that has lost a part. */
+const char *point_status(const struct recovery *recovery, const Rs__RecoveryPoint *point);
+bool point_wants(void *recovery, const struct mirror_record *record);
+WAITS int point_work(void *recovery, const char *key, uint32_t tries, struct arena *arena, struct error *err);
+
+/* capture.c. The first names the parts; -EAGAIN: the source is busy. The second takes their disks' snapshots at one
+ * instant and stores the document. The third lets the server go on, also after another process has died. */
+WAITS int capture_plan(struct attempt *a, Rs__RecoveryPoint *point);
+WAITS int capture_take(struct attempt *a, Rs__RecoveryPoint *point);
+WAITS int capture_release(struct attempt *a, const Rs__RecoveryPoint *point);
+
+/* part.c: a part as the volume or image service has it. */
+enum part_state { PART_MISSING, PART_MAKING, PART_GOOD, PART_FAILED, PART_DELETING, PART_UNDELETED };
+/* 'why' may be NULL; it gets the reason of a failure or a retry, or "". */
+enum part_state part_state(const struct recovery *recovery, const Rs__RecoveryPoint *point,
+                           const Rs__RecoveryPart *part, struct error *why);
+/* The ID under which its disk is to be snapshotted. */
+WAITS int point_part_prepare(struct attempt *a, const Rs__RecoveryPoint *point, const Rs__RecoveryPart *part,
+                             const Rs__NovaServer *server, struct disk_id *ret_snapshot);
+WAITS int point_part_begin(struct attempt *a, const Rs__RecoveryPoint *point, const Rs__RecoveryPart *part,
+                           const Rs__RecoveryDocument *document);
+/* 0 when it is gone. -EAGAIN: it is going. */
+WAITS int point_part_drop(struct attempt *a, const Rs__RecoveryPoint *point, const Rs__RecoveryPart *part);
+/* 0 when the volume has its data. -EAGAIN: that is going on. */
+WAITS int point_part_restore(struct attempt *a, const Rs__RecoveryPart *part,
+                             struct cinder_volume_want *want);
+
+/* document.c. Loads raise the arena's limit as they need. */
+WAITS int document_store(struct attempt *a, const Rs__RecoveryPoint *point, const Rs__NovaServer *server,
+                         const Rs__NovaFirmware *firmware);
+WAITS int document_load(struct recovery *recovery, const Rs__RecoveryPoint *point, struct arena *arena,
+                        Rs__RecoveryDocument **ret_document, struct error *err);
+WAITS int document_of_backup(struct recovery *recovery, const char *backup_id, struct arena *arena,
+                             Rs__RecoveryDocument **ret_document, struct error *err);
+/* -E_CORRUPT, -E_TOO_NEW. */
+int document_unpack(struct arena *arena, struct slice bytes, Rs__RecoveryDocument **ret_document,
+                    struct error *err);
+void document_drop(struct txn *txn, const char *point_id); /* The copy in the control store. */
+
+/* adopt.c: a task that makes points of imported backups, and the listener that wakes it. */
+WAITS void adopt_run(void *recovery);
+void adopt_notice(void *recovery, const char *key);
+
+/* --- Restores (restore_api.c, restore_map.c, restore_work.c). --- */
+
+extern const struct rest_routes recovery_restore_routes;
+bool point_is_being_restored(const struct mirror *mirror, const char *point_id);
+/* Each chooses, or makes with the caller's roles, what the server gets in this cloud. They fail the call. */
+WAITS int restore_map_flavor(struct rest_call *call, const Rs__RecoveryDocument *document,
+                             Rs__RecoveryRestore *restore);
+WAITS int restore_map_ports(struct rest_call *call, const Rs__RecoveryDocument *document,
+                            Rs__RecoveryRestore *restore);
+/* Would the server service take it? -E_LIMIT: quota. -EINVAL: flavor and image properties do not go together. */
+WAITS int restore_check_server(struct recovery *recovery, const Rs__RecoveryDocument *document,
+                               const Rs__RecoveryRestore *restore, struct error *err);
+bool restore_wants(void *recovery, const struct mirror_record *record);
+WAITS int restore_work(void *recovery, const char *key, uint32_t tries, struct arena *arena,
+                       struct error *err);
+
+#endif

@@ -1,0 +1,74 @@
+/* See retention.h. */
+#include "compute/backup/retention.h"
+
+#include <assert.h>
+#include <time.h>
+
+#include "compute/backup/calendar.h"
+
+static int64_t period_of(enum retention_rule rule, int64_t time_s, uint32_t index)
+{
+    time_t time = (time_t)time_s;
+    struct tm date = {0};
+
+    switch (rule) {
+    case KEEP_LAST:
+        return index;
+    case KEEP_HOURLY:
+        return time_s / CALENDAR_HOUR_S;
+    case KEEP_DAILY:
+        return time_s / CALENDAR_DAY_S;
+    case KEEP_WEEKLY:
+        return (time_s - CALENDAR_MONDAY + CALENDAR_WEEK_S) / CALENDAR_WEEK_S;
+    default:
+        gmtime_r(&time, &date);
+        return rule == KEEP_MONTHLY ? date.tm_year * 12 + date.tm_mon : date.tm_year;
+    }
+}
+
+static bool is_covered(const struct retention_point *points, uint32_t count, int64_t period)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (points[i].keep && points[i].period == period)
+            return true;
+    return false;
+}
+
+static void apply(enum retention_rule rule, int64_t keep, struct retention_point *points, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        points[i].period = period_of(rule, points[i].time_s, i);
+    for (uint32_t i = 0; i < count && keep > 0; i++) {
+        if (points[i].decided || is_covered(points, count, points[i].period))
+            continue;
+        points[i].keep = true;
+        keep--;
+        for (uint32_t k = i; k < count; k++)
+            points[k].decided |= points[k].period == points[i].period;
+    }
+}
+
+void retention_mark(const int64_t keep[KEEP_RULES], struct retention_point *points, uint32_t count)
+{
+    uint32_t failures = 0, oldest_kept = count;
+    int64_t rules = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        points[i].keep = false;
+        points[i].decided = points[i].kind != RETENTION_GOOD;
+    }
+    for (int rule = 0; rule < KEEP_RULES; rule++) {
+        rules += keep[rule];
+        apply((enum retention_rule)rule, keep[rule], points, count);
+    }
+    assert(rules > 0);
+    for (uint32_t i = 0; i < count; i++)
+        if (points[i].keep)
+            oldest_kept = i;
+    for (uint32_t i = 0; i < count; i++) {
+        if (points[i].kind == RETENTION_DAMAGED)
+            points[i].keep = i < oldest_kept;
+        else if (points[i].kind == RETENTION_FAILED)
+            points[i].keep = failures++ < RETENTION_FAILURES;
+    }
+}

@@ -1,0 +1,162 @@
+/* The service's tables, its start and stop, its clock, and what it tells health and the metrics. */
+#include <stdlib.h>
+
+#include "base/counter.h"
+#include "compute/backup/private.h"
+
+GAUGE(schedules_failed, "Backup and snapshot schedules whose last run failed.");
+GAUGE(schedules_late, "Backup and snapshot schedules whose run is overdue.");
+
+enum {
+    TROUBLES_SHOWN = 10, /* Of the failed schedules, and of the late ones. */
+    SWEEP_TICKS = 60     /* Between looks at finished points. */
+};
+
+static const struct mirror_kind kinds[RECOVERY_KINDS] = {
+    REST_OWN_KINDS,
+    [SCHEDULE] = {"schedule/", &rs__recovery_schedule__descriptor, "project_id", NULL},
+    [POINT] = {"point/", &rs__recovery_point__descriptor, "project_id", NULL},
+    [RESTORE] = {"restore/", &rs__recovery_restore__descriptor, "project_id", NULL},
+};
+
+static const struct rest_routes *const routes[] = {&recovery_schedule_routes, &recovery_point_routes,
+                                                   &recovery_restore_routes, NULL};
+
+/* It has the server service's name and path, so access rules and request metrics count it as part of that. */
+const struct rest_api recovery_api = {
+    .name = "nova",
+    .records = "recovery/",
+    .path = "/v2.1",
+    .short_times = true,
+    .more_routes = routes,
+    .kinds = kinds,
+    .kind_count = RECOVERY_KINDS,
+};
+
+bool recovery_claims(const struct http_request *rq)
+{
+    return slice_starts(rq->raw_path, SLICE("/v2.1/backup-schedules")) ||
+           slice_starts(rq->raw_path, SLICE("/v2.1/recovery-points")) ||
+           slice_starts(rq->raw_path, SLICE("/v2.1/restores"));
+}
+
+void recovery_handle(struct recovery *recovery, struct http_request *rq)
+{
+    rest_handle(&recovery->rest, rq);
+}
+
+json_t *recovery_troubles(const struct recovery *recovery)
+{
+    uint32_t shown[SCHEDULE_LATE + 1] = {0};
+
+    if (recovery == NULL)
+        return NULL;
+    json_t *troubles = json_array();
+    for (const struct mirror_record *r = recovery->rest.mirror.first[SCHEDULE]; r; r = r->after) {
+        const Rs__RecoverySchedule *s = SCHEDULE_OF(r);
+        const char *why;
+        enum schedule_state state = schedule_state(recovery, s, &why);
+
+        if (state < SCHEDULE_FAILED || shown[state]++ >= TROUBLES_SHOWN)
+            continue;
+        json_t *cause =
+            json_sprintf("%s schedule %s of %s %s in project %s %s: %s", s->method, s->id, s->source_type,
+                         s->source_id, s->project_id, state == SCHEDULE_LATE ? "is late" : "failed", why);
+        json_array_append_new(troubles,
+                              json_pack("{s:b, s:o}", "late", state == SCHEDULE_LATE, "cause", cause));
+    }
+    return troubles;
+}
+
+static void look_at_schedules(struct recovery *recovery)
+{
+    int64_t count[SCHEDULE_LATE + 1] = {0};
+    const char *why;
+
+    for (const struct mirror_record *r = recovery->rest.mirror.first[SCHEDULE]; r; r = r->after)
+        count[schedule_state(recovery, SCHEDULE_OF(r), &why)]++;
+    gauge_set(schedules_failed, count[SCHEDULE_FAILED]);
+    gauge_set(schedules_late, count[SCHEDULE_LATE]);
+    if (agent_works(recovery->schedules))
+        agent_look(recovery->schedules);
+}
+
+/* The agents wait for the time and for other services' records, which their own mirror does not tell them of. */
+WAITS static void tick(void *arg)
+{
+    struct recovery *recovery = arg;
+
+    for (uint32_t ticks = 1; task_sleep(TICK_MS * NS_PER_MS) == 0; ticks++) {
+        look_at_schedules(recovery);
+        agent_look(recovery->restores);
+        if (!agent_works(recovery->points))
+            continue;
+        for (const struct mirror_record *r = recovery->rest.mirror.first[POINT]; r; r = r->after)
+            if (POINT_OF(r)->stage != STAGE(DONE) || ticks % SWEEP_TICKS == 0)
+                agent_look_at(recovery->points, r->key);
+    }
+}
+
+static int start_agents(struct recovery *recovery)
+{
+    const struct agent_options agents[] = {
+        {.name = "schedules", .kind = SCHEDULE, .wants = schedule_wants, .make = schedule_work},
+        {.name = "points", .kind = POINT, .wants = point_wants, .make = point_work},
+        {.name = "restores", .kind = RESTORE, .wants = restore_wants, .make = restore_work},
+    };
+    struct agent **slots[] = {&recovery->schedules, &recovery->points, &recovery->restores};
+    struct sched *sched = recovery->rest.env->sched;
+
+    for (uint32_t i = 0; i < REST_COUNT(agents); i++) {
+        struct agent_options options = agents[i];
+        options.mirror = &recovery->rest.mirror;
+        options.alone = true;
+        options.ctx = recovery;
+        int rc = agent_start(&options, slots[i]);
+        if (rc)
+            return rc;
+    }
+    int rc = task_spawn(sched, &recovery->tasks, "recovery.tick", tick, recovery);
+    return rc ? rc : task_spawn(sched, &recovery->tasks, "recovery.adopt", adopt_run, recovery);
+}
+
+int recovery_start(struct nova *nova, const struct targets *targets, struct recovery **ret_recovery,
+                   struct error *err)
+{
+    const struct nova_options *o = &nova->options;
+    struct recovery *recovery = calloc(1, sizeof *recovery);
+
+    if (recovery == NULL)
+        return error_set(err, -ENOMEM, "no memory");
+    recovery->nova = nova;
+    recovery->targets = targets;
+    task_group_init(&recovery->tasks, o->env->sched);
+    recovery->backups = (struct mirror_listener){.changed = adopt_notice, .ctx = recovery};
+    int rc = rest_start(&recovery->rest, &recovery_api, o->env, o->control, o->identity, recovery, err);
+    if (rc) {
+        free(recovery);
+        return rc;
+    }
+    mirror_listen(&cinder_rest(o->cinder)->mirror, &recovery->backups);
+    rc = start_agents(recovery);
+    if (rc) {
+        recovery_stop(recovery);
+        return error_set(err, rc, "the agents of schedules cannot start: %s", error_text(rc));
+    }
+    *ret_recovery = recovery;
+    return 0;
+}
+
+struct recovery *recovery_stop(struct recovery *recovery)
+{
+    if (recovery == NULL)
+        return NULL;
+    mirror_unlisten(&cinder_rest(recovery->nova->options.cinder)->mirror, &recovery->backups);
+    task_group_close(&recovery->tasks);
+    agent_stop(recovery->schedules);
+    agent_stop(recovery->points);
+    agent_stop(recovery->restores);
+    rest_stop(&recovery->rest);
+    free(recovery);
+    return NULL;
+}

@@ -1,0 +1,173 @@
+// Recovery points of servers and volumes, and their restores.
+import { call, list } from '../api/client'
+import type { Named } from '../api/common'
+import type { RecoveryPoint, Restore, Saved } from '../api/recovery'
+import { when } from '../base/format'
+import { useLive } from '../base/live'
+import { link } from '../base/route'
+import { t } from '../base/words'
+import type { Field, Option, Values } from '../ui/form'
+import { Head, State } from '../ui/parts'
+import { type Action, type Column, Table } from '../ui/table'
+import { gib, inTransition, listVolumes } from './cinder'
+import { listServers } from './nova'
+import { asking, changing, Collection, Create, type Form, kindOf, named, nameField, nameOf, pick } from './resource'
+
+async function sourceOptions(): Promise<Option[]> {
+    const [servers, volumes] = await Promise.all([listServers(), listVolumes()])
+    return [
+        ...servers.map(s => ({ value: 'server_id ' + s.id, text: kindOf('server', nameOf(s)) })),
+        ...volumes.map(v => ({ value: 'volume_id ' + v.id, text: kindOf('volume', nameOf(v)) })),
+    ]
+}
+
+function methodText({ method, target }: Pick<Saved, 'method' | 'target'>): string {
+    if (target) return t('asTargetBackup', { name: target })
+    return t(method === 'backup' ? 'asLocalBackup' : 'asSnapshot')
+}
+
+async function methodOptions(): Promise<Option[]> {
+    const targets = await list<{ name: string }>('volume', '/backup-targets', 'backup_targets')
+    return [
+        ...targets.map(x => ({ value: 'backup ' + x.name, text: t('asTargetBackup', { name: x.name }) })),
+        { value: 'backup', text: t('asLocalBackup') },
+        { value: 'snapshot', text: t('asSnapshot') },
+    ]
+}
+
+export const sourceFields: Field[] = [
+    pick('source', 'savedThing', sourceOptions),
+    pick('method', 'savedAs', methodOptions),
+    { name: 'name', word: 'name' },
+]
+
+export function sourceBody(v: Values): object {
+    const [field, id] = String(v.source).split(' ')
+    const [method, target] = String(v.method).split(' ')
+    return { [field]: id, method, target, ...(v.name && { name: v.name }) }
+}
+
+export const outcomeColumn: Column<{ status: string; fail_reason: string | null }> = {
+    word: 'state',
+    value: x => x.status,
+    show: x => (
+        <span title={x.fail_reason ?? undefined}>
+            <State state={x.status} /> {x.fail_reason}
+        </span>
+    ),
+}
+export const methodColumn: Column<Saved> = { word: 'savedAs', value: methodText, minor: true }
+
+const pointForm = (): Form => ({
+    fields: sourceFields,
+    submit: v => call('compute', 'POST', '/recovery-points', { recovery_point: sourceBody(v) }),
+})
+
+const serverFields: Field[] = [
+    {
+        name: 'flavor',
+        word: 'flavor',
+        kind: 'select',
+        hint: 'asSavedHint',
+        options: async () => named(await list<Named>('compute', '/flavors', 'flavors')),
+    },
+    {
+        name: 'network',
+        word: 'network',
+        kind: 'select',
+        hint: 'asSavedHint',
+        options: async () => named(await new Collection('networks', 'network').usable()),
+    },
+]
+
+const restoreForm = (p: RecoveryPoint): Form => ({
+    button: 'restoreIt',
+    fields: [nameField(p.source_name), ...(p.source_type === 'server' ? serverFields : [])],
+    submit: async v => {
+        await call('compute', 'POST', '/restores', {
+            restore: {
+                recovery_point_id: p.id,
+                name: v.name,
+                ...(v.flavor && { flavor: v.flavor }),
+                ...(v.network && { networks: { '*': v.network } }),
+            },
+        })
+        location.hash = link('restores')
+    },
+})
+
+const actions: Action<RecoveryPoint>[] = [
+    asking('@points.restore', 'restoreIt', restoreForm, p => p.status === 'available'),
+    {
+        id: '@points.delete',
+        word: 'delete',
+        sure: true,
+        run: p => call('compute', 'DELETE', '/recovery-points/' + p.id),
+    },
+]
+
+const sizeOf = (p: RecoveryPoint): number => p.disks.reduce((sum, disk) => sum + disk.size, 0)
+const timeOf = (p: RecoveryPoint): string => p.taken_at ?? p.created_at
+
+export function RecoveryPoints() {
+    const live = useLive(
+        'recovery-points',
+        signal => list<RecoveryPoint>('compute', '/recovery-points', 'recovery_points', signal),
+        inTransition,
+    )
+    return (
+        <>
+            <Head title={t('recoveryPoints')}>
+                <Create action="@points.create" word="newRecoveryPoint" form={pointForm} />
+            </Head>
+            <Table
+                name="recovery-points"
+                live={live}
+                id={p => p.id}
+                title={p => `${nameOf(p)}, ${when(timeOf(p))}`}
+                actions={changing(actions)}
+                empty="noRecoveryPoints"
+                columns={[
+                    { word: 'name', value: nameOf, wide: true },
+                    outcomeColumn,
+                    { word: 'takenAt', value: timeOf, show: p => when(timeOf(p)), minor: true },
+                    { word: 'savedThing', value: p => kindOf(p.source_type, p.source_name), minor: true },
+                    methodColumn,
+                    { word: 'size', value: sizeOf, show: p => gib(sizeOf(p)), right: true, minor: true },
+                ]}
+            />
+        </>
+    )
+}
+
+function restoredLink(r: Restore) {
+    if (r.status !== 'completed') return r.name
+    return <a href={r.server_id ? link('servers', r.server_id) : link('volumes', r.volume_ids[0])}>{nameOf(r)}</a>
+}
+
+export function Restores() {
+    const live = useLive('restores', signal => list<Restore>('compute', '/restores', 'restores', signal), inTransition)
+    return (
+        <>
+            <Head title={t('restores')} />
+            <Table
+                name="restores"
+                live={live}
+                id={r => r.id}
+                title={nameOf}
+                empty="noRestores"
+                columns={[
+                    { word: 'name', value: nameOf, show: restoredLink, wide: true },
+                    outcomeColumn,
+                    {
+                        word: 'restoreNotes',
+                        value: r => r.notes.join(' '),
+                        show: r => <span title={r.notes.join('\n')}>{r.notes.join(' ')}</span>,
+                        minor: true,
+                    },
+                    { word: 'created', value: r => r.created_at, show: r => when(r.created_at), minor: true },
+                ]}
+            />
+        </>
+    )
+}
