@@ -145,7 +145,9 @@ static int make_dialects(struct cloud_loop *loop)
     for (uint32_t i = 0; i < plan->s3_host_count; i++)
         d->s3.hosts[i] = plan->s3_hosts[i];
     d->server = cloud_server_new(cloud, loop->env, &options, objects_handle, d, RANK_OBJECT);
-    return d->server ? s3_ready(&d->s3) : -ENOMEM;
+    int rc = d->server ? s3_ready(&d->s3) : -ENOMEM;
+    d->swift.compiled = d->s3.compiled;
+    return rc;
 }
 
 static int start_control_side(struct cloud *cloud, struct error *err)

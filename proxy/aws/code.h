@@ -87,6 +87,7 @@
       "The bucket has no encryption configuration.")                                                                 \
     X(SERVICE_UNAVAILABLE, "ServiceUnavailable", 503, "The service is not available now; try again.")                \
     X(SIGNATURE_DOES_NOT_MATCH, "SignatureDoesNotMatch", 403, "The signature does not match; check key and method.") \
+    X(QUOTA_EXCEEDED, "QuotaExceeded", 403, "The upload exceeds a quota.")                                           \
     X(SLOW_DOWN, "SlowDown", 503, "Too many requests; slow down.")                                                   \
     X(UNEXPECTED_CONTENT, "UnexpectedContent", 400, "This request takes no body.")                                   \
     X(UNRESOLVABLE_GRANT_BY_EMAIL, "UnresolvableGrantByEmailAddress", 400, "No account has this e-mail address.")    \

@@ -4,6 +4,7 @@
  *
  *   versioning   OFF --> ENABLED <--> SUSPENDED; never OFF again
  *   lock         once on it stays on, and so does versioning */
+#include "proxy/object/guard.h"
 #include "proxy/object/service.h"
 
 static int documents_merge(Rs__ContainerConfig *config, const struct config_changes *changes, struct arena *arena,
@@ -60,7 +61,11 @@ int config_apply(Rs__ContainerConfig *config, const struct config_changes *chang
         config->data_policy = changes->data_policy->index + 1u;
     if (creating && changes->domain.size)
         config->domain = pb_data(changes->domain);
-    rc = protection_change(config, changes, creating, err);
+    rc = changes->read_acl ? guard_check_list(config, *changes->read_acl, err) : 0;
+    if (rc == 0 && changes->write_acl)
+        rc = guard_check_list(config, *changes->write_acl, err);
+    if (rc == 0)
+        rc = protection_change(config, changes, creating, err);
     if (rc == 0)
         rc = documents_merge(config, changes, arena, err);
     if (rc == 0)

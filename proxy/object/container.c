@@ -4,6 +4,7 @@
 
 #include "base/counter.h"
 #include "base/text.h"
+#include "proxy/object/guard.h"
 #include "proxy/object/service.h"
 
 COUNTER(container_delete_finished, "Deletions of containers that another request had to finish.");
@@ -26,16 +27,6 @@ struct container *container_unref(struct container *container)
         free(container);
     }
     return NULL;
-}
-
-static uint64_t quota_of(const Rs__ContainerConfig *config, struct slice name)
-{
-    uint64_t n;
-
-    for (size_t i = 0; i < config->n_meta; i++)
-        if (slice_equal(pb_slice(config->meta[i]->name), name))
-            return config->meta[i]->value.len <= 18 && slice_u64(pb_slice(config->meta[i]->value), &n) ? n : UINT64_MAX;
-    return UINT64_MAX;
 }
 
 /* Makes a container of its configuration row. */
@@ -63,8 +54,8 @@ static int container_new(struct object_service *s, const uint8_t *id, const stru
     c->name = pb_slice(c->config->name);
     memcpy(c->shard.id, id, SHARD_ID_BYTES);
     c->shard.config = row->ballot;
-    c->quota_bytes = quota_of(c->config, SLICE("quota-bytes"));
-    c->quota_count = quota_of(c->config, SLICE("quota-count"));
+    c->quota_bytes = guard_quota(c->config, SLICE(GUARD_QUOTA_BYTES));
+    c->quota_count = guard_quota(c->config, SLICE(GUARD_QUOTA_COUNT));
     *ret_container = c;
     return 0;
 }

@@ -44,13 +44,15 @@ WAITS int put_quota(struct object_service *s, struct container *c, uint64_t anno
         if (rc)
             return rc;
         if (stats.count >= c->quota_count)
-            return error_set(err, -EDQUOT, "Upload exceeds quota.");
+            return error_set(err, -EDQUOT, "The upload exceeds the bucket's quota of %llu objects.", (unsigned long long)c->quota_count);
         uint64_t left = stats.bytes < c->quota_bytes ? c->quota_bytes - stats.bytes : 0;
+        if (c->quota_bytes != UINT64_MAX && announced != UINT64_MAX && announced > left)
+            return error_set(err, -EDQUOT, "The upload exceeds the bucket's quota of %llu bytes.", (unsigned long long)c->quota_bytes);
         if (c->quota_bytes != UINT64_MAX && left < room)
             room = left;
     }
     if (announced != UINT64_MAX && announced > room)
-        return error_set(err, -EDQUOT, "Upload exceeds quota.");
+        return error_set(err, -EDQUOT, "The upload exceeds the project's quota.");
     *ret_room = room;
     return 0;
 }
@@ -211,7 +213,7 @@ int object_put_filled(struct object_put *put, size_t n, struct error *err)
     if (put->size > OBJECT_SIZE_MAX)
         return error_set(err, -E_LIMIT, "objects have at most %llu bytes", (unsigned long long)OBJECT_SIZE_MAX);
     if (put->size > put->room)
-        return error_set(err, -EDQUOT, "Upload exceeds quota.");
+        return error_set(err, -EDQUOT, "The upload exceeds the quota of the bucket or the project.");
     /* The last buffer stays until the end, which decides whether it goes inline. */
     if (put->filled == put->capacity && (put->size > ROW_INLINE_MAX || put->capacity == put->unit))
         return put_flush(put, err);
@@ -416,6 +418,22 @@ WAITS static int commit_version(struct object_put *put, struct container *c, con
     return gone_is_stale(rc);
 }
 
+/* The put began under a configuration that has changed since, or that this proxy had cached. */
+WAITS static int check_new_rules(struct object_put *put, struct container *c, int64_t deadline, struct error *err)
+{
+    const struct container *old = put->container;
+    enum encryption_kind    wanted = container_encryption(c).kind;
+    uint64_t                room;
+    bool                    weaker = put->seal ? put->seal->record.kind == ENCRYPTION_S3 && wanted == ENCRYPTION_KMS
+                                               : wanted != ENCRYPTION_NONE;
+
+    if (weaker && wanted != container_encryption(old).kind)
+        return error_set(err, -E_UNAVAILABLE, "the container's default encryption changed during the upload");
+    if (c->quota_bytes < old->quota_bytes || c->quota_count < old->quota_count)
+        return put_quota(put->service, c, put->size, deadline, &room, err);
+    return 0;
+}
+
 int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMeta *meta, uint64_t expires_s,
                       const struct object_condition *condition, int64_t deadline, struct error *err)
 {
@@ -427,6 +445,9 @@ int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMet
         return error_set(err, -ENOENT, "the container was deleted");   /* Another has its name by now. */
     if (put->must_seal && !put->seal)
         return error_set(err, -E_FORBIDDEN, "objects of this container are encrypted");
+    rc = c == put->container ? 0 : check_new_rules(put, c, deadline, err);
+    if (rc)
+        return rc;
     meta->etag = pb_data(slice_of(put->digest, sizeof put->digest));
     if (meta->modified_us == 0)
         meta->modified_us = service_now_us(put->service);

@@ -25,8 +25,13 @@ static int edit_checked(const struct update *u, struct arena *arena, Rs__ObjectM
 {
     uint32_t mode = meta->lock_mode;
     uint64_t until_us = meta->retain_until_us;
+    uint64_t modified_us = meta->modified_us;
+    bool     locked = lock_check_delete(u->service, meta, false, NULL) != 0;
     int      rc = u->edit(u->ctx, arena, meta, value);
 
+    /* Tags, ACL and retention leave the time alone. Headers such as X-Object-Manifest decide what a read returns. */
+    if (rc == 0 && locked && meta->modified_us != modified_us)
+        return error_set(err, -EPERM, "the metadata of a locked version cannot be changed");
     return rc ? rc : lock_check_edit(u->service, mode, until_us, meta, err);
 }
 

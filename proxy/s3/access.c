@@ -1,4 +1,4 @@
-/* proxy/s3/access.c - the one place of this dialect that says who may do what.
+/* proxy/s3/access.c - the one place of this dialect that says who may do what. guard.h has what it shares with Swift.
  *
  * A request is judged in this order, as AWS does:
  *
@@ -26,15 +26,7 @@
 
 COUNTER(s3_denied, "Requests of the S3 dialect that were not allowed.");
 
-static const struct slice account_prefix = { (const uint8_t *)"AUTH_", 5 };
-
 /* --- Who owns what. --- */
-
-struct slice s3_project_of(const struct container *container)
-{
-    return slice_starts(container->account, account_prefix) ? slice_from(container->account, account_prefix.size)
-                                                            : container->account;
-}
 
 struct slice s3_account_of(struct s3_call *c)
 {
@@ -71,30 +63,11 @@ enum s3_ownership s3_bucket_ownership(const struct container *container)
 {
     struct slice doc = container_document(container, S3_DOC_OWNERSHIP);
 
-    if (doc.size && memmem(doc.data, doc.size, "BucketOwnerEnforced", 19))
+    if (guard_acls_disabled(container->config))
         return OWNERSHIP_BUCKET_OWNER_ENFORCED;
     if (doc.size && memmem(doc.data, doc.size, "BucketOwnerPreferred", 20))
         return OWNERSHIP_BUCKET_OWNER_PREFERRED;
     return OWNERSHIP_OBJECT_WRITER;
-}
-
-static bool says(struct slice doc, const char *text)
-{
-    return memmem(doc.data, doc.size, text, strlen(text)) != NULL;
-}
-
-struct public_access_block s3_bucket_block(const struct container *container)
-{
-    struct slice               doc = container_document(container, S3_DOC_PUBLIC_ACCESS);
-    struct public_access_block block = { 0 };
-
-    if (doc.size) {
-        block.block_acls = says(doc, "<BlockPublicAcls>true<");
-        block.ignore_acls = says(doc, "<IgnorePublicAcls>true<");
-        block.block_policy = says(doc, "<BlockPublicPolicy>true<");
-        block.restrict_buckets = says(doc, "<RestrictPublicBuckets>true<");
-    }
-    return block;
 }
 
 /* --- ACLs. --- */
@@ -180,7 +153,7 @@ Rs__Acl *s3_object_acl(struct s3_call *c, const struct container *container, con
 
 static bool acl_allows(struct s3_call *c, const struct container *container, const Rs__Acl *acl, uint32_t permission)
 {
-    bool ignore = s3_bucket_block(container).ignore_acls;
+    bool ignore = guard_public_block(container->config).ignore_acls;
 
     c->by_acl = s3_acl_allows(acl, c->who ? slice_str(c->who->project_id) : SLICE_NONE, permission, ignore) ||
                 (by_policies(c->who) && s3_acl_allows(acl, slice_str(c->who->user_id), permission, ignore));
@@ -211,57 +184,42 @@ struct s3_need s3_need(const struct s3_call *c)
 
 /* One question to all policies that have a say in it. */
 struct question {
-    struct s3_call         *c;
+    struct s3_asking        asking;
     const struct container *container;   /* NULL: there is no bucket yet. */
-    struct s3_need          need;
     const Rs__ObjectMeta   *meta;        /* Of the object when it is known. */
     struct arena            arena;
     bool                    tags;        /* A policy looks at the object's. */
 };
 
-static bool looks_at_bucket(const struct s3_policy *policy)
+static struct guard_question guard_question_of(const struct question *q)
 {
-    return s3_policy_looks_at(policy, "s3:BucketTag/") || s3_policy_looks_at(policy, "aws:ResourceTag/") ||
-           s3_policy_looks_at(policy, "s3:ResourceTag/");
+    return (struct guard_question) { .asker = s3_asker(q->asking.c), .container = q->container, .action = q->asking.need.action,
+                                     .bucket = q->asking.need.bucket, .key = q->asking.need.key, .meta = q->meta,
+                                     .add_keys = s3_add_policy_keys, .ctx = &q->asking };
 }
 
-/* POLICY_NONE when there is no policy. */
-static enum policy_verdict bucket_says(struct question *q, enum policy_grant *ret_grant)
+static struct guard_answer bucket_says(struct question *q)
 {
-    struct s3_call         *c = q->c;
-    struct slice            doc = q->container ? container_document(q->container, S3_DOC_POLICY) : SLICE_NONE;
-    const struct s3_policy *policy;
-    struct policy_request  *request;
-    enum policy_verdict     verdict;
+    struct guard_question question = guard_question_of(q);
+    struct guard_answer   answer = guard_policy(&question, &q->arena);
 
-    if (!doc.size)
-        return POLICY_NONE;
-    if (compiled_policy(c->s3->compiled, doc, q->container->name, &policy, &c->err))
-        return POLICY_DENY;   /* What cannot be read protects nothing otherwise. */
-    q->tags |= s3_policy_looks_at(policy, "s3:ExistingObjectTag/");
-    request = s3_policy_request(c, &q->need, q->meta, looks_at_bucket(policy) ? q->container : NULL, &q->arena);
-    if (!request)
-        return POLICY_DENY;
-    request->ret_grant = ret_grant;
-    verdict = s3_policy_judge(policy, request, &q->arena);
-    if (verdict == POLICY_ALLOW && s3_policy_is_public(policy) && s3_bucket_block(q->container).restrict_buckets &&
-        !in_project(c, s3_project_of(q->container)))
-        verdict = POLICY_NONE;
-    return verdict;
+    q->tags |= answer.object_tags;
+    return answer;
 }
 
 /* What the policies of a principal of IAM say. */
 static struct rights own_say(struct question *q)
 {
-    struct asker           asker = s3_asker(q->c);
-    struct policy_request *request = s3_policy_request(q->c, &q->need, q->meta, NULL, &q->arena);
+    struct guard_question  question = guard_question_of(q);
+    struct asker           asker = question.asker;
+    struct policy_request *request = guard_request(&question, false, &q->arena);
     struct rights          rights = { .verdict = POLICY_DENY };
 
     if (request)
         rights = rights_of(&asker, request, &q->arena);
     /* The bucket's tags are read only for who asks for them. */
     if (request && rights.bucket_tags && q->container && container_document(q->container, S3_DOC_TAGGING).size) {
-        request = s3_policy_request(q->c, &q->need, q->meta, q->container, &q->arena);
+        request = guard_request(&question, true, &q->arena);
         rights = request ? rights_of(&asker, request, &q->arena) : (struct rights) { .verdict = POLICY_DENY };
     }
     q->tags |= rights.object_tags;
@@ -271,10 +229,11 @@ static struct rights own_say(struct question *q)
 /* AWS: "Policy evaluation logic". POLICY_NONE: his side allows it, and what the bucket's owner may and ACLs decide. */
 static enum policy_verdict both_say(struct question *q)
 {
-    enum policy_grant   grant = GRANT_NONE;
-    enum policy_verdict theirs = bucket_says(q, &grant);
+    struct guard_answer answer = bucket_says(q);
+    enum policy_grant   grant = answer.grant;
+    enum policy_verdict theirs = answer.verdict;
     struct rights       own = own_say(q);
-    bool                home = !q->container || in_project(q->c, s3_project_of(q->container));
+    bool                home = !q->container || in_project(q->asking.c, s3_project_of(q->container));
 
     if (theirs == POLICY_DENY || own.verdict == POLICY_DENY)
         return POLICY_DENY;
@@ -286,16 +245,16 @@ static enum policy_verdict both_say(struct question *q)
 static enum policy_verdict policies_say(struct s3_call *c, const struct container *container, const struct s3_need *need,
                                         const Rs__ObjectMeta *meta, bool *ret_tags)
 {
-    struct question     q = { .c = c, .container = container, .need = *need, .meta = meta };
+    struct question     q = { .asking = { c, *need }, .container = container, .meta = meta };
     enum policy_verdict verdict;
 
     *ret_tags = false;
-    if (!by_policies(c->who) && (!container || !container_document(container, S3_DOC_POLICY).size))
+    if (!by_policies(c->who) && !guard_has_policy(container))
         return POLICY_NONE;
     if (container)
-        q.need.bucket = container->name;
+        q.asking.need.bucket = container->name;
     arena_init(&q.arena, S3_POLICY_ARENA_BYTES);
-    verdict = by_policies(c->who) ? both_say(&q) : bucket_says(&q, NULL);
+    verdict = by_policies(c->who) ? both_say(&q) : bucket_says(&q).verdict;
     arena_done(&q.arena);
     *ret_tags = q.tags;
     return verdict;
@@ -497,6 +456,17 @@ int s3_bucket_find(struct s3_call *c, struct slice name, bool fresh, struct cont
     return rc;
 }
 
+/* Was the configuration changed through another proxy? No call on the rows follows a refusal, so nothing else would notice. */
+WAITS static bool is_outdated(struct s3_call *c, const struct container *container)
+{
+    struct container *now = NULL;
+    int               rc = container_open(c->os, container->account, container->name, true, s3_deadline(c), &now, NULL);
+    bool              changed = rc == -ENOENT || (rc == 0 && ballot_compare(now->shard.config, container->shard.config) != 0);
+
+    container_unref(now);
+    return changed;
+}
+
 int s3_bucket_open(struct s3_call *c, const struct s3_need *need, bool fresh, struct container **ret_container)
 {
     struct container *container = NULL;
@@ -505,6 +475,10 @@ int s3_bucket_open(struct s3_call *c, const struct s3_need *need, bool fresh, st
     if (rc)
         return rc;
     rc = judge(c, container, need);
+    if (rc && !fresh && is_outdated(c, container)) {
+        container_unref(container);
+        return s3_bucket_open(c, need, true, ret_container);
+    }
     if (rc)
         container_unref(container);
     else
@@ -526,11 +500,18 @@ int s3_bucket_again(struct s3_call *c, const struct s3_need *need, struct contai
     return 0;
 }
 
+/* Calls on a bucket's settings read no object row, which is what tells a proxy that its cached configuration is old. */
+static bool is_about_settings(const struct s3_operation *op)
+{
+    return op->level == S3_BUCKET && op->action != S3_DO_LIST_BUCKET && op->action != S3_DO_LIST_BUCKET_VERSIONS &&
+           op->action != S3_DO_LIST_BUCKET_MULTIPART_UPLOADS;
+}
+
 int s3_with_bucket(struct s3_call *c, s3_bucket_fn fn, void *arg)
 {
     struct s3_need    need = s3_need(c);
     struct container *container;
-    int               rc = s3_bucket_open(c, &need, false, &container);
+    int               rc = s3_bucket_open(c, &need, is_about_settings(c->op), &container);
 
     if (rc)
         return rc;

@@ -11,10 +11,12 @@ static inline struct asker s3_asker(const struct s3_call *c)
     return (struct asker) { .identity = c->s3->identity, .compiled = c->s3->compiled, .rq = c->rq, .who = c->who };
 }
 
-/* The request as policies see it, in 'arena': its condition keys, those of the object ('meta' may be NULL) and, when 'tagged'
- * (may be NULL) is given, of that bucket's tags. NULL: no memory, or more keys than are judged; that is a denial. */
-struct policy_request *s3_policy_request(struct s3_call *c, const struct s3_need *need, const Rs__ObjectMeta *meta,
-                                         const struct container *tagged, struct arena *arena);
+struct s3_asking {
+    struct s3_call *c;
+    struct s3_need  need;
+};
+/* The condition keys of an S3 request, for struct guard_question. 'asking' is a struct s3_asking. */
+void s3_add_policy_keys(struct policy_keys *k, const void *asking);
 
 static inline bool only_reads_needed(uint32_t permission)
 {

@@ -97,55 +97,15 @@ static void add_lock(struct policy_keys *k, const struct s3_call *c)
                    ((int64_t)(until_us / 1000000) - env_wall(c->rq->env) / NS_PER_S) / (24 * 3600));
 }
 
-/* --- What it is about. --- */
-
-static void add_object(struct policy_keys *k, const Rs__ObjectMeta *meta)
+void s3_add_policy_keys(struct policy_keys *k, const void *ctx)
 {
-    for (size_t i = 0; meta && i < meta->n_tags; i++)
-        policy_key_named(k, "s3:ExistingObjectTag/", s3_pb(meta->tags[i]->name), s3_pb(meta->tags[i]->value));
-}
+    const struct s3_asking *asking = ctx;
+    const struct s3_call   *c = asking->c;
 
-/* AWS has two names for them, and Ceph's gateway a third. */
-static void add_bucket_tags(struct policy_keys *k, const struct container *container)
-{
-    struct slice   doc = container ? container_document(container, S3_DOC_TAGGING) : SLICE_NONE;
-    Rs__MetaItem **tags;
-    size_t         count = 0;
-
-    if (!doc.size)
-        return;
-    if (docs_tagging_parse(k->arena, doc, TAGS_MAX, &tags, &count, NULL))
-        k->full = true;
-    for (size_t i = 0; !k->full && i < count; i++) {
-        policy_key_named(k, "aws:ResourceTag/", s3_pb(tags[i]->name), s3_pb(tags[i]->value));
-        policy_key_named(k, "s3:BucketTag/", s3_pb(tags[i]->name), s3_pb(tags[i]->value));
-        policy_key_named(k, "s3:ResourceTag/", s3_pb(tags[i]->name), s3_pb(tags[i]->value));
-    }
-}
-
-struct policy_request *s3_policy_request(struct s3_call *c, const struct s3_need *need, const Rs__ObjectMeta *meta,
-                                         const struct container *tagged, struct arena *arena)
-{
-    struct asker           asker = s3_asker(c);
-    struct policy_keys    *k = arena_new(arena, struct policy_keys);
-    struct policy_who     *who = arena_new(arena, struct policy_who);
-    struct policy_request *request = arena_new(arena, struct policy_request);
-
-    if (!k || !who || !request || rights_who(&asker, arena, who))
-        return NULL;
-    k->arena = arena;
-    rights_keys(k, &asker);
     add_signature(k, c);
     add_query(k, c);
-    policy_key_add(k, SLICE("s3:prefix"), need->prefix);
+    policy_key_add(k, SLICE("s3:prefix"), asking->need.prefix);
     add_headers(k, c);
     add_request_tags(k, c);
     add_lock(k, c);
-    add_object(k, meta);
-    add_bucket_tags(k, tagged);
-    if (k->full)
-        return NULL;
-    *request = (struct policy_request) { .who = who, .action = need->action, .bucket = need->bucket, .object = need->key,
-                                         .keys = k->list, .key_count = k->count };
-    return request;
 }

@@ -9,6 +9,7 @@
 #include "proto/object.pb-c.h"
 #include "proxy/aws/action.h"
 #include "proxy/aws/xml.h"
+#include "proxy/object/guard.h"
 
 enum { ACL_GRANTS_MAX = 100, ACL_HEADER_BYTES_MAX = 8192 };
 
@@ -75,13 +76,5 @@ int s3_ownership_check(enum s3_ownership ownership, const struct acl_headers *he
                        struct error *err);
 /* Does the bucket's owner own an object that another project writes with these headers? */
 bool s3_ownership_takes(enum s3_ownership ownership, const struct acl_headers *headers);
-
-/* --- Public access block. --- */
-struct public_access_block {
-    bool block_acls;         /* New public ACLs are refused: S3_ACCESS_DENIED. */
-    bool ignore_acls;        /* Public grants do not count. */
-    bool block_policy;       /* New public policies are refused. */
-    bool restrict_buckets;   /* Under a public policy only the owner's project has access. */
-};
 
 #endif

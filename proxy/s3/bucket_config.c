@@ -172,7 +172,7 @@ WAITS static int check_policy(struct s3_call *c, const struct container *contain
 
     arena_init(&arena, S3_POLICY_ARENA_BYTES);
     rc = s3_policy_parse(&arena, body, container->name, &policy, &c->err);
-    if (rc == 0 && s3_bucket_block(container).block_policy && s3_policy_is_public(policy))
+    if (rc == 0 && guard_public_block(container->config).block_policy && s3_policy_is_public(policy))
         rc = s3_errorf(c, S3_ACCESS_DENIED, "Public policies are blocked by the public access block of this bucket.");
     arena_done(&arena);
     if (rc == 0)
@@ -274,7 +274,8 @@ WAITS static int check_ownership(struct s3_call *c, const struct container *cont
     acl = s3_bucket_acl(c, container);
     if (!acl)
         return -ENOMEM;
-    if (ownership == OWNERSHIP_BUCKET_OWNER_ENFORCED && s3_acl_grants_others(acl, owner))
+    if (ownership == OWNERSHIP_BUCKET_OWNER_ENFORCED &&
+        (s3_acl_grants_others(acl, owner) || container->config->read_acl.len || container->config->write_acl.len))
         return s3_errorf(c, S3_INVALID_BUCKET_ACL_WITH_OBJECT_OWNERSHIP,
                          "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting");
     docs_ownership_write(stored, ownership);

@@ -72,7 +72,7 @@ static int check_target(struct s3_call *c, const struct container *container, co
     if (s3_bucket_ownership(target) == OWNERSHIP_BUCKET_OWNER_ENFORCED)
         return s3_errorf(c, S3_ACCESS_CONTROL_LIST_NOT_SUPPORTED,
                          "Target grants not allowed for bucket owner enforced buckets");
-    if (s3_bucket_block(target).block_acls && s3_acl_is_public(settings->grants))
+    if (guard_public_block(target->config).block_acls && s3_acl_is_public(settings->grants))
         return s3_errorf(c, S3_ACCESS_DENIED, "The target bucket blocks public ACLs.");
     settings->grants->owner = pb_data(arena_dup(c->arena, owner.id));
     settings->grants->owner_name = pb_data(arena_dup(c->arena, owner.name));

@@ -14,6 +14,7 @@
 #include "proxy/s3/acl.h"
 #include "proxy/aws/auth.h"
 #include "proxy/aws/code.h"
+#include "proxy/s3/guard.h"
 #include "proxy/s3/s3.h"
 
 enum {
@@ -195,13 +196,11 @@ struct acl_headers s3_acl_headers(const struct s3_call *c);              /* x-am
 struct acl_names   s3_acl_names(struct s3_call *c);
 struct acl_person  s3_person(struct s3_call *c, struct slice project_id);   /* Name borrowed until the next wait: copied. */
 enum s3_ownership  s3_bucket_ownership(const struct container *container);
-struct public_access_block s3_bucket_block(const struct container *container);
 /* The bucket's ACL, or the private one of its owner; in the arena. NULL: no memory, or damaged. */
 Rs__Acl           *s3_bucket_acl(struct s3_call *c, const struct container *container);
 /* The ACL of an object ('meta' may have none), likewise. */
 Rs__Acl           *s3_object_acl(struct s3_call *c, const struct container *container, const Rs__ObjectMeta *meta);
 struct slice s3_account_of(struct s3_call *c);                           /* "AUTH_<project id>" of the requester; in the arena. */
-struct slice s3_project_of(const struct container *container);           /* The owner's canonical id. */
 bool s3_bucket_name_valid(struct slice name);                            /* AWS's rules for new buckets. */
 
 /* --- Helpers of object operations (object_put.c, object_get.c). --- */

@@ -203,7 +203,7 @@ int s3_object_owner(struct s3_call *c, const struct container *container, const 
     theirs = s3_person(c, bucket_owner);
     names = s3_acl_names(c);
     rc = s3_acl_from_headers(c->arena, headers, false, &owner, &theirs, &names, &meta->acl, &c->err);
-    if (rc == 0 && s3_bucket_block(container).block_acls && s3_acl_is_public(meta->acl))
+    if (rc == 0 && guard_public_block(container->config).block_acls && s3_acl_is_public(meta->acl))
         return s3_error(c, S3_ACCESS_DENIED);
     return rc;
 }

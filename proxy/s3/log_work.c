@@ -80,7 +80,7 @@ static int object_acl(const struct container *target, const Rs__LogSettings *set
 
     *ret = NULL;
     if (!grants || s3_bucket_ownership(target) == OWNERSHIP_BUCKET_OWNER_ENFORCED ||
-        (s3_bucket_block(target).block_acls && s3_acl_is_public(grants)))   /* Blocked since: the owner's alone. */
+        (guard_public_block(target->config).block_acls && s3_acl_is_public(grants)))   /* Blocked since: the owner's alone. */
         return 0;
     acl = arena_new(arena, Rs__Acl);
     owner = arena_new(arena, Rs__Grant);

@@ -89,7 +89,7 @@ int s3_code_of(struct s3_call *c, int code)
     case -EPERM: case -E_FORBIDDEN: case -E_UNAUTHORIZED:
         return S3_ACCESS_DENIED;
     case -EDQUOT:
-        return S3_ACCESS_DENIED;
+        return S3_QUOTA_EXCEEDED;
     case -E_LIMIT:
         return S3_ENTITY_TOO_LARGE;
     case -ENOTSUP:

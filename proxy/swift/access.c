@@ -2,10 +2,13 @@
  *
  * The policy's object_store:write gives all of the account AUTH_<project id> of the token, object_store:read its reading, and
  * object_store:reseller all accounts. SERVICE_<project id> also needs an X-Service-Token with object_store:service. Others go by
- * the container's and the account's lists.
+ * the container's and the account's lists. A bucket policy's Deny overrides all that, and its Allow adds reading, listing and writing
+ * of objects (guard.h).
  * Who may not learns nothing about existence: 401 without a valid token, else 403. */
+#include "proxy/object/guard.h"
 #include "proxy/swift/account_acl.h"
 #include "proxy/swift/etag.h"
+#include "proxy/swift/guard.h"
 #include "proxy/swift/tempurl.h"
 
 enum { ACCOUNT_ACL_ARENA_MAX = 1024 * 1024 };
@@ -86,18 +89,19 @@ static struct acl_who grantee(const struct identity_context *who, struct slice a
     return w;
 }
 
-static bool listed(const struct identity_context *who, struct slice account, struct slice acl, bool by_name)
+static bool listed(const struct identity_context *who, struct slice account, struct slice acl, bool by_name, bool public)
 {
     struct slice roles[IDENTITY_ROLES_MAX];
 
     if (!who || acl.size == 0)
         return false;
     struct acl_who w = grantee(who, account, by_name, roles);
+    w.not_public = !public;
     return acl_user(acl, &w);
 }
 
 /* The last resort of a valid token: the account's ACL. Its "admin" level makes the caller an owner. */
-WAITS static int access_by_account_acl(struct call *c, struct slice account, enum account_level needed)
+WAITS static int access_by_account_acl(struct call *c, struct slice account, enum account_level needed, bool public)
 {
     struct slice       roles[IDENTITY_ROLES_MAX];
     Rs__AccountConfig *config;
@@ -111,6 +115,7 @@ WAITS static int access_by_account_acl(struct call *c, struct slice account, enu
     enum account_level             level = ACCOUNT_NO_ACCESS;
     if (who) {
         struct acl_who w = grantee(who, account, in_default_domain(c, account), roles);
+        w.not_public = !public;
         level = account_acl_level(pb_slice(config->acl), &w);
         c->owner = c->owner || level == ACCOUNT_ADMIN;
     }
@@ -131,60 +136,146 @@ int access_account(struct call *c, bool write)
 
     if (c->owner || (!write && reads_own(c, who, c->account)))
         return 0;
-    return access_by_account_acl(c, c->account, write ? ACCOUNT_ADMIN : ACCOUNT_READ_ONLY);
+    return access_by_account_acl(c, c->account, write ? ACCOUNT_ADMIN : ACCOUNT_READ_ONLY, true);
 }
 
 int access_find_owner(struct call *c)
 {
-    int rc = c->owner || !c->known ? 0 : access_by_account_acl(c, c->account, ACCOUNT_ADMIN);
+    int rc = c->owner || !c->known ? 0 : access_by_account_acl(c, c->account, ACCOUNT_ADMIN, false);
 
     return rc < 0 ? rc : 0;
 }
 
-int access_settings(struct call *c, const struct config_changes *changes)
+int access_settings(struct call *c, const struct container *container, const struct config_changes *changes)
 {
     bool privileged = changes->read_acl || changes->write_acl;
 
     for (uint32_t i = 0; i < changes->meta_count; i++)
         privileged = privileged || slice_starts(changes->meta[i].name, SLICE("temp-url-key"));
     if (c->owner || !privileged)
-        return 0;
+        return swift_policy_settings(c, container, changes);
     c->why = "Only an owner of the account may change ACLs and temporary URL keys.";
     return 403;
 }
 
-int access_container(struct call *c, const struct container *container, struct slice account, enum access_kind kind)
+static enum access_kind kind_of(enum s3_action action)
 {
-    const struct identity_context *who = look(c, account.size ? account : c->account);
-    struct slice                   acl = SLICE_NONE;
-
-    /* A bucket policy may deny what roles and lists here allow, and only the S3 dialect judges it: refused, when in doubt. */
-    if (container && !c->reseller && container_document(container, SLICE("policy")).size) {
-        c->why = c->known ? "The container has a bucket policy: use the S3 API." : NULL;
-        return c->known ? 403 : 401;
+    switch (action) {
+    case S3_DO_GET_OBJECT: case S3_DO_GET_OBJECT_VERSION:
+        return ACCESS_OBJECT_READ;
+    case S3_DO_PUT_OBJECT: case S3_DO_DELETE_OBJECT: case S3_DO_DELETE_OBJECT_VERSION:
+        return ACCESS_OBJECT_WRITE;
+    case S3_DO_LIST_BUCKET: case S3_DO_LIST_BUCKET_VERSIONS:
+        return ACCESS_LISTING;
+    default:
+        return ACCESS_CONTAINER_WRITE;
     }
-    if (c->temp && !c->internal)
-        return tempurl_allows(c, container, account, kind) ? 0 : 401;
-    if (c->owner || c->internal)
-        return 0;
-    if ((kind == ACCESS_OBJECT_READ || kind == ACCESS_LISTING) && reads_own(c, who, account.size ? account : c->account))
-        return 0;
-    if (container && kind == ACCESS_OBJECT_WRITE)
-        acl = slice_of(container->config->write_acl.data, container->config->write_acl.len);
-    else if (container && kind != ACCESS_CONTAINER_WRITE)
-        acl = slice_of(container->config->read_acl.data, container->config->read_acl.len);
-    if (acl.size) {
-        if (kind != ACCESS_OBJECT_WRITE && acl_referrer(acl, http_header(c->rq, "Referer")) &&
-            (kind == ACCESS_OBJECT_READ || acl_listings(acl)))
-            return 0;
-        if (listed(who, account.size ? account : c->account, acl, in_default_domain(c, account.size ? account : c->account)))
-            return 0;
-    }
-    return access_by_account_acl(c, account.size ? account : c->account,
-                                 kind == ACCESS_OBJECT_READ || kind == ACCESS_LISTING ? ACCOUNT_READ_ONLY : ACCOUNT_READ_WRITE);
 }
 
-int call_container(struct call *c, struct slice account, struct slice name, enum access_kind kind, bool fresh,
+/* As in Swift, a container's ACLs do not reach versions by ID: who may overwrite or delete an object cannot destroy its history, and
+ * what was public once is not public for ever. */
+static struct slice container_acl(const struct container *container, const struct access_need *need)
+{
+    enum access_kind kind = kind_of(need->action);
+
+    if (!container || kind == ACCESS_CONTAINER_WRITE || guard_acls_disabled(container->config))
+        return SLICE_NONE;
+    if (need->version.given && container->config->versioning != VERSIONING_OFF)
+        return SLICE_NONE;
+    return pb_slice(kind == ACCESS_OBJECT_WRITE ? container->config->write_acl : container->config->read_acl);
+}
+
+WAITS static int access_by_acls(struct call *c, const struct container *container, struct slice account, const struct access_need *need)
+{
+    const struct identity_context *who = look(c, account);
+    enum access_kind               kind = kind_of(need->action);
+    bool                           reads = kind == ACCESS_OBJECT_READ || kind == ACCESS_LISTING;
+
+    if (c->temp && !c->internal)
+        return tempurl_allows(c, container, account, kind) ? 0 : 401;
+    if (c->owner || c->internal || (reads && reads_own(c, who, account)))
+        return 0;
+    struct slice acl = container_acl(container, need);
+    bool         public = !container || guard_public_acls_count(container->config);
+    if (acl.size) {
+        if (reads && public && acl_referrer(acl, http_header(c->rq, "Referer")) && (kind == ACCESS_OBJECT_READ || acl_listings(acl)))
+            return 0;
+        if (listed(who, account, acl, in_default_domain(c, account), public))
+            return 0;
+    }
+    return access_by_account_acl(c, account, reads ? ACCOUNT_READ_ONLY : ACCOUNT_READ_WRITE, public);
+}
+
+int access_denied_by_policy(struct call *c, enum s3_action action)
+{
+    if (c->by_acls)
+        return c->by_acls;   /* A stranger does not learn that there is a policy, or a container. */
+    if (!c->known && !c->temp)
+        return 401;
+    c->why = arena_printf(c->arena, "The bucket policy denies s3:%s.", s3_action_name(action));
+    return 403;
+}
+
+/* An Allow does not widen what a temporary URL was signed for, nor reach settings that S3 does not have. */
+static bool policy_admits(const struct call *c, const struct access_need *need, enum policy_verdict verdict)
+{
+    return verdict == POLICY_ALLOW && !c->temp && kind_of(need->action) != ACCESS_CONTAINER_WRITE;
+}
+
+int access_container(struct call *c, const struct container *container, struct slice account, const struct access_need *need)
+{
+    bool reads_object = kind_of(need->action) == ACCESS_OBJECT_READ;
+    int  rc = access_by_acls(c, container, account.size ? account : c->account, need);
+
+    c->by_acls = rc;
+    if (rc < 0 || !guard_has_policy(container) || need->action == S3_DO_NOTHING)
+        return rc;
+    if (reads_object && !need->key.size)
+        return 0;
+    struct guard_answer answer = swift_policy(c, container, need, NULL);
+    if (reads_object && answer.object_tags)
+        return 0;
+    if (answer.verdict == POLICY_DENY)
+        return access_denied_by_policy(c, need->action);
+    return policy_admits(c, need, answer.verdict) ? 0 : rc;
+}
+
+int access_object(struct call *c, const struct container *container, const struct access_need *need, const Rs__ObjectMeta *meta)
+{
+    enum policy_verdict verdict = swift_policy(c, container, need, meta).verdict;
+
+    if (verdict == POLICY_DENY)
+        return access_denied_by_policy(c, need->action);
+    if (c->by_acls && !policy_admits(c, need, verdict))
+        return c->by_acls;
+    if (verdict == POLICY_ALLOW || !meta || !swift_object_is_closed(c, container, meta))
+        return 0;
+    if (!c->known && !c->temp)
+        return 401;
+    c->why = "Another project owns this object, and its ACL does not let you read it.";
+    return 403;
+}
+
+int access_container_itself(struct call *c, struct slice name, enum s3_action action, struct container **ret_container)
+{
+    struct access_need need = { .action = action };
+    struct container  *container = NULL;
+    int                rc = access_container(c, NULL, SLICE_NONE, &need);
+
+    if (rc)
+        return rc;
+    rc = container_open(c->os, c->account, name, true, call_deadline(c), &container, &c->err);
+    if (rc == 0)
+        rc = access_container(c, container, SLICE_NONE, &need);
+    if (rc && rc != -ENOENT) {
+        container_unref(container);
+        return rc;
+    }
+    *ret_container = container;
+    return 0;
+}
+
+int call_container(struct call *c, struct slice account, struct slice name, const struct access_need *need, bool fresh,
                    struct container **ret_container)
 {
     struct container *container = NULL;
@@ -192,7 +283,7 @@ int call_container(struct call *c, struct slice account, struct slice name, enum
 
     if (rc && rc != -ENOENT)
         return rc;
-    int denied = access_container(c, container, account, kind);
+    int denied = access_container(c, container, account, need);
     if (denied || rc) {
         /* No call on the rows follows a refusal, so nothing else would notice that access was granted through another proxy. */
         bool again = container && denied > 0 && !fresh;
@@ -200,7 +291,7 @@ int call_container(struct call *c, struct slice account, struct slice name, enum
         if (!again)
             return denied ? denied : rc;
         c->why = NULL;
-        return call_container(c, account, name, kind, true, ret_container);
+        return call_container(c, account, name, need, true, ret_container);
     }
     if (slice_equal(name, c->container) && slice_equal(account, c->account)) {
         struct slice quoted = etag_setting(container);

@@ -180,7 +180,7 @@ bool acl_user(struct slice acl, const struct acl_who *who)
     while (next_part(&rest, ',', &part)) {
         const uint8_t *colon = part.size ? memchr(part.data, ':', part.size) : NULL;
 
-        if (part.size == 0 || part.data[0] == '.')
+        if (part.size == 0 || part.data[0] == '.' || (who->not_public && slice_equal(part, SLICE("*:*"))))
             continue;
         if (colon) {
             struct slice project = slice_of(part.data, (size_t)(colon - part.data));

@@ -20,6 +20,7 @@ struct acl_who {
     struct slice        user_id, user_name, project_id, project_name;
     const struct slice *roles;
     uint32_t            role_count;
+    bool                not_public;   /* "*:*" does not count. */
 };
 bool acl_user(struct slice acl, const struct acl_who *who);
 

@@ -157,8 +157,9 @@ static bool name_is_taken(int rc)
 
 WAITS static int open_archive(struct work *work, bool fresh, struct container **ret)
 {
-    return call_container(&work->call, work->copy.account, work->copy.container, ACCESS_OBJECT_WRITE, fresh,
-                          ret);
+    struct access_need need = {.action = S3_DO_LIST_BUCKET, .prefix = work->prefix};
+
+    return call_container(&work->call, work->copy.account, work->copy.container, &need, fresh, ret);
 }
 
 /* Nothing may be overwritten or deleted that could not be kept. */

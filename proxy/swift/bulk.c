@@ -50,13 +50,6 @@ int bulk_count(struct bulk *b, const struct object_path *path, struct slice show
     return b->quiet ? 0 : summary_beat(&b->summary, false);
 }
 
-WAITS static int delete_container(struct call *c, struct slice name)
-{
-    int rc = access_container(c, NULL, SLICE_NONE, ACCESS_CONTAINER_WRITE);
-
-    return rc ? rc : container_delete(c->os, c->account, name, call_deadline(c), &c->err);
-}
-
 int bulk_delete(struct bulk *b, const struct object_path *path, const struct version_ref *version, struct slice shown)
 {
     struct call *c = b->c;
@@ -70,7 +63,7 @@ int bulk_delete(struct bulk *b, const struct object_path *path, const struct ver
     else if (path->object.size)
         rc = swift_delete_object(c, path->container, path->object, &(struct object_deletion) { .version = *version });
     else
-        rc = delete_container(c, path->container);
+        rc = swift_delete_container(c, path->container);
     rc = bulk_count(b, path, shown, rc, NULL);
     c->arena = outer;
     arena_done(&own);

@@ -7,6 +7,7 @@
 #define PROXY_SWIFT_CALL_H
 
 #include "base/text.h"
+#include "proxy/aws/action.h"
 #include "proxy/object/symlink.h"
 #include "proxy/swift/acl.h"
 #include "proxy/swift/swift.h"
@@ -33,6 +34,7 @@ struct call {
     bool                   owner;      /* May do all in this account: admin or member of it, or reseller. */
     bool                   reseller;
     bool                   known;      /* A valid token came along. */
+    int                    by_acls;    /* What roles and ACLs said in the last access_container(): 0, 401 or 403. */
     const struct tempurl  *temp;       /* A temporary URL that holds (tempurl.h); NULL: none. */
     const struct cors     *cors;       /* The request's Origin is allowed (cors.h); NULL: none, or not allowed. */
     struct version_ref     version;    /* ?version-id */
@@ -78,22 +80,36 @@ bool account_project(struct call *c, struct slice account, struct identity_proje
 bool access_has_token(struct call *c);   /* A valid one. */
 WAITS int access_account(struct call *c, bool write);
 enum access_kind { ACCESS_OBJECT_READ, ACCESS_OBJECT_WRITE, ACCESS_LISTING, ACCESS_CONTAINER_WRITE };
+/* What is to be done, in the terms of bucket policies. Roles and ACLs know only its access_kind. */
+struct access_need {
+    enum s3_action     action;
+    struct slice       key;                        /* Of an object. Empty in a read: access_object() will name it. */
+    struct version_ref version;
+    struct slice       prefix, delimiter, limit;   /* Of a listing; data NULL: not given. */
+    struct slice       canned_acl;                 /* What a new ACL amounts to. */
+};
 /* 'container' NULL: it does not exist. 'account': NULL for the call's. */
-WAITS int access_container(struct call *c, const struct container *container, struct slice account, enum access_kind kind);
+WAITS int access_container(struct call *c, const struct container *container, struct slice account, const struct access_need *need);
+/* Must follow it in every read, with no other access_container() between: the object's tags and owner may decide. 'meta' NULL: the
+ * object is missing. */
+int access_object(struct call *c, const struct container *container, const struct access_need *need, const Rs__ObjectMeta *meta);
+/* To create, change or delete the container of that name in the call's account, by its present configuration. '*ret_container' is
+ * NULL if it does not exist. */
+WAITS int access_container_itself(struct call *c, struct slice name, enum s3_action action, struct container **ret_container);
 /* Sets c->owner for an admin by account ACL whom a container's ACL has let in first. */
 WAITS int access_find_owner(struct call *c);
 /* ACLs and temporary URL keys are for owners to change, not for those with a read-write account ACL. */
-int  access_settings(struct call *c, const struct config_changes *changes);
+int  access_settings(struct call *c, const struct container *container, const struct config_changes *changes);
 /* Opens and authorises: 0, an HTTP status or a negative code. 'fresh' after -E_STALE: drops the old one. */
-WAITS int call_container(struct call *c, struct slice account, struct slice name, enum access_kind kind, bool fresh,
+WAITS int call_container(struct call *c, struct slice account, struct slice name, const struct access_need *need, bool fresh,
                          struct container **ret_container);
 
 /* --- Keys of the key management service (key.c): what S3 asks for by default binds here as well. 0, a status, or a negative
  * code. --- */
 /* Gives an object its key, if it is encrypted by one; in 'arena'. */
 WAITS int key_open(struct call *c, const struct container *container, struct object *object, struct arena *arena);
-/* Encrypts what is written as the container wants it. */
-WAITS int key_put(struct call *c, const struct container *container, struct slice name, struct object_put *put);
+/* Encrypts what is written as the container wants it, or else as 'like' is (may be NULL). */
+WAITS int key_put(struct call *c, const struct container *container, struct slice name, const Rs__Encryption *like, struct object_put *put);
 
 /* 0, or a status with c->why if the request asks for a feature that is not implemented (unsupported.c). */
 int check_supported(struct call *c);
@@ -127,6 +143,7 @@ WAITS int container_get_call(struct call *c);
 WAITS int container_put_call(struct call *c);
 WAITS int container_post_call(struct call *c);
 WAITS int container_delete_call(struct call *c);
+WAITS int swift_delete_container(struct call *c, struct slice name);   /* Authorises and deletes, in the call's account. */
 WAITS int object_get_call(struct call *c);
 WAITS int object_put_call(struct call *c);
 WAITS int object_post_call(struct call *c);

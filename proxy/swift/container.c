@@ -2,6 +2,7 @@
 #include "proxy/swift/cors.h"
 #include "proxy/swift/etag.h"
 #include "proxy/swift/listing.h"
+#include "proxy/swift/quota.h"
 #include "proxy/swift/versions.h"
 
 enum { PAGE_ARENA_MAX = 16 * 1024 * 1024, PAGE_TEXT_MAX = 4 * 1024 * 1024, VERSIONS_TEXT_MAX = 64 * 1024 * 1024 };
@@ -23,6 +24,7 @@ static void container_headers(struct call *c, int status, const struct container
     reply_settings(c, "X-Container-Meta-", config->meta, config->n_meta);
     cors_expose(c, "x-container-meta-", config->meta, config->n_meta);
     reply_versioning(c, container);
+    reply_quota(c, container);
     list_vary(c);
     if (etag_setting(container).size)
         http_reply_header(rq, "X-Container-Rfc-Compliant-Etags", etag_setting(container));
@@ -211,15 +213,36 @@ WAITS static int versions_page(struct call *c, struct container *container, cons
     return rc;
 }
 
+/* The listing that the request gets, which is not what its parameters say if it has ?path. */
+static struct access_need listing_need(struct call *c)
+{
+    struct access_need  need = { .action = S3_DO_LIST_BUCKET };
+    struct list_request list;
+
+    if (c->rq->head)
+        return need;
+    if (http_query(c->rq, "versions").data)
+        need.action = S3_DO_LIST_BUCKET_VERSIONS;
+    if (list_parse(c, &list) == 0) {
+        need.prefix = list.range.prefix;
+        need.delimiter = list.range.delimiter;
+        if (http_query(c->rq, "limit").size)
+            need.limit = slice_str(arena_printf(c->arena, "%u", list.limit));
+    }
+    c->why = NULL;   /* Access is checked first. */
+    return need;
+}
+
 int container_get_call(struct call *c)
 {
+    struct access_need  need = listing_need(c);
     struct list_request list;
     struct shard_stats  stats;
     struct container   *container;
     int                 rc;
 
     for (int attempt = 0; attempt < STALE_ATTEMPTS_MAX; attempt++) {
-        rc = call_container(c, c->account, c->container, ACCESS_LISTING, attempt > 0, &container);
+        rc = call_container(c, c->account, c->container, &need, attempt > 0, &container);
         if (rc)
             return rc;
         rc = c->rq->head ? list_format_of(c, &list.format) : list_parse(c, &list);
@@ -262,24 +285,28 @@ static int policy_of(struct call *c, const struct policy **ret)
     return c->why ? 400 : 0;
 }
 
-static int limit_is_400(struct call *c, int rc)
+static int change_refused(struct call *c, int rc)
 {
-    if (rc != -E_LIMIT)
+    if (rc != -E_LIMIT && rc != -E_FORBIDDEN)
         return rc;
     c->why = arena_str(c->arena, slice_str(c->err.text));
-    return 400;
+    return rc == -E_LIMIT ? 400 : 403;
 }
 
 WAITS static int allowed_changes(struct call *c, struct config_changes *changes)
 {
-    int rc = access_container(c, NULL, SLICE_NONE, ACCESS_CONTAINER_WRITE);
+    struct container *container = NULL;
+    int               rc = access_container_itself(c, c->container, S3_DO_NOTHING, &container);
 
     if (rc == 0)
         rc = container_changes(c, changes);
     if (rc == 0)
-        rc = access_settings(c, changes);
+        rc = access_settings(c, container, changes);
+    container_unref(container);
     if (rc == 0)
         rc = versions_changes(c, changes);
+    if (rc == 0)
+        rc = quota_changes(c, changes);
     return rc ? rc : etag_container_changes(c, changes);
 }
 
@@ -296,7 +323,7 @@ int container_put_call(struct call *c)
         return rc;
     rc = container_create(c->os, c->account, c->container, policy, &changes, call_deadline(c), &created, &c->err);
     if (rc)
-        return limit_is_400(c, rc);
+        return change_refused(c, rc);
     return created ? 201 : 202;
 }
 
@@ -322,16 +349,23 @@ int container_post_call(struct call *c)
         rc = container_update(c->os, container, &changes, call_deadline(c), &c->err);
     }
     container_unref(container);
-    return rc ? limit_is_400(c, rc) : 204;
+    return rc ? change_refused(c, rc) : 204;
+}
+
+int swift_delete_container(struct call *c, struct slice name)
+{
+    struct container *container = NULL;
+    int               rc = access_container_itself(c, name, S3_DO_DELETE_BUCKET, &container);
+
+    container_unref(container);
+    return rc ? rc : container_delete(c->os, c->account, name, call_deadline(c), &c->err);
 }
 
 int container_delete_call(struct call *c)
 {
-    int rc = access_container(c, NULL, SLICE_NONE, ACCESS_CONTAINER_WRITE);
-
-    if (rc == 0)
-        rc = container_delete(c->os, c->account, c->container, call_deadline(c), &c->err);
     struct container *container;
+    int               rc = swift_delete_container(c, c->container);
+
     if (rc == -E_CONFLICT && container_open(c->os, c->account, c->container, true, call_deadline(c), &container, NULL) == 0) {
         if (container->config->versioning != VERSIONING_OFF)
             c->why = "Delete all versions before deleting container.";

@@ -246,6 +246,9 @@ int upload_clone(struct upload *u, struct call *c, const struct object_path *fro
     u->meta.n_headers = meta->n_headers;
     u->meta.tags = meta->tags;
     u->meta.n_tags = meta->n_tags;
+    u->meta.owner = meta->owner;
+    u->meta.acl = meta->owner.len ? meta->acl : NULL;
+    u->encrypted_like = meta->encryption;
     u->meta.manifest = meta->manifest;
     u->meta.manifest_size = meta->manifest_size;
     if (meta->manifest)

@@ -69,7 +69,7 @@ WAITS static int make_container(struct extract *x, struct slice name)
     struct config_changes nothing = { 0 };
     struct call          *c = x->c;
     bool                  created = false;
-    int                   rc = access_container(c, NULL, SLICE_NONE, ACCESS_CONTAINER_WRITE);
+    int                   rc = access_container(c, NULL, SLICE_NONE, &(struct access_need) { .action = S3_DO_CREATE_BUCKET });
 
     if (rc == 0 && x->containers >= EXTRACT_CONTAINERS_MAX)
         rc = 400;

@@ -37,15 +37,20 @@ int key_open(struct call *c, const struct container *container, struct object *o
                                     &object->given_key, &c->err));
 }
 
-int key_put(struct call *c, const struct container *container, struct slice name, struct object_put *put)
+int key_put(struct call *c, const struct container *container, struct slice name, const Rs__Encryption *like, struct object_put *put)
 {
     struct kms_wish       wish = kms_default_wish(container);
     struct put_encryption encryption;
     struct kms_caller     caller;
     int                   rc;
 
-    if (container_encryption(container).kind != ENCRYPTION_KMS)
-        return 0;
+    if (container_encryption(container).kind != ENCRYPTION_KMS) {
+        if (!like)
+            return 0;
+        if (like->kind != ENCRYPTION_KMS)
+            return object_put_encrypt(put, &(struct put_encryption) { .kind = ENCRYPTION_S3 }, &c->err);
+        wish.key = kms_arn_of_blob(c->swift->kms, pb_slice(like->kms_blob), c->arena);
+    }
     caller = requester(c, c->arena);
     rc = failed(c, kms_object_new_key(c->swift->kms, &caller, container, name, &wish, c->arena, &encryption,
                                       &c->err));

@@ -2,6 +2,7 @@
 #include "proxy/swift/large.h"
 
 #include "proxy/swift/cors.h"
+#include "proxy/swift/guard.h"
 #include "proxy/swift/symlink.h"
 #include "proxy/swift/versions.h"
 
@@ -16,10 +17,25 @@ WAITS static int segment_container(void *ctx, struct slice account, struct slice
 {
     struct source *s = ctx;
     /* A temporary URL never allows listings, but the names of the segments are not shown to its holder. */
-    enum access_kind kind = listing && !s->c->temp ? ACCESS_LISTING : ACCESS_OBJECT_READ;
-    int rc = call_container(s->c, account.size ? account : s->account, name, kind, fresh, ret_container);
+    struct access_need list = { .action = S3_DO_LIST_BUCKET, .prefix = s->segment_prefix }, read = { .action = S3_DO_GET_OBJECT };
+    int rc = call_container(s->c, account.size ? account : s->account, name, listing && !s->c->temp ? &list : &read, fresh, ret_container);
 
+    if (rc == 0 && listing && s->c->temp) {
+        rc = s->c->by_acls;
+        if (rc == 0 && swift_policy(s->c, *ret_container, &list, NULL).verdict == POLICY_DENY)
+            rc = access_denied_by_policy(s->c, list.action);
+        if (rc)
+            *ret_container = container_unref(*ret_container);
+    }
     return !listing && (rc == 401 || rc == 403) ? -E_FORBIDDEN : rc;
+}
+
+static int segment_read(void *ctx, const struct container *container, struct slice name, const Rs__ObjectMeta *meta)
+{
+    struct source *s = ctx;
+    struct call    asking = *s->c;   /* A closed segment is a conflict, with no word on why. */
+
+    return access_object(&asking, container, &(struct access_need) { .action = S3_DO_GET_OBJECT, .key = name }, meta) ? -E_FORBIDDEN : 0;
 }
 
 WAITS static int segment_key(void *ctx, const struct container *container, struct object *object, struct arena *arena)
@@ -38,7 +54,10 @@ WAITS static int source_large(struct source *s, enum row_want want)
 
     if (rc)
         return rc;
-    s->access = (struct manifest_access) { .open = segment_container, .open_key = segment_key, .ctx = s };
+    s->segment_prefix = where;
+    while (s->segment_prefix.size && !slice_cut(&s->segment_prefix, '/').size)
+        ;   /* Past leading slashes and the container. */
+    s->access = (struct manifest_access) { .open = segment_container, .may_read = segment_read, .open_key = segment_key, .ctx = s };
     rc = manifest_open(c->os, &s->access, &s->object, where, want == ROW_FULL, call_body_deadline(c), &s->manifest,
                        &c->err);
     if (rc == -E_CONFLICT)
@@ -57,7 +76,9 @@ static bool customer_key(const struct object *o)
 
 WAITS static int source_read(struct call *c, const struct source_query *q, struct source *s)
 {
-    int rc = -E_STALE;
+    struct access_need need = { .action = q->version.given ? S3_DO_GET_OBJECT_VERSION : S3_DO_GET_OBJECT, .key = q->path.object,
+                                .version = q->version };
+    int                rc = -E_STALE;
 
     memset(s, 0, sizeof *s);
     s->c = c;
@@ -65,12 +86,16 @@ WAITS static int source_read(struct call *c, const struct source_query *q, struc
     s->name = q->path.object;
     for (int attempt = 0; attempt < STALE_ATTEMPTS_MAX && rc == -E_STALE; attempt++) {
         /* Versioning may have been enabled through another proxy, and versions_check() makes no call that would notice. */
-        rc = call_container(c, s->account, q->path.container, ACCESS_OBJECT_READ, attempt > 0 || q->version.given, &s->container);
+        rc = call_container(c, s->account, q->path.container, &need, attempt > 0 || q->version.given, &s->container);
         if (rc)
             return rc;
-        rc = versions_check(c, s->container, &q->version, ACCESS_OBJECT_READ);
+        rc = versions_check(c, s->container, &q->version);
         if (rc == 0)
             rc = object_read_version(c->os, s->container, s->name, &q->version, q->want, call_deadline(c), c->arena, &s->object, &c->err);
+        if (rc >= 0 || rc == -ENOENT) {
+            int denied = access_object(c, s->container, &need, rc == 0 ? s->object.meta : NULL);
+            rc = denied ? denied : rc;
+        }
         if (rc == -ENOENT && q->version.given && s->object.meta && s->object.meta->delete_marker) {
             c->version_id = version_shown(c, s->container, s->object.meta);
             c->marker = true;

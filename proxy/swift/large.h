@@ -13,6 +13,7 @@ struct source {
     struct object          object;
     struct manifest        manifest;     /* Its kind says what the object is: MANIFEST_NONE when it is read raw, too. */
     struct manifest_access access;
+    struct slice           segment_prefix;   /* Of a DLO. */
     uint64_t               size;         /* Of what is read. */
     struct slice           etag;         /* Without quotes. */
     char                   hex[33];

@@ -61,7 +61,7 @@ int object_post_call(struct call *c)
     post->type = header_true(http_header(c->rq, "X-Detect-Content-Type")) ? mime_guess(c->object) : http_header(c->rq, "Content-Type");
     post->modified_us = (uint64_t)(env_wall(c->rq->env) / NS_PER_US);
     for (int attempt = 0; attempt < STALE_ATTEMPTS_MAX && rc == -E_STALE; attempt++) {
-        rc = call_container(c, c->account, c->container, ACCESS_OBJECT_WRITE, attempt > 0, &container);
+        rc = call_container(c, c->account, c->container, &(struct access_need) { .action = S3_DO_PUT_OBJECT, .key = c->object }, attempt > 0, &container);
         if (rc)
             return rc;
         if (c->object.size > OBJECT_NAME_MAX)
@@ -76,6 +76,8 @@ int object_post_call(struct call *c)
             rc = manifest_header_check(c);
         if (rc == 0)
             rc = object_expiry(c, &given, &post->expires_s);
+        if (rc == 0 && post->expires_s)
+            rc = access_container(c, container, SLICE_NONE, &(struct access_need) { .action = S3_DO_DELETE_OBJECT, .key = c->object });
         if (rc == 0)
             rc = object_update(c->os, container, c->object, post_edit, post, call_deadline(c), c->arena, &c->err);
         if (rc == -E_STALE)
@@ -94,7 +96,7 @@ WAITS static int remove_from(struct call *c, struct container *container, struct
     struct object_deleted deleted;
     struct object         current;
     bool                  done = false;
-    int                   found = 0, rc = name.size > OBJECT_NAME_MAX ? 404 : versions_check(c, container, &deletion->version, ACCESS_OBJECT_WRITE);
+    int                   found = 0, rc = name.size > OBJECT_NAME_MAX ? 404 : versions_check(c, container, &deletion->version);
 
     if (rc == 0 && deletion->condition && archive_of(container).container.size) {
         c->why = "X-If-Delete-At is not supported with X-Versions-Location or X-History-Location.";
@@ -119,16 +121,18 @@ WAITS static int remove_from(struct call *c, struct container *container, struct
 
 int swift_delete_object(struct call *c, struct slice container_name, struct slice object, const struct object_deletion *deletion)
 {
-    struct container *container;
-    int               rc = -E_STALE;
+    struct access_need need = { .action = deletion->version.given ? S3_DO_DELETE_OBJECT_VERSION : S3_DO_DELETE_OBJECT, .key = object,
+                                .version = deletion->version };
+    struct container  *container;
+    int                rc = -E_STALE;
 
     for (int attempt = 0; attempt < STALE_ATTEMPTS_MAX && rc == -E_STALE; attempt++) {
         bool fresh = attempt > 0 || deletion->version.given;
-        rc = call_container(c, c->account, container_name, ACCESS_OBJECT_WRITE, fresh, &container);
+        rc = call_container(c, c->account, container_name, &need, fresh, &container);
         if (rc == 0 && !fresh && archive_of(container).container.size) {
             /* The archive is changed before any call that would notice a stale setting. */
             container_unref(container);
-            rc = call_container(c, c->account, container_name, ACCESS_OBJECT_WRITE, true, &container);
+            rc = call_container(c, c->account, container_name, &need, true, &container);
         }
         if (rc)
             return rc;

@@ -84,7 +84,7 @@ int upload_open_bare(struct upload *u, struct call *c, const struct object_path 
     u->account = path->account;
     u->container_name = path->container;
     u->name = path->object;
-    return call_container(c, path->account, path->container, ACCESS_OBJECT_WRITE, false, &u->container);
+    return call_container(c, path->account, path->container, &(struct access_need) { .action = S3_DO_PUT_OBJECT, .key = u->name }, false, &u->container);
 }
 
 int swift_upload_open(struct upload *u, struct call *c, struct slice account, struct slice container, struct slice name)
@@ -114,6 +114,14 @@ int swift_upload_open(struct upload *u, struct call *c, struct slice account, st
     return rc;
 }
 
+/* An expiry time is a deletion. */
+WAITS static int may_expire(struct upload *u)
+{
+    struct access_need need = { .action = S3_DO_DELETE_OBJECT, .key = u->name };
+
+    return u->expires_s ? access_container(u->c, u->container, u->account, &need) : 0;
+}
+
 /* After -E_STALE: the container as it is now, if the caller still may write it. */
 WAITS static int upload_again(struct upload *u)
 {
@@ -121,20 +129,22 @@ WAITS static int upload_again(struct upload *u)
     int               rc;
 
     container_forget(u->c->os, u->container);
-    rc = call_container(u->c, u->account, u->container_name, ACCESS_OBJECT_WRITE, true, &fresh);
+    rc = call_container(u->c, u->account, u->container_name, &(struct access_need) { .action = S3_DO_PUT_OBJECT, .key = u->name }, true, &fresh);
     if (rc)
         return rc;
     container_unref(u->container);
     u->container = fresh;
-    return 0;
+    return may_expire(u);
 }
 
 int upload_begin(struct upload *u, uint64_t size)
 {
     struct call  *c = u->c;
     struct object old;
-    int           rc = 0;
+    int           rc = may_expire(u) ? upload_again(u) : 0;
 
+    if (rc)
+        return rc;
     for (int attempt = 0; attempt < STALE_ATTEMPTS_MAX; attempt++) {
         /* Judged again with the write; but now the body need not come. */
         if (u->condition.must_be_missing) {
@@ -145,7 +155,7 @@ int upload_begin(struct upload *u, uint64_t size)
         if (rc == 0 || rc == -ENOENT)
             rc = object_put_new(c->os, u->container, u->name, size, call_body_deadline(c), c->arena, &u->put, &c->err);
         if (rc == 0)
-            rc = key_put(c, u->container, u->name, u->put);
+            rc = key_put(c, u->container, u->name, u->encrypted_like, u->put);
         if (rc != -E_STALE)
             return rc;
         rc = upload_again(u);

@@ -11,6 +11,7 @@ struct upload {
     struct object_put      *put;
     Rs__ObjectMeta          meta;
     uint64_t                expires_s;
+    const Rs__Encryption   *encrypted_like;   /* Of the object that this is an exact copy of; may be NULL. */
     struct object_condition condition;
     struct slice            etag;        /* What the client says the bytes hash to; empty: nothing. */
     struct summary          summary;     /* Heartbeats, and what is wrong with the segments of a manifest. */

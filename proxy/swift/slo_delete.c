@@ -104,7 +104,10 @@ int slo_delete_call(struct call *c)
     struct object_path path = {c->account, c->container, c->object};
     struct container *container;
     struct bulk bulk;
-    int rc = call_container(c, c->account, c->container, ACCESS_OBJECT_WRITE, false, &container);
+    struct access_need need = {.action = c->version.given ? S3_DO_DELETE_OBJECT_VERSION : S3_DO_DELETE_OBJECT,
+                               .key = c->object,
+                               .version = c->version};
+    int rc = call_container(c, c->account, c->container, &need, true, &container);
 
     if (rc == 0)
         container_unref(container);

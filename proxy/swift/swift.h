@@ -8,6 +8,7 @@
 #include "identity/identity.h"
 #include "proxy/object/object.h"
 
+struct compiled;
 struct kms;
 
 enum { ETAG_CACHE_SLOTS = 1024 };
@@ -22,6 +23,7 @@ struct swift {
     struct object_service *objects;
     struct identity       *identity;
     struct kms            *kms;
+    struct compiled       *compiled;  /* The policy cache of this loop; borrowed. */
     const char *const     *domains;   /* For domain remap; borrowed. */
     uint32_t               domain_count;
     /* Do all nodes know symlinks, legacy versioning and inline segments? NULL: yes. */

@@ -149,7 +149,7 @@ static bool client_in_range(struct call *c, struct slice range)
 
 int tempurl_check_form(struct call *c, const char *text, struct slice signed_as)
 {
-    static const struct tempurl upload[] = { { .write = true }, { .write = true, .by_account = true } };
+    static const struct tempurl upload[] = { { .write = true, .form = true }, { .write = true, .form = true, .by_account = true } };
     uint8_t                     signature[EVP_MAX_MD_SIZE];
     const EVP_MD               *md = signature_parse(signed_as, signature);
     struct keys                 keys = { 0 };

@@ -6,6 +6,7 @@
 
 struct tempurl {
     bool         read, write;      /* What its method needs. */
+    bool         form;
     bool         by_account;       /* Signed by a key of the account: parts of a large object may be in other containers. */
     struct slice filename;         /* Of the download; empty: the object's name. */
     bool         inlined;          /* To be shown, not saved. */

@@ -27,14 +27,11 @@ int versions_parse(struct call *c)
     return version_parse(text, &c->version) ? versions_bad_request(c, "Invalid version parameter") : 0;
 }
 
-int versions_check(struct call *c, const struct container *container, const struct version_ref *version,
-                   enum access_kind kind)
+int versions_check(struct call *c, const struct container *container, const struct version_ref *version)
 {
-    if (!version->given || (version->null_version && container->config->versioning == VERSIONING_OFF))
-        return 0;
-    if (container->config->versioning == VERSIONING_OFF)
+    if (version->given && !version->null_version && container->config->versioning == VERSIONING_OFF)
         return versions_bad_request(c, "version-aware operations require that the container is versioned");
-    return access_container(c, NULL, container->account, kind);
+    return 0;
 }
 
 struct slice version_shown(struct call *c, const struct container *container, const Rs__ObjectMeta *meta)
@@ -69,12 +66,7 @@ int versions_changes(struct call *c, struct config_changes *changes)
     bool versioned = container && container->config->versioning != VERSIONING_OFF;
     bool archived = changes->document_count ? changes->documents[0].value.size > 0
                                             : container && archive_of(container).container.size;
-    bool has_policy = container && container_document(container, SLICE("policy")).size;
     container_unref(container);
-    if (has_policy && !c->reseller) {
-        c->why = "The container has a bucket policy: use the S3 API.";
-        return 403;
-    }
     if (archived && versioned)
         return versions_bad_request(
             c, "Cannot set X-Versions-Location or X-History-Location on a container with object versioning.");

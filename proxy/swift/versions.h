@@ -8,11 +8,8 @@
 
 /* Reads ?version-id into c->version. */
 int versions_parse(struct call *c);
-/* 400 if a version other than "null" is asked of a container that never had versioning. As in Swift, the
- * container's ACLs do not reach versions by ID: who may overwrite or delete an object cannot destroy its history, and
- * what was public once is not public for ever. */
-WAITS int versions_check(struct call *c, const struct container *container, const struct version_ref *version,
-                         enum access_kind kind);
+/* 400 if a version other than "null" is asked of a container that never had versioning. */
+int versions_check(struct call *c, const struct container *container, const struct version_ref *version);
 /* The version ID, in the call's arena; empty if the container has no versions and none was asked for. */
 struct slice version_shown(struct call *c, const struct container *container, const Rs__ObjectMeta *meta);
 void reply_version(struct call *c, const struct container *container, const Rs__ObjectMeta *meta);

@@ -167,7 +167,8 @@ WAITS static int list_page(struct call *c, const struct site *site, struct slice
 
     if (!header_true(site->listings))
         return 404;
-    int rc = call_container(c, c->account, c->container, ACCESS_LISTING, true, &container);
+    struct access_need need = { .action = S3_DO_LIST_BUCKET, .prefix = prefix, .delimiter = SLICE("/") };
+    int                rc = call_container(c, c->account, c->container, &need, true, &container);
     if (rc)
         return rc;
     page_head(&t, c, site, prefix);
@@ -267,7 +268,7 @@ WAITS static bool has_directory(struct call *c, const struct site *site, struct 
         source_close(source);
         return true;
     }
-    if (call_container(c, c->account, c->container, ACCESS_LISTING, false, &container) != 0)
+    if (call_container(c, c->account, c->container, &(struct access_need) { .action = S3_DO_LIST_BUCKET, .prefix = range.prefix }, false, &container) != 0)
         return false;
     rc = container_list(c->os, container, &range, call_deadline(c), c->arena, &page, &c->err);
     container_unref(container);
@@ -279,6 +280,14 @@ WAITS static int object_page(struct call *c, bool folder)
     c->web = true;
     int rc = object_get_call(c);
     c->web = false;
+    /* A bucket policy may open an index page and not the name of its directory. */
+    if (folder && (rc == 401 || rc == 403)) {
+        struct site closed = site_of(c, false);
+        struct call refused = *c;
+        if (closed.index.size && send_object(c, arena_printf(c->arena, "%.*s%.*s", SLICE_ARG(c->object), SLICE_ARG(closed.index)), 0) == 0)
+            return 0;
+        *c = refused;
+    }
     if (!is_missing(rc))
         return rc;
     struct site site = site_of(c, false);   /* The read has refreshed the cache. */
@@ -292,15 +301,22 @@ WAITS static int object_page(struct call *c, bool folder)
 /* An index page needs only the right to read objects. */
 WAITS static int container_page(struct call *c, bool folder)
 {
-    struct site       site = site_of(c, true);
-    struct container *container;
-    int               rc = call_container(c, c->account, c->container, site.index.size ? ACCESS_OBJECT_READ : ACCESS_LISTING, false, &container);
+    struct site        site = site_of(c, true);
+    struct access_need index = { .action = S3_DO_GET_OBJECT, .key = site.index };
+    struct access_need list = { .action = S3_DO_LIST_BUCKET, .prefix = SLICE(""), .delimiter = SLICE("/") };
+    struct container  *container;
 
+    /* A plain listing is authorised with its own parameters. */
+    if (!has_directories(&site) && !header_true(http_header(c->rq, "X-Web-Mode"))) {
+        int status = container_get_call(c);
+        return status == 401 || status == 403 ? error_page(c, &site, status) : status;
+    }
+    int rc = call_container(c, c->account, c->container, site.index.size ? &index : &list, false, &container);
     if (rc)
         return error_page(c, &site, rc);
     container_unref(container);
     if (!has_directories(&site))
-        return header_true(http_header(c->rq, "X-Web-Mode")) ? 404 : container_get_call(c);
+        return 404;
     rc = etag_read_account(c);
     if (rc)
         return rc;

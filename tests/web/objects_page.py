@@ -5,7 +5,7 @@ from harness import check
 
 
 class Container:
-    """Reached as the cloud's administrator, whom Swift admits whatever the bucket policy."""
+    """Reached as the cloud's administrator."""
 
     def __init__(self, site, name, **headers):
         self.site, self.api, self.name = site, site.api, name

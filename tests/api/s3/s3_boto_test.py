@@ -101,15 +101,15 @@ def test_a_policy_about_tags_opens_nothing_else(cloud, s3, demo, anyone):
     s3.put_object(Bucket=bucket, Key='t', Body=b'')
 
 
-def test_swift_keeps_away_from_buckets_with_a_policy(cloud, s3, demo, anyone):
+def test_swift_follows_the_policy(cloud, s3, demo, anyone):
     bucket = new_bucket(demo)
     put_plain(demo, bucket, 'k', b'kept')
     swift = Client(cloud.base).login('demo:demo', demo_password(cloud))
     check(swift.call('GET', '/%s/k' % bucket)[2] == b'kept')
     demo.put_bucket_policy(Bucket=bucket, Policy=json.dumps({'Version': '2012-10-17', 'Statement': [
         {'Effect': 'Deny', 'Principal': '*', 'Action': 's3:DeleteObject', 'Resource': 'arn:aws:s3:::%s/*' % bucket}]}))
-    for method in ('GET', 'DELETE', 'PUT', 'POST'):
-        check(swift.call(method, '/%s/k' % bucket, b'' if method == 'PUT' else None)[0] == 403, method)
+    for method, status in (('GET', 200), ('DELETE', 403), ('PUT', 201), ('POST', 202)):
+        check(swift.call(method, '/%s/k' % bucket, b'' if method == 'PUT' else None)[0] == status, method)
     demo.delete_bucket_policy(Bucket=bucket)
     check(swift.call('DELETE', '/%s/k' % bucket)[0] == 204)
 
