@@ -1,6 +1,7 @@
 /* proxy/object/delete.c - objects and versions go. See version.h for what that means where versions are kept. */
 #include "proxy/object/event.h"
 #include "proxy/object/version.h"
+#include "proxy/object/version_id.h"
 #include "storage/row/row_bulk.h"
 
 struct deleting {
@@ -9,6 +10,7 @@ struct deleting {
     struct arena                 *arena;      /* The caller's. */
     Rs__ObjectMeta               *meta;       /* Of what was deleted or made; in 'arena'. */
     bool                          marker;
+    bool                          hidden;     /* The marker to be made is (version_id.h). */
     const struct ballot          *only;       /* Expiry: of this head. */
 };
 
@@ -98,7 +100,7 @@ WAITS static int add_marker(struct deleting *d, struct error *err)
         return error_set(err, -ENOENT, "the object was changed since");
     if (!object_condition_empty(d->deletion->condition)) {
         if (!head.row.exists || value_expired(d->w.service, head.row.value))
-            return error_set(err, -ENOENT, "there is no such object");
+            return error_set(err, d->hidden ? -E_CONDITION : -ENOENT, "there is no such object");
         rc = judge(d, head.meta, head.row.value, err);
         if (rc)
             return rc;
@@ -106,6 +108,10 @@ WAITS static int add_marker(struct deleting *d, struct error *err)
     meta.delete_marker = true;
     meta.modified_us = service_now_us(d->w.service);
     version_stamp(&d->w, &head, &meta, version);
+    if (d->hidden) {
+        meta.content_type = pb_data(SLICE(HIDDEN_MARKER_TYPE));
+        meta.null_version = false;   /* It must not take the place of a null version. */
+    }
     rc = version_replace(&d->w, &head, &value, &meta, err);
     return rc ? rc : remember(d, &meta, err);
 }
@@ -188,12 +194,11 @@ WAITS static int delete_version(struct deleting *d, struct error *err)
     return delete_archived(d, &head, err);
 }
 
-int object_delete_version(struct object_service *s, struct container *c, struct slice name,
-                          const struct object_deletion *deletion, int64_t deadline, struct arena *arena,
-                          struct object_deleted *ret_deleted, struct error *err)
+WAITS static int delete_as(struct deleting d, struct object_service *s, struct container *c, struct slice name, int64_t deadline,
+                           struct object_deleted *ret_deleted, struct error *err)
 {
-    struct deleting d = { .deletion = deletion, .arena = arena };
-    int             rc = work_begin(&d.w, s, c, name, deadline, err);
+    const struct object_deletion *deletion = d.deletion;
+    int                           rc = work_begin(&d.w, s, c, name, deadline, err);
 
     if (rc)
         return rc == -EINVAL ? -ENOENT : rc;
@@ -222,6 +227,23 @@ int object_delete_version(struct object_service *s, struct container *c, struct 
     if (rc == 0)
         *ret_deleted = (struct object_deleted) { .marker = d.marker, .meta = d.meta };
     return event_end(event, gone_is_stale(rc), d.meta, 0, err);
+}
+
+int object_delete_version(struct object_service *s, struct container *c, struct slice name,
+                          const struct object_deletion *deletion, int64_t deadline, struct arena *arena,
+                          struct object_deleted *ret_deleted, struct error *err)
+{
+    return delete_as((struct deleting) { .deletion = deletion, .arena = arena }, s, c, name, deadline, ret_deleted, err);
+}
+
+int object_hide(struct object_service *s, struct container *c, struct slice name, struct ballot head,
+                const struct object_condition *condition, int64_t deadline, struct arena *arena, struct error *err)
+{
+    struct object_deletion deletion = { .condition = condition };
+    struct object_deleted  deleted;
+
+    return delete_as((struct deleting) { .deletion = &deletion, .arena = arena, .only = &head, .hidden = true }, s, c, name, deadline,
+                     &deleted, err);
 }
 
 /* --- Expiry. --- */

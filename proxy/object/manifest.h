@@ -92,6 +92,8 @@ WAITS int object_send(struct object_service *service, const struct object *objec
 /* The list of a static one, in the arena. -E_CORRUPT. */
 WAITS int manifest_segments(struct object_service *service, const struct object *object, int64_t deadline,
                             struct arena *arena, Rs__SegmentList **ret_list, struct error *err);
+/* After object_put_end() of a static one: its own ETag is this MD5, of the JSON that clients are shown (put.c). */
+void object_put_manifest_md5(struct object_put *put, const uint8_t md5[16]);
 void md5_hex(struct slice bytes, char hex[33]);
 
 #endif

@@ -1,5 +1,6 @@
 /* proxy/object/migration.c - see migration.h. */
 #include "proxy/object/migration.h"
+#include "proxy/object/version_id.h"
 
 #include <assert.h>
 
@@ -314,10 +315,8 @@ WAITS static int move_page(struct pass *p, bool *ret_more)
         if (!item->meta->delete_marker && (item->current || !mutant(MUTANT_MIGRATE_CURRENT_ONLY)))
             move_version(p, item->name, &version);
         memcpy(p->at, item->name.data, item->name.size);
-        if (item->meta->version.len == VERSION_BYTES) /* Also of a null version: its place in the listing. */
-            memcpy(version.id, item->meta->version.data, VERSION_BYTES);
         p->range.after = slice_of(p->at, item->name.size);
-        p->range.after_version = version;
+        p->range.after_version = version_position(item->meta);
         p->range.after_version_given = true;
     }
     *ret_more = page.more;

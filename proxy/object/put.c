@@ -16,6 +16,7 @@
 
 #include "base/bytes.h"
 #include "proxy/object/event.h"
+#include "proxy/object/manifest.h"
 #include "proxy/object/migration.h"
 #include "proxy/object/share.h"
 #include "proxy/object/version.h"
@@ -287,6 +288,11 @@ uint64_t object_put_size(const struct object_put *put)
 const uint8_t *object_put_md5(const struct object_put *put)
 {
     return put->digest;
+}
+
+void object_put_manifest_md5(struct object_put *put, const uint8_t md5[16])
+{
+    memcpy(put->digest, md5, sizeof put->digest);
 }
 
 int object_put_checksum(struct object_put *put, uint32_t checksum_kind, struct error *err)

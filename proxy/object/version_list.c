@@ -297,7 +297,7 @@ WAITS static int take_settled(struct version_listing *l, struct slice after, boo
 {
     uint8_t      bytes[OBJECT_NAME_MAX];
     uint32_t     count = l->count;
-    struct slice fold = slice_of(bytes, l->fold.size);
+    struct slice fold = { bytes, l->fold.size };
     bool         passed = l->passed;
     int          rc = -EAGAIN;
 
@@ -323,8 +323,14 @@ WAITS static int list_all(struct version_listing *l, bool versions)
     struct slice                after = r->after;
     int                         rc = 0;
 
-    if (r->after_version_given && after.size && !fold_of(l, after).size)
+    if (r->after_version_given && after.size && slice_starts(after, r->prefix) && !fold_of(l, after).size) {
         rc = take_settled(l, after, true, versions);
+        /* A null version that is gone has left no trace of its place. Repeating versions is better than omitting some. */
+        if (rc == 0 && r->after_version.null_version && !l->passed) {
+            l->passed = true;
+            rc = take_settled(l, after, true, versions);
+        }
+    }
     do {
         if (rc || l->more)
             return rc;

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "proxy/object/event.h"
 #include "proxy/object/manifest.h"
+#include "proxy/object/version_id.h"
 #include "proxy/s3/lifecycle_index.h"
 #include "proxy/s3/lifecycle_work.h"
 #include "storage/row/row_bulk.h"
@@ -376,7 +377,7 @@ static int visit_advance(struct visit *v, const struct version_item *item)
     v->at.newer_us = item->meta->modified_us;
     memcpy(v->at.after, item->name.data, item->name.size);
     v->at.after_size = item->name.size;
-    v->at.after_version = version_of(item->meta);
+    v->at.after_version = version_position(item->meta);
     v->at.begun = true;
     return 0;
 }

@@ -5,8 +5,10 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/hex.h"
 #include "proxy/object/checksum.h"
 #include "proxy/object/manifest.h"
+#include "proxy/object/version_id.h"
 #include "proxy/s3/object.h"
 #include "proxy/aws/token.h"
 #include "proxy/aws/xml.h"
@@ -302,9 +304,8 @@ WAITS static int version_step(struct list *l)
         const struct version_item *item = &page.items[page.count - 1];
         last_is(l, item->name);
         if (!item->folded) {
-            version_text(item->meta, l->last_version);
-            if (version_parse(slice_str(l->last_version), &l->after_version))
-                return -E_CORRUPT;
+            l->after_version = version_position(item->meta);
+            hex_encode(l->last_version, l->after_version.id, VERSION_BYTES);
         }
     }
     return 0;

@@ -1,4 +1,5 @@
 /* proxy/swift/container.c - GET, HEAD, PUT, POST and DELETE of containers. */
+#include "proxy/object/version_id.h"
 #include "proxy/swift/cors.h"
 #include "proxy/swift/etag.h"
 #include "proxy/swift/listing.h"
@@ -357,6 +358,10 @@ int swift_delete_container(struct call *c, struct slice name)
     struct container *container = NULL;
     int               rc = access_container_itself(c, name, S3_DO_DELETE_BUCKET, &container);
 
+    if (container && container->config->versioning != VERSIONING_OFF) {
+        rc = container_drop_hidden_markers(c->os, container, call_deadline(c), &c->err);
+        rc = rc == -E_STALE ? 0 : rc;   /* Another request is deleting it, or changed it: the deletion tells. */
+    }
     container_unref(container);
     return rc ? rc : container_delete(c->os, c->account, name, call_deadline(c), &c->err);
 }

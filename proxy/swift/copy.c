@@ -182,6 +182,8 @@ WAITS static int store_range(struct source *s, struct upload *u, struct http_ran
 
     if (rc == 0)
         rc = share_or_send(s, u, range);
+    if (rc == 0 && u->meta.manifest && s->object.meta->etag.len == 16)
+        object_put_manifest_md5(u->put, s->object.meta->etag.data);
     if (rc == 0)
         rc = upload_check_etag(u);
     if (rc == 0)

@@ -171,9 +171,10 @@ int list_parse(struct call *c, struct list_request *ret)
     l.range.before = end_marker;
     if (path.data && c->container.size) {
         l.path = true;
+        bool top = path.size == 0;   /* "/" is the folder of the names that start with a slash. */
         while (path.size && path.data[path.size - 1] == '/')
             path.size--;
-        char *prefix = arena_printf(c->arena, "%.*s%s", SLICE_ARG(path), path.size ? "/" : "");
+        char *prefix = arena_printf(c->arena, "%.*s%s", SLICE_ARG(path), top ? "" : "/");
         if (!prefix)
             return -ENOMEM;
         l.range.prefix = slice_str(prefix);

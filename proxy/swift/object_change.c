@@ -1,4 +1,6 @@
 /* proxy/swift/object_change.c - POST and DELETE of objects. */
+#include "base/hex.h"
+#include "proxy/object/version_id.h"
 #include "proxy/swift/archive.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/symlink.h"
@@ -91,6 +93,23 @@ int object_post_call(struct call *c)
 
 /* --- DELETE. --- */
 
+/* No older version becomes current, and no marker is shown. */
+WAITS static int unlink_from(struct call *c, struct container *container, struct slice name, const struct object_deletion *deletion)
+{
+    int rc = object_unlink(c->os, container, name, deletion, call_deadline(c), &c->err);
+
+    /* In Swift "null" also stands for whatever is current. */
+    if (rc == -ENOENT && deletion->version.null_version) {
+        rc = access_container(c, container, SLICE_NONE, &(struct access_need) { .action = S3_DO_DELETE_OBJECT, .key = name });
+        return rc ? rc : object_unlink(c->os, container, name, &(struct object_deletion) { .condition = deletion->condition }, call_deadline(c), &c->err);
+    }
+    if (rc == 0 && deletion->version.given && !deletion->version.null_version) {
+        char hex[VERSION_TEXT_MAX + 1];
+        c->version_id = arena_dup(c->arena, slice_of(hex, hex_encode(hex, deletion->version.id, VERSION_BYTES)));
+    }
+    return rc;
+}
+
 WAITS static int remove_from(struct call *c, struct container *container, struct slice name, const struct object_deletion *deletion)
 {
     struct object_deleted deleted;
@@ -106,11 +125,16 @@ WAITS static int remove_from(struct call *c, struct container *container, struct
         rc = archive_before_delete(c, container, name, &done);
     if (rc || done)
         return rc;
+    uint32_t versioning = container->config->versioning;
+    if (versioning == VERSIONING_SUSPENDED || (versioning == VERSIONING_ENABLED && deletion->version.given))
+        return unlink_from(c, container, name, deletion);
     /* A marker is added in any case; the status tells whether it hides anything. */
-    if (container->config->versioning != VERSIONING_OFF && !deletion->version.given)
+    if (versioning == VERSIONING_ENABLED) {
         found = object_read(c->os, container, name, ROW_META, call_deadline(c), c->arena, &current, &c->err);
-    if (found && found != -ENOENT)
-        return found;
+        rc = found ? found : object_name_null_version(c->os, container, name, call_deadline(c), &c->err);
+        if (rc && rc != -ENOENT)
+            return rc;
+    }
     rc = object_delete_version(c->os, container, name, deletion, call_deadline(c), c->arena, &deleted, &c->err);
     if (rc)
         return rc;

@@ -21,7 +21,7 @@ struct sender {
     char             *prefix;      /* Head of a part, to be sent before its bytes. */
 };
 
-/* --- Conditions (RFC 9110, section 13). --- */
+/* --- Conditions. As in Swift, and unlike in RFC 9110, an entity tag does not switch off the date beside it. --- */
 
 static bool tag_listed(struct slice list, struct slice etag)
 {
@@ -50,28 +50,21 @@ int source_judge_dates(struct call *c, const struct source *s)
     struct slice unmodified = http_header(c->rq, "If-Unmodified-Since"), modified = http_header(c->rq, "If-Modified-Since");
     int64_t      when;
 
-    if (unmodified.data && http_date_parse(unmodified, &when) && modified_s(s) > when)
-        return 412;
-    return modified.data && http_date_parse(modified, &when) && modified_s(s) <= when ? 304 : 0;
+    if (modified.data && http_date_parse(modified, &when) && modified_s(s) <= when)
+        return 304;
+    return unmodified.data && http_date_parse(unmodified, &when) && modified_s(s) > when ? 412 : 0;
 }
 
 /* 0, 304 or 412. */
 static int judge(struct call *c, const struct source *s)
 {
     struct slice match = http_header(c->rq, "If-Match"), none = http_header(c->rq, "If-None-Match");
-    struct slice text;
-    int64_t      when;
 
+    if (none.data && tag_listed(none, s->etag))
+        return 304;
     if (match.data && !tag_listed(match, s->etag))
         return 412;
-    if (!match.data && (text = http_header(c->rq, "If-Unmodified-Since")).data && http_date_parse(text, &when) &&
-        modified_s(s) > when)
-        return 412;
-    if (none.data)
-        return tag_listed(none, s->etag) ? 304 : 0;
-    if ((text = http_header(c->rq, "If-Modified-Since")).data && http_date_parse(text, &when) && modified_s(s) <= when)
-        return 304;
-    return 0;
+    return source_judge_dates(c, s);
 }
 
 static bool range_applies(struct call *c, const struct source *s)

@@ -1,5 +1,6 @@
 /* proxy/swift/object_put.c - PUT of objects. */
 #include "base/hex.h"
+#include "proxy/object/version_id.h"
 #include "proxy/swift/archive.h"
 #include "proxy/swift/etag.h"
 #include "proxy/swift/slo.h"
@@ -177,7 +178,10 @@ int upload_commit(struct upload *u)
             rc = archive_before_put(c, u->container, u->name, &u->meta.modified_us);
         if (rc)
             return rc;
-        rc = object_put_commit(u->put, u->container, &u->meta, u->expires_s, &u->condition, call_deadline(c), &c->err);
+        if (u->container->config->versioning == VERSIONING_ENABLED)
+            rc = object_name_null_version(c->os, u->container, u->name, call_deadline(c), &c->err);
+        if (rc == 0)
+            rc = object_put_commit(u->put, u->container, &u->meta, u->expires_s, &u->condition, call_deadline(c), &c->err);
         if (rc != -E_STALE)
             return rc;
         rc = upload_again(u);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/base64.h"
+#include "base/hex.h"
 #include "base/json.h"
 
 enum { MANIFEST_ARENA_MAX = 8 * MANIFEST_BYTES_MAX };
@@ -388,6 +389,23 @@ WAITS static int slo_build(struct slo_build *b, const struct slo_item *items, ui
     return summary->error_count ? 400 : b->etags.failed ? -ENOMEM : 0;
 }
 
+static int show_list(struct text *t, const Rs__SegmentList *list, bool raw);
+
+/* As in Swift, X-Manifest-Etag and the hash in listings are those of GET ?multipart-manifest=get. */
+static int set_manifest_etag(struct slo_build *b)
+{
+    struct text json;
+    char        hex[33];
+    uint8_t     md5[16];
+    int         rc = show_list(&json, &b->list, false);
+
+    md5_hex(text_slice(&json), hex);
+    text_done(&json);
+    if (rc == 0 && hex_decode(md5, sizeof md5, slice_of(hex, 32)))
+        object_put_manifest_md5(b->u->put, md5);
+    return rc;
+}
+
 WAITS static int slo_write(struct slo_build *b)
 {
     struct call   *c = b->c;
@@ -410,6 +428,8 @@ WAITS static int slo_write(struct slo_build *b)
         rc = object_put_bytes(u->put, slice_of(packed, size), &c->err);
     if (rc == 0)
         rc = object_put_end(u->put, &c->err);
+    if (rc == 0)
+        rc = set_manifest_etag(b);
     return rc ? rc : upload_commit(u);
 }
 
@@ -540,6 +560,22 @@ static void show_segment(struct text *t, const Rs__Segment *s, bool raw)
     text_lit(t, "}");
 }
 
+int show_list(struct text *t, const Rs__SegmentList *list, bool raw)
+{
+    *t = (struct text) { .limit = 2 * MANIFEST_BYTES_MAX };
+    text_lit(t, "[");
+    for (size_t i = 0; i < list->n_segments; i++) {
+        if (i)
+            text_lit(t, ",");
+        if (list->segments[i]->data.len)
+            show_data(t, pb_slice(list->segments[i]->data));
+        else
+            show_segment(t, list->segments[i], raw);
+    }
+    text_lit(t, "]");
+    return t->failed ? -ENOMEM : 0;
+}
+
 /* Parts that an S3 client uploaded, as ranges of the object itself. */
 WAITS static int segments_of_parts(struct call *c, const struct source *source, Rs__SegmentList **ret_list)
 {
@@ -587,19 +623,9 @@ int slo_render(struct source *source, bool raw)
     int rc = source->object.meta->upload.len ? segments_of_parts(c, source, &list) : segments_of(c, &source->object, c->arena, &list);
     if (rc)
         return rc;
-    *t = (struct text) { .limit = 2 * MANIFEST_BYTES_MAX };
-    text_lit(t, "[");
-    for (size_t i = 0; i < list->n_segments; i++) {
-        if (i)
-            text_lit(t, ",");
-        if (list->segments[i]->data.len)
-            show_data(t, pb_slice(list->segments[i]->data));
-        else
-            show_segment(t, list->segments[i], raw);
-    }
-    text_lit(t, "]");
-    if (t->failed)
-        return -ENOMEM;
+    rc = show_list(t, list, raw);
+    if (rc)
+        return rc;
     md5_hex(text_slice(t), source->hex);
     source->etag = slice_of(source->hex, 32);
     source->size = t->size;

@@ -26,14 +26,12 @@ int symlink_resolve(struct call *c, const struct symlink *link, struct object_pa
     return 412;
 }
 
-int symlink_check_etag(struct call *c, struct slice wanted, const Rs__ObjectMeta *meta)
+static int etag_differs(struct call *c, struct slice wanted, const Rs__ObjectMeta *meta)
 {
     Rs__ObjectMeta stored = *meta;
     struct slice tag;
     char hex[33];
 
-    if (symlink_pins(wanted, meta))
-        return 0;
     if (stored.manifest)
         stored.manifest_etag.len = 0;
     object_etag(&stored, hex, &tag);
@@ -42,7 +40,12 @@ int symlink_check_etag(struct call *c, struct slice wanted, const Rs__ObjectMeta
     return 409;
 }
 
-/* GET ?multipart-manifest=get has the MD5 of its JSON as the ETag. A link given that one pins the stored manifest. */
+int symlink_check_etag(struct call *c, struct slice wanted, const Rs__ObjectMeta *meta)
+{
+    return symlink_pins(wanted, meta) ? 0 : etag_differs(c, wanted, meta);
+}
+
+/* A manifest of release 0.2 or earlier has the MD5 of its stored form as its ETag. A link given that of its JSON pins it too. */
 WAITS static int pin_manifest(struct call *c, const struct object_path *path, struct symlink *link)
 {
     struct source_query query = {.path = *path, .want = ROW_FULL, .raw = true, .follow = FOLLOW_NONE};
@@ -82,6 +85,12 @@ WAITS static int pin_target(struct upload *upload, const struct object_path *pat
     int rc = open_pinned(c, path, link, target);
     if (rc == 409 && pin_manifest(c, path, link) == 0)
         rc = open_pinned(c, path, link, target);
+    /* Links that exist may pin the ETag of an SLO's content. As in Swift, a new one pins its manifest. */
+    if (rc == 0 && !link->bytes.size && target->object.meta->manifest &&
+        slice_equal(link->etag, pb_slice(target->object.meta->manifest_etag))) {
+        rc = etag_differs(c, link->etag, target->object.meta);
+        source_close(target);
+    }
     if (rc == -ENOENT) {
         c->why = "X-Symlink-Target does not exist";
         rc = 409;

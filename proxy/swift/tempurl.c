@@ -169,11 +169,6 @@ static int check_reach(struct call *c)
     static const char *const headers[] = { "X-Object-Manifest", "X-Symlink-Target", "X-Copy-From" };
     static const char *const parameters[] = { "multipart-manifest", "extract-archive", "bulk-delete" };
 
-    for (uint32_t i = 0; i < c->rq->query_count; i++)
-        if (slice_equal(c->rq->query[i].name, SLICE("version-id")) && c->rq->query[i].value.size) {
-            c->why = "The parameter 'version-id' is not allowed in this tempurl";
-            return 400;
-        }
     for (size_t i = 0; c->temp->write && i < sizeof headers / sizeof *headers; i++)
         if (http_header(c->rq, headers[i]).data) {
             c->why = arena_printf(c->arena, "The header '%s' is not allowed in this tempurl", headers[i]);

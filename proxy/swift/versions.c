@@ -18,7 +18,8 @@ int versions_parse(struct call *c)
     for (uint32_t i = 0; i < c->rq->query_count; i++)
         if (slice_equal(c->rq->query[i].name, SLICE("version-id")) && c->rq->query[i].value.size)
             text = c->rq->query[i].value;
-    if (!text.size)
+    /* As in Swift, a temporary URL is for the current version: its signature does not cover the parameter. */
+    if (!text.size || c->temp)
         return 0;
     if (!c->object.size || http_query(c->rq, "extract-archive").data)
         return versions_bad_request(c, "version-id applies to single objects only");

@@ -1,6 +1,7 @@
 /* GET ?versions on a container: all versions and delete markers, as JSON. */
 #include <stdlib.h>
 
+#include "proxy/object/version_id.h"
 #include "proxy/swift/listing.h"
 #include "proxy/swift/versions.h"
 
@@ -90,14 +91,13 @@ static bool is_past_end(const struct scan *scan, const struct version_item *item
 {
     int order = scan->end.size ? slice_compare(item->name, scan->end) : -1;
     char text[VERSION_TEXT_MAX + 1];
-    struct version_ref version;
 
     if (order != 0 || !scan->end_at_version || item->folded)
         return order >= 0;
-    if (version_parse(version_text(item->meta, text), &version) || version.null_version ||
-        scan->end_version.null_version)
-        return version.null_version && scan->end_version.null_version;
-    return memcmp(version.id, scan->end_version.id, VERSION_BYTES) <= 0;
+    if (scan->end_version.null_version)
+        return slice_equal(version_text(item->meta, text), SLICE("null"));
+    struct version_ref position = version_position(item->meta);
+    return memcmp(position.id, scan->end_version.id, VERSION_BYTES) <= 0;
 }
 
 static void add_entry(struct scan *scan, const struct version_item *item, struct arena *arena)
@@ -125,7 +125,6 @@ WAITS static int scan_step(struct scan *scan, struct arena *arena)
     struct call *c = scan->c;
     uint64_t left = scan->reverse ? LIST_STEP : scan->limit - scan->count;
     struct version_page page;
-    char id[VERSION_TEXT_MAX + 1];
 
     arena_reset(arena);
     scan->range.limit = left < LIST_STEP ? (uint32_t)left : LIST_STEP;
@@ -135,6 +134,8 @@ WAITS static int scan_step(struct scan *scan, struct arena *arena)
         return rc;
     for (uint32_t i = 0; i < page.count && !scan->done; i++) {
         scan->done = is_past_end(scan, &page.items[i]);
+        if (!page.items[i].folded && version_is_hidden(page.items[i].meta))
+            continue;
         /* A marker that is a folder stands for all that is in it. */
         if (!scan->done && !(page.items[i].folded && slice_equal(page.items[i].name, scan->range.after)))
             add_entry(scan, &page.items[i], arena);
@@ -146,7 +147,9 @@ WAITS static int scan_step(struct scan *scan, struct arena *arena)
     const struct version_item *last = &page.items[page.count - 1];
     start_after(scan, last->name);
     scan->range.after_version_given = !last->folded;
-    return last->folded ? 0 : version_parse(version_text(last->meta, id), &scan->range.after_version);
+    if (!last->folded)
+        scan->range.after_version = version_position(last->meta);
+    return 0;
 }
 
 static int join_entries(const struct scan *scan, struct text *json)

@@ -74,7 +74,7 @@ def test_later_samples(probes):
     with report.test("samples of later releases can be stored beside the first one's data"):
         samples = Samples(probes)
         samples.swift_links_and_archives()
-        check(len([probes.observe(*read) for read in samples.reads]) == 10)
+        check(len([probes.observe(*read) for read in samples.reads]) == 12)
 
 
 def test_changes(release, probes, recorded):

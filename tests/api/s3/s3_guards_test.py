@@ -37,7 +37,7 @@ def nobody(operation, who, api):
 
 
 def swift_acls(world, bucket):
-    ok(world.owner.swift('POST', '/' + bucket, None, {'X-Container-Read': '.r:*,.rlistings', 'X-Container-Write': '*:*'}))
+    container('owner', {'X-Container-Read': '.r:*,.rlistings', 'X-Container-Write': '*:*'})(world, bucket)
 
 
 def by_swift_acls(operation, who, api):
@@ -125,7 +125,8 @@ def guards():
     yield Guard("S3's public ACLs", [s3_acls], by_s3_acls, public=True)
     yield Guard('an account ACL for all users', [everybody],
                 lambda op, who, api: who == 'owner' or (who, api) == ('stranger', 'swift'), public=True)
-    yield Guard('IgnorePublicAcls', [swift_acls, s3_acls, everybody, block('IgnorePublicAcls')], only_owner, public=False)
+    yield Guard('IgnorePublicAcls', [swift_acls, s3_acls, everybody, block('IgnorePublicAcls')], only_owner,
+                public=False)
     yield Guard('the other three blocks', [swift_acls, block(*set(BLOCKS) - {'IgnorePublicAcls'})], by_swift_acls,
                 ('read', 'list'), public=True)
     yield Guard('RestrictPublicBuckets', [policy('Allow', ACTIONS), block('RestrictPublicBuckets')], only_owner,
@@ -207,7 +208,7 @@ def try_guard(world, guard):
         step(world, bucket)
     for door, attempt, run in attempts:
         answer, who = next(run), attempt.who.name
-        needed = door.operation.split(' and ') + ['read'] * (door.name == 'web_listing')   # It looks for an index first.
+        needed = door.operation.split(' and ') + ['read'] * (door.name == 'web_listing')   # For the index page.
         expected = all(guard.allows(operation, who, door.api) for operation in needed)
         if took_effect(door, attempt, answer) != expected or answer[0] >= 500:
             wrong.append(f'{attempt.key} should {"pass" if expected else "fail"}: {answer[0]} {answer[2][:150]}')

@@ -153,6 +153,49 @@ def test_version_pages(s):
     check(s.listing('/pages?versions&reverse=on&delimiter=/&marker=d&limit=2') == [{'subdir': 'c/'}, everything[3]])
 
 
+def test_no_older_version_becomes_current(s, s3):
+    def versions():
+        return [(row['version_id'], row['is_latest']) for row in s.listing('/unlinked?versions')]
+
+    s.put('/unlinked')
+    s.put('/unlinked/o', b'first')
+    s(204, 'POST', '/unlinked', {'X-Versions-Enabled': 'true'})
+    check(versions() == [('null', True)])
+    second, third = (s.put('/unlinked/o', data)['x-object-version-id'] for data in (b'second', b'third'))
+    first = versions()[2][0]
+    check(first != 'null' and s.get(f'/unlinked/o?version-id={first}') == b'first')
+    s(404, 'GET', '/unlinked/o?version-id=null')
+    check(s(204, 'DELETE', f'/unlinked/o?version-id={third}')[0]['x-object-current-version-id'] == 'null')
+    s(404, 'GET', '/unlinked/o')
+    check(versions() == [(second, False), (first, False)] and s.listing('/unlinked') == [])
+    s(204, 'POST', '/unlinked', {'X-Versions-Enabled': 'false'})
+    s.put('/unlinked/o', b'while suspended')
+    check(versions() == [('null', True), (second, False), (first, False)])
+    s(204, 'DELETE', '/unlinked/o')
+    s(404, 'DELETE', '/unlinked/o')
+    check(versions() == [(second, False), (first, False)])
+    s(204, 'DELETE', f'/unlinked/o?version-id={second}')
+    s(409, 'DELETE', '/unlinked')
+    s3.delete_object(Bucket='unlinked', Key='o', VersionId=first)
+    s(204, 'DELETE', '/unlinked')
+
+
+def test_as_in_swift(s, anonymous):
+    s.put('/same', headers={'X-Versions-Enabled': 'true', 'X-Container-Meta-Temp-URL-Key': 'k'})
+    old = s.put('/same/o', b'old')['x-object-version-id']
+    s.put('/same/o', b'new')
+    check(anonymous.get(f'{temp_url(s, "GET", "/same/o")}&version-id={old}') == b'new')
+    s(412, 'GET', '/same/o', {'If-Match': md5(b'new'), 'If-Unmodified-Since': 'Mon, 01 Jan 2001 00:00:00 GMT'})
+    s.put('/same//rooted')
+    check([[row['name'] for row in s.listing('/same?path=' + path)] for path in ('', '/')] == [['o'], ['/rooted']])
+    made = put_slo(s, '/same/slo', '/same/o')[0]
+    s.put('/same/slo?version-id=' + made['x-object-version-id'])
+    manifest = md5(s.get('/same/slo?multipart-manifest=get'))
+    check(s.listing('/same?prefix=slo')[0]['hash'] == s(200, 'HEAD', '/same/slo')[0]['x-manifest-etag'] == manifest)
+    s(409, 'PUT', '/same/link', {'X-Symlink-Target': 'same/slo', 'X-Symlink-Target-Etag': made['etag']}, b'')
+    s.put('/same/link', headers={'X-Symlink-Target': 'same/slo', 'X-Symlink-Target-Etag': manifest})
+
+
 def test_container_acls_spare_history(s, guest):
     s.put('/history', headers={'X-Versions-Enabled': 'true', 'X-Container-Read': '.r:*',
                                'X-Container-Write': 'guest:guest'})
@@ -188,7 +231,8 @@ def main():
         for test, *more in ((test_domain_remap,), (test_quoted_etags,), (test_symlinks_as_segments, anonymous),
                             (test_symlinks_in_s3, s3, nobody), (test_heartbeats,), (test_largest_manifest,),
                             (test_archive_names,), (test_version_pages,), (test_container_acls_spare_history, guest),
-                            (test_temporary_url_parameters, anonymous), (test_archive_with_unicode_names,)):
+                            (test_temporary_url_parameters, anonymous), (test_archive_with_unicode_names,),
+                            (test_no_older_version_becomes_current, s3), (test_as_in_swift, anonymous)):
             with report.test(test.__name__):
                 test(s, *more)
     report.exit()

@@ -7,7 +7,7 @@ import hashlib
 import re
 import urllib.parse
 
-from exchange import OURS, SWIFT, TIMESTAMP, pick
+from exchange import OURS, SWIFT, TIMESTAMP, Request, pick
 from workload import ARCHIVE
 
 RULES = []
@@ -24,13 +24,11 @@ class Case:
         self.world, self.request, self.diverged = world, request, False
         self.ours = self.swift = None
         self.writes, self.chains = request.method not in READS, {}
+        self.version = '' if 'temp_url_sig' in request.query else request.query.get('version-id', '')
         if self.writes:
             for place in filter(None, (request.source, request.written, *request.named)):
                 self.chain(place)
-        self.current_version = self.nested = None
-        if request.method == 'DELETE' and 'version-id' in request.query:
-            rows = world.look(request.written[:2], method='GET', versions='', prefix=request.name, limit='1').body
-            self.current_version = rows[0]['version_id'] if isinstance(rows, list) and rows else None
+        self.nested = None
         if request.kind == 'delete slo' and self.source():
             self.nested = any('x-static-large-object' in hops[-1][1] for hops in segments_of(self, *self.source()[-1])
                               if hops)
@@ -40,7 +38,7 @@ class Case:
         if place not in self.chains:
             self.chains[place] = hops = []
             while place and place[2] and len(hops) < 4:
-                version = self.request.query.get('version-id', '') if not hops and place == self.request.source else ''
+                version = self.version if not hops and place == self.request.source else ''
                 answer = self.world.look(place, symlink='get', multipart_manifest='get', version_id=version)
                 if answer.status != 200:
                     break
@@ -116,8 +114,8 @@ def version_ids(case):
 
     def translate(answer, text):
         if answer is case.swift:
-            return TIMESTAMP.sub(lambda match: pairs.get(match.group(), 'null'), text)
-        return re.sub(r'(^|(?<=version-id=))[0-9a-f]{32}', lambda m: m.group() if m.group() in known else 'null', text)
+            return TIMESTAMP.sub(lambda match: pairs.get(match.group(), 'ID'), text)
+        return re.sub(r'(^|(?<=version-id=))[0-9a-f]{32}', lambda m: m.group() if m.group() in known else 'ID', text)
     for answer in case.both():
         for name in {'x-object-version-id', 'x-copied-from-version-id', 'x-object-current-version-id'} & {
                 *answer.headers}:
@@ -135,6 +133,11 @@ def version_ids(case):
 @rule('manifest-bytes')
 def manifest_bytes(case):
     request = case.request
+    for side, answer in enumerate(case.both()):
+        # The JSON has each server's own times, so its hash must only be one that this server gave for a manifest.
+        for row in answer.body if isinstance(answer.body, list) and request.container != ARCHIVE else ():
+            if 'slo_etag' in row and 'symlink_path' not in row and row['hash'] not in case.world.manifest_hashes[side]:
+                row[f'unknown hash {side}'] = row['hash']
     applied = case.drop_fields('hash', where=lambda a, b: 'slo_etag' in a and 'symlink_path' not in a)
     applied |= case.drop_fields('symlink_etag', where=lambda a, b: 'slo_etag' in a)
     if case.world.had_manifest:
@@ -152,7 +155,7 @@ def manifest_bytes(case):
     if case.swift.status == 409 and f"Object Etag '{EMPTY_MANIFEST_ETAG}'" in str(case.swift.body):
         return case.excuse()   # A static link to an empty object, which an empty SLO has replaced.
     pinned = [answer.headers.get('x-symlink-target-etag') for answer in case.both()]
-    if pinned[0] != pinned[1] and pinned[1] in case.world.manifest_etags and pinned[0]:
+    if pinned[0] != pinned[1] and pinned[1] in case.world.manifest_hashes[SWIFT] and pinned[0]:
         applied |= case.drop('x-symlink-target-etag')
     return applied
 
@@ -218,30 +221,27 @@ def versions_are_not_links(case):
 
 @rule('shared-versions')
 def shared_versions(case):
-    request, done = case.request, case.ours.outcome < 300 or 'x-object-version-id' in case.ours.headers
-    if {'version_marker', 'reverse'} & {*request.query}:
-        return case.drop_fields('is_latest', where=lambda a, b: a.get('bytes') == 0)
-    if request.query.get('version-id') == 'null' and request.name and is_versioned(case, request.source):
-        if (case.ours.status, case.swift.status) == (404, 204):
-            return case.diverge()
-        noncurrent = case.swift.status == 404 and (
-            case.ours.headers.get('x-object-version-id') == 'null' or case.source_has('x-symlink-target'))
-        if not case.writes and (noncurrent or case.ours.status == 404 and case.swift.status in (409, *DENIED)):
-            return case.excuse()
+    request = case.request
+    if request.kind == 'list versions':
+        return case.drop_fields('is_latest', where=lambda a, b: b.get('is_latest') and b.get('bytes') == 0 and (
+            b['hash'] == hashlib.md5().hexdigest() and 'x-deleted' in b.get('content_type', 'x-deleted')))
+    if case.version == 'null' and request.name and is_versioned(case, request.source):
+        if case.ours.status in DENIED and case.swift.status not in DENIED and request.persona != 'invalid':
+            return case.excuse()   # Swift lets a container's ACLs reach it.
+        if not case.writes and case.source_has('x-symlink-target') or (case.ours.status, case.swift.status) in (
+                (404, 409), (404, 401), (404, 403)):
+            return case.excuse()   # Swift judges what the current version links to.
     if 'x-deleted' in case.ours.headers.get('content-type', '') and case.swift.status in (304, 412, 416):
         return case.excuse()
-    if not case.writes or not case.world.had_versions:
+    if not case.writes or not case.world.had_versions or not case.version:
         return False
     if request.kind == 'version' and request.method == 'PUT':
         return case.diverge() if 201 in (case.ours.status, case.swift.status) else case.excuse()
-    if 'version-id' in request.query and request.method == 'DELETE':
-        if (case.ours.status, case.swift.status) == (403, 204) and request.persona == 'writer':
-            return case.diverge()
-        if case.ours.status == 204 and pick(request.query['version-id'], OURS) in (case.current_version, 'null'):
-            return case.diverge()
-        return case.swift.status != 204 and case.drop('x-object-current-version-id', 'x-object-version-id')
-    suspended = any(case.world.settings(place).get('x-versions-enabled') == 'False' for place in case.targets())
-    return suspended and (request.named or done and request.method != 'POST') and case.diverge()
+    if request.method != 'DELETE':
+        return False
+    if (case.ours.status, case.swift.status) == (403, 204) and request.persona == 'writer':
+        return case.diverge()
+    return case.swift.status != 204 and case.drop('x-object-current-version-id', 'x-object-version-id')
 
 
 @rule('one-kind-of-versioning')
@@ -405,9 +405,8 @@ def privileged_settings(case):
 
 @rule('tempurl-parameters')
 def tempurl_parameters(case):
-    return case.ours.status == 400 and isinstance(case.ours.body, bytes) and (
-        b'The parameter' in case.ours.body or case.request.method == 'HEAD' and 'version-id' in case.request.query
-        and 'temp_url_sig' in case.request.query) and case.excuse()
+    return case.ours.status == 400 and case.writes and re.match(
+        "b.The parameter .(multipart-manifest|bulk-delete|extract-archive)", str(case.ours.body)) and case.excuse()
 
 
 @rule('hidden-metadata')
@@ -554,7 +553,31 @@ def error_headers(case):
 
 @rule('server-errors')
 def server_errors(case):
-    return case.swift.outcome == 500 and case.ours.outcome < 500 and case.excuse()
+    """Only where Swift is known to fail."""
+    request = case.request
+    if case.swift.outcome != 500 or case.ours.outcome >= 500:
+        return False
+    large = case.source_has('x-static-large-object') or case.source_has('x-object-manifest')
+    malformed = request.kind == 'slo' and request.faults and case.ours.outcome >= 400
+    broken = large and (case.ours.cut or case.ours.outcome == 409)
+    raw_head = large and request.method == 'HEAD' and request.query.get('format') == 'raw'
+    return bool(malformed or broken or raw_head) and case.excuse()
+
+
+def is_refused_anyway(case):
+    """Whether Swift, too, refuses this persona a faultless request at one of the places, or lacks its container."""
+    request, world = case.request, case.world
+    places = [request.source, *case.targets()] if request.name else []
+    for place in filter(None, places):
+        if not world.settings(place):
+            return True
+        method = 'HEAD' if place not in case.targets() else 'POST'
+        probe = Request('probe', method, *place[:2], 'no such object', headers={
+            name: value for name, value in request.headers.items() if name == 'Referer'})
+        if world.servers[SWIFT].send(probe, world.credentials[request.persona]).status in DENIED:
+            return True
+    return not any(places) or bool(case.version) or case.source_has('x-symlink-target') or (
+        'temp_url_sig' in request.query)
 
 
 @rule('error-order')
@@ -588,7 +611,9 @@ def error_order(case):
     first = ours.status in DENIED and swift.status not in DENIED or ours.status == 404 and not all(
         map(case.world.settings, places))
     faults = request.faults + bool(request.source or request.named) + (swift.status in (*DENIED, 404, 412, 413, 422))
-    return (first or request.faults and faults > 1) and case.excuse()
+    if first:
+        return is_refused_anyway(case) and case.excuse()
+    return request.faults and faults > 1 and case.excuse()
 
 
 NAMES = [name for name, _ in RULES]

@@ -94,6 +94,10 @@ class Workload:
                 for settings in (self.acl, self.cors, self.web, self.keys) if container != ARCHIVE else ():
                     headers.update(settings())
                 if container != ARCHIVE and self.maybe(50, 'versioning'):
+                    if self.maybe(50):   # Null versions.
+                        yield Request('set up', 'PUT', account, container, persona=owner)
+                        for place in ((account, container, name) for name in self.names[:2]):
+                            yield Request('put', 'PUT', *place, body=b'null', persona=owner, written=place)
                     headers['X-Versions-Enabled'] = 'true'
                 elif container == self.containers[0] and 'archive' in self.features:
                     headers[self.one_of('X-Versions-Location', 'X-History-Location')] = ARCHIVE
@@ -216,7 +220,7 @@ class Workload:
     def read_container(self):
         query, headers = self.listing(self.names)
         if self.maybe(8) and not {'prefix', 'delimiter', 'reverse'} & set(query):
-            query['path'] = self.one_of('', 'dir', 'dir/', 'seg')
+            query['path'] = self.one_of('', '/', 'dir', 'dir/', 'dir//', 'seg')
         method = self.one_of('GET', 'GET', 'GET', 'HEAD')
         return Request('read container', method, self.account(), self.container(), '', query, headers)
 
@@ -280,9 +284,9 @@ class Workload:
         if self.maybe(75):
             return {}
         tag = self.etag(place)
-        return self.one_of({'If-Match': tag}, {'If-Match': '*'}, {'If-None-Match': f'"x", "{tag}"'},
-                           {'If-None-Match': '*'}, {'If-Modified-Since': self.one_of(*DATES)},
-                           {'If-Unmodified-Since': self.one_of(*DATES)})
+        choices = ({'If-Match': tag}, {'If-Match': '*'}, {'If-None-Match': f'"x", "{tag}"'}, {'If-None-Match': '*'},
+                   {'If-Modified-Since': self.one_of(*DATES)}, {'If-Unmodified-Since': self.one_of(*DATES)})
+        return self.one_of(*choices) | (self.one_of(*choices) if self.maybe(50) else {})
 
     @action(20)
     def get(self):
@@ -340,7 +344,8 @@ class Workload:
         if target[0] != request.account:
             request.headers['X-Symlink-Target-Account'] = target[0]
         if self.maybe(40):
-            request.headers['X-Symlink-Target-Etag'] = self.world.manifests.get(target) or self.etag(target)
+            manifest = self.maybe(70) and self.world.manifests.get(target)
+            request.headers['X-Symlink-Target-Etag'] = manifest or self.etag(target)
         if self.fault(8):
             request.headers.update(self.one_of({'X-Symlink-Target': 'x'}, {'X-Symlink-Target': '/x/a'},
                                                {'X-Symlink-Target-Account': 'a/b'}, {'X-Symlink-Target-Etag': 'a;b'}))
@@ -390,7 +395,7 @@ class Workload:
 
     # Versions.
 
-    @action(0.4, 'versioning')
+    @action(1, 'versioning')
     def switch_versioning(self):
         headers = {'X-Versions-Enabled': self.one_of('true', 'true', 'false')}
         return Request('switch versioning', 'POST', self.account(), self.container(), headers=headers)
@@ -414,9 +419,9 @@ class Workload:
     def version(self):
         place = self.one_of(*self.world.versions) if self.world.versions and self.maybe(85) else self.place()
         version = self.one_of(*self.world.versions.get(place, ()), ('1' * 32, '1000000000.00000'))
-        if self.maybe(10):
-            version = 'nonsense' if self.fault(50) else 'null'
-        method = self.rng.choices(('GET', 'HEAD', 'DELETE', 'PUT', 'POST'), (10, 5, 3, 0.5, 1))[0]
+        if self.maybe(15):
+            place, version = self.existing(), 'nonsense' if self.fault(30) else 'null'
+        method = self.rng.choices(('GET', 'HEAD', 'DELETE', 'PUT', 'POST'), (10, 5, 6, 0.5, 1))[0]
         return Request('version', method, *place, {'version-id': version}, body=b'' if method == 'PUT' else None,
                        source=place, written=place if method in ('PUT', 'DELETE') else ())
 
@@ -447,6 +452,8 @@ class Workload:
         others = [method for feature, method in (('symlink', self.symlink), ('dlo', self.dlo), (None, self.copy))
                   if self.maybe(30, feature)]
         request = self.one_of(*[self.get] * 5, self.put, self.put, self.post, self.delete, *others)()
+        if (versions := self.world.versions.get(request.source or request.written)) and self.maybe(30):
+            request.query['version-id'] = self.one_of(*versions)
         method = request.method if self.maybe(85) else self.one_of('GET', 'PUT')
         expires = FAR_FUTURE if self.maybe(95) else 1
         query, path = {'temp_url_expires': str(expires)}, request.path()

@@ -122,13 +122,13 @@ class World:
         self.manifests = {}    # The same for static large objects: the pair of their manifests' ETags.
         self.versions = {}     # The same: pairs of version IDs.
         self.archived = {}     # Account: pairs of names in its archive container.
-        self.manifest_etags = set()   # All that Swift gave.
+        self.manifest_hashes = set(), set()   # The ETags of ?multipart-manifest=get, by server.
         self.had_versions = self.had_static_link = self.copied_slo = False
         self.containers = {}   # (account, container): Ringstack's headers.
 
     @property
     def had_manifest(self):
-        return bool(self.manifest_etags)
+        return bool(self.manifest_hashes[SWIFT])
 
     def owner_of(self, account):
         return ('owner', 'stranger', 'service')[self.accounts.index(account)]
@@ -170,7 +170,8 @@ class World:
         if done and (request.kind == 'slo' or copied and 'x-static-large-object' in self.look(place).headers):
             self.manifests[place] = tuple(self.look(place, side, multipart_manifest='get').headers.get('etag', '')
                                           .strip('"') for side in (OURS, SWIFT))
-            self.manifest_etags.add(self.manifests[place][SWIFT])
+            for side in OURS, SWIFT:
+                self.manifest_hashes[side].add(self.manifests[place][side])
         version = tuple(answer.headers.get('x-object-version-id', 'null') for answer in (ours, swift))
         if place and 'null' not in version and version not in self.versions.get(place, ()):
             self.versions.setdefault(place, []).append(version)

@@ -108,7 +108,7 @@ class Attempt:
 class Door:
     name: str
     operation: str   # read, read version, list, list versions, write, delete or destroy (a version).
-    api: str         # Whose ACLs can open it: s3, swift, or signed for temporary URLs and forms, which act as the owner.
+    api: str         # Whose ACLs can open it: s3, swift, or signed: temporary URLs and forms act as the owner.
     people: tuple
     run: object
 
@@ -186,10 +186,12 @@ FROM_FRONT = f'/{FRONT}/source'
 for row in (
     ('s3_get', 'read', 's3', lambda a: a.who.s3('GET', a.secret)),
     ('s3_copy_from', 'read', 's3', lambda a: a.copied(a.who.s3('PUT', a.front, b'', {'x-amz-copy-source': a.secret}))),
-    ('s3_part_copy_from', 'read', 's3', lambda a: a.copied(multipart(a, a.front, b'', {'x-amz-copy-source': a.secret}))),
+    ('s3_part_copy_from', 'read', 's3',
+     lambda a: a.copied(multipart(a, a.front, b'', {'x-amz-copy-source': a.secret}))),
     ('swift_get', 'read', 'swift', lambda a: a.who.swift('GET', a.secret)),
     ('swift_copy', 'read', 'swift', lambda a: a.copied(a.who.swift('COPY', a.secret, b'', {'Destination': a.front}))),
-    ('swift_copy_from', 'read', 'swift', lambda a: a.copied(a.who.swift('PUT', a.front, b'', {'X-Copy-From': a.secret}))),
+    ('swift_copy_from', 'read', 'swift',
+     lambda a: a.copied(a.who.swift('PUT', a.front, b'', {'X-Copy-From': a.secret}))),
     ('web_index', 'read', 'swift', lambda a: a.who.swift('GET', f'/{a.bucket}/secret/', None, {'X-Web-Mode': 'on'})),
     ('temporary_get', 'read', 'signed', lambda a: a.world.temporary('GET', a.secret)),
     ('s3_version', 'read version', 's3', lambda a: a.who.s3('GET', f'{a.secret}?versionId={a.version}')),
