@@ -107,6 +107,7 @@ struct cloud_plan {
     const char          *s3_hosts[S3_HOSTS_MAX];   /* "BUCKET.<host>" names a bucket. */
     uint32_t             s3_host_count;
     uint64_t             gc_grace_s;      /* For which a replaced blob stays; 0: the default. */
+    uint64_t             s3_abort_days;   /* Age at which any multipart upload is aborted; 0: never. */
     uint64_t             s3_day_s;        /* Length of a day of lifecycle rules; 0: a real one. */
     const char          *image_sources;   /* "HOST:PORT ...": where images may be downloaded from besides the Internet; NULL: nowhere. */
     const char          *oidc_sources;    /* Likewise, of OpenID providers. */

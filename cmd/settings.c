@@ -161,6 +161,8 @@ static const struct setting settings[] = {
     {"s3-host", DEV, "domain for virtual-hosted S3 requests (BUCKET.NAME)", LIST(add_s3_host, "NAME"), .more = "Up to 8"},
     {"s3-log-time", DEV, "delivery interval of S3 bucket access logs", NUMBER(P.s3_log_s, CLI_SECONDS, "TIME", LOGS_ROLL_S, 1, LOGGING_ROLL_S_MAX),
      .more = "A proxy crash loses unwritten records"},
+    {"s3-abort-uploads", DEV, "abort unfinished multipart uploads in all buckets after this many days", NUMBER(P.s3_abort_days, CLI_U64, "DAYS", 0, 0, 3650),
+     .shown = "never", .more = "Set it on every proxy; see [Abandoned uploads](../api/s3.md#abandoned-uploads)"},
     {"s3-day", DEV, "length of a day in S3 lifecycle rules, for tests", NUMBER(P.s3_day_s, CLI_SECONDS, "TIME", 86400, 1, 86400)},
     {"oidc-source", DEV, "OIDC providers that may be contacted at a loopback address, or at a private one without TLS",
      TEXT(P.oidc_sources, "HOST:PORT ...", NULL), .more = "See [Web identity federation](../api/iam.md#web-identity-federation-oidc)"},

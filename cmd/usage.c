@@ -67,15 +67,65 @@ static void print_table(const json_t *answer)
     printf("total\n");
 }
 
+static void print_quota(const json_t *bucket, const char *member, double unit, int decimals)
+{
+    if (json_object_get(bucket, member))
+        printf("%14.*f ", decimals, (double)number_of(bucket, member) / unit);
+    else
+        printf("%14s ", "-");
+}
+
+static void print_buckets(const json_t *answer)
+{
+    const json_t *buckets = json_object_get(answer, "buckets"), *bucket;
+    size_t n;
+
+    if (!buckets) {
+        printf("This node runs an older release, which does not report buckets.\n");
+        return;
+    }
+    printf("%10s %14s %12s %14s %8s %12s  DOMAIN/PROJECT/BUCKET\n", "GiB", "QUOTA GiB", "OBJECTS",
+           "QUOTA OBJECTS", "UPLOADS", "OLDEST DAYS");
+    json_array_foreach(buckets, n, bucket)
+    {
+        printf("%10.2f ", (double)number_of(bucket, "bytes") / (1 << 30));
+        print_quota(bucket, "quota_bytes", 1 << 30, 2);
+        printf("%12lld ", (long long)number_of(bucket, "objects"));
+        print_quota(bucket, "quota_objects", 1, 0);
+        printf("%8lld %12.1f  ", (long long)number_of(bucket, "uploads"),
+               (double)number_of(bucket, "oldest_upload_s") / 86400);
+        print_name(json_object_get(bucket, "domain"));
+        putchar('/');
+        print_name(json_object_get(bucket, "project"));
+        putchar('/');
+        print_name(json_object_get(bucket, "name"));
+        putchar('\n');
+    }
+    if (number_of(answer, "omitted"))
+        printf("and %lld smaller buckets\n", (long long)number_of(answer, "omitted"));
+}
+
 int cmd_usage(int argc, char **argv)
 {
+    bool buckets = false;
+    const struct cli_option options[] = {
+        {.name = "buckets",
+         .kind = CLI_BOOL,
+         .value = &buckets,
+         .help = "show each bucket's size, quota and unfinished uploads instead"},
+        {0}};
     struct client c = {
         .command =
             {.name = "ringstack usage",
              .summary =
-                 "Show what each project stores and runs; --json has more counts. Run it on a proxy node."},
+                 "Show what each project stores and runs; --json has more counts. Run it on a proxy node.",
+             .options = options},
         .has_json = true};
     int status = client_parse(&c, argc, argv);
 
-    return status >= 0 ? status : client_run(&c, "GET", "/usage", NULL, print_table);
+    if (status >= 0)
+        return status;
+    if (buckets)
+        return client_run(&c, "GET", "/usage", json_pack("{s:b}", "buckets", 1), print_buckets);
+    return client_run(&c, "GET", "/usage", NULL, print_table);
 }

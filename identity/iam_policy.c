@@ -9,6 +9,13 @@ enum { MADE_S = 1795392000 };   /* 2026-11-23 */
 #define STATEMENT(effect, what) "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Effect\":\"" effect "\"," what ",\"Resource\":\"*\"}]}"
 #define ALLOW(actions) STATEMENT("Allow", "\"Action\":" actions)
 
+/* For the one bucket that the principal's tag "bucket" names. */
+#define IN_BUCKET(actions)                                                                                                    \
+    "{\"Version\":\"2012-10-17\",\"Statement\":[{\"Effect\":\"Allow\",\"Action\":[\"s3:GetBucketLocation\","                   \
+    "\"s3:GetBucketVersioning\",\"s3:ListBucket\",\"s3:ListBucketVersions\",\"s3:GetObject\",\"s3:GetObjectVersion\","          \
+    "\"s3:GetObjectAttributes\",\"s3:GetObjectVersionAttributes\",\"s3:GetObjectTagging\",\"s3:GetObjectVersionTagging\"" actions \
+    "],\"Resource\":[\"arn:aws:s3:::${aws:PrincipalTag/bucket}\",\"arn:aws:s3:::${aws:PrincipalTag/bucket}/*\"]}]}"
+
 /* X(name, document), sorted by name without case. */
 #define BUILTIN(X)                                                                                                            \
     X(AdministratorAccess, ALLOW("\"*\""))                                                                                    \
@@ -20,6 +27,9 @@ enum { MADE_S = 1795392000 };   /* 2026-11-23 */
     X(AWSKeyManagementServicePowerUser,                                                                                       \
       ALLOW("[\"kms:CreateAlias\",\"kms:CreateKey\",\"kms:DeleteAlias\",\"kms:Describe*\",\"kms:GenerateRandom\",\"kms:Get*\"," \
             "\"kms:List*\",\"kms:TagResource\",\"kms:UntagResource\",\"iam:ListGroups\",\"iam:ListRoles\",\"iam:ListUsers\"]"))   \
+    X(BucketReadOnlyAccess, IN_BUCKET(""))                                                                                    \
+    X(BucketReadWriteAccess, IN_BUCKET(",\"s3:PutObject\",\"s3:PutObjectTagging\",\"s3:DeleteObject\",\"s3:AbortMultipartUpload\","\
+                                       "\"s3:ListBucketMultipartUploads\",\"s3:ListMultipartUploadParts\""))                  \
     X(IAMFullAccess, ALLOW("[\"iam:*\"]"))                                                                                    \
     X(IAMReadOnlyAccess, ALLOW("[\"iam:Get*\",\"iam:List*\"]"))                                                               \
     X(PowerUserAccess, STATEMENT("Allow", "\"NotAction\":[\"iam:*\",\"organizations:*\",\"account:*\"]"))                     \

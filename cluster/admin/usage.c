@@ -2,6 +2,7 @@
 #include "cluster/admin/usage.h"
 
 #include "cluster/cloud_private.h"
+#include "cluster/admin/buckets.h"
 #include "cluster/admin/operator.h"
 #include "proxy/rest/rest.h"
 
@@ -89,11 +90,12 @@ WAITS static void add_accounts(void *arg)
 
 int usage_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    (void)request;
     if (!cloud->plan->proxy)
         return error_set(err, -E_CONFLICT, "this node lacks the proxy role; run the command on a proxy node");
     if (!cloud->ready || cloud->stopping)
         return error_set(err, -E_UNAVAILABLE, "this node is starting or stopping");
+    if (json_is_true(json_object_get(request, "buckets")))
+        return buckets_report(cloud, env_now(cloud->env) + USAGE_MS * NS_PER_MS, ret_answer, err);
 
     struct usage usage = {
         .cloud = cloud, .projects = json_array(), .deadline = env_now(cloud->env) + USAGE_MS * NS_PER_MS};

@@ -52,6 +52,7 @@
 #include "control/barrier.h"
 #include "control/guard.h"
 #include "base/http/metrics.h"
+#include "cluster/admin/buckets.h"
 #include "proxy/s3/log_work.h"
 #include "proxy/s3/s3.h"
 #include "proxy/secret/barbican.h"
@@ -404,12 +405,20 @@ static void more_metrics(void *ctx, struct text *text)
         network_agent_metrics(cloud->network_agent, text);
 }
 
+WAITS static void serve_metrics(void *metrics, struct http_request *rq)
+{
+    if (slice_equal(rq->path, SLICE("/metrics/buckets")) && (rq->head || slice_equal(rq->method, SLICE("GET"))))
+        bucket_metrics_handle(((struct metrics *)metrics)->ctx, rq);
+    else
+        metrics_handle(metrics, rq);
+}
+
 WAITS static int start_metrics(struct cloud *cloud, struct error *err)
 {
     static struct metrics metrics;
 
     metrics = (struct metrics) { .ready = is_ready, .more = more_metrics, .ctx = cloud };
-    return cloud_listen(cloud, RANK_METRICS, metrics_handle, &metrics, err);
+    return cloud_listen(cloud, RANK_METRICS, serve_metrics, &metrics, err);
 }
 
 WAITS static int start(struct cloud *cloud, struct error *err)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "cluster/admin/buckets.h"
 #include "cluster/admin/growth.h"
 #include "cmd/node/cloud_aws.h"
 #include "cmd/node/cloud_events.h"
@@ -195,7 +196,8 @@ int cloud_objects_listen(struct cloud *cloud, struct error *err)
     rc = growth_follow_migrations(cloud);
     if (rc)
         return error_set(err, rc, "cannot watch for migrations: %s", error_text(rc));
-    return lifecycle_start(&lifecycle, err);
+    rc = buckets_expire_uploads(cloud, err);
+    return rc ? rc : lifecycle_start(&lifecycle, err);
 }
 
 void cloud_objects_free(struct cloud *cloud)

@@ -80,6 +80,16 @@ static const struct aws_operation *find_operation(const struct aws_service *serv
 
 /* --- Who asks. --- */
 
+/* As in S3, a project's Keystone token stands for its user's access key; the dashboard has nothing else. A delegated one may not
+ * make credentials. */
+static const struct identity_context *by_token(struct aws_call *c)
+{
+    bool                           present;
+    const struct identity_context *who = identity_of_request(c->aws->identity, c->rq, &present);
+
+    return who && who->project_id[0] && !who->delegated && !who->limited && strcmp(c->service->name, "iam") == 0 ? who : NULL;
+}
+
 static int identify(struct aws_call *c)
 {
     struct s3_key_source   source = { .identity = c->aws->identity, .arena = c->arena, .token = s3_session_token(c->rq) };
@@ -96,9 +106,10 @@ static int identify(struct aws_call *c)
     rc = s3_authenticate(&options, c->rq, auth, &c->err);
     if (rc)
         return rc > 0 ? aws_signature_error(c, rc) : rc;
-    if (!auth->who)
+    const struct identity_context *proved = auth->who ? auth->who : by_token(c);
+    if (!proved)
         return c->op && c->op->anonymous ? 0 : aws_signature_error(c, S3_MISSING_SECURITY_HEADER);
-    *who = *auth->who;   /* The original may go with the next wait. */
+    *who = *proved;   /* The original may go with the next wait. */
     c->who = who;
     c->rq->user = slice_str(who->user_id);
     c->rq->project = slice_str(who->project_id);

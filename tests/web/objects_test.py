@@ -340,6 +340,29 @@ def bucket_policy(site):
     check(box.s3('GET', '?policy')[0] == 404)
 
 
+def self_service(site):
+    browser, box = site.browser, Container(site, 'served')
+    box.put('file')
+    check(box.s3('POST', '/forgotten?uploads')[0] == 200)
+    box.show('settings')
+    create(browser, '@container.quota', mib=3)
+    check(box.header('X-Container-Meta-Quota-Bytes') == str(3 << 20))
+    browser.find('.meter progress')
+    create(browser, '@container.quota', mib='')
+    check(box.header('X-Container-Meta-Quota-Bytes') is None)
+    browser.press('@bucketKeys.create')
+    browser.fill(name='uploader', writes=True)
+    browser.submit()
+    browser.sees('Copy the secret key now')
+    browser.press('@dialog.close')
+    browser.row_says('uploader', 'read and write')
+    browser.audit('container-keys')
+    remove(browser, 'uploader', '@bucketKeys.delete')
+    browser.gone('uploader')
+    remove(browser, 'forgotten', '@container.abortUpload')
+    check(b'forgotten' not in box.s3('GET', '?uploads')[1])
+
+
 def versions(site):
     browser, name = site.browser, awkward('doc')
 
@@ -455,6 +478,7 @@ if __name__ == '__main__':
             metadata,
             sharing,
             bucket_policy,
+            self_service,
             versions,
             lifecycle,
             roles,

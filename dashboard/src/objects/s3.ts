@@ -29,6 +29,12 @@ const PLACEMENT = [
     'x-amz-website-redirect-location',
 ]
 
+export interface Upload {
+    name: string
+    id: string
+    begun: string
+}
+
 export const parseXml = (text: string): Element =>
     new DOMParser().parseFromString(text, 'application/xml').documentElement
 export const childrenOf = (parent: Element | undefined, ...tags: string[]): Element[] =>
@@ -223,19 +229,25 @@ export class S3Store implements ObjectStore {
         return presign(this.path(name), sharing)
     }
 
+    // The first page.
+    async listUploads(signal?: AbortSignal): Promise<Upload[]> {
+        const page = await this.xml('GET', swiftPath('', this.bucket) + '?uploads&encoding-type=url', { signal })
+        return childrenOf(page, 'Upload').map(upload => ({
+            name: decodeKey(textOf(upload, 'Key')),
+            id: textOf(upload, 'UploadId'),
+            begun: textOf(upload, 'Initiated'),
+        }))
+    }
+
+    async abortUpload({ name, id }: Upload, signal?: AbortSignal): Promise<void> {
+        await this.request('DELETE', `${this.path(name)}?uploadId=${encodeURIComponent(id)}`, { signal })
+    }
+
     async abortUploads(signal?: AbortSignal): Promise<void> {
         for (;;) {
-            const uploads = childrenOf(
-                await this.xml('GET', swiftPath('', this.bucket) + '?uploads&encoding-type=url', { signal }),
-                'Upload',
-            )
+            const uploads = await this.listUploads(signal)
             if (!uploads.length) return
-            for (const upload of uploads)
-                await this.request(
-                    'DELETE',
-                    `${this.path(decodeKey(textOf(upload, 'Key')))}?uploadId=${encodeURIComponent(textOf(upload, 'UploadId'))}`,
-                    { signal },
-                )
+            for (const upload of uploads) await this.abortUpload(upload, signal)
         }
     }
 

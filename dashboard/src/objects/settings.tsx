@@ -1,17 +1,20 @@
-// A container's settings: versioning, metadata, and who else may read it.
-import { bytes, number } from '../base/format'
+// A container's settings: quota, versioning, metadata, and who else may read it.
+import { bytes, when } from '../base/format'
 import { useLive } from '../base/live'
 import type { ActionId } from '../base/page'
-import { mayChange } from '../base/session'
+import { isAdmin, mayChange } from '../base/session'
 import { t, type Word } from '../base/words'
 import { kindOf } from '../pages/resource'
 import { ask, type Question } from '../ui/dialog'
+import { List } from '../ui/list'
 import { Trouble } from '../ui/notices'
-import { Button, Copy, Facts } from '../ui/parts'
+import { Button, Copy, Facts, Meter } from '../ui/parts'
+import type { Action } from '../ui/table'
 import { PairList } from './browse'
-import { element, S3Store } from './s3'
+import { BucketKeys } from './keys'
+import { element, S3Store, type Upload } from './s3'
 import { objectEndpoint } from './share'
-import { metadataOf, type ObjectStore, pairHeaders } from './store'
+import { allow, metadataOf, MIB, type ObjectStore, pairHeaders } from './store'
 import { containerPath, swift, SwiftStore } from './swift'
 
 const ANYBODY = '.r:*',
@@ -218,25 +221,94 @@ function BucketPolicy({ container }: { container: string }) {
     )
 }
 
+// The lower of the administrator's and the owner's; -1: there is none.
+function quotaOf(headers: Headers, kind: 'Bytes' | 'Count'): number {
+    const quotas = [`X-Container-Quota-${kind}`, `X-Container-Meta-Quota-${kind}`].flatMap(
+        name => headers.get(name) ?? [],
+    )
+    return quotas.length ? Math.min(...quotas.map(Number)) : -1
+}
+
+function Usage({ store: { container, headers } }: { store: SwiftStore }) {
+    const used = (name: string) => Number(headers.get('X-Container-' + name))
+    // An administrator sets the quota that members cannot lift.
+    const header = isAdmin() ? 'X-Container-Quota-Bytes' : 'X-Container-Meta-Quota-Bytes'
+    return (
+        <section class="card setting">
+            <Meter word="size" used={used('Bytes-Used')} limit={quotaOf(headers, 'Bytes')} show={bytes} />
+            <Meter word="objects" used={used('Object-Count')} limit={quotaOf(headers, 'Count')} />
+            <Facts facts={[['storagePolicy', headers.get('X-Storage-Policy')]]} />
+            <Setting
+                action="@container.quota"
+                word="setBucketQuota"
+                container={container}
+                question={{
+                    button: 'save',
+                    text: t(isAdmin() ? 'bucketQuotaByAdmin' : 'bucketQuotaByMember'),
+                    fields: [
+                        {
+                            name: 'mib',
+                            word: 'bucketQuotaMib',
+                            kind: 'number',
+                            min: 0,
+                            initial: headers.has(header) ? Math.ceil(Number(headers.get(header)) / MIB) : '',
+                        },
+                    ],
+                    submit: ({ mib }) =>
+                        swift('POST', containerPath(container), {
+                            headers: /^\d+$/.test(String(mib))
+                                ? { [header]: String(mib * MIB) }
+                                : { [header.replace('X-', 'X-Remove-')]: 'x' },
+                        }),
+                }}
+            />
+        </section>
+    )
+}
+
+function UnfinishedUploads({ container }: { container: string }) {
+    const s3 = new S3Store(container)
+    const { data } = useLive('unfinished uploads ' + container, signal => s3.listUploads(signal).catch(allow(400, 403)))
+    const abort: Action<Upload> = {
+        id: '@container.abortUpload',
+        word: 'delete',
+        when: mayChange,
+        sure: true,
+        run: upload => s3.abortUpload(upload),
+    }
+    return data?.length ? (
+        <List
+            word="unfinishedUploads"
+            about={t('unfinishedUploadsText')}
+            rows={data}
+            id={upload => upload.id}
+            title={upload => upload.name}
+            actions={[abort]}
+            columns={[
+                { word: 'name', value: upload => upload.name },
+                { word: 'created', value: upload => when(upload.begun) },
+            ]}
+        />
+    ) : null
+}
+
 export function Settings({ store }: { store: ObjectStore }) {
-    const header = (name: string) => (store as SwiftStore).headers.get(name)
+    const { container } = store
+    const { data: headers } = useLive(`container headers ${store.api} ${container}`, async signal =>
+        store instanceof SwiftStore
+            ? null
+            : (await swift('HEAD', containerPath(container), { signal }).catch(allow(403)))?.headers,
+    )
+    const bySwift = store instanceof SwiftStore ? store : headers && new SwiftStore(new S3Store(container), headers)
     return (
         <>
-            {store instanceof SwiftStore && (
-                <section class="card">
-                    <Facts
-                        facts={[
-                            ['objects', number(Number(header('X-Container-Object-Count')))],
-                            ['size', bytes(Number(header('X-Container-Bytes-Used')))],
-                            ['storagePolicy', header('X-Storage-Policy')],
-                        ]}
-                    />
-                </section>
-            )}
+            {bySwift && <Usage store={bySwift} />}
+            <UnfinishedUploads container={container} />
             <Versioning store={store} />
-            {store instanceof SwiftStore && mayChange() && <Readers store={store} />}
-            <BucketPolicy container={store.container} />
-            {store instanceof SwiftStore && <ContainerMetadata store={store} />}
+            {bySwift && mayChange() && <Readers store={bySwift} />}
+            {mayChange() && <BucketKeys container={container} />}
+            <BucketPolicy container={container} />
+            {bySwift && <ContainerMetadata store={bySwift} />}
         </>
     )
 }

@@ -2,7 +2,7 @@
 import type { BulkResult, ListingEntry } from '../api/object-store'
 import { ApiError, ask, type Options, send } from '../base/api'
 import { swiftPath } from '../base/path'
-import { isAdmin, session } from '../base/session'
+import { session } from '../base/session'
 import { t } from '../base/words'
 import { S3Store } from './s3'
 import { randomKey, temporaryUrl } from './share'
@@ -37,12 +37,12 @@ export function containerPath(container: string): string {
     return swiftPath(accountPath(), container)
 }
 
-// Swift refuses a container with a bucket policy to all but reseller admins, who should see the policy at work too.
+// A bucket policy may ask for what only S3 can send, and it can name the user who signs a share link there.
 export async function openContainer(container: string, signal?: AbortSignal): Promise<ObjectStore> {
     const s3 = new S3Store(container)
     const [head, policy] = await Promise.all([
         swift('HEAD', containerPath(container), { signal }).catch(allow(403)),
-        isAdmin() && s3.config('policy', signal).catch(allow(403)),
+        s3.config('policy', signal).catch(allow(403)),
     ])
     return head && !policy ? new SwiftStore(s3, head.headers) : s3.readVersioning(signal)
 }
@@ -160,13 +160,15 @@ export class SwiftStore implements ObjectStore {
 
     // A static large object goes with its segments, unless an older or archived version may still need them.
     async remove(name: string, version?: string): Promise<void> {
-        const path = this.path(name, version)
+        // Only through S3 does the version before it become current.
+        if (version) return this.s3.remove(name, version)
+        const path = this.path(name)
         const kept =
             this.versioning !== 'off' ||
             this.headers.has('X-Versions-Location') ||
             this.headers.has('X-History-Location')
         // An object that cannot be read, as for want of its encryption key, can still be deleted.
-        const head = kept || version ? null : await swift('HEAD', path + ITSELF).catch(allow(400, 403, 404, 422))
+        const head = kept ? null : await swift('HEAD', path + ITSELF).catch(allow(400, 403, 404, 422))
         const segmented = head?.headers.has('X-Static-Large-Object')
         // It may be gone already, as a segment of a manifest that was deleted before it.
         const answer = await swift('DELETE', segmented ? path + '?multipart-manifest=delete' : path).catch(allow(404))
