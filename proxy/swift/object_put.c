@@ -200,7 +200,8 @@ void upload_headers(struct upload *u)
     http_reply_begin(u->c->rq, 201);
     reply_etag(u->c, tag, u->meta.manifest);
     reply_date(u->c->rq, "Last-Modified", u->meta.modified_us);
-    reply_version(u->c, u->container, &u->meta);
+    if (!u->meta.null_version)   /* With versioning suspended a write has no version to name. */
+        reply_version(u->c, u->container, &u->meta);
 }
 
 void upload_reply(struct upload *u)

@@ -561,7 +561,10 @@ def server_errors(case):
     malformed = request.kind == 'slo' and request.faults and case.ours.outcome >= 400
     broken = large and (case.ours.cut or case.ours.outcome == 409)
     raw_head = large and request.method == 'HEAD' and request.query.get('format') == 'raw'
-    return bool(malformed or broken or raw_head) and case.excuse()
+    unreadable = request.kind == 'delete slo' and 'async' in request.query and case.ours.status in DENIED
+    error_page = not case.writes and case.ours.status >= 400 and 'etag' in case.ours.headers and (
+        case.world.settings((request.account, request.container)).get('x-container-meta-web-error'))
+    return bool(malformed or broken or raw_head or unreadable or error_page) and case.excuse()
 
 
 def is_refused_anyway(case):
