@@ -250,8 +250,8 @@ static void block__ignored_acls_give_nothing_to_everybody(void **state)
     (void)state;
     bucket_acl(f, "public-read");
     block(f, (struct public_access_block) { .ignore_acls = true });
-    assert_true(s3_bucket_block(&f->bucket).ignore_acls);
-    assert_false(s3_bucket_block(&f->bucket).block_policy);
+    assert_true(guard_public_block(f->bucket.config).ignore_acls);
+    assert_false(guard_public_block(f->bucket.config).block_policy);
     ask_as(f, NULL, NULL);
     assert_false(may_bucket(f, S3_DO_LIST_BUCKET));
     assert_false(may_object(f, S3_DO_GET_OBJECT, "home", "public-read"));
