@@ -13,7 +13,8 @@ ORDER = '''
     proto base base/http ring
     storage/device storage/row storage/blob storage/disk_log storage/node storage/gc storage/repair
     control identity identity/api
-    proxy/rest proxy/web proxy/object proxy/aws proxy/target proxy/iam proxy/kms proxy/secret proxy/s3 proxy/swift
+    proxy/rest proxy/web proxy/object proxy/aws proxy/target proxy/iam proxy/kms proxy/secret
+    proxy/replication proxy/s3 proxy/swift
     proxy/block/disk proxy/block/nbd proxy/block/backup proxy/block/api
     compute/image compute/network compute/network/balancer compute/network/agent compute/placement
     compute/server/hypervisor compute/server compute/server/guest_data compute/server/console compute/server/life

@@ -83,7 +83,7 @@ WAITS static void ask_members(struct cloud *cloud, struct health_facts *facts)
     }
 }
 
-static void replace_facts(struct health *health, struct health_facts facts)
+static void replace_facts(struct health *health, const struct health_facts *facts)
 {
     json_decref(health->facts.control_backups);
     json_decref(health->facts.restore);
@@ -94,7 +94,9 @@ static void replace_facts(struct health *health, struct health_facts facts)
     json_decref(health->facts.failures);
     json_decref(health->facts.hosts);
     json_decref(health->facts.orphans);
-    health->facts = facts;
+    free(health->facts.webhooks);
+    free(health->facts.replication);
+    health->facts = *facts;
 }
 
 WAITS static void gather(struct cloud *cloud)
@@ -118,13 +120,25 @@ WAITS static void gather(struct cloud *cloud)
         if (rebuild_status(cloud, NULL, &facts.rebuild, &err) == 0)
             class_call_status(cloud, NULL, &facts.classes, &err);
     }
-    if (cloud->events && cloud->ready)
+    if (cloud->events && cloud->ready) {
+        facts.webhooks = calloc(EVENT_QUEUES_MAX, sizeof *facts.webhooks);
+        facts.replication = calloc(EVENT_QUEUES_MAX, sizeof *facts.replication);
+    }
+    if (facts.webhooks)
         (void)event_queues_report(cloud->events, env_now(cloud->env) + WEBHOOKS_TIMEOUT_MS * NS_PER_MS,
                                   facts.webhooks, &facts.webhook_count);
+    if (facts.replication)
+        (void)event_queues_report_replication(cloud->events,
+                                              env_now(cloud->env) + WEBHOOKS_TIMEOUT_MS * NS_PER_MS,
+                                              facts.replication, &facts.replication_count);
     if (cloud->operable)
         facts.failures = health_requests_gather(cloud);
-    if (facts.control_code != -ECANCELED)
-        replace_facts(cloud->health, facts);
+    if (facts.control_code != -ECANCELED) {
+        replace_facts(cloud->health, &facts);
+        return;
+    }
+    free(facts.webhooks);
+    free(facts.replication);
 }
 
 WAITS static void gather_task(void *arg)
@@ -162,7 +176,7 @@ void health_stop(struct cloud *cloud)
     if (health->task)
         task_cancel(health->task);
     wait_group_wait_shielded(&health->running);
-    replace_facts(health, (struct health_facts){0});
+    replace_facts(health, &(struct health_facts){0});
 }
 
 json_t *health_report(struct cloud *cloud)
@@ -178,27 +192,41 @@ json_t *health_report(struct cloud *cloud)
     return report;
 }
 
-static void webhook_metrics(const struct health_facts *facts, struct text *text)
+/* 'gauges': the names and help of the count, the limit and the age; a NULL name is left out. */
+static void queue_metrics(const struct event_report *reports, uint32_t count, const char *const gauges[3][2],
+                          struct text *text)
 {
-    static const char *const gauges[][2] = {
-        {"ringstack_webhook_backlog", "Bucket notification events that wait for a target."},
-        {"ringstack_webhook_backlog_limit",
-         "The backlog at which writes that would notify a target are refused."},
-        {"ringstack_webhook_oldest_seconds", "Age of the oldest event that waits for a retry."}};
     char line[512];
 
-    for (size_t k = 0; facts->webhook_count && k < sizeof gauges / sizeof gauges[0]; k++) {
+    for (size_t k = 0; count && k < 3; k++) {
         const char *name = gauges[k][0];
+        if (!name)
+            continue;
         snprintf(line, sizeof line, "# HELP %s %s\n# TYPE %s gauge\n", name, gauges[k][1], name);
         text_add(text, slice_str(line));
-        for (const struct event_report *r = facts->webhooks; r < facts->webhooks + facts->webhook_count;
-             r++) {
+        for (const struct event_report *r = reports; r < reports + count; r++) {
             const uint64_t values[] = {r->count, r->limit, r->oldest_s};
             snprintf(line, sizeof line, "%s{target=\"%.*s\"} %llu\n", name, EVENT_TARGET_NAME_MAX, r->target,
                      (unsigned long long)values[k]);
             text_add(text, slice_str(line));
         }
     }
+}
+
+static void backlog_metrics(const struct health_facts *facts, struct text *text)
+{
+    static const char *const webhooks[][2] = {
+        {"ringstack_webhook_backlog", "Bucket notification events that wait for a target."},
+        {"ringstack_webhook_backlog_limit",
+         "The backlog at which writes that would notify a target are refused."},
+        {"ringstack_webhook_oldest_seconds", "Age of the oldest event that waits for a retry."}};
+    static const char *const replication[][2] = {
+        {"ringstack_replication_backlog", "Changes of objects that wait for a target."},
+        {NULL, NULL},
+        {"ringstack_replication_oldest_seconds", "Age of the oldest change that a target lacks."}};
+
+    queue_metrics(facts->webhooks, facts->webhook_count, webhooks, text);
+    queue_metrics(facts->replication, facts->replication_count, replication, text);
 }
 
 void health_metrics(struct cloud *cloud, struct text *text)
@@ -221,7 +249,7 @@ void health_metrics(struct cloud *cloud, struct text *text)
         text_lit(text, "\n");
     }
     control_backups_metrics(cloud, cloud->health->facts.control_backups, text);
-    webhook_metrics(&cloud->health->facts, text);
+    backlog_metrics(&cloud->health->facts, text);
 }
 
 int health_verdict(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)

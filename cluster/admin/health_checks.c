@@ -32,6 +32,7 @@ enum {
     BACKUP_OVERDUE_DAYS = 7,
     UPGRADE_PAUSE_S = 3600,
     WEBHOOK_BEHIND_S = 60,
+    REPLICATION_BEHIND_S = 60,
     VOLUME_JOURNALS = 3,
     SAFE_HOSTS = 3,      /* The fewest of which one can fail. */
     STRANDED_SHOWN = 10, /* Of one host. */
@@ -80,6 +81,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_ORPHANED_RESOURCES] = "orphaned_resources",
     [CHECK_WEBHOOK_BEHIND] = "webhook_behind",
     [CHECK_WEBHOOK_FULL] = "webhook_full",
+    [CHECK_REPLICATION_BEHIND] = "replication_behind",
     [CHECK_SERVERS_STRANDED] = "servers_stranded",
     [CHECK_FAILOVER_CAPACITY] = "failover_capacity",
 };
@@ -715,6 +717,18 @@ static void check_directories(const struct judging *j)
     json_decref(logins);
 }
 
+static void check_replication(const struct judging *j, const struct event_report *queue)
+{
+    const char *why = queue->served ? queue->failure : "no proxy works on them";
+
+    if (*why || queue->oldest_s >= REPLICATION_BEHIND_S)
+        found(j, CHECK_REPLICATION_BEHIND, HEALTH_WARN,
+              "check the target and the destination bucket, or remove the bucket's replication rule",
+              "target %s lacks %llu change%s, the oldest for %llu s%s%s", queue->target,
+              (unsigned long long)queue->count, queue->count == 1 ? "" : "s",
+              (unsigned long long)queue->oldest_s, *why ? ": " : "", why);
+}
+
 static void check_webhook(const struct judging *j, const struct event_report *webhook)
 {
     const char *fix = webhook->served ? "bring its receiver back, or raise its 'backlog' setting"
@@ -857,4 +871,6 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     check_orphans(&j);
     for (uint32_t i = 0; i < facts->webhook_count; i++)
         check_webhook(&j, &facts->webhooks[i]);
+    for (uint32_t i = 0; i < facts->replication_count; i++)
+        check_replication(&j, &facts->replication[i]);
 }

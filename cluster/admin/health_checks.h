@@ -23,8 +23,12 @@ struct health_facts {
     json_t *hosts;            /* Of host_call_status(); NULL: unknown. */
     json_t *orphans;          /* Of orphans_found(); NULL: unknown. */
     json_t *schedules;        /* Of recovery_troubles(); NULL: unknown. */
-    struct event_report webhooks[EVENT_QUEUES_MAX];
+
+    /* These two are on the heap, for their size. */
+    struct event_report *webhooks;
     uint32_t webhook_count;
+    struct event_report *replication; /* Named after their targets. */
+    uint32_t replication_count;
 };
 
 enum health_check {
@@ -68,6 +72,7 @@ enum health_check {
     CHECK_ORPHANED_RESOURCES,
     CHECK_WEBHOOK_BEHIND,
     CHECK_WEBHOOK_FULL,
+    CHECK_REPLICATION_BEHIND,
     CHECK_SERVERS_STRANDED,
     CHECK_FAILOVER_CAPACITY,
     HEALTH_CHECK_COUNT

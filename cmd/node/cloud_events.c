@@ -1,10 +1,11 @@
-/* Bucket notifications in a node; see cloud_events.h. */
+/* Bucket notifications and replication in a node; see cloud_events.h. */
 #include "cmd/node/cloud_events.h"
 
 #include <stdlib.h>
 
 #include "base/typed.h"
 #include "cluster/cloud_private.h"
+#include "proxy/replication/replicator.h"
 #include "proxy/s3/notifier.h"
 
 enum { STOP_MS = 2000 }; /* A slower target gets its event again. */
@@ -141,6 +142,11 @@ static bool all_raise_events(void *ctx)
     return cluster_all_have(ctx, NODE_RAISES_EVENTS);
 }
 
+static bool all_replicate(void *ctx)
+{
+    return cluster_all_have(ctx, NODE_REPLICATES);
+}
+
 int cloud_events_deliver(struct cloud *cloud, struct error *err)
 {
     struct notifier_options options = {.queues = cloud->events,
@@ -150,18 +156,31 @@ int cloud_events_deliver(struct cloud *cloud, struct error *err)
                                        .region = cloud->s3->region,
                                        .supported = all_raise_events,
                                        .ctx = cloud};
+    struct replicator_options replication = {.queues = cloud->events,
+                                             .objects = cloud->objects,
+                                             .targets = cloud->targets,
+                                             .identity = cloud->identity,
+                                             .kms = cloud->kms,
+                                             .supported = all_replicate,
+                                             .ctx = cloud};
+    int rc = notifier_start(&options, &cloud->s3->notifier, err);
 
-    return notifier_start(&options, &cloud->s3->notifier, err);
+    return rc ? rc : replicator_start(&replication, &cloud->s3->replicator, err);
 }
 
 void cloud_events_stop(struct cloud *cloud)
 {
-    if (cloud->s3)
-        notifier_stop(cloud->s3->notifier, env_now(cloud->env) + STOP_MS * NS_PER_MS);
+    if (!cloud->s3)
+        return;
+    int64_t deadline = env_now(cloud->env) + STOP_MS * NS_PER_MS;
+    notifier_stop(cloud->s3->notifier, deadline);
+    replicator_stop(cloud->s3->replicator, deadline);
 }
 
 void cloud_events_free(struct cloud *cloud)
 {
-    if (cloud->s3)
-        cloud->s3->notifier = notifier_free(cloud->s3->notifier);
+    if (!cloud->s3)
+        return;
+    cloud->s3->notifier = notifier_free(cloud->s3->notifier);
+    cloud->s3->replicator = replicator_free(cloud->s3->replicator);
 }

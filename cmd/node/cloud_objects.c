@@ -170,7 +170,9 @@ static int start_control_side(struct cloud *cloud, struct error *err)
     int rc = logs_new(&logs, &cloud->s3->logs, err);
     if (rc)
         return rc;
-    return cloud_events_deliver(cloud, err);
+    rc = cloud_events_deliver(cloud, err);
+    first->swift.replicator = first->s3.replicator;
+    return rc;
 }
 
 int cloud_objects_listen(struct cloud *cloud, struct error *err)
@@ -188,6 +190,7 @@ int cloud_objects_listen(struct cloud *cloud, struct error *err)
 
         d->s3.logs = cloud->s3->logs;
         d->s3.notifier = cloud->s3->notifier;
+        d->s3.replicator = d->swift.replicator = cloud->s3->replicator;
         http_server_add_front(cloud->http[RANK_OBJECT], d->server);
     }
     rc = cloud_server_listen(cloud, RANK_OBJECT, err);

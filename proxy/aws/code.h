@@ -64,6 +64,7 @@
     X(MISSING_SECURITY_HEADER, "MissingSecurityHeader", 400, "A required header is missing.")                        \
     X(NO_SUCH_BUCKET, "NoSuchBucket", 404, "The bucket does not exist.")                                             \
     X(NO_SUCH_BUCKET_POLICY, "NoSuchBucketPolicy", 404, "The bucket has no policy.")                                 \
+    X(NO_REPLICATION_CONFIGURATION, "ReplicationConfigurationNotFoundError", 404, "The bucket has no replication configuration.") \
     X(NO_SUCH_CORS_CONFIGURATION, "NoSuchCORSConfiguration", 404, "The bucket has no CORS configuration.")           \
     X(NO_SUCH_KEY, "NoSuchKey", 404, "The key does not exist.")                                                      \
     X(NO_SUCH_LIFECYCLE_CONFIGURATION, "NoSuchLifecycleConfiguration", 404,                                          \

@@ -20,6 +20,8 @@ static bool condition_holds(const struct object_condition *c, bool present, stru
         return false;
     if (c->match_count && !tag_in(tag, c->match, c->match_count))
         return false;
+    if (c->older_than_us && present && modified_us >= c->older_than_us)
+        return false;
     if (c->size_given && c->size != size)
         return false;
     if (c->modified_given && c->modified_s != (int64_t)(modified_us / 1000000))
@@ -89,5 +91,7 @@ void lock_default(const struct container *c, Rs__ObjectMeta *meta)
     if (!config->lock || config->lock_mode == LOCK_NONE || days == 0 || meta->lock_mode != LOCK_NONE)
         return;
     meta->lock_mode = config->lock_mode;
-    meta->retain_until_us = meta->modified_us + days * 86400 * UINT64_C(1000000);
+    /* A replica's time is its sender's to choose. */
+    uint64_t from_us = meta->replication && meta->replication->arrived_us ? meta->replication->arrived_us : meta->modified_us;
+    meta->retain_until_us = from_us + days * 86400 * UINT64_C(1000000);
 }

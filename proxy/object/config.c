@@ -5,6 +5,7 @@
  *   versioning   OFF --> ENABLED <--> SUSPENDED; never OFF again
  *   lock         once on it stays on, and so does versioning */
 #include "proxy/object/guard.h"
+#include "proxy/object/replication.h"
 #include "proxy/object/service.h"
 
 static int documents_merge(Rs__ContainerConfig *config, const struct config_changes *changes, struct arena *arena,
@@ -46,6 +47,18 @@ static int protection_change(Rs__ContainerConfig *config, const struct config_ch
     return 0;
 }
 
+/* Replication follows versions, and container sync names. */
+static int replication_fits(Rs__ContainerConfig *config, struct error *err)
+{
+    const struct container container = { .config = config };
+
+    if (container_document(&container, REPLICATION_DOCUMENT).size && config->versioning != VERSIONING_ENABLED)
+        return error_set(err, -E_CONFLICT, "a bucket with a replication configuration needs versioning");
+    if (container_document(&container, SYNC_TO_DOCUMENT).size && config->versioning != VERSIONING_OFF)
+        return error_set(err, -E_CONFLICT, "a container cannot have both X-Container-Sync-To and object versioning");
+    return 0;
+}
+
 int config_apply(Rs__ContainerConfig *config, const struct config_changes *changes, bool creating,
                  struct arena *arena, struct error *err)
 {
@@ -68,6 +81,8 @@ int config_apply(Rs__ContainerConfig *config, const struct config_changes *chang
         rc = protection_change(config, changes, creating, err);
     if (rc == 0)
         rc = documents_merge(config, changes, arena, err);
+    if (rc == 0)
+        rc = replication_fits(config, err);
     if (rc == 0)
         rc = meta_merge(config->meta, config->n_meta, changes->meta, changes->meta_count, arena, &config->meta,
                         &config->n_meta, err);

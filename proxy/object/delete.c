@@ -1,5 +1,6 @@
 /* proxy/object/delete.c - objects and versions go. See version.h for what that means where versions are kept. */
 #include "proxy/object/event.h"
+#include "proxy/object/replication.h"
 #include "proxy/object/version.h"
 #include "proxy/object/version_id.h"
 #include "storage/row/row_bulk.h"
@@ -12,6 +13,7 @@ struct deleting {
     bool                          marker;
     bool                          hidden;     /* The marker to be made is (version_id.h). */
     const struct ballot          *only;       /* Expiry: of this head. */
+    struct replication_change     change;
 };
 
 static int remember(struct deleting *d, const Rs__ObjectMeta *meta, struct error *err)
@@ -107,12 +109,15 @@ WAITS static int add_marker(struct deleting *d, struct error *err)
     }
     meta.delete_marker = true;
     meta.modified_us = service_now_us(d->w.service);
+    meta.replication = d->deletion->replica;
     version_stamp(&d->w, &head, &meta, version);
     if (d->hidden) {
         meta.content_type = pb_data(SLICE(HIDDEN_MARKER_TYPE));
         meta.null_version = false;   /* It must not take the place of a null version. */
     }
-    rc = version_replace(&d->w, &head, &value, &meta, err);
+    rc = replication_mark_new(&d->change, &meta, &d->w.arena);
+    if (rc == 0)
+        rc = version_replace(&d->w, &head, &value, &meta, err);
     return rc ? rc : remember(d, &meta, err);
 }
 
@@ -209,9 +214,10 @@ WAITS static int delete_as(struct deleting d, struct object_service *s, struct c
         work_end(&d.w);
         return rc;
     }
-    if (!deletion->version.given && c->config->versioning == VERSIONING_OFF) {
+    rc = replication_begin_deletion(s, c, name, deletion, deadline, d.arena, &d.change, err);
+    if (rc == 0 && !deletion->version.given && c->config->versioning == VERSIONING_OFF) {
         rc = delete_plain(&d, err);
-    } else {
+    } else if (rc == 0) {
         for (int tries = 0;; tries++) {
             rc = deletion->version.given ? delete_version(&d, err) : add_marker(&d, err);
             if (rc != -EAGAIN)
@@ -224,6 +230,8 @@ WAITS static int delete_as(struct deleting d, struct object_service *s, struct c
             stats_dirty(s, c);
     }
     work_end(&d.w);
+    /* As in Swift, the deletion of what is missing here still goes to the other cluster. */
+    replication_end(&d.change, rc == -ENOENT && !deletion->time_us && object_condition_empty(deletion->condition) ? 0 : rc);
     if (rc == 0)
         *ret_deleted = (struct object_deleted) { .marker = d.marker, .meta = d.meta };
     return event_end(event, gone_is_stale(rc), d.meta, 0, err);
@@ -305,7 +313,7 @@ void object_delete_unchanged(struct object_service *s, struct container *c, stru
         rows[i].done = false;
     if (count == 0 || work_begin(&w, s, c, rows[0].name, deadline, NULL))
         return;
-    if (event_deletes_plainly(c->config)) {
+    if (event_deletes_plainly(c->config) && !container_document(c, SYNC_KEY_DOCUMENT).size) {
         row_erase_many(s->options.rows, &w.held.shard, rows, count, deadline);
         stats_dirty(s, c);
     }

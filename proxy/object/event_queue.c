@@ -10,7 +10,8 @@
 #include "proxy/object/service.h"
 
 #define SHARD_SEED UINT64_C(0xe7e2750000)
-#define TARGETS_SHARD "" /* Has a row for each target. No target has this name. */
+#define TARGETS_SHARD ""      /* Has a row for each target. No target has this name. */
+#define REPLICATION_SHARD "/" /* The same for the queues whose names begin so. */
 
 enum {
     RECOUNT_MS = 1000,
@@ -53,6 +54,11 @@ static int hold(struct event_queues *queues, const char *target, struct held *re
 
 /* --- The state of a target --- */
 
+static const char *directory_of(const char *target)
+{
+    return target[0] == '/' ? REPLICATION_SHARD : TARGETS_SHARD;
+}
+
 /* NULL without an error: nobody has served it yet. */
 static int unpack_status(const Rs__RowValue *value, struct arena *arena, Rs__EventTarget **ret_status)
 {
@@ -65,7 +71,7 @@ WAITS static int read_status(struct event_queues *queues, const char *target, in
 {
     struct row_state row;
     struct held held;
-    int rc = hold(queues, TARGETS_SHARD, &held);
+    int rc = hold(queues, directory_of(target), &held);
 
     if (rc)
         return rc;
@@ -118,7 +124,7 @@ int event_queue_lease(struct event_queues *queues, const char *target, const Rs_
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     /* A read first, since a conditional write that fails still gets in the holder's way. */
     (void)read_status(queues, target, deadline, &arena, &old);
-    int rc = is_anothers(old, &claim) ? -E_CONFLICT : hold(queues, TARGETS_SHARD, &held);
+    int rc = is_anothers(old, &claim) ? -E_CONFLICT : hold(queues, directory_of(target), &held);
     if (rc == 0) {
         rc = row_update(queues->rows, &held.shard, slice_str(target), decide_claim, &claim, deadline, &arena,
                         NULL, NULL, NULL);
@@ -151,15 +157,15 @@ WAITS static int report_on(struct event_queues *queues, const struct row_entry *
     return 0;
 }
 
-int event_queues_report(struct event_queues *queues, int64_t deadline,
-                        struct event_report reports[EVENT_QUEUES_MAX], uint32_t *ret_count)
+WAITS static int report_all(struct event_queues *queues, const char *directory, int64_t deadline,
+                            struct event_report reports[EVENT_QUEUES_MAX], uint32_t *ret_count)
 {
     struct row_range range = {.limit = ROW_PAGE_MAX};
     struct row_page page = {0};
     struct arena arena;
     struct held held;
     uint32_t count = 0;
-    int rc = hold(queues, TARGETS_SHARD, &held);
+    int rc = hold(queues, directory, &held);
 
     if (rc)
         return rc;
@@ -173,6 +179,22 @@ int event_queues_report(struct event_queues *queues, int64_t deadline,
     arena_done(&arena);
     if (rc == 0)
         *ret_count = count;
+    return rc;
+}
+
+int event_queues_report(struct event_queues *queues, int64_t deadline,
+                        struct event_report reports[EVENT_QUEUES_MAX], uint32_t *ret_count)
+{
+    return report_all(queues, TARGETS_SHARD, deadline, reports, ret_count);
+}
+
+int event_queues_report_replication(struct event_queues *queues, int64_t deadline,
+                                    struct event_report reports[EVENT_QUEUES_MAX], uint32_t *ret_count)
+{
+    int rc = report_all(queues, REPLICATION_SHARD, deadline, reports, ret_count);
+
+    for (uint32_t i = 0; rc == 0 && i < *ret_count; i++)
+        memmove(reports[i].target, reports[i].target + 1, sizeof reports[i].target - 1);
     return rc;
 }
 
@@ -326,7 +348,7 @@ int event_queue_erase(struct event_queues *queues, const char *target, const str
     else
         rc = row_write(queues->rows, &held.shard, key_slice(key), &tombstone, deadline, NULL, NULL, NULL);
     held_drop(&held);
-    struct event_backlog *backlog = backlog_of(queues, target);
+    struct event_backlog *backlog = target[0] == '/' ? NULL : backlog_of(queues, target);
     if (rc == 0 && backlog && backlog->count)
         backlog->count--;
     return rc;

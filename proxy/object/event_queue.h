@@ -15,7 +15,7 @@ enum {
     EVENT_QUEUES_MAX = 64,  /* Also those of targets that were removed, or that only other proxies have. */
     EVENT_BACKLOG_DEFAULT = 100000,
     EVENT_LEASE_S = 30,
-    EVENT_FAILURE_MAX = 96
+    EVENT_FAILURE_MAX = 256
 };
 
 /* The name of an event's row. Names sort by time. */
@@ -105,5 +105,8 @@ struct event_report {
 /* Of each target that is served or has a backlog. */
 WAITS int event_queues_report(struct event_queues *queues, int64_t deadline,
                               struct event_report reports[EVENT_QUEUES_MAX], uint32_t *ret_count);
+/* The same of the queues whose names begin with '/', which are reported without it: see replication.h. */
+WAITS int event_queues_report_replication(struct event_queues *queues, int64_t deadline,
+                                          struct event_report reports[EVENT_QUEUES_MAX], uint32_t *ret_count);
 
 #endif

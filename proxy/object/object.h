@@ -307,11 +307,12 @@ struct object_condition {
     int64_t      modified_s;
     bool         expires_given;                  /* Deletions only: its expiry time. */
     uint64_t     expires_s;
+    uint64_t     older_than_us;                  /* Not 0: an object that is there was modified before. */
 };
 static inline bool object_condition_empty(const struct object_condition *c)
 {
     return !c || (!c->must_be_missing && !c->must_exist && c->match_count == 0 && c->none_match_count == 0 &&
-                  !c->size_given && !c->modified_given && !c->expires_given);
+                  !c->size_given && !c->modified_given && !c->expires_given && !c->older_than_us);
 }
 
 struct object_put;
@@ -454,6 +455,8 @@ struct object_deletion {
     const struct object_condition *condition;    /* NULL: none. Size and time conditions too, see below. */
     bool                           bypass_governance;
     bool                           by_lifecycle; /* Names its event. */
+    Rs__ObjectReplication         *replica;      /* The marker is another cluster's (replication.h); NULL: it is not. */
+    uint64_t                       time_us;      /* Of a deletion that container sync brings; 0: now. */
 };
 struct object_deleted {
     bool            marker;       /* A marker was made, or was what got deleted. */

@@ -18,6 +18,7 @@
 #include "proxy/object/event.h"
 #include "proxy/object/manifest.h"
 #include "proxy/object/migration.h"
+#include "proxy/object/replication.h"
 #include "proxy/object/share.h"
 #include "proxy/object/version.h"
 
@@ -481,10 +482,15 @@ int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMet
                      deadline, &event, err);
     if (rc)
         return rc;
-    if (c->config->versioning == VERSIONING_OFF)
+    struct replication_change change;
+    rc = replication_begin(put->service, c, put->name, meta, deadline, put->arena, &change, err);
+    if (rc == 0)
+        rc = replication_mark_new(&change, meta, put->arena);
+    if (rc == 0 && c->config->versioning == VERSIONING_OFF)
         rc = commit_plain(put, c, &value, meta, condition, deadline, err);
-    else
+    else if (rc == 0)
         rc = commit_version(put, c, &value, meta, condition, deadline, err);
+    replication_end(&change, rc);
     if (put->share && rc != -E_CONDITION && rc != -E_STALE)
         put->share->maybe_committed = true;
     if (rc == 0) {

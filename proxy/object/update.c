@@ -1,23 +1,30 @@
 /* proxy/object/update.c - changing the rows of objects and versions: mostly their metadata, without their bytes. */
+#include "proxy/object/replication.h"
 #include "proxy/object/version.h"
 
 struct update {
     struct object_service *service;
     value_edit             edit;
     void                  *ctx;
+    bool                   hidden_too;   /* Also of delete markers and what has expired. */
 };
 
 /* Of the metadata alone. */
 struct meta_edit {
     object_edit edit;
     void       *ctx;
+    const struct replication_change *change;   /* NULL: other clusters are not to hear of it. */
 };
 
 static int edit_meta(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, Rs__RowValue *value)
 {
     const struct meta_edit *e = ctx;
 
-    return e->edit(e->ctx, arena, meta, &value->expires_s);
+    if (!e->change || !e->change->id)
+        return e->edit(e->ctx, arena, meta, &value->expires_s);
+    const Rs__ObjectMeta *before = record_copy(arena, &meta->base);
+    int                   rc = before ? e->edit(e->ctx, arena, meta, &value->expires_s) : -ENOMEM;
+    return rc ? rc : replication_mark_edit(e->change, before, meta, arena);
 }
 
 static int edit_checked(const struct update *u, struct arena *arena, Rs__ObjectMeta *meta, Rs__RowValue *value,
@@ -64,11 +71,10 @@ static int update_decide(void *ctx, const struct row_state *now, struct arena *a
 }
 
 /* Without versioning: one conditional write. */
-WAITS static int update_plain(struct object_service *s, struct container *c, struct slice name, object_edit edit,
-                              void *ctx, int64_t deadline, struct arena *arena, struct error *err)
+WAITS static int update_plain(struct object_service *s, struct container *c, struct slice name, struct meta_edit *e,
+                              int64_t deadline, struct arena *arena, struct error *err)
 {
-    struct meta_edit e = { edit, ctx };
-    struct update    u = { s, edit_meta, &e };
+    struct update    u = { s, edit_meta, e, false };
     struct held      held;
     int              rc = container_settled(c);
 
@@ -89,7 +95,7 @@ WAITS static int edit_head(struct name_work *w, struct head *head, const struct 
     Rs__RowValue value;
     int          rc;
 
-    if (!head->present)
+    if (!head->present && !(u->hidden_too && head->meta))
         return error_set(err, -ENOENT, "there is no such object");
     value = *head->row.value;
     rc = edit_checked(u, &w->arena, head->meta, &value, err);
@@ -114,7 +120,7 @@ WAITS static int edit_archived(struct name_work *w, const struct head *head, con
         return rc;
     if (archived.row.exists)
         archived.meta = RECORD_UNPACK(&w->arena, rs__object_meta, pb_slice(archived.row.value->meta));
-    if (!archived.meta || !version_is(archived.meta, version) || archived.meta->delete_marker) {
+    if (!archived.meta || !version_is(archived.meta, version) || (archived.meta->delete_marker && !u->hidden_too)) {
         rc = version_missed(w, head, version, err);
         return rc ? rc : error_set(err, -ENOENT, "there is no such version");
     }
@@ -139,15 +145,13 @@ static int meta_keep(const Rs__ObjectMeta *meta, struct arena *arena, Rs__Object
     return 0;
 }
 
-WAITS int version_edit(struct object_service *s, struct container *c, struct slice name, const struct version_ref *version,
-                       value_edit edit, void *ctx, int64_t deadline, struct arena *arena, Rs__ObjectMeta **ret_meta,
-                       struct error *err)
+WAITS static int update_version(struct update u, struct container *c, struct slice name, const struct version_ref *version,
+                                int64_t deadline, struct arena *arena, Rs__ObjectMeta **ret_meta, struct error *err)
 {
-    struct update    u = { s, edit, ctx };
     struct name_work w;
     struct head      head;
     Rs__ObjectMeta  *meta = NULL;
-    int              rc = work_begin(&w, s, c, name, deadline, err);
+    int              rc = work_begin(&w, u.service, c, name, deadline, err);
 
     if (rc)
         return rc == -EINVAL ? -ENOENT : rc;
@@ -172,13 +176,33 @@ WAITS int version_edit(struct object_service *s, struct container *c, struct sli
     return gone_is_stale(rc);
 }
 
+WAITS int version_edit(struct object_service *s, struct container *c, struct slice name, const struct version_ref *version,
+                       value_edit edit, void *ctx, int64_t deadline, struct arena *arena, Rs__ObjectMeta **ret_meta,
+                       struct error *err)
+{
+    return update_version((struct update) { s, edit, ctx, false }, c, name, version, deadline, arena, ret_meta, err);
+}
+
+int object_note_replication(struct object_service *s, struct container *c, struct slice name, const struct version_ref *version,
+                            object_edit edit, void *ctx, int64_t deadline, struct error *err)
+{
+    struct meta_edit e = { edit, ctx, NULL };
+
+    return update_version((struct update) { s, edit_meta, &e, true }, c, name, version, deadline, NULL, NULL, err);
+}
+
 int object_update_version(struct object_service *s, struct container *c, struct slice name,
                           const struct version_ref *version, object_edit edit, void *ctx, int64_t deadline,
                           struct arena *arena, Rs__ObjectMeta **ret_meta, struct error *err)
 {
-    struct meta_edit e = { edit, ctx };
+    struct replication_change change;
+    struct meta_edit          e = { edit, ctx, &change };
+    int                       rc = replication_begin(s, c, name, NULL, deadline, arena, &change, err);
 
-    return version_edit(s, c, name, version, edit_meta, &e, deadline, arena, ret_meta, err);
+    if (rc == 0)
+        rc = version_edit(s, c, name, version, edit_meta, &e, deadline, arena, ret_meta, err);
+    replication_end(&change, rc);
+    return rc;
 }
 
 int object_update(struct object_service *s, struct container *c, struct slice name, object_edit edit, void *ctx,
@@ -186,7 +210,13 @@ int object_update(struct object_service *s, struct container *c, struct slice na
 {
     struct version_ref current = { .given = false };
 
-    if (c->config->versioning == VERSIONING_OFF)
-        return update_plain(s, c, name, edit, ctx, deadline, arena, err);
-    return object_update_version(s, c, name, &current, edit, ctx, deadline, arena, NULL, err);
+    if (c->config->versioning != VERSIONING_OFF)
+        return object_update_version(s, c, name, &current, edit, ctx, deadline, arena, NULL, err);
+    struct replication_change change;
+    struct meta_edit          e = { edit, ctx, &change };
+    int                       rc = replication_begin(s, c, name, NULL, deadline, arena, &change, err);
+    if (rc == 0)
+        rc = update_plain(s, c, name, &e, deadline, arena, err);
+    replication_end(&change, rc);
+    return rc;
 }

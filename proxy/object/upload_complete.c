@@ -19,6 +19,7 @@
 #include "base/counter.h"
 #include "proxy/object/checksum.h"
 #include "proxy/object/put_private.h"
+#include "proxy/object/replication.h"
 #include "proxy/object/upload.h"
 #include "storage/device/mutant.h"
 
@@ -67,6 +68,7 @@ struct completion {
     struct slice                    packed;     /* The table; empty when it is a row of its own. */
     uint64_t                        stored;
     uint8_t                         etag[16], version[VERSION_BYTES];
+    struct replication_change       change;
 };
 
 static int entry_of(struct completion *c, const struct complete_part *want, const struct gathered *g, uint32_t kind,
@@ -236,6 +238,8 @@ WAITS static int prepare(struct completion *c, const struct upload_state *u, str
     c->meta->upload = pb_data(slice_of(c->id, UPLOAD_ID_BYTES));
     c->meta->modified_us = service_now_us(c->w->service);
     lock_default(c->w->container, c->meta);
+    if (rc == 0)
+        rc = replication_mark_new(&c->change, c->meta, &c->parts);
     c->prepared = rc == 0;
     return rc;
 }
@@ -562,6 +566,11 @@ int upload_complete(struct object_service *s, struct container *container, struc
         work_end(&w);
         return error_set(err, -E_LIMIT, "an upload has at most %d parts", PART_NUMBER_MAX);
     }
+    rc = replication_begin(s, container, name, NULL, deadline, arena, &c.change, err);
+    if (rc) {
+        work_end(&w);
+        return rc;
+    }
     arena_init(&c.parts, PARTS_ARENA);
     for (int tries = 0;; tries++) {
         rc = complete_once(&c, arena, ret_meta, err);
@@ -580,5 +589,6 @@ int upload_complete(struct object_service *s, struct container *container, struc
         *ret_wrong = c.wrong;
     arena_done(&c.parts);
     work_end(&w);
+    replication_end(&c.change, c.decided ? 0 : rc);
     return gone_is_stale(rc);
 }

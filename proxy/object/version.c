@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
+#include "proxy/object/replication.h"
 #include "storage/device/mutant.h"
 
 COUNTER(version_archived, "Versions copied to rows of their own before they were replaced.");
@@ -269,6 +270,11 @@ void version_stamp(struct name_work *w, const struct head *head, Rs__ObjectMeta 
     uint64_t time = service_now_us(w->service);
     uint8_t  key[VERSION_BYTES];
 
+    if (meta_is_replica(meta)) {
+        meta->version = meta->replication->origin_version;
+        meta->modified_us = meta->replication->origin_us;
+        return;
+    }
     if (head->meta) {
         meta_key(head->meta, key);
         if (time <= get_u64be(key))
@@ -292,6 +298,10 @@ WAITS int version_replace(struct name_work *w, const struct head *head, Rs__RowV
     if (!key)
         return error_set(err, -ENOMEM, "out of memory");
     meta->null_key = pb_data(SLICE_NONE);
+    bool placed = false;
+    rc = meta_is_replica(meta) ? replica_place(w, head, value, meta, &placed, err) : 0;
+    if (rc || placed)
+        return rc;
     if (head->meta) {
         meta_key(head->meta, key);
         if (!null)

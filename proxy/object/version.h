@@ -76,6 +76,10 @@ void version_stamp(struct name_work *w, const struct head *head, Rs__ObjectMeta 
 /* Replaces the head by a new version, keeping what is to be kept. -EAGAIN: begin again. */
 WAITS int version_replace(struct name_work *w, const struct head *head, Rs__RowValue *value, Rs__ObjectMeta *meta,
                           struct error *err);
+/* A replica that is here already, or older than the head, is dealt with: '*ret_placed'. -EAGAIN: begin again. -E_CONFLICT: another
+ * version has its ID. -EIDRM: it was here, and was deleted. */
+WAITS int replica_place(struct name_work *w, const struct head *head, const Rs__RowValue *value, const Rs__ObjectMeta *meta,
+                        bool *ret_placed, struct error *err);
 /* After a version's row was missed. -EAGAIN: the version is the head by now, which outlives its row when it is deleted; or the head has
  * changed, so that another one may be the null version. */
 WAITS int version_missed(struct name_work *w, const struct head *head, const struct version_ref *version, struct error *err);

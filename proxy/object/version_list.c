@@ -295,7 +295,7 @@ WAITS static int take_first(struct version_listing *l, bool versions)
 /* A window, or the first name, again while it turns out to be stale. */
 WAITS static int take_settled(struct version_listing *l, struct slice after, bool first, bool versions)
 {
-    uint8_t      bytes[OBJECT_NAME_MAX];
+    uint8_t      bytes[OBJECT_NAME_MAX] = { 0 };
     uint32_t     count = l->count;
     struct slice fold = { bytes, l->fold.size };
     bool         passed = l->passed;

@@ -1,5 +1,6 @@
 /* proxy/s3/bucket_state.c - subresources of buckets that are more than documents: versioning, object lock, ACL, policy
  * status, request payment. */
+#include "proxy/object/replication.h"
 #include "proxy/s3/config.h"
 #include "proxy/s3/docs.h"
 #include "proxy/aws/policy.h"
@@ -31,6 +32,11 @@ int s3_put_bucket_versioning(struct s3_call *c, struct container *container, voi
     if (wanted == VERSIONING_SUSPENDED && container->config->lock)
         return s3_errorf(c, S3_INVALID_BUCKET_STATE,
                          "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.");
+    if (wanted == VERSIONING_SUSPENDED && container_document(container, REPLICATION_DOCUMENT).size)
+        return s3_errorf(c, S3_INVALID_BUCKET_STATE,
+                         "A replication configuration is present on this bucket, so the versioning state cannot be changed.");
+    if (container_document(container, SYNC_TO_DOCUMENT).size)
+        return s3_errorf(c, S3_INVALID_BUCKET_STATE, "A container with X-Container-Sync-To cannot have versioning.");
     changes.versioning = &wanted;
     rc = config_store(c, container, &changes);
     return rc ? rc : s3_reply_empty(c, 200);

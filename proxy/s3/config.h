@@ -36,6 +36,8 @@ struct config_edit {
     const struct container *container;
     int                     code;
     enum event_type         event;   /* That it raises; 0: none. */
+    uint32_t                part;    /* The enum replica_part that it changes; 0: none. */
+    Rs__ObjectReplication  *replica; /* Another cluster has made it. */
 };
 WAITS int config_object_edit(struct s3_call *c, struct container *container, struct config_edit *edit,
                              Rs__ObjectMeta **ret_meta);

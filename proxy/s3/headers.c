@@ -7,6 +7,7 @@
 #include "proxy/s3/docs.h"
 #include "proxy/s3/lifecycle.h"
 #include "proxy/s3/object.h"
+#include "proxy/s3/replication.h"
 
 struct slice s3_kept_header(const Rs__ObjectMeta *meta, const char *lower_name)
 {
@@ -227,7 +228,7 @@ int s3_object_headers(struct s3_call *c, const struct container *container, Rs__
         rc = s3_object_owner(c, container, &acl, meta);
     if (rc == 0 && s3_header(c, "x-amz-tagging").data)
         rc = s3_tag_header(c, container, meta);
-    return rc;
+    return rc ? rc : s3_replica_read(c, container, S3_DO_REPLICATE_OBJECT, &meta->replication);
 }
 
 /* --- Conditions. --- */

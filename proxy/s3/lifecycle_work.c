@@ -4,6 +4,7 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/object/event.h"
+#include "proxy/object/replication.h"
 #include "proxy/object/manifest.h"
 #include "proxy/object/version_id.h"
 #include "proxy/s3/lifecycle_index.h"
@@ -357,6 +358,8 @@ static struct lifecycle_due version_due(const struct visit *v, const struct vers
     };
     struct lifecycle_due due = what_is_due(v, &subject);
 
+    if (replication_is_owed(item->meta))   /* As in AWS, it waits until it is replicated. */
+        return (struct lifecycle_due) { 0 };
     if (due.what == LIFECYCLE_MOVE && slice_equal(due.storage_class, subject.storage_class))
         return (struct lifecycle_due) { 0 };
     return due;

@@ -4,6 +4,7 @@
 #include "proxy/s3/config.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/object.h"
+#include "proxy/s3/replication.h"
 #include "proxy/aws/xml.h"
 
 enum { OBJECT_DOCUMENT_MAX = 256 * 1024 };
@@ -34,6 +35,10 @@ static int edit_checked(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, ui
     int                 rc = s3_object_allowed(e->c, e->container, &need, meta);
 
     (void)expires_s;
+    if (rc == 0 && e->replica)
+        rc = s3_replica_edit(arena, meta, e->part, e->replica->origin_us);
+    if (rc == -EALREADY)
+        return 0;
     if (rc == 0)
         rc = e->edit(e, arena, meta);
     e->code = rc > 0 ? rc : 0;
@@ -49,6 +54,8 @@ int config_object_edit(struct s3_call *c, struct container *container, struct co
     edit->c = c;
     edit->container = container;
     edit->code = 0;
+    if (rc == 0 && edit->part)
+        rc = s3_replica_read(c, container, edit->part == REPLICA_TAGS ? S3_DO_REPLICATE_TAGS : S3_DO_REPLICATE_OBJECT, &edit->replica);
     struct event_change *event = NULL;
     if (rc == 0 && edit->event)
         rc = event_begin(c->os, container, c->key, &(struct event_subject) { .type = edit->event, .version = &c->version },
@@ -142,7 +149,7 @@ WAITS static int put_tagging_in(struct s3_call *c, struct container *container, 
 
 int s3_put_object_tagging(struct s3_call *c)
 {
-    struct tagging t = { .edit.edit = edit_tags, .edit.event = EVENT_TAGS_PUT };
+    struct tagging t = { .edit.edit = edit_tags, .edit.event = EVENT_TAGS_PUT, .edit.part = REPLICA_TAGS };
 
     return s3_with_bucket(c, put_tagging_in, &t);
 }
@@ -245,7 +252,7 @@ WAITS static int put_retention_in(struct s3_call *c, struct container *container
 
 int s3_put_object_retention(struct s3_call *c)
 {
-    struct retention r = { .edit.edit = edit_retention };
+    struct retention r = { .edit.edit = edit_retention, .edit.part = REPLICA_RETENTION };
 
     return s3_with_bucket(c, put_retention_in, &r);
 }
@@ -297,7 +304,7 @@ WAITS static int put_hold_in(struct s3_call *c, struct container *container, voi
 
 int s3_put_object_legal_hold(struct s3_call *c)
 {
-    struct hold h = { .edit.edit = edit_hold };
+    struct hold h = { .edit.edit = edit_hold, .edit.part = REPLICA_HOLD };
 
     return s3_with_bucket(c, put_hold_in, &h);
 }

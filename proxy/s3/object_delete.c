@@ -2,6 +2,7 @@
 #include "base/http/failure.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/object.h"
+#include "proxy/s3/replication.h"
 #include "proxy/aws/xml.h"
 
 /* One object or version to delete. */
@@ -51,7 +52,10 @@ WAITS static int delete_one(struct s3_call *c, struct container *container, cons
         may.action = S3_DO_BYPASS_GOVERNANCE_RETENTION;
         deletion.bypass_governance = s3_may(c, container, &may, NULL);
     }
-    rc = object_delete_version(c->os, container, t->key, &deletion, s3_deadline(c), c->arena, ret_deleted, &c->err);
+    /* Of DeleteObject, and not of a batch. */
+    rc = c->key.size && !t->version.given ? s3_replica_read(c, container, S3_DO_REPLICATE_DELETE, &deletion.replica) : 0;
+    if (rc == 0)
+        rc = object_delete_version(c->os, container, t->key, &deletion, s3_deadline(c), c->arena, ret_deleted, &c->err);
     if (rc == -ENOENT)
         return 0;
     if (rc == -E_CONDITION)

@@ -6,6 +6,7 @@
 #include "proxy/object/checksum.h"
 #include "proxy/object/event.h"
 #include "proxy/s3/large.h"
+#include "proxy/s3/replication.h"
 
 struct get {
     struct s3_call   *c;
@@ -192,6 +193,7 @@ static void object_reply(struct get *g, int status)
     http_reply_header(c->rq, "Accept-Ranges", SLICE("bytes"));
     reply_meta(c, meta);
     reply_lock(c, meta);
+    s3_reply_replication(c, meta);
     s3_reply_encryption(c, meta);
     if (meta->storage_class.len)
         http_reply_header(c->rq, "x-amz-storage-class", s3_pb(meta->storage_class));
@@ -395,6 +397,8 @@ WAITS int s3_gone(struct s3_call *c, struct container *container, const struct s
         return rc;
     }
     s3_add_header(c, "x-amz-delete-marker", SLICE("true"));
+    if (replication_status(object->meta))
+        s3_add_header(c, "x-amz-replication-status", slice_str(replication_status(object->meta)));
     s3_add_header(c, "x-amz-version-id", arena_dup(c->arena, version_text(object->meta, text)));
     if (!version->given)
         return s3_error(c, S3_NO_SUCH_KEY);

@@ -82,6 +82,8 @@ int s3_code_of(struct s3_call *c, int code)
     switch (code) {
     case -ENOENT: case -E_GONE:
         return c->key.size ? S3_NO_SUCH_KEY : S3_NO_SUCH_BUCKET;
+    case -EIDRM:
+        return S3_NO_SUCH_VERSION;
     case -E_CONDITION:
         return S3_PRECONDITION_FAILED;
     case -E_CONFLICT:

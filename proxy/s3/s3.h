@@ -16,6 +16,7 @@ enum {
 
 struct kms;
 struct notifier;
+struct replicator;
 struct s3_logs;
 
 struct s3 {
@@ -30,6 +31,7 @@ struct s3 {
     struct compiled       *compiled;               /* compiled.h; s3_ready() makes it. */
     struct s3_logs        *logs;                   /* log_work.h; borrowed. NULL: no bucket can be logged. */
     struct notifier       *notifier;               /* notifier.h; borrowed. NULL: there are no targets. */
+    struct replicator     *replicator;             /* proxy/replication; borrowed. NULL: nothing can be replicated. */
 };
 
 /* AWS credentials, a bucket in front of one of our host names, or a path that is not one of the Swift dialect's. */

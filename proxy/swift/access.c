@@ -9,6 +9,7 @@
 #include "proxy/swift/account_acl.h"
 #include "proxy/swift/etag.h"
 #include "proxy/swift/guard.h"
+#include "proxy/swift/sync.h"
 #include "proxy/swift/tempurl.h"
 
 enum { ACCOUNT_ACL_ARENA_MAX = 1024 * 1024 };
@@ -191,6 +192,8 @@ WAITS static int access_by_acls(struct call *c, const struct container *containe
     enum access_kind               kind = kind_of(need->action);
     bool                           reads = kind == ACCESS_OBJECT_READ || kind == ACCESS_LISTING;
 
+    if (c->synced_us && !c->internal)
+        return sync_allows(c, container, kind) ? 0 : 401;
     if (c->temp && !c->internal)
         return tempurl_allows(c, container, account, kind) ? 0 : 401;
     if (c->owner || c->internal || (reads && reads_own(c, who, account)))

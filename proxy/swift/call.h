@@ -39,6 +39,7 @@ struct call {
     const struct cors     *cors;       /* The request's Origin is allowed (cors.h); NULL: none, or not allowed. */
     struct version_ref     version;    /* ?version-id */
     bool                   internal;   /* Works on an archive for a request that is already authorised (archive.h). */
+    uint64_t               synced_us;  /* Its X-Timestamp, if container sync has signed the request (sync.h); else 0. */
     struct slice           location;   /* Content-Location: where a symlink led. */
     struct slice           version_id; /* X-Object-Version-Id of a reply without an object: what was deleted, or a delete marker. */
     bool                   marker;     /* The version asked for is a delete marker. */

@@ -4,6 +4,7 @@
 #include "proxy/swift/etag.h"
 #include "proxy/swift/listing.h"
 #include "proxy/swift/quota.h"
+#include "proxy/swift/sync.h"
 #include "proxy/swift/versions.h"
 
 enum { PAGE_ARENA_MAX = 16 * 1024 * 1024, PAGE_TEXT_MAX = 4 * 1024 * 1024, VERSIONS_TEXT_MAX = 64 * 1024 * 1024 };
@@ -26,6 +27,7 @@ static void container_headers(struct call *c, int status, const struct container
     cors_expose(c, "x-container-meta-", config->meta, config->n_meta);
     reply_versioning(c, container);
     reply_quota(c, container);
+    reply_sync(c, container);
     list_vary(c);
     if (etag_setting(container).size)
         http_reply_header(rq, "X-Container-Rfc-Compliant-Etags", etag_setting(container));
@@ -320,11 +322,15 @@ int container_put_call(struct call *c)
 
     if (rc == 0)
         rc = policy_of(c, &policy);
+    struct sync_change sync = { 0 };
+    if (rc == 0)
+        rc = sync_changes(c, &changes, &sync);
     if (rc)
         return rc;
     rc = container_create(c->os, c->account, c->container, policy, &changes, call_deadline(c), &created, &c->err);
     if (rc)
         return change_refused(c, rc);
+    sync_changed(c, &sync);
     return created ? 201 : 202;
 }
 
@@ -332,8 +338,11 @@ int container_post_call(struct call *c)
 {
     struct config_changes changes;
     struct container     *container;
+    struct sync_change    sync = { 0 };
     int                   rc = allowed_changes(c, &changes);
 
+    if (rc == 0)
+        rc = sync_changes(c, &changes, &sync);
     if (rc)
         return rc;
     rc = container_open(c->os, c->account, c->container, false, call_deadline(c), &container, &c->err);
@@ -350,6 +359,8 @@ int container_post_call(struct call *c)
         rc = container_update(c->os, container, &changes, call_deadline(c), &c->err);
     }
     container_unref(container);
+    if (rc == 0)
+        sync_changed(c, &sync);
     return rc ? change_refused(c, rc) : 204;
 }
 

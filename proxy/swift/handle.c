@@ -5,6 +5,7 @@
 #include "proxy/swift/cors.h"
 #include "proxy/swift/etag.h"
 #include "proxy/swift/formpost.h"
+#include "proxy/swift/sync.h"
 #include "proxy/swift/tempurl.h"
 #include "proxy/swift/versions.h"
 #include "proxy/swift/web.h"
@@ -115,9 +116,11 @@ WAITS static int dispatch(struct call *c)
         status = cors_begin(c, c->account, c->container);
     if (status == 0)
         status = check_names(c);
+    if (status == 0 && http_header(c->rq, "X-Container-Sync-Auth").data)
+        status = sync_check(c);
     if (status == 0 && tempurl_asked(c->rq))
         status = tempurl_check(c);
-    if (status == 0)
+    if (status == 0 && !c->synced_us)
         status = check_supported(c);
     if (status == 0)
         status = versions_parse(c);
@@ -145,7 +148,7 @@ WAITS static int dispatch(struct call *c)
             status = etag_read_account(c);
         if (status)
             return status;
-        return reads && level != LEVEL_ACCOUNT ? web_get_call(c, methods[i].fn) : methods[i].fn(c);
+        return reads && level != LEVEL_ACCOUNT && !c->synced_us ? web_get_call(c, methods[i].fn) : methods[i].fn(c);
     }
     http_reply_begin(c->rq, 405);
     http_reply_header(c->rq, "Allow", slice_str(allowed[level]));

@@ -4,6 +4,7 @@
 #include <jansson.h>
 
 #include "proxy/object/manifest.h"
+#include "proxy/swift/sync.h"
 #include "proxy/swift/bulk.h"
 
 /* As AWS documents them for S3. */
@@ -53,6 +54,7 @@ static json_t *document(const struct call *c)
         {"bulk_upload", json_pack("{si si}", "max_containers_per_extraction", EXTRACT_CONTAINERS_MAX,
                                   "max_failed_extractions", BULK_FAILURES_MAX)},
         {"container_quotas", json_object()},
+        {"container_sync", sync_info(c)},
         {"crossdomain", json_object()},
         {"dlo", json_pack("{si}", "max_segments", DLO_SEGMENTS_MAX)},
         {"domain_remap", json_pack("{sn}", "default_reseller_prefix")},

@@ -4,6 +4,7 @@
 #include "proxy/swift/archive.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/symlink.h"
+#include "proxy/swift/sync.h"
 #include "proxy/swift/versions.h"
 
 /* --- POST: new metadata in place of the old. --- */
@@ -117,7 +118,7 @@ WAITS static int remove_from(struct call *c, struct container *container, struct
     bool                  done = false;
     int                   found = 0, rc = name.size > OBJECT_NAME_MAX ? 404 : versions_check(c, container, &deletion->version);
 
-    if (rc == 0 && deletion->condition && archive_of(container).container.size) {
+    if (rc == 0 && deletion->condition && !c->synced_us && archive_of(container).container.size) {
         c->why = "X-If-Delete-At is not supported with X-Versions-Location or X-History-Location.";
         return 400;
     }
@@ -208,5 +209,7 @@ int object_delete_one(struct call *c)
 
 int object_delete_call(struct call *c)
 {
+    if (c->synced_us)
+        return sync_delete_call(c);
     return slice_equal(http_query(c->rq, "multipart-manifest"), SLICE("delete")) ? slo_delete_call(c) : object_delete_one(c);
 }

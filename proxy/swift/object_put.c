@@ -5,6 +5,7 @@
 #include "proxy/swift/etag.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/symlink.h"
+#include "proxy/swift/sync.h"
 #include "proxy/swift/versions.h"
 
 /* --- Before the bytes. --- */
@@ -283,6 +284,17 @@ int upload_check_etag(struct upload *u)
     return hex_decode(given, sizeof given, u->etag) && memcmp(given, object_put_md5(u->put), sizeof given) == 0 ? 0 : 422;
 }
 
+int upload_receive(struct upload *u, uint64_t size)
+{
+    int rc = upload_begin(u, size);
+
+    if (rc == 0)
+        rc = receive(u, size);
+    if (rc == 0)
+        rc = object_put_end(u->put, &u->c->err);
+    return rc ? rc : upload_check_etag(u);
+}
+
 int object_put_call(struct call *c)
 {
     struct http_request *rq = c->rq;
@@ -290,6 +302,8 @@ int object_put_call(struct call *c)
     struct upload       *u;
     int                  rc;
 
+    if (c->synced_us)
+        return sync_put_call(c);
     if (http_header(rq, "X-Copy-From").size)
         return object_copy_call(c);
     if (c->version.given)
@@ -314,13 +328,7 @@ int object_put_call(struct call *c)
         size = 0;
     }
     if (rc == 0)
-        rc = upload_begin(u, size);
-    if (rc == 0)
-        rc = receive(u, size);
-    if (rc == 0)
-        rc = object_put_end(u->put, &c->err);
-    if (rc == 0)
-        rc = upload_check_etag(u);
+        rc = upload_receive(u, size);
     if (rc == 0)
         rc = upload_commit(u);
     if (rc == 0)

@@ -27,6 +27,7 @@ WAITS int upload_clone(struct upload *u, struct call *c, const struct object_pat
 void upload_headers(struct upload *u);         /* Begins a 201. */
 WAITS void upload_reply(struct upload *u);     /* All of it. */
 WAITS int upload_begin(struct upload *u, uint64_t size);
+WAITS int upload_receive(struct upload *u, uint64_t size);   /* Begins, takes the request's body, ends, and checks the ETag. */
 int upload_check_etag(struct upload *u);       /* After the last byte: 422 unless they hash to u->etag. */
 WAITS int upload_commit(struct upload *u);     /* Makes it visible. */
 WAITS void upload_close(struct upload *u);

@@ -238,7 +238,7 @@ int slo_parse(struct call *c, struct slice json, struct slo_item **ret_items, ui
 
 /* --- PUT. --- */
 
-WAITS static int read_manifest(struct call *c, struct text *body)
+int slo_read_manifest(struct call *c, struct text *body)
 {
     char buffer[16 * 1024];
     int  rc = 0;
@@ -496,7 +496,7 @@ int slo_put_call(struct call *c)
     if (rc)
         return rc;
     make_room(c);
-    rc = read_manifest(c, &body);
+    rc = slo_read_manifest(c, &body);
     if (rc == 0)
         rc = slo_parse(c, text_slice(&body), &items, &count);
     text_done(&body);

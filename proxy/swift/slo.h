@@ -20,6 +20,7 @@ int slo_parse(struct call *c, struct slice json, struct slo_item **ret_items, ui
 /* The part of a segment that a range names. False: malformed or outside. */
 bool slo_range(struct slice range, uint64_t size, uint64_t *ret_first, uint64_t *ret_length);
 
+WAITS int slo_read_manifest(struct call *c, struct text *body);   /* The request's body. */
 WAITS int slo_put_call(struct call *c);                          /* PUT ?multipart-manifest=put */
 /* Stores the manifest that a source is, after checking its segments as a PUT does. Needs upload_heartbeat_begin(). */
 WAITS int slo_copy(struct upload *upload, const struct source *source);

@@ -10,6 +10,7 @@
 
 struct compiled;
 struct kms;
+struct replicator;
 
 enum { ETAG_CACHE_SLOTS = 1024 };
 /* An account's setting for quoted ETags, so that reading an object need not read its account. */
@@ -30,6 +31,7 @@ struct swift {
     bool                 (*upgraded)(void *ctx);
     void                  *upgraded_ctx;
     struct etag_slot      *etag_cache;   /* ETAG_CACHE_SLOTS of them, zeroed. */
+    struct replicator     *replicator;   /* For container sync; borrowed. NULL: there is none. */
 };
 
 /* Does the request's host name stand for an account or a container (remap.c)? */

@@ -1,6 +1,6 @@
 /* proxy/swift/unsupported.c - refuses requests for Swift features that are not implemented.
  *
- * Ignoring them loses data: a client that believes a container is synced overwrites and deletes freely. The
+ * Ignoring them loses data: a client that believes a setting protects it relies on that. The
  * status is 400 rather than 501 because Swift clients retry every 5xx. */
 #include "proxy/swift/call.h"
 
@@ -14,7 +14,6 @@ struct option {
 };
 
 static const struct option write_headers[] = {
-    {"X-Container-Sync-", IF_NOT_EMPTY, "container sync"},
     {"X-Account-Quota-", IF_NOT_EMPTY, "account quotas other than X-Account-Meta-Quota-Bytes"},
 };
 
@@ -76,6 +75,13 @@ static int check_placement(struct call *c)
     if (http_header_prefix(rq, "X-Symlink-", &at, &header) &&
         (!plain_put || !http_header(rq, "X-Symlink-Target").data))
         return refuse(c, 400, header.name, "it except in a plain object PUT with X-Symlink-Target");
+    for (at = 0; http_header_prefix(rq, "X-Container-Sync-", &at, &header);) {
+        bool setting = slice_is_nocase(header.name, "X-Container-Sync-To") ||
+                       slice_is_nocase(header.name, "X-Container-Sync-Key");
+        if (header.value.size &&
+            (!setting || c->object.size || !c->container.size || http_query(rq, "extract-archive").data))
+            return refuse(c, 400, header.name, "it except as -To or -Key in the PUT or POST of a container");
+    }
     if (http_header(rq, "X-If-Delete-At").data &&
         (!slice_equal(rq->method, SLICE("DELETE")) || !c->object.size || manifest))
         return refuse(c, 400, SLICE("X-If-Delete-At"), "it except in the DELETE of a single object");

@@ -14,6 +14,9 @@ from selenium.webdriver.common.keys import Keys
 from harness import awkward, check, main
 from objects_page import Container
 from tenant import create, do, follow, only_looks, remove
+from testkit import s3_client
+from testkit.replication import versioned
+from testkit.targets import add_target, endpoint_of
 
 PNG = base64.b64decode(
     'iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNkYPhfDwAChwGA60e6kgAAAABJRU5ErkJggg=='
@@ -404,6 +407,30 @@ def versions(site):
         remove_container(site, box, name)
 
 
+def replication(site):
+    browser, box, name = site.browser, Container(site, awkward('mirrored'), X_Versions_Enabled='true'), awkward('rule')
+    far = s3_client.clients(site.cloud)[0]
+    add_target(site.cloud.data, 'mirror', endpoint_of(site.cloud), far.keys, '--all-projects')
+    destination = versioned(far)
+    box.put('a<&/old')
+
+    def stored():
+        return box.s3('GET', '?replication')[1].decode()
+
+    box.show('replication')
+    create(browser, '@replication.add', name=name, target='mirror', bucket=destination, prefix='a<&')
+    browser.row_says(name, 'mirror/' + destination)
+    browser.until('the existing object is copied', lambda: far.list_objects_v2(Bucket=destination)['KeyCount'])
+    browser.audit('replication')
+    remove(browser, name, '@replication.off')
+    browser.row_says(name, 'disabled')
+    check('Disabled' in stored() and 'a&lt;&amp;' in stored(), stored())
+    browser.act(name, '@replication.on')
+    browser.until('the rule is enabled', lambda: 'Disabled' not in stored())
+    remove(browser, name, '@replication.delete')
+    check(box.s3('GET', '?replication')[0] == 404)
+
+
 def lifecycle(site):
     browser, box, name = site.browser, Container(site, awkward('aging')), awkward('rule')
     tagged = (
@@ -481,6 +508,7 @@ if __name__ == '__main__':
             self_service,
             versions,
             lifecycle,
+            replication,
             roles,
         ],
         role='member',

@@ -56,6 +56,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     schedule_failed: ['ops.check.scheduleFailed'],
     schedule_late: ['ops.check.scheduleLate'],
     policy_file: ['ops.check.policyFile'],
+    replication_behind: ['ops.check.replicationBehind'],
     webhook_behind: ['ops.check.webhookBehind'],
     orphaned_resources: ['ops.check.orphanedResources'],
     webhook_full: ['ops.check.webhookFull'],

@@ -9,6 +9,7 @@ import { firstNames, folderLink, folderOf } from '../objects/actions'
 import { Files, FolderTools, OneObject, Versions } from '../objects/browse'
 import { Lifecycle, listPolicies } from '../objects/lifecycle'
 import '../objects/objects.css'
+import { Replication } from '../objects/replication'
 import { S3Store } from '../objects/s3'
 import { Settings } from '../objects/settings'
 import { allow, walk } from '../objects/store'
@@ -79,7 +80,7 @@ function Containers() {
 function Container({ container, tab, name }: { container: string, tab: string, name: string }) {
     const { data: store, error } = useLive('container ' + container, signal => openContainer(container, signal))
     if (store && tab === 'object' && name) return <OneObject store={store} name={name} />
-    const tabs: [string, Word][] = [['', 'objects'], ['versions', 'objectVersions'], ['lifecycle', 'lifecycleRules'], ['settings', 'containerSettings']]
+    const tabs: [string, Word][] = [['', 'objects'], ['versions', 'objectVersions'], ['lifecycle', 'lifecycleRules'], ['replication', 'replicationRules'], ['settings', 'containerSettings']]
     return <>
         <Head title={container} back={name ? folderLink(container, folderOf(name), tab) : link('objects')}>{store && tab === 'files' && <FolderTools store={store} prefix={name} />}</Head>
         <Tabs tabs={tabs.filter(([path]) => path !== 'versions' || (store && store.versioning !== 'off'))} at={tab === 'files' ? '' : tab} base={link('objects', container)} />
@@ -87,6 +88,7 @@ function Container({ container, tab, name }: { container: string, tab: string, n
         {store && tab === 'files' && <Files store={store} prefix={name} />}
         {store && tab === 'versions' && <Versions store={store} prefix={name} />}
         {store && tab === 'lifecycle' && <Lifecycle container={container} />}
+        {store && tab === 'replication' && <Replication container={container} />}
         {store && tab === 'settings' && <Settings store={store} />}
     </>
 }

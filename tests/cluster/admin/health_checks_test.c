@@ -201,7 +201,8 @@ static void requests_failing__is_an_error_when_it_goes_on(struct cloud_model *m)
 
 static const struct health_facts *with_webhook(struct event_report report)
 {
-    static struct health_facts facts = {.webhook_count = 1};
+    static struct event_report webhook;
+    static struct health_facts facts = {.webhooks = &webhook, .webhook_count = 1};
 
     facts.webhooks[0] = report;
     snprintf(facts.webhooks[0].target, sizeof report.target, "hook");
@@ -228,6 +229,17 @@ static void orphaned_resources(struct cloud_model *m)
           FACTS(.orphans =
                     model_json("{'7': [{'kind': 'volume', 'count': 2}, {'kind': 'bucket', 'count': 1}]}")),
           "orphaned_resources WARN", "project 7 does not exist, but has resources (volume: 2, bucket: 1)");
+}
+
+#define REPLICATION(...)                                                                                     \
+    FACTS(.replication_count = 1, .replication = &(struct event_report){.target = "far", __VA_ARGS__})
+
+static void replication_behind(struct cloud_model *m)
+{
+    quiet_with(m, REPLICATION(.served = true, .count = 999, .oldest_s = 59));
+    judge(m, REPLICATION(.served = true, .count = 2, .oldest_s = 60), "replication_behind WARN", "for 60 s");
+    judge(m, REPLICATION(.served = true, .count = 1, .failure = "403"), "replication_behind WARN", "403");
+    judge(m, REPLICATION(.count = 1), "replication_behind WARN", "no proxy");
 }
 
 #define HOSTS(on, list) FACTS(.hosts = model_json("{'auto_restart': " on ", 'hosts': [" list "]}"))
@@ -665,6 +677,7 @@ int main(void)
         ON_THREE_MACHINES(requests_failing__is_an_error_when_it_goes_on),
         ON_THREE_MACHINES(orphaned_resources),
         ON_THREE_MACHINES(webhook_behind_and_full),
+        ON_THREE_MACHINES(replication_behind),
         ON_THREE_MACHINES(servers_stranded_and_failover_capacity),
         ON_THREE_MACHINES(data__by_the_drives_in_service),
         ON_THREE_MACHINES(data__by_the_counts_of_repair),

@@ -2,6 +2,10 @@
 """Debian's OpenStack Swift in one process: the proxy with its middleware, and one server of each kind.
 
 It is made cheap: one replica, no fsync, no logs, no worker threads. No background daemon runs. Prints the proxy's port.
+
+    reference.py FOLDER [PORT]
+
+With a container-sync-realms.conf in the folder, it also takes and sends container sync.
 """
 import base64
 import gc
@@ -70,7 +74,7 @@ def start_backends(folder):
     from swift.obj.server import ObjectController
 
     db.DB_PREALLOCATION = False
-    (folder / 'devices/d').mkdir(parents=True)
+    (folder / 'devices/d').mkdir(parents=True, exist_ok=True)
     settings = {'devices': str(folder / 'devices'), 'mount_check': 'false', 'swift_dir': str(folder),
                 'log_requests': 'false', 'fallocate_reserve': '0', 'container_update_timeout': '60',
                 'node_timeout': '60', 'conn_timeout': '60'}
@@ -82,6 +86,19 @@ def start_backends(folder):
         RingData([array('H', [0] * 4)], [device], 30).save(str(folder / f'{kind}.ring.gz'))
     for kind, listener in listeners.items():
         serve(listener, servers[kind](settings))
+    return settings | {'bind_ip': '127.0.0.1', 'bind_port': listeners['container'].getsockname()[1]}
+
+
+def sync_containers(folder, settings):
+    from swift.container.sync import ContainerSync
+
+    config = folder / 'internal-client.conf'
+    config.write_text(f'[DEFAULT]\nswift_dir = {folder}\n[pipeline:main]\npipeline = symlink proxy\n'
+                      '[app:proxy]\nuse = egg:swift#proxy\n[filter:symlink]\nuse = egg:swift#symlink\n')
+    daemon = ContainerSync(settings | {'internal_client_conf_path': str(config)})
+    while True:
+        daemon.run_once()
+        eventlet.sleep(0.5)
 
 
 def load_proxy(folder):
@@ -103,8 +120,11 @@ def main():
     utils.SWIFT_CONF_FILE = str(folder / 'swift.conf')
     utils.fsync = utils.fdatasync = utils.fsync_dir = utils.drop_buffer_cache = lambda *_: None
     logging.disable(logging.CRITICAL)
-    start_backends(folder)
-    listener = eventlet.listen(('127.0.0.1', 0))
+    settings = start_backends(folder)
+    if (folder / 'container-sync-realms.conf').exists():
+        PIPELINE.insert(PIPELINE.index('bulk'), 'container_sync')
+        eventlet.spawn(sync_containers, folder, settings)
+    listener = eventlet.listen(('127.0.0.1', int(sys.argv[2]) if sys.argv[2:] else 0))
     proxy = serve(listener, load_proxy(folder))
     print(listener.getsockname()[1], flush=True)
     gc.freeze()

@@ -1,0 +1,115 @@
+/* One look at a name: what its versions owe to one target is sent. Only for proxy/replication. */
+#ifndef PROXY_REPLICATION_LOOK_H
+#define PROXY_REPLICATION_LOOK_H
+
+#include "proxy/replication/replicator.h"
+
+#define US_PER_S UINT64_C(1000000)
+
+enum {
+    LOOK_STEP_MS = 20000,
+    LOOK_BODY_S = 24 * 3600,
+    LOOK_SMALL_BYTES = 256 * 1024, /* More needs one of the few places for streams. */
+    LOOK_HEADERS_MAX = 128,
+    CLOCKS_APART_S = 60
+};
+
+/* A queue row that led to the look. */
+struct look_cause {
+    const Rs__Event *event;
+    bool seen;     /* Its change is known to be over. */
+    bool repeated; /* An earlier look has sent what there was. */
+    struct look_cause *next;
+};
+
+enum look_blame { BLAME_HERE, BLAME_UNREACHABLE, BLAME_REFUSED };
+
+/* What the looks at one target share. */
+struct look_target {
+    const struct replicator_options *options;
+    char name[REPLICATION_TARGET_MAX + 1];
+    int64_t leased_until;
+    uint64_t doubt_us; /* A version from before may have arrived without our knowing. */
+    uint64_t accepted; /* Changes that it took. */
+    uint64_t answers;  /* That showed it to be up. */
+    bool keeps_ids;    /* As of the last version that it took. */
+};
+
+struct look {
+    struct look_target *target;
+    struct object_service *objects;
+    struct env *env;
+    struct target_client **client; /* The worker's; opened when it is needed. */
+    struct container *container;
+    struct slice name;
+    struct look_cause *causes;
+    bool may_stream;
+    struct arena arena; /* Of one version. */
+    enum look_blame blame;
+    struct error err;
+};
+
+static inline int64_t look_deadline(const struct look *look)
+{
+    return env_now(look->env) + LOOK_STEP_MS * NS_PER_MS;
+}
+
+/* These three return 0 when nothing is owed any more; -EAGAIN: there is more; -EFBIG: it needs 'may_stream'; or
+ * an error with 'blame' and 'err'. */
+WAITS int look_s3(struct look *look);
+WAITS int look_swift(struct look *look);
+/* Queues the names of one page of the container that owe something, and then the next page. */
+WAITS int look_walk(struct look *look);
+
+/* Is this version one that a rule for existing objects still has to send? */
+bool look_is_existing(const Rs__ReplicationRules *rules, const Rs__ReplicationRule *any, struct slice name,
+                      const Rs__ObjectMeta *meta);
+
+/* --- Requests (request.c) --- */
+
+struct look_request {
+    struct look *look;
+    struct target_call call;
+    struct target_header headers[LOOK_HEADERS_MAX];
+    struct http_query query[2];
+    int failed; /* While it was built. */
+    struct target_answer answer;
+    /* A body that is streamed. */
+    const struct object *object;
+    struct object_body body;
+    uint64_t first, at;
+    bool open;
+};
+/* In the look's arena. NULL: no memory. */
+struct look_request *look_request(struct look *look, const char *method, const char *bucket,
+                                  struct slice key);
+/* An empty value adds nothing. */
+void look_header(struct look_request *request, const char *name, struct slice value);
+void look_items(struct look_request *request, const char *prefix, Rs__MetaItem *const *items, size_t count);
+void look_query(struct look_request *request, const char *name, struct slice value);
+/* Gives it bytes of an object that was read with ROW_FULL, and is borrowed. -EFBIG. */
+WAITS int look_body(struct look_request *request, const struct object *object, uint64_t offset,
+                    uint64_t size);
+/* As target_call(). Accepts NULL. */
+WAITS int look_send(struct look_request *request);
+/* Opens the client, if the project may still use the target. */
+WAITS int look_connect(struct look *look);
+void look_saw(struct look *look, const Rs__ObjectMeta *meta); /* Sets 'seen' of the cause that made it. */
+int look_refuse(struct look *look, int code, const char *why);
+
+/* --- One version to S3 (s3_send.c) --- */
+
+struct s3_copy {
+    struct look *look;
+    const Rs__ReplicationRule *rule;
+    struct object object;
+    char id[VERSION_TEXT_MAX + 1]; /* replica_id() */
+    const char *remote;            /* Its version at the target; NULL: there is none yet. */
+};
+struct look_request *s3_copy_request(struct s3_copy *copy, const char *method);
+/* The version with its bytes, or the delete marker. Sets 'remote'. -ENOTSUP: it can never be sent. */
+WAITS int s3_copy_send(struct s3_copy *copy);
+/* 'parts': bits of enum replica_part. */
+WAITS int s3_copy_edit(struct s3_copy *copy, uint32_t parts);
+
+#endif

@@ -1,0 +1,682 @@
+/* Reads the queues of targets and has their names looked at; see replicator.h.
+ *
+ * A queue has two ranges. Rows are written to the first under the time of their change, and followed by cursors.
+ * A row that the target refuses moves to the second, REFUSED_US later, which is passed over again and again, so that
+ * it holds up no others. */
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/queue.h>
+#include <xxhash.h>
+
+#include "base/bytes.h"
+#include "base/counter.h"
+#include "base/log.h"
+#include "proxy/replication/look.h"
+
+COUNTER(replication_failures, "Attempts to replicate that the target refused or did not answer.");
+
+#define REFUSED_US (UINT64_C(1) << 62)
+
+enum {
+    JOBS_MAX = 512, /* Rows of one queue in memory. */
+    PAGE = 64,
+    WORKERS = 32,      /* Of one target, each with a connection, */
+    WORKERS_MAX = 128, /* and of all. */
+    STREAMS = 4,       /* Large objects on their way to one target, */
+    STREAMS_MAX = 8,   /* and to all. */
+    TICK_MS = 100,
+    IDLE_MS = 1000,
+    WORKER_IDLE_S = 20,
+    BACKOFF_MS_MAX = 5000,
+    RENEW_S = EVENT_LEASE_S / 3,
+    STRIKES = 3,    /* Failures of one name while the target took others. */
+    RESUME_S = 600, /* A new holder of the lease sends what is so recent first. */
+    SWEEP_EVERY_S = 600,
+    RETRY_S = 2,
+    RETRY_S_MAX = 300,
+    LOG_EVERY_S = 60,
+    CURSORS = 4,
+    FEEDS_MAX = 2 * TARGETS_MAX /* Removed targets too. */
+};
+
+/* A row may appear long after the time in its key, so several cursors follow the clock. */
+static const uint32_t cursor_lag_ms[CURSORS] = {250, 3000, 20000, 120000};
+
+struct job {
+    TAILQ_ENTRY(job) link;
+    struct event_key key;
+    Rs__Event *event;
+    uint64_t hash; /* Of what it names. */
+    struct look_cause cause;
+    int64_t due;
+    uint64_t accepted; /* The target's count at its last failure. */
+    uint32_t looks, strikes;
+    bool running, large;
+    bool idle; /* Nothing was owed at the last look, but its change may still happen. */
+    bool over; /* Its change could no longer happen when the look began. */
+};
+
+/* The work on one target's queue. */
+struct feed {
+    struct replicator *replicator;
+    struct look_target target;
+    struct replication_queue queue;
+    TAILQ_HEAD(, job) jobs;
+    uint32_t job_count, workers, running, streams;
+    struct waitq wake;
+    /* While the target does not answer, one name at a time is tried. */
+    uint32_t backoff_ms;
+    int64_t resume_at, quiet_until;
+    char outage[EVENT_FAILURE_MAX], refusal[EVENT_FAILURE_MAX];
+    /* The lease, and what it tells health. */
+    int64_t renew_at, published_at;
+    uint64_t published_hash;
+    /* Scans. */
+    struct event_key cursors[CURSORS], sweep, retry;
+    int64_t sweep_at, retry_at;
+    uint32_t retry_s, retry_jobs;
+    uint64_t refused_us, pass_refused_us; /* Of the oldest refused row; of this pass. 0: none. */
+};
+
+struct replicator {
+    struct replicator_options options;
+    struct env *env;
+    struct feed *feeds[FEEDS_MAX];
+    uint32_t feed_count, workers, streams;
+    struct wait_group looks;
+    bool stopping;
+};
+
+static int64_t now_of(const struct feed *f)
+{
+    return env_now(f->replicator->env);
+}
+
+static int64_t step_deadline(const struct feed *f)
+{
+    return now_of(f) + LOOK_STEP_MS * NS_PER_MS;
+}
+
+static struct event_queues *queues_of(const struct feed *f)
+{
+    return f->replicator->options.queues;
+}
+
+static bool is_leased(const struct feed *f)
+{
+    return now_of(f) < f->target.leased_until;
+}
+
+static bool was_refused(const struct job *job)
+{
+    return event_key_time(&job->key) >= REFUSED_US;
+}
+
+/* --- Jobs --- */
+
+static void job_free(struct feed *f, struct job *job)
+{
+    TAILQ_REMOVE(&f->jobs, job, link);
+    f->job_count--;
+    f->retry_jobs -= was_refused(job);
+    rs__event__free_unpacked(job->event, NULL);
+    free(job);
+}
+
+static int job_add(struct feed *f, const struct event_entry *entry, struct arena *arena)
+{
+    const Rs__Event *event = entry->event;
+
+    for (const struct job *job = TAILQ_FIRST(&f->jobs); job; job = TAILQ_NEXT(job, link))
+        if (memcmp(&job->key, &entry->key, sizeof job->key) == 0)
+            return 0;
+    struct slice packed = record_pack(arena, &event->base);
+    struct job *job = packed.data ? calloc(1, sizeof *job) : NULL;
+    if (job)
+        job->event = rs__event__unpack(NULL, packed.size, packed.data);
+    if (!job || !job->event) {
+        free(job);
+        return -ENOMEM;
+    }
+    job->key = entry->key;
+    job->hash = XXH3_64bits_withSeed(event->key.data, event->key.len,
+                                     XXH3_64bits(event->bucket.data, event->bucket.len));
+    TAILQ_INSERT_TAIL(&f->jobs, job, link);
+    f->job_count++;
+    f->retry_jobs += was_refused(job);
+    return 0;
+}
+
+static bool same_name(const struct job *a, const struct job *b)
+{
+    return a->hash == b->hash &&
+           (a->event->type == REPLICATE_CONTAINER) == (b->event->type == REPLICATE_CONTAINER) &&
+           slice_equal(pb_slice(a->event->key), pb_slice(b->event->key)) &&
+           slice_equal(pb_slice(a->event->bucket), pb_slice(b->event->bucket)) &&
+           slice_equal(pb_slice(a->event->account), pb_slice(b->event->account));
+}
+
+static bool name_is_busy(const struct feed *f, const struct job *job)
+{
+    for (const struct job *other = TAILQ_FIRST(&f->jobs); other; other = TAILQ_NEXT(other, link))
+        if (other->running && same_name(other, job))
+            return true;
+    return false;
+}
+
+static struct job *next_job(struct feed *f)
+{
+    bool may_stream = f->streams < STREAMS && f->replicator->streams < STREAMS_MAX;
+    int64_t now = now_of(f);
+
+    if (f->replicator->stopping || !is_leased(f) || (f->backoff_ms && (f->running || now < f->resume_at)))
+        return NULL;
+    for (struct job *job = TAILQ_FIRST(&f->jobs); job; job = TAILQ_NEXT(job, link)) {
+        if (job->running || job->due > now || (job->large && !may_stream))
+            continue;
+        if (!name_is_busy(f, job))
+            return job;
+        job->due = now + TICK_MS * NS_PER_MS;
+    }
+    return NULL;
+}
+
+/* One look serves all rows of a name. */
+static struct look_cause *take_jobs(struct feed *f, const struct job *first)
+{
+    uint64_t now_us = event_now_us(queues_of(f));
+    struct look_cause *causes = NULL;
+
+    for (struct job *job = TAILQ_FIRST(&f->jobs); job; job = TAILQ_NEXT(job, link)) {
+        if (!same_name(job, first))
+            continue;
+        assert(!job->running);
+        job->running = true;
+        job->cause = (struct look_cause){
+            .event = job->event, .seen = job->cause.seen, .repeated = job->idle, .next = causes};
+        causes = &job->cause;
+        /* One that reaches much further than a write can take was queued before the clocks were set back. */
+        const Rs__EventIntent *intent = job->event->intent;
+        job->over =
+            !intent || intent->abandon_us < now_us || job->event->time_us > now_us + SWEEP_EVERY_S * US_PER_S;
+    }
+    return causes;
+}
+
+static struct job *job_of(struct look_cause *cause)
+{
+    return (struct job *)((char *)cause - offsetof(struct job, cause));
+}
+
+static void postpone(struct feed *f, struct job *job, uint32_t ms)
+{
+    job->running = false;
+    job->due = now_of(f) + ms * NS_PER_MS;
+    TAILQ_REMOVE(&f->jobs, job, link);
+    TAILQ_INSERT_TAIL(&f->jobs, job, link);
+}
+
+static uint32_t doubled_ms(uint32_t times)
+{
+    uint32_t ms = (uint32_t)TICK_MS << (times < 8 ? times : 8);
+
+    return ms < BACKOFF_MS_MAX ? ms : BACKOFF_MS_MAX;
+}
+
+/* Frees the job. */
+WAITS static void finish(struct feed *f, struct job *job)
+{
+    if (event_queue_erase(queues_of(f), f->queue.name, &job->key, NULL, step_deadline(f)) == 0)
+        job_free(f, job);
+    else
+        postpone(f, job, BACKOFF_MS_MAX);
+}
+
+/* Moves its row to the second range. */
+WAITS static void set_aside(struct feed *f, struct job *job)
+{
+    struct event_key key =
+        event_key_at(event_key_time(&job->key) + REFUSED_US, get_u64be(job->key.bytes + 9));
+
+    if (!f->pass_refused_us || job->event->time_us < f->pass_refused_us)
+        f->pass_refused_us = job->event->time_us;
+    if (!f->refused_us || job->event->time_us < f->refused_us)
+        f->refused_us = job->event->time_us;
+    if (was_refused(job))
+        job_free(f, job);
+    else if (event_queue_put(queues_of(f), f->queue.name, &key, job->event, step_deadline(f), NULL) == 0)
+        finish(f, job);
+    else
+        postpone(f, job, BACKOFF_MS_MAX);
+}
+
+/* Has its writer taken the row back? */
+WAITS static bool is_withdrawn(struct feed *f, const struct job *job)
+{
+    uint64_t time_us = event_key_time(&job->key);
+    struct event_key before = event_key_at(time_us, get_u64be(job->key.bytes + 9) - 1);
+    struct event_page page;
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = event_queue_list(queues_of(f), f->queue.name, &before, time_us + 1, 1, step_deadline(f), &arena,
+                              &page);
+    arena_done(&arena);
+    return rc == 0 && page.count == 0 && !page.more;
+}
+
+WAITS static void settle(struct feed *f, struct job *job, const struct look *look, int rc)
+{
+    bool struck = rc && job->accepted != f->target.accepted && job->looks > 0;
+
+    job->idle = rc == 0;
+    job->large = job->large || rc == -EFBIG;
+    job->accepted = f->target.accepted;
+    if (rc == -EFBIG || rc == -EAGAIN || rc == -E_STALE) {
+        postpone(f, job, 0);
+        return;
+    }
+    job->strikes += struck;
+    if (rc && (look->blame == BLAME_REFUSED || job->strikes >= STRIKES || was_refused(job)))
+        set_aside(f, job);
+    else if (rc == 0 && (job->cause.seen || job->over))
+        finish(f, job);
+    else if (rc == 0 && is_withdrawn(f, job))
+        job_free(f, job);
+    else if (rc == 0 && f->job_count > JOBS_MAX / 2 && !was_refused(job))
+        job_free(f, job); /* Room is scarce, and a later cursor finds it again. */
+    else
+        postpone(f, job, doubled_ms(job->looks++));
+}
+
+static void note_result(struct feed *f, const struct look *look, const Rs__Event *event, int rc)
+{
+    bool unreachable = rc && look->blame == BLAME_UNREACHABLE;
+
+    if (rc == -EFBIG || rc == -EAGAIN || rc == -E_STALE || rc == -ECANCELED)
+        return;
+    if (rc && look->blame != BLAME_REFUSED)
+        f->target.doubt_us = event_now_us(queues_of(f));
+    if (rc == 0)
+        return;
+    counter_inc(replication_failures);
+    char *why = unreachable ? f->outage : f->refusal;
+    snprintf(why, EVENT_FAILURE_MAX, "%.*s: %.180s", event->bucket.len < 64 ? (int)event->bucket.len : 64,
+             (const char *)event->bucket.data, look->err.text[0] ? look->err.text : error_text(rc));
+    for (char *at = why; *at; at++)
+        if (*at < ' ' || *at > '~' || *at == '"')
+            *at = '?';
+    if (unreachable && now_of(f) >= f->resume_at) {
+        f->backoff_ms = f->backoff_ms ? f->backoff_ms * 2 : 2 * TICK_MS;
+        f->backoff_ms = f->backoff_ms < BACKOFF_MS_MAX ? f->backoff_ms : BACKOFF_MS_MAX;
+        f->resume_at = now_of(f) + f->backoff_ms * NS_PER_MS;
+    }
+    if (now_of(f) < f->quiet_until)
+        return;
+    f->quiet_until = now_of(f) + LOG_EVERY_S * NS_PER_S;
+    log_warn("replication.failed", "target=%s why=\"%s\"", f->target.name, why);
+}
+
+WAITS static int look_at(struct look *look, const Rs__Event *event)
+{
+    bool walk = event->type == REPLICATE_CONTAINER;
+    int rc = container_open(look->objects, pb_slice(event->account), pb_slice(event->bucket), walk,
+                            look_deadline(look), &look->container, &look->err);
+
+    if (rc)
+        return rc == -ENOENT ? 0 : rc;
+    if (walk)
+        rc = look_walk(look);
+    else if (look->container->config->versioning == VERSIONING_OFF)
+        rc = look_swift(look);
+    else
+        rc = look_s3(look);
+    if (rc == -E_STALE)
+        container_forget(look->objects, look->container);
+    container_unref(look->container);
+    return rc;
+}
+
+WAITS static void run_job(struct feed *f, struct job *job, struct target_client **client)
+{
+    struct replicator *r = f->replicator;
+    struct look look = {.target = &f->target,
+                        .objects = r->options.objects,
+                        .env = r->env,
+                        .client = client,
+                        .name = pb_slice(job->event->key),
+                        .causes = take_jobs(f, job),
+                        .may_stream = job->large};
+    uint64_t answers = f->target.answers;
+
+    f->running++;
+    f->streams += look.may_stream;
+    r->streams += look.may_stream;
+    wait_group_add(&r->looks, 1);
+    arena_init(&look.arena, (size_t)4 * ARENA_LIMIT_DEFAULT);
+    int rc = look_at(&look, job->event);
+    arena_done(&look.arena);
+    f->streams -= look.may_stream;
+    r->streams -= look.may_stream;
+    if (f->target.answers != answers && look.blame != BLAME_UNREACHABLE) {
+        f->backoff_ms = 0;
+        f->outage[0] = 0;
+    }
+    note_result(f, &look, job->event, rc);
+    for (struct look_cause *cause = look.causes, *next; cause; cause = next) {
+        next = cause->next;
+        settle(f, job_of(cause), &look, rc);
+    }
+    f->running--;
+    wait_group_done(&r->looks);
+}
+
+WAITS static void worker_task(void *arg);
+
+static void rouse(struct feed *f)
+{
+    if (!next_job(f) || waitq_wake_one(&f->wake) || f->workers == WORKERS)
+        return;
+    if (f->workers && f->replicator->workers >= WORKERS_MAX)
+        return;
+    if (env_spawn(f->replicator->env, "replication.worker", worker_task, f) == 0) {
+        f->workers++;
+        f->replicator->workers++;
+    }
+}
+
+WAITS static void worker_task(void *arg)
+{
+    struct feed *f = arg;
+    struct target_client *client = NULL;
+
+    while (!task_cancelled()) {
+        struct job *job = next_job(f);
+        if (job)
+            run_job(f, job, &client);
+        else if (waitq_wait(&f->wake, now_of(f) + WORKER_IDLE_S * NS_PER_S) != 0)
+            break;
+        if (job && task_yield() != 0)
+            break;
+    }
+    target_client_free(client);
+    f->workers--;
+    f->replicator->workers--;
+}
+
+/* --- Scans --- */
+
+/* One page. 1: there is more before 'before_us'. */
+WAITS static int scan(struct feed *f, struct event_key *cursor, uint64_t before_us)
+{
+    struct event_page page;
+    struct arena arena;
+
+    if (event_key_time(cursor) >= before_us)
+        return 0;
+    if (f->job_count + PAGE > JOBS_MAX)
+        return -ENOBUFS;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = event_queue_list(queues_of(f), f->queue.name, cursor, before_us, PAGE, step_deadline(f), &arena,
+                              &page);
+    for (uint32_t i = 0; rc == 0 && i < page.count; i++)
+        rc = job_add(f, &page.entries[i], &arena);
+    arena_done(&arena);
+    if (rc)
+        return rc;
+    *cursor = page.more ? page.last : event_key_at(before_us - 1, UINT64_MAX);
+    return page.more;
+}
+
+/* True: there is more to read at once. */
+WAITS static bool follow_clock(struct feed *f, bool empty)
+{
+    uint64_t now_us = event_now_us(queues_of(f)), ahead_us = now_us;
+    bool more = false;
+
+    for (int i = 0; i < CURSORS; i++) {
+        struct event_key *cursor = &f->cursors[i];
+        uint64_t before_us = now_us - cursor_lag_ms[i] * (US_PER_S / 1000);
+        if (event_key_time(cursor) > now_us) /* The clocks were set back. */
+            *cursor = event_key_at(before_us, 0);
+        before_us = before_us < ahead_us ? before_us : ahead_us;
+        /* The later ones find little, so they take longer steps. */
+        if (!empty && (i == 0 || event_key_time(cursor) + US_PER_S < before_us))
+            more = scan(f, cursor, before_us) == 1 || more;
+        else if (empty && event_key_time(cursor) + RESUME_S * US_PER_S < before_us)
+            *cursor = event_key_at(before_us - RESUME_S * US_PER_S, 0);
+        ahead_us = event_key_time(cursor);
+    }
+    return more;
+}
+
+/* What an earlier holder of the lease has left, and rows that came later than any cursor expects. */
+WAITS static bool sweep(struct feed *f)
+{
+    if (now_of(f) < f->sweep_at)
+        return false;
+    int rc = scan(f, &f->sweep, event_key_time(&f->cursors[CURSORS - 1]) + 1);
+    if (rc == 0) {
+        f->sweep = event_key_at(0, 0);
+        f->sweep_at = now_of(f) + SWEEP_EVERY_S * NS_PER_S;
+    }
+    return rc == 1;
+}
+
+/* A pass also takes the rows from before the clocks were set back. */
+static void begin_retries(struct feed *f, uint32_t pause_s)
+{
+    f->retry = event_key_at(event_now_us(queues_of(f)) + (uint64_t)2 * SWEEP_EVERY_S * US_PER_S, 0);
+    f->retry_at = now_of(f) + pause_s * NS_PER_S;
+}
+
+WAITS static bool retry_refused(struct feed *f)
+{
+    if (now_of(f) < f->retry_at || f->retry_jobs >= PAGE || f->backoff_ms)
+        return false;
+    int rc = scan(f, &f->retry, INT64_MAX);
+    if (rc || f->retry_jobs)
+        return rc == 1;
+    f->refused_us = f->pass_refused_us;
+    f->pass_refused_us = 0;
+    if (!f->refused_us)
+        f->refusal[0] = 0;
+    f->retry_s = f->refused_us ? f->retry_s + f->retry_s / 2 : RETRY_S;
+    f->retry_s = f->retry_s < RETRY_S_MAX ? f->retry_s : RETRY_S_MAX;
+    begin_retries(f, f->retry_s);
+    return false;
+}
+
+/* --- The lease --- */
+
+static uint64_t oldest_us(const struct feed *f)
+{
+    uint64_t oldest = f->refused_us;
+
+    for (const struct job *job = TAILQ_FIRST(&f->jobs); job; job = TAILQ_NEXT(job, link))
+        if (!job->idle && (!oldest || job->event->time_us < oldest))
+            oldest = job->event->time_us;
+    return oldest;
+}
+
+static void take_over(struct feed *f)
+{
+    f->target.doubt_us = event_now_us(queues_of(f));
+    for (int i = 0; i < CURSORS; i++)
+        f->cursors[i] = event_key_at(f->target.doubt_us - RESUME_S * US_PER_S, 0);
+    f->sweep = event_key_at(0, 0);
+    f->sweep_at = 0;
+    f->retry_s = RETRY_S;
+    begin_retries(f, 0);
+}
+
+/* Also publishes what health reports. */
+WAITS static void keep_lease(struct feed *f)
+{
+    Rs__EventTarget status = RS__EVENT_TARGET__INIT;
+    char failure[EVENT_FAILURE_MAX];
+    int64_t now = now_of(f);
+    bool held = is_leased(f);
+
+    snprintf(failure, sizeof failure, "%s", f->outage[0] || !f->refused_us ? f->outage : f->refusal);
+    status.failure = failure;
+    status.oldest_us = oldest_us(f);
+    uint64_t hash = XXH3_64bits_withSeed(failure, strlen(failure), status.oldest_us);
+    if (now < f->renew_at &&
+        !(held && hash != f->published_hash && now > f->published_at + IDLE_MS * NS_PER_MS))
+        return;
+    int rc = event_queue_lease(queues_of(f), f->queue.name, &status, now + RENEW_S * NS_PER_S);
+    f->published_at = now;
+    f->renew_at = now + (rc ? IDLE_MS * NS_PER_MS : RENEW_S * NS_PER_S);
+    if (rc == -E_CONFLICT)
+        f->target.leased_until = 0;
+    if (rc)
+        return;
+    f->published_hash = hash;
+    f->target.leased_until = now + (EVENT_LEASE_S - RENEW_S) * NS_PER_S;
+    if (!held)
+        take_over(f);
+}
+
+static void drop_idle_jobs(struct feed *f)
+{
+    for (struct job *job = TAILQ_FIRST(&f->jobs), *next; job; job = next) {
+        next = TAILQ_NEXT(job, link);
+        if (!job->running)
+            job_free(f, job);
+    }
+}
+
+/* Returns the pause after it. */
+WAITS static int64_t feed_step(struct feed *f)
+{
+    uint64_t count = 0;
+
+    if (event_queue_count(queues_of(f), f->queue.name, step_deadline(f), &count) != 0)
+        return IDLE_MS * NS_PER_MS;
+    if (count || is_leased(f))
+        keep_lease(f);
+    if (!is_leased(f)) {
+        drop_idle_jobs(f);
+        return IDLE_MS * NS_PER_MS;
+    }
+    if (count == 0 && f->job_count == 0) {
+        f->refused_us = f->pass_refused_us = f->backoff_ms = 0;
+        f->outage[0] = f->refusal[0] = 0;
+        f->retry_s = RETRY_S;
+        begin_retries(f, RETRY_S);
+    }
+    bool more = follow_clock(f, count == 0);
+    if (count) {
+        more = sweep(f) || more;
+        more = retry_refused(f) || more;
+    }
+    for (uint32_t i = 0; i < WORKERS && i < f->job_count; i++)
+        rouse(f);
+    if (more)
+        return 0;
+    if (f->job_count + PAGE > JOBS_MAX && !f->backoff_ms)
+        return TICK_MS / 10 * NS_PER_MS;
+    return (count ? TICK_MS : 3 * TICK_MS) * NS_PER_MS;
+}
+
+WAITS static void feed_task(void *arg)
+{
+    struct feed *f = arg;
+
+    while (!f->replicator->stopping && task_sleep(feed_step(f)) == 0)
+        continue;
+}
+
+/* --- The whole --- */
+
+static void feed_start(struct replicator *r, const char *target)
+{
+    for (uint32_t i = 0; i < r->feed_count; i++)
+        if (strcmp(r->feeds[i]->target.name, target) == 0)
+            return;
+    struct feed *f = r->feed_count < FEEDS_MAX ? calloc(1, sizeof *f) : NULL;
+    if (!f)
+        return;
+    f->replicator = r;
+    f->target.options = &r->options;
+    snprintf(f->target.name, sizeof f->target.name, "%.*s", REPLICATION_TARGET_MAX, target);
+    f->queue = replication_queue_of(target);
+    TAILQ_INIT(&f->jobs);
+    if (env_spawn(r->env, "replication.feed", feed_task, f) == 0)
+        r->feeds[r->feed_count++] = f;
+    else
+        free(f);
+}
+
+/* The queue of a target that was removed is served too: it empties when the rules that name it are gone. */
+WAITS static int feed_removed(struct replicator *r)
+{
+    struct event_report *reports = calloc(EVENT_QUEUES_MAX, sizeof *reports);
+    uint32_t count = 0;
+    int rc = reports ? event_queues_report_replication(r->options.queues,
+                                                       env_now(r->env) + IDLE_MS * NS_PER_MS, reports, &count)
+                     : -ENOMEM;
+
+    for (uint32_t i = 0; i < count; i++)
+        feed_start(r, reports[i].target);
+    free(reports);
+    return rc;
+}
+
+WAITS static void targets_task(void *arg)
+{
+    struct replicator *r = arg;
+    int64_t ask_at = 0;
+
+    while (task_sleep(IDLE_MS * NS_PER_MS) == 0 && !r->stopping) {
+        for (const Rs__Target *t = target_next(r->options.targets, NULL); t;
+             t = target_next(r->options.targets, t->name))
+            feed_start(r, t->name);
+        if (env_now(r->env) > ask_at && feed_removed(r) == 0)
+            ask_at = env_now(r->env) + SWEEP_EVERY_S * NS_PER_S;
+    }
+}
+
+int replicator_start(const struct replicator_options *options, struct replicator **ret_replicator,
+                     struct error *err)
+{
+    struct replicator *r = calloc(1, sizeof *r);
+
+    if (!r)
+        return error_set(err, -ENOMEM, "no memory");
+    *ret_replicator = r;
+    r->options = *options;
+    r->env = options->queues->env;
+    int rc = env_spawn(r->env, "replication", targets_task, r);
+    return rc ? error_set(err, rc, "the task of replication cannot start: %s", error_text(rc)) : 0;
+}
+
+void replicator_stop(struct replicator *replicator, int64_t deadline)
+{
+    if (!replicator)
+        return;
+    replicator->stopping = true;
+    (void)wait_group_wait(&replicator->looks, deadline);
+}
+
+struct replicator *replicator_free(struct replicator *replicator)
+{
+    for (uint32_t i = 0; replicator && i < replicator->feed_count; i++) {
+        drop_idle_jobs(replicator->feeds[i]);
+        free(replicator->feeds[i]);
+    }
+    free(replicator);
+    return NULL;
+}
+
+bool replicator_supported(const struct replicator *replicator)
+{
+    return replicator && replicator->options.supported(replicator->options.ctx);
+}
+
+struct targets *replicator_targets(const struct replicator *replicator)
+{
+    return replicator ? replicator->options.targets : NULL;
+}

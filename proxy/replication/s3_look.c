@@ -1,0 +1,417 @@
+/* Sends the versions of a name to an S3 target, oldest first, and notes in each what came of it; see look.h. */
+#include "base/counter.h"
+#include "base/hex.h"
+#include "proxy/object/manifest.h"
+#include "proxy/replication/look.h"
+
+COUNTER(replication_versions, "Versions and delete markers that were copied to a target.");
+COUNTER(replication_adopted, "Versions that were found at their target after an attempt of unknown outcome.");
+COUNTER(replication_abandoned, "Versions and objects that can never be copied to their target.");
+
+enum {
+    DUE_MAX = 256,    /* Versions in one look. */
+    QUIET_ENOUGH = 8, /* Versions in a row that owe nothing; older ones have queue rows of their own. */
+    NOTE_TRIES = 8,
+    EDITS = REPLICA_TAGS | REPLICA_RETENTION | REPLICA_HOLD
+};
+
+struct due {
+    struct version_ref version;
+    bool overtaken; /* A newer one is at a target that orders versions by their arrival. */
+};
+
+/* The versions of the name that owe something to one destination; with none, to those that are gone. */
+struct survey {
+    struct look *look;
+    const Rs__ReplicationRules *rules;
+    const Rs__ReplicationRule *destinations[REPLICATION_DESTINATIONS_MAX], *destination;
+    uint32_t destination_count;
+    bool has_orphans;
+    struct due due[DUE_MAX]; /* A ring, which ends up with the oldest. */
+    uint32_t count, quiet;
+    struct version_ref newest_sent;
+};
+
+static bool is_orphan(const struct survey *s, const Rs__ReplicaState *state)
+{
+    if (!state->owed || state->target != replication_hash(s->look->target->name, ""))
+        return false;
+    for (uint32_t i = 0; i < s->destination_count; i++)
+        if (state->destination == replication_hash(s->destinations[i]->target, s->destinations[i]->bucket))
+            return false;
+    return true;
+}
+
+static bool has_orphan(const struct survey *s, const Rs__ObjectMeta *meta)
+{
+    for (size_t i = 0; meta->replication && i < meta->replication->n_states; i++)
+        if (is_orphan(s, meta->replication->states[i]))
+            return true;
+    return false;
+}
+
+static bool all_seen(const struct look *look)
+{
+    for (const struct look_cause *cause = look->causes; cause; cause = cause->next)
+        if (!cause->seen)
+            return false;
+    return true;
+}
+
+static bool survey_version(void *ctx, const Rs__ObjectMeta *meta)
+{
+    struct survey *s = ctx;
+    const Rs__ReplicaState *state = s->destination ? replica_state(meta, s->destination) : NULL;
+    bool due = has_orphan(s, meta);
+
+    look_saw(s->look, meta);
+    s->has_orphans = s->has_orphans || due;
+    if (s->destination)
+        due = state ? state->owed : look_is_existing(s->rules, s->destination, s->look->name, meta);
+    if (due)
+        s->due[s->count++ % DUE_MAX] = (struct due){replica_ref(meta), s->newest_sent.given};
+    if (state && state->remote_version.len && !s->newest_sent.given)
+        s->newest_sent = replica_ref(meta);
+    s->quiet = due ? 0 : s->quiet + 1;
+    return s->quiet < QUIET_ENOUGH || !all_seen(s->look);
+}
+
+/* --- Notes in a version's row --- */
+
+/* A lost note would cost a second copy, so a changed configuration does not end it. */
+WAITS static int note(struct look *look, const struct version_ref *version, object_edit edit, void *ctx)
+{
+    for (int tries = 1;; tries++) {
+        struct container *fresh;
+        int rc = object_note_replication(look->objects, look->container, look->name, version, edit, ctx,
+                                         look_deadline(look), &look->err);
+        if (rc != -E_STALE || tries == NOTE_TRIES)
+            return rc == -ENOENT ? 0 : rc;
+        rc = container_open(look->objects, look->container->account, look->container->name, true,
+                            look_deadline(look), &fresh, &look->err);
+        if (rc)
+            return rc;
+        container_unref(look->container);
+        look->container = fresh;
+    }
+}
+
+static int drop_orphans(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
+{
+    size_t kept = 0;
+
+    (void)arena;
+    (void)expires_s;
+    if (!meta->replication)
+        return 0;
+    for (size_t i = 0; i < meta->replication->n_states; i++)
+        if (!is_orphan(ctx, meta->replication->states[i]))
+            meta->replication->states[kept++] = meta->replication->states[i];
+    meta->replication->n_states = kept;
+    return 0;
+}
+
+static int owe_again(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
+{
+    const struct survey *s = ctx;
+    Rs__ReplicaState *state = replica_state(meta, s->destination);
+
+    (void)arena;
+    (void)expires_s;
+    if (state) {
+        state->owed |= REPLICA_OBJECT;
+        state->remote_version = pb_data(SLICE_NONE);
+    }
+    return 0;
+}
+
+struct outcome {
+    const struct s3_copy *copy;
+    uint32_t owed; /* Still, of the version as it was read. */
+    bool failed;
+};
+
+static uint64_t change_of(const Rs__ObjectMeta *meta)
+{
+    return meta->replication ? meta->replication->change : 0;
+}
+
+static uint32_t edits_of(const struct look *look, const Rs__ObjectMeta *meta)
+{
+    if (meta->delete_marker)
+        return 0;
+    return look->container->config->lock ? EDITS : REPLICA_TAGS;
+}
+
+static int record_outcome(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
+{
+    const struct outcome *outcome = ctx;
+    const struct s3_copy *copy = outcome->copy;
+    bool known = replica_state(meta, copy->rule) != NULL;
+    Rs__ReplicaState *state = replica_state_make(meta, copy->rule, arena);
+    uint32_t since = 0;
+
+    (void)expires_s;
+    if (!state)
+        return -ENOMEM;
+    if (change_of(meta) != change_of(copy->object.meta))
+        since = known ? state->owed & EDITS : edits_of(copy->look, meta);
+    if (meta->modified_us != copy->object.meta->modified_us)
+        since |= REPLICA_OBJECT;
+    state->owed = outcome->owed | since;
+    state->failed = outcome->failed;
+    if (copy->remote) {
+        state->same_id = strcmp(copy->remote, copy->id) == 0;
+        state->remote_version = pb_data(state->same_id ? SLICE_NONE : slice_str(copy->remote));
+    }
+    return 0;
+}
+
+/* --- Attempts of unknown outcome --- */
+
+struct search {
+    const Rs__ReplicationRule *destination;
+    const char *remote;
+    bool found;
+};
+
+static bool search_version(void *ctx, const Rs__ObjectMeta *meta)
+{
+    struct search *search = ctx;
+    const Rs__ReplicaState *state = replica_state(meta, search->destination);
+
+    search->found = state && slice_is(pb_slice(state->remote_version), search->remote);
+    return !search->found;
+}
+
+static bool shows_items(const struct target_answer *answer, const Rs__ObjectMeta *meta)
+{
+    const struct slice prefix = SLICE("x-amz-meta-");
+    size_t shown = 0, equal = 0;
+
+    for (const struct target_header *h = answer->headers; h < answer->headers + answer->header_count; h++) {
+        if (!slice_starts(slice_str(h->name), prefix))
+            continue;
+        shown++;
+        for (size_t i = 0; i < meta->n_meta; i++)
+            equal += slice_is(pb_slice(meta->meta[i]->name), h->name + prefix.size) &&
+                     slice_is(pb_slice(meta->meta[i]->value), h->value);
+    }
+    return shown == equal && equal == meta->n_meta;
+}
+
+/* Could what HEAD shows have been made from this version? */
+static bool looks_like(const struct target_answer *answer, const struct s3_copy *copy)
+{
+    const Rs__ObjectMeta *meta = copy->object.meta;
+    struct slice etag, shown = slice_str(target_answer_header(answer, "etag"));
+    int64_t modified_s;
+    char hex[33];
+
+    if (meta->delete_marker)
+        return strcmp(target_answer_header(answer, "x-amz-delete-marker"), "true") == 0;
+    if (answer->status != 200 || shown.size < 2 ||
+        !http_date_parse(slice_str(target_answer_header(answer, "last-modified")), &modified_s))
+        return false;
+    object_etag(meta, hex, &etag);
+    return slice_equal(slice_of(shown.data + 1, shown.size - 2), etag) && shows_items(answer, meta) &&
+           slice_is(pb_slice(meta->content_type), target_answer_header(answer, "content-type")) &&
+           modified_s + CLOCKS_APART_S >= (int64_t)(meta->modified_us / US_PER_S);
+}
+
+/* A HEAD may be refused to credentials that only write: then nothing is known. */
+WAITS static int ask(struct look_request *request)
+{
+    int rc = look_send(request);
+
+    if (rc == 0 || !request || request->look->blame != BLAME_REFUSED)
+        return rc;
+    request->look->blame = BLAME_HERE;
+    return 0;
+}
+
+/* The target's current version is the copy if it looks like it, and is no other version's. */
+WAITS static int find_current(struct s3_copy *copy)
+{
+    struct look *look = copy->look;
+    struct look_request *request = s3_copy_request(copy, "HEAD");
+    int rc = ask(request);
+
+    if (rc || !looks_like(&request->answer, copy))
+        return rc;
+    struct search search = {copy->rule, target_answer_header(&request->answer, "x-amz-version-id"), false};
+    /* An ID like ours is another Ringstack's, which tells equal versions apart by itself. */
+    struct version_ref ours;
+    if (version_parse(slice_str(search.remote), &ours) == 0)
+        return 0;
+    rc = object_each_version(look->objects, look->container, look->name, search_version, &search,
+                             look_deadline(look), &look->err);
+    if (rc == 0 && !search.found)
+        copy->remote = search.remote;
+    return rc;
+}
+
+WAITS static int find_by_id(struct s3_copy *copy)
+{
+    struct look_request *request = s3_copy_request(copy, "HEAD");
+
+    look_query(request, "versionId", slice_str(copy->id));
+    int rc = ask(request);
+    if (rc == 0 && request->answer.status == 200 &&
+        strcmp(target_answer_header(&request->answer, "x-amz-version-id"), copy->id) == 0)
+        copy->remote = copy->id;
+    return rc;
+}
+
+/* Sets 'remote' if the version has arrived before. Ringstack ignores a second copy, so there only bytes are saved. */
+WAITS static int find_copy(struct s3_copy *copy)
+{
+    const struct look_target *target = copy->look->target;
+    const Rs__ObjectMeta *meta = copy->object.meta;
+    bool doubt = meta->modified_us < target->doubt_us + CLOCKS_APART_S * US_PER_S;
+    int rc = 0;
+
+    if (doubt && !target->keeps_ids)
+        rc = find_current(copy);
+    if (rc == 0 && !copy->remote && (doubt || meta_is_replica(meta)) && copy->object.size > LOOK_SMALL_BYTES)
+        rc = find_by_id(copy);
+    return rc;
+}
+
+/* --- One version --- */
+
+WAITS static int send_whole(struct survey *s, const struct due *due, struct s3_copy *copy,
+                            const Rs__ReplicaState *state, uint32_t *io_owed)
+{
+    struct look *look = s->look;
+    bool first = !copy->remote;
+    int rc = 0;
+
+    if (first && due->overtaken && state && state->failed)
+        return -ENOTSUP; /* It would hide the newer one. */
+    if (first && due->overtaken && s->newest_sent.given) {
+        rc = note(look, &s->newest_sent, owe_again, s);
+        s->newest_sent.given = false;
+        s->count += DUE_MAX; /* Another look is needed. */
+    }
+    if (rc == 0 && first)
+        rc = find_copy(copy);
+    if (rc == 0 && first && copy->remote) {
+        counter_inc(replication_adopted);
+        *io_owed |= edits_of(look, copy->object.meta);
+    } else if (rc == 0) {
+        rc = s3_copy_send(copy);
+        counter_add(replication_versions, rc == 0);
+    }
+    if (rc)
+        return rc;
+    look->target->keeps_ids = strcmp(copy->remote, copy->id) == 0;
+    *io_owed &= ~(uint32_t)REPLICA_OBJECT;
+    return 0;
+}
+
+WAITS static int send_version(struct survey *s, const struct due *due)
+{
+    struct look *look = s->look;
+    struct s3_copy copy = {.look = look};
+    uint8_t id[VERSION_BYTES];
+    int rc = object_read_version(look->objects, look->container, look->name, &due->version, ROW_FULL,
+                                 look_deadline(look), &look->arena, &copy.object, &look->err);
+    const Rs__ObjectMeta *meta = copy.object.meta;
+
+    if (rc && !(rc == -ENOENT && meta)) /* One that has expired is noncurrent soon. */
+        return rc;
+    const Rs__ReplicaState *state = replica_state(meta, s->destination);
+    struct outcome outcome = {&copy, state ? state->owed : REPLICA_OBJECT, false};
+    copy.rule = replication_rule_for(s->rules, s->destination, look->name, meta);
+    if (!copy.rule)
+        copy.rule = s->destination;
+    replica_id(meta, id);
+    hex_encode(copy.id, id, sizeof id);
+    if (state && (state->same_id || state->remote_version.len))
+        copy.remote = state->same_id ? copy.id : arena_str(&look->arena, pb_slice(state->remote_version));
+
+    uint32_t owed = outcome.owed;
+    rc = owed & REPLICA_OBJECT ? send_whole(s, due, &copy, state, &outcome.owed) : 0;
+    if (rc == 0)
+        rc = s3_copy_edit(&copy, outcome.owed);
+    if (rc == -ENOTSUP)
+        counter_inc(replication_abandoned);
+    outcome.failed = rc == -ENOTSUP || (rc && look->blame == BLAME_REFUSED);
+    if (rc == 0 || rc == -ENOTSUP) {
+        outcome.owed = 0;
+        rc = 0;
+    }
+    if (rc && outcome.owed == owed && (!outcome.failed || (state && state->failed)))
+        return rc;
+    struct error why = look->err;
+    int noted = note(look, &due->version, record_outcome, &outcome);
+    if (noted) {
+        look->blame = BLAME_HERE;
+        return noted;
+    }
+    look->target->accepted += !outcome.failed;
+    look->err = why;
+    return rc;
+}
+
+WAITS static int serve_destination(struct survey *s)
+{
+    struct look *look = s->look;
+    struct error refusal = {0};
+
+    s->count = s->quiet = 0;
+    s->newest_sent.given = false;
+    int rc = object_each_version(look->objects, look->container, look->name, survey_version, s,
+                                 look_deadline(look), &look->err);
+    uint32_t total = s->count;
+    for (uint32_t i = 0; rc == 0 && i < total && i < DUE_MAX; i++) {
+        const struct due *due = &s->due[(total - 1 - i) % DUE_MAX];
+        arena_reset(&look->arena);
+        look->blame = BLAME_HERE;
+        rc = s->destination ? send_version(s, due) : note(look, &due->version, drop_orphans, s);
+        /* What is wrong with one version must not keep newer ones unprotected. */
+        if (rc == -E_SYNTAX && look->blame == BLAME_REFUSED) {
+            refusal = look->err;
+            refusal.code = rc;
+            rc = 0;
+        }
+    }
+    if (rc)
+        return rc;
+    if (refusal.code)
+        return look_refuse(look, refusal.code, refusal.text);
+    return s->count > DUE_MAX ? -EAGAIN : 0;
+}
+
+WAITS static int serve_all(struct survey *s)
+{
+    struct look *look = s->look;
+    struct error refusal = {0};
+
+    s->destination_count = replication_destinations(s->rules, look->target->name, s->destinations);
+    s->has_orphans = s->destination_count == 0;
+    for (uint32_t i = 0; i < s->destination_count + s->has_orphans; i++) {
+        s->destination = i < s->destination_count ? s->destinations[i] : NULL;
+        int rc = serve_destination(s);
+        if (rc && look->blame != BLAME_REFUSED)
+            return rc;
+        if (rc) {
+            refusal = look->err;
+            refusal.code = rc;
+        }
+        look->blame = BLAME_HERE;
+    }
+    return refusal.code ? look_refuse(look, refusal.code, refusal.text) : 0;
+}
+
+int look_s3(struct look *look)
+{
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    struct survey survey = {.look = look, .rules = replication_rules(look->container, &arena)};
+    int rc = survey.rules ? serve_all(&survey) : -ENOMEM;
+    arena_done(&arena);
+    return rc;
+}

@@ -1,0 +1,88 @@
+#!/usr/bin/env tests/python
+"""Replication between two clouds under a steady rate of 4 KiB PUTs: the lag, catching up after an outage, and memory.
+
+    replication_bench.py [PUTS_A_SECOND [OUTAGE_SECONDS]]
+
+Prints one JSON line for each phase. The writes go on while the backlog is caught up. See docs/performance.md."""
+import json
+import multiprocessing
+import re
+import statistics
+import sys
+import time
+from pathlib import Path
+
+from testkit import s3_client
+from testkit.cloud import Cloud, check, until
+from testkit.replication import gauge, replicate, rule, status, versioned
+from testkit.targets import add_target, endpoint_of
+
+RATE = int(sys.argv[1]) if sys.argv[1:] else 500
+OUTAGE_S = int(sys.argv[2]) if sys.argv[2:] else 600
+STEADY_S, WRITERS, LAG_MAX_S = min(60, OUTAGE_S), 16, 5
+
+
+def write(cloud, bucket, writer, written):
+    client, begun = cloud.client(), time.monotonic()
+    for n in range(sys.maxsize):
+        time.sleep(max(0, begun + (n + writer / WRITERS) * WRITERS / RATE - time.monotonic()))
+        check(client.call('PUT', f'/{bucket}/{n}-{writer}', bytes(4096))[0] == 201)
+        with written.get_lock():
+            written.value += 1
+
+
+def lag():
+    """From the answer to a PUT until its replica is confirmed."""
+    key = f'probe-{time.monotonic()}'
+    here.put_object(Bucket=source, Key=key, Body=b'')
+    begun = time.monotonic()
+    until('the probe is copied', lambda: status(here, source, key) == 'COMPLETED', 10 * OUTAGE_S, pause=0.05)
+    return time.monotonic() - begun
+
+
+def phase(name, measure):
+    begun, before = time.monotonic(), written.value
+    figures = measure()
+    peak_kib = re.search(r'VmHWM:\s*(\d+)', Path(f'/proc/{near.process.process.pid}/status').read_text()).group(1)
+    print(json.dumps({'phase': name, 'puts_a_second': round((written.value - before) / (time.monotonic() - begun)),
+                      'peak_mib': int(peak_kib) // 1024, **figures}), flush=True)
+
+
+def steady():
+    lags, end = [], time.monotonic() + STEADY_S
+    while time.monotonic() < end:
+        lags.append(lag())
+    return {'lag_median_s': round(statistics.median(lags), 2), 'lag_max_s': round(max(lags), 2)}
+
+
+def outage():
+    far.process.kill()
+    time.sleep(OUTAGE_S)
+    return {'seconds': OUTAGE_S, 'backlog': gauge(near, 'backlog', 'far')}
+
+
+def catch_up():
+    far.start()
+    begun = time.monotonic()
+    while lag() > LAG_MAX_S or gauge(near, 'oldest_seconds', 'far') > LAG_MAX_S:
+        pass
+    return {'seconds': round(time.monotonic() - begun)}
+
+
+with Cloud() as near, Cloud() as far:
+    here, there = s3_client.clients(near)[0], s3_client.clients(far)[0]
+    add_target(near.data, 'far', endpoint_of(far), there.keys, '--all-projects')
+    source, written = versioned(here), multiprocessing.Value('q')
+    replicate(here, source, 'far', rule(versioned(there)))
+    lag()
+    writers = [multiprocessing.Process(target=write, args=(near, source, n, written), daemon=True)
+               for n in range(WRITERS)]
+    for process in writers:
+        process.start()
+    try:
+        for step in steady, outage, catch_up:
+            phase(step.__name__, step)
+        check(all(process.is_alive() for process in writers), 'a write failed')
+    finally:
+        for process in writers:
+            process.kill()

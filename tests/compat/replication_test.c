@@ -1,0 +1,52 @@
+/* Fixed samples of docs/formats/replication.md. */
+#include "tests/lib/test.h"
+
+#include "base/hex.h"
+#include "proxy/replication/replicator.h"
+
+static void *unpacked(struct arena *arena, const ProtobufCMessageDescriptor *type, const char *hex)
+{
+    size_t size = strlen(hex) / 2;
+    uint8_t *bytes = arena_alloc(arena, size);
+
+    assert_true(hex_decode(bytes, size, slice_str(hex)));
+    void *record = record_unpack(arena, type, slice_of(bytes, size));
+    assert_non_null(record);
+    return record;
+}
+
+static void version__owes_what_it_did(void **state)
+{
+    struct arena arena;
+
+    (void)state;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    /* "far", "copy", the prefix "p/", with delete markers. */
+    const Rs__ReplicationRules *rules =
+        unpacked(&arena, &rs__replication_rules__descriptor, "0a1318012202702f32036661723a04636f70794001");
+    /* It owes its tags to that destination, where it is the version "v1". */
+    Rs__ObjectMeta *meta = unpacked(&arena, &rs__object_meta__descriptor,
+                                    "9a021a0a1809f8c997fcbb0d1f83110d0b652385933e52180232027631");
+    const Rs__ReplicationRule *rule = rules->rules[0];
+
+    assert_ptr_equal(replication_rule_for(rules, rule, SLICE("p/a"), meta), rule);
+    assert_null(replication_rule_for(rules, rule, SLICE("q"), meta));
+    assert_true(rule->delete_markers);
+    Rs__ReplicaState *replica = replica_state(meta, rule);
+    assert_non_null(replica);
+    assert_int_equal(replica->target, replication_hash("far", ""));
+    assert_int_equal(replica->owed, REPLICA_TAGS);
+    assert_true(slice_is(pb_slice(replica->remote_version), "v1"));
+    assert_string_equal(replication_status(meta), "PENDING");
+    replica->owed = 0;
+    assert_string_equal(replication_status(meta), "COMPLETED");
+    assert_string_equal(replication_queue_of("far").name, "/far");
+    arena_done(&arena);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(version__owes_what_it_did)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
