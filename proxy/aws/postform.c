@@ -507,3 +507,9 @@ int s3_form_read(struct s3_form *form, void *data, size_t capacity, size_t *ret_
         *ret_size = n;
     return rc;
 }
+
+bool s3_form_keeps_header(struct slice name)
+{
+    return slice_is_nocase(name, "Host") || slice_is_nocase(name, "Origin") || slice_is_nocase(name, "Referer") ||
+           slice_is_nocase(name, "User-Agent") || slice_starts_nocase(name, SLICE("X-Forwarded-"));
+}

@@ -58,4 +58,7 @@ WAITS int s3_form_read(struct s3_form *form, void *data, size_t capacity, size_t
 /* The policy (postpolicy.c): its JSON, against the fields. Sets size_min and size_max. */
 int s3_form_policy(struct s3_form *form, struct slice json, struct slice bucket, int64_t now_s, struct error *err);
 
+/* A form's fields take the place of the request's headers, but for those that say who sent it and how: policies look at them. */
+bool s3_form_keeps_header(struct slice name);
+
 #endif

@@ -23,17 +23,6 @@ struct post {
 
 /* --- The form. --- */
 
-/* Headers that still describe the request, not the object. */
-static bool keeps(struct slice name)
-{
-    static const char *const kept[] = { "Host", "Origin", "Referer", "User-Agent", "X-Forwarded-For" };
-
-    for (size_t i = 0; i < sizeof kept / sizeof *kept; i++)
-        if (name.size == strlen(kept[i]) && strncasecmp((const char *)name.data, kept[i], name.size) == 0)
-            return true;
-    return false;
-}
-
 static int take_fields(struct s3_call *c, const struct s3_form *form)
 {
     struct http_request *rq = c->rq;
@@ -43,13 +32,15 @@ static int take_fields(struct s3_call *c, const struct s3_form *form)
     if (!headers)
         return -ENOMEM;
     for (uint32_t i = 0; i < form->field_count; i++) {
+        if (s3_form_keeps_header(form->fields[i].name))
+            continue;
         headers[count] = form->fields[i];
         if (headers[count].name.size == 3 && strncasecmp((const char *)headers[count].name.data, "acl", 3) == 0)
             headers[count].name = SLICE("x-amz-acl");
         count++;
     }
     for (uint32_t i = 0; i < rq->header_count; i++)
-        if (keeps(rq->headers[i].name))
+        if (s3_form_keeps_header(rq->headers[i].name))
             headers[count++] = rq->headers[i];
     rq->headers = headers;
     rq->header_count = count;

@@ -85,7 +85,7 @@ WAITS static int authorise(struct form *form)
     return rc == 401 ? refuse(form, 401, "Invalid Signature") : rc;
 }
 
-/* The upload sees only headers that the form may set: the request's own are not signed. */
+/* The upload sees the headers that the form may set, and of the request's own, which are not signed, only who sent it. */
 WAITS static int upload_open(struct form *form, struct upload *upload, struct slice name)
 {
     struct call *c = form->c;
@@ -105,7 +105,14 @@ WAITS static int upload_open(struct form *form, struct upload *upload, struct sl
             return 400;
     if (!http_valid_utf8(name) || memchr(name.data, 0, name.size))
         return 412;
-    rq->headers = headers;
+    struct http_header *seen = arena_array(c->arena, struct http_header, count + sent_count);
+    if (!seen)
+        return -ENOMEM;
+    memcpy(seen, headers, sizeof headers);
+    for (uint32_t i = 0; i < sent_count; i++)
+        if (s3_form_keeps_header(sent[i].name))
+            seen[count++] = sent[i];
+    rq->headers = seen;
     rq->header_count = count;
     int rc = swift_upload_open(upload, c, c->account, c->container, name);
     rq->headers = sent;

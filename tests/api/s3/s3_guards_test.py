@@ -94,6 +94,11 @@ def claim_encryption(world, bucket):
         person.extra = {'x-amz-server-side-encryption': 'AES256'}
 
 
+def come_through_proxy(world, bucket):
+    for person in world.people:
+        person.forwarded = {'X-Forwarded-For': '192.0.2.7', 'X-Forwarded-Proto': 'https'}
+
+
 def foreign_secret(world, bucket):
     """The same bytes, so that manifests stay valid."""
     ok(world.owner.s3('PUT', f'/{bucket}?acl', b'', {'x-amz-grant-write': f'id={world.stranger.project}'}))
@@ -148,6 +153,11 @@ def guards():
     yield Guard('Deny for other keys', [policy('Deny', objects, key='other/*')], only_owner, objects)
     yield Guard('Deny for one key', [policy('Deny', ['read'], key='secret/index')], nobody, ('read',))
     yield Guard('Deny without TLS', [policy('Deny', ACTIONS, Bool={'aws:SecureTransport': 'false'})], nobody)
+    yield Guard('Deny without TLS, behind a proxy that has it',
+                [policy('Deny', objects, Bool={'aws:SecureTransport': 'false'}), come_through_proxy], only_owner,
+                objects)
+    yield Guard('Deny for an address behind a proxy',
+                [policy('Deny', objects, IpAddress={'aws:SourceIp': '192.0.2.7'}), come_through_proxy], nobody, objects)
     for value, fits in ('red', True), ('blue', False):
         yield Guard(f'Deny for the tag {value}', [tag, policy('Deny', ['read'], **tagged(value))],
                     nobody if fits else only_owner, ('read',))
@@ -229,7 +239,7 @@ def encryption_of(world, path):
 def reset(world):
     account('admin', {'X-Account-Access-Control': '{}', 'X-Account-Meta-Quota-Bytes': ''})(world, None)
     for person in world.people:
-        person.extra = {}
+        person.extra, person.forwarded = {}, {}
 
 
 def refused(answer, text):
@@ -338,7 +348,7 @@ def test_an_administrator_is_bound_at_home(world):
 
 def main():
     report, count = Report(), 0
-    with Cloud('--no-compute') as cloud:
+    with Cloud('--no-compute', '--trusted-proxy', '127.0.0.1') as cloud:
         world = World(cloud)
         world.kms = kms_client(cloud, world.owner.keys)
         for guard in guards():

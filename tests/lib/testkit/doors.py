@@ -32,6 +32,7 @@ class Person:
     def __init__(self, cloud, name, account, session=None):
         self.name, self.account, self.http = name, account, Client(cloud.base)
         self.auth, self.extra = {'X-Auth-Token': session.token} if session else {}, {}
+        self.forwarded = {}   # What a reverse proxy would add.
         if session:
             self.project = session.project
             self.keys = keystone(cloud, 'POST', f'/users/{session.user}/credentials/OS-EC2',
@@ -39,7 +40,7 @@ class Person:
             self.boto = client(cloud, self.keys['access'], self.keys['secret'], signature_version='s3v4')
 
     def s3(self, method, path, body=None, headers=()):
-        return self.http.raw(method, path, body, {**self.auth, **dict(headers)})
+        return self.http.raw(method, path, body, {**self.auth, **self.forwarded, **dict(headers)})
 
     def swift(self, method, path, body=None, headers=()):
         return self.s3(method, self.account + path, body, {**self.extra, **dict(headers)})

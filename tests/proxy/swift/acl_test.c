@@ -86,7 +86,7 @@ static void listings__are_a_right_of_their_own(void **state)
 static void user__by_id_name_star_or_role(void **state)
 {
     struct slice   roles[] = { SLICE("Auditor") };
-    struct acl_who who = { SLICE("u1"), SLICE("alice"), SLICE("p1"), SLICE("red"), roles, 1 };
+    struct acl_who who = { SLICE("u1"), SLICE("alice"), SLICE("p1"), SLICE("red"), roles, 1, false };
 
     (void)state;
     assert_true(acl_user(SLICE("p1:u1"), &who));

@@ -14,7 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void check_acl(struct arena *arena, struct slice text)
 {
     struct slice   acl, again, role = SLICE("admin");
-    struct acl_who who = { SLICE("u"), SLICE("n"), SLICE("p"), SLICE("q"), &role, 1 };
+    struct acl_who who = { SLICE("u"), SLICE("n"), SLICE("p"), SLICE("q"), &role, 1, false };
     const char    *why = NULL;
 
     if (memchr(text.data, 0, text.size))
@@ -92,7 +92,7 @@ static void check_headers_of(struct call *c, struct slice text)
 static void check_account_acl(struct arena *arena, struct slice text)
 {
     struct slice   acl, again, role = SLICE("admin");
-    struct acl_who who = { SLICE("u"), SLICE("n"), SLICE("p"), SLICE("q"), &role, 1 }, nobody = { 0 };
+    struct acl_who who = { SLICE("u"), SLICE("n"), SLICE("p"), SLICE("q"), &role, 1, false }, nobody = { 0 };
     const char    *why = NULL;
     int            rc = account_acl_clean(arena, text, &acl, &why);
 
