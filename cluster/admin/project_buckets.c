@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "cluster/cloud_private.h"
+#include "proxy/object/version_id.h"
 
 enum { PAGE = 200, PAGE_BYTES = 16 * 1024 * 1024, DELETES_AT_ONCE = 16, CALL_MS = 15000 };
 
@@ -147,7 +148,6 @@ WAITS static int empty_bucket(struct emptying *e, struct error *err)
 {
     struct cloud *cloud = e->round->cloud;
     uint8_t last[OBJECT_NAME_MAX];
-    char text[VERSION_TEXT_MAX + 1];
     struct version_range range = {.limit = PAGE};
     struct arena arena;
     uint64_t before = e->round->removed;
@@ -164,7 +164,8 @@ WAITS static int empty_bucket(struct emptying *e, struct error *err)
         const struct version_item *item = &e->page.items[e->page.count - 1];
         assert(item->name.size <= sizeof last);
         range.after = slice_of(memcpy(last, item->name.data, item->name.size), item->name.size);
-        range.after_version_given = version_parse(version_text(item->meta, text), &range.after_version) == 0;
+        range.after_version = version_position(item->meta);
+        range.after_version_given = true;
         /* Locked versions are passed over in every round, which must not keep it from those behind them. */
     } while (e->rc == 0 && e->page.more && !cloud->stopping &&
              (e->round->removed == before || !project_round_over(e->round)));
