@@ -555,8 +555,7 @@ WAITS static int64_t feed_step(struct feed *f)
 
     if (event_queue_count(queues_of(f), f->queue.name, step_deadline(f), &count) != 0)
         return IDLE_MS * NS_PER_MS;
-    if (count || is_leased(f))
-        keep_lease(f);
+    keep_lease(f);
     if (!is_leased(f)) {
         drop_idle_jobs(f);
         return IDLE_MS * NS_PER_MS;

@@ -148,7 +148,9 @@ WAITS static int dispatch(struct call *c)
             status = etag_read_account(c);
         if (status)
             return status;
-        return reads && level != LEVEL_ACCOUNT && !c->synced_us ? web_get_call(c, methods[i].fn) : methods[i].fn(c);
+        if (reads && c->synced_us)
+            return sync_head_call(c);
+        return reads && level != LEVEL_ACCOUNT ? web_get_call(c, methods[i].fn) : methods[i].fn(c);
     }
     http_reply_begin(c->rq, 405);
     http_reply_header(c->rq, "Allow", slice_str(allowed[level]));

@@ -26,6 +26,7 @@ bool sync_timestamp_parse(struct slice text, uint64_t *ret_us);
 /* Verifies the signature, and sets c->synced_us. */
 WAITS int sync_check(struct call *c);
 bool sync_allows(const struct call *c, const struct container *container, enum access_kind kind);
+WAITS int sync_head_call(struct call *c);
 WAITS int sync_put_call(struct call *c);
 WAITS int sync_delete_call(struct call *c);
 

@@ -199,6 +199,28 @@ WAITS static int store(struct upload *u)
     return rc ? rc : upload_commit(u);
 }
 
+/* The sender wants only the timestamp. What a manifest or symlink points to is beyond the key's reach. */
+int sync_head_call(struct call *c)
+{
+    struct access_need need = {.action = S3_DO_GET_OBJECT, .key = c->object};
+    struct container *container;
+    struct object object;
+    int rc = call_container(c, c->account, c->container, &need, false, &container);
+
+    if (rc)
+        return rc;
+    rc = object_read(c->os, container, c->object, ROW_META, call_deadline(c), c->arena, &object, &c->err);
+    if (rc == 0)
+        rc = access_object(c, container, &need, object.meta);
+    container_unref(container);
+    if (rc)
+        return rc;
+    http_reply_begin(c->rq, 200);
+    reply_time(c->rq, "X-Timestamp", object.meta->modified_us);
+    http_reply_empty(c->rq);
+    return 0;
+}
+
 int sync_put_call(struct call *c)
 {
     struct upload *u = arena_new(c->arena, struct upload);

@@ -106,7 +106,9 @@ def to_minio(cloud, s3):
                 reaches('COMPLETED', s3, source, key)
             until('older versions have their edits', lambda: gauge(cloud, 'oldest_seconds', 'minio') == 0, 400)
             ours, theirs = history(s3, source, False), history(minio.s3, destination, False)
-            check(without_repeats(ours) == without_repeats(theirs))
+            wanted, got = without_repeats(ours), without_repeats(theirs)
+            check(wanted == got, [(key, wanted.get(key), got.get(key)) for key in wanted | got
+                                  if wanted.get(key) != got.get(key)])
             total, duplicates = sum(map(len, ours.values())), sum(len(theirs[key]) - len(ours[key]) for key in ours)
             print(f'# {total} versions, {duplicates} duplicates')
             check(all(len(theirs[key]) >= len(ours[key]) for key in ours) and duplicates <= total // 100)

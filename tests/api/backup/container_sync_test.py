@@ -74,6 +74,8 @@ with Cloud() as cloud:
             check(signed(method, 'o', now + at, b'%d' % at if method == 'PUT' else None) == wanted, (method, at))
         check(theirs.call('GET', '/in/o')[2] == b'7' and theirs.call('DELETE', '/in/o')[0] == 204)
         check(signed('PUT', 'o', now + 8, b'') == 202 and theirs.listing('in') == [], 'a deleted object stays deleted')
+        check(signed('PUT', 'link', now, b'', headers={'X-Symlink-Target': 'keyless/o'}) == 201)
+        check(signed('HEAD', 'link', now) == 200, 'a link is not followed')
         check(signed('PUT', 'slo', now, b'[{}]', headers={'X-Static-Large-Object': 'True'}) == 400)
 
     with report.test('old and new objects arrive as they are', essential=True):

@@ -73,7 +73,7 @@ def agree(s3, bucket, other, other_bucket, ids=True, seconds=150):
 
 
 def gauge(process, name, target_name):
-    """None until the first change was queued for the target."""
+    """None until a proxy serves the target."""
     with contextlib.closing(http.client.HTTPConnection('127.0.0.1', process.base + 12, timeout=60)) as connection:
         connection.request('GET', '/metrics')
         found = re.search(r'^ringstack_replication_%s{target="%s"} (\d+)$' % (name, target_name),
