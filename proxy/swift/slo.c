@@ -391,18 +391,17 @@ WAITS static int slo_build(struct slo_build *b, const struct slo_item *items, ui
 
 static int show_list(struct text *t, const Rs__SegmentList *list, bool raw);
 
-/* As in Swift, X-Manifest-Etag and the hash in listings are those of GET ?multipart-manifest=get. */
-static int set_manifest_etag(struct slo_build *b)
+int slo_set_manifest_etag(struct upload *u, const Rs__SegmentList *list)
 {
     struct text json;
     char        hex[33];
     uint8_t     md5[16];
-    int         rc = show_list(&json, &b->list, false);
+    int         rc = show_list(&json, list, false);
 
     md5_hex(text_slice(&json), hex);
     text_done(&json);
     if (rc == 0 && hex_decode(md5, sizeof md5, slice_of(hex, 32)))
-        object_put_manifest_md5(b->u->put, md5);
+        object_put_manifest_md5(u->put, md5);
     return rc;
 }
 
@@ -429,7 +428,7 @@ WAITS static int slo_write(struct slo_build *b)
     if (rc == 0)
         rc = object_put_end(u->put, &c->err);
     if (rc == 0)
-        rc = set_manifest_etag(b);
+        rc = slo_set_manifest_etag(u, &b->list);
     return rc ? rc : upload_commit(u);
 }
 

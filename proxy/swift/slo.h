@@ -21,6 +21,8 @@ int slo_parse(struct call *c, struct slice json, struct slo_item **ret_items, ui
 bool slo_range(struct slice range, uint64_t size, uint64_t *ret_first, uint64_t *ret_length);
 
 WAITS int slo_read_manifest(struct call *c, struct text *body);   /* The request's body. */
+/* After its bytes. As in Swift, X-Manifest-Etag and the hash in listings are those of GET ?multipart-manifest=get. */
+int slo_set_manifest_etag(struct upload *upload, const Rs__SegmentList *list);
 WAITS int slo_put_call(struct call *c);                          /* PUT ?multipart-manifest=put */
 /* Stores the manifest that a source is, after checking its segments as a PUT does. Needs upload_heartbeat_begin(). */
 WAITS int slo_copy(struct upload *upload, const struct source *source);

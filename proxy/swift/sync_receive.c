@@ -139,7 +139,12 @@ WAITS static int receive_manifest(struct upload *u)
         rc = upload_begin(u, packed.size);
     if (rc == 0)
         rc = object_put_bytes(u->put, packed, &c->err);
-    return rc ? rc : object_put_end(u->put, &c->err);
+    if (rc == 0)
+        rc = object_put_end(u->put, &c->err);
+    if (rc)
+        return rc;
+    const Rs__SegmentList *list = RECORD_UNPACK(c->arena, rs__segment_list, packed);
+    return list ? slo_set_manifest_etag(u, list) : -ENOMEM;
 }
 
 /* --- Requests --- */
