@@ -47,10 +47,26 @@ bool point_wants(void *recovery, const struct mirror_record *record)
 
 /* --- Outcomes. --- */
 
+/* After a control store is restored in a new cloud, sources are in error, and a backup that it knows as unfinished may
+ * be whole at the target: the newest that there is. */
+static bool may_be_last_copy(struct attempt *a, const Rs__RecoveryPoint *point)
+{
+    const struct mirror_record *server =
+        mirror_get(&a->recovery->nova->rest.mirror, SERVER, point->source_id);
+    struct cinder_volume volume;
+
+    if (!point->handed || point->target[0] == '\0')
+        return false;
+    if (text_is(point->source_type, "server"))
+        return server == NULL || text_is(SERVER_OF(server)->vm_state, "error");
+    return cinder_volume_get(a->services->cinder, point->source_id, a->arena, &volume) != 0 ||
+           text_is(volume.status, "error");
+}
+
 WAITS static int give_up_point(struct attempt *a, Rs__RecoveryPoint *point, int rc)
 {
     point->status = "error";
-    point->stage = STAGE(CLEANING);
+    point->stage = may_be_last_copy(a, point) ? STAGE(DONE) : STAGE(CLEANING);
     point->fail_reason = attempt_reason(a, rc);
     point->attempts = 0;
     rc = attempt_commit(a, NULL, &point->base);

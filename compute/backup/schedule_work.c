@@ -156,7 +156,8 @@ static enum retention_kind kind_of(const struct recovery *recovery, const Rs__Re
 
     if (text_is(status, "available"))
         return RETENTION_GOOD;
-    return text_is(status, "error") ? RETENTION_FAILED : RETENTION_DAMAGED;
+    bool holds_data = point->stage == STAGE(DONE) && point->n_parts > 0;
+    return text_is(status, "error") && !holds_data ? RETENTION_FAILED : RETENTION_DAMAGED;
 }
 
 WAITS static int prune(struct attempt *a, struct txn *txn, Rs__RecoverySchedule *s)

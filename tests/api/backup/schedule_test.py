@@ -7,12 +7,13 @@ import struct
 import subprocess
 import time
 
-from testkit import cinder, nova
+from testkit import cinder, nova, s3_client
 from testkit.cloud import PROGRAM, Cloud, Report, check, payload, until
 from testkit.hosts import FAULTS
 from testkit.keystone import demo_password
 from testkit.nbd_client import Disk
 from testkit.recovery import answer, command, points, reaches, stored
+from testkit.targets import add_target, endpoint_of
 
 DAY_S = 86400
 report = Report()
@@ -115,7 +116,7 @@ def test_schedule(site, volume):
               lambda: sorted(days()) == list(wanted) and not state()['running_point_id'])
 
     def runs():
-        return site.cloud.log().count('schedule.run ')
+        return site.cloud.log().count('schedule.run schedule=' + schedule['id'])
 
     with report.test('a schedule runs at its time', essential=True):
         at = time.strftime('%H:%M', time.gmtime(time.time() + DAY_S // 2))
@@ -159,12 +160,40 @@ def test_schedule(site, volume):
         check(days() == [6])
 
 
+def test_target(site):
+    with report.test('a run to a target that does not answer is late, and is kept if its volume is lost too'):
+        with Cloud('--no-compute') as far:
+            s3 = s3_client.clients(far)[0]
+            s3.create_bucket(Bucket='vault')
+            add_target(site.cloud.data, 'far', endpoint_of(far), s3.keys, '--bucket', 'vault',
+                       '--project', site.api.project)
+        volume = site.volumes.volume()['id']
+        schedule = answer(site.api, 'schedule', 'create', '--volume', volume, '--target', 'far', '--every', '1h',
+                          '--keep-last', '1')
+        path = '/backup-schedules/' + schedule['id']
+        site.go_to(seconds_of(schedule['next_run_at']) + 3660)
+        until('the run begins', lambda: any(p['disks'] for p in points(site.api)))
+        point, = points(site.api)
+        backup, = until('its backup begins', lambda: stored(site.api, 'backups'))
+        site.go_to(seconds_of(schedule['next_run_at']) + 3 * 3600 + 60)
+        reaches(site.api, path, 'late')
+        check(schedule['id'] in site.findings()['schedule_late'])
+        command(site.api, 'schedule', 'delete', schedule['id'])
+        for thing in 'volumes/' + volume, 'backups/' + backup['id']:
+            site.admin.ok(202, 'POST', f'//v3/{thing}/action', {'os-reset_status': {'status': 'error'}},
+                          service='volume')
+        check(reaches(site.api, '/recovery-points/' + point['id'], 'error')['disks'] == point['disks'])
+        site.volumes.volume()   # Gives a deletion the time to begin.
+        check([b['status'] for b in stored(site.api, 'backups')] == ['error'])
+
+
 def main():
     site = Site()
     with site.cloud:
         site.log_in()
         volume = test_points(site)
         test_refusals(site, volume)
+        test_target(site)
         test_schedule(site, volume)
     report.exit()
 
