@@ -17,7 +17,7 @@
 enum { PAGE_ENTRIES = 500, ACCOUNT_DISABLED = 2, VALUE_MAX = 2048, DAY_S = 86400 };
 
 #define USER_FILTER                                                                                          \
-    "(&(|(objectClass=inetOrgPerson)(objectClass=posixAccount)(objectClass=user))(!(objectClass=computer)))"
+    "(|(objectClass=inetOrgPerson)(objectClass=posixAccount)(&(objectClass=user)(!(objectClass=computer))))"
 #define GROUP_FILTER                                                                                         \
     "(|(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)(objectClass=posixGroup)(objectClass="      \
     "group))"
