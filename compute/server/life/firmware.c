@@ -198,25 +198,27 @@ int life_firmware_watch(struct nova *nova, const char *server_id)
     return 0;
 }
 
-WAITS static void poll_files(struct nova *nova, struct firmware_watch *watch)
+/* False: they could not be saved. */
+WAITS static bool poll_files(struct nova *nova, struct firmware_watch *watch)
 {
     struct error err = {0};
     uint64_t stamp;
 
     if (guest_firmware_stamp(nova->hypervisor, watch->id, &stamp) || stamp == 0 ||
         (stamp == watch->stamp && watch->confirmed))
-        return;
+        return true;
     int bytes = save(nova, watch->id, false, &err);
     int64_t now = env_now(nova->options.env), full = now - BURST_BYTES / BYTES_PER_S * NS_PER_S;
     if (bytes < 0) {
         log_warn("server.firmware_unsaved", "server=%s why=\"%s\"", watch->id, err.text);
         watch->not_before = now + RETRY_MS * NS_PER_MS;
-        return;
+        return false;
     }
     watch->confirmed = stamp == watch->stamp;
     watch->stamp = stamp;
     watch->not_before =
         (watch->not_before > full ? watch->not_before : full) + bytes * NS_PER_S / BYTES_PER_S;
+    return true;
 }
 
 /* Others only append to the list, so it may be walked across waits. */
@@ -241,12 +243,15 @@ void life_firmware_follow(void *arg)
     }
 }
 
+/* Without the control store each save would wait in vain. The next process saves what is left. */
 void life_firmware_stop(struct nova *nova)
 {
+    bool saving = true;
+
     while (nova->life->firmware) {
         struct firmware_watch *watch = nova->life->firmware;
         nova->life->firmware = watch->next;
-        poll_files(nova, watch);
+        saving = saving && poll_files(nova, watch);
         free(watch);
     }
 }

@@ -280,6 +280,7 @@ struct disk_service {
     uint32_t                    asked;            /* Calls of other processes being answered. */
     struct waitq                state_q;          /* One was opened or closed, or answered. */
     bool                        stopping;
+    struct task_group           watchdog;   /* From disk_service_stopping() on. */
     struct disk_pool            drafts, changes;
     bool                        measure_due;      /* They have changed. */
     uint32_t                    checkpoints;      /* Being written. */

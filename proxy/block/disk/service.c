@@ -9,6 +9,8 @@
 enum {
     CLOSE_MS = 30 * 1000,
     CLOSE_LOOK_MS = 1000,   /* To find out whether the disk was taken over. */
+    STOP_STALL_MS = 10 * 1000,   /* A service that is stopping waits so long for any of its closing disks. */
+    STOP_LOOK_MS = 100,
     CLOSE_INDEXES_MAX = 8            /* With so many the next open would take longer than it has to. */
 };
 
@@ -59,6 +61,7 @@ int disk_service_new(const struct disk_service_options *options, struct disk_ser
     s->o.limits = limits;
     s->o.cache_bytes = cache_bytes;
     s->env = options->env;
+    task_group_init(&s->watchdog, s->env->sched);
     credit_init(&s->moving, limits.buffers_bytes / 4 + SEGMENT_BLOCKS * BLOCK_BYTES, UINT32_MAX);
     for (uint8_t replicas = 1; replicas <= ROW_RING_MAX; replicas++)
         if (options->index_ring(options->index_ring_ctx, replicas))
@@ -72,10 +75,40 @@ int disk_service_new(const struct disk_service_options *options, struct disk_ser
     return error_set(err, -E_UNAVAILABLE, "virtual disks need an index ring");
 }
 
+static void cancel_chores_if_failed(struct disk *disk);
+
+/* Closing packs the journals, which never ends once the other machines have stopped. All that was acknowledged is in those journals,
+ * and the next writer recovers it. */
+WAITS static void give_up_stalled_closes(void *arg)
+{
+    struct disk_service *s = arg;
+    uint32_t             before = 0, stalled_ms = 0;
+
+    while (task_sleep(STOP_LOOK_MS * NS_PER_MS) == 0) {
+        uint32_t all = 0, closing = 0;
+        for (struct disk *disk = s->disks; disk; disk = disk->next) {
+            all++;
+            closing += disk->state == DISK_CLOSING;
+            if (disk->state != DISK_CLOSING || stalled_ms < STOP_STALL_MS || disk->failed)
+                continue;
+            char name[2 * DISK_ID_BYTES + 1];
+            log_warn("disk.close_late", "disk=%s why=\"the node is stopping\"", disk_name(&disk->id, name));
+            disk_fail(disk, -ECANCELED, "the node is stopping");
+            waitq_wake_all(&disk->committed_q);
+            cancel_chores_if_failed(disk);
+        }
+        if (stalled_ms < STOP_STALL_MS)
+            stalled_ms = closing && all == before ? stalled_ms + STOP_LOOK_MS : 0;
+        before = all;
+    }
+}
+
 void disk_service_stopping(struct disk_service *s)
 {
-    if (s)
-        s->stopping = true;
+    if (!s || s->stopping)
+        return;
+    s->stopping = true;
+    (void)task_spawn(s->env->sched, &s->watchdog, "disk.watchdog", give_up_stalled_closes, s);   /* Without it, the stop may take longer. */
 }
 
 void disk_rings_changed(struct disk_service *s)
@@ -101,6 +134,7 @@ WAITS struct disk_service *disk_service_free(struct disk_service *s)
         disk->handles = 1;   /* Whoever has it open must not use it any more. */
         disk_close(disk);
     }
+    task_group_close(&s->watchdog);
     service_done(s);
     return NULL;
 }
