@@ -223,6 +223,21 @@ WAITS static void begin(struct nbd_connection *c, struct nbd_request *r)
         nbd_request_run(r);
 }
 
+/* A late export is opened as soon as its turn has come: by the time of the first request, nobody may be able to tell whose turn it is. */
+WAITS static int await_request(struct nbd_connection *c, uint32_t size)
+{
+    enum { LOOK_MS = 250 };
+
+    while (!c->disk) {
+        int rc = nbd_input_need(&c->in, size, deadline_in(c, LOOK_MS));
+        if (rc != -ETIMEDOUT)
+            return rc;
+        if ((rc = nbd_open_if_due(c)) != 0)
+            return rc;
+    }
+    return nbd_input_need(&c->in, size, TASK_FOREVER);
+}
+
 WAITS static int next_request(struct nbd_connection *c)
 {
     const struct nbd_terms *terms = &c->shake.terms;
@@ -230,7 +245,7 @@ WAITS static int next_request(struct nbd_connection *c)
     struct nbd_request     *r;
     uint32_t                size = (uint32_t)nbd_request_bytes(terms);
 
-    int rc = nbd_input_need(&c->in, size, TASK_FOREVER);
+    int rc = await_request(c, size);
     if (rc == 0)
         rc = nbd_request_parse(terms, nbd_input_unread(&c->in).data, &call);
     if (rc != 0)

@@ -143,6 +143,20 @@ int nbd_open_late(struct nbd_connection *c)
     return rc;
 }
 
+int nbd_open_if_due(struct nbd_connection *c)
+{
+    struct nbd_export export = { 0 };
+    struct error      err = { 0 };
+    char              name[NBD_EXPORT_NAME_MAX + 1];
+
+    if (look_up(c, &export, &err) != 0 || export.late)
+        return 0;
+    int rc = nbd_open_late(c);
+    if (rc == 0)
+        log_info("nbd.taken_over", "export=\"%s\"", nbd_logged_name(c, name));
+    return rc;
+}
+
 /* A client that only looks does not take the disk from who has it. */
 WAITS static int find_export(struct nbd_connection *c, int64_t deadline, struct nbd_found *ret_found, bool *ret_exclusive,
                              struct error *err)

@@ -109,6 +109,7 @@ const char *nbd_logged_name(const struct nbd_connection *c, char out[NBD_EXPORT_
 WAITS enum nbd_step nbd_answer_export(struct nbd_connection *c, int64_t deadline, struct text *out);
 WAITS void          nbd_answer_list(struct nbd_connection *c, struct text *out);
 WAITS int           nbd_open_late(struct nbd_connection *c);
+WAITS int           nbd_open_if_due(struct nbd_connection *c);   /* The same, if the export is late no more. */
 WAITS void          nbd_close_export(struct nbd_connection *c);
 
 /* command.c */

@@ -365,6 +365,21 @@ TEST(late_exports_take_the_disk_with_the_first_request)
     client_close(&c);
 }
 
+TEST(a_late_export_is_opened_when_its_turn_has_come)
+{
+    struct client c;
+    uint8_t       data[DISK_BLOCK];
+
+    f->export.late = true;
+    client_open(&c, f->env, f->address, CLIENT_SIMPLE, "disk");
+    f->export.late = false;
+    for (int i = 0; i < 3000 && f->disk->opened == 0; i++)
+        task_sleep(20 * NS_PER_MS);
+    assert_int_equal(f->disk->opened, 1);
+    assert_int_equal(client_do(&c, NBD_CMD_READ, 0, sizeof data, data), NBD_OK);
+    client_close(&c);
+}
+
 static int find_evacuated(void *ctx, struct slice name, struct nbd_export *ret, struct error *err)
 {
     (void)ctx, (void)name, (void)ret, (void)err;
@@ -622,6 +637,7 @@ int main(void)
         cmocka_unit_test(server__what_waits_for_its_turn_dies_with_the_connection),
         cmocka_unit_test(server__looking_opens_nothing),
         cmocka_unit_test(server__late_exports_take_the_disk_with_the_first_request),
+        cmocka_unit_test(server__a_late_export_is_opened_when_its_turn_has_come),
         cmocka_unit_test(server__a_late_open_is_authorised_again),
         cmocka_unit_test(server__a_guest_evacuated_during_the_open_is_refused),
         cmocka_unit_test(server__a_guest_ends_its_predecessor),
