@@ -166,10 +166,25 @@ static bool may_call(uint32_t roles, uint16_t method)
     return roles & NODE_CONTROL;
 }
 
+/* Hosts vouch for each other without the control store, so before they know the members. The handler has a list
+ * of the nodes that may ask. */
+static bool is_early_plea(const struct cloud *cloud, const struct rpc_request *request)
+{
+    const struct rpc_credential *credential = &request->credential;
+
+    return !cloud->members_known && request->method == METHOD_HOST_VOUCH && !credential->expired &&
+           credential->node == request->from && (credential->roles & NODE_COMPUTE);
+}
+
 static int guard(void *ctx, struct rpc_request *request, struct error *err)
 {
     const struct cloud *cloud = ctx;
     char roles[MEMBER_ROLES_TEXT_MAX];
+
+    if (is_early_plea(cloud, request)) {
+        request->roles = NODE_COMPUTE;
+        return 0;
+    }
     int rc = access_roles(cloud, request->from, &request->credential, &request->roles, err);
 
     if (rc)

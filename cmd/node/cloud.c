@@ -18,6 +18,7 @@
 #include "cluster/cloud_actions.h"
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
+#include "cmd/node/cloud_lease.h"
 #include "cmd/node/cloud_preset.h"
 #include "cmd/node/cloud_relay.h"
 #include "cmd/node/assembly.h"
@@ -435,7 +436,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         return rc;
     if ((rc = start_rpc(cloud, err)) != 0)
         return rc;
-    if ((rc = start_network(cloud, err)) != 0)
+    if ((rc = cloud_lease_open(cloud, err)) != 0 || (rc = start_network(cloud, err)) != 0 || (rc = cloud_lease_keep(err)) != 0)
         return rc;
     if (gateway_needed(cloud->plan) && (rc = gateway_open(cloud, err)) != 0)
         return rc;
@@ -568,6 +569,7 @@ WAITS static void stop(struct cloud *cloud)
         http_server_stop(cloud->http[RANK_METRICS], deadline);
     logins_stop(cloud->identity);
     barrier_stop(cloud->barrier);
+    cloud_lease_close();
     /* Background work and other nodes may call still: devices go only when no handler uses them. */
     int64_t now = env_now(cloud->env);
     cloud_guard_stop(cloud);

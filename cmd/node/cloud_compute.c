@@ -11,6 +11,7 @@
 #include "cluster/members/access.h"
 #include "cluster/cloud_host.h"
 #include "cmd/node/assembly.h"
+#include "cmd/node/cloud_lease.h"
 #include "compute/server/freeze.h"
 #include "cluster/drives/drives.h"
 #include "compute/server/host_shutdown.h"
@@ -101,9 +102,9 @@ WAITS static int start_host(struct cloud *cloud, const struct nova_host_options 
 WAITS static int start(struct cloud *cloud, struct error *err)
 {
     const struct cloud_plan     *plan = cloud->plan;
-    const char                  *netns = plan->netns ? plan->netns : arena_printf(&cloud->arena, "rs-%08x", (uint32_t)cloud->cluster_id + plan->node_id - 1);
+    const char                  *netns = cloud_guest_namespace(cloud);
     struct network_agent_options network = {
-        .env = cloud->env, .neutron = cloud->neutron, .host = cloud_host_name(cloud), .directory = path_of(cloud, "network"), .netns = netns && netns[0] ? netns : NULL,
+        .env = cloud->env, .neutron = cloud->neutron, .host = cloud_host_name(cloud), .directory = path_of(cloud, "network"), .netns = netns,
         .tunnel_ip = cloud->tunnel_ip[0] ? cloud->tunnel_ip : NULL, .nat = plan->nat, .keep = plan->keep_guests, .metadata = nova_metadata,
         .ctx = cloud->nova,
     };
@@ -125,6 +126,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
     if (rc != 0)
         return rc;
     host.network = cloud->network_agent;
+    cloud_lease_lend(cloud);
     rc = start_host(cloud, &host, err);
     return rc ? rc : freezer_start(cloud->nova, err);
 }

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "compute/network/fence.h"
 #include "compute/network/firewall.h"
 #include "compute/network/starter.h"
 #include "compute/network/vpn.h"
@@ -45,9 +46,21 @@ bool host_failed(const struct neutron *neutron, const Rs__NeutronHost *host, boo
 
     if (ha && host_unreachable(mirror, host))
         return true;
+    if (neutron->gate_is_open && neutron->gate_is_open(neutron->gate_ctx, host->name))
+        return false;
     if (env_wall_stepped(mirror->env, env_now(mirror->env) - NETWORK_DEAD_S * NS_PER_S))
         return false;
     return env_now(mirror->env) - neutron->since >= NETWORK_DEAD_S * NS_PER_S && !host_alive(host, env_wall(mirror->env) / NS_PER_US);
+}
+
+void neutron_watch_gates(struct neutron *neutron, bool (*is_open)(void *ctx, const char *host), void *ctx)
+{
+    if (!neutron)
+        return;
+    if (!is_open)   /* This proxy is stopping, and must not judge by heartbeats alone meanwhile. */
+        neutron->since = env_now(neutron->rest.mirror.env);
+    neutron->gate_is_open = is_open;
+    neutron->gate_ctx = ctx;
 }
 
 const Rs__NeutronAgent *host_agent(const Rs__NeutronHost *host, const char *type)

@@ -53,6 +53,8 @@ struct neutron {
     struct mirror_listener listener;     /* Of host.c; */
     int64_t                since;        /* so is this: since when heartbeats have come without a gap, by env_now(); */
     int64_t                heartbeat;    /* and the last one. */
+    bool                 (*gate_is_open)(void *ctx, const char *host);   /* fence.h; may be NULL. */
+    void                  *gate_ctx;
 };
 static inline struct neutron *neutron_of(const struct rest_call *call) { return call->ctx; }
 

@@ -153,6 +153,8 @@ static void take_progress(Rs__NovaServer *s, const Rs__NovaServer *before, const
         s->host = after->host;
     if (is_either(after->source_host, before->host, ""))
         s->source_host = after->source_host;
+    if (!after->n_abandoned)
+        s->n_abandoned = 0;
     if (!after->target_host[0])
         s->target_host = after->target_host;
     if (!after->job_image[0])

@@ -1,17 +1,20 @@
 /* Fixed samples of the records in docs/design/fencing.md keep their meaning. */
 #include "tests/lib/test.h"
 
-#include "proto/server.pb-c.h"
+#include "compute/server/life/lease_private.h"
+#include "compute/server/life/relocate.h"
+#include "tests/lib/fake_world.h"
 
 static void lease__of_a_fenced_host(void **state)
 {
-    static const uint8_t sample[] = "\x0a\x01h\x10\x01\x1a\x02\x02\x03\x20\x01\x2a\x01\x09\x30\x01";
+    static const uint8_t sample[] = "\x0a\x01h\x10\x01\x1a\x02\x02\x03\x20\x01\x2a\x01\x09\x30\x01\x38\x01";
     Rs__NovaLease *lease = rs__nova_lease__unpack(NULL, sizeof sample - 1, sample);
 
     (void)state;
     assert_string_equal(lease->host, "h");
     assert_true(lease->node == 1 && lease->n_witnesses == 2 && lease->witnesses[1] == 3);
     assert_true(lease->stopped && lease->fenced && lease->n_expired == 1 && lease->expired[0] == 9);
+    assert_true(lease->closed);
     rs__nova_lease__free_unpacked(lease, NULL);
 }
 
@@ -26,11 +29,76 @@ static void host__that_knows_leases(void **state)
     rs__nova_host__free_unpacked(host, NULL);
 }
 
+static void server__with_an_abandoned_part(void **state)
+{
+    static const uint8_t sample[] = "\xd2\x05\x01v";
+    Rs__NovaServer *s = rs__nova_server__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_int_equal(s->n_abandoned, 1);
+    assert_string_equal(s->abandoned[0], "v");
+    rs__nova_server__free_unpacked(s, NULL);
+}
+
+static void put_auto_restart(void *arg)
+{
+    struct request *r = arg;
+
+    r->made = control_put(world.process->control, SLICE("nova/gate/auto-restart"), SLICE(""), NULL) == 0;
+    r->done = true;
+}
+
+static void auto_restart__is_on_by_an_empty_record(void **state)
+{
+    (void)state;
+    prepare();
+    assert_false(restart_is_on(&world.process->nova.rest.mirror));
+    request(put_auto_restart, (struct request){0});
+    sim_run_until(&world.sim, world.sim.now + NS_PER_S);
+    assert_true(restart_is_on(&world.process->nova.rest.mirror));
+    close_world();
+}
+
+static void load_note(void *arg)
+{
+    static const char sample[] = "\x9d\xe0\x33\xef\x17\x4c\x02\x8c"
+                                 "\x0a\x02\x02\x03\x12\x01\x04\x1a\x03"
+                                 "b:1\x1a\x03"
+                                 "c:1\x1a\x03"
+                                 "d:1\x22\x01\x02\x28\x03";
+    struct lease l = {.options = {.env = &world.process->env.env, .directory = "srv"}};
+    struct request *r = arg;
+    struct file *file;
+
+    assert_int_equal(env_open(l.options.env, "srv/host-lease", FILE_CREATE, &file), 0);
+    assert_int_equal(file_write(file, sample, sizeof sample - 1, 0), 0);
+    file_close(file);
+    arena_init(&l.arena, ARENA_LIMIT_DEFAULT);
+    lease_note_load(&l);
+    assert_true(l.stored.count == 2 && l.stored.witness[1] == 3);
+    assert_true(l.proposed.count == 1 && l.proposed.witness[0] == 4);
+    assert_true(l.ward_count == 1 && l.ward[0] == 2 && l.crashes == 3);
+    assert_string_equal(l.found->addresses[2], "d:1");
+    arena_done(&l.arena);
+    r->made = r->done = true;
+}
+
+static void note__of_a_host_between_two_sets_of_witnesses(void **state)
+{
+    (void)state;
+    prepare();
+    request(load_note, (struct request){0});
+    close_world();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lease__of_a_fenced_host),
         cmocka_unit_test(host__that_knows_leases),
+        cmocka_unit_test(server__with_an_abandoned_part),
+        cmocka_unit_test(auto_restart__is_on_by_an_empty_record),
+        cmocka_unit_test(note__of_a_host_between_two_sets_of_witnesses),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "compute/network/agent/gate.h"
+#include "compute/network/fence.h"
 
 struct fake_cloud fake;
 
@@ -381,10 +382,31 @@ int network_gate_set(struct network_agent *agent, int64_t until, struct error *e
     return 0;
 }
 
-int network_gate_catch_up(struct network_agent *agent, int64_t deadline)
+/* And so is the name of a namespace. */
+int network_gate_move(struct env *env, const char *netns, int64_t until, struct error *err)
+{
+    (void)env;
+    return network_gate_set((struct network_agent *)(uintptr_t)netns, until, err);
+}
+
+int64_t network_gate_deadline(struct env *env, const char *netns)
+{
+    int64_t until;
+
+    (void)env;
+    memcpy(&until, netns, sizeof until);
+    return until;
+}
+
+int network_gate_catch_up(struct network_agent *agent, int64_t deadline, struct error *err)
 {
     (void)agent, (void)deadline;
-    return 0;
+    return fake.links_stay ? error_set(err, -EBUSY, "a link is still there") : 0;
+}
+
+void neutron_watch_gates(struct neutron *neutron, bool (*is_open)(void *ctx, const char *host), void *ctx)
+{
+    (void)neutron, (void)is_open, (void)ctx;
 }
 
 void network_gate_watch(struct network_agent *agent, bool (*is_closed)(void *ctx, const char *host), void *ctx)

@@ -35,6 +35,7 @@ struct fake_cloud {
     const char       *fails_in;
     const char       *broken;            /* No guest starts on this host; NULL. */
     int               hypervisor_failure;   /* Of every start. */
+    bool              links_stay;        /* No host can remove those of ports that have left. */
     bool              deaf;              /* Guests hold on to their disks, and hear no ACPI. */
     bool              slow;              /* A guest that moves goes on until guest_hurry(). */
     enum { FAKE_MOVING = 1, FAKE_STAYS, FAKE_GOES } move;

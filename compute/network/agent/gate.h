@@ -5,13 +5,21 @@
 
 #include "compute/network/agent/agent.h"
 
+/* The gate only marks frames, and the agent's table drops them. Release 0.2 replaces that table, so a host that is
+ * downgraded does not lose its guests' network to a deadline that nobody moves. */
+#define GATE_MARK "0x72700000"
+
 enum { GATE_LATE_MS = 1000 }; /* The gate closes at most so long after its deadline. */
 
 /* 'until' is a time of env_now(), which may have passed; TASK_FOREVER removes the gate. After a failure the
  * old deadline holds. One call at a time. */
 WAITS int network_gate_set(struct network_agent *agent, int64_t until, struct error *err);
+/* The same without an agent, for a gate that exists. 'netns' is as in its options. */
+WAITS int network_gate_move(struct env *env, const char *netns, int64_t until, struct error *err);
+/* The deadline that the kernel has, whichever process set it. TASK_FOREVER: there is no gate. */
+WAITS int64_t network_gate_deadline(struct env *env, const char *netns);
 /* Waits until this host has dropped the ports and routers that were taken from it before the call. */
-WAITS int network_gate_catch_up(struct network_agent *agent, int64_t deadline);
+WAITS int network_gate_catch_up(struct network_agent *agent, int64_t deadline, struct error *err);
 /* A host whose gate is closed counts as unreachable, although its kernel may answer probes. */
 void network_gate_watch(struct network_agent *agent, bool (*is_closed)(void *ctx, const char *host),
                         void *ctx);

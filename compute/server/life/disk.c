@@ -280,6 +280,15 @@ const char *nova_host_on_node(const struct nova *nova, const char *server_id, ui
     return host && SERVER_HOST_OF(host)->node == node ? SERVER_OF(server)->host : NULL;
 }
 
+/* A guest that has survived its host's death must not open it again behind life_disk_seize(). */
+static bool is_being_taken(const struct nova *nova, const Rs__NovaServer *s, const char *id)
+{
+    for (size_t i = 0; i < s->n_disks; i++)
+        if (strcmp(s->disks[i]->disk_id, id) == 0 && s->disks[i]->state == RS__NOVA_PART_STATE__NOVA_LEAVING)
+            return life_host_is_dead(nova, s->host);
+    return false;
+}
+
 int nova_guest_disk(struct nova *nova, const char *host, const char *server_id, struct slice disk_id, bool *ret_late, struct error *err)
 {
     const Rs__NovaServer *s;
@@ -292,11 +301,11 @@ int nova_guest_disk(struct nova *nova, const char *host, const char *server_id, 
     uuid_text(bytes, id);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int rc = life_read_server(nova, server_id, &arena, &s, err);
-    if (rc == -ENOENT || (rc == 0 && (!s->host[0] || !uses_disk(s, id))))
+    if (rc == -ENOENT || (rc == 0 && (!s->host[0] || !uses_disk(s, id) || is_being_taken(nova, s, id))))
         rc = error_set(err, -EACCES, "that is no disk of server %s", server_id);
     if (rc == 0)
         rc = judge(host, s, ret_late, err);
-    if (rc == 0 && s->job == RS__NOVA_JOB__NOVA_MIGRATE_LIVE)   /* The source too: the guest may have left already. */
+    if (rc == 0 && s->job == RS__NOVA_JOB__NOVA_MIGRATE_LIVE && s->step < 3)   /* The source too: the guest may have left already. */
         *ret_late = true;
     arena_done(&arena);
     return rc;

@@ -178,12 +178,62 @@ int life_look(struct work *w)
     return rc == -E_STALE ? 0 : rc;
 }
 
+static int is_outlived(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
+{
+    (void)w, (void)txn, (void)arg;
+    s->n_abandoned = 0;
+    return 0;
+}
+
+static bool is_outdated(const struct nova *nova, const Rs__NovaServer *s)
+{
+    return s->n_abandoned && strcmp(s->host, nova->host.name) == 0;
+}
+
+/* If no job starts it again, life_look() does. */
+WAITS static int end_guest(struct nova *nova, const char *id, struct error *err)
+{
+    enum guest_state state;
+    int              rc = guest_get_state(nova->hypervisor, id, &state, err);
+
+    if (rc || (state != GUEST_RUNNING && state != GUEST_PAUSED))
+        return rc;
+    take_note(nova->life, id);
+    note(nova, id, true);
+    return guest_stop(nova->hypervisor, id, 0, err);
+}
+
+/* The other jobs start the guest themselves, or want it off. */
+static bool expects_guest(const Rs__NovaServer *s)
+{
+    static const Rs__NovaJob jobs[] = { RS__NOVA_JOB__NOVA_NOTHING, RS__NOVA_JOB__NOVA_PAUSE,    RS__NOVA_JOB__NOVA_UNPAUSE, RS__NOVA_JOB__NOVA_SUSPEND,
+                                        RS__NOVA_JOB__NOVA_CRASH,   RS__NOVA_JOB__NOVA_SNAPSHOT, RS__NOVA_JOB__NOVA_CONFIRM, RS__NOVA_JOB__NOVA_MIGRATE_LIVE };
+
+    for (size_t i = 0; i < REST_COUNT(jobs); i++)
+        if (s->job == jobs[i])
+            return s->power_state == GUEST_RUNNING || s->power_state == GUEST_PAUSED;
+    return false;
+}
+
+int life_end_outdated_guest(struct work *w)
+{
+    if (!is_outdated(w->nova, w->s))
+        return 0;
+    int rc = end_guest(w->nova, w->s->id, w->err);
+    if (rc == 0)
+        rc = life_change(w, is_outlived, NULL);
+    if (rc || !expects_guest(w->s))
+        return rc;
+    rc = life_guest_on(w);
+    return rc || w->s->power_state != GUEST_PAUSED ? rc : guest_pause(w->nova->hypervisor, w->s->id, true, w->err);
+}
+
 static bool wants(void *ctx, const struct mirror_record *record)
 {
     struct nova          *nova = ctx;
     const Rs__NovaServer *s = SERVER_OF(record);
 
-    return life_wants(s, nova->host.name) || (nova->life->note_count && strcmp(s->host, nova->host.name) == 0 && life_is_noted(nova->life, s->id));
+    return life_wants(s, nova->host.name) || is_outdated(nova, s) || (nova->life->note_count && strcmp(s->host, nova->host.name) == 0 && life_is_noted(nova->life, s->id));
 }
 
 /* --- Guests that are here, and should not be; and those that should. --- */
@@ -209,7 +259,7 @@ WAITS static int compare(struct nova *nova, const char *id, struct error *err)
     return guest_forget(nova->hypervisor, id, err);
 }
 
-/* Its agent would end that of a server that is being deleted too, but perhaps after the gate has opened. */
+/* Its agent would end that of a server that is being deleted or has lost a port too, but perhaps after the gate has opened. */
 WAITS static int drop_if_stale(struct nova *nova, const char *id, struct error *err)
 {
     const struct mirror_record *record = mirror_get(&nova->rest.mirror, SERVER, id);
@@ -217,7 +267,7 @@ WAITS static int drop_if_stale(struct nova *nova, const char *id, struct error *
 
     if (s && s->job == RS__NOVA_JOB__NOVA_DELETE)
         return guest_forget(nova->hypervisor, id, err);
-    return compare(nova, id, err);
+    return s && is_outdated(nova, s) ? end_guest(nova, id, err) : compare(nova, id, err);
 }
 
 typedef WAITS int (*guest_visit)(struct nova *nova, const char *id, struct error *err);

@@ -2,119 +2,45 @@
  *
  * Invariant: the gate closes no later than any terms that may be in the store say. So it is tightened before
  * stricter terms are written, and loosened only after looser ones are known to be committed. */
-#include "compute/server/life/lease.h"
-
 #include <assert.h>
 #include <stdlib.h>
 
 #include "base/log.h"
 #include "compute/network/agent/gate.h"
-#include "storage/device/device.h"
+#include "compute/server/life/lease_private.h"
 
 enum {
     WRITE_MS = 4000, /* Then the witnesses are asked, and the write is begun anew. */
     ASK_MS = 2000,
     CATCH_UP_MS = 10000,
-    FORBIDDEN_PAUSE_S =
-        60,           /* A control node of release 0.2 refuses the leases of hosts that are no proxies. */
+    /* A control node of release 0.2 refuses the leases of hosts that are no proxies. */
+    FORBIDDEN_PAUSE_S = 60,
     STARTING_S = 120, /* A node that cannot start its hypervisor renews for so long. */
     GATE_TRIES = 3,
 };
 static_assert(GATE_LATE_MS < LEASE_MARGIN_S * 1000, "a gate must be closed when its lease counts as expired");
 
-struct terms {
-    uint32_t witness[LEASE_WITNESSES_MAX];
-    size_t count; /* 0: this host does not fence itself. */
-    bool stopped;
-};
-
-struct lease {
-    struct nova *nova;
-    struct task_group task;
-    struct terms stored, proposed; /* The store has one of the two. */
-    int64_t extended_at;           /* When the last successful write or plea began. */
-    bool written;                  /* By this process, so no write of an earlier one can still land. */
-    bool serving;                  /* The hypervisor has started. */
-    uint64_t clean_revision;       /* Of its lease when it last dropped what it had lost. */
-    bool gateless;                 /* The gate is known to be removed. */
-    bool failing;
-    struct event write_ended;
-    int write_rc;
-};
-
-static bool is_forced_down(const struct mirror *mirror, const char *host)
+static int64_t now_of(const struct lease *l)
 {
-    const struct mirror_record *record = mirror_get(mirror, SERVER_HOST, host);
+    return env_now(l->options.env);
+}
+
+static bool is_forced_down(const struct lease *l)
+{
+    const struct mirror_record *record =
+        l->nova ? mirror_get(&l->nova->rest.mirror, SERVER_HOST, l->nova->host.name) : NULL;
 
     return record && SERVER_HOST_OF(record)->forced_down;
 }
-
-static const struct mirror_record *own_lease(const struct lease *l)
-{
-    return mirror_get(&l->nova->rest.mirror, HOST_LEASE, l->nova->host.name);
-}
-
-static bool has_node(const uint32_t *nodes, size_t count, uint32_t node)
-{
-    for (size_t i = 0; i < count; i++)
-        if (nodes[i] == node)
-            return true;
-    return false;
-}
-
-/* --- As a witness. --- */
-
-static int vouch(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
-{
-    struct nova *nova = ctx;
-    const Rs__NovaPlea *plea = (const Rs__NovaPlea *)request->message->head;
-
-    (void)reply;
-    if (!nova || !plea || !nova->life->lease->written)
-        return -E_UNAVAILABLE;
-    const struct mirror_record *record = host_lease(&nova->rest.mirror, plea->host);
-    struct sighting *seen = liveness_of(nova, plea->host);
-    if (!record || !seen || LEASE_OF(record)->node != request->from)
-        return error_set(err, -ENOENT, "that node has no such lease");
-    if (seen->expired || seen->forced_down || LEASE_OF(record)->fenced)
-        return error_set(err, -E_FENCED, "its lease has expired");
-    int64_t until = env_now(nova->options.env) + (plea->stopped ? LEASE_STOPPED_S : LEASE_S) * NS_PER_S;
-    if (until > seen->promised)
-        seen->promised = until;
-    return 0;
-}
-
-static void vouch_as(struct nova *nova, struct nova *ctx)
-{
-    if (nova->options.rpc)
-        rpc_register(nova->options.rpc, METHOD_HOST_VOUCH, "host-vouch", &rs__nova_plea__descriptor, NULL,
-                     vouch, ctx);
-}
-
-static size_t list_expired(const struct nova *nova, uint64_t out[LEASE_EXPIRED_MAX])
-{
-    size_t count = 0;
-
-    for (const struct sighting *seen = nova->life->sightings; seen && count < LEASE_EXPIRED_MAX;
-         seen = seen->next) {
-        const struct mirror_record *r = seen->expired ? host_lease(&nova->rest.mirror, seen->name) : NULL;
-        if (r && !LEASE_OF(r)->fenced &&
-            has_node(LEASE_OF(r)->witnesses, LEASE_OF(r)->n_witnesses, nova->options.env->node_id))
-            out[count++] = seen->lease_revision;
-    }
-    return count;
-}
-
-/* --- Its own lease. --- */
 
 /* The live hosts that follow this one, which spreads the duty. */
 static struct terms choose_terms(const struct lease *l)
 {
     const struct mirror *mirror = &l->nova->rest.mirror;
-    const struct mirror_record *own = own_lease(l), *r = own;
+    const struct mirror_record *own = lease_own(l), *r = own;
     struct terms terms = {0};
 
-    if (is_forced_down(mirror, l->nova->host.name))
+    if (is_forced_down(l))
         return l->stored;
     while (own && terms.count < LEASE_WITNESSES_MAX) {
         r = r->after ? r->after : mirror->first[HOST_LEASE];
@@ -133,64 +59,71 @@ static struct terms choose_terms(const struct lease *l)
 
 static bool was_fenced(const struct lease *l)
 {
-    const struct mirror_record *record = own_lease(l);
+    const struct mirror_record *record = lease_own(l);
 
-    return record ? LEASE_OF(record)->fenced : l->stored.count > 0; /* Or deleted with its host. */
+    return record ? LEASE_OF(record)->fenced : l->nova && l->stored.count; /* Or deleted with its host. */
 }
 
 static uint64_t own_revision(const struct lease *l)
 {
-    return own_lease(l) ? own_lease(l)->mod_revision : UINT64_MAX;
+    return lease_own(l) ? lease_own(l)->mod_revision : UINT64_MAX;
 }
 
-/* May it have guests or routers that run elsewhere? Each evacuation gives the lease a new revision. A control node
- * of release 0.2 hides its contents. */
+/* May it have guests or routers that run elsewhere? Each evacuation gives the lease a new revision. */
 static bool is_stale(const struct lease *l)
 {
-    bool hidden = own_lease(l) && !LEASE_OF(own_lease(l))->host[0];
-
-    return (hidden || was_fenced(l)) && own_revision(l) != l->clean_revision;
+    return (lease_is_hidden(l) || l->stored.closed || was_fenced(l)) && own_revision(l) != l->clean_revision;
 }
+
+/* --- Writing it. --- */
 
 WAITS static void write_task(void *arg)
 {
     struct lease *l = arg;
-    struct nova *nova = l->nova;
     Rs__NovaLease lease = RS__NOVA_LEASE__INIT;
-    uint64_t expired[LEASE_EXPIRED_MAX];
     struct arena arena;
     struct txn txn;
 
-    lease.host = (char *)nova->host.name;
-    lease.node = nova->options.env->node_id;
+    lease.host = (char *)l->nova->host.name;
+    lease.node = l->options.env->node_id;
     lease.witnesses = l->proposed.witness;
     lease.n_witnesses = l->proposed.count;
     lease.stopped = l->proposed.stopped;
-    lease.expired = expired;
-    lease.n_expired = list_expired(nova, expired);
+    lease.closed = l->proposed.closed;
+    lease.expired = l->expired;
+    lease.n_expired = l->expired_count;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    txn_begin(&txn, &nova->rest.mirror, &arena);
+    txn_begin(&txn, &l->nova->rest.mirror, &arena);
     txn_set(&txn, HOST_LEASE, lease.host, &lease.base);
     l->write_rc = is_stale(l) ? -E_FENCED : txn_commit(&txn);
     arena_done(&arena);
     event_set(&l->write_ended);
 }
 
+/* The store gets no witness and no testimony of which the note does not know. */
 WAITS static int write_lease(struct lease *l)
 {
-    struct env *env = l->nova->options.env;
+    struct env *env = l->options.env;
     struct task_group group;
 
+    l->expired_count = witness_testimony(l, l->expired);
+    witness_review_wards(l);
+    int rc = lease_note_save(l);
+    if (rc)
+        return rc;
     event_clear(&l->write_ended);
     task_group_init(&group, env->sched);
-    int rc = task_spawn(env->sched, &group, "host.lease_write", write_task, l);
+    rc = task_spawn(env->sched, &group, "host.lease_write", write_task, l);
     if (rc == 0)
         rc = event_wait(&l->write_ended, env_now(env) + WRITE_MS * NS_PER_MS);
     task_group_close(&group);
-    if (rc || l->write_rc)
+    if (rc || l->write_rc) {
+        l->failed_at = env_now(env);
         return rc ? rc : l->write_rc;
+    }
+    l->crashes += !l->counted;
+    l->counted = l->written = true;
     l->stored = l->proposed;
-    l->written = true;
     return 0;
 }
 
@@ -199,15 +132,25 @@ WAITS static int set_gate(struct lease *l, int64_t until)
     struct error err = {0};
     int rc = -ETIMEDOUT;
 
-    if (until == TASK_FOREVER && l->gateless)
+    if (until == TASK_FOREVER && l->open_until == TASK_FOREVER)
         return 0;
+    if (l->open_until == TASK_FOREVER) /* A call that fails may leave one. */
+        l->open_until = 0;
     for (int tries = 0; rc == -ETIMEDOUT && tries < GATE_TRIES; tries++)
-        rc = network_gate_set(l->nova->host.network, until, &err);
-    l->gateless = rc == 0 && until == TASK_FOREVER;
-    l->nova->life->gated = rc == 0 && until != TASK_FOREVER;
-    if (rc && !task_cancelled())
+        rc = l->nova ? network_gate_set(l->nova->host.network, until, &err)
+                     : network_gate_move(l->options.env, l->options.netns, until, &err);
+    if (rc == 0) {
+        l->open_until = until;
+        l->booted &= until == 0;
+    } else if (!task_cancelled()) {
         log_warn("host.gate_failed", "error=%s why=\"%s\"", error_name(rc), err.text);
+    }
     return rc;
+}
+
+static bool is_gate_open(const struct lease *l)
+{
+    return l->open_until != TASK_FOREVER && l->open_until > now_of(l);
 }
 
 /* A host that cannot do this stays fenced. */
@@ -216,14 +159,15 @@ WAITS static int clean_up(struct lease *l)
     uint64_t revision = own_revision(l);
     struct error err = {0};
 
-    if (!l->serving)
+    if (!l->serving_since)
         return -EAGAIN;
-    int rc =
-        network_gate_catch_up(l->nova->host.network, env_now(l->nova->options.env) + CATCH_UP_MS * NS_PER_MS);
+    int rc = life_drop_stale_guests(l->nova, &err);
     if (rc == 0)
-        rc = life_drop_stale_guests(l->nova, &err);
+        rc = network_gate_catch_up(l->nova->host.network, now_of(l) + CATCH_UP_MS * NS_PER_MS, &err);
     if (rc == 0)
         l->clean_revision = revision;
+    else if (err.text[0] && !l->failing)
+        log_warn("host.stays_fenced", "error=%s why=\"%s\"", error_name(rc), err.text);
     return rc;
 }
 
@@ -231,12 +175,12 @@ WAITS static int renew(struct lease *l)
 {
     bool fenced = was_fenced(l);
 
-    if (fenced) { /* The gate is open only if the kernel's clock stood still. */
+    if (fenced) { /* The gate is open only if the kernel's clocks stood still. */
         set_gate(l, 0);
         l->clean_revision = 0; /* Deletions leave the revision as it is. */
     }
     int rc = is_stale(l) ? clean_up(l) : 0;
-    int64_t began = env_now(l->nova->options.env);
+    int64_t began = now_of(l);
     if (rc == 0)
         rc = write_lease(l);
     if (rc)
@@ -245,7 +189,7 @@ WAITS static int renew(struct lease *l)
         log_info("host.unfenced", "host=%s", l->nova->host.name);
     l->extended_at = began;
     struct terms next = choose_terms(l);
-    next.stopped = l->stored.stopped && !l->serving; /* The start may yet be interrupted. */
+    next.stopped = l->stored.stopped && !l->serving_since; /* The start may yet be interrupted. */
     int64_t until = began + (next.stopped ? LEASE_STOPPED_S : LEASE_S) * NS_PER_S;
     rc = set_gate(l, l->stored.count || next.count ? until : TASK_FOREVER);
     l->proposed = rc ? (struct terms){0} : next;
@@ -254,25 +198,27 @@ WAITS static int renew(struct lease *l)
     return 0;
 }
 
+/* --- Asking the witnesses. --- */
+
+/* One that runs release 0.2 does not know the call. It cannot testify either, but may have done so before. */
 WAITS static bool is_vouched_for(struct lease *l, const struct terms *terms, bool stopped)
 {
-    struct nova *nova = l->nova;
     Rs__NovaPlea plea = RS__NOVA_PLEA__INIT;
-    struct rpc_message *message = nova->options.rpc ? rpc_message_new() : NULL;
+    struct rpc_message *message = l->options.rpc ? rpc_message_new() : NULL;
     size_t missing = lease_quorum(terms->count);
     const struct rpc_reply *reply;
     struct rpc_fan fan;
 
     if (!message)
         return false;
-    plea.host = (char *)nova->host.name;
     plea.stopped = stopped;
+    plea.idle = !l->serving_since;
     message->head = record_copy(&message->arena, &plea.base);
-    rpc_fan_open(&fan, nova->options.rpc, env_now(nova->options.env) + ASK_MS * NS_PER_MS);
+    rpc_fan_open(&fan, l->options.rpc, now_of(l) + ASK_MS * NS_PER_MS);
     for (uint32_t i = 0; message->head && i < terms->count; i++)
         rpc_fan_send(&fan, i, terms->witness[i], METHOD_HOST_VOUCH, 0, message);
     while (missing && rpc_fan_next(&fan, TASK_FOREVER, &reply) == 0)
-        missing -= reply->code == 0;
+        missing -= reply->code == 0 || (reply->code == -ENOSYS && (is_gate_open(l) || l->booted));
     rpc_fan_close(&fan);
     rpc_message_unref(message);
     return missing == 0;
@@ -280,108 +226,227 @@ WAITS static bool is_vouched_for(struct lease *l, const struct terms *terms, boo
 
 WAITS static void plead(struct lease *l, bool stopped)
 {
-    int64_t began = env_now(l->nova->options.env);
+    int64_t began = now_of(l);
 
-    if (was_fenced(l) || !(l->stored.count || l->proposed.count))
+    if (was_fenced(l) || is_forced_down(l) || l->stored.closed || !(l->stored.count || l->proposed.count))
         return;
     if (is_vouched_for(l, &l->stored, stopped) && is_vouched_for(l, &l->proposed, stopped) &&
         set_gate(l, began + (stopped ? LEASE_STOPPED_S : LEASE_S) * NS_PER_S) == 0)
         l->extended_at = began;
 }
 
+/* --- When to do which. --- */
+
+/* A step of the wall clock may have closed the gate. */
 static bool is_old(const struct lease *l)
 {
-    return env_now(l->nova->options.env) - l->extended_at >= LEASE_RENEW_S * NS_PER_S;
+    return now_of(l) - l->extended_at >= LEASE_RENEW_S * NS_PER_S ||
+           env_wall_stepped(l->options.env, l->extended_at);
+}
+
+/* Each of its processes would renew the lease, and none would serve the guests. */
+static bool is_in_crash_loop(const struct lease *l)
+{
+    return l->crashes - (l->counted && l->crashes) >= LEASE_CRASHES_MAX;
+}
+
+static void forget_crashes(struct lease *l)
+{
+    l->crashes = 0;
+    l->counted = true;
 }
 
 static bool may_renew(const struct lease *l)
 {
-    if (l->stored.count && is_forced_down(&l->nova->rest.mirror, l->nova->host.name))
+    if ((l->stored.count && is_forced_down(l)) || now_of(l) < l->forbidden_until)
         return false;
-    return l->serving || (l->stored.count && !was_fenced(l) &&
-                          env_now(l->nova->options.env) - l->nova->life->started_at < STARTING_S * NS_PER_S);
+    return l->serving_since || (l->stored.count && !was_fenced(l) &&
+                                now_of(l) - l->nova->life->started_at < STARTING_S * NS_PER_S);
 }
 
 static bool is_due(const struct lease *l)
 {
     const struct mirror *mirror = &l->nova->rest.mirror;
-    const struct mirror_record *own = own_lease(l);
+    const struct mirror_record *own = lease_own(l);
     uint64_t expired[LEASE_EXPIRED_MAX];
 
     if (!own && !l->written && mirror_count_by(mirror, SERVER_HOST, NULL, NULL) <= LEASE_WITNESSES_MIN)
         return false;
     if (!may_renew(l))
         return false;
-    return !own || is_old(l) || l->failing || was_fenced(l) || l->stored.count != l->proposed.count ||
-           (l->stored.stopped && l->serving) || list_expired(l->nova, expired) > LEASE_OF(own)->n_expired;
+    if (!own || !l->written || is_old(l) || l->failing || was_fenced(l))
+        return true;
+    return l->stored.count != l->proposed.count || l->stored.count != choose_terms(l).count ||
+           (l->stored.stopped && l->serving_since) ||
+           witness_testimony(l, expired) > LEASE_OF(own)->n_expired;
+}
+
+/* A node that is not serving cannot clean up, so it opens no gate that has closed. */
+static bool is_plea_due(const struct lease *l)
+{
+    if (l->serving_since)
+        return l->failing && is_old(l);
+    return is_gate_open(l) && l->open_until - now_of(l) < (LEASE_S - LEASE_RENEW_S) * NS_PER_S;
+}
+
+WAITS static void try_to_renew(struct lease *l)
+{
+    int rc = renew(l);
+
+    if (rc && !l->failing && !task_cancelled())
+        log_info("host.lease_late", "error=%s", error_name(rc));
+    l->failing = rc != 0;
+    if (rc == -E_FORBIDDEN)
+        l->forbidden_until = now_of(l) + FORBIDDEN_PAUSE_S * NS_PER_S;
+}
+
+WAITS static void tick(struct lease *l)
+{
+    if (l->serving_since && now_of(l) - l->serving_since >= LEASE_STABLE_S * NS_PER_S)
+        forget_crashes(l);
+    if (l->nova)
+        witness_review_wards(l);
+    if (is_in_crash_loop(l))
+        return;
+    if (!l->serving_since && is_plea_due(l)) /* First, since a start may have left little time. */
+        plead(l, false);
+    if (l->nova && is_due(l))
+        try_to_renew(l);
+    if (l->serving_since && is_plea_due(l) && !task_cancelled())
+        plead(l, false);
+    if (l->nova && !task_cancelled())
+        lease_note_save(l); /* The next write reports a failure. */
 }
 
 WAITS static void keep(void *arg)
 {
-    struct lease *l = arg;
-
-    while (task_sleep(LEASE_TICK_MS * NS_PER_MS) == 0) {
-        int rc = is_due(l) ? renew(l) : 0;
-        if (task_cancelled())
-            return;
-        if (rc && !l->failing)
-            log_info("host.lease_late", "error=%s", error_name(rc));
-        l->failing = rc != 0;
-        if (rc && is_old(l))
-            plead(l, false);
-        if (rc == -E_FORBIDDEN && !l->written)
-            task_sleep(FORBIDDEN_PAUSE_S * NS_PER_S);
-    }
+    do
+        tick(arg);
+    while (task_sleep(LEASE_TICK_MS * NS_PER_MS) == 0);
 }
+
+/* --- With the process. --- */
+
+int lease_open(const struct lease_options *options, struct lease **ret_lease)
+{
+    struct lease *l = calloc(1, sizeof *l);
+
+    if (!l)
+        return -ENOMEM;
+    l->options = *options;
+    l->open_until = TASK_FOREVER;
+    arena_init(&l->arena, ARENA_LIMIT_DEFAULT);
+    task_group_init(&l->task, options->env->sched);
+    lease_note_load(l);
+    if (l->found)
+        l->open_until = network_gate_deadline(options->env, options->netns);
+    if (is_in_crash_loop(l))
+        log_error("host.crash_loop", "crashes=%u effect=\"no lease until this process has served for %d s\"",
+                  l->crashes, LEASE_STABLE_S);
+    witness_serve(options->rpc, l);
+    *ret_lease = l;
+    return 0;
+}
+
+static int resume(struct lease *l)
+{
+    return task_spawn(l->options.env->sched, &l->task, "host.lease", keep, l);
+}
+
+WAITS static void interrupt(struct lease *l)
+{
+    task_group_close(&l->task);
+    task_group_init(&l->task, l->options.env->sched);
+}
+
+int lease_keep(struct lease *l)
+{
+    const Rs__NovaLeaseNote *note = l->found;
+
+    for (size_t i = 0; note && i < note->n_addresses && i < note->n_stored + note->n_proposed; i++) {
+        uint32_t node = i < note->n_stored ? note->stored[i] : note->proposed[i - note->n_stored];
+        if (note->addresses[i][0] && l->options.connect)
+            l->options.connect(l->options.ctx, node, note->addresses[i]);
+    }
+    return note ? resume(l) : 0;
+}
+
+struct lease *lease_close(struct lease *l)
+{
+    if (!l)
+        return NULL;
+    assert(!l->nova);
+    task_group_close(&l->task);
+    witness_serve(l->options.rpc, NULL);
+    arena_done(&l->arena);
+    free(l);
+    return NULL;
+}
+
+/* --- With the host. --- */
 
 static bool gate_is_closed(void *nova, const char *host)
 {
-    return host_is_fenced(&((struct nova *)nova)->rest.mirror, host);
+    return host_gate_is_closed(&((struct nova *)nova)->rest.mirror, host);
+}
+
+void nova_use_lease(struct nova *nova, struct lease *lease)
+{
+    nova->life->lease = lease;
+}
+
+/* What an earlier process proposed may still land. */
+static void adopt_terms(struct lease *l)
+{
+    const struct mirror_record *own = lease_own(l);
+
+    if (lease_is_hidden(l))
+        return;
+    lease_terms_of(&l->stored, own ? LEASE_OF(own)->witnesses : NULL, own ? LEASE_OF(own)->n_witnesses : 0);
+    if (!own || !l->proposed.count || !is_gate_open(l))
+        l->proposed = l->stored;
+    l->stored.stopped = l->proposed.stopped = own && LEASE_OF(own)->stopped;
+    l->stored.closed = own && LEASE_OF(own)->closed;
 }
 
 int lease_start(struct nova *nova, struct error *err)
 {
-    struct lease *l = calloc(1, sizeof *l);
-    int rc = 0;
+    struct lease *l = nova->life->lease;
 
     if (!l)
-        return -ENOMEM;
+        return 0;
+    interrupt(l);
     l->nova = nova;
-    nova->life->lease = l;
-    task_group_init(&l->task, nova->options.env->sched);
-    vouch_as(nova, nova);
+    l->open_until = network_gate_deadline(l->options.env, l->options.netns);
     network_gate_watch(nova->host.network, gate_is_closed, nova);
-    const struct mirror_record *own = own_lease(l);
-    for (size_t i = 0; own && i < LEASE_OF(own)->n_witnesses && i < LEASE_WITNESSES_MAX; i++)
-        l->stored.witness[l->stored.count++] = LEASE_OF(own)->witnesses[i];
-    l->stored.stopped = own && LEASE_OF(own)->stopped;
-    l->proposed = l->stored;
-    if (l->stored.count && may_renew(l))
-        rc = renew(l);
-    else if (l->stored.count &&
-             (!nova->life->gated || was_fenced(l))) /* After a boot there is no gate yet. */
-        rc = set_gate(l, 0);
-    else if (!own) /* One may be left from before the host was deleted. */
+    adopt_terms(l);
+    if (!lease_own(l)) /* One may be left from before the host was deleted. */
         set_gate(l, TASK_FOREVER);
-    if (rc)
-        return error_set(err, -E_UNAVAILABLE, "cannot renew this host's lease: %s", error_text(rc));
-    return task_spawn(nova->options.env->sched, &l->task, "host.lease", keep, l);
+    l->booted |= l->stored.count && l->open_until == TASK_FOREVER;
+    int rc = (l->booted && !is_gate_open(l)) || was_fenced(l) ? set_gate(l, 0) : 0;
+    if (rc && was_fenced(l))
+        return error_set(err, -E_UNAVAILABLE, "cannot disconnect this fenced host: %s", error_text(rc));
+    return resume(l);
 }
 
 void lease_serve(struct nova *nova)
 {
-    nova->life->lease->serving = true;
+    if (nova->life->lease)
+        nova->life->lease->serving_since = env_now(nova->options.env);
 }
 
-/* Guests stay connected until the next process is there. */
+/* Guests that are kept stay connected until the next process is there. Without them, routers need not wait. */
 WAITS static void extend_for_stop(struct lease *l)
 {
-    int64_t began = env_now(l->nova->options.env);
+    int64_t began = now_of(l);
 
     l->proposed.stopped = true;
+    l->proposed.closed = !l->nova->host.keep && l->stored.count && l->proposed.count && set_gate(l, 0) == 0;
     int rc = write_lease(l);
     if (rc == -E_CONDITION && !was_fenced(l)) /* The renewal that was just cancelled has landed. */
         rc = write_lease(l);
+    if (l->proposed.closed)
+        return;
     if (rc)
         plead(l, true);
     else
@@ -392,12 +457,16 @@ void lease_stop(struct nova *nova)
 {
     struct lease *l = nova->life->lease;
 
-    if (!l)
+    if (!l || !l->nova)
         return;
-    task_group_close(&l->task);
-    if (l->written && l->serving && !was_fenced(l) && !is_forced_down(&nova->rest.mirror, nova->host.name))
-        extend_for_stop(l);
-    vouch_as(nova, NULL);
-    nova->life->lease = NULL;
-    free(l);
+    interrupt(l);
+    if (l->serving_since) {
+        forget_crashes(l);
+        if ((l->written || l->stored.count) && !was_fenced(l) && !is_forced_down(l))
+            extend_for_stop(l);
+        lease_note_save(l);
+    }
+    l->nova = NULL;
+    l->serving_since = 0;
+    (void)resume(l); /* Without it the gate closes, which is safe. */
 }

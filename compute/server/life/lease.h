@@ -14,6 +14,8 @@ enum {
     LEASE_TICK_MS = 500,
     /* With one, a host could not tell the loss of a control store on that witness from being cut off. */
     LEASE_WITNESSES_MIN = 2,
+    LEASE_CRASHES_MAX = 5, /* In a row, each before the process has served for LEASE_STABLE_S. */
+    LEASE_STABLE_S = 60,
 };
 
 /* So many witnesses are, with the host itself, a majority. */
@@ -44,10 +46,19 @@ bool liveness_is_overdue(const struct nova *nova,
 /* May its servers be deleted, and their volumes and ports be taken, without it? */
 bool life_host_is_dead(const struct nova *nova, const char *host);
 
-/* --- lease.c: this host's own lease, and its word for others. --- */
-WAITS int lease_start(struct nova *nova, struct error *err); /* First: after a crash, time is short. */
-void lease_serve(struct nova *nova);                         /* The host has started. */
+/* --- lease.c: this host's own lease, which lease_keeper.h keeps before and after. --- */
+WAITS int lease_start(struct nova *nova, struct error *err);
+void lease_serve(struct nova *nova); /* The host has started. */
 WAITS void lease_stop(struct nova *nova);
+/* witness.c: until when it has vouched for hosts without looking at their leases. Accepts NULL. */
+int64_t lease_promised_to_all(const struct lease *lease);
+
+static inline bool host_gate_is_closed(const struct mirror *mirror, const char *host)
+{
+    const struct mirror_record *lease = host_lease(mirror, host);
+
+    return lease && (LEASE_OF(lease)->fenced || LEASE_OF(lease)->closed);
+}
 
 /* disk.c: a disk that a dead process had open can be deleted, resized or copied only after another has opened it. */
 WAITS int life_disk_seize(struct work *w, const char *disk_id);
@@ -55,5 +66,7 @@ WAITS int life_disks_seize(struct work *w);
 
 /* host.c: ends the guests whose servers were evacuated or deleted while this host was away. */
 WAITS int life_drop_stale_guests(struct nova *nova, struct error *err);
+/* host.c: ends a guest that still has volumes or ports which were detached while this host was away. */
+WAITS int life_end_outdated_guest(struct work *w);
 
 #endif

@@ -33,7 +33,7 @@ struct life {
     struct task_group watchers;          /* Of all hosts; they run without nova_host_start() too. */
     struct sighting  *sightings;         /* lease.h */
     struct lease     *lease;
-    bool              gated;   /* This process has given the gate a deadline, perhaps in a start that failed. */
+    struct mirror_listener abandoned;    /* On proxies: scheduler.c. */
     int64_t           started_at;
 };
 
@@ -173,6 +173,8 @@ WAITS int life_migrate_failed(struct work *w, int rc);
 WAITS int life_send_guest(struct work *w, const char *uri, int64_t deadline);
 bool      life_is_unwanted(const struct work *w);               /* An admin has ended its migration. */
 WAITS int life_build_failed(struct work *w, int rc);            /* Another host may try, when it was this one's fault. */
+bool      life_may_restart_elsewhere(struct work *w);           /* Is it an automatic restart, for which another host is left? */
+WAITS int life_give_up_host(struct work *w, int rc);            /* The scheduler is to find that. */
 
 /* --- The scheduler (schedule.c): pure. --- */
 struct schedule {

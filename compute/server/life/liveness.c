@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "compute/network/fence.h"
 #include "compute/server/life/lease.h"
 
 enum {
@@ -77,7 +78,8 @@ static void observe(struct nova *nova, const struct mirror_record *record, int64
         seen->promised = now + LEASE_S * NS_PER_S; /* Its witnesses may have vouched until now. */
     seen->forced_down = host->forced_down;
     int64_t past = now - LEASE_MARGIN_S * NS_PER_S;
-    seen->expired |= seen->expires_at < past && seen->promised < past;
+    seen->expired |=
+        seen->expires_at < past && seen->promised < past && lease_promised_to_all(nova->life->lease) < past;
 }
 
 static int64_t tick_of(const struct nova *nova)
@@ -112,7 +114,7 @@ static bool is_given_up(struct txn *txn, const struct mirror_record *record)
             witness |= lease->witnesses[i] == LEASE_OF(r)->node;
         for (size_t i = 0; witness && i < LEASE_OF(r)->n_expired; i++)
             expired |= LEASE_OF(r)->expired[i] == record->mod_revision;
-        if (expired && left) {
+        if (expired && left && host_lease(txn->mirror, LEASE_OF(r)->host) == r) {
             txn_require_same(txn, r);
             left--;
         }
@@ -182,17 +184,26 @@ WAITS static void judge_all(void *arg)
     arena_done(&arena);
 }
 
+static bool gate_is_open(void *nova, const char *host)
+{
+    const struct mirror *mirror = &((struct nova *)nova)->rest.mirror;
+
+    return host_fences_itself(mirror, host) && !host_gate_is_closed(mirror, host);
+}
+
 int liveness_start(struct nova *nova)
 {
     int rc = task_spawn(nova->options.env->sched, &nova->life->watchers, "hosts.observe", observe_all, nova);
 
     if (rc || nova->options.proxy_for)
         return rc;
+    neutron_watch_gates(nova->options.neutron, gate_is_open, nova);
     return task_spawn(nova->options.env->sched, &nova->life->watchers, "hosts.judge", judge_all, nova);
 }
 
 void liveness_stop(struct nova *nova)
 {
+    neutron_watch_gates(nova->options.neutron, NULL, NULL);
     task_group_close(&nova->life->watchers);
     while (nova->life->sightings) {
         struct sighting *seen = nova->life->sightings;

@@ -249,7 +249,7 @@ int life_migrate(struct work *w)
     return rc ? rc : -E_STALE;
 }
 
-/* --- Before it was anywhere. --- */
+/* --- When a host cannot build or restart it. --- */
 
 static int elsewhere(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
 {
@@ -262,6 +262,10 @@ static int elsewhere(struct work *w, struct txn *txn, Rs__NovaServer *s, const v
         memcpy(tried, s->tried_hosts, s->n_tried_hosts * sizeof *tried);
     tried[s->n_tried_hosts++] = s->host;
     s->tried_hosts = tried;
+    if (s->job == RS__NOVA_JOB__NOVA_EVACUATE) {
+        s->step = 0;
+        return 0;
+    }
     s->host = s->zone = "";
     s->task_state = "scheduling";
     return txn ? placement_give_back(txn, kinds, s->id, s->updated_at) : 0;
@@ -279,15 +283,29 @@ static bool has_choice(struct work *w)
     return schedule_choose(&schedule, &why) != NULL;
 }
 
-int life_build_failed(struct work *w, int rc)
+int life_give_up_host(struct work *w, int rc)
 {
-    struct error why = *w->err;
-
-    if (!life_may_pass(rc) || !has_choice(w))
-        return life_end(w, rc, NULL, NULL);
-    log_warn("server.elsewhere", "server=%s host=%s error=%s why=\"%s\"", w->s->id, w->s->host, error_name(rc), why.text);
+    log_warn("server.elsewhere", "server=%s host=%s error=%s why=\"%s\"", w->s->id, w->s->host, error_name(rc), w->err->text);
     rc = life_guest_gone(w);
     if (rc == 0)
         rc = life_change(w, elsewhere, NULL);
     return rc == -E_STALE ? 0 : rc;
+}
+
+int life_build_failed(struct work *w, int rc)
+{
+    return life_may_pass(rc) && has_choice(w) ? life_give_up_host(w, rc) : life_end(w, rc, NULL, NULL);
+}
+
+/* An operator who evacuates may have named the host. */
+bool life_may_restart_elsewhere(struct work *w)
+{
+    const struct mirror_record *r = NULL;
+
+    if (w->s->job != RS__NOVA_JOB__NOVA_EVACUATE || !life_still(w))
+        return false;
+    while ((r = mirror_owned(&w->nova->rest.mirror, MIGRATION, w->s->id, r)) != NULL)
+        if (strcmp(MIGRATION_OF(r)->id, w->s->migration_id) == 0)
+            return !MIGRATION_OF(r)->user_id[0] && has_choice(w);
+    return false;
 }

@@ -263,9 +263,22 @@ bool life_parts_leaving(const Rs__NovaServer *s)
     return p.disk || p.port;
 }
 
-/* A guest that has survived still has the device, so its host is to start it anew. Without a task state, further requests are accepted. */
+/* A guest that has survived still has the device, so its host is to start it anew. Without a task state, further requests are accepted and
+ * replace that job. The list outlasts them, but a host of release 0.2 would never empty it. */
 static int part_abandoned(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
 {
+    const struct part          *p = arg;
+    const struct mirror_record *host = mirror_get(txn->mirror, SERVER_HOST, s->host);
+
+    if (host && SERVER_HOST_OF(host)->leases_at == SERVER_HOST_OF(host)->started_at) {
+        char **ids = arena_array(w->arena, char *, s->n_abandoned + 1);
+        if (ids == NULL)
+            return -ENOMEM;
+        for (size_t i = 0; i < s->n_abandoned; i++)
+            ids[i] = s->abandoned[i];
+        ids[s->n_abandoned++] = (char *)(uintptr_t)(p->disk ? p->disk : p->port);
+        s->abandoned = ids;
+    }
     if (s->job == RS__NOVA_JOB__NOVA_NOTHING && rest_is_word("active paused", slice_str(s->vm_state))) {
         s->job = RS__NOVA_JOB__NOVA_REBOOT;
         s->request_id = "";

@@ -22,6 +22,7 @@ int relocate_begin(struct work *w, struct txn *txn, Rs__NovaServer *s, enum serv
     s->job_image = s->target_host = "";
     s->hard = false;
     s->step = 0;
+    s->n_tried_hosts = 0;
     action.server_id = s->id;
     action.request_id = s->request_id;
     action.project_id = s->project_id;

@@ -80,6 +80,8 @@ void life_settle(Rs__NovaServer *s, int rc, const char *why, Rs__NovaFault *faul
         if (rule->breaks && (s->host[0] == '\0' || !life_needs_host(s)))   /* A move that found no host has changed nothing. */
             s->vm_state = "error";
     }
+    if (s->job == RS__NOVA_JOB__NOVA_EVACUATE)
+        s->n_tried_hosts = 0;
     s->task_state = s->job_image = s->target_host = "";
     s->job = RS__NOVA_JOB__NOVA_NOTHING;
     s->hard = false;

@@ -4,10 +4,17 @@
 #include "compute/server/life/relocate.h"
 
 #include "base/log.h"
+#include "base/text.h"
 
 static const struct placement_kinds kinds = { PROVIDER, CONSUMER };
 
 /* --- Hosts. --- */
+
+/* Its host could not start the guest, and has removed it. */
+static bool has_given_up(const Rs__NovaServer *s)
+{
+    return texts_have(s->tried_hosts, s->n_tried_hosts, s->host);
+}
 
 /* The old guest is off the network first. Rewriting the lease orders this against the host's return, and against other evacuations from it. */
 static int require_fence(struct work *w, struct txn *txn, const Rs__NovaServer *s)
@@ -16,6 +23,8 @@ static int require_fence(struct work *w, struct txn *txn, const Rs__NovaServer *
 
     if (host == NULL || lease == NULL || LEASE_OF(lease)->n_witnesses == 0)
         return 0;   /* The admin answers for it. */
+    if (has_given_up(s))
+        return 0;
     if (!LEASE_OF(lease)->fenced)
         return SERVER_HOST_OF(host)->forced_down ? -EAGAIN : error_set(w->err, -E_CONFLICT, "The server's host is in use again.");
     txn_replace(txn, lease, lease->message);
@@ -52,7 +61,7 @@ int life_place(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *a
     if (rc)
         return rc == -ENOSPC ? error_set(w->err, rc, "No valid host was found. There are not enough hosts available.") : rc;
     if (s->job == RS__NOVA_JOB__NOVA_EVACUATE) {   /* Whoever has its disks is shut out when they are opened there. */
-        s->source_host = s->host;
+        s->source_host = has_given_up(s) ? s->source_host : s->host;
         s->host = s->target_host = host->name;
         s->zone = host->zone;
         s->step = 2;
@@ -129,6 +138,16 @@ static bool is_stray(void *ctx, const struct mirror_record *record)
     return is_mine(ctx, SERVER_OF(record));
 }
 
+/* Whichever proxy a surviving guest uses, and also if others share the volume. Those connect again, and it is refused. */
+static void cut_abandoned(void *ctx, const char *key)
+{
+    struct nova                *nova = ctx;
+    const struct mirror_record *record = key ? mirror_find(&nova->rest.mirror, SERVER, key) : NULL;
+
+    for (size_t i = 0; record && i < SERVER_OF(record)->n_abandoned; i++)
+        cinder_reconnect(nova->options.cinder, SERVER_OF(record)->abandoned[i]);
+}
+
 /* --- Beginning and end. --- */
 
 int life_start(struct nova *nova, struct error *err)
@@ -145,6 +164,8 @@ int life_start(struct nova *nova, struct error *err)
     task_group_init(&nova->life->watchers, nova->options.env->sched);
     if (nova->options.proxy_for)
         return liveness_start(nova);
+    nova->life->abandoned = (struct mirror_listener) { .changed = cut_abandoned, .ctx = nova };
+    mirror_listen(&nova->rest.mirror, &nova->life->abandoned);
     strays.name = "strays";
     strays.at_once = 0;
     strays.wants = is_stray;
@@ -165,6 +186,8 @@ void life_stop(struct nova *nova)
         return;
     nova_host_stop(nova);
     liveness_stop(nova);
+    if (nova->life->abandoned.ctx)
+        mirror_unlisten(&nova->rest.mirror, &nova->life->abandoned);
     nova->life->scheduler = agent_stop(nova->life->scheduler);
     nova->life->strays = agent_stop(nova->life->strays);
     task_group_close(&nova->life->tasks);

@@ -97,6 +97,8 @@ WAITS static int do_job(struct work *w)
     }
     if (rc == -ECANCELED || rc == -EAGAIN || rc == -E_STALE)
         return rc == -E_STALE ? 0 : rc;
+    if (rc && (!life_may_pass(rc) || w->tries >= LIFE_TRIES_MAX) && life_may_restart_elsewhere(w))
+        return life_give_up_host(w, rc);
     uint32_t tries_max = w->s->job == RS__NOVA_JOB__NOVA_EVACUATE ? EVACUATE_TRIES_MAX : LIFE_TRIES_MAX;
     if (rc && (w->s->job == RS__NOVA_JOB__NOVA_DELETE || (life_may_pass(rc) && w->tries < tries_max)))
         return rc;
@@ -110,6 +112,9 @@ int life_work(void *ctx, const char *key, uint32_t tries, struct arena *arena, s
 
     if (!life_open(&w, nova, nova->life->work, key, tries, arena, err))
         return 0;
+    int rc = life_end_outdated_guest(&w);
+    if (rc)
+        return rc == -E_STALE ? -EAGAIN : rc;
     if (life_wants(w.s, nova->host.name))
         return w.s->job ? do_job(&w) : life_parts(&w);
     return life_look(&w);

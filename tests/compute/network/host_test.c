@@ -1,4 +1,5 @@
 /* Which host carries a router, and which one does when its host is dead. */
+#include "compute/network/fence.h"
 #include "compute/network/host.h"
 #include "tests/compute/network/agent/records.h"
 #include "tests/lib/keystone.h"
@@ -131,9 +132,30 @@ static void host__is_not_dead_of_an_outage_of_the_store(struct ks *f)
     neutron_stop(n);
 }
 
+static bool is_open(void *open, const char *host)
+{
+    (void)host;
+    return *(bool *)open;
+}
+
+static void host__keeps_its_routers_while_its_gate_is_open(struct ks *f)
+{
+    struct neutron *n = start(f);
+    bool            open = true;
+
+    put_host_as(n, "a", "nova", "public", 100, false);
+    n->since -= 200 * NS_PER_S;
+    neutron_watch_gates(n, is_open, &open);
+    assert_false(has_failed(n, "a", true));
+    open = false;
+    assert_true(has_failed(n, "a", true));
+    neutron_stop(n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = { KS_TEST(router__goes_where_there_is_room_and_a_way), KS_TEST(router__gets_another_host_when_its_own_is_dead),
-                                        KS_TEST(host__fails_by_the_word_of_half), KS_TEST(host__is_not_dead_of_an_outage_of_the_store) };
+                                        KS_TEST(host__fails_by_the_word_of_half), KS_TEST(host__is_not_dead_of_an_outage_of_the_store),
+                                        KS_TEST(host__keeps_its_routers_while_its_gate_is_open) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

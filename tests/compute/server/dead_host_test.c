@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "compute/server/life/lease_private.h"
 #include "compute/server/life/relocate.h"
 #include "compute/server/state.h"
 #include "tests/lib/fake_world.h"
@@ -17,7 +18,10 @@ static struct node {
     struct process *process;
     struct rpc *rpc;
     struct drive *drive;
+    struct lease *lease;
     int64_t gate;
+    bool waits;    /* Its start gets no further than its lease. */
+    bool crashing; /* Its stop neither extends the lease nor counts as one in order. */
     char name[16];
 } nodes[STORE + 1];
 static struct net_sim net;
@@ -76,7 +80,16 @@ static void boot(void *arg)
                                            .network = (struct network_agent *)&node->gate,
                                            .disk_gb = 1000,
                                            .keep = true};
+    const struct lease_options lease = {
+        .env = env, .rpc = node->rpc, .directory = "srv", .netns = (const char *)&node->gate};
 
+    if (env->node_id != STORE) {
+        assert_int_equal(lease_open(&lease, &node->lease), 0);
+        assert_int_equal(lease_keep(node->lease), 0);
+    }
+    while (node->waits)
+        if (task_sleep(STEP_MS * NS_PER_MS))
+            return;
     snprintf(p->directory, sizeof p->directory, "srv/%s", node->name);
     p->nova.options =
         (struct nova_options){.env = env, .rpc = node->rpc, .policies = &policy, .policy_count = 1};
@@ -88,6 +101,7 @@ static void boot(void *arg)
     }
     assert_int_equal(rest_start(&p->nova.rest, &api, env, p->control, NULL, &p->nova, &err), 0);
     assert_int_equal(life_start(&p->nova, &err), 0);
+    nova_use_lease(&p->nova, node->lease);
     if (env->node_id != STORE)
         assert_int_equal(nova_host_start(&p->nova, &host, &err), fake.hypervisor_failure);
 }
@@ -109,8 +123,13 @@ static void end_process(void *arg)
     struct node *node = arg;
     struct process *p = node->process;
 
-    life_stop(&p->nova);
-    rest_stop(&p->nova.rest);
+    if (node->crashing && p->nova.life)
+        node->lease->serving_since = 0;
+    if (p->nova.life) {
+        life_stop(&p->nova);
+        rest_stop(&p->nova.rest);
+    }
+    node->lease = lease_close(node->lease);
     net_sim_plug(&net, p->env.env.node_id, NULL);
     env_sim_kill(&p->env, false);
     while (p->env.env.group.count)
@@ -127,6 +146,19 @@ static void stop_node(uint32_t n)
     for (int s = 0; s < 60 && nodes[n].process; s++)
         sim_run_until(&world.sim, world.sim.now + NS_PER_S);
     assert_null(nodes[n].process);
+}
+
+static void crash_node(uint32_t n)
+{
+    nodes[n].crashing = true;
+    stop_node(n);
+    nodes[n].crashing = false;
+}
+
+static void start_slowly(uint32_t n)
+{
+    nodes[n].waits = true;
+    start_node(n);
 }
 
 static void cut(uint32_t a, uint32_t b)
@@ -254,6 +286,127 @@ static void fence__holds_under_random_partitions(void **state)
     assert_true(verdicts >= SEEDS);
 }
 
+static void fence__holds_when_nodes_restart_in_partitions(void **state)
+{
+    uint32_t verdicts = 0;
+
+    for (uint32_t seed = 1; seed <= SEEDS; seed++) {
+        open_cloud(3 + seed % 2, seed);
+        for (int round = 0; round < 8; round++) {
+            uint32_t lost = 1 + (uint32_t)rng_below(&world.sim.rng, hosts), witness = 1 + lost % hosts;
+            isolate(lost);
+            pass(15 + (int)rng_below(&world.sim.rng, 12));
+            if (rng_chance(&world.sim.rng, 1, 2))
+                cut(witness, STORE);
+            crash_node(witness);
+            start_slowly(witness);
+            net.cut[lost][witness] = net.cut[witness][lost] = false;
+            pass(1 + (int)rng_below(&world.sim.rng, 30));
+            verdicts += is_fenced(lost);
+            net_sim_heal(&net);
+            nodes[witness].waits = false;
+            pass(LEASE_STABLE_S + 10);
+            pass_connected(1);
+        }
+        close_cloud(state);
+    }
+    assert_true(verdicts >= SEEDS);
+}
+
+static void fence__a_start_may_take_five_minutes(void **state)
+{
+    open_cloud(3, 1);
+    crash_node(1);
+    start_slowly(1);
+    pass_connected(LEASE_STOPPED_S - 30);
+    nodes[1].waits = false;
+    pass_connected(60);
+    crash_node(1);
+    start_slowly(1);
+    pass(LEASE_STOPPED_S + 5);
+    assert_true(is_fenced(1));
+    close_cloud(state);
+}
+
+static void fence__not_for_restarts_while_the_store_is_down(void **state)
+{
+    for (uint32_t restarted = 1; restarted <= 3; restarted++) {
+        open_cloud(3, restarted);
+        isolate(STORE);
+        for (uint32_t n = 1; n <= restarted; n++) {
+            (n == 2 ? stop_node : crash_node)(n);
+            start_slowly(n);
+        }
+        pass_connected(LEASE_STOPPED_S + 60);
+        net_sim_heal(&net);
+        for (uint32_t n = 1; n <= restarted; n++)
+            nodes[n].waits = false;
+        pass_connected(60);
+        assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 1);
+        close_cloud(state);
+    }
+}
+
+static void fence__a_crash_loop_until_a_process_lasts(void **state)
+{
+    open_cloud(3, 1);
+    pass(LEASE_STABLE_S);
+    for (int crash = 0; crash <= LEASE_CRASHES_MAX; crash++) {
+        pass_connected(5);
+        crash_node(1);
+        start_node(1);
+    }
+    for (int crash = 0; crash < 5; crash++) {
+        pass(5);
+        crash_node(1);
+        start_node(1);
+    }
+    assert_true(is_fenced(1));
+    pass(LEASE_STABLE_S + 2);
+    pass_connected(30);
+    close_cloud(state);
+}
+
+static void fence__stays_until_the_host_has_cleaned_up(void **state)
+{
+    open_cloud(3, 1);
+    isolate(1);
+    pass(30);
+    fake.links_stay = true;
+    heal();
+    assert_true(is_fenced(1));
+    fake.links_stay = false;
+    pass(2);
+    pass_connected(10);
+    close_cloud(state);
+}
+
+static void fence__a_host_that_stops_with_its_guests_closes_its_gate(void **state)
+{
+    open_cloud(3, 1);
+    nodes[2].process->nova.host.keep = false;
+    stop_node(2);
+    assert_true(!is_open(2) && host_gate_is_closed(&nova()->rest.mirror, "host2"));
+    start_node(2);
+    pass(2);
+    pass_connected(30);
+    assert_false(host_gate_is_closed(&nova()->rest.mirror, "host2"));
+    close_cloud(state);
+}
+
+static void fence__not_when_witnesses_run_an_older_release(void **state)
+{
+    open_cloud(3, 1);
+    cut(1, STORE);
+    for (uint32_t n = 2; n <= 3; n++)
+        rpc_register(nodes[n].rpc, METHOD_HOST_VOUCH, "host-vouch", &rs__nova_plea__descriptor, NULL, NULL,
+                     NULL);
+    edit_host("host2", started_by_0_2);
+    edit_host("host3", started_by_0_2);
+    pass_connected(LEASE_STOPPED_S + 60);
+    close_cloud(state);
+}
+
 static void fence__not_for_an_outage_of_the_store(void **state)
 {
     open_cloud(3, 1);
@@ -376,6 +529,20 @@ static void detach__completes_and_the_guest_starts_without_them(void **state)
     close_cloud(state);
 }
 
+static void detach__a_later_request_does_not_keep_the_guest(void **state)
+{
+    open_cloud(2, 1);
+    isolate(1);
+    request(ask, (struct request){.id = SERVER_ID(1), .edit = both_leave});
+    pass(SERVER_DEAD_S + 5);
+    request(ask, (struct request){.id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_PAUSE});
+    heal();
+    assert_state(SERVER_ID(1), "paused", GUEST_PAUSED);
+    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->exports, 2);
+    assert_int_equal(server(SERVER_ID(1))->n_abandoned, 0);
+    close_cloud(state);
+}
+
 /* --- Automatic restart. --- */
 
 static void turn_on(void *arg)
@@ -477,6 +644,21 @@ static void restart__within_30_s_and_three_times_at_most(void **state)
     }
     assert_reported("three times");
     close_cloud(state);
+}
+
+static void restart__goes_on_to_a_host_that_can_start_it(void **state)
+{
+    for (uint32_t broken = 2; broken <= 3; broken++) {
+        open_cloud(3, 1);
+        request(turn_on, (struct request){0});
+        fake.broken = nodes[broken].name;
+        isolate(1);
+        pass(60);
+        assert_int_equal(node_of(SERVER_ID(1)), 5 - broken);
+        assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
+        assert_true(used_by(nodes[broken].name) == 0 && server(SERVER_ID(1))->n_tried_hosts == 0);
+        close_cloud(state);
+    }
 }
 
 static void restart__keeps_groups_and_wishes(void **state)
@@ -627,16 +809,25 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(fence__holds_under_random_partitions),
+        cmocka_unit_test(fence__holds_when_nodes_restart_in_partitions),
+        cmocka_unit_test(fence__a_start_may_take_five_minutes),
+        cmocka_unit_test(fence__not_for_restarts_while_the_store_is_down),
+        cmocka_unit_test(fence__a_crash_loop_until_a_process_lasts),
+        cmocka_unit_test(fence__stays_until_the_host_has_cleaned_up),
+        cmocka_unit_test(fence__a_host_that_stops_with_its_guests_closes_its_gate),
+        cmocka_unit_test(fence__not_when_witnesses_run_an_older_release),
         cmocka_unit_test(fence__not_for_an_outage_of_the_store),
         cmocka_unit_test(fence__a_stopped_node_has_five_minutes),
-        cmocka_unit_test(fence__not_a_host_that_was_forced_down_before_it_had_a_lease),
         cmocka_unit_test(fence__a_start_that_fails_keeps_the_lease_of_a_stop),
+        cmocka_unit_test(fence__not_a_host_that_was_forced_down_before_it_had_a_lease),
         cmocka_unit_test(fence__never_with_fewer_than_three_hosts),
         cmocka_unit_test(fence__not_by_a_lease_that_an_older_release_left),
         cmocka_unit_test(evacuate__waits_for_the_fence_of_a_host_that_is_forced_down),
         cmocka_unit_test(delete__completes_and_the_host_cleans_up),
         cmocka_unit_test(detach__completes_and_the_guest_starts_without_them),
+        cmocka_unit_test(detach__a_later_request_does_not_keep_the_guest),
         cmocka_unit_test(restart__within_30_s_and_three_times_at_most),
+        cmocka_unit_test(restart__goes_on_to_a_host_that_can_start_it),
         cmocka_unit_test(restart__keeps_groups_and_wishes),
         cmocka_unit_test(restart__waits_for_room),
         cmocka_unit_test(restart__an_affinity_group_needs_room_for_all),

@@ -7,6 +7,7 @@
 #include "base/env_kernel.h"
 #include "base/log.h"
 #include "compute/network/agent/agent.h"
+#include "compute/network/agent/gate.h"
 #include "compute/network/agent/space.h"
 #include "tests/compute/network/agent/records.h"
 
@@ -90,6 +91,31 @@ static void agent__nothing_is_made_before_a_port_needs_it(struct fixture *f)
     assert_int_equal(network_agent_tap(f->agent, ID(a3), env_now(f->env) + 300 * NS_PER_MS, &tap, &err), -ETIMEDOUT);
     assert_non_null(strstr(err.text, "not bound to this host"));
     assert_int_equal(spaces(f), 0);
+    f->agent = network_agent_stop(f->agent);
+}
+
+static void agent__its_gate_outlives_it(struct fixture *f)
+{
+    int64_t      until = env_now(f->env) + 3600 * NS_PER_S;
+    struct error err = { 0 };
+
+    assert_int_equal(network_gate_deadline(f->env, f->space), TASK_FOREVER);
+    start_agent(f, true);
+    put_guests(f->mirror);
+    tap_of(f, ID(a1));
+    assert_int_equal(network_gate_deadline(f->env, f->space), TASK_FOREVER);
+    assert_int_equal(network_gate_set(f->agent, 0, &err), 0);
+    assert_int_equal(network_gate_deadline(f->env, f->space), 0);
+    assert_int_equal(network_gate_catch_up(f->agent, env_now(f->env) + 60 * NS_PER_S, &err), 0);
+    f->agent = network_agent_stop(f->agent);
+    int rc;
+    do   /* It refuses a deadline that a busy machine was late with. */
+        rc = network_gate_move(f->env, f->space, until, &err);
+    while (rc == -ETIMEDOUT);
+    assert_int_equal(rc, 0);
+    assert_int_equal(network_gate_deadline(f->env, f->space), until);
+    start_agent(f, false);
+    tap_of(f, ID(a1));
     f->agent = network_agent_stop(f->agent);
 }
 
@@ -272,6 +298,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(agent__nothing_is_made_before_a_port_needs_it),
+        TEST(agent__its_gate_outlives_it),
         TEST(agent__a_port_gets_its_tap_and_its_status),
         TEST(agent__what_is_there_is_taken_over),
         TEST(agent__tunnels_and_interfaces_stay_where_they_lead),

@@ -1,0 +1,66 @@
+/* Shared by lease.c, witness.c and lease_note.c. */
+#ifndef COMPUTE_SERVER_LIFE_LEASE_PRIVATE_H
+#define COMPUTE_SERVER_LIFE_LEASE_PRIVATE_H
+
+#include "compute/server/life/lease.h"
+#include "compute/server/life/lease_keeper.h"
+
+struct terms {
+    uint32_t witness[LEASE_WITNESSES_MAX];
+    size_t count; /* 0: this host does not fence itself. */
+    bool stopped, closed;
+};
+
+struct lease {
+    struct lease_options options;
+    struct nova *nova; /* NULL until the host starts, and after it has stopped. */
+    struct task_group task;
+
+    /* In the note. */
+    struct terms stored, proposed;    /* The store has one of the two. */
+    uint32_t ward[LEASE_EXPIRED_MAX]; /* Nodes against which this one has not testified. */
+    size_t ward_count;
+    uint32_t crashes;
+
+    struct arena arena;
+    const Rs__NovaLeaseNote *found; /* At the start; may be NULL. */
+    uint64_t noted;                 /* A hash of the note as last saved. */
+    int64_t open_until;             /* Of the gate; TASK_FOREVER: there is none. */
+    int64_t extended_at;            /* When the last successful write or plea began. */
+    int64_t failed_at;              /* When the last write failed. */
+    int64_t forbidden_until;
+    int64_t serving_since;   /* 0: the hypervisor has not started, or has stopped. */
+    int64_t promised;        /* To any ward, by the note alone. */
+    uint64_t clean_revision; /* Of its lease when it last dropped what it had lost. */
+    bool written;            /* By this process, so no write of an earlier one can still land. */
+    bool counted;            /* This process is among the crashes, or has proved to be none. */
+    bool booted;             /* It found no gate, and has opened none yet. */
+    bool failing;
+    uint64_t expired[LEASE_EXPIRED_MAX]; /* The testimony of the write in progress. */
+    size_t expired_count;
+    struct event write_ended;
+    int write_rc;
+};
+
+static inline const struct mirror_record *lease_own(const struct lease *l)
+{
+    return l->nova ? mirror_get(&l->nova->rest.mirror, HOST_LEASE, l->nova->host.name) : NULL;
+}
+
+/* A control node of release 0.2 shows a host that is no proxy only the revisions of leases. */
+static inline bool lease_is_hidden(const struct lease *l)
+{
+    return lease_own(l) && !LEASE_OF(lease_own(l))->host[0];
+}
+
+/* witness.c */
+void witness_serve(struct rpc *rpc, struct lease *l); /* NULL: no more. */
+size_t witness_testimony(const struct lease *l, uint64_t out[LEASE_EXPIRED_MAX]);
+void witness_review_wards(struct lease *l);
+
+/* lease_note.c */
+void lease_terms_of(struct terms *terms, const uint32_t *witnesses, size_t count);
+WAITS void lease_note_load(struct lease *l);
+WAITS int lease_note_save(struct lease *l); /* 0: no later process finds an older note. */
+
+#endif

@@ -1,0 +1,107 @@
+/* This host's word for others: it vouches for those that cannot renew their leases, and testifies against those
+ * that have gone silent. It never does both for one revision of a lease. */
+#include "compute/server/life/lease_private.h"
+
+static bool has_node(const uint32_t *nodes, size_t count, uint32_t node)
+{
+    for (size_t i = 0; i < count; i++)
+        if (nodes[i] == node)
+            return true;
+    return false;
+}
+
+static const Rs__NovaLease *lease_of(const struct lease *l, const struct sighting *seen)
+{
+    const struct mirror_record *record = host_lease(&l->nova->rest.mirror, seen->name);
+
+    return record ? LEASE_OF(record) : NULL;
+}
+
+static bool is_watched(const struct lease *l, const Rs__NovaLease *lease)
+{
+    return lease && !lease->fenced && has_node(lease->witnesses, lease->n_witnesses, l->options.env->node_id);
+}
+
+static int promise(int64_t *promised, int64_t until)
+{
+    if (until > *promised)
+        *promised = until;
+    return 0;
+}
+
+/* A node that never gets to serve holds its servers up. Only the time counts in which the store worked. */
+static bool has_idled_too_long(const struct lease *l, const struct sighting *seen)
+{
+    int64_t since = seen->renewed_at > l->failed_at ? seen->renewed_at : l->failed_at;
+
+    return env_now(l->options.env) - since > (LEASE_STOPPED_S - LEASE_S) * NS_PER_S;
+}
+
+static int vouch(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+{
+    struct lease *l = ctx;
+    const Rs__NovaPlea *plea = (const Rs__NovaPlea *)request->message->head;
+
+    (void)reply;
+    if (!l || !plea)
+        return -E_UNAVAILABLE;
+    int64_t until = env_now(l->options.env) + (plea->stopped ? LEASE_STOPPED_S : LEASE_S) * NS_PER_S;
+    if (!l->nova || !l->written || lease_is_hidden(l)) {
+        if (!has_node(l->ward, l->ward_count, request->from))
+            return error_set(err, -E_UNAVAILABLE, "its lease is not known here");
+        return promise(&l->promised, until);
+    }
+    for (struct sighting *seen = l->nova->life->sightings; seen; seen = seen->next) {
+        const Rs__NovaLease *lease = lease_of(l, seen);
+        if (!lease || lease->node != request->from)
+            continue;
+        if (seen->expired || seen->forced_down || lease->fenced ||
+            (plea->idle && has_idled_too_long(l, seen)))
+            return error_set(err, -E_FENCED, "its lease has expired");
+        return promise(&seen->promised, until);
+    }
+    return error_set(err, -ENOENT, "that node has no lease");
+}
+
+void witness_serve(struct rpc *rpc, struct lease *l)
+{
+    if (rpc)
+        rpc_register(rpc, METHOD_HOST_VOUCH, "host-vouch", &rs__nova_plea__descriptor, NULL, vouch, l);
+}
+
+int64_t lease_promised_to_all(const struct lease *l)
+{
+    return l ? l->promised : 0;
+}
+
+size_t witness_testimony(const struct lease *l, uint64_t out[LEASE_EXPIRED_MAX])
+{
+    size_t count = 0;
+
+    if (env_now(l->options.env) < l->promised + LEASE_MARGIN_S * NS_PER_S)
+        return 0;
+    for (const struct sighting *seen = l->nova->life->sightings; seen && count < LEASE_EXPIRED_MAX;
+         seen = seen->next)
+        if (seen->expired && is_watched(l, lease_of(l, seen)))
+            out[count++] = seen->lease_revision;
+    return count;
+}
+
+/* Until this process has written its lease, the testimony of an earlier one may stand, so nobody is added. */
+void witness_review_wards(struct lease *l)
+{
+    uint32_t ward[LEASE_EXPIRED_MAX];
+    size_t count = 0;
+
+    if (lease_is_hidden(l) || !l->nova->life->sightings)
+        return;
+    for (const struct sighting *seen = l->nova->life->sightings; seen && count < LEASE_EXPIRED_MAX;
+         seen = seen->next) {
+        const Rs__NovaLease *lease = lease_of(l, seen);
+        if (is_watched(l, lease) && !seen->expired && !seen->forced_down &&
+            (l->written || has_node(l->ward, l->ward_count, lease->node)))
+            ward[count++] = lease->node;
+    }
+    memcpy(l->ward, ward, count * sizeof *ward);
+    l->ward_count = count;
+}
