@@ -1,94 +1,186 @@
 #!/usr/bin/env tests/python
-"""Each of three hosts with all roles fails in each way. Its server comes back by itself, and never has two owners.
+"""Three hosts with all roles are formed from the package, and each fails in each way. A client that knows only the
+public address goes on, servers come back by themselves, and no address or disk has two owners.
 
 CASES='isolate drain' and HOSTS=2 select a part."""
-import base64
+import collections
 import concurrent.futures
 import contextlib
+import itertools
 import json
 import os
 import re
 import shutil
-import signal
 import socket
 import subprocess
 import threading
 import time
 from pathlib import Path
 
-from testkit.cloud import PASSWORD, PROGRAM, TOP, Report, check, until
-from testkit.compute_hosts import attached, configure, open_lab
-from testkit.failover_lab import EXTERNAL, set_links
-from testkit.guest_net import enter, run
-from testkit.hosts import enclose
-from testkit.network_lab import BASE, Machine, Site, namespaces, remove_cloud
-from testkit.server_lab import SLOW_S
+from testkit.cloud import PASSWORD, TOP, Report, check, until
+from testkit.compute_hosts import attached
+from testkit.failover_lab import EXTERNAL
+from testkit.firmware import NV_DEFINE, NV_READ, NV_WRITE, bare_disk, tpm_request
+from testkit.full_hosts import enclose
+from testkit.guest_net import run
+from testkit.network_lab import BASE, Site
+from testkit.one_cloud import NEUTRON, OBJECTS, call
+from testkit.package_hosts import PackageHost, freeze, hang, isolate, power_off, without_store
+from testkit.server_lab import SLOW_S, Lab
 
+PUBLIC = '10.9.0.100'
 LEASE_S = 20
+ROUTERS_MOVE_S = 95   # Those of a host that does not fence itself have moved by then.
+RESTARTS_MAX = 3   # Of one server in an hour.
 ETH_P_ALL = 3
-# Port 7000 counts its calls on the volume. The guest writes nothing else, since a write would pause it and so hide it
-# from the network, until it finds itself fenced: that write must never arrive.
-GUEST = b'''#!/bin/sh
-cat >/run/count <<'END'
-#!/bin/sh
-block() { dd if=/dev/vdb bs=4096 skip=$1 count=1 2>/dev/null | tr -d '\\0'; }
-n=$(($(block 0) + 1))
-echo $n | dd of=/dev/vdb bs=4096 conv=sync,fsync 2>/dev/null && sync && echo $n $(block 1)
+# Port 7000 counts its calls on the volume, and 7001 leads to the TPM. The guest writes nothing else, since a write
+# would pause it and so hide it from the network, until it finds itself fenced: that write must never arrive.
+GUEST = r'''cat >/count <<'END'
+#!/bin/busybox sh
+[ -b /dev/vdb ] || exit
+set -- $(dd if=/dev/vdb bs=4096 count=2 iflag=direct 2>/dev/null | tr -d '\0')
+echo $(($1 + 1)) | dd of=/dev/vdb bs=4096 conv=sync,fsync 2>/dev/null && echo $(($1 + 1)) ${boots:+boots=$boots} $2
 END
-chmod +x /run/count
-rm "${0%/*}/instance-id"   # So that this runs at every boot.
-nc -p 7000 -lk -e /run/count &
-(until ping -c 1 -w 1 192.0.2.254; do :; done
- while ping -c 1 -w 3 192.0.2.254 || ping -c 1 -w 3 192.0.2.254 || ping -c 1 -w 3 192.0.2.254; do sleep 1; done
- echo stale | dd of=/dev/vdb bs=4096 seek=1 conv=sync,fsync) >/dev/null 2>&1 &
+cat >/tpm <<'END'
+#!/bin/busybox sh
+(dd bs=4096 count=1 >&3 2>/dev/null; echo $(od -An -v -tx1 <&3)) 3<>/dev/tpm0
+END
+cat >/dhcp <<'END'
+#!/bin/busybox sh
+[ "$1" != bound ] || ip addr add $ip/$mask dev eth0
+END
+chmod +x /count /tpm /dhcp
+ip link set eth0 up
+udhcpc -f -q -A 1 -s /dhcp
+nc -ll -p 7001 -e /tpm &
+nc -ll -p 7000 -e /count &
+ping 192.0.2.254 | {
+    read title; read reply
+    while read -t 9 reply; do :; done
+    echo stale | dd of=/dev/vdb bs=4096 seek=1 conv=sync,fsync
+}
+wait
 '''
 
 
-def signal_all(machine, number, only=None):
-    for space in [machine.space, *namespaces(machine.taps())]:
-        for pid in run('ip', 'netns', 'pids', space).stdout.split():
-            with contextlib.suppress(ProcessLookupError, FileNotFoundError):
-                if only in (None, Path(f'/proc/{pid}/comm').read_text().strip()):
-                    os.kill(int(pid), number)
-
-
 @contextlib.contextmanager
-def power_off(machine):
-    set_links(machine, 'down')
-    signal_all(machine, signal.SIGKILL)
-    machine.process.kill()
-    remove_cloud(machine.taps())
-    yield
-    set_links(machine, 'up')
-    machine.process.start()
+def in_background(*steps):
+    """Repeats each step, in a thread of its own."""
+    over = threading.Event()
+
+    def repeat(step):
+        while not over.is_set():
+            step()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        jobs = [pool.submit(repeat, step) for step in steps]
+        try:
+            yield
+        finally:
+            over.set()
+        for job in jobs:
+            job.result()
 
 
-@contextlib.contextmanager
-def freeze(machine, only=None):
-    """Its kernel goes on, so its routers do too."""
-    signal_all(machine, signal.SIGSTOP, only)
-    yield
-    signal_all(machine, signal.SIGCONT)
+class Wire:
+    """Sends numbered ARP requests, and notes on which hosts' links they are answered."""
+
+    def __init__(self, bridges):
+        self.bridges, self.serials = bridges, itertools.count()
+        self.owners = {address: [] for address in bridges}   # With an entry for each change.
+        self.answers = collections.defaultdict(set)
+        self.socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL))
+        self.socket.settimeout(0.1)
+
+    def ask(self):
+        time.sleep(0.1)
+        head = bytes.fromhex('ffffffffffff 020000000001 0806 0001080006040001 0201')
+        for address, bridge in self.bridges.items():
+            # With the sender's address 0.0.0.0, nobody learns the number as a MAC address.
+            self.socket.sendto(head + next(self.serials).to_bytes(4, 'big') + bytes(10) + socket.inet_aton(address),
+                               (bridge, 0))
+
+    def listen(self):
+        with contextlib.suppress(TimeoutError):
+            frame, (link, _, kind, *_) = self.socket.recvfrom(64)
+            if frame[12:14] != b'\x08\x06' or kind == socket.PACKET_OUTGOING or not re.fullmatch('[io][123]', link):
+                return
+            address, host = socket.inet_ntoa(frame[28:32]), 'host' + link[1]
+            if frame[32:34] == b'\x02\x01':
+                self.answers[address, frame[34:38]].add(host)
+            if address in self.owners and self.owners[address][-1:] != [host]:
+                self.owners[address].append(host)
+
+    @contextlib.contextmanager
+    def watch(self):
+        with self.socket, in_background(self.ask, self.listen):
+            until('all addresses answer', lambda: all(self.owners.values()))
+            yield self.owners
+        shared = {address for (address, _), hosts in self.answers.items() if len(hosts) > 1}
+        check(not shared, f'two hosts answered for {shared}')
 
 
-def hang(machine):
-    return freeze(machine, 'ringstack')
+class User:
+    """Writes objects and changes a network through the public address, and reads back what was acknowledged."""
 
+    def __init__(self, lab):
+        self.lab, self.container = lab, f'/v1/AUTH_{lab.api.project}/drill'
+        self.times = {'objects': [], 'control': []}
+        self.serials, self.objects = itertools.count(), []
+        check(self.call(OBJECTS, 'PUT', self.container, timeout=60)[0] in (201, 202))
 
-@contextlib.contextmanager
-def isolate(machine):
-    """From the cluster, but not from the provider network."""
-    set_links(machine, 'down', 'i')
-    yield
-    set_links(machine, 'up', 'i')
+    def call(self, rank, method, path, body=None, timeout=3):
+        return call(PUBLIC, rank, method, path, self.lab.api.token, body, timeout)
+
+    def write_object(self):
+        time.sleep(0.5)
+        n = next(self.serials)
+        if self.call(OBJECTS, 'PUT', f'{self.container}/{n}', {'n': n})[0] == 201:
+            self.objects.append(n)
+            self.times['objects'].append(time.monotonic())
+
+    def change_network(self):
+        time.sleep(0.5)
+        path, name = '/v2.0/networks/' + self.lab.network, str(next(self.serials))
+        status, answer = self.call(NEUTRON, 'PUT', path, {'network': {'name': name}})
+        if status == 200:
+            self.times['control'].append(time.monotonic())
+            status, read = self.call(NEUTRON, 'GET', path)
+            check(status != 200 or read['network']['revision_number'] >= answer['network']['revision_number'], read)
+
+    def await_progress(self):
+        began = time.monotonic()
+        until('the client gets through', lambda: all(t and t[-1] > began for t in self.times.values()), LEASE_S)
+
+    @contextlib.contextmanager
+    def at_work(self):
+        self.times = {kind: [] for kind in self.times}
+        with in_background(self.write_object, self.change_network):
+            self.await_progress()
+            yield
+            self.await_progress()
+        for kind, times in self.times.items():
+            print(f'# longest pause of {kind}: {max(b - a for a, b in itertools.pairwise(times)):.1f} s', flush=True)
+        while self.objects:
+            n = self.objects.pop()
+            check(self.call(OBJECTS, 'GET', f'{self.container}/{n}', timeout=60) == (200, {'n': n}), n)
 
 
 class Drill:
+    base, public_address, server = BASE, PUBLIC, None
+
     def __init__(self, site):
-        self.site, self.machines = site, [Machine(site, number) for number in (1, 2, 3)]
+        package = subprocess.check_output([TOP + '/tools/deb/build', site.dir], text=True).strip()
+        self.site, self.machines = site, [PackageHost(site, number, package) for number in (1, 2, 3)]
         self.form()
-        enter('/run/netns/' + self.machines[0].space)
-        self.lab = open_lab(self.machines[0])
+        disk = bare_disk(site.dir, GUEST)
+        self.lab = lab = Lab(self, disk)
+        lab.image = lab.new_image('bios', disk, os_shutdown_timeout='0')
+        self.uefi_image = lab.new_image('uefi', disk, hw_firmware_type='uefi', hw_tpm_version='2.0',
+                                        hw_tpm_model='tpm-crb', os_shutdown_timeout='0')
+        Path(site.dir, 'blank').write_bytes(bytes(1 << 20))
+        self.blank = lab.new_image('blank', site.dir + '/blank', os_shutdown_timeout='0')
+        lab.new_flavor('u', ram=256)
+        self.user = User(lab)
         self.public = self.neutron(200, 'GET', 'networks?name=public')['networks'][0]['id']
         subnet, = self.neutron(200, 'GET', 'subnets?network_id=' + self.public)['subnets']
         self.neutron(200, 'PUT', 'subnets/' + subnet['id'], {'subnet': {'enable_dhcp': True}})
@@ -96,25 +188,24 @@ class Drill:
         self.create('security_group_rule', security_group_id=self.group, direction='ingress')
         self.router = self.create('router', name='edge', external_gateway_info={'network_id': self.public})
         self.gateway = self.router['external_gateway_info']['external_fixed_ips'][0]['ip_address']
+        body = {'server_group': {'name': 'together', 'policies': ['affinity']}}
+        self.together = lab.api.ok(200, 'POST', '/os-server-groups', body)['server_group']['id']
 
     def form(self):
         Path(self.site.dir, 'password').write_text(PASSWORD)
-        starts, token, pool = [], None, concurrent.futures.ThreadPoolExecutor()
-        self.site.callback(pool.shutdown, wait=False)
-        for number, machine in enumerate(self.machines, 1):
-            options = ['--roles', 'control storage proxy compute', f'--drive={self.site.dir}/drive{number}',
-                       f'--host-name=host{number}', '--virt-type=qemu', '--listen=127.0.0.1']
+        options, token = ['--roles', 'control storage proxy compute', '--virt-type=qemu'], None
+        for machine in self.machines:
             if token:
                 machine.form('join', token, *options)
             else:
-                token = machine.form('init', '--machines=3', '--policies=replicated-3', *EXTERNAL, *options)['token']
-            machine.base = BASE
-            configure(machine, f'admin-password-file = {self.site.dir}/password')
-            Path(machine.log).touch()
-            starts.append(pool.submit(machine.start))
-            until('it is a member', lambda: machine.logged('and a vote' if number > 1 else 'for=machines'))
-        for start in starts:
-            start.result()
+                token = machine.form('init', '--machines=3', '--public-address=' + PUBLIC, *EXTERNAL, *options)['token']
+            setting = f'admin-password-file = {self.site.dir}/password'
+            machine.shell(rf"sed -i '/^\[self]/a {setting}' /etc/ringstack/node.conf")
+            machine.launch()
+            until('it is a member', lambda: machine.logged('and a vote' if machine.number > 1 else 'for=machines'))
+        until('all are ready', lambda: all(m.is_ready() for m in self.machines))
+        self.proxy = self.machines[0]
+        self.await_whole()
 
     def neutron(self, status, method, path, body=None):
         return self.lab.api.ok(status, method, '//v2.0/' + path, body, service='network')
@@ -122,143 +213,197 @@ class Drill:
     def create(self, kind, **fields):
         return self.neutron(201, 'POST', kind.replace('_', '-') + 's', {kind: fields})[kind]
 
-    def avoid(self, machine):
-        """Requests and commands go to another one."""
-        self.proxy = self.machines[self.machines.index(machine) - 1]
-        enter('/run/netns/' + self.proxy.space)
-
     def command(self, *args):
-        return run(PROGRAM, *args, '--data', self.proxy.data)
+        return self.proxy.run('ringstack', *args)
 
     def openstack(self, line):
-        done = subprocess.run(['sh', '-c', f'. {self.machines[0].data}/openrc; openstack {line}'], text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        done = self.machines[0].run('sh', '-c', f'. /var/lib/ringstack/openrc; openstack {line} 2>&1')
         print(f'# openstack {line}: exit status {done.returncode} {done.stdout.strip()!r}', flush=True)
         return done
 
-    def outer_socket(self, *args):
-        enter('/run/netns/' + self.site.switch)
-        made = socket.socket(*args)
-        enter('/run/netns/' + self.proxy.space)
-        return made
+    def holder(self):
+        return until('a host has the public address', lambda: next(
+            (m for m in self.machines if f' {PUBLIC}/' in run('ip', '-n', m.space, 'addr').stdout), None))
 
     def await_whole(self):
         def hosts():
             return json.loads(self.command('cluster', 'auto-restart', '--json').stdout)['hosts']
-        until(hosts, lambda: all(h['state'] == 'up' and h['fencing'] for h in hosts()))
+        until(hosts, lambda: sum(h['state'] == 'up' and h['fencing'] for h in hosts()) == 3, pause=1)
         for machine in self.machines:
-            done = self.command('cluster', 'ok-to-stop', '--wait', '--node', machine.host[-1])
+            done = self.command('cluster', 'ok-to-stop', '--wait', '--node', str(machine.number))
             check(done.returncode == 0, done.stdout)
+        self.holder()
 
-    def boot(self, machine):
-        self.avoid(machine)
+    def join_group(self, **fields):
+        body = {'server': {'name': 'guest', **fields}, 'os:scheduler_hints': {'group': self.together}}
+        self.lab.made.append(self.lab.api.ok(202, 'POST', '/servers', body, version='2.74')['server']['id'])
+        return self.lab.reach(self.lab.made[-1], 'ACTIVE')['id']
+
+    def boot(self, machine, uefi=False):
+        if self.server:
+            self.lab.delete(self.server)
         port = self.create('port', network_id=self.public, security_groups=[self.group])
-        self.address, self.calls = port['fixed_ips'][0]['ip_address'], 0
-        self.server = self.lab.create('2.74', host=machine.host, config_drive=True, networks=[{'port': port['id']}],
-                                      user_data=base64.b64encode(GUEST).decode())
-        self.lab.says(self.lab.reach(self.server, 'ACTIVE')['id'], 'guest ready')
+        self.address, self.calls, self.boots, self.uefi = port['fixed_ips'][0]['ip_address'], 0, 1, uefi
+        image, flavor = (self.uefi_image, 'u') if uefi else (self.lab.image, 's')
+        self.server = self.join_group(flavorRef=flavor, imageRef=image, host=machine.host,
+                                      networks=[{'port': port['id']}])
+        until('it has booted', lambda: run('ping', '-c1', '-w2', self.address).returncode == 0, SLOW_S)
+        if uefi:
+            self.tpm(NV_DEFINE)
         self.volume = attached(self.lab, self.server)
 
-    def host(self):
-        return self.lab.show(self.server)['OS-EXT-SRV-ATTR:host']
+    def host(self, server=None):
+        return self.lab.show(server or self.server)['OS-EXT-SRV-ATTR:host']
+
+    def ask(self, port, request=b''):
+        def once():
+            with contextlib.suppress(OSError), socket.create_connection((self.address, port), 2) as connection:
+                connection.settimeout(SLOW_S)
+                connection.sendall(request)
+                return connection.makefile().readline().strip()
+        return until('the guest answers', once, SLOW_S)
+
+    def tpm(self, command):
+        answer = bytes.fromhex(self.ask(7001, tpm_request(command)))
+        check(answer[6:10] == bytes(4), answer)
+        return answer
 
     def count(self):
-        """The guest answers, and its volume has every acknowledged write and no stale one."""
-        def call():
-            with contextlib.suppress(OSError), self.outer_socket() as connection:
-                connection.settimeout(2)
-                connection.connect((self.address, 7000))
-                connection.settimeout(SLOW_S)
-                return connection.recv(100).decode().strip()
+        """The volume has every acknowledged write and no stale one, and the UEFI variable has counted every boot."""
         self.calls += 1
-        answer = until('the guest answers', call, SLOW_S)
-        check(answer == str(self.calls), f'call {self.calls} got {answer!r}')
+        answer = self.ask(7000)
+        wanted = f'{self.calls} boots={"x" * self.boots}' if self.uefi else str(self.calls)
+        check(answer == wanted, f'{answer!r} instead of {wanted!r}')
 
-    @contextlib.contextmanager
-    def owners(self):
-        """For the server's and the router's address: the hosts that answer ARP, with an entry for each change."""
-        found, over = {self.address: [], self.gateway: []}, threading.Event()
-        wire = self.outer_socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL))
-        wire.settimeout(0.1)
-        request = bytes.fromhex('ffffffffffff 020000000001 0806 0001080006040001 020000000001 c00002fe 000000000000')
-
-        def ask():
-            while not over.wait(0.1):
-                for address in found:
-                    wire.sendto(request + socket.inet_aton(address), ('outer', 0))
-
-        def listen():
-            while not over.is_set():
-                with contextlib.suppress(TimeoutError):
-                    frame, (link, _, kind, *_) = wire.recvfrom(64)
-                    if link in ('o1', 'o2', 'o3') and kind != socket.PACKET_OUTGOING and frame[12:14] == b'\x08\x06':
-                        hosts = found.get(socket.inet_ntoa(frame[28:32]), [])
-                        if hosts[-1:] != ['host' + link[1]]:
-                            hosts.append('host' + link[1])
-        with wire, concurrent.futures.ThreadPoolExecutor() as pool:
-            jobs = [pool.submit(ask), pool.submit(listen)]
-            try:
-                until('both addresses answer', lambda: all(found.values()))
-                yield found
-            finally:
-                over.set()
-            for job in jobs:
-                job.result()
+    def keep_secret(self, machine):
+        saves = len(machine.logged('server.firmware_saved'))
+        self.tpm(NV_WRITE % self.calls)
+        until('the state is saved', lambda: len(machine.logged('server.firmware_saved')) > saves)
+        return self.calls
 
     def gather_on(self, machine):
-        self.avoid(machine)
+        self.proxy = self.machines[self.machines.index(machine) - 1]
         if self.host() != machine.host:
-            self.lab.act(self.server, 'os-migrateLive', 'ACTIVE', {'host': machine.host, 'block_migration': 'auto'},
-                         version='2.60')
+            self.migrate(machine)
         router = self.router['id']
         for agent in self.neutron(200, 'GET', f'routers/{router}/l3-agents')['agents']:
             self.neutron(204, 'DELETE', f'agents/{agent["id"]}/l3-routers/{router}')
-        until('the router stops', lambda: not any(router in name for name in namespaces('rs-')))
+        until('the router stops', lambda: not any(router in m.shell('ip netns') for m in self.machines))
         agent, = self.neutron(200, 'GET', f'agents?agent_type=L3%20agent&host={machine.host}')['agents']
         self.neutron(201, 'POST', f'agents/{agent["id"]}/l3-routers', {'router_id': router})
         self.await_whole()
+
+    def migrate(self, machine):
+        self.lab.act(self.server, 'os-migrateLive', 'ACTIVE', {'host': machine.host, 'block_migration': 'auto'},
+                     version='2.60')
+        check(self.host() == machine.host, 'it has not moved')
+
+    def wire(self):
+        return Wire({self.address: 'outer', self.gateway: 'outer', PUBLIC: 'inner'})
+
+    def await_restart(self, machine, servers):
+        began = time.monotonic()
+        until('the server restarts', lambda: any(
+            m.logged(f'server={self.server} from={machine.host}') for m in self.machines), SLOW_S, pause=0.5)
+        placed = time.monotonic() - began
+        self.boots += 1
+        self.user.await_progress()
+        for server in servers:
+            until('it has left', lambda: self.host(server) != machine.host)
+            self.lab.reach(server, 'ACTIVE')
+        active = time.monotonic() - began
         self.count()
+        print(f'# placed after {placed:.1f} s, ACTIVE after {active:.1f} s, '
+              f'answers after {time.monotonic() - began:.1f} s', flush=True)
 
     def survive(self, fault, machine):
         self.gather_on(machine)
+        self.count()
+        secret = self.uefi and self.keep_secret(machine)
+        partner = self.join_group(flavorRef='s', imageRef=self.blank, networks='none')
         returns = len(machine.logged('host.unfenced'))
-        with self.owners() as owners:
+        with contextlib.ExitStack() as stack:
+            stack.callback(self.lab.delete, partner)
+            owners = stack.enter_context(self.wire().watch())
+            stack.enter_context(self.user.at_work())
             with fault(machine):
-                began = time.monotonic()
-                until('the server restarts', lambda: any(
-                    m.logged(f'server={self.server} from={machine.host}') for m in self.machines), SLOW_S)
-                placed = time.monotonic() - began
-                until('the proxy knows', lambda: self.host() != machine.host)
-                self.lab.reach(self.server, 'ACTIVE')
-                print(f'# placed after {placed:.1f} s, ACTIVE after {time.monotonic() - began:.1f} s', flush=True)
-                self.count()
+                self.await_restart(machine, [self.server, partner])
+                check(not self.uefi or self.tpm(NV_READ)[16] == secret, 'the TPM has an older state')
+                check(self.host(partner) == self.host(), 'the group was split')
             until('the host is back', lambda: len(machine.logged('host.unfenced')) > returns)
-            check(len(self.lab.guests()) == 1, 'the old guest is left')
+            check(len(self.lab.guests()) == 2, 'an old guest is left')
             self.await_whole()
             self.count()
+        print('# the public address was on', *owners.pop(PUBLIC), flush=True)
         check(all(len(hosts) == 2 and hosts[0] == machine.host for hosts in owners.values()), owners)
 
-    def stays_connected(self):
-        for _ in range(LEASE_S + 8):
-            ping = run('ip', 'netns', 'exec', self.site.switch, 'ping', '-c1', '-w4', self.address)
-            check(ping.returncode == 0, 'the guest is off the network')
-            time.sleep(1)
+    def ping(self):
+        check(run('ping', '-c1', '-w4', self.address).returncode == 0, 'the guest is off the network')
+        time.sleep(1)
+
+    @contextlib.contextmanager
+    def undisturbed(self):
+        guests, host = self.lab.guests(), self.host()
+        with in_background(self.ping):
+            yield
+            until('all are ready', lambda: all(m.is_ready() for m in self.machines))
+            self.await_whole()
+        self.count()
+        check(self.lab.guests() == guests and self.host() == host)
+
+
+def outlast_lease():
+    time.sleep(LEASE_S + 10)
 
 
 def outages(drill, machine):
-    """A guest runs on without the control store, and while its node is stopped"""
-    guests = drill.lab.guests()
-    with contextlib.ExitStack() as stack:
-        for each in drill.machines:
-            stack.enter_context(freeze(each, 'etcd'))
-        drill.stays_connected()
+    """A guest that has just migrated writes without the control store, and runs on while nodes restart"""
+    first, second, _ = drill.machines
+    opened = len(first.logged('nbd.taken_over'))
+    drill.migrate(first)
+    until('its idle volume is opened', lambda: any(drill.volume in n for n in first.logged('nbd.taken_over')[opened:]))
+    with drill.undisturbed(), without_store(*drill.machines):
+        drill.count()
+        first.end_node('KILL')
+        first.launch()
+        machine.end_node('KILL')
+        machine.launch()
+        second.end_node('TERM')
+        second.launch()
+        outlast_lease()
+
+
+def slow_start(drill, machine):
+    """A guest stays connected while its crashed node takes long to start"""
+    with drill.undisturbed(), without_store(machine):
+        machine.end_node('KILL')
+        machine.launch()
+        outlast_lease()
+        check(not machine.is_ready(), 'nothing held up the start')
+
+
+def stopped(drill, machine):
+    """A stopped node keeps its guest and its router"""
+    with drill.undisturbed(), drill.wire().watch() as owners:
+        machine.end_node('TERM')
+        time.sleep(ROUTERS_MOVE_S)
+        machine.start()
+    check(owners[drill.gateway] == [machine.host], owners)
+
+
+def last_stop(drill, machine):
+    """All nodes stop promptly under a guest that has written, which goes on when they are back"""
+    drill.count()
+    for each in drill.machines:
+        began = time.monotonic()
+        each.end_node('TERM')
+        print(f'# {each.host} stopped after {time.monotonic() - began:.1f} s', flush=True)
+        check(time.monotonic() - began < 60, 'the service manager would soon kill it')
+    for each in drill.machines:
+        each.launch()
+    until('all are ready', lambda: all(m.is_ready() for m in drill.machines))
     drill.await_whole()
     drill.count()
-    machine.process.stop()
-    drill.stays_connected()
-    machine.process.start()
-    drill.count()
-    check(drill.lab.guests() == guests and drill.host() == machine.host)
 
 
 def drain(drill, machine):
@@ -275,7 +420,7 @@ def drain(drill, machine):
 def by_hand(drill, machine):
     """Servers that opt out are listed, and are detached from, deleted and evacuated without their host"""
     lab = drill.lab
-    doomed = lab.create('2.74', host=machine.host, metadata={'HA_Enabled': 'False'})
+    doomed = lab.create('2.74', host=machine.host, imageRef=drill.blank, metadata={'HA_Enabled': 'False'})
     lab.reach(doomed, 'ACTIVE')
     volume = attached(lab, doomed)
     check(drill.openstack(f'server set --property HA_Enabled=False {drill.server}').returncode == 0)
@@ -298,48 +443,47 @@ def by_hand(drill, machine):
         check(drill.openstack(f'server set --state error {drill.server}').returncode == 0)
         done = drill.openstack(f'server evacuate {drill.server}')
         check(done.returncode == 0 or 'TupleWithMeta' in done.stdout)   # Debian 12's client fails to print the answer.
+        drill.boots += 1
         drill.count()
     check(drill.openstack(f'compute service set --up {machine.host} nova-compute').returncode == 0)
     until('the host cleans up', lambda: len(lab.guests()) == 1)
-    downgrade = run('ip', 'netns', 'exec', machine.taps(), 'nft', 'delete table bridge rs_gate')
-    check(downgrade.returncode == 0, downgrade)
 
 
 def chosen(*cases):
     return [case for case in cases if case.__name__ in os.environ.get('CASES', case.__name__).split()]
 
 
+def rounds(drill):
+    """Each fault strikes each host, where it can the one with the public address."""
+    machines = [m for m in drill.machines if str(m.number) in os.environ.get('HOSTS', '123')]
+    for faults in chosen(power_off, freeze, isolate), chosen(hang):
+        left = {fault: list(machines) for fault in faults}
+        for fault in faults * len(machines):
+            holder = drill.holder()
+            machine = holder if holder in left[fault] else left[fault][0]
+            left[fault].remove(machine)
+            yield fault, machine
+
+
 def run_cases(report, drill):
-    machines = [m for m in drill.machines if m.host[-1] in os.environ.get('HOSTS', '123')]
-    for fault in chosen(isolate, hang, freeze, power_off):
-        drill.boot(machines[0])
-        for machine in machines:
-            with report.test(f'{fault.__name__} {machine.host}: the server restarts, and has one owner at a time'):
-                drill.survive(fault, machine)
-        drill.lab.delete(drill.server)
+    for number, (fault, machine) in enumerate(rounds(drill)):
+        with report.test(f'{fault.__name__} {machine.host}: the service goes on, with one owner at a time'):
+            if number % RESTARTS_MAX == 0:
+                drill.boot(machine, uefi=number == 0)   # It takes far longer to boot.
+            drill.survive(fault, machine)
     last = drill.machines[-1]
-    for number, case in enumerate(chosen(outages, drain, by_hand)):
-        if number == 0:
-            drill.boot(last)
+    for number, case in enumerate(chosen(outages, slow_start, stopped, last_stop, drain, by_hand)):
         with report.test(case.__doc__):
+            if number == 0:
+                drill.boot(last)
             drill.gather_on(last)
+            drill.count()
             case(drill, last)
-    for server in drill.lab.made:   # The last node to stop could not close their disks.
-        drill.lab.delete(server)
-
-
-def fork_from_init():
-    """Process 1 stays behind to reap orphans: libvirt takes a zombie for a QEMU that does not end."""
-    child = os.fork()
-    while child:
-        pid, status = os.wait()
-        if pid == child:
-            os._exit(1 if status else 0)
 
 
 def main():
     enclose()
-    fork_from_init()
+    socket.setdefaulttimeout(SLOW_S)
     report = Report()
     with Site() as site:
         try:

@@ -6,9 +6,9 @@ import subprocess
 from testkit.cinder import Api
 from testkit.cloud import PROGRAM, Report, check, until
 from testkit.compute_hosts import open_lab
-from testkit.full_hosts import enclose, export_name, form, reload, settle
+from testkit.full_hosts import FullHost, enclose, export_name, form, reload, settle
 from testkit.nbd_client import Disk
-from testkit.network_lab import BASE, Site, namespaces
+from testkit.network_lab import BASE, Site, namespaces, sh
 from testkit.older import build
 from testkit.server_lab import SLOW_S, missing
 from testkit.server_shell import Shell
@@ -29,6 +29,10 @@ def answers(count: int) -> bool:
     ping = ['ping', '-c', str(count), '-w', str(3 * count), address]
     return any(subprocess.run(['ip', 'netns', 'exec', space, *ping], capture_output=True).returncode == 0
                for space in namespaces('rs-') if '-dhcp-' in space)
+
+
+def gate_of(host: FullHost) -> str:
+    return sh(host.taps(), 'nft list ruleset bridge | sed -n "/^table bridge rs_gate/,/^}/p"')
 
 
 if missing():
@@ -90,5 +94,13 @@ with Site() as site:
         check(shell('kill $!; dd if=/dev/vdb skip=16 count=1 iflag=direct 2>/dev/null').count(word) == 1)
         lab.api.ok(202, 'DELETE', f'{attachments}/{volume}')
         lab.volume(volume, 'available')
+    with report.test('it stays on the network after its host is downgraded'):
+        settle(hosts)
+        until('the host has a gate', lambda: 'tickets' in gate_of(three))
+        three.process.kill()   # Its lease then ends sooner than after a stop.
+        three.install(build('016bfd92'))
+        three.process.start()
+        until('the gate has closed', lambda: 'expires' not in gate_of(three), pause=1)
+        check(answers(5))
     lab.delete(server)
 report.exit()

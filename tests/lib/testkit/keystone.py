@@ -18,9 +18,13 @@ def request(url, method='GET', body=None, token='', headers=(), **options):
     return opener.open(urllib.request.Request(url, data, headers, method=method), **options)
 
 
+def host_of(cloud):
+    return getattr(cloud, 'public_address', '127.0.0.1')
+
+
 def keystone(cloud, method, path, body=None, token=None, **options):
     """(JSON, token of the answer) of a Keystone call."""
-    with request(f'http://127.0.0.1:{cloud.base}/v3{path}', method, body, token, **options) as answer:
+    with request(f'http://{host_of(cloud)}:{cloud.base}/v3{path}', method, body, token, **options) as answer:
         return json.loads(answer.read() or 'null'), answer.headers['X-Subject-Token']
 
 

@@ -4,7 +4,7 @@ import os
 import urllib.error
 import urllib.request
 
-from testkit.keystone import Session
+from testkit.keystone import Session, host_of
 
 
 class Api(Session):
@@ -17,7 +17,8 @@ class Api(Session):
         if version:
             headers['OpenStack-API-Version'] = '%s %s' % (service, version)
         prefix = '/v2.1' if service == 'compute' and not path.startswith('//') else ''
-        url = 'http://127.0.0.1:%d%s%s' % (self.cloud.base + self.RANKS[service], prefix, path.replace('//', '/'))
+        port = self.cloud.base + self.RANKS[service]
+        url = 'http://%s:%d%s%s' % (host_of(self.cloud), port, prefix, path.replace('//', '/'))
         if raw is None and body is not None:
             raw = json.dumps(body).encode()
         rq = urllib.request.Request(url, raw, headers, method=method)

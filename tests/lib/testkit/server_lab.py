@@ -6,6 +6,7 @@ import shutil
 
 from testkit import guest_vm
 from testkit.cloud import check, until
+from testkit.keystone import host_of
 from testkit.nova import Api
 
 SLOW_S = 240   # A guest on a busy machine takes its time, most of all to let a device go.
@@ -42,7 +43,7 @@ class Lab:
         body = {'name': name, 'disk_format': 'raw', 'container_format': 'bare', 'min_disk': 0, **properties}
         image = self.api.ok(201, 'POST', '//v2/images', body, service='image')
         with open(path, 'rb') as f:
-            connection = http.client.HTTPConnection('127.0.0.1', self.cloud.base + 2)
+            connection = http.client.HTTPConnection(host_of(self.cloud), self.cloud.base + 2)
             connection.request('PUT', '/v2/images/%s/file' % image['id'], f,
                                {'X-Auth-Token': self.api.token, 'Content-Type': 'application/octet-stream'})
             check(connection.getresponse().status == 204)
