@@ -237,11 +237,19 @@ WAITS static void plead(struct lease *l, bool stopped)
 
 /* --- When to do which. --- */
 
-/* A step of the wall clock may have closed the gate. */
 static bool is_old(const struct lease *l)
 {
-    return now_of(l) - l->extended_at >= LEASE_RENEW_S * NS_PER_S ||
-           env_wall_stepped(l->options.env, l->extended_at);
+    return now_of(l) - l->extended_at >= LEASE_RENEW_S * NS_PER_S;
+}
+
+/* When the machine's clock is set forward, the gate may close early. */
+static void follow_clock(struct lease *l)
+{
+    int64_t offset = env_machine_time(l->options.env) - now_of(l);
+
+    if (offset - l->clock_offset > NS_PER_S)
+        l->extended_at -= LEASE_RENEW_S * NS_PER_S;
+    l->clock_offset = offset;
 }
 
 /* Each of its processes would renew the lease, and none would serve the guests. */
@@ -302,6 +310,7 @@ WAITS static void try_to_renew(struct lease *l)
 
 WAITS static void tick(struct lease *l)
 {
+    follow_clock(l);
     if (l->serving_since && now_of(l) - l->serving_since >= LEASE_STABLE_S * NS_PER_S)
         forget_crashes(l);
     if (l->nova)

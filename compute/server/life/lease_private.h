@@ -28,6 +28,7 @@ struct lease {
     int64_t open_until;             /* Of the gate; TASK_FOREVER: there is none. */
     int64_t extended_at;            /* When the last successful write or plea began. */
     int64_t failed_at;              /* When the last write failed. */
+    int64_t clock_offset;           /* Of the wall clock from the monotonic one, at the last look. */
     int64_t forbidden_until;
     int64_t serving_since;   /* 0: the hypervisor has not started, or has stopped. */
     int64_t promised;        /* To any ward, by the note alone. */
