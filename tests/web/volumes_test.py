@@ -7,6 +7,8 @@ import threading
 
 from harness import awkward, check, main
 from tenant import Things, create, do, follow, only_looks, remove
+from testkit import s3_client
+from testkit.targets import add_target, endpoint_of
 
 DISK = os.urandom(1 << 20)
 
@@ -134,6 +136,33 @@ def backups(site):
     check(start == DISK, 'the restored volume has other bytes')
 
 
+def backups_at_a_target(site):
+    browser, all_volumes, all_backups = site.browser, cinder(site, 'volume'), cinder(site, 'backup')
+    s3 = s3_client.clients(site.cloud)[0]
+    s3.create_bucket(Bucket='vault')
+    add_target(site.cloud.data, 'far', endpoint_of(site.cloud), s3.keys, '--bucket', 'vault',
+               '--project', site.api.project)
+    all_volumes.becomes(all_volumes.create(name='precious', size=1), status='available')
+    site.log_in('admin')
+    browser.open('backups')
+    create(browser, '@backups.create', volume='precious', name='away', place='far')
+    backup = all_backups.becomes('away', status='available', availability_zone='far')
+    browser.act('away', '@backups.verify')
+    path = '/backups/' + backup['id']
+    site.until('it is verified', lambda: site.api.call('GET', 'volume', path)['backup'].get('ringstack:verified_at'))
+
+    saved = {o['Key']: s3.get_object(Bucket='vault', Key=o['Key'])['Body'].read()
+             for o in s3.list_objects_v2(Bucket='vault')['Contents']}
+    remove(browser, 'away', '@backups.delete')
+    all_backups.goes(backup)
+    for key, data in saved.items():
+        s3.put_object(Bucket='vault', Key=key, Body=data)
+    with open(os.path.join(site.cloud.data, 'recovery-key')) as f:
+        text = next(word for word in f.read().split() if word.startswith('RSK1'))
+    create(browser, '@backups.import', target='far', key=text)
+    all_backups.becomes('away', status='available', id=backup['id'])
+
+
 def key_pairs(site):
     """The private key is given once, to the browser."""
     browser, name, user = site.browser, 'my key_1-a', site.api.named('identity', '/users', site.user('member')[0])
@@ -184,4 +213,5 @@ if __name__ == '__main__':
         threading.Thread(target=server.serve_forever, daemon=True).start()
         source = f'127.0.0.1:{server.server_port}'
         with_mirror = functools.update_wrapper(functools.partial(images, 'http://' + source), images)
-        main([with_mirror, volumes, backups, key_pairs, roles], '--image-source', source, role='member')
+        main([with_mirror, volumes, backups, backups_at_a_target, key_pairs, roles],
+             '--image-source', source, role='member')

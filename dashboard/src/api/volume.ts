@@ -22,6 +22,9 @@ export interface Backup extends Stored {
     fail_reason: string | null
     is_incremental: boolean
     has_dependent_backups: boolean
+    'ringstack:target'?: string
+    'ringstack:verifying'?: boolean
+    'ringstack:verified_at'?: string
 }
 
 export interface VolumeType {

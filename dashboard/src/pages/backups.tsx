@@ -4,10 +4,12 @@ import type { Backup, Volume } from '../api/volume'
 import { ago } from '../base/format'
 import { useLive } from '../base/live'
 import { link } from '../base/route'
+import { isAdmin } from '../base/session'
 import { t } from '../base/words'
 import type { Field, Values } from '../ui/form'
 import { Head, State } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
+import { importForm, placeField } from './backup-targets'
 import { gib, inTransition, listVolumes, volumeOptions } from './cinder'
 import { asking, byId, changing, Create, type Form, nameField, nameIn, nameOf, pick } from './resource'
 
@@ -19,6 +21,7 @@ const usable = (v: Volume): boolean => v.status === 'available' || v.status === 
 export function backupForm(volume?: Volume): Form {
     const fields: Field[] = [
         nameField(`${volume ? nameOf(volume) : 'backup'}-${new Date().toISOString().slice(0, 10)}`),
+        placeField(),
         { name: 'incremental', word: 'incrementalBackup', kind: 'check', hint: 'incrementalBackupHint' },
     ]
     return {
@@ -26,7 +29,13 @@ export function backupForm(volume?: Volume): Form {
         fields: volume ? fields : [pick('volume', 'volume', () => volumeOptions(usable)), ...fields],
         submit: v =>
             call('volume', 'POST', '/backups', {
-                backup: { volume_id: volume?.id ?? v.volume, name: v.name, incremental: v.incremental, force: true },
+                backup: {
+                    volume_id: volume?.id ?? v.volume,
+                    name: v.name,
+                    incremental: v.incremental,
+                    force: true,
+                    availability_zone: v.place,
+                },
             }),
     }
 }
@@ -73,6 +82,12 @@ const actions: Action<BackupRow>[] = [
         ready,
     ),
     {
+        id: '@backups.verify',
+        word: 'backupVerify',
+        when: b => (ready(b) || b.status === 'error') && !b['ringstack:verifying'],
+        run: b => call('volume', 'POST', `/backups/${b.id}/action`, { 'ringstack-verify': {} }),
+    },
+    {
         id: '@backups.delete',
         word: 'delete',
         sure: true,
@@ -81,6 +96,11 @@ const actions: Action<BackupRow>[] = [
     },
 ]
 
+function verified(b: Backup) {
+    if (b['ringstack:verifying']) return t('backupVerifying')
+    return b['ringstack:verified_at'] ? ago(b['ringstack:verified_at']) : ''
+}
+
 export function Backups() {
     const live = useLive(
         'backups',
@@ -88,11 +108,12 @@ export function Backups() {
             const [backups, volumes] = await Promise.all([listBackups(signal), listVolumes(signal)])
             return backups.map((b): BackupRow => ({ ...b, volumes, volume: byId(volumes, b.volume_id) }))
         },
-        inTransition,
+        backups => inTransition(backups) || backups.some(b => b['ringstack:verifying']),
     )
     return (
         <>
             <Head title={t('backups')}>
+                {isAdmin() && <Create action="@backups.import" word="backupImport" form={importForm} minor />}
                 <Create action="@backups.create" word="backUpVolume" form={backupForm} />
             </Head>
             <Table
@@ -126,6 +147,13 @@ export function Backups() {
                     },
                     { word: 'size', value: b => b.size, show: b => gib(b.size), right: true, minor: true },
                     { word: 'kind', value: b => t(b.is_incremental ? 'incrementalBackup' : 'fullBackup'), minor: true },
+                    { word: 'backupPlace', value: b => b['ringstack:target'] ?? t('backupInCluster'), minor: true },
+                    {
+                        word: 'backupVerified',
+                        value: b => b['ringstack:verified_at'] ?? '',
+                        show: verified,
+                        minor: true,
+                    },
                     { word: 'created', value: b => b.created_at, show: b => ago(b.created_at), minor: true },
                 ]}
             />

@@ -1,0 +1,133 @@
+#!/usr/bin/env tests/python
+"""Volume backups to a MinIO bucket with Object Lock, while the cloud and MinIO are killed at random.
+
+Needs `tools/install-deps migration`. SEED repeats the choices of a run."""
+import contextlib
+import hashlib
+import os
+import random
+import shutil
+import subprocess
+import tempfile
+import time
+
+import boto3
+import botocore.config
+import botocore.exceptions
+
+from testkit.cinder_lab import MIB
+from testkit.cloud import Cloud, Report, check, free_base, until_seen
+from testkit.target_backups import Site
+
+MINIO = 'build/migration/bin/minio'
+KEYS = {'access': 'backups', 'secret': 'backups-secret'}
+ROUNDS, AREA = 6, 16 * MIB
+OFFSETS = (0, 300 * MIB, 900 * MIB)  # In three parts.
+SEED = int(os.environ.get('SEED', random.randrange(1 << 32)))
+rng, report = random.Random(SEED), Report()
+
+
+class Minio:
+    def __init__(self, folder):
+        check(os.path.exists(MINIO), 'run tools/install-deps migration')
+        self.folder, self.address = folder, '127.0.0.1:%d' % free_base()
+        self.url, self.process = 'http://' + self.address, None
+        self.s3 = boto3.client('s3', endpoint_url=self.url, aws_access_key_id=KEYS['access'], region_name='us-east-1',
+                               aws_secret_access_key=KEYS['secret'],
+                               config=botocore.config.Config(retries={'total_max_attempts': 1}))
+
+    def answers(self):
+        with contextlib.suppress(botocore.exceptions.BotoCoreError, botocore.exceptions.ClientError):
+            return self.s3.list_buckets()
+        return None
+
+    def start(self):
+        env = {'HOME': self.folder, 'PATH': os.environ['PATH'], 'MINIO_ROOT_USER': KEYS['access'],
+               'MINIO_ROOT_PASSWORD': KEYS['secret'], 'MINIO_UPDATE': 'off', 'MINIO_BROWSER': 'off', 'MINIO_CI_CD': '1'}
+        command = [MINIO, 'server', '--quiet', '--address', self.address, self.folder + '/data']
+        with open(self.folder + '/minio.log', 'a') as log:
+            self.process = subprocess.Popen(command, env=env, stdout=log, stderr=log)
+        until_seen('MinIO does not start', self.answers, bool, seconds=120)
+
+    def kill(self):
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+
+
+def digest(site, volume):
+    return [hashlib.sha256(site.read(volume, AREA, offset)).hexdigest() for offset in OFFSETS]
+
+
+def disturb(site, minio, path, status):
+    """Kills either end once or twice while the job runs, and waits for its end. Returns how many kills hit it."""
+    hits = 0
+    for _ in range(rng.randint(1, 2)):
+        time.sleep(rng.uniform(0, 0.6))
+        hits += next(iter(site.api.call('GET', path)[1].values())).get('status') in ('creating', 'restoring-backup')
+        if rng.random() < 0.5:
+            site.restart()
+        else:
+            minio.kill()
+            time.sleep(rng.uniform(0, 3))
+            minio.start()
+    site.api.until(path, status, looks=15000)
+    return hits
+
+
+def make_backups(site, minio):
+    """Returns the contents of the backups that are kept, by path."""
+    volume, kept, hits = site.api.volume(), {}, 0
+    for number in range(ROUNDS):
+        for offset in OFFSETS:
+            size = AREA // 2 if number else AREA
+            site.fill(volume, size, offset + 4096 * rng.randrange(1024), rng.getrandbits(32))
+        site.scatter(volume, AREA, rng.getrandbits(32))
+        contents, path = digest(site, volume), site.begin(volume, incremental=number > 0)
+        hits += disturb(site, minio, path, 'available')
+        check(site.show(path)['is_incremental'] == (number > 0), site.show(path))
+        kept[path] = contents
+        if len(kept) > 3:
+            path = rng.choice(list(kept)[:-1])
+            site.api.ok(202, 'DELETE', path)
+            del kept[path]
+            disturb(site, minio, path, None)
+    print('# %d kills hit a running backup' % hits)
+    check(hits > 0)
+    return kept
+
+
+def main():
+    print('# SEED=%d' % SEED)
+    with contextlib.ExitStack() as stack:
+        folder = stack.enter_context(tempfile.TemporaryDirectory(prefix='ringstack-minio-'))
+        minio, key = Minio(folder), folder + '/recovery-key'
+        stack.callback(minio.kill)
+        minio.start()
+        minio.s3.create_bucket(Bucket='vault', ObjectLockEnabledForBucket=True)
+        minio.s3.put_object_lock_configuration(Bucket='vault', ObjectLockConfiguration={
+            'ObjectLockEnabled': 'Enabled', 'Rule': {'DefaultRetention': {'Mode': 'COMPLIANCE', 'Days': 1}}})
+        with Cloud() as cloud, report.test('backups and deletions outlast kills of both ends', essential=True):
+            site = Site(cloud, minio.url, KEYS)
+            shutil.copy(site.key, key)
+            kept = make_backups(site, minio)
+            check(len(site.command('verify', '--target', 'far')[0]) == len(kept))
+            left = minio.s3.list_multipart_uploads(Bucket='vault').get('Uploads')
+            check(not left, left)
+        with report.test('every object is locked'):
+            for version in minio.s3.list_object_versions(Bucket='vault')['Versions']:
+                head = minio.s3.head_object(Bucket='vault', Key=version['Key'], VersionId=version['VersionId'])
+                check(head['ObjectLockMode'] == 'COMPLIANCE', head)
+        with Cloud() as cloud, report.test('a new cloud restores those that were kept, under kills'):
+            site = Site(cloud, minio.url, KEYS)
+            found, _ = site.command('import', 'far', '--recovery-key', key)
+            check({'/backups/' + b['id'] for b in found} == set(kept), found)
+            for path, contents in kept.items():
+                volume = {'id': site.api.ok(202, 'POST', path + '/restore', {'restore': {}})['restore']['volume_id']}
+                disturb(site, minio, '/volumes/' + volume['id'], 'available')
+                check(digest(site, volume) == contents, path)
+    report.exit()
+
+
+if __name__ == '__main__':
+    main()
