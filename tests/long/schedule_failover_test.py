@@ -40,7 +40,7 @@ def main():
             first.shift_clock(86400)
             until('health warns', lambda: any(c['name'] == 'clock_skew' for c in rack.machines[1].health()['checks']))
             check(points(first) == [])
-            shift_all(rack.machines, 0)
+            first.shift_clock(0)
         for done in range(ROUNDS):
             with report.test(f'slot {done + 1} has one run though a machine dies'):
                 victim = holder()
