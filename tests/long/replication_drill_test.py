@@ -9,6 +9,7 @@ import http.client
 import io
 import json
 import random
+import re
 import sys
 import threading
 import time
@@ -18,6 +19,7 @@ import botocore.exceptions
 
 from testkit import s3_client
 from testkit.cloud import TOP, Client, Cloud, Report, check, counter, free_base, md5, payload, until, until_seen
+from testkit.lab import Lab
 from testkit.replication import ON, Minio, Server, add_realm, agree, gauge, history, reaches, replicate, rule, versioned
 from testkit.targets import add_target, endpoint_of
 
@@ -69,6 +71,11 @@ def s3_writer(s3, bucket):
     return write
 
 
+def versions_of(s3, bucket):
+    """MinIO adds no delete marker to a missing key or on top of another. IsLatest shows where one is current."""
+    return {key: entries for (key, kind), entries in history(s3, bucket, False).items() if kind == 'Versions'}
+
+
 def without_repeats(found):
     """Kills may leave a duplicate where the target completes a request after it was checked for."""
     def content(entry):
@@ -105,7 +112,7 @@ def to_minio(cloud, s3):
             for key, _ in history(s3, source):
                 reaches('COMPLETED', s3, source, key)
             until('older versions have their edits', lambda: gauge(cloud, 'oldest_seconds', 'minio') == 0, 400)
-            ours, theirs = history(s3, source, False), history(minio.s3, destination, False)
+            ours, theirs = versions_of(s3, source), versions_of(minio.s3, destination)
             wanted, got = without_repeats(ours), without_repeats(theirs)
             check(wanted == got, [(key, wanted.get(key), got.get(key)) for key in wanted | got
                                   if wanted.get(key) != got.get(key)])
@@ -126,6 +133,38 @@ def both_ways(cloud, s3):
         agree(s3, ours, other, theirs, seconds=400)
         for end, name in (cloud, 'far'), (far, 'near'):
             until('nothing goes back and forth', lambda: gauge(end, 'oldest_seconds', name) == 0)
+
+
+def three_machines(far, other):
+    with Lab() as lab:
+        machines = [lab.machine(name, 0, 0) for name in 'abc']
+        lab.form(machines, roles='control storage proxy')
+        env = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(machines[0].data, 's3.env').read_text()))
+        clients = [s3_client.client(m, env['AWS_ACCESS_KEY_ID'], env['AWS_SECRET_ACCESS_KEY']) for m in machines]
+        add_target(machines[0].data, 'far', endpoint_of(far), other.keys, '--all-projects')
+        source, destination = versioned(clients[0]), versioned(other)
+        replicate(clients[0], source, 'far', rule(destination))
+        with report.test('three machines: one sends the writes of all, and another takes over when it is lost'):
+            for s3 in clients:
+                s3.put_object(Bucket=source, Key='key', Body=b'before')
+            agree(clients[0], source, other, destination)
+            reaches('COMPLETED', clients[0], source, 'key')
+            sent = [counter(machine, 'replication_versions') for machine in machines]
+            check(sorted(sent) == [0, 0, 3], sent)
+            holder = sent.index(3)
+            machines[holder].process.kill()
+            survivor = clients[holder - 1]
+
+            def written():
+                with contextlib.suppress(*BROKEN):
+                    return survivor.put_object(Bucket=source, Key='key', Body=b'after')
+            until('the others take a write', written)
+            reaches('COMPLETED', survivor, source, 'key')
+            machines[holder].process.start()
+        with report.test('three machines: the history is complete after kills'):
+            under_fire([far.process] + [machine.process for machine in machines],
+                       *(s3_writer(s3, source) for s3 in clients))
+            agree(clients[0], source, other, destination, seconds=400)
 
 
 def swift_writer(client, prefix):
@@ -193,4 +232,5 @@ with Cloud() as near:
     with_swift(near)
     to_minio(near, admin)
     both_ways(near, admin)
+    three_machines(near, admin)
 report.exit()
