@@ -135,7 +135,9 @@ static int evacuate(struct work *w, struct txn *txn, Rs__NovaServer *s, const vo
     if (!is_due(w, s))
         return -EAGAIN;
     if (is_unbuilt(s)) {
-        txn_require_same(txn, host_lease(txn->mirror, s->host));
+        /* Its guest may run already. The new revision makes a returning host look again. */
+        const struct mirror_record *lease = host_lease(txn->mirror, s->host);
+        txn_replace(txn, lease, lease->message);
         s->host = s->zone = s->target_host = "";
         return placement_give_back(txn, (struct placement_kinds){PROVIDER, CONSUMER}, s->id, s->updated_at);
     }

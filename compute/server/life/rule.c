@@ -77,7 +77,8 @@ void life_settle(Rs__NovaServer *s, int rc, const char *why, Rs__NovaFault *faul
         fault->message = (char *)(uintptr_t)why;
         fault->created_at = now_us;
         s->fault = fault;
-        if (rule->breaks && (s->host[0] == '\0' || !life_needs_host(s)))   /* A move that found no host has changed nothing. */
+        bool given_up = s->job == RS__NOVA_JOB__NOVA_EVACUATE && s->n_tried_hosts;   /* Its host has no guest. */
+        if (rule->breaks && (s->host[0] == '\0' || given_up || !life_needs_host(s)))   /* A move that found no host has changed nothing. */
             s->vm_state = "error";
     }
     if (s->job == RS__NOVA_JOB__NOVA_EVACUATE)

@@ -166,6 +166,8 @@ static const Rs__NovaGroup *group_of(const struct schedule *s)
 /* Do all servers leave its host? Then the first of an affinity group chooses for the rest. */
 static bool host_is_emptied(const struct schedule *s)
 {
+    if (texts_have(s->server->tried_hosts, s->server->n_tried_hosts, s->server->host))
+        return false;   /* It could not start this one, and keeps the others. */
     return s->server->job == RS__NOVA_JOB__NOVA_EVACUATE || host_is_draining(s->mirror, s->server->host);
 }
 

@@ -661,6 +661,43 @@ static void restart__goes_on_to_a_host_that_can_start_it(void **state)
     }
 }
 
+static void restart__a_second_try_keeps_the_group_and_fails_visibly(void **state)
+{
+    Rs__NovaFault fault = RS__NOVA_FAULT__INIT;
+    struct arena arena;
+
+    open_cloud(3, 1);
+    request(make_group, (struct request){.id = "affinity"});
+    add_server(SERVER_ID(2), together);
+    add_server(SERVER_ID(3), together);
+    Rs__NovaServer s = *server(SERVER_ID(2));
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    assert_null(relocate_obstacle(nova(), &s, RS__NOVA_JOB__NOVA_EVACUATE, &arena));
+    char *tried[] = {"host1"};
+    s.tried_hosts = tried;
+    s.n_tried_hosts = 1;
+    assert_non_null(relocate_obstacle(nova(), &s, RS__NOVA_JOB__NOVA_EVACUATE, &arena));
+    arena_done(&arena);
+    s.job = RS__NOVA_JOB__NOVA_EVACUATE;
+    life_settle(&s, -ENOSPC, "No valid host was found.", &fault, 1);
+    assert_string_equal(s.vm_state, "error");
+    close_cloud(state);
+}
+
+static void restart__of_an_unfinished_build_rewrites_the_lease(void **state)
+{
+    open_cloud(3, 1);
+    isolate(2);
+    request(create, (struct request){.id = SERVER_ID(2), .edit = on_host2});
+    pass(30);
+    assert_true(is_fenced(2) && node_of(SERVER_ID(2)) == 2);
+    uint64_t revision = host_lease(&nova()->rest.mirror, "host2")->mod_revision;
+    request(turn_on, (struct request){0});
+    pass(5);
+    assert_true(host_lease(&nova()->rest.mirror, "host2")->mod_revision > revision);
+    close_cloud(state);
+}
+
 static void restart__keeps_groups_and_wishes(void **state)
 {
     open_cloud(3, 1);
@@ -828,6 +865,8 @@ int main(void)
         cmocka_unit_test(detach__a_later_request_does_not_keep_the_guest),
         cmocka_unit_test(restart__within_30_s_and_three_times_at_most),
         cmocka_unit_test(restart__goes_on_to_a_host_that_can_start_it),
+        cmocka_unit_test(restart__a_second_try_keeps_the_group_and_fails_visibly),
+        cmocka_unit_test(restart__of_an_unfinished_build_rewrites_the_lease),
         cmocka_unit_test(restart__keeps_groups_and_wishes),
         cmocka_unit_test(restart__waits_for_room),
         cmocka_unit_test(restart__an_affinity_group_needs_room_for_all),
