@@ -111,11 +111,12 @@ WAITS static int delete_balancer(struct step *step)
     return ask(step, "DELETE", "?cascade=true", NULL);
 }
 
+/* No cascade: after a transfer, snapshots of it can be another project's. */
 WAITS static int delete_volume(struct step *step)
 {
     bool failed = strcmp(record_text(step->record, "status"), "error_deleting") == 0;
 
-    return ask(step, "DELETE", failed ? "?cascade=true&force=true" : "?cascade=true", NULL);
+    return ask(step, "DELETE", failed ? "?force=true" : "", NULL);
 }
 
 WAITS static int delete_volume_group(struct step *step)

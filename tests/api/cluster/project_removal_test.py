@@ -6,7 +6,7 @@ import subprocess
 
 from testkit.cloud import PROGRAM, Cloud, Report, check, until
 from testkit.glance import Api
-from testkit.keystone import demo_password, keystone
+from testkit.keystone import demo_password, keystone, request
 from testkit.s3_client import client, kms_client
 
 IMAGE, VOLUME, NETWORK, COMPUTE, BALANCER, ADMIN = 2, 3, 4, 5, 7, 11
@@ -101,6 +101,12 @@ def identity(method, path, body=None):
     return keystone(cloud, method, path, body, admin.token)[0]
 
 
+def cinder(tenant, method, path, body=None):
+    headers = {'X-Auth-Token': tenant.api.token, 'OpenStack-API-Version': 'volume 3.55'}
+    with request(f'http://127.0.0.1:{cloud.base + VOLUME}/v3/{tenant.id}{path}', method, body, headers=headers) as got:
+        return next(iter(json.loads(got.read() or '{}').values()), None)
+
+
 def serving(tenant):
     def get(rank, path, member):
         return at(admin, rank).ok(200, 'GET', path)[member]
@@ -154,6 +160,16 @@ with Cloud('--no-compute') as cloud:
         demo.ok(204, 'DELETE', '/v2.0/ports/' + port)
         command(0, 'project', 'remove', 'Default/other', '--yes')
         check(identity('GET', '/projects?name=other')['projects'] == [])
+    with report.test("another project's snapshot keeps a volume"):
+        giver, taker = Tenant('giver'), Tenant('taker')
+        volume = cinder(giver, 'POST', '/volumes', {'volume': {'size': 1}})['id']
+        until('the volume is made', lambda: cinder(giver, 'GET', '/volumes/' + volume)['status'] == 'available')
+        snapshot = '/snapshots/' + cinder(giver, 'POST', '/snapshots', {'snapshot': {'volume_id': volume}})['id']
+        until('the snapshot is made', lambda: cinder(giver, 'GET', snapshot)['status'] == 'available')
+        offer = cinder(giver, 'POST', '/volume-transfers', {'transfer': {'volume_id': volume, 'no_snapshots': True}})
+        cinder(taker, 'POST', f'/volume-transfers/{offer["id"]}/accept', {'accept': {'auth_key': offer['auth_key']}})
+        check('volume ' + volume in command(1, 'project', 'remove', 'taker', '--yes'))
+        check(cinder(giver, 'GET', snapshot)['status'] == 'available')
     with report.test('Object Lock holds, is named, and keeps its key'):
         archive.s3.create_bucket(Bucket='vault', ObjectLockEnabledForBucket=True)
         key = archive.kms.create_key()['KeyMetadata']['KeyId']
