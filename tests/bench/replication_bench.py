@@ -20,6 +20,7 @@ from testkit.targets import add_target, endpoint_of
 RATE = int(sys.argv[1]) if sys.argv[1:] else 500
 OUTAGE_S = int(sys.argv[2]) if sys.argv[2:] else 600
 STEADY_S, WRITERS, LAG_MAX_S = min(60, OUTAGE_S), 16, 5
+CATCH_UP_MAX_S = max(60, OUTAGE_S * 3 // 2)
 
 
 def write(cloud, bucket, writer, written):
@@ -31,10 +32,15 @@ def write(cloud, bucket, writer, written):
             written.value += 1
 
 
-def lag():
-    """From the answer to a PUT until its replica is confirmed."""
+def probe():
     key = f'probe-{time.monotonic()}'
     here.put_object(Bucket=source, Key=key, Body=b'')
+    return key
+
+
+def lag():
+    """From the answer to a PUT until its replica is confirmed."""
+    key = probe()
     begun = time.monotonic()
     until('the probe is copied', lambda: status(here, source, key) == 'COMPLETED', 10 * OUTAGE_S, pause=0.05)
     return time.monotonic() - begun
@@ -62,11 +68,19 @@ def outage():
 
 
 def catch_up():
+    """Reports a miss too, so that an unattended run ends."""
     far.start()
-    begun = time.monotonic()
-    while lag() > LAG_MAX_S or gauge(near, 'oldest_seconds', 'far') > LAG_MAX_S:
-        pass
-    return {'seconds': round(time.monotonic() - begun)}
+    begun, key = time.monotonic(), None
+    caught_up, probed = False, begun
+    while not caught_up and time.monotonic() - begun < CATCH_UP_MAX_S:
+        if not key:
+            key, probed = probe(), time.monotonic()
+        time.sleep(0.2)
+        if status(here, source, key) == 'COMPLETED':
+            caught_up = time.monotonic() - probed <= LAG_MAX_S and gauge(near, 'oldest_seconds', 'far') <= LAG_MAX_S
+            key = None
+    return {'caught_up': caught_up, 'seconds': round(time.monotonic() - begun),
+            'backlog': gauge(near, 'backlog', 'far'), 'oldest_s': gauge(near, 'oldest_seconds', 'far')}
 
 
 with Cloud() as near, Cloud() as far:
