@@ -32,6 +32,8 @@ WAITS static int refresh(struct name_work *w, struct slice row, const struct hea
         return error_set(err, -E_CONFLICT, "another version has this ID");
     if (meta->modified_us <= now.modified_us || manifest_kind(&now) != MANIFEST_NONE)
         return 0;
+    if (lock_check_delete(w->service, &now, false, NULL) != 0)
+        return error_set(err, -EPERM, "the metadata of a locked version cannot be changed");
     now.modified_us = meta->modified_us;
     now.content_type = meta->content_type;
     now.meta = meta->meta;

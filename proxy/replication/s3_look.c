@@ -342,6 +342,10 @@ WAITS static int send_version(struct survey *s, const struct due *due)
         outcome.owed = 0;
         rc = 0;
     }
+    /* It has its place at the target, so newer versions need not wait for a change of it that is refused. */
+    if (rc && outcome.failed && copy.remote &&
+        (!(outcome.owed & REPLICA_OBJECT) || strcmp(copy.remote, copy.id) == 0))
+        rc = -E_SYNTAX;
     if (rc && outcome.owed == owed && (!outcome.failed || (state && state->failed)))
         return rc;
     struct error why = look->err;

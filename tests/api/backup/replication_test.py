@@ -257,6 +257,30 @@ def test_refused():
     until('health is quiet', lambda: not warnings(near))
 
 
+def test_locked_replicas():
+    source, destination = (versioned(s3, ObjectLockEnabledForBucket=True) for s3 in (here, there))
+    there.put_object_lock_configuration(Bucket=destination, ObjectLockConfiguration={
+        'ObjectLockEnabled': 'Enabled', 'Rule': {'DefaultRetention': {'Mode': 'COMPLIANCE', 'Days': 1}}})
+    replicate(here, source, 'far', rule(destination))
+    for key in 'posted', 'weakened':
+        here.put_object(Bucket=source, Key=key, Body=b'first')
+        reaches('COMPLETED', here, source, key)
+    before = history(there, destination)
+    origin = '%s %d' % (before['posted', 'Versions'][0]['VersionId'], time.time() * 1e6)
+    fails('AccessDenied', as_replica, there, origin, 'put_object', Bucket=destination, Key='posted', Body=b'first',
+          ContentEncoding='gzip')
+    check(near.client().call('POST', f'/{source}/posted', None, {'X-Object-Meta-Step': '2'})[0] == 202)
+    here.put_object_retention(Bucket=source, Key='weakened', Retention={'Mode': 'GOVERNANCE', 'RetainUntilDate': UNTIL})
+    for key in 'posted', 'weakened':
+        reaches('FAILED', here, source, key)
+    check(history(there, destination) == before)
+    for key in 'posted', 'weakened':
+        here.put_object(Bucket=source, Key=key, Body=b'second')
+    for key in 'posted', 'weakened':
+        reaches('COMPLETED', here, source, key)
+        check(there.get_object(Bucket=destination, Key=key)['Body'].read() == b'second')
+
+
 report = Report()
 with Cloud() as near, Cloud() as far:
     here, neighbour, _ = s3_client.clients(near)
@@ -271,7 +295,8 @@ with Cloud() as near, Cloud() as far:
             ('existing objects take their place in the history, and come back from the target', test_existing_and_back),
             ('a replica is stored once, in order, and only with permission', test_replica_requests),
             ('two clouds converge after an outage of each, without loops', test_outage_and_both_ways),
-            ('a refused version is FAILED and in health until the target takes it', test_refused)):
+            ('a refused version is FAILED and in health until the target takes it', test_refused),
+            ('a locked replica stays as it is, and holds up no newer version', test_locked_replicas)):
         with report.test(name):
             test()
     with report.test('both stop cleanly'):
