@@ -251,6 +251,15 @@ static const char *uid_key(const char *uid, char out[VALUE_MAX])
     return directory_fold(out);
 }
 
+/* A memberUid that several entries answer to stands for none of them. */
+static int note_uid(struct reader *r, const char *key, const char *id)
+{
+    const json_t *known = json_object_get(r->user_of, key);
+    bool shared = known && (json_is_null(known) || strcmp(json_string_value(known), id) != 0);
+
+    return json_object_set_new_nocheck(r->user_of, key, shared ? json_null() : json_string(id));
+}
+
 static int take_user(struct reader *r, LDAPMessage *entry, const char *dn)
 {
     const char *attribute = r->access->directory->name_attribute;
@@ -270,8 +279,7 @@ static int take_user(struct reader *r, LDAPMessage *entry, const char *dn)
                              "enabled", is_enabled(r, entry));
     if (json_object_set_new(r->users, id, user) != 0 ||
         json_object_set_new_nocheck(r->user_of, dn_key(dn, key), json_string(id)) != 0 ||
-        (value_of(r, entry, "uid", name).size &&
-         json_object_set_new_nocheck(r->user_of, uid_key(name, key), json_string(id)) != 0))
+        (value_of(r, entry, "uid", name).size && note_uid(r, uid_key(name, key), id) != 0))
         return error_set(r->err, -ENOMEM, "no memory");
     return 0;
 }

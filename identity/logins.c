@@ -169,14 +169,14 @@ static int read_directory(struct setup *s, Rs__IdentityDirectory *directory)
     return 0;
 }
 
-static bool has_group(json_t *snapshot, const char *name)
+static size_t count_groups(json_t *snapshot, const char *name)
 {
     json_t *groups = json_object_get(snapshot, "groups");
+    size_t count = 0;
 
     for (void *at = json_object_iter(groups); at; at = json_object_iter_next(groups, at))
-        if (strcmp(json_text_of(json_object_iter_value(at), "name"), name) == 0)
-            return true;
-    return false;
+        count += strcmp(json_text_of(json_object_iter_value(at), "name"), name) == 0;
+    return count;
 }
 
 static int check_snapshot(struct setup *s, json_t *snapshot)
@@ -189,7 +189,11 @@ static int check_snapshot(struct setup *s, json_t *snapshot)
     for (size_t i = 0; i < grant_count(s); i++) {
         if (parse_grant(s, i, &grant))
             return -E_SYNTAX;
-        if (!has_group(snapshot, grant.group))
+        size_t count = count_groups(snapshot, grant.group);
+        if (count > 1)
+            return error_set(s->err, -E_CONFLICT, "several groups have the cn '%s'; narrow the group filter",
+                             grant.group);
+        if (count == 0)
             return error_set(s->err, -E_CONFLICT, "the directory has no group whose cn is '%s'", grant.group);
     }
     return 0;

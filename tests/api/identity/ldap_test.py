@@ -55,6 +55,7 @@ with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
         refused(set_up(ca=cloud.dir + '/other.pem'), 'no TLS')
         refused(set_up(ca=cloud.dir + '/other.pem', url=ldap.url), 'no TLS')
         refused(set_up(url=ldap.tls_url.replace('127.0.0.1', '127.0.0.2')), 'does not accept')
+        refused(set_up(url=ldap.tls_url.replace('127.0.0.1', 'localhost')), 'no TLS')
         refused(set_up(url='127.0.0.1'), 'URLs such as')
         refused(set_up('--user-filter', '(uid=nobody)'), 'no user was found')
         refused(set_up('--user-filter', '(uid='), 'Bad search filter')
@@ -90,6 +91,17 @@ with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
             ldap.set(ann[0], name, on)
             until('the keys are back', lambda: anns.works() == (False, True, True), 60)
         anns = Holder(cloud, log_in('ann', 'ann secret'), 'demo')
+
+    with report.test("an entry that copies a uid or a group's name gets nothing by it"):
+        twin = f'cn=twin,{BASE}', {'objectClass': 'inetOrgPerson', 'cn': 'twin', 'sn': 'twin', 'uid': 'bob'}
+        other = f'cn=developers,{twin[0]}', group('developers', twin[0])[1]
+        members = '/groups/%s/users' % admin('GET', '/groups?name=unix')['groups'][0]['id']
+        ldap.add(twin, other)
+        until('the uid stands for nobody', lambda: admin('GET', members)['users'] == [], 60)
+        refused(set_up('--grant', 'developers=demo:admin'), 'several groups')
+        ldap.delete(other[0])
+        ldap.delete(twin[0])
+        until('its owner is back', lambda: bobs.works() == ALL, 60)
 
     with report.test('a renamed user keeps its roles, and a new one of its old name does not get its keys'):
         ldap.change(f'dn: {bob[0]}\nchangetype: modrdn\nnewrdn: uid=rob\ndeleteoldrdn: 1\n')
