@@ -122,6 +122,17 @@ WAITS static int run_round(struct project_round *round, bool *ret_done, struct e
     return rc;
 }
 
+/* It would pass for the ID of a project of which nothing is left. */
+static bool is_only_a_name(struct cloud *cloud, const char *text)
+{
+    struct search search = {.name = text};
+    struct identity_project project;
+
+    if (identity_project(cloud->identity, slice_str(text), &project) != 0)
+        identity_each_project(cloud->identity, match_name, &search);
+    return search.found > 0;
+}
+
 int project_call_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     struct project_round round = {.cloud = cloud,
@@ -132,7 +143,7 @@ int project_call_remove(struct cloud *cloud, const json_t *request, json_t **ret
 
     if (rc != 0)
         return rc;
-    if (!is_id(round.project))
+    if (!is_id(round.project) || is_only_a_name(cloud, round.project))
         return error_set(err, -E_SYNTAX, "'project' is not the ID of a project");
     rc = retire_begin(cloud->identity, round.project, err);
     if (rc != 0)

@@ -133,8 +133,9 @@ with Cloud('--no-compute') as cloud:
             check(at(demo, ADMIN).raw('POST', '/api/cluster/projects/' + path, body)[0] == 403)
         check('cannot be removed' in command(1, 'project', 'remove', 'admin', '--yes'))
         check('no such project' in command(1, 'project', 'remove', 'sale', '--yes'))
-        check(at(admin, ADMIN).raw('POST', '/api/cluster/projects/remove', '{"project": ""}',
-                                   {'Content-Type': 'application/json'})[0] == 400)
+        for no_id in '', 'sales':
+            check(at(admin, ADMIN).raw('POST', '/api/cluster/projects/remove', json.dumps({'project': no_id}),
+                                       {'Content-Type': 'application/json'})[0] == 400)
     with report.test("a deleted project stops serving, and health names it, also if it has only a bucket"):
         lone = Tenant('lone')
         lone.s3.create_bucket(Bucket='lone')
