@@ -139,10 +139,15 @@ void typed_quotes(char *text)
         const char *open, *close;
         char straight;
     } pairs[] = {{"\u201c", "\u201d", '"'}, {"\u201e", "\u201c", '"'}, {"\u2018", "\u2019", '\''}};
+    bool in_string = false; /* A straight double quote would end it. */
 
     for (; *text; text++) {
+        if (in_string && text[0] == '\\' && (text[1] == '"' || text[1] == '\\')) {
+            text++;
+            continue;
+        }
         for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
-            if (strncmp(text, pairs[i].open, 3) != 0)
+            if (strncmp(text, pairs[i].open, 3) != 0 || (in_string && pairs[i].straight == '"'))
                 continue;
             char *close = memmem(text + 3, strcspn(text + 3, "\n"), pairs[i].close, 3);
             if (!close)
@@ -150,6 +155,7 @@ void typed_quotes(char *text)
             straighten(close, pairs[i].straight);
             straighten(text, pairs[i].straight);
         }
+        in_string = *text != '\n' && in_string != (*text == '"');
     }
 }
 

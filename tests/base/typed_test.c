@@ -131,6 +131,15 @@ static void pasted__blanks_and_quotes_become_plain(void **state)
     assert_string_equal(text, "\"a b\": \"c\" 'd' O\u2019Neil \u201c\n\u201d \u00fc\xc2");
 }
 
+static void pasted__quotes_within_a_string_stay(void **state)
+{
+    char text[] = "{\"meta\": \"3.5\\\" \u201cold\u201d\", \u201cid\u201d: 1}";
+
+    (void)state;
+    typed_json(text);
+    assert_string_equal(text, "{\"meta\": \"3.5\\\" \u201cold\u201d\", \"id\": 1}");
+}
+
 static void config__pasted_lines_and_fractions(void **state)
 {
     struct config *config;
@@ -183,6 +192,7 @@ int main(void)
         cmocka_unit_test(seconds__spellings),
         cmocka_unit_test(config__comments_quotes_and_letter_case),
         cmocka_unit_test(pasted__blanks_and_quotes_become_plain),
+        cmocka_unit_test(pasted__quotes_within_a_string_stay),
         cmocka_unit_test(config__pasted_lines_and_fractions),
         cmocka_unit_test(config__a_path_named_with_its_comment_is_still_found),
     };
