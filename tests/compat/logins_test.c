@@ -1,0 +1,79 @@
+/* Fixed samples of the records in docs/formats/logins.md keep their meaning. */
+#include "tests/lib/test.h"
+
+#include "identity/external.h"
+
+static void directory__with_its_last_reading(void **state)
+{
+    static const uint8_t sample[] = "\x0a\x01i\x12\x01u\x1a\x01p\x22\x01n"
+                                    "\x2a\x0b\x0d\x07\x00\x00\x00\x12\x01o\x1a\x01s"
+                                    "\x32\x01r\x3a\x01v\x42\x01g\x4a\x01m"
+                                    "\x50\x3c\x58\x9d\x02\x60\x05\x68\x06\x72\x01x";
+    Rs__IdentityDirectory *d = rs__identity_directory__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_true(*d->id == 'i' && *d->url == 'u' && *d->ca == 'p' && *d->bind_dn == 'n' && *d->base_dn == 'r');
+    assert_true(d->bind_password->key_id == 7 && *d->bind_password->nonce.data == 'o');
+    assert_true(*d->bind_password->sealed.data == 's' && *d->error == 'x');
+    assert_true(*d->user_filter == 'v' && *d->group_filter == 'g' && *d->name_attribute == 'm');
+    assert_true(d->interval_s == 60 && d->grace_s == 285 && d->synced_us == 5 && d->next_us == 6);
+    rs__identity_directory__free_unpacked(d, NULL);
+}
+
+static void provider__with_a_protocol_and_its_mapping(void **state)
+{
+    static const uint8_t sample[] = "\x0a\x01i\x12\x01o\x20\x01\x2a\x01r\x30\x3c\x3a\x06\x0a\x01p\x12\x01m"
+                                    "\x42\x01s\x4a\x01t\x52\x01k\x5a\x03\x1a\x01z\x62\x01u\x6a\x01w\x72\x01h";
+    static const uint8_t rules[] = "\x0a\x01m\x12\x02[]";
+    Rs__IdentityProvider *p = rs__identity_provider__unpack(NULL, sizeof sample - 1, sample);
+    Rs__IdentityMapping *m = rs__identity_mapping__unpack(NULL, sizeof rules - 1, rules);
+
+    (void)state;
+    assert_true(*p->id == 'i' && *p->domain_id == 'o' && p->enabled && *p->remote_ids[0] == 'r');
+    assert_true(p->authorization_ttl == 60 && *p->issuer == 's' && *p->ca == 't' && *p->client_id == 'k');
+    assert_true(*p->client_secret->sealed.data == 'z' && *p->audiences[0] == 'u');
+    assert_true(*p->scope == 'w' && *p->authorization_endpoint == 'h');
+    assert_string_equal(federation_protocol(p, "p")->mapping_id, m->id);
+    assert_string_equal(m->rules, "[]");
+    rs__identity_provider__free_unpacked(p, NULL);
+    rs__identity_mapping__free_unpacked(m, NULL);
+}
+
+static void shadows__of_a_user_a_group_and_a_membership(void **state)
+{
+    static const uint8_t sample[] = "\x6a\x01n\x70\x01\x7a\x01p\x80\x01\x09\x8a\x01\x01o\x92\x01\x03p/r";
+    Rs__IdentityUser *user = rs__identity_user__unpack(NULL, sizeof sample - 1, sample);
+    Rs__IdentityGroup *group = rs__identity_group__unpack(NULL, 2, (const uint8_t *)"\x30\x01");
+    Rs__IdentityMember *member = rs__identity_member__unpack(NULL, 2, (const uint8_t *)"\x18\x01");
+
+    (void)state;
+    assert_true(*user->directory_dn == 'n' && user->directory_disabled && *user->provider_id == 'p');
+    assert_true(user->valid_until_us == 9 && *user->protocol_id == 'o');
+    assert_string_equal(user->mapped_grants[0], "p/r");
+    assert_true(external_user(user) && group->from_directory && member->external);
+    rs__identity_user__free_unpacked(user, NULL);
+    rs__identity_group__free_unpacked(group, NULL);
+    rs__identity_member__free_unpacked(member, NULL);
+}
+
+static void id__of_a_subject(void **state)
+{
+    char id[IDENTITY_ID_MAX];
+
+    (void)state;
+    external_id("corp domain https://login.example.org", SLICE("ann"), id);
+    assert_string_equal(id, "4aaa01814296036cd649dcbc280abadc");
+    assert_int_equal(TOKEN_BY_FEDERATION, 64);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(directory__with_its_last_reading),
+        cmocka_unit_test(provider__with_a_protocol_and_its_mapping),
+        cmocka_unit_test(shadows__of_a_user_a_group_and_a_membership),
+        cmocka_unit_test(id__of_a_subject),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
