@@ -228,6 +228,11 @@ void txn_drop_foreign(struct txn *txn, struct slice key)
     add_op(txn, CONTROL_DELETE, key, SLICE_NONE);
 }
 
+void txn_put_foreign(struct txn *txn, struct slice key, struct slice value)
+{
+    add_op(txn, CONTROL_PUT, key, value);
+}
+
 void txn_replace(struct txn *txn, const struct mirror_record *record, const ProtobufCMessage *message)
 {
     txn_require_same(txn, record);

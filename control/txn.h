@@ -48,6 +48,7 @@ void txn_put(struct txn *txn, const ProtobufCMessage *message, const char *forma
 void txn_drop(struct txn *txn, int kind, const char *format, ...) PRINTF_LIKE(3, 4);
 /* A key outside of the mirror's prefix, which is borrowed. */
 void txn_drop_foreign(struct txn *txn, struct slice key);
+void txn_put_foreign(struct txn *txn, struct slice key, struct slice value);
 /* Both in one: what replaces a record, or (NULL) deletes it, if it is as the mirror has it. */
 void txn_replace(struct txn *txn, const struct mirror_record *record, const ProtobufCMessage *message);
 /* For several changes of one record in one transaction. The record as this transaction leaves it so far: what it has put, or else the

@@ -92,9 +92,12 @@ WAITS static int drop(struct identity *identity, const char *kind, const char *i
                       const char *name)
 {
     struct sweep *s = sweep_new(identity);
+    char          note[CONTROL_KEY_MAX];
 
     if (s == NULL)
         return -ENOMEM;
+    if (strcmp(kind, "project") == 0)
+        retire_note(&s->w, note, id);
     txn_require(&s->w, CONTROL_IF_EXISTS, 0, "%s/%s", kind, id);
     txn_require(&s->w, CONTROL_IF_EXISTS, 0, "name/%s/%s/%s", kind, domain, name);
     txn_drop(&s->w, CONTROL_DELETE, "%s/%s", kind, id);
@@ -258,10 +261,7 @@ int remove_project(struct identity *identity, const char *id)
         return -ENOENT;
     if (project_has_children(identity, id))
         return -E_FORBIDDEN;
-    int rc = retire_note(identity, id);
-    project = model_project(&identity->model, id);
-    if (rc == 0)
-        rc = project ? drop(identity, "project", id, project->domain_id, project->name) : -ENOENT;
+    int rc = drop(identity, "project", id, project->domain_id, project->name);
     if (rc == 0)
         rc = sweep(identity, MODEL_GRANT, grant_on, id);
     if (rc == 0)

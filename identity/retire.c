@@ -16,11 +16,9 @@ static struct slice key_of(char out[CONTROL_KEY_MAX], const char *prefix, const 
     return slice_str(out);
 }
 
-int retire_note(struct identity *identity, const char *id)
+void retire_note(struct txn *txn, char key[CONTROL_KEY_MAX], const char *id)
 {
-    char key[CONTROL_KEY_MAX];
-
-    return control_put(identity->model.control, key_of(key, NOTES, id), SLICE("1"), NULL);
+    txn_put_foreign(txn, key_of(key, NOTES, id), SLICE("1"));
 }
 
 int retire_forget(struct identity *identity, const char *id)

@@ -7,6 +7,7 @@
 
 #include <jansson.h>
 
+#include "control/txn.h"
 #include "identity/identity.h"
 
 /* Disables it, so that it gains nothing while it is emptied. Accepts one that is gone. -E_CONFLICT: it must stay. */
@@ -14,7 +15,8 @@ WAITS int retire_begin(struct identity *identity, const char *id, struct error *
 /* Deletes it, once it owns nothing. */
 WAITS int retire_finish(struct identity *identity, const char *id, struct error *err);
 
-WAITS int retire_note(struct identity *identity, const char *id); /* Before any deletion of a project. */
+/* Part of the transaction that deletes a project, which borrows 'key'. */
+void retire_note(struct txn *txn, char key[CONTROL_KEY_MAX], const char *id);
 WAITS int retire_forget(struct identity *identity, const char *id);
 /* Sets the member of each noted ID to true. */
 WAITS int retire_noted(struct identity *identity, json_t *ids);
