@@ -27,8 +27,8 @@ SHARED = {'metadata': 'key', 'tags': 'tag', 'encryption': 'encryption_key_id', *
     'types extra_specs extensions group_types schemas metadefs stores namespaces objects properties resource_types '
     'rule-types flavors os-extra_specs ips os-volume_attachments os-interface regions '
     'registered_limits implies'.split(), 'x')}
-# Resources that this test cannot make; other tests cover them (cinder_test.py, keystone_test.py).
-ABSENT = {'messages', 'authorize', 'access_tokens'}
+# Resources that this test cannot make; other tests cover them (cinder_test.py, keystone_test.py, federation_test.py).
+ABSENT = {'messages', 'authorize', 'access_tokens', 'identity_providers', 'protocols'}
 SELF_SERVICE = re.compile(r'os-keypairs|application_cred|access_rules|/v3/credentials|trusts|OS-OAUTH1|auth/tokens')
 OTHER_REFUSALS = {'transfer:accept': 400,   # The key is wrong.
                   'os_compute_api:os-virtual-interfaces': 400}   # Not supported for anybody.

@@ -18,6 +18,7 @@ import botocore.session
 
 from testkit.cloud import Cloud, Report, check
 from testkit.s3_client import clients, kms_client
+from testkit.targets import add_target, endpoint_of
 
 MODEL = botocore.session.get_session().get_service_model('s3')
 CHANGES = 'changes'   # The other expectations are statuses.
@@ -62,6 +63,9 @@ BODIES = {
                                   '</OwnershipControls>',
     'PutBucketPolicy': '{{"Statement": [{{"Effect": "Allow", "Principal": {{"AWS": "{project}"}}, '
                        '"Action": "s3:ListBucket", "Resource": "arn:aws:s3:::{bucket}"}}]}}',
+    'PutBucketReplication': '<ReplicationConfiguration><Role>arn:aws:iam:::role/far</Role><Rule><Prefix>none/</Prefix>'
+                            '<Status>Enabled</Status><Destination><Bucket>arn:aws:s3:::{replica}</Bucket></Destination>'
+                            '</Rule></ReplicationConfiguration>',
     'PutBucketRequestPayment': '<RequestPaymentConfiguration><Payer>BucketOwner</Payer></RequestPaymentConfiguration>',
     'PutBucketVersioning': '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>',
     'PutObjectLockConfiguration': '<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>'
@@ -70,7 +74,7 @@ BODIES = {
 WITHOUT_BODY = {
     *(name.replace('Put', 'Get') for name in BODIES if name.startswith('Put')),
     *('DeleteBucket' + name for name in ('', 'Cors', 'Encryption', 'Lifecycle', 'OwnershipControls', 'Policy',
-                                         'Tagging')),
+                                         'Replication', 'Tagging')),
     'AbortMultipartUpload', 'CopyObject', 'CreateBucket', 'CreateMultipartUpload', 'DeleteObject',
     'DeleteObjectTagging', 'DeletePublicAccessBlock', 'GetBucketLocation', 'GetBucketPolicyStatus',
     'GetObjectAttributes', 'HeadBucket', 'HeadObject', 'ListBuckets', 'ListMultipartUploads', 'ListObjectVersions',
@@ -161,7 +165,8 @@ class Audit:
         self.names = {'project': self.s3.project, 'other': other.project,
                       'kms': kms_client(cloud, self.s3.keys).create_key()['KeyMetadata']['KeyId']}
         self.names['shared'] = self.new_bucket()
-        self.new_bucket()
+        self.names['replica'] = self.new_bucket()
+        add_target(cloud.data, 'far', endpoint_of(cloud), self.s3.keys, '--all-projects')
         for path in 'dir/a', 'a b':
             self.ok('PUT', f'/{self.names["shared"]}/{path}', 'source')
             self.ok('POST', f'/{self.names["shared"]}/{path}?uploads')
@@ -211,7 +216,7 @@ class Audit:
         parts = [{'PartNumber': n, 'ETag': self.s3.upload_part(**at, PartNumber=n, Body=bytes(size))['ETag']}
                  for n, size in ((1, 5 << 20), (2, 1))]
         names['new'] = self.s3.complete_multipart_upload(**at, MultipartUpload={'Parts': parts})['VersionId']
-        for name in ('Cors', 'Lifecycle', 'OwnershipControls', 'Policy', 'Tagging'):
+        for name in ('Cors', 'Lifecycle', 'OwnershipControls', 'Policy', 'Replication', 'Tagging'):
             self.call(MODEL.operation_model('PutBucket' + name), names, {})
         self.call(MODEL.operation_model('PutPublicAccessBlock'), names, {})
 

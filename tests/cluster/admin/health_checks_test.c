@@ -2,9 +2,6 @@
  * Method: one cause at a time in a model of a healthy cluster, on both sides of each threshold. */
 #include "tests/lib/test.h"
 
-#include "base/record.h"
-#include "proto/identity.pb-c.h"
-
 #include <stdio.h>
 
 #include "base/record.h"
@@ -13,6 +10,7 @@
 #include "cluster/cluster_clock.h"
 #include "cluster/cluster_survey.h"
 #include "cluster/members/cluster_etcd.h"
+#include "proto/identity.pb-c.h"
 #include "proto/survey.pb-c.h"
 #include "ring/builder.h"
 #include "tests/lib/cloud_model.h"
