@@ -158,6 +158,22 @@ WAITS static int seal_for_recovery(struct backup_job *j, const uint8_t *key, str
     return rc;
 }
 
+/* A replaced recovery key opens the key of every series that it has sealed, so those must end. -ENOENT: it does. */
+WAITS static int check_same_recovery_key(struct backup_access *access, const struct backup_request *r,
+                                         struct arena *arena, struct error *err)
+{
+    char before[RECOVERY_ID_MAX], now[RECOVERY_ID_MAX];
+    struct slice wrapped = SLICE_NONE;
+    int rc = backup_wrapped_key(&access->tools, r->parent, false, arena, &wrapped, err);
+
+    if (rc)
+        return rc;
+    if (recovery_sealed_id(wrapped, before) && recovery_sealed_id(r->wrapped_key, now) &&
+        strcmp(before, now) == 0)
+        return 0;
+    return error_set(err, -ENOENT, "it was made under another recovery key");
+}
+
 WAITS static int send_disk(struct backup_job *j, struct backup_access *access, struct backup_request *r,
                            struct error *err)
 {
@@ -169,6 +185,8 @@ WAITS static int send_disk(struct backup_job *j, struct backup_access *access, s
     arena_init(&arena, DOCUMENT_ARENA);
     if (j->b->target[0])
         rc = seal_for_recovery(j, access->key, &r->wrapped_key, err);
+    if (rc == 0 && j->b->target[0] && r->parent)
+        rc = check_same_recovery_key(access, r, &arena, err);
     if (rc == 0 && j->b->has_document)
         rc = backup_stage_get(j->cinder, j->b, &arena, &r->document, err);
     if (rc == 0)
