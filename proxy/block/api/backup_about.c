@@ -14,9 +14,13 @@ static json_t *record_json(struct cinder *cinder, const Rs__CinderBackup *b)
 {
     struct identity_project project = {0};
     bool known = identity_project(cinder->options.identity, slice_str(b->project_id), &project) == 0;
+    /* An import looks the name up in the default domain, where it may be another tenant's. */
+    json_t *name = known && strcmp(project.domain_id, "default") != 0
+                       ? json_sprintf("%s/%s", project.domain_name, project.name)
+                       : json_string(known ? project.name : "");
 
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:I, s:o}", "name", b->name, "description",
-                     b->description, "project_id", b->project_id, "project_name", known ? project.name : "",
+    return json_pack("{s:s, s:s, s:s, s:o, s:s, s:s, s:s, s:I, s:o}", "name", b->name, "description",
+                     b->description, "project_id", b->project_id, "project_name", name,
                      "user_id", b->user_id, "group_id", b->group_id, "parent_id", b->parent_id, "size",
                      (json_int_t)b->size, "metadata", rest_pairs_json(b->metadata, b->n_metadata));
 }
