@@ -349,6 +349,11 @@ static void settle(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, i
     b->fail_reason = result ? (char *)(uintptr_t)(err->text[0] ? err->text : error_text(result)) : "";
     backup_set_job(b, RS__CINDER_BACKUP_JOB__BACKUP_NOTHING);
     b->restore_volume_id = "";
+    /* The fault may be the volume's, so a verification decides whether the backup stays available. */
+    if (job == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE && b->sealed && (result == -ENOENT || result == -E_CORRUPT)) {
+        backup_set_job(b, RS__CINDER_BACKUP_JOB__BACKUP_VERIFY);
+        b->done_bytes = b->verified_at = 0;
+    }
 }
 
 static void explain(struct backup_job *j, struct txn *txn)
