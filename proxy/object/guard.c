@@ -76,3 +76,9 @@ uint64_t guard_quota(const Rs__ContainerConfig *config, struct slice name)
 
     return own < imposed ? own : imposed;
 }
+
+bool guard_has_imposed_quota(const Rs__ContainerConfig *config)
+{
+    return item(config->documents, config->n_documents, SLICE(GUARD_QUOTA_BYTES)).size ||
+           item(config->documents, config->n_documents, SLICE(GUARD_QUOTA_COUNT)).size;
+}

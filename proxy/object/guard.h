@@ -32,5 +32,8 @@ int guard_check_list(const Rs__ContainerConfig *config, struct slice list, struc
 
 /* The lower of the owner's and the administrator's quota of that name. UINT64_MAX: there is none. */
 uint64_t guard_quota(const Rs__ContainerConfig *config, struct slice name);
+/* Only an administrator may delete such a container: a new one of that name would have no quota. */
+bool guard_has_imposed_quota(const Rs__ContainerConfig *config);
+#define GUARD_QUOTA_KEEPS_BUCKET "An administrator must remove this bucket's quota before it can be deleted."
 
 #endif

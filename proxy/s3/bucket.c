@@ -408,9 +408,12 @@ int s3_get_bucket_location(struct s3_call *c, struct container *container, void 
 
 int s3_delete_bucket(struct s3_call *c, struct container *container, void *arg)
 {
-    int rc = container_delete(c->os, container->account, container->name, s3_deadline(c), &c->err);
+    bool reseller = c->who && identity_may(c->s3->identity, c->who, "object_store:reseller");
 
     (void)arg;
+    if (!reseller && guard_has_imposed_quota(container->config))
+        return s3_errorf(c, S3_ACCESS_DENIED, GUARD_QUOTA_KEEPS_BUCKET);
+    int rc = container_delete(c->os, container->account, container->name, s3_deadline(c), &c->err);
     if (rc == -E_CONFLICT)
         return s3_error(c, S3_BUCKET_NOT_EMPTY);
     if (rc)

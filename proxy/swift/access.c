@@ -270,6 +270,10 @@ int access_container_itself(struct call *c, struct slice name, enum s3_action ac
     rc = container_open(c->os, c->account, name, true, call_deadline(c), &container, &c->err);
     if (rc == 0)
         rc = access_container(c, container, SLICE_NONE, &need);
+    if (rc == 0 && action == S3_DO_DELETE_BUCKET && !c->reseller && guard_has_imposed_quota(container->config)) {
+        c->why = GUARD_QUOTA_KEEPS_BUCKET;
+        rc = 403;
+    }
     if (rc && rc != -ENOENT) {
         container_unref(container);
         return rc;

@@ -331,6 +331,9 @@ def test_members_cannot_lift_the_quota(world):
     for headers in {'X-Container-Quota-Bytes': '99'}, {'X-Container-Quota-Bytes': ''}, {
             'X-Remove-Container-Quota-Bytes': 'x'}:
         refused(swift('POST', '/' + bucket, None, headers), 'administrator')
+    for send in swift, world.owner.s3:
+        refused(send('DELETE', '/' + bucket), 'administrator')
+    check(b'403' in swift('POST', '?bulk-delete', '/' + bucket)[2])
     ok(swift('POST', '/' + bucket, None, {'X-Container-Meta-Quota-Bytes': '99'}))
     check(swift('HEAD', '/' + bucket)[1]['x-container-quota-bytes'] == '10')
     error = fails('QuotaExceeded', world.owner.boto.put_object, Bucket=bucket, Key='k', Body=SECRET)
