@@ -511,7 +511,7 @@ int s3_with_bucket(struct s3_call *c, s3_bucket_fn fn, void *arg)
 {
     struct s3_need    need = s3_need(c);
     struct container *container;
-    int               rc = s3_bucket_open(c, &need, is_about_settings(c->op), &container);
+    int               rc = s3_bucket_open(c, &need, is_about_settings(c->op) || (c->op->level == S3_BUCKET && c->rq->head), &container);
 
     if (rc)
         return rc;

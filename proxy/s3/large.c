@@ -13,8 +13,11 @@ WAITS static int segment_container(void *ctx, struct slice account, struct slice
     if (account.size && !slice_equal(account, t->container->account))
         return -E_FORBIDDEN;
     int rc = container_open(t->c->os, t->container->account, name, fresh, s3_deadline(t->c), &container, &t->c->err);
-    if (rc == 0 && listing && !s3_may(t->c, container, &list, NULL))
-        rc = s3_error(t->c, S3_ACCESS_DENIED);
+    if (rc == 0 && listing && !s3_may(t->c, container, &list, NULL)) {
+        container_unref(container);
+        /* Access may have been granted through another proxy. */
+        return fresh ? s3_error(t->c, S3_ACCESS_DENIED) : segment_container(ctx, account, name, listing, true, ret_container);
+    }
     if (rc)
         container_unref(container);
     else

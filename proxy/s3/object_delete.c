@@ -335,7 +335,8 @@ WAITS static int batch_run(struct s3_call *c, struct batch *b)
     int               rc = -E_STALE;
 
     for (int attempt = 0; attempt < S3_STALE_ATTEMPTS_MAX && rc == -E_STALE; attempt++) {
-        rc = s3_bucket_find(c, c->bucket, attempt > 0, &container);
+        /* Not from the cache: a batch that is refused whole reads no row, and so would never notice a new policy. */
+        rc = s3_bucket_find(c, c->bucket, true, &container);
         if (rc)
             return rc;
         rc = batch_in_bucket(c, container, b);

@@ -89,6 +89,22 @@ def test_settings(one, other):
               == bool(value), 10)
 
 
+def test_s3_settings(one, other):
+    def s3(client, method, path, body=None):
+        return client.raw(method, path, body, {'X-Auth-Token': client.token})
+
+    def batch_is_denied():
+        batch = '<Delete><Object><Key>k</Key></Object></Delete>'
+        return b'AccessDenied' in s3(other, 'POST', '/cached?delete', batch)[2]
+
+    deny = {'Effect': 'Deny', 'Principal': '*', 'Action': 's3:DeleteObject', 'Resource': 'arn:aws:s3:::cached/*'}
+    check(s3(one, 'PUT', '/cached')[0] == 200)
+    check(s3(one, 'PUT', '/cached?policy', json.dumps({'Statement': [deny]}))[0] < 300 and batch_is_denied())
+    check(s3(one, 'DELETE', '/cached?policy')[0] == 204 and not batch_is_denied())
+    check(s3(other, 'HEAD', '/cached')[0] == 200 and s3(one, 'DELETE', '/cached')[0] == 204)
+    check(s3(other, 'HEAD', '/cached')[0] == 404)
+
+
 def test_heartbeat(s):
     """A slow body makes the request older than the heartbeat interval."""
     def names():
@@ -115,6 +131,7 @@ def main():
         run_portable(Swift(AnyProxy(clients)), Swift(AnyProxy(clients), ''))
         with report.test('a setting made through one proxy binds the others'):
             test_settings(Swift(clients[0]), Swift(clients[1]))
+            test_s3_settings(clients[0], clients[1])
         with report.test('a long bulk delete sends a heartbeat'):
             test_heartbeat(Swift(clients[0]))
     report.exit()
