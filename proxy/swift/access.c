@@ -222,7 +222,7 @@ int access_denied_by_policy(struct call *c, enum s3_action action)
 /* An Allow does not widen what a temporary URL was signed for, nor reach settings that S3 does not have. */
 static bool policy_admits(const struct call *c, const struct access_need *need, enum policy_verdict verdict)
 {
-    return verdict == POLICY_ALLOW && !c->temp && kind_of(need->action) != ACCESS_CONTAINER_WRITE;
+    return verdict == POLICY_ALLOW && !c->temp && !c->synced_us && kind_of(need->action) != ACCESS_CONTAINER_WRITE;
 }
 
 int access_container(struct call *c, const struct container *container, struct slice account, const struct access_need *need)

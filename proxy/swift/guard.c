@@ -39,13 +39,14 @@ static void add_keys(struct policy_keys *keys, const void *ctx)
     }
 }
 
-/* Borrowed until the next wait. The signer of a temporary URL or form is unknown: it acts for the container's project. */
+/* Borrowed until the next wait. The signer of a temporary URL, form or sync request is unknown: it acts for the
+ * container's project. */
 static const struct identity_context *principal(const struct call *c, const struct container *container,
                                                 struct identity_context *signer)
 {
     bool present;
 
-    if (c->temp) {
+    if (c->temp || c->synced_us) {
         *signer = (struct identity_context){.user_id = "temporary-url", .user_name = "temporary-url"};
         snprintf(signer->project_id, sizeof signer->project_id, "%.*s", SLICE_ARG(s3_project_of(container)));
         return signer;
@@ -58,7 +59,7 @@ static const struct identity_context *principal(const struct call *c, const stru
 static bool is_exempt(const struct call *c, const struct identity_context *who,
                       const struct container *container)
 {
-    return !c->temp && c->reseller && who &&
+    return !c->temp && !c->synced_us && c->reseller && who &&
            !slice_equal(slice_str(who->project_id), s3_project_of(container));
 }
 

@@ -59,6 +59,14 @@ with Cloud() as cloud:
         realms = json.loads(ours.raw('GET', '/info')[2])['container_sync']['realms']
         check(realms == {'WORLD': {'clusters': {'SELF': {}}}}, realms)
 
+    with report.test("a policy's Deny for the container's project binds a request"):
+        theirs.call('PUT', '/denied', None, {'X-Container-Sync-Key': KEY})
+        deny = {'Effect': 'Deny', 'Principal': {'AWS': theirs.path.split('AUTH_')[1]}, 'Action': 's3:PutObject',
+                'Resource': 'arn:aws:s3:::denied/*'}
+        policy = json.dumps({'Statement': [deny]})
+        check(theirs.raw('PUT', '/denied?policy', policy, {'X-Auth-Token': theirs.token})[0] < 300)
+        check(signed('PUT', 'o', time.time(), b'', container='denied') == 401 and theirs.listing('denied') == [])
+
     with report.test('a request needs both keys, reaches only its object, and loses to a later one'):
         now = time.time() - 100
         theirs.call('PUT', '/in', None, {'X-Container-Sync-Key': KEY})
