@@ -69,6 +69,24 @@ const struct policy *cinder_policy_named(const struct cinder *cinder, const char
     return policy_current(standard);   /* Records keep the name of one that was removed. */
 }
 
+static bool is_backend_spec(const char *name)
+{
+    return strcmp(name, "volume_backend_name") == 0 || strcmp(name, "capabilities:volume_backend_name") == 0;
+}
+
+/* Cinder's tools choose a place by the backend's name, so that may name the storage policy too. NULL: the default. */
+static const char *policy_wanted(const Rs__CinderType *type)
+{
+    const char *policy = rest_pair(type->extra_specs, type->n_extra_specs, SPEC_POLICY);
+
+    for (size_t i = 0; !policy && i < type->n_extra_specs; i++) {
+        const char *value = type->extra_specs[i]->value;
+        if (is_backend_spec(type->extra_specs[i]->name) && strncmp(value, "<in> ", 5) != 0 && strcasecmp(value, CINDER_BACKEND) != 0)
+            policy = value;
+    }
+    return policy;
+}
+
 const char *cinder_policy_user(const struct cinder *cinder, const struct policy *policy, const char **ret_kind)
 {
     *ret_kind = "volume";
@@ -77,7 +95,7 @@ const char *cinder_policy_user(const struct cinder *cinder, const struct policy 
             return VOLUME_OF(r)->id;
     *ret_kind = "volume type";
     for (const struct mirror_record *r = cinder->rest.mirror.first[TYPE]; r; r = r->after)
-        if (cinder_policy_named(cinder, rest_pair(TYPE_OF(r)->extra_specs, TYPE_OF(r)->n_extra_specs, SPEC_POLICY)) == policy)
+        if (cinder_policy_named(cinder, policy_wanted(TYPE_OF(r))) == policy)
             return TYPE_OF(r)->id;
     return NULL;
 }
@@ -113,15 +131,18 @@ static bool pool_has(const char *name, const char *wanted)
 
 const struct policy *cinder_type_place(const struct cinder *cinder, const Rs__CinderType *type, bool *ret_compress)
 {
-    const char *policy = rest_pair(type->extra_specs, type->n_extra_specs, SPEC_POLICY);
+    const char *policy = policy_wanted(type);
     const char *compress = rest_pair(type->extra_specs, type->n_extra_specs, SPEC_COMPRESS);
 
     *ret_compress = false;
     if (compress)
         read_bool(compress, ret_compress);
-    for (size_t i = 0; i < type->n_extra_specs; i++)
-        if (!pool_has(type->extra_specs[i]->name, type->extra_specs[i]->value))
+    for (size_t i = 0; i < type->n_extra_specs; i++) {
+        const char *name = type->extra_specs[i]->name, *value = type->extra_specs[i]->value;
+        bool        names_policy = policy && is_backend_spec(name) && strcmp(value, policy) == 0;
+        if (!names_policy && !pool_has(name, value))
             return NULL;
+    }
     return cinder_policy_named(cinder, policy);
 }
 

@@ -191,7 +191,7 @@ def test_types(admin, demo):
     fault(admin.ok(400, 'DELETE', path), 'badRequest', 'in use')
     admin.ok(400, 'POST', path + '/extra_specs', {'extra_specs': {'a:b': 'c'}})
     fault(demo.action('/volumes/' + v['id'], 'os-retype', {'new_type': '__DEFAULT__'}, 400), 'badRequest', 'on-demand')
-    twin = admin.ok(200, 'POST', '/types', {'volume_type': {'name': 'twin', 'extra_specs': {'ringstack:storage_policy': 'ec-4-2', 'ringstack:compression': '<is> True'}}})['volume_type']
+    twin = admin.ok(200, 'POST', '/types', {'volume_type': {'name': 'twin', 'extra_specs': {'volume_backend_name': 'ec-4-2', 'ringstack:compression': '<is> True'}}})['volume_type']
     demo.action('/volumes/' + v['id'], 'os-retype', {'new_type': 'twin', 'migration_policy': 'never'})
     check(demo.until('/volumes/' + v['id'], 'available')['volume_type'] == 'twin')
     demo.delete('/volumes/' + v['id'])
