@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/typed.h"
+#include "cluster/admin/buckets.h"
 #include "cluster/cloud_host.h"
 #include "proxy/s3/log_work.h"
 
@@ -112,6 +113,12 @@ static int add_s3_host(struct cloud_plan *plan, const char *name, struct error *
     return add_host("s3-host", plan->s3_hosts, &plan->s3_host_count, name, err);
 }
 
+static int add_scraper(struct cloud_plan *plan, const char *range, struct error *err)
+{
+    (void)plan;
+    return bucket_metrics_allow(range, err);
+}
+
 /* clang-format off */
 #define P settings_plan
 #define TEXT(to, what, fallback) CLI_STRING, .value_name = (what), .text = &(to), .text_default = (fallback)
@@ -163,6 +170,8 @@ static const struct setting settings[] = {
      .more = "A proxy crash loses unwritten records"},
     {"s3-abort-uploads", DEV, "abort unfinished multipart uploads in all buckets after this many days", NUMBER(P.s3_abort_days, CLI_U64, "DAYS", 0, 0, 3650),
      .shown = "never", .more = "Set it on every proxy; see [Abandoned uploads](../api/s3.md#abandoned-uploads)"},
+    {"bucket-metrics-from", DEV, "addresses that may read /metrics/buckets", LIST(add_scraper, "CIDR"), .shown = "loopback",
+     .more = "Up to 64 addresses or CIDR blocks; see [Buckets](metrics.md#buckets)"},
     {"s3-day", DEV, "length of a day in S3 lifecycle rules, for tests", NUMBER(P.s3_day_s, CLI_SECONDS, "TIME", 86400, 1, 86400)},
     {"oidc-source", DEV, "OIDC providers that may be contacted at a loopback address, or at a private one without TLS",
      TEXT(P.oidc_sources, "HOST:PORT ...", NULL), .more = "See [Web identity federation](../api/iam.md#web-identity-federation-oidc)"},

@@ -4,6 +4,7 @@
  * share one report, and the proxy rests between reports in proportion to their cost. */
 #include "cluster/admin/buckets.h"
 
+#include "base/http/forwarded.h"
 #include "base/log.h"
 #include "cluster/cloud_private.h"
 
@@ -32,6 +33,30 @@ static const struct series {
     {"bucket_uploads", "uploads", "Unfinished multipart uploads in a bucket."},
     {"bucket_oldest_upload_seconds", "oldest_upload_s", "Age of a bucket's oldest unfinished upload."},
 };
+
+static struct http_proxies scrapers;
+
+int bucket_metrics_allow(const char *range, struct error *err)
+{
+    int rc = http_proxies_add(&scrapers, range);
+
+    if (rc == -E_LIMIT)
+        return error_set(err, rc, "more than %d bucket-metrics-from ranges", HTTP_PROXIES_MAX);
+    if (rc)
+        return error_set(err, rc, "bucket-metrics-from '%.100s' is not an IP address or a CIDR block", range);
+    return 0;
+}
+
+/* Tenants reach this port's address, and must not learn the names of each other's buckets. */
+static bool may_scrape(const struct http_request *rq)
+{
+    char client[CONN_ADDRESS_MAX];
+
+    http_client_address(rq, client);
+    if (scrapers.count)
+        return http_proxies_trust(&scrapers, client);
+    return strncmp(client, "127.", 4) == 0 || strcmp(client, "::1") == 0;
+}
 
 WAITS static void refresh(void *arg)
 {
@@ -111,6 +136,10 @@ void bucket_metrics_handle(struct cloud *cloud, struct http_request *rq)
     rq->service = "metrics";
     if (!cloud->plan->proxy) {
         answer(rq, 404, SLICE("only a proxy node has the metrics of buckets\n"));
+        return;
+    }
+    if (!may_scrape(rq)) {
+        answer(rq, 403, SLICE("add this address to the setting bucket-metrics-from\n"));
         return;
     }
     if (!latest.running && now >= latest.next_at && cloud->ready && !cloud->stopping)

@@ -22,6 +22,8 @@ WAITS int buckets_report(struct cloud *cloud, int64_t deadline, json_t **ret_rep
 /* Starts the task of the setting s3-abort-uploads, if that is on. */
 int buckets_expire_uploads(struct cloud *cloud, struct error *err);
 
+/* One address or CIDR block of the setting bucket-metrics-from. Before the node starts. */
+int bucket_metrics_allow(const char *range, struct error *err);
 /* Answers GET /metrics/buckets (bucket_metrics.c). */
 WAITS void bucket_metrics_handle(struct cloud *cloud, struct http_request *rq);
 

@@ -94,7 +94,9 @@ def the_report_is_bounded(cloud):
 
 
 def abandoned_uploads():
-    with Cloud('--no-compute', '--s3-day', '1', '--s3-abort-uploads', '3') as cloud:
+    with Cloud('--no-compute', '--s3-day', '1', '--s3-abort-uploads', '3',
+               '--bucket-metrics-from', '192.0.2.0/24') as cloud:
+        check(Client(cloud.base + 11).raw('GET', '/metrics/buckets')[0] == 403)
         s3 = clients(cloud)[1]
         s3.create_bucket(Bucket='no-rules')
         s3.put_object(Bucket='no-rules', Key='kept')
