@@ -187,20 +187,26 @@ WAITS static int probe_bucket(struct target_client *client, int64_t deadline, st
 {
     const Rs__Target *target = target_client_record(client);
     const struct http_query query[] = {{SLICE("list-type"), SLICE("2")},
+                                       {SLICE("encoding-type"), SLICE("url")},
                                        {SLICE("max-keys"), SLICE("1")},
                                        {SLICE("prefix"), arena_dup(arena, slice_str(target->prefix))}};
     const struct target_call steps[] = {
-        {.method = "GET", .query = query, .query_count = 3, .deadline = deadline},
+        {.method = "GET", .query = query, .query_count = 4, .deadline = deadline},
         {.method = "PUT", .key = SLICE(PROBE_KEY), .body = SLICE("ringstack\n"), .deadline = deadline},
         {.method = "GET", .key = SLICE(PROBE_KEY), .deadline = deadline},
         {.method = "DELETE", .key = SLICE(PROBE_KEY), .deadline = deadline},
     };
     struct target_answer answer;
+    struct target_page page;
 
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
         int rc = target_call(client, &steps[i], arena, &answer, err);
         if (rc)
             return rc;
+        /* A web server that says 200 to everything would seem to take backups. */
+        if (i == 0 && target_page_parse(answer.body, "", arena, &page) != 0)
+            return error_set(err, -E_SYNTAX, "target '%s' did not answer with an S3 listing",
+                             target_client_record(client)->name);
     }
     return 0;
 }

@@ -232,11 +232,43 @@ static uint32_t count_targets(const struct targets *targets)
     return count;
 }
 
-static bool has_claim(const struct targets *targets, const char *name, const char *bucket)
+/* The project that has claimed the bucket; NULL: none. */
+static const char *owner_of(const struct targets *targets, const char *name, const char *bucket)
 {
     char id[MIRROR_KEY_MAX];
+    const struct mirror_record *claim =
+        mirror_key(id, "%s/%s", name, bucket) == 0 ? mirror_get(&targets->mirror, CLAIM, id) : NULL;
 
-    return mirror_key(id, "%s/%s", name, bucket) == 0 && mirror_get(&targets->mirror, CLAIM, id);
+    return claim ? MIRROR_MESSAGE(claim, Rs__TargetClaim)->project_id : NULL;
+}
+
+/* Targets with the same endpoint reach the same buckets, so what one of them holds counts for all. */
+static bool takes_replicas(const struct targets *targets, const Rs__Target *target)
+{
+    for (const struct mirror_record *r = targets->mirror.first[RECORD]; r; r = r->after) {
+        const Rs__Target *t = MIRROR_MESSAGE(r, Rs__Target);
+
+        if ((strcmp(t->name, target->name) == 0 || strcasecmp(t->endpoint, target->endpoint) == 0) &&
+            owner_of(targets, t->name, target->bucket))
+            return true;
+    }
+    return false;
+}
+
+static bool is_of_others(const struct targets *targets, const char *endpoint, const char *project,
+                         const char *bucket)
+{
+    for (const struct mirror_record *r = targets->mirror.first[RECORD]; r; r = r->after) {
+        const Rs__Target *t = MIRROR_MESSAGE(r, Rs__Target);
+        const char *owner = owner_of(targets, t->name, bucket);
+
+        if (strcasecmp(t->endpoint, endpoint) != 0)
+            continue;
+        if (strcmp(bucket, t->bucket) == 0 ||
+            (owner && strcmp(owner, project) != 0 && target_serves(t, owner)))
+            return true;
+    }
+    return false;
 }
 
 int target_store(struct targets *targets, const struct target_settings *settings, uint64_t revision,
@@ -252,7 +284,7 @@ int target_store(struct targets *targets, const struct target_settings *settings
         return rc;
     if (revision == 0 && count_targets(targets) >= TARGETS_MAX)
         return error_set(err, -E_LIMIT, "a cluster has at most %d targets", TARGETS_MAX);
-    if (has_claim(targets, target.name, target.bucket))
+    if (takes_replicas(targets, &target))
         return error_set(err, -E_CONFLICT,
                          "the bucket '%s' takes a project's replicas; choose another for backups",
                          target.bucket);
@@ -311,7 +343,7 @@ WAITS static int try_claim(struct targets *targets, const char *name, const char
     const char *owner = old ? MIRROR_MESSAGE(old, Rs__TargetClaim)->project_id : NULL;
     if (owner && strcmp(owner, project) == 0)
         return 0;
-    if (strcmp(bucket, target->bucket) == 0 || (owner && target_serves(target, owner)))
+    if (is_of_others(targets, target->endpoint, project, bucket))
         return error_set(err, -E_FORBIDDEN, "That bucket of target '%s' is in use by others. Choose another.",
                          name);
     uint32_t held = 0;

@@ -117,6 +117,9 @@ with Cloud() as cloud:
         refused(target(cloud.data, 'check', 'mock'), '307')
         check(len(mock.seen) == 1)
 
+    with report.test('a server that says 200 to everything takes no backups'):
+        refused(add('bad', '--bucket', 'vault', endpoint=mock.url), 'S3 listing')
+
     with report.test("a request is signed again by the target's clock"):
         theirs = time.time() + 3 * 365 * 86400
         date = email.utils.formatdate(theirs, usegmt=True)

@@ -236,6 +236,23 @@ WAITS static void a_bucket_belongs_to_the_first_project(struct fixture *f)
                      -E_CONFLICT);
 }
 
+WAITS static void targets_with_one_endpoint_share_its_buckets(struct fixture *f)
+{
+    f->settings.record.name = "twin";
+    f->settings.record.bucket = f->settings.record.prefix = "";
+    assert_int_equal(target_store(f->targets, &f->settings, 0, NULL), 0);
+    assert_int_equal(target_claim_bucket(f->targets, "twin", "p1", "vault", NULL), -E_FORBIDDEN);
+    assert_int_equal(target_claim_bucket(f->targets, "far", "p1", "b", NULL), 0);
+    assert_int_equal(target_claim_bucket(f->targets, "twin", "p2", "b", NULL), -E_FORBIDDEN);
+    assert_int_equal(target_claim_bucket(f->targets, "twin", "p1", "b", NULL), 0);
+    f->settings.record.name = "third";
+    f->settings.record.bucket = "b";
+    assert_int_equal(target_store(f->targets, &f->settings, 0, NULL), -E_CONFLICT);
+    f->settings.record.endpoint = "https://other.example.org";
+    assert_int_equal(target_store(f->targets, &f->settings, 0, NULL), 0);
+    assert_int_equal(target_claim_bucket(f->targets, "third", "p2", "vault", NULL), 0);
+}
+
 /* Asks the guard alone: no socket is opened. */
 static bool allowed(const char *origin, const char *text)
 {
@@ -274,6 +291,7 @@ int main(void)
         IN_LOOP(a_listing_goes_through_its_pages),
         IN_LOOP(an_open_client_follows_the_limit_and_the_removal),
         IN_LOOP(a_bucket_belongs_to_the_first_project),
+        IN_LOOP(targets_with_one_endpoint_share_its_buckets),
         cmocka_unit_test(a_name_may_not_lead_to_this_machine_or_its_link),
     };
 
