@@ -19,6 +19,7 @@ enum {
     LOOK_S = 10,
     APART_S = 120,       /* Between attempts. It leaves time for a second one within five minutes. */
     UNCHANGED_S = 86400, /* A store without changes is backed up so often. */
+    UNFINISHED_S = 900,  /* When no attempt has ended for so long, the backups count as failing. */
     WATCH_AGAIN_MS = 1000,
     STOP_MS = 5000, /* A task on a hung drive is left behind. */
     DUMP_TRIES = 3,
@@ -50,6 +51,7 @@ struct status {
     char key[KEY_BYTES];
     uint64_t stored_at; /* The record's own revision. */
     json_int_t attempt_s, done_s, revision;
+    json_int_t begun_s; /* Of the first attempt since one has ended; 0: there is none. */
     struct error failure;
 };
 
@@ -66,6 +68,10 @@ WAITS static int read_status(struct cloud *cloud, const char *destination, struc
     ret->attempt_s = json_number_of(record, "attempt");
     ret->done_s = json_number_of(record, "time");
     ret->revision = json_number_of(record, "revision");
+    ret->begun_s = json_number_of(record, "begun");
+    /* It was carried over from another store, whose revisions would hide the changes of this one. */
+    if ((uint64_t)ret->revision > ret->stored_at)
+        ret->revision = ret->done_s = 0;
     snprintf(ret->failure.text, sizeof ret->failure.text, "%s", json_text_of(record, "error"));
     json_decref(record);
     arena_done(&arena);
@@ -78,8 +84,8 @@ WAITS static int write_status(struct cloud *cloud, struct status *s, bool claim)
     for (char *c = s->failure.text; *c; c++) /* A target's words need not be UTF-8. */
         if (*c & 0x80)
             *c = '?';
-    json_t *record = json_pack("{s:I, s:I, s:I, s:s}", "attempt", s->attempt_s, "time", s->done_s, "revision",
-                               s->revision, "error", s->failure.text);
+    json_t *record = json_pack("{s:I, s:I, s:I, s:I, s:s}", "attempt", s->attempt_s, "begun", s->begun_s,
+                               "time", s->done_s, "revision", s->revision, "error", s->failure.text);
     char *text = json_dumps(record, JSON_COMPACT);
     struct control_compare same = {
         .kind = CONTROL_IF_MOD_REVISION, .key = slice_str(s->key), .revision = s->stored_at};
@@ -127,7 +133,7 @@ static bool is_due(struct cloud *cloud, const struct status *s)
 {
     if (llabs(now_s(cloud) - s->attempt_s) < APART_S)
         return false;
-    return s->failure.text[0] || (uint64_t)s->revision < changed_revision ||
+    return s->failure.text[0] || s->begun_s || (uint64_t)s->revision < changed_revision ||
            llabs(now_s(cloud) - s->done_s) >= UNCHANGED_S;
 }
 
@@ -144,11 +150,13 @@ WAITS static int back_up(struct cloud *cloud, const char *destination, bool forc
     if (rc || !(forced || is_due(cloud, &s)) || (rc = recovery_sealer_load(cloud->control, &sealer)) != 0)
         return rc;
     s.attempt_s = now_s(cloud);
+    s.begun_s = s.begun_s ? s.begun_s : s.attempt_s;
     if ((rc = write_status(cloud, &s, !forced)) != 0)
         return rc;
     rc = make_and_store(cloud, destination, &sealer, &revision, &why);
     if (rc && cloud->stopping)
         return -ECANCELED;
+    s.begun_s = 0;
     if (rc) {
         error_set(&s.failure, rc, "%s", why.text[0] ? why.text : error_text(rc));
         log_warn("control.backup_failed", "to=%s why=\"%s\"", destination, s.failure.text);
@@ -293,6 +301,10 @@ json_t *control_backups_status(struct cloud *cloud)
             json_decref(destinations);
             return NULL;
         }
+        /* A proxy that hangs on a drive, or dies each time, writes no error. */
+        if (!s.failure.text[0] && s.begun_s && now_s(cloud) - s.begun_s >= UNFINISHED_S)
+            error_set(&s.failure, -ETIMEDOUT, "no attempt has ended for %lld minutes",
+                      (now_s(cloud) - s.begun_s) / 60);
         json_array_append_new(destinations, json_pack("{s:s, s:o?, s:o}", "name", name, "time",
                                                       s.done_s ? json_integer(s.done_s) : NULL, "error",
                                                       json_text_or_null(s.failure.text)));
