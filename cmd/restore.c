@@ -56,14 +56,10 @@ static int require_stopped(struct restore *r)
 static int run(struct restore *r, const struct cli_command *command, const struct cli_list *drives)
 {
     struct kernel_options options = {.cpu_threads = 1, .io_threads = 2, .no_uring = true};
-    bool data_given = r->data != NULL;
 
-    if (!data_given)
-        r->data =
-            access("data", F_OK) != 0 && access(CLIENT_INSTALLED, F_OK) == 0 ? CLIENT_INSTALLED : "data";
     log_set_level(LOG_ERROR);
     r->places = json_object();
-    int rc = restore_read_config(r, data_given);
+    int rc = restore_read_config(r);
     for (uint32_t i = 0; rc == 0 && drives && i < drives->count; i++) {
         if (access(drives->value[i], R_OK) != 0)
             rc = error_set(&r->err, -errno, "--drive %.150s: %s", drives->value[i], strerror(errno));

@@ -30,8 +30,8 @@ struct restore {
     int rc;
 };
 
-/* restore_store.c: finds out the kind of store, and refuses options that contradict the configuration. */
-int restore_read_config(struct restore *r, bool data_given);
+/* restore_store.c: finds the data directory and the kind of store; refuses options that contradict the configuration. */
+int restore_read_config(struct restore *r);
 WAITS int restore_write_store(struct restore *r);
 
 /* restore_source.c: fills 'places'; reads the backup into 'records'; or prints the backups. */

@@ -11,6 +11,8 @@
 #include "proto/cinder.pb-c.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/identity.pb-c.h"
+#include "proto/image.pb-c.h"
+#include "proto/recovery.pb-c.h"
 #include "proto/server.pb-c.h"
 
 #define USERS "identity/user/"
@@ -226,6 +228,34 @@ static void edit_server(struct editing *e, const struct control_entry *entry)
     replace(e, entry->key, &s->base, "server", import ? "missing" : "interrupted");
 }
 
+/* The next start would delete the disk of an upload that has probably finished. The comparison adopts it instead. */
+static void edit_image(struct editing *e, const struct control_entry *entry)
+{
+    Rs__GlanceImage *image = RECORD_UNPACK(&e->arena, rs__glance_image, entry->value);
+
+    if (!image || !image->incoming || !image->writer[0])
+        return;
+    image->incoming = NULL;
+    image->writer = "";
+    image->status = "queued";
+    replace(e, entry->key, &image->base, "image", NULL);
+}
+
+/* It would fail on its interrupted volumes and delete them, although they may have been in use since. */
+static void edit_point_restore(struct editing *e, const struct control_entry *entry)
+{
+    Rs__RecoveryRestore *restore = RECORD_UNPACK(&e->arena, rs__recovery_restore, entry->value);
+
+    if (!restore || e->r->import ||
+        (restore->stage != RS__RECOVERY_STAGE__RECOVERY_QUEUED &&
+         restore->stage != RS__RECOVERY_STAGE__RECOVERY_HANDING))
+        return;
+    restore->stage = RS__RECOVERY_STAGE__RECOVERY_DONE;
+    restore->status = "error";
+    restore->fail_reason = "The control store was restored from a backup that was made during this restore.";
+    replace(e, entry->key, &restore->base, "restore", "interrupted");
+}
+
 static void edit_each(struct editing *e, const char *prefix,
                       void (*edit)(struct editing *e, const struct control_entry *entry))
 {
@@ -296,11 +326,13 @@ WAITS static void compare_hints(struct editing *e)
 
 static void add_state(struct restore *r)
 {
-    char text[128];
+    bool newest = !r->backup && !r->adopted_count && !r->import;
+    char text[160];
 
     snprintf(text, sizeof text,
-             "{\"pending\":true,\"import\":%s,\"backup_time\":%" PRIu64 ",\"time\":%" PRId64 "}",
-             r->import ? "true" : "false", r->restored.time_us / 1000000,
+             "{\"pending\":true,\"import\":%s,\"newest\":%s,\"backup_time\":%" PRIu64 ",\"time\":%" PRId64
+             "}",
+             r->import ? "true" : "false", newest ? "true" : "false", r->restored.time_us / 1000000,
              (int64_t)(env_wall(r->env) / NS_PER_S));
     keyset_set(&r->records, SLICE(RESTORE_STATE), slice_str(text));
     if (r->reset_admin)
@@ -322,6 +354,8 @@ int restore_prepare(struct restore *r)
     edit_each(&e, "cinder/volume/", edit_volume);
     edit_each(&e, "cinder/backup/", edit_backup);
     edit_each(&e, "nova/server/", edit_server);
+    edit_each(&e, "glance/image/", edit_image);
+    edit_each(&e, "recovery/restore/", edit_point_restore);
     if (!r->adopted_count)
         compare_hints(&e);
     KEYSET_EACH(finding, &e.findings, "")

@@ -15,6 +15,8 @@
 #include "cmd/restore.h"
 #include "proxy/target/client.h"
 
+enum { CLOCKS_APART_S = 300 };
+
 #define EACH_PLACE(at, r)                                                                                    \
     for (void *at = json_object_iter((r)->places); at; at = json_object_iter_next((r)->places, at))
 
@@ -216,6 +218,12 @@ static int none_found(const struct source *s, bool damaged)
                                : "name the drives with --drive, or a target with --endpoint");
 }
 
+/* A proxy whose clock was ahead leaves backups that sort before newer ones. */
+static bool is_from_the_future(const struct restore *r, const struct sealed_dump *d)
+{
+    return (int64_t)(d->time_us / 1000000) > env_wall(r->env) / NS_PER_S + CLOCKS_APART_S;
+}
+
 /* An older backup stands in for a damaged one, but not for one that needs another key. */
 WAITS static int open_newest(struct source *s)
 {
@@ -229,6 +237,11 @@ WAITS static int open_newest(struct source *s)
 
         if (d->cluster != cluster || !is_wanted(s->r, d))
             continue;
+        if (!s->r->backup && is_from_the_future(s->r, d))
+            return error_set(&s->r->err, -E_CONFLICT,
+                             "the backup %s is dated in the future and may not be the newest; set this "
+                             "machine's clock, or name a backup (see --list)",
+                             d->name);
         if (strcmp(d->key_id, key_id) != 0)
             return error_set(
                 &s->r->err, -E_FORBIDDEN,

@@ -8,6 +8,7 @@
 #include "base/config.h"
 #include "cluster/drives/layout.h"
 #include "cluster/members/cluster_revive.h"
+#include "cmd/client.h"
 #include "cmd/restore.h"
 
 #define DEFAULT_CONFIG "/etc/ringstack/node.conf"
@@ -29,6 +30,12 @@ static bool data_has(const struct restore *r, const char *name)
     char path[ENV_PATH_MAX];
 
     return snprintf(path, sizeof path, "%s/%s", r->data, name) < (int)sizeof path && access(path, F_OK) == 0;
+}
+
+/* Any directory may be named "data". Only that of a cloud comes before the installed node's. */
+static bool is_of_a_cloud(const struct restore *r)
+{
+    return data_has(r, "control") || data_has(r, CLUSTER_COPY_NAME) || data_has(r, "openrc");
 }
 
 static int without_config(struct restore *r)
@@ -103,11 +110,15 @@ static int with_config(struct restore *r)
     return 0;
 }
 
-int restore_read_config(struct restore *r, bool data_given)
+int restore_read_config(struct restore *r)
 {
-    bool given = r->config_file != NULL;
+    bool given = r->config_file != NULL, data_given = r->data != NULL;
     const char *data = "";
 
+    r->data = data_given ? r->data : "data";
+    bool data_known = data_given || is_of_a_cloud(r);
+    if (!data_known && access(CLIENT_INSTALLED, F_OK) == 0)
+        r->data = CLIENT_INSTALLED;
     r->config_file = given ? r->config_file : DEFAULT_CONFIG;
     if (!given && access(r->config_file, R_OK) != 0)
         return without_config(r);
@@ -116,7 +127,7 @@ int restore_read_config(struct restore *r, bool data_given)
         rc = config_path(config_find(r->config, "self", ""), "data", "", &data, &r->err);
     if (rc)
         return rc;
-    if (data[0] && !data_given && (given || access("data", F_OK) != 0))
+    if (data[0] && !data_given && (given || !data_known))
         r->data = data;
     if (same_directory(data, r->data) || (given && !data[0]))
         return with_config(r);

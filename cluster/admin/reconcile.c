@@ -5,10 +5,12 @@
 #include "cluster/admin/reconcile.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/json.h"
 #include "base/log.h"
 #include "base/record.h"
+#include "cluster/admin/control_backups.h"
 #include "cluster/admin/recent_changes.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/image.pb-c.h"
@@ -412,6 +414,31 @@ WAITS static int adopt_volume(struct pass *p, const char *id)
     return rc ? rc : adopt_snapshots(p, v, &disk);
 }
 
+/* --- Backups. --- */
+
+/* The newest backup on a machine that was down is not the cluster's newest. */
+WAITS static int report_newer_backup(struct pass *p, const json_t *state)
+{
+    uint64_t from_s = (uint64_t)json_number_of(state, "backup_time");
+    uint64_t to_s = (uint64_t)json_number_of(state, "time");
+    struct sealed_dumps list = {0};
+    int rc = control_backups_at(p->cloud, NULL, &list, &p->err);
+
+    for (uint32_t i = 0; rc == 0 && i < list.count; i++) {
+        const struct sealed_dump *d = &list.item[i];
+        uint64_t time_s = d->time_us / 1000000;
+
+        if (d->cluster != p->cloud->cluster_id || time_s <= from_s || time_s > to_s)
+            continue;
+        struct control_entry finding =
+            finding_entry(&p->arena, &(struct finding){"control-backup", d->name, "", "newer"});
+        rc = finding.value.size ? control_put(p->cloud->control, finding.key, finding.value, NULL) : -ENOMEM;
+        break;
+    }
+    free(list.item);
+    return rc;
+}
+
 /* --- A pass. --- */
 
 /* Trouble with one record or disk is left for the next pass, and does not hold up the others. */
@@ -476,6 +503,8 @@ WAITS static int run_pass(struct cloud *cloud, json_t *state, uint64_t revision)
     arena_init(&p.arena, STEP_BYTES_MAX);
     recent_changes_load(cloud->env, cloud->plan->data, cloud->cluster_id, 0, &p.hints);
     int rc = p.disks && p.mentioned ? compare(&p) : -ENOMEM;
+    if (rc == 0 && json_is_true(json_object_get(state, "newest")))
+        rc = report_newer_backup(&p, state);
     const char *obstacle = "";
     if (rc)
         obstacle = p.err.code == rc && p.err.text[0] ? p.err.text : error_text(rc);

@@ -15,6 +15,7 @@ from testkit.rack_data import cinder, fill_volume, read_volume
 from testkit.rack_holdings import Holdings, call, create, removals
 
 KEY = ROOM + '/recovery-key'
+SAMPLE_KEY = 'RSK1-CHJPC-SV8D5-N6PV3-DDSQQ-0WBJE-DT7AX-KQT43-33S2C'
 MOVE_S = 300
 
 
@@ -145,6 +146,7 @@ def test_storage_node(top):
     """A storage node may not change the members, so it can only keep its copy and say so."""
     one, two = members.Machine(top, 'one'), members.Machine(top, 'two')
     one.drives = []
+    two.drives.append(top + '/two-drive3')    # replicated-2 keeps its metadata on three.
     restore = 'restore', top + '/backup', '--config', one.config, '--replace'
 
     def checks():
@@ -182,10 +184,26 @@ def test_storage_node(top):
         two.process.stop()
 
 
+def test_other_data_directory(top):
+    """A directory that happens to be named data does not get the store of the installed node."""
+    Path(top, 'data').mkdir()
+    samples = Path(__file__).resolve().parents[1] / 'compat'
+    configured = ('mount -t tmpfs none /etc && mkdir /etc/ringstack && printf "%s\\n" [self] "roles = storage" '
+                  f'"data = {top}/own" [etcd] "own = true" > /etc/ringstack/node.conf')
+    installed = 'mount -t tmpfs none /etc && mount -t tmpfs none /var/lib && mkdir -p /var/lib/ringstack/etcd'
+    for prepare, why in (configured, 'control role'), (installed, 'own etcd'):
+        done = subprocess.run(['unshare', '-m', 'sh', '-c', prepare + ' && exec "$@"', 'sh', PROGRAM, 'cluster',
+                               'restore', samples / 'control-backup', '--recovery-key', '-'],
+                              cwd=top, input=SAMPLE_KEY, capture_output=True, text=True)
+        check(done.returncode == 1 and why in done.stderr, done)
+
+
 def main():
     enclose()
     subprocess.run(['ip', 'link', 'set', 'lo', 'up'], check=True)
     report = Report()
+    with report.test('a_directory_named_data__is_not_taken_for_the_nodes'):
+        test_other_data_directory(tempfile.mkdtemp(dir=ROOM))
     with report.test('a_storage_node__keeps_its_newer_copy'):
         test_storage_node(tempfile.mkdtemp(dir=ROOM))
     with Rack(policies='replicated-3 ec-2-1', logs='control_restore',

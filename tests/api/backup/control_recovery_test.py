@@ -2,14 +2,16 @@
 """Goal: automatic backups open only with the recovery key, a restore keeps what the drives know better, and a new
 cloud takes over from a lost one. tests/long/control_restore_test.py does it on three machines."""
 import base64
+import calendar
 import json
 import os
 import shutil
 import subprocess
+import time
 import urllib.request
 from pathlib import Path
 
-from testkit import glance, nova
+from testkit import glance, nova, recovery
 from testkit.cinder import Api
 from testkit.cloud import PASSWORD, PROGRAM, Cloud, Report, check, payload, until, until_seen
 from testkit.keystone import demo_password, keystone
@@ -20,6 +22,7 @@ from testkit.targets import add_target, endpoint_of
 BLOCK = payload('block', 4096)
 OPTIONS = '--no-compute', '--drives', '3'
 NEW_OPTIONS = '--no-compute', '--drives', '4', '--admin-password', PASSWORD + 'new'
+NAME_TIME = '%Y%m%dT%H%M%SZ'
 report = Report()
 
 
@@ -97,8 +100,15 @@ def test_reconcile(cloud, key):
     grown, gone = demo.volume()['id'], demo.volume()['id']
     old_snapshot, old_image = demo.snapshot(grown)['id'], images.image(BLOCK)['id']
     user = keystone(cloud, 'POST', '/users', {'user': {'name': 'dismissed'}}, admin.token)[0]['user']['id']
-    ringstack(cloud, 'cluster', 'backups', '--now')
-    backup = on_drives(cloud)[-1].name
+    slow, backups = images.image(), []
+
+    def upload():
+        yield BLOCK
+        glance.await_status(images, slow, 'saving')
+        backups.extend(ask(cloud, 'cluster', 'backups', '--now')['destinations'][0]['backups'])
+        yield BLOCK
+    check(images.raw('PUT', slow['file'], upload(), glance.DATA)[0] == 204)
+    backup = backups[0]['name']
     demo.delete('/volumes/' + gone)
     demo.delete('/snapshots/' + old_snapshot)
     images.ok(204, 'DELETE', '/v2/images/' + old_image)
@@ -118,13 +128,14 @@ def test_reconcile(cloud, key):
     cloud.start()
     wanted = {('came-back', 'user', user), ('missing', 'volume', gone), ('missing', 'snapshot', old_snapshot),
               ('missing', 'image', old_image), ('resized', 'volume', grown), ('adopted', 'volume', new),
-              ('adopted', 'snapshot', snapshot), ('adopted', 'image', image)}
+              ('adopted', 'snapshot', snapshot), ('adopted', 'image', image), ('adopted', 'image', slow['id'])}
     check(findings(cloud) == wanted, findings(cloud) ^ wanted)
     until_seen('the volumes', lambda: {v['id']: (v['status'],
                                                  v['size']) for v in demo.ok(200, 'GET', '/volumes/detail')['volumes']},
                lambda seen: seen == {gone: ('error', 1), grown: ('available', 2), new: ('available', 1)})
     check(demo.until('/snapshots/' + snapshot, 'available')['name'] == 'later')
     check(images.raw('GET', f'/v2/images/{image}/file')[2] == BLOCK)
+    check(images.raw('GET', slow['file'])[2] == BLOCK * 2)
     with Disk(cloud.base + 9, demo.volume(snapshot_id=snapshot)['id']) as disk:
         check(disk.read(0, len(BLOCK)) == BLOCK)
     demo.ok(202, 'DELETE', '/volumes/' + gone)
@@ -140,9 +151,21 @@ def test_without_hints(cloud, key, backup, volume):
     Path(cloud.data, 'control-changes').unlink()
     damaged = Path(cloud.data, 'drive1', 'control-backups', backup)
     damaged.write_bytes(damaged.read_bytes()[:-1] + b'!?')
-    check('skipped' in ringstack(cloud, 'cluster', 'restore', backup, '--recovery-key', key))
+    for path in on_drives(cloud):
+        if path.name != backup:
+            path.unlink()
+    cluster, made, key_id = backup.split('-')
+    made_s = calendar.timegm(time.strptime(made, NAME_TIME))
+    newer, future = (f'{cluster}-{time.strftime(NAME_TIME, time.gmtime(made_s + s))}-{key_id}' for s in (1, 86400))
+    damaged.with_name(future).touch()
+    check('in the future' in ringstack(cloud, 'cluster', 'restore', '--recovery-key', key, status=1))
+    damaged.with_name(future).unlink()
+    until('the time of the newer backup has passed', lambda: time.time() > made_s + 1)
+    check('skipped' in ringstack(cloud, 'cluster', 'restore', '--recovery-key', key))
+    damaged.with_name(newer).touch()    # As on a machine that the restore did not see.
     cloud.start()
-    check(('adopted', 'volume', volume) in findings(cloud), findings(cloud))
+    check({('adopted', 'volume', volume), ('newer', 'control-backup', newer)} <= findings(cloud), findings(cloud))
+    damaged.with_name(newer).unlink()
     admin = Api(cloud)
     until_seen('it is the admin\'s', lambda: admin.ok(200, 'GET', '/volumes')['volumes'],
                lambda seen: 'recovered-' + volume in [v['name'] for v in seen])
@@ -215,6 +238,25 @@ def test_import(old, key, vault, new):
     check(len({backup['name'].split('-')[0] for backup in at_target}) == 2, at_target)
 
 
+def test_running_restore(cloud, vault):
+    """The restore of a point may have ended after the backup, so its volume has to stay."""
+    ringstack(cloud, 'target', 'set', 'far', '--all-projects')
+    servers, volumes = nova.Api(cloud, 'admin', PASSWORD + 'new'), Api(cloud, 'admin', PASSWORD + 'new')
+    point = recovery.answer(servers, 'backup', 'create', '--volume', volumes.volume()['id'], '--target', 'far')
+    vault.process.kill()
+    restore = servers.ok(202, 'POST', '/restores', {'restore': {'recovery_point_id': point['id']}})['restore']
+    path = '/volumes/' + restore['volume_ids'][0]
+    until('the volume is being restored',
+          lambda: volumes.call('GET', path)[1].get('volume', {}).get('status') == 'restoring-backup')
+    dump(cloud)
+    lose_store(cloud)
+    ringstack(cloud, 'cluster', 'restore', cloud.dir + '/dump')
+    cloud.start()
+    check(('interrupted', 'restore', restore['id']) in findings(cloud), findings(cloud))
+    check(recovery.reaches(servers, '/restores/' + restore['id'], 'error')['volume_ids'] == restore['volume_ids'])
+    check(volumes.ok(200, 'GET', path)['volume']['status'] == 'error')
+
+
 def main():
     with Cloud(*OPTIONS) as cloud:
         key = Path(cloud.data, 'recovery-key')
@@ -228,9 +270,11 @@ def main():
             test_without_hints(cloud, key, backup, volume)
         with report.test('control_recovery.the_wrong_store_is_refused', essential=True):
             test_wrong_store(cloud, key)
-        with report.test('control_recovery.a_new_cloud_takes_over'):
-            with Cloud(*OPTIONS) as vault, Cloud(*NEW_OPTIONS) as new:
+        with Cloud(*OPTIONS) as vault, Cloud(*NEW_OPTIONS) as new:
+            with report.test('control_recovery.a_new_cloud_takes_over', essential=True):
                 test_import(cloud, key, vault, new)
+            with report.test('control_recovery.a_running_restore_keeps_its_volume'):
+                test_running_restore(new, vault)
 
 
 if __name__ == '__main__':
