@@ -100,9 +100,11 @@ class Samples:
         for container in 'links', 'archive':
             self.read('get', 'swift', account + container + '?format=json')
         # An administrator's quota, and a name with a version but no current one.
-        put('unlinked', headers={'X-Versions-Enabled': 'true', 'X-Container-Quota-Bytes': '1000'})
+        self.probes.call('swift', 'PUT', account + 'unlinked', None,
+                         {'X-Versions-Enabled': 'true', 'X-Container-Quota-Bytes': '1000'})
         self.probes.call('swift', 'PUT', account + 'unlinked/o', b'kept')
         self.probes.call('swift', 'DELETE', account + 'unlinked/o?version-id=null')
+        self.read('swift', account + 'unlinked?format=json')
         self.read('get', 'swift', account + 'unlinked?versions&format=json')
 
     def sharded_container(self):
