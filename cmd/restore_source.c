@@ -17,8 +17,10 @@
 
 enum { CLOCKS_APART_S = 300 };
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): 'at' is declared. */
 #define EACH_PLACE(at, r)                                                                                    \
     for (void *at = json_object_iter((r)->places); at; at = json_object_iter_next((r)->places, at))
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 /* --- This machine's drives. --- */
 

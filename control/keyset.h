@@ -21,8 +21,10 @@ const struct control_entry *keyset_find(const struct keyset *set, struct slice k
 /* The first entry with the prefix after 'previous', or with NULL the very first. NULL: there is none. */
 const struct control_entry *keyset_next(const struct keyset *set, const char *prefix,
                                         const struct control_entry *previous);
+/* NOLINTBEGIN(bugprone-macro-parentheses): 'e' is declared. */
 #define KEYSET_EACH(e, set, prefix)                                                                          \
     for (const struct control_entry *e = keyset_next(set, prefix, NULL); e; e = keyset_next(set, prefix, e))
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 /* Both copy. Replacing a key moves no entry. */
 void keyset_put(struct keyset *set, const struct control_entry *entry);

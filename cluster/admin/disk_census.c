@@ -21,7 +21,7 @@ static bool take_first(void *arg, struct slice key, struct slice value)
     struct sighting *s = arg;
 
     (void)value;
-    if (key.size < 1 + SHARD_ID_BYTES)
+    if (!key.data || key.size < 1 + SHARD_ID_BYTES)
         return true;
     s->found = true;
     s->is_head = slice_equal(slice_from(key, 1 + SHARD_ID_BYTES), DISK_HEAD_ROW);

@@ -72,8 +72,8 @@ WAITS static bool is_off(struct nova *nova, const char *id, bool *ret_resting)
     return state == GUEST_NONE || state == GUEST_OFF || state == GUEST_CRASHED;
 }
 
-/* Frees 'guest' unless another attempt is needed. */
-WAITS static void attempt_thaw(struct nova *nova, struct frozen *guest)
+/* Frees 'guest', or returns false: another attempt is needed. */
+WAITS static bool attempt_thaw(struct nova *nova, struct frozen *guest)
 {
     struct env *env = nova->options.env;
     char path[MARK_PATH_MAX];
@@ -88,7 +88,7 @@ WAITS static void attempt_thaw(struct nova *nova, struct frozen *guest)
     if (!done && (resting || task_cancelled() || guest->tries_left-- > 0)) {
         guest->thaw_at = env_now(env) + RETRY_S * NS_PER_S;
         guest->busy = false;
-        return;
+        return false;
     }
     if (!done)
         log_warn("server.not_thawed", "server=%s why=\"%s\"", guest->id, err.text);
@@ -96,6 +96,7 @@ WAITS static void attempt_thaw(struct nova *nova, struct frozen *guest)
     env_unlink(env, path);
     *slot_of(nova->freezer, guest->id) = guest->next;
     free(guest);
+    return true;
 }
 
 static struct frozen *first_due(const struct freezer *freezer, int64_t now)
@@ -210,11 +211,10 @@ void freezer_stop(struct nova *nova)
     if (freezer == NULL)
         return;
     task_group_close(&freezer->tasks);
-    while (freezer->first) {
-        struct frozen *guest = freezer->first;
+    for (struct frozen *guest = freezer->first, *next; guest; guest = next) {
+        next = guest->next;
         guest->tries_left = TRIES_FROZEN;
-        attempt_thaw(nova, guest);
-        if (freezer->first != guest)
+        if (attempt_thaw(nova, guest))
             continue;
         freezer->first = guest->next; /* Its file stays for the next process. */
         free(guest);

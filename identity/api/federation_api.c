@@ -36,7 +36,7 @@ WAITS static bool take_id(struct change *c)
     if (c->old)
         return true;
     struct slice id = http_path_split(c->rq, &path) == 0 && path.count > 3 ? path.value[3] : SLICE_NONE;
-    if (id.size >= IDENTITY_ID_MAX || !api_valid_name(id) || memchr(id.data, '/', id.size))
+    if (id.size == 0 || id.size >= IDENTITY_ID_MAX || !api_valid_name(id) || memchr(id.data, '/', id.size))
         return invalid(c, "its ID has 1 to 64 bytes without '/'");
     if (index_count(&c->identity->model, &(struct index_query){.kind = c->resource->kind}) >=
         EXTERNAL_SOURCES_MAX)

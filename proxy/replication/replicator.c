@@ -282,10 +282,8 @@ WAITS static void settle(struct feed *f, struct job *job, const struct look *loo
         set_aside(f, job);
     else if (rc == 0 && (job->cause.seen || job->over))
         finish(f, job);
-    else if (rc == 0 && is_withdrawn(f, job))
-        job_free(f, job);
-    else if (rc == 0 && f->job_count > JOBS_MAX / 2 && !was_refused(job))
-        job_free(f, job); /* Room is scarce, and a later cursor finds it again. */
+    else if (rc == 0 && (is_withdrawn(f, job) || (f->job_count > JOBS_MAX / 2 && !was_refused(job))))
+        job_free(f, job); /* If it goes because room is scarce, a later cursor finds it again. */
     else
         postpone(f, job, doubled_ms(job->looks++));
 }

@@ -90,7 +90,7 @@ WAITS static int open_segments(void *ctx, struct slice account, struct slice nam
 {
     struct sending *s = ctx;
     const struct container *own = s->look->container;
-    bool related = slice_starts(name, own->name) &&
+    bool related = name.data && slice_starts(name, own->name) &&
                    (name.size == own->name.size || slice_is(slice_from(name, own->name.size), "_segments"));
 
     (void)listing;

@@ -44,7 +44,10 @@ int disk_survey(struct disk_service *s, const struct disk_id *id, int64_t deadli
             .compress = head.compress,
             .key = head.key,
             .snapshot = arena_array(arena, struct disk_survey_snapshot, head.snapshot_count + 1)};
-        rc = ret->snapshot ? 0 : error_set(err, -ENOMEM, "no memory");
+        if (ret->snapshot == NULL) {
+            error_set(err, -ENOMEM, "no memory");
+            rc = -ENOMEM;
+        }
     }
     for (uint32_t i = 0; rc == 0 && i < head.snapshot_count; i++)
         rc = add_snapshot(s, &shard, &head.snapshots[i], deadline, ret, err);
