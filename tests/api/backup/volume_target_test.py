@@ -2,13 +2,15 @@
 """Volume backups at a target, which is a second Ringstack. A third, empty one restores them."""
 import os
 import shutil
+import subprocess
 import tarfile
 
 from testkit import s3_client
 from testkit.cinder import Api, fault
 from testkit.cinder_lab import MIB
-from testkit.cloud import Cloud, Report, check, payload
+from testkit.cloud import PROGRAM, Cloud, Report, check, payload
 from testkit.keystone import demo_password
+from testkit.personas import Keystone
 from testkit.target_backups import ZONES, Site, Wire
 from testkit.targets import target
 
@@ -124,9 +126,41 @@ def test_damage(home, s3):
         s3.delete_object(Bucket='vault', Key=key)
     last = home.send(volume, incremental=True)
     check(not last['is_incremental'] and home.read(home.restore(last), MIB) == payload(1, MIB), last)
+    home.api.ok(202, 'POST', '/backups/%s/restore' % fresh['id'], {'restore': {}})
+    home.api.until('/backups/' + fresh['id'], 'error')
     check('missing' in home.command('verify', fresh['id'], status=1)[1])
     for backup in (first, second, fresh, last):
         home.api.delete('/backups/' + backup['id'])
+
+
+def test_new_key(home):
+    volume = home.filled(SECRET)
+    old = home.send(volume)
+    subprocess.run([PROGRAM, 'cluster', 'recovery-key', 'create', '--replace', '--data', home.cloud.data],
+                   check=True, capture_output=True)
+    first, second = home.send(volume, incremental=True), home.send(volume, incremental=True)
+    check(not first['is_incremental'] and second['is_incremental'], (first, second))
+    check(home.read(home.restore(second), len(SECRET)) == SECRET)
+    for backup in (old, first, second):
+        home.api.delete('/backups/' + backup['id'])
+
+
+def send_as_namesake(home):
+    """A backup of a project that is named 'demo', like one in the default domain of every cloud here."""
+    admin = Keystone(home.cloud)
+    project = admin.make('project', 'demo', domain_id=admin.make('domain', 'other'))
+    check(target(home.cloud.data, 'set', 'far', '--all-projects').returncode == 0)
+    home.api.token, home.api.project = admin.member_with('member', 'project', project, 'namesake').token, project
+    backup = home.send(home.api.volume())
+    home.login()
+    return backup
+
+
+def test_namesake(new, old_key, backup):
+    request = ('import', 'far', '--recovery-key', old_key, '--take-over', '--id', backup['id'])
+    check("no project 'other/demo'" in new.command(*request, status=1)[1])
+    new.command(*request, '--project', 'admin')
+    new.api.delete('/backups/' + backup['id'])
 
 
 def test_new_cloud(new, s3, old_key, backup):
@@ -184,8 +218,13 @@ def main():
                 test_outage(home, s3, wire)
             with report.test('verification finds damage, and the next backup is full'):
                 test_damage(home, s3)
+            namesake = send_as_namesake(home)
+            with report.test('a replaced recovery key opens no later backup'):
+                test_new_key(home)
         with Cloud() as cloud:
             new = Site(cloud, wire.url, s3.keys)
+            with report.test("a project of the same name in another domain does not get a project's backups"):
+                test_namesake(new, old_key, namesake)
             with report.test('a new cloud restores with the target and the key alone'):
                 test_new_cloud(new, s3, old_key, backup)
             with report.test('the stored sample of the format is restored'):
