@@ -79,6 +79,7 @@ struct backup_job {
     struct slice            about;           /* Of a restored volume. */
     struct disk_info        disk;            /* Of a saved one. */
     bool                    encrypted;       /* Likewise. */
+    bool                    rekeyed;         /* Its parent was made under another recovery key. */
     struct backup_job      *next;            /* In cinder->pruning. */
 };
 static inline int64_t backup_job_soon(const struct backup_job *j) { return env_now(j->cinder->options.env) + CINDER_JOB_MS * NS_PER_MS; }

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "control/recovery_key.h"
 #include "proxy/block/api/backup_private.h"
+#include "proxy/block/api/backups.h"
 
 enum { DOCUMENT_ARENA = 2 * BACKUP_DOCUMENT_MAX };
 
@@ -159,8 +160,9 @@ WAITS static int seal_for_recovery(struct backup_job *j, const uint8_t *key, str
 }
 
 /* A replaced recovery key opens the key of every series that it has sealed, so those must end. -ENOENT: it does. */
-WAITS static int check_same_recovery_key(struct backup_access *access, const struct backup_request *r,
-                                         struct arena *arena, struct error *err)
+WAITS static int check_same_recovery_key(struct backup_job *j, struct backup_access *access,
+                                         const struct backup_request *r, struct arena *arena,
+                                         struct error *err)
 {
     char before[RECOVERY_ID_MAX], now[RECOVERY_ID_MAX];
     struct slice wrapped = SLICE_NONE;
@@ -171,6 +173,7 @@ WAITS static int check_same_recovery_key(struct backup_access *access, const str
     if (recovery_sealed_id(wrapped, before) && recovery_sealed_id(r->wrapped_key, now) &&
         strcmp(before, now) == 0)
         return 0;
+    j->rekeyed = true;
     return error_set(err, -ENOENT, "it was made under another recovery key");
 }
 
@@ -186,7 +189,7 @@ WAITS static int send_disk(struct backup_job *j, struct backup_access *access, s
     if (j->b->target[0])
         rc = seal_for_recovery(j, access->key, &r->wrapped_key, err);
     if (rc == 0 && j->b->target[0] && r->parent)
-        rc = check_same_recovery_key(access, r, &arena, err);
+        rc = check_same_recovery_key(j, access, r, &arena, err);
     if (rc == 0 && j->b->has_document)
         rc = backup_stage_get(j->cinder, j->b, &arena, &r->document, err);
     if (rc == 0)
@@ -273,6 +276,7 @@ WAITS static int drop_old_basis(struct backup_job *j, struct error *err)
 
 int backup_sealed_save(struct backup_job *j, struct error *err)
 {
+    const char *suspect = NULL;
     int rc = 0;
 
     if (j->b->prefix[0] == '\0') {
@@ -289,13 +293,18 @@ int backup_sealed_save(struct backup_job *j, struct error *err)
     if ((rc == -ENOENT || rc == -E_CORRUPT) && j->b->parent_id[0]) {
         log_warn("backup.parent_unreadable", "backup=%s parent=%s why=\"%s\"", j->b->id, j->b->parent_id,
                  err->text);
+        suspect = j->rekeyed ? NULL : j->b->parent_id;
         rc = choose_series(j, true, err);
         if (rc == 0)
             rc = save_planned(j, err);
     }
     if (rc == 0 && j->b->has_document)
         rc = backup_stage_drop(j->cinder, j->b->project_id, j->b->id, err);
-    return rc ? rc : drop_old_basis(j, err);
+    if (rc == 0)
+        rc = drop_old_basis(j, err);
+    if (suspect) /* So that it does not stay available. If this fails, a restore or the operator finds out. */
+        cinder_backup_verify(j->cinder, suspect, &(struct error){0});
+    return rc;
 }
 
 /* --- Deleting. --- */

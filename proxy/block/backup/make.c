@@ -29,6 +29,7 @@ struct making {
     uint16_t                     me;           /* In the chain. */
     uint64_t                    *have;         /* By part: bytes of its object, which an earlier call has written; 0: none. */
     uint64_t                     retire[BACKUP_CHAIN_MAX];   /* By chain_plan(). */
+    struct inventory             inventory;    /* Of a sealed parent. */
 };
 
 /* --- Chunks, on a worker. --- */
@@ -368,6 +369,14 @@ WAITS static int store_part(struct mind *m, uint32_t part, struct error *err)
     uint64_t       left = k->own.size - part * BACKUP_PART;
     int            rc = 0;
 
+    if (before != BACKUP_PART_NONE && (k->parent.sealed || !k->have[part]))
+        rc = index_read(team->b, k->r->parent, &k->parent, part, &m->arena, &m->old, err);
+    else
+        m->old.count = 0;
+    if (rc == 0 && before != BACKUP_PART_NONE && k->parent.sealed)
+        rc = inventory_check(&k->inventory, &m->old, err);
+    if (rc)
+        return rc;
     if (k->have[part]) {
         k->own.part[part] = k->me;
         team->progress.objects++;
@@ -376,13 +385,10 @@ WAITS static int store_part(struct mind *m, uint32_t part, struct error *err)
     }
     m->number = m->index.number = part;
     m->chunks = left < BACKUP_PART ? (uint32_t)((left + BACKUP_CHUNK - 1) / BACKUP_CHUNK) : BACKUP_PART_CHUNKS;
-    m->old.count = m->index.count = m->at_old = 0;
+    m->index.count = m->at_old = 0;
     m->index.at = 0;
     m->changed = false;
-    if (before != BACKUP_PART_NONE)
-        rc = index_read(team->b, k->r->parent, &k->parent, part, &m->arena, &m->old, err);
-    if (rc == 0)
-        rc = find_changes(m, err);
+    rc = find_changes(m, err);
     if (rc == 0 && before != BACKUP_PART_NONE)
         retire(m, before);
     if (rc == 0)
@@ -504,6 +510,8 @@ WAITS static int prepare(struct making *k, struct arena *arena, struct error *er
     const struct backup_request *r = k->r;
     int                          rc = r->parent ? manifest_read(k->team.b, r->parent, arena, &k->parent, err) : 0;
 
+    if (rc == 0 && k->parent.sealed)
+        rc = inventory_take(k->team.b, r->parent, &k->parent, &k->inventory, err);
     if (rc == 0)
         rc = join_chain(k, arena, err);
     if (rc)
@@ -565,6 +573,7 @@ WAITS int backup_make(const struct backups *b, const struct backup_request *r, s
         *ret_made = k->team.progress;
     if (k->disk)
         disk_close(k->disk);
+    inventory_done(&k->inventory);
     arena_done(&arena);
     free(k);
     return rc;

@@ -91,6 +91,19 @@ struct backup_place link_place(const struct backup_place *manifest, const struct
 WAITS int index_read(const struct backups *b, const struct backup_place *place, const struct manifest *manifest, uint32_t part,
                      struct arena *arena, struct part_index *ret_index, struct error *err);
 
+/* --- inventory.c: the part objects that exist of the backups in a sealed chain. --- */
+struct inventory {
+    const struct manifest *manifest;
+    uint8_t               *present;          /* A bit for each place in the chain and each part. */
+    uint32_t               last;             /* The place of the object that was listed last. */
+};
+/* Lists the series. Borrows 'manifest'. Call inventory_done() also after a failure. */
+WAITS int inventory_take(const struct backups *b, const struct backup_place *place, const struct manifest *manifest, struct inventory *ret,
+                         struct error *err);
+/* -ENOENT: an object is gone that holds data of this index, which is one of the manifest's. */
+int  inventory_check(const struct inventory *inventory, const struct part_index *index, struct error *err);
+void inventory_done(struct inventory *inventory);
+
 /* --- team.c: some tasks that take one part after the other. --- */
 struct team {
     const struct backups      *b;
