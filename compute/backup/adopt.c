@@ -8,15 +8,18 @@ enum {
     ADOPT_AT_ONCE = 1000
 };
 
-/* A restored control store may have the point from before its backups began, and so as one that failed. */
+/* A restored control store may have the point from before its backups ended, and so as one that failed. */
 static bool is_orphan(const struct recovery *recovery, const struct cinder_backup *backup)
 {
     const struct mirror_record *record = mirror_get(&recovery->rest.mirror, POINT, backup->group_id);
 
-    if (record && (POINT_OF(record)->stage != STAGE(DONE) || POINT_OF(record)->n_parts > 0))
+    if (!text_is(backup->status, "available") || !uuid_parse(slice_str(backup->group_id), NULL))
         return false;
-    return backup->has_document && text_is(backup->status, "available") &&
-           uuid_parse(slice_str(backup->group_id), NULL);
+    if (record == NULL)
+        return true;
+    const Rs__RecoveryPoint *point = POINT_OF(record);
+    return point->stage == STAGE(DONE) && text_is(point->status, "error") &&
+           point_count_parts(recovery, point, PART_GOOD) == point->n_parts;
 }
 
 void adopt_notice(void *ctx, const char *key)
@@ -80,7 +83,7 @@ static void find_orphans(const struct recovery *recovery, struct orphans *found,
 
     while (found->count < ADOPT_AT_ONCE &&
            cinder_backup_next_grouped(cinder, &cursor, scratch, &backup) == 0) {
-        if (is_orphan(recovery, &backup))
+        if (backup.has_document && is_orphan(recovery, &backup))
             snprintf(found->id[found->count++], UUID_TEXT_MAX, "%s", backup.id);
         arena_reset(scratch);
     }

@@ -17,8 +17,8 @@ enum {
     UNSEEN_TRIES_MAX = 3 /* The source may be so new that this proxy does not know it yet. */
 };
 
-static size_t count_parts(const struct recovery *recovery, const Rs__RecoveryPoint *point,
-                          enum part_state state)
+size_t point_count_parts(const struct recovery *recovery, const Rs__RecoveryPoint *point,
+                         enum part_state state)
 {
     size_t count = 0;
 
@@ -29,7 +29,7 @@ static size_t count_parts(const struct recovery *recovery, const Rs__RecoveryPoi
 
 const char *point_status(const struct recovery *recovery, const Rs__RecoveryPoint *point)
 {
-    if (text_is(point->status, "available") && count_parts(recovery, point, PART_GOOD) < point->n_parts)
+    if (text_is(point->status, "available") && point_count_parts(recovery, point, PART_GOOD) < point->n_parts)
         return "incomplete";
     return point->status;
 }
@@ -37,7 +37,7 @@ const char *point_status(const struct recovery *recovery, const Rs__RecoveryPoin
 static bool is_abandoned(const struct recovery *recovery, const Rs__RecoveryPoint *point)
 {
     return project_is_gone(recovery, point->project_id) &&
-           count_parts(recovery, point, PART_MISSING) == point->n_parts;
+           point_count_parts(recovery, point, PART_MISSING) == point->n_parts;
 }
 
 bool point_wants(void *recovery, const struct mirror_record *record)
@@ -55,7 +55,7 @@ static bool may_be_last_copy(struct attempt *a, const Rs__RecoveryPoint *point)
         mirror_get(&a->recovery->nova->rest.mirror, SERVER, point->source_id);
     struct cinder_volume volume;
 
-    if (!point->handed || point->target[0] == '\0')
+    if ((!point->handed && point->stage != STAGE(HANDING)) || point->target[0] == '\0')
         return false;
     if (text_is(point->source_type, "server"))
         return server == NULL || text_is(SERVER_OF(server)->vm_state, "error");
@@ -215,7 +215,7 @@ WAITS static int remove_parts(struct attempt *a, Rs__RecoveryPoint *point)
 {
     bool failed = point->stage == STAGE(CLEANING);
     /* The first round also repeats deletions that have failed before. */
-    bool stuck = point->attempts > 0 && count_parts(a->recovery, point, PART_UNDELETED) > 0;
+    bool stuck = point->attempts > 0 && point_count_parts(a->recovery, point, PART_UNDELETED) > 0;
     int rc = stuck ? error_set(a->err, -EINVAL, "A snapshot or backup of it could not be deleted.")
                    : drop_parts(a, point);
 

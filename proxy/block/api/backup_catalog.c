@@ -2,6 +2,7 @@
  *
  * Only a cloud that has the recovery key's sealer can write a manifest that the key opens, so what one says is
  * trusted. An import claims no quota: it brings back what exists. */
+#include "base/log.h"
 #include "base/task_each.h"
 #include "control/recovery_key.h"
 #include "proxy/block/api/backup_private.h"
@@ -121,6 +122,24 @@ struct import {
     const struct entry *entry;
 };
 
+/* It never ended here, or was missing at an earlier import. The manifest says that it is whole. */
+static bool is_revivable(const Rs__CinderBackup *b, const Rs__CinderBackup *found)
+{
+    return strcmp(b->status, "error") == 0 && !b->damaged && strcmp(b->volume_id, found->volume_id) == 0;
+}
+
+static void revive(Rs__CinderBackup *b, const Rs__CinderBackup *found)
+{
+    if (strcmp(b->prefix, found->prefix) != 0) /* The record is from before its series was chosen. */
+        b->parent_id = "";
+    b->prefix = found->prefix;
+    b->object_count = found->object_count;
+    b->stored_bytes = found->stored_bytes;
+    b->encrypted = found->encrypted;
+    b->status = "available";
+    b->fail_reason = "";
+}
+
 /* A record that exists gets the key again, as this cloud's key service may not have wrapped it. */
 static int renew_record(struct rest_call *call, const struct import *import,
                         const struct mirror_record *record)
@@ -130,7 +149,10 @@ static int renew_record(struct rest_call *call, const struct import *import,
 
     if (b == NULL)
         return call->status;
-    if (b->target[0] == '\0' || strcmp(b->prefix, found->prefix) != 0)
+    bool same = strcmp(b->prefix, found->prefix) == 0;
+    if (!same && b->target[0] && backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_CREATE)
+        return rest_fail(call, 409, "this cloud is still trying to make it; import it when that has failed");
+    if (b->target[0] == '\0' || !(same || is_revivable(b, found)))
         return rest_fail(call, 409, "another backup has this ID");
     if (backup_job_of(b) != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING)
         return 0;
@@ -141,6 +163,13 @@ static int renew_record(struct rest_call *call, const struct import *import,
     }
     b->series_key = found->series_key;
     b->foreign &= !import->page->request->take_over;
+    if (is_revivable(b, found)) {
+        revive(b, found);
+    } else if (b->damaged &&
+               strcmp(b->status, "error") == 0) { /* Only reading it shows whether it was repaired. */
+        backup_set_job(b, RS__CINDER_BACKUP_JOB__BACKUP_VERIFY);
+        b->done_bytes = 0;
+    }
     return rest_put(call, record, &b->base);
 }
 
@@ -173,6 +202,76 @@ WAITS static int import_entry(struct page *p, struct entry *e)
     int rc = backup_key_wrap(p->cinder, e->key, p->arena, &e->record.series_key, &e->err);
 
     return rc ? rc : rest_inside(&p->cinder->rest, &inside, put_record, &e->err);
+}
+
+/* --- Records that have outlived their backups, as in a restored control store. --- */
+
+/* Would the page have it? 'last' is the prefix that ends the page, or NULL. */
+static bool is_unlisted(const struct page *p, const Rs__CinderBackup *b, const char *last)
+{
+    if (strcmp(b->target, p->request->target) != 0 || strcmp(b->status, "available") != 0 ||
+        !is_wanted(p, b) || slice_compare(slice_str(b->prefix), slice_str(p->request->marker)) <= 0 ||
+        (last && strcmp(b->prefix, last) > 0))
+        return false;
+    for (uint32_t i = 0; i < p->count; i++)
+        if (strcmp(p->entry[i].record.prefix, b->prefix) == 0)
+            return false;
+    return true;
+}
+
+static int mark_missing(struct rest_call *call)
+{
+    const struct mirror_record *record = mirror_get(call->mirror, BACKUP, call->param[0]);
+    Rs__CinderBackup *b = record ? rest_copy(call, record) : NULL;
+
+    if (b == NULL || strcmp(b->status, "available") != 0 ||
+        backup_job_of(b) != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING)
+        return call->status;
+    b->status = "error";
+    b->fail_reason = "The backup is no longer at its target.";
+    b->verified_at = 0;
+    return rest_put(call, record, &b->base);
+}
+
+/* It may have been finished after the listing, so its manifest is asked for. */
+WAITS static int check_unlisted(struct page *p, const char *prefix, struct error *err)
+{
+    static const uint8_t any_key[BACKUP_KEY_BYTES];
+    const struct backup_place place = {.prefix = slice_str(prefix), .key = any_key};
+    const struct rest_inside inside = {.param = strchr(prefix, '/') + 1};
+    struct slice wrapped;
+    struct arena arena;
+
+    arena_init(&arena, ENTRY_ARENA);
+    int rc = backup_wrapped_key(&p->tools, &place, false, &arena, &wrapped, err);
+    arena_done(&arena);
+    if (rc != -ENOENT)
+        return rc == -E_CORRUPT || rc == -E_TOO_NEW ? 0 : rc;
+    log_warn("backup.missing", "backup=%s target=%s", inside.param, p->request->target);
+    return rest_inside(&p->cinder->rest, &inside, mark_missing, err);
+}
+
+WAITS static int find_missing(struct page *p, const char *last, struct error *err)
+{
+    struct unlisted {
+        const char *prefix;
+        struct unlisted *next;
+    } *first = NULL;
+    int rc = 0;
+
+    for (const struct mirror_record *r = p->cinder->rest.mirror.first[BACKUP]; r; r = r->after) {
+        if (!is_unlisted(p, BACKUP_OF(r), last) || strchr(BACKUP_OF(r)->prefix, '/') == NULL)
+            continue;
+        struct unlisted *one = arena_new(p->arena, struct unlisted);
+        const char *prefix = arena_str(p->arena, slice_str(BACKUP_OF(r)->prefix));
+        if (one == NULL || prefix == NULL)
+            return error_set(err, -ENOMEM, "no memory to list backups");
+        *one = (struct unlisted){prefix, first};
+        first = one;
+    }
+    for (; first && rc == 0; first = first->next)
+        rc = check_unlisted(p, first->prefix, err);
+    return rc;
 }
 
 /* --- A page. --- */
@@ -222,6 +321,8 @@ WAITS static int read_page(struct page *p, struct cinder_catalog *ret, struct er
     rc = task_cancelled() ? -ECANCELED : 0;
     for (uint32_t i = 0; i < p->count && rc == 0; i++)
         rc = take_entry(p, &p->entry[i], ret, err);
+    if (rc == 0 && p->request->import)
+        rc = find_missing(p, ret->next, err);
     return rc;
 }
 

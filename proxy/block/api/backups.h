@@ -81,7 +81,7 @@ struct cinder_catalog_request {
     struct slice recovery_key; /* Its text. */
     const char *marker;        /* 'next' of the page before. */
     const char *id;      /* Only the backup with this ID, or those with this group, volume or project ID. */
-    bool import;         /* Make records of those that have none. */
+    bool import;         /* Make the records agree with the target. */
     const char *project; /* Of those records; none: the one they had, or one of its name. */
     bool
         take_over; /* The cloud that wrote them is gone: deleting one deletes its objects, not only its record. */

@@ -22,6 +22,7 @@ from testkit.targets import add_target, endpoint_of
 BLOCK = payload('block', 4096)
 OPTIONS = '--no-compute', '--drives', '3'
 NEW_OPTIONS = '--no-compute', '--drives', '4', '--admin-password', PASSWORD + 'new'
+SAMPLES = Path(__file__).resolve().parents[2] / 'compat/control-records.json'
 NAME_TIME = '%Y%m%dT%H%M%SZ'
 report = Report()
 
@@ -166,6 +167,8 @@ def test_without_hints(cloud, key, backup, volume):
     cloud.start()
     check({('adopted', 'volume', volume), ('newer', 'control-backup', newer)} <= findings(cloud), findings(cloud))
     damaged.with_name(newer).unlink()
+    state, sample = ask(cloud, 'cluster', 'restore-report')['restore'], json.loads(SAMPLES.read_text())['restore/state']
+    check(state['newest'] is True and state.keys() >= sample.keys(), state)
     admin = Api(cloud)
     until_seen('it is the admin\'s', lambda: admin.ok(200, 'GET', '/volumes')['volumes'],
                lambda seen: 'recovered-' + volume in [v['name'] for v in seen])
@@ -240,7 +243,6 @@ def test_import(old, key, vault, new):
 
 def test_running_restore(cloud, vault):
     """The restore of a point may have ended after the backup, so its volume has to stay."""
-    ringstack(cloud, 'target', 'set', 'far', '--all-projects')
     servers, volumes = nova.Api(cloud, 'admin', PASSWORD + 'new'), Api(cloud, 'admin', PASSWORD + 'new')
     point = recovery.answer(servers, 'backup', 'create', '--volume', volumes.volume()['id'], '--target', 'far')
     vault.process.kill()
@@ -255,6 +257,40 @@ def test_running_restore(cloud, vault):
     check(('interrupted', 'restore', restore['id']) in findings(cloud), findings(cloud))
     check(recovery.reaches(servers, '/restores/' + restore['id'], 'error')['volume_ids'] == restore['volume_ids'])
     check(volumes.ok(200, 'GET', path)['volume']['status'] == 'error')
+
+
+def test_unfinished_points(cloud, key, vault):
+    """The records are from while the target was down. The backups were finished afterwards."""
+    ringstack(cloud, 'target', 'set', 'far', '--all-projects')
+    servers, volumes = nova.Api(cloud, 'admin', PASSWORD + 'new'), Api(cloud, 'admin', PASSWORD + 'new')
+    volume = volumes.volume()['id']
+    with Disk(cloud.base + 9, volume) as disk:
+        disk.write(0, BLOCK)
+    vault.process.kill()
+    paths = []
+    for _ in range(2):   # The second waits for the first, and so has no place at the target yet.
+        point = recovery.answer(servers, 'backup', 'create', '--volume', volume, '--target', 'far', '--detach')
+        paths.append('/recovery-points/' + point['id'])
+        until('it is retried', lambda: servers.ok(200, 'GET', paths[-1])['recovery_point']['fail_reason'])
+    dump(cloud)
+    vault.start()
+    for path in paths:
+        recovery.reaches(servers, path, 'available')
+    with Cloud(*NEW_OPTIONS) as last:
+        cloud.process.stop()
+        last.process.stop()
+        ringstack(last, 'cluster', 'restore', cloud.dir + '/dump', '--import', '--replace', '--reset-admin')
+        last.start()
+        findings(last)
+        servers = nova.Api(last, 'admin', PASSWORD + 'new')
+        recovery.reaches(servers, paths[0], 'available')
+        recovery.reaches(servers, paths[1], 'error')
+        ringstack(last, 'cluster', 'volume-backup', 'import', 'far', '--recovery-key', key, '--take-over')
+        recovery.reaches(servers, paths[1], 'available')
+        restored, = recovery.answer(servers, 'backup', 'restore', point['id'])['volume_ids']
+        with Disk(last.base + 9, restored) as disk:
+            check(disk.read(0, len(BLOCK)) == BLOCK)
+    cloud.start()
 
 
 def main():
@@ -273,6 +309,8 @@ def main():
         with Cloud(*OPTIONS) as vault, Cloud(*NEW_OPTIONS) as new:
             with report.test('control_recovery.a_new_cloud_takes_over', essential=True):
                 test_import(cloud, key, vault, new)
+            with report.test('control_recovery.points_finished_after_the_backup_come_back', essential=True):
+                test_unfinished_points(new, key, vault)
             with report.test('control_recovery.a_running_restore_keeps_its_volume'):
                 test_running_restore(new, vault)
 

@@ -79,6 +79,15 @@ def test_points(site):
             with site.disk(again) as disk:
                 check(disk.read(1 << 20, 1 << 16) == saved)
             site.volumes.delete('/volumes/' + again)
+    with report.test('a backup may fill the quota exactly'):
+        site.quota(backups=1)
+        point = answer(api, 'backup', 'create', '--volume', volume)
+        check('BackupLimitExceeded' in command(api, 'backup', 'create', '--volume', volume, status=1))
+        site.quota(backups=10)
+        check([p['id'] for p in points(api) if p['status'] == 'available'] == [point['id']], points(api))
+        for point in points(api):
+            command(api, 'backup', 'delete', point['id'])
+        until('they are gone', lambda: not points(api))
     with report.test('a point that has lost a part says so, and is not restored'):
         point = answer(api, 'backup', 'create', '--volume', volume, '--snapshot')
         site.volumes.delete('/snapshots/' + point['disks'][0]['id'])

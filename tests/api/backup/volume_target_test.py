@@ -8,7 +8,7 @@ import tarfile
 from testkit import s3_client
 from testkit.cinder import Api, fault
 from testkit.cinder_lab import MIB
-from testkit.cloud import PROGRAM, Cloud, Report, check, payload
+from testkit.cloud import PROGRAM, Cloud, Report, check, payload, until_seen
 from testkit.keystone import demo_password
 from testkit.personas import Keystone
 from testkit.target_backups import ZONES, Site, Wire
@@ -126,10 +126,59 @@ def test_damage(home, s3):
         s3.delete_object(Bucket='vault', Key=key)
     last = home.send(volume, incremental=True)
     check(not last['is_incremental'] and home.read(home.restore(last), MIB) == payload(1, MIB), last)
-    home.api.ok(202, 'POST', '/backups/%s/restore' % fresh['id'], {'restore': {}})
     home.api.until('/backups/' + fresh['id'], 'error')
     check('missing' in home.command('verify', fresh['id'], status=1)[1])
+
+    for key in stored(s3, last['id']):
+        s3.delete_object(Bucket='vault', Key=key)
+    home.api.ok(202, 'POST', '/backups/%s/restore' % last['id'], {'restore': {}})
+    home.api.until('/backups/' + last['id'], 'error')
     for backup in (first, second, fresh, last):
+        home.api.delete('/backups/' + backup['id'])
+
+
+def test_expired_data(home, s3):
+    """The parent's own objects are there, but not those of the backup before it."""
+    volume = home.filled(payload(1, MIB))
+    first = home.send(volume)
+    home.fill(volume, 4096, seed=2)
+    second, contents = home.send(volume, incremental=True), home.read(volume, MIB)
+    key, = stored(s3, f'data/{first["id"]}/{first["id"]}/')
+    s3.delete_object(Bucket='vault', Key=key)
+    third = home.send(volume, incremental=True)
+    check(not third['is_incremental'] and home.read(home.restore(third), MIB) == contents, third)
+    home.api.until('/backups/' + second['id'], 'error')
+    for backup in (first, second, third):
+        home.api.delete('/backups/' + backup['id'])
+
+
+def test_import_corrects(home, s3):
+    volume = home.filled(SECRET)
+    kept, hidden = home.send(volume), home.send(volume, incremental=True)
+    path, request = '/backups/' + hidden['id'], ('import', 'far', '--recovery-key', home.key)
+    key, = stored(s3, f'manifests/{kept["id"]}/{hidden["id"]}')
+    manifest = body(s3, key)
+    s3.delete_object(Bucket='vault', Key=key)
+    home.command('list', *request[1:])
+    home.command(*request, '--id', kept['id'])
+    check(home.show(path)['status'] == 'available')
+    home.command(*request)
+    check(home.show(path)['status'] == 'error' and 'no longer' in home.show(path)['fail_reason'], home.show(path))
+    check(home.show('/backups/' + kept['id'])['status'] == 'available')
+    s3.put_object(Bucket='vault', Key=key, Body=manifest)
+    check({b['status'] for b in home.command(*request)[0]} == {'available'})
+    check(home.read(home.restore(hidden), len(SECRET)) == SECRET)
+
+    key, = stored(s3, f'data/{kept["id"]}/{kept["id"]}/')
+    part = body(s3, key)
+    s3.delete_object(Bucket='vault', Key=key)
+    home.command('verify', hidden['id'], status=1)
+    for status in 'error', 'available':
+        home.command(*request)
+        seen = until_seen('its verification', lambda: home.show(path), lambda b: 'ringstack:verifying' not in b)
+        check(seen['status'] == status, seen)
+        s3.put_object(Bucket='vault', Key=key, Body=part)
+    for backup in (kept, hidden):
         home.api.delete('/backups/' + backup['id'])
 
 
@@ -218,6 +267,10 @@ def main():
                 test_outage(home, s3, wire)
             with report.test('verification finds damage, and the next backup is full'):
                 test_damage(home, s3)
+            with report.test('no backup builds on data that was deleted at the target'):
+                test_expired_data(home, s3)
+            with report.test('an import notices backups that are gone, and those that are back'):
+                test_import_corrects(home, s3)
             namesake = send_as_namesake(home)
             with report.test('a replaced recovery key opens no later backup'):
                 test_new_key(home)

@@ -1,0 +1,71 @@
+/* Fixed samples of the records of automatic backups and restores (docs/formats/control-dump.md) keep their meaning. */
+#include <stdlib.h>
+
+#include "base/env_kernel.h"
+#include "base/json.h"
+#include "cluster/admin/control_backups.h"
+#include "cluster/admin/reconcile.h"
+#include "tests/lib/test.h"
+#include "tests/lib/tree.h"
+
+WAITS static void put_samples(struct control *control)
+{
+    json_t *samples = json_load_file("tests/compat/control-records.json", 0, NULL), *record;
+    const char *key;
+
+    assert_non_null(samples);
+    json_object_foreach(samples, key, record)
+    {
+        char *text = json_dumps(record, JSON_COMPACT);
+
+        assert_int_equal(control_put(control, slice_str(key), slice_str(text), NULL), 0);
+        free(text);
+    }
+    json_decref(samples);
+}
+
+WAITS static void read_samples(struct env *env, void *dir)
+{
+    static struct cloud_plan plan = {.proxy = true};
+    static struct cloud cloud = {.plan = &plan};
+    json_t *report = NULL;
+
+    cloud.env = env;
+    assert_int_equal(control_open_embedded(env, dir, NULL, &cloud.control, NULL), 0);
+    put_samples(cloud.control);
+
+    json_t *backups = control_backups_status(&cloud);
+    const json_t *drives = json_array_get(json_object_get(backups, "destinations"), 0);
+    assert_int_equal(json_number_of(drives, "time"), 1700000000);
+    assert_non_null(strstr(json_text_of(drives, "error"), "no attempt has ended"));
+    json_decref(backups);
+
+    json_t *restore = restore_status(&cloud);
+    assert_true(json_is_true(json_object_get(restore, "pending")));
+    assert_string_equal(json_text_of(restore, "obstacle"), "no drive answers");
+    json_decref(restore);
+
+    assert_int_equal(restore_report(&cloud, NULL, &report, NULL), 0);
+    assert_true(json_is_true(json_object_get(json_object_get(report, "restore"), "newest")));
+    assert_string_equal(json_text_of(json_array_get(json_object_get(report, "findings"), 0), "outcome"),
+                        "newer");
+    json_decref(report);
+    control_close(cloud.control);
+}
+
+static void records__an_unfinished_backup_and_a_pending_restore(void **state)
+{
+    char dir[] = "/tmp/control_records_sample.XXXXXX";
+
+    (void)state;
+    assert_non_null(mkdtemp(dir));
+    assert_int_equal(kernel_main(NULL, read_samples, dir), 0);
+    test_remove_tree(dir);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(records__an_unfinished_backup_and_a_pending_restore)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
