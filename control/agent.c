@@ -343,7 +343,7 @@ static void end_lock_watch(struct agent *a)
     a->lock_watch = NULL;
 }
 
-/* Until somebody else's lock goes, or it is time to ask again. The watch is kept: with etcd, each new one is a TLS handshake. */
+/* Until somebody else's lock goes, or it is time to ask again. The watch is kept: with etcd, a new one may need a connection. */
 WAITS static int wait_for_lock(struct agent *a)
 {
     struct control_change change;

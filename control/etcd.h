@@ -1,7 +1,7 @@
 /* control/etcd.h - what the files of the etcd backend share; nobody else includes it.
  *
  * etcd.c has the calls of a store, etcd_text.c turns them into etcd's JSON and back, etcd_http.c carries that to one of the members,
- * etcd_watch.c follows changes. They speak etcd's v3 API through its JSON gateway, as etcd 3.4 and later have it. */
+ * etcd_watch.c follows changes, and etcd_feed.c hands them to the watches. They speak etcd's v3 API through its JSON gateway, as etcd 3.4 and later have it. */
 #ifndef CONTROL_ETCD_H
 #define CONTROL_ETCD_H
 
@@ -12,7 +12,7 @@
 #include "base/http/client.h"
 
 enum {
-    ETCD_IDLE_MAX = 8,                      /* Connections kept for the next call. */
+    ETCD_IDLE_MAX = 32,                     /* Connections kept for the next call: as many as the agents use at once. */
     ETCD_TRY_MS = 3000,                     /* To connect to a member; and to read from it, before another one is asked. */
     ETCD_RECHECK_MS = 600,                  /* To accept a connection, when a machine is known to have died. */
     ETCD_RETRY_MS = 100,                    /* Between two rounds. */
@@ -45,6 +45,23 @@ struct etcd_busy {
     bool              orphaned;    /* It was interrupted because the leader changed. */
 };
 
+/* The changes of one revision. */
+struct etcd_commit {
+    uint32_t              refs;
+    size_t                bytes, count;
+    struct control_change changes[];   /* One whose entry has no mod_revision could not be read; perhaps not even its key. */
+};
+
+/* The latest commits, which all watches share. */
+struct etcd_feed {
+    bool                running;
+    uint64_t            start;         /* Where it begins when it is next started; 0: not known yet. */
+    uint64_t            floor, head;   /* While it runs, it has every commit in (floor, head]. */
+    struct etcd_commit *ring[CONTROL_WATCH_QUEUE_MAX];
+    uint32_t            first, count;
+    size_t              bytes;
+};
+
 struct etcd {
     struct control        base;
     struct tls           *tls;
@@ -56,6 +73,8 @@ struct etcd {
     }                     idle[ETCD_IDLE_MAX];
     uint32_t              idles;
     struct etcd_busy     *busy;
+    struct etcd_stream   *streams;
+    struct etcd_feed      feed;
     uint64_t              term;                 /* Of Raft, in the last answer that took a majority. */
     bool                  monitored;
     struct event          closed;
@@ -104,13 +123,21 @@ int      etcd_read_txn(const struct etcd *e, const json_t *answer, struct marked
 void     etcd_add_settle(struct text *text, const struct etcd *e, const struct marker *marker);
 int      etcd_read_settle(const json_t *answer, struct marker *marker, bool *ret_applied);
 
-/* --- etcd_watch.c --- */
+/* --- etcd_feed.c --- */
 int       etcd_watch(struct control *control, struct slice prefix, uint64_t after, struct control_watch **ret_watch);
 WAITS int etcd_watch_next(struct control_watch *watch, int64_t deadline, struct control_change *ret_change);
 void      etcd_watch_free(struct control_watch *watch);
-bool      etcd_watch_uses(const struct etcd *e, uint32_t member);
-void      etcd_watch_leave(struct etcd *e, uint32_t member);   /* Its watches go on with another. */
 void      etcd_watch_close_all(struct etcd *e, bool last);   /* First wakes those who wait, at last lets go of the store. */
+struct etcd_commit *etcd_commit_new(const struct control_change *changes, size_t count);   /* Copies. NULL: no memory. */
+
+/* --- etcd_watch.c --- */
+struct etcd_stream *etcd_stream_new(struct etcd *e, uint64_t after);   /* NULL: no memory. */
+struct etcd_stream *etcd_stream_free(struct etcd_stream *stream);      /* Accepts NULL; returns NULL. */
+WAITS int etcd_stream_next(struct etcd_stream *stream, int64_t deadline, struct etcd_commit **ret_commit);
+bool      etcd_watch_uses(const struct etcd *e, uint32_t member);
+void      etcd_watch_leave(struct etcd *e, uint32_t member);   /* Its streams go on with another. */
+/* -E_COMPACTED: this store never reached it, so it is from another one. A member may be behind; so a majority is asked. */
+WAITS int etcd_check_position(struct etcd *e, uint64_t position);
 /* The store's revision now, by a majority. */
 WAITS int etcd_revision(struct etcd *e, uint64_t *ret_revision);
 

@@ -193,8 +193,11 @@ WAITS static int exchange(struct etcd *e, uint32_t member, bool pinned, const ch
         json_decref(json);
     } else if (rc == 0) {
         *ret_answer = json;
-        if (slice_starts(slice_str(path), SLICE("/v3/kv/")))
+        if (slice_starts(slice_str(path), SLICE("/v3/kv/"))) {
             e->term = etcd_number(json_object_get(json, "header"), "raft_term");
+            if (!e->feed.start)
+                e->feed.start = etcd_number(json_object_get(json, "header"), "revision");
+        }
     }
     arena_done(&arena);
     return rc;

@@ -1,6 +1,6 @@
-/* control/etcd_watch.c - watches of an etcd store: one connection each, on which etcd writes a line of JSON whenever something changed.
+/* control/etcd_watch.c - a stream of all changes of an etcd store: one connection, on which etcd writes a line of JSON whenever something changed.
  *
- * There is no task behind a watch: who asks for the next change reads the connection. A line has whole revisions. When a connection breaks,
+ * There is no task behind a stream: who asks for the next commit reads the connection. A line has whole revisions. When a connection breaks,
  * the next one begins behind the last revision that was delivered. */
 #include "control/etcd.h"
 
@@ -10,68 +10,66 @@
 
 enum { READ_BYTES = 16 * 1024, ARENA_BYTES = 4 * ETCD_ANSWER_MAX };
 
-struct etcd_watch {
-    struct control_watch base;
+struct etcd_stream {
+    struct etcd         *etcd;
+    struct etcd_stream  *next;
+    uint64_t             position;
     uint32_t             member;
     struct conn         *conn;      /* NULL: none at the moment. */
     bool                 left;      /* It was shut down, which the next read finds. */
     struct arena         arena;     /* Of the connection: what was read of it. */
     struct http_answer   answer;
     uint8_t             *buffer;
-    bool                 checked;   /* That the position is one of this store's. */
     json_t              *line;      /* Being delivered. */
     size_t               event;
-    struct arena         entry;     /* Of the change given last. */
 };
-
-static struct etcd *etcd_of(const struct etcd_watch *w) { return (struct etcd *)w->base.control; }
 
 /* --- Lives. --- */
 
-int etcd_watch(struct control *control, struct slice prefix, uint64_t after, struct control_watch **ret)
+struct etcd_stream *etcd_stream_new(struct etcd *e, uint64_t after)
 {
-    int rc = watch_new(control, sizeof(struct etcd_watch), prefix, after, ret);
+    struct etcd_stream *w = calloc(1, sizeof *w);
 
-    if (rc)
-        return rc;
-    struct etcd_watch *w = (struct etcd_watch *)*ret;
-    w->member = etcd_of(w)->preferred;
+    if (!w)
+        return NULL;
+    *w = (struct etcd_stream) { .etcd = e, .next = e->streams, .position = after, .member = e->preferred };
     arena_init(&w->arena, ARENA_BYTES);
-    arena_init(&w->entry, ARENA_LIMIT_DEFAULT);
-    return 0;
+    e->streams = w;
+    return w;
 }
 
-static void disconnect(struct etcd_watch *w)
+static void disconnect(struct etcd_stream *w)
 {
     w->conn = conn_free(w->conn);
     w->left = false;
     arena_done(&w->arena);
 }
 
-void etcd_watch_free(struct control_watch *watch)
+struct etcd_stream *etcd_stream_free(struct etcd_stream *w)
 {
-    struct etcd_watch *w = (struct etcd_watch *)watch;
-
+    if (!w)
+        return NULL;
+    struct etcd_stream **at = &w->etcd->streams;
+    while (*at != w)
+        at = &(*at)->next;
+    *at = w->next;
     disconnect(w);
     json_decref(w->line);
-    arena_done(&w->entry);
-    watch_delete(watch);
+    free(w);
+    return NULL;
 }
 
 bool etcd_watch_uses(const struct etcd *e, uint32_t member)
 {
-    for (const struct control_watch *watch = e->base.watches; watch; watch = watch->next) {
-        const struct etcd_watch *w = (const struct etcd_watch *)watch;
+    for (const struct etcd_stream *w = e->streams; w; w = w->next)
         if (w->member == member && w->conn && !w->left)
             return true;
-    }
     return false;
 }
 
 void etcd_watch_leave(struct etcd *e, uint32_t member)
 {
-    for (struct control_watch *watch = e->base.watches; watch; watch = watch->next) {
-        struct etcd_watch *w = (struct etcd_watch *)watch;
+    for (struct etcd_stream *w = e->streams; w; w = w->next) {
         if (w->member == member && w->conn) {
             w->left = true;
             conn_shutdown(w->conn);
@@ -79,41 +77,23 @@ void etcd_watch_leave(struct etcd *e, uint32_t member)
     }
 }
 
-void etcd_watch_close_all(struct etcd *e, bool last)
-{
-    for (struct control_watch *watch = e->base.watches, *next; watch; watch = next) {
-        struct etcd_watch *w = (struct etcd_watch *)watch;
-        next = watch->next;
-        if (!last && w->conn)
-            conn_shutdown(w->conn);
-        if (last) {
-            disconnect(w);
-            watch->control = NULL;
-            watch->prev = watch->next = NULL;
-        }
-    }
-}
-
 /* --- The connection. --- */
 
-WAITS static int connect_watch(struct etcd *e, struct etcd_watch *w)
+WAITS static int connect_watch(struct etcd *e, struct etcd_stream *w)
 {
     struct text  text = { .limit = ETCD_TEXT_MAX };
-    struct slice end;
     int64_t      deadline = env_now(e->base.env) + ETCD_TRY_MS * NS_PER_MS;
 
     arena_reset(&w->arena);
-    int rc = control_prefix_end(&w->arena, w->base.prefix, &end);
     text_lit(&text, "{\"create_request\":{\"key\":");
-    etcd_add_key(&text, e, w->base.prefix);
+    etcd_add_key(&text, e, SLICE_NONE);
     text_lit(&text, ",\"range_end\":");
-    etcd_add_end(&text, e, end);
+    etcd_add_end(&text, e, SLICE_NONE);
     text_lit(&text, ",\"start_revision\":\"");
-    text_number(&text, w->base.position + 1);
+    text_number(&text, w->position + 1);
     text_lit(&text, "\",\"progress_notify\":true}}");
     w->buffer = arena_alloc(&w->arena, READ_BYTES);
-    if (rc || text.failed || !w->buffer)
-        rc = -ENOMEM;
+    int rc = text.failed || !w->buffer ? -ENOMEM : 0;
     http_answer_begin(&w->answer, &w->arena, ETCD_ANSWER_MAX);
     if (rc == 0)
         rc = etcd_connect(e, w->member, &w->conn);
@@ -125,20 +105,16 @@ WAITS static int connect_watch(struct etcd *e, struct etcd_watch *w)
     return rc;
 }
 
-/* A position that this store never reached is from another one. A member may be behind; so a majority is asked. */
-WAITS static int check_position(struct etcd *e, struct etcd_watch *w)
+int etcd_check_position(struct etcd *e, uint64_t position)
 {
     uint64_t revision = 0;
     int      rc = etcd_revision(e, &revision);
 
-    if (rc == 0 && revision < w->base.position)
-        return -E_COMPACTED;
-    w->checked = rc == 0;
-    return rc;
+    return rc == 0 && revision < position ? -E_COMPACTED : rc;
 }
 
 /* Takes a line that is there as a whole out of what was read. */
-static int take_line(struct etcd_watch *w)
+static int take_line(struct etcd_stream *w)
 {
     struct http_answer *a = &w->answer;
     const uint8_t      *end = a->size ? memchr(a->body, '\n', a->size) : NULL;
@@ -165,7 +141,7 @@ static int take_line(struct etcd_watch *w)
 }
 
 /* More bytes of the connection. A member that stands still, or is cut off from the others, says nothing of what they change. */
-WAITS static int read_more(struct etcd *e, struct etcd_watch *w, int64_t deadline)
+WAITS static int read_more(struct etcd *e, struct etcd_stream *w, int64_t deadline)
 {
     size_t size;
     int    rc;
@@ -182,9 +158,9 @@ WAITS static int read_more(struct etcd *e, struct etcd_watch *w, int64_t deadlin
 }
 
 /* Until there is a line. -ETIMEDOUT: the deadline passed, and the connection is as good as before. */
-WAITS static int read_line(struct etcd *e, struct etcd_watch *w, int64_t deadline)
+WAITS static int read_line(struct etcd *e, struct etcd_stream *w, int64_t deadline)
 {
-    int rc = w->checked ? 0 : check_position(e, w);
+    int rc = w->conn ? 0 : etcd_check_position(e, w->position);
 
     if (rc == 0 && !w->conn && (rc = connect_watch(e, w)) == -ETIMEDOUT)
         rc = -E_UNAVAILABLE;
@@ -195,45 +171,76 @@ WAITS static int read_line(struct etcd *e, struct etcd_watch *w, int64_t deadlin
 
 /* --- Delivery. --- */
 
-static int deliver(struct etcd *e, struct etcd_watch *w, struct control_change *ret)
+static uint64_t revision_at(const json_t *events, size_t i)
+{
+    return etcd_number(json_object_get(json_array_get(events, i), "kv"), "mod_revision");
+}
+
+/* What another program wrote below the root must not stop the watches of other keys. */
+static int read_entry(const struct etcd *e, json_t *kv, struct arena *arena, struct control_entry *ret)
+{
+    int rc = etcd_read_entry(e, kv, arena, ret);
+
+    if (rc != -E_CORRUPT)
+        return rc;
+    json_object_del(kv, "value");
+    json_object_del(kv, "mod_revision");
+    rc = etcd_read_entry(e, kv, arena, ret);
+    return rc == -E_CORRUPT ? 0 : rc;
+}
+
+/* The events of the next revision in the line. */
+static int read_commit(struct etcd_stream *w, const json_t *events, struct etcd_commit **ret)
+{
+    uint64_t     revision = revision_at(events, w->event);
+    size_t       count = 1;
+    struct arena arena;
+
+    while (w->event + count < json_array_size(events) && revision_at(events, w->event + count) == revision)
+        count++;
+    arena_init(&arena, ARENA_BYTES);
+    struct control_change *changes = arena_array(&arena, struct control_change, count);
+    int                    rc = changes ? 0 : -ENOMEM;
+    for (size_t i = 0; rc == 0 && i < count; i++) {
+        const json_t *event = json_array_get(events, w->event + i);
+        const char   *type = json_string_value(json_object_get(event, "type"));
+        changes[i] = (struct control_change) { .deleted = type && strcmp(type, "DELETE") == 0, .revision = revision };
+        rc = read_entry(w->etcd, json_object_get(event, "kv"), &arena, &changes[i].entry);
+    }
+    if (rc == 0 && (*ret = etcd_commit_new(changes, count)) == NULL)
+        rc = -ENOMEM;
+    arena_done(&arena);
+    if (rc)
+        return rc;
+    w->event += count;
+    w->position = revision;
+    return 0;
+}
+
+static int deliver(struct etcd_stream *w, struct etcd_commit **ret)
 {
     const json_t *result = json_object_get(w->line, "result"), *events = json_object_get(result, "events");
     size_t        count = json_array_size(events);
 
     if (!w->line)
         return -EAGAIN;
-    if (w->event == count) {
-        uint64_t revision = etcd_number(json_object_get(result, "header"), "revision");
-        /* Without events, and not the first answer: a sign that everything up to there was told. */
-        if (count == 0 && !json_object_get(result, "created") && revision > w->base.position)
-            w->base.position = revision;
-        json_decref(w->line);
-        w->line = NULL;
-        return -EAGAIN;
-    }
-    const json_t         *event = json_array_get(events, w->event), *kv = json_object_get(event, "kv");
-    const json_t         *behind = json_object_get(json_array_get(events, w->event + 1), "kv");
-    const char           *type = json_string_value(json_object_get(event, "type"));
-    struct control_change change = { .deleted = type && strcmp(type, "DELETE") == 0, .revision = etcd_number(kv, "mod_revision") };
-    arena_reset(&w->entry);
-    int rc = etcd_read_entry(e, kv, &w->entry, &change.entry);
-    if (rc)
-        return rc;
-    change.last = !behind || etcd_number(behind, "mod_revision") != change.revision;
-    w->event++;
-    if (change.last)
-        w->base.position = change.revision;
-    *ret = change;
-    return 0;
+    if (w->event < count)
+        return read_commit(w, events, ret);
+    uint64_t revision = etcd_number(json_object_get(result, "header"), "revision");
+    /* Without events, and not the first answer: a sign that everything up to there was told. */
+    if (count == 0 && !json_object_get(result, "created") && revision > w->position)
+        w->position = revision;
+    json_decref(w->line);
+    w->line = NULL;
+    return -EAGAIN;
 }
 
-int etcd_watch_next(struct control_watch *watch, int64_t deadline, struct control_change *ret_change)
+int etcd_stream_next(struct etcd_stream *w, int64_t deadline, struct etcd_commit **ret_commit)
 {
-    struct etcd_watch *w = (struct etcd_watch *)watch;
-    struct etcd       *e = etcd_of(w);
+    struct etcd *e = w->etcd;
 
     for (;;) {
-        int rc = deliver(e, w, ret_change);
+        int rc = deliver(w, ret_commit);
         if (rc != -EAGAIN)
             return rc;
         rc = e->base.closing ? -E_CLOSED : read_line(e, w, deadline);

@@ -37,7 +37,7 @@ struct seen {
     uint32_t     waiters;
 };
 
-/* A watch of etcd is a connection. Between two long polls it waits here for the next one. */
+/* A watch of etcd that is behind has a connection. Between two long polls it waits here for the next one. */
 struct parked {
     struct control_watch *watch;
     uint32_t              node;

@@ -226,6 +226,55 @@ static void compaction__is_reported_to_who_is_behind(struct fixture *f)
     control_watch_free(current);
 }
 
+static void expect_version(struct fixture *f, struct control_watch *watch, uint64_t version)
+{
+    struct control_change change;
+
+    assert_int_equal(control_watch_next(watch, in_ms(f, 30000), &change), 0);
+    assert_int_equal(change.entry.version, version);
+    assert_true(change.last);
+}
+
+/* A connection each would make the loss of a member a storm of handshakes on the others. */
+static void watches__share_one_connection_unless_they_are_behind(struct fixture *f)
+{
+    enum { WATCHES = 40, VALUE_BYTES = CONTROL_VALUE_MAX / 2, FLOOD = CONTROL_WATCH_BYTES_MAX / VALUE_BYTES + 2 };
+    struct etcd          *e = (struct etcd *)f->control;
+    struct control_watch *watch[WATCHES];
+    struct slice          large = slice_of(memset(arena_alloc(&f->arena, VALUE_BYTES), 'x', VALUE_BYTES), VALUE_BYTES);
+    uint64_t              revision;
+    int64_t               streams = counter_value("control_watch_streams");
+
+    assert_int_equal(control_put(f->control, SLICE("other"), SLICE(""), &revision), 0);
+    count_up(f, 0, 1);
+    for (int i = 0; i < WATCHES; i++) {
+        assert_int_equal(control_watch(f->control, SLICE("n"), revision, &watch[i]), 0);
+        expect_version(f, watch[i], 1);
+    }
+    test_etcd_kill(&f->etcd, e->preferred);
+    count_up(f, 1, 2);
+    for (int i = 0; i < WATCHES; i++)
+        expect_version(f, watch[i], 2);
+    assert_int_equal(counter_value("control_watch_streams"), streams);
+
+    count_up(f, 2, 3);
+    for (int i = 0; i < FLOOD; i++)
+        assert_int_equal(control_put(f->control, SLICE("other"), large, NULL), 0);
+    count_up(f, 3, 4);
+    expect_version(f, watch[0], 3);
+    expect_version(f, watch[0], 4);
+    streams = counter_value("control_watch_streams");
+    expect_version(f, watch[1], 3);   /* It is no longer in memory. */
+    expect_version(f, watch[1], 4);
+    assert_int_equal(counter_value("control_watch_streams"), streams + 1);
+    count_up(f, 4, 5);
+    for (int i = 0; i < 2; i++)
+        expect_version(f, watch[i], 5);
+    assert_int_equal(counter_value("control_watch_streams"), streams + 1);
+    for (int i = 0; i < WATCHES; i++)
+        control_watch_free(watch[i]);
+}
+
 /* --- Who may come in, and what is understood. --- */
 
 static void tls__a_member_of_another_ca_is_not_believed(struct fixture *f)
@@ -327,6 +376,7 @@ int main(void)
         TEST(members__a_learner_comes_and_goes),
         TEST(majority__without_one_nothing_is_acknowledged),
         TEST(compaction__is_reported_to_who_is_behind),
+        TEST(watches__share_one_connection_unless_they_are_behind),
         TEST(tls__a_member_of_another_ca_is_not_believed),
         TEST(txn__random_ones_end_as_in_the_embedded_store),
     };
