@@ -1,6 +1,7 @@
 """A tenant in a domain of its own, with one resource of every kind that a route can name."""
 import http.client
 import json
+import time
 import uuid
 
 from testkit.cloud import check, until
@@ -8,6 +9,7 @@ from testkit.personas import Keystone
 
 RANKS = {'keystone': 0, 'glance': 2, 'cinder': 3, 'neutron': 4, 'nova': 5, 'placement': 6, 'octavia': 7,
          'barbican': 7}
+IDLE_S = 60   # The servers close a connection that was idle for 75 s.
 VERSIONS = {'cinder': 'volume latest', 'nova': 'compute 2.60'}
 
 
@@ -15,12 +17,15 @@ class Caller:
     """One token, over keep-alive connections."""
 
     def __init__(self, cloud, token):
-        self.cloud, self.token, self.connections = cloud, token, {}
+        self.cloud, self.token, self.connections, self.used = cloud, token, {}, {}
 
     def send(self, service, method, path, body=None, version=None):
         if service not in self.connections:
             port = self.cloud.base + RANKS[service]
             self.connections[service] = http.client.HTTPConnection('127.0.0.1', port, timeout=60)
+        elif time.monotonic() - self.used[service] > IDLE_S:
+            self.connections[service].close()
+        self.used[service] = time.monotonic()
         headers = {'Content-Type': 'application/json', 'Accept': 'application/json'}
         headers |= {'X-Auth-Token': self.token} if self.token else {}
         headers |= {'OpenStack-API-Version': version} if version else {}
