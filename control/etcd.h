@@ -13,6 +13,7 @@
 
 enum {
     ETCD_IDLE_MAX = 32,                     /* Connections kept for the next call: as many as the agents use at once. */
+    ETCD_DIALS_MAX = 2,                     /* Handshakes with one member at once. Other calls wait for a connection to come free. */
     ETCD_TRY_MS = 3000,                     /* To connect to a member; and to read from it, before another one is asked. */
     ETCD_RECHECK_MS = 600,                  /* To accept a connection, when a machine is known to have died. */
     ETCD_RETRY_MS = 100,                    /* Between two rounds. */
@@ -25,6 +26,8 @@ struct etcd_member {
     struct http_url url;
     int64_t         heard;   /* When it answered last. */
     bool            silent;  /* It did not, and that was logged. */
+    uint32_t        dials;
+    struct waitq    freed;   /* A connection was kept, or a dial ended. */
     /* Of etcd_monitor.c. */
     struct etcd    *etcd;
     bool            probing;
@@ -37,7 +40,8 @@ struct etcd_member {
 struct etcd_busy {
     struct etcd_busy *next, **at;
     struct conn      *conn;
-    struct task_group *dialling;   /* While there is no connection yet. */
+    struct task_group *dialling;   /* While there is no connection yet; */
+    struct waitq     *queued;      /* or while it waits for one. An interruption clears it. */
     uint32_t          member;
     int64_t           began;
     uint64_t          term;        /* The last one known then. */

@@ -62,8 +62,11 @@ void etcd_interrupt(struct etcd_busy *busy)
 {
     if (busy->conn)
         conn_shutdown(busy->conn);
-    else
+    else if (busy->dialling)
         task_group_cancel(busy->dialling);
+    else if (busy->queued)
+        waitq_wake_all(busy->queued);
+    busy->queued = NULL;
 }
 
 struct dial {
@@ -96,9 +99,12 @@ WAITS static int dial(struct etcd *e, uint32_t member, bool pinned, struct conn 
         return rc;
     etcd_begin(e, &busy, member, pinned);
     busy.dialling = &group;
+    e->member[member].dials++;
     (void)task_group_wait(&group, TASK_FOREVER);
     bool interrupted = group.cancelled;
     task_group_close(&group);
+    e->member[member].dials--;
+    waitq_wake_all(&e->member[member].freed);
     etcd_end(&busy);
     rc = task_cancelled() ? -ECANCELED : interrupted || e->base.closing ? -E_UNAVAILABLE : d.rc;
     if (rc == 0)
@@ -113,20 +119,37 @@ int etcd_connect(struct etcd *e, uint32_t member, struct conn **ret_conn)
     return dial(e, member, false, ret_conn);
 }
 
-WAITS static int take_connection(struct etcd *e, uint32_t member, bool pinned, struct conn **ret_conn)
+/* NULL: there is none. */
+static struct conn *take_idle(struct etcd *e, uint32_t member)
 {
     for (uint32_t i = e->idles; i-- > 0;) {
         if (e->idle[i].member != member)
             continue;
         struct conn *conn = e->idle[i].conn;
         e->idle[i] = e->idle[--e->idles];
-        if (!conn_peer_closed(conn)) {
-            *ret_conn = conn;
-            return 0;
-        }
+        if (!conn_peer_closed(conn))
+            return conn;
         conn_free(conn);
     }
-    return dial(e, member, pinned, ret_conn);
+    return NULL;
+}
+
+/* A handshake costs a member as much as many calls. If all that pile up during an election began one, they would time out behind each other. */
+WAITS static int take_connection(struct etcd *e, uint32_t member, bool pinned, struct conn **ret_conn)
+{
+    struct etcd_member *m = &e->member[member];
+    struct etcd_busy    busy;
+    int                 rc = 0;
+
+    etcd_begin(e, &busy, member, pinned);
+    busy.queued = &m->freed;
+    while (rc == 0 && (*ret_conn = take_idle(e, member)) == NULL && !pinned && m->dials >= ETCD_DIALS_MAX) {
+        rc = waitq_wait(&m->freed, busy.began + ETCD_TRY_MS * NS_PER_MS);
+        if (rc == 0 && !busy.queued)
+            rc = -E_UNAVAILABLE;
+    }
+    etcd_end(&busy);
+    return rc || *ret_conn ? rc : dial(e, member, pinned, ret_conn);
 }
 
 static void keep_connection(struct etcd *e, uint32_t member, struct conn *conn)
@@ -143,6 +166,7 @@ static void keep_connection(struct etcd *e, uint32_t member, struct conn *conn)
     }
     e->idle[e->idles].member = member;
     e->idle[e->idles++].conn = conn;
+    waitq_wake_all(&e->member[member].freed);
 }
 
 int etcd_send(struct etcd *e, struct conn *conn, uint32_t member, const char *path, struct slice body, int64_t deadline)
@@ -166,6 +190,10 @@ WAITS static int exchange(struct etcd *e, uint32_t member, bool pinned, const ch
 
     if (rc)
         return rc;
+    if (env_now(e->base.env) >= deadline) {   /* The next try can use it. */
+        keep_connection(e, member, conn);
+        return -ETIMEDOUT;
+    }
     arena_init(&arena, 4 * (size_t)ETCD_ANSWER_MAX);
     uint8_t *buffer = arena_alloc(&arena, READ_BYTES);
     rc = buffer ? 0 : -ENOMEM;

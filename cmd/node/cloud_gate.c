@@ -34,7 +34,10 @@ WAITS static bool gate_records(void *ctx, struct http_request *rq)
 
         if (rc == 0)
             return true;
-        if (rc != -ETIMEDOUT || cloud->alone || cloud->behind || env_now(rq->env) >= deadline)
+        /* One that has only just fallen behind may be slow rather than cut off. */
+        if (cloud->behind && barrier_passed(cloud->barrier) + CONTROL_CALL_MS * NS_PER_MS < deadline)
+            deadline = barrier_passed(cloud->barrier) + CONTROL_CALL_MS * NS_PER_MS;
+        if (rc != -ETIMEDOUT || cloud->alone || env_now(rq->env) >= deadline)
             return refuse(rq);
     }
 }
