@@ -82,7 +82,8 @@ static void put_names(struct want_draft *d, struct want_net *net, struct want_sp
         struct slice name = text_slice(&label);
         if (strcmp(port->network_id, net->network->id) != 0 && !dns_spend(d, port->project_id, IP_TEXT_MAX + 2 * name.size + strlen(domain)))
             break;
-        want_text(&space->names, "%s %.*s.%s %.*s\n", text, SLICE_ARG(name), domain, SLICE_ARG(name));
+        if (!port->dns_name[0] || dns_fits(d, net, name, domain, ip.version))
+            want_text(&space->names, "%s %.*s.%s %.*s\n", text, SLICE_ARG(name), domain, SLICE_ARG(name));
         if (!repeated)
             dns_add_name(d, net, port, name, domain);
     }

@@ -20,13 +20,24 @@ enum {
     PREFIX6_BITS_MAX = 126,
     CASE_BIT = 0x20,
     TYPE_A = 1,
-    TYPE_AAAA = 28
+    TYPE_AAAA = 28,
+    ANSWER_BYTES =
+        512 - 12 - 4 - 11, /* For the name and its records: without header, type, class and EDNS. */
+    A_BYTES = 16,
+    AAAA_BYTES = 28,
+    TALLY_SLOTS = 256
 };
 
 struct dns_name {
     struct dns_name *next;
     const char *project;
     struct slice wire; /* As in a question. */
+};
+
+struct dns_tally {
+    struct dns_tally *next;
+    const char *label;
+    size_t bytes[2]; /* Of its A and AAAA records, in all domains. */
 };
 
 struct dns_account {
@@ -203,6 +214,11 @@ void dns_receive(struct want_draft *d, struct want_net *net, struct want_space *
 
 /* --- Names. --- */
 
+static bool is_label(const char *name, struct slice label)
+{
+    return strncasecmp(name, (const char *)label.data, label.size) == 0 && !name[label.size];
+}
+
 bool dns_spend(struct want_draft *d, const char *project, size_t bytes)
 {
     struct dns_account **at = &d->dns_accounts;
@@ -221,16 +237,49 @@ bool dns_spend(struct want_draft *d, const char *project, size_t bytes)
     return true;
 }
 
+static struct dns_tally *tally_of(struct want_draft *d, struct want_net *net, struct slice label)
+{
+    uint32_t hash = 0;
+
+    if (!net->tallies)
+        net->tallies = arena_array(d->arena, struct dns_tally *, TALLY_SLOTS);
+    if (!net->tallies)
+        return NULL;
+    for (size_t i = 0; i < label.size; i++)
+        hash = hash * 31 + (label.data[i] | CASE_BIT);
+    struct dns_tally **at = &net->tallies[hash % TALLY_SLOTS];
+    while (*at && !is_label((*at)->label, label))
+        at = &(*at)->next;
+    if (*at)
+        return *at;
+    const char *copy = arena_str(d->arena, label);
+    *at = copy ? arena_new(d->arena, struct dns_tally) : NULL;
+    if (*at)
+        (*at)->label = copy;
+    return *at;
+}
+
+bool dns_fits(struct want_draft *d, struct want_net *net, struct slice label, const char *domain, int version)
+{
+    size_t name = label.size + strlen(domain) + 3, record = version == 4 ? A_BYTES : AAAA_BYTES;
+
+    if (!net->diverted_to)
+        return true;
+    struct dns_tally *tally = tally_of(d, net, label);
+    d->failed |= !tally;
+    /* dnsmasq may add the address of a lease. */
+    if (!tally || name + tally->bytes[version == 6] + 2 * record > ANSWER_BYTES)
+        return false;
+    tally->bytes[version == 6] += record;
+    return true;
+}
+
 /* dnsmasq would answer with the other project's address as well. */
 static bool is_contested(const struct want_net *net, const char *project, struct slice label)
 {
-    for (uint32_t i = 0; i < net->port_count; i++) {
-        const char *name = net->ports[i]->dns_name;
-
-        if (strncasecmp(name, (const char *)label.data, label.size) == 0 && !name[label.size] &&
-            strcmp(net->ports[i]->project_id, project) != 0)
+    for (uint32_t i = 0; i < net->port_count; i++)
+        if (is_label(net->ports[i]->dns_name, label) && strcmp(net->ports[i]->project_id, project) != 0)
             return true;
-    }
     return false;
 }
 

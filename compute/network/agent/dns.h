@@ -25,6 +25,10 @@ void dns_receive(struct want_draft *draft, struct want_net *net, struct want_spa
                  const Rs__NeutronPort *server);
 /* False: the project or the host has no room for that much more text. */
 bool dns_spend(struct want_draft *draft, const char *project, size_t bytes);
+/* Counts one more address of LABEL.DOMAIN. False: the answer would be truncated, and the guest's next try, over TCP,
+ * would not be diverted. */
+bool dns_fits(struct want_draft *draft, struct want_net *net, struct slice label, const char *domain,
+              int version);
 /* dnsmasq knows the port as LABEL and as LABEL.DOMAIN. */
 void dns_add_name(struct want_draft *draft, struct want_net *net, const Rs__NeutronPort *port,
                   struct slice label, const char *domain);

@@ -147,8 +147,9 @@ struct want_net {
     uint32_t                   zone, mtu;
     bool                       remote;      /* As in want_port. */
     const struct want_link    *uplink;
-    const Rs__NeutronPort     *diverted_to; /* Of dns.h, like the next. */
+    const Rs__NeutronPort     *diverted_to; /* Of dns.h, like the next two. */
     struct dns_name           *names;
+    struct dns_tally         **tallies;
     char                       bridge[NETWORK_NIC_MAX];
     char                       machine[NETWORK_NIC_MAX];   /* Outer end of the veth to the machine; "": none. */
 };

@@ -12,6 +12,7 @@ from testkit.packet_lab import OUTSIDE, Lab, Routed
 
 WORLD, LONG = '198.51.100.7', 'database-with-a-name-of-many-letters-1'
 A, TXT, AAAA = 1, 16, 28
+TRUNCATED = 0x02
 report = Report()
 
 
@@ -26,6 +27,7 @@ def resolve(lab, guest, name, kind=A, server=None):
         udp.connect((server, 53))
         udp.send(query)
         reply = udp.recv(512)
+        check(not reply[2] & TRUNCATED, name + ': the answer is truncated')
         count, data = reply[7], reply[len(query) + 12:]
         if count != 1:
             return count
@@ -109,6 +111,13 @@ def everything(site):
         expect(a, 'cache', port['fixed_ips'][0]['ip_address'])
         lab.neutron.delete('ports/' + port['id'])
         expect(a, 'cache', WORLD)
+
+    with report.test('a name with many addresses gets an answer that needs no second try over TCP'):
+        ports = [{'network_id': b.port['network_id'], 'dns_name': name} for name in ['many'] * 35 + ['last']]
+        last = lab.neutron('ports', 'POST', {'ports': ports})['ports'][-1]
+        expect(a, 'last', last['fixed_ips'][0]['ip_address'])
+        expect(a, 'many.openstacklocal', 28)
+        expect(a, 'many.openstacklocal', 15, AAAA)
 
     with report.test('a network that leaves the router takes its names along, and no host found its rules wrong'):
         for interface in b.interfaces:
