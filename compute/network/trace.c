@@ -252,8 +252,10 @@ static bool cross_router(struct trace *t, const Rs__NeutronPort *in, struct hop 
     if (vpn_claims(t->call->mirror, router->id, t->packet.source, t->packet.destination))
         return trace_step(t, "route", TRACE_UNKNOWN, json_pack("{s:s}", "router_id", router->id),
                           "It passes only through a VPN tunnel, which is not traced.");
+    bool inward = strcmp(in->device_owner, ROUTER_GATEWAY) == 0;
+    bool shut_out = inward && !floating && router->enable_snat && t->packet.destination.version == 4;
     for (const struct mirror_record *r = NULL; (r = router_port(t->call->mirror, router->id, r)) != NULL;) {
-        if (trace_port_has(PORT_OF(r), t->packet.destination, false)) {
+        if (trace_port_has(PORT_OF(r), t->packet.destination, false) && (!shut_out || PORT_OF(r) == in)) {
             trace_step(t, "delivery", TRACE_PASS, json_pack("{s:s}", "router_id", router->id),
                        "It reaches the router itself.");
             return false;
@@ -261,11 +263,10 @@ static bool cross_router(struct trace *t, const Rs__NeutronPort *in, struct hop 
         if (PORT_OF(r)->admin_state_up)
             offer_port(t, &best, PORT_OF(r), router);
     }
-    bool inward = strcmp(in->device_owner, ROUTER_GATEWAY) == 0;
     if (inward && is_spoofed(t, router))
         return trace_step(t, "router", TRACE_DROP, json_pack("{s:s}", "router_id", router->id),
                           "It comes from outside with a source from inside.");
-    if (inward && !floating && router->enable_snat && t->packet.destination.version == 4)
+    if (shut_out)
         return trace_step(t, "nat", TRACE_DROP, nat_ids(t, router, NULL),
                           "With SNAT on, the gateway admits only packets for floating IPs.");
     if (!follow(t, &best, json_pack("{s:s}", "router_id", router->id), ret) || !best.port ||

@@ -149,6 +149,10 @@ static void put_guard(struct want_draft *d, struct router *r)
     for (const struct want_prefix *p = r->space->inside; p; p = p->next)
         if (p->prefix.bits > 0)   /* A wide route may cover the external network, hence the look-up. */
             want_text(out, "  ip saddr %s fib saddr . iif oif missing drop\n", prefix_text(p->prefix, text));
+    /* The border sees only what is forwarded, and the router has private addresses of its own. */
+    for (const struct want_address *a = r->space->addresses; a && r->space->snat; a = a->next)
+        if (a->address.version == 4 && strcmp(a->link, r->gateway) != 0)
+            want_text(out, "  ip daddr %s drop\n", ip_text(a->address, text));
     want_text(out, " }\n");
 }
 

@@ -6,12 +6,13 @@ import select
 import socket
 
 from testkit.cloud import Report, check, until
-from testkit.guest_net import usable
+from testkit.guest_net import run, usable
 from testkit.network_lab import Site, sh
 from testkit.packet_lab import OUTSIDE, Lab, Probe, Routed
 from testkit.trace_checks import trace
 
 SILENCE_S = 0.3
+INTERFACE = '10.5.1.1'
 report = Report()
 serials = itertools.count()
 
@@ -43,6 +44,10 @@ def await_answer(client, address, server):
 def await_source(sender, receiver, wanted):
     address = OUTSIDE, receiver.getsockname()[1]
     until('the source is not ' + wanted, lambda: (deliver(sender, address, receiver) or [None])[0] == wanted, 20)
+
+
+def answers_ping(address, seconds=10):
+    return run('ping', '-c1', f'-W{seconds}', address).returncode == 0
 
 
 def gateway(net):
@@ -153,10 +158,11 @@ def test_private_addresses(lab, net):
     await_source(sender, peer, gateway(net))
     lab.expect([], [probe], seconds=0)
     check(trace(lab, probe)['verdict'] == 'drop')
+    check(answers_ping(gateway(net)) and not answers_ping(INTERFACE, SILENCE_S), "the router's own addresses")
     net.set_snat(False)
     await_source(sender, peer, net.b.ip)
     await_answer(peer, (net.b.ip, 7000), server)
-    check(trace(lab, probe)['verdict'] == 'pass')
+    check(trace(lab, probe)['verdict'] == 'pass' and answers_ping(INTERFACE))
     net.set_snat(True)
     await_source(sender, peer, gateway(net))
     check(not deliver(peer, (net.b.ip, 7000), server), 'a flow from outside goes on')
@@ -184,6 +190,9 @@ def test_extra_route(lab, net):
             lab.update('routers', 'router', net.router, routes=[{'destination': destination, 'nexthop': net.b.ip}])
             await_source(client, peer, gateway(net))
             await_answer(client, (OUTSIDE, 8000), peer)
+        steps = lab.neutron(f'network-trace?source={net.b.port["id"]}&source_ip=10.7.0.5&destination={OUTSIDE}'
+                            '&protocol=udp&port=8000')['network_trace']['steps']
+        check(steps[-1]['verdict'] == 'pass' and any(gateway(net) in step['reason'] for step in steps), steps)
     check(await_answer(peer, (net.floating, 8001), udp(lab, net.a, 8001))[0] == OUTSIDE)
 
 
