@@ -172,6 +172,22 @@ class Features(Octavia):
             self.change(path, 'PUT', {'listener': {'allowed_cidrs': None}})
         check({outside.get(), outside.ask(), inside.get(81), inside.ask(81)} <= BOTH)
 
+    def test_stream_of_replies(self):
+        """a member's UDP stream ends when its client is no longer allowed"""
+        client = self.start(listener('UDP', 80, self.members(90)[:1], allowed_cidrs=[OUTSIDE + '/32']))
+        with self.lab.socket(self.net.a, socket.AF_INET, socket.SOCK_DGRAM) as member, \
+                client.connect(80, socket.SOCK_DGRAM, 1) as receiver:
+            member.bind(('', 90))
+            member.settimeout(10)
+            receiver.send(b'?')
+            source = member.recvfrom(10)[1]
+            member.sendto(b'first', source)
+            check(receiver.recv(10) == b'first')
+            self.change(self.listeners[0], 'PUT', {'listener': {'allowed_cidrs': ['10.0.0.0/30']}})
+            member.sendto(b'second', source)
+            with contextlib.suppress(TimeoutError):
+                check(False, receiver.recv(10))
+
     def test_ipv6(self):
         """an IPv6 VIP serves HTTP, PROXY and UDP, with IPv6 members and for TCP with IPv4 ones, also after a move"""
         client = self.start(listener('HTTP', 80, self.members(80, 6), monitor={'type': 'PING'}),

@@ -150,18 +150,19 @@ static void put_udp_pools(struct plan *plan, const struct lb_tree *tree, const c
     }
 }
 
-/* The chain "a-LISTENER" returns for the clients that are allowed, and drops the others. */
-static void put_access(struct text *out, const Rs__LbListener *listener, const char *ip)
+/* The chain "a-LISTENER" returns for the clients that are allowed, and drops the others. "r-LISTENER" does so for
+ * replies to them. */
+static void put_access(struct text *out, const Rs__LbListener *listener, const char *ip, bool reply)
 {
     char text[PREFIX_TEXT_MAX];
     struct prefix prefix;
 
-    want_text(out, " chain a-%s {\n", listener->id);
+    want_text(out, " chain %c-%s {\n", reply ? 'r' : 'a', listener->id);
     if (listener->connection_limit == 0)
         text_lit(out, "  drop\n");
     for (size_t i = 0; i < listener->n_allowed_cidrs; i++)
         if (prefix_parse(listener->allowed_cidrs[i], &prefix, NULL))
-            want_text(out, "  %s saddr %s return\n", ip, prefix_text(prefix, text));
+            want_text(out, "  %s %s %s return\n", ip, reply ? "daddr" : "saddr", prefix_text(prefix, text));
     want_text(out, "%s }\n", listener->n_allowed_cidrs ? "  drop\n" : "");
 }
 
@@ -189,8 +190,9 @@ static void put_flows(struct text *out, const struct lb_tree *tree, const Rs__Lb
         want_text(out, " counter %c-%s {\n }\n", counter_letters[i], id);
     want_text(out, " ct timeout t-%s-%" PRId64 " {\n  protocol udp\n  l3proto %s\n", id, idle, ip);
     want_text(out, "  policy = { unreplied : %" PRId64 ", replied : %" PRId64 " }\n }\n", idle, idle);
-    want_text(out, " chain u-%s {\n  ct direction reply counter name \"o-%s\" accept\n  jump a-%s\n", id, id,
-              id);
+    put_access(out, listener, ip, true);
+    want_text(out, " chain u-%s {\n  ct direction reply jump r-%s\n", id, id);
+    want_text(out, "  ct direction reply counter name \"o-%s\" accept\n  jump a-%s\n", id, id);
     if (listener->connection_limit > 0)
         want_text(out, "  ct status & confirmed == 0 ct count over %" PRId64 " counter name \"e-%s\" drop\n",
                   listener->connection_limit, id);
@@ -286,7 +288,7 @@ void balancer_write_rules(struct plan *plan, const struct mirror *mirror, const 
     bool up = ip_parse(tree->lb->vip_address, &address) && tree->lb->admin_state_up;
     const char *ip = strchr(tree->lb->vip_address, ':') ? "ip6" : "ip";
     LB_EACH(Rs__LbListener, listener, tree, LB_LISTENER, NULL)
-        put_access(out, listener, ip);
+        put_access(out, listener, ip, false);
     if (up && plan->udp) {
         put_udp_pools(plan, tree, ip);
         put_udp(out, tree, ip, ip_text(address, vip));
