@@ -9,6 +9,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "control/internal.h"
 
 COUNTER(agent_made, "Records that an agent made so.");
 COUNTER(agent_failures, "Attempts of agents that failed; they are repeated.");
@@ -464,7 +465,7 @@ struct agent *agent_stop(struct agent *a)
     task_group_close(&a->own);
     task_group_close(&a->workers);
     if (a->fence)
-        control_lease_revoke(a->options.mirror->control, a->lease);
+        control_lease_release(a->options.mirror->control, a->lease);
     forget_all(a);
     free(a);
     return NULL;

@@ -68,6 +68,7 @@ struct control {
     uint32_t                  watch_count;
     struct control_follower  *followers;
     struct waitq              progress; /* One of them, or the barrier's watch, got further. */
+    int64_t                   no_release_until;   /* control_lease_release() */
 };
 
 struct control_watch {
@@ -89,6 +90,9 @@ int  control_enter(struct control *control);
 void control_leave(struct control *control);
 /* Waits until no call is in flight, even when the task is cancelled. */
 WAITS void control_drain(struct control *control);
+
+/* For a lease that would expire anyway: revokes it if the store answers promptly, so that a stop waits once at most. */
+WAITS void control_lease_release(struct control *control, uint64_t lease);
 
 /* Checks what came from a caller or a peer: -E_LIMIT, -EINVAL. */
 int control_check_txn(const struct control_compare *compares, uint32_t compare_count, const struct control_op *ops,

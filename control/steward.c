@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/record.h"
 #include "base/text.h"
+#include "control/internal.h"
 #include "control/large_value.h"
 #include "proto/control.pb-c.h"
 #include "ring/builder.h"
@@ -752,7 +753,7 @@ WAITS struct steward *steward_stop(struct steward *s)
     while (s->running)
         task_park_shielded();
     if (s->fence)
-        control_lease_revoke(s->o.control, s->lease);
+        control_lease_release(s->o.control, s->lease);
     for (int i = 0; i < STEWARD_RINGS_MAX; i++)
         ring_unref(s->known[i].ring);
     free(s);
