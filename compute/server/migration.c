@@ -78,3 +78,12 @@ void nova_migration_note(struct txn *txn, const Rs__NovaServer *server, const ch
     m->updated_at = now_us;
     txn_set(txn, MIGRATION, key, &m->base);
 }
+
+void nova_migration_cut_short(struct txn *txn, const Rs__NovaServer *server, const char *status, int64_t now_us)
+{
+    char                        key[2 * UUID_TEXT_MAX];
+    const struct mirror_record *record = server->migration_id[0] ? mirror_get(txn->mirror, MIGRATION, key_of(server, key)) : NULL;
+
+    if (record && !rest_is_word("completed error confirmed reverted done cancelled", slice_str(MIGRATION_OF(record)->status)))
+        nova_migration_note(txn, server, status, now_us);
+}

@@ -28,6 +28,7 @@ extern const struct mirror_kind nova_kinds[NOVA_KINDS];
  * server->migration_id; the second writes what became of it, in Nova's words, and where it goes. Without a migration it does nothing. */
 int  nova_migration_begin(struct txn *txn, struct env *env, Rs__NovaServer *server, const char *type, const char *user_id, int64_t now_us);
 void nova_migration_note(struct txn *txn, const Rs__NovaServer *server, const char *status, int64_t now_us);
+void nova_migration_cut_short(struct txn *txn, const Rs__NovaServer *server, const char *status, int64_t now_us);   /* Unless it has ended. */
 
 /* view.c: "links" of a thing; the one without a version; and a time as most of Nova has it, "2026-01-31T12:00:00Z". */
 json_t     *nova_links_json(struct rest_call *call, const char *collection, const char *id);

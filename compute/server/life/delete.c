@@ -20,6 +20,7 @@ WAITS static int bury(struct work *w)
         if (w->agent)
             agent_fence(w->agent, txn);
         life_event_add(txn, w->s, w->s->request_id, &event, w->s->host, now_us);
+        nova_migration_cut_short(txn, w->s, strcmp(w->s->vm_state, "resized") == 0 ? "confirmed" : "cancelled", now_us);
         rc = placement_give_back(txn, kinds, w->s->id, now_us);
         if (rc == 0 && w->s->migration_id[0])
             rc = placement_give_back(txn, kinds, w->s->migration_id, now_us);
