@@ -29,15 +29,15 @@ static void print_hosts(const json_t *report)
         printf("%s: %s%s, servers: %lld\n", string_of(host, "name"), string_of(host, "state"),
                flag_of(host, "disabled") ? ", disabled" : "", number_of(host, "servers"));
         if (!flag_of(host, "fencing"))
-            puts("  not covered: fencing needs three live compute hosts of release 0.3 or later");
+            puts("  not covered: fencing needs three compute hosts of release 0.3 or later, two of them up");
         if (number_of(host, "shortfall_mib"))
             printf("  the others have no room for %lld MiB of its servers\n",
                    number_of(host, "shortfall_mib"));
         print_held(stdout, json_object_get(host, "stranded"));
         const json_t *drain = json_object_get(host, "drain");
         if (drain)
-            printf("  drain: %lld of %lld servers left\n", number_of(drain, "left"),
-                   number_of(drain, "total"));
+            printf("  drain: %lld of %lld servers moved\n",
+                   number_of(drain, "total") - number_of(drain, "left"), number_of(drain, "total"));
         print_held(stdout, json_object_get(drain, "blocked"));
     }
 }
@@ -60,29 +60,39 @@ int cluster_run_auto_restart(int argc, char **argv)
     return client_run(&c, "POST", "/hosts/auto-restart", json_pack("{s:b}", "on", on), print_hosts);
 }
 
-static const json_t *drain_of(const json_t *report, const char *name)
+static const json_t *host_of(const json_t *report, const char *name)
 {
     const json_t *hosts = json_object_get(report, "hosts");
 
     for (size_t i = 0; i < json_array_size(hosts); i++)
         if (strcmp(string_of(json_array_get(hosts, i), "name"), name) == 0)
-            return json_object_get(json_array_get(hosts, i), "drain");
+            return json_array_get(hosts, i);
     return NULL;
 }
 
+struct progress { /* As last printed. */
+    json_int_t left;
+    bool fenced;
+};
+
 /* The exit status, or -1 while servers are still moving. */
-static int judge_drain(const struct client *c, const json_t *drain, const char *name, json_int_t *io_left)
+static int judge_drain(const struct client *c, const json_t *host, const char *name, struct progress *shown)
 {
+    const json_t *drain = json_object_get(host, "drain");
     json_int_t left = number_of(drain, "left"), total = number_of(drain, "total");
 
     if (!drain) {
         fprintf(stderr, "%s: the drain of %s was undone\n", c->command.name, name);
         return 1;
     }
-    if (left != *io_left && !c->json)
+    bool fenced = strcmp(string_of(host, "state"), "fenced") == 0;
+    if (fenced && !shown->fenced && left)
+        fprintf(stderr, "%s: %s has failed, so its remaining servers can only restart elsewhere\n",
+                c->command.name, name);
+    if (left != shown->left && !c->json)
         printf("%s: %lld of %lld servers moved\n", name, total - left, total);
     fflush(stdout);
-    *io_left = left;
+    *shown = (struct progress){left, fenced};
     if (flag_of(drain, "moving"))
         return -1;
     if (left) {
@@ -98,13 +108,13 @@ static int judge_drain(const struct client *c, const json_t *drain, const char *
 static int follow_drain(struct client *c, const char *name, uint64_t timeout_s)
 {
     int64_t deadline_ms = daemon_now_ms() + (int64_t)timeout_s * 1000;
-    json_int_t left = -1;
+    struct progress shown = {.left = -1};
 
     while (daemon_now_ms() < deadline_ms) {
         json_t *report = NULL;
         if (client_call(c, "GET", "/hosts", NULL, &report))
             return client_failed(c);
-        int status = judge_drain(c, drain_of(report, name), name, &left);
+        int status = judge_drain(c, host_of(report, name), name, &shown);
         if (status >= 0 && c->json)
             print_json(report);
         json_decref(report);

@@ -817,6 +817,8 @@ static void check_compute_hosts(const struct judging *j)
     const json_t *hosts = json_object_get(j->facts->hosts, "hosts");
     const char *worst = NULL;
     json_int_t most = 0;
+    unsigned short_hosts = 0;
+    char more[48] = "";
 
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *host = json_array_get(hosts, i);
@@ -824,14 +826,17 @@ static void check_compute_hosts(const struct judging *j)
         json_int_t shortfall = json_integer_value(json_object_get(host, "shortfall_mib"));
 
         check_stranded(j, name, json_object_get(host, "stranded"));
+        short_hosts += shortfall > 0;
         if (shortfall > most) {
             most = shortfall;
             worst = name;
         }
     }
+    if (short_hosts > 1)
+        snprintf(more, sizeof more, "; %u hosts in all lack cover", short_hosts);
     if (worst && json_is_true(json_object_get(j->facts->hosts, "auto_restart")))
         found(j, CHECK_FAILOVER_CAPACITY, HEALTH_WARN, "add a compute host, or shelve servers",
-              "if host %s fails, the others have no room for %lld MiB of its servers", worst, most);
+              "if host %s fails, the others have no room for %lld MiB of its servers%s", worst, most, more);
 }
 
 void health_judge(struct cloud *cloud, const struct health_facts *facts, struct health_verdict *verdict)

@@ -83,6 +83,12 @@ static enum server_act act_for(const Rs__NovaServer *s)
     return strcmp(s->vm_state, "stopped") == 0 ? ACT_MIGRATE : ACT_MIGRATE_LIVE;
 }
 
+static bool is_up(const struct mirror *mirror, const char *host)
+{
+    return schedule_alive(mirror, SERVER_HOST_OF(mirror_get(mirror, SERVER_HOST, host)),
+                          env_wall(mirror->env) / NS_PER_US);
+}
+
 const char *drain_obstacle(struct nova *nova, const Rs__NovaServer *s, struct arena *arena)
 {
     const struct mirror *mirror = &nova->rest.mirror;
@@ -91,7 +97,9 @@ const char *drain_obstacle(struct nova *nova, const Rs__NovaServer *s, struct ar
     char why[SERVER_WHY_MAX];
     uint32_t failures = 0;
 
-    if (!schedule_alive(mirror, host, env_wall(mirror->env) / NS_PER_US))
+    if (host_is_fenced(mirror, s->host))
+        return restart_obstacle(nova, s, arena);
+    if (!is_up(mirror, s->host))
         return "its host is down";
     if (s->job != JOB(NOTHING) || awaits_confirmation(mirror, s))
         return NULL;
@@ -120,7 +128,7 @@ static int migrate(struct work *w, struct txn *txn, Rs__NovaServer *s, const voi
     MIRROR_EACH_BY(r, txn->mirror, SERVER, "host", s->host)
         if (SERVER_OF(r)->job == JOB(MIGRATE_LIVE) || SERVER_OF(r)->job == JOB(RESIZE))
             return -EAGAIN;
-    if (drain_obstacle(w->nova, s, w->arena))
+    if (!is_up(txn->mirror, s->host) || drain_obstacle(w->nova, s, w->arena))
         return -EAGAIN;
     txn_replace(txn, host, host->message); /* Excludes other proxies, and the end of the drain. */
     bool cold = act_for(s) == ACT_MIGRATE;

@@ -247,7 +247,8 @@ static void servers_stranded_and_failover_capacity(struct cloud_model *m)
     quiet_with(m, HOSTS("true", "{'name': 'a', 'shortfall_mib': 0, 'stranded': []}"));
     quiet_with(m, HOSTS("false", "{'name': 'a', 'shortfall_mib': 512}"));
     judge(m, HOSTS("true", "{'name': 'a', 'shortfall_mib': 1}, {'name': 'b', 'shortfall_mib': 512}"),
-          "failover_capacity WARN", "host b fails, the others have no room for 512 MiB");
+          "failover_capacity WARN",
+          "host b fails, the others have no room for 512 MiB of its servers; 2 hosts");
     judge(m, HOSTS("false", "{'name': 'a', 'stranded': [{'id': '7', 'why': 'no room'}]}"),
           "servers_stranded ERROR", "server 7 is stranded on host a: no room");
 }
