@@ -409,9 +409,10 @@ void neutron_watch_gates(struct neutron *neutron, bool (*is_open)(void *ctx, con
     (void)neutron, (void)is_open, (void)ctx;
 }
 
-void network_gate_watch(struct network_agent *agent, bool (*is_closed)(void *ctx, const char *host), void *ctx)
+void network_gate_watch(struct network_agent *agent, gate_state_fn state_of, void *ctx)
 {
-    (void)agent, (void)is_closed, (void)ctx;
+    (void)agent, (void)ctx;
+    fake.gate_of = state_of;
 }
 
 int network_agent_guest_tap(struct network_agent *agent, const char *port_id, bool multi_queue, int64_t deadline, struct network_tap *ret, struct error *err)

@@ -5,6 +5,7 @@
 #ifndef TESTS_LIB_FAKE_HOST_H
 #define TESTS_LIB_FAKE_HOST_H
 
+#include "compute/network/agent/gate.h"
 #include "compute/server/hypervisor/hypervisor.h"
 #include "compute/server/nova.h"
 
@@ -35,6 +36,7 @@ struct fake_cloud {
     const char       *fails_in;
     const char       *broken;            /* No guest starts on this host; NULL. */
     int               hypervisor_failure;   /* Of every start. */
+    gate_state_fn     gate_of;           /* What the network agents would ask. */
     bool              links_stay;        /* No host can remove those of ports that have left. */
     bool              deaf;              /* Guests hold on to their disks, and hear no ACPI. */
     bool              slow;              /* A guest that moves goes on until guest_hurry(). */

@@ -199,9 +199,8 @@ int network_gate_catch_up(struct network_agent *agent, int64_t deadline, struct 
     return rc ? rc : check_links(agent, err);
 }
 
-void network_gate_watch(struct network_agent *agent, bool (*is_closed)(void *ctx, const char *host),
-                        void *ctx)
+void network_gate_watch(struct network_agent *agent, gate_state_fn state_of, void *ctx)
 {
-    agent->gate_is_closed = is_closed;
+    agent->gate_of = state_of;
     agent->gate_ctx = ctx;
 }

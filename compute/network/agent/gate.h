@@ -20,8 +20,14 @@ WAITS int network_gate_move(struct env *env, const char *netns, int64_t until, s
 WAITS int64_t network_gate_deadline(struct env *env, const char *netns);
 /* Waits until this host has dropped the ports and routers that were taken from it before the call. */
 WAITS int network_gate_catch_up(struct network_agent *agent, int64_t deadline, struct error *err);
-/* A host whose gate is closed counts as unreachable, although its kernel may answer probes. */
-void network_gate_watch(struct network_agent *agent, bool (*is_closed)(void *ctx, const char *host),
-                        void *ctx);
+
+/* Of another host, whose kernel last answered a probe at 'heard_at'. */
+enum gate_state {
+    GATE_ATTENDED,   /* Or it has none. When it is silent, it is dead or has stopped its HA routers. */
+    GATE_UNATTENDED, /* Open, without a node that would stop them: silence proves nothing. */
+    GATE_CLOSED,     /* It counts as unreachable, although its kernel may answer. */
+};
+typedef enum gate_state (*gate_state_fn)(void *ctx, const char *host, int64_t heard_at);
+void network_gate_watch(struct network_agent *agent, gate_state_fn state_of, void *ctx);
 
 #endif

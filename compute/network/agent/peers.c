@@ -32,6 +32,7 @@ struct peer {
     bool heard;   /* One that never answered, perhaps behind a firewall, is not judged. */
     bool current; /* It was alive when this host last wrote its own heartbeat. */
     uint32_t missed;
+    int64_t heard_at;
 };
 
 struct peers {
@@ -93,9 +94,12 @@ static bool silent_for(const struct peer *peer, uint32_t probes)
 /* Silence while this host was the one cut off says nothing of the other, which would lose its routers to it. */
 static bool is_accused(const struct peers *p, const struct peer *peer)
 {
-    if (p->agent->gate_is_closed && p->agent->gate_is_closed(p->agent->gate_ctx, peer->name))
-        return true;
-    return !p->agent->fenced && p->unfenced_for == REPORT_PROBES && silent_for(peer, REPORT_PROBES);
+    const struct network_agent *a = p->agent;
+    enum gate_state gate = a->gate_of ? a->gate_of(a->gate_ctx, peer->name, peer->heard_at) : GATE_ATTENDED;
+
+    if (gate != GATE_ATTENDED)
+        return gate == GATE_CLOSED;
+    return !a->fenced && p->unfenced_for == REPORT_PROBES && silent_for(peer, REPORT_PROBES);
 }
 
 static void take_reply(struct peers *p, struct ip from)
@@ -106,6 +110,7 @@ static void take_reply(struct peers *p, struct ip from)
         if (silent_for(peer, REPORT_PROBES))
             log_info("network.peer", "host=%s reachable=yes", peer->name);
         peer->heard = true;
+        peer->heard_at = env_now(p->agent->env);
         peer->missed = 0;
     }
 }

@@ -2,6 +2,7 @@
 #ifndef COMPUTE_NETWORK_AGENT_PRIVATE_H
 #define COMPUTE_NETWORK_AGENT_PRIVATE_H
 
+#include "compute/network/agent/gate.h"
 #include "compute/network/agent/maker.h"
 #include "compute/network/sealed.h"
 
@@ -24,7 +25,7 @@ struct network_agent {
     int64_t                      alive;     /* When the last sign of life was given; 0: none yet. */
     int                          heartbeat_rc;
     int64_t                      heartbeat_wanted;   /* One that begins after this time. */
-    bool                       (*gate_is_closed)(void *ctx, const char *host);   /* May be NULL. */
+    gate_state_fn                gate_of;   /* May be NULL. */
     void                        *gate_ctx;
     struct text                  meters;    /* Metrics of routers, since the last round. */
     struct error                 trouble;   /* Of the last round. */

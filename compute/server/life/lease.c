@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "compute/network/agent/gate.h"
 #include "compute/server/life/lease_private.h"
+#include "compute/server/life/relocate.h"
 
 enum {
     WRITE_MS = 4000, /* Then the witnesses are asked, and the write is begun anew. */
@@ -17,6 +18,9 @@ enum {
     FORBIDDEN_PAUSE_S = 60,
     STARTING_S = 120, /* A node that cannot start its hypervisor renews for so long. */
     GATE_TRIES = 3,
+    RENEWALS_AT_ONCE = 3, /* In one tick: new terms take two, and a start one more. */
+    RELIEF_MS = 1500,
+    RELIEF_LOOK_MS = 20,
 };
 static_assert(GATE_LATE_MS < LEASE_MARGIN_S * 1000, "a gate must be closed when its lease counts as expired");
 
@@ -33,12 +37,13 @@ static bool is_forced_down(const struct lease *l)
     return record && SERVER_HOST_OF(record)->forced_down;
 }
 
-/* The live hosts that follow this one, which spreads the duty. */
+/* The live hosts that follow this one, which spreads the duty. One is enough, or a second failure would strand servers. */
 static struct terms choose_terms(const struct lease *l)
 {
     const struct mirror *mirror = &l->nova->rest.mirror;
     const struct mirror_record *own = lease_own(l), *r = own;
     struct terms terms = {0};
+    size_t hosts = 1;
 
     if (is_forced_down(l))
         return l->stored;
@@ -48,13 +53,19 @@ static struct terms choose_terms(const struct lease *l)
             break;
         const Rs__NovaLease *other = LEASE_OF(r);
         const struct sighting *seen = liveness_of(l->nova, other->host);
-        if (!seen || seen->forced_down || other->fenced || other->stopped ||
-            host_lease(mirror, other->host) != r)
+        if (host_lease(mirror, other->host) != r)
             continue;
-        if (!liveness_is_overdue(l->nova, other->host))
+        hosts++;
+        if (seen && !seen->forced_down && !other->fenced && !other->stopped &&
+            !liveness_is_overdue(l->nova, other->host))
             terms.witness[terms.count++] = other->node;
     }
-    return terms.count < LEASE_WITNESSES_MIN ? (struct terms){0} : terms;
+    return hosts < LEASE_HOSTS_MIN ? (struct terms){0} : terms;
+}
+
+static bool same_witnesses(struct terms a, struct terms b)
+{
+    return a.count == b.count && memcmp(a.witness, b.witness, a.count * sizeof *a.witness) == 0;
 }
 
 static bool was_fenced(const struct lease *l)
@@ -278,13 +289,13 @@ static bool is_due(const struct lease *l)
     const struct mirror_record *own = lease_own(l);
     uint64_t expired[LEASE_EXPIRED_MAX];
 
-    if (!own && !l->written && mirror_count_by(mirror, SERVER_HOST, NULL, NULL) <= LEASE_WITNESSES_MIN)
+    if (!own && !l->written && mirror_count_by(mirror, SERVER_HOST, NULL, NULL) < LEASE_HOSTS_MIN)
         return false;
     if (!may_renew(l))
         return false;
     if (!own || !l->written || is_old(l) || l->failing || was_fenced(l))
         return true;
-    return l->stored.count != l->proposed.count || l->stored.count != choose_terms(l).count ||
+    return !same_witnesses(l->stored, l->proposed) || !same_witnesses(l->stored, choose_terms(l)) ||
            (l->stored.stopped && l->serving_since) ||
            witness_testimony(l, expired) > LEASE_OF(own)->n_expired;
 }
@@ -319,8 +330,11 @@ WAITS static void tick(struct lease *l)
         return;
     if (!l->serving_since && is_plea_due(l)) /* First, since a start may have left little time. */
         plead(l, false);
-    if (l->nova && is_due(l))
+    for (int times = 0; times < RENEWALS_AT_ONCE && l->nova && is_due(l); times++) {
         try_to_renew(l);
+        if (l->failing)
+            break;
+    }
     if (l->serving_since && is_plea_due(l) && !task_cancelled())
         plead(l, false);
     if (l->nova && !task_cancelled())
@@ -329,9 +343,13 @@ WAITS static void tick(struct lease *l)
 
 WAITS static void keep(void *arg)
 {
-    do
-        tick(arg);
-    while (task_sleep(LEASE_TICK_MS * NS_PER_MS) == 0);
+    struct lease *l = arg;
+
+    do {
+        event_clear(&l->serves);
+        tick(l);
+    } while (!task_cancelled() &&
+             event_wait(&l->serves, now_of(l) + LEASE_TICK_MS * NS_PER_MS) != -ECANCELED);
 }
 
 /* --- With the process. --- */
@@ -394,9 +412,17 @@ struct lease *lease_close(struct lease *l)
 
 /* --- With the host. --- */
 
-static bool gate_is_closed(void *nova, const char *host)
+static enum gate_state gate_of(void *ctx, const char *host, int64_t heard_at)
 {
-    return host_gate_is_closed(&((struct nova *)nova)->rest.mirror, host);
+    const struct nova *nova = ctx;
+    const struct mirror *mirror = &nova->rest.mirror;
+
+    if (host_gate_is_closed(mirror, host))
+        return GATE_CLOSED;
+    if (host_fences_itself(mirror, host) &&
+        (LEASE_OF(host_lease(mirror, host))->stopped || liveness_was_late(nova, host, heard_at)))
+        return GATE_UNATTENDED;
+    return GATE_ATTENDED;
 }
 
 void nova_use_lease(struct nova *nova, struct lease *lease)
@@ -427,7 +453,7 @@ int lease_start(struct nova *nova, struct error *err)
     interrupt(l);
     l->nova = nova;
     l->open_until = network_gate_deadline(l->options.env, l->options.netns);
-    network_gate_watch(nova->host.network, gate_is_closed, nova);
+    network_gate_watch(nova->host.network, gate_of, nova);
     adopt_terms(l);
     if (!lease_own(l)) /* One may be left from before the host was deleted. */
         set_gate(l, TASK_FOREVER);
@@ -440,8 +466,30 @@ int lease_start(struct nova *nova, struct error *err)
 
 void lease_serve(struct nova *nova)
 {
-    if (nova->life->lease)
-        nova->life->lease->serving_since = env_now(nova->options.env);
+    struct lease *l = nova->life->lease;
+
+    if (!l)
+        return;
+    l->serving_since = now_of(l);
+    event_set(&l->serves);
+}
+
+/* The control store may stop with this node. A host that still relied on it would then disconnect its guests. */
+WAITS static void await_relief(const struct lease *l)
+{
+    int64_t deadline = now_of(l) + RELIEF_MS * NS_PER_MS;
+
+    while (witness_is_last(l) && now_of(l) < deadline)
+        if (task_sleep(RELIEF_LOOK_MS * NS_PER_MS))
+            return;
+}
+
+static bool keeps_guests(const struct lease *l)
+{
+    const struct mirror *mirror = &l->nova->rest.mirror;
+    const char *host = l->nova->host.name;
+
+    return l->nova->host.keep && !(host_is_draining(mirror, host) && drain_left(mirror, host) == 0);
 }
 
 /* Guests that are kept stay connected until the next process is there. Without them, routers need not wait. */
@@ -450,16 +498,18 @@ WAITS static void extend_for_stop(struct lease *l)
     int64_t began = now_of(l);
 
     l->proposed.stopped = true;
-    l->proposed.closed = !l->nova->host.keep && l->stored.count && l->proposed.count && set_gate(l, 0) == 0;
+    l->proposed.closed = !keeps_guests(l) && l->stored.count && l->proposed.count && set_gate(l, 0) == 0;
     int rc = write_lease(l);
     if (rc == -E_CONDITION && !was_fenced(l)) /* The renewal that was just cancelled has landed. */
         rc = write_lease(l);
-    if (l->proposed.closed)
+    if (rc) {
+        if (!l->proposed.closed)
+            plead(l, true);
         return;
-    if (rc)
-        plead(l, true);
-    else
+    }
+    if (!l->proposed.closed)
         set_gate(l, l->stored.count ? began + LEASE_STOPPED_S * NS_PER_S : TASK_FOREVER);
+    await_relief(l);
 }
 
 void lease_stop(struct nova *nova)

@@ -12,8 +12,8 @@ enum {
     LEASE_MARGIN_S = 2,    /* For a gate that closes late, and clocks that run at different rates. */
     LEASE_RENEW_S = 4,
     LEASE_TICK_MS = 500,
-    /* With one, a host could not tell the loss of a control store on that witness from being cut off. */
-    LEASE_WITNESSES_MIN = 2,
+    /* Of two, one could not tell the loss of a control store on the other from being cut off. */
+    LEASE_HOSTS_MIN = 3,
     LEASE_CRASHES_MAX = 5, /* In a row, each before the process has served for LEASE_STABLE_S. */
     LEASE_STABLE_S = 60,
 };
@@ -43,6 +43,8 @@ WAITS void liveness_stop(struct nova *nova);
 struct sighting *liveness_of(const struct nova *nova, const char *host); /* NULL: not seen yet. */
 bool liveness_is_overdue(const struct nova *nova,
                          const char *host); /* Neither renewed nor vouched for lately. */
+/* Had its node been silent for a while at that time? */
+bool liveness_was_late(const struct nova *nova, const char *host, int64_t when);
 /* May its servers be deleted, and their volumes and ports be taken, without it? */
 bool life_host_is_dead(const struct nova *nova, const char *host);
 

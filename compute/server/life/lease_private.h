@@ -15,6 +15,7 @@ struct lease {
     struct lease_options options;
     struct nova *nova; /* NULL until the host starts, and after it has stopped. */
     struct task_group task;
+    struct event serves; /* Ends the wait for the next tick. */
 
     /* In the note. */
     struct terms stored, proposed;    /* The store has one of the two. */
@@ -58,6 +59,7 @@ static inline bool lease_is_hidden(const struct lease *l)
 void witness_serve(struct rpc *rpc, struct lease *l); /* NULL: no more. */
 size_t witness_testimony(const struct lease *l, uint64_t out[LEASE_EXPIRED_MAX]);
 void witness_review_wards(struct lease *l);
+bool witness_is_last(const struct lease *l); /* Of a running host, whose others have stopped or failed. */
 
 /* lease_note.c */
 void lease_terms_of(struct terms *terms, const uint32_t *witnesses, size_t count);

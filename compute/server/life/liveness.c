@@ -9,6 +9,7 @@ enum {
     ALONE_TICK_MS = 2000,
     STALL_MS = 4000, /* Between two ticks: the silence was this process's own. */
     OVERDUE_S = SERVER_ALIVE_S + 5,
+    LATE_S = 2 * LEASE_RENEW_S,
 };
 
 struct sighting *liveness_of(const struct nova *nova, const char *host)
@@ -26,6 +27,14 @@ bool liveness_is_overdue(const struct nova *nova, const char *host)
     int64_t now = env_now(nova->options.env);
 
     return seen && now - seen->renewed_at >= LEASE_S * NS_PER_S && now >= seen->promised;
+}
+
+bool liveness_was_late(const struct nova *nova, const char *host, int64_t when)
+{
+    const struct sighting *seen = liveness_of(nova, host);
+    int64_t since = when - LATE_S * NS_PER_S;
+
+    return seen && seen->renewed_at < since && seen->promised - LEASE_S * NS_PER_S < since;
 }
 
 bool life_host_is_dead(const struct nova *nova, const char *host)

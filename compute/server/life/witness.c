@@ -87,6 +87,32 @@ size_t witness_testimony(const struct lease *l, uint64_t out[LEASE_EXPIRED_MAX])
     return count;
 }
 
+static bool runs(const struct lease *l, const Rs__NovaLease *lease)
+{
+    return lease && lease->node != l->options.env->node_id && !lease->stopped && !lease->fenced &&
+           !liveness_is_overdue(l->nova, lease->host);
+}
+
+static bool has_running_witness(const struct lease *l, const Rs__NovaLease *ward)
+{
+    for (const struct sighting *seen = l->nova->life->sightings; seen; seen = seen->next) {
+        const Rs__NovaLease *lease = lease_of(l, seen);
+        if (runs(l, lease) && has_node(ward->witnesses, ward->n_witnesses, lease->node))
+            return true;
+    }
+    return false;
+}
+
+bool witness_is_last(const struct lease *l)
+{
+    for (const struct sighting *seen = l->nova->life->sightings; seen; seen = seen->next) {
+        const Rs__NovaLease *lease = lease_of(l, seen);
+        if (is_watched(l, lease) && runs(l, lease) && !has_running_witness(l, lease))
+            return true;
+    }
+    return false;
+}
+
 /* Until this process has written its lease, the testimony of an earlier one may stand, so nobody is added. */
 void witness_review_wards(struct lease *l)
 {

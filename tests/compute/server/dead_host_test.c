@@ -1,249 +1,13 @@
 /* Hosts die and are cut off, on virtual time. At every step, a host that counts as fenced has a closed gate. */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "compute/server/life/lease_private.h"
 #include "compute/server/life/relocate.h"
 #include "compute/server/state.h"
-#include "tests/lib/fake_world.h"
+#include "tests/lib/fake_cluster.h"
 #include "tests/lib/test.h"
-#include "tools/sim/kv_sim.h"
-#include "tools/sim/net_sim.h"
 
-/* Nodes 1 to HOSTS_MAX are compute hosts. The last one has the control store, and takes the requests. */
-enum { HOSTS_MAX = 4, STORE, STEP_MS = 100, DISK_BYTES = 64 << 20, SEEDS = 4 };
-
-static struct node {
-    struct process *process;
-    struct rpc *rpc;
-    struct drive *drive;
-    struct lease *lease;
-    int64_t gate;
-    bool waits;    /* Its start gets no further than its lease. */
-    bool crashing; /* Its stop neither extends the lease nor counts as one in order. */
-    char name[16];
-} nodes[STORE + 1];
-static struct net_sim net;
-static uint32_t hosts;
-
-static struct nova *nova(void)
-{
-    return &world.process->nova;
-}
-
-static bool is_open(uint32_t n)
-{
-    return nodes[n].gate > env_now(nova()->options.env);
-}
-
-static bool is_fenced(uint32_t n)
-{
-    return host_is_fenced(&nova()->rest.mirror, nodes[n].name);
-}
-
-static void pass(int seconds)
-{
-    for (int step = 0; step < seconds * 1000 / STEP_MS; step++) {
-        sim_run_until(&world.sim, world.sim.now + STEP_MS * NS_PER_MS);
-        for (uint32_t n = 1; n <= hosts; n++) {
-            assert_false(is_fenced(n) && is_open(n));
-            /* The ledger aborts when a guest starts that still runs elsewhere. */
-            for (uint32_t i = 0; i < fake.count && !is_open(n); i++)
-                if (fake.things[i].kind == FAKE_GUEST && strcmp(fake.things[i].host, nodes[n].name) == 0)
-                    fake.things[i].state = GUEST_OFF;
-        }
-    }
-}
-
-static void pass_connected(int seconds)
-{
-    for (int s = 0; s < seconds; s++) {
-        pass(1);
-        for (uint32_t n = 1; n <= hosts; n++)
-            assert_true(is_open(n));
-    }
-}
-
-static void boot(void *arg)
-{
-    static const struct rest_api api = {
-        .name = "nova", .records = "nova/", .path = "/v2.1", .kinds = nova_kinds, .kind_count = NOVA_KINDS};
-    static const struct policy policy = {.name = "replicated-3", .k = 1, .m = 2, .is_default = true};
-    struct node *node = arg;
-    struct process *p = node->process;
-    struct env *env = &p->env.env;
-    struct error err = {0};
-    const struct nova_host_options host = {.name = node->name,
-                                           .directory = p->directory,
-                                           .migrate_ip = "10.0.0.1",
-                                           .network = (struct network_agent *)&node->gate,
-                                           .disk_gb = 1000,
-                                           .keep = true};
-    const struct lease_options lease = {
-        .env = env, .rpc = node->rpc, .directory = "srv", .netns = (const char *)&node->gate};
-
-    if (env->node_id != STORE) {
-        assert_int_equal(lease_open(&lease, &node->lease), 0);
-        assert_int_equal(lease_keep(node->lease), 0);
-    }
-    while (node->waits)
-        if (task_sleep(STEP_MS * NS_PER_MS))
-            return;
-    snprintf(p->directory, sizeof p->directory, "srv/%s", node->name);
-    p->nova.options =
-        (struct nova_options){.env = env, .rpc = node->rpc, .policies = &policy, .policy_count = 1};
-    if (env->node_id == STORE) {
-        assert_int_equal(control_open_embedded(env, "srv/control", &kv_sim, &p->control, &err), 0);
-        control_serve(p->control, node->rpc);
-    } else {
-        assert_int_equal(control_open_remote(node->rpc, STORE, &p->control, &err), 0);
-    }
-    assert_int_equal(rest_start(&p->nova.rest, &api, env, p->control, NULL, &p->nova, &err), 0);
-    assert_int_equal(life_start(&p->nova, &err), 0);
-    nova_use_lease(&p->nova, node->lease);
-    if (env->node_id != STORE)
-        assert_int_equal(nova_host_start(&p->nova, &host, &err), fake.hypervisor_failure);
-}
-
-static void start_node(uint32_t n)
-{
-    struct node *node = &nodes[n];
-
-    node->process = calloc(1, sizeof *node->process);
-    env_sim_init(&node->process->env, &world.sim, node->drive, n);
-    node->rpc = rpc_new(&node->process->env.env, 1);
-    net_sim_plug(&net, n, node->rpc);
-    spawn(&node->process->env.env, boot, node);
-    sim_run_until(&world.sim, world.sim.now + NS_PER_S);
-}
-
-static void end_process(void *arg)
-{
-    struct node *node = arg;
-    struct process *p = node->process;
-
-    if (node->crashing && p->nova.life)
-        node->lease->serving_since = 0;
-    if (p->nova.life) {
-        life_stop(&p->nova);
-        rest_stop(&p->nova.rest);
-    }
-    node->lease = lease_close(node->lease);
-    net_sim_plug(&net, p->env.env.node_id, NULL);
-    env_sim_kill(&p->env, false);
-    while (p->env.env.group.count)
-        sim_pause(&world.sim, NS_PER_MS);
-    control_close(p->control);
-    rpc_free(node->rpc);
-    free(p);
-    node->process = NULL;
-}
-
-static void stop_node(uint32_t n)
-{
-    spawn(NULL, end_process, &nodes[n]);
-    for (int s = 0; s < 60 && nodes[n].process; s++)
-        sim_run_until(&world.sim, world.sim.now + NS_PER_S);
-    assert_null(nodes[n].process);
-}
-
-static void crash_node(uint32_t n)
-{
-    nodes[n].crashing = true;
-    stop_node(n);
-    nodes[n].crashing = false;
-}
-
-static void start_slowly(uint32_t n)
-{
-    nodes[n].waits = true;
-    start_node(n);
-}
-
-static void cut(uint32_t a, uint32_t b)
-{
-    net.cut[a][b] = net.cut[b][a] = true;
-}
-
-static void isolate(uint32_t n)
-{
-    for (uint32_t other = 1; other <= STORE; other++)
-        cut(n, other);
-}
-
-static void heal(void)
-{
-    net_sim_heal(&net);
-    pass(60);
-}
-
-/* With server 1 on host1. */
-static void open_cloud(uint32_t count, uint64_t seed)
-{
-    memset(&fake, 0, sizeof fake);
-    memset(&world, 0, sizeof world);
-    sim_init(&world.sim, seed);
-    net_sim_init(&net, &world.sim);
-    task_group_init(&world.group, world.sim.sched);
-    for (uint32_t n = 1; n <= STORE; n++) {
-        nodes[n] =
-            (struct node){.drive = drive_new(rng_fork(&world.sim.rng), DISK_BYTES), .gate = TASK_FOREVER};
-        snprintf(nodes[n].name, sizeof nodes[n].name, "host%u", n);
-        drive_mount(nodes[n].drive, "srv");
-    }
-    start_node(STORE);
-    world.process = nodes[STORE].process;
-    start_node(1);
-    flavor.id = "1";
-    flavor.vcpus = flavor.disk = 1;
-    flavor.ram = 512;
-    fake_add(FAKE_VOLUME, VOLUME_ID);
-    fake_add(FAKE_PORT, "port1");
-    request(create, (struct request){.id = SERVER_ID(1)});
-    settle(SERVER_ID(1));
-    hosts = count;
-    for (uint32_t n = 2; n <= hosts; n++)
-        start_node(n);
-    pass(15);
-}
-
-static void close_cloud(void **state)
-{
-    (void)state;
-    net_sim_heal(&net);
-    for (uint32_t n = 1; n <= STORE; n++) {
-        if (nodes[n].process)
-            stop_node(n);
-        drive_free(nodes[n].drive);
-    }
-    sim_run_until(&world.sim, world.sim.now + 60 * NS_PER_S);
-    sim_done(&world.sim);
-}
-
-static void (*host_edit)(Rs__NovaHost *host);
-
-static void edit_task(void *arg)
-{
-    struct request *r = arg;
-    struct arena arena;
-    struct txn txn;
-
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    txn_begin(&txn, &nova()->rest.mirror, &arena);
-    Rs__NovaHost *host = txn_edit(&txn, SERVER_HOST, r->id);
-    host_edit(host);
-    txn_set(&txn, SERVER_HOST, r->id, &host->base);
-    r->made = txn_commit(&txn) == 0;
-    r->done = true;
-    arena_done(&arena);
-}
-
-static void edit_host(const char *name, void (*edit)(Rs__NovaHost *host))
-{
-    host_edit = edit;
-    request(edit_task, (struct request){.id = name});
-}
+enum { SEEDS = 4 };
 
 static void forced_down(Rs__NovaHost *host)
 {
@@ -480,6 +244,46 @@ static void fence__not_by_a_lease_that_an_older_release_left(void **state)
     close_cloud(state);
 }
 
+static void fence__not_the_last_host_when_its_witness_stops(void **state)
+{
+    open_cloud(3, 1);
+    isolate(2);
+    pass(30);
+    stop_node(3);
+    isolate(STORE);
+    pass(60);
+    assert_true(is_open(1));
+    close_cloud(state);
+}
+
+/* As host1's network agent sees it, whose last probe was answered so long ago. */
+static enum gate_state gate_of(uint32_t n, int seconds)
+{
+    struct nova *first = &nodes[1].process->nova;
+
+    return fake.gate_of(first, nodes[n].name, env_now(first->options.env) - seconds * NS_PER_S);
+}
+
+static void fence__routers_without_a_node_wait_for_the_gate(void **state)
+{
+    open_cloud(4, 1);
+    cut(2, STORE);
+    pass(30);
+    assert_int_equal(gate_of(2, 0), GATE_ATTENDED);
+    heal();
+    stop_node(2);
+    assert_int_equal(gate_of(2, 3), GATE_UNATTENDED);
+    start_node(2);
+    assert_int_equal(gate_of(2, 0), GATE_ATTENDED);
+    crash_node(2);
+    pass(12);
+    assert_int_equal(gate_of(2, 12), GATE_ATTENDED);
+    assert_int_equal(gate_of(2, 3), GATE_UNATTENDED);
+    pass(LEASE_S);
+    assert_int_equal(gate_of(2, 3), GATE_CLOSED);
+    close_cloud(state);
+}
+
 static void evacuate__waits_for_the_fence_of_a_host_that_is_forced_down(void **state)
 {
     open_cloud(3, 1);
@@ -644,6 +448,66 @@ static void restart__within_30_s_and_three_times_at_most(void **state)
     }
     assert_reported("three times");
     close_cloud(state);
+}
+
+static void restart__also_when_the_next_host_fails_as_the_last_returns(void **state)
+{
+    for (int in_order = 0; in_order < 2; in_order++) {
+        open_cloud(3, 1);
+        request(turn_on, (struct request){0});
+        (in_order ? stop_node : crash_node)(2);
+        pass(60);
+        isolate(1);
+        start_node(2);
+        pass(29);
+        assert_int_not_equal(node_of(SERVER_ID(1)), 1);
+        assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
+        close_cloud(state);
+    }
+}
+
+/* Two of three machines take the control store with them. */
+static void restart__also_when_the_new_host_fails_before_the_old_returns(void **state)
+{
+    open_cloud(3, 1);
+    request(turn_on, (struct request){0});
+    crash_node(1);
+    pass(25);
+    uint32_t second = node_of(SERVER_ID(1));
+    assert_int_not_equal(second, 1);
+    crash_node(second);
+    isolate(STORE);
+    pass(60);
+    net_sim_heal(&net);
+    start_node(1);
+    pass(30);
+    assert_int_not_equal(node_of(SERVER_ID(1)), second);
+    assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
+    close_cloud(state);
+}
+
+static const char *status_of_migration(const char *id)
+{
+    return MIGRATION_OF(mirror_owned(&nova()->rest.mirror, MIGRATION, id, NULL))->status;
+}
+
+static void restart__its_migration_ends_with_a_failure_or_a_deletion(void **state)
+{
+    for (int deleted = 0; deleted < 2; deleted++) {
+        open_cloud(3, 1);
+        request(turn_on, (struct request){0});
+        edit_host("host3", toggle_disabled);
+        fake.broken = "host2";
+        isolate(1);
+        for (int s = 0; s < 30 && node_of(SERVER_ID(1)) == 1; s++)
+            pass(1);
+        assert_string_equal(status_of_migration(SERVER_ID(1)), "pre-migrating");
+        if (deleted)
+            request(ask, (struct request){.id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_DELETE});
+        pass(deleted ? 10 : 600);
+        assert_string_equal(status_of_migration(SERVER_ID(1)), deleted ? "cancelled" : "error");
+        close_cloud(state);
+    }
 }
 
 static void restart__goes_on_to_a_host_that_can_start_it(void **state)
@@ -842,6 +706,31 @@ static void drain__gives_up_on_a_server_until_it_is_begun_anew(void **state)
     close_cloud(state);
 }
 
+static void drain__goes_on_by_restarts_when_the_host_fails(void **state)
+{
+    open_cloud(3, 1);
+    isolate(1);
+    request(toggle_drain, (struct request){0});
+    pass(30);
+    request(turn_on, (struct request){0});
+    assert_reported("\"moving\": true, \"blocked\": []");
+    pass(10);
+    assert_reported("\"total\": 1, \"left\": 0");
+    close_cloud(state);
+}
+
+static void drain__an_emptied_host_gives_up_its_routers_when_it_stops(void **state)
+{
+    open_cloud(3, 1);
+    request(toggle_drain, (struct request){0});
+    pass(20);
+    stop_node(1);
+    assert_true(!is_open(1) && host_gate_is_closed(&nova()->rest.mirror, "host1"));
+    start_node(1);
+    pass_connected(10);
+    close_cloud(state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -859,11 +748,16 @@ int main(void)
         cmocka_unit_test(fence__not_a_host_that_was_forced_down_before_it_had_a_lease),
         cmocka_unit_test(fence__never_with_fewer_than_three_hosts),
         cmocka_unit_test(fence__not_by_a_lease_that_an_older_release_left),
+        cmocka_unit_test(fence__not_the_last_host_when_its_witness_stops),
+        cmocka_unit_test(fence__routers_without_a_node_wait_for_the_gate),
         cmocka_unit_test(evacuate__waits_for_the_fence_of_a_host_that_is_forced_down),
         cmocka_unit_test(delete__completes_and_the_host_cleans_up),
         cmocka_unit_test(detach__completes_and_the_guest_starts_without_them),
         cmocka_unit_test(detach__a_later_request_does_not_keep_the_guest),
         cmocka_unit_test(restart__within_30_s_and_three_times_at_most),
+        cmocka_unit_test(restart__also_when_the_next_host_fails_as_the_last_returns),
+        cmocka_unit_test(restart__also_when_the_new_host_fails_before_the_old_returns),
+        cmocka_unit_test(restart__its_migration_ends_with_a_failure_or_a_deletion),
         cmocka_unit_test(restart__goes_on_to_a_host_that_can_start_it),
         cmocka_unit_test(restart__a_second_try_keeps_the_group_and_fails_visibly),
         cmocka_unit_test(restart__of_an_unfinished_build_rewrites_the_lease),
@@ -874,6 +768,8 @@ int main(void)
         cmocka_unit_test(restart__whichever_end_of_a_migration_dies),
         cmocka_unit_test(drain__moves_what_it_can_and_is_undone),
         cmocka_unit_test(drain__gives_up_on_a_server_until_it_is_begun_anew),
+        cmocka_unit_test(drain__goes_on_by_restarts_when_the_host_fails),
+        cmocka_unit_test(drain__an_emptied_host_gives_up_its_routers_when_it_stops),
     };
 
     log_set_level(LOG_ERROR);
