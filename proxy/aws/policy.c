@@ -412,12 +412,87 @@ static bool resource_is(struct judge *j, const struct policy_statement *s)
     return found != s->not_resource;
 }
 
+/* --- Denials for a signer who is not known. --- */
+
+static bool may_be_signer(const struct policy_principal *p, const struct policy_who *who)
+{
+    if (p->kind == PRINCIPAL_ANYBODY)
+        return true;
+    if (p->kind == PRINCIPAL_ID)
+        return who->signer == SIGNER_OF_ANY_PROJECT || slice_equal(p->name, who->project_id) || !who->is_project(who->ctx, p->name);
+    if (p->kind != PRINCIPAL_PROJECT && p->kind != PRINCIPAL_USER && p->kind != PRINCIPAL_ROLE)
+        return false;
+    return who->signer == SIGNER_OF_ANY_PROJECT || slice_equal(p->project, who->project_id);
+}
+
+static bool covers_all_signers(const struct policy_principal *p, const struct policy_who *who)
+{
+    return p->kind == PRINCIPAL_ANYBODY || (who->signer == SIGNER_OF_PROJECT && principal_is(p, who) == GRANT_ACCOUNT);
+}
+
+static bool names_a_signer(const struct policy_statement *s, const struct policy_who *who)
+{
+    for (uint32_t i = 0; i < s->principal_count; i++)
+        if (s->not_principal ? covers_all_signers(&s->principals[i], who) : may_be_signer(&s->principals[i], who))
+            return !s->not_principal;
+    return s->not_principal;
+}
+
+static bool key_tells_signers_apart(const struct judge *j, struct slice key)
+{
+    static const char *const keys[] = { "aws:username", "aws:userid", "aws:principalarn", NULL };
+
+    return slice_is_one_of(key, keys) || (j->rq->who->signer == SIGNER_OF_ANY_PROJECT && slice_is(key, "aws:principalaccount"));
+}
+
+static bool depends_on_signer(const struct judge *j, const struct policy_string *s)
+{
+    for (uint32_t i = 0; s->variables && i < s->count; i++)
+        if (s->codes[i] >= CODE_VARIABLE && key_tells_signers_apart(j, j->policy->variables[s->codes[i] - CODE_VARIABLE].name))
+            return true;
+    return false;
+}
+
+static bool resource_may_be(struct judge *j, const struct policy_statement *s)
+{
+    for (uint32_t i = 0; i < s->resource_count; i++)
+        if (depends_on_signer(j, &s->resources[i].text))
+            return true;
+    return resource_is(j, s);
+}
+
+static bool condition_may_hold(struct judge *j, const struct policy_condition *c)
+{
+    for (uint32_t i = 0; i < c->value_count; i++)
+        if (depends_on_signer(j, &c->values[i].text))
+            return true;
+    if (c->op->family == FAMILY_NULL || !key_tells_signers_apart(j, c->key))
+        return condition_holds(j, c);
+    /* "All but the account's root" spares every user of the project. */
+    bool exception = c->op->negate && j->rq->who->signer == SIGNER_OF_PROJECT && slice_is(c->key, "aws:principalarn");
+    return !exception || condition_holds(j, c);
+}
+
+static bool denies_a_signer(struct judge *j, const struct policy_statement *s)
+{
+    if (!names_a_signer(s, j->rq->who) || !resource_may_be(j, s))
+        return false;
+    for (uint32_t i = 0; i < s->condition_count; i++)
+        if (!condition_may_hold(j, &s->conditions[i]))
+            return false;
+    return true;
+}
+
+/* --- The verdict. --- */
+
 static enum policy_grant statement_applies(struct judge *j, const struct policy_statement *s)
 {
     enum policy_grant grant;
 
     if (!action_is(j, s))
         return GRANT_NONE;
+    if (!s->allow && j->rq->who->signer != SIGNER_KNOWN)
+        return denies_a_signer(j, s) ? GRANT_SELF : GRANT_NONE;
     grant = grant_of(s, j->rq->who);
     if (!grant || !resource_is(j, s))
         return GRANT_NONE;

@@ -52,6 +52,9 @@ MUST_CHECK int s3_policy_parse_for(struct arena *arena, struct slice json, enum 
 MUST_CHECK int s3_policy_parse(struct arena *arena, struct slice json, struct slice bucket,
                                struct s3_policy **ret_policy, struct error *err);
 
+/* A signature by a shared key does not say who made it, so a Deny counts if it binds anybody who may hold that key. */
+enum policy_signer { SIGNER_KNOWN, SIGNER_OF_PROJECT /* Any Keystone user of 'project_id'. */, SIGNER_OF_ANY_PROJECT };
+
 /* Who asks. All empty: an anonymous request. */
 struct policy_who {
     struct slice        user_id, user_name, project_id;
@@ -62,6 +65,9 @@ struct policy_who {
     struct slice        account, arn_end;   /* "user/path/NAME", "role/path/NAME" */
     struct slice        session;            /* "assumed-role/NAME/SESSION" */
     struct slice        provider;           /* ARN of who vouches for somebody unknown. */
+    enum policy_signer  signer;
+    bool              (*is_project)(void *ctx, struct slice id);   /* With an unknown signer: a bare ID may also be a user's. */
+    void               *ctx;
 };
 
 /* One value of a condition key; a key with several values has several. Names in any case. What a dialect gives:

@@ -30,6 +30,13 @@ static void add_bucket_tags(struct policy_keys *keys, const struct container *co
     }
 }
 
+static bool is_project(void *identity, struct slice id)
+{
+    struct identity_project project;
+
+    return identity_project(identity, id, &project) == 0;
+}
+
 struct policy_request *guard_request(const struct guard_question *question, bool bucket_tags,
                                      struct arena *arena)
 {
@@ -40,6 +47,9 @@ struct policy_request *guard_request(const struct guard_question *question, bool
 
     if (!keys || !who || !request || rights_who(&question->asker, arena, who))
         return NULL;
+    who->signer = question->signer;
+    who->is_project = is_project;
+    who->ctx = question->asker.identity;
     keys->arena = arena;
     rights_keys(keys, &question->asker);
     question->add_keys(keys, question->ctx);

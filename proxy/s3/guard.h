@@ -9,6 +9,7 @@
 
 struct guard_question {
     struct asker asker;
+    enum policy_signer signer;
     const struct container *container; /* NULL: there is no bucket yet. */
     enum s3_action action;
     struct slice bucket, key;

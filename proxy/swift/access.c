@@ -215,7 +215,8 @@ int access_denied_by_policy(struct call *c, enum s3_action action)
         return c->by_acls;   /* A stranger does not learn that there is a policy, or a container. */
     if (!c->known && !c->temp)
         return 401;
-    c->why = arena_printf(c->arena, "The bucket policy denies s3:%s.", s3_action_name(action));
+    c->why = arena_printf(c->arena, "The bucket policy denies s3:%s%s.", s3_action_name(action),
+                          c->temp ? " to somebody who may hold the key that signed this request" : "");
     return 403;
 }
 

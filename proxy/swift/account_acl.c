@@ -81,3 +81,16 @@ enum account_level account_acl_level(struct slice acl, const struct acl_who *who
     json_decref(root);
     return granted;
 }
+
+bool account_acl_has_admins(struct slice acl)
+{
+    json_t *root;
+
+    if (!acl.size)
+        return false;
+    if (json_parse(acl, acl.size, &root, NULL))
+        return true;
+    bool any = json_array_size(json_object_get(root, level_names[ACCOUNT_ADMIN])) > 0;
+    json_decref(root);
+    return any;
+}

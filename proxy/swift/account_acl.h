@@ -10,5 +10,7 @@ enum account_level { ACCOUNT_NO_ACCESS, ACCOUNT_READ_ONLY, ACCOUNT_READ_WRITE, A
 int account_acl_clean(struct arena *arena, struct slice header, struct slice *ret_acl, const char **ret_why);
 /* The highest level granted. */
 enum account_level account_acl_level(struct slice acl, const struct acl_who *who);
+/* Admins see and set the keys of temporary URLs and of container sync. True also if the ACL cannot be read. */
+bool account_acl_has_admins(struct slice acl);
 
 #endif

@@ -36,6 +36,7 @@ struct call {
     bool                   known;      /* A valid token came along. */
     int                    by_acls;    /* What roles and ACLs said in the last access_container(): 0, 401 or 403. */
     const struct tempurl  *temp;       /* A temporary URL that holds (tempurl.h); NULL: none. */
+    bool                   keys_shared; /* Of a signed request: the account's ACL shows its keys to other projects. */
     const struct cors     *cors;       /* The request's Origin is allowed (cors.h); NULL: none, or not allowed. */
     struct version_ref     version;    /* ?version-id */
     bool                   internal;   /* Works on an archive for a request that is already authorised (archive.h). */

@@ -47,12 +47,19 @@ static const struct identity_context *principal(const struct call *c, const stru
     bool present;
 
     if (c->temp || c->synced_us) {
-        *signer = (struct identity_context){.user_id = "temporary-url", .user_name = "temporary-url"};
+        *signer = (struct identity_context){.user_id = "?", .user_name = "?"}; /* Only a wildcard fits. */
         snprintf(signer->project_id, sizeof signer->project_id, "%.*s", SLICE_ARG(s3_project_of(container)));
         return signer;
     }
     const struct identity_context *who = identity_of_request(c->swift->identity, c->rq, &present);
     return who && who->project_id[0] ? who : NULL;
+}
+
+static enum policy_signer signer_of(const struct call *c)
+{
+    if (!c->temp && !c->synced_us)
+        return SIGNER_KNOWN;
+    return c->keys_shared ? SIGNER_OF_ANY_PROJECT : SIGNER_OF_PROJECT;
 }
 
 /* A reseller admin must be able to inspect and clean up any project's account, and cannot change its policies. */
@@ -76,6 +83,7 @@ struct guard_answer swift_policy(const struct call *c, const struct container *c
         return (struct guard_answer){.verdict = POLICY_NONE};
     struct guard_question question = {
         .asker = {.identity = c->swift->identity, .compiled = c->swift->compiled, .rq = c->rq, .who = who},
+        .signer = signer_of(c),
         .container = container,
         .action = need->action,
         .bucket = container->name,

@@ -4,6 +4,8 @@
 #include <ctype.h>
 #include <openssl/crypto.h>
 
+#include "proxy/swift/account_acl.h"
+
 #define TO "X-Container-Sync-To"
 #define KEY "X-Container-Sync-Key"
 
@@ -241,6 +243,11 @@ int sync_check(struct call *c)
     if (!sync_timestamp_parse(http_header(c->rq, "X-Timestamp"), &time_us) ||
         time_us / 1000000 > (uint64_t)(env_wall(c->rq->env) / NS_PER_S) + REPLICA_AHEAD_MAX_S)
         return refuse(c, 400, "X-Timestamp is malformed, or in the future.");
+    Rs__AccountConfig *account;
+    rc = account_settings(c->os, c->account, call_deadline(c), c->arena, &account, &c->err);
+    if (rc)
+        return rc;
+    c->keys_shared = account_acl_has_admins(pb_slice(account->acl));
     c->synced_us = time_us;
     return 0;
 }

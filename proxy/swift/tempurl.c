@@ -11,6 +11,7 @@
 #include "base/base64.h"
 #include "base/hex.h"
 #include "base/http/forwarded.h"
+#include "proxy/swift/account_acl.h"
 
 enum { KEYS_MAX = 4, SIGNATURE_MAX = 2 * EVP_MAX_MD_SIZE };
 
@@ -57,6 +58,7 @@ WAITS static int find_keys(struct call *c, struct keys *keys)
     keys->of_account = keys->count;
     if (rc)
         return rc;
+    c->keys_shared = account_acl_has_admins(pb_slice(config->acl));
     /* Not from the cache: a key that was changed through another proxy must bind at once. */
     rc = container_open(c->os, c->account, c->container, true, call_deadline(c), &container, &c->err);
     if (rc)

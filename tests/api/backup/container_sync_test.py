@@ -59,9 +59,10 @@ with Cloud() as cloud:
         realms = json.loads(ours.raw('GET', '/info')[2])['container_sync']['realms']
         check(realms == {'WORLD': {'clusters': {'SELF': {}}}}, realms)
 
-    with report.test("a policy's Deny for the container's project binds a request"):
+    with report.test("a policy's Deny for a user of the container's project binds a request"):
         theirs.call('PUT', '/denied', None, {'X-Container-Sync-Key': KEY})
-        deny = {'Effect': 'Deny', 'Principal': {'AWS': theirs.path.split('AUTH_')[1]}, 'Action': 's3:PutObject',
+        user = f'arn:aws:iam::{theirs.path.split("AUTH_")[1]}:user/bob'
+        deny = {'Effect': 'Deny', 'Principal': {'AWS': user}, 'Action': 's3:PutObject',
                 'Resource': 'arn:aws:s3:::denied/*'}
         policy = json.dumps({'Statement': [deny]})
         check(theirs.raw('PUT', '/denied?policy', policy, {'X-Auth-Token': theirs.token})[0] < 300)

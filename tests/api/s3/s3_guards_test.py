@@ -5,7 +5,7 @@ import itertools
 import json
 
 from testkit.cloud import Cloud, Report, check
-from testkit.doors import DOORS, SECRET, Attempt, World, ok, statement
+from testkit.doors import DOORS, SECRET, Attempt, World, ok, statement, swift_form
 from testkit.s3_client import fails, kms_client
 
 ACTIONS = {'read': 'GetObject', 'read version': 'GetObjectVersion', 'list': 'ListBucket',
@@ -281,6 +281,46 @@ def test_settings_follow_the_policy(world):
     world.policy(bucket, statement('Allow', '*', ['*'], bucket))
     check(world.stranger.swift('POST', '/' + bucket, None, {'X-Container-Meta-A': '1'})[0] == 403)
     ok(swift('DELETE', '/' + bucket))
+
+
+def test_a_deny_for_one_user_binds_the_keys_that_he_can_read(world):
+    bucket, own, other = new_bucket(world), world.owner.project, world.stranger.project
+    ok(world.owner.swift('PUT', f'/{bucket}/o', SECRET))
+    root, bob = f'arn:aws:iam::{own}:root', f'arn:aws:iam::{own}:user/bob'
+
+    def deny(principal='*', **options):
+        return statement('Deny', principal, ['GetObject', 'PutObject', 'DeleteObject'], bucket, **options)
+
+    def inverted(field, rule):
+        return {'Not' + name if name == field else name: value for name, value in rule.items()}
+
+    # The statement, and whether it binds while the keys stay in the project, and once another may read them.
+    rules = [(deny({'AWS': who}), True, True) for who in (
+        bob, f'arn:aws:iam::{own}:role/member', 'arn:aws:iam:::user/' + '1' * 32)]
+    rules += [(deny(**{operator: {key: value}}), True, True) for operator, key, value in (
+        ('StringEquals', 'aws:username', 'bob'), ('StringNotLike', 'aws:username', 't*'),
+        ('StringEquals', 'aws:userid', '1' * 32), ('ArnEquals', 'aws:PrincipalArn', bob),
+        ('ArnNotEquals', 'aws:PrincipalArn', bob), ('StringNotEquals', 's3:authType', '${aws:username}'))]
+    rules += [(deny(key='${aws:username}'), True, True),
+              (inverted('Resource', deny(key='${aws:username}/*')), True, True),
+              (inverted('Principal', deny({'AWS': bob})), True, True),
+              (inverted('Principal', deny({'AWS': root})), False, True),
+              (deny(ArnNotEquals={'aws:PrincipalArn': root}), False, True),
+              (deny(StringNotEquals={'aws:PrincipalAccount': own}), False, True),
+              (deny({'AWS': f'arn:aws:iam::{other}:user/stranger'}), False, True),
+              (deny({'AWS': other}), False, True),
+              (deny({'AWS': bob}, key='other/*'), False, False),
+              (deny({'AWS': bob}, IpAddress={'aws:SourceIp': '192.0.2.7'}), False, False)]
+    for shared in False, True:
+        account('owner', {'X-Account-Access-Control': json.dumps({'admin': [f'{other}:*'] * shared})})(world, bucket)
+        for rule, *binds in rules:
+            world.policy(bucket, rule)
+            answers = [world.temporary('GET', f'/{bucket}/o'), world.temporary('PUT', f'/{bucket}/new', b''),
+                       swift_form(Attempt(world, world.owner, bucket, 'form')),
+                       world.temporary('DELETE', f'/{bucket}/new')]
+            check([answer[0] for answer in answers] == ([403] * 4 if binds[shared] else [200, 201, 201, 204]),
+                  (rule, shared, answers))
+    reset(world)
 
 
 def test_listings_are_judged_by_their_prefix(world):
