@@ -1,6 +1,7 @@
 /* identity/retire.c - see retire.h. */
 #include "identity/retire.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "identity/resource.h"
@@ -8,7 +9,7 @@
 #define NOTES "deleted-projects/"
 #define NOTES_END "deleted-projects0"
 
-enum { NOTES_PAGE = 1000 };
+enum { NOTES_PAGE = 1000, GENERATED_ID_SIZE = 32 };
 
 static struct slice key_of(char out[CONTROL_KEY_MAX], const char *prefix, const char *id)
 {
@@ -65,6 +66,21 @@ int retire_is_gone(struct identity *identity, const char *id, bool *ret_gone)
     arena_done(&arena);
     *ret_gone = rc == -ENOENT;
     return rc == -ENOENT ? 0 : rc;
+}
+
+bool retire_is_generated_id(struct slice id)
+{
+    for (size_t i = 0; i < id.size; i++)
+        if (!isdigit(id.data[i]) && (id.data[i] < 'a' || id.data[i] > 'f'))
+            return false;
+    return id.size == GENERATED_ID_SIZE;
+}
+
+bool retire_was_deleted(struct identity *identity, struct slice id)
+{
+    struct identity_project project;
+
+    return identity_project(identity, id, &project) != 0 && retire_is_generated_id(id);
 }
 
 static int disable(void *arg, struct txn *txn, ProtobufCMessage *record)

@@ -23,4 +23,9 @@ WAITS int retire_noted(struct identity *identity, json_t *ids);
 /* Asks the store: this process may not have heard of a new project yet. */
 WAITS int retire_is_gone(struct identity *identity, const char *id, bool *ret_gone);
 
+/* An admin may give a resource any text as its owner. Only an ID of the form that Keystone makes can have been deleted. */
+bool retire_is_generated_id(struct slice id);
+/* By this process's copy, on any loop. */
+bool retire_was_deleted(struct identity *identity, struct slice id);
+
 #endif

@@ -22,12 +22,6 @@ static struct {
     json_t *found;
 } watch;
 
-/* An admin may give a resource any text as its owner. Only what Keystone made counts as deleted. */
-static bool is_generated_id(const char *id)
-{
-    return strlen(id) == 32 && strspn(id, "0123456789abcdef") == 32;
-}
-
 WAITS static int stop_serving(struct cloud *cloud, const char *project)
 {
     struct project_round round = {.cloud = cloud,
@@ -51,7 +45,7 @@ WAITS static int look_at(struct cloud *cloud, const char *project, bool noted, j
 
     if (rc != 0 || !gone)
         return rc;
-    if (noted || is_generated_id(project))
+    if (noted || retire_is_generated_id(slice_str(project)))
         rc = stop_serving(cloud, project);
     json_t *owned = json_array();
     int listed = project_owned(cloud, project, owned, &err);

@@ -448,7 +448,7 @@ int s3_bucket_find(struct s3_call *c, struct slice name, bool fresh, struct cont
         return s3_error(c, S3_NO_SUCH_BUCKET);
     if (rc)
         return rc;
-    rc = check_expected_owner(c, container, name);
+    rc = guard_account_is_closed(c->s3->identity, container->account) ? denied(c) : check_expected_owner(c, container, name);
     if (rc)
         container_unref(container);
     else

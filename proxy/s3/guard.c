@@ -1,6 +1,7 @@
 /* See guard.h. */
 #include "proxy/s3/guard.h"
 
+#include "identity/retire.h"
 #include "proxy/s3/call.h"
 #include "proxy/s3/docs.h"
 
@@ -9,6 +10,13 @@ struct slice s3_project_of(const struct container *container)
     struct slice prefix = SLICE("AUTH_"), account = container->account;
 
     return slice_starts(account, prefix) ? slice_from(account, prefix.size) : account;
+}
+
+bool guard_account_is_closed(struct identity *identity, struct slice account)
+{
+    struct slice prefix = slice_cut(&account, '_');
+
+    return (slice_is(prefix, "AUTH") || slice_is(prefix, "SERVICE")) && retire_was_deleted(identity, account);
 }
 
 /* AWS has two names for them, and Ceph's gateway a third. */

@@ -42,6 +42,9 @@ struct policy_request *guard_request(const struct guard_question *question, bool
 bool guard_object_is_closed(const struct container *container, const Rs__ObjectMeta *meta,
                             struct slice project);
 
+/* Nothing that a deleted project has granted or signed counts, since nobody is left who could take it back. */
+bool guard_account_is_closed(struct identity *identity, struct slice account);
+
 /* The ID of the project that owns the container. */
 struct slice s3_project_of(const struct container *container);
 

@@ -126,6 +126,18 @@ WAITS static int access_by_account_acl(struct call *c, struct slice account, enu
     return level >= needed ? 0 : 403;
 }
 
+/* Only a reseller admin gets into the account of a deleted project, and only by his token. */
+static int check_open(struct call *c, struct slice account)
+{
+    bool signed_by_key = c->temp || c->synced_us;
+
+    if (!guard_account_is_closed(c->swift->identity, account))
+        return 0;
+    if (look(c, account) && c->reseller && !signed_by_key)
+        return 0;
+    return c->known && !signed_by_key ? 403 : 401;
+}
+
 bool access_has_token(struct call *c)
 {
     return look(c, c->account) != NULL;
@@ -137,7 +149,8 @@ int access_account(struct call *c, bool write)
 
     if (c->owner || (!write && reads_own(c, who, c->account)))
         return 0;
-    return access_by_account_acl(c, c->account, write ? ACCOUNT_ADMIN : ACCOUNT_READ_ONLY, true);
+    int rc = check_open(c, c->account);
+    return rc ? rc : access_by_account_acl(c, c->account, write ? ACCOUNT_ADMIN : ACCOUNT_READ_ONLY, true);
 }
 
 int access_find_owner(struct call *c)
@@ -229,8 +242,12 @@ static bool policy_admits(const struct call *c, const struct access_need *need, 
 int access_container(struct call *c, const struct container *container, struct slice account, const struct access_need *need)
 {
     bool reads_object = kind_of(need->action) == ACCESS_OBJECT_READ;
-    int  rc = access_by_acls(c, container, account.size ? account : c->account, need);
+    int  rc = check_open(c, account.size ? account : c->account);
 
+    c->by_acls = rc;
+    if (rc)
+        return rc;
+    rc = access_by_acls(c, container, account.size ? account : c->account, need);
     c->by_acls = rc;
     if (rc < 0 || !guard_has_policy(container) || need->action == S3_DO_NOTHING)
         return rc;

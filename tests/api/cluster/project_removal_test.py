@@ -3,11 +3,14 @@
 import datetime
 import json
 import subprocess
+import time
 
-from testkit.cloud import PROGRAM, Cloud, Report, check, until
+from testkit.cloud import PROGRAM, Client, Cloud, Report, check, until
+from testkit.doors import form, statement
 from testkit.glance import Api
 from testkit.keystone import demo_password, keystone, request
-from testkit.s3_client import client, kms_client
+from testkit.s3_client import client, fails, kms_client
+from testkit.swift_features import sign
 
 IMAGE, VOLUME, NETWORK, COMPUTE, BALANCER, ADMIN = 2, 3, 4, 5, 7, 11
 report = Report()
@@ -92,6 +95,24 @@ class Tenant:
         self.s3.create_multipart_upload(Bucket='files', Key='unfinished')
 
 
+def share(account):
+    """Opens a container in every way, and returns the requests that use them."""
+    def send(method, path, body=None, **headers):
+        return Client(cloud.base).raw(method, path, body, {k.replace('_', '-'): v for k, v in headers.items()})[0]
+    box, expires = f'/v1/{account}/shared', int(time.time()) + 600
+    check(send('PUT', box, X_Auth_Token=admin.token, X_Container_Read='.r:*,.rlistings', X_Container_Write='*:*',
+               X_Container_Meta_Temp_URL_Key='k', X_Container_Meta_Web_Index='o') == 201)
+    check(send('PUT', box + '/o', b'x', X_Auth_Token=admin.token) == 201)
+    check(send('POST', f'/v1/{account}', X_Auth_Token=admin.token, X_Account_Access_Control='{"admin":["*:*"]}') == 204)
+    fields = {'redirect': '', 'max_file_size': 1000, 'max_file_count': 1, 'expires': expires}
+    body, headers = form({**fields, 'signature': sign('k', box, *fields.values())}, 'form')
+    temporary = f'{box}/o?temp_url_expires={expires}&temp_url_sig=' + sign('k', 'GET', expires, box + '/o')
+    return lambda: [send('GET', box + '/o'), send('GET', box + '/'), send('GET', temporary),
+                    send('POST', box, body, **headers), send('PUT', box + '/new', b'', X_Auth_Token=demo.token),
+                    send('GET', f'/v1/{account}', X_Auth_Token=demo.token),
+                    send('GET', box + '/o', X_Auth_Token=admin.token)]
+
+
 def at(api, rank):
     api.port = cloud.base + rank
     return api
@@ -136,6 +157,24 @@ with Cloud('--no-compute') as cloud:
         for no_id in '', 'sales':
             check(at(admin, ADMIN).raw('POST', '/api/cluster/projects/remove', json.dumps({'project': no_id}),
                                        {'Content-Type': 'application/json'})[0] == 400)
+    with report.test("a deleted project's buckets admit only a reseller admin; an account of no project stays open"):
+        gone = Tenant('gone')
+        gone.s3.create_bucket(Bucket='open')
+        gone.s3.put_object(Bucket='open', Key='o')
+        gone.s3.put_bucket_policy(Bucket='open', Policy=json.dumps({'Statement': [
+            statement('Allow', '*', ['*'], 'open')]}))
+
+        def by_policy():
+            return [Client(cloud.base).raw('GET', path, None, {})[0]
+                    for path in ('/open/o', '/open', f'/v1/AUTH_{gone.id}/open/o')]
+        doors, kept = share('AUTH_' + gone.id), share('AUTH_kept')
+        opened = [200, 200, 200, 201, 201, 200, 200]
+        check(doors() == opened and by_policy() == [200] * 3, (doors(), by_policy()))
+        identity('DELETE', '/projects/' + gone.id)
+        check(doors() == [401] * 4 + [403, 403, 200] and by_policy() == [403, 403, 401], (doors(), by_policy()))
+        fails(403, other.s3.put_object, Bucket='open', Key='new')
+        check(kept() == opened, kept())
+        command(0, 'project', 'remove', gone.id, '--yes')
     with report.test("a deleted project stops serving, and health names it, also if it has only a bucket"):
         lone = Tenant('lone')
         lone.s3.create_bucket(Bucket='lone')
