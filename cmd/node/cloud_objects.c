@@ -9,6 +9,7 @@
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/assembly.h"
 #include "proxy/aws/auth.h"
+#include "proxy/aws/compiled.h"
 #include "proxy/iam/web_keys.h"
 #include "proxy/s3/lifecycle_work.h"
 #include "proxy/s3/log_work.h"
@@ -115,6 +116,12 @@ static struct turn_rate rate_of(void *ctx, struct slice tenant)
                               mib > 0 ? (uint32_t)mib : mib == 0, turns_of(dialects->loop->cloud)};
 }
 
+/* They came in the same release as users that expire. */
+static bool all_know_account_numbers(void *cloud)
+{
+    return cluster_all_have(cloud, NODE_EXPIRES_USERS);
+}
+
 static int make_dialects(struct cloud_loop *loop)
 {
     struct cloud *cloud = loop->cloud;
@@ -147,8 +154,11 @@ static int make_dialects(struct cloud_loop *loop)
         d->s3.hosts[i] = plan->s3_hosts[i];
     d->server = cloud_server_new(cloud, loop->env, &options, objects_handle, d, RANK_OBJECT);
     int rc = d->server ? s3_ready(&d->s3) : -ENOMEM;
+    if (rc)
+        return rc;
+    compiled_set_upgraded(d->s3.compiled, all_know_account_numbers, cloud);
     d->swift.compiled = d->s3.compiled;
-    return rc;
+    return 0;
 }
 
 static int start_control_side(struct cloud *cloud, struct error *err)

@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "proxy/iam/iam.h"
+#include "proxy/aws/compiled.h"
 #include "proxy/aws/token.h"
 
 static bool fits(const char *text, enum iam_text kind)
@@ -75,11 +76,12 @@ int iam_policy_text(struct aws_call *c, const char *field, enum policy_use use, 
     struct s3_policy *policy;
     struct error      err = { .text = "" };
     struct arena      arena;
-    char             *text = value.size ? arena_str(c->arena, value) : NULL;
     int               rc;
 
     if (!value.size)
         return aws_error(c, 400, "ValidationError", "1 validation error detected: %s is missing.", field);
+    value = compiled_policy_to_store(c->aws->compiled, c->arena, value);
+    char *text = value.data ? arena_str(c->arena, value) : NULL;
     if (!text)
         return -ENOMEM;
     arena_init(&arena, S3_POLICY_ARENA_BYTES);

@@ -7,6 +7,7 @@
  *   a grant of the key ------------------------------------> yes
  *   otherwise ---------------------------------------------> no */
 #include "proxy/kms/private.h"
+#include "proxy/aws/account.h"
 #include "proxy/aws/rights.h"
 
 static const struct {
@@ -88,7 +89,7 @@ bool kms_principal_is(struct slice text, const struct identity_context *who)
     /* What an account is given its principals of IAM do not have yet: they are named themselves. */
     if (p.kind.size == 0)
         return slice_equal(p.name, user_id) || (who->principal == IDENTITY_KEYSTONE && slice_equal(p.name, project));
-    if (!slice_equal(p.project, project))
+    if (!account_is(p.project, project))
         return false;
     if (slice_equal(p.kind, SLICE("role")))
         return has_role(who, p.name);

@@ -8,7 +8,7 @@
 #include "proxy/s3/lifecycle.h"
 #include "proxy/s3/lifecycle_index.h"
 #include "proxy/s3/object.h"
-#include "proxy/aws/policy.h"
+#include "proxy/aws/compiled.h"
 #include "proxy/aws/xml.h"
 
 enum { CONFIG_BYTES_MAX = 64 * 1024 };
@@ -170,6 +170,9 @@ WAITS static int check_policy(struct s3_call *c, const struct container *contain
     struct arena      arena;
     int               rc;
 
+    body = compiled_policy_to_store(c->s3->compiled, c->arena, body.size ? body : SLICE(""));
+    if (!body.data)
+        return -ENOMEM;
     arena_init(&arena, S3_POLICY_ARENA_BYTES);
     rc = s3_policy_parse(&arena, body, container->name, &policy, &c->err);
     if (rc == 0 && guard_public_block(container->config).block_policy && s3_policy_is_public(policy))

@@ -1,14 +1,18 @@
 #!/usr/bin/env tests/python
-"""Goal: ok-to-stop, maintenance mode and health are right in a cluster that is half upgraded.
+"""Goal: ok-to-stop, maintenance mode, health and policies are right in a cluster that is half upgraded.
 Method: three machines with all roles, of which the third runs release 0.2 under the new command."""
 import concurrent.futures
 import contextlib
 import signal
+import types
 
 from testkit import older
+from testkit.aws import account_number, policy, service
 from testkit.clocks import HOUR_S, findings, shift_all
 from testkit.hosts import PROGRAM, Report, check, enclose, until
+from testkit.keystone import Session, keystone
 from testkit.rack import Rack
+from testkit.s3_client import fails
 from testkit.stops import CONTAINER, ask, write
 
 
@@ -41,6 +45,34 @@ def test_silent(a, b, c):
     finally:
         b.thaw()
         a.command('cluster', 'maintenance', 'off')
+
+
+def test_account_numbers(a, c):
+    """Policies are written through node 1, and judged by the node of 0.2."""
+    new, old = (types.SimpleNamespace(base=m.base, public_address=m.address) for m in (a, c))
+    me = Session(new)
+    keys = keystone(new, 'POST', f'/users/{me.user}/credentials/OS-EC2', {'tenant_id': me.project},
+                    me.token)[0]['credential']
+    s3, iam = (service(new, name, keys['access'], keys['secret']) for name in ('s3', 'iam'))
+    number = account_number(new, keys)
+    iam.create_user(UserName='ann')
+    iam.put_user_policy(UserName='ann', PolicyName='all', PolicyDocument=policy(['s3:*', 'iam:*']))
+    iam.put_user_policy(UserName='ann', PolicyName='no', PolicyDocument=policy(
+        'iam:GetUser', f'arn:aws:iam::{number}:user/ann', 'Deny'))
+    s3.create_bucket(Bucket='files')
+    s3.put_bucket_policy(Bucket='files', Policy=policy(
+        's3:PutObject', 'arn:aws:s3:::files/*', 'Deny', Principal={'AWS': f'arn:aws:iam::{number}:user/ann'}))
+    key = iam.create_access_key(UserName='ann')['AccessKey']
+    for proxy in new, old:
+        s3, iam = (service(proxy, name, key['AccessKeyId'], key['SecretAccessKey']) for name in ('s3', 'iam'))
+        until('the proxy knows the key', lambda: knows_key(s3))
+        fails(403, s3.put_object, Bucket='files', Key='k')
+        fails(403, iam.get_user, UserName='ann')
+
+
+def knows_key(s3):
+    with contextlib.suppress(s3.exceptions.ClientError):
+        return s3.list_objects_v2(Bucket='files')
 
 
 def is_moving(machine):
@@ -93,6 +125,8 @@ def main():
         with contextlib.closing(a.client()) as client:
             check(client.call('PUT', CONTAINER)[0] == 201)
         write(a, 'o', 40)
+        with report.test('half_upgraded__a_deny_with_an_account_number_binds_on_every_proxy'):
+            test_account_numbers(a, c)
         with report.test('half_upgraded__a_second_maintenance_call_goes_on_with_the_scan'):
             test_one_scan(rack)
         with report.test('half_upgraded__one_missed_answer_is_not_down'):

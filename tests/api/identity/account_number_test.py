@@ -10,7 +10,7 @@ from botocore.credentials import Credentials
 
 from testkit.aws import account_number, policy, service
 from testkit.cloud import Cloud, Report, check
-from testkit.s3_client import client, clients, fails
+from testkit.s3_client import client, clients, fails, kms_client
 
 report = Report()
 
@@ -54,6 +54,13 @@ with Cloud('--no-compute') as cloud:
             for effect, who in (('Allow', others), ('Deny', f'arn:aws:iam::{number}:user/ann'))]}))
         demo.list_objects_v2(Bucket='files')
         fails(403, ann.list_objects_v2, Bucket='files')
+        check(others in admin.get_bucket_policy(Bucket='files')['Policy'])
+    with report.test('the number names the grantee of a KMS key'):
+        ours, theirs = kms_client(cloud, admin.keys), kms_client(cloud, demo.keys)
+        arn = ours.create_key()['KeyMetadata']['Arn']
+        fails('AccessDeniedException', theirs.encrypt, KeyId=arn, Plaintext=b'x')
+        ours.create_grant(KeyId=arn, GranteePrincipal=f'arn:aws:iam::{others}:root', Operations=['Encrypt'])
+        theirs.encrypt(KeyId=arn, Plaintext=b'x')
     with report.test('a Deny holds whichever way the policy and the request spell the account'):
         own = service(cloud, 'iam', key['AccessKeyId'], key['SecretAccessKey'])
         spellings = [f'arn:aws:iam::{account}:policy/all' for account in (number, admin.project)]

@@ -9,13 +9,14 @@ import botocore.awsrequest
 import botocore.credentials
 
 from testkit.cloud import check
+from testkit.keystone import host_of
 from testkit.s3_client import client
 
 S3_FULL, S3_READ = 'arn:aws:iam::aws:policy/AmazonS3FullAccess', 'arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess'
 
 
 def service(cloud, name, access, secret, token=None):
-    return boto3.client(name, endpoint_url='http://127.0.0.1:%d' % (cloud.base + 1), region_name='us-east-1',
+    return boto3.client(name, endpoint_url=f'http://{host_of(cloud)}:{cloud.base + 1}', region_name='us-east-1',
                         aws_access_key_id=access,
                         aws_secret_access_key=secret, aws_session_token=token,
                         config=botocore.client.Config(retries={'max_attempts': 1}))
