@@ -11,7 +11,7 @@ enum { PAGE = 200, PAGE_BYTES = 16 * 1024 * 1024, DELETES_AT_ONCE = 16, CALL_MS 
 
 struct walk {
     struct cloud *cloud;
-    char account[sizeof "AUTH_" + IDENTITY_ID_MAX];
+    char account[sizeof "SERVICE_" + IDENTITY_ID_MAX];
     WAITS int (*visit)(struct walk *walk, const struct container_item *bucket);
     void *ctx;
     struct error *err;
@@ -22,14 +22,14 @@ static int64_t deadline_of(const struct cloud *cloud)
     return env_now(cloud->env) + CALL_MS * NS_PER_MS;
 }
 
-WAITS static int each_bucket(struct walk *walk, const char *project)
+WAITS static int each_in_account(struct walk *walk, const char *prefix, const char *project)
 {
     uint8_t last[CONTAINER_NAME_MAX];
     struct row_range range = {.limit = PAGE};
     struct arena arena;
     int rc = 0;
 
-    snprintf(walk->account, sizeof walk->account, "AUTH_%s", project);
+    snprintf(walk->account, sizeof walk->account, "%s%s", prefix, project);
     arena_init(&arena, PAGE_BYTES);
     for (bool more = true; more && rc == 0; arena_reset(&arena)) {
         struct container_item *items;
@@ -46,6 +46,13 @@ WAITS static int each_bucket(struct walk *walk, const char *project)
     }
     arena_done(&arena);
     return rc;
+}
+
+WAITS static int each_bucket(struct walk *walk, const char *project)
+{
+    int rc = each_in_account(walk, "AUTH_", project);
+
+    return rc != 0 ? rc : each_in_account(walk, "SERVICE_", project);
 }
 
 /* --- Listing. --- */

@@ -5,11 +5,12 @@
 #include <stdio.h>
 
 #include "cluster/cloud_private.h"
+#include "compute/backup/recovery.h"
 #include "compute/network/balancer/octavia.h"
 #include "proto/network.pb-c.h"
 #include "proxy/secret/barbican.h"
 
-enum service { NOVA, CINDER, GLANCE, NEUTRON, OCTAVIA, BARBICAN };
+enum service { NOVA, CINDER, GLANCE, NEUTRON, OCTAVIA, BARBICAN, RECOVERY };
 
 /* Each stage waits for the one before: nothing is pulled from under a running server. */
 enum stage { FIRST, AFTER_SERVERS, LAST };
@@ -56,9 +57,10 @@ bool project_round_over(struct project_round *round)
 
 static struct rest *rest_of(struct cloud *cloud, enum service service)
 {
-    struct rest *const all[] = {nova_rest(cloud->nova),       cinder_rest(cloud->cinder),
-                                glance_rest(cloud->glance),   neutron_rest(cloud->neutron),
-                                octavia_rest(cloud->octavia), barbican_rest(cloud->barbican)};
+    struct rest *const all[] = {nova_rest(cloud->nova),        cinder_rest(cloud->cinder),
+                                glance_rest(cloud->glance),    neutron_rest(cloud->neutron),
+                                octavia_rest(cloud->octavia),  barbican_rest(cloud->barbican),
+                                recovery_rest(cloud->recovery)};
 
     return all[service];
 }
@@ -207,6 +209,7 @@ WAITS static int stop_floating_ip(struct step *step)
 /* clang-format off */
 #define NET(name, prefix, path) {name, NEUTRON, AFTER_SERVERS, prefix, path, NULL, NULL}
 static const struct kind kinds[] = {
+    {"backup schedule", RECOVERY, FIRST, "schedule/", "/backup-schedules", NULL, NULL},
     {"load balancer", OCTAVIA, FIRST, "lb/", "/lbaas/loadbalancers", delete_balancer, stop_balancer},
     {"VPN connection", NEUTRON, FIRST, "vpn-connection/", "/vpn/ipsec-site-connections", NULL, stop_tunnel},
     {"floating IP", NEUTRON, FIRST, "floatingip/", "/floatingips", NULL, stop_floating_ip},

@@ -16,6 +16,7 @@ WAITS int recovery_start(struct nova *nova, const struct targets *targets, struc
 WAITS struct recovery *recovery_stop(struct recovery *recovery);
 bool recovery_claims(const struct http_request *rq);
 WAITS void recovery_handle(struct recovery *recovery, struct http_request *rq);
+struct rest *recovery_rest(struct recovery *recovery);
 extern const struct rest_api recovery_api;
 
 /* For health: [{"late", "cause"}], of the first few failed and late schedules. Accepts NULL. */

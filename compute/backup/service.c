@@ -45,6 +45,11 @@ void recovery_handle(struct recovery *recovery, struct http_request *rq)
     rest_handle(&recovery->rest, rq);
 }
 
+struct rest *recovery_rest(struct recovery *recovery)
+{
+    return &recovery->rest;
+}
+
 json_t *recovery_troubles(const struct recovery *recovery)
 {
     uint32_t shown[SCHEDULE_LATE + 1] = {0};

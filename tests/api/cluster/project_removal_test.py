@@ -81,6 +81,7 @@ class Tenant:
         until('the volume is made', lambda: self.api.ok(200, 'GET', f'{volumes}/{volume}')['volume']['status']
               == 'available')
         self.make(VOLUME, f'/v3/{self.id}/snapshots', 'snapshot', volume_id=volume)
+        self.make(COMPUTE, '/v2.1/backup-schedules', 'schedule', volume_id=volume, every='1d', keep_last=1)
         flavor = at(self.api, COMPUTE).ok(200, 'GET', '/v2.1/flavors')['flavors'][0]['id']
         self.make(COMPUTE, '/v2.1/servers', 'server', name='app', imageRef=image, flavorRef=flavor,
                   networks=[{'uuid': self.network}])
@@ -146,7 +147,8 @@ with Cloud('--no-compute') as cloud:
         sales.build_storage()
         other.build_networks()
         shown = command(1, 'project', 'remove', 'sales')
-        check(all(word in shown for word in ('load balancer', 'app', 'data', 'files', 'secret', 'KMS key')), shown)
+        check(all(word in shown for word in ('load balancer', 'app', 'data', 'files', 'secret', 'KMS key',
+                                             'backup schedule')), shown)
         check(serving(sales) == [True] * 4 and identity('GET', '/projects/' + sales.id)['project']['enabled'])
     with report.test('only an admin removes a project, and never the admin project'):
         for path in 'owned', 'remove':
@@ -167,14 +169,16 @@ with Cloud('--no-compute') as cloud:
         def by_policy():
             return [Client(cloud.base).raw('GET', path, None, {})[0]
                     for path in ('/open/o', '/open', f'/v1/AUTH_{gone.id}/open/o')]
-        doors, kept = share('AUTH_' + gone.id), share('AUTH_kept')
+        doors, service, kept = share('AUTH_' + gone.id), share('SERVICE_' + gone.id), share('AUTH_kept')
         opened = [200, 200, 200, 201, 201, 200, 200]
         check(doors() == opened and by_policy() == [200] * 3, (doors(), by_policy()))
         identity('DELETE', '/projects/' + gone.id)
         check(doors() == [401] * 4 + [403, 403, 200] and by_policy() == [403, 403, 401], (doors(), by_policy()))
         fails(403, other.s3.put_object, Bucket='open', Key='new')
         check(kept() == opened, kept())
+        check(service()[:4] == [401] * 4 and owned(gone.id)['bucket'] == 3, (service(), owned(gone.id)))
         command(0, 'project', 'remove', gone.id, '--yes')
+        check(doors()[-1] == service()[-1] == 404)
     with report.test("a deleted project stops serving, and health names it, also if it has only a bucket"):
         lone = Tenant('lone')
         lone.s3.create_bucket(Bucket='lone')
@@ -217,7 +221,11 @@ with Cloud('--no-compute') as cloud:
         archive.s3.put_object(Bucket='vault', Key='held', ObjectLockLegalHoldStatus='ON')
         archive.s3.put_object(Bucket='vault', Key='kept', Body=b'x', ServerSideEncryption='aws:kms', SSEKMSKeyId=key,
                               ObjectLockMode='GOVERNANCE', ObjectLockRetainUntilDate=datetime.datetime(2099, 1, 2))
+        volume = cinder(archive, 'POST', '/volumes', {'volume': {'size': 1}})['id']
+        until('the volume is made', lambda: cinder(archive, 'GET', '/volumes/' + volume)['status'] == 'available')
+        archive.make(COMPUTE, '/v2.1/backup-schedules', 'schedule', volume_id=volume, every='1d', keep_last=1)
         said = command(1, 'project', 'remove', 'archive', '--yes')
+        check('backup schedule' not in owned('archive'))
         check('retains 1 versions, the last until 2099-01-02' in said and 'legal hold on 1' in said, said)
         check(not identity('GET', '/projects/' + archive.id)['project']['enabled'])
         identity('PATCH', '/projects/' + archive.id, {'project': {'enabled': True}})
