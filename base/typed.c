@@ -126,6 +126,18 @@ void typed_blanks(char *text)
     *to = '\0';
 }
 
+bool typed_has_pasted_end(const char *text)
+{
+    const char *at = text;
+
+    for (size_t size; *at; at += size) {
+        int32_t c = character_at(at, &size);
+        if ((at == text || !at[size]) && (is_other_space(c) || is_invisible(c)))
+            return true;
+    }
+    return false;
+}
+
 /* All typographic quotes have three bytes. */
 static void straighten(char *quote, char straight)
 {

@@ -19,6 +19,8 @@ int typed_read(FILE *file, size_t size_max, char **ret_text, struct error *err);
 /* Undoes what pasting from a web page or a word processor does, in place. No-break and other Unicode spaces
  * become ' ', and characters without width go. Not for passwords. */
 void typed_blanks(char *text);
+/* Does the text begin or end with a character that typed_blanks() would change? */
+bool typed_has_pasted_end(const char *text);
 /* Pairs of typographic quotes on one line become straight ones, in place. An apostrophe stays. */
 void typed_quotes(char *text);
 /* Turns JSON as people write it into JSON, in place: "#" and "//" comments and trailing commas become spaces. */

@@ -4,6 +4,7 @@
 
 #include "proxy/iam/iam.h"
 #include "proxy/aws/compiled.h"
+#include "proxy/aws/pasted.h"
 #include "proxy/aws/token.h"
 
 static bool fits(const char *text, enum iam_text kind)
@@ -88,6 +89,8 @@ int iam_policy_text(struct aws_call *c, const char *field, enum policy_use use, 
     rc = memchr(value.data, 0, value.size) ? error_set(&err, S3_MALFORMED_POLICY, "The policy has a NUL.")
                                            : s3_policy_parse_for(&arena, value, use, &policy, &err);
     arena_done(&arena);
+    if (rc == 0)
+        rc = policy_check_pasted(value, &err);
     if (rc > 0)
         return aws_error(c, 400, "MalformedPolicyDocument", "%s", err.text);
     if (rc == 0 && iam_chars(text) > chars_max)

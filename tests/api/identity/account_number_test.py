@@ -32,6 +32,10 @@ def tags(**values):
     return f'<TagResourceRequest><Tags>{items}</Tags></TagResourceRequest>'.encode()
 
 
+def deny(**elements):
+    return json.dumps({'Statement': [{'Effect': 'Deny', **elements}]})
+
+
 with Cloud('--no-compute') as cloud:
     admin, demo, _ = clients(cloud)
     iam, sts = (service(cloud, name, admin.keys['access'], admin.keys['secret']) for name in ('iam', 'sts'))
@@ -77,6 +81,21 @@ with Cloud('--no-compute') as cloud:
         check(admin.get_bucket_tagging(Bucket='files')['TagSet'] == [{'Key': 'b', 'Value': '3'}])
         check(control(admin, 'POST', body=tags(**{f'k{n}': n for n in range(50)}))[0] == 400)
         check(control(demo, 'GET')[0] == control(demo, 'DELETE', '?tagKeys=b')[0] == 403)
+    with report.test('a policy with pasted blanks is refused, since its Deny would bind nobody'):
+        good = {'Action': 's3:GetObject', 'Resource': 'arn:aws:s3:::files/Shot 1\u202fPM/*'}
+        for blank in '\xa0', '\u200b', '\u3000':
+            for bad in ({'Action': ['s3:PutObject', f's3:Get{blank}Object']}, {'Resource': good['Resource'] + blank},
+                        {'Condition': {'Bool': {'aws:SecureTransport' + blank: 'false'}}},
+                        {'Condition': {'StringEquals': {'aws:username': [blank + 'ann']}}}):
+                fails('MalformedPolicyDocument', iam.put_user_policy, UserName='ann', PolicyName='no',
+                      PolicyDocument=deny(**good | bad))
+                fails('MalformedPolicy', admin.put_bucket_policy, Bucket='files',
+                      Policy=deny(**good | bad, Principal='*'))
+            said = fails('MalformedPolicy', admin.put_bucket_policy, Bucket='files',
+                         Policy=deny(**good, Principal={'AWS': others + blank}))
+            check('invisible character in AWS' in str(said), said)
+        iam.put_user_policy(UserName='ann', PolicyName='no', PolicyDocument=deny(**good))
+        admin.put_bucket_policy(Bucket='files', Policy=deny(**good, Principal='*', Sid='note\xa0'))
     with report.test('a user has no password, device or certificate'):
         fails('NoSuchEntity', iam.get_login_profile, UserName='ann')
         check(iam.list_mfa_devices(UserName='ann')['MFADevices'] == [])
