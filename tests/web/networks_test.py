@@ -1,7 +1,12 @@
 #!/usr/bin/env tests/python
 """The network pages. No guest runs: ports stand in for servers, and the cloud's own routers and balancers for peers."""
+import json
+from pathlib import Path
+
 from harness import awkward, check, main
 from tenant import Things, create, do, follow, only_looks, remove
+from testkit.cloud import make_ca
+from testkit.keystone import request
 
 
 def neutron(site, path, key):
@@ -87,6 +92,18 @@ def networks_and_routers(site):
     check(not subnets.named('six'))
     remove(browser, None, '@networks.delete', net, '10.7.0.0/24')
     networks.goes(network)
+
+
+def snat(site):
+    browser, routers = site.browser, neutron(site, 'routers', 'router')
+    site.log_in('admin')
+    outside = {'network_id': neutron(site, 'networks', 'network').named('public')['id']}
+    router = routers.create(name='border', external_gateway_info=outside)
+    browser.open('routers')
+    for on in False, True:
+        do(browser, 'border', '@routers.setOutside', snat=on)
+        routers.becomes(router, external_gateway_info=router['external_gateway_info'] | {'enable_snat': on})
+    site.api.call('DELETE', 'network', '/routers/' + router['id'])
 
 
 def floating_ips(site):
@@ -184,6 +201,21 @@ def load_balancers(site):
     browser.submit()
     check(pools.named('other')['lb_algorithm'] == 'LEAST_CONNECTIONS' and pools.named('other')['tls_enabled'])
     browser.sees('TLS to members, not verified')
+    make_ca(site.cloud.dir, 'members')
+    secret = {'payload': Path(site.cloud.dir, 'members.pem').read_text(), 'payload_content_type': 'text/plain'}
+    with request(f'http://127.0.0.1:{site.cloud.base + 7}/key-manager/v1/secrets', 'POST', secret,
+                 site.api.token) as answer:
+        authority = json.load(answer)['secret_ref']
+    in_pool(browser, 'other', '@balancers.editPool')
+    browser.fill(ca=authority)
+    browser.submit()
+    pools.becomes('other', ca_tls_container_ref=authority, tls_enabled=True)
+    browser.until('members are verified', lambda: 'not verified' not in browser.text())
+    request(authority, 'DELETE', token=site.api.token).close()
+    in_pool(browser, 'other', '@balancers.editPool')
+    browser.fill(algorithm='Round robin')
+    browser.submit()
+    pools.becomes('other', ca_tls_container_ref=authority, lb_algorithm='ROUND_ROBIN')
     create(browser, '@balancers.addListener', name=awkward('http'), port=81, pool='other')
     do(browser, awkward('http'), '@balancers.editListener', allowed=office.cidr)
     listeners.becomes(awkward('http'), default_pool_id=pools.named('other')['id'], allowed_cidrs=[office.cidr])
@@ -436,6 +468,7 @@ if __name__ == '__main__':
     main(
         [
             networks_and_routers,
+            snat,
             floating_ips,
             security_groups,
             load_balancers,

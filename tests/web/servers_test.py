@@ -218,9 +218,19 @@ def administration(site):
     act(site, server, 'os-resetState', {'state': 'error'})
     do(browser, server['name'], '@servers.resetState', state='active')
     reaches(site, server, 'ACTIVE')
+    show(site, server)
     for action, value in ('@servers.optOut', 'False'), ('@servers.optIn', 'True'):
-        browser.act(server['name'], action)
+        browser.act(None, action)
         nova(site).becomes(server, metadata={'HA_Enabled': value})
+        browser.until('the page says so', lambda: ('Excluded' in browser.text()) == (value == 'False'))
+    service, = site.api.get('compute', f'/os-services?binary=nova-compute&host={server[host]}')['services']
+    site.api.call('PUT', 'compute', '/os-services/' + service['id'], {'forced_down': True})
+    try:
+        browser.open('machines')
+        browser.find(f'[data-host="{server[host]}"] .caution a', server['name'])
+        browser.sees('does not fence itself')
+    finally:
+        site.api.call('PUT', 'compute', '/os-services/' + service['id'], {'forced_down': False})
     browser.open('machines')
     browser.sees('servers is on')
     browser.press('@machines.autoRestart')

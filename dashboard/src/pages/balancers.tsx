@@ -185,8 +185,12 @@ const tlsFields = (p?: Pool): Field[] => [
         when: v => v.tls && (p ?? v).protocol !== 'UDP',
     },
 ]
-const tlsBody = (v: Values, protocol: string): object =>
-    protocol === 'UDP' ? {} : { tls_enabled: v.tls, ...(v.tls && { ca_tls_container_ref: v.ca.trim() || null }) }
+// The pool has a copy of its secret, which may be gone by now, so an unchanged one is not named again.
+function tlsBody(v: Values, p?: Pool): object {
+    if ((p ?? v).protocol === 'UDP') return {}
+    if (!v.tls || v.ca.trim() === (p?.ca_tls_container_ref ?? '')) return { tls_enabled: v.tls }
+    return { tls_enabled: true, ca_tls_container_ref: v.ca.trim() || null }
+}
 const newPool = (balancer: string): Form => ({
     fields: [
         nameField(),
@@ -200,7 +204,7 @@ const newPool = (balancer: string): Form => ({
             name: v.name,
             protocol: v.protocol,
             lb_algorithm: v.algorithm,
-            ...tlsBody(v, v.protocol),
+            ...tlsBody(v),
         }),
 })
 
@@ -252,7 +256,7 @@ const poolActions: Action<PoolRow>[] = [
     asking('@balancers.editPool', 'changeSettings', p => ({
         button: 'save',
         fields: [nameField(p.name), algorithmField(p.lb_algorithm), ...tlsFields(p)],
-        submit: v => pools.update(p.id, { name: v.name, lb_algorithm: v.algorithm, ...tlsBody(v, p.protocol) }),
+        submit: v => pools.update(p.id, { name: v.name, lb_algorithm: v.algorithm, ...tlsBody(v, p) }),
     })),
     asking('@balancers.check', 'healthCheck', healthCheck),
     asking(

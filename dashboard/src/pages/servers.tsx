@@ -28,7 +28,7 @@ export const is = (...states: string[]) => (s: Json): boolean => !task(s) && sta
 export const alive = is('ACTIVE', 'PAUSED', 'SHUTOFF', 'SUSPENDED'), rebuildable = is('ACTIVE', 'SHUTOFF', 'ERROR')
 const movable = is('ACTIVE', 'SHUTOFF')
 const restartKey = (s: Json): string => Object.keys(s.metadata ?? {}).find(key => key.toLowerCase() === 'ha_enabled') ?? 'HA_Enabled'
-const restarts = (s: Json): boolean => !/^(false|no|off|0)$/i.test(s.metadata?.[restartKey(s)] ?? '')
+export const restarts = (s: Json): boolean => !/^(false|no|off|0)$/i.test(s.metadata?.[restartKey(s)] ?? '')
 const setRestart = (value: string) => (s: Json) => call('compute', 'POST', `/servers/${s.id}/metadata`, { metadata: { [restartKey(s)]: value } })
 const administrator = (when: (s: Json) => boolean) => (s: Json) => isAdmin() && when(s)
 const simple = (id: ActionId, word: Word, action: string, when: (s: Json) => boolean, body?: unknown): Action<Json> => ({ id, word, when, run: s => act(s, action, body) })
