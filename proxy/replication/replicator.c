@@ -20,9 +20,9 @@ COUNTER(replication_failures, "Attempts to replicate that the target refused or 
 
 enum {
     JOBS_MAX = 512, /* Rows of one queue in memory. */
-    PAGE = 64,
-    WORKERS = 32,      /* Of one target, each with a connection, */
-    WORKERS_MAX = 128, /* and of all. */
+    PAGE = 192,
+    WORKERS = 64,      /* Of one target, each with a connection, */
+    WORKERS_MAX = 192, /* and of all. */
     STREAMS = 4,       /* Large objects on their way to one target, */
     STREAMS_MAX = 8,   /* and to all. */
     TICK_MS = 100,
@@ -372,16 +372,18 @@ WAITS static void run_job(struct feed *f, struct job *job, struct target_client 
 
 WAITS static void worker_task(void *arg);
 
-static void rouse(struct feed *f)
+/* False: no other worker can be had. */
+static bool rouse(struct feed *f)
 {
-    if (!next_job(f) || waitq_wake_one(&f->wake) || f->workers == WORKERS)
-        return;
-    if (f->workers && f->replicator->workers >= WORKERS_MAX)
-        return;
-    if (env_spawn(f->replicator->env, "replication.worker", worker_task, f) == 0) {
-        f->workers++;
-        f->replicator->workers++;
-    }
+    if (waitq_wake_one(&f->wake))
+        return true;
+    if (f->workers == WORKERS || (f->workers && f->replicator->workers >= WORKERS_MAX))
+        return false;
+    if (env_spawn(f->replicator->env, "replication.worker", worker_task, f) != 0)
+        return false;
+    f->workers++;
+    f->replicator->workers++;
+    return true;
 }
 
 WAITS static void worker_task(void *arg)
@@ -569,12 +571,13 @@ WAITS static int64_t feed_step(struct feed *f)
         more = sweep(f) || more;
         more = retry_refused(f) || more;
     }
-    for (uint32_t i = 0; i < WORKERS && i < f->job_count; i++)
-        rouse(f);
+    uint32_t waiting = next_job(f) ? f->job_count : 0;
+    for (uint32_t i = 0; i < WORKERS && i < waiting && rouse(f); i++)
+        continue;
     if (more)
         return 0;
     if (f->job_count + PAGE > JOBS_MAX && !f->backoff_ms)
-        return TICK_MS / 10 * NS_PER_MS;
+        return TICK_MS / 4 * NS_PER_MS;
     return (count ? TICK_MS : 3 * TICK_MS) * NS_PER_MS;
 }
 
