@@ -157,7 +157,7 @@ int certificates_change(struct cloud *cloud, uint32_t roles, const char *token, 
     return renew_own(cloud, &ask, err);
 }
 
-static bool own_is_due(const struct cloud *cloud)
+static bool own_is_due(const struct cloud *cloud, bool knows_time)
 {
     const Rs__ClusterNode *record = access_record(cloud, cloud->plan->node_id);
     struct ca_facts facts;
@@ -166,7 +166,8 @@ static bool own_is_due(const struct cloud *cloud)
         return false;
     if (!facts.credential.node)
         return !record || access_may_name(cloud);
-    return is_old(cloud, &facts) || (record && strcmp(record->serial, facts.credential.serial) != 0);
+    return (knows_time && is_old(cloud, &facts)) ||
+           (record && strcmp(record->serial, facts.credential.serial) != 0);
 }
 
 /* etcd would refuse it, and without etcd nobody gets a certificate. It may be the clock that is
@@ -248,7 +249,7 @@ static bool note_public_address(struct cloud *cloud)
     return true;
 }
 
-WAITS static int renew_public(struct cloud *cloud, struct error *err)
+WAITS static int renew_public(struct cloud *cloud, bool knows_time, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
     Rs__NodeCertify ask = RS__NODE_CERTIFY__INIT;
@@ -257,7 +258,7 @@ WAITS static int renew_public(struct cloud *cloud, struct error *err)
 
     ask.public_name = (char *)public_name(plan, host);
     if (note_public_address(cloud) && ca_file_facts(plan->tls_cert, ask.public_name, &facts) &&
-        facts.covers && !is_old(cloud, &facts))
+        facts.covers && !(knows_time && is_old(cloud, &facts)))
         return 0;
     int rc = obtain(cloud, &ask, plan->tls_key, plan->tls_cert, err);
     if (rc == 0)
@@ -291,7 +292,9 @@ int certificates_public(struct cloud *cloud, struct error *err)
     if (!plan->tls_cert || !plan->tls_key)
         return error_set(err, -ENOMEM, "no memory");
     int rc = make_public_key(plan, err);
-    while (rc == 0 && try_another(rc = renew_public(cloud, err)) && access(plan->tls_cert, F_OK) != 0) {
+    bool knows_time = cluster_clock_voted() || !cluster_clock_leap_days();
+    while (rc == 0 && try_another(rc = renew_public(cloud, knows_time, err)) &&
+           access(plan->tls_cert, F_OK) != 0) {
         log_info("cloud.waiting", "for=certificate why=\"%s\"", err->text);
         rc = task_sleep(LOOK_MS * NS_PER_MS);
     }
@@ -320,14 +323,15 @@ WAITS static int look(struct cloud *cloud, uint32_t looks, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
     /* The store tells whom to ask for the time, unless it refuses this node's certificate. */
-    int rc = cluster_clock_voted() || looks >= REVIVE_AFTER_LOOKS ? revive_if_void(cloud, err) : 0;
+    bool knows_time = cluster_clock_voted() || looks >= REVIVE_AFTER_LOOKS;
+    int rc = knows_time ? revive_if_void(cloud, err) : 0;
 
-    if (rc == 0 && plan->stored && plan->rpc_cert && !renewing && own_is_due(cloud)) {
+    if (rc == 0 && plan->stored && plan->rpc_cert && !renewing && own_is_due(cloud, knows_time)) {
         rc = certificates_change(cloud, cloud->credential.node ? 0 : cloud->next_roles, NULL, NULL, err);
         if (rc == 0)
             rc = task_sleep(SETTLE_MS * NS_PER_MS); /* For the record to come by its watch. */
     }
-    return rc == 0 && cloud->public_ca ? renew_public(cloud, err) : rc;
+    return rc == 0 && cloud->public_ca ? renew_public(cloud, knows_time, err) : rc;
 }
 
 WAITS static void follow(void *arg)
