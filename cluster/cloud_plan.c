@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cluster/cloud_private.h"
+#include "cluster/kept_ring.h"
 #include "proto/cluster.pb-c.h"
 
 const char *cloud_node_address(const struct cloud_plan *plan, uint32_t id)
@@ -73,6 +74,11 @@ bool cloud_drive_gone(const struct cloud *cloud, uint16_t id)
 /* Writes DIR/name through a temporary file, so that a crash leaves the old one or the new one. */
 WAITS int cloud_write_file(struct cloud *cloud, const char *name, const char *text, struct error *err)
 {
+    return cloud_write_bytes(cloud, name, slice_str(text), err);
+}
+
+WAITS int cloud_write_bytes(struct cloud *cloud, const char *name, struct slice bytes, struct error *err)
+{
     char path[ENV_PATH_MAX], fresh[ENV_PATH_MAX];
     struct file *file;
 
@@ -83,7 +89,7 @@ WAITS int cloud_write_file(struct cloud *cloud, const char *name, const char *te
     if (rc == 0) {
         rc = file_truncate(file, 0);
         if (rc == 0)
-            rc = file_write(file, text, strlen(text), 0);
+            rc = file_write(file, bytes.data, bytes.size, 0);
         if (rc == 0)
             rc = file_sync(file);
         file_close(file);

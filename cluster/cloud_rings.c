@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "cluster/cloud_private.h"
 #include "cluster/drive_classes.h"
+#include "cluster/kept_ring.h"
 #include "control/large_value.h"
 #include "ring/builder.h"
 #include "ring/tolerance.h"
@@ -187,7 +188,10 @@ WAITS static void take_ring(struct cloud *cloud, const struct control_entry *ent
     snprintf(name, sizeof name, "%.*s", SLICE_ARG(slice_from(entry->key, strlen("ring/"))));
     for (uint32_t i = 0; rc == 0 && i < cloud->index_rings; i++) {
         snprintf(of, sizeof of, "index-%u", cloud->index_ring[i].replicas);
-        if (strcmp(name, of) == 0 && ring_epoch(ring) > ring_epoch(cloud->index_ring[i].ring)) {
+        if (strcmp(name, of) != 0 || ring_epoch(ring) <= ring_epoch(cloud->index_ring[i].ring))
+            continue;
+        cloud_keep_ring(cloud, entry, ring);
+        if (ring_epoch(ring) > ring_epoch(cloud->index_ring[i].ring)) {   /* Another task may have been faster. */
             rc = take_index(cloud, i, ring);
             taken = rc == 0;
         }

@@ -147,7 +147,9 @@ void layout_drives(const struct keyset *set, uint32_t node, json_t *paths)
     add_dev_drives(set, paths);
 }
 
-int layout_load(struct env *env, const char *directory, struct keyset *ret, struct error *err)
+/* 'ring' empty: the whole copy. */
+WAITS static int load_file(struct env *env, const char *directory, struct slice ring, struct keyset *ret,
+                           struct error *err)
 {
     char path[ENV_PATH_MAX];
     struct file *file = NULL;
@@ -156,7 +158,8 @@ int layout_load(struct env *env, const char *directory, struct keyset *ret, stru
     size_t got = 0;
     int rc = -ENAMETOOLONG;
 
-    if ((size_t)snprintf(path, sizeof path, "%s/" CLUSTER_COPY_NAME, directory) < sizeof path)
+    if ((size_t)snprintf(path, sizeof path, "%s/" CLUSTER_COPY_NAME "%s%.*s", directory, ring.size ? "." : "",
+                         SLICE_ARG(ring)) < sizeof path)
         rc = env_open(env, path, FILE_READ_ONLY, &file);
     if (rc == 0)
         rc = file_size(file, &size);
@@ -170,5 +173,45 @@ int layout_load(struct env *env, const char *directory, struct keyset *ret, stru
     else
         rc = keyset_load(ret, slice_of(bytes, got), err);
     free(bytes);
+    return rc;
+}
+
+static bool is_moving(const struct control_entry *entry)
+{
+    struct ring *ring = NULL;
+    bool moving = ring_parse(entry->value, &ring, &(struct error){0}) == 0 && ring_moving(ring) > 0;
+
+    ring_unref(ring);
+    return moving;
+}
+
+/* What cloud_keep_ring() wrote. The copy stays as it is if that is missing or damaged. */
+WAITS static void add_kept_ring(struct env *env, const char *directory, struct keyset *copy, struct slice key)
+{
+    struct keyset kept = {0};
+
+    if (load_file(env, directory, slice_from(key, strlen(RINGS)), &kept, NULL) != 0)
+        return;
+    uint64_t ours = age_of(copy, key),
+             theirs = kept.summary.cluster == copy->summary.cluster ? age_of(&kept, key) : 0;
+    if (theirs == ours + 1 &&
+        is_moving(keyset_find(copy, key))) /* The end of a move needs no other builder. */
+        keyset_put(copy, keyset_find(&kept, key));
+    else if (theirs > ours)
+        merge_ring(copy, &kept, key, false);
+    keyset_done(&kept);
+}
+
+int layout_load(struct env *env, const char *directory, struct keyset *ret, struct error *err)
+{
+    int rc = load_file(env, directory, SLICE(""), ret, err);
+
+    for (uint32_t replicas = 1; rc == 0 && replicas <= RING_SET_MAX; replicas++) {
+        char key[sizeof RINGS "index-4294967295"];
+
+        snprintf(key, sizeof key, RINGS "index-%u", replicas);
+        if (keyset_find(ret, slice_str(key)))
+            add_kept_ring(env, directory, ret, slice_str(key));
+    }
     return rc;
 }

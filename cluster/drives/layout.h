@@ -25,7 +25,8 @@ bool layout_ahead(const struct keyset *base, const struct keyset *copy);
 void layout_merge(struct keyset *base, const struct keyset *copy);
 /* Adds the paths of the drives that the set knows, as keys. 'node' 0: those of all nodes. */
 void layout_drives(const struct keyset *set, uint32_t node, json_t *paths);
-/* The copy in a drive or data directory, into an empty set. -ENOENT, and errors as keyset_load(). */
+/* The copy in a drive or data directory, with the newer index rings beside it, into an empty set. -ENOENT, and errors
+ * as keyset_load(). */
 WAITS int layout_load(struct env *env, const char *directory, struct keyset *ret, struct error *err);
 
 /* layout_store.c */

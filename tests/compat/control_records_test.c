@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "cluster/admin/control_backups.h"
 #include "cluster/admin/reconcile.h"
+#include "cluster/drives/layout.h"
 #include "tests/lib/test.h"
 #include "tests/lib/tree.h"
 
@@ -63,9 +64,30 @@ static void records__an_unfinished_backup_and_a_pending_restore(void **state)
     test_remove_tree(dir);
 }
 
+WAITS static void read_copy(struct env *env, void *arg)
+{
+    struct keyset copy = {0};
+    struct ring *ring = NULL;
+
+    (void)arg;
+    assert_int_equal(layout_load(env, "tests/compat/control-copy", &copy, NULL), 0);
+    assert_int_equal(ring_parse(keyset_find(&copy, SLICE("ring/index-3"))->value, &ring, NULL), 0);
+    assert_int_equal(ring_epoch(ring), 3); /* The whole copy has 1. */
+    assert_non_null(keyset_find(&copy, SLICE("ring/object-replicated-3")));
+    ring_unref(ring);
+    keyset_done(&copy);
+}
+
+static void copy__takes_the_newer_ring_beside_it(void **state)
+{
+    (void)state;
+    assert_int_equal(kernel_main(NULL, read_copy, NULL), 0);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(records__an_unfinished_backup_and_a_pending_restore)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(records__an_unfinished_backup_and_a_pending_restore),
+                                       cmocka_unit_test(copy__takes_the_newer_ring_beside_it)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -293,6 +293,30 @@ def test_unfinished_points(cloud, key, vault):
     cloud.start()
 
 
+def index_ring(cloud):
+    return next(ring for ring in ask(cloud, 'ring', 'status')['rings'] if ring['name'] == 'index-3')
+
+
+def test_late_copies(cloud):
+    """The store is lost before the copies have followed a change of the rings."""
+    s3 = clients(cloud)[0]
+    s3.create_bucket(Bucket='before')
+    s3.put_object(Bucket='before', Key='o', Body=BLOCK)
+    dump(cloud)
+    copies = {path: path.read_bytes() for path in Path(cloud.data).glob('**/control-copy')}
+    before = index_ring(cloud)['epoch']
+    ringstack(cloud, 'ring', 'set-weight', 0, 90)
+    ringstack(cloud, 'ring', 'apply')
+    used = until_seen('a move ends', lambda: index_ring(cloud), lambda r: r['epoch'] > before and not r['moving'])
+    lose_store(cloud)
+    for path, old in copies.items():
+        path.write_bytes(old)
+    ringstack(cloud, 'cluster', 'restore', cloud.dir + '/dump')
+    cloud.start()
+    check(index_ring(cloud)['epoch'] >= used['epoch'], (index_ring(cloud), used))
+    check(s3.get_object(Bucket='before', Key='o')['Body'].read() == BLOCK)
+
+
 def main():
     with Cloud(*OPTIONS) as cloud:
         key = Path(cloud.data, 'recovery-key')
@@ -306,7 +330,9 @@ def main():
             test_without_hints(cloud, key, backup, volume)
         with report.test('control_recovery.the_wrong_store_is_refused', essential=True):
             test_wrong_store(cloud, key)
-        with Cloud(*OPTIONS) as vault, Cloud(*NEW_OPTIONS) as new:
+        with Cloud('--no-compute', '--drives', '4') as vault, Cloud(*NEW_OPTIONS) as new:
+            with report.test('control_recovery.a_ring_newer_than_the_copies_is_kept', essential=True):
+                test_late_copies(vault)
             with report.test('control_recovery.a_new_cloud_takes_over', essential=True):
                 test_import(cloud, key, vault, new)
             with report.test('control_recovery.points_finished_after_the_backup_come_back', essential=True):
