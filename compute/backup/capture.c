@@ -4,11 +4,15 @@
  * request ID says which point holds it. */
 #include "compute/backup/private.h"
 #include "compute/server/machine.h"
+#include "proxy/block/disk/reclaim.h"
 
 #define HOLD_TASK "image_backup"
 #define GIB (UINT64_C(1) << 30)
 
-enum { FROZEN_STEP_MS = 20 * 1000 /* Less than FREEZE_MAX_S. */ };
+enum {
+    FROZEN_STEP_MS = 20 * 1000, /* Less than FREEZE_MAX_S. */
+    RECLAIM_ATTEMPT = 3         /* After 45 seconds, in which a node that only restarts is back. */
+};
 
 /* --- The parts. --- */
 
@@ -270,6 +274,31 @@ WAITS static int snapshot_server(struct attempt *a, Rs__RecoveryPoint *point, co
     return read_firmware(a, s->id, &instant->firmware);
 }
 
+/* No guest uses it. 's' is the held server, if the point is of one. */
+static bool is_unused(struct attempt *a, const Rs__RecoveryPart *part, const Rs__NovaServer *s)
+{
+    struct cinder_volume volume;
+
+    if (!part->own && cinder_volume_get(a->services->cinder, part->disk_id, a->arena, &volume) != 0)
+        return false;
+    if (s == NULL)
+        return !part->own && text_is(volume.status, "available");
+    return rest_is_word("stopped shelved shelved_offloaded", slice_str(s->vm_state)) &&
+           (part->own || !volume.multiattach);
+}
+
+/* A proxy that died during an earlier capture is still the writer of the disks, and nobody else would replace it. */
+WAITS static int reclaim_disks(struct attempt *a, const Rs__RecoveryPoint *point, const Rs__NovaServer *s,
+                               const struct instant *instant)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < point->n_parts && rc == 0; i++)
+        if (is_unused(a, point->parts[i], s))
+            rc = disk_reclaim(a->services->disks, &instant->disks[i], attempt_deadline(a), a->err);
+    return rc;
+}
+
 int capture_take(struct attempt *a, Rs__RecoveryPoint *point)
 {
     struct instant *instant = arena_new(a->arena, struct instant);
@@ -284,6 +313,8 @@ int capture_take(struct attempt *a, Rs__RecoveryPoint *point)
         instant->disks[i] = disk_id_of(point->parts[i]->disk_id);
         rc = point_part_prepare(a, point, point->parts[i], s, &instant->snapshots[i]);
     }
+    if (rc == 0 && point->attempts >= RECLAIM_ATTEMPT)
+        rc = reclaim_disks(a, point, s, instant);
     if (rc)
         return rc;
     rc = s ? snapshot_server(a, point, s, instant) : snapshot_disks(a, point, instant, attempt_deadline(a));

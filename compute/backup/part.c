@@ -51,6 +51,15 @@ enum part_state part_state(const struct recovery *recovery, const Rs__RecoveryPo
     return rc == -ENOMEM ? PART_MAKING : state; /* Unknown: neither counted on nor forgotten. */
 }
 
+int part_refresh(struct attempt *a, const Rs__RecoveryPart *part)
+{
+    struct rest *rest =
+        text_is(part->type, "image") ? glance_rest(a->services->glance) : cinder_rest(a->services->cinder);
+    const char *key = arena_printf(a->arena, "%s%s/%s", rest->mirror.prefix, part->type, part->id);
+
+    return key ? mirror_refresh(&rest->mirror, slice_str(key)) : -ENOMEM;
+}
+
 /* --- Making. --- */
 
 static const char *part_name(struct attempt *a, const Rs__RecoveryPoint *point, const Rs__RecoveryPart *part)

@@ -131,8 +131,12 @@ WAITS static int hand_over(struct attempt *a, Rs__RecoveryPoint *point)
 
 WAITS static int discard_capture(struct attempt *a, Rs__RecoveryPoint *point)
 {
+    /* The store may have taken the commit that ended the capture, though the mirror does not show it yet. */
+    if (point->fail_reason[0] == '\0') {
+        point->fail_reason = "The capture was interrupted.";
+        return attempt_commit(a, NULL, &point->base);
+    }
     int rc = drop_parts(a, point);
-
     if (rc)
         return retry_or_give_up(a, point, rc);
     point->n_parts = 0;
@@ -181,8 +185,11 @@ WAITS static int await_parts(struct attempt *a, Rs__RecoveryPoint *point)
     for (size_t i = 0; i < point->n_parts; i++) {
         const Rs__RecoveryPart *part = point->parts[i];
         struct error why;
-        enum part_state state = part_state(a->recovery, point, part, &why);
+        int rc = part_state(a->recovery, point, part, NULL) == PART_MISSING ? part_refresh(a, part) : 0;
 
+        if (rc)
+            return rc;
+        enum part_state state = part_state(a->recovery, point, part, &why);
         if (state == PART_GOOD)
             continue;
         error_set(a->err, -EIO, "The %s %s %s%s%.300s", part->type, part->id,

@@ -138,6 +138,8 @@ enum part_state { PART_MISSING, PART_MAKING, PART_GOOD, PART_FAILED, PART_DELETI
 /* 'why' may be NULL; it gets the reason of a failure or a retry, or "". */
 enum part_state part_state(const struct recovery *recovery, const Rs__RecoveryPoint *point,
                            const Rs__RecoveryPart *part, struct error *why);
+/* Waits until this proxy knows the part as the control store has it: another one may have just made it. */
+WAITS int part_refresh(struct attempt *a, const Rs__RecoveryPart *part);
 size_t point_count_parts(const struct recovery *recovery, const Rs__RecoveryPoint *point,
                          enum part_state state);
 /* The ID under which its disk is to be snapshotted. */

@@ -3,9 +3,10 @@
 import random
 import time
 
-from testkit.clocks import CINDER, User, shift_all
-from testkit.cloud import until
+from testkit.clocks import CINDER, NBD, SETTINGS, User, shift_all
+from testkit.cloud import until, until_seen
 from testkit.hosts import BASE, Report, check, enclose
+from testkit.nbd_client import Disk
 from testkit.rack import Rack
 
 INTERVAL_S = 600
@@ -15,7 +16,7 @@ ROUNDS = 4
 def main():
     enclose()
     report, rng = Report(), random.Random(1)
-    with Rack(policies='replicated-3', logs='schedule_failover') as rack:
+    with Rack(policies='replicated-3', logs='schedule_failover', settings=SETTINGS) as rack:
         first = rack.machines[0]
         user = User(first)
 
@@ -63,6 +64,22 @@ def main():
             check(len(snapshots) == ROUNDS, snapshots)
             check({s['id'] for s in snapshots} == {p['disks'][0]['id'] for p in points(first)})
             check(call(first, 200, 'GET', '/backup-schedules/' + schedule['id'])['schedule']['status'] == 'ok')
+        with report.test('a run does not need the machine that died while it had the volume open'):
+            victim, witness, _ = rack.machines
+            disk = Disk(NBD, volume, victim.address)
+            disk.write(0, b'kept' * 1024)
+            victim.kill()
+            point = call(witness, 202, 'POST', f'/backup-schedules/{schedule["id"]}/run')['recovery_point']
+            path = '/recovery-points/' + point['id']
+            point = until_seen('the run', lambda: call(witness, 200, 'GET', path)['recovery_point'],
+                               lambda seen: seen['status'] != 'creating')
+            check(point['status'] == 'available', point)
+            copy = user.api(witness, CINDER, 202, 'POST', '/volumes',
+                            {'volume': {'snapshot_id': point['disks'][0]['id']}})['volume']['id']
+            until('the copy is made', lambda: user.api(witness, CINDER, 200, 'GET', '/volumes/' + copy)[
+                'volume']['status'] == 'available')
+            with Disk(NBD, copy, witness.address) as disk:
+                check(disk.read(0, 4096) == b'kept' * 1024)
     report.exit()
 
 

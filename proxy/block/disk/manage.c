@@ -2,11 +2,13 @@
  * nobody has, done here after opening it. */
 #include <stdlib.h>
 
+#include "base/log.h"
+#include "proxy/block/disk/reclaim.h"
 #include "proxy/block/disk/shared.h"
 #include "proxy/block/disk/shared_io.h"
 #include "storage/device/mutant.h"
 
-enum { SNAPSHOT_TRIES = 3 };
+enum { SNAPSHOT_TRIES = 3, RECLAIM_PROBE_MS = 10 * 1000 };
 
 /* --- On this process. --- */
 
@@ -269,6 +271,28 @@ WAITS int disk_info(struct disk_service *s, const struct disk_id *id, int64_t de
                                          .policy = disk_policy_current(s, head.policy), .cloned = head.cloned, .key = head.key };
     head_done(&head);
     disk_shard_drop(&shard);
+    return rc;
+}
+
+WAITS int disk_reclaim(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err)
+{
+    struct ask       ask = { .what = RS__DISK_ASK__WHAT__NOTHING };
+    struct disk_info before, now;
+    struct disk     *disk = NULL;
+    char             name[2 * DISK_ID_BYTES + 1];
+    int              rc = disk_info(s, id, deadline, &before, err);
+
+    if (rc || before.owner == 0 || before.owner == s->env->node_id)
+        return rc;
+    rc = ask_node(s, before.owner, id, &ask, env_now(s->env) + RECLAIM_PROBE_MS * NS_PER_MS, &(struct error) { 0 });
+    if (rc != -E_UNAVAILABLE && rc != -ETIMEDOUT && rc != -E_CLOSED)
+        return 0;
+    rc = disk_info(s, id, deadline, &now, err);
+    if (rc || now.epoch != before.epoch)   /* Somebody has opened it meanwhile. */
+        return rc;
+    log_warn("disk.reclaimed", "disk=%s from=%u", disk_name(id, name), before.owner);
+    rc = disk_open(s, id, NULL, 0, deadline, &disk, err);
+    disk_close(disk);
     return rc;
 }
 
