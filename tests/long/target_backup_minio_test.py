@@ -1,9 +1,11 @@
 #!/usr/bin/env tests/python
-"""Volume backups to a MinIO bucket with Object Lock, while the cloud and MinIO are killed at random.
+"""Backups of volumes and of the control store to a MinIO bucket with Object Lock, while the cloud and MinIO are killed
+at random.
 
 Needs `tools/install-deps migration`. SEED repeats the choices of a run."""
 import contextlib
 import hashlib
+import json
 import os
 import random
 import shutil
@@ -15,8 +17,10 @@ import boto3
 import botocore.config
 import botocore.exceptions
 
+from testkit.cinder import Api
 from testkit.cinder_lab import MIB
-from testkit.cloud import Cloud, Report, check, free_base, until_seen
+from testkit.cloud import PROGRAM, Cloud, Report, check, free_base, until_seen
+from testkit.keystone import demo_password
 from testkit.target_backups import Site
 
 MINIO = 'build/migration/bin/minio'
@@ -97,6 +101,50 @@ def make_backups(site, minio):
     return kept
 
 
+def ringstack(cloud, *words):
+    done = subprocess.run([PROGRAM, *words, '--data', cloud.data], input=KEYS['secret'], capture_output=True, text=True)
+    check(done.returncode == 0, done)
+    return done.stdout
+
+
+def keys_of(minio, kind, prefix):
+    return minio.s3.list_object_versions(Bucket='vault', Prefix='site/' + prefix).get(kind, [])
+
+
+def back_up_records(cloud, minio):
+    for _ in range(8):
+        time.sleep(1)   # Names count seconds.
+        listed = json.loads(ringstack(cloud, 'cluster', 'backups', '--now', '--json'))['destinations'][1]
+    check(listed['error'] is None and 5 <= len(listed['backups']) <= 7, listed)
+    check(keys_of(minio, 'DeleteMarkers', 'control-store/'))
+
+
+def take_over(cloud, minio, key):
+    cloud.process.stop()
+    ringstack(cloud, 'cluster', 'restore', '--import', '--replace', '--reset-admin', '--recovery-key', key,
+              '--endpoint', minio.url, '--bucket', 'vault', '--prefix', 'site', '--access-key', KEYS['access'],
+              '--secret-key-file', '-')
+    cloud.start()
+    until_seen('the comparison', lambda: json.loads(ringstack(cloud, 'cluster', 'restore-report', '--json')),
+               lambda seen: not seen['restore']['pending'])
+
+
+def undo_deletion(cloud, minio, key, kept):
+    """Somebody with the target's key deletes everything, and the operator removes the delete markers."""
+    def statuses():
+        ringstack(cloud, 'cluster', 'volume-backup', 'import', 'far', '--recovery-key', key, '--take-over')
+        return {api.ok(200, 'GET', path)['backup']['status'] for path in kept}
+    api = Api(cloud)
+    names = [o['Key'] for o in minio.s3.list_objects_v2(Bucket='vault', Prefix='site/volume-backups/')['Contents']]
+    for name in names:
+        minio.s3.delete_object(Bucket='vault', Key=name)
+    check(statuses() == {'error'})
+    for marker in keys_of(minio, 'DeleteMarkers', 'volume-backups/'):
+        minio.s3.delete_object(Bucket='vault', Key=marker['Key'], VersionId=marker['VersionId'])
+    check(statuses() == {'available'})
+    check(ringstack(cloud, 'cluster', 'volume-backup', 'verify', '--target', 'far').count('is intact') >= len(kept))
+
+
 def main():
     print('# SEED=%d' % SEED)
     with contextlib.ExitStack() as stack:
@@ -107,13 +155,16 @@ def main():
         minio.s3.create_bucket(Bucket='vault', ObjectLockEnabledForBucket=True)
         minio.s3.put_object_lock_configuration(Bucket='vault', ObjectLockConfiguration={
             'ObjectLockEnabled': 'Enabled', 'Rule': {'DefaultRetention': {'Mode': 'COMPLIANCE', 'Days': 1}}})
-        with Cloud() as cloud, report.test('backups and deletions outlast kills of both ends', essential=True):
-            site = Site(cloud, minio.url, KEYS)
-            shutil.copy(site.key, key)
-            kept = make_backups(site, minio)
-            check(len(site.command('verify', '--target', 'far')[0]) == len(kept))
-            left = minio.s3.list_multipart_uploads(Bucket='vault').get('Uploads')
-            check(not left, left)
+        with Cloud() as cloud:
+            with report.test('backups and deletions outlast kills of both ends', essential=True):
+                site, password = Site(cloud, minio.url, KEYS), demo_password(cloud)
+                shutil.copy(site.key, key)
+                kept = make_backups(site, minio)
+                check(len(site.command('verify', '--target', 'far')[0]) == len(kept))
+                left = minio.s3.list_multipart_uploads(Bucket='vault').get('Uploads')
+                check(not left, left)
+            with report.test('backups of the control store are made and expired under the lock'):
+                back_up_records(cloud, minio)
         with report.test('every object is locked'):
             for version in minio.s3.list_object_versions(Bucket='vault')['Versions']:
                 head = minio.s3.head_object(Bucket='vault', Key=version['Key'], VersionId=version['VersionId'])
@@ -126,6 +177,12 @@ def main():
                 volume = {'id': site.api.ok(202, 'POST', path + '/restore', {'restore': {}})['restore']['volume_id']}
                 disturb(site, minio, '/volumes/' + volume['id'], 'available')
                 check(digest(site, volume) == contents, path)
+        with Cloud() as cloud:
+            with report.test('another takes over the users and records', essential=True):
+                take_over(cloud, minio, key)
+                Api(cloud, 'demo', password)
+            with report.test('backups that were deleted at the target come back from under the lock'):
+                undo_deletion(cloud, minio, key, kept)
     report.exit()
 
 
