@@ -31,8 +31,8 @@ def main() -> None:
         machine, keys = rack.machines[0], System()
         keys.take_keys(next(m.data for m in rack.machines if Path(m.data, 's3.env').exists()))
         url, swift = f'--url=http://{machine.address}:{BASE + OBJECTS}', machine.client()
-        apis = {'s3': [url + '/s3', '--s3-key=' + keys.key, '--s3-secret=' + keys.secret],
-                'swift': [url + swift.path + '/swift', '--token=' + swift.token]}
+        apis = {'s3': [url + '/bucket', '--s3-key=' + keys.key, '--s3-secret=' + keys.secret],
+                'swift': [url + swift.path + '/container', '--token=' + swift.token]}
         cases = [(api, op) for api in apis for op in ('put', 'get')]
         for options in apis.values():
             measure(machine, *options, '--op=put', '--secs=60', '--count=200')

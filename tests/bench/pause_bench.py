@@ -22,6 +22,7 @@ from testkit.rack import Machine, Rack
 
 NBD = 9
 WARM_S, FAULT_S, GIVE_UP_S, GAP_S = 1, 8, 60, 0.05
+PROBE_S = 0.2   # A lost request adds so much to the pause of the public address.
 
 
 @contextlib.contextmanager
@@ -75,7 +76,7 @@ def measure(rack: Rack, fault: str, victim: Machine, volume: str) -> dict[str, o
 
     with Disk(BASE + NBD, volume, host) as disk, concurrent.futures.ThreadPoolExecutor(4) as pool:
         requests = {'control_s': rename,
-                    'address_s': lambda: call(PUBLIC, OBJECTS, 'GET', '/healthcheck', timeout=0.6)[0] == 200,
+                    'address_s': lambda: call(PUBLIC, OBJECTS, 'GET', '/healthcheck', timeout=PROBE_S)[0] == 200,
                     'objects_s': lambda: client.call('PUT', '/c/o', bytes(32768))[0] == 201,
                     'volumes_s': lambda: disk.write(0, os.urandom(4096)) is None}
         pauses = {name: pool.submit(longest_pause, request) for name, request in requests.items()}
