@@ -31,6 +31,7 @@ from testkit.server_lab import SLOW_S, Lab
 PUBLIC = '10.9.0.100'
 LEASE_S = 20
 ROUTERS_MOVE_S = 95   # Those of a host that does not fence itself have moved by then.
+ACCUSED_S = 10   # A silent host has lost its routers by then.
 RESTARTS_MAX = 3   # Of one server in an hour.
 ETH_P_ALL = 3
 # Port 7000 counts its calls on the volume, and 7001 leads to the TPM. The guest writes nothing else, since a write
@@ -301,6 +302,17 @@ class Drill:
     def wire(self):
         return Wire({self.address: 'outer', self.gateway: 'outer', PUBLIC: 'inner'})
 
+    def await_move(self, machine):
+        began = time.monotonic()
+        until('the server restarts', lambda: self.boots <= sum(
+            self.server in line for m in self.machines for line in m.logged('server.restarts')), SLOW_S, pause=0.5)
+        print(f'# left {machine.host} after {time.monotonic() - began:.1f} s', flush=True)
+        self.boots += 1
+        self.count()
+        self.holder()
+        self.lab.reach(self.server, 'ACTIVE')
+        check(self.host() != machine.host)
+
     def await_restart(self, machine, servers):
         began = time.monotonic()
         until('the server restarts', lambda: any(
@@ -391,6 +403,40 @@ def stopped(drill, machine):
     check(owners[drill.gateway] == [machine.host], owners)
 
 
+def stopped_and_cut(drill, machine):
+    """The router of a stopped node stays on its host when that is cut off too, since it still answers there"""
+    with drill.undisturbed(), drill.wire().watch() as owners:
+        machine.end_node('TERM')
+        with isolate(machine):
+            time.sleep(ACCUSED_S)
+        machine.start()
+    check(owners[drill.gateway] == [machine.host], owners)
+
+
+def next_fails(drill, machine):
+    """A host is cut off just as another returns, and its server restarts"""
+    other = drill.machines[1]
+    drill.proxy = drill.machines[0]
+    with drill.wire().watch(), contextlib.ExitStack() as stack:
+        with power_off(other):
+            outlast_lease()
+        stack.enter_context(isolate(machine))
+        drill.await_move(machine)
+    drill.await_whole()
+
+
+def target_fails(drill, machine):
+    """The host that took a server fails before the first is back, and the server restarts once more"""
+    with drill.wire().watch(), contextlib.ExitStack() as stack:
+        with power_off(machine):
+            drill.await_move(machine)
+            target = next(m for m in drill.machines if m.host == drill.host())
+            stack.enter_context(power_off(target))
+            outlast_lease()
+        drill.await_move(target)
+    drill.await_whole()
+
+
 def last_stop(drill, machine):
     """All nodes stop promptly under a guest that has written, which goes on when they are back"""
     drill.count()
@@ -472,7 +518,8 @@ def run_cases(report, drill):
                 drill.boot(machine, uefi=number == 0)   # It takes far longer to boot.
             drill.survive(fault, machine)
     last = drill.machines[-1]
-    for number, case in enumerate(chosen(outages, slow_start, stopped, last_stop, drain, by_hand)):
+    for number, case in enumerate(chosen(outages, slow_start, stopped, stopped_and_cut, last_stop, drain, next_fails,
+                                         target_fails, by_hand)):
         with report.test(case.__doc__):
             if number == 0:
                 drill.boot(last)
