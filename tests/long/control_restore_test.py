@@ -83,6 +83,25 @@ def test_new_drive(rack, held):
     return backup
 
 
+def test_fresh_ring(rack, held, backup):
+    """The power fails as soon as the drives go by a new index ring."""
+    a, b, _ = rack.machines
+    adopted = b.counter('row_move_adopted')
+    a.command('ring', 'set-weight', 0, a.status('ring')['rings'][0]['devices'][0]['weight'] * 1.2)
+    applying = subprocess.Popen([*a.process.before, PROGRAM, 'ring', 'apply', '--data', a.data],
+                                stdout=subprocess.DEVNULL)
+    until('a drive adopts it', lambda: b.counter('row_move_adopted') > adopted, MOVE_S, pause=0.001)
+    for machine in rack.machines:
+        machine.signal(9)
+    applying.wait()
+    lose_etcd(rack)
+    a.command(*restore_words(a, backup))
+    start_all(rack)
+    held.verify(a)
+    until_seen('the rings settle', lambda: a.status('ring')['rings'],
+               lambda seen: not any(ring['moving'] + ring['moves_later'] for ring in seen), MOVE_S, pause=2)
+
+
 def test_removed_policy(rack, held, backup):
     a, _, c = rack.machines
     a.command('ring', 'limit', '1G')
@@ -213,6 +232,8 @@ def main():
         held.disk.__exit__()
         with report.test('a_machine_that_missed_a_new_drive__restores', essential=True):
             backup = test_new_drive(rack, held)
+        with report.test('a_ring_that_drives_have_just_adopted__is_restored', essential=True):
+            test_fresh_ring(rack, held, backup)
         with report.test('a_removed_policy__stays_removed_after_an_interrupted_restore', essential=True):
             test_removed_policy(rack, held, backup)
         with report.test('a_change__is_backed_up_in_five_minutes_with_a_machine_down', essential=True):
