@@ -6,7 +6,7 @@ import botocore.client
 import botocore.exceptions
 
 from testkit.cloud import PASSWORD, check
-from testkit.keystone import Session, demo_password, keystone
+from testkit.keystone import Session, demo_password, host_of, keystone
 
 count = itertools.count(1)
 
@@ -16,12 +16,12 @@ def client(cloud, access, secret, **config):
     options = {'s3': {'addressing_style': 'path'}, 'retries': {'max_attempts': 1}, **config}
     if access is None:
         options['signature_version'] = botocore.UNSIGNED
-    return boto3.client('s3', endpoint_url='http://127.0.0.1:%d' % (cloud.base + 1), region_name='us-east-1', aws_access_key_id=access,
+    return boto3.client('s3', endpoint_url='http://%s:%d' % (host_of(cloud), cloud.base + 1), region_name='us-east-1', aws_access_key_id=access,
                         aws_secret_access_key=secret, config=botocore.client.Config(**options))
 
 
 def kms_client(cloud, keys):
-    return boto3.client('kms', endpoint_url='http://127.0.0.1:%d' % (cloud.base + 1), region_name='us-east-1', aws_access_key_id=keys['access'],
+    return boto3.client('kms', endpoint_url='http://%s:%d' % (host_of(cloud), cloud.base + 1), region_name='us-east-1', aws_access_key_id=keys['access'],
                         aws_secret_access_key=keys['secret'], config=botocore.client.Config(retries={'max_attempts': 1}))
 
 
