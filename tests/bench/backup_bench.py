@@ -3,7 +3,8 @@
 
     tools/isolate tests/bench/backup_bench.py [GIB]      (default: 10)
 
-The target is a second cloud. Bytes are counted on the wire, with all headers. The data cannot be compressed."""
+The source has a memory budget of 1 GiB. The target is a second cloud.
+Bytes are counted on the wire, with all headers. The data cannot be compressed."""
 import json
 import sys
 import threading
@@ -12,6 +13,8 @@ import time
 from testkit import s3_client
 from testkit.cloud import Cloud, check
 from testkit.target_backups import BLOCK, Record, Site, Wire
+
+BUDGET_MIB = 1024
 
 
 def resident_mib(cloud: Cloud) -> int:
@@ -34,13 +37,14 @@ def measure(site: Site, wire: Wire, volume: Record, change: str, incremental: bo
     print(json.dumps({'change': change, 'gib': volume['size'], 'sent_percent': round(percent, 3),
                       'seconds': round(time.monotonic() - began, 1), 'rss_before_mib': memory[0],
                       'rss_peak_mib': max(memory)}), flush=True)
+    check(max(memory) <= BUDGET_MIB, 'the memory budget was exceeded')
     return percent
 
 
 def main() -> None:
     gib = int(sys.argv[1]) if len(sys.argv) > 1 else 10
     size = gib << 30
-    with Cloud() as far, Cloud() as cloud:
+    with Cloud() as far, Cloud('--memory', '%dM' % BUDGET_MIB) as cloud:
         s3 = s3_client.clients(far)[0]
         s3.create_bucket(Bucket='vault')
         wire = Wire(far.base + 1)
