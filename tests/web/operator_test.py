@@ -61,8 +61,16 @@ def public_address(site):
     browser.press('@machines.address')
     browser.fill(address='127.0.0.9')
     browser.refused('unicast')
-    browser.press('@machines.address')
-    browser.submit()
+    subprocess.run('ip link add pub0 up type veth peer name pub1 && ip link set pub1 up && '
+                   'ip address add 198.51.100.1/24 dev pub0', shell=True, check=True)
+    try:
+        for address in '198.51.100.9', '':
+            browser.press('@machines.address')
+            browser.fill(address=address)
+            browser.submit()
+            browser.until('the page says so', lambda: ('address 198.51.100.9 is on' in browser.text()) == bool(address))
+    finally:
+        subprocess.run(['ip', 'link', 'delete', 'pub0'], check=True)
     check(status(site)['public_address'] is None)
 
 
