@@ -32,7 +32,7 @@ def directory(site):
                              '--grant', 'staff=demo:member', '--interval', '1')
         check(done.returncode == 0, done.stderr)
         site.log_out()
-        site.browser.click('Domain and project')
+        site.browser.click('Domain, project and one-time code')
         site.browser.fill(domain='office', user='bob', password='bob secret\n')
         site.browser.find('.frame')
         site.browser.sees('demo')

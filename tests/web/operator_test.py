@@ -231,11 +231,12 @@ def targets(site):
     project = site.api.get('identity', '/projects?name=admin')['projects'][0]['id']
     key = site.api.call('POST', 'identity', f'/users/{me}/credentials/OS-EC2', {'tenant_id': project})['credential']
     browser.open('targets')
+    form = dict(name='far', endpoint=endpoint_of(site.cloud), access_key=key['access'], limit=5, projects=['admin'])
     browser.press('@targets.add')
-    browser.fill(name='far', endpoint=endpoint_of(site.cloud), access_key=key['access'], secret_key='wrong', limit=5,
-                 projects=['admin'])
+    browser.fill(**form, secret_key='wrong')
     browser.refused('SignatureDoesNotMatch')
-    browser.fill(secret_key=key['secret'])
+    browser.press('@targets.add')
+    browser.fill(**form, secret_key=key['secret'])
     browser.submit()
     browser.row_says('far', 'admin')
     browser.audit('targets')

@@ -61,6 +61,7 @@ static void judge(struct cloud_model *m, const struct health_facts *facts, const
     json_decref(facts->schedules);
     json_decref(facts->failures);
     json_decref(facts->hosts);
+    json_decref(facts->orphans);
 }
 
 #define FACTS(...) (&(struct health_facts){__VA_ARGS__})
