@@ -19,7 +19,8 @@ int iam_session_seal(struct identity *identity, struct arena *arena, Rs__IamSess
     explicit_bzero(bytes, sizeof bytes);
     session->access = access;
     session->secret = secret;
-    session->issued_us = check_issue_time(identity, session->principal ? session->principal : "", env_wall(identity->env) / NS_PER_US);
+    const char *user = session->origin_user[0] ? session->origin_user : session->principal;
+    session->issued_us = check_issue_time(identity, user ? user : "", env_wall(identity->env) / NS_PER_US);
 
     size_t size = rs__iam_session__get_packed_size(session);
     if (size > IAM_SESSION_BYTES_MAX)
@@ -54,10 +55,26 @@ static int unseal(struct identity *identity, struct arena *arena, struct slice t
     return *ret ? 0 : -ENOMEM;
 }
 
+static int resolve_keystone(struct identity *identity, const Rs__IamSession *session, const char *user, const char *project,
+                            struct identity_context *ret)
+{
+    struct token token = { .scope = TOKEN_PROJECT, .methods = TOKEN_BY_EC2, .issued_us = session->issued_us,
+                           .expires_us = session->expires_s * 1000000 };
+
+    if (strlen(user) >= sizeof token.user_id || strlen(project) >= sizeof token.scope_id)
+        return -E_UNAUTHORIZED;
+    text_copy(token.user_id, sizeof token.user_id, user);
+    text_copy(token.scope_id, sizeof token.scope_id, project);
+    return check_resolve(identity, &token, ret);
+}
+
 static int resolve_role(struct identity *identity, const Rs__IamSession *session, struct identity_context *ret)
 {
     const Rs__IamEntity *role = iam_get(identity, session->principal);
 
+    /* Else a user who has been locked out could keep its access by assuming one role after another. */
+    if (session->origin_user[0] && resolve_keystone(identity, session, session->origin_user, session->origin_project, ret))
+        return -E_UNAUTHORIZED;
     memset(ret, 0, sizeof *ret);
     if (role == NULL || iam_kind_of(role) != IAM_ROLE || strcmp(role->account, session->account) != 0)
         return -E_UNAUTHORIZED;
@@ -65,18 +82,6 @@ static int resolve_role(struct identity *identity, const Rs__IamSession *session
     text_copy(ret->user_id, sizeof ret->user_id, role->id);
     text_copy(ret->user_name, sizeof ret->user_name, role->name);
     return check_project(identity, session->account, ret);
-}
-
-static int resolve_keystone(struct identity *identity, const Rs__IamSession *session, struct identity_context *ret)
-{
-    struct token token = { .scope = TOKEN_PROJECT, .methods = TOKEN_BY_EC2, .issued_us = session->issued_us,
-                           .expires_us = session->expires_s * 1000000 };
-
-    if (strlen(session->principal) >= sizeof token.user_id || strlen(session->account) >= sizeof token.scope_id)
-        return -E_UNAUTHORIZED;
-    text_copy(token.user_id, sizeof token.user_id, session->principal);
-    text_copy(token.scope_id, sizeof token.scope_id, session->account);
-    return check_resolve(identity, &token, ret);
 }
 
 int iam_session_open(struct identity *identity, struct arena *arena, struct slice access, struct slice token,
@@ -102,7 +107,7 @@ int iam_session_open(struct identity *identity, struct arena *arena, struct slic
     else if (entity)
         rc = iam_resolve_user(identity, session->principal, session->account, who);
     else
-        rc = resolve_keystone(identity, session, who);
+        rc = resolve_keystone(identity, session, session->principal, session->account, who);
     who->session = session;
     *ret_who = who;
     return rc;

@@ -272,6 +272,17 @@ static bool may(struct aws_call *c, struct sts_role *r, const char *action)
     return grant == GRANT_SELF || (grant > GRANT_ACCOUNT && !own.limited);
 }
 
+static void inherit_origin(const struct identity_context *who, Rs__IamSession *session)
+{
+    if (who->principal == IDENTITY_KEYSTONE) {
+        session->origin_user = (char *)(uintptr_t)who->user_id;
+        session->origin_project = (char *)(uintptr_t)who->project_id;
+    } else if (who->session) {
+        session->origin_user = who->session->origin_user;
+        session->origin_project = who->session->origin_project;
+    }
+}
+
 WAITS static int assume_role(struct aws_call *c)
 {
     struct text      xml = { .limit = AWS_REPLY_MAX };
@@ -285,6 +296,7 @@ WAITS static int assume_role(struct aws_call *c)
     if (!may(c, r, "sts:AssumeRole") || (aws_field(c, "Tags.member.1.Key").data && !may(c, r, "sts:TagSession")) ||
         (aws_field(c, "SourceIdentity").size && !may(c, r, "sts:SetSourceIdentity")))
         return sts_role_denied(c, r);
+    inherit_origin(c->who, &r->session);
     aws_result_begin(c, &xml);
     rc = sts_role_write(c, r, &xml);
     if (rc == 0)

@@ -56,6 +56,17 @@ static void shadows__of_a_user_a_group_and_a_membership(void **state)
     rs__identity_member__free_unpacked(member, NULL);
 }
 
+static void role_session__with_its_origin(void **state)
+{
+    static const uint8_t sample[] = "\x0a\x01r\x7a\x01u\x82\x01\x01p";
+    Rs__IamSession *session = rs__iam_session__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_true(*session->principal == 'r' && *session->origin_user == 'u');
+    assert_string_equal(session->origin_project, "p");
+    rs__iam_session__free_unpacked(session, NULL);
+}
+
 static void id__of_a_subject(void **state)
 {
     char id[IDENTITY_ID_MAX];
@@ -72,6 +83,7 @@ int main(void)
         cmocka_unit_test(directory__with_its_last_reading),
         cmocka_unit_test(provider__with_a_protocol_and_its_mapping),
         cmocka_unit_test(shadows__of_a_user_a_group_and_a_membership),
+        cmocka_unit_test(role_session__with_its_origin),
         cmocka_unit_test(id__of_a_subject),
     };
 

@@ -4,6 +4,7 @@ import json
 import signal
 import subprocess
 
+from testkit import aws, s3_client
 from testkit.cloud import PROGRAM, Cloud, Report, check, make_ca, until
 from testkit.directory import BASE, PASSWORD, READER, Directory, group, person
 from testkit.keystone import Session, keystone, password_auth
@@ -40,6 +41,22 @@ def user_named(name):
 
 def health():
     return subprocess.run([PROGRAM, 'health', '--data', cloud.data], capture_output=True, text=True).stdout
+
+
+def assume(sts, role):
+    keys = sts.assume_role(RoleArn=role, RoleSessionName='mine')['Credentials']
+    return aws.service(cloud, 'sts', keys['AccessKeyId'], keys['SecretAccessKey'], keys['SessionToken'])
+
+
+def role_sessions(holder):
+    """One that the user began, and one that this session began."""
+    iam, sts = (aws.service(cloud, name, *holder.keys) for name in ('iam', 'sts'))
+    trust = {'Effect': 'Allow', 'Action': 'sts:AssumeRole', 'Principal': {'AWS': sts.get_caller_identity()['Account']}}
+    role = iam.create_role(RoleName='of-' + holder.user, AssumeRolePolicyDocument=json.dumps(
+        {'Version': '2012-10-17', 'Statement': [trust]}))['Role']
+    iam.put_role_policy(RoleName=role['RoleName'], PolicyName='chain', PolicyDocument=aws.policy('sts:AssumeRole'))
+    first = assume(sts, role['Arn'])
+    return first, assume(first, role['Arn'])
 
 
 report = Report()
@@ -83,6 +100,8 @@ with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
         check(status_of(admin, 'DELETE', member) == 403)
 
     with report.test('a disabled user loses tokens and keys; enabled again, it has its keys but not its tokens'):
+        ended, others = role_sessions(anns), role_sessions(bobs)
+        check(all(session.get_caller_identity() for session in ended))
         for name, off, on in (('userAccountControl', 514, 512), ('shadowExpire', 1, -1)):
             ldap.set(ann[0], name, off)
             check(status_of(log_in, 'ann', 'ann secret') == 401)
@@ -90,6 +109,9 @@ with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
             check(not user_named('ann')['enabled'] and bobs.works() == ALL)
             ldap.set(ann[0], name, on)
             until('the keys are back', lambda: anns.works() == (False, True, True), 60)
+            for session in ended:
+                s3_client.fails(403, session.get_caller_identity)
+            check(all(session.get_caller_identity() for session in others))
         anns = Holder(cloud, log_in('ann', 'ann secret'), 'demo')
 
     with report.test("an entry that copies a uid or a group's name gets nothing by it"):

@@ -29,7 +29,8 @@ class Holder:
         path = f'/users/{self.user}/'
         key = keystone(cloud, 'POST', path + 'credentials/OS-EC2', {'tenant_id': answer['token']['project']['id']},
                        self.token)[0]['credential']
-        self.s3 = s3_client.client(cloud, key['access'], key['secret'])
+        self.keys = key['access'], key['secret']
+        self.s3 = s3_client.client(cloud, *self.keys)
         made = keystone(cloud, 'POST', path + 'application_credentials',
                         {'application_credential': {'name': key['access']}},
                         self.token)[0]['application_credential']
