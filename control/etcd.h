@@ -105,7 +105,7 @@ void       etcd_interrupt(struct etcd_busy *busy);
 void       etcd_leave(struct etcd *e, uint32_t member, uint32_t other, int why);   /* Its calls and watches go on elsewhere. */
 uint32_t   etcd_next_member(const struct etcd *e, uint32_t failed);
 WAITS void etcd_recheck(struct control *control);
-/* A new connection to a member. */
+/* A connection to a member, idle or new, which the caller then owns. */
 WAITS int  etcd_connect(struct etcd *e, uint32_t member, struct conn **ret_conn);
 WAITS int  etcd_send(struct etcd *e, struct conn *conn, uint32_t member, const char *path, struct slice body, int64_t deadline);
 int        etcd_error(const json_t *answer);   /* The code that fits an answer of failure; -E_UNAVAILABLE: another try may help. */

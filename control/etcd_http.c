@@ -114,11 +114,6 @@ WAITS static int dial(struct etcd *e, uint32_t member, bool pinned, struct conn 
     return rc;
 }
 
-int etcd_connect(struct etcd *e, uint32_t member, struct conn **ret_conn)
-{
-    return dial(e, member, false, ret_conn);
-}
-
 /* NULL: there is none. */
 static struct conn *take_idle(struct etcd *e, uint32_t member)
 {
@@ -152,6 +147,11 @@ WAITS static int take_connection(struct etcd *e, uint32_t member, bool pinned, s
     return rc || *ret_conn ? rc : dial(e, member, pinned, ret_conn);
 }
 
+int etcd_connect(struct etcd *e, uint32_t member, struct conn **ret_conn)
+{
+    return take_connection(e, member, false, ret_conn);
+}
+
 static void keep_connection(struct etcd *e, uint32_t member, struct conn *conn)
 {
     for (uint32_t i = 0; i < e->idles && e->idles == ETCD_IDLE_MAX; i++) {   /* Those to a member that was left must not fill the pool. */
@@ -178,7 +178,8 @@ int etcd_send(struct etcd *e, struct conn *conn, uint32_t member, const char *pa
 
 /* --- Calls. --- */
 
-/* One try with one member. '*ret_sent': it may have run there. -E_STALE: the leader changed under it. */
+/* One try with one member. '*ret_sent': it may have run there. -E_STALE: not the member's fault; the leader changed, or the time
+ * went on waiting for a connection. */
 WAITS static int exchange(struct etcd *e, uint32_t member, bool pinned, const char *path, struct slice body, int64_t deadline, json_t **ret_answer,
                           bool *ret_sent)
 {
@@ -192,7 +193,7 @@ WAITS static int exchange(struct etcd *e, uint32_t member, bool pinned, const ch
         return rc;
     if (env_now(e->base.env) >= deadline) {   /* The next try can use it. */
         keep_connection(e, member, conn);
-        return -ETIMEDOUT;
+        return pinned ? -ETIMEDOUT : -E_STALE;
     }
     arena_init(&arena, 4 * (size_t)ETCD_ANSWER_MAX);
     uint8_t *buffer = arena_alloc(&arena, READ_BYTES);
@@ -263,6 +264,8 @@ static void note(struct etcd *e, uint32_t member, int rc)
     if (silent == m->silent || rc == -ECANCELED || e->base.closing)
         return;
     m->silent = silent;
+    if (!silent && e->members == 1)   /* Its machine may have restarted, which a watch that only reads would not notice. */
+        etcd_watch_leave(e, member);
     log_write(silent ? LOG_WARN : LOG_INFO, "control.etcd", "member=%s answers=%s reason=%s", m->text, silent ? "no" : "yes", rc ? error_name(rc) : "-");
 }
 
