@@ -1,6 +1,7 @@
 /* compute/image/store.c - stores are storage policies; disks that are no image's any more are deleted by an agent. */
 #include "base/log.h"
 #include "compute/image/import.h"
+#include "proxy/block/disk/reclaim.h"
 
 const struct policy *glance_store(const struct glance *g, struct slice name)
 {
@@ -90,7 +91,7 @@ WAITS static int empty_trash(void *ctx, const char *key, uint32_t tries, struct 
     if (record == NULL || txn == NULL)
         return record ? -ENOMEM : 0;
     struct disk_id disk = disk_id_of(MIRROR_MESSAGE(record, Rs__GlanceTrash)->disk);
-    int            rc = disk_delete(g->options.disks, &disk, deadline, err);
+    int            rc = disk_discard(g->options.disks, &disk, deadline, err);
     if (rc && rc != -ENOENT)
         return rc == -EBUSY ? -EAGAIN : rc;
     txn_begin(txn, &g->rest.mirror, arena);

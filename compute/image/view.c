@@ -12,6 +12,7 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "compute/image/private.h"
+#include "proxy/block/disk/reclaim.h"
 #include "proxy/block/nbd/nbd.h"
 
 COUNTER(image_views, "Images that were unpacked for volumes.");
@@ -214,7 +215,7 @@ WAITS static int unpack(struct view *v, const Rs__GlanceImage *image, struct are
     if (rc == 0 && disk.inside.size == 0)
         rc = error_set(err, -EINVAL, "the image is empty");
     if (rc == 0)
-        rc = disk_delete(o->disks, &c.target, soon, err);   /* What an earlier attempt has left. */
+        rc = disk_discard(o->disks, &c.target, soon, err);   /* What an earlier attempt has left. */
     struct disk_shape shape = { .size = (disk.inside.size + DISK_SECTOR - 1) / DISK_SECTOR * DISK_SECTOR, .policy = policy->index };
     if (rc == 0)
         rc = disk_create(o->disks, &c.target, &shape, soon, err);

@@ -3,6 +3,7 @@
 
 #include "compute/image/private.h"
 #include "compute/image/qcow2.h"
+#include "proxy/block/disk/reclaim.h"
 
 enum { VIEW_WAIT_MS = 3000 };
 
@@ -155,7 +156,9 @@ WAITS static int clone(struct glance *g, const struct disk_id *volume, const str
         return rc;
     *ret_size = info.size;
     rc = disk_snapshot_delete(disks, volume, id, deadline, err);
-    return rc && rc != -ENOENT ? rc : disk_snapshot(disks, id, id, 1, deadline, err);
+    if (rc == 0 || rc == -ENOENT)
+        rc = disk_reclaim(disks, id, deadline, err);   /* From a node that died in the next step. */
+    return rc ? rc : disk_snapshot(disks, id, id, 1, deadline, err);
 }
 
 /* Writes the clone 'from' as qcow2 into the disk 'to'. */
@@ -164,7 +167,7 @@ WAITS static int convert(struct glance *g, const struct disk_id *from, const str
 {
     struct image_sink *sink = NULL;
     struct disk       *disk = NULL;
-    int                rc = disk_delete(g->options.disks, to, deadline, err);   /* What an earlier attempt has left. */
+    int                rc = disk_discard(g->options.disks, to, deadline, err);   /* What an earlier attempt has left. */
 
     if (rc == 0)
         rc = disk_open(g->options.disks, from, from, DISK_READ_ONLY, deadline, &disk, err);

@@ -257,8 +257,12 @@ WAITS static int take_snapshot(struct backup_job *j, struct error *err)
 {
     struct disk_id disk = disk_id_of(j->b->volume_id), own = disk_id_of(j->b->id);
     struct disk_service *disks = j->cinder->options.disks;
-    int rc = j->b->snapshot_id[0] ? 0 : disk_snapshot(disks, &disk, &own, 1, backup_job_soon(j), err);
+    int rc = 0;
 
+    if (!j->b->snapshot_id[0]) {
+        cinder_reclaim(j->cinder, &disk);
+        rc = disk_snapshot(disks, &disk, &own, 1, backup_job_soon(j), err);
+    }
     return rc ? rc : disk_info(disks, &disk, backup_job_soon(j), &j->disk, err);
 }
 

@@ -159,8 +159,10 @@ WAITS static int save(struct backup_job *j, struct error *err)
     }
     memcpy(r.id, own.bytes, UUID_BYTES);
     int rc = disk_info(disks, &disk, backup_job_soon(j), &j->disk, err);
-    if (rc == 0 && b->snapshot_id[0] == '\0')
+    if (rc == 0 && b->snapshot_id[0] == '\0') {
+        cinder_reclaim(j->cinder, &disk);
         rc = disk_snapshot(disks, &disk, &own, 1, backup_job_soon(j), err);
+    }
     if (rc == 0)
         rc = backup_make(&t, &r, &j->progress, err);
     if (rc)

@@ -33,6 +33,13 @@ static struct txn *begin(struct cinder *cinder, const struct agent *agent, struc
     return txn;
 }
 
+WAITS static int snapshot_disks(struct cinder *cinder, const struct disks *d, struct error *err)
+{
+    for (uint32_t i = 0; i < d->count; i++)
+        cinder_reclaim(cinder, &d->disk[i]);
+    return disk_snapshot(cinder->options.disks, d->disk, d->snapshot, d->count, soon(cinder), err);
+}
+
 /* --- Groups. --- */
 
 /* The moment is fixed: now each volume can be made by itself. */
@@ -67,7 +74,7 @@ WAITS static int clone_group(struct cinder *cinder, const char *key, const char 
         return -ENOMEM;
     while ((r = group_volume(&cinder->rest.mirror, id, r)) != NULL)
         add(d, VOLUME_OF(r)->source_volid, VOLUME_OF(r)->id);
-    int rc = d->count ? disk_snapshot(cinder->options.disks, d->disk, d->snapshot, d->count, soon(cinder), err) : 0;
+    int rc = d->count ? snapshot_disks(cinder, d, err) : 0;
     return rc ? rc : release_volumes(cinder, key, arena);
 }
 
@@ -195,7 +202,7 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
         add(d, SNAPSHOT_OF(r)->volume_id, SNAPSHOT_OF(r)->id);
     }
     if (group->job == RS__CINDER_GROUP_JOB__GROUP_SNAP)
-        rc = disk_snapshot(cinder->options.disks, d->disk, d->snapshot, d->count, soon(cinder), err);
+        rc = snapshot_disks(cinder, d, err);
     for (uint32_t i = 0; group->job != RS__CINDER_GROUP_JOB__GROUP_SNAP && i < d->count && rc == 0; i++) {
         rc = disk_snapshot_delete(cinder->options.disks, &d->disk[i], &d->snapshot[i], soon(cinder), err);
         rc = rc == -ENOENT ? 0 : rc;

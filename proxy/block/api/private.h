@@ -100,6 +100,8 @@ WAITS void cinder_work_stop(struct cinder *cinder);
 int  cinder_backups_start(struct cinder *cinder, struct error *err);   /* backup_work.c */
 int  cinder_groups_start(struct cinder *cinder, struct error *err);    /* group_work.c */
 bool cinder_may_pass(int rc);                                          /* Trouble that is not the record's fault. */
+/* Takes a volume without attachments from a writer that has died, which would otherwise hold up every job until it returns. */
+WAITS void cinder_reclaim(struct cinder *cinder, const struct disk_id *disk);
 bool cinder_is_source(const struct mirror *mirror, const char *id);    /* A volume is just being made from it. */
 WAITS int cinder_disk_create(struct cinder *cinder, const Rs__CinderVolume *volume, int64_t deadline, struct error *err);
 

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "proxy/block/api/message.h"
+#include "proxy/block/disk/reclaim.h"
 
 /* --- Reporting. --- */
 
@@ -105,6 +106,18 @@ bool cinder_may_pass(int rc)
     return rc != -EINVAL && rc != -ENOENT && rc != -EEXIST && rc != -E_LIMIT && rc != -E_CORRUPT;
 }
 
+WAITS void cinder_reclaim(struct cinder *cinder, const struct disk_id *disk)
+{
+    char id[UUID_TEXT_MAX];
+
+    uuid_text(disk->bytes, id);
+    const struct mirror_record *record = mirror_get(&cinder->rest.mirror, VOLUME, id);
+    if (record == NULL || VOLUME_OF(record)->n_attachments > 0)
+        return;
+    /* If this fails, so does the job's own call, which then is tried again. */
+    (void)disk_reclaim(cinder->options.disks, disk, env_now(cinder->options.env) + CINDER_JOB_MS * NS_PER_MS, &(struct error) { 0 });
+}
+
 /* A clone of a volume is one of a snapshot of its own, which nobody sees: it has the new volume's id, and goes when nothing reads from it. */
 WAITS static int clone_volume(struct cinder *cinder, const Rs__CinderVolume *v, struct disk_shape *shape, int64_t deadline, struct error *err)
 {
@@ -116,6 +129,7 @@ WAITS static int clone_volume(struct cinder *cinder, const Rs__CinderVolume *v, 
     if (rc == -ENOENT) {
         shape->parent = &source;
         shape->snapshot = &id;
+        cinder_reclaim(cinder, &source);
         rc = disk_snapshot(disks, &source, &id, 1, deadline, err);
         if (rc == 0)
             rc = disk_create(disks, &id, shape, deadline, err);
@@ -199,6 +213,7 @@ WAITS static int do_volume(struct cinder *cinder, const Rs__CinderVolume *v, str
     int64_t              deadline = env_now(cinder->options.env) + CINDER_JOB_MS * NS_PER_MS;
     int                  rc;
 
+    cinder_reclaim(cinder, &id);
     switch (v->job) {
     case RS__CINDER_JOB__CINDER_COPY_IMAGE:
     case RS__CINDER_JOB__CINDER_CREATE: return cinder_disk_create(cinder, v, deadline, err);
@@ -322,10 +337,12 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
     bool           creates = s->job == RS__CINDER_JOB__CINDER_CREATE;
     if (!creates && cinder_is_source(&cinder->rest.mirror, s->id))
         return -EAGAIN;
-    if (creates)
+    if (creates) {
+        cinder_reclaim(cinder, &volume);
         rc = disk_snapshot(cinder->options.disks, &volume, &id, 1, deadline, err);
-    else
+    } else {
         rc = disk_snapshot_delete(cinder->options.disks, &volume, &id, deadline, err);
+    }
     if (!creates && rc == -ENOENT)
         rc = 0;
     if (rc && (rc == -ECANCELED || (cinder_may_pass(rc) && tries < CINDER_TRIES_MAX)))

@@ -6,6 +6,7 @@
 
 #include "base/counter.h"
 #include "proxy/block/disk/private.h"
+#include "proxy/block/disk/reclaim.h"
 
 COUNTER(disk_snapshots_kept, "Snapshots that were deleted and stay for their clones.");
 
@@ -343,6 +344,13 @@ WAITS int disk_delete(struct disk_service *s, const struct disk_id *id, int64_t 
     rc = erase(s, id, &shard, deadline, err);
     disk_shard_drop(&shard);
     return rc == -ENOENT ? 0 : rc;
+}
+
+WAITS int disk_discard(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err)
+{
+    int rc = disk_reclaim(s, id, deadline, err);
+
+    return rc && rc != -ENOENT ? rc : disk_delete(s, id, deadline, err);
 }
 
 /* --- Back to a snapshot. --- */

@@ -7,5 +7,7 @@
 /* Management calls fail for as long as a disk's writer does not answer, because it may be serving a guest. This fences
  * such a writer, and leaves one that answers alone. Only for a disk that nobody is entitled to use. */
 WAITS int disk_reclaim(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err);
+/* disk_delete(), after disk_reclaim(). */
+WAITS int disk_discard(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err);
 
 #endif
