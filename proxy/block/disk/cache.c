@@ -7,6 +7,7 @@
 
 COUNTER(disk_cache_hits, "Blocks of virtual disks that were read from memory.");
 COUNTER(disk_cache_dropped, "Blocks in memory whose checksum was wrong: the machine's memory is to be suspected.");
+GAUGE(disk_cache_bytes, "Memory of the blocks in the read cache of virtual disks.");
 
 enum {
     CHUNK_BLOCKS = 256,              /* Allocated at a time. */
@@ -33,6 +34,7 @@ struct block_cache {
     struct entry *entry;             /* [0] is not used. */
     uint8_t     **chunk;
     uint32_t     *bucket;
+    uint32_t     *ghost;             /* As many as buckets: fingerprints of blocks that left after one read. */
     uint32_t      buckets, count, limit;
     struct queue  queue[2];          /* What is new; what was asked for again. */
 };
@@ -50,7 +52,8 @@ struct block_cache *block_cache_new(uint64_t bytes_max)
     c->entry = calloc(c->limit + 1, sizeof *c->entry);
     c->chunk = calloc(c->limit / CHUNK_BLOCKS + 1, sizeof *c->chunk);
     c->bucket = calloc(c->buckets, sizeof *c->bucket);
-    return c->entry && c->chunk && c->bucket ? c : block_cache_free(c);
+    c->ghost = calloc(c->buckets, sizeof *c->ghost);
+    return c->entry && c->chunk && c->bucket && c->ghost ? c : block_cache_free(c);
 }
 
 struct block_cache *block_cache_free(struct block_cache *c)
@@ -58,6 +61,8 @@ struct block_cache *block_cache_free(struct block_cache *c)
     for (uint32_t i = 0; c && c->chunk && i <= c->limit / CHUNK_BLOCKS; i++)
         free(c->chunk[i]);
     if (c) {
+        counter_add(disk_cache_bytes, -(int64_t)c->count * BLOCK_BYTES);
+        free(c->ghost);
         free(c->entry);
         free(c->chunk);
         free(c->bucket);
@@ -73,15 +78,48 @@ static uint8_t *data_of(const struct block_cache *c, uint32_t i)
     return c->chunk[(i - 1) / CHUNK_BLOCKS] + (size_t)((i - 1) % CHUNK_BLOCKS) * BLOCK_BYTES;
 }
 
+static uint64_t hash_of(const uint8_t blob[BLOB_ID_BYTES], uint32_t block)
+{
+    uint64_t mix = (get_u64be(blob) + ((uint64_t)block << 32 | block)) * UINT64_C(0x9E3779B97F4A7C15) ^ get_u64le(blob + 8);
+
+    return mix * UINT64_C(0xC2B2AE3D27D4EB4F);
+}
+
 /* Where the number of the entry is, or would be. */
 static uint32_t *place_of(const struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES], uint32_t block)
 {
-    uint64_t  mix = (get_u64be(blob) + ((uint64_t)block << 32 | block)) * UINT64_C(0x9E3779B97F4A7C15) ^ get_u64le(blob + 8);
-    uint32_t *at = &c->bucket[(mix * UINT64_C(0xC2B2AE3D27D4EB4F)) >> 32 & (c->buckets - 1)];
+    uint32_t *at = &c->bucket[hash_of(blob, block) >> 32 & (c->buckets - 1)];
 
     while (*at && (c->entry[*at].block != block || memcmp(c->entry[*at].blob, blob, BLOB_ID_BYTES)))
         at = &c->entry[*at].hash_next;
     return at;
+}
+
+/* --- Ghosts. They decide only the queue of a block, so one that is mistaken or overwritten does no harm. --- */
+
+static uint32_t *ghost_of(const struct block_cache *c, const struct entry *e, uint32_t *ret_print)
+{
+    uint64_t hash = hash_of(e->blob, e->block);
+
+    *ret_print = (uint32_t)(hash ^ hash >> 32) | 1;
+    return &c->ghost[hash >> 32 & (c->buckets - 1)];
+}
+
+static void ghost_add(struct block_cache *c, const struct entry *e)
+{
+    uint32_t print, *ghost = ghost_of(c, e, &print);
+
+    *ghost = print;
+}
+
+static bool ghost_take(struct block_cache *c, const struct entry *e)
+{
+    uint32_t print, *ghost = ghost_of(c, e, &print);
+
+    if (*ghost != print)
+        return false;
+    *ghost = 0;
+    return true;
 }
 
 /* --- Queues. --- */
@@ -117,7 +155,10 @@ static uint32_t take(struct block_cache *c)
 
         if (!*chunk)
             *chunk = malloc((size_t)CHUNK_BLOCKS * BLOCK_BYTES);
-        return *chunk ? ++c->count : NONE;
+        if (!*chunk)
+            return NONE;
+        counter_add(disk_cache_bytes, BLOCK_BYTES);
+        return ++c->count;
     }
     for (;;) {
         struct queue *fresh = &c->queue[0];
@@ -128,6 +169,8 @@ static uint32_t take(struct block_cache *c)
         if (!e->touched) {
             if (!e->gone)
                 *place_of(c, e->blob, e->block) = e->hash_next;
+            if (!e->hot && !e->ahead)
+                ghost_add(c, e);
             return i;
         }
         e->touched = false;
@@ -150,7 +193,7 @@ void block_cache_put(struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES], u
         c->entry[i] = (struct entry) { .hash_next = *at, .block = (uint16_t)block, .ahead = ahead };
         memcpy(c->entry[i].blob, blob, BLOB_ID_BYTES);
         *at = i;
-        enter(c, i, 0);
+        enter(c, i, ghost_take(c, &c->entry[i]));
     }
 }
 

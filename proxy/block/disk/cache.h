@@ -3,7 +3,8 @@
  * Segments never change, and clones share them: a block is known by its blob and its place there, and nothing is ever out of date. Blocks are
  * copied in and out, so that the memory is bounded whatever readers hold on to; it is taken as the cache fills.
  *
- * What is new stays in a quarter of it until it is asked for again: reading a whole disk does not push out what is read often. */
+ * What is new stays in a quarter of it until it is asked for again: reading a whole disk does not push out what is read often. What had
+ * to leave that quarter is remembered for a while, and goes straight to the rest if it comes again (as in S3-FIFO). */
 #ifndef PROXY_BLOCK_CACHE_H
 #define PROXY_BLOCK_CACHE_H
 

@@ -65,7 +65,7 @@ WAITS static int fetch_some(struct moving *m, uint32_t from, uint32_t *ret_done,
             sums[done++] = first[i].sum;
         at += p->blocks;
     }
-    rc = pieces_fetch(m->disk, piece, pieces, KEEP_NOT, err);
+    rc = pieces_fetch(m->disk, piece, pieces, err);
     if (rc)
         return rc;
     at = from;

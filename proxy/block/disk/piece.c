@@ -92,19 +92,14 @@ WAITS static int fetch_plain(struct disk *disk, struct piece *pieces, uint32_t c
     return rc;
 }
 
-WAITS int pieces_fetch(struct disk *disk, struct piece *pieces, uint32_t count, enum keep keep, struct error *err)
+WAITS int pieces_fetch(struct disk *disk, struct piece *pieces, uint32_t count, struct error *err)
 {
-    struct disk_service *s = disk->service;
-    uint32_t             packed = 0;
-    int                  rc = fetch_plain(disk, pieces, count, &packed, err);
+    uint32_t packed = 0;
+    int      rc = fetch_plain(disk, pieces, count, &packed, err);
 
     if (rc == 0 && packed)
         rc = pieces_unpack(disk, pieces, count, err);
-    for (uint32_t i = 0; i < count; i++)
-        if (rc)
-            pieces[i].part.buf = buf_unref(pieces[i].part.buf);
-        else if (keep != KEEP_NOT)
-            block_cache_put(s->cache, pieces[i].blob.id, pieces[i].block, pieces[i].blocks,
-                            pieces[i].part.buf->data + pieces[i].part.offset, keep == KEEP_AHEAD);
+    for (uint32_t i = 0; i < count && rc; i++)
+        pieces[i].part.buf = buf_unref(pieces[i].part.buf);
     return rc;
 }

@@ -10,6 +10,7 @@
 #include "proxy/block/disk/cache.h"
 #include "proxy/block/disk/delta.h"
 #include "proxy/block/disk/disk.h"
+#include "proxy/block/disk/flights.h"
 #include "proxy/block/disk/frames.h"
 #include "proxy/block/disk/table.h"
 
@@ -18,6 +19,7 @@ enum {
     LOG_COPIES_MIN = 2,                           /* ... and how few will do while no more devices are in service. */
     CALL_MS = 10 * 1000,                          /* A row's or a blob's turn; then it is tried again, or given up. */
     READ_MS = 30 * 1000,                          /* Bytes that no device gives for so long can't be read. */
+    FLIGHT_WAIT_MS = 2 * 1000,                    /* For blocks that another read fetches, which may be stuck on other blocks. */
     DRAFT_CHUNK_BYTES = 1024 * 1024,
     DRAFT_CHUNKS = SEGMENT_BLOCKS * BLOCK_BYTES / DRAFT_CHUNK_BYTES,
     DRAFT_BLOCKS = SEGMENT_BLOCKS - 288,          /* Of data; the rest is for the index. */
@@ -289,6 +291,8 @@ struct disk_service {
     struct needs_cache         *needs;            /* NULL until somebody asks. */
     struct forward_slot        *forwards;         /* Cache of forward.c; NULL until it is needed. */
     struct block_cache               *cache;            /* Of o.cache_bytes. */
+    struct flights              flights;
+    uint32_t                    flight_wait_ms;   /* FLIGHT_WAIT_MS, but in tests. */
     struct buf                 *zeros;            /* WINDOW_BLOCKS blocks. */
 };
 
@@ -618,10 +622,9 @@ struct piece {                                    /* Blocks that lie together in
     const uint32_t *sums;
     struct buf_part part;                         /* When fetched: the caller's reference. */
 };
-enum keep { KEEP_NOT, KEEP, KEEP_AHEAD };         /* In the cache; 'ahead': nobody asked for it yet. */
 int       piece_at(struct disk *disk, uint64_t place, uint32_t blocks, const uint32_t *sums, struct piece *ret_piece, struct error *err);
 void      piece_cut(struct piece *piece, uint32_t blocks);   /* To so many, and to what can be fetched as one. */
-WAITS int pieces_fetch(struct disk *disk, struct piece *pieces, uint32_t count, enum keep keep, struct error *err);   /* BLOB_FETCH_MAX at most; all or none. */
+WAITS int pieces_fetch(struct disk *disk, struct piece *pieces, uint32_t count, struct error *err);   /* BLOB_FETCH_MAX at most; all or none. */
 bool      piece_good(const struct piece *piece, const struct buf_part *part);   /* Their checksums are right. */
 int       blocks_corrupt(struct error *err);      /* Counts it, and says it. */
 
@@ -634,6 +637,8 @@ WAITS int pieces_unpack(struct disk *disk, struct piece *pieces, uint32_t count,
 WAITS void ahead_look(struct disk *disk, uint64_t first, uint32_t count);   /* These are about to be read. Waits while they are being fetched. */
 
 /* --- read.c, write.c --- */
+/* What goes into the cache: only blocks that a clone has of its ancestors; all; all, and nobody asked for them yet. */
+enum keep { KEEP_INHERITED, KEEP, KEEP_AHEAD };
 int       disk_range_check(const struct disk *disk, uint64_t offset, uint64_t size, struct error *err);
 WAITS int blocks_read(struct disk *disk, uint64_t first, uint32_t count, enum keep keep, struct arena *arena,
                       struct buf_part **ret_parts, uint32_t *ret_count, struct error *err);

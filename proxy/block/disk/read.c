@@ -6,8 +6,18 @@
 
 COUNTER(disk_reads, "Reads of virtual disks.");
 COUNTER(disk_read_bytes, "Bytes read from virtual disks.");
+COUNTER(disk_cache_misses, "Blocks of virtual disks that reads and read-ahead fetched from drives.");
+COUNTER(disk_cache_waits, "Times that a read waited for blocks that another read was fetching.");
 
-enum { KEEP_BLOCKS = 32 };           /* Larger reads are not kept: who makes them does not come back soon. */
+/* Who makes larger reads does not come back soon. Of those, only what other clones may read too is kept. */
+enum { KEEP_BLOCKS = 32 };
+
+/* What becomes of a piece. */
+struct slot {
+    uint32_t      part;              /* Of the answer. */
+    bool          keep;              /* It goes into the cache, ... */
+    struct flight flight;            /* ... and others may wait for that. */
+};
 
 /* Up to WINDOW_BLOCKS blocks being read. */
 struct window {
@@ -19,7 +29,7 @@ struct window {
     struct buf_part *parts;          /* The answer, as it grows. */
     uint32_t         part_count;
     struct piece    *piece;          /* To be fetched, ... */
-    uint32_t        *slot;           /* ... and which part each of them is. */
+    struct slot     *slot;           /* ... and one of these for each. */
     uint32_t         pieces;
 };
 
@@ -53,13 +63,82 @@ static int from_segment(struct window *w, uint32_t i, uint32_t n, uint32_t *ret_
         return rc;
     *ret_done = block_cache_get(cache, p->blob.id, p->block, n, p->sums, &w->parts[w->part_count]);
     if (*ret_done == 0) {
+        bool inherited = place_segment(w->place[i]) / GROUP_SEGMENTS < w->disk->head.own_group;
+
         piece_cut(p, block_cache_lacks(cache, p->blob.id, p->block, n));
         *ret_done = p->blocks;
         w->parts[w->part_count] = (struct buf_part) { 0 };
-        w->slot[w->pieces++] = w->part_count;
+        w->slot[w->pieces++] = (struct slot) { .part = w->part_count, .keep = w->keep != KEEP_INHERITED || inherited };
     }
     w->part_count++;
     return 0;
+}
+
+/* Another read that is fetching some of the window's blocks, or NULL. */
+static struct flight *window_flight(const struct window *w)
+{
+    struct flights *flights = &w->disk->service->flights;
+    struct flight  *flight = NULL;
+
+    for (uint32_t i = 0, n; i < w->count && flights->count > 0 && !flight; i += n) {
+        struct piece p;
+
+        n = run_of(w, i);
+        if (place_stored(w->place[i]) && piece_at(w->disk, w->place[i], n, w->sum + i, &p, NULL) == 0)
+            flight = flight_find(flights, p.blob.id, p.block, n);
+    }
+    return flight;
+}
+
+/* Finds the places of the blocks, once no other read is fetching any of them or that has taken too long. */
+WAITS static int window_look(struct window *w, uint64_t first, struct error *err)
+{
+    struct disk_service *s = w->disk->service;
+    int64_t              deadline = 0;
+    bool                 late = false;
+
+    for (;;) {
+        int            rc = map_look(w->disk, first, w->count, w->place, w->sum, err);
+        struct flight *flight = rc || late ? NULL : window_flight(w);
+
+        if (!flight)
+            return rc;
+        if (!deadline)
+            deadline = env_now(s->env) + s->flight_wait_ms * NS_PER_MS;
+        counter_inc(disk_cache_waits);
+        rc = waitq_wait(&flight->ended, deadline);
+        late = rc == -ETIMEDOUT;
+        if (rc && !late)
+            return error_set(err, rc, "the disk can't be read: %s", error_text(rc));
+    }
+}
+
+/* The pieces from the devices, into the answer and the cache. */
+WAITS static int window_fetch(struct window *w, struct error *err)
+{
+    struct disk_service *s = w->disk->service;
+    int                  rc;
+
+    for (uint32_t i = 0; i < w->pieces; i++) {
+        const struct piece *p = &w->piece[i];
+
+        counter_add(disk_cache_misses, p->blocks);
+        if (w->slot[i].keep)
+            flight_begin(&s->flights, &w->slot[i].flight, p->blob.id, p->block, p->blocks);
+    }
+    rc = pieces_fetch(w->disk, w->piece, w->pieces, err);
+    for (uint32_t i = 0; i < w->pieces; i++) {
+        const struct piece *p = &w->piece[i];
+
+        if (rc == 0)
+            w->parts[w->slot[i].part] = p->part;
+        if (!w->slot[i].keep)
+            continue;
+        if (rc == 0)
+            block_cache_put(s->cache, p->blob.id, p->block, p->blocks, p->part.buf->data + p->part.offset, w->keep == KEEP_AHEAD);
+        flight_end(&s->flights, &w->slot[i].flight);
+    }
+    return rc;
 }
 
 /* Every block of the window from where it is: zeros, a draft, the cache, a device. */
@@ -85,11 +164,7 @@ WAITS static int window_read(struct window *w, struct error *err)
             rc = from_segment(w, i, n, &done, err);
         }
     }
-    if (rc == 0 && w->pieces)
-        rc = pieces_fetch(disk, w->piece, w->pieces, w->keep, err);
-    for (uint32_t i = 0; i < w->pieces && rc == 0; i++)
-        w->parts[w->slot[i]] = w->piece[i].part;
-    return rc;
+    return rc == 0 && w->pieces ? window_fetch(w, err) : rc;
 }
 
 /* Bytes before 'offset' and behind its end that were read only because blocks are whole. */
@@ -105,13 +180,13 @@ WAITS int blocks_read(struct disk *disk, uint64_t first, uint32_t count, enum ke
 {
     uint32_t      most = count < WINDOW_BLOCKS ? count : WINDOW_BLOCKS;
     struct window w = { .disk = disk, .keep = keep, .parts = arena_array(arena, struct buf_part, count),
-                        .piece = arena_array(arena, struct piece, most), .slot = arena_array(arena, uint32_t, most) };
+                        .piece = arena_array(arena, struct piece, most), .slot = arena_array(arena, struct slot, most) };
     uint32_t      phase = reader_enter(disk);
     int           rc = w.parts && w.piece && w.slot ? 0 : error_set(err, -ENOMEM, "no memory for a read");
 
     while (count > 0 && rc == 0) {
         w.count = count < WINDOW_BLOCKS ? count : WINDOW_BLOCKS;
-        rc = map_look(disk, first, w.count, w.place, w.sum, err);
+        rc = window_look(&w, first, err);
         if (rc == 0)
             rc = window_read(&w, err);
         first += w.count;
@@ -154,7 +229,7 @@ WAITS int disk_read_stored(struct disk *disk, uint64_t offset, uint32_t size, st
     if (rc)
         return rc;
     ahead_look(disk, first, (uint32_t)(end - first));
-    rc = blocks_read(disk, first, (uint32_t)(end - first), end - first <= KEEP_BLOCKS ? KEEP : KEEP_NOT, arena, ret_parts, ret_count, err);
+    rc = blocks_read(disk, first, (uint32_t)(end - first), end - first <= KEEP_BLOCKS ? KEEP : KEEP_INHERITED, arena, ret_parts, ret_count, err);
     credit_give(&disk->inflight, 1);
     if (rc)
         return rc;

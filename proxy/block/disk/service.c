@@ -60,6 +60,7 @@ int disk_service_new(const struct disk_service_options *options, struct disk_ser
     s->o = *options;
     s->o.limits = limits;
     s->o.cache_bytes = cache_bytes;
+    s->flight_wait_ms = FLIGHT_WAIT_MS;
     s->env = options->env;
     task_group_init(&s->watchdog, s->env->sched);
     credit_init(&s->moving, limits.buffers_bytes / 4 + SEGMENT_BLOCKS * BLOCK_BYTES, UINT32_MAX);

@@ -73,6 +73,28 @@ static void cache__what_is_asked_for_again_stays(void **state)
     assert_null(block_cache_free(c));
 }
 
+/* Servers that boot one after the other, from more than the part for new blocks holds. */
+static void cache__what_comes_again_replaces_what_was_once_hot(void **state)
+{
+    enum { IMAGE = LIMIT / 2 };
+    struct block_cache *c = block_cache_new(LIMIT * BLOCK_BYTES);
+    uint32_t            misses = 0;
+
+    (void)state;
+    put(c, 0, LIMIT, false);
+    assert_int_equal(present(c, 0, LIMIT), LIMIT);
+    for (uint32_t boot = 0; boot < 20; boot++)
+        for (uint32_t i = 1000; i < 1000 + IMAGE; i++)
+            if (get(c, i, 1) == 0) {
+                put(c, i, 1, false);
+                misses++;
+            }
+    assert_in_range(misses, IMAGE, 2 * IMAGE);
+    assert_int_equal(counter_value("disk_cache_bytes"), LIMIT * BLOCK_BYTES);
+    block_cache_free(c);
+    assert_int_equal(counter_value("disk_cache_bytes"), 0);
+}
+
 static void cache__few_blocks_among_others_are_fetched_with_them(void **state)
 {
     struct block_cache *c = block_cache_new(LIMIT * BLOCK_BYTES);
@@ -116,6 +138,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(cache__what_is_asked_for_again_stays),
+        cmocka_unit_test(cache__what_comes_again_replaces_what_was_once_hot),
         cmocka_unit_test(cache__few_blocks_among_others_are_fetched_with_them),
         cmocka_unit_test(cache__a_wrong_block_is_not_given_and_goes),
     };

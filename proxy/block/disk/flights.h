@@ -1,0 +1,38 @@
+/* proxy/block/disk/flights.h - blocks on their way from the drives into the cache, for all disks.
+ *
+ * A reader that needs one of them waits for it, so that concurrent misses make one read. It must have no
+ * flight of its own while it waits: then readers cannot wait for each other in a circle.
+ * Only for the loop of the disk service. */
+#ifndef PROXY_BLOCK_FLIGHTS_H
+#define PROXY_BLOCK_FLIGHTS_H
+
+#include <sys/queue.h>
+
+#include "base/task.h"
+#include "storage/blob/blob.h"
+
+enum { FLIGHT_BUCKETS = 1024 };
+
+/* The reader's memory, from flight_begin() to flight_end(). */
+struct flight {
+    LIST_ENTRY(flight) link;
+    const uint8_t *blob; /* Its ID, borrowed. */
+    uint32_t block, blocks;
+    struct waitq ended;
+};
+
+/* Zeroed to begin with. */
+struct flights {
+    LIST_HEAD(, flight) bucket[FLIGHT_BUCKETS];
+    uint32_t count;
+};
+
+void flight_begin(struct flights *flights, struct flight *flight, const uint8_t blob[BLOB_ID_BYTES],
+                  uint32_t block, uint32_t blocks);
+/* Wakes those that wait, whether or not the blocks came. */
+void flight_end(struct flights *flights, struct flight *flight);
+/* One that has any of these blocks, or NULL. Borrowed until the next wait. */
+struct flight *flight_find(const struct flights *flights, const uint8_t blob[BLOB_ID_BYTES], uint32_t block,
+                           uint32_t blocks);
+
+#endif
