@@ -81,7 +81,7 @@ static int fetch(struct disk *disk, struct stream *stream, uint64_t first, uint6
 
 void disk_prefetch(struct disk *disk, uint64_t offset, uint32_t size)
 {
-    if (!disk->share && size <= disk->service->o.cache_bytes / 8 && disk_range_check(disk, offset, size, NULL) == 0)
+    if (!disk->share && size <= disk->service->cache_room / 8 && disk_range_check(disk, offset, size, NULL) == 0)
         fetch(disk, NULL, offset / BLOCK_BYTES, (offset + size + BLOCK_BYTES - 1) / BLOCK_BYTES);
 }
 

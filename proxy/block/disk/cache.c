@@ -35,7 +35,7 @@ struct block_cache {
     uint8_t     **chunk;
     uint32_t     *bucket;
     uint32_t     *ghost;             /* As many as buckets: fingerprints of blocks that left after one read. */
-    uint32_t      buckets, count, limit;
+    uint32_t      buckets, count, limit, limit_max;
     struct queue  queue[2];          /* What is new; what was asked for again. */
 };
 
@@ -47,6 +47,7 @@ struct block_cache *block_cache_new(uint64_t bytes_max)
         return NULL;
     c->limit = (uint32_t)(bytes_max / BLOCK_BYTES < CHUNK_BLOCKS ? CHUNK_BLOCKS : bytes_max / BLOCK_BYTES < UINT32_MAX / 4
                           ? bytes_max / BLOCK_BYTES : UINT32_MAX / 4);
+    c->limit_max = c->limit;
     for (c->buckets = 1; c->buckets < c->limit; c->buckets *= 2)
         ;
     c->entry = calloc(c->limit + 1, sizeof *c->entry);
@@ -58,7 +59,7 @@ struct block_cache *block_cache_new(uint64_t bytes_max)
 
 struct block_cache *block_cache_free(struct block_cache *c)
 {
-    for (uint32_t i = 0; c && c->chunk && i <= c->limit / CHUNK_BLOCKS; i++)
+    for (uint32_t i = 0; c && c->chunk && i <= c->limit_max / CHUNK_BLOCKS; i++)
         free(c->chunk[i]);
     if (c) {
         counter_add(disk_cache_bytes, -(int64_t)c->count * BLOCK_BYTES);
@@ -178,7 +179,31 @@ static uint32_t take(struct block_cache *c)
     }
 }
 
+/* The entry with the highest number goes, whatever it has: only whole chunks can be freed. */
+static void drop_last(struct block_cache *c)
+{
+    struct entry *e = &c->entry[c->count];
+
+    leave(c, c->count);
+    if (!e->gone)
+        *place_of(c, e->blob, e->block) = e->hash_next;
+    counter_add(disk_cache_bytes, -BLOCK_BYTES);
+    if (--c->count % CHUNK_BLOCKS == 0) {
+        free(c->chunk[c->count / CHUNK_BLOCKS]);
+        c->chunk[c->count / CHUNK_BLOCKS] = NULL;
+    }
+}
+
 /* --- The interface. --- */
+
+void block_cache_resize(struct block_cache *c, uint64_t bytes)
+{
+    uint64_t blocks = bytes / BLOCK_BYTES < CHUNK_BLOCKS ? CHUNK_BLOCKS : bytes / BLOCK_BYTES;
+
+    c->limit = blocks < c->limit_max ? (uint32_t)(blocks / CHUNK_BLOCKS * CHUNK_BLOCKS) : c->limit_max;
+    while (c->count > c->limit)
+        drop_last(c);
+}
 
 void block_cache_put(struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, uint32_t count, const uint8_t *data, bool ahead)
 {

@@ -110,6 +110,7 @@ WAITS static int table_load(struct disk *disk, struct slice pages, struct error 
             break;
         rc = table_decode(&disk->table, slice_of(buf->data, p.size));
         buf_unref(buf);
+        pressure_tables(disk->service);   /* The cache makes room as the table grows. */
     }
     for (size_t at = 0; at < pages.size && rc == 0; at += PASSAGE_BYTES) {   /* Only now all groups are known. */
         struct passage p;
@@ -402,5 +403,8 @@ WAITS static int start_reader(struct disk *disk, int64_t deadline, struct error 
 
 WAITS int disk_start(struct disk *disk, int64_t deadline, struct error *err)
 {
-    return disk->read_only ? start_reader(disk, deadline, err) : start_writer(disk, deadline, err);
+    int rc = disk->read_only ? start_reader(disk, deadline, err) : start_writer(disk, deadline, err);
+
+    pressure_tables(disk->service);
+    return rc;
 }

@@ -2,20 +2,25 @@
  *
  * While the disks hold more than a pool allows, the pool has a level: the most that a disk may hold so that all
  * would fit. A disk above it empties its memory early and makes its own writers wait. No disk waits for another,
- * so one whose drives are away does not stop the rest. */
+ * so one whose drives are away does not stop the rest.
+ *
+ * An open disk needs its whole segment table, so the tables take their memory from the read cache. */
 #include "base/counter.h"
+#include "base/log.h"
 #include "proxy/block/disk/private.h"
 
 COUNTER(disk_writes_waited, "Writes that waited because too much was not packed yet.");
 COUNTER(disk_writes_paced, "Writes that waited for a checkpoint to make progress.");
 GAUGE(disk_write_buffer_bytes, "Memory of virtual disks' write buffers.");
 GAUGE(disk_map_change_bytes, "Memory of virtual disks' map changes that await a checkpoint.");
+GAUGE(disk_segment_table_bytes, "Memory of the segment tables of open virtual disks.");
 
 enum {
     DRAFTS_LEVEL_MIN = 512 * 1024,
     CHANGES_LEVEL_MIN = 128 * 1024,
     CHANGES_STEP = 32 * 1024, /* A disk's changes grow by this between two looks at all disks. */
     HEAD_START_PART = 8,      /* Of its limit a disk may change before its checkpoint has made progress. */
+    CACHE_PART_MIN = 4,       /* The read cache keeps this fraction of its size: read-ahead needs it. */
     SCRIBE_BYTES_MIN = 256 * 1024
 };
 
@@ -87,6 +92,23 @@ static void seal_if_large(struct disk *disk)
         draft_seal(disk);
 }
 
+void pressure_tables(struct disk_service *s)
+{
+    uint64_t bytes = 0, cache_min = s->o.cache_bytes / CACHE_PART_MIN;
+
+    for (const struct disk *disk = s->disks; disk; disk = disk->next)
+        bytes += table_bytes(&disk->table);
+    counter_add(disk_segment_table_bytes, bytes - s->tables_bytes);
+    s->tables_bytes = bytes;
+
+    uint64_t allowed = s->cache_share - cache_min;
+    if (bytes > allowed && !s->tables_over)
+        log_warn("disk.tables_over_budget", "allowed_bytes=%llu", (unsigned long long)allowed);
+    s->tables_over = bytes > allowed;
+    s->cache_room = smaller(s->o.cache_bytes, s->cache_share - smaller(bytes, allowed));
+    block_cache_resize(s->cache, s->cache_room);
+}
+
 void pressure_measure(struct disk_service *s)
 {
     const struct disk_limits *limits = &s->o.limits;
@@ -96,6 +118,7 @@ void pressure_measure(struct disk_service *s)
                 pool_measure(&s->drafts, s, drafts_held, limits->buffers_bytes / 3, DRAFTS_LEVEL_MIN));
     counter_add(disk_map_change_bytes,
                 pool_measure(&s->changes, s, changes_held, limits->changes_bytes / 2, CHANGES_LEVEL_MIN));
+    pressure_tables(s);
     s->measure_due = false;
 }
 

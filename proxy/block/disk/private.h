@@ -291,6 +291,10 @@ struct disk_service {
     struct needs_cache         *needs;            /* NULL until somebody asks. */
     struct forward_slot        *forwards;         /* Cache of forward.c; NULL until it is needed. */
     struct block_cache               *cache;            /* Of o.cache_bytes. */
+    uint64_t                    cache_share;      /* Bytes for the cache and all segment tables together; see pressure.c. */
+    uint64_t                    cache_room;       /* What the tables leave to the cache. */
+    uint64_t                    tables_bytes;
+    bool                        tables_over;      /* They do not fit. */
     struct flights              flights;
     uint32_t                    flight_wait_ms;   /* FLIGHT_WAIT_MS, but in tests. */
     struct buf                 *zeros;            /* WINDOW_BLOCKS blocks. */
@@ -480,6 +484,7 @@ WAITS void leaves_prefetch(struct disk *disk, struct overlay *const *overlays, u
 enum room { ROOM_DRAFTS = 1, ROOM_CHANGES = 2 /* Not with the checkpoint lock. */, ROOM_ALL = 3 };
 WAITS int disk_room(struct disk *disk, enum room room, struct error *err);   /* Until enough is stored to take more. */
 void      pressure_measure(struct disk_service *s);
+void      pressure_tables(struct disk_service *s);   /* A part of that: fits the read cache to the segment tables. */
 void      pressure_tick(struct disk *disk);       /* Every few seconds. */
 uint64_t  pressure_changes_limit(const struct disk *disk);
 uint32_t  pressure_scribe_bytes(const struct disk_service *s);   /* Of a segment of the map that is begun now. */

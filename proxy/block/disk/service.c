@@ -59,7 +59,8 @@ int disk_service_new(const struct disk_service_options *options, struct disk_ser
     memset(s->zeros->data, 0, s->zeros->capacity);
     s->o = *options;
     s->o.limits = limits;
-    s->o.cache_bytes = cache_bytes;
+    s->o.cache_bytes = s->cache_room = cache_bytes;
+    s->cache_share = cache_bytes > budget_share(BUDGET_DISK_CACHE) ? cache_bytes : budget_share(BUDGET_DISK_CACHE);
     s->flight_wait_ms = FLIGHT_WAIT_MS;
     s->env = options->env;
     task_group_init(&s->watchdog, s->env->sched);

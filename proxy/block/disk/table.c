@@ -12,6 +12,11 @@ void table_clear(struct table *t)
     *t = (struct table) { 0 };
 }
 
+uint64_t table_bytes(const struct table *t)
+{
+    return t->count * sizeof(struct group) + t->capacity * sizeof(struct group *) + t->fresh_capacity * sizeof(struct fresh);
+}
+
 /* The first group at or behind 'number'. */
 static uint32_t group_at(const struct table *t, uint64_t number)
 {

@@ -63,6 +63,7 @@ struct table {
 };
 
 void            table_clear(struct table *table);
+uint64_t        table_bytes(const struct table *table);   /* Of memory. */
 struct group   *table_group(const struct table *table, uint64_t number);      /* NULL. */
 int             table_add_group(struct table *table, const struct group_about *about);   /* 0 also when it is there; -E_CORRUPT: another one is. */
 struct segment *table_segment(const struct table *table, uint64_t segment);   /* NULL; also while SEGMENT_NONE. */

@@ -95,6 +95,28 @@ static void cache__what_comes_again_replaces_what_was_once_hot(void **state)
     assert_int_equal(counter_value("disk_cache_bytes"), 0);
 }
 
+static void cache__shrinks_and_grows_again(void **state)
+{
+    struct block_cache *c = block_cache_new(LIMIT * BLOCK_BYTES);
+    uint8_t             wrong[BLOCK_BYTES] = { 0 };
+
+    (void)state;
+    put(c, 0, LIMIT - 1, false);
+    block_cache_put(c, blob, LIMIT - 1, 1, wrong, false);
+    assert_int_equal(present(c, 0, LIMIT), LIMIT - 1);
+    block_cache_resize(c, 0);                             /* One chunk always stays. */
+    assert_int_equal(present(c, 0, LIMIT), LIMIT / 2);
+    put(c, 1000, 3 * LIMIT, false);
+    assert_int_equal(counter_value("disk_cache_bytes"), LIMIT / 2 * BLOCK_BYTES);
+    block_cache_resize(c, UINT64_MAX);
+    put(c, 4000, 3 * LIMIT, false);
+    assert_int_equal(counter_value("disk_cache_bytes"), LIMIT * BLOCK_BYTES);
+    assert_int_equal(present(c, 4000 + 3 * LIMIT - HOT, HOT), HOT);
+    block_cache_resize(c, 0);
+    block_cache_free(c);
+    assert_int_equal(counter_value("disk_cache_bytes"), 0);
+}
+
 static void cache__few_blocks_among_others_are_fetched_with_them(void **state)
 {
     struct block_cache *c = block_cache_new(LIMIT * BLOCK_BYTES);
@@ -139,6 +161,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(cache__what_is_asked_for_again_stays),
         cmocka_unit_test(cache__what_comes_again_replaces_what_was_once_hot),
+        cmocka_unit_test(cache__shrinks_and_grows_again),
         cmocka_unit_test(cache__few_blocks_among_others_are_fetched_with_them),
         cmocka_unit_test(cache__a_wrong_block_is_not_given_and_goes),
     };

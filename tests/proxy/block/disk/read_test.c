@@ -53,6 +53,7 @@ static void host_end(struct host *h)
         disk_close(h->guest[i].m.disk);
     assert_int_equal(h->image.f->service->flights.count, 0);
     model_end(&h->image);
+    assert_int_equal(counter_value("disk_segment_table_bytes"), 0);
 }
 
 static void boot_task(void *arg)
@@ -196,6 +197,41 @@ static void only_its_clone_sees_a_write(struct host *h)
     free(writer.bytes);
 }
 
+static int64_t cache_after_scan(struct host *h)
+{
+    for (uint32_t at = 0; at < IMAGE_BYTES; at += MIB)
+        model_check(&h->guest[1].m, at, MIB);
+    return counter_value("disk_cache_bytes");
+}
+
+static void segment_tables_take_memory_from_the_cache(struct host *h)
+{
+    struct disk_service *s = h->image.f->service;
+    struct model *last = &h->guest[CLONES - 1].m;
+
+    disk_close(last->disk);
+    int64_t tables = counter_value("disk_segment_table_bytes");
+    assert_in_range(tables, CLONES * sizeof(struct group), CLONES * 8 * sizeof(struct group));
+    s->cache_share = s->o.cache_bytes + tables; /* No room for one more table. */
+    assert_int_equal(cache_after_scan(h), s->o.cache_bytes);
+
+    model_open(last);
+    assert_true(counter_value("disk_segment_table_bytes") > tables);
+    assert_in_range(counter_value("disk_cache_bytes") + counter_value("disk_segment_table_bytes"), MIB,
+                    s->cache_share);
+    assert_int_equal(cache_after_scan(h), MIB);
+    disk_close(last->disk);
+    assert_int_equal(cache_after_scan(h), s->o.cache_bytes);
+
+    /* A disk opens although its table does not fit. */
+    assert_false(s->tables_over);
+    s->cache_share = s->o.cache_bytes / 4 + tables;
+    model_open(last);
+    assert_true(s->tables_over);
+    assert_int_equal(s->cache_room, s->o.cache_bytes / 4);
+    model_check(last, 0, MIB);
+}
+
 static void replicated(struct disk_cluster *f)
 {
     struct host h;
@@ -217,6 +253,7 @@ static void erasure_coded_and_compressed(struct disk_cluster *f)
 
     host_start(&h, f, 1 | COMPRESSED);
     clones_at_once_make_one_read(&h);
+    segment_tables_take_memory_from_the_cache(&h);
     host_end(&h);
 }
 
