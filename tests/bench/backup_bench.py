@@ -15,6 +15,7 @@ from testkit.cloud import Cloud, check
 from testkit.target_backups import BLOCK, Record, Site, Wire
 
 BUDGET_MIB = 1024
+POLICY = 'ec-4-2'   # Both clouds share one disk.
 
 
 def resident_mib(cloud: Cloud) -> int:
@@ -44,12 +45,13 @@ def measure(site: Site, wire: Wire, volume: Record, change: str, incremental: bo
 def main() -> None:
     gib = int(sys.argv[1]) if len(sys.argv) > 1 else 10
     size = gib << 30
-    with Cloud() as far, Cloud('--memory', '%dM' % BUDGET_MIB) as cloud:
+    with Cloud('--policy', POLICY) as far, Cloud('--policy', POLICY, '--memory', '%dM' % BUDGET_MIB) as cloud:
         s3 = s3_client.clients(far)[0]
         s3.create_bucket(Bucket='vault')
         wire = Wire(far.base + 1)
         site = Site(cloud, wire.url, s3.keys)
         volume = site.api.volume(size=gib)
+        check(volume['os-vol-host-attr:host'].endswith(POLICY), volume)
         site.fill(volume, size)
         measure(site, wire, volume, 'all', False)
         site.fill(volume, size // 100 // BLOCK * BLOCK, size // 2 + BLOCK, seed=1)
