@@ -69,7 +69,7 @@ WAITS static int run(struct identity *identity, struct job *job)
 int directory_fetch(struct identity *identity, const Rs__IdentityDirectory *directory, const char *password,
                     json_t **ret_snapshot, struct error *err)
 {
-    struct job job = {.access = {directory, password}, .err = err};
+    struct job job = {.access = {.directory = directory, .password = password}, .err = err};
     int rc = run(identity, &job);
 
     *ret_snapshot = job.snapshot;
@@ -86,11 +86,12 @@ int directory_login(struct identity *identity, const Rs__IdentityUser *user, str
     if (!directory)
         return -E_UNAUTHORIZED;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    struct job job = {.access = {record_copy(&arena, &directory->base),
-                                 external_unseal(identity, directory->id, directory->bind_password, &arena)},
-                      .user = record_copy(&arena, &user->base),
-                      .password = password,
-                      .err = &why};
+    struct job job = {
+        .access = {.directory = record_copy(&arena, &directory->base),
+                   .password = external_unseal(identity, directory->id, directory->bind_password, &arena)},
+        .user = record_copy(&arena, &user->base),
+        .password = password,
+        .err = &why};
     int64_t deadline = env_now(identity->env) + EXTERNAL_WAIT_S * NS_PER_S;
     int rc = job.user && credit_take(&identity->directory_logins, 1, deadline) == 0 ? 0 : -E_OVERLOAD;
     if (rc == 0) {
