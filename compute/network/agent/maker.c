@@ -132,6 +132,9 @@ static int sync_space(struct maker *maker, struct want_space *space, struct erro
     if (rc == 0) {
         rc = settle_inside(maker, made, space, err);
         space_leave(back);
+        /* A link was removed during the round. The next one restores it, but follows a failure and so is no audit. */
+        if (rc == -ENODEV && made->auditing)
+            monitor_repaired(made->name, "links");
     }
     if (made)
         made->wanted = true;
