@@ -10,7 +10,8 @@ from testkit.cloud import PROGRAM, Client, Report, check, counter, payload, unti
 from testkit.members import Machine, start, wait
 
 COUNT = 20
-OBJECTS = {'o%d' % i: payload(i, 100000) for i in range(COUNT)}     # A chunk on each of three drives.
+SIZE = 1000000
+OBJECTS = {'o%d' % i: payload(i, SIZE) for i in range(COUNT)}     # A chunk on each of three drives.
 LATER = ('replicated-3-async', 'ec-2-1-async')
 
 
@@ -25,10 +26,14 @@ def growth(machines, name, work):
     return [counter(m, name) - was for m, was in zip(machines, before)]
 
 
-def write(client, policy):
+def write(machines, client, policy):
+    """The fragments that each machine got. They are counted by their bytes, since health probes write small ones at any time."""
+    fragment, counts = SIZE // 2 if policy.startswith('ec-2') else SIZE, [0] * len(machines)
     check(client.call('PUT', '/' + policy, headers={'X-Storage-Policy': policy})[0] == 201, 'container')
     for name, data in OBJECTS.items():
-        check(client.call('PUT', '/%s/%s' % (policy, name), data)[0] == 201, 'PUT')
+        stored = growth(machines, 'volume_bytes', lambda: check(client.call('PUT', '/%s/%s' % (policy, name), data)[0] == 201, 'PUT'))
+        counts = [count + round(size / fragment) for count, size in zip(counts, stored)]
+    return counts
 
 
 def read(client, policy):
@@ -61,17 +66,17 @@ def run(report, machines, proxies):
     repair(a, 'pause')
     until('all have paused', lambda: repair(a, '--json').count('"repair_paused": true') == 3)
     with report.test('regions__each_has_a_copy_before_the_answer'):
-        chunks = growth(machines, 'blob_chunks_written', lambda: write(at_b, 'replicated-3'))
+        chunks = write(machines, at_b, 'replicated-3')
         check(sum(chunks) == 3 * COUNT and min(chunks[0], chunks[2]) >= COUNT, str(chunks))     # Only near drives are passed over when slow.
     with report.test('regions__clients_read_in_their_own'):
         reads_at_home(machines, b, at_b, 'replicated-3')
         reads_at_home(machines, c, at_c, 'replicated-3')
     with report.test('regions__asynchronous_policies_write_at_home_and_are_readable_everywhere'):
         for policy in LATER:
-            chunks = growth(machines, 'blob_chunks_written', lambda p=policy: write(at_b, p))
+            chunks = write(machines, at_b, policy)
             check(chunks == [0, 3 * COUNT, 0], '%s: %s' % (policy, chunks))
             read(at_c, policy)
-        until('the backlog is shown', lambda: counter(b, 'mend_forwarding') == 4 * COUNT)
+        until('the backlog is shown', lambda: counter(b, 'mend_forwarding') >= 4 * COUNT)     # Probes wait there too.
     with report.test('regions__the_others_get_theirs_later'):
         repair(a, 'resume')
         until('the drives that stood in are rid of them', lambda: counter(b, 'mend_fragments_dropped') == 4 * COUNT and counter(b, 'mend_forwarding') == 0)
