@@ -109,6 +109,7 @@ WAITS static int rebuild(struct rest_call *call)
 {
     struct server_edit  edit;
     struct cinder_image image;
+    struct machine      machine;
     const char         *password;
     char               *hash;
     bool                other;
@@ -133,6 +134,8 @@ WAITS static int rebuild(struct rest_call *call)
         s->n_image_properties = image.properties.count;
         if (server_rebuild_disks(call, s, &image, old_bus))
             return call->status;
+    } else if (s->n_files && server_check_machine(call, s, false, &machine)) {   /* Its config drive may be new. */
+        return call->status;
     }
     server_put(call, &edit);
     json_t *object = server_json(call, s, SERVER_CHANGED);

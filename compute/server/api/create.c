@@ -121,6 +121,7 @@ int server_files(struct rest_call *call, Rs__NovaServer *s)
         file->content = (ProtobufCBinaryData) { .data = (uint8_t *)(uintptr_t)content.data, .len = content.size };
         s->files[s->n_files++] = file;
     }
+    s->config_drive |= s->n_files > 0;   /* Guests install such files only from there. */
     return 0;
 }
 

@@ -1,7 +1,9 @@
 #!/usr/bin/env tests/python
 """Requests refuse image properties and extra specs by name, and reserve volumes. The guest is one sector."""
+import base64
 import concurrent.futures
 import json
+from pathlib import Path
 
 from testkit import guest_vm
 from testkit.cloud import Cloud, Report, check, until
@@ -105,6 +107,26 @@ def test_network_data(lab, server):
         check(json.loads(text)['networks'][2]['services'] == [{'type': 'dns', 'address': '10.9.0.53'}], text)
 
 
+def test_injected_files(lab):
+    def drive_has(server, text):
+        drives = list(Path(lab.cloud.data).rglob('*%s*.iso' % server))
+        return lab.show(server)['config_drive'] == 'True' and len(drives) == 1 and text in drives[0].read_bytes()
+
+    def files(text):
+        return [{'path': '/etc/motd', 'contents': base64.b64encode(text).decode()}]
+
+    with report.test('personality: the files come on a config drive, at create and at rebuild'):
+        with_files = lab.create('2.56', networks='none', personality=files(b'at create'))
+        without = lab.create('2.56', networks='none', personality=[])
+        lab.reach(with_files, 'ACTIVE')
+        check(drive_has(with_files, b'at create'))
+        check(lab.reach(without, 'ACTIVE')['config_drive'] == '')
+        lab.act(without, 'rebuild', 'ACTIVE', {'imageRef': lab.image, 'personality': files(b'at rebuild')})
+        check(drive_has(without, b'at rebuild'))
+        lab.delete(with_files)
+        lab.delete(without)
+
+
 def test_shutdown(lab, path):
     with report.test('shutdown: the cloud waits for os_shutdown_timeout and says so; a second signal forces'):
         with open(path, 'wb') as f:
@@ -133,6 +155,7 @@ def main():
         test_reservation(lab, server)
         test_network_data(lab, server)
         lab.delete(server)
+        test_injected_files(lab)
         test_shutdown(lab, path)
     report.exit()
 
