@@ -269,6 +269,7 @@ WAITS static int scan_into(struct row_store *store, const Rs__RowRangeRequest *q
     scan->reverse = q->reverse;
     scan->meta = q->meta;
     scan->uncounted = q->uncounted;
+    scan->tombstones = q->tombstones;
     scan->limit = q->limit;
     scan->out = buf->data;
     scan->out_capacity = buf->capacity;

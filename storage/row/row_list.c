@@ -113,6 +113,7 @@ static void ask_replica(struct listing *l, uint8_t replica, bool meta)
     q->limit = l->limit + 1 - l->count;
     q->meta = meta;
     q->uncounted = l->uncounted;
+    q->tombstones = l->tombstones;
     rpc_fan_send(&l->fan, replica, t->node[replica], METHOD_ROW_RANGE, t->epoch, message);
     rpc_message_unref(message);
 }

@@ -151,7 +151,7 @@ static bool visit_row(void *arg, struct slice key, struct slice value)
             entry.meta = head.meta;
         if (!emit(w, &entry, FOLD_RESERVE))
             return false;
-        w->live += entry_is(w->scan, &head);
+        w->live += w->scan->tombstones || entry_is(w->scan, &head);
     }
     covered(w, name);
     return true;

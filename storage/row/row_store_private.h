@@ -152,6 +152,7 @@ struct row_scan {
     struct slice   from, to, prefix, delimiter;
     bool           reverse, meta;
     bool           uncounted;   /* Uncounted live rows are entries as well. */
+    bool           tombstones;  /* What is reported as a bare ballot counts towards the limit too. */
     uint32_t       limit;
     /* Results. */
     uint8_t       *out;

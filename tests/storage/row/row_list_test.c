@@ -200,6 +200,41 @@ static void row_list__skips_a_fold_by_seeking(void **state)
     row_cluster_run(3, 3, big_fold, NULL);
 }
 
+static void page_through_tombstones(struct row_cluster *c, void *arg)
+{
+    static struct model m;
+    struct row_range    r = { .limit = 10, .with_tombstones = true };
+    struct row_page     page = { .more = true };
+    struct arena        arena;
+    uint32_t            seen = 0;
+
+    (void)arg;
+    m.count = 500;
+    for (uint32_t i = 0; i < m.count; i++) {
+        snprintf(m.name[i], sizeof m.name[i], "%04u", i);
+        write_row(c, &m, i, i % 100 == 99);
+    }
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int64_t before = counter_value("row_scan_rows");
+    while (page.more) {
+        assert_int_equal(row_list(c->client, &c->shard, &r, row_cluster_soon(c), &arena, &page, NULL), 0);
+        for (uint32_t i = 0; i < page.count; i++, seen++) {
+            assert_true(slice_is(page.entries[i].name, m.name[seen]));
+            assert_int_equal(page.entries[i].value != NULL, m.live[seen]);
+        }
+        r.after = slice_str(m.name[seen - 1]);
+    }
+    assert_int_equal(seen, m.count);
+    assert_in_range(counter_value("row_scan_rows") - before, m.count, 4 * m.count);
+    arena_done(&arena);
+}
+
+static void row_list__reads_no_more_tombstones_than_a_page_has(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, page_through_tombstones, NULL);
+}
+
 static void limits(struct row_cluster *c, void *arg)
 {
     struct row_range r = { .limit = 0 };
@@ -238,6 +273,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(row_list__agrees_with_a_model),
         cmocka_unit_test(row_list__skips_a_fold_by_seeking),
+        cmocka_unit_test(row_list__reads_no_more_tombstones_than_a_page_has),
         cmocka_unit_test(row_list__has_limits_and_needs_a_quorum),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
