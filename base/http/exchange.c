@@ -19,7 +19,8 @@ enum {
     STEP_BYTES = 512 * 1024,    /* Receiving pauses past this, until the sink has taken it. */
     EXPECT_BYTES = 1024 * 1024, /* From this size on, the server can refuse a body before it is sent. */
     STEP_ROUNDS = 16,
-    EVENTS_MAX = 8
+    EVENTS_MAX = 8,
+    ONCE_IDLE_S = 1 /* Below every server's idle timeout, which a request that is sent once must not meet. */
 };
 
 struct http_session {
@@ -38,6 +39,7 @@ struct http_session {
     uint64_t sent, moved;
     bool send_paused, receive_paused;
     bool refused, permitted; /* By the guard, at least one address each. */
+    uint32_t starts;         /* How often libcurl was about to send it. */
     int running;
     long timeout_ms;
 };
@@ -113,6 +115,18 @@ static size_t on_send(char *out, size_t size, size_t count, void *ctx)
     s->sent += n;
     s->moved += n;
     return n;
+}
+
+/* libcurl repeats a request by itself when a reused connection closes without an answer. */
+static int on_start(void *ctx, char *peer, char *local, int peer_port, int local_port)
+{
+    struct http_session *s = ctx;
+
+    (void)peer;
+    (void)local;
+    (void)peer_port;
+    (void)local_port;
+    return s->starts++ ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
 }
 
 static int on_rewind(void *ctx, curl_off_t offset, int origin)
@@ -211,16 +225,22 @@ static bool set_method(struct http_session *s, const struct http_exchange *x)
            SET(SEEKFUNCTION, on_rewind) && SET(SEEKDATA, s);
 }
 
+static bool set_once(struct http_session *s)
+{
+    return !s->exchange->once ||
+           (SET(PREREQFUNCTION, on_start) && SET(PREREQDATA, s) && SET(MAXAGE_CONN, (long)ONCE_IDLE_S));
+}
+
 static bool configure(struct http_session *s, CURLU *url, struct curl_slist *headers)
 {
     /* QUICK_EXIT: cleaning up does not wait for a DNS lookup that hangs. */
     return set_trust(s) && set_method(s, s->exchange) && SET(CURLU, url) && SET(PATH_AS_IS, 1L) &&
            SET(HTTPHEADER, headers) && SET(PROTOCOLS_STR, "http,https") && SET(PROXY, "") &&
            SET(NOSIGNAL, 1L) && SET(QUICK_EXIT, 1L) && SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
-           SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(USERAGENT, "ringstack") &&
-           SET(FRESH_CONNECT, (long)s->exchange->once) && SET(BUFFERSIZE, (long)BUFFER_BYTES) &&
-           SET(OPENSOCKETFUNCTION, open_socket) && SET(OPENSOCKETDATA, s) && SET(HEADERFUNCTION, on_header) &&
-           SET(HEADERDATA, s) && SET(WRITEFUNCTION, on_receive) && SET(WRITEDATA, s) &&
+           SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(USERAGENT, "ringstack") && set_once(s) &&
+           SET(BUFFERSIZE, (long)BUFFER_BYTES) && SET(OPENSOCKETFUNCTION, open_socket) &&
+           SET(OPENSOCKETDATA, s) && SET(HEADERFUNCTION, on_header) && SET(HEADERDATA, s) &&
+           SET(WRITEFUNCTION, on_receive) && SET(WRITEDATA, s) &&
            curl_multi_add_handle(s->multi, s->easy) == CURLM_OK;
 }
 
@@ -298,6 +318,8 @@ static int outcome(struct http_session *s, struct error *err)
         return 0;
     if (s->refused && !s->permitted)
         return error_set(err, -E_FORBIDDEN, "%s: this address or port is not allowed", s->origin);
+    if (s->starts > 1)
+        return error_set(err, -E_UNAVAILABLE, "%s: the connection was closed without an answer", s->origin);
     if (s->head.failed)
         return error_set(err, -E_UNAVAILABLE, "%s: the answer's headers are too large", s->origin);
     return error_set(err, -E_UNAVAILABLE, "%s: %s", s->origin, curl_easy_strerror(code));
@@ -339,7 +361,7 @@ int http_exchange(struct http_session *s, struct http_exchange *x, struct error 
     s->body = (struct text){.limit = 4 * STEP_BYTES};
     s->exchange = x;
     s->pending = x->head = SLICE_NONE;
-    s->sent = s->moved = 0;
+    s->sent = s->moved = s->starts = 0;
     s->send_paused = s->receive_paused = s->refused = s->permitted = false;
     s->running = 1;
     s->timeout_ms = x->status = 0;

@@ -43,7 +43,7 @@ struct http_exchange {
     /* Receives the answer's body in pieces. 'status' and 'head' are set by then. */
     WAITS int (*sink)(void *ctx, struct slice bytes, struct error *err);
     void *ctx;
-    bool once;     /* Use a new connection: libcurl repeats a request when a reused one turns out closed. */
+    bool once;     /* Never sent again, not even when a reused connection closes without an answer. */
     int64_t stall; /* For how long nothing may move, in ns. */
     int64_t deadline;
 

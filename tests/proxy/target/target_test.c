@@ -22,7 +22,9 @@ struct fixture {
     char endpoint[64], last_target[256];
     uint8_t sent[OBJECT_BYTES], stored[OBJECT_BYTES], received[OBJECT_BYTES];
     size_t stored_size;
-    uint32_t requests, failures, listed;
+    uint32_t requests, failures, listed, connections;
+    char last_peer[64];
+    bool hangs_up;
 };
 
 WAITS static void serve_listing(struct http_request *rq)
@@ -42,6 +44,15 @@ WAITS static void serve_listing(struct http_request *rq)
                   "</Prefix></CommonPrefixes></ListBucketResult>"));
 }
 
+static void count_connection(struct fixture *f, const struct conn *conn)
+{
+    char peer[sizeof f->last_peer];
+
+    conn_peer(conn, peer, sizeof peer);
+    f->connections += strcmp(peer, f->last_peer) != 0;
+    memcpy(f->last_peer, peer, sizeof peer);
+}
+
 WAITS static void serve(void *ctx, struct http_request *rq)
 {
     struct fixture *f = ctx;
@@ -50,7 +61,10 @@ WAITS static void serve(void *ctx, struct http_request *rq)
     f->requests++;
     f->failures -= fails;
     snprintf(f->last_target, sizeof f->last_target, "%.*s", SLICE_ARG(rq->target));
-    if (http_query(rq, "list-type").data) {
+    count_connection(f, rq->conn);
+    if (f->hangs_up) {
+        conn_shutdown(rq->conn);
+    } else if (http_query(rq, "list-type").data) {
         serve_listing(rq);
     } else if (slice_is(rq->method, "GET")) {
         http_reply_begin(rq, 200);
@@ -176,6 +190,21 @@ WAITS static void streams_begin_again_after_a_failure(struct fixture *f)
     assert_int_equal(f->requests, 5);
 }
 
+WAITS static void a_single_attempt_reuses_the_connection_and_is_never_repeated(struct fixture *f)
+{
+    const struct target_call put = {"PUT", "b", SLICE("k"), .body = SLICE("bytes"), .attempts = 1};
+    struct target_answer answer;
+
+    for (int i = 0; i < 20; i++)
+        assert_int_equal(target_call(f->client, &put, &f->arena, &answer, NULL), 0);
+    assert_in_range(f->connections, 1, 10); /* A pause of a second ends a connection. */
+    f->hangs_up = true;
+    assert_int_equal(target_call(f->client, &put, &f->arena, &answer, NULL), -E_UNAVAILABLE);
+    assert_int_equal(f->requests, 21);
+    f->hangs_up = false;
+    assert_int_equal(target_call(f->client, &put, &f->arena, &answer, NULL), 0);
+}
+
 WAITS static void bodies_are_bounded_and_headers_stay_one_line(struct fixture *f)
 {
     const struct target_header header = {"x-amz-meta-a", "b\r\nHost: other"};
@@ -287,6 +316,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         IN_LOOP(streams_begin_again_after_a_failure),
+        IN_LOOP(a_single_attempt_reuses_the_connection_and_is_never_repeated),
         IN_LOOP(bodies_are_bounded_and_headers_stay_one_line),
         IN_LOOP(a_listing_goes_through_its_pages),
         IN_LOOP(an_open_client_follows_the_limit_and_the_removal),
