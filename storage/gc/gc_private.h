@@ -44,10 +44,18 @@ struct gc_walk {
     int64_t at;               /* Not before. */
 };
 
+/* A busy shard whose last walk found only writes on their way (gc_repair.c). */
+enum { GC_SPARED_SHARDS = 64 };
+struct gc_spared {
+    uint8_t  id[SHARD_ID_BYTES];
+    uint32_t passes;          /* That leave it alone. 0: a free slot. */
+};
+
 struct gc_device {
     struct device *device;
     struct gc_queue queue;
     struct gc_walk repair, pieces;
+    struct gc_spared spared[GC_SPARED_SHARDS];
     int64_t        count_at, orphan_at;         /* Not before. */
     uint8_t        orphan_next[BLOB_ID_BYTES];
     uint32_t       orphans;                     /* Deleted in this walk. */

@@ -17,7 +17,18 @@ COUNTER(repair_shards_differ, "Comparisons in which they differed, so that the s
 COUNTER(repair_rows, "Rows that a walk found different and repaired.");
 COUNTER(repair_rows_failed, "Rows that a walk found different and could not repair now.");
 
-enum { COMPARISONS_MAX = 8, COMPARISON_PAUSE_MS = 5 };
+enum {
+    COMPARISONS_MAX = 8,
+    COMPARISON_PAUSE_MS = 5,
+    RECENT_PART = 6,          /* Of the time between two passes: a younger write may still be on its way. */
+    PAGES_A_SPARED_PASS = 4,
+    SPARED_PASSES_MAX = 10
+};
+
+static bool is_recent(const struct gc *gc, uint64_t time)
+{
+    return hlc_ms(time) + gc->o.repair_ms / RECENT_PART > gc_wall_ms(gc) && !hlc_is_ahead(gc->env, time);
+}
 
 /* --- Comparing. --- */
 
@@ -25,6 +36,7 @@ struct sums {
     uint32_t got;
     uint64_t hash[ROW_REPLICAS_MAX];
     bool     known[ROW_REPLICAS_MAX];   /* It has ever seen the shard. */
+    uint64_t newest;                    /* Time of the last write. */
 };
 
 WAITS static void fetch_sums(struct row_target *target, int64_t deadline, struct sums *sums)
@@ -43,6 +55,7 @@ WAITS static void fetch_sums(struct row_target *target, int64_t deadline, struct
         sums->got |= UINT32_C(1) << reply->tag;
         sums->hash[reply->tag] = r->hash;
         sums->known[reply->tag] = r->newest_time != 0;
+        sums->newest = r->newest_time > sums->newest ? r->newest_time : sums->newest;
     }
     rpc_fan_close(&fan);
 }
@@ -80,9 +93,39 @@ WAITS static bool keep_differing(struct gc *gc, struct row_target *target, struc
     return false;
 }
 
+/* --- Busy shards. Their hashes may never be equal, and each walk reads all rows at every replica. --- */
+
+/* A replica that is away, or a pause in the writes, ends it. */
+static bool is_spared(const struct gc *gc, struct gc_device *d, const struct row_target *target, const struct sums *sums)
+{
+    for (struct gc_spared *s = d->spared; s < d->spared + GC_SPARED_SHARDS; s++) {
+        if (s->passes == 0 || memcmp(s->id, target->shard->id, SHARD_ID_BYTES) != 0)
+            continue;
+        bool busy = __builtin_popcount(sums->got) == target->members.count && is_recent(gc, sums->newest);
+        s->passes = busy ? s->passes - 1 : 0;
+        return busy;
+    }
+    return false;
+}
+
+/* Takes the slot that would be free first. */
+static void spare(struct gc_device *d, const struct shard *shard, uint32_t pages)
+{
+    uint32_t          passes = pages / PAGES_A_SPARED_PASS;
+    struct gc_spared *slot = d->spared;
+
+    for (struct gc_spared *s = d->spared; s < d->spared + GC_SPARED_SHARDS; s++)
+        slot = s->passes < slot->passes ? s : slot;
+    if (passes <= slot->passes)
+        return;
+    memcpy(slot->id, shard->id, SHARD_ID_BYTES);
+    slot->passes = passes < SPARED_PASSES_MAX ? passes : SPARED_PASSES_MAX;
+}
+
 /* --- Walking. --- */
 
-static bool needs_repair(const struct gc *gc, const struct row_walk *w, uint32_t members)
+/* Clears '*io_clean' if the replicas differ by more than a write on its way. */
+static bool needs_repair(const struct gc *gc, const struct row_walk *w, uint32_t members, bool *io_clean)
 {
     const struct row_range_entry *best = NULL;
     bool                          alike = true;
@@ -94,6 +137,8 @@ static bool needs_repair(const struct gc *gc, const struct row_walk *w, uint32_t
         if (!best || ballot_compare(e->ballot, best->ballot) > 0)
             best = e;
     }
+    if ((!alike || members != w->got) && !is_recent(gc, best->ballot.time))
+        *io_clean = false;
     /* A write on its way: it will be the same everywhere in a moment, or differ the next time. */
     if (hlc_ms(best->ballot.time) + gc->o.repair_ms > gc_wall_ms(gc) && !hlc_is_ahead(gc->env, best->ballot.time))
         return false;
@@ -104,7 +149,7 @@ static bool needs_repair(const struct gc *gc, const struct row_walk *w, uint32_t
            hlc_ms(best->ballot.time) + gc->o.purge_age_ms > gc_wall_ms(gc);
 }
 
-WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_division *division)
+WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_division *division, bool *io_clean)
 {
     uint32_t     members;
     struct slice name = SLICE_NONE;
@@ -112,13 +157,15 @@ WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_d
 
     if (rc == 0 && __builtin_popcount(w->got) < 2)
         rc = -E_UNAVAILABLE;
+    if (__builtin_popcount(w->got) < w->target->members.count)
+        *io_clean = false;
     while (rc == 0 && !gc->stopping) {
         rc = row_walk_next(w, &members, &name);
         if (rc || members == 0)
             break;
         if (division && !pieces_own(division->map, w->target->shard->id, name))
             continue;   /* Each replica forgets it when it hears of that. */
-        if (needs_repair(gc, w, members)) {
+        if (needs_repair(gc, w, members, io_clean)) {
             struct row_target target = *w->target;
             target.name = name;
             target.placed = division != NULL;   /* This replica may not have heard yet that there are pieces. */
@@ -131,17 +178,23 @@ WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_d
     return rc;
 }
 
-WAITS static void walk_shard(struct gc *gc, struct row_target *target, const struct row_division *division, struct arena *arena)
+WAITS static void walk_shard(struct gc *gc, struct gc_device *d, struct row_target *target, const struct row_division *division,
+                             struct arena *arena)
 {
     struct row_walk *w = arena_new(arena, struct row_walk);
-    bool             more = w != NULL;
+    bool             more = w != NULL, clean = more;
+    uint32_t         pages = 0;
 
     if (w)
         row_walk_init(w, target);
     while (more) {
-        int rc = walk_page(gc, w, division);
+        int rc = walk_page(gc, w, division, &clean);
+        clean = clean && rc == 0;
+        pages++;
         more = row_walk_end(w) && rc == 0 && !gc->stopping && task_yield() == 0;
     }
+    if (clean)
+        spare(d, target->shard, pages);
 }
 
 WAITS static void repair_shard(struct gc *gc, struct gc_device *d, const struct shard *shard, const struct row_division *division, struct arena *arena)
@@ -161,7 +214,7 @@ WAITS static void repair_shard(struct gc *gc, struct gc_device *d, const struct 
         if ((sums.got & (UINT32_C(1) << i)) && sums.known[i])
             return;
     counter_inc(repair_shards_compared);
-    if (!keep_differing(gc, &target, &sums))
+    if (is_spared(gc, d, &target, &sums) || !keep_differing(gc, &target, &sums))
         return;
     target.shard = shard;
     counter_inc(repair_shards_differ);
@@ -173,7 +226,7 @@ WAITS static void repair_shard(struct gc *gc, struct gc_device *d, const struct 
     else
         for (uint8_t i = 0; i < target.members.count; i++)   /* A piece has what its root has. */
             row_repair_config(&target, i, gc_deadline(gc));
-    walk_shard(gc, &target, division, arena);
+    walk_shard(gc, d, &target, division, arena);
 }
 
 WAITS static bool visit(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas)

@@ -110,6 +110,58 @@ static void gc__sends_only_the_pages_that_differ(void **state)
     row_cluster_run(3, 3, repair_large, NULL);
 }
 
+/* Walks of one pass, in which writes count as on their way for a sixth of 'repair_ms'. */
+static int64_t walks_of_a_pass(struct fixture *f, uint32_t repair_ms)
+{
+    int64_t before = counter_value("repair_shards_differ");
+
+    for (uint32_t i = 0; i < f->gc->count; i++) {
+        f->gc->worker[i]->o.repair_ms = repair_ms;
+        f->gc->worker[i]->device.repair.at = 0;
+    }
+    later(f, 1);
+    return counter_value("repair_shards_differ") - before;
+}
+
+static void repair_busy(struct row_cluster *c, void *arg)
+{
+    enum { HOUR_MS = 3600 * 1000 };
+    struct device *away = row_cluster_holder(c, 2);
+    struct fixture f;
+    char           name[16];
+
+    (void)arg;
+    setup(&f, c);
+    for (uint32_t i = 0; i < 3100; i++) {   /* Four pages earn one pass. */
+        snprintf(name, sizeof name, "row-%04u", i);
+        assert_int_equal(put(c, name, "one", NULL, 0, 0), 0);
+    }
+    row_cluster_quiet(c);
+    row_cluster_down(away);
+    assert_int_equal(put(c, "row-1500", "two", NULL, 0, 0), 0);
+    row_cluster_quiet(c);
+    row_cluster_up(away);
+    assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 1);
+    assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 0);
+    assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 1);
+    /* Not while a replica is away, nor right after. */
+    row_cluster_down(row_cluster_holder(c, 1));
+    assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 1);
+    row_cluster_up(row_cluster_holder(c, 1));
+    assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 1);
+    /* Nor once the writes have ended. */
+    int64_t repaired = counter_value("repair_rows");
+    assert_int_equal(walks_of_a_pass(&f, 1), 1);
+    assert_int_equal(counter_value("repair_rows") - repaired, 1);
+    teardown(&f);
+}
+
+static void gc__spares_a_busy_shard_that_lacked_nothing(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, repair_busy, NULL);
+}
+
 /* --- Purge. --- */
 
 static void purge(struct row_cluster *c, void *arg)
@@ -469,7 +521,7 @@ static void lost_write(struct row_cluster *c, void *arg)
     proposal.ballot = row_next_ballot(c->client, lost);
     rpc_fan_open(&fan, c->rpc, row_cluster_soon(c));
     for (uint8_t i = 0; i < 3; i++) {
-        assert_true(row_send_prepare(&fan, &target, i, proposal.ballot, lost));
+        assert_true(row_send_prepare(&fan, &target, i, proposal.ballot, lost, ROW_FULL));
         assert_int_equal(rpc_fan_next(&fan, fan.deadline, &reply), 0);
         assert_true(reply->code == 0 && ((const Rs__RowReadReply *)reply->message->head)->has_history);
     }
@@ -814,6 +866,7 @@ int main(void)
         cmocka_unit_test(gc__gives_a_replica_what_it_missed),
         cmocka_unit_test(gc__repairs_the_slowest_replica_in_one_round),
         cmocka_unit_test(gc__sends_only_the_pages_that_differ),
+        cmocka_unit_test(gc__spares_a_busy_shard_that_lacked_nothing),
         cmocka_unit_test(gc__finds_a_young_orphan_without_asking_about_old_blobs),
         cmocka_unit_test(gc__purges_a_tombstone_that_every_replica_holds),
         cmocka_unit_test(gc__expires_rows_whose_time_has_come),
