@@ -361,7 +361,7 @@ WAITS static int commit_plain(struct object_put *put, struct container *c, Rs__R
         rc = row_write(s->options.rows, &held.shard, put->name, value, deadline, NULL, NULL, err);
     } else {
         struct put_decision d = { condition, value, s };
-        rc = row_update(s->options.rows, &held.shard, put->name, put_decide, &d, deadline, put->arena, NULL, NULL, err);
+        rc = row_replace(s->options.rows, &held.shard, put->name, put_decide, &d, false, deadline, put->arena, err);
     }
     held_drop(&held);
     return gone_is_stale(rc);
@@ -411,6 +411,8 @@ WAITS static int commit_version(struct object_put *put, struct container *c, con
         if (rc)
             break;
         version_stamp(&w, &head, meta, put->version);
+        if (meta->replication)
+            meta->replication->first = meta->replication->change && !head.meta;
         rc = put->has_promised ? keep_promise(put, &head, meta, err) : 0;
         if (rc == 0)
             rc = version_replace(&w, &head, &next, meta, err);

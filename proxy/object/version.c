@@ -100,12 +100,35 @@ WAITS int head_read(struct name_work *w, enum row_want want, struct head *ret_he
     return 0;
 }
 
-WAITS int head_settled(struct name_work *w, struct head *ret_head, struct error *err)
+WAITS static int take_turn(struct name_work *w, struct error *err)
 {
     int rc = row_turn_take(&w->turn, w->service->options.rows, &w->held.shard, w->name, ROW_TURN_CLUSTER, w->deadline);
 
+    return rc ? error_set(err, rc, "too many others change the object at once") : 0;
+}
+
+WAITS int head_assumed(struct name_work *w, const struct object *current, struct head *ret_head, struct error *err)
+{
+    if (current->meta->dying)
+        return head_settled(w, ret_head, err);
+    int rc = take_turn(w, err);
     if (rc)
-        return error_set(err, rc, "too many others change the object at once");
+        return rc;
+    struct head h = { .row = { true, current->ballot, current->value }, .read_at = env_now(w->service->options.env) };
+    h.meta = RECORD_UNPACK(&w->arena, rs__object_meta, pb_slice(current->value->meta));
+    if (!h.meta)
+        return error_set(err, -ENOMEM, "out of memory");
+    h.present = !h.meta->delete_marker && !value_expired(w->service, h.row.value);
+    *ret_head = h;
+    return 0;
+}
+
+WAITS int head_settled(struct name_work *w, struct head *ret_head, struct error *err)
+{
+    int rc = take_turn(w, err);
+
+    if (rc)
+        return rc;
     for (int tries = 0;; tries++) {
         rc = head_read(w, ROW_FULL, ret_head, err);
 
@@ -148,18 +171,12 @@ static int swap_decide(void *ctx, const struct row_state *now, struct arena *are
     return 0;
 }
 
-WAITS static int swap_row(struct name_work *w, struct slice name, struct ballot expect, const Rs__RowValue *value,
-                          int64_t deadline, struct error *err)
-{
-    struct swap swap = { expect, value };
-
-    return row_update(w->service->options.rows, &w->held.shard, name, swap_decide, &swap, deadline, &w->arena, NULL,
-                      NULL, err);
-}
-
 WAITS int head_swap_row(struct name_work *w, struct slice name, const struct head *head, Rs__RowValue *value,
                         Rs__ObjectMeta *meta, struct error *err)
 {
+    struct swap swap = { head->row.ballot, value };
+    bool        same_data = head->row.exists && value->data.len && value->data.data == head->row.value->data.data;
+
     if (meta) {
         struct slice packed = record_pack(&w->arena, &meta->base);
         if (!packed.data)
@@ -168,7 +185,8 @@ WAITS int head_swap_row(struct name_work *w, struct slice name, const struct hea
         if (meta->kept_size)
             value->size = 0;
     }
-    return swap_row(w, name, head->row.ballot, value, step_deadline(w, head), err);
+    return row_replace(w->service->options.rows, &w->held.shard, name, swap_decide, &swap, same_data, step_deadline(w, head),
+                       &w->arena, err);
 }
 
 WAITS int head_swap(struct name_work *w, const struct head *head, Rs__RowValue *value, Rs__ObjectMeta *meta,

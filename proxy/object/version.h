@@ -52,6 +52,8 @@ struct head {
 WAITS int head_read(struct name_work *w, enum row_want want, struct head *ret_head, struct error *err);
 /* The same before a change: after waiting for the name's turn, and finishing a deletion of its version that is under way. */
 WAITS int head_settled(struct name_work *w, struct head *ret_head, struct error *err);
+/* The same from an earlier read with ROW_FULL, which may be outdated: only for a change that ends in head_swap(). */
+WAITS int head_assumed(struct name_work *w, const struct object *current, struct head *ret_head, struct error *err);
 /* Puts 'value' (with this metadata) in the head's place. -EAGAIN: it is another one by now. */
 WAITS int head_swap(struct name_work *w, const struct head *head, Rs__RowValue *value, Rs__ObjectMeta *meta,
                     struct error *err);

@@ -174,6 +174,7 @@ WAITS static int on_accept(void *ctx, const struct rpc_request *request, struct 
     op.repair = q->repair;
     op.keep = q->keep;
     op.has_parent = q->has_parent;
+    op.same_data = q->same_data;
     op.parent = (struct ballot) { q->parent_time, q->parent_node };
     op.unplaced = !q->placed;
     row_load_note(&store->load, op.shard, op.name, env_now(store->env));
@@ -212,6 +213,7 @@ WAITS static int on_prepare(void *ctx, const struct rpc_request *request, struct
     op.config = (struct ballot) { q->config_time, q->config_node };
     op.unplaced = !q->placed;
     op.since = (struct ballot) { q->since_time, q->since_node };
+    op.meta_only = q->meta_only;
     op.promise = r;
     rc = row_store_submit(store, &op);
     row_store_leave(store);

@@ -98,6 +98,10 @@ typedef int (*row_decide)(void *ctx, const struct row_state *now, struct arena *
 WAITS int row_update(struct row_client *client, const struct shard *shard, struct slice name, row_decide decide,
                      void *ctx, int64_t deadline, struct arena *arena, struct row_state *ret_before,
                      struct ballot *ret_ballot, struct error *err);
+/* The same for a 'decide' that has no use for the old 'data', which replicas then need not read. 'same_data': the new value has
+ * the 'data' that was read from this row, which they need not write either. Bytes that a client brings are always written. */
+WAITS int row_replace(struct row_client *client, const struct shard *shard, struct slice name, row_decide decide,
+                      void *ctx, bool same_data, int64_t deadline, struct arena *arena, struct error *err);
 
 /* Is a configuration row still as it was under that ballot, but for where the shard's rows are (storage/row/row_pieces.h)? */
 bool row_config_same(const struct row_state *now, struct ballot ballot);

@@ -219,6 +219,7 @@ int row_batch_apply(struct row_batch *batch, struct batch_shard *shard, struct b
             return rc;
     }
     shard_record_count(&shard->state.record, &row->head, row->name, -1);
+    row->data_stored = false;
     if (record->kind != ROW_JOURNAL_ACCEPT) {
         row->head = (struct row_head) { 0 };
         row->dropped = true;
@@ -314,7 +315,7 @@ static int write_row_data(struct row_batch *batch, const struct batch_row *row)
     struct row_key   key;
     struct slice     k;
 
-    if (!row->data_set || (row->data.size == 0 && row->before.data_size == 0))
+    if (!row->data_set || row->data_stored || (row->data.size == 0 && row->before.data_size == 0))
         return 0;
     kv_rocks_note_shrunk(batch->store->device->kv, (int64_t)row->before.data_size - (int64_t)row->data.size);
     k = row_key_make(&key, ROW_KEY_DATA, row->shard->state.id, row->name);
@@ -370,6 +371,14 @@ static int write_epochs(const struct row_batch *batch, struct kv_batch *kv)
     return rc;
 }
 
+/* A new tombstone is seldom read before it is purged. */
+static enum row_keep keep_of(const struct row_store *store, const struct batch_row *row)
+{
+    if (!store->running || (row->data_set && is_tombstone(&row->head)))
+        return ROW_KEEP_NOTHING;
+    return row->keep ? ROW_KEEP_DATA : ROW_KEEP_HEAD;
+}
+
 WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
 {
     struct row_store *store = batch->store;
@@ -418,8 +427,7 @@ WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
         if (row->dropped)
             row_cache_drop(&store->rows, row->key);
         else
-            row_cache_update(&store->rows, row->key, &row->head, row->data_set, row->data,
-                             !store->running ? ROW_KEEP_NOTHING : row->keep ? ROW_KEEP_DATA : ROW_KEEP_HEAD);
+            row_cache_update(&store->rows, row->key, &row->head, row->data_set, row->data, keep_of(store, row));
     for (struct batch_shard *shard = batch->shards; shard; shard = shard->next)
         if (shard->dirty)
             shard_cache_put(store, &shard->state);

@@ -400,6 +400,7 @@ bool row_send_accept(struct rpc_fan *fan, struct row_target *target, uint8_t rep
     q->repair = proposal->repair;
     q->meta_size = proposal->meta_size;
     q->has_parent = proposal->has_parent;
+    q->same_data = proposal->same_data;
     q->parent_time = proposal->parent.time;
     q->parent_node = proposal->parent.node;
     q->keep = replica == target->order[0];   /* Where row_read.c asks for the value. */
@@ -408,7 +409,7 @@ bool row_send_accept(struct rpc_fan *fan, struct row_target *target, uint8_t rep
 }
 
 bool row_send_prepare(struct rpc_fan *fan, struct row_target *target, uint8_t replica, struct ballot ballot,
-                      struct ballot history_since)
+                      struct ballot history_since, enum row_want want)
 {
     struct rpc_message    *message = rpc_message_new();
     Rs__RowPrepareRequest *q = message && target->device[replica] != RING_NONE ?
@@ -429,6 +430,7 @@ bool row_send_prepare(struct rpc_fan *fan, struct row_target *target, uint8_t re
     q->node = ballot.node;
     q->since_time = history_since.time;
     q->since_node = history_since.node;
+    q->meta_only = want == ROW_META;
     q->replicas = target->replicas;
     q->placed = target->placed;
     message->head = &q->base;

@@ -86,6 +86,7 @@ struct row_proposal {
     struct buf       *buf;        /* meta, data. */
     bool              repair;
     bool              blobs;      /* It references some, which garbage collection takes if it is replaced. */
+    bool              same_data;  /* As its parent. */
     bool              has_parent; /* It is this client's own, and was made from ... */
     struct ballot     parent;     /* ... the value with this ballot; zero: from none. */
 };
@@ -106,7 +107,7 @@ bool row_send_read(struct rpc_fan *fan, struct row_target *target, uint8_t repli
 bool row_send_accept(struct rpc_fan *fan, struct row_target *target, uint8_t replica,
                      const struct row_proposal *proposal);
 bool row_send_prepare(struct rpc_fan *fan, struct row_target *target, uint8_t replica, struct ballot ballot,
-                      struct ballot history_since);
+                      struct ballot history_since, enum row_want want);
 bool row_send_stats(struct rpc_fan *fan, struct row_target *target, uint8_t replica);
 /* Makes it the head of 'message', addressed to that replica; the caller adds the range. NULL: no message, no memory, or no such device. */
 Rs__RowRangeRequest *row_range_request(struct rpc_message *message, const struct row_target *target, uint8_t replica);

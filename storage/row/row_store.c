@@ -167,6 +167,8 @@ WAITS static int read_once(struct row_store *store, const uint8_t *shard, struct
     found->data = SLICE_NONE;
     struct slice keys[2] = { k, want == ROW_FULL ? row_key_make(&data_key, ROW_KEY_DATA, shard, name) : SLICE_NONE };
     rc = kv_read(store->device->kv, keys, want == ROW_FULL ? 2 : 1, arena, value);
+    if (rc == -ENOENT && commits == store->commits && !store->writing)
+        row_cache_put(&store->rows, k, &found->head, NULL);   /* Versioned writes read first: the committer looks next. */
     if (rc)
         return rc == -ENOENT ? 0 : rc;
     rc = row_head_decode(k, value[0], &found->head);
@@ -407,7 +409,12 @@ static int judge_accept(struct commit *c, struct row_op *op, struct batch_shard 
     row->keep = op->keep;
     row_history_add(&c->batch.store->history, &(struct row_history_entry) { .key = row->hash, .ballot = op->ballot,
                     .parent = op->parent, .has_parent = op->has_parent, .replaced = acceptor.accepted });
-    return decide(c, shard, row, &record);
+    bool stored = op->same_data && !row->damaged && !row->data_set && row->head.data_size == op->data.size &&
+                  row->head.digest.data == op->digest.data;
+    int  rc = decide(c, shard, row, &record);
+    if (rc == 0)
+        row->data_stored = stored;
+    return rc;
 }
 
 WAITS static int judge_prepare(struct commit *c, struct row_op *op, struct batch_shard *shard, struct batch_row *row)
@@ -429,7 +436,7 @@ WAITS static int judge_prepare(struct commit *c, struct row_op *op, struct batch
         return decide(c, shard, row, &record);
     }
     /* The value goes out with the promise: copied, since the batch ends before the answer is sent. */
-    rc = row_batch_data(&c->batch, row, op->arena, &op->value_data);
+    rc = op->meta_only ? 0 : row_batch_data(&c->batch, row, op->arena, &op->value_data);
     if (row_is_damage(rc))
         return row_damage_note(c->batch.store, op->shard, row->name);
     if (rc)

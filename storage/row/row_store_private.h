@@ -64,9 +64,10 @@ struct row_op {
     uint8_t           flags;
     uint64_t          size, expires_s;
     struct slice      meta, data;
-    bool              has_parent;
+    bool              has_parent, same_data;
     struct ballot     parent;
     struct arena     *arena;       /* PREPARE: where the value goes; NULL: only its ballot is wanted. */
+    bool              meta_only;   /* PREPARE: without its inline data. */
     struct ballot     since;       /* PREPARE, unless zero: the history from there on ... */
     Rs__RowReadReply *promise;     /* ... goes into this. */
     enum row_harm     harm;        /* EXAMINE tells it. RESTORE goes by that, with its fence in 'since', and clears it unless it acts. */
@@ -181,6 +182,7 @@ struct batch_row {
     bool                data_set, dirty, stored, dropped;
     bool                damaged;        /* Its head is not known, and is empty here. */
     bool                keep;           /* Reads will ask here: cached with its data. */
+    bool                data_stored; /* 'data' is set, and is what the index has already. */
 };
 struct batch_garbage {
     struct batch_garbage *next;

@@ -36,10 +36,17 @@ struct proposer {
      * value had blobs: a replica closes its history before it collects them. */
     struct ballot history_since;
     bool lost_blobs;
+    bool meta_only; /* Of the first ballot's promises. */
+    bool same_data;
     struct absentee *absentee; /* May be NULL. */
 };
 
 /* --- Promises. --- */
+
+static enum row_want want_of(const struct proposer *p)
+{
+    return p->meta_only ? ROW_META : ROW_FULL;
+}
 
 struct promises {
     struct rpc_fan fan;
@@ -80,13 +87,14 @@ WAITS static int take_reply(struct proposer *p, struct promises *round, struct b
         int rc = row_repair_config(p->target, replica, p->deadline);
         if (rc == -E_STALE || rc == -E_EPOCH)
             return rc;
-        if (rc == 0 && row_send_prepare(&round->fan, p->target, replica, ballot, p->history_since))
+        if (rc == 0 &&
+            row_send_prepare(&round->fan, p->target, replica, ballot, p->history_since, want_of(p)))
             return 0;
     }
     /* A piece's copy of the configuration takes no promises: the newest counts. */
     if (reply->code == -E_CONFLICT && p->absentee && row_send_read(&round->fan, p->target, replica, ROW_FULL))
         return 0;
-    if (reply->code || !body || !row_reply_verified(body, ROW_FULL)) {
+    if (reply->code || !body || !row_reply_verified(body, want_of(p))) {
         note_refusal(p->target, round, reply);
         return 0;
     }
@@ -189,7 +197,7 @@ WAITS static int collect_promises(struct proposer *p, struct promises *round, st
     prepare->unanimous = unanimous;
     for (uint8_t i = 0; i < p->target->members.count; i++)
         if (((p->absentee && p->target->skip >> i & 1) ||
-             !row_send_prepare(&round->fan, p->target, i, ballot, p->history_since)) &&
+             !row_send_prepare(&round->fan, p->target, i, ballot, p->history_since, want_of(p))) &&
             prepare->fsm.now == ROW_PREPARE_ASKING)
             row_prepare_no(prepare, i, (struct ballot){0});
     while (prepare->fsm.now == ROW_PREPARE_ASKING) {
@@ -272,7 +280,9 @@ static int own_value(struct proposer *p, struct decision *d)
         return error_set(p->err, -EINVAL, "nothing was decided");
     keep_pieces(p->target, &p->before, next);
     d->step = PROPOSE_OWN;
-    return row_proposal_pack(&d->proposal, next, p->err);
+    int rc = row_proposal_pack(&d->proposal, next, p->err);
+    d->proposal.same_data = p->same_data;
+    return rc;
 }
 
 static int choose(struct proposer *p, const struct promises *round, struct decision *d)
@@ -285,6 +295,7 @@ static int choose(struct proposer *p, const struct promises *round, struct decis
     bool doubt = !ballot_is_zero(p->in_doubt);
     enum row_outcome outcome = ROW_OUTCOME_NOT_YET;
 
+    assert(!p->meta_only || (!doubt && !p->absentee));
     *d = (struct decision){.step = PROPOSE_AGAIN};
     if (prepare->unanimous)
         outcome =
@@ -310,14 +321,14 @@ static int choose(struct proposer *p, const struct promises *round, struct decis
             p->history_since = (struct ballot){0};
     }
     p->before = (struct row_state){0};
-    int rc = empty ? 0 : row_state_of(value, ROW_FULL, p->arena, &p->before);
+    int rc = empty ? 0 : row_state_of(value, want_of(p), p->arena, &p->before);
     if (rc == 0)
         rc = own_value(p, d);
     if (rc || d->step == PROPOSE_OWN)
         return rc;
     bool copy = prepare->highest.flags & ROW_FLAG_COPY;
     if (!empty && !copy && (!chosen || p->target->lift))
-        return row_proposal_copy(&d->proposal, value, p->arena);
+        return p->meta_only ? -E_OUTBID : row_proposal_copy(&d->proposal, value, p->arena);
     d->step = FINISHED;
     p->after = p->before;
     return p->absentee && !empty ? row_proposal_copy(&d->proposal, value, p->arena) : 0;
@@ -404,6 +415,7 @@ WAITS static int try_ballots(struct proposer *p, struct row_turn *turn)
         if (rc)
             return rc;
         rc = try_ballot(p);
+        p->meta_only = false; /* A later one may have to propose what it finds. */
         if (rc == -E_OUTBID)
             continue;
         if (rc != -E_EPOCH || !ballot_is_zero(p->history_since))
@@ -473,12 +485,12 @@ WAITS int row_write_resolve(struct row_target *target, struct row_proposal *prop
     return 0;
 }
 
-WAITS int row_update(struct row_client *client, const struct shard *shard, struct slice name,
-                     row_decide decide, void *ctx, int64_t deadline, struct arena *arena,
-                     struct row_state *ret_before, struct ballot *ret_ballot, struct error *err)
+WAITS static int update(struct row_client *client, const struct shard *shard, struct slice name,
+                        const struct proposer *fresh, struct row_state *ret_before, struct ballot *ret_ballot)
 {
+    struct error *err = fresh->err;
     struct row_target target;
-    struct row_state before = {0}, after = {0};
+    struct proposer p;
     struct shard place;
     uint32_t tries = 0;
     int rc;
@@ -487,22 +499,49 @@ WAITS int row_update(struct row_client *client, const struct shard *shard, struc
     do {
         if (err)
             err->code = 0;
-        rc = row_target_find(&target, client, shard, name, &place, deadline, err);
+        p = *fresh;
+        p.target = &target;
+        rc = row_target_find(&target, client, shard, name, &place, p.deadline, err);
         if (rc == 0)
-            rc = row_propose(&target, decide, ctx, (struct ballot){0}, deadline, arena, &before, &after, err);
-    } while (row_division_again(client, shard, rc, &tries, deadline));
-    if (rc == 0 && name.size == 0 && before.exists && before.value->pieces &&
-        row_division_announce(client, shard, deadline))
+            rc = run(&p);
+    } while (row_division_again(client, shard, rc, &tries, p.deadline));
+    if (rc == 0 && name.size == 0 && p.before.exists && p.before.value->pieces &&
+        row_division_announce(client, shard, p.deadline))
         rc = -E_UNSURE;
     if (ret_before)
-        *ret_before = before;
+        *ret_before = p.before;
     if (rc == -E_UNSURE)
         counter_inc(row_update_unsure);
     if (rc && err && !err->code)
         error_set(err, rc, "row update: %s", error_text(rc));
     if (rc == 0 && ret_ballot)
-        *ret_ballot = after.ballot;
+        *ret_ballot = p.after.ballot;
     return rc;
+}
+
+WAITS int row_update(struct row_client *client, const struct shard *shard, struct slice name,
+                     row_decide decide, void *ctx, int64_t deadline, struct arena *arena,
+                     struct row_state *ret_before, struct ballot *ret_ballot, struct error *err)
+{
+    const struct proposer p = {
+        .decide = decide, .ctx = ctx, .deadline = deadline, .arena = arena, .err = err};
+
+    return update(client, shard, name, &p, ret_before, ret_ballot);
+}
+
+WAITS int row_replace(struct row_client *client, const struct shard *shard, struct slice name,
+                      row_decide decide, void *ctx, bool same_data, int64_t deadline, struct arena *arena,
+                      struct error *err)
+{
+    const struct proposer p = {.decide = decide,
+                               .ctx = ctx,
+                               .deadline = deadline,
+                               .arena = arena,
+                               .err = err,
+                               .meta_only = true,
+                               .same_data = same_data};
+
+    return update(client, shard, name, &p, NULL, NULL);
 }
 
 /* --- Fencing and repair. --- */

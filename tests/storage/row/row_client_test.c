@@ -7,6 +7,7 @@
 
 #include "base/counter.h"
 #include "storage/row/row_rings.h"
+#include "storage/row/row_store_private.h"
 #include "tests/lib/row_cluster.h"
 
 static Rs__RowValue *make_value(struct arena *arena, const char *meta, size_t data)
@@ -99,6 +100,71 @@ static void row_client__writes_and_reads(void **state)
     row_cluster_run(3, 3, writes_and_reads, NULL);
     row_cluster_run(6, 5, writes_and_reads, NULL);
     row_cluster_run(1, 1, writes_and_reads, NULL);
+}
+
+/* 'ctx' is the new value; NULL refuses. */
+static int decide_given(void *ctx, const struct row_state *now, struct arena *arena, Rs__RowValue **ret_value, struct error *err)
+{
+    (void)now, (void)arena, (void)err;
+    *ret_value = ctx;
+    return ctx ? 0 : -E_CONDITION;
+}
+
+/* In its index, not only in its cache. */
+static void assert_replica_has(struct row_cluster *c, uint32_t slot, size_t size, uint8_t byte)
+{
+    struct row_key key;
+    struct slice   data;
+    struct arena   arena;
+
+    row_cluster_quiet(c);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    assert_int_equal(kv_get(row_cluster_holder(c, slot)->kv, row_key_make(&key, ROW_KEY_DATA, c->shard.id, SLICE("a")), &arena, &data), 0);
+    assert_int_equal(data.size, size);
+    assert_int_equal(data.data[size - 1], byte);
+    arena_done(&arena);
+}
+
+static void replaces(struct row_cluster *c, void *arg)
+{
+    struct arena arena;
+
+    (void)arg;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    assert_int_equal(put(c, "a", "one", 4096), 0);
+    row_cluster_quiet(c);
+    row_cluster_down(row_cluster_holder(c, 2));
+    assert_int_equal(put(c, "a", "two", 8192), 0);
+    row_cluster_quiet(c);
+    row_cluster_up(row_cluster_holder(c, 2));
+
+    /* A refusal first brings what it judged to a quorum, with the data that the first promises left out. */
+    row_cluster_down(row_cluster_holder(c, 0));
+    assert_int_equal(row_replace(c->client, &c->shard, SLICE("a"), decide_given, NULL, false, row_cluster_soon(c), &arena, NULL), -E_CONDITION);
+    assert_replica_has(c, 2, 8192, 'x');
+
+    /* The hint is not believed: these replicas have other data of the same size. */
+    Rs__RowValue *value = make_value(&arena, "three", 8192);
+    memset(value->data.data, 'y', 8192);
+    assert_int_equal(row_replace(c->client, &c->shard, SLICE("a"), decide_given, value, true, row_cluster_soon(c), &arena, NULL), 0);
+    assert_replica_has(c, 1, 8192, 'y');
+    assert_replica_has(c, 2, 8192, 'y');
+
+    value->meta = (ProtobufCBinaryData) { .len = 4, .data = (uint8_t *)arena_str(&arena, SLICE("four")) };
+    assert_int_equal(row_replace(c->client, &c->shard, SLICE("a"), decide_given, value, true, row_cluster_soon(c), &arena, NULL), 0);
+    assert_string_equal(get(c, "a"), "four");
+    for (uint32_t slot = 1; slot < 3; slot++) {
+        assert_replica_has(c, slot, 8192, 'y');
+        row_cluster_reopen(row_cluster_holder(c, slot));
+    }
+    assert_string_equal(get(c, "a"), "four");
+    arena_done(&arena);
+}
+
+static void row_replace__leaves_the_data_on_a_quorum(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, replaces, NULL);
 }
 
 /* The clock of a proxy was a day ahead for a moment. Once it is right again, so are its ballots. */
@@ -467,6 +533,7 @@ int main(void)
         cmocka_unit_test(row_client__survives_one_of_three),
         cmocka_unit_test(row_client__asks_a_device_thought_out_when_the_others_fail),
         cmocka_unit_test(row_client__says_unsure_only_when_it_is),
+        cmocka_unit_test(row_replace__leaves_the_data_on_a_quorum),
         cmocka_unit_test(row_update__writes_only_if_the_condition_holds),
         cmocka_unit_test(row_update__concurrent_increments_are_not_lost),
         cmocka_unit_test(row_store__keeps_everything_over_a_restart),
