@@ -11,7 +11,7 @@
 #if defined(__SANITIZE_ADDRESS__)
 #define ARENA_CACHE_MAX 0   /* Freed blocks go back to malloc, so that stale pointers are found. */
 #else
-#define ARENA_CACHE_MAX 64  /* Blocks kept a thread: 512 KiB. */
+#define ARENA_CACHE_MAX 512 /* Blocks kept a thread: 4 MiB. A commit answers hundreds of calls at once. */
 #endif
 
 struct arena_block {

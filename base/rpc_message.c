@@ -5,7 +5,7 @@
 
 #include "base/rpc_private.h"
 
-enum { POOL_MAX = 64 };
+enum { POOL_MAX = 512 };
 #if defined(__SANITIZE_ADDRESS__)
 #define POOL_USED false   /* So that a stale pointer is seen. */
 #else

@@ -25,7 +25,7 @@
 
 enum {
     TASK_STACK_BYTES = 256 * 1024,   /* Address space; touched pages count. RocksDB runs on it. */
-    TASK_POOL_MAX = 256,             /* Idle stacks kept. */
+    TASK_POOL_MAX = 1024,            /* Idle stacks kept. */
     TASKS_MAX = 24576,               /* Per scheduler; task_spawn() fails with -E_OVERLOAD past it. */
     TASK_TRACE_MAX = 64              /* Bytes of a request id, with its NUL. */
 };
