@@ -16,7 +16,6 @@
 enum {
     RECOUNT_MS = 1000,
     RECOUNT_FULL_MS = 100, /* Writers should not be refused for long after there is room again. */
-    SCAN_ROWS = 512,       /* Of one page, with tombstones. */
     PUT_TRIES = 3
 };
 
@@ -383,8 +382,10 @@ int event_queue_list(struct event_queues *queues, const char *target, const stru
                      struct event_page *ret_page)
 {
     struct event_key before = event_key_at(before_us, 0);
-    struct row_range range = {
-        .after = key_slice(after), .before = key_slice(&before), .with_tombstones = true, .limit = SCAN_ROWS};
+    struct row_range range = {.after = key_slice(after),
+                              .before = key_slice(&before),
+                              .with_tombstones = true,
+                              .limit = EVENT_SCAN_ROWS};
     struct event_page page = {.last = *after};
     struct row_page rows;
     struct held held;

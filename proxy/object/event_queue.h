@@ -14,6 +14,7 @@ enum {
     EVENT_TARGETS_MAX = 16, /* That a proxy delivers to. */
     EVENT_QUEUES_MAX = 64,  /* Also those of targets that were removed, or that only other proxies have. */
     EVENT_BACKLOG_DEFAULT = 100000,
+    EVENT_SCAN_ROWS = 512, /* That are read for one page, with tombstones. */
     EVENT_LEASE_S = 30,
     EVENT_FAILURE_MAX = 256
 };

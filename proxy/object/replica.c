@@ -143,18 +143,21 @@ WAITS static int each_noncurrent(struct name_work *w, const Rs__ObjectMeta *head
 }
 
 int object_each_version(struct object_service *service, struct container *container, struct slice name,
-                        bool (*visit)(void *ctx, const Rs__ObjectMeta *meta), void *ctx, int64_t deadline,
-                        struct error *err)
+                        const Rs__ObjectMeta *current, bool (*visit)(void *ctx, const Rs__ObjectMeta *meta),
+                        void *ctx, int64_t deadline, struct error *err)
 {
     struct name_work w;
-    struct head head;
+    struct head head = {0};
     int rc = work_begin(&w, service, container, name, deadline, err);
 
     if (rc)
         return rc;
-    rc = head_read(&w, ROW_META, &head, err);
-    if (rc == 0 && head.meta && visit(ctx, head.meta))
-        rc = each_noncurrent(&w, head.meta, visit, ctx, err);
+    if (!current) {
+        rc = head_read(&w, ROW_META, &head, err);
+        current = head.meta;
+    }
+    if (rc == 0 && current && visit(ctx, current))
+        rc = each_noncurrent(&w, current, visit, ctx, err);
     work_end(&w);
     return gone_is_stale(rc);
 }

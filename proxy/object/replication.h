@@ -113,13 +113,17 @@ WAITS int sync_note_deletion(struct object_service *service, const struct contai
 struct version_ref replica_ref(const Rs__ObjectMeta *meta);
 void replica_id(const Rs__ObjectMeta *meta, uint8_t ret_id[VERSION_BYTES]);
 
-/* Calls 'visit' for the versions of a name, newest first, until it returns false. */
+/* Calls 'visit' for the versions of a name, newest first, until it returns false. 'current': the newest, if the
+ * caller has just read it; else NULL. */
 WAITS int object_each_version(struct object_service *service, struct container *container, struct slice name,
+                              const Rs__ObjectMeta *current,
                               bool (*visit)(void *ctx, const Rs__ObjectMeta *meta), void *ctx,
                               int64_t deadline, struct error *err);
-/* As object_update_version(), also of a delete marker, and with nothing queued. */
+/* As object_update_version(), also of a delete marker, and with nothing queued. 'current' spares a read:
+ * that version, as object_read() gave it with ROW_FULL; or NULL. */
 WAITS int object_note_replication(struct object_service *service, struct container *container,
-                                  struct slice name, const struct version_ref *version, object_edit edit,
-                                  void *ctx, int64_t deadline, struct error *err);
+                                  struct slice name, const struct version_ref *version,
+                                  const struct object *current, object_edit edit, void *ctx, int64_t deadline,
+                                  struct error *err);
 
 #endif

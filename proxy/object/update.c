@@ -7,6 +7,7 @@ struct update {
     value_edit             edit;
     void                  *ctx;
     bool                   hidden_too;   /* Also of delete markers and what has expired. */
+    const struct object   *current;      /* The version, if it was just read as the current one. */
 };
 
 /* Of the metadata alone. */
@@ -74,7 +75,7 @@ static int update_decide(void *ctx, const struct row_state *now, struct arena *a
 WAITS static int update_plain(struct object_service *s, struct container *c, struct slice name, struct meta_edit *e,
                               int64_t deadline, struct arena *arena, struct error *err)
 {
-    struct update    u = { s, edit_meta, e, false };
+    struct update    u = { s, edit_meta, e, false, NULL };
     struct held      held;
     int              rc = container_settled(c);
 
@@ -156,7 +157,7 @@ WAITS static int update_version(struct update u, struct container *c, struct sli
     if (rc)
         return rc == -EINVAL ? -ENOENT : rc;
     for (int tries = 0;; tries++) {
-        rc = head_settled(&w, &head, err);
+        rc = tries == 0 && u.current ? head_assumed(&w, u.current, &head, err) : head_settled(&w, &head, err);
         if (rc == 0 && (!version->given || (head.meta && version_is(head.meta, version)))) {
             rc = edit_head(&w, &head, &u, err);
             meta = head.meta;
@@ -180,15 +181,15 @@ WAITS int version_edit(struct object_service *s, struct container *c, struct sli
                        value_edit edit, void *ctx, int64_t deadline, struct arena *arena, Rs__ObjectMeta **ret_meta,
                        struct error *err)
 {
-    return update_version((struct update) { s, edit, ctx, false }, c, name, version, deadline, arena, ret_meta, err);
+    return update_version((struct update) { s, edit, ctx, false, NULL }, c, name, version, deadline, arena, ret_meta, err);
 }
 
 int object_note_replication(struct object_service *s, struct container *c, struct slice name, const struct version_ref *version,
-                            object_edit edit, void *ctx, int64_t deadline, struct error *err)
+                            const struct object *current, object_edit edit, void *ctx, int64_t deadline, struct error *err)
 {
     struct meta_edit e = { edit, ctx, NULL };
 
-    return update_version((struct update) { s, edit_meta, &e, true }, c, name, version, deadline, NULL, NULL, err);
+    return update_version((struct update) { s, edit_meta, &e, true, current }, c, name, version, deadline, NULL, NULL, err);
 }
 
 int object_update_version(struct object_service *s, struct container *c, struct slice name,

@@ -19,10 +19,11 @@ COUNTER(replication_failures, "Attempts to replicate that the target refused or 
 #define REFUSED_US (UINT64_C(1) << 62)
 
 enum {
-    JOBS_MAX = 512, /* Rows of one queue in memory. */
-    PAGE = 192,
-    WORKERS = 64,      /* Of one target, each with a connection, */
-    WORKERS_MAX = 192, /* and of all. */
+    PAGE = EVENT_SCAN_ROWS, /* With fewer, rows would be read again and again. */
+    JOBS_MAX = 2 * PAGE,    /* Rows of one queue in memory. */
+    NAME_SLOTS = 16 * JOBS_MAX,
+    WORKERS = 128,     /* Of one target, each with a connection, */
+    WORKERS_MAX = 256, /* and of all. */
     STREAMS = 4,       /* Large objects on their way to one target, */
     STREAMS_MAX = 8,   /* and to all. */
     TICK_MS = 100,
@@ -64,6 +65,8 @@ struct feed {
     struct replication_queue queue;
     TAILQ_HEAD(, job) jobs;
     uint32_t job_count, workers, running, streams;
+    uint16_t
+        names[NAME_SLOTS]; /* Jobs by hash: most are the only one of their name, which spares a search. */
     struct waitq wake;
     /* While the target does not answer, one name at a time is tried. */
     uint32_t backoff_ms;
@@ -119,18 +122,28 @@ static void job_free(struct feed *f, struct job *job)
 {
     TAILQ_REMOVE(&f->jobs, job, link);
     f->job_count--;
+    f->names[job->hash % NAME_SLOTS]--;
     f->retry_jobs -= was_refused(job);
     rs__event__free_unpacked(job->event, NULL);
     free(job);
 }
 
+static bool has_job(const struct feed *f, const struct event_key *key)
+{
+    for (const struct job *job = TAILQ_FIRST(&f->jobs); job; job = TAILQ_NEXT(job, link))
+        if (memcmp(&job->key, key, sizeof *key) == 0)
+            return true;
+    return false;
+}
+
 static int job_add(struct feed *f, const struct event_entry *entry, struct arena *arena)
 {
     const Rs__Event *event = entry->event;
+    uint64_t hash = XXH3_64bits_withSeed(event->key.data, event->key.len,
+                                         XXH3_64bits(event->bucket.data, event->bucket.len));
 
-    for (const struct job *job = TAILQ_FIRST(&f->jobs); job; job = TAILQ_NEXT(job, link))
-        if (memcmp(&job->key, &entry->key, sizeof job->key) == 0)
-            return 0;
+    if (f->names[hash % NAME_SLOTS] && has_job(f, &entry->key))
+        return 0;
     struct slice packed = record_pack(arena, &event->base);
     struct job *job = packed.data ? calloc(1, sizeof *job) : NULL;
     if (job)
@@ -140,8 +153,8 @@ static int job_add(struct feed *f, const struct event_entry *entry, struct arena
         return -ENOMEM;
     }
     job->key = entry->key;
-    job->hash = XXH3_64bits_withSeed(event->key.data, event->key.len,
-                                     XXH3_64bits(event->bucket.data, event->bucket.len));
+    job->hash = hash;
+    f->names[hash % NAME_SLOTS]++;
     TAILQ_INSERT_TAIL(&f->jobs, job, link);
     f->job_count++;
     f->retry_jobs += was_refused(job);
@@ -157,8 +170,16 @@ static bool same_name(const struct job *a, const struct job *b)
            slice_equal(pb_slice(a->event->account), pb_slice(b->event->account));
 }
 
+static bool is_alone(const struct feed *f, const struct job *job)
+{
+    assert(f->names[job->hash % NAME_SLOTS] > 0);
+    return f->names[job->hash % NAME_SLOTS] == 1;
+}
+
 static bool name_is_busy(const struct feed *f, const struct job *job)
 {
+    if (is_alone(f, job))
+        return false;
     for (const struct job *other = TAILQ_FIRST(&f->jobs); other; other = TAILQ_NEXT(other, link))
         if (other->running && same_name(other, job))
             return true;
@@ -183,12 +204,14 @@ static struct job *next_job(struct feed *f)
 }
 
 /* One look serves all rows of a name. */
-static struct look_cause *take_jobs(struct feed *f, const struct job *first)
+static struct look_cause *take_jobs(struct feed *f, struct job *first)
 {
     uint64_t now_us = event_now_us(queues_of(f));
     struct look_cause *causes = NULL;
+    bool alone = is_alone(f, first);
 
-    for (struct job *job = TAILQ_FIRST(&f->jobs); job; job = TAILQ_NEXT(job, link)) {
+    for (struct job *job = alone ? first : TAILQ_FIRST(&f->jobs); job;
+         job = alone ? NULL : TAILQ_NEXT(job, link)) {
         if (!same_name(job, first))
             continue;
         assert(!job->running);

@@ -2,6 +2,7 @@
 #include "base/counter.h"
 #include "base/hex.h"
 #include "proxy/object/manifest.h"
+#include "proxy/object/version.h"
 #include "proxy/replication/look.h"
 
 COUNTER(replication_versions, "Versions and delete markers that were copied to a target.");
@@ -73,18 +74,20 @@ static bool survey_version(void *ctx, const Rs__ObjectMeta *meta)
     if (state && state->remote_version.len && !s->newest_sent.given)
         s->newest_sent = replica_ref(meta);
     s->quiet = due ? 0 : s->quiet + 1;
-    return s->quiet < QUIET_ENOUGH || !all_seen(s->look);
+    bool first = meta->replication && meta->replication->first;
+    return (!first && s->quiet < QUIET_ENOUGH) || !all_seen(s->look);
 }
 
 /* --- Notes in a version's row --- */
 
 /* A lost note would cost a second copy, so a changed configuration does not end it. */
-WAITS static int note(struct look *look, const struct version_ref *version, object_edit edit, void *ctx)
+WAITS static int note(struct look *look, const struct version_ref *version, const struct object *current,
+                      object_edit edit, void *ctx)
 {
     for (int tries = 1;; tries++) {
         struct container *fresh;
-        int rc = object_note_replication(look->objects, look->container, look->name, version, edit, ctx,
-                                         look_deadline(look), &look->err);
+        int rc = object_note_replication(look->objects, look->container, look->name, version, current, edit,
+                                         ctx, look_deadline(look), &look->err);
         if (rc != -E_STALE || tries == NOTE_TRIES)
             return rc == -ENOENT ? 0 : rc;
         rc = container_open(look->objects, look->container->account, look->container->name, true,
@@ -244,7 +247,7 @@ WAITS static int find_current(struct s3_copy *copy)
     struct version_ref ours;
     if (version_parse(slice_str(search.remote), &ours) == 0)
         return 0;
-    rc = object_each_version(look->objects, look->container, look->name, search_version, &search,
+    rc = object_each_version(look->objects, look->container, look->name, NULL, search_version, &search,
                              look_deadline(look), &look->err);
     if (rc == 0 && !search.found)
         copy->remote = search.remote;
@@ -290,7 +293,7 @@ WAITS static int send_whole(struct survey *s, const struct due *due, struct s3_c
     if (first && due->overtaken && state && state->failed)
         return -ENOTSUP; /* It would hide the newer one. */
     if (first && due->overtaken && s->newest_sent.given) {
-        rc = note(look, &s->newest_sent, owe_again, s);
+        rc = note(look, &s->newest_sent, NULL, owe_again, s);
         s->newest_sent.given = false;
         s->count += DUE_MAX; /* Another look is needed. */
     }
@@ -310,15 +313,20 @@ WAITS static int send_whole(struct survey *s, const struct due *due, struct s3_c
     return 0;
 }
 
-WAITS static int send_version(struct survey *s, const struct due *due)
+/* 'current': the version, if the survey has read it. */
+WAITS static int send_version(struct survey *s, const struct due *due, const struct object *current)
 {
     struct look *look = s->look;
     struct s3_copy copy = {.look = look};
     uint8_t id[VERSION_BYTES];
-    int rc = object_read_version(look->objects, look->container, look->name, &due->version, ROW_FULL,
+    int rc = 0;
+
+    if (current)
+        copy.object = *current;
+    else
+        rc = object_read_version(look->objects, look->container, look->name, &due->version, ROW_FULL,
                                  look_deadline(look), &look->arena, &copy.object, &look->err);
     const Rs__ObjectMeta *meta = copy.object.meta;
-
     if (rc && !(rc == -ENOENT && meta)) /* One that has expired is noncurrent soon. */
         return rc;
     const Rs__ReplicaState *state = replica_state(meta, s->destination);
@@ -349,7 +357,7 @@ WAITS static int send_version(struct survey *s, const struct due *due)
     if (rc && outcome.owed == owed && (!outcome.failed || (state && state->failed)))
         return rc;
     struct error why = look->err;
-    int noted = note(look, &due->version, record_outcome, &outcome);
+    int noted = note(look, &due->version, current, record_outcome, &outcome);
     if (noted) {
         look->blame = BLAME_HERE;
         return noted;
@@ -359,21 +367,39 @@ WAITS static int send_version(struct survey *s, const struct due *due)
     return rc;
 }
 
+/* '*ret_current' is in the look's arena. It has no 'meta' if there is none, or it has expired. */
+WAITS static int run_survey(struct survey *s, struct object *ret_current)
+{
+    struct look *look = s->look;
+
+    s->count = s->quiet = 0;
+    s->newest_sent.given = false;
+    arena_reset(&look->arena);
+    int rc = object_read(look->objects, look->container, look->name, ROW_FULL, look_deadline(look),
+                         &look->arena, ret_current, &look->err);
+    if (rc && rc != -ENOENT)
+        return rc;
+    look->err = (struct error){0};
+    return object_each_version(look->objects, look->container, look->name, ret_current->meta, survey_version,
+                               s, look_deadline(look), &look->err);
+}
+
 WAITS static int serve_destination(struct survey *s)
 {
     struct look *look = s->look;
     struct error refusal = {0};
-
-    s->count = s->quiet = 0;
-    s->newest_sent.given = false;
-    int rc = object_each_version(look->objects, look->container, look->name, survey_version, s,
-                                 look_deadline(look), &look->err);
+    struct object current = {0};
+    int rc = run_survey(s, &current);
     uint32_t total = s->count;
+
+    if (rc == 0 && s->destination && total == 1 && current.meta &&
+        version_is(current.meta, &s->due[0].version))
+        return send_version(s, &s->due[0], &current);
     for (uint32_t i = 0; rc == 0 && i < total && i < DUE_MAX; i++) {
         const struct due *due = &s->due[(total - 1 - i) % DUE_MAX];
         arena_reset(&look->arena);
         look->blame = BLAME_HERE;
-        rc = s->destination ? send_version(s, due) : note(look, &due->version, drop_orphans, s);
+        rc = s->destination ? send_version(s, due, NULL) : note(look, &due->version, NULL, drop_orphans, s);
         /* What is wrong with one version must not keep newer ones unprotected. */
         if (rc == -E_SYNTAX && look->blame == BLAME_REFUSED) {
             refusal = look->err;

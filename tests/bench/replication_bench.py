@@ -7,6 +7,8 @@ Prints one JSON line for each phase. The writes go on while the backlog is caugh
 import json
 import multiprocessing
 import re
+import selectors
+import socket
 import statistics
 import sys
 import time
@@ -19,17 +21,32 @@ from testkit.targets import add_target, endpoint_of
 
 RATE = int(sys.argv[1]) if sys.argv[1:] else 500
 OUTAGE_S = int(sys.argv[2]) if sys.argv[2:] else 600
-STEADY_S, WRITERS, LAG_MAX_S = min(60, OUTAGE_S), 16, 5
+STEADY_S, CONNECTIONS, LAG_MAX_S = min(60, OUTAGE_S), 64, 5
 CATCH_UP_MAX_S = max(60, OUTAGE_S * 3 // 2)
 
 
-def write(cloud, bucket, writer, written):
-    client, begun = cloud.client(), time.monotonic()
-    for n in range(sys.maxsize):
-        time.sleep(max(0, begun + (n + writer / WRITERS) * WRITERS / RATE - time.monotonic()))
-        check(client.call('PUT', f'/{bucket}/{n}-{writer}', bytes(4096))[0] == 201)
-        with written.get_lock():
-            written.value += 1
+def write(cloud, bucket, written):
+    """Each PUT is sent when it is due, on a free connection. An HTTP library would cost as much CPU as the server."""
+    client, selector = cloud.client(), selectors.DefaultSelector()
+    free = [socket.create_connection((client.host, client.port)) for _ in range(CONNECTIONS)]
+    for connection in free:
+        selector.register(connection, selectors.EVENT_READ, bytearray())
+    begun, sent = time.monotonic(), 0
+    while True:
+        while free and begun + sent / RATE <= time.monotonic():
+            connection = free.pop()
+            connection.sendall(f'PUT {client.path}/{bucket}/{sent} HTTP/1.1\r\nHost: near\r\n'
+                               f'X-Auth-Token: {client.token}\r\nContent-Length: 4096\r\n\r\n'.encode() + bytes(4096))
+            sent += 1
+        for key, _ in selector.select(max(0, begun + sent / RATE - time.monotonic()) if free else None):
+            received = key.fileobj.recv(4096)
+            check(received, 'a connection was closed')
+            key.data.extend(received)
+            if b'\r\n\r\n' in key.data:
+                check(key.data.startswith(b'HTTP/1.1 201 ') and key.data.endswith(b'\r\n\r\n'), key.data)
+                key.data.clear()
+                free.insert(0, key.fileobj)
+                written.value += 1
 
 
 def probe():
@@ -83,20 +100,17 @@ def catch_up():
             'backlog': gauge(near, 'backlog', 'far'), 'oldest_s': gauge(near, 'oldest_seconds', 'far')}
 
 
-with Cloud() as near, Cloud() as far:
+with Cloud() as near, Cloud('--drives', '1', '--policy', 'replicated-1') as far:
     here, there = s3_client.clients(near)[0], s3_client.clients(far)[0]
     add_target(near.data, 'far', endpoint_of(far), there.keys, '--all-projects')
-    source, written = versioned(here), multiprocessing.Value('q')
+    source, written = versioned(here), multiprocessing.RawValue('q')
     replicate(here, source, 'far', rule(versioned(there)))
     lag()
-    writers = [multiprocessing.Process(target=write, args=(near, source, n, written), daemon=True)
-               for n in range(WRITERS)]
-    for process in writers:
-        process.start()
+    writer = multiprocessing.Process(target=write, args=(near, source, written), daemon=True)
+    writer.start()
     try:
         for step in steady, outage, catch_up:
             phase(step.__name__, step)
-        check(all(process.is_alive() for process in writers), 'a write failed')
+        check(writer.is_alive(), 'a write failed')
     finally:
-        for process in writers:
-            process.kill()
+        writer.kill()

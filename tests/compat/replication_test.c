@@ -41,6 +41,10 @@ static void version__owes_what_it_did(void **state)
     replica->owed = 0;
     assert_string_equal(replication_status(meta), "COMPLETED");
     assert_string_equal(replication_queue_of("far").name, "/far");
+    assert_false(meta->replication->first);
+    /* The first version of its name, by the change 1. */
+    meta = unpacked(&arena, &rs__object_meta__descriptor, "9a020b1101000000000000004801");
+    assert_true(meta->replication->first && meta->replication->change == 1);
     arena_done(&arena);
 }
 
