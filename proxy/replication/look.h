@@ -18,6 +18,7 @@ enum {
 struct look_cause {
     const Rs__Event *event;
     bool seen;     /* Its change is known to be over. */
+    bool met;      /* The present pass over the versions has met it. */
     bool repeated; /* An earlier look has sent what there was. */
     struct look_cause *next;
 };
@@ -94,7 +95,7 @@ WAITS int look_body(struct look_request *request, const struct object *object, u
 WAITS int look_send(struct look_request *request);
 /* Opens the client, if the project may still use the target. */
 WAITS int look_connect(struct look *look);
-void look_saw(struct look *look, const Rs__ObjectMeta *meta); /* Sets 'seen' of the cause that made it. */
+void look_saw(struct look *look, const Rs__ObjectMeta *meta); /* Marks the cause that made it. */
 int look_refuse(struct look *look, int code, const char *why);
 
 /* --- One version to S3 (s3_send.c) --- */

@@ -22,10 +22,11 @@ enum {
     PAGE = EVENT_SCAN_ROWS, /* With fewer, rows would be read again and again. */
     JOBS_MAX = 2 * PAGE,    /* Rows of one queue in memory. */
     NAME_SLOTS = 16 * JOBS_MAX,
-    WORKERS = 128,     /* Of one target, each with a connection, */
-    WORKERS_MAX = 256, /* and of all. */
-    STREAMS = 4,       /* Large objects on their way to one target, */
-    STREAMS_MAX = 8,   /* and to all. */
+    RETRY_PAGE = PAGE / 8, /* Few, so that refused rows leave room for new ones. */
+    WORKERS = 128,         /* Of one target, each with a connection, */
+    WORKERS_MAX = 384,     /* and of all. */
+    STREAMS = 4,           /* Large objects on their way to one target, */
+    STREAMS_MAX = 8,       /* and to all. */
     TICK_MS = 100,
     IDLE_MS = 1000,
     WORKER_IDLE_S = 20,
@@ -58,6 +59,13 @@ struct job {
     bool over; /* Its change could no longer happen when the look began. */
 };
 
+/* A worker without a job. */
+struct idler {
+    LIST_ENTRY(idler) link;
+    struct waitq wake;
+    bool roused;
+};
+
 /* The work on one target's queue. */
 struct feed {
     struct replicator *replicator;
@@ -66,8 +74,8 @@ struct feed {
     TAILQ_HEAD(, job) jobs;
     uint32_t job_count, workers, running, streams;
     uint16_t
-        names[NAME_SLOTS]; /* Jobs by hash: most are the only one of their name, which spares a search. */
-    struct waitq wake;
+        names[NAME_SLOTS];     /* Jobs by hash: most are the only one of their name, which spares a search. */
+    LIST_HEAD(, idler) idlers; /* The last first: its connection is open, and those not needed end. */
     /* While the target does not answer, one name at a time is tried. */
     uint32_t backoff_ms;
     int64_t resume_at, quiet_until;
@@ -398,8 +406,14 @@ WAITS static void worker_task(void *arg);
 /* False: no other worker can be had. */
 static bool rouse(struct feed *f)
 {
-    if (waitq_wake_one(&f->wake))
+    struct idler *idler = LIST_FIRST(&f->idlers);
+
+    if (idler) {
+        LIST_REMOVE(idler, link);
+        idler->roused = true;
+        waitq_wake_one(&idler->wake);
         return true;
+    }
     if (f->workers == WORKERS || (f->workers && f->replicator->workers >= WORKERS_MAX))
         return false;
     if (env_spawn(f->replicator->env, "replication.worker", worker_task, f) != 0)
@@ -407,6 +421,18 @@ static bool rouse(struct feed *f)
     f->workers++;
     f->replicator->workers++;
     return true;
+}
+
+/* False: nobody has needed this worker. */
+WAITS static bool await_work(struct feed *f)
+{
+    struct idler idler = {0};
+
+    LIST_INSERT_HEAD(&f->idlers, &idler, link);
+    (void)waitq_wait(&idler.wake, now_of(f) + WORKER_IDLE_S * NS_PER_S);
+    if (!idler.roused)
+        LIST_REMOVE(&idler, link);
+    return idler.roused;
 }
 
 WAITS static void worker_task(void *arg)
@@ -418,7 +444,7 @@ WAITS static void worker_task(void *arg)
         struct job *job = next_job(f);
         if (job)
             run_job(f, job, &client);
-        else if (waitq_wait(&f->wake, now_of(f) + WORKER_IDLE_S * NS_PER_S) != 0)
+        else if (!await_work(f))
             break;
         if (job && task_yield() != 0)
             break;
@@ -431,7 +457,7 @@ WAITS static void worker_task(void *arg)
 /* --- Scans --- */
 
 /* One page. 1: there is more before 'before_us'. */
-WAITS static int scan(struct feed *f, struct event_key *cursor, uint64_t before_us)
+WAITS static int scan(struct feed *f, struct event_key *cursor, uint64_t before_us, uint32_t limit)
 {
     struct event_page page;
     struct arena arena;
@@ -441,7 +467,7 @@ WAITS static int scan(struct feed *f, struct event_key *cursor, uint64_t before_
     if (f->job_count + PAGE > JOBS_MAX)
         return -ENOBUFS;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = event_queue_list(queues_of(f), f->queue.name, cursor, before_us, PAGE, step_deadline(f), &arena,
+    int rc = event_queue_list(queues_of(f), f->queue.name, cursor, before_us, limit, step_deadline(f), &arena,
                               &page);
     for (uint32_t i = 0; rc == 0 && i < page.count; i++)
         rc = job_add(f, &page.entries[i], &arena);
@@ -466,7 +492,7 @@ WAITS static bool follow_clock(struct feed *f, bool empty)
         before_us = before_us < ahead_us ? before_us : ahead_us;
         /* The later ones find little, so they take longer steps. */
         if (!empty && (i == 0 || event_key_time(cursor) + US_PER_S < before_us))
-            more = scan(f, cursor, before_us) == 1 || more;
+            more = scan(f, cursor, before_us, PAGE) == 1 || more;
         else if (empty && event_key_time(cursor) + RESUME_S * US_PER_S < before_us)
             *cursor = event_key_at(before_us - RESUME_S * US_PER_S, 0);
         ahead_us = event_key_time(cursor);
@@ -479,7 +505,7 @@ WAITS static bool sweep(struct feed *f)
 {
     if (now_of(f) < f->sweep_at)
         return false;
-    int rc = scan(f, &f->sweep, event_key_time(&f->cursors[CURSORS - 1]) + 1);
+    int rc = scan(f, &f->sweep, event_key_time(&f->cursors[CURSORS - 1]) + 1, PAGE);
     if (rc == 0) {
         f->sweep = event_key_at(0, 0);
         f->sweep_at = now_of(f) + SWEEP_EVERY_S * NS_PER_S;
@@ -496,9 +522,9 @@ static void begin_retries(struct feed *f, uint32_t pause_s)
 
 WAITS static bool retry_refused(struct feed *f)
 {
-    if (now_of(f) < f->retry_at || f->retry_jobs >= PAGE || f->backoff_ms)
+    if (now_of(f) < f->retry_at || f->retry_jobs >= RETRY_PAGE || f->backoff_ms)
         return false;
-    int rc = scan(f, &f->retry, INT64_MAX);
+    int rc = scan(f, &f->retry, INT64_MAX, RETRY_PAGE);
     if (rc || f->retry_jobs)
         return rc == 1;
     f->refused_us = f->pass_refused_us;

@@ -10,8 +10,12 @@ const char *replication_project(struct slice account, struct arena *arena)
 
 void look_saw(struct look *look, const Rs__ObjectMeta *meta)
 {
-    for (struct look_cause *cause = look->causes; cause && meta->replication; cause = cause->next)
-        cause->seen = cause->seen || cause->event->sequencer == meta->replication->change;
+    for (struct look_cause *cause = look->causes; cause && meta->replication; cause = cause->next) {
+        if (cause->event->sequencer != meta->replication->change)
+            continue;
+        cause->seen = true;
+        cause->met = cause->event->sequencer != 0; /* A walk means every version. */
+    }
 }
 
 int look_refuse(struct look *look, int code, const char *why)

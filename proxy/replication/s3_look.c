@@ -51,10 +51,11 @@ static bool has_orphan(const struct survey *s, const Rs__ObjectMeta *meta)
     return false;
 }
 
-static bool all_seen(const struct look *look)
+/* Until then an older version may be what a queue row is for, even one below the first: replicas arrive late. */
+static bool all_met(const struct look *look)
 {
     for (const struct look_cause *cause = look->causes; cause; cause = cause->next)
-        if (!cause->seen)
+        if (!cause->met)
             return false;
     return true;
 }
@@ -75,7 +76,7 @@ static bool survey_version(void *ctx, const Rs__ObjectMeta *meta)
         s->newest_sent = replica_ref(meta);
     s->quiet = due ? 0 : s->quiet + 1;
     bool first = meta->replication && meta->replication->first;
-    return (!first && s->quiet < QUIET_ENOUGH) || !all_seen(s->look);
+    return (!first && s->quiet < QUIET_ENOUGH) || !all_met(s->look);
 }
 
 /* --- Notes in a version's row --- */
@@ -374,6 +375,8 @@ WAITS static int run_survey(struct survey *s, struct object *ret_current)
 
     s->count = s->quiet = 0;
     s->newest_sent.given = false;
+    for (struct look_cause *cause = look->causes; cause; cause = cause->next)
+        cause->met = false;
     arena_reset(&look->arena);
     int rc = object_read(look->objects, look->container, look->name, ROW_FULL, look_deadline(look),
                          &look->arena, ret_current, &look->err);

@@ -195,6 +195,17 @@ def test_existing_and_back():
     until('they come back', lambda: listed(here, restored) == listed(here, source))
 
 
+def test_replica_below_the_first():
+    """A large object takes two looks, and each has to get past the newer versions."""
+    source, destination, old = versioned(here), versioned(there), int(time.time() * 1e6) - 10 ** 6
+    replicate(here, source, 'far', rule(destination))
+    here.put_object(Bucket=source, Key='k', Body=b'first')
+    reaches('COMPLETED', here, source, 'k')
+    as_replica(here, origin_at(old), 'put_object', Bucket=source, Key='k', Body=payload(1, 300000))
+    replicate(here, source, 'far', rule(destination, ExistingObjectReplication=ON))
+    agree(here, source, there, destination, seconds=60)
+
+
 def test_replica_requests():
     bucket, now = versioned(there), int(time.time() * 1e6)
     where = {'Bucket': bucket, 'Key': 'k'}
@@ -293,6 +304,7 @@ with Cloud() as near, Cloud() as far:
             ('filters and priorities choose objects and delete markers for each destination', test_filters),
             ("KMS objects and Swift's large objects arrive; what may not be read is FAILED", test_kms_and_swift),
             ('existing objects take their place in the history, and come back from the target', test_existing_and_back),
+            ('a replica that arrived below the first version is sent on', test_replica_below_the_first),
             ('a replica is stored once, in order, and only with permission', test_replica_requests),
             ('two clouds converge after an outage of each, without loops', test_outage_and_both_ways),
             ('a refused version is FAILED and in health until the target takes it', test_refused),
