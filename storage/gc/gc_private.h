@@ -48,6 +48,7 @@ struct gc_walk {
 enum { GC_SPARED_SHARDS = 64 };
 struct gc_spared {
     uint8_t  id[SHARD_ID_BYTES];
+    uint64_t lives;           /* As in the comparison before that walk. */
     uint32_t passes;          /* That leave it alone. 0: a free slot. */
 };
 

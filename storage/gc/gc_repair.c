@@ -37,6 +37,7 @@ struct sums {
     uint64_t hash[ROW_REPLICAS_MAX];
     bool     known[ROW_REPLICAS_MAX];   /* It has ever seen the shard. */
     uint64_t newest;                    /* Time of the last write. */
+    uint64_t lives;                     /* Another number once a replica has restarted or was replaced. */
 };
 
 WAITS static void fetch_sums(struct row_target *target, int64_t deadline, struct sums *sums)
@@ -55,6 +56,7 @@ WAITS static void fetch_sums(struct row_target *target, int64_t deadline, struct
         sums->got |= UINT32_C(1) << reply->tag;
         sums->hash[reply->tag] = r->hash;
         sums->known[reply->tag] = r->newest_time != 0;
+        sums->lives += r->opened;
         sums->newest = r->newest_time > sums->newest ? r->newest_time : sums->newest;
     }
     rpc_fan_close(&fan);
@@ -95,13 +97,14 @@ WAITS static bool keep_differing(struct gc *gc, struct row_target *target, struc
 
 /* --- Busy shards. Their hashes may never be equal, and each walk reads all rows at every replica. --- */
 
-/* A replica that is away, or a pause in the writes, ends it. */
+/* A replica that is away or has restarted, or a pause in the writes, ends it. */
 static bool is_spared(const struct gc *gc, struct gc_device *d, const struct row_target *target, const struct sums *sums)
 {
     for (struct gc_spared *s = d->spared; s < d->spared + GC_SPARED_SHARDS; s++) {
         if (s->passes == 0 || memcmp(s->id, target->shard->id, SHARD_ID_BYTES) != 0)
             continue;
-        bool busy = __builtin_popcount(sums->got) == target->members.count && is_recent(gc, sums->newest);
+        bool busy = __builtin_popcount(sums->got) == target->members.count && sums->lives == s->lives &&
+                    is_recent(gc, sums->newest);
         s->passes = busy ? s->passes - 1 : 0;
         return busy;
     }
@@ -109,7 +112,7 @@ static bool is_spared(const struct gc *gc, struct gc_device *d, const struct row
 }
 
 /* Takes the slot that would be free first. */
-static void spare(struct gc_device *d, const struct shard *shard, uint32_t pages)
+static void spare(struct gc_device *d, const struct shard *shard, const struct sums *sums, uint32_t pages)
 {
     uint32_t          passes = pages / PAGES_A_SPARED_PASS;
     struct gc_spared *slot = d->spared;
@@ -119,6 +122,7 @@ static void spare(struct gc_device *d, const struct shard *shard, uint32_t pages
     if (passes <= slot->passes)
         return;
     memcpy(slot->id, shard->id, SHARD_ID_BYTES);
+    slot->lives = sums->lives;
     slot->passes = passes < SPARED_PASSES_MAX ? passes : SPARED_PASSES_MAX;
 }
 
@@ -178,8 +182,8 @@ WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_d
     return rc;
 }
 
-WAITS static void walk_shard(struct gc *gc, struct gc_device *d, struct row_target *target, const struct row_division *division,
-                             struct arena *arena)
+/* Returns its pages if only writes on their way differed, else 0. */
+WAITS static uint32_t walk_shard(struct gc *gc, struct row_target *target, const struct row_division *division, struct arena *arena)
 {
     struct row_walk *w = arena_new(arena, struct row_walk);
     bool             more = w != NULL, clean = more;
@@ -193,8 +197,7 @@ WAITS static void walk_shard(struct gc *gc, struct gc_device *d, struct row_targ
         pages++;
         more = row_walk_end(w) && rc == 0 && !gc->stopping && task_yield() == 0;
     }
-    if (clean)
-        spare(d, target->shard, pages);
+    return clean ? pages : 0;
 }
 
 WAITS static void repair_shard(struct gc *gc, struct gc_device *d, const struct shard *shard, const struct row_division *division, struct arena *arena)
@@ -226,7 +229,7 @@ WAITS static void repair_shard(struct gc *gc, struct gc_device *d, const struct 
     else
         for (uint8_t i = 0; i < target.members.count; i++)   /* A piece has what its root has. */
             row_repair_config(&target, i, gc_deadline(gc));
-    walk_shard(gc, d, &target, division, arena);
+    spare(d, shard, &sums, walk_shard(gc, &target, division, arena));
 }
 
 WAITS static bool visit(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas)

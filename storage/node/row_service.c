@@ -338,6 +338,7 @@ WAITS static int on_stats(void *ctx, const struct rpc_request *request, struct r
         row_store_submit(store, &(struct row_op) { .kind = ROW_OP_EXAMINE, .shard = q->shard.data, .replicas = replicas });
     rc = rc ? rc : still_served(store, request, q->shard.data, replicas);
     rc = read_fault(store, rc);
+    r->opened = store->opened;
     r->requests_s = row_load_rate(&store->load, q->shard.data, env_now(store->env));
     row_store_leave(store);
     if (rc)

@@ -409,8 +409,8 @@ static int judge_accept(struct commit *c, struct row_op *op, struct batch_shard 
     row->keep = op->keep;
     row_history_add(&c->batch.store->history, &(struct row_history_entry) { .key = row->hash, .ballot = op->ballot,
                     .parent = op->parent, .has_parent = op->has_parent, .replaced = acceptor.accepted });
-    bool stored = op->same_data && !row->damaged && !row->data_set && row->head.data_size == op->data.size &&
-                  row->head.digest.data == op->digest.data;
+    bool stored = op->same_data && !c->batch.store->damage.first && !row->damaged && !row->data_set &&
+                  row->head.data_size == op->data.size && row->head.digest.data == op->digest.data;
     int  rc = decide(c, shard, row, &record);
     if (rc == 0)
         row->data_stored = stored;
@@ -792,6 +792,7 @@ WAITS int row_store_open(struct device *device, const struct journal_options *jo
     }
     store->device = device;
     store->env = device->env;
+    store->opened = (uint64_t)env_wall(device->env);
     row_cache_init(&store->rows, memory);
     rc = read_applied(store, err);
     if (rc == 0)

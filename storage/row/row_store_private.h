@@ -106,6 +106,7 @@ struct row_store {
     struct row_contention contention;
     struct row_history  history;
     struct row_damage   damage;
+    uint64_t            opened;   /* By the wall clock. */
     struct ballot       voted;            /* No promise, accept or floor here was higher, but for a shard's 'voted_ahead'. */
 };
 

@@ -149,6 +149,8 @@ static void repair_busy(struct row_cluster *c, void *arg)
     assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 1);
     row_cluster_up(row_cluster_holder(c, 1));
     assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 1);
+    row_cluster_reopen(row_cluster_holder(c, 1));   /* Between two passes. */
+    assert_int_equal(walks_of_a_pass(&f, HOUR_MS), 1);
     /* Nor once the writes have ended. */
     int64_t repaired = counter_value("repair_rows");
     assert_int_equal(walks_of_a_pass(&f, 1), 1);
