@@ -30,16 +30,17 @@ void task_exclusive(void);
 
 /* On the task's stack; the members are task_visit.c's. */
 struct task_visit {
-    struct worker_job job;
+    struct worker_job job, cancel;
     struct env *home, *host;
     struct task *task;
-    bool ending;
-    _Alignas(16) uint8_t guest[192];
+    bool ending;      /* The host's to use. */
+    uint8_t jobs_out; /* Home's: the task goes on when both are back. */
+    _Alignas(16) uint8_t guest[208];
 };
 
-/* Continues the calling task on the loop of 'env', until task_visit_end(). There it is a task of env->group, so
- * it is not cancelled with its own group: its waits need deadlines. It may use its own memory, but nothing else
- * of the loop that it came from. Visits may be nested. */
+/* Continues the calling task on the loop of 'env', until task_visit_end(). There it is a task of env->group, and
+ * a cancellation follows it from home. It may use its own memory, but nothing else of the loop that it came from.
+ * Visits may be nested. */
 WAITS void task_visit(struct task_visit *visit, struct env *env);
 WAITS void task_visit_end(struct task_visit *visit);
 

@@ -595,6 +595,8 @@ void task_cancel(struct task *task)
     if (task->state == TASK_DEAD || task->cancelled)
         return;
     task->cancelled = true;
+    if (task->away)
+        task_visit_cancel(task->away);
     if (task->state == TASK_PARKED && task->kind != WAIT_SHIELD && task->kind != WAIT_QUEUE_SHIELD)
         wake(task, -ECANCELED);
 }

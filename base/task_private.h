@@ -51,6 +51,7 @@ struct task {
     void              *arg;
     const char        *name;
     uint8_t           *stack;        /* The mapping, guard included. */
+    struct task_visit *away;         /* While it runs on another loop. */
 #if defined(__SANITIZE_ADDRESS__)
     void *fake_stack;
 #endif
@@ -101,5 +102,6 @@ void sched_disown(struct task *task);
 void sched_resume(struct task *task);
 void task_switch_out(struct task *task);
 void task_visit_depart(struct task_visit *visit);   /* On the loop, once the task is off its stack. */
+void task_visit_cancel(struct task_visit *visit);
 
 #endif

@@ -3,6 +3,7 @@
  * A visiting task has two records. Its own stays parked at home. A second one, the guest, is a task of the host
  * loop that runs on the same stack. The saved context passes between them by the loops' mailboxes. */
 #include <assert.h>
+#include <stddef.h>
 
 #include "base/sanitize.h"
 #include "base/task_private.h"
@@ -61,13 +62,49 @@ static void arrive(struct worker_job *job)
     (void)rc;
 }
 
-static void come_home(struct worker_job *job)
+/* The jobs are in the task's memory, so it may not go on while one is in a mailbox. */
+static void job_is_back(struct task_visit *visit)
 {
-    struct task_visit *visit = (struct task_visit *)job;
-
+    if (--visit->jobs_out > 0)
+        return;
     pass_context(visit->task, guest_of(visit));
+    visit->task->away = NULL;
     visit->task->kind = WAIT_NONE;
     sched_resume(visit->task);
+}
+
+static void come_home(struct worker_job *job)
+{
+    job_is_back((struct task_visit *)job);
+}
+
+static struct task_visit *visit_of_cancel(struct worker_job *job)
+{
+    return (struct task_visit *)((char *)job - offsetof(struct task_visit, cancel));
+}
+
+static void cancel_is_back(struct worker_job *job)
+{
+    job_is_back(visit_of_cancel(job));
+}
+
+/* Mailboxes keep their order, so the guest has arrived. */
+static void cancel_guest(struct worker_job *job)
+{
+    struct task_visit *visit = visit_of_cancel(job);
+
+    if (!visit->ending)
+        task_cancel(guest_of(visit));
+    job->done = cancel_is_back;
+    env_post(visit->home, job);
+}
+
+void task_visit_cancel(struct task_visit *visit)
+{
+    assert(visit->jobs_out == 1); /* A task is cancelled once. */
+    visit->jobs_out++;
+    visit->cancel.done = cancel_guest;
+    env_post(visit->host, &visit->cancel);
 }
 
 void task_visit_depart(struct task_visit *visit)
@@ -103,10 +140,12 @@ void task_visit(struct task_visit *visit, struct env *env)
     visit->host = env;
     visit->task = self;
     visit->ending = false;
+    visit->jobs_out = 1;
     *guest = *self;
     guest->sched = env->sched;
     guest->kind = WAIT_NONE;
     guest->unparked = false;
+    self->away = visit;
     leave(visit, self);
 }
 

@@ -140,6 +140,49 @@ static void a_visitor_runs_as_a_task_of_its_host(void **state)
     assert_int_equal(counter_value("test_rounds"), LOOPS * TASKS * ROUNDS);
 }
 
+/* Every other one ends its visits by itself, so that the cancellation meets it at any point. */
+WAITS static void visit_until_cancelled(void *arg)
+{
+    struct job *job = arg;
+    struct task_visit outer, inner;
+    int rc = 0;
+
+    while (rc == 0) {
+        task_visit(&outer, env_of(job->w, job->loop % LOOPS));
+        task_visit(&inner, env_of(job->w, job->loop / LOOPS % LOOPS));
+        rc = job->loop / LOOPS / LOOPS % 2 ? task_yield() : task_park(TASK_FOREVER);
+        task_visit_end(&inner);
+        task_visit_end(&outer);
+    }
+    expect(job->w, rc == -ECANCELED && task_cancelled());
+    job->w->unwound++;
+}
+
+WAITS static void cancel_body(struct world *w)
+{
+    struct job jobs[LOOPS * TASKS];
+    struct task_group group;
+
+    for (uint32_t round = 0; round < ROUNDS; round++) {
+        task_group_init(&group, w->env->sched);
+        for (uint32_t i = 0; i < LOOPS * TASKS; i++) {
+            jobs[i] = (struct job){.w = w, .loop = i};
+            expect(w, task_spawn(w->env->sched, &group, "visitor", visit_until_cancelled, &jobs[i]) == 0);
+        }
+        for (uint32_t i = 0; i <= round; i++)
+            (void)task_yield();
+        task_group_close(&group);
+    }
+}
+
+static void a_cancellation_follows_a_visitor(void **state)
+{
+    (void)state;
+    struct world w = run(cancel_body);
+
+    assert_int_equal(atomic_load(&w.unwound), ROUNDS * LOOPS * TASKS);
+}
+
 WAITS static void read_shared(struct world *w, uint32_t loop)
 {
     (void)loop;
@@ -339,6 +382,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_visitor_runs_as_a_task_of_its_host),
+        cmocka_unit_test(a_cancellation_follows_a_visitor),
         cmocka_unit_test(no_loop_sees_half_of_an_exclusive_change),
         cmocka_unit_test(a_stop_unwinds_the_tasks_of_all_loops),
         cmocka_unit_test(the_control_loop_relays_for_loops_without_lanes),
