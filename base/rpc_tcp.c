@@ -315,8 +315,8 @@ static WAITS void lane_task(void *arg)
 /* Gives a lane that a peer opened to one of the loops; takes over the conn. */
 static WAITS void lane_take(struct rpc_tcp *first, struct conn *conn, const struct hello *hello)
 {
-    uint32_t          loops = first->others_count + first->options.serves_lanes, turn = hello->node + hello->lane;
-    struct rpc_tcp   *tcp = loops && turn % loops < first->others_count ? first->others[turn % loops] : first;
+    uint32_t          loops = first->others_count, turn = hello->node + hello->lane;
+    struct rpc_tcp   *tcp = loops ? first->others[turn % loops] : first;
     struct task_visit visit;
 
     conn_detach(conn);

@@ -42,7 +42,6 @@ struct rpc_tcp_options {
     void (*stream)(void *ctx, struct conn *conn, uint32_t node, const struct rpc_credential *credential,
                    const uint8_t tag[RPC_STREAM_TAG_BYTES]);
     void *ctx;
-    bool  serves_lanes;                  /* This loop takes its share of the peers' lanes, although there are data loops. */
 };
 
 /* Sets itself as the transport of 'rpc' and starts listening. */

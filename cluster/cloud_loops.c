@@ -11,9 +11,8 @@ GAUGE(process_loops, "Event loops of this process.");
 #define LOOPS_VARIABLE "RINGSTACK_LOOPS"
 
 enum {
-    CORES_MIN = 4, /* Fewer are kept busy by one loop, its workers and the kernel. */
-    LOOPS_DEFAULT_MAX = 16,
-    CONTROL_SERVES_MAX = 3 /* With more loops, one can be spared for the control plane and volumes alone. */
+    LOOPS_DEFAULT_MIN = 2, /* On any machine, so that no request to an API holds up a guest's disk. */
+    LOOPS_DEFAULT_MAX = 16
 };
 
 static int loop_count(const struct cloud_plan *plan, uint32_t *ret_count, struct error *err)
@@ -23,8 +22,10 @@ static int loop_count(const struct cloud_plan *plan, uint32_t *ret_count, struct
 
     if (count == 0 && preset && (!slice_u64(slice_str(preset), &count) || count < 1 || count > LOOPS_MAX))
         return error_set(err, -EINVAL, LOOPS_VARIABLE " must be a number from 1 to %d", LOOPS_MAX);
-    if (count == 0 && (budget_cores() < CORES_MIN || (!plan->proxy && !plan->storage)))
+    if (count == 0 && !plan->proxy && !plan->storage)
         count = 1;
+    if (count == 0 && budget_cores() < LOOPS_DEFAULT_MIN)
+        count = LOOPS_DEFAULT_MIN;
     if (count == 0)
         count = budget_cores() < LOOPS_DEFAULT_MAX ? budget_cores() : LOOPS_DEFAULT_MAX;
     *ret_count = (uint32_t)count;
@@ -45,18 +46,13 @@ int cloud_loops_new(struct cloud *cloud, struct error *err)
     return 0;
 }
 
-bool cloud_control_serves(const struct cloud *cloud)
-{
-    return cloud->loop_count <= CONTROL_SERVES_MAX;
-}
-
-/* The one with the fewest; of equals the last, so that the control loop comes last. The row cache follows the drives. */
+/* The data loop with the fewest, if there is one. The row cache follows the drives. */
 struct cloud_loop *cloud_loop_for_drive(struct cloud *cloud)
 {
     struct cloud_loop *best = &cloud->loop[cloud->loop_count - 1];
     uint32_t drives = 1;
 
-    for (uint32_t i = cloud->loop_count; i-- > (cloud_control_serves(cloud) ? 0 : 1);) {
+    for (uint32_t i = cloud->loop_count; i-- > (cloud->loop_count > 1 ? 1 : 0);) {
         drives += cloud->loop[i].drives;
         if (cloud->loop[i].drives < best->drives)
             best = &cloud->loop[i];

@@ -218,7 +218,6 @@ int        cloud_loops_connect(struct cloud *cloud);
 void       cloud_loops_free(struct cloud *cloud);    /* What they have; after loops_halt(). */
 /* Runs fn(loop, arg) on each loop in turn, the control loop first, until one fails. */
 WAITS int  cloud_on_loops(struct cloud *cloud, int (*fn)(struct cloud_loop *loop, void *arg), void *arg);
-bool       cloud_control_serves(const struct cloud *cloud);   /* Has the control loop drives and object requests too? */
 struct cloud_loop *cloud_loop_for_drive(struct cloud *cloud);
 const struct ring *cloud_loop_index_ring(void *loop, uint8_t replicas);
 

@@ -137,7 +137,7 @@ static const struct setting settings[] = {
      .shown = "the standard ports", .more = "0 selects the [standard ports](#ports)"},
     {"join-listen", KEY, "where a control node admits new nodes", TEXT(P.join_listen, "HOST:PORT", NULL), .more = "Requires `members = stored` and `[tls]`"},
     {"region", KEY, "region of a node without drives, for local reads and writes", NUMBER(P.region, CLI_U64, "N", 0, 0, 65535), .shown = "that of its drives"},
-    {"loops", DEV, "number of event loops", NUMBER(P.loops, CLI_U64, "N", 0, 1, LOOPS_MAX), .shown = "1 below four cores, else one per core up to 16",
+    {"loops", DEV, "number of event loops", NUMBER(P.loops, CLI_U64, "N", 0, 1, LOOPS_MAX), .shown = "one per core, from 2 to 16",
      .more = "These [threads](../decisions/0001-event-loops.md) serve requests. The default is 1 without the `proxy` and `storage` roles, and `$RINGSTACK_LOOPS` overrides it"},
     {"memory", DEV, "memory budget for caches and buffers", NUMBER(P.memory_mib, CLI_MIB, "SIZE", 0, BUDGET_MIB_MIN, BUDGET_MIB_MAX),
      .shown = "by the machine and its cgroup", .more = "See [Memory](../operations/monitoring.md#memory)"},

@@ -15,8 +15,6 @@ struct handover {
 void http_server_add_front(struct http_server *server, struct http_server *front)
 {
     assert(!server->listening && server->front_count < LOOPS_MAX);
-    if (server->front_count == 0 && server->options.serves_too)
-        server->fronts[server->front_count++] = server;
     server->fronts[server->front_count++] = front;
     front->home = server;
     free(front->turns.ledger);

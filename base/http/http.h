@@ -153,7 +153,6 @@ struct http_server_options {
     struct tls *tls;                   /* NULL: plain. */
     bool        swift_trans_id;        /* X-Trans-Id beside X-Openstack-Request-Id on every answer. */
     bool        access_log;
-    bool        serves_too;            /* See http_server_add_front(). */
     const struct http_proxies *proxies;   /* Whose X-Forwarded- headers count (forwarded.h); NULL: nobody's. Borrowed, */
     const char *public_url;            /* like this: the origin of links; NULL: the request's. */
     http_gate   gate;                  /* May be NULL. */
@@ -170,7 +169,7 @@ int  http_server_adopt(struct http_server *server, int fd, struct error *err);
 /* Also listens on an address that the machine need not have yet, in place of the last such one. NULL: on none. */
 WAITS int http_server_listen_floating(struct http_server *server, const char *address, struct error *err);
 /* Spreads the connections that 'server' accepts over loops (base/loops.h): adds a front, made with the same options for
- * another loop. Before it listens. It serves some itself only with options.serves_too. Its limits, draining and stopping
+ * another loop. Before it listens. It then serves none itself. Its limits, draining and stopping
  * cover its fronts, which are freed after it was stopped. */
 void http_server_add_front(struct http_server *server, struct http_server *front);
 /* Runs a handler that needs the control loop there, with the request and its connection. */

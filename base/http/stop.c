@@ -15,8 +15,6 @@ WAITS static void on_each(struct http_server *home, WAITS void (*step)(struct ht
 
     step(home, stop);
     for (uint32_t i = 0; i < home->front_count; i++) {
-        if (home->fronts[i] == home)
-            continue;
         task_visit(&visit, home->fronts[i]->env);
         step(home->fronts[i], stop);
         task_visit_end(&visit);

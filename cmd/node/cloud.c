@@ -170,7 +170,7 @@ WAITS static int start_network(struct cloud *cloud, struct error *err)
     /* The successor of a proxy calls under another id than the node's, whose address is not its own. */
     const char *listen = cloud->env->node_id == plan->node_id ? cloud_node_address(plan, plan->node_id) : NULL;
     struct rpc_tcp_options options = { .listen = listen, .server_tls = cloud->rpc_server_tls,
-                                       .client_tls = cloud->rpc_client_tls, .serves_lanes = cloud_control_serves(cloud) };
+                                       .client_tls = cloud->rpc_client_tls };
     for (uint32_t i = 0; i < cloud->loop_count; i++)
         access_guard(cloud, cloud->loop[i].rpc, cloud_nbd_stream, &options);
     rc = rpc_tcp_new(cloud->rpc, cloud->cluster_id, &options, &cloud->tcp, err);

@@ -126,11 +126,8 @@ static int make_dialects(struct cloud_loop *loop)
 {
     struct cloud *cloud = loop->cloud;
     const struct cloud_plan *plan = cloud->plan;
-    struct http_server_options options = {.tls = cloud->tls,
-                                          .swift_trans_id = true,
-                                          .access_log = plan->access_log,
-                                          .serves_too = cloud_control_serves(cloud),
-                                          .rate = rate_of};
+    struct http_server_options options = {
+        .tls = cloud->tls, .swift_trans_id = true, .access_log = plan->access_log, .rate = rate_of};
     struct dialects *d = calloc(1, sizeof *d);
 
     if (!d)
