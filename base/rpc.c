@@ -382,7 +382,7 @@ void rpc_register(struct rpc *rpc, uint16_t method, const char *name, const Prot
     if (m->known && !handler)
         return;   /* Only the types, and those are known. */
     assert(!m->handler || m->handler == handler);
-    *m = (struct rpc_method) { name, request, reply, handler, ctx, true };
+    *m = (struct rpc_method) { name, request, reply, handler, ctx, true, m->stays };
 }
 
 WAITS static int wait_idle(struct rpc *rpc, int64_t deadline)

@@ -112,6 +112,9 @@ void rpc_join(struct rpc *rpc, struct rpc *first);
 /* The end that serves this request; NULL: the first. Called by tasks of any loop. Must not wait. */
 typedef struct rpc *(*rpc_router)(void *ctx, const struct rpc_request *request);
 void rpc_set_router(struct rpc *first, rpc_router router, void *ctx);
+/* This end serves its own calls of the method to its node. Those to other nodes go through the first end, so that only
+ * first ends have to know the method. */
+void rpc_serve_own_calls(struct rpc *rpc, uint16_t method);
 
 /* Judges each call of another node before its handler runs, and sets request->roles. Not 0: the call's error. Must not wait. */
 typedef int (*rpc_guard)(void *ctx, struct rpc_request *request, struct error *err);

@@ -220,7 +220,8 @@ static int call_transmit(struct rpc *rpc, struct rpc_call *call)
     if (left <= 0)
         return -ETIMEDOUT;
     call->sent_at = now;
-    if (rpc != rpc->first && !(rpc->transport.reaches && rpc->transport.reaches(rpc->transport.ctx, call->peer->node)))
+    if (rpc != rpc->first && (rpc->methods[call->method].stays ||
+                              !(rpc->transport.reaches && rpc->transport.reaches(rpc->transport.ctx, call->peer->node))))
         return rpc_relay(rpc, call);
     if (!rpc->transport.send)
         return -E_UNAVAILABLE;

@@ -41,6 +41,12 @@ void rpc_set_router(struct rpc *first, rpc_router router, void *ctx)
     first->router_ctx = ctx;
 }
 
+void rpc_serve_own_calls(struct rpc *rpc, uint16_t method)
+{
+    assert(method < RPC_METHOD_MAX && rpc->methods[method].handler);
+    rpc->methods[method].stays = true;
+}
+
 /* --- The way back. --- */
 
 static void on_return(struct worker_job *job)
@@ -100,7 +106,9 @@ int rpc_route(struct rpc *rpc, const struct rpc_request *request, struct rpc_mes
     struct rpc_request routed = *request;
 
     routed.message = message;
-    if (first->router)
+    if (local && request->method < RPC_METHOD_MAX && rpc->methods[request->method].stays)
+        target = rpc;
+    else if (first->router)
         target = first->router(first->router_ctx, &routed);
     if (!target)
         target = first;

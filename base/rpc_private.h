@@ -100,6 +100,7 @@ struct rpc_method {
     rpc_handler                       handler;
     void                             *ctx;
     bool                              known;
+    bool                              stays;     /* rpc_serve_own_calls() */
 };
 
 struct rpc_slot {

@@ -169,8 +169,9 @@ WAITS static int take_index(struct cloud *cloud, uint32_t i, struct ring *ring)
     task_exclusive();
     ring_unref(cloud->index_ring[i].ring);
     cloud->index_ring[i].ring = ring_ref(ring);
+    rc = cloud_on_loops(cloud, set_index, ring);
     disk_rings_changed(cloud->disks);
-    return cloud_on_loops(cloud, set_index, ring);
+    return rc;
 }
 
 /* Whoever works with the older one has a reference, or asks again after his next wait. */

@@ -311,14 +311,21 @@ int cloud_listen(struct cloud *cloud, unsigned rank, http_handler handler, void 
     return cloud->http[rank] ? cloud_server_listen(cloud, rank, err) : error_set(err, -ENOMEM, "no memory");
 }
 
-static int start_disks(struct cloud *cloud, struct error *err)
+WAITS static int start_disks(struct cloud *cloud, struct error *err)
 {
+    struct disk_loop            loops[LOOPS_MAX];
     struct disk_service_options options = {
         .env = cloud->env, .rpc = cloud->rpc, .hlc = &cloud->hlc, .rows = cloud->rows, .blobs = cloud->blobs,
         .directory = cloud->directory, .index_ring = cloud_first_index_ring, .index_ring_ctx = cloud,
         .cache_bytes = (uint64_t)cloud->plan->disk_cache_mib << 20, .kms = cloud->kms, .node_of = cloud_node_of,
+        .loops = loops, .loop_count = cloud->loop_count - 1,
     };
 
+    for (uint32_t i = 0; i < options.loop_count; i++) {
+        const struct cloud_loop *loop = &cloud->loop[i + 1];
+
+        loops[i] = (struct disk_loop) { loop->env, loop->rpc, loop->rows, loop->blobs };
+    }
     return disk_service_new(&options, &cloud->disks, err);
 }
 

@@ -67,6 +67,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "nbd_bench: %s\n", mib == 0 ? "usage: nbd_bench MIB ADDR:PORT [SOCKET [CERT KEY [CA]]]" : err.text);
         return 2;
     }
+    disks.env = env;
     double_add(&disks, 0xd1, mib << 20);
     double_snapshot(&disks.disks[0], 0x5a);
     struct nbd_options options = { .env = env, .disks = &disks, .tcp = argv[2], .unix_path = argc > 3 ? argv[3] : NULL, .tls = tls,

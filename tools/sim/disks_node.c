@@ -67,6 +67,7 @@ void disks_start(struct life *life)
 {
     struct cluster             *cluster = life->node->cluster;
     struct disk_service_options options;
+    struct disk_loop            loops[LIFE_LOOPS_MAX];
     struct error                err;
 
     if (!cluster->options.disks)
@@ -74,7 +75,10 @@ void disks_start(struct life *life)
     options = (struct disk_service_options) {
         .env = &life->env.env, .rpc = life->rpc, .hlc = &life->hlc, .rows = life->rows, .blobs = life->blobs,
         .directory = life->directory, .index_ring = index_ring, .index_ring_ctx = life, .limits = cluster->disk_limits,
+        .loops = loops,
     };
+    for (uint32_t i = 1; i < life->loops; i++)
+        loops[options.loop_count++] = (struct disk_loop) { &life->env.env, life->loop[i].rpc, life->loop[i].rows, life->loop[i].blobs };
     watch(life);
     if (disk_service_new(&options, &life->disks, &err) < 0)
         sim_fail(&cluster->sim, "node %u: virtual disks do not start: %s", life->node->id, err.text);

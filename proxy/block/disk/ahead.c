@@ -79,10 +79,14 @@ static int fetch(struct disk *disk, struct stream *stream, uint64_t first, uint6
     return 0;
 }
 
-void disk_prefetch(struct disk *disk, uint64_t offset, uint32_t size)
+WAITS void disk_prefetch(struct disk *disk, uint64_t offset, uint32_t size)
 {
-    if (!disk->share && size <= disk->service->cache_room / 8 && disk_range_check(disk, offset, size, NULL) == 0)
+    struct task_visit visit;
+
+    task_visit(&visit, disk->service->env);
+    if (!disk->share && size <= disk->service->first->cache_room / 8 && disk_range_check(disk, offset, size, NULL) == 0)
         fetch(disk, NULL, offset / BLOCK_BYTES, (offset + size + BLOCK_BYTES - 1) / BLOCK_BYTES);
+    task_visit_end(&visit);
 }
 
 /* --- Streams. --- */

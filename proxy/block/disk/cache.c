@@ -1,6 +1,7 @@
 /* proxy/block/disk/cache.c - see cache.h. */
 #include "proxy/block/disk/cache.h"
 
+#include <pthread.h>
 #include <stdlib.h>
 
 #include "base/counter.h"
@@ -31,6 +32,7 @@ struct queue {
 };
 
 struct block_cache {
+    pthread_mutex_t lock;            /* A leaf. Held for the copy of one block at the most. */
     struct entry *entry;             /* [0] is not used. */
     uint8_t     **chunk;
     uint32_t     *bucket;
@@ -45,6 +47,7 @@ struct block_cache *block_cache_new(uint64_t bytes_max)
 
     if (!c)
         return NULL;
+    c->lock = (pthread_mutex_t)PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP;
     c->limit = (uint32_t)(bytes_max / BLOCK_BYTES < CHUNK_BLOCKS ? CHUNK_BLOCKS : bytes_max / BLOCK_BYTES < UINT32_MAX / 4
                           ? bytes_max / BLOCK_BYTES : UINT32_MAX / 4);
     c->limit_max = c->limit;
@@ -200,44 +203,86 @@ void block_cache_resize(struct block_cache *c, uint64_t bytes)
 {
     uint64_t blocks = bytes / BLOCK_BYTES < CHUNK_BLOCKS ? CHUNK_BLOCKS : bytes / BLOCK_BYTES;
 
+    pthread_mutex_lock(&c->lock);
     c->limit = blocks < c->limit_max ? (uint32_t)(blocks / CHUNK_BLOCKS * CHUNK_BLOCKS) : c->limit_max;
     while (c->count > c->limit)
         drop_last(c);
+    pthread_mutex_unlock(&c->lock);
+}
+
+static void put_block(struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, const uint8_t *data, bool ahead)
+{
+    uint32_t  i = *place_of(c, blob, block) ? NONE : take(c);
+    uint32_t *at;
+
+    if (i == NONE)
+        return;
+    memcpy(data_of(c, i), data, BLOCK_BYTES);
+    at = place_of(c, blob, block);
+    c->entry[i] = (struct entry) { .hash_next = *at, .block = (uint16_t)block, .ahead = ahead };
+    memcpy(c->entry[i].blob, blob, BLOB_ID_BYTES);
+    *at = i;
+    enter(c, i, ghost_take(c, &c->entry[i]));
 }
 
 void block_cache_put(struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, uint32_t count, const uint8_t *data, bool ahead)
 {
     for (; count > 0; count--, block++, data += BLOCK_BYTES) {
-        uint32_t  i = *place_of(c, blob, block) ? NONE : take(c);
-        uint32_t *at;
-
-        if (i == NONE)
-            continue;
-        memcpy(data_of(c, i), data, BLOCK_BYTES);
-        at = place_of(c, blob, block);
-        c->entry[i] = (struct entry) { .hash_next = *at, .block = (uint16_t)block, .ahead = ahead };
-        memcpy(c->entry[i].blob, blob, BLOB_ID_BYTES);
-        *at = i;
-        enter(c, i, ghost_take(c, &c->entry[i]));
+        pthread_mutex_lock(&c->lock);
+        put_block(c, blob, block, data, ahead);
+        pthread_mutex_unlock(&c->lock);
     }
 }
 
-static uint32_t has(const struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, uint32_t count)
+static uint32_t has(struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, uint32_t count)
 {
     uint32_t n = 0;
 
+    pthread_mutex_lock(&c->lock);
     while (n < count && n < CHUNK_BLOCKS && *place_of(c, blob, block + n))
         n++;
+    pthread_mutex_unlock(&c->lock);
     return n;
 }
 
-uint32_t block_cache_lacks(const struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, uint32_t count)
+uint32_t block_cache_lacks(struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, uint32_t count)
 {
     uint32_t n = 1, there = 0;
 
+    pthread_mutex_lock(&c->lock);
     for (; n < count && there < WORTH_BLOCKS; n++)
         there = *place_of(c, blob, block + n) ? there + 1 : 0;
+    pthread_mutex_unlock(&c->lock);
     return there == WORTH_BLOCKS ? n - there : n;
+}
+
+/* False: another loop has pushed it out. */
+static bool copy_block(struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, uint8_t *to)
+{
+    pthread_mutex_lock(&c->lock);
+    uint32_t i = *place_of(c, blob, block);
+    if (i != NONE) {
+        memcpy(to, data_of(c, i), BLOCK_BYTES);
+        c->entry[i].touched = !c->entry[i].ahead;
+        c->entry[i].ahead = false;
+    }
+    pthread_mutex_unlock(&c->lock);
+    return i != NONE;
+}
+
+static void drop_damaged(struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES], uint32_t block)
+{
+    pthread_mutex_lock(&c->lock);
+    uint32_t *at = place_of(c, blob, block);
+    if (*at != NONE) {
+        struct entry *e = &c->entry[*at];
+
+        *at = e->hash_next;
+        e->gone = true;
+        e->touched = false;
+    }
+    pthread_mutex_unlock(&c->lock);
+    counter_inc(disk_cache_dropped);
 }
 
 uint32_t block_cache_get(struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, uint32_t count, const uint32_t *sums,
@@ -249,18 +294,12 @@ uint32_t block_cache_get(struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES
     if (!buf)
         return 0;
     for (uint32_t i = 0; i < n; i++) {
-        uint32_t     *at = place_of(c, blob, block + i);
-        struct entry *e = &c->entry[*at];
-        uint8_t      *to = buf->data + (size_t)i * BLOCK_BYTES;
+        uint8_t *to = buf->data + (size_t)i * BLOCK_BYTES;
 
-        memcpy(to, data_of(c, *at), BLOCK_BYTES);
-        e->touched = !e->ahead;
-        e->ahead = false;
-        if (block_sum(to) != sums[i]) {
-            *at = e->hash_next;
-            e->gone = true;
-            e->touched = false;
-            counter_inc(disk_cache_dropped);
+        if (!copy_block(c, blob, block + i, to)) {
+            n = i;
+        } else if (block_sum(to) != sums[i]) {
+            drop_damaged(c, blob, block + i);
             n = i;
         }
     }

@@ -1,4 +1,4 @@
-/* proxy/block/disk/cache.h - blocks that were read lately, for all disks of a process.
+/* proxy/block/disk/cache.h - blocks that were read lately, for all disks of a process, on any loop.
  *
  * Segments never change, and clones share them: a block is known by its blob and its place there, and nothing is ever out of date. Blocks are
  * copied in and out, so that the memory is bounded whatever readers hold on to; it is taken as the cache fills.
@@ -21,7 +21,7 @@ void block_cache_resize(struct block_cache *cache, uint64_t bytes);
 uint32_t block_cache_get(struct block_cache *cache, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, uint32_t count, const uint32_t *sums,
                          struct buf_part *ret_part);
 /* Then: how many are to be fetched. */
-uint32_t block_cache_lacks(const struct block_cache *cache, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, uint32_t count);
+uint32_t block_cache_lacks(struct block_cache *cache, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, uint32_t count);
 /* 'ahead': nobody has asked for them yet. */
 void     block_cache_put(struct block_cache *cache, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, uint32_t count, const uint8_t *data,
                    bool ahead);

@@ -408,9 +408,9 @@ WAITS int disk_checkpoint(struct disk *disk, struct error *err)
     if (m) {
         m->disk = m->scribe.disk = disk;
         m->since = env_now(disk->service->env);
-        disk->service->checkpoints++;
+        disk->service->first->checkpoints++;
         rc = checkpoint(disk, m, err);
-        disk->service->checkpoints--;
+        disk->service->first->checkpoints--;
         free(m->base);
         scribe_done(&m->scribe);
         free(m->ref);

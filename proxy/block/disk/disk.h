@@ -3,7 +3,8 @@
  * Every change is durable on three devices before the call returns; flush has nothing to do. One process at a time has a disk
  * open: opening takes the next epoch and fences whoever had it (-E_FENCED for him from then on, for good). Many connections of one
  * process may share a struct disk. Offsets and sizes are in bytes, multiples of DISK_SECTOR; whole aligned blocks of 4 KiB are cheapest.
- * All on the loop thread, as tasks. docs/decisions/0008-virtual-disks.md has the design. */
+ * A service is called by tasks of its loop, and a disk by those of any: the call goes on in the disk's own loop, and is cheapest there.
+ * docs/decisions/0008-virtual-disks.md has the design. */
 #ifndef PROXY_BLOCK_DISK_H
 #define PROXY_BLOCK_DISK_H
 
@@ -35,6 +36,14 @@ struct disk_limits {
     uint64_t buffers_bytes, changes_bytes;    /* Of all disks: data on its way into segments, and changes of maps. */
 };
 
+/* What a data loop has for its disks. */
+struct disk_loop {
+    struct env         *env;
+    struct rpc         *rpc;
+    struct row_client  *rows;
+    struct blob_client *blobs;
+};
+
 struct disk_service;
 struct kms;
 struct disk_service_options {
@@ -50,8 +59,10 @@ struct disk_service_options {
     struct disk_limits  limits;
     struct kms         *kms;                  /* NULL: encrypted disks cannot be created, read or written here. */
     uint32_t          (*node_of)(uint32_t rpc_id);   /* The node under whose id a process is called. NULL: its own. */
+    const struct disk_loop *loops;            /* That get the open disks; copied. None: they stay on the loop of 'env'. */
+    uint32_t            loop_count;
 };
-int disk_service_new(const struct disk_service_options *options, struct disk_service **ret_service, struct error *err);
+WAITS int disk_service_new(const struct disk_service_options *options, struct disk_service **ret_service, struct error *err);
 WAITS struct disk_service *disk_service_free(struct disk_service *service);   /* Closes what is open. */
 
 struct disk_id { uint8_t bytes[DISK_ID_BYTES]; };
@@ -63,6 +74,10 @@ static inline struct disk_id disk_id_of(const char *id)
     uuid_parse(slice_str(id), disk.bytes);
     return disk;
 }
+
+/* The service of the loop that has this disk whenever it is open in this process. It lives as long as 's'. Any loop. */
+struct disk_service *disk_service_for(struct disk_service *s, const struct disk_id *id);
+struct env          *disk_service_env(const struct disk_service *s);
 
 /* --- Management. By any process; what needs the writer is asked of the process that has the disk open (RPC), or, when nobody has, done here. All are
  * idempotent: repeated after an unknown outcome they finish what was begun. --- */
@@ -115,8 +130,8 @@ uint8_t disk_extent_k(struct slice name, const Rs__RowValue *value, const Rs__Ex
 WAITS int disk_stray(struct row_client *rows, const struct shard *shard, struct slice name, struct ballot ballot, int64_t deadline);
 
 /* --- When rings change. --- */
-void disk_service_stopping(struct disk_service *s);   /* From now on disks close without freeing garbage first. Accepts NULL. */
-void disk_rings_changed(struct disk_service *s);   /* Journals of open disks leave the devices that are to be empty. Accepts NULL. */
+WAITS void disk_service_stopping(struct disk_service *s);   /* From now on disks close without freeing garbage first. Accepts NULL. */
+WAITS void disk_rings_changed(struct disk_service *s);   /* Journals of open disks leave the devices that are to be empty. Accepts NULL. */
 /* May the journal of a disk on this device have something that is nowhere else? 'shard': the disk's id, and the widest index ring. */
 WAITS int disk_needs_journal(struct row_client *rows, const struct shard *shard, uint16_t device, int64_t deadline, bool *ret_needed);
 /* The drives that have the disk's journal. Any one of them has all that was acknowledged. */
@@ -136,7 +151,7 @@ WAITS int disk_open(struct disk_service *s, const struct disk_id *id, const stru
 WAITS struct disk *disk_close(struct disk *disk);   /* The last one packs and writes a checkpoint, so that the next open is quick. NULL. */
 uint64_t disk_size(const struct disk *disk);
 bool     disk_encrypted(const struct disk *disk);
-/* Called on the loop thread when the size changed (0), or the disk was taken away (-E_FENCED) or can't go on. One for each 'ctx';
+/* Only on the disk's loop. Called there when the size changed (0), or the disk was taken away (-E_FENCED) or can't go on. One for each 'ctx';
  * 'changed' NULL: no more. Must be ended before the disk is closed. */
 void disk_watch(struct disk *disk, void (*changed)(void *ctx, int rc), void *ctx);
 
@@ -147,7 +162,7 @@ WAITS int disk_read_stored(struct disk *disk, uint64_t offset, uint32_t size, st
 /* Durable on return. References the buffers; they must not change afterwards. */
 WAITS int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *parts, uint32_t count, struct error *err);
 WAITS int disk_zero(struct disk *disk, uint64_t offset, uint64_t size, bool keep_allocated, struct error *err);   /* Trim and write-zeroes: reads as zeros. */
-void disk_prefetch(struct disk *disk, uint64_t offset, uint32_t size);
+WAITS void disk_prefetch(struct disk *disk, uint64_t offset, uint32_t size);
 /* Runs of the same state from 'offset' on, at most 'max'; they may end before the range does. With 'since' (a snapshot of this disk): what may have changed since then is DISK_DIRTY, and the rest has no flags. */
 enum disk_extent_flags { DISK_HOLE = 1, DISK_ZERO = 2, DISK_DIRTY = 4 };
 struct disk_extent { uint64_t size; uint32_t flags; };

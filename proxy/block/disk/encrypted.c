@@ -19,12 +19,15 @@ int disk_key_create(struct disk_service *s, struct disk_wrapped_key *ret_key, st
     struct disk_key key;
     struct slice blob;
     struct arena arena;
+    struct task_visit visit;
 
     if (!s->o.kms)
         return no_key_service(err);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     env_random(s->env, key.bytes, sizeof key.bytes);
+    task_visit(&visit, s->first->env);
     int rc = kms_wrap(s->o.kms, KMS_FOR_VOLUMES, slice_of(key.bytes, sizeof key.bytes), &arena, &blob, err);
+    task_visit_end(&visit);
     explicit_bzero(&key, sizeof key);
     if (rc == 0) {
         assert(blob.size <= sizeof ret_key->bytes);
@@ -39,11 +42,14 @@ int disk_key_unwrap(struct disk_service *s, struct slice wrapped, struct disk_ke
 {
     struct slice key;
     struct arena arena;
+    struct task_visit visit;
 
     if (!s->o.kms)
         return no_key_service(err);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    task_visit(&visit, s->first->env);
     int rc = kms_unwrap(s->o.kms, KMS_FOR_VOLUMES, wrapped, &arena, &key, err);
+    task_visit_end(&visit);
     if (rc == 0) {
         assert(key.size == sizeof ret_key->bytes); /* Authenticated, and only disk_key_create() wraps. */
         memcpy(ret_key->bytes, key.data, key.size);
@@ -55,7 +61,7 @@ int disk_key_unwrap(struct disk_service *s, struct slice wrapped, struct disk_ke
 
 bool disk_encrypted(const struct disk *disk)
 {
-    return disk->head.key.size > 0;
+    return disk->encrypted;
 }
 
 /* The key is fetched on first use, so that opening a disk to manage it needs none. */
@@ -129,8 +135,8 @@ int disk_cipher(struct disk *disk, bool encrypt, uint64_t offset, const struct b
     return error_set(err, job.rc, "no memory for the cipher of a disk");
 }
 
-int disk_read(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena,
-              struct buf_part **ret_parts, uint32_t *ret_count, struct error *err)
+WAITS static int read_here(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena,
+                           struct buf_part **ret_parts, uint32_t *ret_count, struct error *err)
 {
     struct buf_part *stored;
     uint32_t count;
@@ -152,4 +158,15 @@ int disk_read(struct disk *disk, uint64_t offset, uint32_t size, struct arena *a
     *ret_parts = plain->parts;
     *ret_count = plain->count;
     return 0;
+}
+
+int disk_read(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena,
+              struct buf_part **ret_parts, uint32_t *ret_count, struct error *err)
+{
+    struct task_visit visit;
+
+    task_visit(&visit, disk->service->env);
+    int rc = read_here(disk, offset, size, arena, ret_parts, ret_count, err);
+    task_visit_end(&visit);
+    return rc;
 }

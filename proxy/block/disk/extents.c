@@ -43,8 +43,8 @@ WAITS static int look(struct disk *disk, struct disk *before, uint64_t at, uint3
     return rc;
 }
 
-WAITS int disk_extents(struct disk *disk, const struct disk_id *since, uint64_t offset, uint64_t size, struct disk_extent *ret_extents,
-                       uint32_t max, uint32_t *ret_count, struct error *err)
+WAITS static int extents_here(struct disk *disk, const struct disk_id *since, uint64_t offset, uint64_t size, struct disk_extent *ret_extents,
+                              uint32_t max, uint32_t *ret_count, struct error *err)
 {
     struct extents e = { ret_extents, 0, max };
     uint64_t       first = offset / BLOCK_BYTES, end = (offset + size + BLOCK_BYTES - 1) / BLOCK_BYTES, at = first, covered;
@@ -93,6 +93,17 @@ WAITS int disk_extents(struct disk *disk, const struct disk_id *since, uint64_t 
     }
     *ret_count = e.count;
     return 0;
+}
+
+WAITS int disk_extents(struct disk *disk, const struct disk_id *since, uint64_t offset, uint64_t size, struct disk_extent *ret_extents,
+                       uint32_t max, uint32_t *ret_count, struct error *err)
+{
+    struct task_visit visit;
+
+    task_visit(&visit, disk->service->env);
+    int rc = extents_here(disk, since, offset, size, ret_extents, max, ret_count, err);
+    task_visit_end(&visit);
+    return rc;
 }
 
 void disk_watch(struct disk *disk, void (*changed)(void *ctx, int rc), void *ctx)

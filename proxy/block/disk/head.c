@@ -341,6 +341,7 @@ WAITS int own_head_update(struct disk *disk, head_change change, void *ctx, int6
     if (rc)
         return error_set(err, rc, "the disk's head is being changed: %s", error_text(rc));
     rc = disk_head_change(disk->service, &disk->shard, own_change, &u, deadline, &disk->head, err);
+    disk->size = disk->head.view.size;
     credit_give(&disk->head_lock, 1);
     if (u.taken)
         disk_fail(disk, -E_FENCED, "the disk was opened elsewhere");

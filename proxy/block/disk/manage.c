@@ -72,40 +72,57 @@ WAITS static int answer(struct disk *disk, struct ask *ask, int64_t deadline, st
 
 /* --- From another one. -ENOENT: it is not open here. --- */
 
-WAITS static int handle(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+WAITS static int handle_here(struct disk_service *s, const struct disk_id *id, const struct rpc_request *request,
+                             struct rpc_message *reply, struct error *err)
 {
-    struct disk_service *s = ctx;
     const Rs__DiskAsk   *q = (const Rs__DiskAsk *)request->message->head;
     Rs__DiskTold        *told = arena_new(&reply->arena, Rs__DiskTold);
     struct ask           ask = { .what = q->what, .size = q->size, .hold = q->hold, .moment = q->moment,
                                  .policy = (uint16_t)q->policy, .compress = q->compress, .leaf = q->leaf };
-    struct disk_id       id;
     struct disk         *disk;
     int                  rc;
 
-    if (!told || q->disk.len != DISK_ID_BYTES || (q->snapshot.len && q->snapshot.len != DISK_ID_BYTES))
-        return told ? -E_SYNTAX : -ENOMEM;
-    memcpy(id.bytes, q->disk.data, DISK_ID_BYTES);
+    if (!told)
+        return -ENOMEM;
     if (q->snapshot.len)
         memcpy(ask.snapshot.bytes, q->snapshot.data, DISK_ID_BYTES);
     if (q->what == RS__DISK_ASK__WHAT__IO) {
         rs__disk_told__init(told);
         reply->head = &told->base;
-        return shared_answer(s, &id, request, reply, err);
+        return shared_answer(s, id, request, reply, err);
     }
-    disk = find_open(s, &id);
+    disk = find_open(s, id);
     if (!disk)
         return error_set(err, -ENOENT, "the disk is not open here");
     disk->handles++;
-    s->asked++;
     rc = answer(disk, &ask, request->deadline, err);
     disk_close(disk);
-    s->asked--;
-    waitq_wake_all(&s->state_q);
     rs__disk_told__init(told);
     told->hold = ask.hold;
     told->leaf = ask.leaf;
     reply->head = &told->base;
+    return rc;
+}
+
+/* 'ctx' is the service of the loop that took the call. It keeps all services alive meanwhile. */
+WAITS static int handle(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+{
+    struct disk_service *s = ctx;
+    const Rs__DiskAsk   *q = (const Rs__DiskAsk *)request->message->head;
+    struct task_visit    visit;
+    struct disk_id       id;
+
+    if (q->disk.len != DISK_ID_BYTES || (q->snapshot.len && q->snapshot.len != DISK_ID_BYTES))
+        return -E_SYNTAX;
+    memcpy(id.bytes, q->disk.data, DISK_ID_BYTES);
+    if (!s->first)
+        return handle_here(s, &id, request, reply, err);
+    struct disk_service *home = disk_service_for(s, &id);
+    wait_group_add(&s->asked, 1);
+    task_visit(&visit, home->env);
+    int rc = handle_here(home, &id, request, reply, err);
+    task_visit_end(&visit);
+    wait_group_done(&s->asked);
     return rc;
 }
 
@@ -117,6 +134,7 @@ static void serve(struct rpc *rpc, struct disk_service *s)
 void manage_register(struct disk_service *s)
 {
     serve(s->o.rpc, s);
+    rpc_serve_own_calls(s->o.rpc, METHOD_DISK_ASK);
 }
 
 void disk_service_serve(struct disk_service *s, struct rpc *seat)
@@ -132,8 +150,7 @@ WAITS void manage_stop(struct disk_service *s)
     serve(s->o.rpc, &nothing_open);
     if (s->seat)
         serve(s->seat, &nothing_open);
-    while (s->asked > 0 && waitq_wait(&s->state_q, TASK_FOREVER) == 0)
-        ;
+    wait_group_wait_shielded(&s->asked);
 }
 
 WAITS static int ask_node(struct disk_service *s, uint32_t node, const struct disk_id *id, struct ask *ask, int64_t deadline,
@@ -170,6 +187,23 @@ WAITS static int ask_node(struct disk_service *s, uint32_t node, const struct di
 
 /* --- Whoever it is. --- */
 
+/* A handle, or NULL. */
+WAITS static struct disk *find_local(struct disk_service *s, const struct disk_id *id, int64_t deadline)
+{
+    struct disk_service *home = disk_service_for(s, id);
+    struct task_visit    visit;
+
+    task_visit(&visit, home->env);
+    struct disk *disk = find_open(home, id);
+    if (disk)
+        disk->handles++;
+    /* An idle user of a shared disk may hold a writer that was deposed long ago. */
+    if (disk && disk->has_shares && shared_confirm(disk, deadline, NULL) == -E_FENCED)
+        disk = disk_close(disk);
+    task_visit_end(&visit);
+    return disk;
+}
+
 WAITS int disk_find(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct found *ret_found, struct error *err)
 {
     struct ask   ask = { .what = RS__DISK_ASK__WHAT__NOTHING };
@@ -177,14 +211,9 @@ WAITS int disk_find(struct disk_service *s, const struct disk_id *id, int64_t de
     struct shard shard;
     int          rc;
 
-    *ret_found = (struct found) { .disk = find_open(s, id) };
-    if (ret_found->disk) {
-        ret_found->disk->handles++;
-        /* An idle user of a shared disk may hold a writer that was deposed long ago. */
-        if (!ret_found->disk->has_shares || shared_confirm(ret_found->disk, deadline, NULL) != -E_FENCED)
-            return 0;
-        found_leave(ret_found);
-    }
+    *ret_found = (struct found) { .disk = find_local(s, id, deadline) };
+    if (ret_found->disk)
+        return 0;
     rc = disk_shard(s, id, &shard, err);
     if (rc)
         return rc;
@@ -215,7 +244,14 @@ WAITS int disk_reach(struct disk_service *s, const struct disk_id *id, int64_t d
 WAITS int found_ask(struct disk_service *s, const struct found *found, const struct disk_id *id, struct ask *ask, int64_t deadline,
                     struct error *err)
 {
-    return found->disk ? answer(found->disk, ask, deadline, err) : ask_node(s, found->node, id, ask, deadline, err);
+    struct task_visit visit;
+
+    if (!found->disk)
+        return ask_node(s, found->node, id, ask, deadline, err);
+    task_visit(&visit, found->disk->service->env);
+    int rc = answer(found->disk, ask, deadline, err);
+    task_visit_end(&visit);
+    return rc;
 }
 
 WAITS void found_leave(struct found *found)
@@ -296,30 +332,86 @@ WAITS int disk_reclaim(struct disk_service *s, const struct disk_id *id, int64_t
     return rc;
 }
 
-/* Of all of them, at one moment. */
-WAITS static int hold_all(struct disk_service *s, const struct disk_id *ids, const struct found *found, struct ask *ask, uint32_t count,
-                          int64_t deadline, struct error *err)
+struct holding {
+    const struct disk_id *ids;
+    const struct found   *found;
+    struct ask           *ask;
+    uint32_t              count;
+    int64_t               deadline;
+    struct error         *err;
+    int                   late;     /* Why a hold was not released in time. */
+};
+
+/* The first service also asks other processes. */
+static bool is_for(const struct disk_service *s, const struct found *found)
+{
+    return s == (found->disk ? found->disk->service : s->first);
+}
+
+WAITS static int hold_here(struct disk_service *s, struct holding *h)
 {
     int rc = 0;
 
-    for (uint32_t i = 0; i < count && rc == 0; i++) {
-        ask[i].what = RS__DISK_ASK__WHAT__HOLD;
-        rc = found_ask(s, &found[i], &ids[i], &ask[i], deadline, err);
+    for (uint32_t i = 0; i < h->count && rc == 0; i++) {
+        if (!is_for(s, &h->found[i]))
+            continue;
+        h->ask[i].what = RS__DISK_ASK__WHAT__HOLD;
+        rc = found_ask(s, &h->found[i], &h->ids[i], &h->ask[i], h->deadline, h->err);
         if (rc == 0 && mutant(MUTANT_DISK_HOLD_LATE)) {
-            ask[i].what = RS__DISK_ASK__WHAT__RELEASE;
-            found_ask(s, &found[i], &ids[i], &ask[i], deadline, NULL);
+            h->ask[i].what = RS__DISK_ASK__WHAT__RELEASE;
+            found_ask(s, &h->found[i], &h->ids[i], &h->ask[i], h->deadline, NULL);
             task_sleep(5 * NS_PER_MS);   /* As when the next disk is another node's. */
         }
     }
-    for (uint32_t i = 0; i < count; i++) {
-        int late = 0;
+    return rc;
+}
 
-        ask[i].what = RS__DISK_ASK__WHAT__RELEASE;
-        if (ask[i].hold)
-            late = found_ask(s, &found[i], &ids[i], &ask[i], deadline, NULL);
-        if (rc == 0 && late)
-            rc = error_set(err, late == -ETIMEDOUT ? -E_OVERLOAD : late, "the disks could not be held together for long enough");
+WAITS static int release_here(struct disk_service *s, struct holding *h)
+{
+    for (uint32_t i = 0; i < h->count; i++) {
+        if (!is_for(s, &h->found[i]) || !h->ask[i].hold)
+            continue;
+        h->ask[i].what = RS__DISK_ASK__WHAT__RELEASE;
+        int rc = found_ask(s, &h->found[i], &h->ids[i], &h->ask[i], h->deadline, NULL);
+        h->late = h->late ? h->late : rc;
     }
+    return 0;
+}
+
+/* One visit to each loop that has some of the disks. */
+WAITS static int on_their_loops(struct disk_service *first, struct holding *h, int (*fn)(struct disk_service *s, struct holding *h))
+{
+    struct task_visit visit;
+    int               rc = 0;
+
+    for (uint32_t n = 0; n <= first->o.loop_count && rc == 0; n++) {
+        struct disk_service *s = n < first->o.loop_count ? first->home[n] : first;
+        uint32_t             i = 0;
+
+        while (i < h->count && !is_for(s, &h->found[i]))
+            i++;
+        if (i == h->count)
+            continue;
+        task_visit(&visit, s->env);
+        rc = fn(s, h);
+        task_visit_end(&visit);
+    }
+    return rc;
+}
+
+/* Of all of them, at one moment. Writes wait meanwhile, so this stays off the control loop if it can. */
+WAITS static int hold_all(struct disk_service *s, const struct disk_id *ids, const struct found *found, struct ask *ask, uint32_t count,
+                          int64_t deadline, struct error *err)
+{
+    struct holding    holding = { ids, found, ask, count, deadline, err, 0 };
+    struct task_visit visit;
+
+    task_visit(&visit, count && found[0].disk ? found[0].disk->service->env : s->env);
+    int rc = on_their_loops(s->first, &holding, hold_here);
+    on_their_loops(s->first, &holding, release_here);
+    task_visit_end(&visit);
+    if (rc == 0 && holding.late)
+        rc = error_set(err, holding.late == -ETIMEDOUT ? -E_OVERLOAD : holding.late, "the disks could not be held together for long enough");
     return rc;
 }
 

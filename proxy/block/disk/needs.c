@@ -291,10 +291,9 @@ WAITS int disk_needs(struct disk_service *s, struct disk_question *question, int
             return -ENOMEM;
         credit_init(&s->needs->lock, 1, ASKERS_MAX);
     }
-    s->asked++; /* The service outlives this. */
+    wait_group_add(&s->asked, 1); /* The service outlives this. */
     int rc = answer(s, question, deadline);
-    s->asked--;
-    waitq_wake_all(&s->state_q);
+    wait_group_done(&s->asked);
     return rc;
 }
 

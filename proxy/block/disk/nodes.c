@@ -1,6 +1,6 @@
 /* proxy/block/disk/nodes.c - nodes of the disks' maps in memory, and heads of compressed segments.
  *
- * They never change, and clones and snapshots share them: they are known by where they are stored, for all disks of the process. */
+ * They never change, and clones and snapshots share them: they are known by where they are stored, for all disks of a loop. */
 #include <stdlib.h>
 
 #include "base/counter.h"
@@ -66,6 +66,12 @@ static void shrink(struct nodes *nodes, size_t limit)
         age_remove(nodes, n);
         forget(nodes, n);
     }
+}
+
+void nodes_resize(struct nodes *nodes, size_t bytes_max)
+{
+    nodes->bytes_max = bytes_max;
+    shrink(nodes, bytes_max);
 }
 
 struct nodes *nodes_free(struct nodes *nodes)

@@ -4,6 +4,8 @@
  * would fit. A disk above it empties its memory early and makes its own writers wait. No disk waits for another,
  * so one whose drives are away does not stop the rest.
  *
+ * Each loop has a level of its own. It may use what the other loops leave, and at least an equal part.
+ *
  * An open disk needs its whole segment table, so the tables take their memory from the read cache. */
 #include "base/counter.h"
 #include "base/log.h"
@@ -21,6 +23,7 @@ enum {
     CHANGES_STEP = 32 * 1024, /* A disk's changes grow by this between two looks at all disks. */
     HEAD_START_PART = 8,      /* Of its limit a disk may change before its checkpoint has made progress. */
     CACHE_PART_MIN = 4,       /* The read cache keeps this fraction of its size: read-ahead needs it. */
+    IDLE_NODES_PART = 8,
     SCRIBE_BYTES_MIN = 256 * 1024
 };
 
@@ -58,13 +61,15 @@ static uint64_t held_up_to(const struct disk_service *s, held_fn held, uint64_t 
     return sum;
 }
 
-/* Returns by how much the pool's use has grown. */
-static int64_t pool_measure(struct disk_pool *pool, const struct disk_service *s, held_fn held,
-                            uint64_t allowed, uint64_t level_min)
+/* 'first' is the same pool of the first loop. Returns by how much the pool's use has grown. */
+static int64_t pool_measure(struct disk_pool *pool, struct disk_pool *first, const struct disk_service *s,
+                            held_fn held, uint64_t allowed_in_all, uint64_t level_min)
 {
     uint64_t before = pool->bytes;
 
     pool->bytes = held_up_to(s, held, UINT64_MAX);
+    uint64_t others = atomic_fetch_add(&first->all_bytes, pool->bytes - before) - before;
+    uint64_t allowed = allowed_in_all - smaller(others, allowed_in_all - allowed_in_all / s->first->homes);
     pool->level = 0;
     if (pool->bytes > allowed) {
         pool->level = allowed > level_min ? allowed : level_min;
@@ -92,21 +97,38 @@ static void seal_if_large(struct disk *disk)
         draft_seal(disk);
 }
 
+/* A loop's part of the cached maps follows its number of disks. Without any, it keeps a little for the next. */
+static void fit_nodes(struct disk_service *s, uint32_t disks)
+{
+    uint32_t all = atomic_fetch_add(&s->first->all_disks, disks - s->own_disks) + disks - s->own_disks;
+    uint64_t bytes = s->o.limits.nodes_bytes;
+
+    s->own_disks = disks;
+    if (s->o.loop_count)
+        nodes_resize(s->nodes, disks ? bytes * disks / all : bytes / IDLE_NODES_PART / s->first->homes);
+}
+
 void pressure_tables(struct disk_service *s)
 {
-    uint64_t bytes = 0, cache_min = s->o.cache_bytes / CACHE_PART_MIN;
+    struct disk_service *first = s->first;
+    uint64_t bytes = 0;
+    uint32_t disks = 0;
 
-    for (const struct disk *disk = s->disks; disk; disk = disk->next)
+    for (const struct disk *disk = s->disks; disk; disk = disk->next) {
         bytes += table_bytes(&disk->table);
-    counter_add(disk_segment_table_bytes, bytes - s->tables_bytes);
-    s->tables_bytes = bytes;
+        disks += !disk->inspected;
+    }
+    fit_nodes(s, disks);
+    uint64_t grown = bytes - s->own_tables_bytes;
+    counter_add(disk_segment_table_bytes, grown);
+    s->own_tables_bytes = bytes;
+    bytes = atomic_fetch_add(&first->tables_bytes, grown) + grown;
 
-    uint64_t allowed = s->cache_share - cache_min;
-    if (bytes > allowed && !s->tables_over)
+    uint64_t allowed = first->cache_share - s->o.cache_bytes / CACHE_PART_MIN;
+    if (!atomic_exchange(&first->tables_over, bytes > allowed) && bytes > allowed)
         log_warn("disk.tables_over_budget", "allowed_bytes=%llu", (unsigned long long)allowed);
-    s->tables_over = bytes > allowed;
-    s->cache_room = smaller(s->o.cache_bytes, s->cache_share - smaller(bytes, allowed));
-    block_cache_resize(s->cache, s->cache_room);
+    first->cache_room = smaller(s->o.cache_bytes, first->cache_share - smaller(bytes, allowed));
+    block_cache_resize(first->cache, first->cache_room);
 }
 
 void pressure_measure(struct disk_service *s)
@@ -114,10 +136,10 @@ void pressure_measure(struct disk_service *s)
     const struct disk_limits *limits = &s->o.limits;
 
     /* Disks overshoot a level that has just fallen, so each pool aims at a part of its memory. */
-    counter_add(disk_write_buffer_bytes,
-                pool_measure(&s->drafts, s, drafts_held, limits->buffers_bytes / 3, DRAFTS_LEVEL_MIN));
-    counter_add(disk_map_change_bytes,
-                pool_measure(&s->changes, s, changes_held, limits->changes_bytes / 2, CHANGES_LEVEL_MIN));
+    counter_add(disk_write_buffer_bytes, pool_measure(&s->drafts, &s->first->drafts, s, drafts_held,
+                                                      limits->buffers_bytes / 3, DRAFTS_LEVEL_MIN));
+    counter_add(disk_map_change_bytes, pool_measure(&s->changes, &s->first->changes, s, changes_held,
+                                                    limits->changes_bytes / 2, CHANGES_LEVEL_MIN));
     pressure_tables(s);
     s->measure_due = false;
 }
@@ -140,16 +162,18 @@ void pressure_tick(struct disk *disk)
 {
     struct disk_service *s = disk->service;
 
+    fit_nodes(s, s->own_disks); /* Other loops may have opened or closed some. */
     if (s->measure_due)
         relieve(s);
     /* Buffers that fill slowly leave their memory to the busy ones. */
-    if (s->drafts.bytes > s->o.limits.buffers_bytes / 6 && disk->draft_bytes > 0 && takes_part(disk))
+    if (s->first->drafts.all_bytes > s->o.limits.buffers_bytes / 6 && disk->draft_bytes > 0 &&
+        takes_part(disk))
         draft_seal(disk);
 }
 
 uint32_t pressure_scribe_bytes(const struct disk_service *s)
 {
-    uint64_t bytes = s->o.limits.buffers_bytes / 4 / (s->checkpoints + 1);
+    uint64_t bytes = s->o.limits.buffers_bytes / 4 / (s->first->checkpoints + 1);
 
     return (uint32_t)smaller(bytes > SCRIBE_BYTES_MIN ? bytes : SCRIBE_BYTES_MIN,
                              (uint64_t)s->o.limits.map_blocks * BLOCK_BYTES);

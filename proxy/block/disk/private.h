@@ -6,6 +6,7 @@
 #ifndef PROXY_BLOCK_PRIVATE_H
 #define PROXY_BLOCK_PRIVATE_H
 
+#include "base/loops.h"
 #include "proto/disk.pb-c.h"
 #include "proxy/block/disk/cache.h"
 #include "proxy/block/disk/delta.h"
@@ -188,6 +189,8 @@ struct disk {
     int                  failed;                  /* What every call gets from now on; 0: none. */
     struct shard         shard;                   /* Its ring is held. */
     struct head          head;                    /* As last written. */
+    _Atomic uint64_t     size;                    /* Of the head, for callers on other loops, ... */
+    bool                 encrypted;               /* ... like this. */
     struct credit        head_lock;
     struct credit        inflight;                /* Requests. */
     struct disk_watch   *watches;
@@ -271,37 +274,54 @@ struct disk {
 struct disk_pool {
     uint64_t bytes;
     uint64_t level;                               /* The most for one disk; 0: there is enough. */
+    _Atomic uint64_t all_bytes;                   /* In the first service: of all loops. */
 };
 
+/* There is one for each loop. The first is the one that disk_service_new() returns. */
 struct disk_service {
-    struct disk_service_options o;                /* No limit is 0, nor the cache. */
+    struct disk_service_options o;                /* No limit is 0, nor the cache. Limits are those of the process. */
+    struct disk_service        *first;
     struct env                 *env;
     struct rpc                 *seat;             /* See disk_service_serve(). */
     uint8_t                     replicas;         /* Of the index ring that has the disks' rows: the widest. */
     struct disk                *disks;
-    uint32_t                    asked;            /* Calls of other processes being answered. */
-    struct waitq                state_q;          /* One was opened or closed, or answered. */
+    struct wait_group           asked;            /* Calls that the end of the service has to wait for. */
+    struct waitq                state_q;          /* One was opened or closed. */
     bool                        stopping;
     struct task_group           watchdog;   /* From disk_service_stopping() on. */
     struct disk_pool            drafts, changes;
     bool                        measure_due;      /* They have changed. */
-    uint32_t                    checkpoints;      /* Being written. */
     struct credit               moving;           /* Bytes of blocks that are copied into new segments. */
     struct nodes               *nodes;
     struct needs_cache         *needs;            /* NULL until somebody asks. */
     struct forward_slot        *forwards;         /* Cache of forward.c; NULL until it is needed. */
-    struct block_cache               *cache;            /* Of o.cache_bytes. */
-    uint64_t                    cache_share;      /* Bytes for the cache and all segment tables together; see pressure.c. */
-    uint64_t                    cache_room;       /* What the tables leave to the cache. */
-    uint64_t                    tables_bytes;
-    bool                        tables_over;      /* They do not fit. */
-    struct flights              flights;
+    uint64_t                    own_tables_bytes;
+    uint32_t                    own_disks;        /* As last counted. */
     uint32_t                    flight_wait_ms;   /* FLIGHT_WAIT_MS, but in tests. */
     struct buf                 *zeros;            /* WINDOW_BLOCKS blocks. */
+
+    /* Only in the first, for all loops. */
+    struct disk_service        *home[LOOPS_MAX];  /* Those that get disks: the others, or else itself. */
+    uint32_t                    homes;
+    bool                        ending;           /* It is being freed. Its own loop's to use. */
+    _Atomic uint32_t            checkpoints;      /* Being written. */
+    _Atomic uint32_t            all_disks;
+    struct block_cache         *cache;            /* Of o.cache_bytes. */
+    struct flights              flights;
+    uint64_t                    cache_share;      /* Bytes for the cache and all segment tables together; see pressure.c. */
+    _Atomic uint64_t            cache_room;       /* What the tables leave to the cache. */
+    _Atomic uint64_t            tables_bytes;
+    atomic_bool                 tables_over;      /* They do not fit. */
 };
+
+/* --- loops.c --- */
+/* Runs 'fn' on the loop of each service of the process, the first one last, until it fails. */
+WAITS int disk_on_each_loop(struct disk_service *first, int (*fn)(struct disk_service *s, const void *arg), const void *arg);
 
 /* --- service.c --- */
 const char *disk_name(const struct disk_id *id, char out[2 * DISK_ID_BYTES + 1]);
+WAITS void disk_service_close_all(struct disk_service *s);
+void       disk_service_watch_closes(struct disk_service *s);
 struct disk *disk_find_local(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot);   /* In any state. */
 WAITS int disk_look_at_epoch(struct disk *disk, int64_t deadline, struct error *err);   /* Fails the disk if it has a later writer. */
 int  disk_task_begin(struct disk *disk, const char *name, task_fn fn, void *arg);
@@ -601,6 +621,7 @@ struct node {
 };
 struct nodes *nodes_new(size_t bytes_max);
 struct nodes *nodes_free(struct nodes *nodes);
+void      nodes_resize(struct nodes *nodes, size_t bytes_max);
 WAITS int nodes_get(struct disk *disk, uint64_t ref, uint32_t sum, uint64_t number, bool leaf, struct node **ret_node,
                    struct error *err);
 /* The head of a segment with so many compressed blocks. */

@@ -55,7 +55,7 @@ static uint32_t from_memory(struct window *w, const struct buf_part *part)
 /* From the cache, or later from a device. */
 static int from_segment(struct window *w, uint32_t i, uint32_t n, uint32_t *ret_done, struct error *err)
 {
-    struct block_cache *cache = w->disk->service->cache;
+    struct block_cache *cache = w->disk->service->first->cache;
     struct piece *p = &w->piece[w->pieces];
     int           rc = piece_at(w->disk, w->place[i], n, w->sum + i, p, err);
 
@@ -74,20 +74,20 @@ static int from_segment(struct window *w, uint32_t i, uint32_t n, uint32_t *ret_
     return 0;
 }
 
-/* Another read that is fetching some of the window's blocks, or NULL. */
-static struct flight *window_flight(const struct window *w)
+/* The loop of another read that is fetching some of the window's blocks, or NULL. They are in '*ret_piece'. */
+static struct env *window_flight(const struct window *w, struct piece *ret_piece)
 {
-    struct flights *flights = &w->disk->service->flights;
-    struct flight  *flight = NULL;
+    struct flights *flights = &w->disk->service->first->flights;
+    struct env     *loop = NULL;
 
-    for (uint32_t i = 0, n; i < w->count && flights->count > 0 && !flight; i += n) {
-        struct piece p;
-
+    for (uint32_t i = 0, n; i < w->count && flights->count > 0 && !loop; i += n) {
         n = run_of(w, i);
-        if (place_stored(w->place[i]) && piece_at(w->disk, w->place[i], n, w->sum + i, &p, NULL) == 0)
-            flight = flight_find(flights, p.blob.id, p.block, n);
+        if (!place_stored(w->place[i]) || piece_at(w->disk, w->place[i], n, w->sum + i, ret_piece, NULL) != 0)
+            continue;
+        ret_piece->blocks = n;
+        loop = flight_find(flights, ret_piece->blob.id, ret_piece->block, n);
     }
-    return flight;
+    return loop;
 }
 
 /* Finds the places of the blocks, once no other read is fetching any of them or that has taken too long. */
@@ -98,17 +98,18 @@ WAITS static int window_look(struct window *w, uint64_t first, struct error *err
     bool                 late = false;
 
     for (;;) {
-        int            rc = map_look(w->disk, first, w->count, w->place, w->sum, err);
-        struct flight *flight = rc || late ? NULL : window_flight(w);
+        struct piece p;
+        int          rc = map_look(w->disk, first, w->count, w->place, w->sum, err);
+        struct env  *loop = rc || late ? NULL : window_flight(w, &p);
 
-        if (!flight)
+        if (!loop)
             return rc;
         if (!deadline)
             deadline = env_now(s->env) + s->flight_wait_ms * NS_PER_MS;
         counter_inc(disk_cache_waits);
-        rc = waitq_wait(&flight->ended, deadline);
-        late = rc == -ETIMEDOUT;
-        if (rc && !late)
+        rc = flight_wait(&s->first->flights, loop, p.blob.id, p.block, p.blocks, deadline);
+        late = rc == -ETIMEDOUT || env_now(s->env) >= deadline;
+        if (rc && rc != -ETIMEDOUT)
             return error_set(err, rc, "the disk can't be read: %s", error_text(rc));
     }
 }
@@ -124,7 +125,7 @@ WAITS static int window_fetch(struct window *w, struct error *err)
 
         counter_add(disk_cache_misses, p->blocks);
         if (w->slot[i].keep)
-            flight_begin(&s->flights, &w->slot[i].flight, p->blob.id, p->block, p->blocks);
+            flight_begin(&s->first->flights, &w->slot[i].flight, s->env, p->blob.id, p->block, p->blocks);
     }
     rc = pieces_fetch(w->disk, w->piece, w->pieces, err);
     for (uint32_t i = 0; i < w->pieces; i++) {
@@ -135,8 +136,8 @@ WAITS static int window_fetch(struct window *w, struct error *err)
         if (!w->slot[i].keep)
             continue;
         if (rc == 0)
-            block_cache_put(s->cache, p->blob.id, p->block, p->blocks, p->part.buf->data + p->part.offset, w->keep == KEEP_AHEAD);
-        flight_end(&s->flights, &w->slot[i].flight);
+            block_cache_put(s->first->cache, p->blob.id, p->block, p->blocks, p->part.buf->data + p->part.offset, w->keep == KEEP_AHEAD);
+        flight_end(&s->first->flights, &w->slot[i].flight);
     }
     return rc;
 }
@@ -214,8 +215,8 @@ int disk_range_check(const struct disk *disk, uint64_t offset, uint64_t size, st
     return 0;
 }
 
-WAITS int disk_read_stored(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena, struct buf_part **ret_parts,
-                           uint32_t *ret_count, struct error *err)
+WAITS static int read_stored_here(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena, struct buf_part **ret_parts,
+                                  uint32_t *ret_count, struct error *err)
 {
     uint64_t first = offset / BLOCK_BYTES, end = (offset + size + BLOCK_BYTES - 1) / BLOCK_BYTES;
     int      rc = disk_range_check(disk, offset, size, err);
@@ -237,4 +238,15 @@ WAITS int disk_read_stored(struct disk *disk, uint64_t offset, uint32_t size, st
     counter_inc(disk_reads);
     counter_add(disk_read_bytes, size);
     return 0;
+}
+
+WAITS int disk_read_stored(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena, struct buf_part **ret_parts,
+                           uint32_t *ret_count, struct error *err)
+{
+    struct task_visit visit;
+
+    task_visit(&visit, disk->service->env);
+    int rc = read_stored_here(disk, offset, size, arena, ret_parts, ret_count, err);
+    task_visit_end(&visit);
+    return rc;
 }

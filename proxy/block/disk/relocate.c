@@ -32,11 +32,10 @@ WAITS static int drain(struct disk *disk)
     return disk_pack(disk, false);
 }
 
-int disk_service_drain(struct disk_service *s, const struct policy *policy)
+WAITS static int drain_loop(struct disk_service *s, const void *policy_bit)
 {
-    uint64_t bit = UINT64_C(1) << policy->index;
+    uint64_t bit = *(const uint64_t *)policy_bit;
 
-    assert(policy->successor);
     for (uint32_t i = 0; i < DRAIN_DISKS_MAX && !s->stopping; i++) {
         struct disk *disk = s->disks;
 
@@ -47,17 +46,27 @@ int disk_service_drain(struct disk_service *s, const struct policy *policy)
         if (disk->state != DISK_OPEN)
             break;
         disk->handles++;
-        s->asked++; /* The service outlives this. */
         int rc = drain(disk);
         if (rc == 0)
             disk->stored_in &= ~bit;
         disk_close(disk);
-        s->asked--;
-        waitq_wake_all(&s->state_q);
         if (rc)
             return rc;
     }
     return -EAGAIN;
+}
+
+int disk_service_drain(struct disk_service *s, const struct policy *policy)
+{
+    uint64_t bit = UINT64_C(1) << policy->index;
+
+    assert(policy->successor);
+    if (s->stopping)
+        return -EAGAIN;
+    wait_group_add(&s->asked, 1); /* The services outlive this. */
+    int rc = disk_on_each_loop(s, drain_loop, &bit);
+    wait_group_done(&s->asked);
+    return rc;
 }
 
 /* --- Moving. --- */
@@ -166,7 +175,7 @@ int disk_relocate(struct disk_service *s, const struct disk_id *id, const struct
     assert(how->from->successor);
     if (rc)
         return rc;
-    s->asked++; /* The service outlives this. */
+    wait_group_add(&s->asked, 1); /* The service outlives this. */
     rc = disk_head_read(s, &m.shard, env_now(s->env) + CALL_MS * NS_PER_MS, &head, err);
     m.own_group = head.own_group;
     head_done(&head);
@@ -175,7 +184,6 @@ int disk_relocate(struct disk_service *s, const struct disk_id *id, const struct
     else if (rc == -ENOENT)
         rc = 0;
     disk_shard_drop(&m.shard);
-    s->asked--;
-    waitq_wake_all(&s->state_q);
+    wait_group_done(&s->asked);
     return rc ? rc : m.failure;
 }

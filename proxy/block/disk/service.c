@@ -1,7 +1,6 @@
-/* proxy/block/disk/service.c - the disks that a process has open. */
+/* proxy/block/disk/service.c - the disks that one loop of a process has open. */
 #include <stdlib.h>
 
-#include "base/budget.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "proxy/block/disk/shared_io.h"
@@ -13,69 +12,6 @@ enum {
     STOP_LOOK_MS = 100,
     CLOSE_INDEXES_MAX = 8            /* With so many the next open would take longer than it has to. */
 };
-
-static void service_done(struct disk_service *s)
-{
-    needs_cache_free(s->needs);
-    free(s->forwards);
-    nodes_free(s->nodes);
-    block_cache_free(s->cache);
-    buf_unref(s->zeros);
-    free(s);
-}
-
-static struct disk_limits limits_of(const struct disk_limits *given)
-{
-    return (struct disk_limits) {
-        .batch_blocks = given->batch_blocks ? given->batch_blocks : BATCH_BLOCKS,
-        .draft_blocks = given->draft_blocks ? given->draft_blocks : DRAFT_BLOCKS,
-        .direct_blocks = given->direct_blocks ? given->direct_blocks : DIRECT_BLOCKS,
-        .map_blocks = given->map_blocks ? given->map_blocks : SEGMENT_BLOCKS,
-        .pending_bytes = given->pending_bytes ? given->pending_bytes : PENDING_BYTES,
-        .indexes = given->indexes ? given->indexes : INDEXES_MAX,
-        .delta_bytes = given->delta_bytes ? given->delta_bytes : DELTA_BYTES,
-        .fresh_blocks = given->fresh_blocks ? given->fresh_blocks : FRESH_BLOCKS,
-        .dead_blocks = given->dead_blocks ? given->dead_blocks : DEAD_BLOCKS,
-        .settle_ms = given->settle_ms ? given->settle_ms : SETTLE_MS,
-        .nodes_bytes = given->nodes_bytes ? given->nodes_bytes : budget_share(BUDGET_DISK_MAPS),
-        .table_page_bytes = given->table_page_bytes ? given->table_page_bytes : TABLE_PAGE_BYTES,
-        .buffers_bytes = given->buffers_bytes ? given->buffers_bytes : budget_share(BUDGET_DISK_WRITES),
-        .changes_bytes = given->changes_bytes ? given->changes_bytes : budget_share(BUDGET_DISK_CHANGES),
-    };
-}
-
-int disk_service_new(const struct disk_service_options *options, struct disk_service **ret_service, struct error *err)
-{
-    struct disk_limits   limits = limits_of(&options->limits);
-    uint64_t             cache_bytes = options->cache_bytes ? options->cache_bytes : budget_share(BUDGET_DISK_CACHE);
-    struct disk_service *s = calloc(1, sizeof *s);
-
-    if (!s || !(s->nodes = nodes_new(limits.nodes_bytes)) || !(s->zeros = buf_new(WINDOW_BLOCKS * BLOCK_BYTES)) ||
-        !(s->cache = block_cache_new(cache_bytes))) {
-        if (s)
-            service_done(s);
-        return error_set(err, -ENOMEM, "no memory for virtual disks");
-    }
-    memset(s->zeros->data, 0, s->zeros->capacity);
-    s->o = *options;
-    s->o.limits = limits;
-    s->o.cache_bytes = s->cache_room = cache_bytes;
-    s->cache_share = cache_bytes > budget_share(BUDGET_DISK_CACHE) ? cache_bytes : budget_share(BUDGET_DISK_CACHE);
-    s->flight_wait_ms = FLIGHT_WAIT_MS;
-    s->env = options->env;
-    task_group_init(&s->watchdog, s->env->sched);
-    credit_init(&s->moving, limits.buffers_bytes / 4 + SEGMENT_BLOCKS * BLOCK_BYTES, UINT32_MAX);
-    for (uint8_t replicas = 1; replicas <= ROW_RING_MAX; replicas++)
-        if (options->index_ring(options->index_ring_ctx, replicas))
-            s->replicas = replicas;
-    if (s->replicas > 0) {
-        manage_register(s);
-        *ret_service = s;
-        return 0;
-    }
-    service_done(s);
-    return error_set(err, -E_UNAVAILABLE, "virtual disks need an index ring");
-}
 
 static void cancel_chores_if_failed(struct disk *disk);
 
@@ -105,26 +41,13 @@ WAITS static void give_up_stalled_closes(void *arg)
     }
 }
 
-void disk_service_stopping(struct disk_service *s)
+void disk_service_watch_closes(struct disk_service *s)
 {
-    if (!s || s->stopping)
-        return;
-    s->stopping = true;
     (void)task_spawn(s->env->sched, &s->watchdog, "disk.watchdog", give_up_stalled_closes, s);   /* Without it, the stop may take longer. */
 }
 
-void disk_rings_changed(struct disk_service *s)
+WAITS void disk_service_close_all(struct disk_service *s)
 {
-    for (struct disk *disk = s ? s->disks : NULL; disk; disk = disk->next)
-        waitq_wake_one(&disk->commit_q);
-}
-
-WAITS struct disk_service *disk_service_free(struct disk_service *s)
-{
-    if (!s)
-        return NULL;
-    s->stopping = true;
-    manage_stop(s);
     for (struct disk *disk = s->disks; disk; disk = disk ? disk->next : s->disks)
         if (disk->before) {
             before_forget(disk);
@@ -137,8 +60,6 @@ WAITS struct disk_service *disk_service_free(struct disk_service *s)
         disk_close(disk);
     }
     task_group_close(&s->watchdog);
-    service_done(s);
-    return NULL;
 }
 
 const char *disk_name(const struct disk_id *id, char out[2 * DISK_ID_BYTES + 1])
@@ -320,8 +241,8 @@ WAITS int disk_look_at_epoch(struct disk *disk, int64_t deadline, struct error *
     return rc;
 }
 
-WAITS int disk_open(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags, int64_t deadline,
-                    struct disk **ret_disk, struct error *err)
+WAITS static int open_here(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags, int64_t deadline,
+                           struct disk **ret_disk, struct error *err)
 {
     struct disk *disk;
     int          rc;
@@ -358,9 +279,23 @@ WAITS int disk_open(struct disk_service *s, const struct disk_id *id, const stru
         disk_free(disk);
     } else {
         disk->state = DISK_OPEN;
+        disk->size = disk->head.view.size;
+        disk->encrypted = disk->head.key.size > 0;
         *ret_disk = disk;
     }
     waitq_wake_all(&s->state_q);
+    return rc;
+}
+
+WAITS int disk_open(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags, int64_t deadline,
+                    struct disk **ret_disk, struct error *err)
+{
+    struct disk_service *home = disk_service_for(s, id);
+    struct task_visit    visit;
+
+    task_visit(&visit, home->env);
+    int rc = open_here(home, id, snapshot, flags, deadline, ret_disk, err);
+    task_visit_end(&visit);
     return rc;
 }
 
@@ -418,17 +353,16 @@ WAITS static void finish(struct disk *disk)
         log_warn("disk.close_late", "disk=%s why=\"%s\"", disk_name(&disk->id, name), error_text(rc));
 }
 
-WAITS struct disk *disk_close(struct disk *disk)
+WAITS static void close_here(struct disk *disk)
 {
-    struct disk_service *s;
+    struct disk_service *s = disk->service;
 
-    if (disk && disk->share) {
+    if (disk->share) {
         shared_close(disk);
-        return NULL;
+        return;
     }
-    if (!disk || --disk->handles > 0)
-        return NULL;
-    s = disk->service;
+    if (--disk->handles > 0)
+        return;
     disk->state = DISK_CLOSING;
     if (!disk->failed && !disk->read_only && disk_look_at_epoch(disk, env_now(s->env) + CLOSE_LOOK_MS * NS_PER_MS, NULL) == -ENOENT)
         disk_fail(disk, -E_FENCED, "the disk was deleted");
@@ -438,10 +372,21 @@ WAITS struct disk *disk_close(struct disk *disk)
     before_forget(disk);
     disk_free(disk);
     waitq_wake_all(&s->state_q);
+}
+
+WAITS struct disk *disk_close(struct disk *disk)
+{
+    struct task_visit visit;
+
+    if (!disk)
+        return NULL;
+    task_visit(&visit, disk->service->env);
+    close_here(disk);
+    task_visit_end(&visit);
     return NULL;
 }
 
 uint64_t disk_size(const struct disk *disk)
 {
-    return disk->head.view.size;
+    return disk->size;
 }

@@ -112,9 +112,9 @@ WAITS static bool worth_waiting(struct share *share, struct writer writer)
     return rc == 0 || rc == -EAGAIN;
 }
 
-/* NULL: the outcome is unknown. */
+/* NULL: the outcome is unknown, unless '*ret_no_room': this process had no room to send it. */
 WAITS static struct rpc_message *call(struct share *share, struct writer writer, struct rpc_message *message,
-                                      int64_t deadline)
+                                      int64_t deadline, bool *ret_no_room)
 {
     struct disk_service *s = share->handle.service;
     struct rpc_message *answer = NULL;
@@ -131,6 +131,7 @@ WAITS static struct rpc_message *call(struct share *share, struct writer writer,
     while (rc == -ETIMEDOUT && env_now(s->env) < deadline && worth_waiting(share, writer));
     if (rc == 0 && reply->code == 0 && reply->message && reply->message->head)
         answer = rpc_message_ref(reply->message);
+    *ret_no_room = rc == 0 && reply->code == -E_OVERLOAD && !reply->sent;
     rpc_fan_close(&fan);
     return answer;
 }
@@ -244,8 +245,11 @@ WAITS static int request(struct share *share, const Rs__DiskIo *io, struct buf *
         struct rpc_message *message = message_new(share, writer.epoch, io, data);
         if (!message)
             continue;
-        *ret_reply = call(share, writer, message, deadline);
+        bool no_room;
+        *ret_reply = call(share, writer, message, deadline, &no_room);
         rpc_message_unref(message);
+        if (no_room)
+            continue;
         if (*ret_reply) {
             rc = ((const Rs__DiskTold *)(*ret_reply)->head)->error;
             return rc ? error_set(err, rc, "the disk's writer: %s", error_text(rc)) : 0;
@@ -357,8 +361,8 @@ int shared_extents(struct disk *handle, const struct disk_id *since, uint64_t of
 
 /* --- Opening and closing. --- */
 
-int disk_open_shared(struct disk_service *s, const struct disk_id *id, const struct disk_user *user,
-                     int64_t deadline, struct disk **ret_disk, struct error *err)
+WAITS static int open_here(struct disk_service *s, const struct disk_id *id, const struct disk_user *user,
+                           int64_t deadline, struct disk **ret_disk, struct error *err)
 {
     struct disk_info info;
     int rc = disk_info(s, id, deadline, &info, err);
@@ -374,6 +378,8 @@ int disk_open_shared(struct disk_service *s, const struct disk_id *id, const str
     share->handle.id = *id;
     share->handle.read_only = user->read_only;
     share->handle.head = (struct head){.view.size = info.size, .key = info.key};
+    share->handle.size = info.size;
+    share->handle.encrypted = info.key.size > 0;
     share->user = *user;
     share->id = env_random64(s->env);
     /* It may replace a connection with writes on their way, or a guest that still runs. */
@@ -384,6 +390,18 @@ int disk_open_shared(struct disk_service *s, const struct disk_id *id, const str
         shared_close(&share->handle);
     else
         *ret_disk = &share->handle;
+    return rc;
+}
+
+int disk_open_shared(struct disk_service *s, const struct disk_id *id, const struct disk_user *user,
+                     int64_t deadline, struct disk **ret_disk, struct error *err)
+{
+    struct disk_service *home = disk_service_for(s, id);
+    struct task_visit visit;
+
+    task_visit(&visit, home->env);
+    int rc = open_here(home, id, user, deadline, ret_disk, err);
+    task_visit_end(&visit);
     return rc;
 }
 

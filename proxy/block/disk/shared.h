@@ -8,7 +8,7 @@
 
 struct disk_user {
     bool read_only;
-    /* Asked before each epoch is used, and must not answer from a cache. -E_FENCED: it has lost the disk. */
+    /* Asked on the disk's loop before each epoch is used, and must not answer from a cache. -E_FENCED: it has lost the disk. */
     WAITS int (*admit)(void *ctx, struct error *err);
     void *ctx;
 };

@@ -130,7 +130,6 @@ int shared_answer(struct disk_service *s, const struct disk_id *id, const struct
     if (!disk || disk->head.epoch != io->epoch)
         return -E_FENCED;
     disk->handles++;
-    s->asked++;
     /* The journals refuse a deposed writer's changes, but nothing would stop its reads. */
     int rc = shared_changes(io) ? refuse_duplicate(disk, io) : shared_confirm(disk, request->deadline, err);
     int error = rc ? 0 : run(disk, io, request->message, reply, err);
@@ -138,7 +137,5 @@ int shared_answer(struct disk_service *s, const struct disk_id *id, const struct
         rc = error == -ECANCELED ? -E_UNAVAILABLE : shared_confirm(disk, request->deadline, err);
     ((Rs__DiskTold *)reply->head)->error = error;
     disk_close(disk);
-    s->asked--;
-    waitq_wake_all(&s->state_q);
     return rc;
 }

@@ -211,7 +211,7 @@ WAITS int disk_write_stored(struct disk *disk, uint64_t offset, uint64_t size, c
     return rc ? rc : change(disk, offset, size, &(struct cursor) { .part = parts }, write_whole, NULL, err);
 }
 
-WAITS int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *parts, uint32_t count, struct error *err)
+WAITS static int write_here(struct disk *disk, uint64_t offset, const struct buf_part *parts, uint32_t count, struct error *err)
 {
     struct ciphered encrypted;
     struct cursor   data = { .part = parts };
@@ -236,6 +236,16 @@ WAITS int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *
     counter_inc(disk_writes);
     counter_add(disk_write_bytes, size);
     return 0;
+}
+
+WAITS int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *parts, uint32_t count, struct error *err)
+{
+    struct task_visit visit;
+
+    task_visit(&visit, disk->service->env);
+    int rc = write_here(disk, offset, parts, count, err);
+    task_visit_end(&visit);
+    return rc;
 }
 
 WAITS static int zero_some(struct disk *disk, uint64_t first, uint64_t count, uint64_t place, struct error *err)
@@ -267,7 +277,7 @@ WAITS static int zero_whole(struct disk *disk, uint64_t first, uint64_t count, s
     return rc;
 }
 
-WAITS int disk_zero(struct disk *disk, uint64_t offset, uint64_t size, bool keep_allocated, struct error *err)
+WAITS static int zero_here(struct disk *disk, uint64_t offset, uint64_t size, bool keep_allocated, struct error *err)
 {
     uint64_t place = keep_allocated ? PLACE_ZERO : PLACE_HOLE;
     int      rc = check_write(disk, offset, size, err);
@@ -275,4 +285,14 @@ WAITS int disk_zero(struct disk *disk, uint64_t offset, uint64_t size, bool keep
     if (rc == 0 && disk->share)
         return shared_zero(disk, offset, size, keep_allocated, err);
     return rc ? rc : change(disk, offset, size, NULL, zero_whole, &place, err);
+}
+
+WAITS int disk_zero(struct disk *disk, uint64_t offset, uint64_t size, bool keep_allocated, struct error *err)
+{
+    struct task_visit visit;
+
+    task_visit(&visit, disk->service->env);
+    int rc = zero_here(disk, offset, size, keep_allocated, err);
+    task_visit_end(&visit);
+    return rc;
 }

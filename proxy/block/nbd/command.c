@@ -132,7 +132,7 @@ WAITS static int run_zero(struct nbd_request *r, struct error *err)
     return rc;
 }
 
-static int run_cache(struct nbd_request *r, struct error *err)
+WAITS static int run_cache(struct nbd_request *r, struct error *err)
 {
     (void)err;
     disk_prefetch(r->connection->disk, r->call.offset,
@@ -248,7 +248,7 @@ static const struct command {
 void nbd_request_run(void *request)
 {
     struct nbd_request   *r = request;
-    struct env           *env = r->connection->server->env;
+    struct env           *env = r->connection->env;
     const struct command *command = &commands[r->call.command];
     struct error          err;
     int                   rc = 0;

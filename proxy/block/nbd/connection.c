@@ -26,7 +26,7 @@ enum {
 
 static int64_t deadline_in(struct nbd_connection *c, uint32_t ms)
 {
-    return env_now(c->server->env) + ms * NS_PER_MS;
+    return env_now(c->env) + ms * NS_PER_MS;
 }
 
 /* --- Handshake. --- */
@@ -97,6 +97,21 @@ static uint64_t share_of(const struct nbd_connection *c)
     return share < NBD_SHARE_MIN ? NBD_SHARE_MIN : share > NBD_SHARE_MAX ? NBD_SHARE_MAX : share;
 }
 
+/* With 'give' it does not wait for room. */
+WAITS static int large_room(struct nbd_server *server, uint32_t bytes, bool give)
+{
+    struct task_visit visit;
+    int               rc = 0;
+
+    task_visit(&visit, server->large_env);
+    if (give)
+        credit_give(&server->large, bytes);
+    else
+        rc = credit_take(&server->large, bytes, TASK_FOREVER);
+    task_visit_end(&visit);
+    return rc;
+}
+
 /* Waits until the connection may have another request that holds so many bytes. */
 WAITS static int take_room(struct nbd_connection *c, uint32_t bytes, bool *ret_large)
 {
@@ -109,17 +124,18 @@ WAITS static int take_room(struct nbd_connection *c, uint32_t bytes, bool *ret_l
         share = share_of(c);
     }
     *ret_large = bytes > share;
-    return rc == 0 && *ret_large ? credit_take(&c->server->large, bytes, TASK_FOREVER) : rc;
+    return rc == 0 && *ret_large ? large_room(c->server, bytes, false) : rc;
 }
 
-static void give_room(struct nbd_connection *c, uint32_t bytes, bool large)
+WAITS static void give_room(struct nbd_connection *c, uint32_t bytes, bool large)
 {
     if (large)
-        credit_give(&c->server->large, bytes);
+        large_room(c->server, bytes, true);
     else
         c->bytes -= bytes;
     c->has_large = c->has_large && !large;
-    c->server->busy -= --c->requests == 0;
+    if (--c->requests == 0)
+        c->server->busy--;
     waitq_wake_all(&c->room);
 }
 
@@ -131,7 +147,8 @@ WAITS static int request_new(struct nbd_connection *c, const struct nbd_call *ca
     if (rc != 0)
         return rc;
     struct nbd_request *r = malloc(sizeof *r);
-    c->server->busy += c->requests++ == 0;
+    if (c->requests++ == 0)
+        c->server->busy++;
     c->has_large = c->has_large || large;
     if (!large)
         c->bytes += bytes;
@@ -146,7 +163,7 @@ WAITS static int request_new(struct nbd_connection *c, const struct nbd_call *ca
     r->held = bytes;
     r->large = large;
     r->silent = false;
-    r->started = env_now(c->server->env);
+    r->started = env_now(c->env);
     r->parts = NULL;
     r->part_count = 0;
     arena_init(&r->arena, ARENA_LIMIT_DEFAULT);
@@ -155,7 +172,7 @@ WAITS static int request_new(struct nbd_connection *c, const struct nbd_call *ca
     return 0;
 }
 
-static void request_free(struct nbd_request *r)
+WAITS static void request_free(struct nbd_request *r)
 {
     for (uint32_t i = 0; i < r->part_count; i++)
         buf_unref(r->parts[i].buf);
@@ -219,7 +236,7 @@ WAITS static void begin(struct nbd_connection *c, struct nbd_request *r)
 {
     /* A flush has nothing to do, and to fetch ahead is not waited for. */
     if (r->call.command == NBD_CMD_FLUSH || r->call.command == NBD_CMD_CACHE ||
-        task_spawn(c->server->env->sched, &c->group, "nbd.request", nbd_request_run, r) != 0)
+        task_spawn(c->env->sched, &c->group, "nbd.request", nbd_request_run, r) != 0)
         nbd_request_run(r);
 }
 
@@ -276,13 +293,19 @@ WAITS static int next_request(struct nbd_connection *c)
     return 0;
 }
 
+static void count_as_leaving(struct nbd_connection *c)
+{
+    c->shared->leaving += !c->leaving;
+    c->leaving = true;
+}
+
 WAITS static void reader_run(void *arg)
 {
     struct nbd_connection *c = arg;
     int                    rc = 0;
 
     c->reader = task_self();
-    while (rc == 0 && !c->server->stopping && !c->broken)
+    while (rc == 0 && !c->server->stopping && !c->broken && !c->ending)
         rc = next_request(c);
     if (rc < 0 && rc != -ECANCELED)
         c->gone = true;
@@ -294,13 +317,13 @@ WAITS static void reader_run(void *arg)
     }
     c->reader = NULL;
     c->reading = false;
-    c->shared->leaving++;
+    count_as_leaving(c);
     waitq_wake_all(&c->work);
 }
 
 /* --- Replies. --- */
 
-static void forget_replies(struct nbd_connection *c, uint32_t count)
+WAITS static void forget_replies(struct nbd_connection *c, uint32_t count)
 {
     while (c->done && count-- > 0) {
         struct nbd_request *r = c->done;
@@ -361,8 +384,8 @@ WAITS static void serve(struct nbd_connection *c)
 {
     int rc = 0;
 
-    task_group_init(&c->group, c->server->env->sched);
-    bool started = c->reading = task_spawn(c->server->env->sched, &c->group, "nbd.reader", reader_run, c) == 0;
+    task_group_init(&c->group, c->env->sched);
+    c->reading = task_spawn(c->env->sched, &c->group, "nbd.reader", reader_run, c) == 0;
     while (rc == 0 && (c->reading || c->requests > 0)) {
         if (!c->done)
             rc = waitq_wait(&c->work, TASK_FOREVER);
@@ -373,7 +396,7 @@ WAITS static void serve(struct nbd_connection *c)
     }
     task_group_close(&c->group);   /* Empty, unless this task was cancelled. */
     forget_replies(c, UINT32_MAX);
-    if (started && --c->shared->leaving == 0)
+    if (c->leaving && --c->shared->leaving == 0)
         waitq_wake_all(&c->shared->settled);
 }
 
@@ -410,13 +433,16 @@ void nbd_connection_run(void *connection)
     if (!c->broken)
         linger(c);
     nbd_close_export(c);
+    nbd_connection_return(c);
     nbd_connection_free(c);
 }
 
 void nbd_connection_end(struct nbd_connection *c)
 {
-    if (c->reader)
+    if (c->reader) {
+        count_as_leaving(c);   /* At once: the reader may be on another loop, and a successor must wait for its requests. */
         task_cancel(c->reader);
-    else if (!c->shared)
+    } else if (!c->shared) {
         conn_shutdown(c->conn);   /* It shakes hands still, or lingers. */
+    }
 }

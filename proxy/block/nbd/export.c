@@ -9,10 +9,23 @@ WAITS static int look_up(struct nbd_connection *c, struct nbd_export *ret, struc
 {
     const struct nbd_options *options = &c->server->options;
     struct slice              name = slice_of(c->shake.name.bytes, c->shake.name.size);
+    struct task_visit         visit;
+    int                       rc;
 
+    task_visit(&visit, c->server->env);
     if (c->server->stopping)
-        return error_set(err, -ECANCELED, "the server is stopping");
-    return options->find_for ? options->find_for(options->ctx, &c->client, name, ret, err) : options->find(options->ctx, name, ret, err);
+        rc = error_set(err, -ECANCELED, "the server is stopping");
+    else if (options->find_for)
+        rc = options->find_for(options->ctx, &c->client, name, ret, err);
+    else
+        rc = options->find(options->ctx, name, ret, err);
+    task_visit_end(&visit);
+    return rc;
+}
+
+static struct disk_service *disks_here(const struct nbd_connection *c)
+{
+    return c->loop ? c->loop->service : c->server->options.disks;
 }
 
 WAITS static int admit(void *connection, struct error *err)
@@ -26,7 +39,7 @@ WAITS static int admit(void *connection, struct error *err)
 WAITS static int open_disk(struct nbd_connection *c, const struct nbd_export *export, int64_t deadline, struct disk **ret_disk,
                            struct error *err)
 {
-    struct disk_service *disks = c->server->options.disks;
+    struct disk_service *disks = disks_here(c);
     struct disk_user     user = { .read_only = export->read_only || export->at_snapshot, .admit = admit, .ctx = c };
 
     if (export->multiattach && !export->at_snapshot)
@@ -59,9 +72,9 @@ static bool is_guest(const struct nbd_connection *c)
 
 /* Connections of one process share an epoch. So nothing else stops the guest that an evacuated server left on another host, or the
  * writes that are still on their way in a stream that this one replaces. */
-WAITS static int evict_predecessors(const struct nbd_connection *c, const struct nbd_disk *shared, bool migrating)
+static void evict_predecessors(const struct nbd_connection *c, const struct nbd_disk *shared, bool migrating)
 {
-    for (struct nbd_connection *other = LIST_FIRST(&c->server->connections); other; other = LIST_NEXT(other, in_server)) {
+    for (struct nbd_connection *other = LIST_FIRST(&c->loop->connections); other; other = LIST_NEXT(other, in_loop)) {
         bool replaced = other->client.node == c->client.node ? other->client.way == NBD_BY_HOST : !migrating;
 
         if (other->shared == shared && replaced && is_guest(other)) {
@@ -69,26 +82,25 @@ WAITS static int evict_predecessors(const struct nbd_connection *c, const struct
             nbd_connection_end(other);
         }
     }
-    return task_yield();   /* They count as leaving when their readers have run. */
 }
 
 /* Among those who use the disk, once requests of connections that ended are through. */
 WAITS static int join(struct nbd_connection *c, const struct nbd_export *export, int64_t deadline, struct error *err)
 {
-    struct nbd_disk *shared = nbd_disk_get(c->server, &export->disk, &export->limits);
+    struct nbd_disk *shared = nbd_disk_get(c->loop, &export->disk, &export->limits);
     int              rc = 0;
 
     if (!shared)
         return error_set(err, -ENOMEM, "no memory");
     if (is_guest(c) && !export->multiattach)
-        rc = evict_predecessors(c, shared, export->late);
+        evict_predecessors(c, shared, export->late);
     while (rc == 0 && shared->leaving > 0)
         rc = waitq_wait(&shared->settled, deadline);
     if (rc == 0) {
         c->shared = shared;
         return 0;
     }
-    nbd_disk_put(c->server, shared);
+    nbd_disk_put(c->loop, shared);
     return error_set(err, rc, "requests of an earlier connection are still in progress");
 }
 
@@ -129,7 +141,7 @@ static bool may_wait(const struct nbd_connection *c, const struct nbd_export *ex
 
 int nbd_open_late(struct nbd_connection *c)
 {
-    int64_t      deadline = env_now(c->server->env) + c->server->options.transfer_ms * NS_PER_MS;
+    int64_t      deadline = env_now(c->env) + c->server->options.transfer_ms * NS_PER_MS;
     struct error err = { 0 };
     /* The handshake may be long ago, and the server evacuated since, or while the disk is being opened. */
     int          rc = look_up(c, &(struct nbd_export) { 0 }, &err);
@@ -161,9 +173,8 @@ int nbd_open_if_due(struct nbd_connection *c)
 WAITS static int find_export(struct nbd_connection *c, int64_t deadline, struct nbd_found *ret_found, bool *ret_exclusive,
                              struct error *err)
 {
-    const struct nbd_options *options = &c->server->options;
-    struct nbd_export         export = { 0 };
-    struct disk_info          info;
+    struct nbd_export export = { 0 };
+    struct disk_info  info;
 
     int rc = look_up(c, &export, err);
     if (rc != 0)
@@ -171,9 +182,11 @@ WAITS static int find_export(struct nbd_connection *c, int64_t deadline, struct 
     ret_found->read_only = export.read_only || export.at_snapshot;
     *ret_exclusive = !ret_found->read_only && !export.multiattach;
     bool opens = nbd_handshake_opens(&c->shake), late = opens && may_wait(c, &export);
+    if (opens && nbd_connection_move(c, &export.disk) != 0)
+        return error_set(err, -ENOMEM, "no memory");
     if ((opens && !late) || export.at_snapshot)
         return open_export(c, &export, deadline, ret_found, err);
-    rc = disk_info(options->disks, &export.disk, deadline, &info, err);
+    rc = disk_info(disks_here(c), &export.disk, deadline, &info, err);
     if (rc == 0) {
         ret_found->size = info.size;
         ret_found->has_snapshots = info.snapshots > 0;
@@ -195,9 +208,9 @@ WAITS static uint64_t own_epoch(struct nbd_connection *c, int64_t deadline)
     struct disk_info info;
     struct error     err;
 
-    if (!c->disk || disk_info(c->server->options.disks, &c->shared->id, deadline, &info, &err) != 0)
+    if (!c->disk || disk_info(disks_here(c), &c->shared->id, deadline, &info, &err) != 0)
         return NBD_EPOCH_UNKNOWN;
-    return info.owner == c->server->env->node_id ? info.epoch : NBD_EPOCH_UNKNOWN;
+    return info.owner == c->env->node_id ? info.epoch : NBD_EPOCH_UNKNOWN;
 }
 
 enum nbd_step nbd_answer_export(struct nbd_connection *c, int64_t deadline, struct text *out)
@@ -209,6 +222,7 @@ enum nbd_step nbd_answer_export(struct nbd_connection *c, int64_t deadline, stru
 
     if (rc != 0) {
         char name[NBD_EXPORT_NAME_MAX + 1];
+        nbd_connection_return(c);
         log_info("nbd.refused", "peer=%s export=\"%s\" rc=%s", c->client.peer,
                  nbd_logged_name(c, name), error_name(rc));
     }
@@ -239,5 +253,5 @@ void nbd_close_export(struct nbd_connection *c)
 {
     if (c->disk)
         c->disk = disk_close(c->disk);
-    c->shared = nbd_disk_put(c->server, c->shared);
+    c->shared = nbd_disk_put(c->loop, c->shared);
 }

@@ -56,7 +56,7 @@ struct nbd_options {
     struct tls          *tls;          /* NULL: none. */
     bool                 tls_required; /* For TCP: options other than NBD_OPT_STARTTLS are refused before it. */
     uint32_t             handshake_ms, transfer_ms;   /* 0: as above. */
-    /* -ENOENT; -EACCES; -EBUSY. 'ret' is filled. */
+    /* These are called on the loop of 'env'. -ENOENT; -EACCES; -EBUSY. 'ret' is filled. */
     WAITS int (*find)(void *ctx, struct slice name, struct nbd_export *ret, struct error *err);
     /* Instead of 'find', where it matters who asks. */
     WAITS int (*find_for)(void *ctx, const struct nbd_client *client, struct slice name, struct nbd_export *ret, struct error *err);

@@ -1,13 +1,15 @@
 /* proxy/block/nbd/private.h - what the files of this folder share: the server, its connections, requests in flight.
  *
  * A connection is two tasks and one for each request. The first shakes hands, then writes replies, and owns the end: it
- * goes when the reading one has ended and every request was answered. */
+ * goes when the reading one has ended and every request was answered. Once it has named its export, it runs on the
+ * event loop of that disk. */
 #ifndef PROXY_BLOCK_NBD_PRIVATE_H
 #define PROXY_BLOCK_NBD_PRIVATE_H
 
 #include <sys/queue.h>
 
 #include "base/arena.h"
+#include "base/loops.h"
 #include "proxy/block/nbd/input.h"
 #include "proxy/block/nbd/limits.h"
 #include "proxy/block/nbd/request.h"
@@ -31,6 +33,15 @@ struct nbd_disk {
     struct nbd_throttle throttle;
 };
 
+/* The connections to the disks of one event loop. The lists are that loop's. */
+struct nbd_loop {
+    struct nbd_loop     *next;
+    struct env          *env;
+    struct disk_service *service;
+    LIST_HEAD(, nbd_connection) connections;
+    struct nbd_disk     *disks;
+};
+
 /* A place where clients come in. */
 struct nbd_door {
     struct nbd_server *server;
@@ -39,22 +50,32 @@ struct nbd_door {
     bool               local;      /* The unix socket. */
 };
 
+/* It belongs to the loop of 'env'. */
 struct nbd_server {
     struct env           *env;
     struct nbd_options    options;
     struct nbd_door       tcp, local;
-    bool                  stopping;
+    atomic_bool           stopping;
     LIST_HEAD(, nbd_connection) connections;
     uint32_t              connection_count;
-    uint32_t              busy;    /* Those with requests in flight. */
-    struct nbd_disk      *disks;
-    struct credit         large;   /* Bytes of requests that are more than their connection's share. */
+    _Atomic uint32_t      busy;    /* Those with requests in flight. */
+    struct nbd_loop      *loops;
+    struct credit         large;   /* Bytes of requests that are more than their connection's share. ... */
+    struct env           *large_env;   /* ... It belongs to this loop, one of those that have disks. */
     struct wait_group     live;    /* Doors and connections. */
 };
 
 struct nbd_connection {
     struct nbd_server     *server;
     LIST_ENTRY(nbd_connection) in_server;
+    /* Changed only on the server's loop, which looks at nothing else of a connection that is away, but for 'task'. */
+    struct nbd_loop       *loop;       /* Where it is, or is going; NULL: with the server. */
+    struct disk_id         id;         /* Of its disk there. */
+    atomic_bool            ending;     /* It is to read no more requests. */
+
+    LIST_ENTRY(nbd_connection) in_loop;
+    struct task_visit      visit;
+    struct env            *env;        /* Of the loop that it is on. */
     struct conn           *conn;
     struct nbd_client      client;
     struct task           *task;       /* NULL until it runs. */
@@ -73,6 +94,7 @@ struct nbd_connection {
     struct nbd_request    *done, *done_last;   /* To be answered. */
     struct waitq           work;       /* The writer, until there is one. */
     bool                   broken;     /* Nothing more can be sent. */
+    bool                   leaving;    /* It counts in shared->leaving. */
     bool                   gone;       /* The client left without a word: what has not begun shall not begin. */
     uint64_t               served;     /* Requests so far. */
 };
@@ -118,7 +140,14 @@ void       nbd_reply_error(struct nbd_request *r, enum nbd_error error);
 
 /* server.c */
 void nbd_connection_free(struct nbd_connection *c);   /* Nothing of it runs but the caller. */
-struct nbd_disk *nbd_disk_get(struct nbd_server *server, const struct disk_id *id, const struct nbd_limits *limits);   /* Or NULL. */
-struct nbd_disk *nbd_disk_put(struct nbd_server *server, struct nbd_disk *disk);
+
+/* loop.c */
+/* Its first task goes on in the loop of that disk, until it returns. -ENOMEM. */
+WAITS int  nbd_connection_move(struct nbd_connection *c, const struct disk_id *id);
+WAITS void nbd_connection_return(struct nbd_connection *c);   /* Unless it is with the server. */
+WAITS void nbd_each_moved(struct nbd_server *server, void (*fn)(struct nbd_connection *c));   /* On the connection's loop. */
+void       nbd_loops_free(struct nbd_server *server);
+struct nbd_disk *nbd_disk_get(struct nbd_loop *loop, const struct disk_id *id, const struct nbd_limits *limits);   /* Or NULL. */
+struct nbd_disk *nbd_disk_put(struct nbd_loop *loop, struct nbd_disk *disk);
 
 #endif

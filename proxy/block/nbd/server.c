@@ -1,4 +1,4 @@
-/* proxy/block/nbd/server.c - listening, the list of connections, disks that several of them use, stopping. */
+/* proxy/block/nbd/server.c - listening, the list of connections, stopping. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,71 +12,6 @@ GAUGE(nbd_connections_open, "NBD connections open now.");
 COUNTER(nbd_connections_refused, "NBD connections closed at once because there were too many.");
 
 enum { ACCEPT_PAUSE_MS = 10 };
-
-/* --- Disks. --- */
-
-static struct nbd_disk *disk_find(const struct nbd_server *server, const struct disk_id *id)
-{
-    struct nbd_disk *disk = server->disks;
-
-    while (disk && memcmp(&disk->id, id, sizeof *id) != 0)
-        disk = disk->next;
-    return disk;
-}
-
-struct nbd_disk *nbd_disk_get(struct nbd_server *server, const struct disk_id *id, const struct nbd_limits *limits)
-{
-    struct nbd_disk *disk = disk_find(server, id);
-
-    if (!disk) {
-        disk = calloc(1, sizeof *disk);
-        if (!disk)
-            return NULL;
-        disk->id = *id;
-        disk->next = server->disks;
-        server->disks = disk;
-    }
-    disk->connections++;
-    nbd_throttle_set(&disk->throttle, limits);
-    return disk;
-}
-
-struct nbd_disk *nbd_disk_put(struct nbd_server *server, struct nbd_disk *disk)
-{
-    struct nbd_disk **at = &server->disks;
-
-    if (!disk || --disk->connections > 0)
-        return NULL;
-    while (*at != disk)
-        at = &(*at)->next;
-    *at = disk->next;
-    free(disk);
-    return NULL;
-}
-
-void nbd_set_limits(struct nbd_server *server, const struct disk_id *id, const struct nbd_limits *limits)
-{
-    struct nbd_disk *disk = disk_find(server, id);
-
-    if (disk)
-        nbd_throttle_set(&disk->throttle, limits);
-}
-
-void nbd_reconnect(struct nbd_server *server, const struct disk_id *id)
-{
-    const struct nbd_disk *disk = disk_find(server, id);
-
-    for (struct nbd_connection *c = LIST_FIRST(&server->connections); disk && c; c = LIST_NEXT(c, in_server))
-        if (c->shared == disk)
-            nbd_connection_end(c);
-}
-
-uint32_t nbd_connections(const struct nbd_server *server, const struct disk_id *id)
-{
-    const struct nbd_disk *disk = disk_find(server, id);
-
-    return disk ? disk->connections : 0;
-}
 
 /* --- Connections. --- */
 
@@ -105,6 +40,7 @@ void nbd_adopt(struct nbd_server *server, struct conn *conn, const struct nbd_cl
         return;
     }
     c->server = server;
+    c->env = server->env;
     c->conn = c->in.conn = conn;
     c->client = *client;
     c->client.conn = conn;
@@ -181,6 +117,7 @@ int nbd_start(const struct nbd_options *options, struct nbd_server **ret_server,
     if (server->options.transfer_ms == 0)
         server->options.transfer_ms = NBD_TRANSFER_MS;
     credit_init(&server->large, budget_share(BUDGET_NBD) / 4 + DISK_REQUEST_MAX, NBD_CONNECTIONS_MAX);
+    server->large_env = disk_service_env(disk_service_for(options->disks, &(struct disk_id) { 0 }));
     if (options->unix_path) {
         snprintf(address, sizeof address, "unix:%s", options->unix_path);
         rc = door_open(server, &server->local, address, true, err);
@@ -200,6 +137,11 @@ uint16_t nbd_port(const struct nbd_server *server)
     return server->tcp.listener ? listener_port(server->tcp.listener) : 0;
 }
 
+static void cut_off(struct nbd_connection *c)
+{
+    conn_shutdown(c->conn);
+}
+
 struct nbd_server *nbd_stop(struct nbd_server *server, int64_t deadline)
 {
     if (!server)
@@ -210,16 +152,20 @@ struct nbd_server *nbd_stop(struct nbd_server *server, int64_t deadline)
     if (server->local.task)
         task_cancel(server->local.task);
     for (struct nbd_connection *c = LIST_FIRST(&server->connections); c; c = LIST_NEXT(c, in_server))
-        nbd_connection_end(c);
+        if (!c->loop)
+            nbd_connection_end(c);
+    nbd_each_moved(server, nbd_connection_end);
     if (wait_group_wait(&server->live, deadline) != 0) {
         for (struct nbd_connection *c = LIST_FIRST(&server->connections); c; c = LIST_NEXT(c, in_server)) {
             if (c->task)
                 task_cancel(c->task);
-            conn_shutdown(c->conn);
+            if (!c->loop)
+                cut_off(c);
         }
+        nbd_each_moved(server, cut_off);
         wait_group_wait_shielded(&server->live);
     }
-    assert(!server->disks);
+    nbd_loops_free(server);
     free(server);
     return NULL;
 }

@@ -10,11 +10,14 @@ import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
+from testkit import cinder
 from testkit.cloud import PROGRAM, Client, Cloud, Report, check, payload, until
 from testkit.keystone import Session, keystone
 from testkit.lab import Lab
+from testkit.nbd_client import Disk
 
-LOOPS, CONNECTIONS = 8, 16
+LOOPS, CONNECTIONS, MIB = 8, 16, 1 << 20
+LUKS = {'provider': 'luks', 'control_location': 'front-end', 'cipher': 'aes-xts-plain64', 'key_size': 256}
 report = Report()
 
 
@@ -81,6 +84,72 @@ def rate_is_shared(cloud):
     check(passed <= 5 * (time.monotonic() - began + 1) + 1, passed)
 
 
+def on_all(job, items):
+    with ThreadPoolExecutor(len(items)) as pool:
+        return list(pool.map(job, items))
+
+
+def volume_type(api, name, **specs):
+    return api.ok(200, 'POST', '/types', {'volume_type': {'name': name, 'extra_specs': specs}})['volume_type']['id']
+
+
+def volumes(cloud):
+    """There are so many that every data loop is likely to have some."""
+    api, port = cinder.Api(cloud), cloud.base + 9
+    api.ok(200, 'PUT', '/os-quota-sets/' + api.project, {'quota_set': {'volumes': -1, 'snapshots': -1}})
+    api.ok(200, 'POST', f'/types/{volume_type(api, "secret")}/encryption', {'encryption': LUKS})
+    volume_type(api, 'shared', multiattach='<is> True')
+    kinds = [{}, {}, {'volume_type': 'secret'}, {'volume_type': 'shared'}] * 4
+    ids = [api.volume(**kind)['id'] for kind in kinds]
+    content = {volume: payload(n, 2 * MIB) for n, volume in enumerate(ids)}
+
+    def read_all(volume):
+        with Disk(port, volume) as disk:
+            return disk.read(0, 2 * MIB)
+
+    with report.test('volumes of every kind are written on all loops, and snapshots are taken meanwhile'):
+        def write(volume):
+            with Disk(port, volume) as disk:
+                disk.write(0, content[volume][:MIB])
+                snapshot = api.ok(202, 'POST', '/snapshots', {'snapshot': {'volume_id': volume}})['snapshot']['id']
+                for at in range(MIB, 2 * MIB, 32768):
+                    disk.write(at, content[volume][at:at + 32768])
+                api.until('/snapshots/' + snapshot, 'available')
+            return snapshot
+        snapshots = on_all(write, ids)
+        check(on_all(read_all, ids) == list(content.values()))
+        copies = [api.volume(snapshot_id=snapshot)['id'] for snapshot in snapshots[:4]]
+        check([data[:MIB] for data in on_all(read_all, copies)] == [content[volume][:MIB] for volume in ids[:4]])
+
+    with report.test("clones on different loops read their image's blocks once"):
+        image = api.volume()['id']
+        with Disk(port, image) as disk:
+            disk.write(0, content[ids[0]])
+        snapshot = api.snapshot(image)['id']
+        clones = [api.volume(snapshot_id=snapshot)['id'] for _ in range(LOOPS)]
+        before = metric(cloud.base, 'disk_cache_misses_total')
+        check({read_all(clone) for clone in clones} == {content[ids[0]]})
+        check(metric(cloud.base, 'disk_cache_misses_total') - before == 2 * MIB // 4096)
+
+    with report.test('a new limit reaches an open connection'):
+        limited = volume_type(api, 'limited')
+        with Disk(port, api.volume(volume_type='limited')['id']) as disk:
+            qos = api.ok(200, 'POST', '/qos-specs', {'qos_specs': {'name': 'slow', 'read_iops_sec': '20'}})['qos_specs']
+            api.ok(202, 'GET', f'/qos-specs/{qos["id"]}/associate?vol_type_id={limited}')
+            until('reads wait', lambda: all(disk.read(0, 4096) for _ in range(20))
+                  and metric(cloud.base, 'nbd_limited_total'))
+
+    with report.test('a stop closes the volumes of all loops, with their clients connected'):
+        disks = [Disk(port, volume) for volume in ids]
+        on_all(lambda disk: disk.write(0, bytes(4096)), disks)
+        check(cloud.process.stop() == 0)
+        for disk in disks:
+            disk.socket.close()
+        cloud.start()
+        check(on_all(read_all, ids) == [bytes(4096) + data[4096:] for data in content.values()])
+        check(metric(cloud.base, 'disk_recoveries_total') == 0)
+
+
 def lanes(lab):
     machines = [lab.machine(name, 0, 0) for name in 'abc']
     for machine in machines:
@@ -110,6 +179,7 @@ def main():
             check(metric(cloud.base, 'process_loops') == LOOPS)
             check(metric(cloud.base, 'rpc_calls_between_loops_total') > 0)
             check(metric(cloud.base, 'devices_in_service') == 6)
+        volumes(cloud)
         with report.test('all loops keep one rate'):
             rate_is_shared(cloud)
         with report.test('a wrong number of loops is refused by name'):

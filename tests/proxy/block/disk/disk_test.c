@@ -446,7 +446,7 @@ static void snapshot(struct model *m, uint8_t n)
 }
 
 /* A clone of m's snapshot n, whose content was 'bytes'; the model takes them. */
-static void clone(struct model *m, uint8_t n, uint8_t *bytes, uint8_t child, struct model *ret)
+static void clone_from(struct model *m, uint8_t n, uint8_t *bytes, uint8_t child, struct model *ret)
 {
     struct disk_id    snap = id_of(n);
     struct disk_shape shape = { .size = m->size, .parent = &m->id, .snapshot = &snap };
@@ -522,7 +522,7 @@ static void early_index(struct disk_cluster *f)
     assert_int_equal(counter_value("disk_indexes_repaired"), repaired + 1);
     model_check_all(&m);
     read_only(&m, &snap, then);
-    clone(&m, 101, then, 102, &child);
+    clone_from(&m, 101, then, 102, &child);
     check_counts(&child);
     model_check_all(&child);
     model_end(&child);
@@ -550,7 +550,7 @@ static void migrations(struct disk_cluster *f)
     model_start(&m, f, 6 * MIB, 0);
     change(&m, 40);
     snapshot(&m, 101);
-    clone(&m, 101, copy(&m), 11, &child);
+    clone_from(&m, 101, copy(&m), 11, &child);
     for (int step = 1; step <= 4; step++) {
         struct disk_migration to = { .policy = (step + 1) / 2 % 2, .compress = step / 2 % 2 };
         change(&child, 20);
@@ -589,7 +589,7 @@ static void snapshots(struct disk_cluster *f)
     change(&m, 40);
     read_only(&m, NULL, m.bytes);
     read_only(&m, &s1, first);
-    clone(&m, 101, copy(&(struct model) { .bytes = first, .size = m.size }), 11, &one);
+    clone_from(&m, 101, copy(&(struct model) { .bytes = first, .size = m.size }), 11, &one);
     model_check_all(&one);
     change(&one, 40);
     disk_cluster_kill(f);
@@ -601,7 +601,7 @@ static void snapshots(struct disk_cluster *f)
     assert_false(one.disk->head.cloned);
     model_check_all(&one);
     snapshot(&one, 102);
-    clone(&one, 102, copy(&one), 12, &two);
+    clone_from(&one, 102, copy(&one), 12, &two);
     change(&two, 20);
     change(&one, 20);
     model_check_all(&two);
@@ -646,7 +646,7 @@ static void nothing_written(struct disk_cluster *f)
 
     model_start(&m, f, MIB, 1);
     snapshot(&m, 101);
-    clone(&m, 101, copy(&m), 11, &one);
+    clone_from(&m, 101, copy(&m), 11, &one);
     assert_int_equal(disk_flatten(f->service, &one.id, f->soon, NULL), 0);
     assert_false(one.disk->head.cloned);
     model_check_all(&one);
@@ -671,7 +671,7 @@ static void hold_and_parent(struct disk_cluster *f)
     model_start(&m, f, MIB, 0);
     change(&m, 40);
     snapshot(&m, 101);
-    clone(&m, 101, copy(&m), 11, &one);
+    clone_from(&m, 101, copy(&m), 11, &one);
     uint8_t *was = copy(&one);
     assert_int_equal(disk_hold(one.disk, &token), 0);
     assert_int_equal(disk_release(one.disk, token), 0);
@@ -800,7 +800,7 @@ static void relocated(struct disk_cluster *f)
     model_start(&m, f, 4 * MIB, 0);
     model_write(&m, 0, 4096);
     snapshot(&m, 101);
-    clone(&m, 101, copy(&m), 11, &child);
+    clone_from(&m, 101, copy(&m), 11, &child);
     for (uint32_t at = 0; at < 4 * MIB; at += MIB / 2)
         model_write(&m, at, MIB / 2);
     disk_close(m.disk);

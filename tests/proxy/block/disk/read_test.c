@@ -146,7 +146,7 @@ static void pretend_to_fetch(struct disk *disk, struct piece *piece, struct flig
 
     assert_int_equal(map_look(disk, 0, 1, &place, &sum, NULL), 0);
     assert_int_equal(piece_at(disk, place, 1, NULL, piece, NULL), 0);
-    flight_begin(&disk->service->flights, flight, piece->blob.id, piece->block, 1);
+    flight_begin(&disk->service->flights, flight, disk->service->env, piece->blob.id, piece->block, 1);
 }
 
 static void one_waiter_takes_over_a_failed_read(struct host *h)

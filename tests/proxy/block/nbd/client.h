@@ -249,7 +249,7 @@ static inline void fixture_main(struct env *env, void *arg)
     struct fixture *f = arg;
     struct error    err = { 0 };
 
-    f->env = env;
+    f->env = f->disks.env = env;
     f->disk = double_add(&f->disks, 0xd1, f->size ? f->size : 16 << 20);
     snprintf(f->unix_address, sizeof f->unix_address, "unix:/tmp/nbd_test.%d", (int)getpid());
     struct nbd_options options = { .env = env, .disks = &f->disks, .tcp = "127.0.0.1:0", .unix_path = f->unix_address + 5,

@@ -30,6 +30,7 @@ enum { DOUBLE_USED = 1, DOUBLE_CHANGED = 2 };
 struct disk_service {
     struct disk disks[DOUBLE_DISKS_MAX], views[DOUBLE_DISKS_MAX];   /* 'views': as at the snapshot. */
     uint32_t    count;
+    struct env *env;
 };
 
 static inline void *double_map(uint64_t size)
@@ -90,6 +91,17 @@ int disk_info(struct disk_service *s, const struct disk_id *id, int64_t deadline
         return error_set(err, -ENOENT, "no such disk");
     *ret_info = (struct disk_info) { .size = disk->size, .snapshots = disk->old != NULL };
     return 0;
+}
+
+struct disk_service *disk_service_for(struct disk_service *s, const struct disk_id *id)
+{
+    (void)id;
+    return s;
+}
+
+struct env *disk_service_env(const struct disk_service *s)
+{
+    return s->env;
 }
 
 int disk_open(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags, int64_t deadline,
