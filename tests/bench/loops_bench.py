@@ -1,8 +1,9 @@
 #!/usr/bin/env tests/python
 """Event loops and the path between nodes. See docs/performance.md.
 
-    tools/isolate tests/bench/loops_bench.py [spread] [volumes] [control] [gain] [cluster]      T: seconds per measurement (3)
+    tools/isolate tests/bench/loops_bench.py [spread] [volumes] [control] [gain] [cluster]
 
+  T        in the environment: seconds per measurement (3)
   spread   the busiest thread's share of the process's CPU, with eight loops under a mixed HTTPS load
   volumes  the same with 32 volumes under random reads and writes
   control  the latency of a volume's writes beside bulk requests to the network API, in turn with none

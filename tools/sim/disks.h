@@ -10,7 +10,7 @@
 #include "tools/sim/scenario.h"
 
 /* --- The engine in a node. --- */
-void       disks_start(struct life *life);   /* Does nothing unless the cluster has disks. */
+WAITS void disks_start(struct life *life);   /* Does nothing unless the cluster has disks. */
 WAITS void disks_stop(struct life *life);
 
 /* --- The workload. --- */

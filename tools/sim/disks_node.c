@@ -63,7 +63,7 @@ static void watch(struct life *life)
 
 /* --- The service. --- */
 
-void disks_start(struct life *life)
+WAITS void disks_start(struct life *life)
 {
     struct cluster             *cluster = life->node->cluster;
     struct disk_service_options options;
