@@ -65,13 +65,11 @@ export function Chart(props: Props) {
             made?.setSize({ width: box.current?.clientWidth ?? 0, height: HEIGHT_PX }),
         )
         import('uplot').then(({ default: Plot }) => {
-            if (gone) return
-            made = new Plot(
-                options(props, box.current!.clientWidth, setPointed),
-                [[], ...series.map(() => [])],
-                box.current!,
-            )
-            resize.observe(box.current!)
+            // When the page is left, the element goes at once, but the cleanup runs only after the next paint.
+            const element = box.current
+            if (gone || !element) return
+            made = new Plot(options(props, element.clientWidth, setPointed), [[], ...series.map(() => [])], element)
+            resize.observe(element)
             setPlot(made)
         }, setError)
         return () => {
