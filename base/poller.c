@@ -7,6 +7,21 @@
 
 enum { EVENTS_AT_ONCE = 256 };
 
+static const uint32_t always_watched = EPOLLIN | EPOLLRDHUP | EPOLLET;
+
+/* A change reports what is ready already, so no edge is lost. */
+static int watch_room(struct poller_fd *pfd, bool wanted)
+{
+    struct epoll_event event = { .events = always_watched | (wanted ? EPOLLOUT : 0), .data.ptr = pfd };
+
+    if (pfd->watches_room == wanted)
+        return 0;
+    if (epoll_ctl(pfd->epoll_fd, EPOLL_CTL_MOD, pfd->fd, &event) != 0)
+        return -errno;
+    pfd->watches_room = wanted;
+    return 0;
+}
+
 static void on_events(uv_poll_t *watch, int status, int events)
 {
     struct poller     *poller = watch->data;
@@ -29,6 +44,8 @@ static void on_events(uv_poll_t *watch, int status, int events)
                 waitq_wake_all(&pfd->readers);
             }
             if (e & (EPOLLOUT | EPOLLHUP | EPOLLERR)) {
+                if (!pfd->writers.first)
+                    (void)watch_room(pfd, false);
                 pfd->writable = true;
                 waitq_wake_all(&pfd->writers);
             }
@@ -59,9 +76,9 @@ void poller_done(struct poller *poller)
 
 int poller_add(struct poller *poller, struct poller_fd *pfd, int fd)
 {
-    struct epoll_event event = { .events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, .data.ptr = pfd };
+    struct epoll_event event = { .events = always_watched, .data.ptr = pfd };
 
-    *pfd = (struct poller_fd) { .fd = fd, .readable = true, .writable = true };
+    *pfd = (struct poller_fd) { .fd = fd, .epoll_fd = poller->epoll_fd, .readable = true, .writable = true };
     return epoll_ctl(poller->epoll_fd, EPOLL_CTL_ADD, fd, &event) == 0 ? 0 : -errno;
 }
 
@@ -103,5 +120,7 @@ int poller_wait_readable(struct poller_fd *pfd, int64_t deadline)
 
 int poller_wait_writable(struct poller_fd *pfd, int64_t deadline)
 {
-    return poller_wait(pfd, &pfd->writable, &pfd->writers, deadline);
+    int rc = pfd->closed || pfd->writable ? 0 : watch_room(pfd, true);
+
+    return rc ? rc : poller_wait(pfd, &pfd->writable, &pfd->writers, deadline);
 }

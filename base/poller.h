@@ -1,9 +1,9 @@
 /* base/poller.h - readiness of sockets for tasks. Inside base/ only.
  *
- * All sockets are in one edge-triggered epoll set, entered once, for both
- * directions; libuv watches that set as a whole. So a request on a kept-alive
- * connection needs no epoll_ctl(), and there is no handle whose closing has to
- * be awaited. */
+ * All sockets are in one edge-triggered epoll set; libuv watches that set as a whole.
+ * So a request on a kept-alive connection needs no epoll_ctl(), and there is no handle
+ * whose closing has to be awaited. Room to write is watched only while a writer needs
+ * it: a unix socket reports it, and wakes the loop, each time that the peer reads. */
 #ifndef BASE_POLLER_H
 #define BASE_POLLER_H
 
@@ -19,8 +19,9 @@ struct poller {
 /* One socket. The flags are hints that start as true: try the call, and on
  * EAGAIN clear the flag and wait. */
 struct poller_fd {
-    int          fd;
+    int          fd, epoll_fd;
     bool         readable, writable;
+    bool         watches_room; /* EPOLLOUT is asked for. */
     bool         hung_up;      /* The peer ended its side, or an error is pending. */
     bool         closed;       /* By us: waits fail with -E_CLOSED. */
     struct waitq readers, writers;
