@@ -131,6 +131,8 @@ WAITS int disk_stray(struct row_client *rows, const struct shard *shard, struct 
 
 /* --- When rings change. --- */
 WAITS void disk_service_stopping(struct disk_service *s);   /* From now on disks close without freeing garbage first. Accepts NULL. */
+/* Its users were cut off with requests in progress. If those do not end soon, their disks fail, and the next writer recovers. */
+WAITS void disk_service_cut_off(struct disk_service *s);
 WAITS void disk_rings_changed(struct disk_service *s);   /* Journals of open disks leave the devices that are to be empty. Accepts NULL. */
 /* May the journal of a disk on this device have something that is nowhere else? 'shard': the disk's id, and the widest index ring. */
 WAITS int disk_needs_journal(struct row_client *rows, const struct shard *shard, uint16_t device, int64_t deadline, bool *ret_needed);

@@ -55,7 +55,8 @@ WAITS int bytes_read(struct disk *disk, const struct blob_ref *blob, uint32_t of
             rc = bytes_read_once(s, &at, offset, size, buf, deadline, err);
         if (rc)
             (void)forward_locate(disk, blob, true, &at, NULL);
-    } while (rc && rc != -ECANCELED && rc != -E_CORRUPT && env_now(s->env) < deadline && task_sleep(AGAIN_MS * NS_PER_MS) == 0);
+    } while (rc && rc != -ECANCELED && rc != -E_CORRUPT && !(s->cut_off && disk->failed) && env_now(s->env) < deadline &&
+             task_sleep(AGAIN_MS * NS_PER_MS) == 0);
     if (rc) {
         buf_unref(buf);
         return rc;

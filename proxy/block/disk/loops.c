@@ -196,6 +196,18 @@ void disk_service_stopping(struct disk_service *s)
         disk_on_each_loop(s, begin_stop, NULL);
 }
 
+static int note_cut_off(struct disk_service *s, const void *arg)
+{
+    (void)arg;
+    s->cut_off = true;
+    return 0;
+}
+
+void disk_service_cut_off(struct disk_service *s)
+{
+    disk_on_each_loop(s, note_cut_off, NULL);
+}
+
 WAITS static int end_calls(struct disk_service *s, const void *arg)
 {
     (void)arg;

@@ -15,8 +15,8 @@ enum {
 
 static void cancel_chores_if_failed(struct disk *disk);
 
-/* Closing packs the journals, which never ends once the other machines have stopped. All that was acknowledged is in those journals,
- * and the next writer recovers it. */
+/* Closing packs the journals, which never ends once the other machines have stopped; nor does a write in progress. All that was
+ * acknowledged is in those journals, and the next writer recovers it. */
 WAITS static void give_up_stalled_closes(void *arg)
 {
     struct disk_service *s = arg;
@@ -26,8 +26,9 @@ WAITS static void give_up_stalled_closes(void *arg)
         uint32_t all = 0, closing = 0;
         for (struct disk *disk = s->disks; disk; disk = disk->next) {
             all++;
-            closing += disk->state == DISK_CLOSING;
-            if (disk->state != DISK_CLOSING || stalled_ms < STOP_STALL_MS || disk->failed)
+            bool due = disk->state == DISK_CLOSING || (s->cut_off && disk->state == DISK_OPEN);
+            closing += due;
+            if (!due || stalled_ms < STOP_STALL_MS || disk->failed)
                 continue;
             char name[2 * DISK_ID_BYTES + 1];
             log_warn("disk.close_late", "disk=%s why=\"the node is stopping\"", disk_name(&disk->id, name));
