@@ -6,34 +6,6 @@ void bytes_reader_init(struct bytes_reader *reader, struct slice bytes)
     *reader = (struct bytes_reader) { .data = bytes.data, .size = bytes.size };
 }
 
-struct slice bytes_take(struct bytes_reader *reader, size_t size)
-{
-    struct slice taken;
-
-    if (reader->failed || size > reader->size - reader->at) {
-        reader->failed = true;
-        return SLICE_NONE;
-    }
-    taken = slice_of(reader->data ? reader->data + reader->at : NULL, size);
-    reader->at += size;
-    return taken;
-}
-
-#define READ(name, type, get)                                                                      \
-    type bytes_##name(struct bytes_reader *reader)                                                 \
-    {                                                                                              \
-        struct slice s = bytes_take(reader, sizeof(type));                                         \
-        return s.size == sizeof(type) ? get(s.data) : 0;                                           \
-    }
-#define GET_U8(p) (*(p))
-READ(u8, uint8_t, GET_U8)
-READ(u16le, uint16_t, get_u16le)
-READ(u32le, uint32_t, get_u32le)
-READ(u64le, uint64_t, get_u64le)
-READ(u16be, uint16_t, get_u16be)
-READ(u32be, uint32_t, get_u32be)
-READ(u64be, uint64_t, get_u64be)
-
 struct slice bytes_slice32(struct bytes_reader *reader, size_t size_max)
 {
     uint32_t size = bytes_u32le(reader);

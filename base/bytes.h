@@ -32,14 +32,36 @@ struct bytes_reader {
 
 void bytes_reader_init(struct bytes_reader *reader, struct slice bytes);
 static inline size_t bytes_left(const struct bytes_reader *reader) { return reader->size - reader->at; }
-uint8_t      bytes_u8(struct bytes_reader *reader);
-uint16_t     bytes_u16le(struct bytes_reader *reader);
-uint32_t     bytes_u32le(struct bytes_reader *reader);
-uint64_t     bytes_u64le(struct bytes_reader *reader);
-uint16_t     bytes_u16be(struct bytes_reader *reader);
-uint32_t     bytes_u32be(struct bytes_reader *reader);
-uint64_t     bytes_u64be(struct bytes_reader *reader);
-struct slice bytes_take(struct bytes_reader *reader, size_t size);   /* Borrowed from the input. */
+
+/* Borrowed from the input. Inline like the integers below, since a listing decodes dozens for each name. */
+static inline struct slice bytes_take(struct bytes_reader *reader, size_t size)
+{
+    struct slice taken;
+
+    if (reader->failed || size > reader->size - reader->at) {
+        reader->failed = true;
+        return SLICE_NONE;
+    }
+    taken = slice_of(reader->data ? reader->data + reader->at : NULL, size);
+    reader->at += size;
+    return taken;
+}
+
+#define BYTES_READ_(name, type, get)                                                               \
+    static inline type bytes_##name(struct bytes_reader *reader)                                   \
+    {                                                                                              \
+        struct slice s = bytes_take(reader, sizeof(type));                                         \
+        return s.data ? get(s.data) : 0;                                                           \
+    }
+BYTES_READ_(u8, uint8_t, *)
+BYTES_READ_(u16le, uint16_t, get_u16le)
+BYTES_READ_(u32le, uint32_t, get_u32le)
+BYTES_READ_(u64le, uint64_t, get_u64le)
+BYTES_READ_(u16be, uint16_t, get_u16be)
+BYTES_READ_(u32be, uint32_t, get_u32be)
+BYTES_READ_(u64be, uint64_t, get_u64be)
+#undef BYTES_READ_
+
 /* A u32le length and that many bytes; a length over 'size_max' is a failure. */
 struct slice bytes_slice32(struct bytes_reader *reader, size_t size_max);
 struct slice bytes_slice16(struct bytes_reader *reader, size_t size_max);

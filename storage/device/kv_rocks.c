@@ -47,6 +47,7 @@ enum {
     CHECKSUM_XXH3 = 4,                       /* rocksdb::kXXH3: a portable build computes CRC32C without the CPU's help. */
     NO_ROOM_TRIES = 12,                      /* A second apart. */
     OPEN_ROOM_BYTES = 256 * 1024,            /* For the log's header, the options and a new manifest. */
+    PERF_NOTHING = 1,                        /* rocksdb::PerfLevel::kDisable */
     LOG_NOTHING = 6,                         /* rocksdb::NUM_INFO_LOG_LEVELS */
     READ_TIER_MEMORY = 1                     /* rocksdb::kBlockCacheTier */
 };
@@ -194,6 +195,7 @@ static rocksdb_options_t *options_new(const struct kv_options *o)
     int compression[] = { rocksdb_no_compression, rocksdb_lz4_compression };
 
     pthread_once(&shared.once, shared_init);
+    rocksdb_set_perf_level(PERF_NOTHING);   /* For the drive's loop, which inserts into the memtables. */
     rocksdb_options_set_create_if_missing(options, !o->read_only);
     rocksdb_options_set_paranoid_checks(options, 1);
     rocksdb_options_set_write_buffer_size(options, buffer);
@@ -484,6 +486,7 @@ static void scan_work(void *arg)
     const rocksdb_snapshot_t *snapshot = rocksdb_create_snapshot(job->rocks->db);
     struct progress           progress = { .tries = 0 };
 
+    rocksdb_set_perf_level(PERF_NOTHING);   /* It would count each key and comparison in thread-local storage. */
     scan_repairing(job, snapshot, &progress);
     rocksdb_release_snapshot(job->rocks->db, snapshot);
 }
