@@ -24,14 +24,15 @@ static const struct {
     uint64_t bytes_max; /* More would be of no use; 0: no limit. */
 } shares[BUDGET_SHARES] = {
     [BUDGET_ROW_CACHE] = {13, 0},     [BUDGET_INDEX_CACHE] = {13, 0}, [BUDGET_INDEX_WRITES] = {10, 0},
-    [BUDGET_FREE_BUFFERS] = {6, GIB}, [BUDGET_REPAIR] = {6, GIB},     [BUDGET_TRANSFERS] = {12, 0},
+    [BUDGET_FREE_BUFFERS] = {5, GIB}, [BUDGET_REPAIR] = {5, GIB},     [BUDGET_TRANSFERS] = {12, 0},
     [BUDGET_NBD] = {8, 4 * GIB},      [BUDGET_DISK_CACHE] = {10, 0},  [BUDGET_DISK_MAPS] = {4, 0},
-    [BUDGET_DISK_CHANGES] = {5, 0},   [BUDGET_DISK_WRITES] = {13, 0},
+    [BUDGET_DISK_CHANGES] = {5, 0},   [BUDGET_DISK_WRITES] = {13, 0}, [BUDGET_OBJECT_CACHE] = {2, 0},
 };
 
 static uint64_t total_bytes = 2 * GIB;
 static uint32_t total_cores = 2;
 static bool is_set;
+static _Atomic uint64_t cached_bytes;
 
 uint64_t budget_default(uint64_t physical_bytes, uint64_t cgroup_bytes, bool hosts_guests)
 {
@@ -80,11 +81,23 @@ uint64_t budget_share(enum budget_share share)
     return shares[share].bytes_max && bytes > shares[share].bytes_max ? shares[share].bytes_max : bytes;
 }
 
+void budget_add_cached(int64_t bytes)
+{
+    atomic_fetch_add_explicit(&cached_bytes, (uint64_t)bytes, memory_order_relaxed);
+}
+
+static uint64_t bytes_in_transfer(void)
+{
+    uint64_t live = buf_live_bytes(), cached = atomic_load_explicit(&cached_bytes, memory_order_relaxed);
+
+    return live > cached ? live - cached : 0; /* The two are not read at one instant. */
+}
+
 uint64_t budget_window(uint64_t bytes)
 {
     if (!is_set)
         return bytes;
-    uint64_t transfers = budget_share(BUDGET_TRANSFERS), live = buf_live_bytes();
+    uint64_t transfers = budget_share(BUDGET_TRANSFERS), live = bytes_in_transfer();
     /* Buffers do not say whose they are, and disks keep within their share by themselves. */
     uint64_t limit = transfers + budget_share(BUDGET_DISK_WRITES);
 
@@ -97,7 +110,7 @@ uint64_t budget_window(uint64_t bytes)
 
 bool budget_exhausted(void)
 {
-    return is_set && buf_live_bytes() > budget_share(BUDGET_TRANSFERS) + budget_share(BUDGET_DISK_WRITES) +
-                                            budget_share(BUDGET_NBD) + budget_share(BUDGET_REPAIR) +
-                                            budget_share(BUDGET_FREE_BUFFERS);
+    return is_set && bytes_in_transfer() > budget_share(BUDGET_TRANSFERS) + budget_share(BUDGET_DISK_WRITES) +
+                                               budget_share(BUDGET_NBD) + budget_share(BUDGET_REPAIR) +
+                                               budget_share(BUDGET_FREE_BUFFERS);
 }

@@ -20,7 +20,8 @@ enum budget_share {
     BUDGET_REPAIR,
     BUDGET_TRANSFERS, /* Object data on its way. */
     BUDGET_NBD,       /* Requests in flight. */
-    BUDGET_DISK_CACHE,
+    BUDGET_OBJECT_CACHE,
+    BUDGET_DISK_CACHE,   /* The cache of objects may use what is left of it. */
     BUDGET_DISK_MAPS,    /* Cached nodes of block maps. */
     BUDGET_DISK_CHANGES, /* Map changes that await a checkpoint. */
     BUDGET_DISK_WRITES,  /* Write buffers. */
@@ -35,6 +36,8 @@ void budget_set(uint64_t bytes, uint32_t cores);
 uint64_t budget_bytes(void);
 uint32_t budget_cores(void);
 uint64_t budget_share(enum budget_share share); /* Bytes. */
+/* Buffers that a cache takes or releases. They have a share of their own, so they do not slow transfers. */
+void budget_add_cached(int64_t bytes);
 /* How much a stream may have in flight now: 'bytes' while there is room, down to 0 as buffers fill their shares.
  * A stream always goes on with one piece at a time. */
 uint64_t budget_window(uint64_t bytes);

@@ -139,6 +139,7 @@ struct cloud {
 
     struct row_client     *rows;
     struct blob_client    *blobs;
+    struct blob_cache     *object_cache;
     struct blob_directory  directory;
     struct barrier        *barrier;       /* Of a proxy in a cluster; else NULL. */
     struct identity       *identity;

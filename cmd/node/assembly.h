@@ -73,6 +73,9 @@ void cloud_compute_announce(const struct cloud *cloud); /* How servers run here,
 /* cloud_hung.c: from now on the process exits if its stop waits for a drive that hangs. */
 void cloud_guard_stop(struct cloud *cloud);
 
+/* cloud_cache.c. After the blob clients are made. */
+int cloud_object_cache_start(struct cloud *cloud, struct error *err);
+
 /* cloud_restart.c */
 /* The id under which this process calls others; at its start. */
 uint32_t cloud_rpc_id(const struct cloud_plan *plan);

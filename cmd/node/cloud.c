@@ -59,6 +59,7 @@
 #include "proxy/secret/barbican.h"
 #include "identity/logins.h"
 #include "proxy/target/target.h"
+#include "storage/blob/blob_cache.h"
 
 #define CLOUD_STOP_MS 10000  /* Calls of other nodes that are being served get this long at the end. */
 #define CLOUD_GRACE_MS 500   /* Handlers that take longer at a stop wait for something. */
@@ -228,7 +229,7 @@ WAITS static int start_storage_clients(struct cloud *cloud, struct error *err)
     cloud->blobs = cloud->loop[0].blobs;
     if (healing_follow_write_rule(cloud) || cloud_follow_hard_disks(cloud))
         return error_set(err, -ENOMEM, "no memory");
-    return 0;
+    return cloud_object_cache_start(cloud, err);
 }
 
 /* Nothing is stored or judged by this machine's clock before the other nodes were asked. */
@@ -686,6 +687,7 @@ static void cloud_free(struct cloud *cloud)
     cloud_events_free(cloud);
     cloud_objects_free(cloud);
     cloud_loops_free(cloud);
+    blob_cache_free(cloud->object_cache);
     kms_free(cloud->kms);
     targets_free(cloud->targets);
     crypt_keys_close(cloud->object_keys);

@@ -10,10 +10,12 @@
 #include "proxy/object/seal.h"
 #include "proxy/object/share.h"
 #include "proxy/object/version.h"
+#include "storage/blob/blob_cache.h"
 #include "storage/device/mutant.h"
 
 enum {
     BODY_READER_MS = 120000,
+    BODY_CACHED_MAX = 32 * 1024 * 1024,         /* A larger object would push many others out of the cache. */
     BODY_WINDOW = 512,                          /* Extents of one reader: 32 GiB, or 512 small parts. */
     BODY_TABLE_ARENA = 64 * 1024 * 1024         /* A table of UPLOAD_TABLE_BYTES_MAX unpacked, and its extents. */
 };
@@ -118,8 +120,11 @@ WAITS static int body_renew(struct object_body *body, struct error *err)
     if (end <= body->at)
         return error_set(err, -E_CORRUPT, "the object's blobs end before it does");
     body->window_end = end;
-    return blob_reader_new(s->options.blobs, body->extents + first, count, body->at - start, end - body->at,
-                           deadline < body->deadline ? deadline : body->deadline, &body->reader, err);
+    int rc = blob_reader_new(s->options.blobs, body->extents + first, count, body->at - start, end - body->at,
+                             deadline < body->deadline ? deadline : body->deadline, &body->reader, err);
+    if (rc == 0 && body->object && body->object->size <= BODY_CACHED_MAX)
+        blob_reader_use_cache(body->reader);
+    return rc;
 }
 
 /* The extents that have the stored bytes still to be read. */

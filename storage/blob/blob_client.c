@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "storage/blob/blob_cache.h"
 #include "storage/blob/blob_private.h"
 #include "storage/device/device.h"
 
@@ -32,6 +33,11 @@ void blob_client_join(struct blob_client *client, struct blob_client *first)
 {
     assert(client->hlc == first->hlc && !client->alive);
     client->first = first;
+}
+
+void blob_client_cache(struct blob_client *client, struct blob_cache *cache)
+{
+    client->first->cache = cache;
 }
 
 void blob_client_follow(struct blob_client *client, struct paces *paces)

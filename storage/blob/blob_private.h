@@ -24,7 +24,8 @@ struct blob_client {
     struct hlc            *hlc;
     struct blob_directory  directory;
     uint32_t               region;
-    struct blob_client    *first;        /* Of the process; may be itself. The next four are used of that one only. */
+    struct blob_client    *first;        /* Of the process; may be itself. The next five are used of that one only. */
+    struct blob_cache     *cache;        /* May be NULL. */
     _Atomic bool           strict;       /* No degraded writes. */
     pthread_mutex_t        alive_lock;
     uint64_t               life;         /* Random: tells this process from earlier ones of the node. */

@@ -18,6 +18,7 @@
 #include "base/budget.h"
 #include "base/counter.h"
 #include "base/log.h"
+#include "storage/blob/blob_cache.h"
 #include "storage/blob/blob_private.h"
 #include "storage/device/device.h"
 #include "base/hash.h"
@@ -44,6 +45,7 @@ struct segment_read {
     uint32_t          from, to;                /* Wanted of it. */
     bool              whole;                   /* WHOLE; else EXACT. */
     bool              fan_open, ready;
+    bool              cached;                  /* Its parts are the cache's; no device was asked. */
     bool              async;                   /* Its policy: fragments soon leave the places that the extent tells. */
     struct rpc_fan    fan;
     uint32_t          generation;
@@ -67,6 +69,7 @@ struct segment_read {
 
 struct blob_reader {
     struct blob_client  *client;
+    struct blob_cache   *cache;       /* May be NULL. */
     Rs__Extent *const   *extents;     /* The caller's. */
     size_t               count;
     uint64_t             skip;        /* Of the extent at 'at'. */
@@ -543,7 +546,87 @@ WAITS static int segment_finish(struct blob_reader *r, struct segment_read *s, s
     return 0;
 }
 
+/* --- The cache. --- */
+
+static struct blob_cache_key cache_key(const struct segment_read *s)
+{
+    struct blob_cache_key key = { .segment = s->number };
+
+    memcpy(key.blob, s->extent->blob.data, BLOB_ID_BYTES);
+    return key;
+}
+
+/* As if the data fragments had answered. */
+static bool take_cached(struct blob_reader *r, struct segment_read *s)
+{
+    struct blob_cache_key key = cache_key(s);
+    struct blob_cached    found;
+
+    if (!r->cache || !s->whole || !blob_cache_get(r->cache, &key, &found))
+        return false;
+    if (found.parts != s->shape.k || found.length != s->length || found.chunk != s->chunk) {
+        for (uint32_t i = 0; i < found.parts; i++)
+            buf_unref(found.part[i].buf);
+        return false;
+    }
+    memcpy(s->part, found.part, found.parts * sizeof found.part[0]);
+    s->checksum = found.checksum;
+    s->good = (UINT32_C(1) << found.parts) - 1;
+    s->cached = true;
+    return true;
+}
+
+static void offer_to_cache(struct blob_reader *r, const struct segment_read *s)
+{
+    if (!r->cache || !s->whole)
+        return;
+    struct blob_cache_key key = cache_key(s);
+    struct blob_cached    value = { .checksum = s->checksum, .length = s->length, .chunk = s->chunk, .parts = s->shape.k };
+
+    memcpy(value.part, s->part, value.parts * sizeof value.part[0]);
+    blob_cache_put(r->cache, &key, &value);
+}
+
+/* True: the cached bytes are right. Else they are dropped, and the devices are asked. */
+WAITS static bool verify_cached(struct blob_reader *r, struct segment_read *s)
+{
+    struct decode_job job = { .s = s };
+
+    if (s->length <= INLINE_BYTES || env_work(r->client->env, WORK_CPU, decode_work, &job))
+        decode_work(&job);
+    if (job.rc == 0)
+        return true;
+    struct blob_cache_key key = cache_key(s);
+    blob_cache_drop(r->cache, &key);
+    for (uint32_t i = 0; i < s->shape.k; i++)
+        s->part[i].buf = buf_unref(s->part[i].buf);
+    s->good = 0;
+    segment_ask(r, s);
+    return false;
+}
+
+void blob_reader_use_cache(struct blob_reader *r)
+{
+    assert(r->flights == 0);
+    r->cache = r->client->first->cache;
+}
+
 /* --- The window. --- */
+
+WAITS static int segment_complete(struct blob_reader *r, struct segment_read *s, struct error *err)
+{
+    if (s->cached && verify_cached(r, s))
+        return 0;
+    int rc = segment_wait(r, s, err);
+    if (rc == 0)
+        rc = segment_finish(r, s, err);
+    if (rc)
+        return rc;
+    rpc_fan_close(&s->fan);
+    s->fan_open = false;
+    offer_to_cache(r, s);
+    return 0;
+}
 
 static struct segment_read *segment_free(struct segment_read *s)
 {
@@ -593,7 +676,8 @@ static int segment_start(struct blob_reader *r)
     }
     r->window += s->bytes;
     r->ahead[(r->first + r->flights++) % SEGMENTS_AHEAD] = s;
-    segment_ask(r, s);
+    if (!take_cached(r, s))
+        segment_ask(r, s);
     return 0;
 }
 
@@ -669,14 +753,10 @@ WAITS int blob_read(struct blob_reader *r, struct buf_part *ret_part, struct err
         }
         s = r->ahead[r->first];
         if (!s->ready) {
-            rc = segment_wait(r, s, err);
-            if (rc == 0)
-                rc = segment_finish(r, s, err);
+            rc = segment_complete(r, s, err);
             if (rc)
                 break;
             s->ready = true;
-            rpc_fan_close(&s->fan);
-            s->fan_open = false;
         }
         if (deliver(s, ret_part))
             return 0;

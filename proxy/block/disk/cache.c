@@ -210,6 +210,14 @@ void block_cache_resize(struct block_cache *c, uint64_t bytes)
     pthread_mutex_unlock(&c->lock);
 }
 
+uint64_t block_cache_bytes(struct block_cache *c)
+{
+    pthread_mutex_lock(&c->lock);
+    uint64_t blocks = c->count;
+    pthread_mutex_unlock(&c->lock);
+    return blocks * BLOCK_BYTES;
+}
+
 static void put_block(struct block_cache *c, const uint8_t blob[BLOB_ID_BYTES], uint32_t block, const uint8_t *data, bool ahead)
 {
     uint32_t  i = *place_of(c, blob, block) ? NONE : take(c);

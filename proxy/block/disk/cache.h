@@ -15,6 +15,7 @@ struct block_cache *block_cache_new(uint64_t bytes_max);   /* NULL: no memory. *
 struct block_cache *block_cache_free(struct block_cache *cache); /* Accepts NULL; NULL. */
 /* Frees memory down to 'bytes', or lets it grow again, never beyond 'bytes_max'. */
 void block_cache_resize(struct block_cache *cache, uint64_t bytes);
+uint64_t block_cache_bytes(struct block_cache *cache);
 
 /* How many blocks from this one on are there; 0: not this one, or so few that it is better to fetch them with the others. '*ret_part' has copies
  * of them, at most 'count' and at most 1 MiB, whose checksums were compared with 'sums'. */

@@ -129,6 +129,9 @@ uint8_t disk_extent_k(struct slice name, const Rs__RowValue *value, const Rs__Ex
 /* Garbage collection found a row that has been the same for long (struct gc_options' 'stray'): erases it if it is one of a disk that is gone. */
 WAITS int disk_stray(struct row_client *rows, const struct shard *shard, struct slice name, struct ballot ballot, int64_t deadline);
 
+/* What the read cache and the segment tables leave of their share of the memory budget. On any loop. Accepts NULL. */
+uint64_t disk_service_cache_spare(struct disk_service *s);
+
 /* --- When rings change. --- */
 WAITS void disk_service_stopping(struct disk_service *s);   /* From now on disks close without freeing garbage first. Accepts NULL. */
 /* Its users were cut off with requests in progress. If those do not end soon, their disks fail, and the next writer recovers. */

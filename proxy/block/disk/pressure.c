@@ -7,6 +7,7 @@
  * Each loop has a level of its own. It may use what the other loops leave, and at least an equal part.
  *
  * An open disk needs its whole segment table, so the tables take their memory from the read cache. */
+#include "base/budget.h"
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/block/disk/private.h"
@@ -129,6 +130,15 @@ void pressure_tables(struct disk_service *s)
         log_warn("disk.tables_over_budget", "allowed_bytes=%llu", (unsigned long long)allowed);
     first->cache_room = smaller(s->o.cache_bytes, first->cache_share - smaller(bytes, allowed));
     block_cache_resize(first->cache, first->cache_room);
+}
+
+uint64_t disk_service_cache_spare(struct disk_service *s)
+{
+    uint64_t share = budget_share(BUDGET_DISK_CACHE);
+
+    if (!s)
+        return share;
+    return share - smaller(share, block_cache_bytes(s->first->cache) + s->first->tables_bytes);
 }
 
 void pressure_measure(struct disk_service *s)

@@ -66,11 +66,15 @@ class Process:
     def running(self):
         return self.process is not None and self.process.poll() is None
 
+    def defaults(self):
+        """Clusters are tested with faults, after which a read must prove that the drives have the object."""
+        return {} if self.args[:1] == ['dev'] else {'RINGSTACK_OBJECT_CACHE': 'no'}
+
     def start(self):
         undo.starting(self)
         err = open(self.log, 'ab')
         self.process = subprocess.Popen(self.before + [self.program] + self.args, stdout=subprocess.PIPE, stderr=err, stdin=subprocess.DEVNULL,
-                                        env=dict(os.environ, **(self.env or {})))
+                                        env={**self.defaults(), **os.environ, **(self.env or {})})
         err.close()
         self.banner = ''
         for line in self.process.stdout:

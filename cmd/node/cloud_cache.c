@@ -1,0 +1,37 @@
+/* The read cache of objects: it has a share of the memory budget, and what volumes leave of theirs. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/budget.h"
+#include "cmd/node/assembly.h"
+#include "storage/blob/blob_cache.h"
+
+#define CACHE_VARIABLE "RINGSTACK_OBJECT_CACHE"
+
+enum { FIT_MS = 500 };
+
+WAITS static void fit_task(void *arg)
+{
+    struct cloud *cloud = arg;
+
+    do {
+        uint64_t spare = disk_service_cache_spare(cloud->disks);
+
+        blob_cache_set_limit(cloud->object_cache, budget_share(BUDGET_OBJECT_CACHE) + spare);
+    } while (task_sleep(FIT_MS * NS_PER_MS) == 0 && !cloud->stopping);
+}
+
+int cloud_object_cache_start(struct cloud *cloud, struct error *err)
+{
+    const char *wanted = getenv(CACHE_VARIABLE);
+
+    if (wanted && strcmp(wanted, "no") == 0)
+        return 0;
+    if (wanted && strcmp(wanted, "yes") != 0)
+        return error_set(err, -EINVAL, CACHE_VARIABLE " must be yes or no");
+    cloud->object_cache = blob_cache_new(budget_share(BUDGET_OBJECT_CACHE) + budget_share(BUDGET_DISK_CACHE));
+    if (!cloud->object_cache || env_spawn(cloud->env, "object-cache", fit_task, cloud) != 0)
+        return error_set(err, -ENOMEM, "no memory for the object cache");
+    blob_client_cache(cloud->blobs, cloud->object_cache);
+    return 0;
+}

@@ -1,0 +1,161 @@
+/* The cache of segments, behind readers of real devices. */
+#include "tests/lib/test.h"
+
+#include "base/counter.h"
+#include "storage/blob/blob_cache.h"
+#include "tests/storage/blob/blob_world.h"
+
+#define MIB (UINT64_C(1) << 20)
+
+struct blob {
+    Rs__Extent **extents;
+    size_t count;
+};
+
+WAITS static struct blob stored(struct world *w, uint64_t size)
+{
+    struct blob blob = {0};
+
+    assert_int_equal(put(w, size, 0, &blob.extents, &blob.count), 0);
+    return blob;
+}
+
+/* Checks the bytes. Returns how many chunks the devices read for them. */
+WAITS static int64_t read_cached(struct world *w, struct blob blob, uint64_t offset, uint64_t size)
+{
+    int64_t before = counter_value("blob_chunks_read");
+    struct blob_reader *reader;
+    struct buf_part part;
+    uint64_t at = offset;
+
+    assert_int_equal(
+        blob_reader_new(w->client, blob.extents, blob.count, offset, size, soon(w), &reader, NULL), 0);
+    blob_reader_use_cache(reader);
+    do {
+        assert_int_equal(blob_read(reader, &part, NULL), 0);
+        for (uint32_t i = 0; i < part.size; i++, at++)
+            if (part.buf->data[part.offset + i] != byte_at(at))
+                fail_msg("byte %llu is wrong", (unsigned long long)at);
+        buf_unref(part.buf);
+    } while (part.size);
+    blob_reader_free(reader);
+    assert_int_equal(at, offset + size);
+    return counter_value("blob_chunks_read") - before;
+}
+
+WAITS static struct blob_cache *begin(struct world *w, uint64_t bytes)
+{
+    struct blob_cache *cache = blob_cache_new(bytes);
+
+    setup(w);
+    blob_cache_set_limit(cache, bytes);
+    blob_client_cache(w->client, cache);
+    return cache;
+}
+
+WAITS static void end(struct world *w, struct blob_cache *cache)
+{
+    teardown(w);
+    blob_cache_free(cache);
+    assert_int_equal(counter_value("object_cache_bytes"), 0);
+}
+
+WAITS static void second_read_task(void *arg)
+{
+    struct world *w = arg;
+    struct blob_cache *cache = begin(w, 16 * MIB);
+    uint64_t size = 3 * MIB + 12345;
+    struct blob blob = stored(w, size);
+
+    w->down[blob.extents[0]->devices[0]] = true; /* What was decoded is cached too. */
+    assert_true(read_cached(w, blob, 0, size) > 0);
+    w->down[blob.extents[0]->devices[0]] = false;
+    assert_int_equal(read_cached(w, blob, 0, size), 0);
+    assert_int_equal(read_cached(w, blob, MIB, 2 * MIB), 0);
+    assert_true(read_cached(w, blob, 77, 2 * MIB) > 0);
+
+    int64_t before = counter_value("blob_chunks_read");
+    assert_int_equal(get(w, blob.extents, blob.count, 0, size), 0);
+    assert_true(counter_value("blob_chunks_read") > before); /* Repair and scrub must see the drives. */
+    end(w, cache);
+}
+
+WAITS static void damage_task(void *arg)
+{
+    struct world *w = arg;
+    struct blob_cache *cache = begin(w, 16 * MIB);
+    struct blob blob = stored(w, 2 * MIB);
+    struct blob_cache_key key = {.segment = 1};
+    struct blob_cached found;
+    int64_t dropped = counter_value("object_cache_dropped");
+
+    read_cached(w, blob, 0, 2 * MIB);
+    memcpy(key.blob, blob.extents[0]->blob.data, BLOB_ID_BYTES);
+    assert_true(blob_cache_get(cache, &key, &found));
+    found.part[found.parts - 1].buf->data[found.part[found.parts - 1].offset + 5] ^= 1;
+    for (uint32_t i = 0; i < found.parts; i++)
+        buf_unref(found.part[i].buf);
+    assert_true(read_cached(w, blob, 0, 2 * MIB) > 0);
+    assert_int_equal(counter_value("object_cache_dropped"), dropped + 1);
+    assert_int_equal(read_cached(w, blob, 0, 2 * MIB), 0);
+    end(w, cache);
+}
+
+WAITS static void limit_task(void *arg)
+{
+    struct world *w = arg;
+    struct blob_cache *cache = begin(w, 4 * MIB);
+    struct blob hot = stored(w, MIB), large = stored(w, 12 * MIB);
+
+    read_cached(w, hot, 0, MIB);
+    for (uint64_t at = 0; at < 12 * MIB; at += MIB) {
+        assert_int_equal(read_cached(w, hot, 0, MIB), 0);
+        assert_true(read_cached(w, large, at, MIB) > 0);
+        assert_in_range(counter_value("object_cache_bytes"), 2 * MIB, 4 * MIB);
+    }
+    blob_cache_set_limit(cache, MIB / 2);
+    assert_true(read_cached(w, hot, 0, MIB) > 0);
+    assert_int_equal(counter_value("object_cache_bytes"), 0);
+    end(w, cache);
+}
+
+static void run(void (*task)(void *))
+{
+    static const char *const policies[] = {"replicated-3", "ec-4-2"};
+
+    for (size_t i = 0; i < sizeof policies / sizeof policies[0]; i++) {
+        struct world w = {.t = test_env_new(), .name = policies[i], .devices = 6};
+
+        test_env_run(w.t, task, &w);
+        test_env_free(w.t);
+    }
+}
+
+static void blob_cache__a_second_read_needs_no_drive(void **state)
+{
+    (void)state;
+    run(second_read_task);
+}
+
+static void blob_cache__damaged_memory_is_read_again(void **state)
+{
+    (void)state;
+    run(damage_task);
+}
+
+static void blob_cache__keeps_its_limit_and_what_is_hot(void **state)
+{
+    (void)state;
+    run(limit_task);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(blob_cache__a_second_read_needs_no_drive),
+        cmocka_unit_test(blob_cache__damaged_memory_is_read_again),
+        cmocka_unit_test(blob_cache__keeps_its_limit_and_what_is_hot),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
