@@ -84,7 +84,8 @@ static void evict_predecessors(const struct nbd_connection *c, const struct nbd_
     }
 }
 
-/* Among those who use the disk, once requests of connections that ended are through. */
+/* Among those who use the disk, once requests of connections that ended are through. A guest that had to wait for them gets -EAGAIN:
+ * no successor could evict it meanwhile. */
 WAITS static int join(struct nbd_connection *c, const struct nbd_export *export, int64_t deadline, struct error *err)
 {
     struct nbd_disk *shared = nbd_disk_get(c->loop, &export->disk, &export->limits);
@@ -92,16 +93,32 @@ WAITS static int join(struct nbd_connection *c, const struct nbd_export *export,
 
     if (!shared)
         return error_set(err, -ENOMEM, "no memory");
-    if (is_guest(c) && !export->multiattach)
+    bool exclusive = is_guest(c) && !export->multiattach;
+    if (exclusive)
         evict_predecessors(c, shared, export->late);
+    bool again = exclusive && shared->leaving > 0;
     while (rc == 0 && shared->leaving > 0)
         rc = waitq_wait(&shared->settled, deadline);
-    if (rc == 0) {
+    if (rc == 0 && !again) {
         c->shared = shared;
         return 0;
     }
     nbd_disk_put(c->loop, shared);
-    return error_set(err, rc, "requests of an earlier connection are still in progress");
+    return rc ? error_set(err, rc, "requests of an earlier connection are still in progress") : -EAGAIN;
+}
+
+/* A guest's server may have been evacuated during any wait, so its right is checked after the last one. */
+WAITS static int check_and_join(struct nbd_connection *c, const struct nbd_export *export, int64_t deadline, struct error *err)
+{
+    for (;;) {
+        int rc = is_guest(c) && !export->multiattach ? look_up(c, &(struct nbd_export) { 0 }, err) : 0;
+
+        if (rc)
+            return rc;
+        rc = join(c, export, deadline, err);   /* Each -EAGAIN follows a wait, which the deadline bounds. */
+        if (rc != -EAGAIN)
+            return rc;
+    }
 }
 
 WAITS static int open_export(struct nbd_connection *c, const struct nbd_export *export, int64_t deadline,
@@ -115,10 +132,8 @@ WAITS static int open_export(struct nbd_connection *c, const struct nbd_export *
     ret_found->size = disk_size(disk);
     if (nbd_handshake_opens(&c->shake)) {
         rc = check_contexts(c, disk, err);
-        if (rc == 0 && is_guest(c) && !export->multiattach)   /* Its server may have been evacuated while the disk was being opened. */
-            rc = look_up(c, &(struct nbd_export) { 0 }, err);
         if (rc == 0)
-            rc = join(c, export, deadline, err);
+            rc = check_and_join(c, export, deadline, err);
         if (rc == 0) {
             c->disk = disk;
             return 0;
