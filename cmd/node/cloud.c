@@ -551,6 +551,7 @@ WAITS static void stop(struct cloud *cloud)
     int64_t guests_began = env_now(cloud->env);
     cloud_compute_stop(cloud);   /* Guests use all that follows. */
     deadline += env_now(cloud->env) - guests_began;   /* They have time-outs of their own. */
+    disk_service_cut_off(cloud->disks, deadline);
     cloud_relay_stop();
     cloud_hypervisor_stop(cloud);
     close_server(&cloud->http[RANK_COMPUTE], deadline);

@@ -134,8 +134,8 @@ uint64_t disk_service_cache_spare(struct disk_service *s);
 
 /* --- When rings change. --- */
 WAITS void disk_service_stopping(struct disk_service *s);   /* From now on disks close without freeing garbage first. Accepts NULL. */
-/* Its users were cut off with requests in progress. If those do not end soon, their disks fail, and the next writer recovers. */
-WAITS void disk_service_cut_off(struct disk_service *s);
+/* Its users are cut off at 'deadline'. Disks whose requests do not end soon after that fail, and the next writer recovers. Accepts NULL. */
+WAITS void disk_service_cut_off(struct disk_service *s, int64_t deadline);
 WAITS void disk_rings_changed(struct disk_service *s);   /* Journals of open disks leave the devices that are to be empty. Accepts NULL. */
 /* May the journal of a disk on this device have something that is nowhere else? 'shard': the disk's id, and the widest index ring. */
 WAITS int disk_needs_journal(struct row_client *rows, const struct shard *shard, uint16_t device, int64_t deadline, bool *ret_needed);

@@ -196,16 +196,16 @@ void disk_service_stopping(struct disk_service *s)
         disk_on_each_loop(s, begin_stop, NULL);
 }
 
-static int note_cut_off(struct disk_service *s, const void *arg)
+static int note_cut_off(struct disk_service *s, const void *deadline)
 {
-    (void)arg;
-    s->cut_off = true;
+    s->cut_off_at = *(const int64_t *)deadline;
     return 0;
 }
 
-void disk_service_cut_off(struct disk_service *s)
+void disk_service_cut_off(struct disk_service *s, int64_t deadline)
 {
-    disk_on_each_loop(s, note_cut_off, NULL);
+    if (s)
+        disk_on_each_loop(s, note_cut_off, &deadline);
 }
 
 WAITS static int end_calls(struct disk_service *s, const void *arg)

@@ -288,7 +288,8 @@ struct disk_service {
     struct wait_group           asked;            /* Calls that the end of the service has to wait for. */
     struct waitq                state_q;          /* One was opened or closed. */
     bool                        stopping;
-    bool                        cut_off;          /* See disk_service_cut_off(). */
+    int64_t                     cut_off_at;       /* Of disk_service_cut_off(), or 0; ... */
+    bool                        cut_off;          /* ... it has come. */
     struct task_group           watchdog;   /* From disk_service_stopping() on. */
     struct disk_pool            drafts, changes;
     bool                        measure_due;      /* They have changed. */

@@ -24,6 +24,10 @@ WAITS static void give_up_stalled_closes(void *arg)
 
     while (task_sleep(STOP_LOOK_MS * NS_PER_MS) == 0) {
         uint32_t all = 0, closing = 0;
+        if (!s->cut_off && s->cut_off_at && env_now(s->env) >= s->cut_off_at) {
+            s->cut_off = true;
+            stalled_ms = 0;   /* The open disks get their full time too. */
+        }
         for (struct disk *disk = s->disks; disk; disk = disk->next) {
             all++;
             bool due = disk->state == DISK_CLOSING || (s->cut_off && disk->state == DISK_OPEN);

@@ -163,7 +163,6 @@ struct nbd_server *nbd_stop(struct nbd_server *server, int64_t deadline)
                 cut_off(c);
         }
         nbd_each_moved(server, cut_off);
-        disk_service_cut_off(server->options.disks);
         wait_group_wait_shielded(&server->live);
     }
     nbd_loops_free(server);

@@ -207,11 +207,6 @@ int disk_zero(struct disk *disk, uint64_t offset, uint64_t size, bool keep_alloc
     return 0;
 }
 
-void disk_service_cut_off(struct disk_service *service)
-{
-    (void)service;
-}
-
 void disk_prefetch(struct disk *disk, uint64_t offset, uint32_t size)
 {
     (void)offset;
