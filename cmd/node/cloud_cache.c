@@ -10,14 +10,22 @@
 
 enum { FIT_MS = 500 };
 
+/* One cached buffer keeps its whole slab, so free buffers beyond their own share are charged to the cache. */
+static uint64_t allowed_bytes(struct cloud *cloud)
+{
+    uint64_t bytes = budget_share(BUDGET_OBJECT_CACHE) + disk_service_cache_spare(cloud->disks);
+    uint64_t pooled = buf_pooled_bytes(), share = budget_share(BUDGET_FREE_BUFFERS);
+    uint64_t stranded = pooled > share ? pooled - share : 0;
+
+    return bytes > stranded ? bytes - stranded : 0;
+}
+
 WAITS static void fit_task(void *arg)
 {
     struct cloud *cloud = arg;
 
     do {
-        uint64_t spare = disk_service_cache_spare(cloud->disks);
-
-        blob_cache_set_limit(cloud->object_cache, budget_share(BUDGET_OBJECT_CACHE) + spare);
+        blob_cache_set_limit(cloud->object_cache, allowed_bytes(cloud));
     } while (task_sleep(FIT_MS * NS_PER_MS) == 0 && !cloud->stopping);
 }
 

@@ -122,7 +122,7 @@ WAITS static int body_renew(struct object_body *body, struct error *err)
     body->window_end = end;
     int rc = blob_reader_new(s->options.blobs, body->extents + first, count, body->at - start, end - body->at,
                              deadline < body->deadline ? deadline : body->deadline, &body->reader, err);
-    if (rc == 0 && body->object && body->object->size <= BODY_CACHED_MAX)
+    if (rc == 0 && body->object && body->object->cacheable && body->object->size <= BODY_CACHED_MAX)
         blob_reader_use_cache(body->reader);
     return rc;
 }

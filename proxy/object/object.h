@@ -227,6 +227,7 @@ struct object {
     /* For bytes under a customer's key, or one of the key management service: whoever opens them sets it. Borrowed until the
      * body is open. */
     const struct crypt_key *given_key;
+    bool            cacheable;  /* Set for a client's GET. Other reads, such as a backup's verification, must see the drives. */
 };
 /* -ENOENT (also when expired); -E_STALE. */
 WAITS int object_read(struct object_service *service, struct container *container, struct slice name,

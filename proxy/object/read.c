@@ -30,6 +30,7 @@ WAITS static int read_row(struct object_service *s, struct container *c, struct 
     o.value = row.value;
     o.name = SLICE_NONE;
     o.given_key = NULL;
+    o.cacheable = false;
     o.ballot = row.ballot;
     o.policy = c->policy;
     memcpy(o.shard, c->shard.id, SHARD_ID_BYTES);

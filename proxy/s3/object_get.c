@@ -321,8 +321,9 @@ WAITS static int send_body(struct get *g)
     struct s3_call    *c = g->c;
     struct object_body body;
     struct slice       bytes = SLICE_NONE;
-    int rc = object_body_open(c->os, &g->object, g->first, g->length, s3_body_deadline(c), &body, &c->err);
 
+    g->object.cacheable = true;
+    int rc = object_body_open(c->os, &g->object, g->first, g->length, s3_body_deadline(c), &body, &c->err);
     if (rc)
         return rc;
     rc = object_body_next(&body, &bytes, &c->err);

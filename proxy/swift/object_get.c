@@ -251,6 +251,7 @@ WAITS static int send_body(struct sender *sender)
         http_reply_body(rq, type_text(sender), slice_of(s->object.value->data.data + first, size));
         return 0;
     }
+    s->object.cacheable = true;
     rc = sender->range_count > 1 ? send_parts(sender) : source_send(s, first, size, sender_sink, sender);
     if (rc == 0 && !sender->started)
         rc = sender_start(sender);   /* No bytes at all. */

@@ -1,9 +1,11 @@
 #!/usr/bin/env tests/python
 """The read cache of objects spares the drives, never serves old bytes, and gives way to volumes."""
+import os
 import re
 
 from testkit.cinder import Api
-from testkit.cloud import Cloud, Report, check, payload, until
+from testkit.cloud import Cloud, Nodes, Report, check, payload, until
+from testkit.full_hosts import reload
 from testkit.nbd_client import Disk
 from testkit.small_drives import metrics
 
@@ -46,6 +48,18 @@ with Cloud('--no-compute', '--memory', '512M', '--loops', '3', '--policy', 'ec-4
         check(get('o', data) == 0 and get('o', data) == 3)
         check(client.call('DELETE', '/c/o')[0] == 204 and client.call('GET', '/c/o')[0] == 404)
 
+    with report.test("a backup's verification reads the drives every time"):
+        api = Api(cloud)
+        volume = api.volume()['id']
+        with Disk(cloud.base + 9, volume) as disk:
+            disk.write(0, payload(5, MIB))
+        backup = '/backups/' + api.ok(202, 'POST', '/backups', {'backup': {'volume_id': volume}})['backup']['id']
+        until('the backup is made', lambda: api.ok(200, 'GET', backup)['backup']['status'] == 'available')
+        before = metric('object_cache_misses_total'), metric('object_cache_hits_total')
+        api.ok(202, 'POST', backup + '/action', {'ringstack-verify': {}})
+        until('it is verified', lambda: api.ok(200, 'GET', backup)['backup'].get('ringstack:verified_at'))
+        check((metric('object_cache_misses_total'), metric('object_cache_hits_total')) == before)
+
     with report.test('an object above 32 MiB is not cached'):
         data, before = payload(3, 32 * MIB + 1), metric('object_cache_bytes')
         put('large', data)
@@ -66,5 +80,17 @@ with Cloud('--no-compute', '--memory', '512M', '--loops', '3', '--policy', 'ec-4
                 disk.read(at, MIB // 8)
             until('objects give way', lambda: metric('object_cache_bytes') <= SHARED_BYTES * .03, 30)
         get('b', data)
+
+os.environ['RINGSTACK_OBJECT_CACHE'] = 'yes'
+with Nodes() as cloud, report.test('fragments from other nodes are cached, and read anew after a reload'):
+    client, data = cloud.client(), payload(6, 3 * MIB)
+    check(client.call('PUT', '/c', headers={'X-Storage-Policy': 'ec-4-2'})[0] == 201)
+    put('o', data)
+    check(get('o', data) == 0 and get('o', data) == 3)
+    reload(cloud.processes[1])
+    client = cloud.client()
+    check(get('o', data) == 0)
+    cloud.processes[2].kill()
+    check(get('o', data) == 3)
 
 report.exit()
