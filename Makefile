@@ -244,7 +244,7 @@ deb: all
 container:
 	$(Q)buildah build --layers $(if $(BASE),--build-arg BASE=$(BASE)) --build-arg COMMIT=$(COMMIT) -t ringstack .
 
-## bench: the numbers of docs/performance.md (ARGS='s3 volume' picks; see tools/bench)
+## bench: measure and rewrite the tables of docs/performance.md and the README's chart (ARGS='s3 volume' runs others; see tools/bench)
 bench:
 	$(Q)tools/install-deps build run test bench
 	$(Q)$(MAKE) --no-print-directory -j$(J) all

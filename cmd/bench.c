@@ -506,7 +506,7 @@ int cmd_bench(int argc, char **argv)
         { "count", CLI_U64, "N", "stop after N operations", &o->count, 1, 0 },
         { "objects", CLI_U64, "N", "number of objects to read, delete or overwrite (default for mixed: 1000)", &o->objects, 1, BENCH_OBJECTS_MAX },
         { "start", CLI_U64, "N", "number of the first object (default: 0)", &o->start, 0, BENCH_OBJECTS_MAX },
-        { "sequential", CLI_BOOL, NULL, "get, head: read each object once, in order", &o->sequential, 0, 0 },
+        { "sequential", CLI_BOOL, NULL, "get, head: read the objects in order; each once, unless --secs or --count is given", &o->sequential, 0, 0 },
         { "ledger", CLI_STRING, "FILE", "put: append acknowledged object numbers to FILE; get, head, delete: use the objects in FILE", &o->ledger, 0, 0 },
         { "prefix", CLI_STRING, "TEXT", "object name prefix, followed by ten digits (default: o)", &o->prefix, 0, 0 },
         { "limit", CLI_U64, "N", "list: entries per page (default: 1000)", &o->limit, 1, 10000 },

@@ -1,7 +1,7 @@
 #!/usr/bin/env tests/python
 """Event loops and the path between nodes. See docs/performance.md.
 
-    tools/isolate tests/bench/loops_bench.py [spread] [volumes] [control] [gain] [cluster]
+    tools/isolate tests/bench/loops_bench.py [spread] [volumes] [control] [gain] [cluster]   (default: the first three)
 
   T        in the environment: seconds per measurement (3)
   spread   the busiest thread's share of the process's CPU, with eight loops under a mixed HTTPS load
@@ -113,7 +113,7 @@ def cluster(lab):
 
 def main():
     modes = {'spread': spread, 'volumes': volumes, 'control': control, 'gain': gain, 'cluster': cluster}
-    for mode in sys.argv[1:] or modes:
+    for mode in sys.argv[1:] or ('spread', 'volumes', 'control'):
         with Lab() as lab:
             modes[mode](lab)
 

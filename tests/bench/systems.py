@@ -12,7 +12,9 @@ from testkit.members import start, wait
 
 MINIO = Path(TOP, 'build/migration/bin/minio')
 MINIO_HOST, MINIO_PORT = '192.0.2.1', 9000   # A second address of the loopback: a MinIO cluster refuses 127.0.0.1.
-SECONDS = os.environ.get('T', '3')
+WEED = Path(TOP, 'build/seaweedfs/bin/weed')
+SECONDS, ROUNDS = os.environ.get('T', '3'), 3
+os.environ.setdefault('RINGSTACK_OBJECT_CACHE', 'yes')   # As shipped. The tests' clusters run without it.
 
 
 def certificate(directory):
@@ -36,11 +38,14 @@ class System:
                 *([f'--ca={self.ca}'] if self.ca else []), *(f'--pid={pid}' for pid in self.pids()), *options]
 
     def await_writes(self):
-        until('the store takes writes',
-              lambda: subprocess.run(self.command('--op=put', '--count=100'), capture_output=True).returncode == 0)
+        command = self.command('--op=put', '--count=100', '--timeout=3')   # A starting peer may never answer.
+        until('the store takes writes', lambda: subprocess.run(command, capture_output=True).returncode == 0, pause=1)
 
     def measure(self, *options):
-        done = subprocess.run(self.command('--secs=' + SECONDS, *options), capture_output=True, text=True)
+        return self.run('--secs=' + SECONDS, *options)
+
+    def run(self, *options):
+        done = subprocess.run(self.command(*options), capture_output=True, text=True)
         check(done.returncode == 0, done)
         return json.loads(done.stdout)
 
@@ -66,9 +71,9 @@ class OneProcess(System):
 
 
 class Cluster(System):
-    def __init__(self, lab, tls=False):
+    def __init__(self, lab, tls=False, policy='ec-4-2'):
         self.machines = [lab.machine(name, 0, 0) for name in 'abc']
-        lab.form(self.machines, '--policies', 'ec-4-2', *(['--https'] if tls else []), roles='control storage proxy')
+        lab.form(self.machines, '--policies', policy, *(['--https'] if tls else []), roles='control storage proxy')
         self.port = self.machines[0].base + 1
         self.ca = Path(self.machines[0].data, 'tls/ca.pem') if tls else None
         self.take_keys(self.machines[0].data)
@@ -85,25 +90,21 @@ class Cluster(System):
         self.await_writes()
 
 
-class Minio(System):
-    port, key, secret = MINIO_PORT, 'bench', 'benchbench'
+class Peer(System):
+    """A subclass has start(), which spawns its processes."""
+    key, secret, ca = 'bench', 'benchbench', None
 
-    def __init__(self, lab, tls=False):
-        check(MINIO.exists(), 'run tools/install-deps migration')
+    def __init__(self, lab, program):
+        check(program.exists(), 'run tools/install-deps peers')
         interfaces = json.loads(subprocess.check_output(['ip', '-json', 'link', 'show', 'up']))
         check([link['ifname'] for link in interfaces] == ['lo'], 'run this under tools/isolate')
-        subprocess.run(['ip', 'address', 'replace', MINIO_HOST + '/32', 'dev', 'lo'], check=True)
-        certificates = lab.drive('minio-certificates')
-        self.ca = certificate(certificates) + '/ca.pem' if tls else None
-        self.arguments = [f'--certs-dir={certificates}'] + [
-            f'{"https" if tls else "http"}://{MINIO_HOST}:{MINIO_PORT + i // 2}{lab.drive(f"minio{i}")}'
-            for i in range(6)]
-        self.env = os.environ | {'HOME': lab.top, 'MINIO_ROOT_USER': self.key, 'MINIO_ROOT_PASSWORD': self.secret,
-                                 'MINIO_UPDATE': 'off', 'MINIO_BROWSER': 'off', 'MINIO_STORAGE_CLASS_STANDARD': 'EC:2',
-                                 'MINIO_CI_CD': '1'}   # Allows drives on the root file system.
-        self.log, self.nodes = lab.enter_context(Path(lab.top, 'minio.log').open('w')), []
+        self.program, self.nodes = program, []
+        self.env = {'PATH': os.environ['PATH'], 'HOME': lab.top}   # SeaweedFS takes variables such as DEBUG as flags.
+        self.log = lab.enter_context(Path(lab.top, program.name + '.log').open('w'))
         lab.callback(self.stop)
-        self.restart()
+
+    def spawn(self, *arguments):
+        self.nodes.append(subprocess.Popen([self.program, *arguments], env=self.env, stdout=self.log, stderr=self.log))
 
     def pids(self):
         return [node.pid for node in self.nodes]
@@ -112,13 +113,58 @@ class Minio(System):
         for node in self.nodes:
             node.kill()
             node.wait()
+        self.nodes = []
 
     def restart(self):
         self.stop()
-        self.nodes = [subprocess.Popen([MINIO, 'server', '--quiet', f'--address=:{port}', *self.arguments],
-                                       env=self.env, stdout=self.log, stderr=self.log)
-                      for port in range(MINIO_PORT, MINIO_PORT + 3)]
+        self.start()
         self.await_writes()
+
+
+class Minio(Peer):
+    port = MINIO_PORT
+
+    def __init__(self, lab, tls=False):
+        super().__init__(lab, MINIO)
+        subprocess.run(['ip', 'address', 'replace', MINIO_HOST + '/32', 'dev', 'lo'], check=True)
+        certificates = lab.drive('minio-certificates')
+        self.ca = certificate(certificates) + '/ca.pem' if tls else None
+        self.arguments = [f'--certs-dir={certificates}'] + [
+            f'{"https" if tls else "http"}://{MINIO_HOST}:{MINIO_PORT + i // 2}{lab.drive(f"minio{i}")}'
+            for i in range(6)]
+        self.env |= {'MINIO_ROOT_USER': self.key, 'MINIO_ROOT_PASSWORD': self.secret, 'MINIO_UPDATE': 'off',
+                     'MINIO_BROWSER': 'off', 'MINIO_STORAGE_CLASS_STANDARD': 'EC:2',
+                     'MINIO_CI_CD': '1'}   # Allows drives on the root file system.
+        self.restart()
+
+    def start(self):
+        for port in range(MINIO_PORT, MINIO_PORT + 3):
+            self.spawn('server', '--quiet', f'--address=:{port}', *self.arguments)
+
+
+class Seaweedfs(Peer):
+    """Three volume servers. The first process also has the master, the only filer, and S3."""
+    port, master, volume_port = 8333, '127.0.0.1:9333', 8080
+
+    def __init__(self, lab):
+        super().__init__(lab, WEED)
+        self.drives, self.users = [lab.drive(f'weed{i}') for i in range(3)], Path(lab.top, 'weed.json')
+        user = {'name': 'bench', 'actions': ['Admin'],
+                'credentials': [{'accessKey': self.key, 'secretKey': self.secret}]}
+        self.users.write_text(json.dumps({'identities': [user]}))
+        self.restart()
+        answer = subprocess.run([WEED, 'shell', f'-master={self.master}'], env=self.env, capture_output=True, text=True,
+                                input='fs.configure -locationPrefix=/buckets/ -fsync -apply\n', timeout=60)
+        check(re.search(r'"fsync": +true', answer.stdout), answer)
+
+    def start(self):
+        addresses = '-ip=127.0.0.1', '-ip.bind=127.0.0.1'
+        self.spawn('server', *addresses, f'-dir={self.drives[0]}', '-master.telemetry=false', '-volume.max=100',
+                   '-master.defaultReplication=002', '-master.volumeSizeLimitMB=1000', '-filer', '-s3',
+                   f'-s3.config={self.users}')
+        for i in 1, 2:
+            self.spawn('volume', *addresses, f'-dir={self.drives[i]}', f'-port={self.volume_port + i}', '-max=100',
+                       f'-master={self.master}')
 
 
 def put_then_get(system, size, prefix):
@@ -139,6 +185,6 @@ def report(rounds, **labels):
 def compare(systems, size, **labels):
     """PUT and GET on two systems, in three alternating rounds."""
     rounds = [{name: put_then_get(system, size, f'{size}-{number}-') for name, system in systems.items()}
-              for number in range(3)]
+              for number in range(ROUNDS)]
     for op in 'put', 'get':
         report([{name: r[name][op] for name in systems} for r in rounds], **labels, op=op, size=size)

@@ -1,0 +1,46 @@
+#!/usr/bin/env tests/python
+"""A replicated-3 volume on three nodes, in turn with Ceph RBD and a file on the same disk. See docs/performance.md.
+
+    tools/isolate tests/bench/block_bench.py      T: seconds per measurement (3)
+
+Prints one JSON line per case, with the requests per second of three alternating rounds."""
+import json
+import subprocess
+
+from ceph import Ceph
+from systems import ROUNDS, SECONDS, Cluster, Lab
+from testkit.cinder import Api
+
+GIB = 2
+CASES = [('randread', '4k', 1), ('read', '1m', 8), ('randread', '4k', 32),
+         ('write', '1m', 8), ('randwrite', '4k', 1), ('randwrite', '4k', 32)]
+# Only where one write waits for the other. The disk's other writes are direct, but not flushed.
+DURABLE = {'ringstack': ['--fsync=1'], 'ceph': [], 'disk': ['--sync=dsync']}
+
+
+def fio(target, pattern, size, depth, *more):
+    text = subprocess.check_output(['fio', '--name=bench', f'--size={GIB}g', '--output-format=json', *target,
+                                    f'--rw={pattern}', f'--bs={size}', f'--iodepth={depth}', *more], text=True)
+    return json.loads(text[text.index('{'):])['jobs'][0]['read' if 'read' in pattern else 'write']['iops']
+
+
+def measure(name, target, case):
+    durable = DURABLE[name] if case == ('randwrite', '4k', 1) else []
+    return round(fio(target, *case, '--time_based', f'--runtime={SECONDS}', '--randrepeat=0', *durable), 1)
+
+
+def main():
+    with Lab() as lab:
+        first = Cluster(lab, policy='replicated-3').machines[0]
+        volume = Api(first, password=lab.password).volume(size=GIB)['id']
+        targets = {'ringstack': ['--ioengine=nbd', f'--uri=nbd+unix:///{volume}?socket={first.data}/nbd.sock'],
+                   'ceph': Ceph(lab, GIB).fio,
+                   'disk': ['--ioengine=io_uring', '--direct=1', f'--filename={lab.top}/file']}
+        for target in targets.values():
+            fio(target, 'write', '1m', 8)
+        for case in CASES:
+            rounds = [{name: measure(name, target, case) for name, target in targets.items()} for _ in range(ROUNDS)]
+            print(json.dumps({'case': case, 'rounds': rounds}), flush=True)
+
+
+main()
