@@ -23,10 +23,10 @@ static const struct {
     uint32_t percent;
     uint64_t bytes_max; /* More would be of no use; 0: no limit. */
 } shares[BUDGET_SHARES] = {
-    [BUDGET_ROW_CACHE] = {13, 0},     [BUDGET_INDEX_CACHE] = {13, 0}, [BUDGET_INDEX_WRITES] = {10, 0},
-    [BUDGET_FREE_BUFFERS] = {5, GIB}, [BUDGET_REPAIR] = {5, GIB},     [BUDGET_TRANSFERS] = {12, 0},
+    [BUDGET_ROW_CACHE] = {12, 0},     [BUDGET_INDEX_CACHE] = {12, 0}, [BUDGET_INDEX_WRITES] = {10, 0},
+    [BUDGET_FREE_BUFFERS] = {5, GIB}, [BUDGET_REPAIR] = {6, GIB},     [BUDGET_TRANSFERS] = {12, 0},
     [BUDGET_NBD] = {8, 4 * GIB},      [BUDGET_DISK_CACHE] = {10, 0},  [BUDGET_DISK_MAPS] = {4, 0},
-    [BUDGET_DISK_CHANGES] = {5, 0},   [BUDGET_DISK_WRITES] = {13, 0}, [BUDGET_OBJECT_CACHE] = {2, 0},
+    [BUDGET_DISK_CHANGES] = {5, 0},   [BUDGET_DISK_WRITES] = {13, 0}, [BUDGET_OBJECT_CACHE] = {3, 0},
 };
 
 static uint64_t total_bytes = 2 * GIB;

@@ -70,7 +70,7 @@ with Cloud('--no-compute', '--memory', '512M', '--loops', '3', '--policy', 'ec-4
         for name in 'ab':
             put(name, data)
             get(name, data)
-        check(SHARED_BYTES * .10 < metric('object_cache_bytes') <= SHARED_BYTES * .12, metric('object_cache_bytes'))
+        check(SHARED_BYTES * .10 < metric('object_cache_bytes') <= SHARED_BYTES * .13, metric('object_cache_bytes'))
         volume = Api(cloud).volume()['id']
         with Disk(cloud.base + 9, volume) as disk:
             for at in range(0, 40 * MIB, MIB):
@@ -78,7 +78,7 @@ with Cloud('--no-compute', '--memory', '512M', '--loops', '3', '--policy', 'ec-4
         with Disk(cloud.base + 9, volume) as disk:
             for at in range(0, 40 * MIB, MIB // 8):
                 disk.read(at, MIB // 8)
-            until('objects give way', lambda: metric('object_cache_bytes') <= SHARED_BYTES * .03, 30)
+            until('objects give way', lambda: metric('object_cache_bytes') <= SHARED_BYTES * .04, 30)
         get('b', data)
 
 os.environ['RINGSTACK_OBJECT_CACHE'] = 'yes'
