@@ -215,7 +215,8 @@ void pace_took(struct paces *paces, uint16_t device, enum pace_kind kind, int64_
     if (p) {
         int64_t *tail = &p->tail[kind];
 
-        if (p->samples[kind]++ == 0)
+        /* The first answer may have paid for a connection or a new file, and the estimate falls slowly. */
+        if (p->samples[kind]++ == 0 || (p->samples[kind] == 2 && ns < *tail))
             *tail = ns;
         else if (ns > *tail)
             *tail += *tail * UP / STEP + UP;

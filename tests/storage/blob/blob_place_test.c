@@ -248,19 +248,6 @@ static void host_away_task(void *arg)
     teardown(w);
 }
 
-static void set_slow(struct world *w, uint32_t drives)
-{
-    paces_unref(w->client->paces);
-    w->client->paces = paces_new(&w->t->env);
-    for (int round = 0; round <= PACE_SAMPLES_MIN; round++) {
-        w->t->ahead += PACE_JUDGE_MS * NS_PER_MS;
-        for (uint32_t id = 0; id < w->devices; id++)
-            pace_took(w->client->paces, (uint16_t)id, PACE_ROW_READ, (drives >> id & 1 ? 500 : 1) * NS_PER_MS,
-                      env_now(&w->t->env));
-    }
-    assert_true(pace_slow(w->client->paces, (uint16_t)__builtin_ctz(drives)));
-}
-
 /* A host that stands in for a slow one has two of three copies. */
 static void stand_in_away_task(void *arg)
 {

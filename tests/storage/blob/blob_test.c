@@ -258,6 +258,7 @@ static void slow_task(void *arg)
     setup(w);
     spare = w->devices > policy_fragments(&w->policy);
     blob_client_follow(w->client, paces);
+    w->paced = true;
     assert_int_equal(put(w, 3000000, 0, &e, &n), 0);
     uint16_t slow = (uint16_t)e[0]->devices[0];
     for (int i = 0; !pace_slow(paces, slow); i++) {

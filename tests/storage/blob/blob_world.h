@@ -11,6 +11,7 @@
 #include "ring/ring.h"
 #include "storage/blob/blob.h"
 #include "storage/blob/blob_store.h"
+#include "storage/device/pace.h"
 #include "storage/row/row_store.h"
 #include "tests/storage/env_posix.h"
 
@@ -28,6 +29,7 @@ struct world {
     struct blob_client     *client;
     struct arena            arena;
     bool                    down[DEVICES];   /* As the client sees it. */
+    bool                    paced;           /* The test says which devices are slow. */
     const char             *name;
     uint32_t                devices, tasks;
 };
@@ -117,12 +119,41 @@ WAITS static int64_t soon(struct world *w)
     return env_now(&w->t->env) + 120 * NS_PER_S;
 }
 
+/* Else a busy machine would decide which device is slow, and so where a blob goes. Returns the client's new ones. */
+static struct paces *forget_paces(struct world *w)
+{
+    struct paces *fresh = paces_new(&w->t->env);
+
+    assert_non_null(fresh);
+    blob_client_follow(w->client, fresh);
+    paces_unref(fresh);
+    return fresh;
+}
+
+/* 'drives' has a bit for each. */
+static inline void set_slow(struct world *w, uint32_t drives)
+{
+    struct paces *paces = forget_paces(w);
+
+    w->paced = true;
+    for (int round = 0; round <= PACE_SAMPLES_MIN; round++) {
+        int64_t now = env_now(&w->t->env) + round * PACE_JUDGE_MS * NS_PER_MS;
+
+        for (uint32_t id = 0; id < w->devices; id++)
+            pace_took(paces, (uint16_t)id, PACE_ROW_READ, (drives >> id & 1 ? 500 : 1) * NS_PER_MS, now);
+    }
+    assert_true(pace_slow(paces, (uint16_t)__builtin_ctz(drives)));
+}
+
 /* Writes in pieces of 'piece' bytes; 0: whole aligned megabytes. */
 WAITS static int put(struct world *w, uint64_t size, uint32_t piece, Rs__Extent ***ret_extents, size_t *ret_count)
 {
     struct shard        shard = { .id = { 1, 2, 3 } };
     struct blob_writer *writer;
     struct error        err = { 0 };
+
+    if (!w->paced)
+        forget_paces(w);
     int rc = blob_writer_new(w->client, &w->policy, &shard, slice_str("an/object"), soon(w), &writer, &err);
 
     if (piece == 0)

@@ -114,6 +114,21 @@ static void pace__a_late_answer_now_and_then_is_no_reason(void **state)
     paces_unref(paces);
 }
 
+static void pace__a_late_first_answer_is_no_reason(void **state)
+{
+    struct paces *paces = begin();
+
+    (void)state;
+    pace_took(paces, 0, PACE_ROW_READ, 500 * NS_PER_MS, clock_ns);
+    for (int round = 0; round < 4 * PACE_SAMPLES_MIN; round++) {
+        clock_ns += PACE_JUDGE_MS * NS_PER_MS;
+        for (uint16_t device = 0; device < 5; device++)
+            pace_took(paces, device, PACE_ROW_READ, 200 * NS_PER_US, clock_ns);
+        assert_false(pace_slow(paces, 0));
+    }
+    paces_unref(paces);
+}
+
 static void pace__hedges_have_a_budget(void **state)
 {
     struct paces *paces = begin();
@@ -164,6 +179,7 @@ int main(void)
         cmocka_unit_test(pace__recovered_device_is_good_again),
         cmocka_unit_test(pace__when_all_are_slow_none_is),
         cmocka_unit_test(pace__a_late_answer_now_and_then_is_no_reason),
+        cmocka_unit_test(pace__a_late_first_answer_is_no_reason),
         cmocka_unit_test(pace__hedges_have_a_budget),
         cmocka_unit_test(pace__hard_disks_are_compared_with_hard_disks),
     };

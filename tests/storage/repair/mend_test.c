@@ -152,6 +152,27 @@ static void lost_task(void *arg)
 static void mend__rebuilds_lost_copies(void **s) { (void)s; run("replicated-3", 5, lost_task); }
 static void mend__rebuilds_lost_fragments(void **s) { (void)s; run("ec-4-2", 7, lost_task); }
 
+/* A writer passes over a slow device. Its copies get there afterwards, and leave their stand-ins. */
+static void slow_task(void *arg)
+{
+    struct fixture  *f = arg;
+    struct blob_stat stat;
+
+    start(f);
+    while (f->count < BLOBS_MAX) {
+        set_slow(&f->w, 1 << 3);
+        store(f, 1000);
+        assert_int_equal(blob_store_stat(f->w.device[3]->blobs, f->stored[f->count - 1].extent[0]->blob.data, &stat), 0);
+        assert_int_equal(stat.chunks[0] + stat.chunks[1] + stat.chunks[2], 0);
+    }
+    read_all(f);
+    mend_run(f->mend);
+    check_places(f);
+    read_all(f);
+    finish(f);
+}
+static void mend__brings_home_what_avoided_a_slow_device(void **s) { (void)s; run("replicated-3", 5, slow_task); }
+
 static void unnamed_task(void *arg)
 {
     struct fixture  *f = arg;
@@ -397,6 +418,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(mend__rebuilds_lost_copies),
         cmocka_unit_test(mend__rebuilds_lost_fragments),
+        cmocka_unit_test(mend__brings_home_what_avoided_a_slow_device),
         cmocka_unit_test(mend__leaves_alone_what_no_row_names),
         cmocka_unit_test(mend__nobody_waits_for_garbage_to_be_mended),
         cmocka_unit_test(mend__handoffs_go_home_replicated),
