@@ -517,6 +517,18 @@ bool conn_is_own(const struct conn *conn)
     return conn_peer_process(conn, &pid, &uid) && (uid == 0 || uid == geteuid());
 }
 
+void conn_widen(struct conn *conn, int bytes)
+{
+    int       domain = 0;
+    socklen_t size = sizeof domain;
+
+    if (getsockopt(conn->pfd.fd, SOL_SOCKET, SO_DOMAIN, &domain, &size) != 0 || domain != AF_UNIX)
+        return;
+    /* The first needs CAP_NET_ADMIN; the second stops at net.core.wmem_max. */
+    if (setsockopt(conn->pfd.fd, SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof bytes) != 0)
+        setsockopt(conn->pfd.fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
+}
+
 bool conn_is_tls(const struct conn *conn)
 {
     return conn->ssl != NULL;

@@ -54,6 +54,8 @@ WAITS int conn_write(struct conn *conn, const struct iovec *iov, int count, int6
 WAITS int conn_wait_readable(struct conn *conn, int64_t deadline);
 bool      conn_peer_closed(struct conn *conn);   /* A cheap look: has the peer ended its side, and all is read? */
 void      conn_peer(const struct conn *conn, char *ret_text, size_t capacity);   /* "ADDR:PORT"; "unix" */
+/* Lets a unix socket hold so many unread bytes, as far as the kernel allows. TCP sizes its buffers by itself. */
+void      conn_widen(struct conn *conn, int bytes);
 bool      conn_is_tls(const struct conn *conn);
 bool      conn_is_own(const struct conn *conn);   /* By a unix socket, from a process of this one's user or of root. */
 bool      conn_peer_process(const struct conn *conn, pid_t *ret_pid, uid_t *ret_uid);   /* False: no unix socket. */

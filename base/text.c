@@ -35,6 +35,14 @@ void text_add(struct text *t, struct slice bytes)
     t->size += bytes.size;
 }
 
+char *text_extend(struct text *t, size_t size)
+{
+    if (!text_grow(t, size))
+        return NULL;
+    t->size += size;
+    return t->data + t->size - size;
+}
+
 void text_number(struct text *t, uint64_t n)
 {
     char  digits[24];

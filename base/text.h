@@ -13,6 +13,7 @@ struct text {
     bool   failed;
 };
 void text_add(struct text *text, struct slice bytes);
+char *text_extend(struct text *text, size_t size);       /* So many bytes more, for the caller to fill. NULL: failed. */
 void text_number(struct text *text, uint64_t n);
 void text_json(struct text *text, struct slice string);   /* With quotes. */
 void text_xml(struct text *text, struct slice string);

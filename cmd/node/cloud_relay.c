@@ -2,6 +2,7 @@
 #include "cmd/node/cloud_relay.h"
 
 #include <fcntl.h>
+#include <malloc.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -23,7 +24,7 @@
 
 COUNTER(nbd_resumes, "Attempts of the relay to continue an NBD connection that had lost its server.");
 
-enum { CHANNEL_FD = STDIN_FILENO, ACCEPT_PAUSE_MS = 10 };
+enum { CHANNEL_FD = STDIN_FILENO, ACCEPT_PAUSE_MS = 10, HEAP_BLOCK_MAX = 8 * 1024 * 1024 };
 
 /* --- In the relay. --- */
 
@@ -31,6 +32,8 @@ WAITS static void run_relay(struct env *env, void *options)
 {
     struct conn *channel;
 
+    /* A payload that is mapped by itself costs a page fault for every 4 KiB, each time. */
+    mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_MAX);
     if (conn_adopt(env, CHANNEL_FD, &channel))
         return;
     nbd_relay_run(env, channel, options);

@@ -16,7 +16,8 @@
 enum {
     NBD_INPUT_BYTES = 64 * 1024,
     NBD_INPUT_NEED_MAX = NBD_INPUT_BYTES / 2,   /* What may be asked for in one piece. */
-    NBD_INPUT_ROOM_MIN = 4096                   /* Less is not worth a system call. */
+    NBD_INPUT_ROOM_MIN = 4096,                  /* Less is not worth a system call. */
+    NBD_SOCKET_BYTES = 1024 * 1024              /* A unix socket takes a long payload at once, not in turns with its reader. */
 };
 
 struct nbd_input {

@@ -24,6 +24,11 @@ int relay_append(struct nbd_input *in, struct text *to, uint64_t size, int64_t d
 {
     if (size > to->limit - to->size)
         return -E_LIMIT;
+    if (size > NBD_INPUT_NEED_MAX) { /* Straight from the socket. */
+        uint8_t *place = (uint8_t *)text_extend(to, size);
+
+        return place ? nbd_input_read(in, place, size, deadline) : -ENOMEM;
+    }
     while (size > 0 && !to->failed) {
         int rc = nbd_input_need(in, 1, deadline);
         if (rc)
@@ -66,6 +71,7 @@ WAITS static int dial(struct relay_link *link, int64_t deadline)
     relay_close_input(&link->server);
     if (conn_connect(link->env, link->options->server, deadline, &link->server.conn, NULL))
         return -ECONNREFUSED;
+    conn_widen(link->server.conn, NBD_SOCKET_BYTES);
     int rc = relay_send(link->server.conn, slice_of(&link->hello, sizeof link->hello), deadline);
     return rc ? rc : greet(link, deadline);
 }
@@ -192,6 +198,7 @@ int relay_link_begin(struct relay_link *link)
     struct text option = {.limit = AGREED_BYTES_MAX}, replies = {.limit = NBD_HANDSHAKE_OUT_MAX};
 
     link->agreed.limit = AGREED_BYTES_MAX;
+    conn_widen(link->client.conn, NBD_SOCKET_BYTES);
     nbd_handshake_greet(&replies);
     int rc = relay_send(link->client.conn, text_slice(&replies), deadline);
     if (rc == 0)

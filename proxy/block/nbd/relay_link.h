@@ -32,6 +32,7 @@ static inline const uint8_t *relay_unread(const struct nbd_input *in)
     return in->buf->data + in->start;
 }
 void relay_close_input(struct nbd_input *in);
+/* After an error, what it has added is not to be used. */
 WAITS int relay_append(struct nbd_input *in, struct text *to, uint64_t size, int64_t deadline);
 WAITS int relay_send(struct conn *conn, struct slice bytes, int64_t deadline);
 

@@ -39,6 +39,7 @@ void nbd_adopt(struct nbd_server *server, struct conn *conn, const struct nbd_cl
         conn_free(conn);
         return;
     }
+    conn_widen(conn, NBD_SOCKET_BYTES);
     c->server = server;
     c->env = server->env;
     c->conn = c->in.conn = conn;
