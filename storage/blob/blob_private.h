@@ -33,6 +33,7 @@ struct blob_client {
     struct blob_pinner    *pinner;       /* NULL: no read has a pin. */
     struct paces          *paces;        /* Which devices are slow, and when a read is hedged. */
     int64_t                fetch_ns;     /* Usual time of a blob_fetch(), smoothed. */
+    uint32_t               readers_waiting;   /* For devices. */
     struct { uint16_t device; int64_t until; } full[BLOB_FULL_SLOTS];
     struct ec             *ec[POLICY_FRAGMENTS_MAX][POLICY_FRAGMENTS_MAX];   /* By k and m; made and checked at first use. */
 };

@@ -31,6 +31,8 @@ COUNTER(blob_segments_corrupt, "Segments whose checksum did not match after all 
 
 enum {
     SEGMENTS_AHEAD = 32,
+    SHARED_AHEAD_BYTES = 16 * 1024 * 1024,   /* Of the readers of one loop that wait for devices, ... */
+    AHEAD_BYTES_MIN = 2 * 1024 * 1024,       /* ... but so much for each. */
     HANDOFFS_FIRST = 4,              /* Per fragment, after its usual places. The others come last. */
     PLACES_MAX = 4 + 3 * RING_SET_MAX + RING_HANDOFF_MAX,
     INLINE_BYTES = 256 * 1024,       /* Smaller segments are verified on the loop. */
@@ -613,11 +615,23 @@ void blob_reader_use_cache(struct blob_reader *r)
 
 /* --- The window. --- */
 
+/* Readers that wait keep the devices busy already: more ahead would only lengthen queues and touch more memory. */
+static uint64_t window_limit(const struct blob_reader *r)
+{
+    uint64_t share = SHARED_AHEAD_BYTES / (r->client->readers_waiting + 1);
+
+    if (share > BLOB_WINDOW_BYTES)
+        share = BLOB_WINDOW_BYTES;
+    return budget_window(share > AHEAD_BYTES_MIN ? share : AHEAD_BYTES_MIN);
+}
+
 WAITS static int segment_complete(struct blob_reader *r, struct segment_read *s, struct error *err)
 {
     if (s->cached && verify_cached(r, s))
         return 0;
+    r->client->readers_waiting++;
     int rc = segment_wait(r, s, err);
+    r->client->readers_waiting--;
     if (rc == 0)
         rc = segment_finish(r, s, err);
     if (rc)
@@ -741,7 +755,7 @@ WAITS int blob_read(struct blob_reader *r, struct buf_part *ret_part, struct err
         struct segment_read *s;
 
         while (rc == 0 && r->left > 0 && r->flights < SEGMENTS_AHEAD &&
-               (r->flights == 0 || r->window < budget_window(BLOB_WINDOW_BYTES)))
+               (r->flights == 0 || r->window < window_limit(r)))
             rc = segment_start(r);
         if (rc) {
             error_set(err, rc, "no memory to read ahead");
