@@ -61,6 +61,7 @@ WAITS int index_get(struct blob_store *store, const struct chunk_id *id, struct 
     struct slice value;
     int          rc;
 
+    hint_drop(store, id);   /* This comes before every change of an entry, and after a peek that was wrong. */
     index_key(id, key);
     arena_init(&arena, ARENA_BLOCK_BYTES);
     rc = kv_get(store->device->kv, slice_of(key, sizeof key), &arena, &value);

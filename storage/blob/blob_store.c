@@ -535,6 +535,7 @@ static void store_free(struct blob_store *store)
     for (uint32_t i = 0; i < store->volumes; i++)
         volume_unref(store->volume[i]);
     free(store->volume);
+    free(store->hints);
     blob_leases_done(&store->pins);
     free(store);
 }

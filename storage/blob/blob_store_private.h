@@ -55,6 +55,7 @@ struct blob_store {
     struct open_blob *bucket[OPEN_BUCKETS];
     struct open_blob *open_first;
     uint32_t          open_count;
+    struct place_hint *hints;            /* PLACE_HINTS of them; NULL before the first peek. */
     uint64_t          unflushed;         /* Bytes indexed since the last flush. */
     bool              flushing, closing;
     uint32_t          quarantined;       /* Chunks, in this life. */
@@ -84,6 +85,12 @@ static inline bool place_is(const struct place *p, const struct volume *v, uint6
 {
     return p->volume == v->header.number && p->position == position;
 }
+
+/* blob_hint.c: where the chunks were that were peeked at lately. A hint may be stale, so it is only for callers who verify. */
+enum { PLACE_HINTS = 4096 };
+const struct place *hint_find(const struct blob_store *store, const struct chunk_id *id);   /* NULL: there is none. */
+void hint_keep(struct blob_store *store, const struct chunk_id *id, const struct place *place);
+void hint_drop(struct blob_store *store, const struct chunk_id *id);
 
 /* Batch entries: chunk -> place, and what goes with every change. */
 int  batch_put_place(struct kv_batch *batch, const struct chunk_id *id, const struct place *place);

@@ -10,6 +10,7 @@
 
 COUNTER(blob_chunks_read, "Chunks or ranges of chunks read.");
 COUNTER(blob_chunks_peeked, "Ranges of chunks read for callers who verify them themselves.");
+COUNTER(blob_peeks_hinted, "Of these, reads whose place was remembered, so that the index was not asked.");
 COUNTER(blob_chunks_deleted, "Chunks deleted.");
 
 /* --- Reading. --- */
@@ -48,12 +49,29 @@ WAITS int blob_store_read(struct blob_store *store, const struct chunk_id *id, u
     return rc ? store_rotten(store, id, &place, rc) : 0;
 }
 
+WAITS static int find_hinted(struct blob_store *store, const struct chunk_id *id, struct volume **ret_volume,
+                             struct place *ret_place)
+{
+    const struct place *hint = hint_find(store, id);
+
+    *ret_volume = hint ? store_volume(store, hint->volume) : NULL;
+    if (*ret_volume) {
+        counter_inc(blob_peeks_hinted);
+        *ret_place = *hint;
+        return store_in_service(store);
+    }
+    int rc = find_place(store, id, ret_volume, ret_place);
+    if (rc == 0)
+        hint_keep(store, id, ret_place);
+    return rc;
+}
+
 WAITS int blob_store_peek(struct blob_store *store, const struct chunk_id *id, uint32_t offset, uint32_t size,
                           struct buf_part *ret_part)
 {
     struct volume *v;
     struct place   place;
-    int            rc = find_place(store, id, &v, &place);
+    int            rc = find_hinted(store, id, &v, &place);
 
     if (rc)
         return rc;

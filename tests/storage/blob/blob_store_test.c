@@ -3,6 +3,7 @@
 
 #include <xxhash.h>
 
+#include "base/counter.h"
 #include "storage/blob/blob_store.h"
 #include "storage/row/row_store.h"
 #include "tests/storage/env_posix.h"
@@ -436,6 +437,49 @@ static uint32_t volume_files(struct world *w)
     return count;
 }
 
+WAITS static int peek(struct world *w, uint32_t blob, uint32_t offset)
+{
+    struct chunk_id id = id_of(blob, 1, 0);
+    struct buf_part part;
+    int             rc = blob_store_peek(w->device->blobs, &id, offset, 4096, &part);
+
+    if (rc)
+        return rc;
+    for (uint32_t i = 0; i < 4096; i++)
+        assert_int_equal(part.buf->data[part.offset + i], byte_at(blob, 0, offset + i));
+    buf_unref(part.buf);
+    return 0;
+}
+
+CASE(blob_store__peeks_remember_places_until_they_change)
+{
+    struct world *w = arg;
+    int64_t       hinted = counter_value("blob_peeks_hinted");
+    uint32_t      chunks;
+    bool          done;
+
+    reopen(w);
+    for (uint32_t i = 0; i < 40; i++) {
+        assert_int_equal(put(w, i, 0, 400000, true), 0);
+        assert_int_equal(peek(w, i, 0), 0);
+        assert_int_equal(peek(w, i, 8192), 0);
+    }
+    assert_int_equal(counter_value("blob_peeks_hinted"), hinted + 40);
+    for (uint32_t i = 0; i < 40; i++)
+        if (i % 4) {
+            assert_int_equal(blob_store_delete(w->device->blobs, id_of(i, 0, 0).blob, &chunks), 0);
+            assert_int_equal(peek(w, i, 0), -ENOENT);
+        }
+    uint32_t before = volume_files(w);
+    do {
+        assert_int_equal(blob_store_compact(w->device->blobs, &done), 0);
+        for (uint32_t i = 0; i < 40; i += 4)
+            assert_int_equal(peek(w, i, 4096), 0);
+    } while (done);
+    assert_true(volume_files(w) < before);
+    device_close(w->device);
+}
+
 CASE(blob_store__deleted_space_comes_back)
 {
     struct world *w = arg;
@@ -783,6 +827,7 @@ int main(void)
         cmocka_unit_test(blob_store__rot_is_quarantined_and_the_device_stays),
         cmocka_unit_test(blob_store__a_lost_sector_is_quarantined_but_a_dead_drive_fails),
         cmocka_unit_test(blob_store__failed_sync_is_final),
+        cmocka_unit_test(blob_store__peeks_remember_places_until_they_change),
         cmocka_unit_test(blob_store__deleted_space_comes_back),
         cmocka_unit_test(blob_store__a_dead_active_volume_is_sealed),
         cmocka_unit_test(blob_store__full_disk_keeps_reading_and_its_sources),
