@@ -106,10 +106,16 @@ struct s3_copy {
     struct object object;
     char id[VERSION_TEXT_MAX + 1]; /* replica_id() */
     const char *remote;            /* Its version at the target; NULL: there is none yet. */
+    const char *upload;            /* Open at the target; NULL: none is. */
+    /* Records 'upload' with the version, before a part is sent. */
+    int (*note_upload)(void *ctx);
+    void *ctx;
 };
 struct look_request *s3_copy_request(struct s3_copy *copy, const char *method);
 /* The version with its bytes, or the delete marker. Sets 'remote'. -ENOTSUP: it can never be sent. */
 WAITS int s3_copy_send(struct s3_copy *copy);
+/* Aborts 'upload' and clears it, unless the target could not be asked. */
+WAITS int s3_copy_abort(struct s3_copy *copy);
 /* 'parts': bits of enum replica_part. */
 WAITS int s3_copy_edit(struct s3_copy *copy, uint32_t parts);
 

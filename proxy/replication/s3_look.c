@@ -13,6 +13,7 @@ enum {
     DUE_MAX = 256,    /* Versions in one look. */
     QUIET_ENOUGH = 8, /* Versions in a row that owe nothing; older ones have queue rows of their own. */
     NOTE_TRIES = 8,
+    UPLOAD_ID_MAX = 1024, /* A longer one is not recorded. */
     EDITS = REPLICA_TAGS | REPLICA_RETENTION | REPLICA_HOLD
 };
 
@@ -133,6 +134,7 @@ struct outcome {
     const struct s3_copy *copy;
     uint32_t owed; /* Still, of the version as it was read. */
     bool failed;
+    bool noted; /* The row is no longer as it was read. */
 };
 
 static uint64_t change_of(const Rs__ObjectMeta *meta)
@@ -164,11 +166,25 @@ static int record_outcome(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, 
         since |= REPLICA_OBJECT;
     state->owed = outcome->owed | since;
     state->failed = outcome->failed;
+    bool open = copy->upload && strlen(copy->upload) <= UPLOAD_ID_MAX;
+    state->upload = pb_data(open ? slice_str(copy->upload) : SLICE_NONE);
     if (copy->remote) {
         state->same_id = strcmp(copy->remote, copy->id) == 0;
         state->remote_version = pb_data(state->same_id ? SLICE_NONE : slice_str(copy->remote));
     }
     return 0;
+}
+
+/* So that the next attempt can abort it, wherever that runs. */
+WAITS static int note_upload(void *ctx)
+{
+    struct outcome *outcome = ctx;
+    const struct s3_copy *copy = outcome->copy;
+    struct version_ref version = replica_ref(copy->object.meta);
+
+    outcome->noted = true;
+    copy->look->blame = BLAME_HERE;
+    return note(copy->look, &version, NULL, record_outcome, outcome);
 }
 
 /* --- Attempts of unknown outcome --- */
@@ -289,8 +305,10 @@ WAITS static int send_whole(struct survey *s, const struct due *due, struct s3_c
 {
     struct look *look = s->look;
     bool first = !copy->remote;
-    int rc = 0;
+    int rc = copy->upload ? s3_copy_abort(copy) : 0;
 
+    if (rc)
+        return rc;
     if (first && due->overtaken && state && state->failed)
         return -ENOTSUP; /* It would hide the newer one. */
     if (first && due->overtaken && s->newest_sent.given) {
@@ -331,7 +349,12 @@ WAITS static int send_version(struct survey *s, const struct due *due, const str
     if (rc && !(rc == -ENOENT && meta)) /* One that has expired is noncurrent soon. */
         return rc;
     const Rs__ReplicaState *state = replica_state(meta, s->destination);
-    struct outcome outcome = {&copy, state ? state->owed : REPLICA_OBJECT, false};
+    struct outcome outcome = {
+        .copy = &copy, .owed = state ? state->owed : REPLICA_OBJECT, .failed = state && state->failed};
+    copy.note_upload = note_upload;
+    copy.ctx = &outcome;
+    if (state && state->upload.len)
+        copy.upload = arena_str(&look->arena, pb_slice(state->upload));
     copy.rule = replication_rule_for(s->rules, s->destination, look->name, meta);
     if (!copy.rule)
         copy.rule = s->destination;
@@ -358,7 +381,7 @@ WAITS static int send_version(struct survey *s, const struct due *due, const str
     if (rc && outcome.owed == owed && (!outcome.failed || (state && state->failed)))
         return rc;
     struct error why = look->err;
-    int noted = note(look, &due->version, current, record_outcome, &outcome);
+    int noted = note(look, &due->version, outcome.noted ? NULL : current, record_outcome, &outcome);
     if (noted) {
         look->blame = BLAME_HERE;
         return noted;

@@ -30,7 +30,6 @@ struct sending {
     struct manifest manifest; /* What a Swift large object or symlink stands for. */
     uint64_t size;
     enum checksum_kind checksum;
-    const char *upload;
     struct text parts; /* CompleteMultipartUpload */
 };
 
@@ -295,8 +294,8 @@ WAITS static int create_upload(struct sending *s)
     if (xml_parse(&s->look->arena, request->answer.body, NULL, &root, NULL) ||
         !xml_word(root, "UploadId").size)
         return look_refuse(s->look, -E_CORRUPT, "the target's answer has no UploadId");
-    s->upload = arena_str(&s->look->arena, xml_word(root, "UploadId"));
-    return s->upload ? 0 : -ENOMEM;
+    s->copy->upload = arena_str(&s->look->arena, xml_word(root, "UploadId"));
+    return s->copy->upload ? 0 : -ENOMEM;
 }
 
 /* From the object if 'bytes' has none. */
@@ -311,7 +310,7 @@ WAITS static int send_part(struct sending *s, const Rs__PartEntry *part, uint64_
     int rc = request ? 0 : -ENOMEM;
     snprintf(number, sizeof number, "%u", part->number);
     look_query(request, "partNumber", slice_str(number));
-    look_query(request, "uploadId", slice_str(s->upload));
+    look_query(request, "uploadId", slice_str(s->copy->upload));
     if (rc == 0 && !bytes.data)
         rc = look_body(request, &s->copy->object, offset, part->size);
     if (rc == 0) {
@@ -385,22 +384,36 @@ WAITS static int complete_upload(struct sending *s)
     xml_close(&s->parts, "CompleteMultipartUpload");
     if (!request || s->parts.failed)
         return -ENOMEM;
-    look_query(request, "uploadId", slice_str(s->upload));
+    look_query(request, "uploadId", slice_str(s->copy->upload));
     request->call.body = text_slice(&s->parts);
     int rc = commit(s->copy, request);
     if (rc == 0 && request->answer.status == 200)
-        s->upload = NULL;
+        s->copy->upload = NULL;
     return rc;
 }
 
+int s3_copy_abort(struct s3_copy *copy)
+{
+    struct look_request *request = s3_copy_request(copy, "DELETE");
+
+    look_query(request, "uploadId", slice_str(copy->upload));
+    int rc = look_send(request);
+    int status = request ? request->answer.status : 0;
+    if (rc && (status == 0 || status == 429 || status > 501))
+        return rc;
+    /* It is gone, or never will be. That must not keep the version from being copied. */
+    copy->upload = NULL;
+    copy->look->blame = BLAME_HERE;
+    return 0;
+}
+
+/* Keeps the reason of the failure before. */
 WAITS static void abort_upload(struct sending *s)
 {
-    struct look_request *request = s3_copy_request(s->copy, "DELETE");
     enum look_blame blame = s->look->blame;
     struct error why = s->look->err;
 
-    look_query(request, "uploadId", slice_str(s->upload));
-    (void)look_send(request);
+    (void)s3_copy_abort(s->copy);
     s->look->blame = blame;
     s->look->err = why;
 }
@@ -419,10 +432,12 @@ WAITS static int send_multipart(struct sending *s, bool own_parts)
     if (rc)
         return rc;
     xml_begin(&s->parts, "CompleteMultipartUpload");
-    rc = own_parts ? send_own_parts(s) : send_new_parts(s);
+    rc = s->copy->note_upload(s->copy->ctx);
+    if (rc == 0)
+        rc = own_parts ? send_own_parts(s) : send_new_parts(s);
     if (rc == 0)
         rc = complete_upload(s);
-    if (s->upload)
+    if (s->copy->upload)
         abort_upload(s);
     return rc;
 }

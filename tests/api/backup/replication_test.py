@@ -8,6 +8,7 @@ from testkit import s3_client
 from testkit.cloud import Cloud, Report, check, counter, payload, until, until_seen
 from testkit.replication import OFF, ON, agree, gauge, history, reaches, replicate, rule, status, versioned, warnings
 from testkit.s3_client import fails, kms_client, new_bucket
+from testkit.target_backups import Wire
 from testkit.targets import add_target, endpoint_of
 
 UNTIL = datetime.datetime(2099, 1, 1, tzinfo=datetime.timezone.utc)
@@ -256,6 +257,24 @@ def test_outage_and_both_ways():
     check(counter(far, 'replication_versions') == 1, 'nothing was sent back')
 
 
+def test_interrupted_upload():
+    source, destination, wire = versioned(here), versioned(there), Wire(far.base + 1)
+    add_target(near.data, 'wired', wire.url, there.keys, '--all-projects')
+    replicate(here, source, 'wired', rule(destination))
+    others = there.create_multipart_upload(Bucket=destination, Key='k')['UploadId']
+
+    def open_uploads():
+        return {found['UploadId'] for found in there.list_multipart_uploads(Bucket=destination)['Uploads']}
+
+    wire.cut(after=7 << 20)
+    upload(here, source, 'k', [payload('part', 5 << 20)] * 2)
+    until('the copy has failed', lambda: 'target wired lacks' in warnings(near))
+    check(len(open_uploads()) == 2, 'it could not abort its upload')
+    wire.mend()
+    agree(here, source, there, destination)
+    check(open_uploads() == {others})
+
+
 def test_refused():
     source, destination = versioned(here), versioned(there)
     replicate(here, source, 'far', rule(destination))
@@ -307,6 +326,7 @@ with Cloud() as near, Cloud() as far:
             ('a replica that arrived below the first version is sent on', test_replica_below_the_first),
             ('a replica is stored once, in order, and only with permission', test_replica_requests),
             ('two clouds converge after an outage of each, without loops', test_outage_and_both_ways),
+            ("an interrupted multipart copy leaves no upload, and aborts nobody else's", test_interrupted_upload),
             ('a refused version is FAILED and in health until the target takes it', test_refused),
             ('a locked replica stays as it is, and holds up no newer version', test_locked_replicas)):
         with report.test(name):
