@@ -3,19 +3,24 @@
 
     tools/isolate tests/bench/block_bench.py      T: seconds per measurement (3)
 
-Prints one JSON line per case, with the requests per second of three alternating rounds."""
+Prints one JSON line per case, with the requests per second of three alternating rounds. Two more targets show what any
+volume must pay: 'nbd' is a file behind qemu-nbd, and 'three' is three files that are written at once."""
 import json
 import subprocess
+from pathlib import Path
 
 from ceph import Ceph
 from systems import ROUNDS, SECONDS, Cluster, Lab
 from testkit.cinder import Api
+from testkit.cloud import until
 
 GIB = 2
 CASES = [('randread', '4k', 1), ('read', '1m', 8), ('randread', '4k', 32),
          ('write', '1m', 8), ('randwrite', '4k', 1), ('randwrite', '4k', 32)]
+FLOORS = {'nbd': [('randwrite', '4k', 1), ('randread', '4k', 1)], 'three': [('randwrite', '4k', 1), ('write', '1m', 8)]}
 # Only where one write waits for the other. The disk's other writes are direct, but not flushed.
-DURABLE = {'ringstack': ['--fsync=1'], 'ceph': [], 'disk': ['--sync=dsync']}
+DURABLE = {'ringstack': ['--fsync=1'], 'ceph': [], 'disk': ['--sync=dsync'], 'nbd': ['--fsync=1'],
+           'three': ['--sync=dsync']}
 
 
 def fio(target, pattern, size, depth, *more):
@@ -29,17 +34,32 @@ def measure(name, target, case):
     return round(fio(target, *case, '--time_based', f'--runtime={SECONDS}', '--randrepeat=0', *durable), 1)
 
 
+def plain_export(lab):
+    socket, path = Path(lab.top, 'plain.sock'), Path(lab.top, 'exported')
+    with path.open('wb') as file:
+        file.truncate(GIB << 30)
+    server = subprocess.Popen(['qemu-nbd', '--persistent', '--format=raw', '--cache=none', '--aio=native',
+                               f'--socket={socket}', path])
+    lab.callback(server.wait)
+    lab.callback(server.terminate)
+    until('qemu-nbd listens', socket.exists)
+    return ['--ioengine=nbd', f'--uri=nbd+unix:///?socket={socket}']
+
+
 def main():
     with Lab() as lab:
         first = Cluster(lab, policy='replicated-3').machines[0]
         volume = Api(first, password=lab.password).volume(size=GIB)['id']
         targets = {'ringstack': ['--ioengine=nbd', f'--uri=nbd+unix:///{volume}?socket={first.data}/nbd.sock'],
                    'ceph': Ceph(lab, GIB).fio,
-                   'disk': ['--ioengine=io_uring', '--direct=1', f'--filename={lab.top}/file']}
+                   'disk': ['--ioengine=io_uring', '--direct=1', f'--filename={lab.top}/file'],
+                   'nbd': plain_export(lab),
+                   'three': ['--ioengine=io_uring', '--direct=1', f'--directory={lab.drive("three")}', '--numjobs=3']}
         for target in targets.values():
             fio(target, 'write', '1m', 8)
         for case in CASES:
-            rounds = [{name: measure(name, target, case) for name, target in targets.items()} for _ in range(ROUNDS)]
+            names = [name for name in targets if case in FLOORS.get(name, CASES)]
+            rounds = [{name: measure(name, targets[name], case) for name in names} for _ in range(ROUNDS)]
             print(json.dumps({'case': case, 'rounds': rounds}), flush=True)
 
 

@@ -47,9 +47,9 @@ class Results:
         check(len(found) == 1, f'{name}.jsonl has {len(found)} lines with {labels}')
         return found[0]
 
-    def block(self, case, over):
-        """The volume's rate over that of another target, as the median of the rounds."""
-        return statistics.median(r['ringstack'] / r[over] for r in self.one('block', case=list(case))['rounds'])
+    def block(self, case, over, target='ringstack'):
+        """One target's rate over that of another, as the median of the rounds."""
+        return statistics.median(r[target] / r[over] for r in self.one('block', case=list(case))['rounds'])
 
 
 def machine_table(results):
@@ -100,12 +100,20 @@ def block_table(results):
 
 
 def block_goal_table(results):
-    write, read = (1 / results.block((pattern, '4k', 1), 'disk') for pattern in ('randwrite', 'randread'))
-    share = 3 * results.block(('write', '1m', 8), 'disk')
-    return table(['Measurement', 'Result', 'Goal'], [
-        ["Latency of a durable 4 KiB write, as a multiple of the disk's", number(write), judged(3, write <= 3)],
-        ["Latency of a 4 KiB read, as a multiple of the disk's", number(read), judged(2.5, read <= 2.5)],
-        ["Sequential writes, as a share of a third of the disk's rate", f'{share:.0%}', judged('85%', share >= .85)]])
+    def latency(pattern, target):
+        return 1 / results.block((pattern, '4k', 1), 'disk', target)
+
+    def share(target):
+        return 3 * results.block(('write', '1m', 8), 'disk', target)
+
+    write, read, fill = latency('randwrite', 'ringstack'), latency('randread', 'ringstack'), share('ringstack')
+    return table(['Measurement', 'Ringstack', 'Goal', 'One file behind qemu-nbd', 'Three files at once'], [
+        ["Latency of a durable 4 KiB write, as a multiple of the disk's", number(write), judged(3, write <= 3),
+         number(latency('randwrite', 'nbd')), number(latency('randwrite', 'three'))],
+        ["Latency of a 4 KiB read, as a multiple of the disk's", number(read), judged(2.5, read <= 2.5),
+         number(latency('randread', 'nbd')), ''],
+        ["Sequential writes, as a share of a third of the disk's rate", f'{fill:.0%}', judged('85%', fill >= .85), '',
+         f'{share("three"):.0%}']])
 
 
 def spread_table(results):
