@@ -24,19 +24,31 @@
 
 COUNTER(nbd_resumes, "Attempts of the relay to continue an NBD connection that had lost its server.");
 
-enum { CHANNEL_FD = STDIN_FILENO, ACCEPT_PAUSE_MS = 10, HEAP_BLOCK_MAX = 8 * 1024 * 1024 };
+enum { CHANNEL_FD = STDIN_FILENO, ACCEPT_PAUSE_MS = 10, HEAP_BLOCK_MAX = 8 * 1024 * 1024, TRIM_MS = 5000 };
 
 /* --- In the relay. --- */
 
+WAITS static void trim_heap(void *unused)
+{
+    (void)unused;
+    while (task_sleep(TRIM_MS * NS_PER_MS) == 0)
+        malloc_trim(0);
+}
+
 WAITS static void run_relay(struct env *env, void *options)
 {
+    struct task_group trimmer;
     struct conn *channel;
 
-    /* A payload that is mapped by itself costs a page fault for every 4 KiB, each time. */
-    mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_MAX);
     if (conn_adopt(env, CHANNEL_FD, &channel))
         return;
+    /* A payload that is mapped by itself costs a page fault for every 4 KiB, each time. The heap keeps its
+     * pages instead, until they are trimmed. */
+    task_group_init(&trimmer, env->sched);
+    if (task_spawn(env->sched, &trimmer, "relay.trim", trim_heap, NULL) == 0)
+        mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_MAX);
     nbd_relay_run(env, channel, options);
+    task_group_close(&trimmer);
     conn_free(channel);
 }
 

@@ -32,12 +32,15 @@ struct pending {
     uint8_t bytes[]; /* As the client sent it. */
 };
 
+TAILQ_HEAD(pendings, pending);
+
 struct session {
     struct relay_link link;
     struct credit *large;
     struct task *task;
-    TAILQ_HEAD(, pending) pending; /* Unanswered, oldest first. */
-    struct pending *unsent;        /* The first that this server has not got. */
+    struct pendings pending;  /* Unanswered, oldest first. */
+    struct pendings answered; /* They keep their room until the client has taken their replies. */
+    struct pending *unsent;   /* The first that this server has not got. */
     uint32_t count;
     uint64_t bytes;
     struct waitq room, work;
@@ -110,22 +113,21 @@ static void give_room(struct session *s, const struct nbd_call *call)
     waitq_wake_all(&s->room);
 }
 
-static void forget(struct session *s, struct pending *p)
+static void mark_answered(struct session *s, struct pending *p)
 {
     assert(p != s->unsent);
     TAILQ_REMOVE(&s->pending, p, in_session);
-    give_room(s, &p->call);
-    free(p);
+    TAILQ_INSERT_TAIL(&s->answered, p, in_session);
 }
 
-static void forget_all(struct session *s)
+static void forget(struct session *s, struct pendings *list)
 {
-    for (struct pending *p = TAILQ_FIRST(&s->pending), *next; p; p = next) {
+    for (struct pending *p = TAILQ_FIRST(list), *next; p; p = next) {
         next = TAILQ_NEXT(p, in_session);
         give_room(s, &p->call);
         free(p);
     }
-    assert(s->count == 0 && s->bytes == 0);
+    TAILQ_INIT(list);
 }
 
 WAITS static int queue_request(struct session *s)
@@ -207,7 +209,7 @@ WAITS static int await_reply(struct session *s)
     }
 }
 
-/* Appends one reply, whose chunks our server sends together, and forgets its request. */
+/* Appends one reply, whose chunks our server sends together. */
 WAITS static int take_reply(struct session *s, struct text *out)
 {
     struct nbd_input *in = &s->link.server;
@@ -242,7 +244,7 @@ WAITS static int take_reply(struct session *s, struct text *out)
         if (rc)
             return rc;
         if (last) {
-            forget(s, p);
+            mark_answered(s, p);
             s->owed_since = in_ms(s, 0);
             s->give_up_at = 0;
             return 0;
@@ -285,6 +287,7 @@ WAITS static int serve(struct session *s)
         if (whole > 0)
             rc = relay_send(s->link.client.conn, slice_of(out.data, whole), in_ms(s, NBD_TRANSFER_MS));
         text_done(&out);
+        forget(s, &s->answered);
     }
     task_group_close(&sender);
     if (rc == 0 && lost == -ETIMEDOUT && !s->link.detoured) /* The way back from a detour fences it. */
@@ -335,6 +338,7 @@ WAITS static void run_session(void *session)
 
     s->task = task_self();
     TAILQ_INIT(&s->pending);
+    TAILQ_INIT(&s->answered);
     task_group_init(&reader, s->link.env->sched);
     int rc = relay_link_begin(&s->link);
     if (rc == 0)
@@ -345,7 +349,8 @@ WAITS static void run_session(void *session)
     while (open)
         open = serve(s) == 0 && resume(s);
     task_group_close(&reader);
-    forget_all(s);
+    forget(s, &s->pending);
+    assert(s->count == 0 && s->bytes == 0);
     relay_link_done(&s->link);
     free(s);
 }

@@ -13,7 +13,7 @@ import nbd
 
 from testkit.cinder import Api
 from testkit.cinder_lab import MIB
-from testkit.cloud import PASSWORD, TOP, Cloud, Report, check, make_ca, make_cert, until
+from testkit.cloud import PASSWORD, TOP, Cloud, Report, check, counter, make_ca, make_cert, until
 from testkit.full_hosts import export_name, reload
 from testkit.nbd_client import Disk
 
@@ -106,6 +106,16 @@ with cloud:
         check(fails(lambda: Disk(port, 'x' * 100000)))
         good.write(0, bytes(512))
         until('the relay says why', lambda: 'during=request' in cloud.log())
+    with report.test('a client that takes no reply gets no second large read'), Disk(port, name) as good:
+        stalled, before = Disk(port, name), counter(cloud, 'disk_read_bytes')
+        for cookie in 1, 2:
+            stalled.socket.sendall(struct.pack('>IHHQQI', 0x25609513, 0, 0, cookie, 0, 32 * MIB))
+        stalled.read_exactly(16)
+        for _ in range(20):
+            good.read(0, 512)
+        check(counter(cloud, 'disk_read_bytes') - before < 33 * MIB)
+        with stalled, stalled.socket.makefile('rb') as replies:
+            check(len(replies.read(64 * MIB + 16)) == 64 * MIB + 16)
     with report.test('a relay that was killed is replaced'):
         (first,) = relays()
         lost = Disk(port, name)

@@ -66,7 +66,8 @@ WAITS static void try_requests(struct session *s)
     s->unsent = NULL;
     while (take_reply(s, &out) == 0)
         assert(out.size >= NBD_SIMPLE_REPLY_BYTES);
-    forget_all(s);
+    forget(s, &s->answered);
+    forget(s, &s->pending);
     assert(s->count == 0 && s->bytes == 0);
     text_done(&out);
 }
@@ -95,6 +96,7 @@ WAITS int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     s.link.server.conn = (struct conn *)&server;
     put_u32be(s.link.flags, data[0] & 4 ? NBD_NO_ZEROES : 0);
     TAILQ_INIT(&s.pending);
+    TAILQ_INIT(&s.answered);
     try_detour(server);
     if (data[0] & 1)
         try_requests(&s);
