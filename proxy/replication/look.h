@@ -114,7 +114,7 @@ struct s3_copy {
 struct look_request *s3_copy_request(struct s3_copy *copy, const char *method);
 /* The version with its bytes, or the delete marker. Sets 'remote'. -ENOTSUP: it can never be sent. */
 WAITS int s3_copy_send(struct s3_copy *copy);
-/* Aborts 'upload' and clears it, unless the target could not be asked. */
+/* Aborts 'upload' and clears it, unless the failure may pass. */
 WAITS int s3_copy_abort(struct s3_copy *copy);
 /* 'parts': bits of enum replica_part. */
 WAITS int s3_copy_edit(struct s3_copy *copy, uint32_t parts);

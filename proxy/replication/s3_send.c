@@ -399,7 +399,7 @@ int s3_copy_abort(struct s3_copy *copy)
     look_query(request, "uploadId", slice_str(copy->upload));
     int rc = look_send(request);
     int status = request ? request->answer.status : 0;
-    if (rc && (status == 0 || status == 429 || status > 501))
+    if (rc && (status == 0 || status == 408 || status == 429 || (status >= 500 && status != 501)))
         return rc;
     /* It is gone, or never will be. That must not keep the version from being copied. */
     copy->upload = NULL;

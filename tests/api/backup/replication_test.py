@@ -268,7 +268,7 @@ def test_interrupted_upload():
 
     wire.cut(after=7 << 20)
     upload(here, source, 'k', [payload('part', 5 << 20)] * 2)
-    until('the copy has failed', lambda: 'target wired lacks' in warnings(near))
+    until('the copy has failed', lambda: wire.sent >= wire.cut_at and 'target wired lacks' in warnings(near))
     check(len(open_uploads()) == 2, 'it could not abort its upload')
     wire.mend()
     agree(here, source, there, destination)
