@@ -1,6 +1,6 @@
 /* storage/blob/blob_hint.c - a direct-mapped cache of chunks' places; see blob_store_private.h.
  *
- * A virtual disk reads a chunk 4 KiB at a time, and asking the index is a quarter of such a read's work. */
+ * A virtual disk reads a chunk 4 KiB at a time, and would ask the index for its place each time. */
 #include <stdlib.h>
 #include <string.h>
 
