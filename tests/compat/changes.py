@@ -1,8 +1,9 @@
 """Changes what a release stored. Each change returns a check, which runs after a crash and a restart."""
 import json
 
-from probes import DISK_OFFSETS, MIB, Disk, digest
+from probes import DISK_OFFSETS, MIB, TARGET, Disk, digest
 from samples import content
+from testkit import recovery, replication
 from testkit.cloud import check, counter, until
 
 
@@ -135,6 +136,40 @@ def rings_in_pieces(probes, recorded):
     return lambda: probes.wait_for_rings(16)
 
 
+def backup_at_target(probes, recorded):
+    """A further backup continues the release's series."""
+    volume = recorded['names']['sent']
+    wanted = overwrite(probes, volume, volume)
+    fields = {'volume_id': volume, 'incremental': True, 'availability_zone': TARGET}
+    backup = probes.call('volume', 'POST', '/v3/backups', {'backup': fields})['backup']['id']
+    probes.wait('volume', '/v3/backups/' + backup, 'available')
+    return lambda: check(probes.observe('new_volume', {'backup_id': backup}) == wanted)
+
+
+def schedule(probes, recorded):
+    """A further run replaces the release's recovery point."""
+    volume, name, user = recorded['names']['scheduled'], recorded['names']['schedule'], probes.nova()
+    wanted = overwrite(probes, volume, volume)
+    point = recovery.answer(user, 'schedule', 'run', name)['id']
+    recovery.reaches(user, '/recovery-points/' + point, 'available')
+    until('the older point is pruned',
+          lambda: [kept['id'] for kept in recovery.points(user, 'schedule_id=' + name)] == [point])
+    return lambda: check(probes.observe('restored', point) == wanted)
+
+
+def replication_rule(probes, recorded):
+    s3 = probes.client('s3')
+    s3.put_object(Bucket='origin', Key='new', Body=b'new')
+
+    def verify():
+        replication.reaches('COMPLETED', s3, 'origin', 'new')
+        holds(probes, 'replica', {'new': b'new', 'sent': content('sent', 20000)})()
+    return verify
+
+
 SINCE_0_1 = volumes, sharded_container, unfinished_upload
 SINCE_0_2 = (share_rows, blob_files, event_queue, page_log, encrypted_backup, large_transaction, degraded_blobs,
              rings_in_pieces)
+SINCE_0_3 = backup_at_target, schedule, replication_rule
+# By the commit of each release, which names its archive.
+OF_RELEASE = {'3adf6de': SINCE_0_1, '016bfd92': SINCE_0_1 + SINCE_0_2, '6ceb09c3': SINCE_0_1 + SINCE_0_2 + SINCE_0_3}

@@ -1,9 +1,11 @@
 #!/usr/bin/env tests/python
 """What a release stored opens whole, and its flags, config keys, routes, JSON fields and metric names still work.
 
-Each release has an archive made by ./record, and a node configuration with every key that it knew."""
+Each release has an archive made by ./record, and a node configuration with every key that it knew.
+Arguments pick archives by their commits."""
 import json
 import subprocess
+import sys
 from pathlib import Path
 
 import changes
@@ -80,7 +82,7 @@ def test_later_samples(probes):
 def test_changes(release, probes, recorded):
     """Ends with a crash, and a start as a compute host."""
     checks = {}
-    for change in changes.SINCE_0_1 + changes.SINCE_0_2 * (release != FIRST_RELEASE):
+    for change in changes.OF_RELEASE[release]:
         name = '%s: a change of its %s' % (release, change.__name__.replace('_', ' '))
         with report.test(name):
             checks[name] = change(probes, recorded)
@@ -103,6 +105,8 @@ def test_archive(archive, receiver):
             check(not (absent := kinds.missing(cloud.data, recorded['names'])), absent)
     with cloud:
         probes = Probes(cloud, receiver)
+        if kinds.is_since_0_3(recorded['names']):
+            probes.find_target()
         test_offline(release, cloud.dir, recorded)
         test_online(release, probes, recorded)
         if release == FIRST_RELEASE:
@@ -113,7 +117,7 @@ def test_archive(archive, receiver):
             test_firmware(release, probes, recorded['names'])
 
 
-for path in sorted(Path(__file__).parent.glob('*.tar.xz')):
+for commit in sys.argv[1:] or changes.OF_RELEASE:
     with Receiver() as webhook:
-        test_archive(path, webhook)
+        test_archive(Path(__file__).with_name(commit + '.tar.xz'), webhook)
 report.exit()

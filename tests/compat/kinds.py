@@ -10,6 +10,8 @@ SHARE_HOLDERS, EVENT_INTENT, DISK_WRAPPED_KEY, DISK_ENCRYPTED_VIEW, DISK_REWRITE
 EVENT_ROW = re.compile(rb'e\0.{15}', re.S)
 CONTROL_PREFIXES = ('barbican/secret/', 'barbican/container/', 'nova-firmware/', 'ring-piece/',
                     *('neutron/%s/' % kind for kind in ('lb', 'sealed', 'firewall-group', 'gbp-group')))
+# A degraded write keeps the code of its policy.
+NOT_SINCE_0_3 = ('a segment with fewer data fragments',)
 # Documents of containers, and headers of objects.
 SETTINGS = ('notification', 'lifecycle-minimum', 'swift-archive', 'swift-quoted-etags', 'x-symlink-target-etag')
 
@@ -60,5 +62,10 @@ def census(data, names):
     }
 
 
+def is_since_0_3(names):
+    return 'sent' in names
+
+
 def missing(data, names):
-    return [kind for kind, found in census(data, names).items() if not found]
+    given_up = NOT_SINCE_0_3 if is_since_0_3(names) else ()
+    return [kind for kind, found in census(data, names).items() if not found and kind not in given_up]

@@ -10,9 +10,11 @@ from pathlib import Path
 
 import boto3
 
+from testkit import nova, recovery
 from testkit.cloud import until
 from testkit.glance import Api
 from testkit.nbd_client import Disk
+from testkit.targets import endpoint_of
 
 TOP = Path(__file__).resolve().parents[2]
 RANKS = {'identity': 0, 'swift': 1, 'image': 2, 'volume': 3, 'network': 4, 'compute': 5, 'placement': 6,
@@ -21,6 +23,7 @@ RANKS = {'identity': 0, 'swift': 1, 'image': 2, 'volume': 3, 'network': 4, 'comp
 MICROVERSIONS = {'volume': '3.68', 'compute': '2.96', 'placement': '1.39'}
 # Records name the compute host, so every machine runs the cloud under one name.
 FIXED_HOSTNAME = ['unshare', '--uts', 'sh', '-c', 'hostname release && exec "$@"', 'sh']
+TARGET = 'far'
 MIB = 1 << 20
 DISK_OFFSETS = (0, 8 * MIB, 1000 * MIB)
 NO_ROUTE = re.compile(rb'The resource could not be found\.["<]|no such action')
@@ -94,6 +97,13 @@ class Probes:
     def command(self, *words):
         return subprocess.check_output([self.cloud.process.program, *words, '--data', self.cloud.data], text=True)
 
+    def nova(self):
+        return nova.Api(self.cloud)
+
+    def find_target(self):
+        """The cloud is its own target, and has other ports in each run."""
+        self.command('target', 'set', TARGET, '--endpoint', endpoint_of(self.cloud))
+
     def metrics(self):
         return sorted(re.findall(r'^# TYPE (.*)', self.call('metrics', 'GET', '/metrics').decode(), re.M))
 
@@ -139,6 +149,12 @@ class Probes:
     def observe_new_volume(self, source):
         """The contents of a snapshot, backup or image, by way of a volume made from it."""
         volume = self.call('volume', 'POST', '/v3/volumes', {'volume': {'size': 1, **source}})['volume']['id']
+        self.wait('volume', '/v3/volumes/' + volume, 'available')
+        return self.observe_disk(volume)
+
+    def observe_restored(self, point):
+        """The contents of a volume's recovery point."""
+        volume, = recovery.answer(self.nova(), 'backup', 'restore', point)['volume_ids']
         self.wait('volume', '/v3/volumes/' + volume, 'available')
         return self.observe_disk(volume)
 

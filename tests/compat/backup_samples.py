@@ -1,0 +1,76 @@
+"""Samples of what release 0.3 added: targets, recovery points, replication and company logins.
+
+The cloud is its own target, so the archive also has what the release wrote there."""
+from probes import DISK_OFFSETS, TARGET
+from samples import content
+from testkit import replication
+from testkit.recovery import answer, command, reaches
+from testkit.targets import add_target, endpoint_of
+
+FEDERATION = '/v3/OS-FEDERATION/'
+
+
+class BackupSamples:
+    def __init__(self, storage):
+        self.storage, self.samples, self.probes = storage, storage.samples, storage.probes
+        self.read, self.names = storage.read, storage.names
+
+    def store(self):
+        self.target()
+        for sample in (self.backups_at_target, self.recovery_points, self.replication, self.company_login):
+            sample()
+
+    def target(self):
+        probes = self.probes
+        probes.call('volume', 'PUT', '/v3/os-quota-sets/' + probes.api.project, {'quota_set': {'backups': 100}})
+        probes.client('s3').create_bucket(Bucket='vault')
+        add_target(probes.cloud.data, TARGET, endpoint_of(probes.cloud), dict(zip(('access', 'secret'), probes.keys)),
+                   '--bucket', 'vault', '--prefix', 'site', '--project', probes.api.project)
+
+    def backups_at_target(self):
+        """A full backup and an incremental one. They are encrypted and do not compress, so the writes are small."""
+        volume = self.names['sent'] = self.storage.volume()
+        for step, offset in enumerate(DISK_OFFSETS[:2]):
+            self.storage.write(volume, offset + 512, 8192)
+            backup = self.samples.create('volume', 'backup', status='available', volume_id=volume,
+                                         incremental=step > 0, availability_zone=TARGET)
+            self.read('new_volume', {'backup_id': backup})
+        self.read('disk', volume)
+
+    def recovery_points(self):
+        """One of each method, and one of a schedule. The schedule is disabled, so that it does not run in a test."""
+        user, volume = self.probes.nova(), self.storage.volume()
+        self.storage.write(volume, 512, 8192)
+        points = [answer(user, 'backup', 'create', '--volume', volume, *options)['id']
+                  for options in ([], ['--snapshot'])]
+        schedule = answer(user, 'schedule', 'create', '--volume', volume, '--target', TARGET, '--every', '52w',
+                          '--keep-last', '1')['id']
+        points.append(answer(user, 'schedule', 'run', schedule)['id'])
+        reaches(user, '/recovery-points/' + points[-1], 'available')
+        command(user, 'schedule', 'set', schedule, '--disable')
+        self.read('get', 'compute', '/v2.1/backup-schedules/' + schedule)
+        for point in points:
+            self.read('get', 'compute', '/v2.1/recovery-points/' + point)
+            self.read('restored', point)
+        self.read('disk', volume)
+        self.names.update(schedule=schedule, scheduled=volume)
+
+    def replication(self):
+        s3 = self.probes.client('s3')
+        for bucket in ('origin', 'replica'):
+            s3.create_bucket(Bucket=bucket)
+            s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration=replication.ON)
+        replication.replicate(s3, 'origin', TARGET, replication.rule('replica'))
+        s3.put_object(Bucket='origin', Key='sent', Body=content('sent', 20000))
+        replication.reaches('COMPLETED', s3, 'origin', 'sent')
+        self.read('aws', 's3', 'get_bucket_replication', {'Bucket': 'origin'})
+        for bucket in ('origin', 'replica'):
+            self.read('aws', 's3', 'get_object', {'Bucket': bucket, 'Key': 'sent'})
+
+    def company_login(self):
+        rules = [{'remote': [{'type': 'sub'}], 'local': [{'user': {'name': '{0}'}}]}]
+        self.samples.put('identity', FEDERATION + 'mappings/staff', {'mapping': {'rules': rules}})
+        provider = FEDERATION + 'identity_providers/corp'
+        self.samples.put('identity', provider,
+                         {'identity_provider': {'enabled': True, 'remote_ids': ['https://login.example.org']}})
+        self.samples.put('identity', provider + '/protocols/openid', {'protocol': {'mapping_id': 'staff'}})
