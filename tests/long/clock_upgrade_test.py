@@ -36,7 +36,8 @@ def main():
                 rack.in_service()
                 if machine is a:
                     versions = [(node['version'], node['commit']) for node in a.status()['nodes']]
-                    check(versions[0][0] == '0.3.0' and versions[1:] == [('0.2.0', '016bfd92')] * 2, versions)
+                    check(versions[0][0] == older.OWN_VERSION, versions)
+                    check(versions[1:] == [('0.2.0', '016bfd92')] * 2, versions)
 
         with report.test('after it, every key has its acknowledged write, also when the time of the failed one comes'):
             user.read_all(rack.machines)

@@ -111,7 +111,7 @@ def test_versions(rack):
     c.start()
     rack.in_service()
     shift_all(rack.machines, 4 * HOUR_S)
-    until('the old release is gone', lambda: {node['version'] for node in a.status()['nodes']} == {'0.3.0'})
+    until('the old release is gone', lambda: {node['version'] for node in a.status()['nodes']} == {older.OWN_VERSION})
     check('mixed_versions' not in findings(a), findings(a))
 
 

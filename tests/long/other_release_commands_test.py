@@ -86,7 +86,7 @@ def reports(op):
         ours, theirs = op.json(*words.split()), json.loads(op.first.command(*words.split(), '--json').stdout)
         old, new = (theirs, ours) if op.nodes_are_old else (ours, theirs)
         check(old and set(old) <= set(new), f'{words}: {ours}, {theirs}')
-    check(op.run('cluster', 'status').stdout.count('0.1 or 0.2' if op.nodes_are_old else '0.3.0') == 3)
+    check(op.run('cluster', 'status').stdout.count('0.1 or 0.2' if op.nodes_are_old else older.OWN_VERSION) == 3)
     until('health is OK', lambda: op.run('health', status=None).returncode == 0)
     check(op.json('health')['status'] == 'OK')
 

@@ -1,9 +1,10 @@
 #!/usr/bin/env tests/python
-"""Goal: a rolling upgrade from release 0.2 by docs/operations/upgrade.md fails no read or write.
+"""Goal: a rolling upgrade from the previous release by docs/operations/upgrade.md fails no read or write.
 Method: three machines with all roles and three drives each. Clients write and read ec-4-2 objects through every proxy,
 and a volume. On each machine the program is replaced and the package's restart script runs, with a stand-in for
 systemctl; the next machine follows at once. Before that, a machine was away, so that repair is behind at the start.
-  rolling_upgrade_test.py [together]   together: all machines are upgraded at the same time, without a volume"""
+  rolling_upgrade_test.py [together]   together: all machines are upgraded at the same time, without a volume
+FROM=COMMIT in the environment starts from another release."""
 import concurrent.futures
 import contextlib
 import json
@@ -16,7 +17,7 @@ import threading
 from testkit.cloud import Client, until
 from testkit.hosts import BASE, PROGRAM, ROOM, TOP, Report, address, check, enclose, missing
 from testkit.nbd_client import Disk
-from testkit.older import build
+from testkit.older import PREVIOUS_RELEASE, build
 from testkit.rack import Rack
 from testkit.stops import CONTAINER, body_of, coded_policy, is_readable, make_container, unreadable, write
 
@@ -132,7 +133,7 @@ def main():
     if missing():
         report.skip('rolling upgrade', 'needs ' + missing())
         report.exit()
-    older = build('016bfd92')
+    older = build(os.environ.get('FROM', PREVIOUS_RELEASE))
     enclose()
     os.mkdir(ROOM + '/bin')
     with open(os.open(ROOM + '/bin/systemctl', os.O_WRONLY | os.O_CREAT, 0o755), 'w') as f:
@@ -148,7 +149,7 @@ def main():
             names += write(a, 'thin', 300)
             b.start()
         objects = Objects(rack, names)
-        with report.test('rolling_upgrade__from_0_2_fails_no_request'):
+        with report.test('rolling_upgrade__fails_no_request'):
             with repeating(objects.write, objects.read, objects.read):
                 if sys.argv[1:] == ['together']:
                     with concurrent.futures.ThreadPoolExecutor() as pool:

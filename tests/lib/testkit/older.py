@@ -1,9 +1,14 @@
 """Builds an earlier commit, for tests of upgrades."""
 import os
+import re
 import shutil
 import subprocess
+from pathlib import Path
 
 from testkit.hosts import TOP, check
+
+PREVIOUS_RELEASE = '6ceb09c3'
+OWN_VERSION = re.search(r'RINGSTACK_VERSION "(.*)"', Path(TOP, 'base/version.h').read_text())[1]
 
 
 def build(commit):
