@@ -78,6 +78,26 @@ def test_silent_failure(folder):
     check('failed: cases: exit status 3' in text, text)
 
 
+def test_values(folder):
+    """a failed check shows the values that it compared, each evaluated once"""
+    path = program(folder, 'values_test.py', '''
+        numbers = iter(range(40, 50))
+        with report.test('a'):
+            check((first := next(numbers)) == 40 and
+                  next(numbers) in [first], 'text')
+        with report.test('b'):
+            check(__name__ == '__main__' and next(numbers) == 42 and os.path.exists(__file__))
+        with report.test('c'):
+            from helper import small
+            small(7)''')
+    path.with_name('helper.py').write_text('from testkit.cloud import check\ndef small(size):\n    check(size < 5)\n')
+    with runner(folder, path) as run:
+        text = run.stdout.read()
+    check(text.endswith('1 passed, 2 failed, 0 skipped\n'), text)
+    for shown in 'AssertionError: text', 'next(numbers) = 41', '[first] = [40]', 'size = 7':
+        check(shown in text, text)
+
+
 def test_needs(folder):
     """cases that build on a failed one are not run, and the others are"""
     text = fails(folder, '''

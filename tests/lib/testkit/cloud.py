@@ -20,7 +20,7 @@ import traceback
 import urllib.parse
 from pathlib import Path
 
-from testkit import undo
+from testkit import explain, undo
 
 TOP = str(Path(__file__).resolve().parents[3])
 PROGRAM = os.environ.get('RINGSTACK', os.path.join(TOP, 'bin/ringstack'))
@@ -383,8 +383,11 @@ class Report:
 
 
 def check(condition, text=''):
+    """A failure shows 'text', and the values that the condition compared."""
+    caller = sys._getframe(1)
+    values = explain.take(caller)
     if not condition:
-        raise AssertionError(text)
+        raise explain.failure(text, caller, values)
 
 
 def until(what, condition, seconds=150, looks=0, pause=None):

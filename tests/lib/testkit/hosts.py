@@ -50,7 +50,7 @@ def enclose():
     """Starts this program again in namespaces that end with it."""
     if os.getpid() != 1 or not os.environ.get('RINGSTACK_ENCLOSED'):
         os.environ['RINGSTACK_ENCLOSED'] = '1'
-        os.execvp('unshare', ['unshare', '-m', '-p', '-n', '-f', '--kill-child', '--mount-proc', sys.executable] + sys.argv)
+        os.execvp('unshare', ['unshare', '-m', '-p', '-n', '-f', '--kill-child', '--mount-proc', TOP + '/tests/python'] + sys.argv)
     os.makedirs(ROOM, exist_ok=True)
     os.makedirs('/run/netns', exist_ok=True)
     run('mount', '-t', 'tmpfs', 'none', ROOM)
