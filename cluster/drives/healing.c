@@ -7,10 +7,11 @@
 #include "base/log.h"
 #include "cluster/cloud_private.h"
 #include "cluster/cluster_survey.h"
+#include "cluster/drives/drive_poll.h"
 #include "cluster/drives/recover.h"
 #include "proto/cluster.pb-c.h"
 
-enum { FOLLOW_RETRY_MS = 5000, HEALING_ASK_MS = 3000, COUNT_MS = 2000 };
+enum { FOLLOW_RETRY_MS = 5000, HEALING_ASK_MS = 3000, COUNT_MS = 2000, CONFIRM_MS = 300 /* Well within HEALING_ASK_MS. */ };
 #define SETTINGS_KEY SLICE("healing")
 
 /* --- Settings. --- */
@@ -91,6 +92,25 @@ WAITS static void follow(struct cloud *cloud)
 
 GAUGE(repair_shards_unavailable, "Containers, accounts and volumes whose metadata has no majority of replicas in service.");
 GAUGE(repair_objects_unavailable, "Entries of these.");
+
+/* Also those of which no replica is left to count its shards. */
+static uint32_t count_partitions(const struct cloud *cloud)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < cloud->index_rings; i++)
+        count += quorum_count_partitions(cloud->index_ring[i].ring, &cloud->directory);
+    return count;
+}
+
+/* Before it reports any, it makes sure that their drives have not just come into service. */
+WAITS static uint32_t partitions_unavailable(struct cloud *cloud)
+{
+    if (count_partitions(cloud) == 0)
+        return 0;
+    drive_poll_absent(cloud, CONFIRM_MS);
+    return count_partitions(cloud);
+}
 
 WAITS static void count_unavailable(struct cloud *cloud)
 {
@@ -320,6 +340,8 @@ WAITS static int handle_status(void *ctx, const struct rpc_request *request, str
         rc = cluster_survey_answer(cloud, request->message, reply);
     if (rc)
         return rc == -ENOMEM ? rc : error_set(err, rc, "this node has no drives in service");
+    if (cloud->unavailable.shards && partitions_unavailable(cloud) == 0)
+        cloud->unavailable = (struct quorum_loss) { 0 };
     r->shards_unavailable = cloud->unavailable.shards;
     r->objects_unavailable = cloud->unavailable.entries;
     reply->head = &r->base;
@@ -371,16 +393,6 @@ static bool has_devices(const struct cloud_plan *plan, uint32_t node)
     return false;
 }
 
-/* Also those of which no replica is left to count its shards. */
-static uint32_t partitions_unavailable(const struct cloud *cloud)
-{
-    uint32_t count = 0;
-
-    for (uint32_t i = 0; i < cloud->index_rings; i++)
-        count += quorum_count_partitions(cloud->index_ring[i].ring, &cloud->directory);
-    return count;
-}
-
 int healing_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
@@ -410,9 +422,10 @@ int healing_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
     }
     rpc_fan_close(&fan);
     rpc_message_unref(message);
+    uint32_t unavailable = rc == 0 ? partitions_unavailable(cloud) : 0;
     if (rc == 0)
         *ret_answer = json_pack("{s:b, s:b, s:i, s:{s:b, s:I}, s:{s:b, s:I}, s:O}", "degraded_writes", !s->strict_writes, "limit_per_drive",
-                                s->repair_bytes_per_s == 0, "partitions_unavailable", (int)partitions_unavailable(cloud), "repair", "paused", s->repair_paused, "bytes_per_s",
+                                s->repair_bytes_per_s == 0, "partitions_unavailable", (int)unavailable, "repair", "paused", s->repair_paused, "bytes_per_s",
                                 s->repair_bytes_per_s == UINT64_MAX ? (json_int_t)-1
                                 : s->repair_bytes_per_s             ? (json_int_t)s->repair_bytes_per_s
                                                                     : (json_int_t)MEND_BYTES_PER_S,

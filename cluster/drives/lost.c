@@ -1,13 +1,15 @@
 /* cluster/drives/lost.c - which objects and volumes cannot be read. See recover.h.
  *
  * Each drive goes through its own rows. Where a shard has no quorum, every remaining replica reports all that it has. Elsewhere the
- * first replica in service asks for the fragments of each blob that a row names. Of a virtual disk's blobs, only those count that it needs. */
+ * first replica in service asks for the fragments of each blob that a row names. Of a virtual disk's blobs, only those count that it needs.
+ * All drives go by the caller's list of the drives in service. With views of their own, each could leave a shard to another. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/record.h"
 #include "base/uuid.h"
 #include "cluster/cloud_private.h"
+#include "cluster/drives/drive_poll.h"
 #include "cluster/drives/recover.h"
 #include "cluster/drives/segments_needed.h"
 #include "proto/cluster.pb-c.h"
@@ -27,6 +29,7 @@ enum {
 struct page {
     struct cloud_loop *loop;
     struct device *device;
+    const Rs__LostList *request;
     struct arena *reply_arena;
     Rs__LostListReply *reply;
     int64_t deadline;
@@ -334,10 +337,21 @@ WAITS static int check_rows(struct page *page, struct batch *batch, const struct
     return rc;
 }
 
+static bool is_serving(void *ctx, uint16_t id)
+{
+    const struct page *page = ctx;
+    const struct blob_directory *own = &page->loop->cloud->directory;
+
+    for (size_t i = 0; i < page->request->n_serving; i++)
+        if (page->request->serving[i] == id)
+            return true;
+    return page->request->n_serving == 0 && own->device_up(own->ctx, id);
+}
+
 /* Is the shard this drive's to check? Then references its ring. */
 WAITS static bool take_shard(struct page *page, struct batch *batch, bool *ret_quorum)
 {
-    struct cloud *cloud = page->loop->cloud;
+    struct blob_directory drives = {.ctx = page, .device_up = is_serving};
     struct shard_record record;
     struct ring_set set;
     bool member = false;
@@ -349,8 +363,8 @@ WAITS static bool take_shard(struct page *page, struct batch *batch, bool *ret_q
     ring_lookup(ring, ring_partition(ring, slice_of(batch->root.id, SHARD_ID_BYTES)), &set);
     for (uint32_t i = 0; i < set.count; i++)
         member = member || set.device[i] == page->device->id;
-    *ret_quorum = quorum_available(&set, &cloud->directory);
-    if (*ret_quorum ? quorum_speaker(&set, &cloud->directory) != page->device->id : !member)
+    *ret_quorum = quorum_available(&set, &drives);
+    if (*ret_quorum ? quorum_speaker(&set, &drives) != page->device->id : !member)
         return false;
     batch->root.ring = ring_ref(ring);
     return true;
@@ -407,17 +421,44 @@ WAITS static int fill_page(struct page *page, struct row_key *cursor)
     return rc;
 }
 
+/* A drive of the caller's list that is out of service as far as this node knows, or RING_NONE. */
+static uint32_t first_unseen(const struct cloud *cloud, const Rs__LostList *request)
+{
+    for (size_t i = 0; i < request->n_serving; i++)
+        if (request->serving[i] < RING_NONE &&
+            !cloud->directory.device_up(cloud->directory.ctx, (uint16_t)request->serving[i]))
+            return request->serving[i];
+    return RING_NONE;
+}
+
+/* Probes skip the drives that this node has out of service, and would report their fragments as missing. */
+WAITS static int catch_up_view(struct cloud *cloud, const Rs__LostList *request, struct error *err)
+{
+    bool is_first_without_list = request->n_serving == 0 && request->from.len == 0;
+
+    if (is_first_without_list || first_unseen(cloud, request) != RING_NONE)
+        drive_poll_absent(cloud, DRIVE_POLL_MS);
+    uint32_t unseen = first_unseen(cloud, request);
+    if (unseen != RING_NONE)
+        return error_set(err, -E_DEVICE, "its node cannot reach drive %u; run the command again", unseen);
+    return 0;
+}
+
 WAITS static int handle_list(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
                              struct error *err)
 {
     struct cloud_loop *loop = ctx;
     const Rs__LostList *head = (const Rs__LostList *)request->message->head;
-    struct page page = {.loop = loop, .reply_arena = &reply->arena, .deadline = request->deadline};
+    struct page page = {
+        .loop = loop, .request = head, .reply_arena = &reply->arena, .deadline = request->deadline};
     struct row_key cursor = {.bytes = {ROW_KEY_HEAD}, .size = 1};
 
     if (!head || head->device >= RING_NONE || head->from.len > ROW_KEY_MAX ||
         (head->from.len && head->from.data[0] != ROW_KEY_HEAD))
         return error_set(err, -E_SYNTAX, "malformed request for lost objects");
+    int rc = catch_up_view(loop->cloud, head, err);
+    if (rc)
+        return rc;
     page.device = loop->mend ? storage_service_device(loop->service, (uint16_t)head->device) : NULL;
     if (!page.device || page.device->state != DEVICE_IN_SERVICE)
         return error_set(err, -E_DEVICE, "the drive is not in service");
@@ -429,7 +470,7 @@ WAITS static int handle_list(void *ctx, const struct rpc_request *request, struc
         memcpy(cursor.bytes, head->from.data, head->from.len);
         cursor.size = head->from.len;
     }
-    int rc = fill_page(&page, &cursor);
+    rc = fill_page(&page, &cursor);
     if (rc)
         return rc;
     page.reply->next = pb_data(arena_dup(&reply->arena, slice_of(cursor.bytes, cursor.size)));
@@ -475,6 +516,16 @@ static int serving_digest(const struct cloud *cloud)
     for (const struct cloud_device *d = device_from(cloud, 0); d; d = device_from(cloud, d->id + 1))
         digest = digest * 65599 + d->id;
     return (int)(digest & INT32_MAX);
+}
+
+static bool list_serving(const struct cloud *cloud, struct arena *arena, Rs__LostList *head)
+{
+    head->serving = arena_array(arena, uint32_t, cloud->plan->device_count + 1);
+    if (!head->serving)
+        return false;
+    for (const struct cloud_device *d = device_from(cloud, 0); d; d = device_from(cloud, d->id + 1))
+        head->serving[head->n_serving++] = d->id;
+    return true;
 }
 
 static json_t *page_json(const Rs__LostListReply *reply, uint16_t device, int serving)
@@ -524,10 +575,12 @@ WAITS int lost_list(struct cloud *cloud, const json_t *request, json_t **ret_ans
 {
     json_int_t id = json_integer_value(json_object_get(request, "device"));
     const json_t *from = json_object_get(request, "from");
-    const struct cloud_device *device = device_from(cloud, id);
     const json_t *served = json_object_get(request, "serving");
-    int serving = serving_digest(cloud);
 
+    if (!served)
+        drive_poll_absent(cloud, DRIVE_POLL_MS);
+    const struct cloud_device *device = device_from(cloud, id);
+    int serving = serving_digest(cloud);
     if (served && json_integer_value(served) != serving)
         return error_set(err, -E_DEVICE, "a drive came or went meanwhile; run the command again");
     if (!is_cursor(from))
@@ -543,7 +596,8 @@ WAITS int lost_list(struct cloud *cloud, const json_t *request, json_t **ret_ans
     struct error why = {0};
     int rc = -ENOMEM;
 
-    if (head && (head->from.data = arena_alloc(&message->arena, json_array_size(from) + 1))) {
+    if (head && list_serving(cloud, &message->arena, head) &&
+        (head->from.data = arena_alloc(&message->arena, json_array_size(from) + 1))) {
         for (; head->from.len < json_array_size(from); head->from.len++)
             head->from.data[head->from.len] =
                 (uint8_t)json_integer_value(json_array_get(from, head->from.len));

@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "cluster/cloud_private.h"
+#include "cluster/drives/drive_poll.h"
 #include "control/large_value.h"
 #include "control/steward.h"
 #include "ring/builder.h"
@@ -140,6 +141,7 @@ WAITS static int make_plan(struct cloud *cloud, struct plan **ret_plan, struct e
 
     if (!plan)
         return -ENOMEM;
+    drive_poll_absent(cloud, DRIVE_POLL_MS);
     for (uint32_t i = 0; i < cloud->index_rings && rc == 0; i++) {
         struct ring *ring = ring_ref(cloud->index_ring[i].ring);
 

@@ -45,6 +45,21 @@ def main():
             check('nothing to recover' in command(data, 'repair', 'recover'), 'recover')
             check(ask(data, 'repair', 'lost') == {'entries': [], 'partitions_unavailable': 0}, 'lost')
             check('--yes goes with' in command(data, 'repair', 'lost', '--yes', status=2), '--yes')
+        with report.test('recover__a_drive_counts_as_soon_as_its_node_is_ready'):
+            for node in nodes.STORAGE[1:]:
+                nodes.processes[node].kill()
+            until('they are missed', lambda: in_service(data) == 2 and totals(data)['objects_unavailable'], 30)
+            for node in nodes.STORAGE[1:]:
+                nodes.processes[node].start()
+            status = ask(data, 'repair', 'status')
+            check(status['partitions_unavailable'] == 0 and not any(n['objects_unavailable'] for n in status['nodes']))
+            for node in nodes.STORAGE:
+                nodes.processes[node].kill()
+            until('they are missed', lambda: in_service(data) == 0, 30)
+            for node in nodes.STORAGE:
+                nodes.processes[node].start()
+            check(ask(data, 'repair', 'lost') == {'entries': [], 'partitions_unavailable': 0})
+            check('nothing to recover' in command(data, 'repair', 'recover'))
         with report.test('recover__the_status_and_the_list_tell_what_is_unreadable'):
             empty(nodes, 2, 0)
             empty(nodes, 3, 2)
