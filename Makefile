@@ -6,6 +6,10 @@ Q        = $(if $(filter 0,$(V)),@,)
 ifeq ($(origin CC),default)
 CC       = gcc
 endif
+# Used if it is installed; CCACHE= turns it off.
+ifeq ($(origin CCACHE),undefined)
+CCACHE  := $(shell command -v ccache)
+endif
 SAN     ?=
 # What `ringstack --version` shows. A tree without .git, such as that of the image, gets it on the command line.
 COMMIT   = $$(git rev-parse --short=8 HEAD 2>/dev/null)
@@ -61,11 +65,7 @@ LIB_O    = $(ROOM_C:%.c=$(B)/obj/%.o) $(GEN_C:$(B)/gen/%.c=$(B)/obj/gen/%.o) $(L
 LIB      = $(B)/libringstack.a
 TESTLIB_O = $(patsubst %.c,$(B)/obj/%.o,$(filter-out tests/lib/replay_main.c tests/lib/fake_%.c,$(wildcard tests/lib/*.c)))
 TESTLIB  = $(B)/libtests.a
-# The slowest come first, so that no core waits for them at the end.
-SLOW_C  := $(wildcard tests/tools/sim/scenario_test.c tests/control/etcd_test.c tests/proxy/block/disk/disk_test.c \
-                      tests/storage/repair/mend_test.c tests/compute/server/hypervisor/guest_test.c tests/storage/device/kv_repair_test.c \
-                      tests/storage/repair/catch_up_test.c)
-TESTS_C := $(SLOW_C) $(filter-out $(SLOW_C),$(shell find tests -name '*_test.c' 2>/dev/null | sort))
+TESTS_C := $(shell find tests -name '*_test.c' 2>/dev/null | sort)
 TESTS    = $(TESTS_C:tests/%.c=$(B)/tests/%)
 
 FUZZ_C  := $(shell find tests/fuzz -name '*_fuzz.c' 2>/dev/null)
@@ -74,7 +74,7 @@ FUZZER_B = $(B)/fuzz
 # Too slow for `make test`: it boots several guests under emulation.
 API_LONG = tests/api/server/server_move_test.py
 API     := $(filter-out $(API_LONG),$(sort $(wildcard tests/api/*/*_test.py)))
-PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py) tests/tools/conformance_test.py tests/tools/monitoring_test.py tests/tools/runner_test.py)
+PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py) tests/tools/conformance_test.py tests/tools/monitoring_test.py tests/tools/runner_test.py tests/tools/affected_test.py)
 LONG    := $(API_LONG) $(sort $(wildcard tests/long/*_test.py))
 CLUSTER  = tests/cluster/remove_policy_test.py tests/cluster/ok_to_stop_test.py tests/cluster/placement_test.py tests/cluster/one_cloud_test.py tests/soak/checker_test.py tests/cluster/garbage_test.py tests/cluster/load_test.py tests/cluster/clock_test.py tests/cluster/health_truth_test.py tests/cluster/cluster_test.py
 ROUTES   = $(B)/tests/api/common/routes
@@ -93,13 +93,23 @@ SUDO     = $(if $(filter 0,$(shell id -u)),,sudo --preserve-env=MIRROR,http_prox
 ISOLATE ?= tools/isolate
 RUN_TESTS = mkdir -p $(B)/logs/san && B=$(B) $(ISOLATE) tools/run-tests
 PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
+EVERY_TEST = $(PROJECT) $(API) $(TESTS) $(PAGES) $(REPLAY) $(CLUSTER)
+NEED_GUEST = $(B)/tests/compute/server/hypervisor/guest_test $(foreach d,image program server,tests/api/$(d)/%)
+NEED_ROOT  = $(NEED_GUEST) $(B)/tests/compute/network/agent/agent_test $(PROJECT) $(API) $(CLUSTER)
+GUEST_FOR  = $(if $(filter $(NEED_GUEST),$(1)),build/guest/guest.qcow2)
+# Runs these programs. It asks for root only if one of them needs it.
+RUN_THESE  = mkdir -p $(B)/logs && B=$(B) $(if $(or $(if $(SUDO),,root),$(filter $(NEED_ROOT),$(1))),$(ISOLATE)) \
+             tools/run-tests --jobs $(TEST_J) --log $(B)/logs $(1)
+AFFECTED   = tools/affected $(if $(FROM),--from $(FROM))
+# `make quick` starts no unit tests of other folders beyond this time.
+QUICK_S ?= 120
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: soak container test-long manual lint-quick lint-slow lint-compile print-cflags image test-images stock-hosts all run test test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: quick quick-tests soak container test-long manual lint-quick lint-slow lint-compile print-cflags image test-images stock-hosts all run test test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
-all: bin/ringstack
+all: bin/ringstack $(B)/compile_commands.json
 
 ## run: install what is missing, build, start a whole cloud in the foreground (ARGS='--port-base 15000 ...')
 run:
@@ -107,10 +117,21 @@ run:
 	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 all
 	$(Q)exec bin/ringstack dev --data data --log-to-file $(ARGS)
 
+## quick: build, lint the files that differ from the merge base (FROM=branch), and run the tests that they affect
+quick: deps-build
+	$(Q)tools/install-deps test lint dashboard
+	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 all programs
+	$(Q)tools/tidy
+	$(Q)set -e; files=$$($(AFFECTED)); [ -z "$$files" ] || tools/lint $$files; case " $$files" in *" dashboard/"*) dashboard/check ;; esac
+	$(Q)picked=$$($(AFFECTED) --log $(B)/logs --seconds $$(($(QUICK_S) * $(TEST_J))) $(call PICK,$(EVERY_TEST))) && \
+	  $(MAKE) --no-print-directory quick-tests PICKED="$$picked"
+quick-tests: $(call GUEST_FOR,$(PICKED))
+	$(Q)$(if $(PICKED),$(call RUN_THESE,$(PICKED)),true)
+
 ## test: install what is missing, build, run all but the long tests (T=pattern picks; SAN=address or undefined)
 test: deps-build deps-test
-	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 build/guest/guest.qcow2 all programs
-	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(PROJECT) $(API) $(TESTS) $(PAGES) $(REPLAY) $(CLUSTER))
+	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 $(call GUEST_FOR,$(call PICK,$(EVERY_TEST))) all programs
+	$(Q)$(call RUN_THESE,$(call PICK,$(EVERY_TEST)))
 
 ## test-long: drills that take minutes each: three hosts from the package, UEFI, the golden path (T=pattern picks)
 test-long: deps-build deps-test
@@ -120,11 +141,11 @@ test-long: deps-build deps-test
 
 ## test-unit: as test, only the unit tests
 test-unit:
-	$(Q)$(MAKE) --no-print-directory -j$(J) build/guest/guest.qcow2 programs
-	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(TESTS) $(PAGES) $(REPLAY))
+	$(Q)$(MAKE) --no-print-directory -j$(J) $(call GUEST_FOR,$(call PICK,$(TESTS))) programs
+	$(Q)$(call RUN_THESE,$(call PICK,$(TESTS) $(PAGES) $(REPLAY)))
 
-test-api: all build/guest/guest.qcow2 $(ROUTES)
-	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs $(call PICK,$(API))
+test-api: all $(call GUEST_FOR,$(call PICK,$(API))) $(ROUTES) $(FAULTS)
+	$(Q)$(call RUN_THESE,$(call PICK,$(API)))
 
 ## test-api-san: the API tests that stress the program most, on one built with AddressSanitizer and UndefinedBehaviorSanitizer
 API_SAN  = $(foreach t,swift/swift_rest swift/swift_features swift/swift_combined volume/cinder volume/cinder_backup image/glance image/glance_import storage/drives cluster/nodes_tls storage/crash storage/degraded s3/s3_boto s3/s3_config s3/s3_multipart s3/s3_encryption identity/iam identity/sts network/neutron cluster/cluster_form,tests/api/$(t)_test.py)
@@ -265,7 +286,7 @@ lint-quick:
 	$(Q)dashboard/check
 lint-slow:
 	$(Q)tools/lint
-	$(Q)$(MAKE) --no-print-directory B=$(B)/clang CC=clang OPT=-O0 WERROR=1 -j$(J) lint-compile
+	$(Q)$(MAKE) --no-print-directory B=$(B)/clang CC=clang OPT=-O0 DEBUG= WERROR=1 -j$(J) lint-compile
 lint-compile: $(LIB) $(CMD_C:%.c=$(B)/obj/%.o)
 	$(Q)tools/layers.py $(B)
 print-cflags: $(GEN_H)
@@ -285,6 +306,15 @@ clean:
 help:
 	@grep -h '^## ' Makefile | sed 's/^## //'
 
+# For editors. A folder's time changes when a file is added to it.
+EVERY_C  = $(ROOM_C) $(CMD_C) $(TESTS_C) $(FUZZ_C) $(wildcard tests/lib/*.c)
+COMPILE_COMMAND = {"directory": "$(CURDIR)", "file": "$(1)", "command": "$(CC) $(subst ",\",$(CPPFLAGS_ALL) $(CFLAGS)) -c $(1)"}
+$(B)/compile_commands.json: Makefile $(sort $(dir $(EVERY_C)))
+	$(shell mkdir -p $(@D))
+	$(file >$@,[$(call COMPILE_COMMAND,$(firstword $(EVERY_C))))
+	$(foreach c,$(wordlist 2,$(words $(EVERY_C)),$(EVERY_C)),$(file >>$@,$(comma)$(call COMPILE_COMMAND,$(c))))
+	$(file >>$@,])
+
 bin/ringstack: $(B)/ringstack
 	$(Q)mkdir -p bin && cp $< $@.new && mv $@.new $@
 
@@ -297,7 +327,7 @@ $(B)/mutants/ringstack: $(MUTANT_C:%.c=$(B)/obj/mutants/%.o) $(filter-out $(MUTA
 	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 $(B)/obj/mutants/%.o: %.c | $(GEN_H)
-	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) -DRINGSTACK_MUTANTS $(CFLAGS) -MMD -MP -c -o $@ $<
+	$(Q)mkdir -p $(@D) && $(CCACHE) $(CC) $(CPPFLAGS_ALL) -DRINGSTACK_MUTANTS $(CFLAGS) -MMD -MP -c -o $@ $<
 
 # The dashboard is built once, whatever the C is built for. Without npm there is an empty one, and the program says so; that is tried
 # again as soon as there is npm. With INSTALL=1 npm is installed, while the C is being compiled.
@@ -314,7 +344,7 @@ $(B)/gen/%.pb-c.c $(B)/gen/%.pb-c.h: %.proto
 	$(Q)mkdir -p $(B)/gen && protoc-c --c_out=$(B)/gen $<
 
 $(B)/obj/gen/%.o: $(B)/gen/%.c
-	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS) -w -MMD -MP -c -o $@ $<
+	$(Q)mkdir -p $(@D) && $(CCACHE) $(CC) $(CPPFLAGS_ALL) $(CFLAGS) -w -MMD -MP -c -o $@ $<
 
 # Rewritten only when the commit is another one.
 $(B)/gen/commit: again
@@ -323,10 +353,10 @@ $(B)/obj/cluster/release.o: $(B)/gen/commit
 $(B)/obj/cluster/release.o: private CPPFLAGS_ALL += -DRINGSTACK_COMMIT="\"$$(cat $(B)/gen/commit)\""
 
 $(B)/obj/llhttp/%.o: $(LLHTTP)/%.c
-	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS) -w -c -o $@ $<
+	$(Q)mkdir -p $(@D) && $(CCACHE) $(CC) $(CPPFLAGS_ALL) $(CFLAGS) -w -c -o $@ $<
 
 $(B)/obj/%.o: %.c | $(GEN_H)
-	$(Q)mkdir -p $(@D) && $(CC) $(CPPFLAGS_ALL) $(CFLAGS) -MMD -MP -c -o $@ $<
+	$(Q)mkdir -p $(@D) && $(CCACHE) $(CC) $(CPPFLAGS_ALL) $(CFLAGS) -MMD -MP -c -o $@ $<
 
 # A fuzz target is linked with libFuzzer when FUZZING is set, else with a main() that replays files.
 $(B)/tests/fuzz/%: $(B)/obj/tests/fuzz/%.o $(B)/obj/tests/lib/replay_main.o $(LIB)
