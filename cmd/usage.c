@@ -1,5 +1,6 @@
 /* cmd/usage.c - `ringstack usage`: what each project stores and runs. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cmd/client.h"
@@ -42,6 +43,47 @@ static void print_row(const json_int_t values[COLUMNS])
     putchar(' ');
 }
 
+static void print_size(const json_t *object, const char *member, int width)
+{
+    json_int_t bytes = number_of(object, member);
+    char size[16], text[24];
+
+    snprintf(text, sizeof text, "%s%s", bytes < 0 ? "-" : "", size_text(size, llabs(bytes)));
+    printf("%*s ", width, json_is_integer(json_object_get(object, member)) ? text : "-");
+}
+
+static void print_ratio(const json_t *value, double unit, const char *suffix, int width)
+{
+    char text[32];
+
+    snprintf(text, sizeof text, "%.2f%s", json_number_value(value) / unit, suffix);
+    printf("%*s ", width, json_is_number(value) ? text : "-");
+}
+
+/* Nodes before 0.4 report no space. */
+static void print_space(const json_t *space)
+{
+    const json_t *policy;
+    size_t n;
+
+    if (!space)
+        return;
+    printf("%12s %12s %12s %12s %12s %14s  POLICY\n", "CAPACITY", "FREE", "PROVISIONED", "OVERCOMMIT",
+           "GROWTH/DAY", "FULL IN");
+    json_array_foreach(json_object_get(space, "policies"), n, policy)
+    {
+        print_size(policy, "capacity_bytes", 12);
+        print_size(policy, "free_bytes", 12);
+        print_size(policy, "provisioned_bytes", 12);
+        print_ratio(json_object_get(policy, "overcommit"), 1, "x", 12);
+        print_size(policy, "growth_bytes_per_day", 12);
+        print_ratio(json_object_get(policy, "full_in_seconds"), 86400, " days", 14);
+        putchar(' ');
+        print_name(json_object_get(policy, "name"));
+        putchar('\n');
+    }
+}
+
 static void print_table(const json_t *answer)
 {
     json_int_t values[COLUMNS], totals[COLUMNS] = {0};
@@ -65,6 +107,7 @@ static void print_table(const json_t *answer)
     }
     print_row(totals);
     printf("total\n");
+    print_space(json_object_get(answer, "space"));
 }
 
 static void print_quota(const json_t *bucket, const char *member, double unit, int decimals)

@@ -8,6 +8,7 @@
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/cluster_survey.h"
 #include "cluster/drives/class_calls.h"
+#include "cluster/drives/drives.h"
 #include "cluster/drives/healing.h"
 #include "cluster/admin/control_backups.h"
 #include "cluster/admin/health_checks.h"
@@ -17,6 +18,7 @@
 #include "compute/backup/recovery.h"
 #include "cluster/admin/probes.h"
 #include "cluster/admin/reconcile.h"
+#include "cluster/admin/space.h"
 #include "cluster/drives/rebuild.h"
 #include "proto/cluster.pb-c.h"
 
@@ -28,6 +30,7 @@ enum { MEMBER_SILENT_MS = 10000 /* Longer than an etcd member takes to restart. 
 
 struct health {
     struct health_facts facts;
+    struct space *space;
     int64_t member_silent_since[CLOUD_NODES_MAX]; /* By place in the plan; 0: it answers. */
     struct task *task;
     struct wait_group running;
@@ -90,6 +93,7 @@ static void replace_facts(struct health *health, const struct health_facts *fact
     json_decref(health->facts.repair);
     json_decref(health->facts.rebuild);
     json_decref(health->facts.classes);
+    json_decref(health->facts.space);
     json_decref(health->facts.schedules);
     json_decref(health->facts.failures);
     json_decref(health->facts.hosts);
@@ -133,7 +137,10 @@ WAITS static void gather(struct cloud *cloud)
                                               facts.replication, &facts.replication_count);
     if (cloud->operable)
         facts.failures = health_requests_gather(cloud);
+    if (cloud->ready && !cloud->stopping && cloud_heard_all(cloud))
+        space_sample(cloud->health->space, cloud);
     if (facts.control_code != -ECANCELED) {
+        facts.space = cloud->operable ? health_space(cloud) : NULL;
         replace_facts(cloud->health, &facts);
         return;
     }
@@ -157,6 +164,9 @@ int health_start(struct cloud *cloud)
 {
     static struct health health;
 
+    health.space = space_new(cloud); /* Kept until the process ends, since calls may outlast health_stop(). */
+    if (!health.space)
+        return -ENOMEM;
     cloud->health = &health;
     wait_group_add(&health.running, 1);
     int rc = env_spawn(cloud->env, "health", gather_task, cloud);
@@ -190,6 +200,11 @@ json_t *health_report(struct cloud *cloud)
     json_decref(errors);
     json_decref(warnings);
     return report;
+}
+
+json_t *health_space(struct cloud *cloud)
+{
+    return space_report(cloud->health->space, cloud);
 }
 
 /* 'gauges': the names and help of the count, the limit and the age; a NULL name is left out. */
@@ -249,6 +264,7 @@ void health_metrics(struct cloud *cloud, struct text *text)
         text_lit(text, "\n");
     }
     control_backups_metrics(cloud, cloud->health->facts.control_backups, text);
+    space_metrics(cloud->health->facts.space, text);
     backlog_metrics(&cloud->health->facts, text);
 }
 

@@ -19,6 +19,7 @@ WAITS void health_stop(struct cloud *cloud); /* Before the control store closes.
 
 /* {"status": "WARN", "checks": [{"name", "status", "cause", "fix"}]}, the worst first. NULL: no memory. */
 json_t *health_report(struct cloud *cloud);
+json_t *health_space(struct cloud *cloud); /* A fresh space_report(). */
 void health_metrics(struct cloud *cloud, struct text *text);
 
 /* Admin calls: the report as it is; from fresh facts; and the note that a backup was written. */

@@ -14,6 +14,7 @@
 #include "cluster/cluster_clock.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/admin/health_gc.h"
+#include "cluster/admin/space.h"
 #include "cluster/cluster_survey.h"
 #include "cluster/file_system.h"
 #include "cluster/ring_report.h"
@@ -53,6 +54,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_DRIVE_DOWN] = "drive_down",
     [CHECK_DRIVE_FULL] = "drive_full",
     [CHECK_DRIVE_NEARLY_FULL] = "drive_nearly_full",
+    [CHECK_DRIVES_FILLING] = "drives_filling",
     [CHECK_GC_BACKLOG_GROWING] = "gc_backlog_growing",
     [CHECK_DISPERSION] = "dispersion",
     [CHECK_SINGLE_COPY] = "single_copy",
@@ -778,6 +780,16 @@ static void check_orphans(const struct judging *j)
     }
 }
 
+static void check_filling(const struct judging *j)
+{
+    char cause[CAUSE_MAX];
+
+    if (j->verdict->by_check[CHECK_DRIVE_FULL] == HEALTH_OK &&
+        space_filling(j->facts->space, cause, sizeof cause))
+        found(j, CHECK_DRIVES_FILLING, HEALTH_WARN,
+              "delete data, or add a drive with 'ringstack cluster add-drive PATH'", "%s", cause);
+}
+
 static void check_gc(const struct judging *j)
 {
     char cause[CAUSE_MAX];
@@ -868,6 +880,7 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     check_clock_leap(&j);
     check_versions(&j);
     check_scrub(&j);
+    check_filling(&j);
     check_gc(&j);
     check_schedules(&j);
     check_compute_hosts(&j);

@@ -22,6 +22,7 @@ struct health_facts {
     json_t *failures;         /* Of health_requests_gather(); NULL: unknown. */
     json_t *hosts;            /* Of host_call_status(); NULL: unknown. */
     json_t *orphans;          /* Of orphans_found(); NULL: unknown. */
+    json_t *space;            /* Of space_report(); NULL: unknown. */
     json_t *schedules;        /* Of recovery_troubles(); NULL: unknown. */
 
     /* These two are on the heap, for their size. */
@@ -44,6 +45,7 @@ enum health_check {
     CHECK_DRIVE_DOWN,
     CHECK_DRIVE_FULL,
     CHECK_DRIVE_NEARLY_FULL,
+    CHECK_DRIVES_FILLING,
     CHECK_GC_BACKLOG_GROWING,
     CHECK_DISPERSION,
     CHECK_SINGLE_COPY,

@@ -3,6 +3,7 @@
 
 #include "cluster/cloud_private.h"
 #include "cluster/admin/buckets.h"
+#include "cluster/admin/health.h"
 #include "cluster/admin/operator.h"
 #include "proxy/rest/rest.h"
 
@@ -106,6 +107,6 @@ int usage_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, 
         *err = usage.err;
         return usage.code;
     }
-    *ret_answer = json_pack("{s:o}", "projects", usage.projects);
+    *ret_answer = json_pack("{s:o, s:o}", "projects", usage.projects, "space", health_space(cloud));
     return *ret_answer ? 0 : error_set(err, -ENOMEM, "no memory");
 }

@@ -8,8 +8,8 @@
 
 struct cloud;
 
-/* A call of operator.h: {"projects": [{"id", "name", "domain", "objects", ...}]}. With "buckets": true, the report
- * of buckets.h. Needs the proxy role. */
+/* A call of operator.h: {"projects": [{"id", "name", "domain", "objects", ...}], "space": {...}}. With
+ * "buckets": true, the report of buckets.h. Needs the proxy role. */
 WAITS int usage_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 
 #endif

@@ -220,6 +220,7 @@ def usage(site):
     browser.open('usage')
     browser.row(name)
     browser.row_says('admin', '\t40\t')
+    browser.find('[data-policy="replicated-3"]', 'Overcommit')
     browser.audit('usage')
     browser.press('@usage.csv')
     rows = {row['name']: row for row in csv.DictReader(io.StringIO(site.downloaded('usage.csv').decode()))}

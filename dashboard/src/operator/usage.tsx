@@ -1,15 +1,16 @@
-// operator/usage.tsx - what each project stores and runs, as quotas count it.
+// operator/usage.tsx - what each project stores and runs, as quotas count it, and the space of each policy.
 import { get } from '../api/client'
 import { bytes, number } from '../base/format'
 import { useLive } from '../base/live'
 import { link } from '../base/route'
 import { saveText } from '../base/save'
 import { t, type Word } from '../base/words'
-import { Button, Head } from '../ui/parts'
+import { Button, Facts, Head } from '../ui/parts'
 import { Table } from '../ui/table'
 
 const MIB = 1024 ** 2,
-    GIB = 1024 ** 3
+    GIB = 1024 ** 3,
+    DAY_S = 86400
 
 type Measure =
     | 'servers'
@@ -25,6 +26,20 @@ type Measure =
 // A row of the cluster API's /usage. It has further counts, which only the CSV file shows.
 type ProjectUsage = { id: string; name: string; domain: string } & Record<Measure, number>
 
+interface PolicySpace {
+    name: string
+    capacity_bytes: number | null
+    free_bytes: number | null
+    provisioned_bytes: number | null
+    overcommit: number | null
+    growth_bytes_per_day: number | null
+    full_in_seconds: number | null
+}
+interface Report {
+    projects: ProjectUsage[]
+    space?: { policies: PolicySpace[] }
+}
+
 // With a unit, a size.
 export const measures: { key: Measure; word: Word; unit?: number; minor?: boolean }[] = [
     { key: 'servers', word: 'servers' },
@@ -39,8 +54,8 @@ export const measures: { key: Measure; word: Word; unit?: number; minor?: boolea
 ]
 
 export const amount = (value: number, unit?: number): string => (unit ? bytes(value * unit) : number(value))
-export const listUsage = async (signal?: AbortSignal): Promise<ProjectUsage[]> =>
-    (await get<{ projects: ProjectUsage[] }>('cluster', '/usage', signal)).projects
+const getReport = (signal?: AbortSignal): Promise<Report> => get<Report>('cluster', '/usage', signal)
+export const listUsage = async (signal?: AbortSignal): Promise<ProjectUsage[]> => (await getReport(signal)).projects
 
 // A spreadsheet would run a name that begins like a formula.
 export const csvCell = (value: unknown): string =>
@@ -56,9 +71,34 @@ function saveCsv(projects: Record<string, string | number>[]) {
     )
 }
 
+const size = (value: number | null): string => (value === null ? '' : (value < 0 ? '-' : '') + bytes(Math.abs(value)))
+
+function SpaceCard({ policy }: { policy: PolicySpace }) {
+    const { overcommit, full_in_seconds: left } = policy
+    return (
+        <section class="card" data-policy={policy.name}>
+            <h2>{policy.name}</h2>
+            {policy.free_bytes !== null && (
+                <p class="big">
+                    {bytes(policy.free_bytes)} <small>{t('ops.stillFits')}</small>
+                </p>
+            )}
+            <Facts
+                facts={[
+                    ['ops.capacity', size(policy.capacity_bytes)],
+                    ['ops.provisioned', size(policy.provisioned_bytes)],
+                    ['ops.overcommit', overcommit === null ? '' : `${number(overcommit, 2)}×`],
+                    ['ops.growth', size(policy.growth_bytes_per_day)],
+                    ['ops.fullIn', left === null ? '' : t('ops.daysLeft', { days: number(left / DAY_S, 1) })],
+                ]}
+            />
+        </section>
+    )
+}
+
 export function Usage() {
-    const live = useLive('cluster usage', listUsage),
-        projects = live.data
+    const live = useLive('cluster usage report', getReport),
+        projects = live.data?.projects
     const total = (key: Measure) => projects!.reduce((sum, project) => sum + project[key], 0)
     return (
         <>
@@ -81,9 +121,14 @@ export function Usage() {
                     ))}
                 </dl>
             )}
+            <div class="cards policies">
+                {live.data?.space?.policies.map(policy => (
+                    <SpaceCard key={policy.name} policy={policy} />
+                ))}
+            </div>
             <Table
                 name="usage"
-                live={live}
+                live={{ ...live, data: projects }}
                 id={p => p.id}
                 title={p => p.name}
                 href={p => link('quotas', p.id)}

@@ -30,6 +30,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     drive_down: ['ops.check.driveDown', DRIVES],
     drive_full: ['ops.check.driveFull', DRIVES],
     drive_nearly_full: ['ops.check.driveNearlyFull', DRIVES],
+    drives_filling: ['ops.check.drivesFilling', DRIVES],
     dispersion: ['ops.check.dispersion'],
     repair_paused: ['ops.check.repairPaused', REPAIR],
     class_too_small: ['ops.check.classTooSmall', DRIVES],

@@ -41,6 +41,7 @@ void cinder_set_nbd(struct cinder *cinder, struct nbd_server *nbd);
 void cinder_set_policy_count(struct cinder *cinder, uint32_t count);   /* Policies were appended. */
 /* The id of a volume or type that has the policy, until the next wait; NULL: none has. */
 const char *cinder_policy_user(const struct cinder *cinder, const struct policy *policy, const char **ret_kind);
+int64_t cinder_policy_gib(const struct cinder *cinder, const struct policy *policy);   /* The sum of its volumes' sizes. */
 
 /* A volume grew: who uses it here has to connect anew to learn it. */
 void cinder_reconnect(struct cinder *cinder, const char *volume_id);

@@ -100,6 +100,16 @@ const char *cinder_policy_user(const struct cinder *cinder, const struct policy 
     return NULL;
 }
 
+int64_t cinder_policy_gib(const struct cinder *cinder, const struct policy *policy)
+{
+    int64_t gib = 0;
+
+    for (const struct mirror_record *r = cinder->rest.mirror.first[VOLUME]; r; r = r->after)
+        if (cinder_policy_named(cinder, cinder_volume_policy(VOLUME_OF(r))) == policy)
+            gib += VOLUME_OF(r)->size;
+    return gib;
+}
+
 /* "True", or "<is> True" as Cinder's scheduler writes it. */
 static bool read_bool(const char *text, bool *ret)
 {

@@ -3,8 +3,11 @@
 import json
 import re
 import subprocess
+import time
+import urllib.request
+from pathlib import Path
 
-from testkit.cloud import PROGRAM, Cloud, Report, check, payload, until
+from testkit.cloud import PROGRAM, TOP, Cloud, Report, check, payload, until
 from testkit.glance import Api
 
 MIB = 1 << 20
@@ -17,6 +20,20 @@ def usage(cloud, *options):
 
 def by_name(answer):
     return {project['name']: project for project in answer['projects']}
+
+
+def policies(cloud):
+    return {policy['name']: policy for policy in json.loads(usage(cloud, '--json'))['space']['policies']}
+
+
+def findings(cloud):
+    done = subprocess.run([PROGRAM, 'health', '--json', '--data', cloud.data], capture_output=True)
+    return {finding['name']: finding['cause'] for finding in json.loads(done.stdout)['checks']}
+
+
+def metrics(cloud):
+    with urllib.request.urlopen(f'http://127.0.0.1:{cloud.base + 12}/metrics') as answer:
+        return answer.read().decode()
 
 
 with Cloud('--no-compute') as cloud:
@@ -48,4 +65,29 @@ with Cloud('--no-compute') as cloud:
         check(by_name(admin.ok(200, 'GET', '/api/cluster/usage')) == projects)
         for path in '/api/cluster/usage', '/api/cluster/health':
             check(member.raw('GET', path)[0] == 403 and admin.raw('GET', path, headers={'X-Auth-Token': ''})[0] == 403)
+    with report.test('space: thin volumes overcommit every policy on their drives'):
+        copies, coded = policies(cloud)['replicated-3'], policies(cloud)['ec-4-2']
+        check((copies['provisioned_bytes'], coded['provisioned_bytes']) == (7 << 30, 0))
+        check(0 < copies['free_bytes'] < copies['capacity_bytes'] < coded['capacity_bytes'])
+        check(copies['overcommit'] == coded['overcommit'] == (7 << 30) / copies['capacity_bytes'])
+        check(copies['full_in_seconds'] is None and 'drives_filling' not in findings(cloud))
+        check(f'ringstack_policy_provisioned_bytes{{policy="replicated-3"}} {7 << 30}\n' in metrics(cloud))
+    history = Path(cloud.data, 'fill-history')
+    with report.test('space: the node keeps samples of what the drives hold'):
+        until('a sample is kept', lambda: findings(cloud) is not None and history.exists())
+        index, when, stored = map(int, history.read_text().splitlines()[0].split())
+        check(index == 0 and abs(when - time.time()) < 600 and stored > 0)
+    with report.test('space: health warns by the stored samples'):
+        cloud.process.stop()
+        sample = [line.split() for line in Path(TOP, 'tests/compat/fill-history').read_text().splitlines()]
+        shift = int(time.time()) - int(sample[-1][1])
+        history.write_text(''.join(f'{index} {int(when) + shift} {size}\n' for index, when, size in sample) + '0 17')
+        cloud.start()
+        copies = policies(cloud)['replicated-3']
+        check(copies['growth_bytes_per_day'] == 10**15)
+        check(copies['full_in_seconds'] == copies['free_bytes'] * 86400 // 10**15)
+        check(policies(cloud)['ec-4-2']['growth_bytes_per_day'] is None)
+        check('policy replicated-3 are full in' in findings(cloud)['drives_filling'])
+        check('ringstack_policy_full_in_seconds{policy="replicated-3"} ' in metrics(cloud))
+        check(re.search(r'7.0 GiB .*x .* days  replicated-3$', usage(cloud), re.M), usage(cloud))
 report.exit()

@@ -58,6 +58,7 @@ static void judge(struct cloud_model *m, const struct health_facts *facts, const
     json_decref(facts->repair);
     json_decref(facts->rebuild);
     json_decref(facts->classes);
+    json_decref(facts->space);
     json_decref(facts->schedules);
     json_decref(facts->failures);
     json_decref(facts->hosts);
@@ -496,6 +497,22 @@ static void drive_full__of_this_node_goes_by_the_drive_itself(struct cloud_model
     expect(m, "drive_full ERROR", "drive 0");
 }
 
+static json_t *full_in(int seconds)
+{
+    return json_pack("{s:[{s:s, s:n}, {s:s, s:i, s:I, s:I}]}", "policies", "name", "idle", "full_in_seconds",
+                     "name", "busy", "full_in_seconds", seconds, "free_bytes", (json_int_t)70 << 30,
+                     "growth_bytes_per_day", (json_int_t)10 << 30);
+}
+
+static void drives_filling(struct cloud_model *m)
+{
+    quiet_with(m, FACTS(.space = full_in(7 * DAY_S + 1)));
+    judge(m, FACTS(.space = full_in(7 * DAY_S)), "drives_filling WARN",
+          "policy busy are full in 7.0 days: 70.0 GiB fit, and 10.0 GiB are added a day");
+    model_fill_drive(m, 3, 100);
+    judge(m, FACTS(.space = full_in(0)), "drive_full ERROR", "is full");
+}
+
 static void gc_backlog_growing(struct cloud_model *m)
 {
     m->cloud.room[2].gc_backlog = 900;
@@ -693,6 +710,7 @@ int main(void)
         CLOUD_MODEL_TEST(drive_down_and_node_down__not_for_those_that_left, "aabbccd"),
         ON_THREE_MACHINES(drive_nearly_full_and_full),
         ON_THREE_MACHINES(drive_full__of_this_node_goes_by_the_drive_itself),
+        ON_THREE_MACHINES(drives_filling),
         ON_THREE_MACHINES(gc_backlog_growing),
         ON_THREE_MACHINES(single_control_node),
         ON_THREE_MACHINES(single_proxy),
