@@ -83,6 +83,8 @@ void rocks_sample(struct samples *samples, struct slice value);
 WAITS int rocks_reclaim(struct kv *kv, bool urgent, uint64_t free_bytes);
 WAITS void rocks_warm(struct kv *kv, uint64_t bytes);
 WAITS void rocks_stop(struct kv *kv);
+void rocks_sweep_options(
+    const struct rocks *r); /* On a worker, after RocksDB has tried to save its options. */
 
 /* --- Unflushed deletions (kv_rocks_deleted.c). On the loop, or on the worker that opens the index again. --- */
 

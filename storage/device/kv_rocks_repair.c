@@ -107,6 +107,8 @@ rocksdb_t *rocks_open_repairing(struct rocks *r, bool read_only, char **ret_erro
         db = read_only ? rocksdb_open_for_read_only(r->options, r->path, 0, ret_error)
                        : rocksdb_open(r->options, r->path, ret_error);
     while (rocks_repair(r, ret_error, &tries));
+    if (db && !read_only)
+        rocks_sweep_options(r);
     return db;
 }
 

@@ -4,7 +4,9 @@
  * reclaiming copies the live values out of the oldest files, so that successive steps cycle through all of them. */
 #include "storage/device/kv_rocks_private.h"
 
+#include <dirent.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <lz4.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -120,15 +122,36 @@ static uint64_t files_of_step(const struct rocks *r, const struct usage *u, uint
     return files < fitting ? files : fitting;
 }
 
-static void set_collection(rocksdb_t *db, double oldest_fraction)
+/* RocksDB 7 cannot save options that turn its log off. Each try, at an open or a change, leaves a temporary file for good. */
+void rocks_sweep_options(const struct rocks *r)
+{
+    DIR *directory = opendir(r->path);
+
+    if (!directory)
+        return;
+    for (const struct dirent *entry; (entry = readdir(directory));)
+        if (fnmatch("OPTIONS-*.dbtmp", entry->d_name, 0) == 0)
+            unlinkat(dirfd(directory), entry->d_name, 0);
+    closedir(directory);
+}
+
+static void set_options(struct rocks *r, int count, const char *const *keys, const char *const *values)
+{
+    char *error = NULL;
+
+    rocksdb_set_options(r->db, count, keys, values, &error);
+    rocksdb_free(error); /* They take effect even if the options file cannot be written. */
+    rocks_sweep_options(r);
+}
+
+static void set_collection(struct rocks *r, double oldest_fraction)
 {
     const char *keys[] = {"enable_blob_garbage_collection", "blob_garbage_collection_age_cutoff"};
-    char cutoff[32], *error = NULL;
+    char cutoff[32];
     const char *values[] = {oldest_fraction > 0 ? "true" : "false", cutoff};
 
     snprintf(cutoff, sizeof cutoff, "%.9f", oldest_fraction);
-    rocksdb_set_options(db, 2, keys, values, &error);
-    rocksdb_free(error); /* They take effect even if the options file cannot be written. */
+    set_options(r, 2, keys, values);
 }
 
 /* A table of many deletions is compacted at once, which rewrites all of the level below it. During a mass deletion
@@ -139,12 +162,10 @@ static void gather_flushes(struct rocks *r, bool emptying)
     bool gather =
         emptying && flushes < (uint64_t)rocksdb_options_get_level0_file_num_compaction_trigger(r->options);
     const char *key = "disable_auto_compactions", *value = gather ? "true" : "false";
-    char *error = NULL;
 
     if (gather == r->gathering || (gather && property(r->db, "rocksdb.num-running-compactions")))
         return;
-    rocksdb_set_options(r->db, 1, &key, &value, &error);
-    rocksdb_free(error);
+    set_options(r, 1, &key, &value);
     r->gathering = gather;
 }
 
@@ -173,9 +194,9 @@ static void step(struct rocks *r, bool urgent, uint64_t free_bytes, int64_t shru
     counter_inc(kv_reclaim_steps);
     r->copied_values = true;
     /* RocksDB rounds the fraction down to whole files. */
-    set_collection(r->db, files >= usage.blob_files ? 1 : ((double)files + 0.5) / (double)usage.blob_files);
+    set_collection(r, files >= usage.blob_files ? 1 : ((double)files + 0.5) / (double)usage.blob_files);
     compact(r->db, true);
-    set_collection(r->db, 0);
+    set_collection(r, 0);
 }
 
 void rocks_sample(struct samples *s, struct slice value)
@@ -194,10 +215,8 @@ void rocks_sample(struct samples *s, struct slice value)
 static void set_compression(struct rocks *r, bool plain)
 {
     const char *key = "blob_compression_type", *value = plain ? "kNoCompression" : "kLZ4Compression";
-    char *error = NULL;
 
-    rocksdb_set_options(r->db, 1, &key, &value, &error);
-    rocksdb_free(error);
+    set_options(r, 1, &key, &value);
     r->plain_blobs = plain;
 }
 

@@ -272,6 +272,17 @@ static uint64_t index_bytes(struct world *w)
     return bytes;
 }
 
+static void expect_no_temporary_file(struct world *w)
+{
+    struct env_entry *entries;
+    uint32_t          count;
+
+    assert_int_equal(env_list(&w->t->env, w->path, &entries, &count), 0);
+    for (uint32_t i = 0; i < count; i++)
+        assert_null(strstr(entries[i].name, ".dbtmp"));
+    free(entries);
+}
+
 /* Without further writes, and although the deletions were made before a restart. */
 static void reclaim_task(void *arg)
 {
@@ -294,9 +305,11 @@ static void reclaim_task(void *arg)
     }
     teardown(w);
     setup(w);
+    expect_no_temporary_file(w);
     assert_true(index_bytes(w) > 1000 * sizeof value);
     assert_int_equal(kv_reclaim(w->kv, true, UINT32_MAX), 0);
     teardown(w);   /* Files are removed in the background. */
+    expect_no_temporary_file(w);
     assert_in_range(index_bytes(w), 400 * sizeof value, 500 * sizeof value);
 }
 
