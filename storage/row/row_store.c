@@ -463,6 +463,22 @@ static int judge_drop(struct commit *c, struct row_op *op, struct batch_shard *s
     return decide(c, shard, row, &record);
 }
 
+/* The next of two steps that remove a row which has only the promise op->ballot. A floor that high refuses all that the promise did. */
+static int judge_retire(struct commit *c, struct row_op *op, struct batch_shard *shard, struct batch_row *row)
+{
+    bool               covered = ballot_compare(shard->state.record.floor, op->ballot) >= 0;
+    struct row_journal record = { .kind = ROW_JOURNAL_FLOOR, .ballot = op->ballot };
+
+    if (!ballot_is_zero(row->head.accepted) || ballot_compare(row->head.promised, op->ballot) != 0 || shard->state.record.replicas == 0)
+        return 0;
+    memcpy(record.shard, op->shard, SHARD_ID_BYTES);
+    if (!covered)
+        return decide(c, shard, NULL, &record);
+    record.kind = ROW_JOURNAL_DROP;
+    record.name = row->name;
+    return decide(c, shard, row, &record);
+}
+
 /* From here on nothing is judged under an older epoch. What was, is in the index before anything is answered under this
  * one. */
 static int judge_adopt(struct commit *c, struct row_op *op)
@@ -565,6 +581,8 @@ WAITS static int judge(struct commit *c, struct row_op *op)
         rc = judge_prepare(c, op, shard, row);
     else if (op->kind == ROW_OP_FORGET)
         rc = judge_forget(c, op, shard, row);
+    else if (op->kind == ROW_OP_RETIRE)
+        rc = judge_retire(c, op, shard, row);
     else if (op->kind == ROW_OP_LOOK)
         op->head = (struct row_head) { .promised = row->head.promised, .accepted = row->head.accepted };
     else

@@ -43,7 +43,7 @@ enum row_harm { ROW_HARM_NONE, ROW_HARM_DATA, ROW_HARM_HEAD };
 
 enum row_op_kind {
     ROW_OP_ACCEPT, ROW_OP_PREPARE, ROW_OP_RAISE, ROW_OP_DROP, ROW_OP_RESTORE,
-    ROW_OP_FORGET, ROW_OP_FORGET_SHARD, ROW_OP_ADOPT, ROW_OP_LOOK, ROW_OP_RECOUNT, ROW_OP_EXAMINE   /* This device's own. */
+    ROW_OP_FORGET, ROW_OP_FORGET_SHARD, ROW_OP_ADOPT, ROW_OP_LOOK, ROW_OP_RECOUNT, ROW_OP_EXAMINE, ROW_OP_RETIRE   /* This device's own. */
 };
 
 /* A queued operation; on the stack of the handler that waits for it. */

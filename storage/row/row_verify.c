@@ -1,6 +1,7 @@
 /* storage/row/row_verify.c - see storage/row/row_verify.h. */
 #include "storage/row/row_verify.h"
 
+#include "storage/row/row_rings.h"
 #include "storage/row/row_store_private.h"
 
 enum { TRIES = 5 };
@@ -9,6 +10,10 @@ struct batch {
     struct arena arena;
     struct slice suspect[ROW_VERIFY_BATCH]; /* Keys of damaged records, and of heads with inline data. */
     uint32_t suspects;
+    struct slice bare[ROW_VERIFY_BATCH];     /* Keys of rows that have only an old promise, ... */
+    struct ballot promise[ROW_VERIFY_BATCH]; /* ... and that promise. */
+    uint32_t bares;
+    int64_t old_ms; /* Promises up to this time are old. */
     struct row_verified done;
     struct row_key next;
     int error;
@@ -29,6 +34,18 @@ static int decode(struct slice key, struct slice value, struct row_head *ret_hea
                                         : row_head_decode(key, value, ret_head);
 }
 
+static void note_if_bare(struct batch *batch, struct slice key, const struct row_head *head)
+{
+    bool is_config = key.size == 1 + SHARD_ID_BYTES;
+
+    if (is_config || !ballot_is_zero(head->accepted) || ballot_is_zero(head->promised) ||
+        (int64_t)hlc_ms(head->promised.time) > batch->old_ms)
+        return;
+    batch->promise[batch->bares] = head->promised;
+    batch->bare[batch->bares] = arena_dup(&batch->arena, key);
+    batch->bares += batch->bare[batch->bares].data != NULL;
+}
+
 static bool verify_record(void *arg, struct slice key, struct slice value)
 {
     struct batch *batch = arg;
@@ -42,6 +59,8 @@ static bool verify_record(void *arg, struct slice key, struct slice value)
         batch->suspect[batch->suspects] = arena_dup(&batch->arena, key);
         if (!batch->suspect[batch->suspects++].data)
             batch->error = -ENOMEM;
+    } else {
+        note_if_bare(batch, key, &head);
     }
     batch->done.bytes += key.size + value.size + head.data_size;
     memcpy(batch->next.bytes, key.data, key.size);
@@ -94,9 +113,38 @@ WAITS static int verify_data(struct kv *kv, struct slice key)
     return -E_CORRUPT;
 }
 
+static bool any_ring_moves(const struct row_store *store)
+{
+    for (uint32_t replicas = 1; replicas <= RING_SET_MAX; replicas++)
+        if (store->view[replicas] && ring_moving(store->view[replicas]->ring))
+            return true;
+    return false;
+}
+
+/* Not while rows are copied: on a joining drive, a raised floor would block the older ones. What fails is left to the next scrub. */
+WAITS static void retire_promises(struct row_store *store, struct batch *batch)
+{
+    enum { STEPS = 2 }; /* Raise the floor, drop the row. */
+    uint32_t count = STEPS * batch->bares;
+    struct row_op *ops = count ? arena_array(&batch->arena, struct row_op, count) : NULL;
+
+    if (!ops || any_ring_moves(store) || !row_store_enter(store))
+        return;
+    for (uint32_t i = 0; i < count; i++) {
+        struct slice key = batch->bare[i / STEPS];
+
+        ops[i] = (struct row_op){.kind = ROW_OP_RETIRE,
+                                 .shard = key.data + 1,
+                                 .name = slice_from(key, 1 + SHARD_ID_BYTES),
+                                 .ballot = batch->promise[i / STEPS]};
+    }
+    row_store_submit_all(store, ops, count);
+    row_store_leave(store);
+}
+
 WAITS int row_verify(struct device *device, struct row_key *cursor, struct row_verified *ret_done)
 {
-    struct batch batch = {.error = 0};
+    struct batch batch = {.old_ms = env_wall(device->env) / NS_PER_MS - ROW_PROMISE_KEEP_MS};
     uint8_t end = ROW_KEY_SHARD + 1; /* Shard records follow the heads. */
 
     if (device->state != DEVICE_IN_SERVICE)
@@ -115,6 +163,8 @@ WAITS int row_verify(struct device *device, struct row_key *cursor, struct row_v
             rc = 0;
         }
     }
+    if (rc == 0)
+        retire_promises(device->rows, &batch);
     arena_done(&batch.arena);
     if (rc == -E_CORRUPT || rc == -EIO || rc == -E_TOO_NEW)
         device_fail(device, rc, "the scrub found the index damaged");

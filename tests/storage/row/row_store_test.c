@@ -6,6 +6,7 @@
 
 #include "base/counter.h"
 #include "storage/row/row_store_private.h"
+#include "storage/row/row_verify.h"
 #include "tests/lib/row_cluster.h"
 
 static const uint8_t shard[SHARD_ID_BYTES] = "shard-of-a-test";
@@ -161,6 +162,54 @@ static void row_store__a_floor_keeps_the_dead_away(void **state)
 {
     (void)state;
     row_cluster_run(1, 1, floors, NULL);
+}
+
+static bool is_stored(struct row_cluster *c, const char *name)
+{
+    struct row_key key;
+    struct slice   value;
+    struct arena   arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = kv_get(c->device[0]->kv, row_key_make(&key, ROW_KEY_HEAD, shard, slice_str(name)), &arena, &value);
+    arena_done(&arena);
+    return rc == 0;
+}
+
+static void bare_promises(struct row_cluster *c, void *arg)
+{
+    struct ballot       value = now(c, -3 * ROW_PROMISE_KEEP_MS), old = later(value, ROW_PROMISE_KEEP_MS), young = now(c, 0);
+    struct row_verified done;
+    struct row_key      cursor;
+    char                name[16];
+
+    (void)arg;
+    assert_int_equal(accept(c, "live", value, "one", 0, false), 0);
+    assert_int_equal(other(c, ROW_OP_PREPARE, "live", old, NULL), 0);
+    assert_int_equal(other(c, ROW_OP_PREPARE, "young", young, NULL), 0);
+    for (int i = 0; i < 3 * ROW_VERIFY_BATCH; i++) {
+        snprintf(name, sizeof name, "old%d", i);
+        assert_int_equal(other(c, ROW_OP_PREPARE, name, later(old, (uint64_t)i), NULL), 0);
+    }
+    uint64_t hash = hash_of_shard(c);
+    for (row_verify_begin(&cursor); cursor.size;)
+        assert_int_equal(row_verify(c->device[0], &cursor, &done), 0);
+    row_cluster_reopen(c->device[0]);
+    for (int i = 0; i < 3 * ROW_VERIFY_BATCH; i++) {
+        snprintf(name, sizeof name, "old%d", i);
+        assert_false(is_stored(c, name));
+        assert_int_equal(accept(c, name, (struct ballot) { later(old, (uint64_t)i).time - 1, 1 }, "late", 0, false), -E_OUTBID);
+    }
+    assert_true(hash_of_shard(c) == hash);
+    assert_string_equal(data_of(c, "live"), "one");
+    assert_int_equal(accept(c, "young", young, "in time", 0, false), 0);
+    assert_int_equal(accept(c, "old0", young, "new", 0, false), 0);
+}
+
+static void row_store__the_scrub_removes_old_bare_promises_and_keeps_them(void **state)
+{
+    (void)state;
+    row_cluster_run(1, 1, bare_promises, NULL);
 }
 
 static void full(struct row_cluster *c, void *arg)
@@ -374,6 +423,7 @@ int main(void)
         cmocka_unit_test(row_store__keeps_the_rules_over_restarts),
         cmocka_unit_test(row_store__a_shard_with_a_damaged_row_is_not_empty),
         cmocka_unit_test(row_store__a_floor_keeps_the_dead_away),
+        cmocka_unit_test(row_store__the_scrub_removes_old_bare_promises_and_keeps_them),
         cmocka_unit_test(row_store__a_full_device_reads_and_deletes),
         cmocka_unit_test(row_store__refuses_early_when_the_queue_is_full),
         cmocka_unit_test(row_record__at_another_key_is_damage),
