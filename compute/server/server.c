@@ -12,6 +12,29 @@ const struct mirror_record *server_find(struct rest_call *call)
 
 /* --- Beginning something. --- */
 
+enum { ACTIONS_MAX = 500 /* Of one server. */, ACTIONS_AT_ONCE = 8 };
+
+/* Drops the oldest actions. There may be several too many, since compute hosts add actions and may not delete any. */
+static void make_room(struct txn *txn, const char *server)
+{
+    const struct mirror_record *r = NULL, *dropped = NULL;
+    int64_t                     excess = 1 - ACTIONS_MAX;
+
+    while ((r = mirror_owned(txn->mirror, ACTION, server, r)) != NULL)
+        excess++;
+    for (int64_t i = 0; i < excess && i < ACTIONS_AT_ONCE; i++) {
+        const struct mirror_record *oldest = NULL;
+
+        while ((r = mirror_owned(txn->mirror, ACTION, server, r)) != NULL)
+            if ((!dropped || r->create_revision > dropped->create_revision) && (!oldest || r->create_revision < oldest->create_revision))
+                oldest = r;
+        if (oldest == NULL)
+            return;
+        txn_drop(txn, CONTROL_DELETE, "%s", oldest->key);
+        dropped = oldest;
+    }
+}
+
 void server_action(struct rest_call *call, const Rs__NovaServer *server, const char *action, bool done)
 {
     Rs__NovaAction a = RS__NOVA_ACTION__INIT;
@@ -30,6 +53,7 @@ void server_action(struct rest_call *call, const Rs__NovaServer *server, const c
         a.events = events;
         a.n_events = 1;
     }
+    make_room(call->txn, server->id);
     txn_put(call->txn, &a.base, "action/%s/%s", server->id, call->rq->trace);
 }
 

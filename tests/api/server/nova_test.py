@@ -137,6 +137,18 @@ def test_creation(admin, demo, disk):
             admin.ok(204, 'DELETE', '//v3/registered_limits/' + limit, service='identity')
 
 
+def test_history(demo, disk):
+    with report.test('nova: a server keeps its newest 500 actions'):
+        path = '/servers/' + settled(demo, server(demo, {'imageRef': disk}))['id']
+        for _ in range(251):
+            for action in ('lock', 'unlock'):
+                demo.ok(202, 'POST', path + '/action', {action: None})
+        actions = [a['action'] for a in demo.ok(200, 'GET', path + '/os-instance-actions')['instanceActions']]
+        check(actions == ['unlock', 'lock'] * 250)
+        demo.ok(204, 'DELETE', path)
+        until('it is gone', lambda: demo.call('GET', path)[0] == 404)
+
+
 def test_one(admin, demo, disk):
     s = server(demo, {'imageRef': disk})
     path = '/servers/' + s
@@ -276,6 +288,7 @@ if __name__ == '__main__':
         disk = image(admin, mine='yes')
         test_creation(admin, demo, disk)
         test_one(admin, demo, disk)
+        test_history(demo, disk)
         test_lists(admin, demo, disk)
         test_old(demo, disk)
         test_client(cloud, disk)
