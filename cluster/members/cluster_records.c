@@ -319,13 +319,38 @@ int members_settings(struct control *control, const Rs__ClusterSettings *setting
 
 /* --- Tokens. Only the hash of a secret is kept: who reads the store learns none. --- */
 
+#define TOKEN_PREFIX "cluster/token/"
+
 static void token_key(const char *secret, char key[MEMBER_KEY_MAX])
 {
     uint8_t hash[SHA256_DIGEST_LENGTH];
-    int     n = snprintf(key, MEMBER_KEY_MAX, "cluster/token/");
+    int     n = snprintf(key, MEMBER_KEY_MAX, TOKEN_PREFIX);
 
     SHA256((const uint8_t *)secret, strlen(secret), hash);
     hex_encode(key + n, hash, sizeof hash);
+}
+
+/* Each new token takes some expired ones away, so that they do not pile up. What fails is left to the next. */
+WAITS static void forget_expired_tokens(struct env *env, struct control *control)
+{
+    enum { AT_ONCE = 64 };
+    struct control_op     ops[AT_ONCE];
+    struct control_entry *entries;
+    struct arena          arena;
+    uint32_t              count = 0, expired = 0;
+    uint64_t              revision;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = control_prefix(control, SLICE(TOKEN_PREFIX), &arena, &entries, &count, &revision);
+    for (uint32_t i = 0; rc == 0 && i < count && expired < AT_ONCE; i++) {
+        const Rs__ClusterToken *token = record_unpack(&arena, &rs__cluster_token__descriptor, entries[i].value);
+
+        if (token && token->expires_ms <= (uint64_t)(env_wall(env) / NS_PER_MS))
+            ops[expired++] = (struct control_op) { .kind = CONTROL_DELETE, .key = entries[i].key };
+    }
+    if (expired)
+        control_txn(control, NULL, 0, ops, expired, NULL, NULL);
+    arena_done(&arena);
 }
 
 int members_token(struct env *env, struct control *control, uint32_t seconds, uint32_t roles, char ret_secret[2 * TOKEN_SECRET_BYTES + 1], struct error *err)
@@ -339,7 +364,10 @@ int members_token(struct env *env, struct control *control, uint32_t seconds, ui
     token.expires_ms = (uint64_t)(env_wall(env) / NS_PER_MS) + seconds * 1000ull;
     token.roles = roles;
     token_key(ret_secret, key);
-    return put_record(control, key, &token.base, err);
+    int rc = put_record(control, key, &token.base, err);
+    if (rc == 0)
+        forget_expired_tokens(env, control);
+    return rc;
 }
 
 int members_check_token(struct env *env, struct control *control, const char *secret, uint32_t roles, struct error *err)

@@ -259,6 +259,26 @@ static void running__a_node_inherits_nothing_with_a_place(struct cloud_model *m)
     m->plan.node_count = NODES; /* Those that the model has to end. */
 }
 
+static void tokens__expired_ones_go_and_valid_ones_stay(struct cloud_model *m)
+{
+    struct cloud *cloud = &m->cloud;
+    char valid[2 * TOKEN_SECRET_BYTES + 1], secret[sizeof valid];
+    struct control_entry *entries;
+    uint64_t revision;
+    uint32_t count;
+
+    assert_int_equal(members_token(cloud->env, cloud->control, 3600, 0, valid, &err), 0);
+    for (int i = 0; i < 20; i++) {
+        model_pass(2);
+        assert_int_equal(members_token(cloud->env, cloud->control, 1, 0, secret, &err), 0);
+    }
+    assert_int_equal(
+        control_prefix(cloud->control, SLICE("cluster/token/"), &cloud->arena, &entries, &count, &revision),
+        0);
+    assert_int_equal(count, 2);
+    assert_int_equal(members_check_token(cloud->env, cloud->control, valid, 0, &err), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -266,6 +286,7 @@ int main(void)
         CLOUD_MODEL_TEST(nodes__a_full_cluster_takes_one_when_one_left, LAYOUT),
         CLOUD_MODEL_TEST(replace_node__a_refusal_removes_nothing, LAYOUT),
         CLOUD_MODEL_TEST(remove_node__with_more_drive_records_than_a_transaction_holds, LAYOUT),
+        CLOUD_MODEL_TEST(tokens__expired_ones_go_and_valid_ones_stay, LAYOUT),
         CLOUD_MODEL_TEST(ids__do_not_wrap, LAYOUT),
         CLOUD_MODEL_TEST(earlier_release__gets_no_more_records_than_it_can_load, LAYOUT),
         CLOUD_MODEL_TEST(start__places_the_present_drive_and_the_one_in_the_rings, LAYOUT),
