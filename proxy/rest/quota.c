@@ -6,6 +6,8 @@
 
 #include <xxhash.h>
 
+#include "base/uuid.h"
+
 #define DEFAULTS ".default"   /* Where the limits of all projects are that have none of their own. */
 
 static const Rs__RestQuotas *quotas_of(const struct rest_call *call, const char *project)
@@ -67,14 +69,57 @@ int64_t rest_usage(struct rest *rest, const char *project, const char *quota)
     return used;
 }
 
+enum { GATE_IDLE_S = 3600, GATES_AT_ONCE = 8 };
+
+static bool outlived_its_resource(const struct mirror *mirror, const char *name)
+{
+    uint8_t id[UUID_BYTES];
+
+    if (!strchr(name, '-') || !uuid_parse(slice_str(name), id))   /* The gate of a project, or one with a meaning of its own. */
+        return false;
+    for (int kind = REST_KINDS; kind < mirror->kind_count; kind++)
+        if (mirror_get(mirror, kind, name))
+            return false;
+    return true;
+}
+
+/* Takes a few gates of deleted resources away with this call's change. A gate cannot go with its resource: a request that saw no gate
+ * before the deletion would then pass. After an hour no such request is left. */
+static void sweep_gates(struct rest_call *call, const char *passed)
+{
+    struct rest *rest = call->rest;
+    int64_t      now = env_now(rest->env);
+    uint32_t     dropped = 0;
+
+    if (rest->sweep.marked_at == 0 || now - rest->sweep.marked_at >= GATE_IDLE_S * NS_PER_S) {
+        rest->sweep.old = rest->sweep.marked;
+        rest->sweep.marked = call->mirror->revision;
+        rest->sweep.marked_at = now;
+    }
+    if (rest->sweep.old == 0)
+        return;
+    for (const struct mirror_record *r = call->mirror->first[REST_GATE]; r && dropped < GATES_AT_ONCE; r = r->after) {
+        const char *name = r->key + strlen("gate/");
+
+        if (r->mod_revision <= rest->sweep.old && strcmp(name, passed) != 0 && outlived_its_resource(call->mirror, name)) {
+            txn_drop(call->txn, CONTROL_DELETE, "%s", r->key);
+            dropped++;
+        }
+    }
+    if (dropped == 0)
+        rest->sweep.old = 0;
+}
+
 void rest_gate(struct rest_call *call, const char *name)
 {
     const struct mirror_record *gate = mirror_get(call->mirror, REST_GATE, name);
 
     if (txn_has(call->txn, CONTROL_IF_MOD_REVISION, "gate/%s", name))
         return;   /* A request that makes many passes once. */
-    if (call->turn == NULL)
+    if (call->turn == NULL) {
         call->turn = &call->rest->turn[XXH3_64bits(name, strlen(name)) % REST_TURNS];
+        sweep_gates(call, name);
+    }
     txn_require(call->txn, CONTROL_IF_MOD_REVISION, gate ? gate->mod_revision : 0, "gate/%s", name);
     rest_pass(call, name);
 }

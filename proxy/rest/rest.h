@@ -194,6 +194,10 @@ struct rest {
     struct mirror         *borrowed;     /* By rest_borrow(); NULL: it has its own. */
     struct task_group      tasks;
     struct credit          turn[REST_TURNS];   /* Who passes a gate in this process does so one after another: rest_gate(). */
+    struct {                             /* Of the gates that deleted resources leave (quota.c). */
+        int64_t  marked_at;              /* 0: never. */
+        uint64_t marked, old;            /* The mirror's revision then, and at the mark before; 'old' is 0 once no gate is left up to it. */
+    }                      sweep;
     void                  *ctx;          /* The service's own. */
 };
 /* The i-th route of all tables; NULL behind the last one. */

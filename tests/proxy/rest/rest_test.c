@@ -500,10 +500,61 @@ static void inside__another_service_asks(struct ks *ks)
     close_bed(&b);
 }
 
+static int pass_gate(struct rest_call *call)
+{
+    rest_gate(call, call->param[0]);
+    return 0;
+}
+
+static void pass(struct bed *b, const char *name)
+{
+    struct error err = { 0 };
+
+    assert_int_equal(rest_inside(&b->rest, &(struct rest_inside) { .project = b->demo_project, .param = name }, pass_gate, &err), 0);
+}
+
+static uint32_t count_gates(const struct bed *b)
+{
+    uint32_t count = 0;
+
+    for (const struct mirror_record *r = b->rest.mirror.first[REST_GATE]; r; r = r->after)
+        count++;
+    return count;
+}
+
+static void gates__of_deleted_resources_go_after_an_hour(struct ks *ks)
+{
+    const char        *alive = "11111111-2222-4333-8444-555555555555", *recent = "11111111-2222-4333-8444-666666666666";
+    struct rest_inside ask = { .id = alive, .body = json_pack("{s:s}", "name", "alive") };
+    struct error       err = { 0 };
+    struct bed         b;
+
+    open_bed(&b, ks);
+    ask.project = b.demo_project;
+    assert_int_equal(rest_inside(&b.rest, &ask, thing_create, &err), 0);
+    pass(&b, alive);
+    pass(&b, ".marker");
+    for (int i = 0; i < 20; i++)
+        pass(&b, arena_printf(&ks->arena, "11111111-2222-4333-8444-%012d", i));
+    for (int hour = 0; hour < 2; hour++) {
+        assert_int_equal(count_gates(&b), 23 + hour);
+        b.rest.sweep.marked_at -= 3600 * NS_PER_S;
+        for (int i = 0; i < 4; i++)
+            pass(&b, hour == 0 ? recent : ".marker");
+    }
+    assert_int_equal(count_gates(&b), 4);
+    assert_non_null(mirror_get(&b.rest.mirror, REST_GATE, alive));
+    assert_non_null(mirror_get(&b.rest.mirror, REST_GATE, recent));
+    assert_non_null(mirror_get(&b.rest.mirror, REST_GATE, b.demo_project));
+    json_decref((json_t *)(uintptr_t)ask.body);
+    close_bed(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         KS_TEST(inside__another_service_asks),
+        KS_TEST(gates__of_deleted_resources_go_after_an_hour),
         KS_TEST(versions__are_negotiated),
         KS_TEST(access__token_project_and_role),
         KS_TEST(paths__and_actions),
