@@ -147,9 +147,10 @@ int restore_map_flavor(struct rest_call *call, const Rs__RecoveryDocument *docum
 
 /* --- Networks. --- */
 
-/* The ID of the one network with this value that the project has or shares; "" if there is none, or several. */
+/* The ID of the project's one network with this value; "" if there is none, or several. Any project can share a
+ * network of any name, so another project's counts only by its ID, or if the caller has 'named' it. */
 WAITS static int find_network(struct rest_call *call, const char *project, const char *field,
-                              const char *value, const char **ret_id)
+                              const char *value, bool named, const char **ret_id)
 {
     struct rest *neutron = neutron_rest(recovery_of(call)->nova->options.neutron);
     struct text path = {.limit = (size_t)4 * REST_PATH_MAX};
@@ -174,8 +175,9 @@ WAITS static int find_network(struct rest_call *call, const char *project, const
     for (size_t i = 0; i < json_array_size(networks); i++) {
         const json_t *network = json_array_get(networks, i);
         /* A member's list has only what the project may use, but an admin's has everybody's. */
-        if (call->admin && !text_is(field, "id") && !text_is(json_text_of(network, "project_id"), project) &&
-            !json_is_true(json_object_get(network, "shared")))
+        bool usable = !call->admin || json_is_true(json_object_get(network, "shared"));
+        if (!text_is(field, "id") && !text_is(json_text_of(network, "project_id"), project) &&
+            !(named && usable))
             continue;
         *ret_id = matches++ ? "" : rest_str(call, json_text_of(network, "id"));
     }
@@ -258,7 +260,8 @@ WAITS static int choose_network(struct rest_call *call, const Rs__RecoveryDocume
     for (uint32_t i = 0; i < REST_COUNT(lookups); i++) {
         if (i == 0 && !uuid_parse(slice_str(lookups[i][1]), NULL))
             continue;
-        if (find_network(call, restore->project_id, lookups[i][0], lookups[i][1], ret_id) || (*ret_id)[0])
+        if (find_network(call, restore->project_id, lookups[i][0], lookups[i][1], wanted != NULL, ret_id) ||
+            (*ret_id)[0])
             return call->status;
     }
     if (wanted)

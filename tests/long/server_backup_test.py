@@ -9,6 +9,7 @@ import sys
 from testkit import guest_vm, s3_client
 from testkit.cloud import PROGRAM, Cloud, Report, check, until
 from testkit.firmware import NV_DEFINE, NV_READ, NV_WRITE, tpm, uefi_disk
+from testkit.nova import demo_of
 from testkit.recovery import answer, command, points, stored
 from testkit.server_lab import SLOW_S, Lab
 from testkit.server_shell import Shell
@@ -45,6 +46,28 @@ def forget(lab, point):
     until('the point is gone', lambda: lab.api.call('GET', '/recovery-points/' + point['id'])[0] == 404)
 
 
+def test_foreign_network(lab):
+    def network(**fields):
+        made = lab.api.ok(201, 'POST', '//v2.0/networks', {'network': {'name': 'backend', **fields}},
+                          service='network')['network']
+        subnet = {'network_id': made['id'], 'project_id': made['project_id'], 'cidr': '10.8.0.0/24', 'ip_version': 4}
+        lab.api.ok(201, 'POST', '//v2.0/subnets', {'subnet': subnet}, service='network')
+        return made['id']
+
+    own = network()
+    server = lab.create(networks=[{'uuid': own}])
+    lab.reach(server, 'ACTIVE')
+    point = answer(lab.api, 'backup', 'create', '--server', server, '--snapshot')
+    lab.delete(server)
+    lab.api.ok(204, 'DELETE', '//v2.0/networks/' + own, service='network')
+    theirs = network(project_id=demo_of(lab.cloud).project, shared=True, description='Restored from network ' + own)
+    for options, joins in ((), False), (('--network', 'backend=' + theirs), True):
+        server = restored(lab, point, *options)['server_id']
+        check((port_of(lab.api, server)['network_id'] == theirs) == joins, options)
+        lab.delete(server)
+    forget(lab, point)
+
+
 def test_small_guests(lab):
     api = lab.api
     with report.test('a snapshot of an image-booted server outlives it, and is restored with its address and groups'):
@@ -64,6 +87,8 @@ def test_small_guests(lab):
         check(lab.show(restore['server_id'])['metadata'] == {'role': 'db'} and restore['notes'] == [], restore)
         forget(lab, point)
         check(own_images(api) == [] and stored(api, 'snapshots') == [])
+    with report.test("a server whose network is gone does not join another project's of that name"):
+        test_foreign_network(lab)
     with report.test('a stopped, volume-booted server is backed up, and restored beside itself'):
         server = restore['server_id']
         lab.act(server, 'os-stop', 'SHUTOFF', {})
