@@ -48,26 +48,39 @@ static void apply(enum retention_rule rule, int64_t keep, struct retention_point
     }
 }
 
-void retention_mark(const int64_t keep[KEEP_RULES], struct retention_point *points, uint32_t count)
+/* Points of a kind after 'worst' take no part. */
+static void apply_all(const int64_t keep[KEEP_RULES], enum retention_kind worst,
+                      struct retention_point *points, uint32_t count)
 {
-    uint32_t failures = 0, oldest_kept = count;
     int64_t rules = 0;
 
     for (uint32_t i = 0; i < count; i++) {
         points[i].keep = false;
-        points[i].decided = points[i].kind != RETENTION_GOOD;
+        points[i].decided = points[i].kind > worst;
     }
     for (int rule = 0; rule < KEEP_RULES; rule++) {
         rules += keep[rule];
         apply((enum retention_rule)rule, keep[rule], points, count);
     }
     assert(rules > 0);
+}
+
+void retention_mark(const int64_t keep[KEEP_RULES], struct retention_point *points, uint32_t count)
+{
+    uint32_t failures = 0, oldest_kept = count;
+
+    apply_all(keep, RETENTION_DAMAGED, points, count);
+    for (uint32_t i = 0; i < count; i++)
+        points[i].spared = points[i].keep;
+    apply_all(keep, RETENTION_GOOD, points, count);
     for (uint32_t i = 0; i < count; i++)
         if (points[i].keep)
             oldest_kept = i;
     for (uint32_t i = 0; i < count; i++) {
-        if (points[i].kind == RETENTION_DAMAGED)
-            points[i].keep = i < oldest_kept;
+        if (points[i].kind == RETENTION_GOOD)
+            points[i].keep |= points[i].spared;
+        else if (points[i].kind == RETENTION_DAMAGED)
+            points[i].keep = i < oldest_kept || points[i].spared;
         else if (points[i].kind == RETENTION_FAILED)
             points[i].keep = failures++ < RETENTION_FAILURES;
     }

@@ -26,7 +26,8 @@ enum {
 
 enum retention_kind {
     RETENTION_GOOD,
-    RETENTION_DAMAGED, /* Some of its disks are gone. It stays until all kept good points are newer. */
+    RETENTION_DAMAGED, /* Some of its disks are gone, perhaps only for now. It takes no good point's place, and stays
+                          while the rules would keep it if it were good, or keep an older good one. */
     RETENTION_FAILED
 };
 
@@ -35,6 +36,7 @@ struct retention_point {
     enum retention_kind kind;
     bool keep;      /* The result. */
     bool decided;   /* Scratch space. */
+    bool spared;    /* Likewise. */
     int64_t period; /* Likewise. */
 };
 

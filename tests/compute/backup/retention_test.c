@@ -103,6 +103,18 @@ static void check_marks(const int64_t keep[KEEP_RULES], const struct retention_p
         }
     }
     assert_true(good <= room);
+
+    /* Damage may turn out to be an outage, so it must not cost a point that the rules would have kept. */
+    struct retention_point healed[POINTS];
+    memcpy(healed, points, count * sizeof *points);
+    memset(marks, 0, sizeof marks);
+    for (uint32_t i = 0; i < count; i++)
+        if (healed[i].kind == RETENTION_DAMAGED)
+            healed[i].kind = RETENTION_GOOD;
+    for (int rule = 0; rule < KEEP_RULES; rule++)
+        model_rule(rule, keep[rule], healed, count, marks);
+    for (uint32_t i = 0; i < count; i++)
+        assert_true(points[i].kind != RETENTION_DAMAGED || marks[i] != KEPT || points[i].keep);
 }
 
 static void history__matches_the_model_after_each_run(void **state)
