@@ -14,6 +14,7 @@
 #include "proto/image.pb-c.h"
 #include "proto/recovery.pb-c.h"
 #include "proto/server.pb-c.h"
+#include "proxy/target/state.h"
 
 #define USERS "identity/user/"
 
@@ -339,6 +340,16 @@ static void add_state(struct restore *r)
         keyset_set(&r->records, SLICE(RESTORE_RESET_ADMIN), SLICE("1"));
 }
 
+/* Targets may hold backups that the records lack, and belong to the cloud that made the records. */
+static void note_for_targets(struct editing *e)
+{
+    Rs__TargetRestore restore = RS__TARGET_RESTORE__INIT;
+
+    restore.restored_at = env_wall(e->r->env) / NS_PER_US;
+    restore.from_cluster = e->r->restored.cluster;
+    replace(e, SLICE(TARGET_RESTORE_KEY), &restore.base, NULL, NULL);
+}
+
 int restore_prepare(struct restore *r)
 {
     static const char *const of_the_moment[] = {RESTORE_PREFIX,       LAYOUT_RESTORED, LAYOUT_BEHIND,
@@ -356,6 +367,7 @@ int restore_prepare(struct restore *r)
     edit_each(&e, "nova/server/", edit_server);
     edit_each(&e, "glance/image/", edit_image);
     edit_each(&e, "recovery/restore/", edit_point_restore);
+    note_for_targets(&e);
     if (!r->adopted_count)
         compare_hints(&e);
     KEYSET_EACH(finding, &e.findings, "")

@@ -53,6 +53,8 @@ static void print_target(const json_t *target)
                string_of(target, "access_key"));
     if (string_of(target, "bucket")[0])
         printf("  backups    %s/%s\n", string_of(target, "bucket"), string_of(target, "prefix"));
+    if (string_of(target, "other_owner")[0])
+        printf("  owner      another cloud (cluster %s)\n", string_of(target, "other_owner"));
     if (rate)
         printf("  limit      %s/s for each proxy\n", size_text(size, rate));
     printf("  projects   ");

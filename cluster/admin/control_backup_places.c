@@ -10,6 +10,7 @@
 #include "cluster/admin/node_calls.h"
 #include "cluster/drives/drives.h"
 #include "proxy/target/client.h"
+#include "proxy/target/state.h"
 
 #define PART_SUFFIX ".part"
 
@@ -272,6 +273,8 @@ WAITS static int store_at_target(struct target_client *client, const struct seal
 
     snprintf(key, sizeof key, SEALED_DUMP_PREFIX "%s", about->name);
     int rc = target_put(client, key, file, err);
+    if (rc == 0)
+        rc = target_confirm(client, key, file.size, err);
     if (rc)
         return rc;
     rc = control_backups_of(client, &list, err);
@@ -293,6 +296,10 @@ int control_backup_store(struct cloud *cloud, const char *target, const struct s
 
     if (!target)
         return store_on_drives(cloud, about, file, err);
+    /* A restore takes the newest backup, which must not be that of a cloud that was replaced. */
+    if (target_own(cloud->targets, target, TARGET_TAKE_NEVER, err) == -EEXIST &&
+        !target_is_inherited(cloud->targets, target))
+        return -EEXIST;
     int rc = target_client_open(cloud->targets, cloud->env, target, &client, err);
     if (rc == 0)
         rc = store_at_target(client, about, file, err);

@@ -16,6 +16,7 @@
 #include "cluster/admin/host_calls.h"
 #include "cluster/admin/orphans.h"
 #include "compute/backup/recovery.h"
+#include "proxy/block/api/backups.h"
 #include "cluster/admin/probes.h"
 #include "cluster/admin/reconcile.h"
 #include "cluster/admin/space.h"
@@ -96,6 +97,7 @@ static void replace_facts(struct health *health, const struct health_facts *fact
     json_decref(health->facts.space);
     json_decref(health->facts.schedules);
     json_decref(health->facts.failures);
+    json_decref(health->facts.volume_backups);
     json_decref(health->facts.hosts);
     json_decref(health->facts.orphans);
     free(health->facts.webhooks);
@@ -118,6 +120,7 @@ WAITS static void gather(struct cloud *cloud)
         facts.control_backups = control_backups_status(cloud);
         facts.restore = restore_status(cloud);
         facts.schedules = recovery_troubles(cloud->recovery);
+        facts.volume_backups = cinder_backup_troubles(cloud->cinder);
         host_call_status(cloud, NULL, &facts.hosts, &err);
         facts.orphans = orphans_found();
         healing_status(cloud, NULL, &facts.repair, &err);

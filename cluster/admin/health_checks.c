@@ -22,6 +22,7 @@
 #include "identity/logins.h"
 #include "identity/policy.h"
 #include "proto/cluster.pb-c.h"
+#include "proxy/block/api/backups.h"
 
 enum {
     DAY_S = 24 * 3600,
@@ -40,54 +41,6 @@ enum {
     ORPHANS_SHOWN = 10,  /* Owners. */
     CAUSE_MAX = 1024
 };
-
-const char *const health_check_names[HEALTH_CHECK_COUNT] = {
-    [CHECK_STARTING] = "starting",
-    [CHECK_CONTROL_STORE_DOWN] = "control_store_down",
-    [CHECK_PUBLIC_ADDRESS_DOWN] = "public_address_down",
-    [CHECK_PROBE_FAILING] = "probe_failing",
-    [CHECK_REQUESTS_FAILING] = "requests_failing",
-    [CHECK_DATA_UNAVAILABLE] = "data_unavailable",
-    [CHECK_DATA_ENDANGERED] = "data_endangered",
-    [CHECK_DATA_DEGRADED] = "data_degraded",
-    [CHECK_NODE_DOWN] = "node_down",
-    [CHECK_DRIVE_DOWN] = "drive_down",
-    [CHECK_DRIVE_FULL] = "drive_full",
-    [CHECK_DRIVE_NEARLY_FULL] = "drive_nearly_full",
-    [CHECK_DRIVES_FILLING] = "drives_filling",
-    [CHECK_GC_BACKLOG_GROWING] = "gc_backlog_growing",
-    [CHECK_DISPERSION] = "dispersion",
-    [CHECK_SINGLE_COPY] = "single_copy",
-    [CHECK_CLASS_TOO_SMALL] = "class_too_small",
-    [CHECK_REPAIR_PAUSED] = "repair_paused",
-    [CHECK_REBUILD_HELD_BACK] = "rebuild_held_back",
-    [CHECK_MAINTENANCE] = "maintenance",
-    [CHECK_SINGLE_CONTROL_NODE] = "single_control_node",
-    [CHECK_SINGLE_PROXY] = "single_proxy",
-    [CHECK_CLOCK_SKEW] = "clock_skew",
-    [CHECK_CLOCK_LEAP] = "clock_leap",
-    [CHECK_MIXED_VERSIONS] = "mixed_versions",
-    [CHECK_CERTIFICATE_EXPIRY] = "certificate_expiry",
-    [CHECK_ETCD_MEMBER_DOWN] = "etcd_member_down",
-    [CHECK_ETCD_QUOTA] = "etcd_quota",
-    [CHECK_SCRUB_OVERDUE] = "scrub_overdue",
-    [CHECK_BACKUP_OVERDUE] = "backup_overdue",
-    [CHECK_RECOVERY_KEY_MISSING] = "recovery_key_missing",
-    [CHECK_CONTROL_BACKUP_FAILING] = "control_backup_failing",
-    [CHECK_RESTORE_REPORT] = "restore_report",
-    [CHECK_RINGS_BEHIND] = "rings_behind",
-    [CHECK_SCHEDULE_FAILED] = "schedule_failed",
-    [CHECK_SCHEDULE_LATE] = "schedule_late",
-    [CHECK_POLICY_FILE] = "policy_file",
-    [CHECK_DIRECTORY_DOWN] = "directory_down",
-    [CHECK_ORPHANED_RESOURCES] = "orphaned_resources",
-    [CHECK_WEBHOOK_BEHIND] = "webhook_behind",
-    [CHECK_WEBHOOK_FULL] = "webhook_full",
-    [CHECK_REPLICATION_BEHIND] = "replication_behind",
-    [CHECK_SERVERS_STRANDED] = "servers_stranded",
-    [CHECK_FAILOVER_CAPACITY] = "failover_capacity",
-};
-const char *const health_level_names[HEALTH_ERROR + 1] = {"OK", "WARN", "ERROR"};
 
 struct judging {
     struct cloud *cloud;
@@ -799,6 +752,17 @@ static void check_gc(const struct judging *j)
         found(j, CHECK_GC_BACKLOG_GROWING, HEALTH_WARN, fix, "%s", cause);
 }
 
+static void check_volume_backups(const struct judging *j)
+{
+    _Static_assert(CHECK_BACKUP_DAMAGED + BACKUP_UNKNOWN == CHECK_BACKUPS_UNKNOWN, "both have one order");
+    for (size_t i = 0; i < json_array_size(j->facts->volume_backups); i++) {
+        const json_t *trouble = json_array_get(j->facts->volume_backups, i);
+
+        found(j, CHECK_BACKUP_DAMAGED + (int)json_number_of(trouble, "kind"), HEALTH_WARN,
+              json_text_of(trouble, "fix"), "%s", json_text_of(trouble, "cause"));
+    }
+}
+
 static void check_schedules(const struct judging *j)
 {
     for (size_t i = 0; i < json_array_size(j->facts->schedules); i++) {
@@ -883,6 +847,7 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     check_filling(&j);
     check_gc(&j);
     check_schedules(&j);
+    check_volume_backups(&j);
     check_compute_hosts(&j);
     check_policy_file(&j);
     check_directories(&j);

@@ -24,6 +24,7 @@ struct health_facts {
     json_t *orphans;          /* Of orphans_found(); NULL: unknown. */
     json_t *space;            /* Of space_report(); NULL: unknown. */
     json_t *schedules;        /* Of recovery_troubles(); NULL: unknown. */
+    json_t *volume_backups;   /* Of cinder_backup_troubles(); NULL: unknown. */
 
     /* These two are on the heap, for their size. */
     struct event_report *webhooks;
@@ -69,6 +70,11 @@ enum health_check {
     CHECK_RINGS_BEHIND,
     CHECK_SCHEDULE_FAILED,
     CHECK_SCHEDULE_LATE,
+    CHECK_BACKUP_DAMAGED,
+    CHECK_BACKUP_UNVERIFIED,
+    CHECK_BACKUP_UNLOCKED,
+    CHECK_TARGET_NOT_OWNED,
+    CHECK_BACKUPS_UNKNOWN,
     CHECK_POLICY_FILE,
     CHECK_DIRECTORY_DOWN,
     CHECK_ORPHANED_RESOURCES,

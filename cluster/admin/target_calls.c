@@ -5,6 +5,7 @@
 #include "cluster/admin/proxy_call.h"
 #include "cluster/cloud_private.h"
 #include "proxy/target/client.h"
+#include "proxy/target/state.h"
 
 enum { PROBE_MS = 20000 };
 
@@ -21,10 +22,12 @@ static json_t *describe(struct cloud *cloud, const Rs__Target *t)
         json_array_append_new(projects, json_pack("{s:s, s:s, s:s}", "id", t->projects[i], "name",
                                                   project.name, "domain", project.domain_name));
     }
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:I}", "name", t->name, "endpoint",
-                     t->endpoint, "region", t->region, "access_key", t->access_key, "bucket", t->bucket,
-                     "prefix", t->prefix, "realm", t->realm, "has_ca", t->ca[0] != '\0', "all_projects",
-                     t->all_projects, "projects", projects, "bytes_per_s", (json_int_t)t->bytes_per_s);
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:I, s:o}", "name", t->name,
+                     "endpoint", t->endpoint, "region", t->region, "access_key", t->access_key, "bucket",
+                     t->bucket, "prefix", t->prefix, "realm", t->realm, "has_ca", t->ca[0] != '\0',
+                     "all_projects", t->all_projects, "projects", projects, "bytes_per_s",
+                     (json_int_t)t->bytes_per_s, "other_owner",
+                     json_text_or_null(target_state(cloud->targets, t->name)->other_owner));
 }
 
 int target_call_list(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
@@ -60,6 +63,19 @@ static void match_project(void *arg, const struct identity_project *project)
     }
 }
 
+int target_find_project(struct cloud *cloud, const char *text, const char **ret_id, struct error *err)
+{
+    struct project_search search = {.text = text};
+
+    identity_each_project(cloud->identity, match_project, &search);
+    *ret_id = search.id;
+    if (search.found == 0)
+        return error_set(err, -E_SYNTAX, "there is no project '%s'", text);
+    if (search.found > 1)
+        return error_set(err, -E_SYNTAX, "several projects are named '%s'; give DOMAIN/NAME or the ID", text);
+    return 0;
+}
+
 static int take_projects(struct cloud *cloud, const json_t *list, Rs__Target *target, struct arena *arena,
                          struct error *err)
 {
@@ -73,21 +89,18 @@ static int take_projects(struct cloud *cloud, const json_t *list, Rs__Target *ta
     if (!target->projects)
         return error_set(err, -ENOMEM, "no memory");
     for (size_t i = 0; i < count; i++) {
-        struct project_search search = {.text = json_string_value(json_array_get(list, i))};
+        const char *text = json_string_value(json_array_get(list, i)), *id;
 
-        if (!search.text)
+        if (!text)
             return error_set(err, -E_SYNTAX, "'projects' must be a list of strings");
-        identity_each_project(cloud->identity, match_project, &search);
-        if (search.found == 0 && texts_have(before, before_count, search.text))
+        int rc = target_find_project(cloud, text, &id, err);
+        if (id == NULL && texts_have(before, before_count, text))
             continue; /* It was deleted since it was allowed. */
-        if (search.found == 0)
-            return error_set(err, -E_SYNTAX, "there is no project '%s'", search.text);
-        if (search.found > 1)
-            return error_set(err, -E_SYNTAX, "several projects are named '%s'; give DOMAIN/NAME or the ID",
-                             search.text);
-        if (texts_have(target->projects, target->n_projects, search.id))
+        if (rc)
+            return rc;
+        if (texts_have(target->projects, target->n_projects, id))
             continue;
-        if (!(target->projects[target->n_projects++] = arena_str(arena, slice_str(search.id))))
+        if (!(target->projects[target->n_projects++] = arena_str(arena, slice_str(id))))
             return error_set(err, -ENOMEM, "no memory");
     }
     return 0;

@@ -58,7 +58,7 @@
 #include "proxy/s3/s3.h"
 #include "proxy/secret/barbican.h"
 #include "identity/logins.h"
-#include "proxy/target/target.h"
+#include "proxy/target/state.h"
 #include "storage/blob/blob_cache.h"
 
 #define CLOUD_STOP_MS 10000  /* Calls of other nodes that are being served get this long at the end. */
@@ -362,6 +362,8 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
         rc = start_kms(cloud, err);
     if (rc == 0)
         rc = targets_open(cloud->env, cloud->control, cloud->object_keys, &cloud->targets, err);
+    if (rc == 0 && cloud->targets)
+        targets_set_cluster(cloud->targets, cloud->cluster_id);
     if (rc == 0)
         rc = cloud_objects_start(cloud, err);
     if (rc == 0)

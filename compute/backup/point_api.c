@@ -33,6 +33,9 @@ json_t *point_json(struct rest_call *call, const ProtobufCMessage *message)
     }
     json_object_set_new(json, "disks", disks);
     json_object_set_new(json, "status", json_string(point_status(recovery_of(call), point)));
+    struct error why;
+    if (point_is_damaged(recovery_of(call), point, &why))
+        json_object_set_new(json, "fail_reason", json_string(why.text));
     return json;
 }
 

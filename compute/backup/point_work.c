@@ -34,6 +34,16 @@ const char *point_status(const struct recovery *recovery, const Rs__RecoveryPoin
     return point->status;
 }
 
+bool point_is_damaged(const struct recovery *recovery, const Rs__RecoveryPoint *point, struct error *why)
+{
+    if (!text_is(point->status, "available") || !text_is(point->method, "backup"))
+        return false;
+    for (size_t i = 0; i < point->n_parts; i++)
+        if (part_state(recovery, point, point->parts[i], why) == PART_FAILED)
+            return true;
+    return false;
+}
+
 static bool is_abandoned(const struct recovery *recovery, const Rs__RecoveryPoint *point)
 {
     return project_is_gone(recovery, point->project_id) &&

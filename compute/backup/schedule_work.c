@@ -32,6 +32,16 @@ static bool is_running(const struct recovery *recovery, const Rs__RecoverySchedu
     return point && text_is(point->status, "creating");
 }
 
+static bool has_lost_newest(const struct recovery *recovery, const Rs__RecoverySchedule *s)
+{
+    const Rs__RecoveryPoint *newest = NULL;
+
+    MIRROR_EACH_BY(r, &recovery->rest.mirror, POINT, "schedule_id", s->id)
+        if (text_is(POINT_OF(r)->status, "available") && (newest == NULL || POINT_OF(r)->run > newest->run))
+            newest = POINT_OF(r);
+    return newest && point_is_damaged(recovery, newest, NULL);
+}
+
 enum schedule_state schedule_state(const struct recovery *recovery, const Rs__RecoverySchedule *s,
                                    const char **ret_why)
 {
@@ -50,7 +60,9 @@ enum schedule_state schedule_state(const struct recovery *recovery, const Rs__Re
         *ret_why = point ? "the run before has not finished" : "the run has not begun";
         return SCHEDULE_LATE;
     }
-    return s->fail_reason[0] ? SCHEDULE_FAILED : SCHEDULE_OK;
+    if (s->fail_reason[0] == '\0' && has_lost_newest(recovery, s))
+        *ret_why = "The newest recovery point is damaged.";
+    return (*ret_why)[0] ? SCHEDULE_FAILED : SCHEDULE_OK;
 }
 
 static enum calendar_step step_of(const struct recovery *recovery, const Rs__RecoverySchedule *s)

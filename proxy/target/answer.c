@@ -93,6 +93,25 @@ static int result_of(const struct target_answer *answer)
     }
 }
 
+/* The root element of the document without which the call has not succeeded; NULL: it needs none. */
+static const char *result_root(const struct target_call *call)
+{
+    bool completes = strcmp(call->method, "POST") == 0 && call->query_count == 1 &&
+                     slice_is(call->query[0].name, "uploadId");
+
+    return completes ? "CompleteMultipartUploadResult" : NULL;
+}
+
+static bool has_result(const struct target_call *call, const struct target_answer *answer,
+                       struct arena *arena)
+{
+    struct xml_node *root;
+
+    return !result_root(call) ||
+           (answer->body.size <= ERROR_BODY_MAX &&
+            xml_parse(arena, slice_trim(answer->body), result_root(call), &root, NULL) == 0);
+}
+
 int target_answer_judge(const char *name, const struct target_call *call, struct arena *arena,
                         struct target_answer *answer, struct error *err)
 {
@@ -100,11 +119,14 @@ int target_answer_judge(const char *name, const struct target_call *call, struct
     struct xml_node *root = NULL;
 
     /* A copy or a completion can fail after its 200 was sent. The body of a GET is the object's. */
-    if (success && (answer->body.size == 0 || strcmp(call->method, "GET") == 0))
+    if (success && strcmp(call->method, "GET") == 0)
         return 0;
-    if (answer->body.size > ERROR_BODY_MAX ||
+    if (answer->body.size == 0 || answer->body.size > ERROR_BODY_MAX ||
         xml_parse(arena, slice_trim(answer->body), "Error", &root, NULL) != 0)
         root = NULL;
+    if (success && !root && !has_result(call, answer, arena))
+        return error_set(err, -E_UNAVAILABLE, "target '%s' answered %s with %d, but without a result", name,
+                         call->method, answer->status);
     if (success && !root)
         return 0;
     answer->code = root ? printable(xml_word(root, "Code"), CODE_MAX, arena) : "";

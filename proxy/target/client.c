@@ -349,6 +349,16 @@ WAITS static bool back_off(struct target_client *client, const struct target_cal
     return task_sleep_until(until) == 0;
 }
 
+/* A missing bucket, or the 404 of a server in front of the target, must not pass for a missing object: callers
+ * would take their backups for deleted. */
+static bool is_vague_404(const struct target_call *call, const struct target_answer *answer)
+{
+    static const char *const missing[] = {"NoSuchKey", "NoSuchUpload", "NoSuchObjectLockConfiguration", NULL};
+
+    return call->bucket == NULL && answer->status == 404 && strcmp(call->method, "HEAD") != 0 &&
+           !slice_is_one_of(slice_str(answer->code), missing);
+}
+
 int target_call(struct target_client *client, const struct target_call *call, struct arena *arena,
                 struct target_answer *ret_answer, struct error *err)
 {
@@ -368,6 +378,8 @@ int target_call(struct target_client *client, const struct target_call *call, st
         again = again && back_off(client, call, ++failed);
     }
     client->busy = false;
+    if (rc == -ENOENT && is_vague_404(call, ret_answer))
+        rc = -E_UNAVAILABLE;
     if (rc == 0) {
         uint32_t refunded = client->retry_quota + (failed ? RETRY_COST : 1);
         client->retry_quota = refunded < RETRY_QUOTA ? refunded : RETRY_QUOTA;

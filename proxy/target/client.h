@@ -77,7 +77,8 @@ struct target_answer {
  *   -E_UNAVAILABLE   no answer, 408, 429 or 5xx in all attempts: the request may have taken effect
  *   -E_GONE          the target was removed                           -E_LIMIT      past 'body_max'
  *
- * or -ECANCELED, -ENOMEM, or the error of 'source' or 'sink'. */
+ * or -ECANCELED, -ENOMEM, or the error of 'source' or 'sink'. In the bucket for backups, a 404 is -E_UNAVAILABLE
+ * unless its code says that the object is missing. The 404 of a HEAD has no code: use target_head(). */
 WAITS int target_call(struct target_client *client, const struct target_call *call, struct arena *arena,
                       struct target_answer *ret_answer, struct error *err);
 /* "" if it is missing. 'name' is in lower case. */
@@ -86,6 +87,11 @@ const char *target_answer_header(const struct target_answer *answer, const char 
 /* --- Objects in the target's bucket for backups. Keys are without its prefix. Errors as above. --- */
 
 WAITS int target_put(struct target_client *client, const char *key, struct slice body, struct error *err);
+/* -ENOENT only if the target says NoSuchKey. */
+WAITS int target_head(struct target_client *client, const char *key, struct arena *arena,
+                      struct target_answer *ret_answer, uint64_t *ret_size, struct error *err);
+/* After a write that was acknowledged. -E_UNAVAILABLE: the target has no object of that size. */
+WAITS int target_confirm(struct target_client *client, const char *key, uint64_t size, struct error *err);
 /* 'size' bytes from 'offset', or fewer at the end. A negative offset asks for the last 'size' bytes. */
 WAITS int target_get_range(struct target_client *client, const char *key, int64_t offset, size_t size,
                            struct arena *arena, struct slice *ret_body, struct error *err);

@@ -17,8 +17,7 @@ WAITS static int simple_call(struct target_client *client, const struct target_c
 
     arena_init(&arena, 2 * TARGET_BODY_DEFAULT);
     int rc = target_call(client, call, &arena, &answer, err);
-    bool was_gone =
-        rc == -ENOENT && strcmp(call->method, "DELETE") == 0 && strcmp(answer.code, "NoSuchBucket") != 0;
+    bool was_gone = rc == -ENOENT && strcmp(call->method, "DELETE") == 0;
     arena_done(&arena);
     return was_gone ? 0 : rc;
 }
@@ -36,10 +35,35 @@ int target_delete(struct target_client *client, const char *key, struct error *e
     return simple_call(client, &(struct target_call){.method = "DELETE", .key = slice_str(key)}, err);
 }
 
-/* A missing bucket must not pass for a missing object: callers would take its backups for deleted. */
-static int get_result(int rc, const struct target_answer *answer)
+int target_head(struct target_client *client, const char *key, struct arena *arena,
+                struct target_answer *ret_answer, uint64_t *ret_size, struct error *err)
 {
-    return rc == -ENOENT && strcmp(answer->code, "NoSuchBucket") == 0 ? -E_UNAVAILABLE : rc;
+    const struct target_call call = {.method = "HEAD", .key = slice_str(key)};
+    struct slice byte;
+    int rc = target_call(client, &call, arena, ret_answer, err);
+
+    if (rc == -ENOENT && (rc = target_get_range(client, key, 0, 1, arena, &byte, err)) == 0)
+        return error_set(err, -E_UNAVAILABLE, "target '%s' both has and lacks '%s'",
+                         target_client_record(client)->name, key);
+    if (rc == 0 && !slice_u64(slice_str(target_answer_header(ret_answer, "content-length")), ret_size))
+        return error_set(err, -E_SYNTAX, "target '%s' does not give the size of '%s'",
+                         target_client_record(client)->name, key);
+    return rc;
+}
+
+int target_confirm(struct target_client *client, const char *key, uint64_t size, struct error *err)
+{
+    struct target_answer answer;
+    struct arena arena;
+    uint64_t found = 0;
+
+    arena_init(&arena, 2 * TARGET_BODY_DEFAULT);
+    int rc = target_head(client, key, &arena, &answer, &found, err);
+    arena_done(&arena);
+    if (rc == -ENOENT || (rc == 0 && found != size))
+        return error_set(err, -E_UNAVAILABLE, "target '%s' acknowledged '%s', but does not have all of it",
+                         target_client_record(client)->name, key);
+    return rc;
 }
 
 int target_get(struct target_client *client, const char *key, size_t size_max, struct arena *arena,
@@ -51,7 +75,7 @@ int target_get(struct target_client *client, const char *key, size_t size_max, s
 
     if (rc == 0)
         *ret_body = answer.body;
-    return get_result(rc, &answer);
+    return rc;
 }
 
 int target_get_range(struct target_client *client, const char *key, int64_t offset, size_t size,
@@ -78,7 +102,7 @@ int target_get_range(struct target_client *client, const char *key, int64_t offs
                          target_client_record(client)->name);
     if (rc == 0)
         *ret_body = answer.body;
-    return get_result(rc, &answer);
+    return rc;
 }
 
 static int parse_entry(const struct xml_node *node, bool encoded, const char *prefix, struct arena *arena,
@@ -146,7 +170,7 @@ WAITS static int list_page(struct target_client *client, const char *prefix, boo
         query[call.query_count++] = (struct http_query){SLICE("continuation-token"), token};
     int rc = target_call(client, &call, arena, &answer, err);
     if (rc)
-        return get_result(rc, &answer);
+        return rc == -ENOENT ? -E_UNAVAILABLE : rc;
     rc = target_page_parse(answer.body, root, arena, ret_page);
     if (rc == 0 && token.size && slice_equal(token, ret_page->token))
         rc = -E_SYNTAX;

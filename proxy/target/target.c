@@ -1,5 +1,5 @@
 /* proxy/target/target.c - see target.h. The stored form is in docs/formats/targets.md. */
-#include "proxy/target/private.h"
+#include "proxy/target/registry.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -7,24 +7,17 @@
 
 #include "base/loops.h"
 #include "base/text.h"
-#include "control/txn.h"
 #include "proxy/object/crypt_keys.h"
+#include "proxy/target/claim.h"
+#include "proxy/target/state.h"
 
-enum { RECORD, CLAIM, KINDS };
 enum { SEAL_HEAD_BYTES = CRYPT_KEY_ID_BYTES + CRYPT_SALT_BYTES };
 
 static const struct mirror_kind kinds[KINDS] = {
     [RECORD] = {.prefix = "record/", .type = &rs__target__descriptor},
     [CLAIM] = {.prefix = "claim/", .type = &rs__target_claim__descriptor},
-};
-
-struct targets {
-    struct mirror mirror;
-    struct crypt_keys *keys;
-    struct {
-        char name[TARGET_NAME_MAX + 1];
-        struct target_link link;
-    } slots[TARGETS_MAX];
+    [STATE] = {.prefix = "state/", .type = &rs__target_state__descriptor},
+    [RESTORE] = {.prefix = "restore/", .type = &rs__target_restore__descriptor},
 };
 
 WAITS static void follow(void *mirror)
@@ -271,6 +264,12 @@ static bool is_of_others(const struct targets *targets, const char *endpoint, co
     return false;
 }
 
+static bool is_same_place(const Rs__Target *a, const Rs__Target *b)
+{
+    return a && strcmp(a->endpoint, b->endpoint) == 0 && strcmp(a->bucket, b->bucket) == 0 &&
+           strcmp(a->prefix, b->prefix) == 0;
+}
+
 int target_store(struct targets *targets, const struct target_settings *settings, uint64_t revision,
                  struct error *err)
 {
@@ -294,6 +293,8 @@ int target_store(struct targets *targets, const struct target_settings *settings
         txn_begin(&txn, &targets->mirror, &arena);
         txn_require(&txn, CONTROL_IF_MOD_REVISION, revision, "record/%s", target.name);
         txn_put(&txn, &target.base, "record/%s", target.name);
+        if (!is_same_place(target_find(targets, target.name), &target))
+            txn_drop(&txn, CONTROL_DELETE, "state/%s", target.name);
         rc = txn_commit(&txn);
     }
     arena_done(&arena);
@@ -317,6 +318,7 @@ int target_remove(struct targets *targets, const char *name, struct error *err)
     arena_init(&arena, TARGET_ARENA_BYTES);
     txn_begin(&txn, &targets->mirror, &arena);
     txn_replace(&txn, record, NULL);
+    txn_drop(&txn, CONTROL_DELETE, "state/%s", name);
     MIRROR_EACH_BY(claim, &targets->mirror, CLAIM, "target", name)
         txn_replace(&txn, claim, NULL);
     int rc = txn_commit(&txn);
@@ -326,12 +328,10 @@ int target_remove(struct targets *targets, const char *name, struct error *err)
     return store_failed(rc, err);
 }
 
-WAITS static int try_claim(struct targets *targets, const char *name, const char *project, const char *bucket,
-                           struct arena *arena, struct error *err)
+int target_may_claim(const struct targets *targets, const char *name, const char *project, const char *bucket,
+                     struct error *err)
 {
-    Rs__TargetClaim claim = RS__TARGET_CLAIM__INIT;
     char id[MIRROR_KEY_MAX];
-    struct txn txn;
     int rc = target_authorize(targets, name, project, err);
 
     if (rc)
@@ -339,18 +339,32 @@ WAITS static int try_claim(struct targets *targets, const char *name, const char
     if (!bucket[0] || strchr(bucket, '/') || mirror_key(id, "%s/%s", name, bucket) != 0)
         return error_set(err, -E_SYNTAX, "The destination bucket's name is not valid.");
     const Rs__Target *target = target_find(targets, name);
-    const struct mirror_record *old = mirror_get(&targets->mirror, CLAIM, id);
-    const char *owner = old ? MIRROR_MESSAGE(old, Rs__TargetClaim)->project_id : NULL;
+    const char *owner = owner_of(targets, name, bucket);
     if (owner && strcmp(owner, project) == 0)
-        return 0;
+        return -EALREADY;
     if (is_of_others(targets, target->endpoint, project, bucket))
         return error_set(err, -E_FORBIDDEN, "That bucket of target '%s' is in use by others. Choose another.",
                          name);
     uint32_t held = 0;
-    MIRROR_EACH_BY(r, &targets->mirror, CLAIM, "project_id", project)
-        held += strcmp(MIRROR_MESSAGE(r, Rs__TargetClaim)->target, name) == 0;
+    for (const struct mirror_record *r = targets->mirror.first[CLAIM]; r; r = r->after)
+        held += strcmp(MIRROR_MESSAGE(r, Rs__TargetClaim)->project_id, project) == 0 &&
+                strcmp(MIRROR_MESSAGE(r, Rs__TargetClaim)->target, name) == 0;
     if (held >= TARGET_CLAIMS_MAX)
         return error_set(err, -E_LIMIT, "A project may use %d buckets of a target.", TARGET_CLAIMS_MAX);
+    return 0;
+}
+
+WAITS static int try_claim(struct targets *targets, const char *name, const char *project, const char *bucket,
+                           struct arena *arena, struct error *err)
+{
+    Rs__TargetClaim claim = RS__TARGET_CLAIM__INIT;
+    char id[MIRROR_KEY_MAX];
+    struct txn txn;
+    int rc = target_may_claim(targets, name, project, bucket, err);
+
+    if (rc || (rc = mirror_key(id, "%s/%s", name, bucket)) != 0)
+        return rc == -EALREADY ? 0 : rc;
+    const struct mirror_record *old = mirror_get(&targets->mirror, CLAIM, id);
     claim.project_id = (char *)project;
     claim.target = (char *)name;
     txn_begin(&txn, &targets->mirror, arena);
@@ -378,4 +392,50 @@ int target_claim_bucket(struct targets *targets, const char *name, const char *p
     arena_done(&arena);
     task_visit_end(&visit);
     return rc;
+}
+
+/* Of the claims with this key, or with any if it is NULL. */
+WAITS static int release(struct targets *targets, const char *key,
+                         bool (*chosen)(void *ctx, const char *project), void *ctx)
+{
+    struct task_visit visit;
+    struct arena arena;
+    int rc = -E_CONDITION;
+
+    if (!targets)
+        return 0;
+    task_visit(&visit, targets->mirror.env);
+    arena_init(&arena, TARGET_ARENA_BYTES);
+    for (int i = 0; i < TXN_TRIES_MAX && rc == -E_CONDITION; i++) {
+        struct txn txn;
+
+        arena_reset(&arena);
+        txn_begin(&txn, &targets->mirror, &arena);
+        for (const struct mirror_record *r = targets->mirror.first[CLAIM]; r; r = r->after)
+            if ((!key || strcmp(r->key, key) == 0) &&
+                chosen(ctx, MIRROR_MESSAGE(r, Rs__TargetClaim)->project_id))
+                txn_replace(&txn, r, NULL);
+        rc = txn.ops ? txn_commit(&txn) : txn.rc;
+    }
+    arena_done(&arena);
+    task_visit_end(&visit);
+    return rc;
+}
+
+static bool is_project(void *wanted, const char *project)
+{
+    return strcmp(wanted, project) == 0;
+}
+
+int target_release_bucket(struct targets *targets, const char *name, const char *project, const char *bucket)
+{
+    char key[MIRROR_KEY_MAX];
+    int rc = mirror_key(key, "claim/%s/%s", name, bucket);
+
+    return rc ? rc : release(targets, key, is_project, (void *)project);
+}
+
+int target_release_claims(struct targets *targets, bool (*is_gone)(void *ctx, const char *project), void *ctx)
+{
+    return release(targets, NULL, is_gone, ctx);
 }

@@ -4,7 +4,7 @@
 
 #include "base/env_kernel.h"
 #include "proxy/object/crypt_keys.h"
-#include "proxy/target/target.h"
+#include "proxy/target/state.h"
 #include "tests/lib/test.h"
 #include "tests/lib/tree.h"
 
@@ -22,6 +22,10 @@ static const char *const records[][2] = {
                           "J\2p2"
                           "X\x80\x80\4"},
     {"target/claim/far/b", "\n\2p1\x12\3far"},
+    {"target/state/far", "\n\20"
+                         "00000000000000ab\x10\3\x1a\4down \7"},
+    {"target/restore/last", "\x08\x09\x11"
+                            "\xab\1\1\1\1\1\1\1"},
 };
 
 static struct targets *targets;
@@ -48,6 +52,12 @@ WAITS static void read_samples(struct env *env, void *dir)
     assert_int_equal(far.record.bytes_per_s, 65536);
     assert_int_equal(target_claim_bucket(targets, "far", "p1", "b", NULL), 0);
     assert_int_equal(target_claim_bucket(targets, "far", "p2", "b", NULL), -E_FORBIDDEN);
+    assert_string_equal(target_state(targets, "far")->other_owner, "00000000000000ab");
+    assert_int_equal(target_state(targets, "far")->unknown_backups, 3);
+    assert_string_equal(target_state(targets, "far")->failure, "down");
+    assert_int_equal(target_state(targets, "far")->compared_at, 7);
+    assert_int_equal(target_last_restore(targets)->restored_at, 9);
+    assert_int_equal(target_last_restore(targets)->from_cluster, 0x01010101010101ab);
     arena_done(&arena);
     control_close(control);
 }

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "control/recovery_key.h"
+#include "identity/aws_signature.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/kms/wrap.h"
 #include "proxy/target/target.h"
@@ -27,8 +28,8 @@ int backup_key_wrap(struct cinder *cinder, const uint8_t key[BACKUP_KEY_BYTES], 
     return rc;
 }
 
-WAITS static int unwrap(struct cinder *cinder, struct slice wrapped, uint8_t ret_key[BACKUP_KEY_BYTES],
-                        struct error *err)
+int backup_key_unwrap(struct cinder *cinder, struct slice wrapped, uint8_t ret_key[BACKUP_KEY_BYTES],
+                      struct error *err)
 {
     struct arena arena;
     struct slice key;
@@ -44,6 +45,18 @@ WAITS static int unwrap(struct cinder *cinder, struct slice wrapped, uint8_t ret
     }
     arena_done(&arena);
     return rc;
+}
+
+int backup_key_derive(const struct recovery_sealer *sealer, struct slice series,
+                      uint8_t ret_key[BACKUP_KEY_BYTES])
+{
+    char text[sizeof "volume-backup series " + UUID_TEXT_MAX];
+
+    if (series.size >= UUID_TEXT_MAX)
+        return -E_CORRUPT;
+    snprintf(text, sizeof text, "volume-backup series %.*s", SLICE_ARG(series));
+    hmac_sha256(slice_of(sealer->auth_key, sizeof sealer->auth_key), slice_str(text), ret_key);
+    return 0;
 }
 
 /* --- Stores. --- */
@@ -71,7 +84,7 @@ int backup_access_open(struct cinder *cinder, const Rs__CinderBackup *b, struct 
         if (ret->tools.target == NULL)
             return error_set(err, -ENOMEM, "no memory to reach a target");
     }
-    return unwrap(cinder, slice_of(b->series_key.data, b->series_key.len), ret->key, err);
+    return backup_key_unwrap(cinder, slice_of(b->series_key.data, b->series_key.len), ret->key, err);
 }
 
 void backup_access_close(struct backup_access *access)
@@ -163,7 +176,7 @@ int backup_stage_get(struct cinder *cinder, const Rs__CinderBackup *b, struct ar
     if (rc == 0)
         rc = backup_wrapped_key(&s.access.tools, &s.access.place, true, &s.arena, &wrapped, err);
     if (rc == 0)
-        rc = unwrap(cinder, wrapped, s.access.key, err);
+        rc = backup_key_unwrap(cinder, wrapped, s.access.key, err);
     if (rc == 0)
         rc = backup_document_read(&s.access.tools, &s.access.place, arena, ret, err);
     return stage_close(&s, rc);

@@ -42,6 +42,10 @@ json_t *backup_json(struct rest_call *call, const Rs__CinderBackup *backup, bool
         json_object_set_new(object, "ringstack:target", json_string(backup->target));
     if (!brief && backup->verified_at)
         json_object_set_new(object, "ringstack:verified_at", rest_time(backup->verified_at));
+    if (!brief && backup_checked_at(backup))
+        json_object_set_new(object, "ringstack:checked_at", rest_time(backup_checked_at(backup)));
+    if (!brief && backup->lock_failure[0])
+        json_object_set_new(object, "ringstack:lock_failure", json_string(backup->lock_failure));
     if (!brief && backup_job_of(backup) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
         json_object_set_new(object, "ringstack:verifying", json_true());
     return object;
@@ -98,6 +102,15 @@ static const struct mirror_record *find_parent(struct rest_call *call, const cha
             best = r;
     }
     return best;
+}
+
+/* After damage an incremental backup is made as a full one, so that a script that asks for one every night goes on working. */
+static bool has_damaged_backup(struct rest_call *call, const char *volume_id)
+{
+    for (const struct mirror_record *r = NULL; (r = mirror_owned(call->mirror, BACKUP, call->project, r)) != NULL;)
+        if (!BACKUP_OF(r)->sealed && strcmp(BACKUP_OF(r)->volume_id, volume_id) == 0 && backup_is_damaged(BACKUP_OF(r)))
+            return true;
+    return false;
 }
 
 /* What is saved gets its new status here. */
@@ -196,7 +209,9 @@ WAITS static int create(struct rest_call *call)
         return call->status;
     if (rest_bool(call, "incremental", false)) {
         parent = backup.sealed ? backup_sealed_before(call->mirror, &backup) : find_parent(call, volume->id, backup.data_timestamp);
-        if (parent == NULL)
+        if (parent && !backup.sealed && BACKUP_OF(parent)->closed)
+            parent = NULL;
+        else if (parent == NULL && (backup.sealed || !has_damaged_backup(call, volume->id)))
             return rest_fail(call, 400, "Invalid backup: No backups available to do an incremental backup.");
         backup.wants_parent = backup.sealed;
     }
@@ -269,9 +284,10 @@ int backup_api_verify(struct rest_call *call)
 
     if (backup == NULL || backup_job_of(backup) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
         return call->status;
-    if (strcmp(backup->status, "available") != 0 && !(backup->damaged && strcmp(backup->status, "error") == 0))
+    if (strcmp(backup->status, "available") != 0 && !backup_is_damaged(backup))
         return rest_fail(call, 400, "Invalid backup: Backup status must be available");
     backup_set_job(backup, RS__CINDER_BACKUP_JOB__BACKUP_VERIFY);
+    backup->damaged |= backup_is_missing(backup);
     backup->done_bytes = 0;
     backup->verified_at = 0;   /* So that an interrupted verification does not look like one that passed. */
     backup->request_id = rest_str(call, call->rq->trace);

@@ -2,14 +2,16 @@
  *
  * Only a cloud that has the recovery key's sealer can write a manifest that the key opens, so what one says is
  * trusted. An import claims no quota: it brings back what exists. */
+#include <stdlib.h>
+
 #include "base/log.h"
 #include "base/task_each.h"
 #include "control/recovery_key.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
-#include "proxy/target/target.h"
+#include "proxy/target/state.h"
 
-enum { READS_AT_ONCE = 4, ENTRY_ARENA = 4 * 1024 * 1024, PAGE_FULL = 1 };
+enum { READS_AT_ONCE = 4, AUDIT_ARENA = 64 * 1024 * 1024, ENTRY_ARENA = 4 * 1024 * 1024, PAGE_FULL = 1 };
 
 struct entry {
     Rs__CinderBackup record;
@@ -24,9 +26,12 @@ struct page {
     const struct cinder_catalog_request *request;
     struct arena *arena;
     struct backups tools;
-    struct recovery_key key;
+    struct recovery_key key; /* Only its sealer if the request has no recovery key. */
     struct entry entry[CINDER_CATALOG_PAGE];
     uint32_t count;
+    json_t *listed; /* Keys: the prefixes that the listing had. */
+    bool adopts;
+    uint32_t unknown;
 };
 
 static bool given(const char *text)
@@ -49,18 +54,34 @@ static int add_entry(void *ctx, struct slice prefix, struct error *err)
     e->project_name = e->volume_name = "";
     e->record.prefix = arena_str(p->arena, prefix);
     e->record.target = arena_str(p->arena, slice_str(p->request->target));
-    if (e->record.prefix == NULL || e->record.target == NULL)
+    if (e->record.prefix == NULL || e->record.target == NULL ||
+        json_object_set_new(p->listed, e->record.prefix, json_null()) != 0)
         return error_set(err, -ENOMEM, "no memory to list backups");
     e->record.id = strchr(e->record.prefix, '/') + 1;
     e->record.status = "";
     return 0;
 }
 
-WAITS static int read_manifest(struct page *p, struct entry *e, struct arena *arena)
+/* That of a backup in the same series, or else the one that this cloud would have given the series. */
+WAITS static int find_own_key(struct page *p, struct entry *e, struct arena *arena)
 {
-    Rs__CinderBackup *b = &e->record;
-    struct backup_place place = {.prefix = slice_str(b->prefix), .key = e->key};
-    struct backup_info info;
+    struct slice series = backup_series(&e->record);
+
+    for (const struct mirror_record *r = p->cinder->rest.mirror.first[BACKUP]; r; r = r->after) {
+        const Rs__CinderBackup *b = BACKUP_OF(r);
+
+        if (!b->series_key.len || !slice_equal(backup_series(b), series) ||
+            (b->foreign && !slice_is(slice_str(e->record.id), b->id)))
+            continue;
+        struct slice wrapped = arena_dup(arena, slice_of(b->series_key.data, b->series_key.len));
+        return wrapped.data ? backup_key_unwrap(p->cinder, wrapped, e->key, &e->err) : -ENOMEM;
+    }
+    return backup_key_derive(&p->key.sealer, series, e->key);
+}
+
+WAITS static int open_key(struct page *p, struct entry *e, struct arena *arena)
+{
+    struct backup_place place = {.prefix = slice_str(e->record.prefix), .key = e->key};
     struct slice wrapped;
     int rc = backup_wrapped_key(&p->tools, &place, false, arena, &wrapped, &e->err);
 
@@ -69,8 +90,16 @@ WAITS static int read_manifest(struct page *p, struct entry *e, struct arena *ar
     if (wrapped.size != BACKUP_KEY_BYTES + RECOVERY_SEAL_BYTES)
         return error_set(&e->err, -E_CORRUPT, "the backup's key is damaged");
     rc = recovery_open(&p->key, BACKUP_KEY_CONTEXT, wrapped, e->key, &e->err);
-    if (rc == -E_FORBIDDEN)
-        return -E_UNAUTHORIZED; /* Not the target's refusal. */
+    return rc == -E_FORBIDDEN ? -E_UNAUTHORIZED : rc; /* Not the target's refusal. */
+}
+
+WAITS static int read_manifest(struct page *p, struct entry *e, struct arena *arena)
+{
+    Rs__CinderBackup *b = &e->record;
+    struct backup_place place = {.prefix = slice_str(b->prefix), .key = e->key};
+    struct backup_info info;
+    int rc = p->request->recovery_key.size ? open_key(p, e, arena) : find_own_key(p, e, arena);
+
     if (rc == 0)
         rc = backup_look(&p->tools, &place, arena, &info, &e->err);
     if (rc == 0)
@@ -190,6 +219,10 @@ static int put_record(struct rest_call *call)
     b.project_id = rest_str(call, owner);
     b.status = "available";
     b.foreign = !import->page->request->take_over;
+    if (b.foreign) /* Its own cloud verifies it, and a drill should download only what it restores. */
+        b.checked_at = rest_now_us(call);
+    else /* If it was made here, its disk may still have the snapshot. */
+        b.basis = b.id;
     txn_require(call->txn, CONTROL_IF_MISSING, 0, "backup/%s", b.id);
     txn_put(call->txn, &b.base, "backup/%s", b.id);
     return 0;
@@ -213,10 +246,7 @@ static bool is_unlisted(const struct page *p, const Rs__CinderBackup *b, const c
         !is_wanted(p, b) || slice_compare(slice_str(b->prefix), slice_str(p->request->marker)) <= 0 ||
         (last && strcmp(b->prefix, last) > 0))
         return false;
-    for (uint32_t i = 0; i < p->count; i++)
-        if (strcmp(p->entry[i].record.prefix, b->prefix) == 0)
-            return false;
-    return true;
+    return json_object_get(p->listed, b->prefix) == NULL;
 }
 
 static int mark_missing(struct rest_call *call)
@@ -228,8 +258,9 @@ static int mark_missing(struct rest_call *call)
         backup_job_of(b) != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING)
         return call->status;
     b->status = "error";
-    b->fail_reason = "The backup is no longer at its target.";
-    b->verified_at = 0;
+    b->fail_reason = BACKUP_MISSING_TEXT;
+    b->verified_at = b->checked_at = 0;
+    backup_tell_damage(call->txn, b);
     return rest_put(call, record, &b->base);
 }
 
@@ -309,6 +340,16 @@ WAITS static int take_entry(struct page *p, struct entry *e, struct cinder_catal
     return view->fail_reason && rc != -ENOMEM ? 0 : error_set(err, -ENOMEM, "no memory to list backups");
 }
 
+/* The key shows that the prefix is the one that was meant: one that opens nothing takes nothing over. */
+WAITS static int take_over(struct page *p, struct error *err)
+{
+    bool opened = p->count == 0 && !given(p->request->marker);
+
+    for (uint32_t i = 0; i < p->count; i++)
+        opened |= p->entry[i].rc == 0;
+    return opened ? target_own(p->cinder->targets, p->request->target, TARGET_TAKE_OVER, err) : 0;
+}
+
 WAITS static int read_page(struct page *p, struct cinder_catalog *ret, struct error *err)
 {
     int rc = backup_each(&p->tools, add_entry, p, err);
@@ -319,6 +360,8 @@ WAITS static int read_page(struct page *p, struct cinder_catalog *ret, struct er
         return rc == -ENODEV ? -ENOENT : rc;
     task_each(p->tools.env->sched, "backup.catalog", p->count, READS_AT_ONCE, read_entry, p);
     rc = task_cancelled() ? -ECANCELED : 0;
+    if (rc == 0 && p->request->import && p->request->take_over)
+        rc = take_over(p, err);
     for (uint32_t i = 0; i < p->count && rc == 0; i++)
         rc = take_entry(p, &p->entry[i], ret, err);
     if (rc == 0 && p->request->import)
@@ -342,10 +385,90 @@ int cinder_backup_catalog(struct cinder *cinder, const struct cinder_catalog_req
 
     p->tools.env = cinder->options.env;
     p->tools.target = backup_target_new(cinder->targets, cinder->options.env, request->target);
+    p->listed = json_object();
     int rc = p->tools.target ? recovery_key_parse(request->recovery_key, &p->key, err) : -ENOMEM;
     if (rc == 0)
         rc = read_page(p, ret, err);
     backup_target_free(p->tools.target);
+    json_decref(p->listed);
     explicit_bzero(p, sizeof *p);
+    return rc;
+}
+
+/* --- The same without the recovery key, for the audit. --- */
+
+/* It was missing, or it failed here and was finished by the cloud whose records these were. An admin's reset
+ * leaves no reason. */
+static bool is_wrongly_failed(const struct page *p, const Rs__CinderBackup *b)
+{
+    return backup_is_missing(b) ||
+           (p->adopts && strcmp(b->status, "error") == 0 && !b->damaged && b->fail_reason[0] &&
+            b->basis[0] == '\0' && strcmp(b->target, p->request->target) == 0);
+}
+
+WAITS static int reconcile_one(void *ctx, struct slice prefix, struct error *err)
+{
+    struct page *p = ctx;
+    struct entry *e = p->entry;
+
+    arena_reset(p->arena);
+    p->count = 0;
+    *e = (struct entry){0};
+    int rc = add_entry(p, prefix, err);
+    if (rc)
+        return rc;
+    const struct mirror_record *record = mirror_get(&p->cinder->rest.mirror, BACKUP, e->record.id);
+    if (record ? !is_wrongly_failed(p, BACKUP_OF(record)) : !p->adopts)
+        return 0;
+    bool known = record != NULL;
+    struct cinder_catalog_request request = {.target = p->request->target, .take_over = !known};
+    const struct cinder_catalog_request *whole = p->request;
+
+    p->request = &request;
+    read_entry(p, 0);
+    e->project_name = ""; /* A later project of the same name may be another tenant's. */
+    bool gone = e->rc == -ENOENT;
+    rc = e->rc ? e->rc : import_entry(p, e);
+    p->request = whole;
+    if (rc == 0)
+        log_info("backup.found", "backup=%s target=%s", e->record.id, request.target);
+    if (rc && !is_own_fault(rc))
+        return error_set(err, rc, "%s", e->err.text[0] ? e->err.text : error_text(rc));
+    p->unknown += rc && !gone && !known;
+    return 0;
+}
+
+int backup_catalog_reconcile(struct cinder *cinder, const char *target, bool adopt, uint32_t *ret_unknown,
+                             struct error *err)
+{
+    const struct cinder_catalog_request request = {.target = target};
+    struct page *p = calloc(1, sizeof *p);
+    struct arena arena;
+
+    if (p == NULL)
+        return error_set(err, -ENOMEM, "no memory to list backups");
+    arena_init(&arena, AUDIT_ARENA);
+    p->cinder = cinder;
+    p->request = &request;
+    p->arena = &arena;
+    p->adopts = adopt;
+    p->listed = json_object();
+    p->tools.env = cinder->options.env;
+    p->tools.target = backup_target_new(cinder->targets, cinder->options.env, target);
+    int rc = p->tools.target ? recovery_sealer_load(cinder->options.control, &p->key.sealer) : -ENOMEM;
+    if (rc == -ENOENT) { /* A key that follows from no sealer would open what anybody wrote. */
+        env_random(cinder->options.env, &p->key.sealer, sizeof p->key.sealer);
+        rc = 0;
+    }
+    if (rc == 0)
+        rc = backup_each(&p->tools, reconcile_one, p, err);
+    if (rc == 0)
+        rc = find_missing(p, NULL, err);
+    *ret_unknown = p->unknown;
+    backup_target_free(p->tools.target);
+    json_decref(p->listed);
+    explicit_bzero(p, sizeof *p);
+    free(p);
+    arena_done(&arena);
     return rc;
 }

@@ -33,6 +33,7 @@ void backup_view(const Rs__CinderBackup *b, struct cinder_backup *ret)
         .encrypted = backup_is_encrypted(b),
         .finished = rest_is_word("available restoring", slice_str(b->status)) ||
                     (b->damaged && !strcmp(b->status, "error")),
+        .damaged = backup_is_damaged(b),
         .verifying = backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY,
     };
 }

@@ -30,6 +30,20 @@ static inline void backup_set_job(Rs__CinderBackup *b, Rs__CinderBackupJob job)
     b->settled_parts = 0;
 }
 static inline bool backup_is_encrypted(const Rs__CinderBackup *b) { return b->encrypted || b->wrapped_key.len; }
+#define BACKUP_MISSING_TEXT "The backup is no longer at its target."
+static inline bool backup_is_missing(const Rs__CinderBackup *b) { return !strcmp(b->status, "error") && !strcmp(b->fail_reason, BACKUP_MISSING_TEXT); }
+static inline bool backup_is_damaged(const Rs__CinderBackup *b) { return backup_is_missing(b) || (b->damaged && !strcmp(b->status, "error")); }
+static inline bool backup_is_whole(const Rs__CinderBackup *b) { return rest_is_word("available restoring", slice_str(b->status)); }
+static inline bool backup_shows_damage(int rc) { return rc == -ENOENT || rc == -E_CORRUPT; }
+static inline int64_t backup_checked_at(const Rs__CinderBackup *b) { return b->checked_at > b->verified_at ? b->checked_at : b->verified_at; }
+static inline int64_t backup_now_us(const struct cinder *cinder) { return env_wall(cinder->options.env) / NS_PER_US; }
+static inline struct slice backup_series(const Rs__CinderBackup *b)
+{
+    struct slice prefix = slice_str(b->prefix);
+
+    return slice_cut(&prefix, '/');
+}
+#define BACKUP_DAY_US (INT64_C(86400) * 1000000)
 
 /* backup_api.c */
 json_t *backup_json(struct rest_call *call, const Rs__CinderBackup *backup, bool brief);
@@ -58,8 +72,11 @@ WAITS int backup_access_open(struct cinder *cinder, const Rs__CinderBackup *back
 void      backup_access_close(struct backup_access *access);
 WAITS int backup_key_wrap(struct cinder *cinder, const uint8_t key[BACKUP_KEY_BYTES], struct arena *arena, ProtobufCBinaryData *ret,
                           struct error *err);
-/* May the project back up to it? -EINVAL. 'ret_sealer' may be NULL. */
+/* The key of a series at a target. It follows from the sealer, so that a restored control store opens the series that are newer than it. */
 struct recovery_sealer;
+int       backup_key_derive(const struct recovery_sealer *sealer, struct slice series, uint8_t ret_key[BACKUP_KEY_BYTES]);
+WAITS int backup_key_unwrap(struct cinder *cinder, struct slice wrapped, uint8_t ret_key[BACKUP_KEY_BYTES], struct error *err);
+/* May the project back up to it? -EINVAL. 'ret_sealer' may be NULL. */
 WAITS int backup_check_target(struct cinder *cinder, const char *target, const char *project, struct recovery_sealer *ret_sealer,
                               struct error *err);
 /* A document waits in the project's container until its backup is made. */
@@ -80,6 +97,9 @@ struct backup_job {
     struct disk_info        disk;            /* Of a saved one. */
     bool                    encrypted;       /* Likewise. */
     bool                    rekeyed;         /* Its parent was made under another recovery key. */
+    bool                    ends_series;     /* Its key follows from a recovery key that was replaced. */
+    uint64_t                locked_until_us;
+    const char             *lock_failure;    /* NULL: there was none. */
     struct backup_job      *next;            /* In cinder->pruning. */
 };
 static inline int64_t backup_job_soon(const struct backup_job *j) { return env_now(j->cinder->options.env) + CINDER_JOB_MS * NS_PER_MS; }
@@ -89,7 +109,7 @@ WAITS int backup_job_change(struct backup_job *j, int (*change)(struct backup_jo
 WAITS int backup_job_moved(void *job, const struct backup_progress *progress);   /* For a backup_watch. */
 
 /* backup_sealed.c */
-/* The newest finished backup of the same volume in the same place that is not newer than this one; NULL: none. */
+/* The newest finished backup, whole or damaged, of the same volume in the same place that is not newer than this one; NULL: none. */
 const struct mirror_record *backup_sealed_before(const struct mirror *mirror, const Rs__CinderBackup *backup);
 WAITS int backup_sealed_save(struct backup_job *j, struct error *err);
 WAITS int backup_sealed_erase(struct backup_job *j, struct error *err);
@@ -104,6 +124,22 @@ int     backup_let_go(struct txn *txn, const Rs__CinderBackup *backup, bool rest
 /* backup_inside.c: borrows from the record. */
 struct cinder_backup;
 void backup_view(const Rs__CinderBackup *backup, struct cinder_backup *ret);
+
+/* backup_verify.c */
+WAITS void backup_verify_run(void *cinder);   /* A task that verifies what is due. */
+/* Checks that part of the backups that may share objects with a damaged one, and marks those that it damages too. */
+WAITS void backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *backup, uint32_t part);
+/* Into the copy of a record, and the transaction that puts it. */
+void       backup_set_damaged(struct txn *txn, Rs__CinderBackup *backup);
+void       backup_set_intact(Rs__CinderBackup *backup, int64_t checked_at);
+void       backup_tell_damage(struct txn *txn, const Rs__CinderBackup *backup);
+
+/* backup_audit.c */
+WAITS void backup_audit_run(void *cinder);    /* A task that compares the records with the targets. */
+
+/* backup_catalog.c: marks the records whose backups have left the target or come back. With 'adopt', it also gives records to those that
+ * have none, and counts those that this cloud's keys do not open. */
+WAITS int  backup_catalog_reconcile(struct cinder *cinder, const char *target, bool adopt, uint32_t *ret_unknown, struct error *err);
 
 /* backup_record.c */
 HANDLER(backup_export);

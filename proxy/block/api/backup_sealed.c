@@ -6,6 +6,7 @@
 #include "control/recovery_key.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
+#include "proxy/target/state.h"
 
 enum { DOCUMENT_ARENA = 2 * BACKUP_DOCUMENT_MAX };
 
@@ -26,13 +27,6 @@ static bool is_older(const Rs__CinderBackup *a, const Rs__CinderBackup *b)
                                                   : strcmp(a->id, b->id) < 0;
 }
 
-static struct slice series_of(const Rs__CinderBackup *b)
-{
-    struct slice prefix = slice_str(b->prefix);
-
-    return slice_cut(&prefix, '/');
-}
-
 const struct mirror_record *backup_sealed_before(const struct mirror *mirror, const Rs__CinderBackup *b)
 {
     const struct mirror_record *best = NULL, *r = NULL;
@@ -41,7 +35,7 @@ const struct mirror_record *backup_sealed_before(const struct mirror *mirror, co
         const Rs__CinderBackup *other = BACKUP_OF(r);
 
         if (!is_sibling(other, b) || other->foreign || other->data_timestamp > b->data_timestamp ||
-            !rest_is_word("available restoring", slice_str(other->status)))
+            !(backup_is_whole(other) || backup_is_damaged(other)))
             continue;
         if (best == NULL || is_older(BACKUP_OF(best), other))
             best = r;
@@ -64,7 +58,7 @@ void backup_sealed_close_series(struct txn *txn, Rs__CinderBackup *b)
     b->closed = b->sealed;
     while (b->sealed && (r = mirror_owned(txn->mirror, BACKUP, b->project_id, r)) != NULL) {
         if (!is_sibling(BACKUP_OF(r), b) || BACKUP_OF(r)->closed ||
-            !slice_equal(series_of(BACKUP_OF(r)), series_of(b)))
+            !slice_equal(backup_series(BACKUP_OF(r)), backup_series(b)))
             continue;
         Rs__CinderBackup *other = txn_edit(txn, BACKUP, BACKUP_OF(r)->id);
         if (other == NULL)
@@ -106,7 +100,7 @@ static int write_plan(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b
     const struct plan *plan = arg;
     const struct mirror_record *record = plan->full ? NULL : backup_sealed_before(mirror_of(j), b);
     const Rs__CinderBackup *parent = record && !BACKUP_OF(record)->closed ? BACKUP_OF(record) : NULL;
-    struct slice series = parent ? series_of(parent) : slice_str(b->id);
+    struct slice series = parent ? backup_series(parent) : slice_str(b->id);
 
     if (parent)
         txn_require_same(txn, record);
@@ -118,13 +112,29 @@ static int write_plan(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b
     return b->prefix ? 0 : -ENOMEM;
 }
 
+WAITS static int new_series_key(struct backup_job *j, uint8_t ret_key[BACKUP_KEY_BYTES], struct error *err)
+{
+    struct recovery_sealer sealer;
+
+    if (j->b->target[0] == '\0') {
+        env_random(j->cinder->options.env, ret_key, BACKUP_KEY_BYTES);
+        return 0;
+    }
+    int rc = backup_check_target(j->cinder, j->b->target, j->b->project_id, &sealer, err);
+    if (rc == 0)
+        rc = backup_key_derive(&sealer, slice_str(j->b->id), ret_key);
+    explicit_bzero(&sealer, sizeof sealer);
+    return rc;
+}
+
 WAITS static int choose_series(struct backup_job *j, bool full, struct error *err)
 {
     struct plan plan = {.full = full};
     uint8_t key[BACKUP_KEY_BYTES];
 
-    env_random(j->cinder->options.env, key, sizeof key);
-    int rc = backup_key_wrap(j->cinder, key, j->arena, &plan.key, err);
+    int rc = new_series_key(j, key, err);
+    if (rc == 0)
+        rc = backup_key_wrap(j->cinder, key, j->arena, &plan.key, err);
     explicit_bzero(key, sizeof key);
     if (rc == 0)
         rc = backup_job_change(j, write_plan, &plan);
@@ -149,11 +159,16 @@ WAITS static int seal_for_recovery(struct backup_job *j, const uint8_t *key, str
 {
     size_t size = BACKUP_KEY_BYTES + RECOVERY_SEAL_BYTES;
     uint8_t *sealed = arena_alloc(j->arena, size);
+    uint8_t derived[BACKUP_KEY_BYTES];
     struct recovery_sealer sealer;
     int rc = sealed ? backup_check_target(j->cinder, j->b->target, j->b->project_id, &sealer, err) : -ENOMEM;
 
     if (rc == 0)
         rc = recovery_seal(&sealer, BACKUP_KEY_CONTEXT, slice_of(key, BACKUP_KEY_BYTES), sealed);
+    if (rc == 0)
+        rc = backup_key_derive(&sealer, backup_series(j->b), derived);
+    j->ends_series = rc == 0 && j->b->parent_id[0] == '\0' && memcmp(derived, key, sizeof derived) != 0;
+    explicit_bzero(derived, sizeof derived);
     explicit_bzero(&sealer, sizeof sealer);
     *ret = slice_of(sealed, size);
     return rc;
@@ -188,6 +203,8 @@ WAITS static int send_disk(struct backup_job *j, struct backup_access *access, s
     arena_init(&arena, DOCUMENT_ARENA);
     if (j->b->target[0])
         rc = seal_for_recovery(j, access->key, &r->wrapped_key, err);
+    if (rc == 0 && j->b->target[0])
+        rc = target_own(j->cinder->targets, j->b->target, TARGET_TAKE_INHERITED, err);
     if (rc == 0 && j->b->target[0] && r->parent)
         rc = check_same_recovery_key(j, access, r, &arena, err);
     if (rc == 0 && j->b->has_document)
@@ -232,6 +249,24 @@ WAITS static int write_objects(struct backup_job *j, struct backup_access *acces
     return rc ? rc : send_disk(j, access, &r, err);
 }
 
+/* A backup whose lock the target refuses is good all the same, and gets a warning. */
+WAITS static int lock_objects(struct backup_job *j, struct backup_access *access, struct error *err)
+{
+    const struct mirror_record *parent = mirror_get(mirror_of(j), BACKUP, j->b->parent_id);
+    struct slice before = parent ? arena_dup(j->arena, slice_str(BACKUP_OF(parent)->prefix)) : SLICE_NONE;
+
+    j->locked_until_us = before.size ? (uint64_t)BACKUP_OF(parent)->locked_until : 0;
+    int rc = backup_lock(&access->tools, &access->place, before, &j->locked_until_us, err);
+    if (backup_shows_damage(rc))
+        return error_set(err, -E_UNAVAILABLE, "the target does not give back what it has just stored");
+    if (rc != -E_FORBIDDEN && rc != -E_SYNTAX && rc != -E_CONFLICT)
+        return rc;
+    log_warn("backup.not_locked", "backup=%s why=\"%s\"", j->b->id, err->text);
+    j->lock_failure = arena_str(j->arena, slice_str(err->text));
+    *err = (struct error){0};
+    return j->lock_failure ? 0 : -ENOMEM;
+}
+
 /* It looks for its manifest first: a finished backup needs no volume, and a target that does not answer holds no
  * mover. */
 WAITS static int save_planned(struct backup_job *j, struct error *err)
@@ -249,6 +284,8 @@ WAITS static int save_planned(struct backup_job *j, struct error *err)
         *err = (struct error){0};
         rc = write_objects(j, &access, err);
     }
+    if (rc == 0 && j->b->target[0])
+        rc = lock_objects(j, &access, err);
     backup_access_close(&access);
     return rc;
 }
@@ -329,7 +366,7 @@ static bool is_recorded(void *job, struct slice prefix)
 static bool must_wait_to_prune(const struct backup_job *j)
 {
     for (const struct backup_job *other = j->cinder->pruning; other; other = other->next) {
-        if (slice_equal(series_of(other->b), series_of(j->b)))
+        if (slice_equal(backup_series(other->b), backup_series(j->b)))
             return true;
     }
     for (const struct mirror_record *r = mirror_of(j)->first[BACKUP]; r; r = r->after) {
@@ -338,6 +375,49 @@ static bool must_wait_to_prune(const struct backup_job *j)
             return true;
     }
     return false;
+}
+
+static bool is_of_series(const Rs__CinderBackup *other, const Rs__CinderBackup *b)
+{
+    return other->sealed && strcmp(other->id, b->id) != 0 &&
+           slice_equal(backup_series(other), backup_series(b));
+}
+
+static int list_series(struct backup_job *j, struct backup_records *ret)
+{
+    uint32_t count = 0;
+
+    for (const struct mirror_record *r = mirror_of(j)->first[BACKUP]; r; r = r->after)
+        count += is_of_series(BACKUP_OF(r), j->b);
+    struct backup_recorded *series = arena_array(j->arena, struct backup_recorded, count + 1);
+    if (series == NULL)
+        return -ENOMEM;
+    *ret = (struct backup_records){.series = series, .keeps = is_recorded, .ctx = j};
+    ret->restore = (uint64_t)target_last_restore(j->cinder->targets)->restored_at;
+    for (const struct mirror_record *r = mirror_of(j)->first[BACKUP]; r; r = r->after) {
+        const Rs__CinderBackup *b = BACKUP_OF(r);
+
+        if (!is_of_series(b, j->b))
+            continue;
+        series[ret->count] = (struct backup_recorded){arena_dup(j->arena, slice_str(b->prefix)),
+                                                      backup_is_whole(b) || backup_is_damaged(b)};
+        if (series[ret->count++].prefix.data == NULL)
+            return -ENOMEM;
+    }
+    return 0;
+}
+
+/* A cloud that does not own the prefix only forgets its record. */
+WAITS static int prune_at_target(struct backup_job *j, struct backup_access *access, struct error *err)
+{
+    struct backup_records records;
+    int rc = target_own(j->cinder->targets, j->b->target, TARGET_TAKE_FREE, err);
+
+    if (rc == 0)
+        rc = list_series(j, &records);
+    if (rc == 0)
+        rc = backup_prune_at_target(&access->tools, &access->place, &records, err);
+    return rc == -EEXIST ? 0 : rc;
 }
 
 WAITS static int prune(struct backup_job *j, struct error *err)
@@ -349,7 +429,9 @@ WAITS static int prune(struct backup_job *j, struct error *err)
     j->next = j->cinder->pruning;
     j->cinder->pruning = j;
     int rc = backup_access_open(j->cinder, j->b, &access, err);
-    if (rc == 0)
+    if (rc == 0 && j->b->target[0])
+        rc = prune_at_target(j, &access, err);
+    else if (rc == 0)
         rc = backup_prune(&access.tools, &access.place, is_recorded, j, err);
     backup_access_close(&access);
 

@@ -183,6 +183,7 @@ WAITS static int read_back(struct backup_job *j, const Rs__CinderVolume *volume,
     struct backup_watch     watch = { backup_job_moved, j, b->job ? 0 : b->settled_parts };
     struct backup_access    access;
     struct backup_info      info;
+    uint32_t                part = 0;
     int                     rc = backup_access_open(j->cinder, b, &access, err);
 
     if (rc == 0 && volume && b->restore_new)
@@ -193,10 +194,15 @@ WAITS static int read_back(struct backup_job *j, const Rs__CinderVolume *volume,
         rc = credit_take(&j->cinder->movers, 1, TASK_FOREVER);
     if (rc == 0) {
         j->about = info.about;
-        rc = backup_restore(&access.tools, &access.place, slice_of(b->wrapped_key.data, b->wrapped_key.len), volume ? &disk : NULL, &watch, err);
+        if (volume)
+            rc = backup_restore(&access.tools, &access.place, slice_of(b->wrapped_key.data, b->wrapped_key.len), &disk, &watch, err);
+        else
+            rc = backup_check(&access.tools, &access.place, &(struct backup_check) { .watch = watch }, &part, err);
         credit_give(&j->cinder->movers, 1);
     }
     backup_access_close(&access);
+    if (volume == NULL && backup_shows_damage(rc))
+        backup_trace_damage(j->cinder, b, part);
     return rc;
 }
 
@@ -315,21 +321,33 @@ int backup_let_go(struct txn *txn, const Rs__CinderBackup *b, bool restored, str
 
 static void settle_verified(struct txn *txn, Rs__CinderBackup *b, int result)
 {
-    if (result == 0) {
-        b->verified_at = b->updated_at;
-        b->damaged = false;
-    } else if (result == -ENOENT || result == -E_CORRUPT) {
-        b->damaged = true;
-        backup_sealed_close_series(txn, b);
-    }
-    if (result == 0 || b->damaged)
-        b->status = b->damaged ? "error" : "available";
+    if (result == 0)
+        backup_set_intact(b, b->updated_at);
+    else if (backup_shows_damage(result))
+        backup_set_damaged(txn, b);
+}
+
+/* True: damage was found in what it builds on while it was being made. */
+static bool settle_made(const struct backup_job *j, const struct txn *txn, Rs__CinderBackup *b)
+{
+    const struct mirror_record *parent = mirror_get(txn->mirror, BACKUP, b->parent_id);
+    bool                        suspect = b->closed || (parent && BACKUP_OF(parent)->damaged);
+
+    if (b->parent_id[0] == '\0')
+        b->checked_at = b->created_at;
+    else if (parent)
+        b->checked_at = backup_checked_at(BACKUP_OF(parent));
+    b->locked_until = (int64_t)j->locked_until_us;
+    b->lock_failure = (char *)(uintptr_t)(j->lock_failure ? j->lock_failure : "");
+    b->closed |= j->ends_series;
+    return suspect;
 }
 
 static void settle(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, int result, const struct error *err)
 {
     Rs__CinderBackupJob job = backup_job_of(b);
     bool                made = job == RS__CINDER_BACKUP_JOB__BACKUP_CREATE, imported = job == RS__CINDER_BACKUP_JOB__BACKUP_IMPORT;
+    bool                suspect = result == 0 && made && settle_made(j, txn, b);
 
     b->updated_at = env_wall(j->cinder->options.env) / NS_PER_US;
     if (result == 0 && made && b->sealed)
@@ -352,7 +370,7 @@ static void settle(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, i
     backup_set_job(b, RS__CINDER_BACKUP_JOB__BACKUP_NOTHING);
     b->restore_volume_id = "";
     /* The fault may be the volume's, so a verification decides whether the backup stays available. */
-    if (job == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE && b->sealed && (result == -ENOENT || result == -E_CORRUPT)) {
+    if (suspect || (job == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE && b->sealed && backup_shows_damage(result))) {
         backup_set_job(b, RS__CINDER_BACKUP_JOB__BACKUP_VERIFY);
         b->done_bytes = b->verified_at = 0;
     }
@@ -516,5 +534,10 @@ int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct target
     cinder->kms = kms;
     cinder->targets = targets;
     int rc = agent_start(&options, &cinder->sealed_backups);
+    task_group_init(&cinder->backup_watchers, cinder->options.env->sched);
+    if (rc == 0)
+        rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.verify", backup_verify_run, cinder);
+    if (rc == 0)
+        rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.audit", backup_audit_run, cinder);
     return rc ? error_set(err, rc, "the agent of sealed backups cannot start: %s", error_text(rc)) : 0;
 }

@@ -49,6 +49,7 @@ struct cinder_backup {
     int64_t verified_at; /* Unix microseconds; 0: the last verification, if any, has not passed. */
     bool has_document, encrypted, verifying;
     bool finished; /* It can be restored, or could until a verification found damage. */
+    bool damaged;  /* It was whole once. Now it is damaged, or missing from its target. */
 };
 /* As it is now. Does not wait. -ENOENT. */
 int cinder_backup_get(struct cinder *cinder, const char *id, struct arena *arena, struct cinder_backup *ret);
@@ -74,6 +75,17 @@ WAITS int cinder_backup_document(struct cinder *cinder, const char *id, struct a
 /* Starts reading and checking all of it. 'verifying' is set until that ends. -EAGAIN: it is busy. */
 WAITS int cinder_backup_verify(struct cinder *cinder, const char *id, struct error *err);
 
+/* For health: [{"kind", "cause", "fix"}], of the first few of each kind. Accepts NULL. */
+enum backup_trouble {
+    BACKUP_DAMAGED,
+    BACKUP_UNVERIFIED,
+    BACKUP_UNLOCKED,
+    BACKUP_NOT_OWNED,
+    BACKUP_UNKNOWN,
+    BACKUP_TROUBLES
+};
+json_t *cinder_backup_troubles(const struct cinder *cinder);
+
 /* --- What a target holds, whichever cloud wrote it. Only for operators. --- */
 
 struct cinder_catalog_request {
@@ -83,8 +95,8 @@ struct cinder_catalog_request {
     const char *id;      /* Only the backup with this ID, or those with this group, volume or project ID. */
     bool import;         /* Make the records agree with the target. */
     const char *project; /* Of those records; none: the one they had, or one of its name. */
-    bool
-        take_over; /* The cloud that wrote them is gone: deleting one deletes its objects, not only its record. */
+    /* This cloud becomes the owner of the prefix: deleting one deletes its objects, not only its record. */
+    bool take_over;
 };
 struct cinder_catalog {
     struct cinder_backup

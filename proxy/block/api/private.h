@@ -46,6 +46,7 @@ struct cinder {
     struct kms           *kms;               /* These two come with cinder_backups_connect(). */
     struct targets       *targets;
     struct backup_job    *pruning;           /* Deletions of sealed backups that run now. */
+    struct task_group     backup_watchers;   /* They verify backups, and compare the records with the targets. */
     struct nbd_server    *nbd;
     const struct cinder_images *images;      /* NULL: there is no image service yet. */
     struct mirror_listener limits;           /* Of its connections. */

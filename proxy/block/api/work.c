@@ -392,6 +392,8 @@ int cinder_work_start(struct cinder *cinder, struct error *err)
 
 void cinder_work_stop(struct cinder *cinder)
 {
+    if (cinder->sealed_backups)
+        task_group_close(&cinder->backup_watchers);
     cinder->volumes = agent_stop(cinder->volumes);
     cinder->copies = agent_stop(cinder->copies);
     cinder->image_copies = agent_stop(cinder->image_copies);

@@ -87,15 +87,42 @@ WAITS int backup_look(const struct backups *b, const struct backup_place *place,
  * Without a disk, it only reads and checks everything. */
 WAITS int backup_restore(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
                          const struct backup_watch *watch, struct error *err);
+
+struct backup_check {
+    struct backup_watch        watch;
+    bool                       one_part;     /* Only the part watch.settled. */
+    const struct backup_place *checked;      /* A backup of the same disk that is known to be intact: what both need is not read. */
+    uint64_t                   bytes_per_s;  /* 0: no limit. */
+};
+/* Reads what a restore would. -ENOENT, -E_CORRUPT: it is damaged, in the part '*ret_part' or, with 0, perhaps in none. */
+WAITS int backup_check(const struct backups *b, const struct backup_place *place, const struct backup_check *check, uint32_t *ret_part,
+                       struct error *err);
 /* Those that need it are lost: the caller keeps account of them. 0 also when nothing is there. */
 WAITS int backup_delete(const struct backups *b, const struct backup_place *place, struct error *err);
 
 /* --- Sealed backups only. --- */
 
-/* Deletes the backup, and all objects of its series that no remaining backup needs. 'keeps' is asked about the prefix of each backup
+/* In the object service. Deletes the backup, and all objects of its series that no remaining backup needs. 'keeps' is asked about the prefix of each backup
  * without a manifest, which may be in the making. No other deletion in the series, and no backup on top of this one, may be running. */
 WAITS int backup_prune(const struct backups *b, const struct backup_place *place, bool (*keeps)(void *ctx, struct slice prefix), void *ctx,
                        struct error *err);
+/* The same at a target, whose listings may lag or lack anything. */
+struct backup_records {
+    const struct backup_recorded { struct slice prefix; bool finished; } *series;   /* The other backups of the series. */
+    uint32_t count;
+    uint64_t restore;                /* Names the last restore of the records from an older copy; 0: there was none. */
+    bool   (*keeps)(void *ctx, struct slice prefix);
+    void    *ctx;
+};
+WAITS int backup_prune_at_target(const struct backups *b, const struct backup_place *place, const struct backup_records *records,
+                                 struct error *err);
+/* Deletes what crashes and late listings have left at the target before 'before_us': unfinished uploads, and the data of series without
+ * any backup. records->keeps is asked about each series, and records->series is not used. */
+WAITS int backup_sweep_leftovers(const struct backups *b, const struct backup_records *records, uint64_t before_us, struct error *err);
+/* Under Object Lock, keeps all that the backup needs locked for as long as its manifest. '*io_until_us' is the time until which what
+ * 'parent' needs of earlier backups is locked, or 0; afterwards it is that time of this backup. */
+WAITS int backup_lock(const struct backups *b, const struct backup_place *place, struct slice parent, uint64_t *io_until_us,
+                      struct error *err);
 /* The prefixes of all finished backups at the target, in order. 'visit' returns 0 to go on. */
 typedef WAITS int (*backup_visit)(void *ctx, struct slice prefix, struct error *err);
 WAITS int backup_each(const struct backups *b, backup_visit visit, void *ctx, struct error *err);

@@ -1,14 +1,45 @@
-/* proxy/block/backup/inventory.c - finds out whether the objects that a new backup would build on still exist.
+/* proxy/block/backup/inventory.c - finds out whether the objects that a new backup would build on still exist, and are long enough.
  *
  * A backup reads only its parent's newest indexes, so it would not notice that a lifecycle rule or a person has deleted
- * older objects. One listing of the series takes far fewer requests than asking for each of them. */
+ * or cut older objects. One listing of the series takes far fewer requests than asking for each of them. */
 #include <stdlib.h>
 
 #include "proxy/block/backup/private.h"
 
-static size_t bit_of(const struct inventory *inventory, uint32_t link, uint64_t part)
+enum { LISTED_MAX = 1 << 25 }; /* Objects of one chain. */
+
+struct listed_part {
+    uint32_t key, size;
+};
+_Static_assert((uint64_t)BACKUP_CHAIN_MAX *BACKUP_PARTS_MAX <= UINT32_MAX, "a key holds a place and a part");
+
+static uint32_t key_of(uint32_t link, uint64_t part)
 {
-    return (size_t)link * inventory->manifest->part_count + part;
+    return link * BACKUP_PARTS_MAX + (uint32_t)part;
+}
+
+static int by_key(const void *left, const void *right)
+{
+    const struct listed_part *a = left, *b = right;
+
+    return (a->key > b->key) - (a->key < b->key);
+}
+
+static int add_listed(struct inventory *inventory, uint32_t key, uint64_t size, struct error *err)
+{
+    if (inventory->count == LISTED_MAX) /* The others are asked for one by one. */
+        return 0;
+    if (inventory->count == inventory->room) {
+        uint32_t room = inventory->room ? 2 * inventory->room : 64;
+        struct listed_part *more = realloc(inventory->listed, room * sizeof *more);
+        if (more == NULL)
+            return error_set(err, -ENOMEM, "no memory to list a backup's objects");
+        inventory->listed = more;
+        inventory->room = room;
+    }
+    inventory->listed[inventory->count++] =
+        (struct listed_part){key, size < UINT32_MAX ? (uint32_t)size : UINT32_MAX};
+    return 0;
 }
 
 /* "volume-backups/data/SERIES/ID/part-000012" */
@@ -20,7 +51,6 @@ static int note_object(void *ctx, struct slice name, uint64_t size, struct error
     uint8_t id[UUID_BYTES];
     uint64_t part;
 
-    (void)size, (void)err;
     slice_cut(&rest, '/');
     if (!uuid_parse(slice_cut(&rest, '/'), id) || !part_of_name(name, &part) || part >= m->part_count)
         return 0;
@@ -29,10 +59,8 @@ static int note_object(void *ctx, struct slice name, uint64_t size, struct error
 
         if (m->chain[link].prefix.size == 0 || memcmp(m->chain[link].id, id, UUID_BYTES) != 0)
             continue;
-        size_t bit = bit_of(inventory, link, part);
-        inventory->present[bit / 8] |= (uint8_t)(1u << bit % 8);
         inventory->last = link;
-        break;
+        return add_listed(inventory, key_of(link, part), size, err);
     }
     return 0;
 }
@@ -45,33 +73,57 @@ int inventory_take(const struct backups *b, const struct backup_place *place, co
 
     assert(manifest->sealed);
     *ret = (struct inventory){.manifest = manifest};
-    ret->present = calloc(bit_of(ret, manifest->chain_count, 0) / 8 + 1, 1);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const char *start = arena_printf(&arena, SEALED_DATA "%.*s/", SLICE_ARG(series));
-    int rc = start && ret->present ? store_of(b)->each(b, place, start, note_object, ret, err)
-                                   : error_set(err, -ENOMEM, "no memory to list a backup's objects");
+    int rc = start ? store_of(b)->each(b, place, start, note_object, ret, err)
+                   : error_set(err, -ENOMEM, "no memory to list a backup's objects");
     arena_done(&arena);
+    if (ret->count)
+        qsort(ret->listed, ret->count, sizeof *ret->listed, by_key);
     return rc;
 }
 
-int inventory_check(const struct inventory *inventory, const struct part_index *index, struct error *err)
+static uint32_t listed_size(const struct inventory *inventory, uint32_t link, uint32_t part)
+{
+    const struct listed_part wanted = {.key = key_of(link, part)};
+    const struct listed_part *found =
+        inventory->count ? bsearch(&wanted, inventory->listed, inventory->count, sizeof wanted, by_key)
+                         : NULL;
+
+    return found ? found->size : 0;
+}
+
+int inventory_check(const struct backups *b, const struct backup_place *place,
+                    const struct inventory *inventory, const struct part_index *index, struct arena *arena,
+                    struct error *err)
 {
     const struct manifest *m = inventory->manifest;
+    uint64_t end[BACKUP_CHAIN_MAX] = {0};
 
     assert(index->number < m->part_count);
     for (const struct chunk_entry *e = index->entry; e < index->entry + index->count; e++) {
-        size_t bit = bit_of(inventory, e->backup, index->number);
-
         assert(e->backup < m->chain_count);
-        if (!(inventory->present[bit / 8] >> bit % 8 & 1))
-            return error_set(err, -ENOENT, "part %u of the earlier backup %.*s is missing", index->number,
-                             SLICE_ARG(m->chain[e->backup].prefix));
+        if ((uint64_t)e->offset + e->size > end[e->backup])
+            end[e->backup] = (uint64_t)e->offset + e->size;
+    }
+    for (uint32_t link = 0; link < m->chain_count; link++) {
+        if (end[link] <= listed_size(inventory, link, index->number))
+            continue;
+        /* A listing may lag, so the object itself decides. */
+        struct backup_place at = link_place(place, &m->chain[link]);
+        struct stored object;
+        int rc = stored_find(b, &at, part_name(&at, index->number, arena), arena, &object, err);
+        if (rc)
+            return rc;
+        if (object.size < end[link])
+            return error_set(err, -E_CORRUPT, "part %u of the earlier backup %.*s is cut off", index->number,
+                             SLICE_ARG(at.prefix));
     }
     return 0;
 }
 
 void inventory_done(struct inventory *inventory)
 {
-    free(inventory->present);
-    inventory->present = NULL;
+    free(inventory->listed);
+    inventory->listed = NULL;
 }

@@ -374,7 +374,7 @@ WAITS static int store_part(struct mind *m, uint32_t part, struct error *err)
     else
         m->old.count = 0;
     if (rc == 0 && before != BACKUP_PART_NONE && k->parent.sealed)
-        rc = inventory_check(&k->inventory, &m->old, err);
+        rc = inventory_check(team->b, k->r->parent, &k->inventory, &m->old, &m->arena, err);
     if (rc)
         return rc;
     if (k->have[part]) {

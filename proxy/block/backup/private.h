@@ -18,6 +18,7 @@ static inline int64_t soon(const struct backups *b, int64_t ms) { return env_now
 
 #define SEALED_MANIFESTS "volume-backups/manifests/"
 #define SEALED_DATA "volume-backups/data/"
+#define RESTORE_PROBES "restores/"
 
 /* --- Where objects are kept: objects.c and target.c. An object exists whole or not at all. --- */
 struct stored {
@@ -45,6 +46,11 @@ struct backup_store {
 };
 extern const struct backup_store backup_container_store, backup_target_store;
 static inline const struct backup_store *store_of(const struct backups *b) { return b->target ? &backup_target_store : &backup_container_store; }
+
+/* A connection for one task. Giving it back returns the result of its last call, as this module names it. */
+struct target_client;
+WAITS int backup_target_take(struct backup_target *target, struct target_client **ret_client, struct error *err);
+int       backup_target_give(struct backup_target *target, struct target_client *client, int rc, struct error *err);
 
 /* What follows 'start' in a name that a listing of it gave. */
 static inline struct slice name_after(struct slice name, const char *start)
@@ -94,15 +100,21 @@ WAITS int index_read(const struct backups *b, const struct backup_place *place, 
 /* --- inventory.c: the part objects that exist of the backups in a sealed chain. --- */
 struct inventory {
     const struct manifest *manifest;
-    uint8_t               *present;          /* A bit for each place in the chain and each part. */
+    struct listed_part    *listed;           /* By place in the chain, then by part. */
+    uint32_t               count, room;
     uint32_t               last;             /* The place of the object that was listed last. */
 };
 /* Lists the series. Borrows 'manifest'. Call inventory_done() also after a failure. */
 WAITS int inventory_take(const struct backups *b, const struct backup_place *place, const struct manifest *manifest, struct inventory *ret,
                          struct error *err);
-/* -ENOENT: an object is gone that holds data of this index, which is one of the manifest's. */
-int  inventory_check(const struct inventory *inventory, const struct part_index *index, struct error *err);
+/* -ENOENT, -E_CORRUPT: an object is gone or cut off that holds data of this index, which is one of the manifest's. */
+WAITS int inventory_check(const struct backups *b, const struct backup_place *place, const struct inventory *inventory,
+                          const struct part_index *index, struct arena *arena, struct error *err);
 void inventory_done(struct inventory *inventory);
+
+/* --- leftovers.c --- */
+/* -ENOENT: the target's listings have not caught up with that restore of the records, so they may lack a backup that the records lack. */
+WAITS int listing_check(const struct backups *b, uint64_t restore, struct error *err);
 
 /* --- team.c: some tasks that take one part after the other. --- */
 struct team {
@@ -116,6 +128,7 @@ struct team {
     WAITS void *(*mind_new)(struct team *team);     /* NULL: no memory. */
     WAITS void (*mind_free)(void *mind);
     int                        rc;
+    uint32_t                   failed_part;
     struct error               err;
     struct task_group          tasks;
 };

@@ -24,6 +24,9 @@ struct restoring {
     struct disk               *disk;         /* NULL: nothing is written. */
     struct manifest            manifest;
     struct disk_key            key;          /* If chunks hold the disk's ciphertext. */
+    const struct backup_check *check;
+    struct manifest            checked;      /* Of check->checked. Without parts if there is none. */
+    int64_t                    next_read;    /* Under a rate limit. */
 };
 
 /* --- Chunks, on a worker. --- */
@@ -125,9 +128,19 @@ WAITS static void write_run(void *arg, uint32_t i)
 struct mind {
     struct restoring  *restoring;
     struct batch       batch;
-    struct part_index  index;
+    struct part_index  index, checked;
     struct arena       arena;
 };
+
+WAITS static int pace(struct restoring *k, uint32_t bytes)
+{
+    int64_t now = env_now(k->team.b->env), turn = k->next_read > now ? k->next_read : now;
+
+    if (k->check->bytes_per_s == 0)
+        return 0;
+    k->next_read = turn + (int64_t)(bytes * (uint64_t)NS_PER_S / k->check->bytes_per_s);
+    return task_sleep_until(turn);
+}
 
 /* Takes as many of the entries as fit. */
 WAITS static int restore_batch(struct mind *m, const struct stored *object, const struct chunk_entry *e, uint32_t count, struct error *err)
@@ -151,7 +164,9 @@ WAITS static int restore_batch(struct mind *m, const struct stored *object, cons
     b->plain = buf_new(blocks * BACKUP_BLOCK);
     if (b->plain == NULL)
         return error_set(err, -ENOMEM, "no memory to restore a backup");
-    int rc = stored_read(k->team.b, object, e->offset, range, b->packed, err);
+    int rc = pace(k, range);
+    if (rc == 0)
+        rc = stored_read(k->team.b, object, e->offset, range, b->packed, err);
     if (rc == 0)
         rc = env_work(k->team.b->env, WORK_CPU, unpack, b);
     if (rc == 0 && b->rc == 0 && k->disk)
@@ -191,6 +206,36 @@ static int by_position(const void *left, const void *right)
     return a->backup != b->backup ? a->backup - b->backup : (a->offset > b->offset) - (a->offset < b->offset);
 }
 
+static bool is_checked(const struct mind *m, const struct chunk_entry *e, const struct chunk_entry *from)
+{
+    const struct restoring *k = m->restoring;
+
+    for (; from < m->checked.entry + m->checked.count && from->chunk == e->chunk; from++)
+        if (from->offset == e->offset && from->size == e->size && memcmp(from->hash, e->hash, sizeof e->hash) == 0 &&
+            slice_equal(k->checked.chain[from->backup].prefix, k->manifest.chain[e->backup].prefix))
+            return true;
+    return false;
+}
+
+/* Takes the entries out of the index that the intact backup has too. If its index cannot be read, all stay. */
+WAITS static void skip_checked(struct mind *m, uint32_t part)
+{
+    struct restoring         *k = m->restoring;
+    const struct chunk_entry *from = m->checked.entry;
+    uint32_t                  kept = 0;
+
+    if (part >= k->checked.part_count || k->checked.part[part] == BACKUP_PART_NONE ||
+        index_read(k->team.b, k->check->checked, &k->checked, part, &m->arena, &m->checked, &(struct error) { 0 }))
+        return;
+    for (const struct chunk_entry *e = m->index.entry; e < m->index.entry + m->index.count; e++) {
+        while (from < m->checked.entry + m->checked.count && from->chunk < e->chunk)
+            from++;
+        if (!is_checked(m, e, from))
+            m->index.entry[kept++] = *e;
+    }
+    m->index.count = kept;
+}
+
 WAITS static int restore_part(struct team *team, void *mind, uint32_t part, struct error *err)
 {
     struct mind        *m = mind;
@@ -204,6 +249,8 @@ WAITS static int restore_part(struct team *team, void *mind, uint32_t part, stru
     m->index.count = 0;
     if (k->manifest.part[part] != BACKUP_PART_NONE)
         rc = index_read(team->b, k->place, &k->manifest, part, &m->arena, &m->index, err);
+    if (rc == 0 && m->index.count)
+        skip_checked(m, part);
     arena_reset(&m->arena);
     if (rc)
         return rc;
@@ -261,8 +308,8 @@ WAITS static int unlock(struct restoring *k, struct slice wrapped_key, struct er
     return k->manifest.sealed ? 0 : disk_key_unwrap(k->team.b->disks, wrapped_key, &k->key, err);
 }
 
-WAITS int backup_restore(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
-                         const struct backup_watch *watch, struct error *err)
+WAITS static int read_all(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
+                          const struct backup_check *check, uint32_t *ret_part, struct error *err)
 {
     struct restoring *k = calloc(1, sizeof *k);
     struct arena      arena;
@@ -270,10 +317,13 @@ WAITS int backup_restore(const struct backups *b, const struct backup_place *pla
 
     if (!k)
         return error_set(err, -ENOMEM, "no memory to restore a backup");
-    k->team = (struct team) { .b = b, .watch = watch, .work = restore_part, .mind_new = mind_new, .mind_free = mind_free };
+    k->team = (struct team) { .b = b, .watch = &check->watch, .work = restore_part, .mind_new = mind_new, .mind_free = mind_free };
     k->place = place;
-    arena_init(&arena, 4 * (size_t)BACKUP_MANIFEST_MAX);
+    k->check = check;
+    arena_init(&arena, 8 * (size_t)BACKUP_MANIFEST_MAX);
     rc = manifest_read(b, place, &arena, &k->manifest, err);
+    if (rc == 0 && check->checked && manifest_read(b, check->checked, &arena, &k->checked, &(struct error) { 0 }))
+        k->checked.part_count = 0;
     if (rc == 0 && disk)
         rc = disk_open(b->disks, disk, NULL, 0, soon(b, BACKUP_CALL_MS), &k->disk, err);
     if (rc == 0 && disk && disk_size(k->disk) < k->manifest.size)
@@ -281,7 +331,9 @@ WAITS int backup_restore(const struct backups *b, const struct backup_place *pla
     if (rc == 0 && disk)
         rc = unlock(k, wrapped_key, err);
     k->team.parts = k->manifest.part_count;
-    k->team.next = watch && watch->settled < k->team.parts ? watch->settled : 0;
+    k->team.next = check->watch.settled < k->team.parts ? check->watch.settled : 0;
+    if (check->one_part && k->team.parts)
+        k->team.parts = k->team.next + 1;
     k->team.progress = (struct backup_progress) { k->manifest.size, k->team.next * BACKUP_PART, k->manifest.objects, k->manifest.stored_bytes,
                                                   k->team.next };
     if (rc == 0)
@@ -292,6 +344,22 @@ WAITS int backup_restore(const struct backups *b, const struct backup_place *pla
         disk_close(k->disk);
     arena_done(&arena);
     explicit_bzero(&k->key, sizeof k->key);
+    *ret_part = k->team.failed_part;
     free(k);
     return rc;
+}
+
+WAITS int backup_restore(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
+                         const struct backup_watch *watch, struct error *err)
+{
+    struct backup_check all = { .watch = watch ? *watch : (struct backup_watch) { 0 } };
+    uint32_t            part;
+
+    return read_all(b, place, wrapped_key, disk, &all, &part, err);
+}
+
+WAITS int backup_check(const struct backups *b, const struct backup_place *place, const struct backup_check *check, uint32_t *ret_part,
+                       struct error *err)
+{
+    return read_all(b, place, SLICE_NONE, NULL, check, ret_part, err);
 }

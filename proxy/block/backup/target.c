@@ -48,7 +48,7 @@ static int unregistered(const struct backup_target *t, struct error *err)
     return error_set(err, -ENODEV, "the target '%s' is not registered with a bucket for backups", t->name);
 }
 
-WAITS static int take(struct backup_target *t, struct target_client **ret_client, struct error *err)
+int backup_target_take(struct backup_target *t, struct target_client **ret_client, struct error *err)
 {
     const Rs__Target *record = target_find(t->targets, t->name);
 
@@ -62,8 +62,7 @@ WAITS static int take(struct backup_target *t, struct target_client **ret_client
     return rc == -ENOENT ? unregistered(t, err) : rc;
 }
 
-/* Returns the result of the client's last call, as this module names it. */
-static int give(struct backup_target *t, struct target_client *client, int rc, struct error *err)
+int backup_target_give(struct backup_target *t, struct target_client *client, int rc, struct error *err)
 {
     if (t->idles < IDLE_MAX)
         t->idle[t->idles++] = client;
@@ -76,9 +75,9 @@ WAITS static int ask(struct backup_target *t, const struct target_call *call, st
                      struct target_answer *ret_answer, struct error *err)
 {
     struct target_client *client = NULL;
-    int rc = take(t, &client, err);
+    int rc = backup_target_take(t, &client, err);
 
-    return rc ? rc : give(t, client, target_call(client, call, arena, ret_answer, err), err);
+    return rc ? rc : backup_target_give(t, client, target_call(client, call, arena, ret_answer, err), err);
 }
 
 /* --- Writing. --- */
@@ -89,6 +88,7 @@ struct upload {
     struct arena *arena;
     uint8_t *piece;
     size_t size;
+    uint64_t total;
     struct slice id; /* Of the multipart upload, while there is one. */
     const char *etag[PIECES_MAX];
     uint32_t pieces;
@@ -238,6 +238,7 @@ WAITS static int put_bytes(void *put, struct slice bytes, struct error *err)
         size_t size = bytes.size < PIECE_BYTES - u->size ? bytes.size : PIECE_BYTES - u->size;
         memcpy(u->piece + u->size, bytes.data, size);
         u->size += size;
+        u->total += size;
         bytes = slice_from(bytes, size);
     }
     return 0;
@@ -248,13 +249,19 @@ WAITS static int put_finish(const struct backups *b, const struct backup_place *
 {
     struct upload *u = put;
     struct target_call call = {.method = "PUT", .key = u->name, .body = slice_of(u->piece, u->size)};
+    struct target_client *client = NULL;
     struct target_answer answer;
 
     (void)place, (void)type;
-    if (u->pieces == 0)
-        return ask(b->target, &call, u->arena, &answer, err);
-    int rc = send_piece(u, err);
-    return rc ? rc : complete_upload(u, err);
+    int rc = u->pieces ? send_piece(u, err) : upload_result(ask(b->target, &call, u->arena, &answer, err));
+    if (rc == 0 && u->pieces)
+        rc = complete_upload(u, err);
+    if (rc == 0)
+        rc = backup_target_take(b->target, &client, err);
+    if (rc)
+        return rc;
+    rc = target_confirm(client, (const char *)u->name.data, u->total, err);
+    return backup_target_give(b->target, client, rc, err);
 }
 
 WAITS static void put_free(void *put)
@@ -273,17 +280,16 @@ WAITS static void put_free(void *put)
 WAITS static int find(const struct backups *b, const struct backup_place *place, struct slice name,
                       struct arena *arena, struct stored *ret, struct error *err)
 {
-    struct target_call call = {.method = "HEAD", .key = name};
+    struct target_client *client = NULL;
     struct target_answer answer;
-    int rc = ask(b->target, &call, arena, &answer, err);
+    int rc = backup_target_take(b->target, &client, err);
 
     (void)place;
     if (rc)
         return rc;
     *ret = (struct stored){.name = name};
-    if (!slice_u64(slice_str(target_answer_header(&answer, "content-length")), &ret->size))
-        return error_set(err, -E_SYNTAX, "the target does not give the size of '%.*s'", SLICE_ARG(name));
-    return 0;
+    rc = target_head(client, (const char *)name.data, arena, &answer, &ret->size, err);
+    return backup_target_give(b->target, client, rc, err);
 }
 
 WAITS static int read_range(const struct backups *b, const struct stored *object, uint64_t offset,
@@ -292,7 +298,7 @@ WAITS static int read_range(const struct backups *b, const struct stored *object
     struct target_client *client = NULL;
     struct slice body = SLICE_NONE;
     struct arena arena;
-    int rc = take(b->target, &client, err);
+    int rc = backup_target_take(b->target, &client, err);
 
     if (rc)
         return rc;
@@ -304,7 +310,7 @@ WAITS static int read_range(const struct backups *b, const struct stored *object
     if (rc == 0)
         slice_put(to, body);
     arena_done(&arena);
-    return give(b->target, client, rc, err);
+    return backup_target_give(b->target, client, rc, err);
 }
 
 /* --- Listing and deleting. --- */
@@ -328,10 +334,12 @@ WAITS static int each(const struct backups *b, const struct backup_place *place,
 {
     struct listing l = {slice_str(start), visit, ctx};
     struct target_client *client = NULL;
-    int rc = take(b->target, &client, err);
+    int rc = backup_target_take(b->target, &client, err);
 
     (void)place;
-    return rc ? rc : give(b->target, client, target_list(client, start, false, list_one, &l, err), err);
+    return rc ? rc
+              : backup_target_give(b->target, client, target_list(client, start, false, list_one, &l, err),
+                                   err);
 }
 
 WAITS static int remove_object(const struct backups *b, const struct backup_place *place, struct slice name,

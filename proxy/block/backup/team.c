@@ -16,6 +16,8 @@ WAITS static int step(struct team *team, uint32_t me, void *mind, struct error *
     uint64_t left;
     int      rc = team->work(team, mind, part, err);
 
+    if (rc && team->rc == 0)
+        team->failed_part = part;
     if (rc)
         return rc;
     left = team->progress.size - part * BACKUP_PART;

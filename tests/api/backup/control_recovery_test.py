@@ -291,6 +291,8 @@ def test_unfinished_points(cloud, key, vault):
         with Disk(last.base + 9, restored) as disk:
             check(disk.read(0, len(BLOCK)) == BLOCK)
     cloud.start()
+    until('it is told that it has lost the target', lambda: 'target_not_owned' in warnings(cloud))
+    ringstack(cloud, 'cluster', 'volume-backup', 'import', 'far', '--recovery-key', key, '--take-over')
 
 
 def index_ring(cloud):

@@ -231,7 +231,7 @@ def test_new_cloud(new, s3, old_key, backup):
     check(stored(s3) == before, 'a cloud deleted objects that it has not taken over')
     new.command('import', 'far', '--recovery-key', old_key, '--take-over', '--id', backup['id'])
     new.api.delete(path)
-    check(stored(s3) == {}, stored(s3))
+    check(stored(s3, 'volume-backups') == {}, stored(s3))
 
 
 def test_sample(new, s3):

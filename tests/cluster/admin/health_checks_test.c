@@ -12,6 +12,7 @@
 #include "cluster/members/cluster_etcd.h"
 #include "proto/identity.pb-c.h"
 #include "proto/survey.pb-c.h"
+#include "proxy/block/api/backups.h"
 #include "ring/builder.h"
 #include "tests/lib/cloud_model.h"
 
@@ -60,6 +61,7 @@ static void judge(struct cloud_model *m, const struct health_facts *facts, const
     json_decref(facts->classes);
     json_decref(facts->space);
     json_decref(facts->schedules);
+    json_decref(facts->volume_backups);
     json_decref(facts->failures);
     json_decref(facts->hosts);
     json_decref(facts->orphans);
@@ -127,6 +129,20 @@ static void schedule_failed_and_late(struct cloud_model *m)
           "schedule_failed WARN", "over quota");
     judge(m, FACTS(.schedules = json_pack("[{s:b, s:s}]", "late", true, "cause", "not begun")),
           "schedule_late WARN", "not begun");
+}
+
+static void volume_backups_in_trouble(struct cloud_model *m)
+{
+    static const char *const findings[BACKUP_TROUBLES] = {[BACKUP_DAMAGED] = "backup_damaged WARN",
+                                                          [BACKUP_UNVERIFIED] = "backup_unverified WARN",
+                                                          [BACKUP_UNLOCKED] = "backup_unlocked WARN",
+                                                          [BACKUP_NOT_OWNED] = "target_not_owned WARN",
+                                                          [BACKUP_UNKNOWN] = "backups_unknown WARN"};
+
+    quiet_with(m, FACTS(.volume_backups = json_array()));
+    for (int kind = 0; kind < BACKUP_TROUBLES; kind++)
+        judge(m, FACTS(.volume_backups = json_pack("[{s:i, s:s}]", "kind", kind, "cause", "of backup 7")),
+              findings[kind], "of backup 7");
 }
 
 static void etcd_quota(struct cloud_model *m)
@@ -686,6 +702,7 @@ int main(void)
         ON_THREE_MACHINES(etcd_member_down),
         ON_THREE_MACHINES(public_address_down),
         ON_THREE_MACHINES(schedule_failed_and_late),
+        ON_THREE_MACHINES(volume_backups_in_trouble),
         ON_THREE_MACHINES(etcd_quota),
         ON_THREE_MACHINES(backup_overdue),
         ON_THREE_MACHINES(control_backups),

@@ -1,0 +1,315 @@
+/* proxy/block/api/backup_verify.c - verifies backups without being asked, and marks all that damage reaches.
+ *
+ * A backup inherits the time of the last check from its parent, so old data comes due however young the backups that
+ * need it are. One backup is verified at a time, less what it shares with one that has just passed. That is no job of
+ * its record: the backup can be restored or deleted meanwhile. */
+#include <stdlib.h>
+
+#include "base/counter.h"
+#include "base/log.h"
+#include "proxy/block/api/backup_private.h"
+#include "proxy/block/api/message.h"
+#include "proxy/target/state.h"
+
+COUNTER(backup_verifications, "Automatic verifications of volume backups that passed.");
+COUNTER(backups_damaged, "Volume backups in which damage was found.");
+
+#define MINUTE_US INT64_C(60000000)
+
+enum {
+    BYTES_PER_S = 32 * 1024 * 1024,
+    DUE_DAYS = 21,  /* Leaves nine days to finish within 30. */
+    FRESH_DAYS = 3, /* A check spares others their work for so long. */
+    RETRY_MINUTES = 10,
+    RECHECK_DAYS_MAX = 7, /* Between looks at a damaged backup. */
+    TICK_MS = 1000,
+    NOTE_S = 60, /* Between notes of the progress. */
+    RECORDS_ARENA = 32 * 1024 * 1024
+};
+
+/* --- Outcomes. --- */
+
+void backup_tell_damage(struct txn *txn, const Rs__CinderBackup *b)
+{
+    cinder_message_add(txn, &(struct cinder_message){b->project_id, b->request_id, "VOLUME_BACKUP", b->id,
+                                                     MESSAGE_BACKUP_VERIFY, DETAIL_BACKUP_DAMAGED});
+}
+
+void backup_set_damaged(struct txn *txn, Rs__CinderBackup *b)
+{
+    b->check_tried_at = env_wall(txn->mirror->env) / NS_PER_US;
+    if (b->damaged_at == 0)
+        b->damaged_at = b->check_tried_at;
+    if (!b->damaged)
+        backup_tell_damage(txn, b);
+    b->damaged = true;
+    b->status = "error";
+    b->verified_at = b->checked_at = b->check_began_at = b->checked_parts = 0;
+    backup_sealed_close_series(txn, b);
+}
+
+void backup_set_intact(Rs__CinderBackup *b, int64_t checked_at)
+{
+    if (strcmp(b->status, "error") == 0) {
+        b->status = "available";
+        b->fail_reason = "";
+    }
+    b->damaged = false;
+    b->verified_at = b->checked_at = checked_at;
+    b->damaged_at = b->check_tried_at = b->check_began_at = b->checked_parts = 0;
+}
+
+struct outcome {
+    enum { INTACT, DAMAGED, SUSPECT, UNDECIDED, UNDER_WAY } kind;
+    int64_t began_at;
+    uint32_t parts;
+    const char *why;
+};
+
+static int write_outcome(struct rest_call *call)
+{
+    const struct outcome *outcome = call->inside->arg;
+    const struct mirror_record *record = mirror_get(call->mirror, BACKUP, call->param[0]);
+    Rs__CinderBackup *b = record ? rest_copy(call, record) : NULL;
+
+    if (b == NULL || !(backup_is_whole(b) || backup_is_damaged(b)))
+        return call->status;
+    bool restoring = backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE;
+    if (outcome->kind == INTACT) {
+        /* Damage that was found meanwhile counts, and so does a verification that somebody has asked for. */
+        if (b->damaged_at > outcome->began_at || backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
+            return 0;
+        backup_set_intact(b, outcome->began_at);
+    } else if (outcome->kind == DAMAGED && !restoring) {
+        backup_set_damaged(call->txn, b);
+        backup_set_job(b, RS__CINDER_BACKUP_JOB__BACKUP_NOTHING);
+        b->fail_reason = rest_str(call, outcome->why);
+    } else if (outcome->kind == UNDECIDED) {
+        b->check_tried_at = rest_now_us(call);
+    } else if (outcome->kind == UNDER_WAY) {
+        b->check_began_at = outcome->began_at;
+        b->checked_parts = outcome->parts;
+    } else {
+        b->verified_at = b->checked_at = b->check_began_at = b->checked_parts = 0;
+        b->check_tried_at = outcome->kind == DAMAGED ? rest_now_us(call) : 0;
+        b->closed = true;
+    }
+    return rest_put(call, record, &b->base);
+}
+
+WAITS static int commit(struct cinder *cinder, const char *id, const struct outcome *outcome)
+{
+    const struct rest_inside inside = {.param = id, .arg = outcome};
+
+    if (outcome->kind == DAMAGED) {
+        counter_inc(backups_damaged);
+        log_warn("backup.damaged", "backup=%s why=\"%s\"", id, outcome->why);
+    }
+    return rest_inside(&cinder->rest, &inside, write_outcome, &(struct error){0});
+}
+
+/* --- Backups that share objects. --- */
+
+static bool may_share(const Rs__CinderBackup *a, const Rs__CinderBackup *b)
+{
+    return strcmp(a->id, b->id) != 0 && a->sealed == b->sealed && strcmp(a->target, b->target) == 0 &&
+           slice_equal(backup_series(a), backup_series(b));
+}
+
+WAITS static void check_sharer(struct cinder *cinder, const Rs__CinderBackup *b, uint32_t part)
+{
+    const struct backup_check check = {.watch.settled = part, .one_part = true};
+    struct backup_access access;
+    struct error err = {0};
+    int rc = backup_access_open(cinder, b, &access, &err);
+
+    if (rc == 0)
+        rc = backup_check(&access.tools, &access.place, &check, &part, &err);
+    backup_access_close(&access);
+    commit(cinder, b->id,
+           &(struct outcome){.kind = backup_shows_damage(rc) ? DAMAGED : SUSPECT, .why = err.text});
+}
+
+/* The whole one with the next ID after 'after'; NULL: there is none. */
+static const struct mirror_record *next_sharer(const struct mirror *mirror, const Rs__CinderBackup *b,
+                                               const char *after)
+{
+    const struct mirror_record *next = NULL;
+
+    for (const struct mirror_record *r = mirror->first[BACKUP]; r; r = r->after) {
+        const Rs__CinderBackup *other = BACKUP_OF(r);
+
+        if (may_share(other, b) && backup_is_whole(other) && strcmp(other->id, after) > 0 &&
+            (next == NULL || strcmp(other->id, BACKUP_OF(next)->id) < 0))
+            next = r;
+    }
+    return next;
+}
+
+void backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *b, uint32_t part)
+{
+    char after[UUID_TEXT_MAX] = "";
+    struct arena arena;
+
+    if (b->damaged) /* Its damage has been traced. */
+        return;
+    arena_init(&arena, RECORDS_ARENA);
+    while (!task_cancelled()) {
+        const struct mirror_record *record = next_sharer(&cinder->rest.mirror, b, after);
+        const Rs__CinderBackup *other = record ? record_copy(&arena, record->message) : NULL;
+
+        if (other == NULL)
+            break;
+        snprintf(after, sizeof after, "%s", other->id);
+        check_sharer(cinder, other, part);
+        arena_reset(&arena);
+    }
+    arena_done(&arena);
+}
+
+/* --- What is due. Distances are absolute, so that a clock that was set back holds nothing up. --- */
+
+static bool is_due(const struct cinder *cinder, const Rs__CinderBackup *b, int64_t now)
+{
+    int64_t since_try = llabs(now - b->check_tried_at);
+
+    if (backup_job_of(b) != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING)
+        return false;
+    if (b->target[0] && (target_find(cinder->targets, b->target) == NULL ||
+                         target_state(cinder->targets, b->target)->failure[0]))
+        return false;
+    /* A target that had lost its data may get it back. The pauses double. */
+    if (b->damaged && backup_is_damaged(b))
+        return since_try > MINUTE_US && (since_try > llabs(b->check_tried_at - b->damaged_at) ||
+                                         since_try > RECHECK_DAYS_MAX * BACKUP_DAY_US);
+    return backup_is_whole(b) && since_try > RETRY_MINUTES * MINUTE_US &&
+           llabs(now - backup_checked_at(b)) > DUE_DAYS * BACKUP_DAY_US;
+}
+
+/* Damaged ones go last, and one that keeps failing holds up no other. */
+static bool goes_before(const Rs__CinderBackup *a, const Rs__CinderBackup *b)
+{
+    if (a->damaged != b->damaged)
+        return b->damaged;
+    if (a->check_tried_at != b->check_tried_at)
+        return a->check_tried_at < b->check_tried_at;
+    if (backup_checked_at(a) != backup_checked_at(b))
+        return backup_checked_at(a) < backup_checked_at(b);
+    return a->data_timestamp > b->data_timestamp;
+}
+
+static const struct mirror_record *next_due(const struct cinder *cinder)
+{
+    const struct mirror_record *next = NULL;
+    int64_t now = backup_now_us(cinder);
+
+    for (const struct mirror_record *r = cinder->rest.mirror.first[BACKUP]; r; r = r->after)
+        if (is_due(cinder, BACKUP_OF(r), now) && (next == NULL || goes_before(BACKUP_OF(r), BACKUP_OF(next))))
+            next = r;
+    return next;
+}
+
+/* Of those that were checked lately, the one that is nearest in time shares the most. */
+static const struct mirror_record *find_checked(const struct cinder *cinder, const Rs__CinderBackup *b)
+{
+    const struct mirror_record *best = NULL;
+    int64_t now = backup_now_us(cinder), best_distance = INT64_MAX;
+
+    for (const struct mirror_record *r = cinder->rest.mirror.first[BACKUP]; r && !b->damaged; r = r->after) {
+        const Rs__CinderBackup *other = BACKUP_OF(r);
+        int64_t distance = llabs(other->data_timestamp - b->data_timestamp);
+
+        if (may_share(other, b) && backup_is_whole(other) && other->verified_at && distance < best_distance &&
+            llabs(now - other->verified_at) < FRESH_DAYS * BACKUP_DAY_US &&
+            strcmp(other->account, b->account) == 0 && strcmp(other->container, b->container) == 0) {
+            best = r;
+            best_distance = distance;
+        }
+    }
+    return best;
+}
+
+/* --- One verification. --- */
+
+struct verification {
+    struct cinder *cinder;
+    const Rs__CinderBackup *b;
+    int64_t began_at, noted;
+};
+
+WAITS static int note_progress(void *ctx, const struct backup_progress *progress)
+{
+    struct verification *v = ctx;
+    int64_t now = env_now(v->cinder->options.env);
+
+    if (!agent_works(v->cinder->sealed_backups) || !mirror_get(&v->cinder->rest.mirror, BACKUP, v->b->id))
+        return -E_GONE;
+    if (now - v->noted < NOTE_S * NS_PER_S)
+        return 0;
+    v->noted = now;
+    commit(v->cinder, v->b->id,
+           &(struct outcome){.kind = UNDER_WAY, .began_at = v->began_at, .parts = progress->settled});
+    return 0;
+}
+
+static bool is_kept(const struct cinder *cinder, const char *id)
+{
+    const struct mirror_record *record = mirror_get(&cinder->rest.mirror, BACKUP, id);
+
+    return record && (backup_is_whole(BACKUP_OF(record)) || backup_is_damaged(BACKUP_OF(record)));
+}
+
+WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct arena *arena)
+{
+    const struct mirror_record *record = find_checked(cinder, b);
+    const Rs__CinderBackup *checked = record ? record_copy(arena, record->message) : NULL;
+    struct verification v = {cinder, b, backup_now_us(cinder), env_now(cinder->options.env)};
+    struct backup_check check = {.watch = {note_progress, &v, 0}, .bytes_per_s = BYTES_PER_S};
+    struct backup_access access;
+    struct error err = {0};
+    uint32_t part = 0;
+
+    if (b->checked_parts && llabs(v.began_at - b->check_began_at) < DUE_DAYS * BACKUP_DAY_US) {
+        v.began_at = b->check_began_at;
+        check.watch.settled = b->checked_parts;
+    }
+    int rc = backup_access_open(cinder, b, &access, &err);
+    struct backup_place beside = access.place;
+    if (checked) {
+        beside.prefix = slice_str(checked->prefix);
+        check.checked = &beside;
+        v.began_at = checked->verified_at < v.began_at ? checked->verified_at : v.began_at;
+    }
+    if (rc == 0)
+        rc = backup_check(&access.tools, &access.place, &check, &part, &err);
+    backup_access_close(&access);
+    if (rc == -E_GONE || rc == -ECANCELED || !is_kept(cinder, b->id))
+        return rc;
+    if (rc == 0) {
+        counter_inc(backup_verifications);
+        return commit(cinder, b->id, &(struct outcome){.kind = INTACT, .began_at = v.began_at});
+    }
+    if (!backup_shows_damage(rc)) {
+        log_warn("backup.not_verified", "backup=%s error=%s why=\"%s\"", b->id, error_name(rc), err.text);
+        return commit(cinder, b->id, &(struct outcome){.kind = UNDECIDED});
+    }
+    rc = commit(cinder, b->id, &(struct outcome){.kind = DAMAGED, .why = err.text});
+    backup_trace_damage(cinder, b, part);
+    return rc;
+}
+
+void backup_verify_run(void *arg)
+{
+    struct cinder *cinder = arg;
+    bool busy = false;
+
+    while (task_sleep(busy ? NS_PER_MS : TICK_MS * NS_PER_MS) == 0) {
+        const struct mirror_record *record = agent_works(cinder->sealed_backups) ? next_due(cinder) : NULL;
+        struct arena arena;
+
+        arena_init(&arena, RECORDS_ARENA);
+        const Rs__CinderBackup *b = record ? record_copy(&arena, record->message) : NULL;
+        busy = b && verify(cinder, b, &arena) == 0;
+        arena_done(&arena);
+    }
+}

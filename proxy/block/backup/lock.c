@@ -1,0 +1,174 @@
+/* proxy/block/backup/lock.c - extends the Object Lock of the objects that a new backup needs.
+ *
+ * The bucket's default retention locks an object from the time it is written, but later backups need it for longer.
+ * Extending all of them takes two requests each, so they get some slack, which spares the next backups that work. */
+#include "base/task_each.h"
+#include "proxy/aws/auth.h"
+#include "proxy/aws/xml.h"
+#include "proxy/block/backup/private.h"
+#include "proxy/target/client.h"
+
+enum { SLACK_SHARE = 8 /* Of the retention period. */, LOCKS_AT_ONCE = 8, US_PER_SECOND = 1000000 };
+
+struct retention {
+    uint64_t until_us; /* 0: there is none. */
+    bool compliance;
+};
+
+struct locking {
+    const struct backups *b;
+    struct backup_place place; /* Of the backup whose objects are being locked. */
+    const uint8_t *needs;
+    struct retention wanted;
+    int rc;
+    struct error err;
+};
+
+/* 'body' is empty for a GET. */
+WAITS static int ask(const struct backups *b, struct slice name, struct slice body, struct arena *arena,
+                     struct target_answer *ret, struct error *err)
+{
+    const struct http_query query = {SLICE("retention"), SLICE("")};
+    const struct target_call call = {
+        .method = body.size ? "PUT" : "GET", .key = name, .query = &query, .query_count = 1, .body = body};
+    struct target_client *client = NULL;
+    int rc = name.data ? backup_target_take(b->target, &client, err) : -ENOMEM;
+
+    *ret = (struct target_answer){.code = ""};
+    return rc ? rc : backup_target_give(b->target, client, target_call(client, &call, arena, ret, err), err);
+}
+
+WAITS static int read_retention(const struct backups *b, struct slice name, struct arena *arena,
+                                struct retention *ret, struct error *err)
+{
+    struct target_answer answer;
+    struct xml_node *root;
+    int rc = ask(b, name, SLICE_NONE, arena, &answer, err);
+
+    *ret = (struct retention){0};
+    /* A bucket without Object Lock gives 400, and a server without it 501. */
+    if (rc == -E_SYNTAX || strcmp(answer.code, "NoSuchObjectLockConfiguration") == 0)
+        return 0;
+    if (rc)
+        return rc;
+    if (xml_parse(arena, answer.body, NULL, &root, NULL) != 0)
+        return error_set(err, -E_SYNTAX, "the target does not give the retention of '%.*s'", SLICE_ARG(name));
+    ret->compliance = slice_is(xml_word(root, "Mode"), "COMPLIANCE");
+    (void)time_parse(xml_word(root, "RetainUntilDate"), &ret->until_us);
+    return 0;
+}
+
+/* Never shortens or weakens a lock. */
+WAITS static int extend(const struct backups *b, struct slice name, struct retention wanted,
+                        struct arena *arena, struct error *err)
+{
+    uint64_t now_us = (uint64_t)(env_wall(b->env) / NS_PER_US);
+    struct target_answer answer;
+    struct retention has;
+    char until[40];
+    int rc = read_retention(b, name, arena, &has, err);
+
+    if (rc || (has.until_us >= wanted.until_us && has.compliance >= wanted.compliance))
+        return rc;
+    bool compliance = wanted.compliance || (has.compliance && has.until_us > now_us);
+    uint64_t until_us = has.until_us > wanted.until_us ? has.until_us : wanted.until_us;
+    s3_iso_time((until_us + US_PER_SECOND - 1) / US_PER_SECOND * US_PER_SECOND, until);
+    const char *xml =
+        arena_printf(arena,
+                     "<Retention xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Mode>%s</Mode>"
+                     "<RetainUntilDate>%s</RetainUntilDate></Retention>",
+                     compliance ? "COMPLIANCE" : "GOVERNANCE", until);
+    return xml ? ask(b, name, slice_str(xml), arena, &answer, err) : -ENOMEM;
+}
+
+WAITS static void lock_part(void *arg, uint32_t part)
+{
+    struct locking *l = arg;
+    struct error err = {0};
+    struct arena arena;
+
+    if (l->rc || !needs_part(l->needs, part))
+        return;
+    arena_init(&arena, XML_ARENA_BYTES);
+    int rc = extend(l->b, part_name(&l->place, part, &arena), l->wanted, &arena, &err);
+    arena_done(&arena);
+    if (rc && rc != -ENOENT && l->rc == 0) { /* A bit of 'needs' stands for several parts. */
+        l->rc = rc;
+        l->err = err;
+    }
+}
+
+WAITS static int lock_link(const struct backups *b, const struct backup_place *place,
+                           const struct manifest *m, uint32_t link, struct retention wanted,
+                           struct error *err)
+{
+    struct locking l = {b, link_place(place, &m->chain[link]), m->chain[link].needs, wanted, 0, {0}};
+
+    task_each(b->env->sched, "backup.lock", m->part_count, LOCKS_AT_ONCE, lock_part, &l);
+    if (task_cancelled())
+        return -ECANCELED;
+    return l.rc ? error_set(err, l.rc, "%s", l.err.text) : 0;
+}
+
+WAITS static int lock_chain(const struct backups *b, const struct backup_place *place, struct slice parent,
+                            struct retention own, uint64_t *io_until_us, struct arena *arena,
+                            struct error *err)
+{
+    uint64_t now_us = (uint64_t)(env_wall(b->env) / NS_PER_US);
+    bool covered = *io_until_us >= own.until_us;
+    struct retention earlier = {*io_until_us, own.compliance};
+    struct manifest m;
+    int rc = manifest_read(b, place, arena, &m, err);
+
+    if (!covered)
+        earlier.until_us = own.until_us + (own.until_us > now_us ? (own.until_us - now_us) / SLACK_SHARE : 0);
+    for (uint32_t i = 0; rc == 0 && i < m.chain_count; i++) {
+        if (i == m.self)
+            rc = lock_link(b, place, &m, i, own, err);
+        else if (m.chain[i].prefix.size && (!covered || slice_equal(m.chain[i].prefix, parent)))
+            rc = lock_link(b, place, &m, i, earlier, err);
+    }
+    if (rc == 0 && m.has_document)
+        rc = extend(b, data_name(place, "document", arena), own, arena, err);
+    *io_until_us = rc ? 0 : earlier.until_us;
+    return rc;
+}
+
+/* HEAD hides the lock from a key that may not read it, but only a bucket with versions can have one. */
+WAITS static int has_versions(const struct backups *b, struct slice name, struct arena *arena, bool *ret,
+                              struct error *err)
+{
+    struct target_client *client = NULL;
+    struct target_answer answer;
+    uint64_t size;
+    int rc = name.data ? backup_target_take(b->target, &client, err) : -ENOMEM;
+
+    if (rc)
+        return rc;
+    rc = target_head(client, (const char *)name.data, arena, &answer, &size, err);
+    const char *version = target_answer_header(&answer, "x-amz-version-id");
+    *ret = (version[0] && strcmp(version, "null") != 0) ||
+           target_answer_header(&answer, "x-amz-object-lock-mode")[0];
+    return backup_target_give(b->target, client, rc, err);
+}
+
+int backup_lock(const struct backups *b, const struct backup_place *place, struct slice parent,
+                uint64_t *io_until_us, struct error *err)
+{
+    struct retention own = {0};
+    bool versioned = false;
+    struct arena arena;
+
+    assert(b->target && place->key);
+    arena_init(&arena, 4 * (size_t)BACKUP_MANIFEST_MAX);
+    struct slice name = manifest_name(place, &arena);
+    int rc = has_versions(b, name, &arena, &versioned, err);
+    if (rc == 0 && versioned)
+        rc = read_retention(b, name, &arena, &own, err);
+    if (rc == 0 && own.until_us)
+        rc = lock_chain(b, place, parent, own, io_until_us, &arena, err);
+    else
+        *io_until_us = 0;
+    arena_done(&arena);
+    return rc;
+}

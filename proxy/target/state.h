@@ -1,0 +1,35 @@
+/* proxy/target/state.h - what this cloud has found out about a target, and who owns the target's prefix.
+ *
+ * An object below the prefix names the one cloud that may store and delete backups there. On the control loop. */
+#ifndef PROXY_TARGET_STATE_H
+#define PROXY_TARGET_STATE_H
+
+#include "proto/target_state.pb-c.h"
+#include "proxy/target/target.h"
+
+#define TARGET_RESTORE_KEY "target/restore/last"
+
+/* Once, after targets_open(). */
+void targets_set_cluster(struct targets *targets, uint64_t cluster);
+
+/* Never NULL. Borrowed until the next wait. */
+const Rs__TargetState *target_state(const struct targets *targets, const char *name);
+const Rs__TargetRestore *target_last_restore(const struct targets *targets);
+/* Stores what 'change' does to a copy of the state, unless it returns false. */
+WAITS int target_state_change(struct targets *targets, const char *name,
+                              bool (*change)(Rs__TargetState *state, const void *arg), const void *arg);
+
+/* When this cloud becomes the owner. Each includes those before it. */
+enum target_taking {
+    TARGET_TAKE_NEVER,
+    TARGET_TAKE_FREE,      /* Nobody owns the prefix. */
+    TARGET_TAKE_INHERITED, /* The owner is the cluster whose control store was imported here. */
+    TARGET_TAKE_OVER       /* Whoever owns it. */
+};
+/* Asks the target. 0: the prefix is this cloud's. -ENOENT: it is nobody's. -EEXIST: it is another cloud's.
+ * -ENODEV: the target is not registered with a bucket. Otherwise as target_call(). */
+WAITS int target_own(struct targets *targets, const char *name, enum target_taking taking, struct error *err);
+/* After -EEXIST: would TARGET_TAKE_INHERITED succeed? */
+bool target_is_inherited(const struct targets *targets, const char *name);
+
+#endif

@@ -1,0 +1,132 @@
+#!/usr/bin/env tests/python
+"""Backups at a target that loses, hides, damages and denies things, and beside other clouds and older records.
+An argument picks the cases that have it in their function's name."""
+from pathlib import Path
+
+from testkit.cinder_lab import MIB
+from testkit.cloud import check, payload, until, until_seen
+from testkit.fake_s3 import DAY_S, Bucket, Version
+from testkit.faulty_site import SIZE, changed, faulty_site, first_part, run_cases, series
+from testkit.recovery import answer, command
+
+OWNER_SAMPLE = (Path(__file__).parents[2] / 'compat/target-owner.json').read_bytes()
+
+
+def test_outage(site, s3, vault):
+    """A target that is up without its data costs no recovery point"""
+    volume = site.filled(payload(1, SIZE))
+    schedule = site.schedule(volume, '--keep-last', '4')
+    made = [(changed(site, volume, step), site.run_schedule(schedule)) for step in range(2)]
+    newest = made[-1][1]['disks'][0]
+    s3.outage = 404, 'NoSuchBucket'
+    check('NoSuchBucket' in site.command('verify', newest['id'], status=1)[1])
+    check({point['status'] for point in site.points().values()} == {'available'}, site.points())
+    s3.outage = None
+
+    s3.buckets['vault'] = Bucket()
+    site.command('verify', newest['id'], status=1)
+    check({point['status'] for point in site.points().values()} == {'incomplete'}, site.points())
+    answer(site.nova, 'schedule', 'set', schedule, '--enable')
+    check(site.state(schedule)['status'] == 'failed' and newest['id'] in site.warns('backup_damaged'))
+    s3.buckets['vault'] = vault
+    site.run_schedule(schedule)
+    check(site.state(schedule)['status'] == 'ok')
+    command(site.nova, 'schedule', 'delete', schedule)
+    site.pass_time(3600)
+    until_seen('the points are whole again', lambda: [point['status'] for point in site.points().values()],
+               lambda found: found == ['available'] * 3, seconds=30)
+    for contents, point in made:
+        check(site.contents(point['disks'][0], SIZE) == contents)
+    site.warns('backup_damaged', False)
+
+
+def test_lag(site, s3, vault):
+    """A listing that lags costs no backup, and what it hides is freed later"""
+    volume, ((_, full),) = series(site, 1)
+    s3.lagging = True
+    contents, second = changed(site, volume, 5), site.send(volume, incremental=True)
+    third = site.send(volume, incremental=True)
+    check(second['is_incremental'] and third['is_incremental'])
+    for gone, kept in (full, second), (second, third):
+        site.api.delete('/backups/' + gone['id'])
+        check(site.contents(kept, SIZE) == contents)
+    site.api.delete('/backups/' + third['id'])
+    s3.catch_up()
+    check(vault.current(full['id']), 'the listing hid nothing')
+    vault.uploads['abandoned'] = 'site/volume-backups/data/a/b/part-000000', s3.now(), {}
+    site.pass_time(8 * DAY_S)
+    until('the leftovers are gone', lambda: not vault.current(full['id']) and not vault.uploads, 30)
+
+
+def test_hollow(site, s3, vault):
+    """A 200 without a result stores no backup"""
+    volume = site.api.volume()
+    site.fill(volume, 6 * MIB)
+    s3.hollow_completions = 1
+    full = site.send(volume)
+    site.fill(volume, 4096, seed=7)
+    s3.hollow_puts = 1
+    second = site.send(volume, incremental=True)
+    check(s3.hollow_completions == s3.hollow_puts == 0 and second['is_incremental'] and site.status(full) != 'error')
+    check(site.contents(second, 6 * MIB) == site.read(volume, 6 * MIB))
+
+
+def test_cut(site, s3, vault):
+    """The next backup notices a part that was cut, and all that need it are marked"""
+    volume, made = series(site, 3)
+    first_part(vault, made[0][1]).body = b''
+    after = site.send(volume, incremental=True)
+    check(not after['is_incremental'] and site.contents(after, SIZE) == made[-1][0], after)
+    for _, backup in made:
+        site.api.until('/backups/' + backup['id'], 'error')
+    told = {message['resource_uuid'] for message in site.api.ok(200, 'GET', '/messages', version='3.3')['messages']}
+    check(told >= {backup['id'] for _, backup in made}, told)
+
+
+def test_older_store(site, s3, vault):
+    """After older records are restored they come to agree with the target, and delete nothing that it hides"""
+    volume, ((_, gone), (_, kept)) = series(site, 2)
+    saved = site.save_store()
+    site.api.delete('/backups/' + gone['id'])
+    fresh = changed(site, volume, 8), site.send(site.filled(site.read(volume, SIZE)))
+    point = answer(site.nova, 'backup', 'create', '--volume', fresh[1]['volume_id'], '--target', 'far')
+    s3.lagging = True
+    hidden = fresh[0], site.send(volume, incremental=True)
+    site.restore_store(saved)
+    site.api.until('/backups/' + gone['id'], 'error')
+    for backup in gone, kept:
+        site.api.delete('/backups/' + backup['id'])
+    s3.catch_up()
+    site.pass_time(3600)
+    for contents, backup in fresh, hidden:
+        until('it has a record', lambda: site.api.call('GET', '/backups/' + backup['id'])[0] == 200, 30)
+        check(site.contents(backup, SIZE) == contents)
+    until('the point is back', lambda: point['id'] in site.points(), 30)
+
+    vault.keys[f'site/volume-backups/manifests/{gone["id"]}/{gone["id"]}'] = [Version('null', b'?', s3.now())]
+    site.pass_time(3600)
+    check('1 backups' in site.warns('backups_unknown'))
+
+
+def test_second_cloud(site, s3, vault):
+    """A cloud whose prefix was taken over is told so, and neither stores nor deletes there"""
+    volume, made = series(site, 2)
+    with faulty_site(site.clock, s3) as new:
+        refused = new.api.until(new.begin(new.api.volume()), 'error')
+        check('another cloud' in refused['fail_reason'] and new.warns('target_not_owned'), refused)
+        new.command('import', 'far', '--recovery-key', new.key, '--take-over', status=1)
+        check('another cloud' in new.run('target', 'list'), 'a key that opens nothing took the prefix')
+        new.command('import', 'far', '--recovery-key', site.key, '--take-over')
+        new.warns('target_not_owned', False)
+        before = set(vault.current('volume-backups/'))
+        site.api.until(site.begin(volume, incremental=True), 'error')
+        for _, backup in made:
+            site.api.delete('/backups/' + backup['id'])
+        check(set(vault.current('volume-backups/')) == before and site.warns('target_not_owned'))
+        check('another cloud' in site.run('cluster', 'backups', '--now', status=None))
+        check(new.contents(made[1][1], SIZE) == made[1][0])
+    vault.current('owner')['site/owner'].body = OWNER_SAMPLE
+    check('00000000000000ab' in site.api.until(site.begin(volume), 'error')['fail_reason'])
+
+
+run_cases(test_outage, test_lag, test_hollow, test_cut, test_older_store, test_second_cloud)
