@@ -12,6 +12,7 @@
 #include "cluster/admin/login_calls.h"
 #include "cluster/admin/node_calls.h"
 #include "cluster/admin/reconcile.h"
+#include "cluster/admin/replication_calls.h"
 #include "cluster/admin/target_calls.h"
 #include "cluster/admin/project_calls.h"
 #include "cluster/admin/traffic.h"
@@ -133,6 +134,10 @@ const struct admin_call admin_calls[] = {
     {GET("/targets", "/targets", target_call_list)},
     {POST("/targets/add", "/targets/add", target_call_add), .members = {TARGET}},
     {POST("/targets/set", "/targets/set", target_call_set), .members = {TARGET}},
+    {POST("/replication/resync", "/replication/resync", replication_call_resync),
+     .members = {M("project", TEXT, ADMIN_REQUIRED), M("bucket", TEXT, ADMIN_REQUIRED)}},
+    {GET("/replication/failed", "/replication/failed", replication_call_failed),
+     .members = {M("project", TEXT, ADMIN_REQUIRED), M("bucket", TEXT, ADMIN_REQUIRED), M("marker", TEXT, 0), M("version_marker", TEXT, 0)}},
     {POST("/targets/check", "/targets/check", target_call_check), .members = {NAME}},
     {POST("/targets/remove", "/targets/remove", target_call_remove), .members = {NAME}},
 

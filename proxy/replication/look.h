@@ -11,8 +11,13 @@ enum {
     LOOK_BODY_S = 24 * 3600,
     LOOK_SMALL_BYTES = 256 * 1024, /* More needs one of the few places for streams. */
     LOOK_HEADERS_MAX = 128,
-    CLOCKS_APART_S = 60
+    CLOCKS_APART_S = 60,
+    VERSIONED_SLOTS = 16
 };
+
+/* Rs__Event.rule of a walk and of the names that it queues: their copies are compared with the source. */
+#define COMPARE_NOW "compare"
+#define COMPARE_SLOWLY "audit"
 
 /* A queue row that led to the look. */
 struct look_cause {
@@ -20,6 +25,7 @@ struct look_cause {
     bool seen;     /* Its change is known to be over. */
     bool met;      /* The present pass over the versions has met it. */
     bool repeated; /* An earlier look has sent what there was. */
+    bool compared; /* If it asks for a comparison, that is done. */
     struct look_cause *next;
 };
 
@@ -34,6 +40,11 @@ struct look_target {
     uint64_t accepted; /* Changes that it took. */
     uint64_t answers;  /* That showed it to be up. */
     bool keeps_ids;    /* As of the last version that it took. */
+    uint64_t page_us;  /* When the last page of a slow comparison is due. */
+    struct {
+        uint64_t destination;
+        int64_t until;
+    } versioned[VERSIONED_SLOTS]; /* Destinations that had versioning a moment ago. */
 };
 
 struct look {
@@ -65,6 +76,15 @@ WAITS int look_walk(struct look *look);
 /* Is this version one that a rule for existing objects still has to send? */
 bool look_is_existing(const Rs__ReplicationRules *rules, const Rs__ReplicationRule *any, struct slice name,
                       const Rs__ObjectMeta *meta);
+
+const struct replicator_options *replicator_options(const struct replicator *replicator);
+
+/* audit.c: begins the comparison of all replicas at the target when that is due. */
+WAITS int replication_audit(struct look_target *target);
+/* Queues a page of a comparison, from the name after 'after'. 'slow' gives a slow one its turn; NULL: at once. */
+WAITS int compare_queue(const struct replicator_options *options, const char *target, struct slice account,
+                        struct slice container, struct slice after, struct look_target *slow,
+                        struct error *err);
 
 /* --- Requests (request.c) --- */
 
@@ -118,5 +138,14 @@ WAITS int s3_copy_send(struct s3_copy *copy);
 WAITS int s3_copy_abort(struct s3_copy *copy);
 /* 'parts': bits of enum replica_part. */
 WAITS int s3_copy_edit(struct s3_copy *copy, uint32_t parts);
+
+/* --- What the destination has (s3_check.c) --- */
+
+/* Refuses a destination without versioning, where a write would replace the copy before it. */
+WAITS int s3_check_versioning(struct s3_copy *copy, bool fresh);
+/* The same refusal, after an answer that shows it. */
+int s3_refuse_unversioned(struct s3_copy *copy);
+/* '*ret_lost' only if the destination says that it lacks 'remote', or has other bytes under that ID. */
+WAITS int s3_check_copy(struct s3_copy *copy, bool *ret_lost);
 
 #endif

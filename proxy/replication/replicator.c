@@ -171,6 +171,9 @@ static int job_add(struct feed *f, const struct event_entry *entry, struct arena
 
 static bool same_name(const struct job *a, const struct job *b)
 {
+    if (a->event->type == REPLICATE_CONTAINER &&
+        !slice_equal(pb_slice(a->event->rule), pb_slice(b->event->rule)))
+        return false; /* Walks of different kinds do different work. */
     return a->hash == b->hash &&
            (a->event->type == REPLICATE_CONTAINER) == (b->event->type == REPLICATE_CONTAINER) &&
            slice_equal(pb_slice(a->event->key), pb_slice(b->event->key)) &&
@@ -224,8 +227,11 @@ static struct look_cause *take_jobs(struct feed *f, struct job *first)
             continue;
         assert(!job->running);
         job->running = true;
-        job->cause = (struct look_cause){
-            .event = job->event, .seen = job->cause.seen, .repeated = job->idle, .next = causes};
+        job->cause = (struct look_cause){.event = job->event,
+                                         .seen = job->cause.seen,
+                                         .compared = job->cause.compared,
+                                         .repeated = job->idle,
+                                         .next = causes};
         causes = &job->cause;
         /* One that reaches much further than a write can take was queued before the clocks were set back. */
         const Rs__EventIntent *intent = job->event->intent;
@@ -688,6 +694,18 @@ WAITS static void targets_task(void *arg)
     }
 }
 
+WAITS static void audit_task(void *arg)
+{
+    struct replicator *r = arg;
+
+    for (int pause_s = 1; task_sleep(pause_s * NS_PER_S) == 0 && !r->stopping;) {
+        pause_s = 1;
+        for (uint32_t i = 0; i < r->feed_count; i++)
+            if (is_leased(r->feeds[i]) && replication_audit(&r->feeds[i]->target) != 0)
+                pause_s = LOG_EVERY_S;
+    }
+}
+
 int replicator_start(const struct replicator_options *options, struct replicator **ret_replicator,
                      struct error *err)
 {
@@ -699,6 +717,8 @@ int replicator_start(const struct replicator_options *options, struct replicator
     r->options = *options;
     r->env = options->queues->env;
     int rc = env_spawn(r->env, "replication", targets_task, r);
+    if (rc == 0)
+        rc = env_spawn(r->env, "replication.audit", audit_task, r);
     return rc ? error_set(err, rc, "the task of replication cannot start: %s", error_text(rc)) : 0;
 }
 
@@ -723,6 +743,11 @@ struct replicator *replicator_free(struct replicator *replicator)
 bool replicator_supported(const struct replicator *replicator)
 {
     return replicator && replicator->options.supported(replicator->options.ctx);
+}
+
+const struct replicator_options *replicator_options(const struct replicator *replicator)
+{
+    return &replicator->options;
 }
 
 struct targets *replicator_targets(const struct replicator *replicator)

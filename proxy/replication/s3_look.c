@@ -8,6 +8,7 @@
 COUNTER(replication_versions, "Versions and delete markers that were copied to a target.");
 COUNTER(replication_adopted, "Versions that were found at their target after an attempt of unknown outcome.");
 COUNTER(replication_abandoned, "Versions and objects that can never be copied to their target.");
+COUNTER(replication_lost, "Versions that a comparison did not find at their destination, and queued again.");
 
 enum {
     DUE_MAX = 256,    /* Versions in one look. */
@@ -29,6 +30,7 @@ struct survey {
     const Rs__ReplicationRule *destinations[REPLICATION_DESTINATIONS_MAX], *destination;
     uint32_t destination_count;
     bool has_orphans;
+    bool again;              /* A version that was sent is owed again. */
     struct due due[DUE_MAX]; /* A ring, which ends up with the oldest. */
     uint32_t count, quiet;
     struct version_ref newest_sent;
@@ -262,7 +264,8 @@ WAITS static int find_current(struct s3_copy *copy)
     struct search search = {copy->rule, target_answer_header(&request->answer, "x-amz-version-id"), false};
     /* An ID like ours is another Ringstack's, which tells equal versions apart by itself. */
     struct version_ref ours;
-    if (version_parse(slice_str(search.remote), &ours) == 0)
+    if (!search.remote[0] || strcmp(search.remote, "null") == 0 ||
+        version_parse(slice_str(search.remote), &ours) == 0)
         return 0;
     rc = object_each_version(look->objects, look->container, look->name, NULL, search_version, &search,
                              look_deadline(look), &look->err);
@@ -300,6 +303,16 @@ WAITS static int find_copy(struct s3_copy *copy)
 
 /* --- One version --- */
 
+/* An older version that arrives later would hide the newest. */
+WAITS static int owe_newest_again(struct survey *s)
+{
+    struct version_ref newest = s->newest_sent;
+
+    s->newest_sent.given = false;
+    s->again = s->again || newest.given;
+    return newest.given ? note(s->look, &newest, NULL, owe_again, s) : 0;
+}
+
 WAITS static int send_whole(struct survey *s, const struct due *due, struct s3_copy *copy,
                             const Rs__ReplicaState *state, uint32_t *io_owed)
 {
@@ -309,13 +322,10 @@ WAITS static int send_whole(struct survey *s, const struct due *due, struct s3_c
 
     if (rc)
         return rc;
-    if (first && due->overtaken && state && state->failed)
-        return -ENOTSUP; /* It would hide the newer one. */
-    if (first && due->overtaken && s->newest_sent.given) {
-        rc = note(look, &s->newest_sent, NULL, owe_again, s);
-        s->newest_sent.given = false;
-        s->count += DUE_MAX; /* Another look is needed. */
-    }
+    /* One that was refused may be refused again, which must not cost a copy of the newest each time. */
+    bool hides = first && due->overtaken, refused = state && state->failed;
+    if (hides && !refused)
+        rc = owe_newest_again(s);
     if (rc == 0 && first)
         rc = find_copy(copy);
     if (rc == 0 && first && copy->remote) {
@@ -325,6 +335,10 @@ WAITS static int send_whole(struct survey *s, const struct due *due, struct s3_c
         rc = s3_copy_send(copy);
         counter_add(replication_versions, rc == 0);
     }
+    if (hides && refused && (rc == 0 || look->blame == BLAME_UNREACHABLE)) {
+        int noted = owe_newest_again(s);
+        rc = rc ? rc : noted;
+    }
     if (rc)
         return rc;
     look->target->keeps_ids = strcmp(copy->remote, copy->id) == 0;
@@ -332,12 +346,28 @@ WAITS static int send_whole(struct survey *s, const struct due *due, struct s3_c
     return 0;
 }
 
+/* Of a copy whose object has been read. */
+static void name_copy(struct s3_copy *copy, const struct survey *s)
+{
+    const Rs__ObjectMeta *meta = copy->object.meta;
+    const Rs__ReplicaState *state = replica_state(meta, s->destination);
+    struct look *look = s->look;
+    uint8_t id[VERSION_BYTES];
+
+    copy->rule = replication_rule_for(s->rules, s->destination, look->name, meta);
+    if (!copy->rule)
+        copy->rule = s->destination;
+    replica_id(meta, id);
+    hex_encode(copy->id, id, sizeof id);
+    if (state && (state->same_id || state->remote_version.len))
+        copy->remote = state->same_id ? copy->id : arena_str(&look->arena, pb_slice(state->remote_version));
+}
+
 /* 'current': the version, if the survey has read it. */
 WAITS static int send_version(struct survey *s, const struct due *due, const struct object *current)
 {
     struct look *look = s->look;
     struct s3_copy copy = {.look = look};
-    uint8_t id[VERSION_BYTES];
     int rc = 0;
 
     if (current)
@@ -355,13 +385,7 @@ WAITS static int send_version(struct survey *s, const struct due *due, const str
     copy.ctx = &outcome;
     if (state && state->upload.len)
         copy.upload = arena_str(&look->arena, pb_slice(state->upload));
-    copy.rule = replication_rule_for(s->rules, s->destination, look->name, meta);
-    if (!copy.rule)
-        copy.rule = s->destination;
-    replica_id(meta, id);
-    hex_encode(copy.id, id, sizeof id);
-    if (state && (state->same_id || state->remote_version.len))
-        copy.remote = state->same_id ? copy.id : arena_str(&look->arena, pb_slice(state->remote_version));
+    name_copy(&copy, s);
 
     uint32_t owed = outcome.owed;
     rc = owed & REPLICA_OBJECT ? send_whole(s, due, &copy, state, &outcome.owed) : 0;
@@ -391,13 +415,95 @@ WAITS static int send_version(struct survey *s, const struct due *due, const str
     return rc;
 }
 
+/* --- Comparing --- */
+
+struct comparison {
+    struct survey *survey;
+    bool replicas; /* Also versions that came from another cluster. */
+    struct version_ref after, versions[DUE_MAX];
+    uint32_t count;
+};
+
+static bool add_settled(void *ctx, const Rs__ObjectMeta *meta)
+{
+    struct comparison *c = ctx;
+    const struct survey *s = c->survey;
+    const Rs__ReplicaState *state = replica_state(meta, s->destination);
+    const Rs__ReplicationRule *rule = replication_rule_for(s->rules, s->destination, s->look->name, meta);
+    struct version_ref version = replica_ref(meta);
+
+    if (!state || (state->owed & REPLICA_OBJECT) ||
+        (c->after.given && memcmp(version.id, c->after.id, VERSION_BYTES) >= 0))
+        return true;
+    if (!meta_is_replica(meta) || (c->replicas && rule && rule->existing))
+        c->versions[c->count++] = version;
+    return c->count < DUE_MAX;
+}
+
+static int forget_copy(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
+{
+    Rs__ReplicaState *state = replica_state(meta, ((const struct survey *)ctx)->destination);
+
+    if (state)
+        state->same_id = false;
+    return owe_again(ctx, arena, meta, expires_s);
+}
+
+WAITS static int compare_version(struct survey *s, const struct version_ref *version)
+{
+    struct look *look = s->look;
+    struct s3_copy copy = {.look = look};
+    bool lost = true; /* A version that was given up gets another try. */
+
+    arena_reset(&look->arena);
+    int rc = object_read_version(look->objects, look->container, look->name, version, ROW_FULL,
+                                 look_deadline(look), &look->arena, &copy.object, &look->err);
+    if (rc && !(rc == -ENOENT && copy.object.meta))
+        return rc == -ENOENT ? 0 : rc;
+    name_copy(&copy, s);
+    rc = copy.remote ? s3_check_copy(&copy, &lost) : 0;
+    if (rc || !lost)
+        return rc;
+    counter_add(replication_lost, copy.remote != NULL);
+    return note(look, version, NULL, forget_copy, s);
+}
+
+/* Makes the versions owed again that the destination lacks. A slow comparison leaves replicas alone, or it would
+ * bring a version back to the cluster in which its owner has deleted it. */
+WAITS static int compare_destination(struct survey *s)
+{
+    struct look *look = s->look;
+    struct comparison c = {.survey = s};
+    bool wanted = false;
+    int rc = 0;
+
+    for (const struct look_cause *cause = look->causes; cause; cause = cause->next) {
+        bool now = slice_is(pb_slice(cause->event->rule), COMPARE_NOW);
+        c.replicas = c.replicas || now;
+        wanted =
+            wanted || (!cause->compared && (now || slice_is(pb_slice(cause->event->rule), COMPARE_SLOWLY)));
+    }
+    while (rc == 0 && wanted) {
+        c.count = 0;
+        rc = object_each_version(look->objects, look->container, look->name, NULL, add_settled, &c,
+                                 look_deadline(look), &look->err);
+        for (uint32_t i = 0; rc == 0 && i < c.count; i++)
+            rc = compare_version(s, &c.versions[i]);
+        wanted = c.count == DUE_MAX;
+        c.after = c.versions[DUE_MAX - 1];
+    }
+    return rc;
+}
+
+/* --- A name --- */
+
 /* '*ret_current' is in the look's arena. It has no 'meta' if there is none, or it has expired. */
 WAITS static int run_survey(struct survey *s, struct object *ret_current)
 {
     struct look *look = s->look;
 
     s->count = s->quiet = 0;
-    s->newest_sent.given = false;
+    s->newest_sent.given = s->again = false;
     for (struct look_cause *cause = look->causes; cause; cause = cause->next)
         cause->met = false;
     arena_reset(&look->arena);
@@ -435,9 +541,10 @@ WAITS static int serve_destination(struct survey *s)
     }
     if (rc)
         return rc;
-    if (refusal.code)
+    if (refusal.code && !s->again)
         return look_refuse(look, refusal.code, refusal.text);
-    return s->count > DUE_MAX ? -EAGAIN : 0;
+    look->blame = BLAME_HERE;
+    return s->again || s->count > DUE_MAX ? -EAGAIN : 0;
 }
 
 WAITS static int serve_all(struct survey *s)
@@ -447,6 +554,19 @@ WAITS static int serve_all(struct survey *s)
 
     s->destination_count = replication_destinations(s->rules, look->target->name, s->destinations);
     s->has_orphans = s->destination_count == 0;
+    for (uint32_t i = 0; i < s->destination_count; i++) {
+        s->destination = s->destinations[i];
+        int rc = compare_destination(s);
+        if (rc && look->blame != BLAME_REFUSED)
+            return rc;
+        if (rc) {
+            refusal = look->err;
+            refusal.code = rc;
+        }
+        look->blame = BLAME_HERE;
+    }
+    for (struct look_cause *cause = look->causes; cause && !refusal.code; cause = cause->next)
+        cause->compared = true;
     for (uint32_t i = 0; i < s->destination_count + s->has_orphans; i++) {
         s->destination = i < s->destination_count ? s->destinations[i] : NULL;
         int rc = serve_destination(s);

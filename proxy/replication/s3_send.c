@@ -49,7 +49,7 @@ static void add_origin(struct look_request *request, const struct s3_copy *copy,
     look_header(request, REPLICA_HEADER, slice_str(text));
 }
 
-/* Whoever deletes a copy at the target does not get it back. */
+/* A Ringstack refuses the ID of a deleted version for as long as it remembers the deletion. */
 static bool was_deleted_there(const struct look_request *request)
 {
     return request && request->answer.status == 404 && strcmp(request->answer.code, "NoSuchVersion") == 0;
@@ -242,14 +242,20 @@ WAITS static int commit(struct s3_copy *copy, struct look_request *request)
 {
     int rc = look_send(request);
 
-    if (was_deleted_there(request)) {
+    if (was_deleted_there(request) && !meta_is_replica(copy->object.meta))
+        return look_refuse(copy->look, -E_SYNTAX, "the version was lately deleted at the destination");
+    if (was_deleted_there(request)) { /* Perhaps by its owner, in the cluster that it came from. */
         copy->remote = copy->id;
         return 0;
     }
     if (rc)
         return rc;
     const char *version = target_answer_header(&request->answer, "x-amz-version-id");
-    copy->remote = version[0] && strlen(version) <= REMOTE_VERSION_MAX ? version : "null";
+    if (strcmp(version, "null") == 0 || (!version[0] && !copy->object.meta->delete_marker))
+        return s3_refuse_unversioned(copy);
+    if (strlen(version) > REMOTE_VERSION_MAX)
+        return -ENOTSUP;
+    copy->remote = version[0] ? version : "null";
     return 0;
 }
 
@@ -464,12 +470,16 @@ int s3_copy_send(struct s3_copy *copy)
                         .checksum = meta->checksum.len ? meta->checksum_kind : CHECKSUM_NONE,
                         .parts.limit = XML_BYTES_MAX};
 
+    /* A Ringstack refuses the write by itself. A deletion's answer does not show that it has destroyed a copy. */
+    int rc = copy->look->target->keeps_ids ? 0 : s3_check_versioning(copy, meta->delete_marker);
+    if (rc)
+        return rc;
     if (meta->delete_marker) {
         struct look_request *request = s3_copy_request(copy, "DELETE");
         add_origin(request, copy, meta->modified_us);
         return commit(copy, request);
     }
-    int rc = open_content(&s);
+    rc = open_content(&s);
     if (rc == 0)
         rc = send_content(&s);
     manifest_close(&s.manifest);

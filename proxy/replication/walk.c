@@ -1,4 +1,4 @@
-/* Queues the objects that a container had before it was replicated; see look.h. */
+/* Queues the objects that a container had before it was replicated, and those to compare; see look.h. */
 #include "proxy/replication/look.h"
 
 enum { PAGE = 128, WRITERS = 8 };
@@ -21,6 +21,7 @@ struct walk {
     struct look *look;
     struct slice names[PAGE];
     uint32_t count, next;
+    struct slice compare; /* How; empty: not at all. */
     int rc;
 };
 
@@ -43,6 +44,7 @@ WAITS static void queue_names(void *arg)
     while (walk->rc == 0 && walk->next < walk->count) {
         Rs__Event event = RS__EVENT__INIT;
         event.key = pb_data(walk->names[walk->next++]);
+        event.rule = pb_data(walk->compare);
         int rc = queue(walk->look, &event);
         if (rc)
             walk->rc = rc;
@@ -59,7 +61,8 @@ static void choose_names(struct walk *walk, const Rs__ReplicationRules *rules,
         /* The page may end amid the versions of its last name. */
         bool wanted = rules->n_rules == 0 || (page->more && item + 1 == page->items + page->count);
         for (uint32_t i = 0; i < count && !wanted; i++)
-            wanted = look_is_existing(rules, destinations[i], item->name, item->meta);
+            wanted = replica_state(item->meta, destinations[i]) ||
+                     look_is_existing(rules, destinations[i], item->name, item->meta);
         if (wanted && !(walk->count && slice_equal(walk->names[walk->count - 1], item->name)))
             walk->names[walk->count++] = item->name;
     }
@@ -67,12 +70,13 @@ static void choose_names(struct walk *walk, const Rs__ReplicationRules *rules,
 
 static bool wants_walk(const struct look *look, const Rs__ReplicationRules *rules)
 {
+    bool asked = look->causes->event->rule.len > 0;
     struct sync_to to;
 
     if (sync_to_parse(container_document(look->container, SYNC_TO_DOCUMENT), &to))
         return strcmp(to.target, look->target->name) == 0;
     for (size_t i = 0; i < rules->n_rules; i++)
-        if (rules->rules[i]->enabled && rules->rules[i]->existing &&
+        if (rules->rules[i]->enabled && (asked || rules->rules[i]->existing) &&
             strcmp(rules->rules[i]->target, look->target->name) == 0)
             return true;
     return false;
@@ -95,10 +99,17 @@ int look_walk(struct look *look)
                                   &page, &look->err);
     if (rc)
         return rc;
+    bool slow = slice_is(pb_slice(look->causes->event->rule), COMPARE_SLOWLY);
+    if (rules->n_rules)
+        walk.compare = slow ? SLICE(COMPARE_SLOWLY) : SLICE(COMPARE_NOW);
     choose_names(&walk, rules, &page);
     env_parallel(look->env, "replication.walk", WRITERS, queue_names, &walk);
     if (walk.rc || !page.more || page.count == 0)
         return walk.rc;
+    if (look->causes->event->rule.len)
+        return compare_queue(look->target->options, look->target->name, look->container->account,
+                             look->container->name, page.items[page.count - 1].name,
+                             slow ? look->target : NULL, &look->err);
     rest.type = REPLICATE_CONTAINER;
     rest.key = pb_data(page.items[page.count - 1].name);
     return queue(look, &rest);

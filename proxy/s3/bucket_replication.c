@@ -1,7 +1,9 @@
 /* PutBucketReplication, GetBucketReplication and DeleteBucketReplication. */
 #include "proxy/aws/xml.h"
+#include "proxy/replication/compare.h"
 #include "proxy/s3/config.h"
 #include "proxy/s3/replication.h"
+#include "proxy/target/claim.h"
 
 #define SHOWN_DOCUMENT SLICE("replication-xml")
 
@@ -110,19 +112,36 @@ WAITS static int ask_enabled(struct s3_call *c, struct target_client *client, co
     return refuse_because(c, S3_INVALID_REQUEST, &why);
 }
 
-WAITS static int check_destination(struct s3_call *c, const struct container *container, const char *project,
-                                   const Rs__ReplicationRule *rule)
+static int refuse_claim(struct s3_call *c, int rc, const struct error *why)
+{
+    if (rc == -E_FORBIDDEN || rc == -E_LIMIT || rc == -ENOENT)
+        return refuse_because(c, rc == -E_FORBIDDEN ? S3_ACCESS_DENIED : S3_INVALID_REQUEST, why);
+    return rc;
+}
+
+/* Destinations that the project does not have yet. They are claimed only when nothing else can refuse the rules. */
+struct claims {
+    const char *project;
+    const Rs__ReplicationRule *rules[REPLICATION_DESTINATIONS_MAX];
+    uint32_t count, made;
+};
+
+WAITS static int check_destination(struct s3_call *c, const struct container *container,
+                                   struct claims *claims, const Rs__ReplicationRule *rule)
 {
     struct targets *targets = replicator_targets(c->s3->replicator);
     struct target_client *client = NULL;
     bool versioned = false, locked = true;
     struct error why;
-    int rc = target_claim_bucket(targets, rule->target, project, rule->bucket, &why);
+    int rc = target_may_claim(targets, rule->target, claims->project, rule->bucket, &why);
 
-    if (rc == -E_FORBIDDEN || rc == -E_LIMIT || rc == -ENOENT)
-        return refuse_because(c, rc == -E_FORBIDDEN ? S3_ACCESS_DENIED : S3_INVALID_REQUEST, &why);
+    if (rc == -E_FORBIDDEN && replication_release_claims(c->s3->replicator) == 0)
+        rc = target_may_claim(targets, rule->target, claims->project, rule->bucket, &why);
+    if (rc && rc != -EALREADY)
+        return refuse_claim(c, rc, &why);
     if (rc == 0)
-        rc = target_client_open(targets, c->rq->env, rule->target, &client, &c->err);
+        claims->rules[claims->count++] = rule;
+    rc = target_client_open(targets, c->rq->env, rule->target, &client, &c->err);
     if (rc == 0)
         rc = ask_enabled(c, client, rule, "versioning", "Status", &versioned);
     if (rc == 0 && container->config->lock)
@@ -148,7 +167,8 @@ static bool is_in_use(const Rs__ReplicationRules *old, const Rs__ReplicationRule
 }
 
 WAITS static int check_rules(struct s3_call *c, const struct container *container,
-                             const Rs__ReplicationRules *rules, const char *role_target)
+                             const Rs__ReplicationRules *rules, const char *role_target,
+                             struct claims *claims)
 {
     const Rs__ReplicationRule *destinations[REPLICATION_DESTINATIONS_MAX];
     const Rs__ReplicationRules *old = replication_rules(container, c->arena);
@@ -156,6 +176,7 @@ WAITS static int check_rules(struct s3_call *c, const struct container *containe
 
     if (!old || !project)
         return -ENOMEM;
+    claims->project = project;
     if (container->config->versioning != VERSIONING_ENABLED)
         return s3_errorf(c, S3_INVALID_REQUEST,
                          "Versioning must be 'Enabled' on the bucket to apply a replication configuration.");
@@ -171,8 +192,38 @@ WAITS static int check_rules(struct s3_call *c, const struct container *containe
     /* Rules can be changed while a destination that they have already is down. */
     for (uint32_t i = replication_destinations(rules, NULL, destinations); rc == 0 && i--;)
         if (!is_in_use(old, destinations[i]))
-            rc = check_destination(c, container, project, destinations[i]);
+            rc = check_destination(c, container, claims, destinations[i]);
     return rc;
+}
+
+WAITS static int make_claims(struct s3_call *c, struct claims *claims)
+{
+    for (; claims->made < claims->count; claims->made++) {
+        const Rs__ReplicationRule *rule = claims->rules[claims->made];
+        struct error why;
+        int rc = target_claim_bucket(replicator_targets(c->s3->replicator), rule->target, claims->project,
+                                     rule->bucket, &why);
+        if (rc)
+            return refuse_claim(c, rc, &why);
+    }
+    return 0;
+}
+
+/* Unless the rules may be stored after all, by this request or by another. */
+WAITS static void undo_claims(struct s3_call *c, const struct container *container,
+                              const struct claims *claims, int rc)
+{
+    struct container *fresh;
+
+    if (claims->made == 0 || (rc < 0 && rc != -E_STALE && error_http(rc) >= 500) ||
+        container_open(c->os, container->account, container->name, true, s3_deadline(c), &fresh, NULL) != 0)
+        return;
+    const Rs__ReplicationRules *stored = replication_rules(fresh, c->arena);
+    container_unref(fresh);
+    for (uint32_t i = 0; stored && i < claims->made; i++)
+        if (!is_in_use(stored, claims->rules[i]))
+            (void)target_release_bucket(replicator_targets(c->s3->replicator), claims->rules[i]->target,
+                                        claims->project, claims->rules[i]->bucket);
 }
 
 /* The targets that are to get existing objects. */
@@ -217,6 +268,7 @@ int s3_put_bucket_replication(struct s3_call *c, struct container *container, vo
     struct text shown = {.limit = DOCUMENT_BYTES_MAX};
     Rs__ReplicationRules *rules = NULL;
     const char *role_target = "";
+    struct claims claims = {0};
     struct shard_stats stats;
     /* Fails with -E_STALE if versioning was enabled through another proxy. */
     int rc = container_stats(c->os, container, s3_deadline(c), &stats, &c->err);
@@ -226,9 +278,13 @@ int s3_put_bucket_replication(struct s3_call *c, struct container *container, vo
     if (rc == 0)
         rc = replication_parse(c->arena, body->bytes, &rules, &role_target, &shown, &c->err);
     if (rc == 0)
-        rc = check_rules(c, container, rules, role_target);
+        rc = check_rules(c, container, rules, role_target, &claims);
+    if (rc == 0)
+        rc = make_claims(c, &claims);
     if (rc == 0)
         rc = store_rules(c, container, rules, text_slice(&shown));
+    if (rc)
+        undo_claims(c, container, &claims, rc);
     text_done(&shown);
     return rc ? rc : s3_reply_empty(c, 200);
 }

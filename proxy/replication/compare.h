@@ -1,0 +1,13 @@
+/* Comparisons of replicas with their sources, and the claims that outlive their projects. */
+#ifndef PROXY_REPLICATION_COMPARE_H
+#define PROXY_REPLICATION_COMPARE_H
+
+#include "proxy/replication/replicator.h"
+
+/* Queues a comparison with each of the bucket's destinations. -ENOENT: no rule is enabled. On the control loop. */
+WAITS int replication_resync(const struct replicator *replicator, const struct container *container,
+                             struct error *err);
+/* Frees the destination buckets of projects that were deleted. Any loop. */
+WAITS int replication_release_claims(const struct replicator *replicator);
+
+#endif
