@@ -94,7 +94,8 @@ ISOLATE ?= tools/isolate
 RUN_TESTS = mkdir -p $(B)/logs/san && B=$(B) $(ISOLATE) tools/run-tests
 PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
 EVERY_TEST = $(PROJECT) $(API) $(TESTS) $(PAGES) $(REPLAY) $(CLUSTER)
-NEED_GUEST = $(B)/tests/compute/server/hypervisor/guest_test $(foreach d,image program server,tests/api/$(d)/%)
+NEED_GUEST = $(B)/tests/compute/server/hypervisor/guest_test $(foreach d,image program server,tests/api/$(d)/%) \
+             tests/api/storage/object_cache_test.py tests/api/volume/nbd_relay_test.py
 NEED_ROOT  = $(NEED_GUEST) $(B)/tests/compute/network/agent/agent_test $(PROJECT) $(API) $(CLUSTER)
 GUEST_FOR  = $(if $(filter $(NEED_GUEST),$(1)),build/guest/guest.qcow2)
 # Runs these programs. It asks for root only if one of them needs it.
