@@ -105,7 +105,7 @@ def test_archive(archive, receiver):
             check(not (absent := kinds.missing(cloud.data, recorded['names'])), absent)
     with cloud:
         probes = Probes(cloud, receiver)
-        if kinds.is_since_0_3(recorded['names']):
+        if kinds.is_since_0_3(recorded.get('names', {})):
             probes.find_target()
         test_offline(release, cloud.dir, recorded)
         test_online(release, probes, recorded)
