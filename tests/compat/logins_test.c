@@ -67,6 +67,34 @@ static void role_session__with_its_origin(void **state)
     rs__iam_session__free_unpacked(session, NULL);
 }
 
+static void session__with_claims_and_a_login(void **state)
+{
+    static const uint8_t sample[] = "\x8a\x01\x09\x0a\x01g\x12\x01x\x12\x01y\x8a\x01\x05\x0a\x01h\x18\x01"
+                                    "\x90\x01\x01\x9a\x01\x01l";
+    Rs__IamSession *session = rs__iam_session__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_true(session->n_claims == 2 && *session->claims[0]->name == 'g' && !session->claims[0]->withheld);
+    assert_string_equal(session->claims[0]->values[1], "y");
+    assert_true(session->claims[1]->withheld && session->claims_incomplete && *session->login == 'l');
+    rs__iam_session__free_unpacked(session, NULL);
+}
+
+static void logins__with_an_s3_project_and_held_members(void **state)
+{
+    Rs__IdentityDirectory *d =
+        rs__identity_directory__unpack(NULL, 6, (const uint8_t *)"\x7a\x01p\x80\x01\x07");
+    Rs__IdentityProvider *p = rs__identity_provider__unpack(NULL, 3, (const uint8_t *)"\x7a\x01q");
+    Rs__IdentityGroup *group = rs__identity_group__unpack(NULL, 3, (const uint8_t *)"\x3a\x01n");
+
+    (void)state;
+    assert_true(*d->s3_project == 'p' && d->members_held_until_us == 7);
+    assert_true(*p->s3_project == 'q' && *group->directory_dn == 'n');
+    rs__identity_directory__free_unpacked(d, NULL);
+    rs__identity_provider__free_unpacked(p, NULL);
+    rs__identity_group__free_unpacked(group, NULL);
+}
+
 static void id__of_a_subject(void **state)
 {
     char id[IDENTITY_ID_MAX];
@@ -84,6 +112,8 @@ int main(void)
         cmocka_unit_test(provider__with_a_protocol_and_its_mapping),
         cmocka_unit_test(shadows__of_a_user_a_group_and_a_membership),
         cmocka_unit_test(role_session__with_its_origin),
+        cmocka_unit_test(session__with_claims_and_a_login),
+        cmocka_unit_test(logins__with_an_s3_project_and_held_members),
         cmocka_unit_test(id__of_a_subject),
     };
 
