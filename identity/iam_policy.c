@@ -29,7 +29,7 @@ enum { MADE_S = 1795392000 };   /* 2026-11-23 */
             "\"kms:List*\",\"kms:TagResource\",\"kms:UntagResource\",\"iam:ListGroups\",\"iam:ListRoles\",\"iam:ListUsers\"]"))   \
     X(BucketReadOnlyAccess, IN_BUCKET(""))                                                                                    \
     X(BucketReadWriteAccess, IN_BUCKET(",\"s3:PutObject\",\"s3:PutObjectTagging\",\"s3:DeleteObject\",\"s3:AbortMultipartUpload\","\
-                                       "\"s3:ListBucketMultipartUploads\",\"s3:ListMultipartUploadParts\""))                  \
+                                       "\"s3:ListBucketMultipartUploads\",\"s3:ListMultipartUploadParts\",\"s3:GetObjectAcl\"")) \
     X(IAMFullAccess, ALLOW("[\"iam:*\"]"))                                                                                    \
     X(IAMReadOnlyAccess, ALLOW("[\"iam:Get*\",\"iam:List*\"]"))                                                               \
     X(PowerUserAccess, STATEMENT("Allow", "\"NotAction\":[\"iam:*\",\"organizations:*\",\"account:*\"]"))                     \

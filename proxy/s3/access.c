@@ -357,6 +357,18 @@ bool s3_may(struct s3_call *c, const struct container *container, const struct s
     return meta ? s3_object_allowed(&asking, container, need, meta) == 0 : asking.owner && !asking.ask_tags;
 }
 
+bool s3_policy_forbids(struct s3_call *c, const struct container *container, const struct s3_need *need)
+{
+    struct question q = { .asking = { c, *need }, .container = container };
+
+    if (container)
+        q.asking.need.bucket = container->name;
+    arena_init(&q.arena, S3_POLICY_ARENA_BYTES);
+    bool forbids = bucket_says(&q).verdict == POLICY_DENY || (by_policies(c->who) && own_say(&q).verdict == POLICY_DENY);
+    arena_done(&q.arena);
+    return forbids;
+}
+
 bool s3_policy_denies(struct s3_call *c, const struct container *container, const struct s3_need *need,
                       const Rs__ObjectMeta *meta)
 {

@@ -152,6 +152,15 @@ static int add_by_uri(struct arena *arena, Rs__Acl *acl, struct slice uri, uint3
 
 /* --- Headers. --- */
 
+bool s3_acl_headers_keep_private(const struct acl_headers *headers)
+{
+    static const char *const names[] = { "private", "bucket-owner-read", "bucket-owner-full-control", NULL };
+    struct acl_headers       grants = *headers;
+
+    grants.canned = SLICE_NONE;
+    return slice_is_one_of(headers->canned, names) && !s3_acl_headers_given(&grants);
+}
+
 bool s3_acl_headers_given(const struct acl_headers *h)
 {
     return h->canned.data || h->read.data || h->write.data || h->read_acp.data || h->write_acp.data ||

@@ -32,6 +32,8 @@ struct acl_headers {
     struct slice read, write, read_acp, write_acp, full_control;   /* x-amz-grant-... */
 };
 bool s3_acl_headers_given(const struct acl_headers *headers);
+/* They name a canned ACL that grants nothing to anybody but the writer and the bucket's owner. */
+bool s3_acl_headers_keep_private(const struct acl_headers *headers);
 
 /* A canned ACL by name; empty: "private". 'bucket_owner' counts for objects (of_bucket false).
  * S3_INVALID_ARGUMENT: no such name. S3_NOT_IMPLEMENTED: aws-exec-read. -ENOMEM. */

@@ -80,7 +80,7 @@ static int buckets_parse(struct buckets *b)
     return 0;
 }
 
-/* As in MinIO, an IAM user with this tag sees the buckets that it may use instead of being refused. */
+/* As in MinIO, an IAM user with this tag and the user of a company login see the buckets that they may use instead of being refused. */
 static bool lists_permitted(const struct s3_call *c)
 {
     const Rs__IamEntity *user = c->who->principal == IDENTITY_IAM_USER ? iam_get(c->s3->identity, c->who->user_id) : NULL;
@@ -88,7 +88,7 @@ static bool lists_permitted(const struct s3_call *c)
     for (size_t i = 0; user && i < user->n_tags; i++)
         if (strcmp(user->tags[i]->key, "ringstack:list-buckets") == 0)
             return strcmp(user->tags[i]->value, "permitted") == 0;
-    return false;
+    return c->who->session && c->who->session->login[0];
 }
 
 static bool is_permitted(const struct s3_call *c, struct slice bucket)
@@ -241,7 +241,8 @@ static int read_ownership(struct s3_call *c, struct creation *n)
     }
     if (!s3_acl_headers_given(&acl))
         return 0;
-    if (!s3_account_allowed(c, S3_DO_PUT_BUCKET_ACL))
+    struct s3_need put_acl = { .action = S3_DO_PUT_BUCKET_ACL, .bucket = c->bucket };
+    if (s3_acl_headers_keep_private(&acl) ? s3_policy_forbids(c, NULL, &put_acl) : !s3_account_allowed(c, put_acl.action))
         return s3_error(c, S3_ACCESS_DENIED);
     if (n->ownership == OWNERSHIP_BUCKET_OWNER_ENFORCED && !slice_equal(acl.canned, SLICE("private")))
         return s3_errorf(c, S3_INVALID_BUCKET_ACL_WITH_OBJECT_OWNERSHIP, "Bucket cannot have ACLs set with "
@@ -345,6 +346,20 @@ WAITS static int create(struct s3_call *c, struct creation *n)
     return rc == -EEXIST ? s3_error(c, S3_BUCKET_ALREADY_EXISTS) : rc == -E_LIMIT ? s3_error(c, S3_INVALID_REQUEST) : rc;
 }
 
+/* Clients such as rclone create their bucket before an upload, and go on only if they are told that it is there. */
+WAITS static int refuse_creation(struct s3_call *c)
+{
+    struct s3_need    list = { .action = S3_DO_LIST_BUCKET, .bucket = c->bucket };
+    struct container *container;
+
+    if (!by_policies(c->who) || !s3_bucket_name_valid(c->bucket) ||
+        container_open(c->os, s3_account_of(c), c->bucket, false, s3_deadline(c), &container, NULL))
+        return s3_error(c, S3_ACCESS_DENIED);
+    bool visible = s3_may(c, container, &list, NULL);
+    container_unref(container);
+    return s3_error(c, visible ? S3_BUCKET_ALREADY_OWNED_BY_YOU : S3_ACCESS_DENIED);
+}
+
 int s3_create_bucket(struct s3_call *c)
 {
     struct creation *n = arena_new(c->arena, struct creation);
@@ -353,7 +368,7 @@ int s3_create_bucket(struct s3_call *c)
     if (!n)
         return -ENOMEM;
     if (!c->who || !s3_account_allowed(c, S3_DO_CREATE_BUCKET))
-        return s3_error(c, S3_ACCESS_DENIED);
+        return refuse_creation(c);
     if (!s3_bucket_name_valid(c->bucket))
         return s3_error(c, S3_INVALID_BUCKET_NAME);
     n->xml.limit = n->tags.limit = S3_REPLY_MAX;

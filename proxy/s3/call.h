@@ -190,6 +190,8 @@ bool s3_may(struct s3_call *c, const struct container *container, const struct s
 /* Whether the bucket's policy denies this, whatever ACLs say. */
 bool s3_policy_denies(struct s3_call *c, const struct container *container, const struct s3_need *need,
                       const Rs__ObjectMeta *meta);
+/* Whether a Deny statement applies. 'container' NULL: there is no bucket yet. */
+bool s3_policy_forbids(struct s3_call *c, const struct container *container, const struct s3_need *need);
 /* Whether the requester may do what needs no bucket yet, in his own account: list buckets, create one. */
 bool s3_account_allowed(struct s3_call *c, enum s3_action action);
 struct acl_headers s3_acl_headers(const struct s3_call *c);              /* x-amz-acl, x-amz-grant-*. */

@@ -71,9 +71,44 @@ WAITS static int put_acl_in(struct s3_call *c, struct container *container, void
     return 0;
 }
 
+WAITS static int check_stays_private(struct s3_call *c, struct container *container, struct acl_put *p)
+{
+    struct acl_person owner = s3_person(c, s3_project_of(container));
+    struct object     object;
+    int               rc = config_body(c, &p->body, ACL_DOCUMENT_MAX);
+
+    if (rc == 0)
+        rc = config_new_acl(c, container, p->body.bytes, false, &owner, &p->acl);
+    if (rc == 0)
+        rc = config_object_read(c, container, &object);
+    if (rc || object.meta->owner.len || s3_acl_grants_others(p->acl, owner.id) ||
+        (object.meta->acl && s3_acl_grants_others(object.meta->acl, owner.id)))
+        return rc < 0 ? rc : s3_error(c, S3_ACCESS_DENIED);
+    s3_begin(c, 200);
+    s3_header_version(c, container, object.meta);
+    http_reply_empty(c->rq);
+    return 0;
+}
+
+/* After a copy, s3cmd gives the new object its source's ACL. Who may write a private object may say that it stays so. */
+WAITS static int keep_private(struct s3_call *c, struct acl_put *p)
+{
+    struct s3_need    put_acl = s3_need(c), put = { .action = S3_DO_PUT_OBJECT, .bucket = c->bucket, .key = c->key };
+    struct container *container;
+    int               rc = s3_bucket_open(c, &put, false, &container);
+
+    if (rc)
+        return rc;
+    rc = s3_policy_forbids(c, container, &put_acl) ? s3_error(c, S3_ACCESS_DENIED) : check_stays_private(c, container, p);
+    container_unref(container);
+    return rc;
+}
+
 int s3_put_object_acl(struct s3_call *c)
 {
     struct acl_put p = { .edit.edit = edit_acl, .edit.event = EVENT_ACL_PUT };
+    int            rc = s3_with_bucket(c, put_acl_in, &p);
+    bool           is_iam = c->who && c->who->principal != IDENTITY_KEYSTONE;
 
-    return s3_with_bucket(c, put_acl_in, &p);
+    return rc == S3_ACCESS_DENIED && is_iam && !c->version.given ? keep_private(c, &p) : rc;
 }

@@ -1,12 +1,13 @@
 #!/usr/bin/env tests/python
 """Stock S3, Swift and NBD clients, and a Linux guest, do real work against a real cloud; every byte is compared.
 
-  clients_test.py [NAME]...      (default: all of aws boto3 s3cmd rclone-s3 rclone-swift s3fs restic swift nbd guest)
+  clients_test.py [NAME]...      (default: all of aws boto3 s3cmd rclone-s3 rclone-swift s3fs restic bucket-key swift nbd guest)
   clients_test.py boot-time      compares boots from a volume and from a file, which takes minutes
 
 A client that is not installed is skipped, and so is s3fs where there is no FUSE."""
 import filecmp
 import hashlib
+import json
 import os
 import shutil
 import subprocess
@@ -312,6 +313,35 @@ def test_restic(b):
         b.run('restic', 'check')
 
 
+def test_bucket_key(b):
+    """The manual's key for one bucket, with each client's default settings."""
+    def aws(*args):
+        return b.run('aws', '--endpoint-url', b.url, *args)
+    aws('s3', 'mb', 's3://one-box')
+    aws('iam', 'create-user', '--user-name', 'uploader', '--tags', 'Key=bucket,Value=one-box')
+    aws('iam', 'attach-user-policy', '--user-name', 'uploader', '--policy-arn', 'arn:aws:iam::aws:policy/BucketReadWriteAccess')
+    key = json.loads(aws('iam', 'create-access-key', '--user-name', 'uploader'))['AccessKey']
+    host, tree = b.url.split('//', 1)[1], b.tree(8)
+    b.env.update(AWS_ACCESS_KEY_ID=key['AccessKeyId'], AWS_SECRET_ACCESS_KEY=key['SecretAccessKey'], RESTIC_PASSWORD='secret',
+                 RESTIC_REPOSITORY='s3:%s/one-box/restic' % b.url, RCLONE_CONFIG_R_TYPE='s3', RCLONE_CONFIG_R_PROVIDER='Other',
+                 RCLONE_CONFIG_R_ENV_AUTH='true', RCLONE_CONFIG_R_ENDPOINT=b.url)
+    with report.test('bucket key: aws sync, mv'):
+        aws('s3', 'sync', tree, 's3://one-box/aws')
+        aws('s3', 'mv', 's3://one-box/aws/large.bin', 's3://one-box/aws.bin')
+    with report.test('bucket key: rclone copy, copyto, moveto, check, delete'):
+        for args in (('copy', tree, 'r:one-box/t'), ('copyto', tree + '/large.bin', 'r:one-box/single'), ('moveto', 'r:one-box/single', 'r:one-box/moved'),
+                     ('check', '--download', tree, 'r:one-box/t'), ('delete', 'r:one-box/t')):
+            b.run('rclone', '--retries', '1', *args)
+    with report.test('bucket key: s3cmd put, cp, sync, del'):
+        for args in (('put', '--recursive', tree + '/', 's3://one-box/cmd/'), ('cp', 's3://one-box/cmd/large.bin', 's3://one-box/cmd.bin'),
+                     ('sync', 's3://one-box/cmd/', b.path('cmd') + '/'), ('del', '--recursive', 's3://one-box/cmd/')):
+            b.run('s3cmd', '--host', host, '--host-bucket', host, '--no-ssl', '--region', b.region, *args)
+        same_tree(tree, b.path('cmd'))
+    with report.test('bucket key: restic init, backup, check'):
+        for args in ('init',), ('backup', 'tree'), ('check', '--read-data'):
+            b.run('restic', *args)
+
+
 def test_swift(b, cloud):
     rc = read_env(os.path.join(cloud.data, 'openrc'))
     b.env.update(rc)
@@ -339,6 +369,7 @@ CLIENTS = {   # Name: program that must be there (None: checked inside), functio
     'aws': ('aws', test_aws, False), 'boto3': ('boto3', test_boto3, False), 's3cmd': ('s3cmd', test_s3cmd, False),
     'rclone-s3': ('rclone', test_rclone_s3, False), 'rclone-swift': ('rclone', test_rclone_swift, True),
     's3fs': ('s3fs', test_s3fs, False), 'restic': ('restic', test_restic, False), 'swift': ('swift', test_swift, True),
+    'bucket-key': ('restic', test_bucket_key, False),
     'nbd': ('nbdcopy', lambda b, cloud: nbd_work.test_nbd(report, b, cloud), True),
     'guest': (None, lambda b, cloud: guest_work.test_guest(report, b, cloud), True),
     'boot-time': (None, lambda b, cloud: guest_work.test_boot_time(report, b, cloud), True),

@@ -12,6 +12,7 @@ import subprocess
 import tarfile
 from pathlib import Path
 
+from testkit import aws
 from testkit.cloud import Report, check, free_base, payload, until
 from testkit.front import behind_nginx, listens
 from testkit.lab import Lab
@@ -85,11 +86,15 @@ def everything(lab):
     front, first = f'https://127.0.0.1:{port}', behind_nginx(lab, port)[0]
     layers = make_image(Path(lab.top, 'image'))
     keys = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(first.data, 's3.env').read_text()))
+    iam = aws.service(first, 'iam', keys['AWS_ACCESS_KEY_ID'], keys['AWS_SECRET_ACCESS_KEY'])
+    iam.create_user(UserName='registry', Tags=[{'Key': 'bucket', 'Value': 'by-s3'}])
+    iam.attach_user_policy(UserName='registry', PolicyArn='arn:aws:iam::aws:policy/BucketReadWriteAccess')
+    key = iam.create_access_key(UserName='registry')['AccessKey']
     drivers = {
         'swift': {'authurl': f'http://127.0.0.1:{first.base}/v3', 'username': 'admin', 'password': lab.password,
                   'tenant': 'admin', 'domain': 'Default', 'container': 'by-swift', 'chunksize': CHUNK},
         's3': {'regionendpoint': front, 'region': 'eu-west-1', 'bucket': 'by-s3', 'chunksize': CHUNK,
-               'accesskey': keys['AWS_ACCESS_KEY_ID'], 'secretkey': keys['AWS_SECRET_ACCESS_KEY'],
+               'accesskey': key['AccessKeyId'], 'secretkey': key['SecretAccessKey'],
                'multipartcopythresholdsize': CHUNK, 'multipartcopychunksize': CHUNK},
     }
     check(lab.client(first).call('PUT', '/by-s3')[0] == 201)

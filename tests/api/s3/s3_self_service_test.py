@@ -5,7 +5,7 @@ import subprocess
 import time
 import urllib.parse
 
-from testkit.aws import Account
+from testkit.aws import Account, policy
 from testkit.cloud import PROGRAM, Client, Cloud, Report, check, counter, until, until_seen
 from testkit.keystone import Session, demo_password, keystone
 from testkit.s3_client import clients, fails
@@ -37,6 +37,23 @@ def keys_for_one_bucket(cloud, s3):
     writer.put_object(Bucket='photos', Key='new')
     writer.delete_object(Bucket='photos', Key='new')
     fails('AccessDenied', writer.put_object, Bucket='photos-2', Key='new')
+    for acl in 'private', 'bucket-owner-full-control':
+        writer.put_object(Bucket='photos', Key='new', ACL=acl)
+        writer.copy_object(Bucket='photos', Key='copy', CopySource='photos/new', ACL=acl)
+        writer.create_multipart_upload(Bucket='photos', Key='parts', ACL=acl)
+    everybody = 'uri=http://acs.amazonaws.com/groups/global/AllUsers'
+    for acl in ({'ACL': 'public-read'}, {'ACL': 'authenticated-read'}, {'GrantRead': everybody},
+                {'ACL': 'private', 'GrantRead': everybody}):
+        fails('AccessDenied', writer.put_object, Bucket='photos', Key='new', **acl)
+        fails('AccessDenied', writer.create_multipart_upload, Bucket='photos', Key='parts', **acl)
+        fails('AccessDenied', writer.put_object_acl, Bucket='photos', Key='new', **acl)
+    writer.put_object_acl(Bucket='photos', Key='new', ACL='private')
+    fails('AccessDenied', reader.put_object_acl, Bucket='photos', Key='new', ACL='private')
+    fails('BucketAlreadyOwnedByYou', writer.create_bucket, Bucket='photos', ACL='private')
+    for bucket in 'photos-2', 'photos-3':
+        fails('AccessDenied', writer.create_bucket, Bucket=bucket)
+    account.put('ReadWrite', policy('s3:PutObjectAcl', effect='Deny'))
+    fails('AccessDenied', writer.put_object, Bucket='photos', Key='new', ACL='private')
 
 
 def iam_by_token(cloud):
