@@ -206,6 +206,10 @@ static int target_remove(struct rest_call *call, const void *record)
 
     if (!old)
         return 0;
+    /* Even keeping the port would change who reaches the load balancer, by taking its security group. */
+    if (PORT_OF(old)->balancer_id[0])
+        return rest_fail_as(call, 409, "ServicePortInUse", "Load balancer %s uses the policy target's port.",
+                            PORT_OF(old)->balancer_id);
     if (target->owns_port && !port_is_router(PORT_OF(old))) {
         port_drop(call, old);
         return call->status;
