@@ -10,9 +10,17 @@ enum { URLS_BYTES_MAX = 4096, LIFETIME_MAX_S = 366 * 86400 };
 
 #define GRANT_HELP "give the members of GROUP a role on a project; repeat it for more"
 #define CA_HELP "trust these PEM certificates instead of the system's"
+#define S3_HELP "the project in which users get S3 keys from STS (default: none)"
+
+static void print_s3_project(const json_t *login)
+{
+    if (string_of(login, "s3_project")[0])
+        printf("  S3 keys    in project %s\n", string_of(login, "s3_project"));
+}
 
 static void print_directory(const json_t *d)
 {
+    const json_t *missing = json_object_get(d, "missing");
     char age[32];
 
     printf("%s\n  LDAP       %s, %s\n  domain     %s, with %lld users and %lld groups\n",
@@ -20,6 +28,11 @@ static void print_directory(const json_t *d)
            number_of(d, "users"), number_of(d, "groups"));
     if (json_is_integer(json_object_get(d, "age_seconds")))
         printf("  last read  %s ago\n", duration_text(age, number_of(d, "age_seconds")));
+    print_s3_project(d);
+    if (number_of(missing, "users") || flag_of(missing, "memberships"))
+        printf("  missing    %lld users%s; if that is meant, run 'ringstack login confirm %s'\n",
+               number_of(missing, "users"), flag_of(missing, "memberships") ? ", and groups or members" : "",
+               string_of(d, "name"));
     if (string_of(d, "error")[0])
         printf("  error      %s\n", string_of(d, "error"));
     if (flag_of(d, "locked_out"))
@@ -34,6 +47,7 @@ static void print_provider(const json_t *p)
            string_of(p, "name"), flag_of(p, "enabled") ? "" : " (disabled)",
            string_of(p, "issuer")[0] ? string_of(p, "issuer") : "not set up", string_of(p, "client_id"),
            number_of(p, "users"), duration_text(lifetime, 60 * number_of(p, "authorization_ttl")));
+    print_s3_project(p);
 }
 
 static void print_logins(const json_t *answer)
@@ -74,7 +88,7 @@ static int set_urls(json_t *request, const struct cli_list *urls, struct error *
 static int run_ldap(int argc, char **argv)
 {
     const char *base = NULL, *bind = NULL, *password = NULL, *ca = NULL, *users = NULL, *groups = NULL,
-               *name = NULL;
+               *name = NULL, *s3 = NULL;
     struct cli_list urls = {0}, grants = {0};
     uint64_t interval_s = 0, grace_s = 0;
     const struct cli_option options[] = {
@@ -85,6 +99,7 @@ static int run_ldap(int argc, char **argv)
         {"bind-password-file", CLI_STRING, "FILE", "its password; '-' is standard input", &password, 0, 0},
         {"ca-file", CLI_STRING, "FILE", CA_HELP, &ca, 0, 0},
         {"grant", CLI_LIST, "GROUP=PROJECT:ROLE", GRANT_HELP, &grants, 0, 0},
+        {"s3-project", CLI_STRING, "PROJECT", S3_HELP, &s3, 0, 0},
         {"user-filter", CLI_STRING, "FILTER", "which entries are users (default: all people)", &users, 0, 0},
         {"group-filter", CLI_STRING, "FILTER", "which entries are groups (default: all groups)", &groups, 0,
          0},
@@ -113,13 +128,15 @@ static int run_ldap(int argc, char **argv)
         request_set_file(r, "bind_password", password, &c.err) || request_set_file(r, "ca", ca, &c.err) ||
         request_set_text(r, "user_filter", users, &c.err) ||
         request_set_text(r, "group_filter", groups, &c.err) ||
-        request_set_text(r, "name_attribute", name, &c.err) || request_set_list(r, "grants", &grants, &c.err);
+        request_set_text(r, "name_attribute", name, &c.err) ||
+        request_set_list(r, "grants", &grants, &c.err) || request_set_text(r, "s3_project", s3, &c.err);
     return send_request(&c, "/logins/ldap", r, failed);
 }
 
 static int run_oidc(int argc, char **argv)
 {
-    const char *issuer = NULL, *id = NULL, *secret = NULL, *ca = NULL, *scope = NULL, *claim = NULL;
+    const char *issuer = NULL, *id = NULL, *secret = NULL, *ca = NULL, *scope = NULL, *claim = NULL,
+               *s3 = NULL;
     struct cli_list audiences = {0}, grants = {0};
     uint64_t lifetime_s = 0;
     const struct cli_option options[] = {
@@ -129,6 +146,7 @@ static int run_oidc(int argc, char **argv)
          &secret, 0, 0},
         {"ca-file", CLI_STRING, "FILE", CA_HELP, &ca, 0, 0},
         {"grant", CLI_LIST, "GROUP=PROJECT:ROLE", GRANT_HELP, &grants, 0, 0},
+        {"s3-project", CLI_STRING, "PROJECT", S3_HELP, &s3, 0, 0},
         {"groups-claim", CLI_STRING, "NAME",
          "the claim with a user's groups (default: groups); resets the mapping", &claim, 0, 0},
         {"scope", CLI_STRING, "SCOPES", "what the dashboard asks for (default: 'openid profile email')",
@@ -156,7 +174,7 @@ static int run_oidc(int argc, char **argv)
         request_set_file(r, "client_secret", secret, &c.err) || request_set_file(r, "ca", ca, &c.err) ||
         request_set_text(r, "scope", scope, &c.err) || request_set_text(r, "groups_claim", claim, &c.err) ||
         request_set_list(r, "audiences", &audiences, &c.err) ||
-        request_set_list(r, "grants", &grants, &c.err);
+        request_set_list(r, "grants", &grants, &c.err) || request_set_text(r, "s3_project", s3, &c.err);
     return send_request(&c, "/logins/oidc", r, failed);
 }
 
@@ -170,19 +188,117 @@ static int run_list(int argc, char **argv)
     return status >= 0 ? status : client_run(&c, "GET", "/logins", NULL, print_logins);
 }
 
-static int run_remove(int argc, char **argv)
+static void print_texts(const char *label, const json_t *texts)
 {
-    struct client c = {{"ringstack login remove",
-                        "End a login. A directory's users are locked out, and a provider's are deleted.",
-                        "NAME", 1, 1, NULL},
-                       .has_json = true};
+    printf("  %-22s ", label);
+    for (size_t i = 0; i < json_array_size(texts); i++) {
+        fputs(i ? ", " : "", stdout);
+        for (const char *c = json_string_value(json_array_get(texts, i)); c && *c; c++)
+            putchar((uint8_t)*c < ' ' ? '?' : *c);
+    }
+    if (json_array_size(texts) == 0)
+        fputs(json_is_null(texts) ? "(withheld by the provider)" : "(none)", stdout);
+    putchar('\n');
+}
+
+static void print_rights(const json_t *answer)
+{
+    const json_t *roles = json_object_get(answer, "roles");
+
+    printf("\nUser %s (%s)\n", string_of(answer, "user"), string_of(answer, "user_id"));
+    print_texts("groups", json_object_get(answer, "groups"));
+    for (size_t i = 0; i < json_array_size(roles); i++) {
+        const json_t *role = json_array_get(roles, i);
+
+        printf("  %-22s %s on %s%s%s\n", "role", string_of(role, "role"), string_of(role, "on"),
+               string_of(role, "group")[0] ? ", by the group " : "", string_of(role, "group"));
+    }
+    if (json_array_size(roles) == 0)
+        print_texts("roles", roles);
+    print_texts("IAM groups", json_object_get(answer, "iam_groups"));
+}
+
+static void print_trial(const json_t *answer)
+{
+    const json_t *steps = json_object_get(answer, "steps");
+    json_t *attributes = json_object_get(answer, "attributes");
+
+    for (size_t i = 0; i < json_array_size(steps); i++) {
+        const json_t *step = json_array_get(steps, i);
+
+        if (flag_of(step, "ok"))
+            printf("ok      %s\n", string_of(step, "step"));
+        else
+            printf("FAILED  %s: %s\n", string_of(step, "step"), string_of(step, "error"));
+    }
+    if (attributes)
+        printf("\n%s\n", string_of(answer, "dn")[0] ? string_of(answer, "dn") : "Claims");
+    for (void *at = json_object_iter(attributes); at; at = json_object_iter_next(attributes, at))
+        print_texts(json_object_iter_key(at), json_object_iter_value(at));
+    if (json_object_get(answer, "user"))
+        print_rights(answer);
+}
+
+static int run_test(int argc, char **argv)
+{
+    const char *user = NULL, *password = NULL, *token = NULL;
+    const struct cli_option options[] = {
+        {"user", CLI_STRING, "NAME", "a directory's user", &user, 0, 0},
+        {"password-file", CLI_STRING, "FILE", "also check this password; '-' is standard input", &password, 0,
+         0},
+        {"token-file", CLI_STRING, "FILE", "a token of the provider; '-' is standard input", &token, 0, 0},
+        CLI_END};
+    struct client c = {
+        {"ringstack login test",
+         "Try one user's login, and print its attributes or claims, groups and roles, or the step "
+         "that fails. Nothing is changed.",
+         "NAME", 1, 1, options},
+        .has_json = true};
+    int status = client_parse(&c, argc, argv);
+
+    if (status >= 0)
+        return status;
+    json_t *r = json_object(), *answer = NULL;
+    if (request_set_text(r, "name", argv[1], &c.err) || request_set_text(r, "user", user, &c.err) ||
+        request_set_file(r, "password", password, &c.err) || request_set_file(r, "token", token, &c.err)) {
+        json_decref(r);
+        return client_failed(&c);
+    }
+    if (client_call(&c, "POST", "/logins/test", r, &answer) != 0)
+        return client_failed(&c);
+    if (c.json)
+        print_json(answer);
+    else
+        print_trial(answer);
+    status = flag_of(answer, "ok") ? 0 : 1;
+    json_decref(answer);
+    return status;
+}
+
+static int run_by_name(const char *command, const char *summary, const char *path, int argc, char **argv)
+{
+    struct client c = {{command, summary, "NAME", 1, 1, NULL}, .has_json = true};
     int status = client_parse(&c, argc, argv);
 
     if (status >= 0)
         return status;
     json_t *request = json_object();
-    return send_request(&c, "/logins/remove", request,
-                        request_set_text(request, "name", argv[1], &c.err) != 0);
+    return send_request(&c, path, request, request_set_text(request, "name", argv[1], &c.err) != 0);
+}
+
+static int run_confirm(int argc, char **argv)
+{
+    return run_by_name(
+        "ringstack login confirm",
+        "Read a directory now, and remove the users and memberships that it lacks, however many.",
+        "/logins/confirm", argc, argv);
+}
+
+static int run_remove(int argc, char **argv)
+{
+    return run_by_name("ringstack login remove",
+                       "End a login. A directory's users are locked out, and a provider's are deleted.",
+                       "/logins/remove", argc, argv);
 }
 
 int cmd_login(int argc, char **argv)
@@ -191,6 +307,8 @@ int cmd_login(int argc, char **argv)
         {"ldap", "take users and groups from LDAP or Active Directory", run_ldap},
         {"oidc", "let the users of an OpenID Connect provider log in", run_oidc},
         {"list", "list the directories and providers", run_list},
+        {"test", "try one user's login", run_test},
+        {"confirm", "accept that many users left a directory", run_confirm},
         {"remove", "end a login", run_remove},
         {0},
     };

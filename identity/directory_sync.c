@@ -1,7 +1,10 @@
 /* identity/directory_sync.c - keeps a domain's shadow users and groups equal to its directory's.
  *
  * Any proxy may read a directory when it is due. It claims the turn by a change of the directory's record, and all
- * that it stores depends on that revision, so an older reading never overwrites a newer one. */
+ * that it stores depends on that revision, so an older reading never overwrites a newer one.
+ *
+ * Rights go at once only on the directory's word about that entry. A user whom a reading merely lacks is held: it keeps its
+ * name, groups and tokens, and runs out at the end of the grace period that it had. So do many memberships lost at once. */
 #include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
@@ -34,76 +37,6 @@ static int64_t now_us(struct identity *identity)
     return env_wall(identity->env) / NS_PER_US;
 }
 
-/* --- On workers. --- */
-
-struct job {
-    struct directory_access access;
-    const Rs__IdentityUser *user; /* Whose password is checked; NULL: the directory is read. */
-    struct slice password;
-    json_t *snapshot;
-    struct error *err;
-    int rc;
-};
-
-static void work(void *arg)
-{
-    struct job *job = arg;
-
-    if (job->user)
-        job->rc =
-            directory_verify(&job->access, job->user->directory_dn, job->user->id, job->password, job->err);
-    else
-        job->rc = directory_read(&job->access, &job->snapshot, job->err);
-}
-
-WAITS static int run(struct identity *identity, struct job *job)
-{
-    if (!job->access.directory || !job->access.password)
-        return error_set(job->err, -E_UNAVAILABLE, "the directory's settings cannot be read");
-    job->access.stop = &identity->sync_ends;
-    job->access.now_s = now_us(identity) / US_PER_S;
-    int rc = env_work(identity->env, WORK_IO, work, job);
-    return rc ? error_set(job->err, rc, "%s", error_text(rc)) : job->rc;
-}
-
-int directory_fetch(struct identity *identity, const Rs__IdentityDirectory *directory, const char *password,
-                    json_t **ret_snapshot, struct error *err)
-{
-    struct job job = {.access = {.directory = directory, .password = password}, .err = err};
-    int rc = run(identity, &job);
-
-    *ret_snapshot = job.snapshot;
-    return rc;
-}
-
-int directory_login(struct identity *identity, const Rs__IdentityUser *user, struct slice password,
-                    struct error *err)
-{
-    const Rs__IdentityDirectory *directory = model_directory(identity, user->domain_id);
-    struct error why = {0};
-    struct arena arena;
-
-    if (!directory)
-        return -E_UNAUTHORIZED;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    struct job job = {
-        .access = {.directory = record_copy(&arena, &directory->base),
-                   .password = external_unseal(identity, directory->id, directory->bind_password, &arena)},
-        .user = record_copy(&arena, &user->base),
-        .password = password,
-        .err = &why};
-    int64_t deadline = env_now(identity->env) + EXTERNAL_WAIT_S * NS_PER_S;
-    int rc = job.user && credit_take(&identity->directory_logins, 1, deadline) == 0 ? 0 : -E_OVERLOAD;
-    if (rc == 0) {
-        rc = run(identity, &job);
-        credit_give(&identity->directory_logins, 1);
-    }
-    if (rc == -E_UNAVAILABLE)
-        log_warn("identity.directory_down", "user=%s why=\"%s\"", job.user->id, why.text);
-    arena_done(&arena);
-    return rc ? error_set(err, rc, "the directory did not accept the login") : 0;
-}
-
 /* --- Storing a snapshot. --- */
 
 struct sync {
@@ -113,6 +46,10 @@ struct sync {
     struct arena arena;
     struct txn txn;
     uint32_t seen;
+    json_t *snapshot;
+    bool confirmed;          /* The operator says that what is missing is gone. */
+    int64_t grace_ends_us;   /* Of the reading before. */
+    int64_t members_held_us; /* Until then missing groups and memberships stay. 0: they go. */
 };
 
 static void begin_batch(struct sync *s)
@@ -137,6 +74,31 @@ WAITS static int next_record(struct sync *s)
     return ++s->seen % BREATH_RECORDS ? 0 : task_yield();
 }
 
+static bool is_gone(const struct sync *s, const char *id)
+{
+    return s->confirmed || json_object_get(json_object_get(s->snapshot, "gone"), id);
+}
+
+static bool is_listed(const Rs__IdentityUser *user)
+{
+    return !user->directory_disabled && !user->valid_until_us;
+}
+
+static void hold_user(struct sync *s, const Rs__IdentityUser *old)
+{
+    Rs__IdentityUser user = *old;
+
+    if (old->directory_disabled)
+        return;
+    if (!old->valid_until_us)
+        user.valid_until_us = s->grace_ends_us;
+    else if (old->valid_until_us <= now_us(s->identity))
+        user.directory_disabled = true; /* Proxies of release 0.3 look only at this. */
+    else
+        return;
+    txn_set(&s->txn, MODEL_USER, user.id, &user.base);
+}
+
 /* 'entry' NULL: the directory no longer lists it. It stays, with its roles, in case a filter was wrong. */
 static void put_user(struct sync *s, const char *id, const json_t *entry)
 {
@@ -145,6 +107,12 @@ static void put_user(struct sync *s, const char *id, const json_t *entry)
     const char *name = entry ? json_text_of(entry, "name") : id;
 
     assert(old || entry);
+    /* One that was disabled has nothing to lose, and frees its name. */
+    if (!entry && !is_gone(s, id) && (old->valid_until_us || !old->directory_disabled)) {
+        hold_user(s, old);
+        return;
+    }
+    user.valid_until_us = 0;
     user.directory_disabled = !json_is_true(json_object_get(entry, "enabled"));
     if (entry) {
         user.directory_dn = (char *)json_text_of(entry, "dn");
@@ -152,9 +120,10 @@ static void put_user(struct sync *s, const char *id, const json_t *entry)
     }
     user.name = (char *)external_rename(&s->txn, "user", s->domain, id, old ? old->name : NULL, name);
     if (old && user.name == old->name && !user.directory_disabled == !old->directory_disabled &&
-        strcmp(user.directory_dn, old->directory_dn) == 0 && strcmp(user.email, old->email) == 0)
+        strcmp(user.directory_dn, old->directory_dn) == 0 && strcmp(user.email, old->email) == 0 &&
+        !old->valid_until_us)
         return;
-    if (old && user.directory_disabled && !old->directory_disabled)
+    if (old && user.directory_disabled && (!old->directory_disabled || old->valid_until_us))
         user.tokens_after_us = check_revoke_time(s->identity, old);
     user.id = (char *)id;
     user.domain_id = (char *)s->domain;
@@ -168,8 +137,11 @@ static void put_group(struct sync *s, const char *id, const json_t *entry)
     Rs__IdentityGroup group = old ? *old : (Rs__IdentityGroup)RS__IDENTITY_GROUP__INIT;
     const char *name = entry ? json_text_of(entry, "name") : id;
 
+    if (!entry && s->members_held_us)
+        return;
+    group.directory_dn = (char *)json_text_of(entry, "dn");
     group.name = (char *)external_rename(&s->txn, "group", s->domain, id, old ? old->name : NULL, name);
-    if (old && group.name == old->name)
+    if (old && group.name == old->name && strcmp(group.directory_dn, old->directory_dn) == 0)
         return;
     group.id = (char *)id;
     group.domain_id = (char *)s->domain;
@@ -181,12 +153,15 @@ static void put_member(struct sync *s, const char *pair, const json_t *entry)
 {
     char user[IDENTITY_ID_MAX];
 
-    if (!entry) {
-        txn_drop(&s->txn, CONTROL_DELETE, "member/%s", pair);
-    } else if (!mirror_get(&s->identity->model, MODEL_MEMBER, pair)) {
-        snprintf(user, sizeof user, "%.*s", (int)strcspn(pair, "/"), pair);
-        external_put_member(&s->txn, user, strchr(pair, '/') + 1);
+    snprintf(user, sizeof user, "%.*s", (int)strcspn(pair, "/"), pair);
+    if (entry) {
+        if (!mirror_get(&s->identity->model, MODEL_MEMBER, pair))
+            external_put_member(&s->txn, user, strchr(pair, '/') + 1);
+        return;
     }
+    const Rs__IdentityUser *shadow = model_user(&s->identity->model, user);
+    if (!s->members_held_us && !(shadow && shadow->valid_until_us))
+        txn_drop(&s->txn, CONTROL_DELETE, "member/%s", pair);
 }
 
 static bool is_shadow(const struct sync *s, const struct mirror_record *record)
@@ -240,20 +215,74 @@ WAITS static int store_kind(struct sync *s, enum model_kind kind, json_t *entrie
     return rc ? rc : flush(s);
 }
 
-/* Ends the turn. 'error' NULL: the reading that began then is stored. */
-WAITS static int end_turn(struct identity *identity, const char *domain, uint64_t revision, int64_t began_us,
-                          const char *error)
+/* The users and groups that the last reading listed, for directory_read(). */
+static json_t *known_entries(struct identity *identity, const char *domain)
 {
-    const struct mirror_record *record = mirror_get(&identity->model, MODEL_DIRECTORY, domain);
+    const struct sync s = {.identity = identity, .domain = domain};
+    json_t *users = json_object(), *groups = json_object();
+
+    for (const struct mirror_record *r = identity->model.first[MODEL_USER]; r; r = r->after) {
+        const Rs__IdentityUser *user = MIRROR_MESSAGE(r, Rs__IdentityUser);
+
+        if (is_shadow(&s, r) && is_listed(user))
+            json_object_set_new(users, user->id, json_string(user->directory_dn));
+    }
+    for (const struct mirror_record *r = identity->model.first[MODEL_GROUP]; r; r = r->after) {
+        const Rs__IdentityGroup *group = MIRROR_MESSAGE(r, Rs__IdentityGroup);
+
+        if (is_shadow(&s, r) && group->directory_dn[0])
+            json_object_set_new(groups, group->id, json_string(group->directory_dn));
+    }
+    return json_pack("{s:o, s:o}", "users", users, "groups", groups);
+}
+
+/* Until when the memberships that the snapshot lacks stay; 0: they go now. Only those of enabled, listed users count. */
+static int64_t hold_members(const struct sync *s, int64_t held_until_us)
+{
+    const json_t *users = json_object_get(s->snapshot, "users"),
+                 *groups = json_object_get(s->snapshot, "groups");
+    json_t *having = json_object(), *losing = json_object();
+    bool in_doubt = held_until_us != 0;
+
+    for (const struct mirror_record *r = s->identity->model.first[MODEL_MEMBER]; r; r = r->after) {
+        const Rs__IdentityMember *member = MIRROR_MESSAGE(r, Rs__IdentityMember);
+        const json_t *user = json_object_get(users, member->user_id);
+
+        if (!is_shadow(s, r) || !json_is_true(json_object_get(user, "enabled")))
+            continue;
+        json_object_set_new(having, member->user_id, json_true());
+        if (json_object_get(json_object_get(s->snapshot, "members"), strchr(r->key, '/') + 1))
+            continue;
+        json_object_set_new(losing, member->user_id, json_true());
+        in_doubt |= !json_object_get(groups, member->group_id) && !is_gone(s, member->group_id);
+    }
+    size_t lost = json_object_size(losing);
+    in_doubt |= directory_lost_many(lost, json_object_size(having));
+    json_decref(having);
+    json_decref(losing);
+    int64_t until_us = held_until_us ? held_until_us : s->grace_ends_us;
+    return lost && in_doubt && until_us > now_us(s->identity) ? until_us : 0;
+}
+
+/* Ends the turn. 'error' NULL: the reading that began then is stored. */
+WAITS static int end_turn(const struct sync *s, int64_t began_us, const char *error)
+{
+    struct identity *identity = s->identity;
+    const struct mirror_record *record = mirror_get(&identity->model, MODEL_DIRECTORY, s->domain);
     struct arena arena;
     struct txn txn;
 
-    if (!record || record->mod_revision != revision)
+    if (!record || record->mod_revision != s->revision)
         return -E_CONDITION;
     Rs__IdentityDirectory directory = *MIRROR_MESSAGE(record, Rs__IdentityDirectory);
     int64_t pause_s = error && directory.interval_s > RETRY_S ? RETRY_S : directory.interval_s;
     directory.next_us = now_us(identity) + pause_s * US_PER_S;
-    directory.synced_us = error ? directory.synced_us : began_us;
+    if (!error) {
+        directory.synced_us = began_us;
+        directory.members_held_until_us = s->members_held_us;
+    }
+    if (s->members_held_us && !error && s->members_held_us < directory.next_us)
+        directory.next_us = s->members_held_us;
     directory.error = (char *)(error ? error : "");
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     txn_begin(&txn, &identity->model, &arena);
@@ -263,55 +292,84 @@ WAITS static int end_turn(struct identity *identity, const char *domain, uint64_
     return rc;
 }
 
+WAITS static int store_snapshot(struct sync *s, int64_t began_us)
+{
+    const Rs__IdentityDirectory *directory = model_directory(s->identity, s->domain);
+
+    if (!directory)
+        return -E_CONDITION;
+    s->grace_ends_us = directory->synced_us + (int64_t)directory->grace_s * US_PER_S;
+    s->members_held_us = s->confirmed ? 0 : hold_members(s, directory->members_held_until_us);
+    arena_init(&s->arena, EXTERNAL_ARENA_BYTES);
+    begin_batch(s);
+    int rc = store_kind(s, MODEL_USER, json_object_get(s->snapshot, "users"), put_user);
+    if (rc == 0)
+        rc = store_kind(s, MODEL_GROUP, json_object_get(s->snapshot, "groups"), put_group);
+    if (rc == 0)
+        rc = store_kind(s, MODEL_MEMBER, json_object_get(s->snapshot, "members"), put_member);
+    arena_done(&s->arena);
+    if (rc == 0)
+        counter_inc(identity_directory_syncs);
+    return rc ? rc : end_turn(s, began_us, NULL);
+}
+
 int directory_apply(struct identity *identity, const char *domain, uint64_t revision, json_t *snapshot,
                     int64_t began_us)
 {
-    struct sync s = {.identity = identity, .domain = domain, .revision = revision};
+    struct sync s = {identity, domain, revision, .snapshot = snapshot, .confirmed = true};
 
-    arena_init(&s.arena, EXTERNAL_ARENA_BYTES);
-    begin_batch(&s);
-    int rc = store_kind(&s, MODEL_USER, json_object_get(snapshot, "users"), put_user);
-    if (rc == 0)
-        rc = store_kind(&s, MODEL_GROUP, json_object_get(snapshot, "groups"), put_group);
-    if (rc == 0)
-        rc = store_kind(&s, MODEL_MEMBER, json_object_get(snapshot, "members"), put_member);
-    arena_done(&s.arena);
-    if (rc == 0)
-        counter_inc(identity_directory_syncs);
-    return rc ? rc : end_turn(identity, domain, revision, began_us, NULL);
+    return store_snapshot(&s, began_us);
 }
 
 /* --- Turns. --- */
 
-WAITS static void take_turn(struct identity *identity, const struct mirror_record *record,
-                            struct arena *arena)
+WAITS static int take_turn(struct identity *identity, const struct mirror_record *record, bool confirmed,
+                           struct arena *arena, struct error *err)
 {
     Rs__IdentityDirectory *directory = record_copy(arena, record->message);
     int64_t began_us = now_us(identity);
-    json_t *snapshot = NULL;
-    struct error err = {0};
     struct txn txn;
 
     if (!directory)
-        return;
+        return error_set(err, -ENOMEM, "no memory");
     directory->next_us = began_us + (int64_t)TURN_S * US_PER_S;
     txn_begin(&txn, &identity->model, arena);
     txn_replace(&txn, record, &directory->base);
     if (txn_commit(&txn) != 0 || !(record = mirror_get(&identity->model, MODEL_DIRECTORY, directory->id)) ||
         MIRROR_MESSAGE(record, Rs__IdentityDirectory)->next_us != directory->next_us)
-        return;
-    uint64_t revision = record->mod_revision;
+        return error_set(err, -E_CONDITION, "another reading began meanwhile; run the command again");
+    struct sync s = {identity, directory->id, record->mod_revision, .confirmed = confirmed};
     const char *password = external_unseal(identity, directory->id, directory->bind_password, arena);
-    int rc = directory_fetch(identity, directory, password, &snapshot, &err);
-    if (rc == 0 && (rc = directory_apply(identity, directory->id, revision, snapshot, began_us)) != 0)
-        error_set(&err, rc, "its users could not be stored: %s", error_text(rc));
-    json_decref(snapshot);
+    json_t *known = known_entries(identity, directory->id);
+    int rc = directory_fetch(identity, directory, password, known, &s.snapshot, err);
+    if (rc == 0 && (rc = store_snapshot(&s, began_us)) != 0)
+        error_set(err, rc, "its users could not be stored: %s", error_text(rc));
+    json_decref(known);
+    json_decref(s.snapshot);
     if (rc == 0 || task_cancelled())
-        return;
+        return rc;
     counter_inc(identity_directory_failures);
-    if (strcmp(directory->error, err.text) != 0)
-        log_warn("identity.directory_down", "domain=%s why=\"%s\"", directory->id, err.text);
-    end_turn(identity, directory->id, revision, began_us, err.text);
+    if (strcmp(directory->error, err->text) != 0)
+        log_warn("identity.directory_down", "domain=%s why=\"%s\"", directory->id, err->text);
+    end_turn(&s, began_us, err->text);
+    return rc;
+}
+
+int directory_confirm(struct identity *identity, const char *domain, struct error *err)
+{
+    struct arena arena;
+    int rc = -E_CONDITION;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
+        const struct mirror_record *record = mirror_get(&identity->model, MODEL_DIRECTORY, domain);
+
+        arena_reset(&arena);
+        rc = record ? take_turn(identity, record, true, &arena, err)
+                    : error_set(err, -ENOENT, "the directory was removed");
+    }
+    arena_done(&arena);
+    return rc;
 }
 
 void directory_sync_due(struct identity *identity)
@@ -334,6 +392,6 @@ void directory_sync_due(struct identity *identity)
     if (!due)
         return;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    take_turn(identity, due, &arena);
+    take_turn(identity, due, false, &arena, &(struct error){0});
     arena_done(&arena);
 }

@@ -39,7 +39,8 @@ int64_t external_valid_until(struct identity *identity, const Rs__IdentityUser *
 
         if (!directory || user->directory_disabled)
             return 0;
-        return directory->synced_us + (int64_t)directory->grace_s * US_PER_S;
+        int64_t until_us = directory->synced_us + (int64_t)directory->grace_s * US_PER_S;
+        return user->valid_until_us && user->valid_until_us < until_us ? user->valid_until_us : until_us;
     }
     if (user->provider_id[0]) {
         const Rs__IdentityProvider *provider = model_provider(identity, user->provider_id);

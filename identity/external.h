@@ -13,7 +13,8 @@ enum {
     EXTERNAL_SOURCES_MAX = 64, /* Directories, providers and mappings, each. */
     EXTERNAL_LOGINS_AT_ONCE = 4,
     EXTERNAL_LOGINS_WAITING = 128,
-    EXTERNAL_WAIT_S = 10 /* For a turn, and for one answer of a directory or provider. */
+    EXTERNAL_WAIT_S = 10, /* For one answer of a directory or provider. */
+    EXTERNAL_QUEUE_S = 20 /* For a turn: those before it may first wait for a server that hangs. */
 };
 
 /* --- external.c --- */
@@ -40,23 +41,41 @@ const char *external_ensure(struct identity *identity, struct txn *txn, const ch
 bool external_grant(struct txn *txn, const char *project, const char *who, const char *role, bool add);
 void external_put_member(struct txn *txn, const char *user, const char *group);
 
-/* --- directory_sync.c --- */
-enum { DIRECTORY_INTERVAL_S = 60, DIRECTORY_GRACE_S = 285 };
-char *directory_fold(char *name); /* To lower case, in place: LDAP's names have no case. */
+/* --- directory_call.c. The errors' sentences are for the operator. --- */
 /* -E_UNAUTHORIZED: the password is wrong, or the user is disabled. -E_UNAVAILABLE, -E_OVERLOAD. */
 WAITS int directory_login(struct identity *identity, const Rs__IdentityUser *user, struct slice password,
                           struct error *err);
-/* Reads the directory without storing anything. The snapshot is that of directory.h. */
+/* As directory_find() and directory_read() of directory.h. Nothing is stored. */
+WAITS int directory_look_up(struct identity *identity, const Rs__IdentityDirectory *directory,
+                            struct slice name, json_t **ret_user, struct error *err);
 WAITS int directory_fetch(struct identity *identity, const Rs__IdentityDirectory *directory,
-                          const char *password, json_t **ret_snapshot, struct error *err);
-/* Makes the domain's shadow records those of the snapshot, unless the directory's record leaves 'revision'. */
+                          const char *password, const json_t *known, json_t **ret_snapshot,
+                          struct error *err);
+
+/* --- directory_sync.c --- */
+enum { DIRECTORY_INTERVAL_S = 60, DIRECTORY_GRACE_S = 285 };
+char *directory_fold(char *name); /* ASCII to lower case, in place: LDAP's names have no case. */
+/* Makes the domain's shadow records those of a snapshot that the operator vouches for, unless the directory's record leaves
+ * 'revision'. */
 WAITS int directory_apply(struct identity *identity, const char *domain, uint64_t revision, json_t *snapshot,
                           int64_t began_us);
+/* Reads the directory now, and removes whatever it lacks. */
+WAITS int directory_confirm(struct identity *identity, const char *domain, struct error *err);
 WAITS void directory_sync_due(struct identity *identity);
 
 /* --- federation.c --- */
 enum { FEDERATION_TTL_MINUTES = 12 * 60, FEDERATION_TTL_MAX_MINUTES = 366 * 24 * 60 };
-/* Maps the claims, renews the shadow user, and issues an unscoped token. -E_UNAUTHORIZED with a sentence. */
+bool federation_takes_logins(const Rs__IdentityProvider *provider); /* Accepts NULL. */
+/* Asks the provider about a token, or without one about the code. The claims are the caller's. Errors as in oidc.h. */
+struct oidc_code;
+WAITS int federation_claims(struct identity *identity, const char *provider_id, struct slice token,
+                            const struct oidc_code *code, struct arena *arena, json_t **ret_claims,
+                            struct error *err);
+/* What a login would give, without storing anything: {"user_id", "name", "groups": {ID: NAME}, "projects"}. */
+int federation_preview(struct identity *identity, const char *provider_id, const json_t *claims,
+                       json_t **ret_preview, struct error *err);
+/* Maps the claims, renews the shadow user, and issues an unscoped token. 'protocol_id' NULL: the first.
+ * -E_UNAUTHORIZED or -E_UNAVAILABLE, with a sentence. */
 WAITS int federation_login(struct identity *identity, const char *provider_id, const char *protocol_id,
                            const json_t *claims, char ret_token[TOKEN_TEXT_MAX],
                            struct identity_context *ret_context, struct error *err);

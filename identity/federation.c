@@ -1,12 +1,16 @@
 /* identity/federation.c - from a provider's checked claims to a shadow user and its token.
  *
- * Each login replaces the groups and roles that the last one gave, and renews the user's time. */
+ * Each login replaces the groups and roles that the last one gave, and renews the user's time. A login whose
+ * claims are only a part changes nothing about a user who is still valid. */
 #include <stdio.h>
 
 #include "base/counter.h"
 #include "base/text.h"
+#include "identity/claims.h"
 #include "identity/external.h"
+#include "identity/login_groups.h"
 #include "identity/mapping.h"
+#include "identity/oidc.h"
 
 COUNTER(identity_federated_logins, "Tokens issued for a login at an OpenID provider.");
 
@@ -17,6 +21,7 @@ struct login {
     const Rs__IdentityProvider *provider;
     const json_t *claims, *mapped; /* 'mapped' NULL: the mapping does not admit the user. */
     const char *protocol_id;
+    const char *withheld; /* A claim that the mapping asks for and the provider did not tell; NULL: none. */
     char user_id[IDENTITY_ID_MAX];
     struct txn txn;
     struct error *err;
@@ -30,6 +35,36 @@ const Rs__IdentityProtocol *federation_protocol(const Rs__IdentityProvider *prov
     return NULL;
 }
 
+bool federation_takes_logins(const Rs__IdentityProvider *provider)
+{
+    return provider && provider->enabled && provider->issuer[0] && provider->n_protocols &&
+           (provider->n_remote_ids == 0 ||
+            texts_have(provider->remote_ids, provider->n_remote_ids, provider->issuer));
+}
+
+int federation_claims(struct identity *identity, const char *provider_id, struct slice token,
+                      const struct oidc_code *code, struct arena *arena, json_t **ret_claims,
+                      struct error *err)
+{
+    const Rs__IdentityProvider *provider = model_provider(identity, provider_id);
+
+    if (!federation_takes_logins(provider))
+        return error_set(
+            err, -E_UNAUTHORIZED,
+            "the provider is disabled, or not set up with 'ringstack login oidc' for one of its remote IDs");
+    const struct oidc_client client = {
+        identity->env, record_copy(arena, &provider->base),
+        external_unseal(identity, provider->id, provider->client_secret, arena), arena};
+    if (!client.provider || !client.secret)
+        return error_set(err, -E_UNAVAILABLE, "the provider's settings cannot be read");
+    if (credit_take(&identity->provider_logins, 1, env_now(identity->env) + EXTERNAL_QUEUE_S * NS_PER_S) != 0)
+        return error_set(err, -E_OVERLOAD, "too many logins wait for a provider");
+    int rc = token.size || !code ? oidc_inspect(&client, token, ret_claims, err)
+                                 : oidc_redeem(&client, code, ret_claims, err);
+    credit_give(&identity->provider_logins, 1);
+    return rc;
+}
+
 /* The provider's, unless the item names another. "": there is no such domain. */
 static const char *domain_of(const struct login *l, const json_t *item)
 {
@@ -41,7 +76,20 @@ static const char *domain_of(const struct login *l, const json_t *item)
     return id && model_domain(&l->identity->model, id) ? id : "";
 }
 
-/* A provider knows many groups that this cloud does not; those are left out. */
+/* A provider knows many groups that this cloud does not; those are left out (NULL). One that has S3 policies is made. */
+static const char *group_id_of(struct login *l, const json_t *group)
+{
+    const char *id = json_text_of(group, "id"), *name = json_text_of(group, "name");
+    const char *domain = domain_of(l, group);
+
+    if (id[0])
+        return model_group(&l->identity->model, id) ? id : NULL;
+    if (strcmp(domain, l->provider->domain_id) == 0 && api_valid_name(slice_str(name)) &&
+        login_group_find(l->identity, l->provider->id, LOGIN_GROUP, name))
+        return external_ensure(l->identity, &l->txn, "group", domain, name);
+    return model_id_of_name(&l->identity->model, "group", domain, name);
+}
+
 static int put_groups(struct login *l)
 {
     const struct mirror *model = &l->identity->model;
@@ -50,13 +98,9 @@ static int put_groups(struct login *l)
     size_t count = 0;
 
     for (size_t i = 0; i < json_array_size(groups); i++) {
-        const json_t *group = json_array_get(groups, i);
-        const char *id = json_text_of(group, "id");
+        const char *id = group_id_of(l, json_array_get(groups, i));
 
-        if (!id[0])
-            id = model_id_of_name(model, "group", domain_of(l, group), json_text_of(group, "name"));
-        if (id && model_group(model, id) && !texts_have(ids, count, id) &&
-            texts_add(l->txn.arena, &ids, &count, id))
+        if (id && !texts_have(ids, count, id) && texts_add(l->txn.arena, &ids, &count, id))
             return -ENOMEM;
     }
     for (const struct mirror_record *r = NULL; (r = mirror_owned(model, MODEL_MEMBER, l->user_id, r));) {
@@ -65,7 +109,7 @@ static int put_groups(struct login *l)
         if (!texts_drop(ids, &count, member->group_id) && member->external)
             txn_replace(&l->txn, r, NULL);
     }
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; ids && i < count; i++)
         external_put_member(&l->txn, l->user_id, ids[i]);
     return 0;
 }
@@ -110,7 +154,7 @@ static int put_projects(struct login *l, Rs__IdentityUser *user)
         if (rc)
             return rc;
     }
-    for (size_t i = 0; i < old_count; i++) {
+    for (size_t i = 0; old && i < old_count; i++) {
         char *slash = strchr(old[i], '/');
 
         if (slash) {
@@ -124,8 +168,11 @@ static int put_projects(struct login *l, Rs__IdentityUser *user)
 static int renew_user(struct login *l, Rs__IdentityUser *user, bool is_new)
 {
     const json_t *mapped = json_object_get(l->mapped, "user");
-    const char *names[] = {json_text_of(mapped, "name"), json_text_of(mapped, "id"),
-                           json_text_of(l->claims, "preferred_username"), json_text_of(l->claims, "email"),
+    const char *names[] = {json_text_of(mapped, "name"),
+                           json_text_of(mapped, "id"),
+                           json_text_of(l->claims, "preferred_username"),
+                           json_text_of(l->claims, "upn"),
+                           json_text_of(l->claims, "email"),
                            json_text_of(l->claims, "sub")};
     const char *const *name = names,
                       *email = json_text_of(json_object_get(mapped, "email") ? mapped : NULL, "email");
@@ -160,6 +207,8 @@ WAITS static int store_once(struct login *l, struct arena *arena)
     Rs__IdentityUser *old = txn_edit(&l->txn, MODEL_USER, l->user_id), *user = old ? old : &fresh;
     if (!old && !l->mapped)
         return 0;
+    if (old && l->withheld && (!l->mapped || old->valid_until_us > env_wall(l->identity->env) / NS_PER_US))
+        return 0;
     int rc = l->mapped ? renew_user(l, user, !old) : 0;
     if (!l->mapped) { /* What the provider says now ends what it said before. */
         user->valid_until_us = 0;
@@ -186,8 +235,31 @@ static int map_claims(struct login *l, struct arena *arena, json_t **ret_mapped)
         json_parse(slice_str(MIRROR_MESSAGE(mapping, Rs__IdentityMapping)->rules), BODY_MAX, &rules, NULL))
         return error_set(l->err, -ENOENT, "the protocol has no mapping");
     int rc = mapping_apply(rules, l->claims, arena, ret_mapped, l->err);
+    const char *withheld = mapping_withheld(rules, l->claims);
+    l->withheld = withheld ? arena_str(arena, slice_str(withheld)) : NULL;
+    if (withheld && !l->withheld)
+        rc = error_set(l->err, -ENOMEM, "no memory");
     json_decref(rules);
     return rc;
+}
+
+static int explain_refusal(const struct login *l, int refusal)
+{
+    if (refusal == -E_UNAUTHORIZED && l->withheld && json_object_get(l->claims, CLAIMS_INCOMPLETE))
+        return error_set(l->err, -E_UNAVAILABLE,
+                         "the token lacks the claim '%.64s', and the provider gave no user info",
+                         l->withheld);
+    if (refusal == -E_UNAUTHORIZED && l->withheld)
+        return error_set(
+            l->err, -E_UNAUTHORIZED,
+            "the provider left the claim '%.64s' out of the token because it is too long; have it "
+            "send only the groups that this cloud uses",
+            l->withheld);
+    if (refusal != -ENOENT && refusal != -E_LIMIT)
+        return refusal;
+    if (l->err)
+        l->err->code = -E_UNAUTHORIZED;
+    return -E_UNAUTHORIZED;
 }
 
 WAITS static int admit(struct login *l, struct arena *arena)
@@ -195,8 +267,8 @@ WAITS static int admit(struct login *l, struct arena *arena)
     json_t *mapped = NULL;
     int refusal = map_claims(l, arena, &mapped), rc = -E_CONDITION;
 
-    if (refusal == -ENOENT)
-        return -E_UNAUTHORIZED;
+    if (refusal && refusal != -E_UNAUTHORIZED) /* That says nothing about the user. */
+        rc = 0;
     l->mapped = mapped;
     for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
         if (!model_provider(l->identity, l->provider->id))
@@ -204,35 +276,90 @@ WAITS static int admit(struct login *l, struct arena *arena)
         rc = store_once(l, arena);
     }
     json_decref(mapped);
-    return refusal ? refusal : rc;
+    return refusal ? explain_refusal(l, refusal) : rc;
+}
+
+static int begin_login(struct login *l, const char *provider_id, struct arena *arena)
+{
+    const Rs__IdentityProvider *provider = model_provider(l->identity, provider_id);
+    struct slice subject = json_slice(json_object_get(l->claims, "sub"));
+
+    if (!provider || !provider->enabled || subject.size == 0 || subject.data[0] == '\0') {
+        error_set(l->err, -E_UNAUTHORIZED, "the provider is disabled, or named no subject");
+        return -E_UNAUTHORIZED;
+    }
+    l->provider = record_copy(arena, &provider->base);
+    /* By the subject, which never changes: names can, and be taken over. */
+    const char *source = arena_printf(arena, "%s %s %s", provider->id, provider->domain_id, provider->issuer);
+    if (!l->provider || !source)
+        return -ENOMEM;
+    if (!l->protocol_id)
+        l->protocol_id = provider->n_protocols ? l->provider->protocols[0]->id : "";
+    external_id(source, subject, l->user_id);
+    return 0;
 }
 
 int federation_login(struct identity *identity, const char *provider_id, const char *protocol_id,
                      const json_t *claims, char ret_token[TOKEN_TEXT_MAX],
                      struct identity_context *ret_context, struct error *err)
 {
-    const Rs__IdentityProvider *provider = model_provider(identity, provider_id);
     struct login l = {.identity = identity, .claims = claims, .protocol_id = protocol_id, .err = err};
-    struct slice subject = json_slice(json_object_get(claims, "sub"));
     struct arena arena;
 
-    if (!provider || !provider->enabled || subject.size == 0 || subject.data[0] == '\0')
-        return error_set(err, -E_UNAUTHORIZED, "the provider is disabled, or named no subject");
     arena_init(&arena, EXTERNAL_ARENA_BYTES);
-    l.provider = record_copy(&arena, &provider->base);
-    /* By the subject, which never changes: names can, and be taken over. */
-    const char *source =
-        arena_printf(&arena, "%s %s %s", provider->id, provider->domain_id, provider->issuer);
-    int rc = l.provider && source ? 0 : -ENOMEM;
-    if (rc == 0) {
-        external_id(source, subject, l.user_id);
+    int rc = begin_login(&l, provider_id, &arena);
+    if (rc == 0)
         rc = admit(&l, &arena);
-    }
     arena_done(&arena);
     if (rc == 0)
         rc = login_by_federation(identity, l.user_id, ret_token, ret_context, err);
     if (rc == 0)
         counter_inc(identity_federated_logins);
+    return rc;
+}
+
+/* Builds the login's transaction, for its checks, and never commits it. */
+static int preview(struct login *l, struct arena *arena, json_t **ret_preview)
+{
+    Rs__IdentityUser fresh = RS__IDENTITY_USER__INIT;
+    const json_t *groups = json_object_get(l->mapped, "groups");
+
+    txn_begin(&l->txn, &l->identity->model, arena);
+    Rs__IdentityUser *old = txn_edit(&l->txn, MODEL_USER, l->user_id), *user = old ? old : &fresh;
+    int rc = renew_user(l, user, !old);
+    if (rc || (rc = put_projects(l, user)) != 0)
+        return rc;
+    json_t *known = json_object();
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        const char *id = group_id_of(l, json_array_get(groups, i));
+        const Rs__IdentityGroup *group = id ? model_group(&l->identity->model, id) : NULL;
+
+        if (id)
+            json_object_set_new(
+                known, id,
+                json_string(group ? group->name : json_text_of(json_array_get(groups, i), "name")));
+    }
+    *ret_preview = json_pack("{s:s, s:s, s:O, s:o}", "user_id", l->user_id, "name", user->name, "projects",
+                             json_object_get(l->mapped, "projects"), "groups", known);
+    return *ret_preview ? 0 : error_set(l->err, -ENOMEM, "no memory");
+}
+
+int federation_preview(struct identity *identity, const char *provider_id, const json_t *claims,
+                       json_t **ret_preview, struct error *err)
+{
+    struct login l = {.identity = identity, .claims = claims, .err = err};
+    json_t *mapped = NULL;
+    struct arena arena;
+
+    arena_init(&arena, EXTERNAL_ARENA_BYTES);
+    int rc = begin_login(&l, provider_id, &arena);
+    if (rc == 0)
+        rc = explain_refusal(&l, map_claims(&l, &arena, &mapped));
+    l.mapped = mapped;
+    if (rc == 0)
+        rc = preview(&l, &arena, ret_preview);
+    json_decref(mapped);
+    arena_done(&arena);
     return rc;
 }
 

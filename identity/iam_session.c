@@ -2,7 +2,10 @@
  *
  * Nothing of a session is stored. The token holds its secret, so whoever has a key of the ring can check a signature; who the
  * principal is, and whether it is still there, is looked up at each request. */
+#include <stdio.h>
+
 #include "base/base64.h"
+#include "identity/login_groups.h"
 #include "identity/resource.h"
 
 int iam_session_seal(struct identity *identity, struct arena *arena, Rs__IamSession *session, char **ret_token)
@@ -63,6 +66,8 @@ static int resolve_keystone(struct identity *identity, const Rs__IamSession *ses
 
     if (strlen(user) >= sizeof token.user_id || strlen(project) >= sizeof token.scope_id)
         return -E_UNAUTHORIZED;
+    if (!project[0])   /* The user of a company login needs no role. */
+        token.scope = TOKEN_UNSCOPED;
     text_copy(token.user_id, sizeof token.user_id, user);
     text_copy(token.scope_id, sizeof token.scope_id, project);
     return check_resolve(identity, &token, ret);
@@ -84,6 +89,20 @@ static int resolve_role(struct identity *identity, const Rs__IamSession *session
     return check_project(identity, session->account, ret);
 }
 
+/* Its name has a slash, so that no policy takes it for an IAM user's or a Keystone user's. */
+static int resolve_login(struct identity *identity, const Rs__IamSession *session, struct identity_context *ret)
+{
+    struct identity_context user;
+
+    if (strcmp(login_s3_project(identity, session->login), session->account) != 0 ||
+        check_user(identity, session->principal, session->issued_us, &user))
+        return -E_UNAUTHORIZED;
+    ret->principal = IDENTITY_IAM_USER;
+    text_copy(ret->user_id, sizeof ret->user_id, user.user_id);
+    snprintf(ret->user_name, sizeof ret->user_name, "%.64s/%.190s", session->login, user.user_name);
+    return check_project(identity, session->account, ret);
+}
+
 int iam_session_open(struct identity *identity, struct arena *arena, struct slice access, struct slice token,
                      const struct identity_context **ret_who)
 {
@@ -102,7 +121,9 @@ int iam_session_open(struct identity *identity, struct arena *arena, struct slic
     if (session->expires_s <= env_wall(identity->env) / NS_PER_S)
         return -ETIMEDOUT;
     const Rs__IamEntity *entity = iam_get(identity, session->principal);
-    if (session->name[0])
+    if (session->login[0])
+        rc = resolve_login(identity, session, who);
+    else if (session->name[0])
         rc = resolve_role(identity, session, who);
     else if (entity)
         rc = iam_resolve_user(identity, session->principal, session->account, who);

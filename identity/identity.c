@@ -25,6 +25,7 @@ static void unref(struct identity *identity)
     token_ring_free(identity->ring);
     password_guard_free(identity->guard);
     policy_set_free(identity->policy);
+    free(identity->directory_failures);
     free(identity);
 }
 

@@ -173,6 +173,21 @@ static struct slice guess_name(const struct identity_login *login, char out[2 * 
     return slice_of(out, n + 1 + m);
 }
 
+/* A directory knows its users by more names than their shadow records have: in any case, by aliases, as a principal name. */
+WAITS static int ask_directory(struct identity *identity, const struct identity_login *login, const Rs__IdentityUser **ret_user)
+{
+    const char                  *domain = login->user_id.size ? NULL : domain_of(identity, login->user_domain);
+    const Rs__IdentityDirectory *directory = domain ? model_directory(identity, domain) : NULL;
+    json_t                      *entry = NULL;
+
+    if (!directory)
+        return 0;
+    int rc = directory_look_up(identity, directory, login->user_name, &entry, NULL);
+    *ret_user = rc ? NULL : model_user(&identity->model, json_text_of(entry, "id"));
+    json_decref(entry);
+    return rc == -E_UNAUTHORIZED ? 0 : rc;
+}
+
 WAITS static int check_password(struct identity *identity, const struct identity_login *login, struct token *token,
                                 struct error *err)
 {
@@ -180,6 +195,9 @@ WAITS static int check_password(struct identity *identity, const struct identity
     struct slice            name = guess_name(login, buffer);
     const Rs__IdentityUser *user = user_of(identity, login);
 
+    int rc = !user && password_may_try(identity->guard, name, login->address) ? ask_directory(identity, login, &user) : 0;
+    if (rc)
+        return error_set(err, rc, "the password could not be checked");
     /* A known user counts under one name, whichever way it was given. */
     if (user)
         name = guess_name(&(struct identity_login) { .user_id = slice_str(user->id) }, buffer);
@@ -194,7 +212,6 @@ WAITS static int check_password(struct identity *identity, const struct identity
         text_copy(hash, sizeof hash, user->password_hash);
         token->issued_us = user->tokens_after_us;
     }
-    int rc = 0;
     if (login->password.data || login->passcode.data == NULL) {
         token->methods |= TOKEN_BY_PASSWORD;
         bool more = user && strstr(user->options, "multi_factor_auth_rules");

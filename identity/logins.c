@@ -8,7 +8,7 @@
 #include "identity/external.h"
 #include "identity/oidc.h"
 
-enum { SETTING_MAX = 4096, CA_MAX = 64 * 1024, URLS_MAX = 4, GRANTS_MAX = 256, US_PER_S = 1000000 };
+enum { SETTING_MAX = 4096, CA_MAX = 64 * 1024, GRANTS_MAX = 256, US_PER_S = 1000000 };
 
 #define PROTOCOL "openid"
 #define DEFAULT_SCOPE "openid profile email"
@@ -17,6 +17,7 @@ struct setup {
     struct identity *identity;
     const json_t *request;
     const char *name;
+    json_t *snapshot; /* Of a directory. */
     struct arena arena;
     struct txn txn;
     struct error *err;
@@ -101,15 +102,58 @@ static char *setting(const struct setup *s, const char *member, const char *usua
     return (char *)(json_text_of(s->request, member)[0] ? json_text_of(s->request, member) : usual);
 }
 
+/* Its ID; "": none is asked for. */
+static int read_s3_project(struct setup *s, char **ret_id)
+{
+    char *name = setting(s, "s3_project", "");
+    const char *id = name[0] ? find_project(s, name) : "";
+
+    if (!id)
+        return error_set(s->err, -E_SYNTAX, "there is no project '%.100s'; create it first", name);
+    *ret_id = arena_str(&s->arena, slice_str(id));
+    return *ret_id ? 0 : error_set(s->err, -ENOMEM, "no memory");
+}
+
+/* The ID of the snapshot's one group with this cn, or else this cn or sAMAccountName in any case. */
+static int find_group(struct setup *s, const char *name, const char **ret_id)
+{
+    json_t *groups = json_object_get(s->snapshot, "groups");
+    char wanted[DIRECTORY_KEY_MAX], key[DIRECTORY_KEY_MAX];
+    size_t count = 0;
+
+    directory_name_key(name, wanted);
+    for (int exact = 1; exact >= 0 && count == 0; exact--)
+        for (void *at = json_object_iter(groups); at; at = json_object_iter_next(groups, at)) {
+            const char *cn = json_text_of(json_object_iter_value(at), "name");
+            const char *account = json_text_of(json_object_iter_value(at), "account_name");
+
+            if (exact ? strcmp(cn, name) != 0
+                      : strcmp(directory_name_key(cn, key), wanted) != 0 &&
+                            (!account[0] || strcmp(directory_name_key(account, key), wanted) != 0))
+                continue;
+            *ret_id = json_object_iter_key(at);
+            count++;
+        }
+    if (count > 1)
+        return error_set(s->err, -E_CONFLICT, "several groups have the cn '%s'; narrow the group filter",
+                         name);
+    return count ? 0 : error_set(s->err, -E_CONFLICT, "the directory has no group whose cn is '%s'", name);
+}
+
 static int put_grants(struct setup *s, const char *domain)
 {
     struct wanted_grant grant = {0};
 
     for (size_t i = 0; i < grant_count(s); i++) {
+        const char *group = NULL;
+
         if (parse_grant(s, i, &grant))
             return -E_SYNTAX;
-        external_grant(&s->txn, grant.project,
-                       external_ensure(s->identity, &s->txn, "group", domain, grant.group), grant.role, true);
+        if (!s->snapshot)
+            group = external_ensure(s->identity, &s->txn, "group", domain, grant.group);
+        else if (find_group(s, grant.group, &group))
+            return -E_CONFLICT;
+        external_grant(&s->txn, grant.project, group, grant.role, true);
     }
     return 0;
 }
@@ -154,9 +198,9 @@ static int read_directory(struct setup *s, Rs__IdentityDirectory *directory)
             slice_starts_nocase(url, SLICE("ldap://")) || slice_starts_nocase(url, SLICE("ldaps://"));
 
         if (!known || url.size < 9 || url.size > 255 || url.data[8] == '/' || url.data[7] == ':' ||
-            memchr(url.data, ',', url.size) || ++count > URLS_MAX)
+            memchr(url.data, ',', url.size) || ++count > DIRECTORY_URLS_MAX)
             return error_set(s->err, -E_SYNTAX, "give 1 to %d URLs such as ldaps://ldap.example.org",
-                             URLS_MAX);
+                             DIRECTORY_URLS_MAX);
     }
     if (!directory->base_dn[0] || !directory->bind_dn[0] != !setting(s, "bind_password", "")[0])
         return error_set(s->err, -E_SYNTAX, "give a base DN, and the bind DN together with its password");
@@ -166,41 +210,24 @@ static int read_directory(struct setup *s, Rs__IdentityDirectory *directory)
     directory->grace_s = grace_s ? (uint32_t)grace_s : DIRECTORY_GRACE_S;
     if (directory->grace_s < 2 * directory->interval_s)
         return error_set(s->err, -E_SYNTAX, "the grace period must be at least twice the interval");
-    return 0;
+    return read_s3_project(s, &directory->s3_project);
 }
 
-static size_t count_groups(json_t *snapshot, const char *name)
-{
-    json_t *groups = json_object_get(snapshot, "groups");
-    size_t count = 0;
-
-    for (void *at = json_object_iter(groups); at; at = json_object_iter_next(groups, at))
-        count += strcmp(json_text_of(json_object_iter_value(at), "name"), name) == 0;
-    return count;
-}
-
-static int check_snapshot(struct setup *s, json_t *snapshot)
+static int check_grants(struct setup *s)
 {
     struct wanted_grant grant = {0};
+    const char *group;
 
-    if (json_object_size(json_object_get(snapshot, "users")) == 0)
-        return error_set(s->err, -E_CONFLICT,
-                         "no user was found; check the base DN, the user filter and the bind DN's rights");
     for (size_t i = 0; i < grant_count(s); i++) {
         if (parse_grant(s, i, &grant))
             return -E_SYNTAX;
-        size_t count = count_groups(snapshot, grant.group);
-        if (count > 1)
-            return error_set(s->err, -E_CONFLICT, "several groups have the cn '%s'; narrow the group filter",
-                             grant.group);
-        if (count == 0)
-            return error_set(s->err, -E_CONFLICT, "the directory has no group whose cn is '%s'", grant.group);
+        if (find_group(s, grant.group, &group))
+            return -E_CONFLICT;
     }
     return 0;
 }
 
-WAITS static int store_directory(struct setup *s, Rs__IdentityDirectory *directory, json_t *snapshot,
-                                 int64_t began_us)
+WAITS static int store_directory(struct setup *s, Rs__IdentityDirectory *directory, int64_t began_us)
 {
     const Rs__IdentityDirectory *old = model_directory(s->identity, directory->id);
 
@@ -214,7 +241,7 @@ WAITS static int store_directory(struct setup *s, Rs__IdentityDirectory *directo
     int rc = txn_commit(&s->txn);
     const struct mirror_record *record = mirror_get(&s->identity->model, MODEL_DIRECTORY, directory->id);
     if (rc == 0)
-        rc = record ? directory_apply(s->identity, directory->id, record->mod_revision, snapshot, began_us)
+        rc = record ? directory_apply(s->identity, directory->id, record->mod_revision, s->snapshot, began_us)
                     : -E_CONDITION;
     if (rc)
         return stored(s, rc);
@@ -228,7 +255,6 @@ WAITS static int set_ldap(struct setup *s)
     Rs__IdentityDirectory directory = RS__IDENTITY_DIRECTORY__INIT;
     const char *domain = model_id_of_name(&s->identity->model, "domain", "", s->name);
     int64_t began_us = env_wall(s->identity->env) / NS_PER_US;
-    json_t *snapshot = NULL;
     int rc = check_common(s, MODEL_DIRECTORY, domain && model_directory(s->identity, domain));
 
     if (rc == 0 && model_provider(s->identity, s->name))
@@ -243,12 +269,13 @@ WAITS static int set_ldap(struct setup *s)
         return stored(s, -ENOMEM);
     if (domain)
         txn_require(&s->txn, CONTROL_IF_EXISTS, 0, "domain/%s", directory.id);
-    if (directory_fetch(s->identity, &directory, setting(s, "bind_password", ""), &snapshot, s->err) != 0)
+    if (directory_fetch(s->identity, &directory, setting(s, "bind_password", ""), NULL, &s->snapshot,
+                        s->err) != 0)
         return -E_CONFLICT;
-    rc = check_snapshot(s, snapshot);
+    rc = check_grants(s);
     if (rc == 0)
-        rc = store_directory(s, &directory, snapshot, began_us);
-    json_decref(snapshot);
+        rc = store_directory(s, &directory, began_us);
+    json_decref(s->snapshot);
     return rc;
 }
 
@@ -286,7 +313,7 @@ static int read_client(struct setup *s, Rs__IdentityProvider *provider)
         if (texts_add(&s->arena, &provider->audiences, &provider->n_audiences, audience) != 0)
             return stored(s, -ENOMEM);
     }
-    return 0;
+    return read_s3_project(s, &provider->s3_project);
 }
 
 /* Admits whoever has the claim, into those of its groups that exist in the provider's domain. */
@@ -344,6 +371,9 @@ WAITS static int set_oidc(struct setup *s)
         provider->enabled = true;
         provider->domain_id = (char *)external_ensure(s->identity, &s->txn, "domain", "", s->name);
     }
+    /* Or the tokens of an issuer that is being replaced would still count. */
+    if (strcmp(provider->issuer, fresh.issuer) != 0)
+        texts_drop(provider->remote_ids, &provider->n_remote_ids, provider->issuer);
     rc = read_client(s, provider);
     provider->authorization_endpoint = (char *)endpoint;
     provider->client_secret = secret[0] ? external_seal(s->identity, s->name, secret, &s->arena) : NULL;
@@ -376,18 +406,57 @@ int logins_remove(struct identity *identity, const char *name, struct error *err
     return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
 }
 
+int logins_confirm(struct identity *identity, const char *name, struct error *err)
+{
+    const char *found = model_id_of_name(&identity->model, "domain", "", name);
+    char domain[IDENTITY_ID_MAX];
+
+    if (!found || !model_directory(identity, found))
+        return error_set(err, -ENOENT, "there is no directory '%.64s'; see 'ringstack login list'", name);
+    text_copy(domain, sizeof domain, found);
+    return directory_confirm(identity, domain, err) ? -E_CONFLICT : 0;
+}
+
+static const char *project_name(struct identity *identity, const char *id)
+{
+    const Rs__IdentityProject *project = model_project(&identity->model, id);
+
+    if (project)
+        return project->name;
+    return id[0] ? "(deleted)" : "";
+}
+
+/* What readings lack, while nothing confirms that it is gone. */
+static json_t *describe_missing(struct identity *identity, const Rs__IdentityDirectory *d)
+{
+    int64_t now_us = env_wall(identity->env) / NS_PER_US;
+    int missing = 0, locked_out = 0;
+
+    for (const struct mirror_record *r = identity->model.first[MODEL_USER]; r; r = r->after) {
+        const Rs__IdentityUser *user = MIRROR_MESSAGE(r, Rs__IdentityUser);
+
+        if (!user->valid_until_us || !user->directory_dn[0] || strcmp(user->domain_id, d->id) != 0)
+            continue;
+        missing++;
+        locked_out += user->valid_until_us <= now_us;
+    }
+    return json_pack("{s:i, s:i, s:b}", "users", missing, "locked_out", locked_out, "memberships",
+                     d->members_held_until_us != 0);
+}
+
 static json_t *describe_directory(struct identity *identity, const Rs__IdentityDirectory *d)
 {
     const Rs__IdentityDomain *domain = model_domain(&identity->model, d->id);
     int64_t age_s = (env_wall(identity->env) / NS_PER_US - d->synced_us) / US_PER_S;
 
-    return json_pack("{s:s, s:s, s:s, s:s, s:i, s:i, s:o, s:i, s:b, s:o}", "name", domain ? domain->name : "",
-                     "domain_id", d->id, "url", d->url, "base_dn", d->base_dn, "users",
-                     (int)mirror_count_by(&identity->model, MODEL_USER, "domain_id", d->id), "groups",
-                     (int)mirror_count_by(&identity->model, MODEL_GROUP, "domain_id", d->id), "age_seconds",
-                     d->synced_us ? json_integer(age_s) : json_null(), "grace_seconds", (int)d->grace_s,
-                     "locked_out", age_s >= d->grace_s, "error",
-                     json_string(http_valid_utf8(slice_str(d->error)) ? d->error : "see the log"));
+    return json_pack("{s:s, s:s, s:s, s:s, s:i, s:i, s:o, s:i, s:b, s:o, s:o, s:s}", "name",
+                     domain ? domain->name : "", "domain_id", d->id, "url", d->url, "base_dn", d->base_dn,
+                     "users", (int)mirror_count_by(&identity->model, MODEL_USER, "domain_id", d->id),
+                     "groups", (int)mirror_count_by(&identity->model, MODEL_GROUP, "domain_id", d->id),
+                     "age_seconds", d->synced_us ? json_integer(age_s) : json_null(), "grace_seconds",
+                     (int)d->grace_s, "locked_out", age_s >= d->grace_s, "error",
+                     json_string(http_valid_utf8(slice_str(d->error)) ? d->error : "see the log"), "missing",
+                     describe_missing(identity, d), "s3_project", project_name(identity, d->s3_project));
 }
 
 json_t *logins_describe(struct identity *identity)
@@ -402,11 +471,12 @@ json_t *logins_describe(struct identity *identity)
 
         json_array_append_new(
             providers,
-            json_pack("{s:s, s:s, s:s, s:s, s:b, s:i, s:i}", "name", p->id, "domain_id", p->domain_id,
+            json_pack("{s:s, s:s, s:s, s:s, s:b, s:i, s:i, s:s}", "name", p->id, "domain_id", p->domain_id,
                       "issuer", p->issuer, "client_id", p->client_id, "enabled", p->enabled,
                       "authorization_ttl",
                       p->authorization_ttl ? (int)p->authorization_ttl : FEDERATION_TTL_MINUTES, "users",
-                      (int)mirror_count_by(&identity->model, MODEL_USER, "provider_id", p->id)));
+                      (int)mirror_count_by(&identity->model, MODEL_USER, "provider_id", p->id), "s3_project",
+                      project_name(identity, p->s3_project)));
     }
     return json_pack("{s:o, s:o}", "directories", directories, "providers", providers);
 }

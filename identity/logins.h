@@ -19,6 +19,11 @@ json_t *logins_describe(struct identity *identity);
 /* Both try the settings, and then make or replace all that the login needs. -E_SYNTAX, -E_CONFLICT. */
 WAITS int logins_set_ldap(struct identity *identity, const json_t *request, struct error *err);
 WAITS int logins_set_oidc(struct identity *identity, const json_t *request, struct error *err);
+/* Tries one user's login. A step that fails is no error: the answer names it. -ENOENT, -E_SYNTAX. */
+WAITS int logins_test(struct identity *identity, const json_t *request, json_t **ret_answer,
+                      struct error *err);
+/* Reads a directory, and removes the users and memberships that it lacks, however many. -ENOENT, -E_CONFLICT. */
+WAITS int logins_confirm(struct identity *identity, const char *name, struct error *err);
 /* The directory of the domain of this name, or the provider. -ENOENT. */
 WAITS int logins_remove(struct identity *identity, const char *name, struct error *err);
 

@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "base/regex.h"
 #include "base/text.h"
+#include "identity/claims.h"
 
 enum { TEXT_MAX = 4096 };
 
@@ -123,6 +124,20 @@ static int check_local(const json_t *local, size_t references, struct error *err
     return 0;
 }
 
+/* Variables of Apache's modules for SAML, Kerberos and certificates, and request headers. */
+static bool never_has_value(struct slice type)
+{
+    static const char *const starts[] = {"MELLON_", "Shib-",     "ADFS_",   "SSL_",
+                                         "GSS_",    "AUTH_TYPE", "REMOTE_", "HTTP_"};
+
+    if (slice_is(type, "REMOTE_USER") || slice_starts(type, SLICE("HTTP_OIDC_")))
+        return false;
+    for (size_t i = 0; i < sizeof starts / sizeof starts[0]; i++)
+        if (slice_starts(type, slice_str(starts[i])))
+            return true;
+    return slice_trim(type).size != type.size;
+}
+
 /* '*io_references' counts those that pass their values on. */
 static int check_remote(const json_t *remote, struct arena *arena, size_t *io_references, struct error *err)
 {
@@ -134,6 +149,10 @@ static int check_remote(const json_t *remote, struct arena *arena, size_t *io_re
         return -E_SYNTAX;
     if (!json_text_of(remote, "type")[0] || (regex && !json_is_boolean(regex)))
         return error_set(err, -E_SYNTAX, "'remote' needs a 'type', and its 'regex' is true or false");
+    if (never_has_value(slice_str(json_text_of(remote, "type"))))
+        return error_set(err, -E_SYNTAX,
+                         "the remote type '%.64s' never has a value; name a claim, or REMOTE_USER",
+                         json_text_of(remote, "type"));
     for (const char *const *name = conditions; *name; name++) {
         const json_t *values = json_object_get(remote, *name);
 
@@ -175,44 +194,63 @@ int mapping_check(const json_t *rules, struct arena *arena, struct error *err)
 /* --- Applying. --- */
 
 struct run {
-    const json_t *claims;
+    json_t *claims; /* Flattened. */
     struct arena *arena;
     json_t *passed; /* Of the rule at hand: a list of values for each {N}. */
     json_t *result;
     const char *refusal;
 };
 
-static const json_t *claim_of(const json_t *claims, const char *type)
+/* As a header's name: without case, and with '_' for other marks. */
+static bool is_header_of(const char *header, const char *claim)
 {
-    const json_t *found = json_object_get(claims, type);
+    for (; *header && *claim; header++, claim++)
+        if (toupper((uint8_t)*header) != toupper((uint8_t)*claim) &&
+            (*header != '_' || isalnum((uint8_t)*claim)))
+            return false;
+    return !*header && !*claim;
+}
 
+/* The list of values; JSON's null if they are withheld; NULL if there is no such claim. */
+static json_t *claim_of(json_t *flat, const char *type)
+{
+    json_t *found = json_object_get(flat, type);
+
+    if (strcmp(type, "REMOTE_USER") == 0) {
+        found = json_object_get(flat, "preferred_username");
+        return found || json_object_get(flat, CLAIMS_INCOMPLETE) ? found : json_object_get(flat, "sub");
+    }
     if (!found && strncmp(type, "OIDC-", 5) == 0)
-        found = json_object_get(claims, type + 5);
+        found = json_object_get(flat, type + 5);
+    if (!found && strncmp(type, "OIDC_CLAIM_", 11) == 0)
+        found = json_object_get(flat, type + 11);
     if (found || strncmp(type, "HTTP_OIDC_", 10) != 0)
         return found;
-    for (void *at = json_object_iter((json_t *)claims); at; at = json_object_iter_next((json_t *)claims, at))
-        if (strcasecmp(json_object_iter_key(at), type + 10) == 0)
+    for (void *at = json_object_iter(flat); at; at = json_object_iter_next(flat, at))
+        if (is_header_of(type + 10, json_object_iter_key(at)))
             return json_object_iter_value(at);
     return NULL;
 }
 
-/* A new list of strings. A string is never split: its owner could smuggle in values. */
-static json_t *values_of(const json_t *claim)
+const char *mapping_withheld(const json_t *rules, const json_t *claims)
 {
-    json_t *values = json_array();
-    size_t count = json_is_array(claim) ? json_array_size(claim) : 1;
+    json_t *flat = claims_flatten(claims);
+    bool incomplete = !flat || json_object_get(claims, CLAIMS_INCOMPLETE);
+    const char *withheld = NULL;
 
-    for (size_t i = 0; i < count; i++) {
-        const json_t *value = json_is_array(claim) ? json_array_get(claim, i) : claim;
+    for (size_t i = 0; i < json_array_size(rules); i++) {
+        const json_t *remote = json_object_get(json_array_get(rules, i), "remote");
 
-        if (json_is_string(value))
-            json_array_append(values, (json_t *)value);
-        else if (json_is_boolean(value))
-            json_array_append_new(values, json_string(json_is_true(value) ? "true" : "false"));
-        else if (json_is_integer(value))
-            json_array_append_new(values, json_sprintf("%lld", json_integer_value(value)));
+        for (size_t k = 0; k < json_array_size(remote); k++) {
+            const char *type = json_text_of(json_array_get(remote, k), "type");
+            const json_t *values = claim_of(flat, type);
+
+            if (json_is_null(values) || (!values && incomplete))
+                withheld = type;
+        }
     }
-    return values;
+    json_decref(flat);
+    return withheld;
 }
 
 /* A new list of the values that the condition lists, or of those that it does not. */
@@ -243,7 +281,7 @@ static json_t *select_values(struct run *run, const json_t *values, const json_t
 
 static bool matches(struct run *run, const json_t *remote)
 {
-    json_t *values = values_of(claim_of(run->claims, json_text_of(remote, "type")));
+    const json_t *values = claim_of(run->claims, json_text_of(remote, "type"));
     bool is_regex = json_is_true(json_object_get(remote, "regex")), holds = json_array_size(values) > 0;
     const char *const *name = conditions;
 
@@ -259,7 +297,6 @@ static bool matches(struct run *run, const json_t *remote)
     else
         json_array_append(run->passed, selected);
     json_decref(selected);
-    json_decref(values);
     return holds;
 }
 
@@ -361,7 +398,8 @@ static void add_local(struct run *run, const json_t *local)
 int mapping_apply(const json_t *rules, const json_t *claims, struct arena *arena, json_t **ret_result,
                   struct error *err)
 {
-    struct run run = {claims, arena, json_array(), json_pack("{s:[], s:[]}", "groups", "projects"), NULL};
+    struct run run = {claims_flatten(claims), arena, json_array(),
+                      json_pack("{s:[], s:[]}", "groups", "projects"), NULL};
     bool any = false;
 
     for (size_t i = 0; run.result && i < json_array_size(rules); i++) {
@@ -376,11 +414,14 @@ int mapping_apply(const json_t *rules, const json_t *claims, struct arena *arena
             add_local(&run, json_array_get(local, k));
         any |= holds;
     }
+    if (!run.claims || !run.passed || !run.result)
+        run.refusal = "no memory";
     json_decref(run.passed);
+    json_decref(run.claims);
     if (run.refusal || !any) {
         json_decref(run.result);
-        return error_set(err, -E_UNAUTHORIZED, "%s",
-                         run.refusal ? run.refusal : "no rule of the mapping admits this user");
+        return run.refusal ? error_set(err, -E_LIMIT, "%s", run.refusal)
+                           : error_set(err, -E_UNAUTHORIZED, "no rule of the mapping admits this user");
     }
     *ret_result = run.result;
     return 0;

@@ -1,6 +1,7 @@
 /* identity/mapping.h - Keystone's mapping rules: from a provider's claims to a user, its groups and its projects.
  *
- * Pure. A claim NAME answers to the remote types NAME, OIDC-NAME and HTTP_OIDC_NAME, as behind mod_auth_openidc. */
+ * Pure. A claim NAME answers to the remote types NAME, OIDC-NAME, OIDC_CLAIM_NAME and HTTP_OIDC_NAME, as behind
+ * mod_auth_openidc. REMOTE_USER is preferred_username, or else sub. */
 #ifndef IDENTITY_MAPPING_H
 #define IDENTITY_MAPPING_H
 
@@ -17,8 +18,10 @@ int mapping_check(const json_t *rules, struct arena *arena, struct error *err);
  *
  *   {"user": {...}, "groups": [{"id"} or {"name", "domain"}], "projects": [{"name", "roles", "domain"}]}
  *
- * -E_UNAUTHORIZED: no rule matches, or a claim cannot be used. */
+ * -E_UNAUTHORIZED: no rule matches. -E_LIMIT: the rules cannot be applied to these claims. */
 int mapping_apply(const json_t *rules, const json_t *claims, struct arena *arena, json_t **ret_result,
                   struct error *err);
+/* A remote type of the rules whose claim is withheld (claims.h), borrowed from them; NULL: they can see all they ask for. */
+const char *mapping_withheld(const json_t *rules, const json_t *claims);
 
 #endif

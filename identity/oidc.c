@@ -4,6 +4,7 @@
 #include "base/base64.h"
 #include "base/http/client.h"
 #include "base/http/exchange.h"
+#include "identity/claims.h"
 #include "identity/external.h"
 #include "identity/jwt.h"
 
@@ -46,7 +47,8 @@ static int take_body(void *ctx, struct slice bytes, struct error *err)
     return body->failed ? error_set(err, -E_LIMIT, "its answer is larger than %d bytes", DOCUMENT_MAX) : 0;
 }
 
-/* A POST if there is a form. '*ret_json' is the answer, if that is an object. Returns the status, which is below 500. */
+/* A POST if there is a form. '*ret_json' is the answer, if that is an object. Returns the status, unless
+ * that says "not now". */
 WAITS static int ask(struct talk *t, const char *url, const char *authorization, const char *form,
                      json_t **ret_json)
 {
@@ -73,8 +75,8 @@ WAITS static int ask(struct talk *t, const char *url, const char *authorization,
     if (form)
         headers[x.header_count++] = "Content-Type: application/x-www-form-urlencoded";
     int rc = http_exchange(t->session, &x, &why);
-    if (rc == 0 && x.status < 500 &&
-        json_parse(text_slice(&transfer.body), DOCUMENT_MAX, ret_json, NULL) == 0 &&
+    bool answered = x.status < 500 && x.status != 408 && x.status != 429;
+    if (rc == 0 && answered && json_parse(text_slice(&transfer.body), DOCUMENT_MAX, ret_json, NULL) == 0 &&
         !json_is_object(*ret_json)) {
         json_decref(*ret_json);
         *ret_json = NULL;
@@ -82,8 +84,7 @@ WAITS static int ask(struct talk *t, const char *url, const char *authorization,
     text_done(&transfer.body);
     if (rc)
         return error_set(t->err, -E_UNAVAILABLE, "the provider does not answer: %s", why.text);
-    return x.status < 500 ? x.status
-                          : error_set(t->err, -E_UNAVAILABLE, "the provider answered %d", x.status);
+    return answered ? x.status : error_set(t->err, -E_UNAVAILABLE, "the provider answered %d", x.status);
 }
 
 WAITS static int get_document(struct talk *t, const char *url, const char *authorization, const char *what,
@@ -97,7 +98,8 @@ WAITS static int get_document(struct talk *t, const char *url, const char *autho
     *ret_json = NULL;
     if (status < 0)
         return status;
-    return error_set(t->err, authorization ? -E_UNAUTHORIZED : -E_UNAVAILABLE,
+    bool refused = authorization && (status == 400 || status == 401 || status == 403);
+    return error_set(t->err, refused ? -E_UNAUTHORIZED : -E_UNAVAILABLE,
                      "the provider gives no %s (status %d)", what, status);
 }
 
@@ -196,17 +198,29 @@ static bool names(const json_t *claims, const char *claim, const char *client)
            json_has_text(json_object_get(claims, claim), client);
 }
 
-/* A token that the provider gave to another application must not open this cloud. */
-static bool is_for_us(const Rs__IdentityProvider *provider, const json_t *claims)
+/* Entra's version 1 tokens name an application by its URI, and their client as "appid". Okta's name it as "cid". */
+static bool is_for(const json_t *claims, const char *client)
 {
-    for (size_t i = 0; i <= provider->n_audiences; i++) {
-        const char *client = i ? provider->audiences[i - 1] : provider->client_id;
+    const char *audience = json_text_of(claims, "aud");
 
-        if (names(claims, "aud", client) || names(claims, "azp", client) ||
-            names(claims, "client_id", client))
+    return names(claims, "aud", client) || names(claims, "azp", client) ||
+           names(claims, "client_id", client) || names(claims, "appid", client) ||
+           names(claims, "cid", client) ||
+           (strncmp(audience, "api://", 6) == 0 && strcmp(audience + 6, client) == 0);
+}
+
+bool oidc_is_for_us(const Rs__IdentityProvider *provider, const json_t *claims)
+{
+    for (size_t i = 0; i < provider->n_audiences; i++)
+        if (is_for(claims, provider->audiences[i]))
             return true;
-    }
-    return false;
+    return is_for(claims, provider->client_id);
+}
+
+bool oidc_is_issuer(const Rs__IdentityProvider *provider, const char *issuer)
+{
+    return strcmp(issuer, provider->issuer) == 0 ||
+           texts_have(provider->remote_ids, provider->n_remote_ids, issuer);
 }
 
 static int check_times(struct talk *t, const json_t *claims)
@@ -226,14 +240,17 @@ WAITS static int verify(struct talk *t, const struct jwt *jwt)
     json_t *keys = NULL;
     int rc = get_document(t, json_text_of(t->metadata, "jwks_uri"), NULL, "keys", &keys);
 
-    if (rc == 0 &&
-        (strcmp(jwt_text(jwt, "iss"), t->client->provider->issuer) != 0 || jwt_verify(jwt, keys, NULL, 0)))
+    if (rc == 0 && !oidc_is_issuer(t->client->provider, jwt_text(jwt, "iss")))
+        rc = error_set(t->err, -E_UNAUTHORIZED,
+                       "the token is not signed by this provider: its issuer is none of the remote IDs");
+    if (rc == 0 && jwt_verify(jwt, keys, NULL, 0))
         rc = error_set(t->err, -E_UNAUTHORIZED, "the token is not signed by this provider");
     json_decref(keys);
     return rc ? rc : check_times(t, jwt->claims);
 }
 
-/* A token that was made for another resource server is refused there, and has its own claims. */
+/* A token that was made for another resource server is refused there, and has its own claims. After any other
+ * failure the claims may be only a part. */
 WAITS static int add_user_info(struct talk *t, struct slice token, bool required, json_t *claims)
 {
     const char *url = json_text_of(t->metadata, "userinfo_endpoint");
@@ -243,7 +260,11 @@ WAITS static int add_user_info(struct talk *t, struct slice token, bool required
     if (!url[0] || !bearer || strpbrk(bearer, "\r\n"))
         return 0;
     int rc = get_document(t, url, bearer, "user info", &info);
-    if (rc == 0 && strcmp(json_text_of(info, "sub"), json_text_of(claims, "sub")) != 0)
+    if (rc == 0 && !json_text_of(info, "sub")[0])
+        rc = error_set(t->err, -E_UNAVAILABLE, "the provider's user info names no user");
+    if (rc == -E_UNAVAILABLE && !required)
+        rc = json_object_set_new(claims, CLAIMS_INCOMPLETE, json_string("user info")) ? -ENOMEM : 0;
+    else if (rc == 0 && strcmp(json_text_of(info, "sub"), json_text_of(claims, "sub")) != 0)
         rc = error_set(t->err, -E_UNAUTHORIZED, "the provider's user info is another user's");
     else if (rc == 0)
         json_object_update_missing(claims, info);
@@ -305,6 +326,8 @@ WAITS static int introspect(struct talk *t, struct slice token, json_t **ret_cla
     int status = post(t, "introspection_endpoint", form, ret_claims);
     if (status < 0)
         return status;
+    if (status == 200 && !json_is_boolean(json_object_get(*ret_claims, "active")))
+        return error_set(t->err, -E_UNAVAILABLE, "the provider's answer about the token has no result");
     if (status != 200 || !json_is_true(json_object_get(*ret_claims, "active")))
         return error_set(t->err, -E_UNAUTHORIZED, "the provider does not know the token, or it has expired");
     return 0;
@@ -322,7 +345,7 @@ int oidc_inspect(const struct oidc_client *client, struct slice token, json_t **
         rc = is_jwt ? verify(&t, &jwt) : introspect(&t, token, &claims);
     if (is_jwt)
         claims = json_incref(jwt.claims);
-    if (rc == 0 && !is_for_us(client->provider, claims))
+    if (rc == 0 && !oidc_is_for_us(client->provider, claims))
         rc = error_set(err, -E_UNAUTHORIZED, "the token was issued to another client");
     /* The endpoint also tells an access token from a refresh token, which introspection may not. */
     if (rc == 0)

@@ -25,6 +25,10 @@ struct oidc_code {
 
 /* HTTPS, or HTTP to the loopback. */
 bool oidc_url_is_safe(const char *url);
+/* Its issuer, or another remote ID. Tokens of all of them must be signed by the issuer's keys. */
+bool oidc_is_issuer(const Rs__IdentityProvider *provider, const char *issuer);
+/* A token that the provider gave to another application must not open this cloud. */
+bool oidc_is_for_us(const Rs__IdentityProvider *provider, const json_t *claims);
 /* Reads the provider's metadata and keys, and tries the client's credentials. The URL is in the arena. */
 WAITS int oidc_try(const struct oidc_client *client, const char **ret_authorization_endpoint,
                    struct error *err);

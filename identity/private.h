@@ -79,6 +79,7 @@ struct identity {
     struct wait_group      syncing;
     atomic_bool            sync_ends;
     struct credit          directory_logins, provider_logins;
+    struct directory_failures *directory_failures;   /* Made when it is needed: directory_call.c. */
 };
 
 /* Copies a text that was checked to fit; cuts it otherwise. */

@@ -114,7 +114,8 @@ bool http_valid_utf8(struct slice text)
 static bool is_secret(struct arena *arena, struct slice name)
 {
     static const char *const names[] = { "X-Amz-Signature", "X-Amz-Security-Token", "Signature", "token", "temp_url_sig", "oauth_signature",
-                                         "x-amz-server-side-encryption-customer-key", "x-amz-copy-source-server-side-encryption-customer-key" };
+                                         "x-amz-server-side-encryption-customer-key", "x-amz-copy-source-server-side-encryption-customer-key",
+                                         "LDAPPassword", "WebIdentityToken", "WebIdentityAccessToken" };
 
     if (http_unquote(arena, name, true, &name))
         return true;   /* Nobody knows what that is. */

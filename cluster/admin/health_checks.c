@@ -14,12 +14,12 @@
 #include "cluster/cluster_clock.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/admin/health_gc.h"
+#include "cluster/admin/health_logins.h"
 #include "cluster/admin/space.h"
 #include "cluster/cluster_survey.h"
 #include "cluster/file_system.h"
 #include "cluster/ring_report.h"
 #include "control/cluster_time.h"
-#include "identity/logins.h"
 #include "identity/policy.h"
 #include "proto/cluster.pb-c.h"
 #include "proxy/block/api/backups.h"
@@ -653,23 +653,10 @@ static void check_policy_file(const struct judging *j)
               policy_warning_at(set, 0));
 }
 
-static void check_directories(const struct judging *j)
+static void found_in_logins(const void *j, enum health_check check, enum health_level level, const char *fix,
+                            const char *cause)
 {
-    json_t *logins = j->cloud->identity ? logins_describe(j->cloud->identity) : NULL;
-    const json_t *directories = json_object_get(logins, "directories");
-
-    for (size_t i = 0; i < json_array_size(directories); i++) {
-        const json_t *directory = json_array_get(directories, i);
-        const char *why = json_text_of(directory, "error");
-        bool locked_out = json_is_true(json_object_get(directory, "locked_out"));
-
-        if (locked_out || why[0])
-            found(j, CHECK_DIRECTORY_DOWN, locked_out ? HEALTH_ERROR : HEALTH_WARN,
-                  "bring it back, or correct its settings with 'ringstack login ldap'",
-                  "the directory of domain %s cannot be read%s%s%s", json_text_of(directory, "name"),
-                  locked_out ? ", so its users are locked out" : "", why[0] ? ": " : "", why);
-    }
-    json_decref(logins);
+    found(j, check, level, fix, "%s", cause);
 }
 
 static void check_replication(const struct judging *j, const struct event_report *queue)
@@ -850,7 +837,7 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     check_volume_backups(&j);
     check_compute_hosts(&j);
     check_policy_file(&j);
-    check_directories(&j);
+    health_logins(cloud->identity, found_in_logins, &j);
     check_orphans(&j);
     for (uint32_t i = 0; i < facts->webhook_count; i++)
         check_webhook(&j, &facts->webhooks[i]);

@@ -45,6 +45,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_BACKUPS_UNKNOWN] = "backups_unknown",
     [CHECK_POLICY_FILE] = "policy_file",
     [CHECK_DIRECTORY_DOWN] = "directory_down",
+    [CHECK_DIRECTORY_SHRANK] = "directory_shrank",
     [CHECK_ORPHANED_RESOURCES] = "orphaned_resources",
     [CHECK_WEBHOOK_BEHIND] = "webhook_behind",
     [CHECK_WEBHOOK_FULL] = "webhook_full",

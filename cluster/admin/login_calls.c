@@ -46,6 +46,22 @@ int login_call_oidc(struct cloud *cloud, const json_t *request, json_t **ret_ans
     return describe(cloud, rc ? rc : logins_set_oidc(cloud->identity, request, err), ret_answer, err);
 }
 
+int login_call_test(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    int rc = proxy_call_begin(cloud, err);
+
+    return rc ? rc : logins_test(cloud->identity, request, ret_answer, err);
+}
+
+int login_call_confirm(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    int rc = proxy_call_begin(cloud, err);
+
+    if (rc == 0)
+        rc = logins_confirm(cloud->identity, json_text_of(request, "name"), err);
+    return describe(cloud, rc, ret_answer, err);
+}
+
 int login_call_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     int rc = proxy_call_begin(cloud, err);

@@ -7,6 +7,9 @@
 WAITS int login_call_list(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 WAITS int login_call_ldap(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 WAITS int login_call_oidc(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+WAITS int login_call_test(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+WAITS int login_call_confirm(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                             struct error *err);
 WAITS int login_call_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                             struct error *err);
 

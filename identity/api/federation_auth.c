@@ -6,13 +6,6 @@
 #include "identity/external.h"
 #include "identity/oidc.h"
 
-static bool takes_logins(const Rs__IdentityProvider *provider)
-{
-    return provider && provider->enabled && provider->issuer[0] && provider->n_protocols &&
-           (provider->n_remote_ids == 0 ||
-            texts_have(provider->remote_ids, provider->n_remote_ids, provider->issuer));
-}
-
 /* What a login page needs. It is no secret: the browser sends it all to the provider. */
 HANDLER(federation_choices)
 {
@@ -23,7 +16,7 @@ HANDLER(federation_choices)
     for (const struct mirror_record *r = identity->model.first[MODEL_PROVIDER]; r; r = r->after) {
         const Rs__IdentityProvider *p = MIRROR_MESSAGE(r, Rs__IdentityProvider);
 
-        if (takes_logins(p))
+        if (federation_takes_logins(p))
             json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "id", p->id, "protocol",
                                                   p->protocols[0]->id, "issuer", p->issuer,
                                                   "authorization_endpoint", p->authorization_endpoint,
@@ -49,42 +42,19 @@ void federation_describe_token(struct identity *identity, const struct identity_
                                   "protocol", "id", user->protocol_id, "groups", groups));
 }
 
-WAITS static int ask_provider(const struct oidc_client *client, struct slice bearer, const json_t *body,
-                              json_t **ret_claims, struct error *err)
+WAITS static int get_claims(struct identity *identity, struct http_request *rq, const char *provider_id,
+                            const json_t *body, json_t **ret_claims, struct error *err)
 {
+    struct slice bearer = http_header(rq, "Authorization");
     const struct oidc_code code = {
         json_slice(json_object_get(body, "code")), json_slice(json_object_get(body, "code_verifier")),
         json_slice(json_object_get(body, "redirect_uri")), json_slice(json_object_get(body, "nonce"))};
 
-    if (bearer.size)
-        return oidc_inspect(client, bearer, ret_claims, err);
-    if (!code.code.size || !code.verifier.size || !code.redirect_uri.size)
+    bearer = slice_starts_nocase(bearer, SLICE("Bearer ")) ? slice_trim(slice_from(bearer, 7)) : SLICE_NONE;
+    if (!bearer.size && (!code.code.size || !code.verifier.size || !code.redirect_uri.size))
         return error_set(err, -E_UNAUTHORIZED,
                          "give a bearer token, or code, code_verifier, redirect_uri and nonce");
-    return oidc_redeem(client, &code, ret_claims, err);
-}
-
-WAITS static int get_claims(struct identity *identity, struct http_request *rq, const char *provider_id,
-                            const json_t *body, json_t **ret_claims, struct error *err)
-{
-    const Rs__IdentityProvider *provider = model_provider(identity, provider_id);
-    struct slice bearer = http_header(rq, "Authorization");
-
-    if (!takes_logins(provider))
-        return error_set(
-            err, -E_UNAUTHORIZED,
-            "the provider is disabled, or not set up with 'ringstack login oidc' for one of its remote IDs");
-    const struct oidc_client client = {
-        identity->env, record_copy(&rq->arena, &provider->base),
-        external_unseal(identity, provider->id, provider->client_secret, &rq->arena), &rq->arena};
-    if (!client.provider || !client.secret)
-        return error_set(err, -E_UNAVAILABLE, "the provider's settings cannot be read");
-    bearer = slice_starts_nocase(bearer, SLICE("Bearer ")) ? slice_trim(slice_from(bearer, 7)) : SLICE_NONE;
-    if (credit_take(&identity->provider_logins, 1, env_now(identity->env) + EXTERNAL_WAIT_S * NS_PER_S) != 0)
-        return error_set(err, -E_OVERLOAD, "too many logins wait for a provider");
-    int rc = ask_provider(&client, bearer, body, ret_claims, err);
-    credit_give(&identity->provider_logins, 1);
-    return rc;
+    return federation_claims(identity, provider_id, bearer, &code, &rq->arena, ret_claims, err);
 }
 
 HANDLER(federation_auth)

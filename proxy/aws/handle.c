@@ -18,9 +18,16 @@ static bool is_form(const struct http_request *rq)
     return sent.size >= sizeof type - 1 && strncasecmp((const char *)sent.data, type, sizeof type - 1) == 0;
 }
 
+/* MinIO's clients send the calls that need no signature as a query, without a body. */
+static bool is_login_query(const struct http_request *rq)
+{
+    return slice_starts(http_query(rq, "Action"), SLICE("AssumeRoleWith"));
+}
+
 bool aws_claims(const struct http_request *rq)
 {
-    return slice_equal(rq->method, SLICE("POST")) && slice_equal(rq->path, SLICE("/")) && (http_header(rq, "X-Amz-Target").data || is_form(rq));
+    return slice_equal(rq->method, SLICE("POST")) && slice_equal(rq->path, SLICE("/")) &&
+           (http_header(rq, "X-Amz-Target").data || is_form(rq) || is_login_query(rq));
 }
 
 struct slice aws_field(const struct aws_call *c, const char *name)
@@ -49,7 +56,8 @@ static int find_by_target(struct aws_call *c, struct slice target, struct slice 
 
 static int find_by_form(struct aws_call *c, struct slice *ret_name)
 {
-    int          rc = http_form_parse(c->arena, c->body, AWS_FIELDS_MAX, &c->fields, &c->field_count);
+    struct slice form = c->body.size == 0 && is_login_query(c->rq) ? c->rq->raw_query : c->body;
+    int          rc = http_form_parse(c->arena, form, AWS_FIELDS_MAX, &c->fields, &c->field_count);
     struct slice version;
 
     if (rc == -ENOMEM)

@@ -135,6 +135,7 @@ struct judge {
     struct slice                 resource;   /* "bucket" or "bucket/key" */
     uint32_t                    *steps;      /* Left of S3_POLICY_STEPS_MAX. */
     bool                         broken;     /* Memory or a limit: the verdict is DENY. */
+    bool                         doubt;    /* The test at hand met a withheld value. */
 };
 
 static bool fits(struct judge *j, const uint16_t *codes, size_t count, struct slice text, bool fold)
@@ -151,6 +152,18 @@ static bool key_is(const struct policy_key *key, struct slice lower_name)
            strncasecmp((const char *)key->name.data, (const char *)lower_name.data, lower_name.size) == 0;
 }
 
+static bool is_withheld(const struct policy_request *rq, struct slice name)
+{
+    bool among_missing = false;
+
+    for (const struct policy_key *key = rq->keys; key < rq->keys + rq->key_count; key++) {
+        if (key_is(key, name))
+            return !key->value.data;
+        among_missing |= !key->value.data && slice_starts_nocase(name, key->name) && key->name.data[key->name.size - 1] == ':';
+    }
+    return among_missing;
+}
+
 /* The one value of a key; false when there is none, or several, which cannot stand in a string. */
 static bool only_value(const struct policy_request *rq, struct slice name, struct slice *ret)
 {
@@ -164,10 +177,14 @@ static bool only_value(const struct policy_request *rq, struct slice name, struc
     return found == 1;
 }
 
-static bool variable_value(const struct judge *j, uint16_t code, struct slice *ret)
+static bool variable_value(struct judge *j, uint16_t code, struct slice *ret)
 {
     const struct policy_variable *v = &j->policy->variables[code - CODE_VARIABLE];
 
+    if (is_withheld(j->rq, v->name)) {
+        j->doubt = true;
+        return false;
+    }
     if (only_value(j->rq, v->name, ret))
         return true;
     *ret = v->fallback;
@@ -289,6 +306,10 @@ static bool condition_holds(struct judge *j, const struct policy_condition *c)
 
     *j->steps -= cost < *j->steps ? cost : *j->steps;
     j->broken |= *j->steps == 0;
+    if (is_withheld(j->rq, c->key)) {
+        j->doubt = true;
+        return false;
+    }
     for (uint32_t i = 0; i < j->rq->key_count; i++) {
         if (!key_is(&j->rq->keys[i], c->key))
             continue;
@@ -409,6 +430,7 @@ static bool resource_is(struct judge *j, const struct policy_statement *s)
         else if (s->not_resource && s->allow)
             return false;   /* "All but" something unknown gives nothing. */
     }
+    j->doubt &= !found;
     return found != s->not_resource;
 }
 
@@ -485,6 +507,15 @@ static bool denies_a_signer(struct judge *j, const struct policy_statement *s)
 
 /* --- The verdict. --- */
 
+/* A test that met a withheld value passes in a Deny, and fails in an Allow. */
+static bool passes(struct judge *j, const struct policy_statement *s, bool outcome)
+{
+    bool doubt = j->doubt;
+
+    j->doubt = false;
+    return doubt ? !s->allow : outcome;
+}
+
 static enum policy_grant statement_applies(struct judge *j, const struct policy_statement *s)
 {
     enum policy_grant grant;
@@ -494,10 +525,10 @@ static enum policy_grant statement_applies(struct judge *j, const struct policy_
     if (!s->allow && j->rq->who->signer != SIGNER_KNOWN)
         return denies_a_signer(j, s) ? GRANT_SELF : GRANT_NONE;
     grant = grant_of(s, j->rq->who);
-    if (!grant || !resource_is(j, s))
+    if (!grant || !passes(j, s, resource_is(j, s)))
         return GRANT_NONE;
     for (uint32_t i = 0; i < s->condition_count; i++)
-        if (!condition_holds(j, &s->conditions[i]))
+        if (!passes(j, s, condition_holds(j, &s->conditions[i])))
             return GRANT_NONE;
     return grant;
 }

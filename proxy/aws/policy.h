@@ -74,8 +74,11 @@ struct policy_who {
  * aws:CurrentTime, aws:EpochTime, aws:SourceIp, aws:SecureTransport, aws:UserAgent, aws:Referer, aws:username,
  * aws:userid, aws:PrincipalType, aws:PrincipalAccount, s3:authType, s3:signatureversion, s3:signatureAge,
  * s3:x-amz-* (the request's headers of that name), s3:prefix, s3:delimiter, s3:max-keys, s3:VersionId,
- * s3:LocationConstraint, s3:RequestObjectTag/KEY, s3:RequestObjectTagKeys, s3:ExistingObjectTag/KEY,
- * s3:object-lock-*; of IAM's principals aws:PrincipalArn, aws:PrincipalTag/KEY and others (rights.c). */
+ * s3:RequestObjectTag/KEY, s3:RequestObjectTagKeys, s3:ExistingObjectTag/KEY,
+ * s3:object-lock-*; of IAM's principals aws:PrincipalArn, aws:PrincipalTag/KEY and others. known_keys.c lists them all.
+ *
+ * A value whose data is NULL is withheld: a condition on it holds in a Deny and fails in an Allow. Such a key whose name ends in a
+ * colon stands for all missing keys that begin so. */
 struct policy_key {
     struct slice name, value;
 };

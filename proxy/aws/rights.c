@@ -4,19 +4,34 @@
 #include <strings.h>
 
 #include "base/http/forwarded.h"
+#include "identity/login_groups.h"
 #include "proxy/aws/auth.h"
 
 /* --- Condition keys. --- */
 
+static void append_key(struct policy_keys *k, struct policy_key key)
+{
+    enum { KEYS_AT_FIRST = 64 };
+
+    if (k->count == k->capacity) {
+        uint32_t           capacity = k->capacity ? 4 * k->capacity : KEYS_AT_FIRST;
+        struct policy_key *list = capacity <= POLICY_KEYS_MAX ? arena_array(k->arena, struct policy_key, capacity) : NULL;
+        if (!list) {
+            k->full = true;
+            return;
+        }
+        if (k->count)
+            memcpy(list, k->list, k->count * sizeof *list);
+        k->list = list;
+        k->capacity = capacity;
+    }
+    k->list[k->count++] = key;
+}
+
 void policy_key_add(struct policy_keys *k, struct slice name, struct slice value)
 {
-    if (!value.data || !name.data)
-        return;
-    if (k->count == POLICY_KEYS_MAX) {
-        k->full = true;
-        return;
-    }
-    k->list[k->count++] = (struct policy_key) { name, value };
+    if (value.data && name.data)
+        append_key(k, (struct policy_key) { name, value });
 }
 
 void policy_key_number(struct policy_keys *k, const char *name, int64_t n)
@@ -30,6 +45,55 @@ void policy_key_named(struct policy_keys *k, const char *prefix, struct slice na
 
     k->full |= !text;
     policy_key_add(k, slice_str(text), value.data ? value : SLICE(""));
+}
+
+static void add_claim(struct policy_keys *k, const char *issuer, const Rs__IamClaim *claim)
+{
+    struct slice name = slice_str(arena_printf(k->arena, "%s:%s", issuer, claim->name));
+
+    k->full |= !name.data;
+    if (name.data && claim->withheld)
+        append_key(k, (struct policy_key) { name, SLICE_NONE });
+    for (size_t i = 0; i < claim->n_values; i++)
+        policy_key_add(k, name, slice_str(claim->values[i]));
+}
+
+void policy_key_claims(struct policy_keys *k, const char *issuer, const Rs__IamSession *session)
+{
+    for (size_t i = 0; i < session->n_claims; i++)
+        add_claim(k, issuer, session->claims[i]);
+    if (session->claims_incomplete)
+        add_claim(k, issuer, &(Rs__IamClaim) { .name = "", .withheld = true });
+}
+
+static void add_web_identity(struct policy_keys *k, const Rs__IamSession *session)
+{
+    const char *slash = strchr(session->provider, '/');   /* arn:aws:iam::ACCOUNT:oidc-provider/ISSUER */
+
+    if (!slash)
+        return;
+    policy_key_add(k, SLICE("aws:FederatedProvider"), slice_str(session->provider));
+    if (session->n_claims == 0 && !session->claims_incomplete)   /* Release 0.3 sealed only the subject. */
+        add_claim(k, slash + 1, &(Rs__IamClaim) { .name = "sub", .values = (char *[]) { session->subject }, .n_values = 1 });
+    policy_key_claims(k, slash + 1, session);
+}
+
+char *login_arn(struct arena *arena, const struct identity_context *who)
+{
+    return arena_printf(arena, "arn:aws:sts::%s:federated-user/%s", who->project_id, who->user_name);
+}
+
+static void add_ldap_key(void *k, const char *name, const char *value)
+{
+    policy_key_add(k, slice_str(name), slice_str(value));
+}
+
+/* The keys have MinIO's names. */
+static void add_login(struct policy_keys *k, const struct asker *asker)
+{
+    policy_key_add(k, SLICE("aws:PrincipalArn"), slice_str(login_arn(k->arena, asker->who)));
+    policy_key_claims(k, "jwt", asker->who->session);
+    login_each_ldap_key(asker->identity, asker->who->user_id, add_ldap_key, k);
 }
 
 static void add_address(struct policy_keys *k, const struct http_request *rq)
@@ -79,6 +143,10 @@ static void add_principal(struct policy_keys *k, const struct asker *asker)
     if (session->source_identity[0])
         policy_key_add(k, SLICE("aws:SourceIdentity"), slice_str(session->source_identity));
     policy_key_number(k, "aws:TokenIssueTime", session->issued_us / 1000000);
+    policy_key_add(k, SLICE("aws:MultiFactorAuthPresent"), SLICE("false"));
+    add_web_identity(k, session);
+    if (by_login(who))
+        add_login(k, asker);
 }
 
 void rights_keys(struct policy_keys *k, const struct asker *asker)
@@ -105,6 +173,8 @@ void rights_keys(struct policy_keys *k, const struct asker *asker)
         policy_key_add(k, SLICE("aws:userid"), slice_str(who->user_id));
     }
     policy_key_add(k, SLICE("aws:PrincipalAccount"), slice_str(who->project_id));
+    policy_key_add(k, SLICE("aws:PrincipalIsAWSService"), SLICE("false"));
+    policy_key_add(k, SLICE("aws:ViaAWSService"), SLICE("false"));
     if (!by_policies(who)) {   /* Root to IAM, a user to policies that name him. */
         policy_key_add(k, SLICE("aws:PrincipalArn"), slice_str(arena_printf(k->arena, "arn:aws:iam::%s:root", who->project_id)));
         policy_key_add(k, SLICE("aws:PrincipalArn"), slice_str(arena_printf(k->arena, "arn:aws:iam::%s:user/%s", who->project_id,
@@ -186,6 +256,14 @@ static bool judge(void *arg, struct slice document)
     return verdict != POLICY_DENY;
 }
 
+static bool judge_group(void *arg, const Rs__IamEntity *group)
+{
+    struct judging *j = arg;
+
+    iam_each_policy(j->asker->identity, group, judge, j);
+    return j->rights.verdict != POLICY_DENY;
+}
+
 /* Managed policies by their ids; one that is gone allows nothing. */
 static void judge_managed(struct judging *j, const char *id)
 {
@@ -214,10 +292,13 @@ struct rights rights_of(const struct asker *asker, const struct policy_request *
     struct judging        j = { asker, &shared, arena, .rights = { .verdict = POLICY_NONE } }, by = j;
 
     shared.steps = &steps;
-    if (!entity)
+    if (entity)
+        iam_each_policy(asker->identity, entity, judge, &j);
+    else if (session && session->login[0])
+        login_groups_each(asker->identity, session->login, asker->who->user_id, judge_group, &j);
+    else
         return (struct rights) { .verdict = POLICY_DENY, .limited = true };
-    iam_each_policy(asker->identity, entity, judge, &j);
-    if (entity->boundary[0]) {
+    if (entity && entity->boundary[0]) {
         judge_managed(&by, entity->boundary);
         limit(&j, &by);
     }
@@ -264,7 +345,7 @@ static struct rights ask(const struct asker *asker, const struct s3_policy *poli
         k->arena = &arena;
         rights_keys(k, asker);
         for (uint32_t i = 0; more && i < more->count; i++)
-            policy_key_add(k, more->list[i].name, more->list[i].value);
+            append_key(k, more->list[i]);
         request->who = &who;
         request->keys = k->list;
         request->key_count = k->count;

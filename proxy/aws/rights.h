@@ -8,18 +8,20 @@
 #include "identity/iam.h"
 #include "proxy/aws/compiled.h"
 
-enum { POLICY_KEYS_MAX = 160 };
+enum { POLICY_KEYS_MAX = 16384 };   /* More than the values that fit in a token. */
 
 /* Condition keys on their way into a request. */
 struct policy_keys {
-    struct arena     *arena;
-    struct policy_key list[POLICY_KEYS_MAX];
-    uint32_t          count;
-    bool              full;          /* Something had no room or no memory: judged as denied. */
+    struct arena      *arena;
+    struct policy_key *list;
+    uint32_t           count, capacity;
+    bool               full;         /* Something had no room or no memory: judged as denied. */
 };
 void policy_key_add(struct policy_keys *k, struct slice name, struct slice value);   /* Nothing when either's data is NULL. */
 void policy_key_number(struct policy_keys *k, const char *name, int64_t n);
 void policy_key_named(struct policy_keys *k, const char *prefix, struct slice name, struct slice value);   /* "prefix" + name */
+/* A session's claims, each as "ISSUER:NAME". */
+void policy_key_claims(struct policy_keys *k, const char *issuer, const Rs__IamSession *session);
 
 /* Who asks, and for what service's sake: everything that rights_of() and others need to know. */
 struct asker {
@@ -30,6 +32,9 @@ struct asker {
 };
 /* Whether policies of IAM say what the requester may do, and no role of Keystone. */
 static inline bool by_policies(const struct identity_context *who) { return who && who->principal != IDENTITY_KEYSTONE; }
+/* Whether it is the session of a company login's user, which has the policies of groups (identity/login_groups.h). */
+static inline bool by_login(const struct identity_context *who) { return who && who->session && who->session->login[0]; }
+char *login_arn(struct arena *arena, const struct identity_context *who);   /* NULL: no memory. */
 
 /* The keys of any request: connection, time, requester. */
 void rights_keys(struct policy_keys *k, const struct asker *asker);

@@ -68,6 +68,7 @@ static const struct aws_operation operations[] = {
     OP(ListInstanceProfilesForRole, iam_list_none, ROLE),
     OP(ListVirtualMFADevices, iam_list_none, KINDS), OP(ListAccountAliases, iam_list_none, KINDS),
 
+    { .name = "GetLoginGroupName", .fn = iam_get_login_group_name },
     /* Not built: 501. */
 #define NOT(operation) { .name = #operation }
     NOT(GetAccessKeyLastUsed), NOT(GetAccountAuthorizationDetails), NOT(SimulateCustomPolicy), NOT(SimulatePrincipalPolicy),
@@ -109,6 +110,8 @@ const char *iam_arn_of_who(struct aws_call *c)
     if (entity && c->who->principal == IDENTITY_IAM_ROLE)
         arn = arena_printf(c->arena, "arn:aws:sts::%s:assumed-role/%s/%s", entity->bare ? "" : entity->account, entity->name,
                            c->who->session->name);
+    if (by_login(c->who))
+        arn = login_arn(c->arena, c->who);
     return arn ? arn : "";
 }
 

@@ -131,6 +131,8 @@ WAITS int iam_default_version(struct aws_call *c);
 WAITS int iam_add_member(struct aws_call *c);
 WAITS int iam_remove_member(struct aws_call *c);
 WAITS int iam_list_groups_of(struct aws_call *c);
+WAITS int iam_get_login_group_name(struct aws_call *c);
+int iam_check_login_group(struct aws_call *c, const char *path, const char *name);   /* InvalidInput: it could have no members. */
 WAITS int iam_create_key(struct aws_call *c);
 WAITS int iam_update_key(struct aws_call *c);
 WAITS int iam_delete_key(struct aws_call *c);

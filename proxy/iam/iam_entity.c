@@ -322,6 +322,8 @@ int iam_create_entity(struct aws_call *c)
         rc = iam_text(c, "Path", IAM_PATH, IAM_PATH_MAX, false, &path);
     if (rc == 0)
         rc = iam_may(c, arn_of(c, kind, path ? path : "/", name), NULL);
+    if (rc == 0)
+        rc = iam_check_login_group(c, path, name);
     if (rc == 0 && kind == IAM_ROLE)
         rc = read_role(c, &entity);
     if (rc == 0 && kind != IAM_GROUP)
@@ -391,6 +393,8 @@ int iam_update_entity(struct aws_call *c)
             rc = iam_text(c, "NewPath", IAM_PATH, IAM_PATH_MAX, false, &u.path);
         if (rc == 0 && (entity = iam_get(c->aws->identity, id)) != NULL)   /* It takes the right to what it becomes as well. */
             rc = iam_may(c, arn_of(c, c->op->kind, u.path ? u.path : entity->path, u.name ? u.name : entity->name), entity);
+        if (rc == 0 && (entity = iam_get(c->aws->identity, id)) != NULL)
+            rc = iam_check_login_group(c, u.path ? u.path : entity->path, u.name ? u.name : entity->name);
     }
     return rc ? rc : iam_edit_reply(c, id, NULL, update, &u);
 }

@@ -4,6 +4,7 @@
 
 #include "proxy/iam/iam.h"
 #include "proxy/aws/compiled.h"
+#include "proxy/aws/known_keys.h"
 #include "proxy/aws/pasted.h"
 #include "proxy/aws/token.h"
 
@@ -74,7 +75,7 @@ uint32_t iam_chars(const char *document)
 int iam_policy_text(struct aws_call *c, const char *field, enum policy_use use, uint32_t chars_max, const char **ret)
 {
     struct slice      value = aws_field(c, field);
-    struct s3_policy *policy;
+    struct s3_policy *policy = NULL;
     struct error      err = { .text = "" };
     struct arena      arena;
     int               rc;
@@ -88,9 +89,11 @@ int iam_policy_text(struct aws_call *c, const char *field, enum policy_use use, 
     arena_init(&arena, S3_POLICY_ARENA_BYTES);
     rc = memchr(value.data, 0, value.size) ? error_set(&err, S3_MALFORMED_POLICY, "The policy has a NUL.")
                                            : s3_policy_parse_for(&arena, value, use, &policy, &err);
-    arena_done(&arena);
     if (rc == 0)
         rc = policy_check_pasted(value, &err);
+    if (rc == 0)
+        rc = policy_check_keys(policy, use, &err);
+    arena_done(&arena);
     if (rc > 0)
         return aws_error(c, 400, "MalformedPolicyDocument", "%s", err.text);
     if (rc == 0 && iam_chars(text) > chars_max)

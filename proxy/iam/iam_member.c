@@ -1,4 +1,5 @@
 /* proxy/iam/iam_member.c - the members of groups, access keys, and what an account has. */
+#include "identity/login_groups.h"
 #include "proxy/iam/iam.h"
 
 /* --- Members. --- */
@@ -54,6 +55,38 @@ int iam_add_member(struct aws_call *c)
 int iam_remove_member(struct aws_call *c)
 {
     return change_member(c, leave);
+}
+
+int iam_check_login_group(struct aws_call *c, const char *path, const char *name)
+{
+    struct error why = { 0 };
+
+    if (c->op->kind != IAM_GROUP || !path || strcmp(path, LOGIN_GROUP_PATH) != 0 ||
+        login_group_check(c->aws->identity, c->who->project_id, name, &why) == 0)
+        return 0;
+    return aws_error(c, 400, "InvalidInput", "%s", why.text);
+}
+
+/* Our own operation, for ringstack-migrate: MinIO attaches policies to DNs. */
+int iam_get_login_group_name(struct aws_call *c)
+{
+    struct text  xml = { .limit = AWS_REPLY_MAX };
+    struct error why = { 0 };
+    const char  *login, *dn;
+    char         name[LOGIN_GROUP_NAME_MAX + 1];
+    int          rc = iam_text(c, "Login", IAM_NAME, LOGIN_GROUP_NAME_MAX, true, &login);
+
+    if (rc == 0)
+        rc = iam_text(c, "DistinguishedName", IAM_ANY, IAM_ARN_MAX, true, &dn);
+    if (rc == 0)
+        rc = iam_may(c, "*", NULL);
+    if (rc)
+        return rc;
+    if (login_group_name_of_dn(c->aws->identity, c->who->project_id, login, dn, name, &why))
+        return aws_error(c, 404, "NoSuchEntity", "%s", why.text);
+    aws_result_begin(c, &xml);
+    xml_leaf(&xml, "GroupName", slice_str(name));
+    return aws_result_reply(c, &xml);
 }
 
 int iam_list_groups_of(struct aws_call *c)

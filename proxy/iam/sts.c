@@ -9,8 +9,7 @@ static int expires(struct aws_call *c, Rs__IamSession *session, uint32_t seconds
     return 0;
 }
 
-/* Seals a session, and writes what its owner needs. */
-static int write_credentials(struct aws_call *c, Rs__IamSession *session, struct text *xml)
+int sts_write_credentials(struct aws_call *c, Rs__IamSession *session, struct text *xml)
 {
     char *token;
     int   rc = iam_session_seal(c->aws->identity, c->arena, session, &token);
@@ -66,7 +65,7 @@ WAITS static int get_session_token(struct aws_call *c)
     session.account = (char *)(uintptr_t)c->who->project_id;
     expires(c, &session, seconds);
     aws_result_begin(c, &xml);
-    rc = write_credentials(c, &session, &xml);
+    rc = sts_write_credentials(c, &session, &xml);
     if (rc == 0)
         return aws_result_reply(c, &xml);
     text_done(&xml);
@@ -179,7 +178,9 @@ int sts_role_write(struct aws_call *c, struct sts_role *r, struct text *xml)
 
     r->session.principal = role->id;
     r->session.account = role->account;
-    rc = write_credentials(c, &r->session, xml);
+    if (r->session.n_claims)
+        sts_claims_fit(&r->session);
+    rc = sts_write_credentials(c, &r->session, xml);
     if (rc)
         return rc;
     xml_open(xml, "AssumedRoleUser");
@@ -310,6 +311,7 @@ static const struct aws_operation operations[] = {
     { .name = "GetSessionToken", .fn = get_session_token },
     { .name = "AssumeRole", .fn = assume_role },
     { .name = "AssumeRoleWithWebIdentity", .fn = sts_assume_role_with_web_identity, .anonymous = true },
+    { .name = "AssumeRoleWithLDAPIdentity", .fn = sts_assume_role_with_ldap_identity, .anonymous = true },
     { .name = "AssumeRoleWithSAML", .anonymous = true },
     { .name = "AssumeRoot" }, { .name = "DecodeAuthorizationMessage" }, { .name = "GetAccessKeyInfo" }, { .name = "GetFederationToken" },
 };

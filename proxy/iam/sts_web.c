@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "identity/jwt.h"
+#include "proxy/aws/known_keys.h"
 #include "proxy/iam/sts.h"
 #include "proxy/iam/web_keys.h"
 
@@ -32,25 +33,6 @@ static const char *claim_at(const struct web *w, const char *claim, size_t i)
     const json_t *value = json_object_get(w->jwt.claims, claim);
 
     return json_string_value(json_is_array(value) ? json_array_get(value, i) : i == 0 ? value : NULL);
-}
-
-static void add_claim(struct web *w, const char *key, const char *claim)
-{
-    const char *text;
-
-    for (size_t i = 0; i < VALUES_MAX && (text = claim_at(w, claim, i)) != NULL; i++)
-        policy_key_add(&w->role->keys, slice_str(arena_printf(w->c->arena, "%s:%s", w->name, key)), slice_str(text));
-}
-
-/* An authorised party stands for the audience, as at AWS; "app_id" is either, as with Ceph's gateway. */
-static void add_claims(struct web *w)
-{
-    add_claim(w, "aud", claim_at(w, "azp", 0) ? "azp" : "aud");
-    add_claim(w, "app_id", "aud");
-    add_claim(w, "app_id", "azp");
-    add_claim(w, "azp", "azp");
-    add_claim(w, "sub", "sub");
-    add_claim(w, "amr", "amr");
 }
 
 /* "https://aws.amazon.com/tags": {"principal_tags": {KEY: [VALUE, ...]}, "transitive_tag_keys": [KEY, ...]} */
@@ -124,6 +106,8 @@ static int find_provider(struct web *w)
     w->name = arena_str(w->c->arena, slice_str(name ? name + 3 : issuer));
     if (!w->name)
         return -ENOMEM;
+    if (policy_key_is_reserved(slice_str(arena_printf(w->c->arena, "%s:", w->name))))
+        return bad_token(w->c, "The issuer's claims would pass for the condition keys of a service.");
     w->provider = account ? iam_find(w->c->aws->identity, IAM_PROVIDER, account, slice_str(w->name)) : NULL;
     /* To an issuer the case of its path may mean another realm. */
     if (!w->provider || strcmp(w->provider->name, w->name) != 0 || w->provider->plain_http != (strncasecmp(issuer, "http://", 7) == 0))
@@ -165,8 +149,11 @@ WAITS static int check_signature(struct web *w)
 static int may(struct web *w)
 {
     struct slice arn = slice_str(iam_arn(w->c->arena, w->provider));
+    int          rc = sts_claims_read(w->c->arena, w->jwt.claims, true, &w->role->session);
 
-    add_claims(w);
+    if (rc)
+        return rc;
+    policy_key_claims(&w->role->keys, w->name, &w->role->session);
     sts_tag_keys(w->role);
     if (sts_trust(w->c, w->role, "sts:AssumeRoleWithWebIdentity", arn, NULL) != POLICY_ALLOW ||
         (w->role->session.n_tags && sts_trust(w->c, w->role, "sts:TagSession", arn, NULL) != POLICY_ALLOW))
@@ -222,6 +209,9 @@ WAITS static int assume(struct web *w)
 
 int sts_assume_role_with_web_identity(struct aws_call *c)
 {
+    if (!aws_field(c, "RoleArn").size)
+        return sts_assume_login_with_web_identity(c);
+
     struct web w = { .c = c, .role = arena_new(c->arena, struct sts_role) };
     int        rc = w.role ? sts_role_read(c, w.role) : -ENOMEM;
 

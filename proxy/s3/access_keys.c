@@ -106,6 +106,8 @@ void s3_add_policy_keys(struct policy_keys *k, const void *ctx)
     add_query(k, c);
     policy_key_add(k, SLICE("s3:prefix"), asking->need.prefix);
     add_headers(k, c);
+    policy_key_add(k, SLICE("s3:if-match"), s3_header(c, "If-Match"));
+    policy_key_add(k, SLICE("s3:if-none-match"), s3_header(c, "If-None-Match"));
     add_request_tags(k, c);
     add_lock(k, c);
 }

@@ -9,6 +9,7 @@
 #include "proxy/s3/lifecycle_index.h"
 #include "proxy/s3/object.h"
 #include "proxy/aws/compiled.h"
+#include "proxy/aws/known_keys.h"
 #include "proxy/aws/pasted.h"
 #include "proxy/aws/xml.h"
 
@@ -178,6 +179,8 @@ WAITS static int check_policy(struct s3_call *c, const struct container *contain
     rc = s3_policy_parse(&arena, body, container->name, &policy, &c->err);
     if (rc == 0)
         rc = policy_check_pasted(body, &c->err);
+    if (rc == 0)
+        rc = policy_check_keys(policy, POLICY_OF_BUCKET, &c->err);
     if (rc == 0 && guard_public_block(container->config).block_policy && s3_policy_is_public(policy))
         rc = s3_errorf(c, S3_ACCESS_DENIED, "Public policies are blocked by the public access block of this bucket.");
     arena_done(&arena);

@@ -60,6 +60,9 @@ struct policy_request *guard_request(const struct guard_question *question, bool
     who->ctx = question->asker.identity;
     keys->arena = arena;
     rights_keys(keys, &question->asker);
+    struct slice account = question->container ? s3_project_of(question->container) : who->project_id;
+    policy_key_add(keys, SLICE("aws:ResourceAccount"), account);
+    policy_key_add(keys, SLICE("s3:ResourceAccount"), account);
     question->add_keys(keys, question->ctx);
     for (size_t i = 0; meta && i < meta->n_tags; i++)
         policy_key_named(keys, "s3:ExistingObjectTag/", pb_slice(meta->tags[i]->name),

@@ -54,6 +54,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     rings_behind: ['ops.check.ringsBehind'],
     gc_backlog_growing: ['ops.check.gcBacklogGrowing'],
     directory_down: ['ops.check.directoryDown'],
+    directory_shrank: ['ops.check.directoryShrank'],
     backup_damaged: ['ops.check.backupDamaged'],
     backup_unverified: ['ops.check.backupUnverified'],
     backup_unlocked: ['ops.check.backupUnlocked'],

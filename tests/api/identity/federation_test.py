@@ -1,6 +1,7 @@
 #!/usr/bin/env tests/python
 """Logins at an OpenID provider through Keystone's federation API (docs/operations/logins.md)."""
 import hashlib
+import json
 import time
 
 from cryptography.hazmat.primitives.asymmetric import rsa
@@ -95,6 +96,45 @@ with Cloud('--no-compute') as cloud:
         check(anns.works() == NONE)
         anns = Holder(cloud, log_in(ANN), 'demo')
 
+    with report.test('a part of an answer takes nothing away'):
+        provider.user = ANN
+        for fault in (429, None), (503, None), (404, None), (200, {}), (200, 'maintenance'):
+            provider.user_info_fault = fault
+            check(federated(cloud, 'corp', body={**back, 'code': provider.code(asked)})[0] == 503, fault)
+            check(federated(cloud, 'corp', provider.opaque_token(ANN))[0] == 503, fault)
+            check(log_in(ANN) and anns.works() == ALL, fault)
+        provider.user_info_fault = None
+        refused('too long', provider.jwt({'sub': '1', '_claim_names': {'groups': 'src1'}}))
+        refused('too long', provider.jwt({'sub': '1', 'hasgroups': True}))
+        refused('too many', provider.jwt({**ANN, 'groups': [str(number) for number in range(1100)]}))
+        check(anns.works() == ALL)
+
+    with report.test("nested claims, REMOTE_USER and a second remote ID admit the provider's users"):
+        check(provider.set_up(cloud.data, 'kc', '--groups-claim', 'realm_access.roles', '--grant',
+                              'staff=demo:member').returncode == 0)
+        nested = {'sub': '3', 'preferred_username': 'cy', 'realm_access': {'roles': ['staff', 'other']}}
+        check(projects(federated(cloud, 'kc', provider.jwt(nested))[2]) == ['demo'])
+        admin('PATCH', MAPPINGS + 'kc', {'mapping': {'rules': [{'remote': [{'type': 'REMOTE_USER'}], 'local': [
+            {'user': {'name': '{0}'}, 'group': {'name': 'staff', 'domain': {'name': 'kc'}}}]}]}})
+        second = 'https://sts.invalid/tenant/'
+        older = provider.jwt({'sub': '4', 'iss': second, 'aud': 'api://ringstack'})
+        check(federated(cloud, 'kc', older)[0] == 401)
+        admin('PATCH', PROVIDERS + 'kc', {'identity_provider': {'remote_ids': [provider.issuer, second]}})
+        for bearer, name in (provider.jwt(nested), 'cy'), (older, '4'):
+            _, answer, token = federated(cloud, 'kc', bearer)
+            check(answer['token']['user']['name'] == name and projects(token) == ['demo'], answer)
+        check(login_command(cloud.data, 'remove', 'kc').returncode == 0)
+
+    with report.test('a trial shows claims, groups and roles, or the step that fails, and changes nothing'):
+        def trial(claims, *options):
+            return login_command(cloud.data, 'test', 'corp', '--token-file', '-', *options, secret=provider.jwt(claims))
+        done = trial({**ANN, 'sub': 'new', 'preferred_username': 'dee'})
+        check(done.returncode == 0 and 'member on project Default/demo, by the group developers' in done.stdout, done)
+        check('developers, unknown here' in done.stdout and admin('GET', '/users?name=dee')['users'] == [], done)
+        done = trial({'sub': '1'}, '--json')
+        check(done.returncode == 1 and 'no rule' in json.loads(done.stdout)['steps'][-1]['error'], done)
+        check('FAILED  the provider vouches' in trial({**ANN, 'aud': 'wiki'}).stdout and anns.works() == ALL)
+
     with report.test('a mapping makes projects, and takes its roles back'):
         rules = [{'remote': [{'type': 'OIDC-preferred_username'},
                              {'type': 'HTTP_OIDC_GROUPS', 'whitelist': ['^team-'], 'regex': True}],
@@ -113,7 +153,7 @@ with Cloud('--no-compute') as cloud:
 
     with report.test('mappings that cannot be honoured are refused'):
         for local, remote in (({'user': {'name': '{1}'}}, {}), ({'user': {'type': 'local'}}, {}), ({'grups': 'x'}, {}),
-                              ({'group': {}}, {}), ({'projects': [{'name': 'x'}]}, {}),
+                              ({'group': {}}, {}), ({}, {'type': 'MELLON_groups'}), ({'projects': [{'name': 'x'}]}, {}),
                               ({}, {'any_one_of': ['('], 'regex': True}), ({}, {'any_one_of': [], 'blacklist': []})):
             body = {'mapping': {'rules': [{'local': [local], 'remote': [{'type': 'sub', **remote}]}]}}
             check(status_of(admin, 'PUT', MAPPINGS + 'bad', body) == 400, body)

@@ -2,13 +2,12 @@
 """A domain whose users and groups are those of a real slapd (docs/operations/logins.md)."""
 import json
 import signal
-import subprocess
 
 from testkit import aws, s3_client
-from testkit.cloud import PROGRAM, Cloud, Report, check, make_ca, until
+from testkit.cloud import Cloud, Report, check, make_ca, until
 from testkit.directory import BASE, PASSWORD, READER, Directory, group, person
 from testkit.keystone import Session, keystone, password_auth
-from testkit.logins import Holder, status_of
+from testkit.logins import Holder, health, status_of
 from testkit.openid import login_command
 
 ALL, NONE = (True, True, True), (False, False, False)
@@ -37,10 +36,6 @@ def admin(method, path, body=None):
 
 def user_named(name):
     return next(iter(admin('GET', '/users?name=' + name)['users']), None)
-
-
-def health():
-    return subprocess.run([PROGRAM, 'health', '--data', cloud.data], capture_output=True, text=True).stdout
 
 
 def assume(sts, role):
@@ -134,6 +129,31 @@ with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
         ldap.delete(f'uid=rob,{BASE}')
         until('the deleted one is refused', lambda: bobs.works() == NONE, 60)
 
+    with report.test('names, groups and expiry are matched as the directory and SSSD do'):
+        ldap.add(person('Özil', 'secret', shadowExpire=0), person('eve', 'secret', gidNumber=1),
+                 person('Kim', 'secret'),
+                 (f'uid=sam,{BASE}', {**person('sam', 'secret')[1], 'uid': ['samuel', 'sam']}),
+                 (f'cn=Équipe  A,{BASE}', {'objectClass': 'groupOfUniqueNames', 'cn': 'Équipe  A',
+                                           'uniqueMember': f"UID=öZIL,{BASE}#'01'B"}))
+        ldap.change(f'dn: cn=unix,{BASE}\nchangetype: modify\nadd: memberUid\nmemberUid: samuel\nmemberUid: kim\n')
+        check(set_up('--grant', 'équipe a=demo:member').returncode == 0)
+        for name in 'öZIL', 'O\u0308zil', 'eve', 'samuel', 'CORP\\sam':
+            check('member' in Holder(cloud, log_in(name, 'secret'), 'demo').roles, name)
+        check(status_of(Holder, cloud, log_in('kim', 'secret'), 'demo') == 401 and user_named('sam'))
+        for name in '*', 'ev*', 'eve)(uid=*':
+            check(status_of(log_in, name, 'secret') == 401, name)
+
+    with report.test('a trial shows attributes, groups and roles, or the step that fails'):
+        def trial(name, password):
+            return login_command(cloud.data, 'test', 'corp', '--user', name, '--password-file', '-', secret=password)
+        done = trial('ann', 'ann secret')
+        check(done.returncode == 0 and 'ann@example.org' in done.stdout and 'inner' in done.stdout, done)
+        check('member on project Default/demo, by the group developers' in done.stdout, done)
+        ldap.set(f'uid=eve,{BASE}', 'shadowExpire', 1)
+        for name, failure in ('ann', 'Invalid credentials'), ('nobody', 'no entry'), ('eve', 'shadowExpire disables'):
+            done = trial(name, 'wrong')
+            check(done.returncode == 1 and 'FAILED' in done.stdout and failure in done.stdout, done)
+
     with report.test('leaving a group ends its roles'):
         ldap.set(f'cn=inner,{BASE}', 'member', READER)
         until('all is refused', lambda: anns.works() == NONE, 60)
@@ -146,7 +166,7 @@ with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
         check(status_of(log_in, 'ann', 'ann secret') == 503)
         until('all is refused', lambda: anns.works() == NONE, 60)
         check(json.loads(login_command(cloud.data, 'list', '--json').stdout)['directories'][0]['locked_out'])
-        until('health names it', lambda: 'directory of domain corp' in health(), 60)
+        until('health names it', lambda: 'directory of domain corp' in health(cloud), 60)
         check(Session(cloud).token)
         ldap.process.send_signal(signal.SIGCONT)
         until('all is back', lambda: anns.works() == ALL, 60)

@@ -247,6 +247,62 @@ def test_tags_of_web_identities(a, b):
         provider.close()
 
 
+def test_every_claim_is_a_key(a, b):
+    provider = oidc.Provider(PORT, path='/claims')
+    try:
+        arn = a.iam.create_open_id_connect_provider(Url=provider.url, ThumbprintList=[provider.keys[0].thumbprint])['OpenIDConnectProviderArn']
+        key, action = provider.name + ':', 'sts:AssumeRoleWithWebIdentity'
+
+        def statement(effect, operator, claim, value):
+            return {'Effect': effect, 'Action': action, 'Principal': {'Federated': arn}, 'Condition': {operator: {key + claim: value}}}
+        made = role(a, 'claims', json.dumps({'Version': '2012-10-17', 'Statement': [
+            statement('Allow', 'StringNotEquals', 'email', 'gone@example.org'),
+            statement('Deny', 'ForAnyValue:StringEquals', 'groups', 'interns'),
+            statement('Deny', 'StringEquals', 'realm_access.roles', 'guest'), statement('Deny', 'Bool', 'email_verified', 'false')]}))
+        sts = service(a.cloud, 'sts', 'x', 'x')
+
+        def assume(**claims):
+            got = sts.assume_role_with_web_identity(RoleArn=made['Arn'], RoleSessionName='me', WebIdentityToken=provider.token(**claims))
+            return s3_of(a.cloud, got['Credentials'])
+        many = ['group-number-%d' % i for i in range(500)]
+        for claims in ({'groups': ['interns']}, {'groups': many + ['interns']}, {'groups': 'interns'}, {'email': 'gone@example.org'},
+                       {'realm_access': {'roles': ['staff', 'guest']}}, {'email_verified': False}, {'_claim_names': {'groups': 'src1'}}):
+            fails('AccessDenied', assume, **claims)
+        bucket = new_bucket(a.s3)
+        a.iam.put_role_policy(RoleName='claims', PolicyName='home', PolicyDocument=policy(
+            's3:PutObject', 'arn:aws:s3:::%s/${%ssub}/*' % (bucket, key)))
+        sessions = assume(groups=['admins'], SUB='bob'), assume(groups=many), assume(sub='*')
+        for s3 in sessions:
+            fails('AccessDenied', s3.put_object, Bucket=bucket, Key='bob/note')
+        for s3 in sessions[:2]:
+            s3.put_object(Bucket=bucket, Key='ann/note')
+        # The long list is not in the session, so a Deny on it must bind.
+        a.iam.put_role_policy(RoleName='claims', PolicyName='not', PolicyDocument=policy(
+            's3:*', effect='Deny', Condition={'StringEquals': {key + 'groups': many[-1]}}))
+        sessions[0].put_object(Bucket=bucket, Key='ann/note')
+        fails('AccessDenied', sessions[1].put_object, Bucket=bucket, Key='ann/note')
+    finally:
+        provider.close()
+
+
+def test_keys_without_a_value_are_refused(a, b):
+    def refused(code, key, call, **args):
+        check(key.lower() in str(fails(code, call, **args)), key)
+    web = {'Federated': 'arn:aws:iam::%s:oidc-provider/idp.example/x' % a.id}
+    for key in 'idp.example:groups', 'https://idp.example/x:groups', 'aws:username', 's3:prefix', 'jwt:groups':
+        refused('MalformedPolicyDocument', key, a.iam.create_role, RoleName='never',
+                AssumeRolePolicyDocument=trust(web, 'sts:AssumeRoleWithWebIdentity', StringEquals={key: 'x'}))
+    bucket = new_bucket(a.s3)
+    objects = 'arn:aws:s3:::%s/*' % bucket
+    for key in 'aws:PrincipalOrgID', 'aws:SourceVpce', 'aws:usrname', 's3:TlsVersion', 'saml:sub', 'ec2:Region':
+        for resource, more in (objects, {'Condition': {'StringNotEquals': {key: 'x'}}}), (objects + '${%s}' % key, {}):
+            refused('MalformedPolicyDocument', key, a.iam.create_policy, PolicyName='never', PolicyDocument=policy('s3:*', resource, **more))
+            refused('MalformedPolicy', key, a.s3.put_bucket_policy, Bucket=bucket, Policy=policy('s3:*', resource, 'Deny', Principal='*', **more))
+    for condition in {'Bool': {'aws:PrincipalIsAWSService': 'false'}}, {'StringEquals': {'s3:ResourceAccount': a.id}}, {'Null': {'s3:if-none-match': 'true'}}:
+        a.s3.put_bucket_policy(Bucket=bucket, Policy=policy('s3:PutObject', objects, 'Deny', Principal='*', Condition=condition))
+        fails('AccessDenied', a.s3.put_object, Bucket=bucket, Key='k')
+
+
 def test_unlisted_loopback_provider_is_not_contacted(a, b):
     provider = oidc.Provider()
     try:
@@ -260,7 +316,7 @@ def test_unlisted_loopback_provider_is_not_contacted(a, b):
 
 
 PORT = free_base()
-TESTS = [test_web_identity, test_unlisted_loopback_provider_is_not_contacted, test_tags_of_web_identities, test_caller_identity, test_session_token, test_role_of_a_user, test_who_may_assume, test_tags_of_sessions]
+TESTS = [test_web_identity, test_every_claim_is_a_key, test_keys_without_a_value_are_refused, test_unlisted_loopback_provider_is_not_contacted, test_tags_of_web_identities, test_caller_identity, test_session_token, test_role_of_a_user, test_who_may_assume, test_tags_of_sessions]
 
 if __name__ == '__main__':
     with Cloud('--oidc-source', 'localhost:%d localhost:%d' % (PORT, PORT + 1)) as cloud:

@@ -684,6 +684,30 @@ static void directory_down(struct cloud_model *m)
     }
 }
 
+static void directory_shrank(struct cloud_model *m)
+{
+    Rs__IdentityDirectory directory = RS__IDENTITY_DIRECTORY__INIT;
+    Rs__IdentityUser user = RS__IDENTITY_USER__INIT;
+
+    directory.id = user.domain_id = "default";
+    directory.grace_s = 300;
+    directory.synced_us = now_s(m) * 1000000;
+    user.id = user.name = "ann";
+    user.directory_dn = "uid=ann";
+    assert_int_equal(control_put(m->cloud.control, SLICE("identity/directory/default"),
+                                 record_pack(&m->cloud.arena, &directory.base), NULL),
+                     0);
+    for (int lapsed = 0; lapsed < 2; lapsed++) {
+        user.valid_until_us = (now_s(m) + (lapsed ? -1 : 100)) * 1000000;
+        assert_int_equal(control_put(m->cloud.control, SLICE("identity/user/ann"),
+                                     record_pack(&m->cloud.arena, &user.base), NULL),
+                         0);
+        load_policy_file(&m->cloud, "");
+        expect(m, lapsed ? "directory_shrank ERROR" : "directory_shrank WARN", "no longer lists 1 user");
+        identity_free(m->cloud.identity);
+    }
+}
+
 static void every_check_has_a_test_above(void **state)
 {
     (void)state;
@@ -739,6 +763,7 @@ int main(void)
         ON_THREE_MACHINES(certificate_expiry),
         ON_THREE_MACHINES(policy_file),
         ON_THREE_MACHINES(directory_down),
+        ON_THREE_MACHINES(directory_shrank),
         cmocka_unit_test(every_check_has_a_test_above),
     };
 

@@ -1,4 +1,5 @@
-"""Debian's slapd on the loopback, with TLS, for one test."""
+"""Debian's slapd on the loopback, with TLS and its default limits, for one test."""
+import base64
 import contextlib
 import os
 import signal
@@ -21,7 +22,6 @@ pidfile {dir}/pid
 TLSCertificateFile {dir}/server.pem
 TLSCertificateKeyFile {dir}/server-key.pem
 allow bind_anon_dn
-sizelimit size.soft=500 size.hard=500 size.prtotal=unlimited
 database mdb
 dbnosync
 suffix "{base}"
@@ -40,16 +40,26 @@ def group(name, *member_dns):
     return f'cn={name},{BASE}', {'objectClass': 'groupOfNames', 'cn': name, 'member': list(member_dns)}
 
 
+def make_certificates(directory):
+    """ca.pem, and server.pem with server-key.pem for 127.0.0.1."""
+    make_ca(directory, 'ca')
+    openssl('req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', '/CN=ldap',
+            '-addext', 'subjectAltName=IP:127.0.0.1', '-CA', 'ca.pem', '-CAkey', 'ca-key.pem',
+            '-keyout', 'server-key.pem', '-out', 'server.pem', cwd=directory)
+
+
+def ldif_line(name, value):
+    data = value if isinstance(value, bytes) else str(value).encode()
+    return f'{name}:: {base64.b64encode(data).decode()}\n'
+
+
 class Directory:
     def __init__(self, parent):
         self.dir, self.port, self.process = os.path.join(parent, 'slapd'), free_base(), None
         self.url, self.tls_url = f'ldap://127.0.0.1:{self.port}', f'ldaps://127.0.0.1:{self.port + 1}'
-        self.ca = self.dir + '/ca.pem'
+        self.ca, self.tls_port = self.dir + '/ca.pem', self.port + 1
         os.mkdir(self.dir)
-        make_ca(self.dir, 'ca')
-        openssl('req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', '/CN=ldap',
-                '-addext', 'subjectAltName=IP:127.0.0.1', '-CA', 'ca.pem', '-CAkey', 'ca-key.pem',
-                '-keyout', 'server-key.pem', '-out', 'server.pem', cwd=self.dir)
+        make_certificates(self.dir)
         Path(self.dir, 'conf').write_text(CONFIG.format(dir=self.dir, base=BASE, manager=MANAGER, password=PASSWORD))
 
     def listens(self):
@@ -71,15 +81,15 @@ class Directory:
                        check=True, stdout=subprocess.DEVNULL)
 
     def add(self, *entries):
-        self.change('\n'.join(f'dn: {dn}\n' + ''.join(f'{name}: {value}\n' for name, values in attributes.items()
-                                                      for value in (values if isinstance(values, list) else [values]))
-                              for dn, attributes in entries))
+        self.change('\n'.join(ldif_line('dn', dn) + ''.join(
+            ldif_line(name, value) for name, values in attributes.items()
+            for value in (values if isinstance(values, list) else [values])) for dn, attributes in entries))
 
     def set(self, dn, name, value):
         self.change(f'dn: {dn}\nchangetype: modify\nreplace: {name}\n{name}: {value}\n')
 
-    def delete(self, dn):
-        self.change(f'dn: {dn}\nchangetype: delete\n')
+    def delete(self, *dns):
+        self.change('\n'.join(f'dn: {dn}\nchangetype: delete\n' for dn in dns))
 
     def __enter__(self):
         self.start()
@@ -89,3 +99,38 @@ class Directory:
 
     def __exit__(self, *_):
         self.stop()
+
+
+class ActiveDirectory(Directory):
+    """Samba's domain controller, with only its LDAP service. Its ports are fixed, so it needs tools/isolate."""
+    ADMIN, ADMIN_PASSWORD = 'Administrator@example.org', 'Directory-secret-1'
+
+    def __init__(self, parent):
+        self.dir, self.port, self.tls_port = os.path.join(parent, 'samba'), 635, 636
+        self.tls_url, self.ca = 'ldaps://127.0.0.1', self.dir + '/ca.pem'
+        os.mkdir(self.dir)
+        make_certificates(self.dir)
+        Path(self.dir, 'empty.conf').touch()
+        subprocess.run(['samba-tool', 'domain', 'provision', '--configfile', self.dir + '/empty.conf', '--targetdir',
+                        self.dir, '--realm=EXAMPLE.ORG', '--domain=EXAMPLE', '--host-name=dc', '--host-ip=127.0.0.1',
+                        '--dns-backend=NONE', '--adminpass', self.ADMIN_PASSWORD, '--option=vfs objects=dfs_samba4 '
+                        'acl_xattr xattr_tdb'], check=True, capture_output=True)
+
+    def start(self):
+        options = {'server services': 'ldap', 'interfaces': '127.0.0.1', 'bind interfaces only': 'yes',
+                   'tls keyfile': self.dir + '/server-key.pem', 'tls certfile': self.dir + '/server.pem',
+                   'tls cafile': self.ca, 'pid directory': self.dir, 'ncalrpc dir': self.dir + '/ncalrpc',
+                   'log file': self.dir + '/log'}
+        self.process = subprocess.Popen(
+            ['/usr/sbin/samba', '--foreground', '--model=single', '--configfile', self.dir + '/etc/smb.conf',
+             *(f'--option={name}={value}' for name, value in options.items())], stdin=subprocess.PIPE)
+        until('Samba listens', self.listens, 60)
+
+    def change(self, ldif):
+        subprocess.run(['ldapmodify', '-a', '-x', '-H', self.tls_url, '-D', self.ADMIN, '-w', self.ADMIN_PASSWORD],
+                       input=ldif, text=True, check=True, stdout=subprocess.DEVNULL,
+                       env={**os.environ, 'LDAPTLS_CACERT': self.ca})
+
+    def __enter__(self):
+        self.start()
+        return self

@@ -1,10 +1,15 @@
 """What a user from a directory or provider can still do."""
 import json
+import re
+import subprocess
 import urllib.error
+import urllib.parse
+import urllib.request
 
 import botocore.exceptions
 
-from testkit import s3_client
+from testkit import aws, s3_client
+from testkit.cloud import PROGRAM
 from testkit.keystone import keystone, request
 
 
@@ -55,3 +60,34 @@ def federated(cloud, provider, bearer=None, body=None):
             return answer.status, json.load(answer), answer.headers['X-Subject-Token']
     except urllib.error.HTTPError as error:
         return error.code, json.load(error), None
+
+
+def health(cloud):
+    return subprocess.run([PROGRAM, 'health', '--data', cloud.data], capture_output=True, text=True).stdout
+
+
+class Keys:
+    """The answer of an STS call without a signature, sent as a form or, as some of MinIO's clients do, as a query."""
+
+    def __init__(self, cloud, action, as_query=False, **fields):
+        form = urllib.parse.urlencode({'Action': 'AssumeRoleWith' + action, 'Version': '2011-06-15', **fields})
+        url = f'http://127.0.0.1:{cloud.base + 1}/'
+        sent = urllib.request.Request(*([f'{url}?{form}'] if as_query else [url, form.encode()]), method='POST')
+        try:
+            answer = urllib.request.urlopen(sent, timeout=60)
+        except urllib.error.HTTPError as error:
+            answer = error
+        with answer:
+            self.status, self.text = answer.status, answer.read().decode()
+        self.fields = dict(re.findall(r'<(\w+)>([^<]*)</\1>', self.text))
+        if self.status == 200:
+            self.keys = [self.fields[name] for name in ('AccessKeyId', 'SecretAccessKey', 'SessionToken')]
+            self.s3 = aws.service(cloud, 's3', *self.keys)
+
+    def writes(self, bucket, key='note'):
+        try:
+            return bool(self.s3.put_object(Bucket=bucket, Key=key, Body=b'x'))
+        except botocore.exceptions.ClientError as error:
+            if error.response['ResponseMetadata']['HTTPStatusCode'] >= 500:
+                raise
+            return False

@@ -41,6 +41,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         query = dict(urllib.parse.parse_qsl(url.query))
         if url.path == '/keys':
             return self.answer(200, {'keys': [provider.jwk()]})
+        if url.path == '/user' and provider.user_info_fault:
+            return self.answer(*provider.user_info_fault)
         if url.path == '/user':
             token = provider.opaque.get(self.headers.get('Authorization', '').removeprefix('Bearer '))
             return self.answer(200, token[1]) if token else self.answer(401)
@@ -76,6 +78,7 @@ class Provider(http.server.ThreadingHTTPServer):
     def __init__(self):
         super().__init__(('127.0.0.1', 0), Handler)
         self.issuer, self.user, self.opaque, self.codes = f'http://127.0.0.1:{self.server_port}', None, {}, {}
+        self.user_info_fault = None  # (status, body)
         self.key = rsa.generate_private_key(65537, 2048)
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -84,11 +87,12 @@ class Provider(http.server.ThreadingHTTPServer):
                              '--client-secret-file', '-', *options, secret=secret)
 
     def jwk(self):
-        return {'kty': 'RSA', 'e': 'AQAB', 'n': encode(self.key.public_key().public_numbers().n.to_bytes(256, 'big'))}
+        modulus = self.key.public_key().public_numbers().n.to_bytes(256, 'big')
+        return {'kty': 'RSA', 'kid': 'one', 'e': 'AQAB', 'n': encode(modulus)}
 
     def jwt(self, claims, key=None, alg='RS256'):
         claims = {'iss': self.issuer, 'aud': CLIENT, 'exp': int(time.time()) + 300, **claims}
-        signed = '.'.join(encode(json.dumps(part).encode()) for part in ({'alg': alg}, claims))
+        signed = '.'.join(encode(json.dumps(part).encode()) for part in ({'alg': alg, 'kid': 'one'}, claims))
         return signed + '.' + encode((key or self.key).sign(signed.encode(), padding.PKCS1v15(), hashes.SHA256()))
 
     def opaque_token(self, user, client=CLIENT):

@@ -1,0 +1,13 @@
+/* cluster/admin/health_logins.h - what is wrong with the directories of company logins. */
+#ifndef CLUSTER_ADMIN_HEALTH_LOGINS_H
+#define CLUSTER_ADMIN_HEALTH_LOGINS_H
+
+#include "cluster/admin/health_checks.h"
+
+struct identity;
+
+typedef void (*health_finding_fn)(const void *arg, enum health_check check, enum health_level level,
+                                  const char *fix, const char *cause);
+void health_logins(struct identity *identity, health_finding_fn found, const void *arg);
+
+#endif

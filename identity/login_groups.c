@@ -1,0 +1,211 @@
+/* identity/login_groups.c - see login_groups.h. */
+#include "identity/login_groups.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#include "identity/directory.h"
+#include "identity/external.h"
+
+#define USER_SUFFIX "+user"
+
+struct source {
+    const char *domain_id, *s3_project;
+    bool is_directory;
+};
+
+static struct source source_of(struct identity *identity, const char *login)
+{
+    const char *domain = model_id_of_name(&identity->model, "domain", "", login);
+    const Rs__IdentityDirectory *directory = domain ? model_directory(identity, domain) : NULL;
+    const Rs__IdentityProvider *provider = directory ? NULL : model_provider(identity, login);
+
+    if (directory)
+        return (struct source){directory->id, directory->s3_project, true};
+    if (provider)
+        return (struct source){provider->domain_id, provider->s3_project, false};
+    return (struct source){"", "", false};
+}
+
+const char *login_s3_project(struct identity *identity, const char *login)
+{
+    return source_of(identity, login).s3_project;
+}
+
+/* False: it is too long for IAM. */
+static bool make_name(const char *login, enum login_holder holder, const char *name,
+                      char out[LOGIN_GROUP_NAME_MAX + 1])
+{
+    size_t size = 0;
+
+    for (const uint8_t *c = (const uint8_t *)name; *c; c++) {
+        if (size + 3 > LOGIN_GROUP_NAME_MAX)
+            return false;
+        if (isalnum(*c) || strchr("_,.@-", *c))
+            out[size++] = (char)*c;
+        else if (*c == ' ')
+            out[size++] = '+';
+        else
+            size += (size_t)snprintf(out + size, 4, "=%02X", *c);
+    }
+    size_t room = LOGIN_GROUP_NAME_MAX + 1 - size;
+    return (size_t)snprintf(out + size, room, "@%s%s", login, holder == LOGIN_USER ? USER_SUFFIX : "") < room;
+}
+
+/* IAM finds names without their case, but a login may have both "Dev" and "dev". */
+static const Rs__IamEntity *find_in(struct identity *identity, const char *account, const char *login,
+                                    enum login_holder holder, const char *name)
+{
+    char wanted[LOGIN_GROUP_NAME_MAX + 1];
+
+    if (!account[0] || !make_name(login, holder, name, wanted))
+        return NULL;
+    const Rs__IamEntity *group = iam_find(identity, IAM_GROUP, account, slice_str(wanted));
+    return group && strcmp(group->name, wanted) == 0 && strcmp(group->path, LOGIN_GROUP_PATH) == 0 ? group
+                                                                                                   : NULL;
+}
+
+const Rs__IamEntity *login_group_find(struct identity *identity, const char *login, enum login_holder holder,
+                                      const char *name)
+{
+    return find_in(identity, login_s3_project(identity, login), login, holder, name);
+}
+
+/* NULL: the group is gone, or is another domain's. */
+static const Rs__IdentityGroup *group_in(struct identity *identity, const struct mirror_record *member,
+                                         const char *domain)
+{
+    const Rs__IdentityGroup *group =
+        model_group(&identity->model, MIRROR_MESSAGE(member, Rs__IdentityMember)->group_id);
+
+    return group && strcmp(group->domain_id, domain) == 0 ? group : NULL;
+}
+
+void login_groups_each(struct identity *identity, const char *login, const char *user_id,
+                       bool (*each)(void *arg, const Rs__IamEntity *group), void *arg)
+{
+    struct source source = source_of(identity, login);
+    const Rs__IdentityUser *user = model_user(&identity->model, user_id);
+
+    if (!user || strcmp(user->domain_id, source.domain_id) != 0)
+        return;
+    const Rs__IamEntity *found =
+        source.is_directory ? find_in(identity, source.s3_project, login, LOGIN_USER, user->name) : NULL;
+    if (found && !each(arg, found))
+        return;
+    for (const struct mirror_record *r = NULL;
+         (r = mirror_owned(&identity->model, MODEL_MEMBER, user_id, r));) {
+        const Rs__IdentityGroup *group = group_in(identity, r, source.domain_id);
+
+        found = group ? find_in(identity, source.s3_project, login, LOGIN_GROUP, group->name) : NULL;
+        if (found && !each(arg, found))
+            return;
+    }
+}
+
+void login_each_ldap_key(struct identity *identity, const char *user_id,
+                         void (*each)(void *arg, const char *name, const char *value), void *arg)
+{
+    const Rs__IdentityUser *user = model_user(&identity->model, user_id);
+
+    if (!user || !user->directory_dn[0])
+        return;
+    each(arg, "ldap:username", user->name);
+    each(arg, "ldap:user", user->directory_dn);
+    for (const struct mirror_record *r = NULL;
+         (r = mirror_owned(&identity->model, MODEL_MEMBER, user_id, r));) {
+        const Rs__IdentityGroup *group = group_in(identity, r, user->domain_id);
+
+        if (group && group->directory_dn[0])
+            each(arg, "ldap:groups", group->directory_dn);
+    }
+}
+
+/* --- Making such a group. --- */
+
+/* Other projects learn nothing about a login. */
+static int check_source(const struct source *source, const char *account, const char *login,
+                        struct error *err)
+{
+    if (strcmp(source->s3_project, account) == 0)
+        return 0;
+    return error_set(
+        err, -E_SYNTAX,
+        "No company login '%.64s' has this project as its --s3-project. The group's name is GROUP@LOGIN.",
+        login);
+}
+
+/* The first user or group of the directory that 'is_wanted' accepts by its IAM name or its DN. */
+static bool find_shadow(struct identity *identity, const char *domain, const char *login,
+                        bool (*is_wanted)(const char *wanted, const char *name, const char *dn),
+                        const char *wanted, char ret_name[LOGIN_GROUP_NAME_MAX + 1])
+{
+    for (const struct mirror_record *r = identity->model.first[MODEL_GROUP]; r; r = r->after) {
+        const Rs__IdentityGroup *group = MIRROR_MESSAGE(r, Rs__IdentityGroup);
+
+        if (strcmp(group->domain_id, domain) == 0 && make_name(login, LOGIN_GROUP, group->name, ret_name) &&
+            is_wanted(wanted, ret_name, group->directory_dn))
+            return true;
+    }
+    for (const struct mirror_record *r = identity->model.first[MODEL_USER]; r; r = r->after) {
+        const Rs__IdentityUser *user = MIRROR_MESSAGE(r, Rs__IdentityUser);
+
+        if (strcmp(user->domain_id, domain) == 0 && strcmp(user->name, user->id) != 0 &&
+            make_name(login, LOGIN_USER, user->name, ret_name) &&
+            is_wanted(wanted, ret_name, user->directory_dn))
+            return true;
+    }
+    return false;
+}
+
+static bool has_name(const char *wanted, const char *name, const char *dn)
+{
+    (void)dn;
+    return strcmp(wanted, name) == 0;
+}
+
+static bool has_name_in_any_case(const char *wanted, const char *name, const char *dn)
+{
+    (void)dn;
+    return strcasecmp(wanted, name) == 0;
+}
+
+static bool has_dn(const char *wanted, const char *name, const char *dn)
+{
+    char key[DIRECTORY_KEY_MAX];
+
+    (void)name;
+    return dn[0] && strcmp(wanted, directory_dn_key(dn, key)) == 0;
+}
+
+int login_group_check(struct identity *identity, const char *account, const char *name, struct error *err)
+{
+    const char *at = strrchr(name, '@');
+    char login[LOGIN_GROUP_NAME_MAX + 1], found[LOGIN_GROUP_NAME_MAX + 1];
+
+    snprintf(login, sizeof login, "%.*s", at ? (int)strcspn(at + 1, "+") : 0, at ? at + 1 : "");
+    struct source source = source_of(identity, login);
+    if (check_source(&source, account, login, err))
+        return -E_SYNTAX;
+    if (!source.is_directory && (!at || at == name || strchr(at, '+')))
+        return error_set(err, -E_SYNTAX, "A provider's users get policies only by their groups, as GROUP@%s.",
+                         login);
+    if (!source.is_directory || find_shadow(identity, source.domain_id, login, has_name, name, found))
+        return 0;
+    if (find_shadow(identity, source.domain_id, login, has_name_in_any_case, name, found))
+        return error_set(err, -E_SYNTAX, "Write the name as the directory does: %s.", found);
+    return error_set(err, -E_SYNTAX, "The directory has no group or user for %s.", name);
+}
+
+int login_group_name_of_dn(struct identity *identity, const char *account, const char *login, const char *dn,
+                           char ret_name[LOGIN_GROUP_NAME_MAX + 1], struct error *err)
+{
+    struct source source = source_of(identity, login);
+    char key[DIRECTORY_KEY_MAX];
+
+    if (check_source(&source, account, login, err))
+        return -E_SYNTAX;
+    if (!find_shadow(identity, source.domain_id, login, has_dn, directory_dn_key(dn, key), ret_name))
+        return error_set(err, -E_SYNTAX, "The directory has no group or user with that DN.");
+    return 0;
+}

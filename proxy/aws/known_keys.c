@@ -1,0 +1,200 @@
+/* See known_keys.h. */
+#include "proxy/aws/known_keys.h"
+
+#include "base/http/http.h"
+#include "base/text.h"
+#include "proxy/aws/policy_private.h"
+
+/* Where a key can have a value. WEB is a trust statement for tokens only: its requests have no principal. */
+enum { BUCKET = 1, PRINCIPAL = 2, TRUST = 4, WEB = 8 };
+enum { S3 = BUCKET | PRINCIPAL, SIGNED = S3 | TRUST, STS = PRINCIPAL | TRUST, ANY = SIGNED | WEB };
+
+/* A name that ends in '*' stands for all longer names that begin so. */
+static const struct {
+    const char *name;
+    uint8_t where;
+} known[] = {
+    {"aws:currenttime", ANY},
+    {"aws:epochtime", ANY},
+    {"aws:federatedprovider", SIGNED},
+    {"aws:multifactorauthpresent", SIGNED},
+    {"aws:principalaccount", SIGNED},
+    {"aws:principalarn", SIGNED},
+    {"aws:principalisawsservice", SIGNED},
+    {"aws:principalservicename", BUCKET},
+    {"aws:principaltag/*", SIGNED},
+    {"aws:principaltype", ANY},
+    {"aws:referer", ANY},
+    {"aws:requesttag/*", STS | WEB},
+    {"aws:resourceaccount", S3},
+    {"aws:resourcetag/*", ANY},
+    {"aws:securetransport", ANY},
+    {"aws:sourceaccount", BUCKET},
+    {"aws:sourcearn", BUCKET},
+    {"aws:sourceidentity", SIGNED},
+    {"aws:sourceip", ANY},
+    {"aws:tagkeys", STS | WEB},
+    {"aws:tokenissuetime", SIGNED},
+    {"aws:useragent", ANY},
+    {"aws:userid", SIGNED},
+    {"aws:username", SIGNED},
+    {"aws:viaawsservice", SIGNED},
+    {"iam:permissionsboundary", PRINCIPAL},
+    {"iam:policyarn", PRINCIPAL},
+    {"iam:resourcetag/*", STS | WEB},
+    {"jwt:*", SIGNED},
+    {"kms:calleraccount", PRINCIPAL},
+    {"kms:encryptioncontext:*", PRINCIPAL},
+    {"kms:encryptioncontextkeys", PRINCIPAL},
+    {"kms:viaservice", PRINCIPAL},
+    {"ldap:groups", SIGNED},
+    {"ldap:user", SIGNED},
+    {"ldap:username", SIGNED},
+    {"s3:authtype", S3},
+    {"s3:buckettag/*", S3},
+    {"s3:delimiter", S3},
+    {"s3:existingobjecttag/*", S3},
+    {"s3:if-match", S3},
+    {"s3:if-none-match", S3},
+    {"s3:max-keys", S3},
+    {"s3:object-lock-legal-hold", S3},
+    {"s3:object-lock-mode", S3},
+    {"s3:object-lock-remaining-retention-days", S3},
+    {"s3:object-lock-retain-until-date", S3},
+    {"s3:prefix", S3},
+    {"s3:requestobjecttag/*", S3},
+    {"s3:requestobjecttagkeys", S3},
+    {"s3:resourceaccount", S3},
+    {"s3:resourcetag/*", S3},
+    {"s3:signatureage", S3},
+    {"s3:signatureversion", S3},
+    {"s3:versionid", S3},
+    {"s3:x-amz-*", S3},
+    {"sts:authentication", SIGNED},
+    {"sts:externalid", STS},
+    {"sts:rolesessionname", STS | WEB},
+    {"sts:sourceidentity", STS},
+    {"sts:transitivetagkeys", STS | WEB},
+};
+
+bool policy_key_is_reserved(struct slice key)
+{
+    static const char *const services[] = {"aws:", "iam:", "jwt:", "kms:", "ldap:", "s3:", "sts:"};
+
+    for (size_t i = 0; i < sizeof services / sizeof services[0]; i++)
+        if (slice_starts_nocase(key, slice_str(services[i])))
+            return true;
+    return false;
+}
+
+static bool is_known(struct slice key, unsigned where)
+{
+    for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
+        struct slice name = slice_str(known[i].name), start = slice_of(name.data, name.size - 1);
+        bool is_start = name.data[start.size] == '*';
+
+        if (is_start ? key.size > start.size && slice_starts(key, start) : slice_equal(key, name))
+            return known[i].where & where;
+    }
+    return false;
+}
+
+/* "HOST[:PORT][/PATH]:CLAIM". The provider may be registered later, so only the form can be checked. */
+static bool may_be_claim(struct slice key)
+{
+    struct slice rest = key, host = slice_cut(&rest, ':');
+
+    if (rest.size == 0 || slice_starts(rest, SLICE("//")))
+        return false;
+    return memchr(host.data, '.', host.size) || memchr(host.data, '/', host.size) ||
+           memchr(rest.data, ':', rest.size) || slice_is(host, "localhost");
+}
+
+static bool is_claim_of(const struct policy_statement *s, struct slice key)
+{
+    for (uint32_t i = 0; i < s->principal_count; i++) {
+        struct slice issuer = s->principals[i].name;
+
+        slice_cut(&issuer, '/'); /* arn:aws:iam::ACCOUNT:oidc-provider/ISSUER */
+        if (key.size > issuer.size + 1 && slice_starts_nocase(key, issuer) && key.data[issuer.size] == ':')
+            return true;
+    }
+    return false;
+}
+
+static int check_key(const struct policy_statement *s, struct slice key, unsigned where, struct error *err)
+{
+    struct slice shown = key.size < 120 && http_valid_utf8(key) ? key : SLICE("that it names");
+    bool is_claim = !policy_key_is_reserved(key);
+
+    if (is_known(key, where) || (is_claim && (where == WEB ? is_claim_of(s, key) : may_be_claim(key))))
+        return 0;
+    if (is_claim && where == WEB)
+        return error_set(
+            err, S3_MALFORMED_POLICY,
+            "The key %.*s never has a value. A claim's key is the Federated provider's URL without its "
+            "scheme, a colon and the claim.",
+            SLICE_ARG(shown));
+    return error_set(err, S3_MALFORMED_POLICY, "The key %.*s never has a value in a policy of this kind.",
+                     SLICE_ARG(shown));
+}
+
+static int check_variables(const struct s3_policy *policy, const struct policy_statement *s,
+                           const struct policy_string *text, unsigned where, struct error *err)
+{
+    int rc = 0;
+
+    for (uint32_t i = 0; rc == 0 && text->variables && i < text->count; i++)
+        if (text->codes[i] >= CODE_VARIABLE)
+            rc = check_key(s, policy->variables[text->codes[i] - CODE_VARIABLE].name, where, err);
+    return rc;
+}
+
+/* 0: the statement is for services that this cloud does not have, so it never applies. */
+static unsigned place_of(const struct policy_statement *s, enum policy_use use)
+{
+    unsigned where = s->not_principal ? TRUST | WEB : 0;
+
+    if (use != POLICY_OF_TRUST)
+        return use == POLICY_OF_BUCKET ? BUCKET : PRINCIPAL;
+    for (uint32_t i = 0; i < s->principal_count; i++) {
+        enum principal_kind kind = s->principals[i].kind;
+
+        if (kind == PRINCIPAL_PROVIDER)
+            where |= WEB;
+        else if (kind != PRINCIPAL_SERVICE && kind != PRINCIPAL_NOBODY)
+            where |= TRUST;
+    }
+    return where;
+}
+
+static int check_statement(const struct s3_policy *policy, const struct policy_statement *s, unsigned where,
+                           struct error *err)
+{
+    int rc = 0;
+
+    for (uint32_t i = 0; rc == 0 && i < s->resource_count; i++)
+        rc = check_variables(policy, s, &s->resources[i].text, where, err);
+    for (uint32_t i = 0; rc == 0 && i < s->condition_count; i++) {
+        const struct policy_condition *c = &s->conditions[i];
+        bool has_text = c->op->family == FAMILY_STRING || c->op->family == FAMILY_ARN;
+
+        rc = check_key(s, c->key, where, err);
+        for (uint32_t k = 0; rc == 0 && has_text && k < c->value_count; k++)
+            rc = check_variables(policy, s, &c->values[k].text, where, err);
+    }
+    return rc;
+}
+
+int policy_check_keys(const struct s3_policy *policy, enum policy_use use, struct error *err)
+{
+    int rc = 0;
+
+    for (uint32_t i = 0; rc == 0 && i < policy->statement_count; i++) {
+        unsigned where = place_of(&policy->statements[i], use);
+
+        if (where)
+            rc = check_statement(policy, &policy->statements[i], where, err);
+    }
+    return rc;
+}

@@ -1,0 +1,14 @@
+/* Finds condition keys and variables that no request can give a value: a Deny on one would not bind, and an Allow would
+ * admit nobody, or everybody if it is negated. For new policies only, since stored ones must keep compiling. Pure. */
+#ifndef PROXY_AWS_KNOWN_KEYS_H
+#define PROXY_AWS_KNOWN_KEYS_H
+
+#include "proxy/aws/policy.h"
+
+/* S3_MALFORMED_POLICY names the key. */
+int policy_check_keys(const struct s3_policy *policy, enum policy_use use, struct error *err);
+
+/* Does a key begin with the name of a service, such as "aws:", rather than that of an OpenID provider? Any case. */
+bool policy_key_is_reserved(struct slice key);
+
+#endif

@@ -1,0 +1,125 @@
+#!/usr/bin/env tests/python
+"""S3 keys from a company login, with the policies of the user's groups (docs/operations/logins.md)."""
+import json
+
+from testkit import aws
+from testkit.cloud import Cloud, Report, check, until
+from testkit.directory import BASE, PASSWORD, READER, Directory, group, person
+from testkit.logins import Keys
+from testkit.openid import Provider, login_command
+from testkit.s3_client import clients, fails
+
+PATH = '/company-login/'
+ann, bob, cy = (person(name, name + ' secret') for name in ('ann', 'bob', 'cy'))
+
+
+def set_up(name, *options):
+    done = login_command(cloud.data, 'ldap', name, '--url', ldap.tls_url, '--base-dn', BASE, '--bind-dn', READER,
+                         '--bind-password-file', '-', '--ca-file', ldap.ca, '--interval', '1', *options,
+                         secret=PASSWORD)
+    check(done.returncode == 0, done.stderr)
+
+
+def by_password(name, **more):
+    password = name.split('\\')[-1] + ' secret'
+    return Keys(cloud, 'LDAPIdentity', **{'LDAPUsername': name, 'LDAPPassword': password, **more})
+
+
+def by_token(claims, **more):
+    return Keys(cloud, 'WebIdentity', WebIdentityToken=provider.jwt(claims), **more)
+
+
+def refused(keys, why):
+    check(keys.status == 400 and why in keys.text, keys.text)
+
+
+def attach(name, resource, effect='Allow'):
+    demo.iam.create_group(GroupName=name, Path=PATH)
+    demo.iam.put_group_policy(GroupName=name, PolicyName='p', PolicyDocument=aws.policy(
+        's3:*', ['arn:aws:s3:::' + resource, f'arn:aws:s3:::{resource}/*'], effect))
+
+
+report = Report()
+with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
+    ldap.add(ann, bob, cy, group('Red Team', ann[0], bob[0]), group('blue', bob[0]))
+    other, demo = (aws.Account(cloud, s3) for s3 in clients(cloud)[:2])
+    provider = Provider()
+    for bucket in 'red', 'blue', 'homes':
+        demo.s3.create_bucket(Bucket=bucket)
+
+    with report.test('a group that could have no members is refused', essential=True):
+        set_up('corp')
+        refused(by_password('ann'), '--s3-project')
+        set_up('corp', '--s3-project', 'demo')
+        fails('InvalidInput', other.iam.create_group, GroupName='blue@corp', Path=PATH)
+        for name in 'blue', 'blue@other', 'green@corp', 'BLUE@corp', 'ann@corp', 'blue@corp+user':
+            fails('InvalidInput', demo.iam.create_group, GroupName=name, Path=PATH)
+
+    with report.test("a directory's team gets its bucket and no other", essential=True):
+        attach('Red+Team@corp', 'red')
+        attach('blue@corp', 'blue')
+        attach('ann@corp+user', 'homes/${ldap:username}')
+        anns, bobs = by_password('ann'), by_password('bob', as_query=True)
+        check([keys.writes(bucket) for keys in (anns, bobs) for bucket in ('red', 'blue')] == [True, False, True, True])
+        check(anns.writes('homes', 'ann/note') and not anns.writes('homes', 'bob/note'))
+        check([bucket['Name'] for bucket in anns.s3.list_buckets()['Buckets']] == ['red'])
+        check('corp/ann' in aws.service(cloud, 'sts', *anns.keys).get_caller_identity()['Arn'])
+        fails('AccessDenied', aws.service(cloud, 'iam', *anns.keys).create_access_key)
+        check('Red+Team@corp' in login_command(cloud.data, 'test', 'corp', '--user', 'bob').stdout)
+        check('bob+secret' not in cloud.log())
+
+    with report.test('wrong requests get no keys'):
+        refused(by_password('cy'), 'no policy')
+        refused(by_password('ann', LDAPPassword='wrong'), 'wrong user or password')
+        refused(by_password('nobody'), 'wrong user or password')
+        refused(by_password('ann', LDAPPassword=''), 'MissingParameter')
+        refused(by_password('ann', DurationSeconds=10), 'DurationSeconds')
+
+    with report.test("a session policy limits, and a policy for an IAM user of the same name gives nothing"):
+        limited = by_password('bob', Policy=aws.policy('s3:PutObject', ['arn:aws:s3:::blue/*', 'arn:aws:s3:::homes/*']))
+        check([limited.writes(bucket) for bucket in ('red', 'blue', 'homes')] == [False, True, False])
+        demo.s3.put_bucket_policy(Bucket='blue', Policy=aws.policy(
+            's3:*', 'arn:aws:s3:::blue/*', Principal={'AWS': demo.user('ann')[0]}))
+        check(not anns.writes('blue'))
+
+    with report.test('open sessions follow the directory, also through a role'):
+        role = demo.iam.create_role(RoleName='r', AssumeRolePolicyDocument=json.dumps({
+            'Version': '2012-10-17', 'Statement': [{'Effect': 'Allow', 'Action': 'sts:AssumeRole',
+                                                    'Principal': {'AWS': demo.id}}]}))['Role']['Arn']
+        sts = aws.service(cloud, 'sts', *anns.keys)
+        fails('AccessDenied', sts.assume_role, RoleArn=role, RoleSessionName='me')
+        demo.iam.put_group_policy(GroupName='ann@corp+user', PolicyName='r', PolicyDocument=aws.policy('sts:*'))
+        got = sts.assume_role(RoleArn=role, RoleSessionName='me')['Credentials']
+        as_role = aws.service(cloud, 'sts', got['AccessKeyId'], got['SecretAccessKey'], got['SessionToken'])
+        check(as_role.get_caller_identity())
+        ldap.set(f'cn=blue,{BASE}', 'member', cy[0])
+        ldap.set(ann[0], 'userAccountControl', 514)
+        until('both are refused', lambda: not bobs.writes('blue') and not anns.writes('red'), 60)
+        fails(403, as_role.get_caller_identity)
+        check(bobs.writes('red') and by_password('cy').writes('blue'))
+
+    with report.test('with two directories the name says which'):
+        set_up('lab', '--s3-project', 'demo')
+        refused(by_password('bob'), 'several directories')
+        refused(by_password('lab\\bob'), 'no policy')
+        check(by_password('corp\\bob').writes('red'))
+        set_up('corp')
+        check(not bobs.writes('red'))
+
+    with report.test("a provider's team gets its bucket without a role"):
+        dee = {'sub': '1', 'preferred_username': 'dee', 'groups': ['red', 'unknown']}
+        refused(by_token(dee), '--s3-project')
+        check(provider.set_up(cloud.data, 'sso', '--s3-project', 'demo').returncode == 0)
+        attach('red@sso', 'red')
+        attach('=2Fpeople@sso', 'homes/${jwt:preferred_username}')
+        attach('interns@sso', '*', 'Deny')
+        dees = by_token({**dee, 'groups': ['red', '/people']})
+        check(dees.fields['SubjectFromWebIdentityToken'] == '1' and dees.writes('red') and not dees.writes('blue'))
+        check(dees.writes('homes', 'dee/note') and not dees.writes('homes', 'ann/note'))
+        check(not by_token({'sub': '2', 'groups': ['red', 'interns']}).writes('red'))
+        refused(by_token({'sub': '3', 'groups': ['RED']}), 'no policy')
+        refused(by_token({**dee, 'aud': 'wiki'}), 'another client')
+        refused(by_token({'sub': '1'}), 'no rule')
+        check(dees.writes('red'))
+        check(by_token({**dee, 'groups': ['/people']}).status == 200 and not dees.writes('red'))
+report.exit()
