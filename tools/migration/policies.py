@@ -40,7 +40,9 @@ ON_BUCKETS = table(
 PRIVATE_ACL = {'StringEquals': {'s3:x-amz-acl': ['private', 'bucket-owner-full-control']}}
 TAGGED_UPLOAD = {'Null': {'s3:x-amz-tagging': ['false']}}
 # Keys whose value MinIO derives from what does not exist here.
-FOREIGN_KEY = re.compile('jwt:|ldap:|sts:|svc:|aws:groups|aws:principaltype', re.I)
+FOREIGN_KEY = re.compile('jwt:|ldap:|sts:|svc:|aws:groups|aws:principaltype|s3:locationconstraint', re.I)
+# Those of them that the session of a company login has here too. MinIO rewrites DNs, so keys that hold one are not.
+LOGIN_KEY = re.compile('jwt:|ldap:username$', re.I)
 # Where a request has none of these, MinIO sees an empty text and AWS no key.
 NEVER_MISSING = 's3:versionid', 'aws:referer', 'aws:useragent'
 
@@ -75,11 +77,12 @@ def bucket_patterns(pattern: str) -> list[str]:
     return [name for name in found if name and '/' not in name]
 
 
-def untranslatable(statement: Json) -> Iterator[str]:
+def untranslatable(statement: Json, of_login: bool) -> Iterator[str]:
     for operator, keys in (statement.get('Condition') or {}).items():
         for key, values in keys.items():
             on_empty = operator == 'Null' or any(not str(value).strip('*') for value in listed(values))
-            if FOREIGN_KEY.match(key) or (key.lower() in NEVER_MISSING and on_empty):
+            foreign = FOREIGN_KEY.match(key) and not (of_login and LOGIN_KEY.match(key))
+            if foreign or (key.lower() in NEVER_MISSING and on_empty):
                 yield key
 
 
@@ -89,8 +92,8 @@ def with_condition(condition: Json, more: Json) -> Json:
 
 
 class Translation:
-    def __init__(self, anonymous: bool) -> None:
-        self.anonymous = anonymous
+    def __init__(self, anonymous: bool, of_login: bool = False) -> None:
+        self.anonymous, self.of_login = anonymous, of_login
         self.statements: list[Json] = []
         self.differences: list[str] = []
 
@@ -115,7 +118,7 @@ class Translation:
 
     def condition_of(self, number: int, statement: Json) -> Json | None:
         """None: the statement is left out."""
-        keys = sorted(set(untranslatable(statement)))
+        keys = sorted(set(untranslatable(statement, self.of_login)))
         condition: Json = statement.get('Condition') or {}
         if not keys:
             return condition
@@ -138,7 +141,9 @@ class Translation:
         effect, key = statement['Effect'], 'NotResource' if statement.get('NotResource') else 'Resource'
         objects = [name.removeprefix(ARN) for name in listed(statement.get(key))
                    if name == '*' or name.startswith(ARN)]
-        if re.search(r'\$\{(jwt|ldap):', json.dumps(statement)):
+        if self.of_login and re.search(r'aws:user(name|id)|\$\{ldap:user\}', json.dumps(statement), re.I):
+            self.differences.append(f'statement {number} names the user by a key that has another value here')
+        if not self.of_login and re.search(r'\$\{(jwt|ldap):', json.dumps(statement)):
             self.differences.append(f'statement {number} has a variable of OpenID or LDAP, which matches nothing')
         if self.anonymous:
             buckets = [pattern for pattern in objects if '/' not in pattern]
@@ -181,9 +186,9 @@ class Translation:
                           ensure_ascii=False)
 
 
-def translate(policy: Json, parent: str = '') -> tuple[str, list[str]]:
+def translate(policy: Json, parent: str = '', of_login: bool = False) -> tuple[str, list[str]]:
     """The policy of a user, or of a service account of 'parent', and how it differs. Empty: nothing is left."""
-    translation = Translation(anonymous=False)
+    translation = Translation(anonymous=False, of_login=of_login)
     for number, statement in enumerate(listed(policy.get('Statement')), 1):
         translation.add(number, statement)
     # To MinIO a user's ID is its name, and a service account has its parent's.
