@@ -270,11 +270,21 @@ WAITS static void finish(struct feed *f, struct job *job)
         postpone(f, job, BACKOFF_MS_MAX);
 }
 
+/* All comparisons of one name share a row there, or a destination that stays broken would collect them for ever. */
+static struct event_key refused_key(const struct job *job)
+{
+    const Rs__Event *event = job->event;
+
+    if (event->type != REPLICATE_NAME || event->rule.len == 0)
+        return event_key_at(event_key_time(&job->key) + REFUSED_US, get_u64be(job->key.bytes + 9));
+    uint64_t hash = XXH3_64bits_withSeed(event->account.data, event->account.len, job->hash);
+    return event_key_at(REFUSED_US, XXH3_64bits_withSeed(event->rule.data, event->rule.len, hash) | 1);
+}
+
 /* Moves its row to the second range. */
 WAITS static void set_aside(struct feed *f, struct job *job)
 {
-    struct event_key key =
-        event_key_at(event_key_time(&job->key) + REFUSED_US, get_u64be(job->key.bytes + 9));
+    struct event_key key = refused_key(job);
 
     if (!f->pass_refused_us || job->event->time_us < f->pass_refused_us)
         f->pass_refused_us = job->event->time_us;

@@ -3,6 +3,7 @@
 #include "proxy/aws/xml.h"
 #include "proxy/object/manifest.h"
 #include "proxy/replication/look.h"
+#include "proxy/target/mutant.h"
 
 COUNTER(replication_compared, "Versions whose copies were looked for at their destination.");
 COUNTER(replication_compare_denied, "Comparisons of a version that its destination did not allow.");
@@ -42,7 +43,7 @@ int s3_check_versioning(struct s3_copy *copy, bool fresh)
     struct look *look = copy->look;
     struct xml_node *root;
 
-    if (!fresh && was_versioned(copy))
+    if ((!fresh && was_versioned(copy)) || target_mutant("suspension-ignored"))
         return 0;
     struct look_request *request = s3_copy_request(copy, "GET");
     if (!request)
@@ -89,7 +90,8 @@ int s3_check_copy(struct s3_copy *copy, bool *ret_lost)
         return rc;
 
     int status = request->answer.status;
-    bool marker = status == 405 || target_answer_header(&request->answer, "x-amz-delete-marker")[0];
+    bool marker =
+        status == 405 || strcmp(target_answer_header(&request->answer, "x-amz-delete-marker"), "true") == 0;
     counter_inc(replication_compared);
     counter_add(replication_compare_denied, status == 403);
     copy->look->blame = BLAME_HERE;

@@ -55,6 +55,14 @@ def test_lost_bucket(site, here):
     here.delete_object(Bucket=source, Key='deleted')
     for key in 'twice', 'deleted':
         reaches('COMPLETED', here, source, key)
+    del site.s3.buckets[name]
+    for _ in range(3):
+        refusals = counter(site.cloud, 'replication_failures')
+        site.run('replication', 'resync', source, '--project', 'admin')
+        until('both keys are refused', lambda: counter(site.cloud, 'replication_failures') >= refusals + 2, 30)
+    check('NoSuchBucket' in site.warns('replication_behind'))
+    until_seen('the comparisons share their rows', lambda: gauge(site.cloud, 'backlog', 'far'),
+               lambda rows: rows in (2, 4), seconds=30)  # 4 if the new target's first regular comparison came too.
     replica = site.s3.make(name, versioning='Enabled')
     replicate(here, source, 'far', rule(name, ExistingObjectReplication=ON))
     holds(replica, 'twice', b'old', b'new')

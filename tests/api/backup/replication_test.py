@@ -287,6 +287,27 @@ def test_refused():
     until('health is quiet', lambda: not warnings(near))
 
 
+def test_lost_replicas():
+    source, destination = versioned(here), versioned(there)
+    replicate(here, source, 'far', rule(destination))
+    for body in b'old', b'new':
+        here.put_object(Bucket=source, Key='k', Body=body)
+    here.delete_object(Bucket=source, Key='k')
+    reaches('COMPLETED', here, source, 'k')
+    versions = [version['VersionId'] for found in history(there, destination).values() for version in found]
+    there.delete_object(Bucket=destination, Key='k', VersionId=versions[0])
+    replicate(here, source, 'far', rule(destination, ExistingObjectReplication=ON))
+    reaches('FAILED', here, source, 'k', VersionId=versions[0])
+    check(counter(near, 'replication_lost') == 1)
+    for version in versions[1:]:
+        there.delete_object(Bucket=destination, Key='k', VersionId=version)
+    there.delete_bucket(Bucket=destination)
+    there.create_bucket(Bucket=destination)
+    there.put_bucket_versioning(Bucket=destination, VersioningConfiguration=ON)
+    replicate(here, source, 'far', rule(destination, ExistingObjectReplication=ON))
+    agree(here, source, there, destination, seconds=60)
+
+
 def test_locked_replicas():
     source, destination = (versioned(s3, ObjectLockEnabledForBucket=True) for s3 in (here, there))
     there.put_object_lock_configuration(Bucket=destination, ObjectLockConfiguration={
@@ -328,6 +349,7 @@ with Cloud() as near, Cloud() as far:
             ('two clouds converge after an outage of each, without loops', test_outage_and_both_ways),
             ("an interrupted multipart copy leaves no upload, and aborts nobody else's", test_interrupted_upload),
             ('a refused version is FAILED and in health until the target takes it', test_refused),
+            ('a copy that was deleted is FAILED, and a bucket that was made again is filled', test_lost_replicas),
             ('a locked replica stays as it is, and holds up no newer version', test_locked_replicas)):
         with report.test(name):
             test()
