@@ -79,6 +79,18 @@ def disturb(site, minio, path, status):
     return hits
 
 
+def check_locks(minio, backup):
+    """Every later backup needs the full one's objects."""
+    def lock_ends(key):
+        return minio.s3.get_object_retention(Bucket='vault', Key=key)['Retention']['RetainUntilDate']
+    keys = [o['Key'] for o in minio.s3.list_objects_v2(Bucket='vault', Prefix='site/volume-backups/')['Contents']]
+    manifest, = (key for key in keys if key.endswith(backup['id']))
+    series = manifest.split('/')[-2]
+    needed = [key for key in keys if f'/data/{series}/{series}/' in key or f'/{backup["id"]}/' in key]
+    check('ringstack:lock_failure' not in backup and needed, backup)
+    check(min(map(lock_ends, needed)) >= lock_ends(manifest))
+
+
 def make_backups(site, minio):
     """Returns the contents of the backups that are kept, by path."""
     volume, kept, hits = site.api.volume(), {}, 0
@@ -90,6 +102,7 @@ def make_backups(site, minio):
         contents, path = digest(site, volume), site.begin(volume, incremental=number > 0)
         hits += disturb(site, minio, path, 'available')
         check(site.show(path)['is_incremental'] == (number > 0), site.show(path))
+        check_locks(minio, site.show(path))
         kept[path] = contents
         if len(kept) > 3:
             path = rng.choice(list(kept)[:-1])

@@ -370,7 +370,7 @@ static void settle(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, i
     backup_set_job(b, RS__CINDER_BACKUP_JOB__BACKUP_NOTHING);
     b->restore_volume_id = "";
     /* The fault may be the volume's, so a verification decides whether the backup stays available. */
-    if (suspect || (job == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE && b->sealed && backup_shows_damage(result))) {
+    if (suspect || (job == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE && backup_shows_damage(result))) {
         backup_set_job(b, RS__CINDER_BACKUP_JOB__BACKUP_VERIFY);
         b->done_bytes = b->verified_at = 0;
     }

@@ -83,6 +83,21 @@ def test_cut(site, s3, vault):
     check(told >= {backup['id'] for _, backup in made}, told)
 
 
+def test_in_cluster(site, s3, vault):
+    """Damage that a restore meets in the cluster marks the chain, and the next backup is a full one"""
+    volume, swift = site.filled(payload(1, SIZE)), site.cloud.client()
+    made = [site.backup(volume), site.backup(volume, incremental=True)]
+    part, = (name for name in swift.listing('volumebackups') if name.endswith(made[0]['id'] + '/part-000000'))
+    check(swift.call('PUT', '/volumebackups/' + part, b'')[0] == 201)
+    site.api.ok(202, 'POST', '/backups/%s/restore' % made[1]['id'], {'restore': {}})
+    for backup in made:
+        site.api.until('/backups/' + backup['id'], 'error')
+    after = site.backup(volume, incremental=True)
+    check(not after['is_incremental'] and site.contents(after, SIZE) == payload(1, SIZE), after)
+    for backup in reversed(made):
+        site.api.delete('/backups/' + backup['id'])
+
+
 def test_older_store(site, s3, vault):
     """After older records are restored they come to agree with the target, and delete nothing that it hides"""
     volume, ((_, gone), (_, kept)) = series(site, 2)
@@ -129,4 +144,4 @@ def test_second_cloud(site, s3, vault):
     check('00000000000000ab' in site.api.until(site.begin(volume), 'error')['fail_reason'])
 
 
-run_cases(test_outage, test_lag, test_hollow, test_cut, test_older_store, test_second_cloud)
+run_cases(test_outage, test_lag, test_hollow, test_cut, test_in_cluster, test_older_store, test_second_cloud)
