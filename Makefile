@@ -107,7 +107,7 @@ QUICK_S ?= 120
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: quick quick-tests soak container test-long manual lint-quick lint-slow lint-compile print-cflags image test-images stock-hosts all run test test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: quick quick-tests soak container test-long manual lint-quick lint-slow lint-compile print-cflags image test-images stock-hosts all run test test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants backup-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
 all: bin/ringstack $(B)/compile_commands.json
@@ -243,6 +243,11 @@ sim-mutants:
 	$(Q)$(MAKE) --no-print-directory -j$(J) $(B)/mutants/ringstack
 	$(Q)tests/tools/sim/mutants $(B)/mutants/ringstack
 
+## backup-mutants: the model test of backups and replication must find each deliberately broken variant
+backup-mutants:
+	$(Q)$(MAKE) --no-print-directory -j$(J) $(B)/mutants/ringstack $(FAULTS)
+	$(Q)RINGSTACK=$(CURDIR)/$(B)/mutants/ringstack tools/isolate tests/long/backup_model_test.py --mutants
+
 ## model: check the row protocol's Promela models with SPIN
 model:
 	$(Q)tools/install-deps model
@@ -323,7 +328,7 @@ $(B)/ringstack: $(CMD_O) $(LIB)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $(CMD_O) $(LIB) $(LDLIBS)
 
 # Only files that know of mutants are compiled again. They come before the library, so the linker has no need of its sound ones.
-MUTANT_C := $(shell grep -l 'storage/device/mutant\.h' $(ROOM_C) $(CMD_C))
+MUTANT_C := $(shell grep -l '/mutant\.h"' $(ROOM_C) $(CMD_C))
 $(B)/mutants/ringstack: $(MUTANT_C:%.c=$(B)/obj/mutants/%.o) $(filter-out $(MUTANT_C:%.c=$(B)/obj/%.o),$(CMD_O)) $(LIB)
 	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 

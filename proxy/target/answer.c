@@ -2,6 +2,7 @@
 #include <ctype.h>
 
 #include "proxy/aws/xml.h"
+#include "proxy/target/mutant.h"
 #include "proxy/target/private.h"
 
 enum { CODE_MAX = 64, MESSAGE_MAX = 120, ERROR_BODY_MAX = 64 * 1024 };
@@ -124,7 +125,7 @@ int target_answer_judge(const char *name, const struct target_call *call, struct
     if (answer->body.size == 0 || answer->body.size > ERROR_BODY_MAX ||
         xml_parse(arena, slice_trim(answer->body), "Error", &root, NULL) != 0)
         root = NULL;
-    if (success && !root && !has_result(call, answer, arena))
+    if (success && !root && !has_result(call, answer, arena) && !target_mutant("completion-trusted"))
         return error_set(err, -E_UNAVAILABLE, "target '%s' answered %s with %d, but without a result", name,
                          call->method, answer->status);
     if (success && !root)

@@ -9,6 +9,7 @@
 #include "base/counter.h"
 #include "base/http/exchange.h"
 #include "base/record.h"
+#include "proxy/target/mutant.h"
 #include "proxy/target/private.h"
 
 COUNTER(target_requests, "Requests to targets, retries included.");
@@ -378,7 +379,7 @@ int target_call(struct target_client *client, const struct target_call *call, st
         again = again && back_off(client, call, ++failed);
     }
     client->busy = false;
-    if (rc == -ENOENT && is_vague_404(call, ret_answer))
+    if (rc == -ENOENT && is_vague_404(call, ret_answer) && !target_mutant("outage-is-damage"))
         rc = -E_UNAVAILABLE;
     if (rc == 0) {
         uint32_t refunded = client->retry_quota + (failed ? RETRY_COST : 1);

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
+#include "proxy/target/mutant.h"
 #include "proxy/target/state.h"
 
 enum {
@@ -99,7 +100,7 @@ WAITS static void audit(struct audit *a)
     a->unknown = 0;
     if (rc == -ENOENT || rc == -EEXIST)
         rc = 0;
-    if (rc == 0 && (owned || held.any))
+    if (rc == 0 && (owned || held.any) && !target_mutant("records-trusted"))
         rc = backup_catalog_reconcile(a->cinder, a->target, owned, &a->unknown, &a->err);
     if (task_cancelled())
         return;

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/message.h"
+#include "proxy/target/mutant.h"
 #include "proxy/target/state.h"
 
 COUNTER(backup_verifications, "Automatic verifications of volume backups that passed.");
@@ -80,6 +81,8 @@ static int write_outcome(struct rest_call *call)
         if (b->damaged_at > outcome->began_at || backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
             return 0;
         backup_set_intact(b, outcome->began_at);
+    } else if (outcome->kind == DAMAGED && target_mutant("damage-unmarked")) {
+        backup_set_intact(b, rest_now_us(call));
     } else if (outcome->kind == DAMAGED && !restoring) {
         backup_set_damaged(call->txn, b);
         backup_set_job(b, RS__CINDER_BACKUP_JOB__BACKUP_NOTHING);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proxy/block/backup/private.h"
+#include "proxy/target/mutant.h"
 
 enum { LISTED_MAX = 1 << 25 }; /* Objects of one chain. */
 
@@ -115,7 +116,7 @@ int inventory_check(const struct backups *b, const struct backup_place *place,
         int rc = stored_find(b, &at, part_name(&at, index->number, arena), arena, &object, err);
         if (rc)
             return rc;
-        if (object.size < end[link])
+        if (object.size < end[link] && !target_mutant("cut-inherited"))
             return error_set(err, -E_CORRUPT, "part %u of the earlier backup %.*s is cut off", index->number,
                              SLICE_ARG(at.prefix));
     }

@@ -7,6 +7,7 @@
 #include "proxy/aws/xml.h"
 #include "proxy/block/backup/private.h"
 #include "proxy/target/client.h"
+#include "proxy/target/mutant.h"
 
 enum { SLACK_SHARE = 8 /* Of the retention period. */, LOCKS_AT_ONCE = 8, US_PER_SECOND = 1000000 };
 
@@ -165,7 +166,7 @@ int backup_lock(const struct backups *b, const struct backup_place *place, struc
     int rc = has_versions(b, name, &arena, &versioned, err);
     if (rc == 0 && versioned)
         rc = read_retention(b, name, &arena, &own, err);
-    if (rc == 0 && own.until_us)
+    if (rc == 0 && own.until_us && !target_mutant("lock-ends"))
         rc = lock_chain(b, place, parent, own, io_until_us, &arena, err);
     else
         *io_until_us = 0;

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "proxy/block/backup/private.h"
 #include "proxy/target/client.h"
+#include "proxy/target/mutant.h"
 
 enum {
     PIECE_BYTES = 5 * 1024 * 1024, /* The least that S3 takes. */
@@ -260,7 +261,8 @@ WAITS static int put_finish(const struct backups *b, const struct backup_place *
         rc = backup_target_take(b->target, &client, err);
     if (rc)
         return rc;
-    rc = target_confirm(client, (const char *)u->name.data, u->total, err);
+    if (!target_mutant("put-trusted"))
+        rc = target_confirm(client, (const char *)u->name.data, u->total, err);
     return backup_target_give(b->target, client, rc, err);
 }
 

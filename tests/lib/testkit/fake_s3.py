@@ -1,6 +1,5 @@
 """An S3 server in memory that fails as real ones do. Like MinIO it orders versions by their arrival. It checks no
 signature."""
-import collections
 import dataclasses
 import datetime
 import email.utils
@@ -26,6 +25,7 @@ class Version:
     time: float
     locked_until: float = 0
     listed: bool = True
+    read: bool = False
 
 
 @dataclasses.dataclass
@@ -68,7 +68,7 @@ class FakeS3:
         self.hollow_puts = 0        # So many get 200, and do nothing.
         self.size_max = float('inf')  # A quota.
         self.denied = set()         # Subresources, such as 'retention'.
-        self.requests, self.bytes_read = collections.Counter(), 0
+        self.bytes_read = 0
         self.server = http.server.ThreadingHTTPServer(('127.0.0.1', 0), Handler)
         self.server.s3, self.server.handle_error = self, self.handle_error
         self.url = 'http://127.0.0.1:%d' % self.server.server_port
@@ -164,6 +164,7 @@ class FakeS3:
         first, last = map(int, asked['Range'][len('bytes='):].split('-'))
         if first >= len(version.body):
             raise Refusal(416, 'InvalidRange')
+        version.read = True
         self.bytes_read += len(version.body[first:last + 1])
         return 206, headers, version.body[first:last + 1]
 
@@ -171,7 +172,6 @@ class FakeS3:
         url = urllib.parse.urlsplit(target)
         query = dict(urllib.parse.parse_qsl(url.query, keep_blank_values=True))
         name, _, key = urllib.parse.unquote(url.path[1:]).partition('/')
-        self.requests[method] += 1
         if self.outage:
             raise Refusal(*self.outage)
         if self.denied & set(query):
