@@ -254,14 +254,26 @@ def test_rclone_swift(b, cloud):
     rclone_work(b, 'swift', 'w')
 
 
+def use_key_for(b, bucket):
+    """Makes the bucket, and gives the clients the manual's key for it alone."""
+    def aws(*args):
+        return b.run('aws', '--endpoint-url', b.url, *args)
+    aws('s3', 'mb', 's3://' + bucket)
+    aws('iam', 'create-user', '--user-name', bucket, '--tags', 'Key=bucket,Value=' + bucket)
+    aws('iam', 'attach-user-policy', '--user-name', bucket, '--policy-arn', 'arn:aws:iam::aws:policy/BucketReadWriteAccess')
+    key = json.loads(aws('iam', 'create-access-key', '--user-name', bucket))['AccessKey']
+    b.key, b.secret = key['AccessKeyId'], key['SecretAccessKey']
+    b.env.update(AWS_ACCESS_KEY_ID=b.key, AWS_SECRET_ACCESS_KEY=b.secret)
+
+
 def test_s3fs(b):
     if not os.path.exists('/dev/fuse') or os.geteuid() != 0:
         report.skip('s3fs: mounts, copies, renames', 'no FUSE here')
         return
+    use_key_for(b, 'fs-box')
     with open(b.path('passwd'), 'w') as f:
         f.write('%s:%s\n' % (b.key, b.secret))
     os.chmod(b.path('passwd'), 0o600)
-    b.run('aws', '--endpoint-url', b.url, 's3', 'mb', 's3://fs-box')
     mount = b.path('mnt')
     os.mkdir(mount)
     p = subprocess.run(['s3fs', 'fs-box', mount, '-o', 'passwd_file=' + b.path('passwd'), '-o', 'url=' + b.url, '-o', 'use_path_request_style',
@@ -317,14 +329,10 @@ def test_bucket_key(b):
     """The manual's key for one bucket, with each client's default settings."""
     def aws(*args):
         return b.run('aws', '--endpoint-url', b.url, *args)
-    aws('s3', 'mb', 's3://one-box')
-    aws('iam', 'create-user', '--user-name', 'uploader', '--tags', 'Key=bucket,Value=one-box')
-    aws('iam', 'attach-user-policy', '--user-name', 'uploader', '--policy-arn', 'arn:aws:iam::aws:policy/BucketReadWriteAccess')
-    key = json.loads(aws('iam', 'create-access-key', '--user-name', 'uploader'))['AccessKey']
+    use_key_for(b, 'one-box')
     host, tree = b.url.split('//', 1)[1], b.tree(8)
-    b.env.update(AWS_ACCESS_KEY_ID=key['AccessKeyId'], AWS_SECRET_ACCESS_KEY=key['SecretAccessKey'], RESTIC_PASSWORD='secret',
-                 RESTIC_REPOSITORY='s3:%s/one-box/restic' % b.url, RCLONE_CONFIG_R_TYPE='s3', RCLONE_CONFIG_R_PROVIDER='Other',
-                 RCLONE_CONFIG_R_ENV_AUTH='true', RCLONE_CONFIG_R_ENDPOINT=b.url)
+    b.env.update(RESTIC_PASSWORD='secret', RESTIC_REPOSITORY='s3:%s/one-box/restic' % b.url, RCLONE_CONFIG_R_TYPE='s3',
+                 RCLONE_CONFIG_R_PROVIDER='Other', RCLONE_CONFIG_R_ENV_AUTH='true', RCLONE_CONFIG_R_ENDPOINT=b.url)
     with report.test('bucket key: aws sync, mv'):
         aws('s3', 'sync', tree, 's3://one-box/aws')
         aws('s3', 'mv', 's3://one-box/aws/large.bin', 's3://one-box/aws.bin')
