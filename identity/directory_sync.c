@@ -300,6 +300,10 @@ WAITS static int store_snapshot(struct sync *s, int64_t began_us)
         return -E_CONDITION;
     s->grace_ends_us = directory->synced_us + (int64_t)directory->grace_s * US_PER_S;
     s->members_held_us = s->confirmed ? 0 : hold_members(s, directory->members_held_until_us);
+    if (!s->confirmed && directory->members_held_until_us &&
+        directory->members_held_until_us <= now_us(s->identity))
+        log_warn("identity.directory_shrank", "domain=%s why=\"%s\"", s->domain,
+                 "the grace period ended, so the memberships that are still missing are removed");
     arena_init(&s->arena, EXTERNAL_ARENA_BYTES);
     begin_batch(s);
     int rc = store_kind(s, MODEL_USER, json_object_get(s->snapshot, "users"), put_user);

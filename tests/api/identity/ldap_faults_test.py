@@ -83,6 +83,11 @@ with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
         check(kept.works() == ALL and '20 are locked out' in health(cloud), health(cloud))
         heal()
         until('it is back with its token', lambda: lost.works() == ALL, 60)
+        drop(b'cn=staff')
+        until("a missing group's roles end", lambda: kept.works() == NONE, 60)
+        check('still missing are removed' in cloud.log())
+        proxy.heal()
+        until('they are back', lambda: kept.works() == ALL, 60)
 
     with report.test('a server that lacks most users or hangs is passed over'):
         set_up(proxy.url, ldap.tls_url)
