@@ -45,6 +45,8 @@ struct blob_directory {
     bool (*device_full)(void *ctx, uint16_t device);   /* May be NULL: then only refusals tell. */
     bool (*hard_disk)(void *ctx, uint16_t device);     /* May be NULL: then none is. */
     void (*device_late)(void *ctx, uint16_t device);   /* A writer waits for it. May be NULL. */
+    /* Bytes that the device takes before it is full, and its size. False: not known. May be NULL. */
+    bool (*device_room)(void *ctx, uint16_t device, uint64_t *ret_room, uint64_t *ret_total);
 };
 enum { BLOB_LATE_MS = 100 };
 /* For a writer that has had no answer for BLOB_LATE_MS. False: the device is out of service. */
@@ -76,6 +78,8 @@ WAITS int blob_writer_new(struct blob_client *client, const struct policy *polic
 void blob_writer_probe(struct blob_writer *writer);
 /* A guest waits for it: it is stored degraded where an object would be refused. */
 void blob_writer_urgent(struct blob_writer *writer);
+/* Space is freed once it is stored, so it prefers devices with room, and may use the reserve of full ones. Before anything is written. */
+void blob_writer_use_reserve(struct blob_writer *writer);
 /* The first blob gets this id instead of a new one: its row names it already. Implies urgent. Before anything is written. */
 void blob_writer_id(struct blob_writer *writer, const uint8_t id[BLOB_ID_BYTES]);
 /* The writer gives fragments that are missing to the devices where they belong, and no others: 'want' has a bit for each, 'device' their
@@ -107,6 +111,7 @@ struct blob_ref {
     uint16_t policy;
     uint8_t  k, m;
     bool     erasure;
+    uint64_t segment;                      /* The caller's own number for it. */
 };
 struct blob_fetch {
     struct blob_ref blob;

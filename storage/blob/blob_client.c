@@ -136,12 +136,32 @@ uint32_t blob_devices(const struct ring *ring, const Rs__Extent *extent, uint16_
     return count;
 }
 
+enum { STAND_INS_MAX = 16 };   /* The scan for orphans finds what is on others. */
+
+/* Without a record of where a blob was written, a fragment that its own device lacks may be on a stand-in. */
+static void tell_stand_ins(struct blob_client *client, const Rs__Extent *extent, uint32_t found)
+{
+    const struct policy *policy = client->directory.policy(client->directory.ctx, (uint16_t)extent->policy);
+    const struct ring   *ring = client->directory.ring(client->directory.ctx, (uint16_t)extent->policy);
+    struct blob_places   places;
+    struct ring_handoff  walk;
+
+    if (!policy || !ring || extent->n_devices || found == 0 || found >= policy_fragments(policy))
+        return;
+    blob_places_init(&places, client, ring, policy, extent->blob.data);
+    ring_handoff_init(&walk, ring, places.partition);
+    places.count = 0;
+    for (uint16_t id; places.count < STAND_INS_MAX && (id = ring_handoff_next(&walk)) != RING_NONE;)
+        blob_place_at(&places, places.count++, ring_device(ring, id));
+    blob_places_tell(client, &places, places.alive, extent->blob.data, ring_epoch(ring), BLOB_ABANDONED);
+}
+
 WAITS int blob_delete(struct blob_client *client, const Rs__Extent *extent, int64_t deadline, struct error *err)
 {
     const struct ring      *ring;
     uint16_t                devices[BLOB_DEVICES_MAX];
     bool                    up[BLOB_DEVICES_MAX] = { false };
-    uint32_t                count = 0, awaited = 0, pending = 0;
+    uint32_t                count = 0, awaited = 0, pending = 0, found = 0;
     struct ring_set         set;
     struct rpc_fan          fan;
     const struct rpc_reply *reply;
@@ -188,6 +208,7 @@ WAITS int blob_delete(struct blob_client *client, const Rs__Extent *extent, int6
         if (next == 0) {
             awaited -= up[reply->tag];
             pending--;
+            found += reply->message && reply->message->head && ((const Rs__BlobDeleteReply *)reply->message->head)->chunks > 0;
         }
         if (next)
             rc = error_set(err, next, "blob delete: %s", error_text(next));
@@ -198,5 +219,7 @@ WAITS int blob_delete(struct blob_client *client, const Rs__Extent *extent, int6
     if (rc == 0 && pending > 0)
         rc = error_set(err, -E_UNAVAILABLE, "blob delete: %u of its devices are out of service", pending);
     rpc_fan_close(&fan);
+    if (rc != -E_CONFLICT)
+        tell_stand_ins(client, extent, found);
     return rc;
 }

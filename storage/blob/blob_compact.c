@@ -27,6 +27,10 @@ enum {
     DYING_PART = 16,          /* A volume that loses this fraction of its live bytes in a tick is not copied yet, ... */
     UNCOPIED_TICKS_MAX = 6,   /* ... but that holds up copying for so long at most. */
     HEADERS_A_TICK = 32,      /* A twentieth of what a hard disk can read. */
+    COPY_ROOM_TIMES = 4,      /* Where holes free the space anyway, copies take at most this fraction of what is left. */
+    URGENT_LOOK_MS = 100,     /* How often dead space is looked at between ticks, while chunks are being deleted. */
+    URGENT_ROOM_PART = 4,     /* Dead space of this fraction of the room does not wait for the tick, ... */
+    URGENT_LIVE_PART = 16,    /* ... nor of this fraction of the live bytes. */
     COMPACTIONS_A_TICK = 4    /* Then holes get their turn. */
 };
 
@@ -157,7 +161,7 @@ WAITS static int copy(void *ctx, struct volume *source, uint64_t position, const
     m->kind = kind_of(record);
     if (c->store->device->full)
         return -ENOSPC;
-    rc = store_reserve(c->store, m->bytes, &m->to, &m->position);
+    rc = store_reserve(c->store, record, &m->to, &m->position);
     if (rc)
         return rc;
     m->to->pins++;
@@ -246,8 +250,9 @@ static bool worth_compacting(const struct blob_store *store, const struct volume
 {
     const struct device *device = store->device;
     uint64_t             bytes = v->position - VOLUME_ALIGN;
+    uint64_t             wanted = store->cannot_punch ? v->live : v->live * COPY_ROOM_TIMES;
 
-    if (v->live > 0 && (device->full || device->free_bytes < device->reserve_bytes + v->live))
+    if (v->live > 0 && (device->full || device->free_bytes < device->reserve_bytes + wanted))
         return false;
     return store->cannot_punch && device_space_short(device) ? v->live * 10 < bytes * 9 : v->live * 2 < bytes;
 }
@@ -340,14 +345,16 @@ WAITS static void trim_if_idle(struct blob_store *store, struct maintenance *m)
         store_trim(store);
 }
 
-WAITS static void reclaim_if_due(struct blob_store *store, struct maintenance *m)
+WAITS static void reclaim_if_due(struct blob_store *store, struct maintenance *m, bool urgent)
 {
     int64_t began = env_now(store->env);
+    bool    hurry = urgent || device_space_short(store->device);
 
-    if (began < m->reclaim_ended + m->reclaim_took * (device_space_short(store->device) ? 1 : RECLAIM_REST_TIMES) ||
-        !store_reclaim_due(store))
+    if (began < m->reclaim_ended + m->reclaim_took * (hurry ? 1 : RECLAIM_REST_TIMES) || !store_reclaim_due(store, hurry))
         return;
     blob_store_reclaim(store);
+    if (hurry)
+        device_space_refresh(store->device);
     m->reclaim_ended = env_now(store->env);
     m->reclaim_took = m->reclaim_ended - began;
 }
@@ -397,18 +404,49 @@ WAITS static void identify_some(struct blob_store *store)
     }
 }
 
+/* Virtual disks delete as fast as they write, so a tick's worth of dead chunks could fill a drive. */
+WAITS static void await_tick(struct blob_store *store, struct maintenance *m)
+{
+    const struct device *device = store->device;
+    int64_t              tick = env_now(store->env) + BLOB_TICK_MS * NS_PER_MS;
+
+    while (!store->closing && !task_cancelled() && env_now(store->env) < tick) {
+        int64_t           now = env_now(store->env);
+        int64_t           look = now < store->deleted_at + BLOB_TICK_MS * NS_PER_MS ? now + URGENT_LOOK_MS * NS_PER_MS : tick;
+        struct blob_usage usage;
+
+        waitq_wait(&store->close_q, look < tick ? look : tick);
+        if (store->closing || device->state != DEVICE_IN_SERVICE || env_now(store->env) >= tick)
+            continue;
+        blob_store_usage(store, &usage);
+        if (usage.dead_bytes > device_room(device->free_bytes, device->reserve_bytes) / URGENT_ROOM_PART)
+            reclaim_if_due(store, m, true);
+        else if (usage.dead_bytes > usage.live_bytes / URGENT_LIVE_PART)
+            reclaim_if_due(store, m, false);
+    }
+}
+
+void store_note_deletion(struct blob_store *store)
+{
+    int64_t now = env_now(store->env);
+
+    if (now >= store->deleted_at + BLOB_TICK_MS * NS_PER_MS)
+        waitq_wake_all(&store->close_q);
+    store->deleted_at = now;
+}
+
 WAITS void blob_store_maintain(void *arg)
 {
     struct blob_store *store = arg;
     struct maintenance m = { 0 };
 
     while (!store->closing && !task_cancelled()) {
-        waitq_wait(&store->close_q, env_now(store->env) + BLOB_TICK_MS * NS_PER_MS);
+        await_tick(store, &m);
         if (store->closing || task_cancelled() || store->device->state != DEVICE_IN_SERVICE)
             continue;
         open_blobs_expire(store);
         trim_if_idle(store, &m);
-        reclaim_if_due(store, &m);
+        reclaim_if_due(store, &m, false);
         compact_if_due(store, &m);
         identify_some(store);
     }

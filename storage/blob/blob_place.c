@@ -51,6 +51,38 @@ static const struct ring_device *primary(const struct blob_client *client, const
     return joining ? joining : usable(client, ring, set->device[fragment], demand);
 }
 
+/* The part of the fullest of the blob's devices that is free; 0 if that is not known. */
+static double least_room(const struct blob_client *client, const struct ring *ring, const struct policy *policy, const uint8_t id[BLOB_ID_BYTES])
+{
+    const struct blob_directory *d = &client->directory;
+    struct ring_set              set;
+    double                       least = 1;
+
+    ring_lookup(ring, ring_partition(ring, slice_of(id, BLOB_ID_BYTES)), &set);
+    for (uint32_t i = 0; i < set.count && i < policy_fragments(policy); i++) {
+        uint64_t room, total;
+
+        if (!d->device_room || set.device[i] == RING_NONE || !d->device_room(d->ctx, set.device[i], &room, &total))
+            return 0;
+        if ((double)room / (double)total < least)
+            least = (double)room / (double)total;
+    }
+    return least;
+}
+
+void blob_seek_room(const struct blob_client *client, const struct ring *ring, const struct policy *policy, uint8_t id[BLOB_ID_BYTES])
+{
+    enum { DRAWS = 3, RANDOM_AT = 12 };
+    uint8_t other[BLOB_ID_BYTES];
+
+    memcpy(other, id, sizeof other);
+    for (int i = 1; i < DRAWS; i++) {
+        env_random(client->env, other + RANDOM_AT, BLOB_ID_BYTES - RANDOM_AT);
+        if (least_room(client, ring, policy, other) > least_room(client, ring, policy, id))
+            memcpy(id, other, sizeof other);
+    }
+}
+
 void blob_places_init(struct blob_places *p, const struct blob_client *client, const struct ring *ring, const struct policy *policy,
                       const uint8_t id[BLOB_ID_BYTES])
 {

@@ -15,7 +15,7 @@
 enum {
     BLOB_TELL_MS = 30000,       /* Deadline of calls whose answer nobody waits for. */
     BLOB_FULL_SLOTS = 64,       /* Devices remembered as full... */
-    BLOB_FULL_MS = 5000         /* ...for so long: no new blob is begun there. */
+    BLOB_FULL_MS = 2000         /* ...for so long: no new blob is begun there. */
 };
 
 struct blob_client {
@@ -101,6 +101,8 @@ static inline uint64_t blob_slot(uint32_t slot) { return UINT64_C(1) << slot; }
 /* Was a device that failed so more than full or busy? */
 static inline bool blob_means_away(int code) { return code != -ENOSPC && code != -E_OVERLOAD && code != -ENOMEM; }
 
+/* Draws the ID's random bytes a few times, and keeps those that put the blob on the devices with the most room. */
+void     blob_seek_room(const struct blob_client *client, const struct ring *ring, const struct policy *policy, uint8_t id[BLOB_ID_BYTES]);
 /* With no slot alive. */
 void     blob_places_init(struct blob_places *places, const struct blob_client *client, const struct ring *ring, const struct policy *policy,
                           const uint8_t id[BLOB_ID_BYTES]);

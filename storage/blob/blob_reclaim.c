@@ -282,7 +282,7 @@ WAITS int blob_store_reclaim(struct blob_store *store)
     return rc;
 }
 
-bool store_reclaim_due(const struct blob_store *store)
+bool store_reclaim_due(const struct blob_store *store, bool hurry)
 {
     struct blob_usage usage;
 
@@ -291,7 +291,7 @@ bool store_reclaim_due(const struct blob_store *store)
         for (uint32_t i = 0; i < open->count; i++) /* Not in the index yet, but not dead either. */
             usage.dead_bytes -=
                 open->chunk[i].bytes < usage.dead_bytes ? open->chunk[i].bytes : usage.dead_bytes;
-    if (device_space_short(store->device))
+    if (hurry)
         return usage.dead_bytes > 0;
     return usage.dead_bytes > usage.live_bytes / WORTH_LIVE_PART &&
            usage.dead_bytes > store->volume_bytes / WORTH_FILE_PART;

@@ -14,6 +14,8 @@ COUNTER(blob_chunks_written, "Chunks that blob writers stored here.");
 COUNTER(blob_chunks_repeated, "Chunk writes that came again.");
 COUNTER(blob_reads_corrupt, "Reads that met a checksum mismatch.");
 
+enum { STEP_BYTES_MIN = 4 * 1024 * 1024, STEP_LIVE_PART = 16 };   /* Of preallocation. */
+
 /* --- Faults. --- */
 
 int store_check(struct blob_store *store, int rc, const char *what, const struct volume *volume, uint64_t position)
@@ -131,24 +133,32 @@ WAITS int store_trim(struct blob_store *store)
     return store_check(store, rc, "trimming a volume", NULL, 0);
 }
 
-/* Steps shrink with the free space, and never take the second half of the reserve. */
-WAITS static int extend_active(struct blob_store *store, uint32_t bytes)
+/* Steps grow with what the drive holds, and shrink with the space above the reserve. 'kept' bytes stay free. */
+WAITS static int extend_active(struct blob_store *store, uint32_t bytes, uint64_t kept)
 {
     struct device *device = store->device;
     int            rc = device_space_refresh(device);
 
     if (rc)
         return rc == -EMFILE || rc == -ENFILE ? -E_OVERLOAD : rc;
-    if (device->free_bytes < device->reserve_bytes / 2 + bytes)
+    if (device->free_bytes < kept + bytes)
         return -ENOSPC;
-    uint64_t step = device->full ? 0 : (device->free_bytes - device->reserve_bytes / 2) / 8;
+    uint64_t step = device->full ? 0 : device_room(device->free_bytes, device->reserve_bytes) / 8;
+    struct blob_usage usage;
+    blob_store_usage(store, &usage);
+    if (step > STEP_BYTES_MIN + usage.live_bytes / STEP_LIVE_PART)
+        step = STEP_BYTES_MIN + usage.live_bytes / STEP_LIVE_PART;
     if (step > VOLUME_STEP_BYTES)
         step = VOLUME_STEP_BYTES;
     return volume_extend(store->active, step > bytes ? step : bytes);
 }
 
-WAITS int store_reserve(struct blob_store *store, uint32_t bytes, struct volume **ret_volume, uint64_t *ret_position)
+WAITS int store_reserve(struct blob_store *store, const struct volume_record *record, struct volume **ret_volume,
+                        uint64_t *ret_position)
 {
+    uint32_t bytes = volume_record_bytes(record);
+    uint64_t kept = store->device->reserve_bytes / 16 * (record->use_reserve ? 5 : 8);
+
     for (;;) {
         struct volume *v = store->active;
         int            rc;
@@ -168,7 +178,7 @@ WAITS int store_reserve(struct blob_store *store, uint32_t bytes, struct volume 
         }
         if (rc == -EAGAIN) {
             store->rolling = true;
-            rc = extend_active(store, bytes);
+            rc = extend_active(store, bytes, kept);
             rolling_ends(store);
             if (rc == 0)
                 continue;
@@ -312,7 +322,7 @@ WAITS static int write_chunk(struct blob_store *store, struct open_blob *o, cons
 
     o->chunk[segment].state = CHUNK_WRITING;
     o->writing++;
-    rc = store_reserve(store, volume_record_bytes(record), &v, &position);
+    rc = store_reserve(store, record, &v, &position);
     if (rc == 0) {
         /* 'chunk' may have moved while we waited: it is looked at anew. */
         v->pins++;
@@ -345,7 +355,7 @@ WAITS int blob_store_write(struct blob_store *store, const struct volume_record 
 
     if (rc == 0)
         rc = volume_record_check(record);
-    if (rc == 0 && store->device->full && !*open_slot(store, record->blob, record->fragment))
+    if (rc == 0 && store->device->full && !record->use_reserve && !*open_slot(store, record->blob, record->fragment))
         rc = -ENOSPC;   /* A fragment that was begun may finish in the reserve. */
     for (uint32_t i = 0; i < count; i++)
         bytes += parts[i].size;

@@ -57,6 +57,7 @@ struct blob_store {
     uint32_t          open_count;
     struct place_hint *hints;            /* PLACE_HINTS of them; NULL before the first peek. */
     uint64_t          unflushed;         /* Bytes indexed since the last flush. */
+    int64_t           deleted_at;        /* The last chunk. */
     bool              flushing, closing;
     uint32_t          quarantined;       /* Chunks, in this life. */
     bool              holes;             /* Of some fragments only a part may be here. */
@@ -107,8 +108,9 @@ void           store_volume_remove(struct blob_store *store, struct volume *volu
 WAITS int      store_roll(struct blob_store *store);
 /* Gives the active volume's preallocated space back. Not while store->rolling. */
 WAITS int      store_trim(struct blob_store *store);
-/* A place for a record, in the active volume or a new one. The volume is referenced for the caller. */
-WAITS int      store_reserve(struct blob_store *store, uint32_t bytes, struct volume **ret_volume,
+/* A place for a record, in the active volume or a new one. The volume is referenced for the caller. Half of the device's reserve
+ * stays free; for a record with 'use_reserve', five sixteenths, which is still more than rows need. */
+WAITS int      store_reserve(struct blob_store *store, const struct volume_record *record, struct volume **ret_volume,
                              uint64_t *ret_position);
 /* Takes the device out of service when 'rc' says that it is broken; returns 'rc'. */
 int            store_check(struct blob_store *store, int rc, const char *what, const struct volume *volume,
@@ -119,12 +121,13 @@ WAITS int store_rotten(struct blob_store *store, const struct chunk_id *id, cons
 
 /* blob_reclaim.c */
 uint64_t  volume_dead_bytes(const struct volume *volume);   /* That still take space. */
-bool      store_reclaim_due(const struct blob_store *store);
+bool      store_reclaim_due(const struct blob_store *store, bool hurry);
 /* Punches the dead space before a checkpoint, without writing to the index. */
 WAITS int store_punch_before(struct blob_store *store, uint32_t number, uint64_t position);
 
 WAITS int blob_store_scan(struct blob_store *store, struct error *err);   /* blob_scan.c */
 WAITS void blob_store_maintain(void *arg);                                /* blob_compact.c: the store's task. */
+void      store_note_deletion(struct blob_store *store);                  /* For that task. */
 void      store_task_ends(struct blob_store *store);
 void      open_blobs_expire(struct blob_store *store);
 /* What is being written of the blob becomes dead space. */

@@ -157,6 +157,8 @@ WAITS static int delete_found(struct blob_store *store, const struct found *foun
         }
         count += rc == 0;
     }
+    if (count)
+        store_note_deletion(store);
     if (rc == 0 && changed)
         rc = batch_put_live(batch, changed);
     volume_unref(changed);

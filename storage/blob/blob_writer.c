@@ -86,7 +86,7 @@ struct blob_writer {
     bool                finished;
     struct error        why;
     uint8_t             given_id[BLOB_ID_BYTES];      /* For the first blob. */
-    bool                id_given, urgent, probe;
+    bool                id_given, urgent, probe, use_reserve;
     bool                strict;         /* As the client was when this began. */
     uint64_t            mends;          /* Bit per slot to write, ...; 0: all, wherever there is room. */
     uint16_t            place[POLICY_FRAGMENTS_MAX];  /* ... and where, ... */
@@ -186,6 +186,11 @@ static int place(struct blob_writer *w, struct run *run)
      * its guest can't wait, and it must write to free space. */
     uint32_t placed = blob_place(at, BLOB_TAKES);
     bool     full = placed < fragments && short_of_space(w, run, placed);
+
+    if (full && w->use_reserve) {
+        placed = blob_place(at, BLOB_UP);
+        full = false;
+    }
     bool     possible = enough(w, run) || (may_degrade(w) && (w->urgent || placed >= w->shape.k));
 
     if (full && (!possible || w->shape.erasure || !w->urgent))
@@ -219,6 +224,8 @@ WAITS static int start_run(struct blob_writer *w)
         memcpy(run->id, w->given_id, BLOB_ID_BYTES);   /* Named: nobody asks whether it has a writer. */
     } else {
         blob_alive_make_id(w->client, &w->alive, run->id);
+        if (w->use_reserve)
+            blob_seek_room(w->client, w->ring, &w->policy, run->id);
     }
     *(w->last ? &w->last->next : &w->first) = run;
     w->last = run;
@@ -438,6 +445,7 @@ static struct rpc_message *chunk_message(struct blob_writer *w, struct run *run,
     head->device = run->at.device[i];
     head->chunk = chunk;
     head->sync = s->sync;
+    head->use_reserve = w->use_reserve;
     chunk->blob = (ProtobufCBinaryData) { BLOB_ID_BYTES, id };
     chunk->fragment = run->at.fragment[i];
     chunk->segment = s->number;
@@ -609,6 +617,11 @@ void blob_writer_id(struct blob_writer *w, const uint8_t id[BLOB_ID_BYTES])
 void blob_writer_urgent(struct blob_writer *w)
 {
     w->urgent = true;
+}
+
+void blob_writer_use_reserve(struct blob_writer *w)
+{
+    w->use_reserve = true;
 }
 
 void blob_writer_mend(struct blob_writer *w, const uint8_t id[BLOB_ID_BYTES], uint32_t want, const uint16_t *device)

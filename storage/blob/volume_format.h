@@ -44,6 +44,7 @@ struct volume_record {
     uint8_t      owner_shard[SHARD_ID_BYTES];
     struct slice owner_name;          /* Of the row that is to name the blob. (Early versions wrote it only in segment 0.) */
     uint64_t     checksum[CHUNK_BLOCKS_MAX];
+    bool         use_reserve;         /* Of a write, and not stored: a full device takes it too. */
 };
 
 static inline uint32_t chunk_blocks(uint32_t length)

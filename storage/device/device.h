@@ -102,6 +102,7 @@ void device_update_gauges(struct device *device);   /* After a change of 'state'
 
 /* --- Free space (device_space.c). --- */
 uint64_t  device_default_reserve(uint64_t total_bytes);   /* 5%, within 32 to 256 MiB; at most a quarter. */
+uint64_t  device_room(uint64_t free_bytes, uint64_t reserve_bytes);   /* What it takes before it is full, or stays so. */
 WAITS int device_space_refresh(struct device *device);    /* Updates 'free_bytes', 'full' and 'exhausted'. */
 WAITS int device_space_check(struct device *device);      /* That, and releases or restores the ballast. */
 void      device_space_used(struct device *device, uint64_t bytes);   /* Counts a write until the next refresh. */

@@ -30,6 +30,11 @@ uint64_t device_default_reserve(uint64_t total_bytes)
     return total_bytes / 20 < least ? least : min_u64(total_bytes / 20, RESERVE_BYTES_MAX);
 }
 
+uint64_t device_room(uint64_t free_bytes, uint64_t reserve_bytes)
+{
+    return free_bytes - min_u64(free_bytes, reserve_bytes + reserve_bytes / 8);
+}
+
 static void judge_space(struct device *device)
 {
     uint64_t reserve = device->reserve_bytes;

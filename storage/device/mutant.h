@@ -64,6 +64,10 @@ enum mutant {
     MUTANT_BALLOT_FENCED,          /* A replica refuses ballots that are ahead of its clock. */
     MUTANT_FUTURE_WINS,            /* What a failed write left on a minority, ahead of the clocks, is written back. */
     MUTANT_OWN_CLOCK,              /* A node believes its machine's clock. */
+    MUTANT_DISK_PINNED_STAYS,      /* The cleaner leaves disks with snapshots alone. */
+    MUTANT_DISK_FULL_HANGS,        /* A write waits for space for ever. */
+    MUTANT_DISK_SCAN_HOLDS,        /* The cleaner overlooks snapshots that are being made. */
+    MUTANT_DISK_SCAN_CLONES,       /* The cleaner overlooks the clones of a deleted snapshot. */
     MUTANT_COUNT_
 };
 

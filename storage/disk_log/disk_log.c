@@ -186,6 +186,14 @@ static int judge_drop(struct dlog_op *op, struct dlog_judged *j)
     return decide(op, DISK_RECORD_DROP, 0, 0, 0);
 }
 
+/* A batch too short to hold a block discards data, so it may use the drive's reserve. */
+static bool has_room_for(const struct disk_log *log, const struct dlog_op *op)
+{
+    if (op->bytes < BUF_ALIGN && log->device->full && !log->device->exhausted)
+        return journal_segments_left(log->journal, true) >= SEGMENTS_KEPT;
+    return journal_segments_left(log->journal, !log->device->full) >= SEGMENTS_KEPT;
+}
+
 /* Only what directly follows is taken. What is there already was written by this very writer, if it is behind where its
  * epoch began: then it is the same again, late or repeated. */
 static int judge_append(struct disk_log *log, struct dlog_op *op, struct dlog_judged *j)
@@ -205,7 +213,7 @@ static int judge_append(struct disk_log *log, struct dlog_op *op, struct dlog_ju
         return op->last <= j->last && previous >= j->epoch_from ? 0 : -E_STALE;
     if (cost + (anew ? 0 : j->bytes + (j->anew ? 0 : op->disk->bytes)) > DISK_UNTRIMMED_MAX)
         return -E_OVERLOAD;
-    if (journal_segments_left(log->journal, !log->device->full) < SEGMENTS_KEPT)
+    if (!has_room_for(log, op))
         return log->device->full ? -ENOSPC : -E_OVERLOAD;
     if (dlog_reserve(op->disk, j->entries + 1))
         return -E_OVERLOAD;

@@ -27,9 +27,10 @@ static bool copy_wanted(const struct disk_log *log)
              wanted = log->options.segments * journal_segment_bytes(log->journal),
              live = log->bytes + (uint64_t)log->count * ANCHOR_BYTES;
 
-    if (used <= wanted)
+    /* On a full drive the journal can't grow to the size that is wanted. */
+    if (used == 0 || (used <= wanted && !log->device->full))
         return false;
-    return used - wanted > COPY_RATIO * live ||
+    return (used > wanted && used - wanted > COPY_RATIO * live) ||
            (journal_segments_left(log->journal, !log->device->full) < SEGMENTS_SPARE && used / 5 * 4 > live);
 }
 

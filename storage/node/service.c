@@ -164,6 +164,7 @@ WAITS static int handle_write(void *ctx, const struct rpc_request *request, stru
         rc = record_of(head->chunk, request->message->payload_bytes, &record, err);
     if (rc)
         return rc;
+    record.use_reserve = head->use_reserve;
     return blob_store_write(store, &record, request->message->parts, request->message->parts_count, head->sync);
 }
 
