@@ -104,6 +104,7 @@ struct cloud {
     struct suspicion        suspicion;
     bool                    strict_writes;               /* As the blob client was told. */
     _Atomic bool            full[65536];                 /* Likewise: it takes no new data. */
+    _Atomic uint64_t        free_bytes[65536], total_bytes[65536];   /* Likewise; 0: it has not told. */
     _Atomic bool            hard_disk[65536];            /* Likewise: drive_classes.h. */
     struct {
         uint64_t free_bytes, total_bytes, blob_bytes;
@@ -114,6 +115,7 @@ struct cloud {
         char     detected_class[DRIVE_CLASS_BYTES];      /* Likewise: drive_detect.h. */
     }                       room[CLOUD_DEVICES_MAX];     /* Of devices elsewhere, by place in the plan. */
     char                    out[CLOUD_DEVICES_MAX][ERROR_TEXT_MAX];   /* Why a device is not in service; "": it is, or nobody said. */
+    struct disk_maintenance *disk_maintenance;           /* NULL: this node serves no virtual disks. */
     _Atomic bool            all_upgraded;                /* Every node was seen with NODE_LARGE_CHANGES, by any process. */
     struct node_view        view[CLOUD_NODES_MAX];       /* By place in the plan. */
     struct node_certificate certificate;                 /* The first to expire. */

@@ -50,14 +50,16 @@ enum node_feature { NODE_PIECES = 1 /* storage/row/row_pieces.h */, NODE_RINGS_G
                     NODE_REPLICATES = 1 << 22 /* proxy/object/replication.h */,
                     NODE_TELLS_HEALTH = 1 << 27 /* proto/health.proto */, NODE_KNOWS_CLASSES = 1 << 24 /* drive_classes.h */,
                     NODE_RAISES_EVENTS = 131072 /* proxy/object/event.h */, NODE_CHANGES_POLICIES = 1 << 25 /* admin/growth.h */,
-                    NODE_SHARES_BLOBS = 1 << 20 /* storage/blob/blob_share.h */, NODE_SPREADS_HIDDEN = 1 << 21 /* Rows, over pieces. */ };
+                    NODE_SHARES_BLOBS = 1 << 20 /* storage/blob/blob_share.h */, NODE_SPREADS_HIDDEN = 1 << 21 /* Rows, over pieces. */,
+                    NODE_READS_BUNDLES = 1 << 28 /* proxy/block/disk/bundle.h */ };
 enum { NODE_FEATURES = NODE_VOTES_ADDRESS | NODE_EXPIRES_USERS | NODE_KEEPS_REVISION | NODE_SHARES_DISKS |
                        NODE_LONG_HISTORY | NODE_PIECES | NODE_RINGS_GROW | NODE_MARKS_OUT | NODE_ADDS_POLICIES | NODE_NAMES_ROLES | NODE_LARGE_CHANGES |
                        NODE_TELLS_HEALTH | NODE_RAISES_EVENTS | NODE_SHARES_BLOBS | NODE_SPREADS_HIDDEN | NODE_KNOWS_CLASSES |
-                       NODE_REPLICATES |
+                       NODE_REPLICATES | NODE_READS_BUNDLES |
                        NODE_CHANGES_POLICIES };
 /* Does every node of the plan have the feature? One that has not answered since this process began may not. */
 bool cluster_all_have(const struct cloud *cloud, enum node_feature feature);
+uint32_t cluster_first_proxy(const struct cloud *cloud);   /* The lowest ID of the proxies that are up; 0: there is none. */
 /* Once the members are known: allows large changes of the control store when all of them understand those. */
 int cluster_large_start(struct cloud *cloud);
 /* Is no node of release 3adf6de? Unlike cluster_all_have(), it stays true while a node is down. 'ctx': the cloud. */

@@ -126,6 +126,17 @@ bool cluster_all_have(const struct cloud *cloud, enum node_feature feature)
     return all;
 }
 
+uint32_t cluster_first_proxy(const struct cloud *cloud)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    uint32_t                 first = plan->proxy ? plan->node_id : 0;
+
+    for (uint32_t i = 0; i < plan->node_count; i++)
+        if (cloud->view[i].up && cloud->view[i].roles & NODE_PROXY && (first == 0 || plan->nodes[i].id < first))
+            first = plan->nodes[i].id;
+    return first;
+}
+
 static struct node_certificate first_to_expire(const struct cloud_plan *plan)
 {
     const char *files[] = { plan->rpc_cert, plan->rpc_ca, plan->tls_cert, plan->nbd_ca, plan->etcd.cert_file, plan->etcd.ca_file };
@@ -276,6 +287,8 @@ WAITS bool cloud_device_ask(struct cloud *cloud, const struct cloud_device *d)
             const Rs__DeviceStatusReply *status = (const Rs__DeviceStatusReply *)reply->head;
             up = status->state == DEVICE_IN_SERVICE;
             cloud->full[d->id] = status->full;
+            cloud->free_bytes[d->id] = status->free_bytes;
+            cloud->total_bytes[d->id] = status->total_bytes;
             cloud->room[d - cloud->plan->devices].free_bytes = status->free_bytes;
             cloud->room[d - cloud->plan->devices].total_bytes = status->total_bytes;
             cloud->room[d - cloud->plan->devices].blob_bytes = status->live_bytes;

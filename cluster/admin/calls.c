@@ -5,6 +5,7 @@
 
 #include "cluster/admin/cluster_join.h"
 #include "cluster/admin/control_backups.h"
+#include "cluster/admin/disk_maintenance.h"
 #include "cluster/admin/growth.h"
 #include "cluster/admin/handlers.h"
 #include "cluster/admin/health.h"
@@ -94,6 +95,7 @@ const struct admin_call admin_calls[] = {
     {GET("/restore-report", "/restore-report", restore_report)},
     {POST("/restore-report/dismiss", "/restore-report/dismiss", restore_dismiss)},
     {GET(NULL, NULL, disk_census_page), AT(NODE, "disks"), .members = {M("device", COUNT, ADMIN_REQUIRED), M("from", TEXT, ADMIN_REQUIRED)}},
+    {GET(NULL, NULL, disk_maintenance_report), AT(NODE, "disk-totals")},
     {POST(NULL, "/nodes/reload", node_reload), AT(NODE, "reload"), .members = {M("node", COUNT, ADMIN_REQUIRED)}},
 
     {POST("/cluster/add-drive", "/drives/add", node_add_drive), AT(NODE, "add-drive"),

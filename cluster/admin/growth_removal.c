@@ -258,15 +258,6 @@ WAITS static void work_on(struct cloud *cloud, const struct policy *policy)
     json_decref(r.stored);
 }
 
-static bool is_first_proxy(const struct cloud *cloud)
-{
-    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
-        if (cloud->plan->nodes[i].id < cloud->plan->node_id && cloud->view[i].up &&
-            cloud->view[i].roles & NODE_PROXY)
-            return false;
-    return true;
-}
-
 /* It rests as long as it has worked, which spares the drives while something is in the way. */
 WAITS static void worker_task(void *arg)
 {
@@ -279,7 +270,7 @@ WAITS static void worker_task(void *arg)
         for (uint32_t i = 0; i < cloud->plan->policy_count && cloud->ready && !cloud->stopping; i++) {
             const struct policy *policy = &cloud->plan->policies[i];
 
-            if (policy->successor && !policy->removed && is_first_proxy(cloud))
+            if (policy->successor && !policy->removed && cluster_first_proxy(cloud) == cloud->plan->node_id)
                 work_on(cloud, policy);
         }
         rest_ms = (env_now(cloud->env) - began) / NS_PER_MS;

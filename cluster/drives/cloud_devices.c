@@ -229,6 +229,16 @@ static bool is_full(void *ctx, uint16_t id)
     return here ? here->full : cloud->full[id];
 }
 
+static bool find_room(void *ctx, uint16_t id, uint64_t *ret_room, uint64_t *ret_total)
+{
+    const struct cloud  *cloud = ctx;
+    const struct device *here = cloud->service ? storage_service_anywhere(cloud->service, id) : NULL;
+
+    *ret_total = here ? here->total_bytes : cloud->total_bytes[id];
+    *ret_room = device_room(here ? here->free_bytes : cloud->free_bytes[id], device_default_reserve(*ret_total));
+    return *ret_total > 0 && is_up(ctx, id);
+}
+
 static bool is_hard_disk(void *ctx, uint16_t id)
 {
     const struct cloud *cloud = ctx;
@@ -239,7 +249,8 @@ static bool is_hard_disk(void *ctx, uint16_t id)
 void cloud_directory_init(struct cloud *cloud)
 {
     cloud->directory = (struct blob_directory) { .ctx = cloud, .policy = find_policy, .ring = find_ring, .device_up = is_up,
-                                                 .device_full = is_full, .hard_disk = is_hard_disk, .device_late = suspicion_drive_late };
+                                                 .device_full = is_full, .hard_disk = is_hard_disk, .device_late = suspicion_drive_late,
+                                                 .device_room = find_room };
 }
 
 /* Devices that every policy can do without. */

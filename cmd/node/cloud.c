@@ -24,6 +24,7 @@
 #include "cmd/node/assembly.h"
 #include "cluster/cluster_clock.h"
 #include "cluster/members/cluster_etcd.h"
+#include "cluster/admin/disk_maintenance.h"
 #include "cluster/admin/cluster_join.h"
 #include "cluster/admin/control_backups.h"
 #include "cluster/members/cluster_members.h"
@@ -319,7 +320,7 @@ WAITS static int start_disks(struct cloud *cloud, struct error *err)
         .env = cloud->env, .rpc = cloud->rpc, .hlc = &cloud->hlc, .rows = cloud->rows, .blobs = cloud->blobs,
         .directory = cloud->directory, .index_ring = cloud_first_index_ring, .index_ring_ctx = cloud,
         .cache_bytes = (uint64_t)cloud->plan->disk_cache_mib << 20, .kms = cloud->kms, .node_of = cloud_node_of,
-        .loops = loops, .loop_count = cloud->loop_count - 1,
+        .loops = loops, .loop_count = cloud->loop_count - 1, .await_upgrade = true,
     };
 
     for (uint32_t i = 0; i < options.loop_count; i++) {
@@ -327,7 +328,8 @@ WAITS static int start_disks(struct cloud *cloud, struct error *err)
 
         loops[i] = (struct disk_loop) { loop->env, loop->rpc, loop->rows, loop->blobs };
     }
-    return disk_service_new(&options, &cloud->disks, err);
+    int rc = disk_service_new(&options, &cloud->disks, err);
+    return rc ? rc : disk_maintenance_start(cloud);
 }
 
 static int start_kms(struct cloud *cloud, struct error *err)
@@ -575,6 +577,7 @@ WAITS static void stop(struct cloud *cloud)
     cloud->neutron = neutron_stop(cloud->neutron);
     close_server(&cloud->http[RANK_IMAGE], deadline);   /* Volumes ask it until they are stopped. */
     cloud->glance = glance_stop(cloud->glance);
+    disk_maintenance_stop(cloud);
     cloud->disks = disk_service_free(cloud->disks);   /* Everything goes into segments, while devices and rows answer. */
     if (cloud->http[RANK_METRICS])
         http_server_stop(cloud->http[RANK_METRICS], deadline);

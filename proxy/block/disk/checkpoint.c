@@ -315,7 +315,6 @@ static void switch_over(struct merge *m, const struct passage *roots)
     for (uint32_t i = 0; i < disk->bases; i++)
         table_set_base(t, disk->base[i].segment, true);
     disk->map.version++;
-    disk->cleared_count = 0;
     delta_clear(&disk->map.frozen);
     table_settle(t, m->seq);
     table_pages_settle(t, &m->plan);
@@ -338,7 +337,8 @@ WAITS static int freeze(struct disk *disk)
     disk->freezing = true;
     waitq_wake_all(&disk->commit_q);
     while (disk->freezing && !disk->failed && rc == 0)
-        rc = waitq_wait(&disk->committed_q, TASK_FOREVER);
+        rc = disk->space.journal_refused_at ? -ENOSPC : waitq_wait(&disk->committed_q, TASK_FOREVER);
+    disk->freezing = disk->freezing && rc != -ENOSPC;
     return disk->failed ? disk->failed : rc;
 }
 
@@ -391,13 +391,33 @@ WAITS static void release(struct disk *disk)
     char         name[2 * DISK_ID_BYTES + 1];
     int          rc = disk_release_segments(disk, &err);
 
+    disk->cleaner.release_postponed = false;
     if (rc == 0)
         rc = parent_leave(disk, &err);
     if (rc && rc != -ECANCELED && !disk->failed)
         log_warn("disk.release_failed", "disk=%s why=\"%s\" code=%s", disk_name(&disk->id, name), err.text, error_name(rc));
 }
 
-WAITS int disk_checkpoint(struct disk *disk, struct error *err)
+WAITS void release_if_postponed(struct disk *disk)
+{
+    if (!disk->cleaner.release_postponed || !credit_try(&disk->checkpoint_lock, 1))
+        return;
+    if (own_head_refresh(disk, NULL) == 0)   /* A writer of an old epoch must delete nothing. */
+        release(disk);
+    credit_give(&disk->checkpoint_lock, 1);
+}
+
+/* Writers wait for the next checkpoint, so one in the background does not wait for a round of the cleaner. */
+WAITS static void release_or_postpone(struct disk *disk, bool background)
+{
+    disk->cleaner.release_postponed = true;
+    if (background ? !credit_try(&disk->clean_lock, 1) : credit_take(&disk->clean_lock, 1, TASK_FOREVER) != 0)
+        return;
+    release(disk);
+    credit_give(&disk->clean_lock, 1);
+}
+
+WAITS static int checkpoint_and_release(struct disk *disk, bool background, struct error *err)
 {
     struct merge *m;
     int           rc = credit_take(&disk->checkpoint_lock, 1, TASK_FOREVER);
@@ -416,9 +436,7 @@ WAITS int disk_checkpoint(struct disk *disk, struct error *err)
         free(m->ref);
         free(m->sum);
         if (rc == 0)
-            release(disk);
-        if (rc == 0)
-            clean_if_due(disk);
+            release_or_postpone(disk, background);
     } else {
         rc = error_set(err, -ENOMEM, "no memory for a checkpoint");
     }
@@ -429,6 +447,11 @@ WAITS int disk_checkpoint(struct disk *disk, struct error *err)
     return rc;
 }
 
+WAITS int disk_checkpoint(struct disk *disk, struct error *err)
+{
+    return checkpoint_and_release(disk, false, err);
+}
+
 /* --- In the background. --- */
 
 WAITS static void checkpoint_task(void *arg)
@@ -436,10 +459,11 @@ WAITS static void checkpoint_task(void *arg)
     struct disk *disk = arg;
     struct error err = { 0 };
     char         name[2 * DISK_ID_BYTES + 1];
-    int          rc = disk_checkpoint(disk, &err);
+    int          rc = checkpoint_and_release(disk, true, &err);
 
     if (rc && !disk->failed) {
-        log_warn("disk.checkpoint_failed", "disk=%s why=\"%s\" code=%s", disk_name(&disk->id, name), err.text, error_name(rc));
+        if (rc != -ENOSPC)   /* The drives have said so. */
+            log_warn("disk.checkpoint_failed", "disk=%s why=\"%s\" code=%s", disk_name(&disk->id, name), err.text, error_name(rc));
         task_sleep(AGAIN_MS * NS_PER_MS);
     }
     disk->checkpointing = false;

@@ -1,303 +1,368 @@
-/* proxy/block/disk/clean.c - winning back segments that are mostly dead, and cutting a clone off its parent.
+/* proxy/block/disk/clean.c - when a disk is cleaned, and how far.
  *
- * After each checkpoint it is known how much of each segment is in use. When more than a part of what is stored is dead, the
- * emptiest segments are cleared: what lives in them moves into a new one. Segments that a snapshot needs are left alone, since nothing would be
- * won. The work comes in turns of one new segment, with pauses that grow shorter the more there is to win. */
-#include <stdlib.h>
+ * A disk may keep garbage in proportion to the data that is needed: more under load, less at rest, and less the
+ * fuller the drives are. Between two scans, each changed block is taken to have replaced one. When that estimate
+ * passes the allowance, a round scans the disk and frees garbage down to three quarters of it. Writers that get too
+ * far ahead of a round wait for its steps. */
+#include <assert.h>
 
 #include "base/counter.h"
 #include "base/log.h"
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/scan.h"
+#include "storage/device/mutant.h"
 
-COUNTER(disk_segments_cleared, "Segments of virtual disks whose blocks were moved because most of them was dead.");
+COUNTER(disk_writes_throttled, "Writes to virtual disks that waited for the cleaner to keep up.");
 
 enum {
-    VICTIMS_MAX = 256,               /* Of one turn. */
-    TURNS_MAX = 16,                  /* Then a checkpoint frees what was cleared. */
-    PAUSE_TIMES = 3                  /* A turn's own time, between two of them. */
+    GARBAGE_PERCENT = 30, /* Of the needed data, under load on drives with room. */
+    REST_PART = 5,        /* At rest, this fraction of that. */
+    REST_CHANGED_PART = 16, /* At rest, a scan is due after changes of this fraction of the needed data, ... */
+    REST_DEAD_PART = 32,    /* ... and this fraction of the garbage that is always allowed. */
+    CALM_BLOCKS = 1024,   /* Written in one period; a guest that does nothing still writes its logs. */
+    SCAN_REST_TIMES = 4,  /* With room to spare, a scan's own time before the next. */
+    RETRY_MS = 1000,
+    RETRY_MS_MAX = 60 * 1000,
+    THROTTLE_MS = 250, /* The longest that one write waits, ... */
+    STALL_MS = 2000,   /* ... and none does for a round that has been stuck for so long. */
+    LOOK_MS = 1000,    /* Between two looks for deleted snapshots, while writes wait for space. */
+    CLOSE_PERIODS = 2  /* A close waits no longer for a round. */
 };
 
-struct victim {
-    uint64_t segment;
-    uint32_t live, blocks;
-};
-
-/* --- How much there is to win. --- */
-
-static void cleared_add(struct disk *disk, uint64_t segment)
+static int64_t now_of(const struct disk *disk)
 {
-    uint32_t at = disk->cleared_count++;
-
-    for (; at > 0 && disk->cleared[at - 1] > segment; at--)
-        disk->cleared[at] = disk->cleared[at - 1];
-    disk->cleared[at] = segment;
+    return env_now(disk->service->env);
 }
 
-/* Bits of the group's segments that were cleared. For ascending groups, which share '*io_at'. */
-static uint64_t taken(const struct disk *disk, uint64_t group, uint32_t *io_at)
-{
-    uint64_t bits = 0;
+/* --- The allowance. --- */
 
-    for (; *io_at < disk->cleared_count && disk->cleared[*io_at] / GROUP_SEGMENTS <= group; ++*io_at)
-        if (disk->cleared[*io_at] / GROUP_SEGMENTS == group)
-            bits |= UINT64_C(1) << disk->cleared[*io_at] % GROUP_SEGMENTS;
-    return bits;
+static uint64_t allowance(const struct disk_service *s, uint32_t share, uint64_t needed, bool resting)
+{
+    if (resting && share > SHARE_WHOLE / REST_PART)
+        share = SHARE_WHOLE / REST_PART;
+    return (needed * GARBAGE_PERCENT / 100 + s->o.limits.dead_blocks) * share / SHARE_WHOLE;
 }
 
-static int by_live(const void *a, const void *b)
+static uint64_t allowed_under_load(const struct disk *disk)
 {
-    const struct victim *x = a, *y = b;
-    uint64_t             p = (uint64_t)x->live * y->blocks, q = (uint64_t)y->live * x->blocks;
-
-    return (p > q) - (p < q);
+    return allowance(disk->service, space_room(disk).share, disk->usage.needed, false);
 }
 
-static uint32_t fullest(const struct victim *victims, uint32_t count)
+uint64_t clean_target(const struct disk *disk, uint64_t needed)
 {
-    uint32_t worst = 0;
-
-    for (uint32_t i = 1; i < count; i++)
-        if (by_live(&victims[i], &victims[worst]) > 0)
-            worst = i;
-    return worst;
+    return allowance(disk->service, space_room(disk).share, needed, disk->cleaner.round_rests) * 3 / 4;
 }
 
-struct garbage {
-    uint64_t dead, allowed;   /* Blocks. */
-};
-
-struct choice {
-    struct victim *victims;
-    uint32_t       count, worst;
-    uint32_t       eighths;   /* A fuller segment is left alone. */
-    uint64_t       live, dead;
-};
-
-static struct victim victim_of(const struct group *g, uint32_t n)
+bool clean_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage, bool resting)
 {
-    const struct segment *s = &g->segment[n];
+    struct room room = space_room_of(s, head->policy);
+    uint64_t allowed = allowance(s, room.share, usage->needed, resting);
 
-    return (struct victim) { g->about.number * GROUP_SEGMENTS + n, segment_live(s, s->live), s->blocks };
+    if (mutant(MUTANT_DISK_PINNED_STAYS) && head->snapshot_count)
+        return false;
+    if (s->first->bundles_allowed && (!usage->measured || usage->releases != head->releases))
+        return true;
+    if (resting && usage->measured &&
+        (!usage->rested || usage->changed > usage->needed / REST_CHANGED_PART + s->o.limits.dead_blocks / REST_DEAD_PART))
+        return true;
+    if (room.writable == 0 && usage->changed > 0)
+        return true;
+    if (allowed < usage->stubborn + allowed / 4)
+        allowed = usage->stubborn + allowed / 4;
+    return usage->garbage + usage->changed > allowed;
 }
 
-static bool better(const struct choice *c, struct victim v)
+/* --- A round. --- */
+
+bool clean_interrupted(const struct disk *disk)
 {
-    return v.live <= v.blocks * c->eighths / 8 && (c->count < VICTIMS_MAX || by_live(&v, &c->victims[c->worst]) < 0);
+    if (disk->stopping || disk->failed || disk->service->stopping || disk->clean_lock.waiting)
+        return true;
+    if (disk->cleaner.until && now_of(disk) >= disk->cleaner.until && disk->cleaner.freed)
+        return true;
+    /* What a busy disk overwrites is cheaper to free than the last garbage of a resting one. */
+    return disk->cleaner.round_rests && disk->usage.changed > disk->cleaner.changed_before + allowed_under_load(disk);
 }
 
-static void choose_in(struct choice *c, const struct group *g, uint64_t candidates)
+/* The room that a round makes raises its target. */
+bool clean_has_freed_enough(const struct disk *disk)
 {
-    if (candidates == g->summary.settled && !better(c, victim_of(g, g->summary.emptiest))) {
-        c->live += g->summary.live;
-        c->dead += g->summary.blocks - g->summary.live;
+    return disk->cleaner.all_scanned && !space_is_tight(disk) &&
+           disk->usage.garbage <= clean_target(disk, disk->usage.needed);
+}
+
+void clean_note_scanned(struct disk *disk, bool all)
+{
+    struct cleaner *c = &disk->cleaner;
+    int64_t now = now_of(disk);
+
+    c->progress_at = now;
+    c->all_scanned = all;
+    if (!all)
         return;
-    }
-    for (; candidates; candidates &= candidates - 1) {
-        struct victim v = victim_of(g, (uint32_t)__builtin_ctzll(candidates));
-
-        c->live += v.live;
-        c->dead += v.blocks - v.live;
-        if (!better(c, v))
-            continue;
-        c->victims[c->count < VICTIMS_MAX ? c->count++ : c->worst] = v;
-        if (c->count == VICTIMS_MAX)
-            c->worst = fullest(c->victims, c->count);
-    }
+    assert(disk->usage.changed >= c->changed_before);
+    if (!space_is_tight(disk))
+        c->not_before = now + SCAN_REST_TIMES * (now - c->scan_began);
+    c->sum.changed = disk->usage.changed - c->changed_before;
+    c->sum.unordered = disk->usage.unordered;
+    c->changed_before = 0;
+    disk->usage = c->sum;
+    waitq_wake_all(&c->progress_q);
 }
 
-/* The emptiest segments, as many as fill a new one; 0: there is not enough to win. */
-static uint32_t choose(const struct disk *disk, bool settling, struct victim *victims, struct garbage *ret_garbage)
+void clean_note_freed(struct disk *disk, uint64_t blocks)
 {
-    const struct table *t = &disk->table;
-    struct choice       c = { .victims = victims, .eighths = settling ? 7 : 6 };
-    uint64_t            allowed, least = disk->service->o.limits.dead_blocks;
+    struct cleaner *c = &disk->cleaner;
 
-    for (uint32_t i = 0, at = 0; i < t->count; i++) {
-        const struct group *g = t->group[i];
-        uint64_t            number = g->about.number;
-
-        if (number >= disk->head.own_group && g->summary.settled)
-            choose_in(&c, g, g->summary.settled & ~(g->base | pinned(disk, number) | taken(disk, number, &at)));
-    }
-    allowed = c.live / (settling ? SETTLED_DEAD_PART : 2);
-    least /= settling ? SETTLED_DEAD_PART : 1;
-    if (allowed < least)
-        allowed = least;
-    *ret_garbage = (struct garbage) { c.dead, allowed };
-    if (c.dead <= allowed)
-        return 0;
-    qsort(victims, c.count, sizeof *victims, by_live);
-    return c.count;
+    disk->usage.garbage -= blocks < disk->usage.garbage ? blocks : disk->usage.garbage;
+    c->sum.garbage -= blocks < c->sum.garbage ? blocks : c->sum.garbage;
+    c->credit += (int64_t)(blocks * 3 / 4);
+    c->freed += blocks;
+    c->progress_at = now_of(disk);
+    waitq_wake_all(&c->progress_q);
 }
 
-/* --- What lives in a segment. --- */
-
-/* Of blocks [first, first + count): those that are in the segment now. */
-WAITS static int look(struct disk *disk, uint64_t first, uint64_t count, uint64_t segment, struct moves *m, struct error *err)
+WAITS static int scan_and_reclaim(struct disk *disk, struct error *err)
 {
-    uint64_t places[WINDOW_BLOCKS];
-    uint32_t sums[WINDOW_BLOCKS];
-    int      rc = 0;
+    struct cleaner *c = &disk->cleaner;
+    uint64_t from = 0;
+    int rc, failure = 0;
 
-    while (count > 0 && rc == 0) {
-        uint32_t n = count < WINDOW_BLOCKS ? (uint32_t)count : WINDOW_BLOCKS;
+    c->sum = (struct head_usage){.measured = true, .rested = c->round_rests};
+    c->changed_before = disk->usage.changed;
+    do {
+        struct scan scan;
 
-        rc = map_look(disk, first, n, places, sums, err);
-        for (uint32_t i = 0; i < n && rc == 0; i++)
-            if (place_stored(places[i]) && place_segment(places[i]) == segment)
-                rc = moves_add(m, first + i, places[i], sums[i]);
-        first += n;
-        count -= n;
-    }
+        c->scan_began = now_of(disk);
+        rc = scan_run(&scan, disk, from, err);
+        if (from == 0)
+            c->sum.releases = scan.releases;
+        int freeing = rc ? 0 : reclaim_blocks(&scan, &c->sum, err);
+        if (freeing == -ECANCELED || freeing == -ENOMEM)
+            rc = freeing;
+        else if (freeing) /* The other groups may have garbage that is easier to free. */
+            failure = freeing;
+        from = scan.next_group;
+        scan_done(&scan);
+    } while (rc == 0 && from);
+    rc = rc ? rc : failure;
+    if (rc == 0)
+        disk->usage.stubborn = c->sum.stubborn;
+    else /* The scan stays due: its counts lack the blobs whose size no table has. */
+        disk->usage.releases = disk->head.releases - 1;
     return rc;
 }
 
-WAITS static int indexed(struct disk *disk, uint64_t segment, struct moves *m, struct error *err)
+static int allow_bundles(void *ctx, bool exists, struct head *head, struct error *err)
 {
-    struct bytes_reader reader;
-    struct record       r;
-    struct passage      p;
-    struct slice        earlier, records;
-    struct buf         *buf;
-    int                 rc = index_find(disk, segment, &p, err);
+    (void)ctx;
+    (void)exists;
+    (void)err;
+    head->bundles = true;
+    return 0;
+}
 
-    if (rc == 0)
-        rc = passage_read(disk, &p, &buf, err);
+WAITS static int bundle_round(struct disk *disk, struct error *err)
+{
+    int rc = credit_take(&disk->clean_lock, 1, TASK_FOREVER);
+
     if (rc)
         return rc;
-    rc = index_decode(slice_of(buf->data, p.size), &earlier, &records);
-    bytes_reader_init(&reader, records);
-    while (rc == 0 && (rc = record_next(&reader, &r)) == 1)
-        rc = r.kind == RECORD_AT && place_segment(r.place) == segment ? look(disk, r.first, r.count, segment, m, err) : 0;
-    buf_unref(buf);
-    return rc;
-}
-
-/* Leaves whose nodes are there are written anew by the next checkpoint. */
-WAITS static int touch_nodes(struct disk *disk, uint64_t segment, struct error *err)
-{
-    struct blob_ref blob;
-    int             rc = table_blob(&disk->table, &disk->service->o.directory, segment, &blob);
-
-    for (uint32_t at = 0; at < blob.size && rc == 0; at += DRAFT_CHUNK_BYTES) {
-        uint32_t    size = blob.size - at < DRAFT_CHUNK_BYTES ? blob.size - at : DRAFT_CHUNK_BYTES;
-        struct buf *buf;
-
-        rc = bytes_read(disk, &blob, at, size, &buf, err);
-        if (rc)
-            break;
-        for (uint32_t i = 0; i < size && rc == 0; i += NODE_UNIT) {
-            uint64_t number, ref;
-            bool     leaf;
-
-            if (!node_peek(buf->data + i, &number, &leaf))
-                continue;
-            rc = map_ref(disk, number, leaf, &ref, err);
-            if (rc == 0 && place_stored(ref) && node_ref_segment(ref) == segment && node_ref_offset(ref) == at + i)
-                rc = delta_touch(&disk->map.now, leaf ? number : number * NODE_SPOTS);
-        }
-        buf_unref(buf);
-    }
-    return rc;
-}
-
-WAITS static int clear(struct disk *disk, uint64_t segment, struct moves *m, struct error *err)
-{
-    const struct segment *s = table_segment(&disk->table, segment);
-    uint32_t              leaf = s->leaf;
-
-    if (leaf == SEGMENT_MAP)
-        return touch_nodes(disk, segment, err);
-    if (leaf == SEGMENT_INDEXED || leaf == SEGMENT_RUN)
-        return indexed(disk, segment, m, err);
-    return look(disk, (uint64_t)leaf * NODE_SPOTS, NODE_SPOTS + segment_data(s), segment, m, err);
-}
-
-/* --- Turns. --- */
-
-/* The lock is held. '*ret_more': there was something to win. */
-WAITS static int turn(struct disk *disk, bool *ret_more, bool *ret_urgent, struct error *err)
-{
-    struct victim *victims = malloc(VICTIMS_MAX * sizeof *victims);
-    struct moves   m = { 0 };
-    struct garbage garbage = { 0 };
-    uint32_t       count = victims ? choose(disk, disk->settling.active, victims, &garbage) : 0, i = 0;
-    int            rc = victims ? 0 : error_set(err, -ENOMEM, "no memory to clean a disk");
-
-    for (; i < count && rc == 0 && (i == 0 || m.count + victims[i].live <= MOVES_MAX) && disk->cleared_count < CLEARED_MAX; i++) {
-        cleared_add(disk, victims[i].segment);
-        rc = clear(disk, victims[i].segment, &m, err);
-        counter_inc(disk_segments_cleared);
-    }
+    if (!disk->head.bundles)
+        rc = own_head_update(disk, allow_bundles, NULL, disk_call_deadline(disk->service), err);
     if (rc == 0)
-        rc = moves_make(disk, &m, err);
-    *ret_urgent = garbage.dead > 2 * garbage.allowed || disk->state == DISK_CLOSING;
-    *ret_more = rc == 0 && i > 0 && disk->cleared_count < CLEARED_MAX;
-    free(m.move);
-    free(victims);
+        release_if_postponed(disk);
+    if (rc == 0)
+        rc = scan_and_reclaim(disk, err);
+    if (rc == 0)
+        release_if_postponed(disk);
+    credit_give(&disk->clean_lock, 1);
+    if (rc == 0)
+        rc = own_head_refresh(disk, err); /* It stores the usage. */
+    return rc || !disk->head.cloned ? rc : parent_may_need_less(disk, err);
+}
+
+/* Old map nodes and indexes are garbage only after a checkpoint. Full drives have no room for one. */
+WAITS static int checkpoint_at_rest(struct disk *disk, struct error *err)
+{
+    if (disk->read_only || (disk->marks == 0 && disk->indexes == 0 && disk->map.frozen.count == 0))
+        return 0;
+    int rc = disk_checkpoint(disk, err);
+    return rc == -ENOSPC ? 0 : rc;
+}
+
+WAITS static int round_run(struct disk *disk, struct error *err)
+{
+    struct cleaner *c = &disk->cleaner;
+
+    c->round_rests = c->resting;
+    c->progress_at = now_of(disk);
+    c->credit = 0;
+    c->changed_before = disk->usage.changed;
+    int rc = c->resting && space_room(disk).writable ? checkpoint_at_rest(disk, err) : 0;
+    if (rc)
+        return rc;
+    if (disk->head.bundles || disk->service->first->bundles_allowed)
+        return bundle_round(disk, err);
+    return disk->read_only ? 0 : rewrite_sparse_segments(disk, err);
+}
+
+static bool round_due(const struct disk *disk)
+{
+    return clean_wanted(disk->service, &disk->head, &disk->usage, disk->cleaner.resting);
+}
+
+static bool defragment_due(const struct disk *disk)
+{
+    return disk->cleaner.resting && defragment_wanted(disk->service, &disk->head, &disk->usage);
+}
+
+bool clean_due(const struct disk *disk)
+{
+    return round_due(disk) || defragment_due(disk);
+}
+
+int clean_once(struct disk *disk, struct error *err)
+{
+    /* Defragmenting makes garbage of whole segments, so cleaning them to the limit at rest would be in vain. */
+    bool defragments = defragment_due(disk) && !clean_wanted(disk->service, &disk->head, &disk->usage, false);
+    int rc = defragments ? defragment(disk, err) : round_run(disk, err);
+
+    if (defragments && rc && rc != -ECANCELED && round_due(disk)) /* An unreadable block must not keep all garbage. */
+        (void)round_run(disk, NULL);
+    disk->cleaner.round_rests = false;
     return rc;
 }
+
+/* --- In the background of an open disk. --- */
 
 WAITS static void clean_task(void *arg)
 {
     struct disk *disk = arg;
-    struct env  *env = disk->service->env;
-    struct error err = { 0 };
-    char         name[2 * DISK_ID_BYTES + 1];
-    bool         more = true, urgent = false, any = false;
-    int          rc = 0;
+    struct cleaner *c = &disk->cleaner;
+    struct error err = {0};
+    char name[2 * DISK_ID_BYTES + 1];
+    int rc = clean_once(disk, &err);
 
-    for (int i = 0; i < TURNS_MAX && more && rc == 0 && !disk->stopping && !disk->failed; i++) {
-        int64_t begun = env_now(env);
-
-        rc = credit_take(&disk->checkpoint_lock, 1, TASK_FOREVER);
-        if (rc)
-            break;
-        rc = turn(disk, &more, &urgent, &err);
-        credit_give(&disk->checkpoint_lock, 1);
-        any = any || more;
-        if (rc == 0 && more && !urgent)
-            rc = task_sleep(PAUSE_TIMES * (env_now(env) - begun));
+    if (rc && rc != -ECANCELED && !disk->failed) {
+        log_warn("disk.clean_failed", "disk=%s why=\"%s\" code=%s", disk_name(&disk->id, name), err.text,
+                 error_name(rc));
+        c->retry_ms = c->retry_ms && !space_is_tight(disk) ? c->retry_ms * 2 : RETRY_MS;
+        if (c->retry_ms > RETRY_MS_MAX)
+            c->retry_ms = RETRY_MS_MAX;
+        c->not_before = now_of(disk) + c->retry_ms * NS_PER_MS;
+    } else {
+        c->retry_ms = 0;
     }
     disk->cleaning = false;
-    if (rc == 0 && any && !disk->stopping)
-        rc = disk_checkpoint(disk, &err);   /* It frees them, and looks whether there is more to do. */
-    if (rc && rc != -ECANCELED && !disk->failed)
-        log_warn("disk.clean_failed", "disk=%s why=\"%s\" code=%s", disk_name(&disk->id, name), err.text, error_name(rc));
+    waitq_wake_all(&c->progress_q);
+    waitq_wake_all(&disk->commit_q); /* Its task starts the next round. */
     disk_task_ends(disk);
 }
 
 void clean_if_due(struct disk *disk)
 {
-    /* While nothing can be released, clearing segments only makes more of them. */
-    bool           idle = disk->cleaning || disk->stopping || holds_need_segments(disk);
-    struct victim *victims = idle ? NULL : malloc(VICTIMS_MAX * sizeof *victims);
-    struct garbage garbage;
-
-    if (!victims)
+    if (disk->cleaning || disk->state != DISK_OPEN || disk->failed || disk->background || disk->service->stopping)
         return;
-    bool due = choose(disk, disk->settling.active, victims, &garbage) > 0;
-    /* Indexes and padding count as dead, so a small disk may never reach the tighter limit. */
-    if (disk->settling.active && (!due || garbage.dead >= disk->settling.dead_blocks))
-        disk->settling.active = due = false;
-    /* The checkpoint after a round makes garbage too. If that is all that was won, another round would win no more. */
-    if (disk->settling.only_cleaned && garbage.dead >= disk->settling.dead_blocks)
-        due = false;
-    disk->settling.only_cleaned = due;
-    disk->settling.dead_blocks = garbage.dead;
-    if (due)
-        disk->cleaning = disk_task_begin(disk, "disk-clean", clean_task, disk) == 0;
-    free(victims);
+    if (now_of(disk) < disk->cleaner.not_before || !clean_due(disk))
+        return;
+    disk->cleaning = disk_task_begin(disk, "disk-clean", clean_task, disk) == 0;
+    disk->cleaner.progress_at = now_of(disk);
 }
 
-bool clean_could_settle(const struct disk *disk)
+/* Any process may delete a snapshot, and tells only the head. */
+WAITS static void look_task(void *arg)
 {
-    struct victim *victims = malloc(VICTIMS_MAX * sizeof *victims);
-    struct garbage garbage;
+    struct disk *disk = arg;
+    struct head head = {0};
 
-    if (!victims)
-        return false;
-    choose(disk, true, victims, &garbage);
-    free(victims);
-    return garbage.dead + disk->table.fresh_blocks > garbage.allowed;   /* Each fresh block may have replaced one. */
+    if (disk_head_read(disk->service, &disk->shard, disk_call_deadline(disk->service), &head, NULL) == 0 &&
+        head.epoch == disk->head.epoch && head.releases != disk->head.releases)
+        (void)own_head_refresh(disk, NULL);
+    head_done(&head);
+    disk->cleaner.looking = false;
+    clean_if_due(disk);
+    disk_task_ends(disk);
+}
+
+static void look_for_releases(struct disk *disk)
+{
+    struct cleaner *c = &disk->cleaner;
+
+    if (c->looking || disk->head.snapshot_count == 0 || disk->state != DISK_OPEN || disk->background)
+        return;
+    c->looking = disk_task_begin(disk, "disk-look", look_task, disk) == 0;
+    c->looked_at = now_of(disk);
+}
+
+int64_t clean_tick(struct disk *disk)
+{
+    struct cleaner *c = &disk->cleaner;
+    int64_t now = now_of(disk), soon = now + LOOK_MS * NS_PER_MS;
+    bool tight = space_is_tight(disk);
+
+    if (now >= c->period_ends) {
+        c->resting = disk->background || (c->period_ends != 0 && c->period_blocks <= CALM_BLOCKS);
+        c->period_ends = now + disk->service->o.limits.settle_ms * NS_PER_MS;
+        c->period_blocks = 0;
+        pressure_tick(disk);
+        look_for_releases(disk);
+    } else if (tight && now >= c->looked_at + LOOK_MS * NS_PER_MS) {
+        look_for_releases(disk);
+    }
+    clean_if_due(disk);
+    return (tight || c->not_before > now) && soon < c->period_ends ? soon : c->period_ends;
+}
+
+void clean_before_close(struct disk *disk)
+{
+    struct disk_service *s = disk->service;
+    int64_t deadline = now_of(disk) + CLOSE_PERIODS * NS_PER_MS * s->o.limits.settle_ms;
+
+    disk->cleaner.resting = false;
+    while (disk->cleaning && !disk->cleaner.round_rests && !disk->failed && !disk->wanted && !s->stopping &&
+           now_of(disk) < deadline)
+        if (waitq_wait(&disk->cleaner.progress_q, now_of(disk) + THROTTLE_MS * NS_PER_MS) == -ECANCELED)
+            return;
+}
+
+/* --- Writers. --- */
+
+void clean_note_change(struct disk *disk, uint64_t blocks, bool written)
+{
+    struct cleaner *c = &disk->cleaner;
+
+    c->period_blocks += blocks;
+    if (c->period_blocks > CALM_BLOCKS)
+        c->resting = false;
+    if (written)
+        disk->usage.unordered += blocks;
+    else if (disk->usage.measured && blocks > disk->usage.needed) /* Discarding holes frees nothing. */
+        blocks = disk->usage.needed;
+    disk->usage.changed += blocks;
+    if (!written) /* After a discard no write need follow that would start the cleaner. */
+        clean_if_due(disk);
+}
+
+static bool too_far_ahead(const struct disk *disk)
+{
+    return disk->cleaning && now_of(disk) < disk->cleaner.progress_at + STALL_MS * NS_PER_MS &&
+           disk->usage.garbage + disk->usage.changed > disk->usage.stubborn + allowed_under_load(disk) * 5 / 4;
+}
+
+int clean_throttle(struct disk *disk, uint32_t blocks)
+{
+    struct cleaner *c = &disk->cleaner;
+
+    if (!too_far_ahead(disk))
+        return 0;
+    int64_t deadline = now_of(disk) + THROTTLE_MS * NS_PER_MS;
+    counter_add(disk_writes_throttled, c->credit <= 0);
+    while (c->credit <= 0 && too_far_ahead(disk)) {
+        int rc = waitq_wait(&c->progress_q, deadline);
+
+        if (rc)
+            return rc == -ETIMEDOUT ? 0 : rc;
+    }
+    c->credit -= blocks;
+    return 0;
 }

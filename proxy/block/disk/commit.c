@@ -18,7 +18,7 @@ void disk_fail(struct disk *disk, int code, const char *why)
     if (disk->failed)
         return;
     disk->failed = code;
-    if (code != -ECANCELED) {
+    if (code != -ECANCELED && !(disk->background && code == -E_FENCED)) {
         char name[2 * DISK_ID_BYTES + 1];
 
         counter_inc(disk_failures);
@@ -100,9 +100,33 @@ static void batch_ends(struct disk *disk, int rc)
     if (!b->next)
         disk->batch_last = NULL;
     b->draft->uncommitted--;
-    b->rc = rc;
-    wait_group_done(&b->done);
+    if (b->abandoned) {
+        disk->space.abandoned--;
+    } else {
+        b->rc = rc;
+        wait_group_done(&b->done);
+    }
     batch_unref(b);
+}
+
+/* The first batch may be on some journals already, so none is withdrawn. As after any failed write, the blocks may be old or new. */
+void commit_note_no_space(struct disk *disk)
+{
+    if (!disk->space.journal_refused_at)
+        disk->space.journal_refused_at = env_now(disk->service->env);
+    (void)clean_tick(disk);
+    waitq_wake_all(&disk->committed_q);
+    if (!space_waited_enough(disk))
+        return;
+    for (struct batch *b = disk->batch_first; b; b = b->next) {
+        if (b->abandoned)
+            continue;
+        b->abandoned = b->closed = true;
+        b->fill = NULL;
+        b->rc = -ENOSPC;
+        disk->space.abandoned++;
+        wait_group_done(&b->done);
+    }
 }
 
 static void batches_fail(struct disk *disk)
@@ -189,6 +213,7 @@ WAITS static int commit(struct disk *disk, struct batch *b)
     if (b->fill)
         b->fill(disk, b, b->ctx);
     rc = b->records.failed ? -ENOMEM : journals_append(disk, b, seq);
+    disk->space.journal_refused_at = 0;
 
     if (rc == 0) {
         counter_inc(disk_batches);
@@ -227,7 +252,7 @@ WAITS void commit_task(void *arg)
 
         if (disk->failed)
             break;
-        int64_t settle_at = settle_if_due(disk);
+        int64_t settle_at = clean_tick(disk);
         freeze_if_due(disk);
         if (!b)
             waitq_wake_all(&disk->committed_q);
@@ -235,6 +260,8 @@ WAITS void commit_task(void *arg)
             break;
         if (!b && disk->state == DISK_OPEN && (unwanted = journals_unwanted(disk))) {
             int rc = journals_renew(disk, unwanted, 0);
+            if (rc == -ENOSPC && waitq_wait(&disk->commit_q, env_now(disk->service->env) + NS_PER_S) != -ECANCELED)
+                continue;
             if (rc)
                 disk_fail(disk, rc, "its journals can't move");
             continue;

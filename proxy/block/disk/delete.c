@@ -71,6 +71,60 @@ WAITS int snapshot_read(struct disk_service *s, const struct shard *shard, const
     return rc;
 }
 
+static int state_in(const Rs__DiskSnapshot *m, struct snapshot_state *ret_state)
+{
+    struct snapshot_state state = { .dying = m->dying, .children = (uint32_t)m->n_children };
+    int                   rc = view_in(m->view, &state.view);
+
+    for (size_t i = 0; i < m->n_children && rc == 0; i++)
+        rc = m->children[i].len == DISK_ID_BYTES ? 0 : -E_CORRUPT;
+    if (rc)
+        return rc;
+    state.child = malloc((m->n_children + 1) * sizeof *state.child);
+    if (!state.child)
+        return -ENOMEM;
+    for (size_t i = 0; i < m->n_children; i++)
+        memcpy(state.child[i].bytes, m->children[i].data, DISK_ID_BYTES);
+    *ret_state = state;
+    return 0;
+}
+
+WAITS int snapshot_state_read(struct disk_service *s, const struct shard *shard, const struct disk_id *snapshot, int64_t deadline,
+                              struct snapshot_state *ret_state, struct error *err)
+{
+    struct row_state row;
+    struct arena     arena;
+    uint8_t          name[SNAPSHOT_ROW_BYTES];
+    int              rc;
+
+    arena_init(&arena, ARENA_BYTES);
+    rc = row_read(s->o.rows, shard, snapshot_row(snapshot, name), ROW_META, deadline, &arena, &row, err);
+    if (rc == 0 && !row.exists)
+        rc = error_set(err, -ENOENT, "there is no such snapshot");
+    if (rc == 0) {
+        const Rs__DiskSnapshot *m = disk_unpack(&rs__disk_snapshot__descriptor, row.value->meta, &arena);
+
+        rc = m ? state_in(m, ret_state) : -E_CORRUPT;
+        if (rc)
+            error_set(err, rc, "the snapshot can't be read: %s", error_text(rc));
+    }
+    arena_done(&arena);
+    return rc;
+}
+
+static int count_release(void *ctx, bool exists, struct head *head, struct error *err)
+{
+    (void)ctx;
+    (void)err;
+    head->releases++;
+    return exists ? 0 : -EALREADY;
+}
+
+WAITS int head_note_release(struct disk_service *s, const struct shard *shard, int64_t deadline, struct error *err)
+{
+    return disk_head_change(s, shard, count_release, NULL, deadline, NULL, err);
+}
+
 /* --- Erasing rows. --- */
 
 WAITS static int erase_row(struct disk_service *s, const struct shard *shard, struct slice name, int64_t deadline, struct error *err)
@@ -163,6 +217,7 @@ static int forget_snapshot(void *ctx, bool exists, struct head *head, struct err
     if (at < 0)
         return -EALREADY;
     head->snapshots[at] = head->snapshots[--head->snapshot_count];
+    head->releases++;
     return 0;
 }
 
@@ -188,9 +243,10 @@ WAITS int disk_snapshot_delete(struct disk_service *s, const struct disk_id *id,
     if (rc == 0 && u.children == 0)
         rc = snapshot_erase(s, &shard, snapshot, deadline, err);
     else if (rc == 0)
-        counter_inc(disk_snapshots_kept);
+        rc = head_note_release(s, &shard, deadline, err);
     else if (rc == -ENOENT)   /* One that was cut short may have left its name. */
         rc = disk_head_change(s, &shard, forget_snapshot, (void *)(uintptr_t)snapshot, deadline, NULL, err);
+    counter_add(disk_snapshots_kept, rc == 0 && u.children > 0);
     disk_shard_drop(&shard);
     return rc == -EALREADY ? 0 : rc;
 }
@@ -257,6 +313,8 @@ WAITS int child_remove(struct disk_service *s, const struct disk_id *parent, con
     rc = snapshot_update(s, &shard, snapshot, &u, deadline, err);
     if (rc == 0 && u.dying && u.children == 0)
         rc = snapshot_erase(s, &shard, snapshot, deadline, err);
+    else if (rc == 0 && u.dying)
+        rc = head_note_release(s, &shard, deadline, err);
     if (rc == 0 || rc == -ENOENT)   /* One that was cut short may have erased the snapshot and left its disk. */
         rc = disk_head_read(s, &shard, deadline, &head, err);
     disk_shard_drop(&shard);
@@ -315,6 +373,8 @@ WAITS static int erase(struct disk_service *s, const struct disk_id *id, const s
         return rc;
     journals_drop(s, id, shard, head.epoch, before.journal, before.journals);
     rc = delete_snapshots(s, shard, &head, deadline, &kept, err);
+    if (rc == 0 && kept > 0)
+        rc = head_note_release(s, shard, deadline, err);
     if (rc == 0 && kept == 0) {
         if (head.cloned)
             rc = child_remove(s, &head.parent, &head.parent_snapshot, id, deadline, err);
@@ -359,6 +419,7 @@ struct revert {
     struct disk_id snapshot;
     struct view    view;
     struct head    before;
+    uint64_t       change;   /* Of the head, before the snapshot was read. */
 };
 
 static int take_view(void *ctx, bool exists, struct head *head, struct error *err)
@@ -367,8 +428,12 @@ static int take_view(void *ctx, bool exists, struct head *head, struct error *er
 
     if (!exists || head->dying || snapshot_at(head, &r->snapshot) < 0)
         return error_set(err, -ENOENT, "there is no such snapshot");
+    if (head->change != r->change)   /* The snapshot may have been deleted and cleaned since. */
+        return error_set(err, -EAGAIN, "the disk changed meanwhile");
     r->before = *head;
     r->before.snapshots = NULL;
+    head->releases++;
+    head->usage.unordered += head->view.size / BLOCK_BYTES;
     head->epoch++;
     head->owner = 0;
     head->journals = 0;   /* What they have beyond the segments goes, too. */
@@ -376,6 +441,24 @@ static int take_view(void *ctx, bool exists, struct head *head, struct error *er
     /* What the journals have is from before: no number behind this one is in any. */
     head->view.seq = r->before.view.seq + SEQ_JUMP;
     return 0;
+}
+
+WAITS static int revert_once(struct disk_service *s, const struct shard *shard, struct revert *r, int64_t deadline, struct head *ret_head,
+                             struct error *err)
+{
+    struct snapshot_state snapshot;
+    int                   rc = disk_head_read(s, shard, deadline, ret_head, err);
+
+    if (rc == 0)
+        rc = snapshot_state_read(s, shard, &r->snapshot, deadline, &snapshot, err);
+    if (rc)
+        return rc;
+    free(snapshot.child);
+    if (snapshot.dying)
+        return error_set(err, -ENOENT, "the snapshot was deleted");
+    r->view = snapshot.view;
+    r->change = ret_head->change;
+    return disk_head_change(s, shard, take_view, r, deadline, ret_head, err);
 }
 
 WAITS int disk_revert(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int64_t deadline,
@@ -394,9 +477,9 @@ WAITS int disk_revert(struct disk_service *s, const struct disk_id *id, const st
         rc = disk_shard(s, id, &shard, err);
     if (rc)
         return rc;
-    rc = snapshot_read(s, &shard, snapshot, deadline, &r.view, NULL, err);
-    if (rc == 0)
-        rc = disk_head_change(s, &shard, take_view, &r, deadline, &head, err);
+    do
+        rc = revert_once(s, &shard, &r, deadline, &head, err);
+    while (rc == -EAGAIN && env_now(s->env) < deadline);
     if (rc == 0)
         journals_drop(s, id, &shard, head.epoch, r.before.journal, r.before.journals);
     head_done(&head);

@@ -137,13 +137,18 @@ WAITS static int write_segment(struct disk *disk, uint64_t first, uint32_t count
 WAITS int direct_write(struct disk *disk, uint64_t first, uint32_t count, struct cursor *data, struct error *err)
 {
     struct cursor again = *data;
-    int           rc = write_segment(disk, first, count, data, err);
+    int           rc = space_admit(disk, count, err);
 
+    if (rc)
+        return rc;
+    disk->space.direct_blocks += count;
+    rc = write_segment(disk, first, count, data, err);
+    disk->space.direct_blocks -= count;
     if (rc == 0) {
         counter_inc(disk_writes_direct);
         return 0;
     }
-    if (disk->failed || rc == -ECANCELED)
+    if (disk->failed || rc == -ECANCELED || (rc == -ENOSPC && disk->space.abandoned))
         return rc;
     counter_inc(disk_writes_direct_failed);   /* Journals need fewer devices than some policies do. */
     *data = again;

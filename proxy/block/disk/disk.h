@@ -29,7 +29,8 @@ struct disk_limits {
     uint32_t map_blocks;                      /* Of a segment that has parts of the map. */
     uint32_t pending_bytes;                   /* In memory only; then writers wait. */
     uint32_t indexes, delta_bytes, fresh_blocks;   /* Since a checkpoint: indexes, memory of changes, blocks of segments; then the next one is due. */
-    uint32_t dead_blocks;                     /* Dead space that is always allowed. */
+    uint32_t dead_blocks;                     /* Garbage that is allowed however little is needed. */
+    uint32_t scan_bytes;                      /* Memory of one scan for garbage. */
     uint32_t settle_ms;                       /* With few writes for so long, garbage is freed. */
     uint32_t table_page_bytes;                /* A segment table that fits one page is written whole. */
     uint64_t nodes_bytes;                     /* Of the cache of maps. */
@@ -57,6 +58,7 @@ struct disk_service_options {
     void               *index_ring_ctx;
     uint64_t            cache_bytes;          /* Read cache of the process; 0: its share of the budget. */
     struct disk_limits  limits;
+    bool                await_upgrade;        /* No bundles are written before disk_service_allow_bundles(). */
     struct kms         *kms;                  /* NULL: encrypted disks cannot be created, read or written here. */
     uint32_t          (*node_of)(uint32_t rpc_id);   /* The node under whose id a process is called. NULL: its own. */
     const struct disk_loop *loops;            /* That get the open disks; copied. None: they stay on the loop of 'env'. */
@@ -164,7 +166,7 @@ void disk_watch(struct disk *disk, void (*changed)(void *ctx, int rc), void *ctx
 WAITS int disk_read(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena, struct buf_part **ret_parts, uint32_t *ret_count, struct error *err);
 /* The same without decryption. */
 WAITS int disk_read_stored(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena, struct buf_part **ret_parts, uint32_t *ret_count, struct error *err);
-/* Durable on return. References the buffers; they must not change afterwards. */
+/* Durable on return. -ENOSPC, within ten seconds: the drives are full. References the buffers; they must not change afterwards. */
 WAITS int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *parts, uint32_t count, struct error *err);
 WAITS int disk_zero(struct disk *disk, uint64_t offset, uint64_t size, bool keep_allocated, struct error *err);   /* Trim and write-zeroes: reads as zeros. */
 WAITS void disk_prefetch(struct disk *disk, uint64_t offset, uint32_t size);

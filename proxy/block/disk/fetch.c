@@ -1,11 +1,12 @@
 /* proxy/block/disk/fetch.c - bytes of segments: from one device at first, and, when they are not what they must be, by all means. */
 #include "base/counter.h"
+#include "proxy/block/disk/bundle.h"
 #include "proxy/block/disk/forward.h"
 #include "base/hash.h"
 
 COUNTER(disk_reads_repeated, "Reads of segments that one device alone could not answer rightly.");
 
-enum { AGAIN_MS = 200 };
+enum { AGAIN_MS = 200, IMPATIENT_MS = 3000 };
 
 WAITS int bytes_read_once(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf *buf,
                           int64_t deadline, struct error *err)
@@ -33,30 +34,44 @@ WAITS int bytes_read_once(struct disk_service *s, const struct blob_ref *blob, u
     return rc;
 }
 
+/* Tries again at once as long as the bytes turn out to have moved. */
+WAITS static int read_where_it_is(struct disk *disk, const struct blob_ref *segment, uint32_t offset, uint32_t size, struct buf *buf,
+                                  int64_t deadline, struct error *err)
+{
+    struct blob_ref at;
+    uint32_t        from = offset;
+    int             rc = segment_locate(disk, segment, LOCATE_RECENT, size, &from, &at, err);
+
+    while (rc == 0) {
+        struct blob_ref tried = at;
+        int             failure = bytes_read_once(disk->service, &at, from, size, buf, deadline, err);
+
+        if (failure == 0 || failure == -ECANCELED)
+            return failure;
+        from = offset;
+        rc = segment_locate(disk, segment, LOCATE_FRESH, size, &from, &at, NULL);
+        if (rc != -E_GONE && (rc || memcmp(at.id, tried.id, BLOB_ID_BYTES) == 0))
+            return failure;
+    }
+    return rc;
+}
+
 /* Verified by the devices, decoded if need be; waits for devices that come back. */
 WAITS int bytes_read(struct disk *disk, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf **ret_buf,
                      struct error *err)
 {
     struct disk_service *s = disk->service;
-    int64_t     deadline = env_now(s->env) + READ_MS * NS_PER_MS;
+    int64_t     deadline = env_now(s->env) + (disk->impatient ? IMPATIENT_MS : READ_MS) * NS_PER_MS;
     struct buf *buf = buf_new(size);
     int         rc;
 
     if (!buf)
         return error_set(err, -ENOMEM, "no memory for %u bytes", size);
     counter_inc(disk_reads_repeated);
-    do {
-        struct blob_ref at;
-
-        rc = forward_locate(disk, blob, false, &at, err);
-        if (rc == 0 && forward_possible(s, at.policy))   /* It may have moved since. */
-            rc = forward_locate(disk, blob, true, &at, err);
-        if (rc == 0)
-            rc = bytes_read_once(s, &at, offset, size, buf, deadline, err);
-        if (rc)
-            (void)forward_locate(disk, blob, true, &at, NULL);
-    } while (rc && rc != -ECANCELED && rc != -E_CORRUPT && !(s->cut_off && disk->failed) && env_now(s->env) < deadline &&
-             task_sleep(AGAIN_MS * NS_PER_MS) == 0);
+    do
+        rc = read_where_it_is(disk, blob, offset, size, buf, deadline, err);
+    while (rc && rc != -ECANCELED && rc != -E_CORRUPT && rc != -E_GONE && !(s->cut_off && disk->failed) && env_now(s->env) < deadline &&
+           task_sleep(AGAIN_MS * NS_PER_MS) == 0);
     if (rc) {
         buf_unref(buf);
         return rc;
@@ -111,6 +126,7 @@ WAITS int passage_read(struct disk *disk, const struct passage *p, struct buf **
     if (rc)
         return error_set(err, rc, "storage policy %u is not known", p->policy);
     memcpy(blob.id, p->blob, BLOB_ID_BYTES);
+    blob.segment = p->segment;
     rc = bytes_read(disk, &blob, p->offset, p->size, &buf, err);
     if (rc)
         return rc;

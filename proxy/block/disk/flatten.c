@@ -2,6 +2,8 @@
  *
  * By flattening, or because all of it was written anew: when neither its map nor one of its snapshots names a segment of an
  * ancestor, the parent's snapshot is told, and may go. */
+#include <stdlib.h>
+
 #include "base/log.h"
 #include "proxy/block/disk/private.h"
 
@@ -51,6 +53,25 @@ WAITS int parent_leave(struct disk *disk, struct error *err)
     if (rc == 0)
         log_info("disk.flat", "disk=%s", disk_name(&disk->id, name));
     return rc;
+}
+
+WAITS int parent_may_need_less(struct disk *disk, struct error *err)
+{
+    struct disk_service  *s = disk->service;
+    struct disk_id        id = disk->head.parent_snapshot;
+    struct snapshot_state snapshot;
+    struct shard          shard;
+    int                   rc = disk_shard(s, &disk->head.parent, &shard, err);
+
+    if (rc)
+        return rc;
+    rc = snapshot_state_read(s, &shard, &id, disk_call_deadline(s), &snapshot, err);
+    if (rc == 0)
+        free(snapshot.child);
+    if (rc == 0 && snapshot.dying)
+        rc = head_note_release(s, &shard, disk_call_deadline(s), err);
+    disk_shard_drop(&shard);
+    return rc == -ENOENT ? 0 : rc;
 }
 
 /* --- Copying what is the parent's. --- */

@@ -45,6 +45,7 @@ struct segment_about {
     uint16_t packed;                  /* So many blocks are in it compressed (frames.h); 0: they are there as they are. */
     uint8_t  k;                       /* Data fragments that it was written with. */
     bool     indexed;                 /* It ends with an index of its own blocks; else they are one run of the disk. */
+    bool     use_reserve;             /* Of a write, and not stored: full drives take it too. */
 };
 struct group_about {
     uint64_t number;                  /* Segments from number * GROUP_SEGMENTS on. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
+#include "proxy/block/disk/bundle.h"
 
 enum { CACHE_SLOTS = 65536, ANCESTORS_MAX = 65536, STORE_MS = 60 * 1000 };
 
@@ -50,11 +51,9 @@ const uint8_t *disk_forwarded_segment(struct slice name)
     return name.data + name.size - BLOB_ID_BYTES;
 }
 
-int forward_decode(const Rs__RowValue *value, struct blob_ref *ret_copy)
+int extent_decode(const Rs__Extent *e, struct blob_ref *ret_copy)
 {
-    const Rs__Extent *e = value->n_extents == 1 ? value->extents[0] : NULL;
-
-    if (!e || e->blob.len != BLOB_ID_BYTES || e->size > BLOB_SIZE_MAX || e->policy >= POLICIES_MAX ||
+    if (e->blob.len != BLOB_ID_BYTES || e->size > BLOB_SIZE_MAX || e->policy >= POLICIES_MAX ||
         e->k == 0 || (uint64_t)e->k + e->m > POLICY_FRAGMENTS_MAX)
         return -E_CORRUPT;
     *ret_copy = (struct blob_ref){.size = (uint32_t)e->size,
@@ -64,6 +63,11 @@ int forward_decode(const Rs__RowValue *value, struct blob_ref *ret_copy)
                                   .erasure = e->erasure};
     memcpy(ret_copy->id, e->blob.data, BLOB_ID_BYTES);
     return 0;
+}
+
+int forward_decode(const Rs__RowValue *value, struct blob_ref *ret_copy)
+{
+    return value->n_extents == 1 ? extent_decode(value->extents[0], ret_copy) : -E_CORRUPT;
 }
 
 int forward_read(struct disk_service *s, const struct disk_id *owner, const uint8_t id[BLOB_ID_BYTES],
@@ -284,9 +288,9 @@ void forward_fetch(struct disk *disk, struct blob_fetch *fetch, uint32_t count, 
     for (uint32_t i = 0; i < count && rc == 0; i++) {
         struct blob_ref segment = fetch[i].blob;
 
-        if (!forward_possible(disk->service, segment.policy))
+        rc = segment_locate(disk, &segment, LOCATE_CACHED, fetch[i].size, &fetch[i].offset, &fetch[i].blob, NULL);
+        if (rc == 0 && memcmp(segment.id, fetch[i].blob.id, BLOB_ID_BYTES) == 0)
             continue;
-        rc = forward_locate(disk, &segment, false, &fetch[i].blob, NULL);
         if (rc == 0 && (uint64_t)fetch[i].offset + fetch[i].size > fetch[i].blob.size)
             rc = -E_CORRUPT;
         if (rc == 0) /* The range was cut for the old layout. */
@@ -297,5 +301,5 @@ void forward_fetch(struct disk *disk, struct blob_fetch *fetch, uint32_t count, 
     else if (rc == 0)
         blob_fetch(disk->service->o.blobs, fetch, count, deadline);
     for (uint32_t i = 0; i < count && rc; i++)
-        fetch[i].code = rc;
+        fetch[i] = (struct blob_fetch){.size = fetch[i].size, .code = rc};
 }

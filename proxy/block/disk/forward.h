@@ -9,6 +9,7 @@ enum { FORWARD_ROW_BYTES = 3 + BLOB_ID_BYTES };
 /* Only segments of such a policy can have a forwarding row. */
 bool forward_possible(const struct disk_service *s, uint32_t policy);
 struct slice forward_row(const uint8_t id[BLOB_ID_BYTES], uint8_t out[FORWARD_ROW_BYTES]);
+int extent_decode(const Rs__Extent *extent, struct blob_ref *ret_blob);   /* -E_CORRUPT. */
 int forward_decode(const Rs__RowValue *value, struct blob_ref *ret_copy); /* -E_CORRUPT. */
 /* -ENOENT: the disk has no such row, and '*ret_copy' is unchanged. */
 WAITS int forward_read(struct disk_service *s, const struct disk_id *owner, const uint8_t id[BLOB_ID_BYTES],

@@ -74,6 +74,22 @@ int group_value(const struct group_about *group, const struct group *known, uint
     return 0;
 }
 
+uint64_t group_row_segments(const Rs__RowValue *value, struct group_about *ret_about)
+{
+    struct bytes_reader reader;
+    struct record       r;
+    uint64_t            bits = 0;
+
+    bytes_reader_init(&reader, slice_of(value->meta.data, value->meta.len));
+    if (record_next(&reader, &r) != 1 || r.kind != RECORD_GROUP)
+        return 0;
+    *ret_about = r.group;
+    for (size_t i = 0; i < value->n_extents; i++)
+        if (value->extents[i]->blob.len == BLOB_ID_BYTES)
+            bits |= UINT64_C(1) << ((blob_id_time(value->extents[i]->blob.data) - blob_id_time(r.group.blob)) % GROUP_SEGMENTS);
+    return bits;
+}
+
 bool disk_row(struct slice name)
 {
     return slice_starts(name, SLICE("\0b"));

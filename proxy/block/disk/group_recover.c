@@ -69,6 +69,7 @@ WAITS int group_recover(struct disk *disk, const struct passage *index, struct e
         if (rc)
             return rc;
     }
+    disk->indexes_repaired = true;
     counter_inc(disk_indexes_repaired);
     log_info("disk.index_repaired", "disk=%s segment=%llu", disk_name(&disk->id, name),
              (unsigned long long)index->segment);

@@ -32,6 +32,19 @@ void head_done(struct head *head)
     *head = (struct head) { 0 };
 }
 
+int head_copy(const struct head *head, struct head *ret_copy)
+{
+    struct disk_id *snapshots = malloc((head->snapshot_count + 1) * sizeof *snapshots);
+
+    if (!snapshots)
+        return -ENOMEM;
+    if (head->snapshot_count)
+        memcpy(snapshots, head->snapshots, head->snapshot_count * sizeof *snapshots);
+    *ret_copy = *head;
+    ret_copy->snapshots = snapshots;
+    return 0;
+}
+
 /* --- And as messages. --- */
 
 static void *arena_pb_alloc(void *arena, size_t size)
@@ -125,6 +138,28 @@ Rs__DiskView *view_out(const struct view *view, struct arena *arena)
     return m;
 }
 
+/* Until a scan, the last checkpoint's count stands in, and all of it may be out of order. */
+static struct head_usage usage_in(const Rs__DiskUsage *m, const struct view *view)
+{
+    if (!m)
+        return (struct head_usage) { .needed = view->stored_blocks, .unordered = view->size / BLOCK_BYTES };
+    return (struct head_usage) { true, m->needed, m->snapshot, m->garbage, m->stubborn, m->changed, m->unordered, m->releases, m->rested };
+}
+
+static Rs__DiskUsage *usage_out(const struct head_usage *usage, Rs__DiskUsage *m)
+{
+    rs__disk_usage__init(m);
+    m->needed = usage->needed;
+    m->snapshot = usage->snapshot;
+    m->garbage = usage->garbage;
+    m->stubborn = usage->stubborn;
+    m->changed = usage->changed;
+    m->unordered = usage->unordered;
+    m->releases = usage->releases;
+    m->rested = usage->rested;
+    return usage->measured ? m : NULL;
+}
+
 static int head_in(const Rs__DiskHead *m, struct head *ret_head)
 {
     struct head h = { 0 };
@@ -136,6 +171,9 @@ static int head_in(const Rs__DiskHead *m, struct head *ret_head)
     if (h.key.size)
         memcpy(h.key.bytes, m->wrapped_key.data, h.key.size);
     h.rewrite_below = m->rewrite_below;
+    h.usage = usage_in(m->usage, &h.view);
+    h.releases = m->releases;
+    h.bundles = m->bundles;
     h.epoch = m->epoch;
     h.change = m->change;
     h.owner = m->owner;
@@ -169,6 +207,7 @@ static int head_in(const Rs__DiskHead *m, struct head *ret_head)
 static int head_out(const struct head *h, struct arena *arena, Rs__RowValue **ret_value)
 {
     Rs__DiskHead *m = arena_new(arena, Rs__DiskHead);
+    Rs__DiskUsage usage;
 
     if (!m)
         return -ENOMEM;
@@ -188,6 +227,9 @@ static int head_out(const struct head *h, struct arena *arena, Rs__RowValue **re
     if (!m->view || !m->journals || !m->snapshots)
         return -ENOMEM;
     m->rewrite_below = h->rewrite_below;
+    m->usage = usage_out(&h->usage, &usage);
+    m->releases = h->releases;
+    m->bundles = h->bundles;
     if (h->key.size) {
         m->wrapped_key = (ProtobufCBinaryData) { h->key.size, (uint8_t *)(uintptr_t)h->key.bytes };
         m->encrypted_view = m->view;
@@ -330,7 +372,8 @@ static int own_change(void *ctx, bool exists, struct head *head, struct error *e
     u->taken = !exists || head->epoch != u->disk->head.epoch;
     if (u->taken)
         return error_set(err, -E_FENCED, "the disk was opened elsewhere");
-    return u->change(u->ctx, true, head, err);
+    head->usage = u->disk->usage;
+    return u->change ? u->change(u->ctx, true, head, err) : 0;
 }
 
 WAITS int own_head_update(struct disk *disk, head_change change, void *ctx, int64_t deadline, struct error *err)
@@ -348,4 +391,9 @@ WAITS int own_head_update(struct disk *disk, head_change change, void *ctx, int6
     else if (rc == -E_FENCED)
         rc = -E_UNAVAILABLE;   /* Rows refuse this node while its clock strays: that passes. */
     return rc;
+}
+
+WAITS int own_head_refresh(struct disk *disk, struct error *err)
+{
+    return own_head_update(disk, NULL, NULL, disk_call_deadline(disk->service), err);
 }

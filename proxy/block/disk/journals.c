@@ -19,6 +19,7 @@ COUNTER(disk_journals_replaced, "Times that a virtual disk went on with journals
 enum {
     APPEND_MS = 5000,                /* A device that is silent for so long is replaced. */
     AGAIN_MS = 20,
+    NO_SPACE_MS = 250,               /* Between two tries while the drives are full. */
     LOOK_MS = 5000,                  /* Between two looks whether more journals, or better spread ones, can be had. */
     CANDIDATES_MAX = 2 * RING_SET_MAX
 };
@@ -220,6 +221,13 @@ static bool is_present(void *ctx, uint16_t id)
     return a->directory->device_up(a->directory->ctx, id);
 }
 
+static bool has_no_room(const struct blob_directory *directory, uint16_t id)
+{
+    uint64_t room, total;
+
+    return directory->device_room && directory->device_room(directory->ctx, id, &room, &total) && room == 0;
+}
+
 /* The losses of hosts, zones and regions that the disk's rows survive, as far as LOG_COPIES journals can. */
 static struct blob_promise promise_of(const struct disk *disk, struct absent *absent)
 {
@@ -244,9 +252,9 @@ static bool are_spread(const struct ring *ring, const struct blob_promise *promi
 }
 
 /* Lower is better: the journals that the device shares a domain with, those of the promised kinds weighing more. Among equals,
- * a drive of the ring's class comes first. */
+ * a drive with room comes first, and then one of the ring's class. */
 static uint32_t crowding(const struct ring *ring, const struct blob_promise *promise, const struct ring_device *device,
-                         const uint16_t *devices, uint32_t count)
+                         bool full, const uint16_t *devices, uint32_t count)
 {
     uint32_t shared = 0;
 
@@ -257,7 +265,7 @@ static uint32_t crowding(const struct ring *ring, const struct blob_promise *pro
             if (ring_same_domain(ring_device(ring, devices[i]), device, kind))
                 shared += promise->domains[kind] ? RING_DOMAINS * LOG_COPIES : 1;
     }
-    return 2 * shared + class_is_borrowed(device);
+    return 4 * shared + 2 * full + class_is_borrowed(device);
 }
 
 /* Of the devices that the ring has for the disk, and then the others, those in different domains: present, and with a share of the data.
@@ -286,7 +294,8 @@ uint32_t journals_choose(const struct disk *disk, const uint16_t *not, uint32_t 
         uint32_t least = UINT32_MAX;
 
         for (uint32_t i = 0; i < candidates; i++) {
-            uint32_t crowded = crowding(ring, &promise, ring_device(ring, candidate[i]), ret_devices, count);
+            uint32_t crowded = crowding(ring, &promise, ring_device(ring, candidate[i]), has_no_room(absent.directory, candidate[i]),
+                                        ret_devices, count);
 
             if (crowded < least) {
                 least = crowded;
@@ -331,10 +340,12 @@ WAITS static int renew(struct disk *disk, const struct renewal *r)
 {
     int rc = disk_pack(disk, true);
 
-    if (rc == 0)
-        rc = own_head_update(disk, name_journals, (void *)(uintptr_t)r, env_now(disk->service->env) + CALL_MS * NS_PER_MS, NULL);
     if (rc)
         return rc;
+    rc = own_head_update(disk, name_journals, (void *)(uintptr_t)r, env_now(disk->service->env) + CALL_MS * NS_PER_MS, NULL);
+    if (rc)
+        return rc == -ENOSPC ? -E_UNAVAILABLE : rc;   /* An earlier try may have named them, so the old ones can't go on. */
+    disk->journals.must_renew = false;
     memcpy(disk->journals.device, r->device, sizeof r->device);
     disk->journals.count = r->count;
     disk->journals.anew = true;
@@ -354,7 +365,9 @@ WAITS int journals_renew(struct disk *disk, uint32_t lost, int why)
     for (uint32_t i = 0; i < disk->journals.count; i++)
         if (lost >> i & 1)
             not[not_count++] = disk->journals.device[i];
-    if (not_count && why == 0)
+    if (disk->space.pack_refused && disk->space.journal_refused_at)
+        ;   /* It was said at the first try. */
+    else if (not_count && why == 0)
         log_info("disk.journal_leaves", "disk=%s device=%u devices=%u", disk_name(&disk->id, name), not[0], not_count);
     else if (not_count)
         log_warn("disk.journal_lost", "disk=%s device=%u devices_lost=%u code=%s", disk_name(&disk->id, name), not[0], not_count,
@@ -369,7 +382,7 @@ WAITS int journals_renew(struct disk *disk, uint32_t lost, int why)
                 return rc;
             if (rc == 0 && good == (UINT32_C(1) << r.count) - 1) {
                 rc = renew(disk, &r);
-                if (rc == 0 || rc == -E_FENCED || rc == -ECANCELED)
+                if (rc == 0 || rc == -E_FENCED || rc == -ECANCELED || rc == -ENOSPC)
                     return rc;
             }
             for (uint32_t i = 0; rc == 0 && i < r.count && not_count < CANDIDATES_MAX; i++)
@@ -441,19 +454,36 @@ uint32_t journals_unwanted(const struct disk *disk)
     return bits && journals_choose(disk, not, count, devices) >= disk->journals.count ? bits : 0;
 }
 
+/* After a try that failed by 'rc', or in which these journals were lost. 0: try again. */
+WAITS static int make_way(struct disk *disk, int rc, uint32_t lost, int why)
+{
+    if (rc == -E_OVERLOAD || rc == -ENOMEM) {   /* It wants what is packed already to be trimmed, or others to get on. */
+        rc = disk_pack(disk, true);
+        if (rc == 0)
+            rc = task_sleep(AGAIN_MS * NS_PER_MS);
+    } else {
+        rc = journals_renew(disk, lost, why);
+    }
+    bool again = disk->space.journal_refused_at != 0;
+    if (rc != -ENOSPC && (rc || why != -ENOSPC))
+        return rc;
+    commit_note_no_space(disk);
+    return again ? task_sleep(NO_SPACE_MS * NS_PER_MS) : 0;
+}
+
 WAITS int journals_append(struct disk *disk, const struct batch *b, uint64_t seq)
 {
     uint32_t unwanted = journals_unwanted(disk);
 
-    if (unwanted || may_grow(disk) || may_spread(disk)) {
+    if (!disk->space.pack_refused && (unwanted || may_grow(disk) || may_spread(disk))) {
         int rc = journals_renew(disk, unwanted, 0);
 
-        if (rc)
+        if (rc && rc != -ENOSPC)
             return rc;
     }
     for (;;) {
-        uint32_t lost;
-        int      why, rc = append(disk, b, seq, &lost, &why);
+        uint32_t lost = disk->journals.lost;
+        int      why = -E_UNAVAILABLE, rc = disk->journals.must_renew ? -EAGAIN : append(disk, b, seq, &lost, &why);
 
         if (rc == 0 && (lost == 0 || (mutant(MUTANT_DISK_ACK_EARLY) && (lost & (lost - 1)) == 0))) {
             disk->journals.anew = false;
@@ -463,13 +493,7 @@ WAITS int journals_append(struct disk *disk, const struct batch *b, uint64_t seq
             return disk->failed;
         if (rc == -E_FENCED || rc == -ECANCELED)
             return rc;
-        if (rc == -E_OVERLOAD || rc == -ENOMEM) {   /* It wants what is packed already to be trimmed, or others to get on. */
-            rc = disk_pack(disk, true);
-            if (rc == 0)
-                rc = task_sleep(AGAIN_MS * NS_PER_MS);
-        } else {
-            rc = journals_renew(disk, lost, why);
-        }
+        rc = make_way(disk, rc, lost, why);
         if (rc)
             return rc;
     }

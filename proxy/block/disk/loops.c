@@ -50,6 +50,7 @@ static struct disk_limits limits_of(const struct disk_limits *given)
         .delta_bytes = given->delta_bytes ? given->delta_bytes : DELTA_BYTES,
         .fresh_blocks = given->fresh_blocks ? given->fresh_blocks : FRESH_BLOCKS,
         .dead_blocks = given->dead_blocks ? given->dead_blocks : DEAD_BLOCKS,
+        .scan_bytes = given->scan_bytes ? given->scan_bytes : SCAN_BYTES,
         .settle_ms = given->settle_ms ? given->settle_ms : SETTLE_MS,
         .nodes_bytes = given->nodes_bytes ? given->nodes_bytes : budget_share(BUDGET_DISK_MAPS),
         .table_page_bytes = given->table_page_bytes ? given->table_page_bytes : TABLE_PAGE_BYTES,
@@ -64,6 +65,7 @@ static void free_one(struct disk_service *s)
         return;
     needs_cache_free(s->needs);
     free(s->forwards);
+    bundle_cache_free(s->bundles);
     nodes_free(s->nodes);
     block_cache_free(s->cache);
     buf_unref(s->zeros);
@@ -120,6 +122,7 @@ static struct disk_service *new_all(const struct disk_service_options *given, ui
     first->cache_room = options.cache_bytes;
     first->cache_share = options.cache_bytes > share ? options.cache_bytes : share;
     first->home[0] = first;
+    first->bundles_allowed = !given->await_upgrade;
     for (uint32_t i = 0; i < given->loop_count; i++) {
         options.env = given->loops[i].env;
         options.rpc = given->loops[i].rpc;

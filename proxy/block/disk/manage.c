@@ -15,7 +15,7 @@ enum { SNAPSHOT_TRIES = 3, RECLAIM_PROBE_MS = 10 * 1000 };
 static struct disk *find_open(struct disk_service *s, const struct disk_id *id)
 {
     for (struct disk *d = s->disks; d; d = d->next) {
-        if (memcmp(d->id.bytes, id->bytes, DISK_ID_BYTES) != 0 || d->read_only || d->failed)
+        if (memcmp(d->id.bytes, id->bytes, DISK_ID_BYTES) != 0 || d->read_only || d->background || d->failed)
             continue;
         if (d->state == DISK_OPEN)
             return d;
@@ -65,9 +65,24 @@ WAITS static int answer(struct disk *disk, struct ask *ask, int64_t deadline, st
         return flatten(disk, deadline, err);
     case RS__DISK_ASK__WHAT__MIGRATE:
         return migrate_step(disk, ask, deadline, err);
+    case RS__DISK_ASK__WHAT__QUIESCE:
+        return disk_quiesce(disk, err);
     default:
         return error_set(err, -ENOSYS, "this version does not know that call");
     }
+}
+
+WAITS static int answer_if_open(struct disk_service *s, const struct disk_id *id, struct ask *ask, int64_t deadline, struct error *err)
+{
+    if (ask->what == RS__DISK_ASK__WHAT__PRESENT && disk_find_local(s, id, NULL))
+        return 0;
+    struct disk *disk = find_open(s, id);
+    if (!disk)
+        return error_set(err, -ENOENT, "the disk is not open here");
+    disk->handles++;
+    int rc = answer(disk, ask, deadline, err);
+    disk_close(disk);
+    return rc;
 }
 
 /* --- From another one. -ENOENT: it is not open here. --- */
@@ -79,7 +94,6 @@ WAITS static int handle_here(struct disk_service *s, const struct disk_id *id, c
     Rs__DiskTold        *told = arena_new(&reply->arena, Rs__DiskTold);
     struct ask           ask = { .what = q->what, .size = q->size, .hold = q->hold, .moment = q->moment,
                                  .policy = (uint16_t)q->policy, .compress = q->compress, .leaf = q->leaf };
-    struct disk         *disk;
     int                  rc;
 
     if (!told)
@@ -91,12 +105,7 @@ WAITS static int handle_here(struct disk_service *s, const struct disk_id *id, c
         reply->head = &told->base;
         return shared_answer(s, id, request, reply, err);
     }
-    disk = find_open(s, id);
-    if (!disk)
-        return error_set(err, -ENOENT, "the disk is not open here");
-    disk->handles++;
-    rc = answer(disk, &ask, request->deadline, err);
-    disk_close(disk);
+    rc = answer_if_open(s, id, &ask, request->deadline, err);
     rs__disk_told__init(told);
     told->hold = ask.hold;
     told->leaf = ask.leaf;
@@ -186,6 +195,20 @@ WAITS static int ask_node(struct disk_service *s, uint32_t node, const struct di
 }
 
 /* --- Whoever it is. --- */
+
+WAITS int disk_ask_owner(struct disk_service *s, const struct disk_id *id, uint32_t owner, Rs__DiskAsk__What what, struct error *err)
+{
+    struct disk_service *home = disk_service_for(s, id);
+    struct ask           ask = { .what = what };
+    struct task_visit    visit;
+
+    if (owner != s->env->node_id)
+        return ask_node(s, owner, id, &ask, disk_call_deadline(s), err);
+    task_visit(&visit, home->env);
+    int rc = answer_if_open(home, id, &ask, disk_call_deadline(home), err);
+    task_visit_end(&visit);
+    return rc;
+}
 
 /* A handle, or NULL. */
 WAITS static struct disk *find_local(struct disk_service *s, const struct disk_id *id, int64_t deadline)

@@ -176,12 +176,15 @@ void reader_leave(struct disk *disk, uint32_t phase)
 
 WAITS int readers_wait(struct disk *disk)
 {
-    uint32_t before = disk->phase;
-    int      rc = 0;
+    int rc = credit_take(&disk->readers_lock, 1, TASK_FOREVER);
 
+    if (rc)
+        return rc;
+    uint32_t before = disk->phase;
     disk->phase = !before;
     while (disk->readers[before] > 0 && rc == 0)
         rc = waitq_wait(&disk->readers_q, TASK_FOREVER);
+    credit_give(&disk->readers_lock, 1);
     return rc;
 }
 

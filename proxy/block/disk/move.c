@@ -1,4 +1,4 @@
-/* proxy/block/disk/move.c - blocks that are given another place: what the cleaner, flattening and migration do.
+/* proxy/block/disk/move.c - blocks that are given another place: what defragmenting, flattening and migration do.
  *
  * They are copied into a new segment first. Whether a block is still where it was copied from is decided when the batch with its
  * new place is the next to be committed: then nothing else is on its way, and what changed since is in the map's changes. So no
@@ -12,7 +12,7 @@
 COUNTER(disk_blocks_moved, "Blocks that were copied into other segments.");
 COUNTER(disk_blocks_not_moved, "Of these, blocks that were written meanwhile.");
 
-enum { FETCH_PIECES = 64, BATCH_MOVES = 2000 /* Their records fit a batch. */ };
+enum { FETCH_PIECES = 64, BATCH_MOVES = 2000 /* Their records fit a batch. */, SEARCH_LEAVES = 256 /* Then checkpoints get their turn. */ };
 
 struct moving {
     struct disk         *disk;
@@ -90,7 +90,7 @@ static void put_records(struct text *to, const struct moving *m, const struct mo
     }
 }
 
-/* The segment, with an index of its own, so that it can be cleaned one day. */
+/* The segment, with an index of its own, by which earlier releases clean it. */
 WAITS static int store(struct moving *m, struct error *err)
 {
     struct passage  index;
@@ -196,7 +196,14 @@ WAITS static int blocks_move(struct disk *disk, struct move *moves, uint32_t cou
         rc = store(&m, err);
     chunks_free(m.chunk);
     credit_give(&disk->service->moving, count * BLOCK_BYTES);
-    return rc ? rc : commit(&m, err);
+    if (rc)
+        return rc;
+    disk->moving_segment = m.about.number;
+    disk->usage.changed += count;
+    rc = commit(&m, err);
+    if (disk->space.abandoned == 0)
+        disk->moving_segment = 0;
+    return rc;
 }
 
 int moves_add(struct moves *m, uint64_t block, uint64_t place, uint32_t sum)
@@ -233,8 +240,9 @@ WAITS int moves_make(struct disk *disk, struct moves *m, struct error *err)
 
 /* --- Rewriting a whole disk. --- */
 
-WAITS static int find_unwanted(struct disk *disk, segment_test unwanted, uint64_t leaf, struct moves *m, struct error *err)
+WAITS static int find_unwanted(struct disk *disk, uint64_t leaf, struct moves *m, struct error *err)
 {
+    segment_test unwanted = m->unwanted;
     uint64_t places[WINDOW_BLOCKS], ref;
     uint32_t sums[WINDOW_BLOCKS];
     int      rc = map_ref(disk, leaf, true, &ref, err);
@@ -254,26 +262,37 @@ WAITS static int find_unwanted(struct disk *disk, segment_test unwanted, uint64_
     return rc;
 }
 
-WAITS int moves_rewrite(struct disk *disk, segment_test unwanted, uint64_t *io_leaf, uint64_t leaves, struct error *err)
+WAITS static int search_and_move(struct disk *disk, leaf_search find, struct moves *m, uint64_t *io_leaf, uint64_t leaves, struct error *err)
 {
-    struct moves m = { 0 };
-    int          rc = disk_room(disk, ROOM_CHANGES, err);
+    int rc = disk->space.abandoned ? space_refuse(err) : disk_room(disk, ROOM_CHANGES, err);
 
     if (rc == 0)
         rc = credit_take(&disk->checkpoint_lock, 1, TASK_FOREVER);
     if (rc)
         return rc;
-    for (; *io_leaf < leaves && m.count + NODE_SPOTS <= MOVES_MAX && rc == 0; ++*io_leaf) {
+    uint32_t phase = reader_enter(disk);   /* The cleaner keeps what is found until it is copied. */
+    for (uint32_t looked = 0; *io_leaf < leaves && m->count + NODE_SPOTS <= MOVES_MAX && looked < SEARCH_LEAVES && rc == 0; ++*io_leaf, looked++) {
         uint64_t hole = map_hole(&disk->map, *io_leaf * NODE_SPOTS);
 
         if (hole)
             *io_leaf += hole / NODE_SPOTS - 1;
         else
-            rc = find_unwanted(disk, unwanted, *io_leaf, &m, err);
+            rc = find(disk, *io_leaf, m, err);
     }
     if (rc == 0)
-        rc = moves_make(disk, &m, err);
-    free(m.move);
+        rc = moves_make(disk, m, err);
+    reader_leave(disk, phase);
+    free(m->move);
     credit_give(&disk->checkpoint_lock, 1);
     return rc;
+}
+
+WAITS int moves_from_leaves(struct disk *disk, leaf_search find, uint64_t *io_leaf, uint64_t leaves, struct error *err)
+{
+    return search_and_move(disk, find, &(struct moves) { 0 }, io_leaf, leaves, err);
+}
+
+WAITS int moves_rewrite(struct disk *disk, segment_test unwanted, uint64_t *io_leaf, uint64_t leaves, struct error *err)
+{
+    return search_and_move(disk, find_unwanted, &(struct moves) { .unwanted = unwanted }, io_leaf, leaves, err);
 }

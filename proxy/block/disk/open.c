@@ -253,6 +253,7 @@ static int replay(void *ctx, uint64_t seq, struct slice bytes)
     text_done(&records);
     if (rc == 0) {
         disk->seq = seq;
+        disk->usage.unordered += about.blocks;
         counter_inc(disk_batches_replayed);
     }
     return rc;
@@ -298,6 +299,8 @@ struct take {
     uint32_t        node;
     struct journals journals;       /* For a disk that has none. */
     bool            recovers;
+    bool            background;     /* Then only in ... */
+    uint64_t        epoch;          /* ... this epoch. */
 };
 
 static int take_over(void *ctx, bool exists, struct head *head, struct error *err)
@@ -306,8 +309,10 @@ static int take_over(void *ctx, bool exists, struct head *head, struct error *er
 
     if (!exists || head->dying || head->forming)
         return error_set(err, -ENOENT, "there is no such disk");
+    if (t->background && head->epoch != t->epoch)
+        return error_set(err, -EBUSY, "the disk is in use");
     head->epoch += !mutant(MUTANT_DISK_UNFENCED);
-    head->owner = t->node;
+    head->owner = t->background ? 0 : t->node;
     t->recovers = head->journals > 0;
     /* The last writer may have begun groups that only his journals know, or nobody: their numbers are not given again. */
     head->next_group += GROUPS_AHEAD_MAX;
@@ -345,7 +350,9 @@ WAITS static int start_writing(struct disk *disk, bool recovers, struct error *e
         return rc;
     if (lost || (disk->journals.anew && disk->marks > 0)) {
         rc = journals_renew(disk, lost, -E_UNAVAILABLE);
-        if (rc)
+        disk->journals.must_renew = rc == -ENOSPC;   /* It can be read and cleaned meanwhile. */
+        disk->journals.lost = lost;
+        if (rc && rc != -ENOSPC)
             return error_set(err, rc, "the disk's journals can't go on: %s", error_text(rc));
     }
     return 0;
@@ -354,7 +361,7 @@ WAITS static int start_writing(struct disk *disk, bool recovers, struct error *e
 WAITS static int start_writer(struct disk *disk, int64_t deadline, struct error *err)
 {
     struct disk_service *s = disk->service;
-    struct take          take = { .node = s->env->node_id };
+    struct take          take = { .node = s->env->node_id, .background = disk->background, .epoch = disk->head.epoch };
     int64_t              begun = env_now(s->env);
     char                 name[2 * DISK_ID_BYTES + 1];
     int                  rc;
@@ -368,8 +375,11 @@ WAITS static int start_writer(struct disk *disk, int64_t deadline, struct error 
     if (rc)
         return rc;
     disk->next_group = disk->head.next_group;
+    disk->usage = disk->head.usage;
+    /* A writer that died leaves blocks and names that it has not counted. */
+    disk->usage.releases -= take.recovers && disk->usage.releases == disk->head.releases;
     rc = start_writing(disk, take.recovers, err);
-    if (rc == 0) {
+    if (rc == 0 && !disk->background) {
         counter_inc(disk_opens);
         log_info("disk.open", "disk=%s epoch=%llu recovered=%d ms=%lld", disk_name(&disk->id, name),
                  (unsigned long long)disk->head.epoch, take.recovers, (long long)((env_now(s->env) - begun) / NS_PER_MS));

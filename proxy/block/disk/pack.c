@@ -124,6 +124,8 @@ WAITS static int draft_store(struct disk *disk, struct draft *draft)
     about = (struct segment_about) { .number = draft->number, .blocks = draft->index.blocks, .packed = draft->index.packed,
                                      .k = draft->index.k };
     if (!draft->written) {
+        /* The reserve is the cleaner's. But once that has freed all it can, journals that wait for this must take discards again. */
+        about.use_reserve = disk->pack_now && disk->space.pack_refused && !disk->cleaning && !clean_due(disk);
         rc = segment_store_chunks(disk, &about, chunks_of(draft), NULL);
         if (rc == 0)
             rc = table_add_segment(&disk->table, &about, draft->index.seq, SEGMENT_INDEXED);
@@ -177,6 +179,12 @@ WAITS void pack_task(void *arg)
         holds_look(disk);
         if (draft) {
             rc = draft_store(disk, draft);
+            disk->space.pack_refused = rc == -ENOSPC;
+            if (rc == -ENOSPC) {
+                clean_if_due(disk);
+                disk->space.refusals++;
+                waitq_wake_all(&disk->packed_q);
+            }
             if (rc == -E_FENCED || rc == -ECANCELED)
                 disk_fail(disk, rc, "a segment can't be stored");
             else if (rc) {
@@ -196,10 +204,12 @@ WAITS void pack_task(void *arg)
 
 WAITS int disk_pack(struct disk *disk, bool now)
 {
-    uint64_t target = disk->seq;
+    uint64_t target = disk->seq, refusals = disk->space.refusals;
     int      rc = 0;
 
     while (rc == 0 && !disk->failed && disk->head.view.seq < target) {
+        if (disk->space.refusals > refusals + 1)   /* The second try may have used the reserve. */
+            return -ENOSPC;
         if (!disk->draft_last || disk->draft_last->stored)
             if (!draft_room(disk, 0, 0))   /* To carry the index. */
                 return -ENOMEM;

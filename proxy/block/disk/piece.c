@@ -60,6 +60,15 @@ WAITS static int fetch_again(struct disk *disk, struct piece *p, struct error *e
     return 0;
 }
 
+/* Does the piece follow the one before it on the same device? Holes of the disk may lie between them. */
+static bool continues(const struct piece *pieces, uint32_t i)
+{
+    const struct piece *p = &pieces[i], *before = i ? p - 1 : NULL;
+
+    return before && !before->packed && before->block + before->blocks == p->block && memcmp(before->blob.id, p->blob.id, BLOB_ID_BYTES) == 0 &&
+           blob_fetch_room(&p->blob, before->block * BLOCK_BYTES) >= (before->blocks + p->blocks) * BLOCK_BYTES;
+}
+
 /* Those that are not packed. '*ret_packed': how many are. */
 WAITS static int fetch_plain(struct disk *disk, struct piece *pieces, uint32_t count, uint32_t *ret_packed, struct error *err)
 {
@@ -69,24 +78,40 @@ WAITS static int fetch_plain(struct disk *disk, struct piece *pieces, uint32_t c
 
     if (!fetch)
         return error_set(err, -ENOMEM, "no memory for a read");
+    *ret_packed = 0;
     for (uint32_t i = 0; i < count; i++)
-        if (!pieces[i].packed)
+        if (pieces[i].packed)
+            ++*ret_packed;
+        else if (continues(pieces, i))
+            fetch[fetches - 1].size += pieces[i].blocks * BLOCK_BYTES;
+        else
             fetch[fetches++] = (struct blob_fetch) { .blob = pieces[i].blob, .offset = pieces[i].block * BLOCK_BYTES,
                                                      .size = pieces[i].blocks * BLOCK_BYTES };
     if (fetches)
         forward_fetch(disk, fetch, fetches, env_now(disk->service->env) + CALL_MS * NS_PER_MS);
-    *ret_packed = count - fetches;
-    fetches = 0;
-    for (uint32_t i = 0; i < count; i++) {
-        struct piece      *p = &pieces[i];
-        struct blob_fetch *f = p->packed ? NULL : &fetch[fetches++];
+    for (uint32_t i = 0, next = 0, at = 0; i < count; i++) {
+        struct piece *p = &pieces[i];
 
-        p->part = f && f->code == 0 ? f->part : (struct buf_part) { 0 };
-        if (p->part.buf && !piece_good(p, &p->part))
-            p->part.buf = buf_unref(p->part.buf);
-        if (f && !p->part.buf && rc == 0)
+        p->part = (struct buf_part) { 0 };
+        if (p->packed)
+            continue;
+        if (!continues(pieces, i)) {
+            next++;
+            at = 0;
+        }
+        const struct blob_fetch *f = &fetch[next - 1];
+        struct buf_part          part = { f->part.buf, f->part.offset + at, p->blocks * BLOCK_BYTES };
+        at += part.size;
+        if (f->code == 0 && piece_good(p, &part)) {
+            p->part = part;
+            buf_ref(part.buf);
+        } else if (rc == 0) {
             rc = fetch_again(disk, p, err);
+        }
     }
+    for (uint32_t i = 0; i < fetches; i++)
+        if (fetch[i].code == 0)
+            buf_unref(fetch[i].part.buf);
     if (fetch != few)
         free(fetch);
     return rc;

@@ -214,7 +214,7 @@ static bool changes_full(const struct disk *disk)
     return map->now.bytes > limit / HEAD_START_PART + limit * map->merged / map->frozen.count;
 }
 
-WAITS int disk_room(struct disk *disk, enum room room, struct error *err)
+WAITS int disk_room(struct disk *disk, enum memory room, struct error *err)
 {
     bool waited = false;
     int rc = 0;
@@ -231,10 +231,17 @@ WAITS int disk_room(struct disk *disk, enum room room, struct error *err)
         bool drafts = (room & ROOM_DRAFTS) && drafts_full(disk);
         if (!drafts && !((room & ROOM_CHANGES) && disk->checkpointing && changes_full(disk)))
             return 0;
+        if (disk->space.pack_refused || disk->space.journal_refused_at) {
+            if (room == ROOM_TO_DISCARD && disk->history.size <= HISTORY_BYTES_MAX / 2)
+                return 0;
+            if (space_waited_enough(disk))
+                return space_refuse(err);
+        }
         counter_add(disk_writes_waited, !waited && drafts);
         counter_add(disk_writes_paced, !waited && !drafts);
         waited = true;
-        rc = waitq_wait(&disk->packed_q, TASK_FOREVER);
+        rc = waitq_wait(&disk->packed_q, env_now(disk->service->env) + NS_PER_S);
+        rc = rc == -ETIMEDOUT ? 0 : rc;
     }
     if (disk->failed)
         rc = disk->failed;

@@ -44,9 +44,10 @@ enum {
     GROUP_ROW_BYTES = 19, SNAPSHOT_ROW_BYTES = 3 + DISK_ID_BYTES,
     SNAPSHOTS_MAX = 1024,                         /* Of a disk, ... */
     CHILDREN_MAX = 4096,                          /* ... and clones of a snapshot: rows of 16 and 64 KiB. */
-    CLEARED_MAX = 1024,                           /* Segments that are cleared between two checkpoints. */
-    DEAD_BLOCKS = 64 * 1024,                      /* 256 MiB: less dead space is not worth cleaning, nor is less than half of the live. */
-    SETTLED_DEAD_PART = 16,                       /* This fraction of that, and of the live, is the limit once writes have calmed down. */
+    DEAD_BLOCKS = 8 * 1024,                       /* 32 MiB of garbage are allowed beside the part that follows the data. */
+    SCAN_BYTES = 128 * 1024 * 1024,               /* Memory of one scan; a larger disk takes several. */
+    FULL_MS = 5 * 1000,                           /* A write waits so long for space. */
+    SHARE_WHOLE = 1024,
     SETTLE_MS = 10 * 1000,
     STREAMS_MAX = 8,                              /* Of a disk, that are noticed. */
     ROW_RING_MAX = 9                              /* Replicas of the widest index ring that is looked for. */
@@ -58,6 +59,12 @@ struct view {
     uint64_t       size;
     struct passage checkpoint, index;
     uint64_t       seq, next_group, stored_blocks;
+};
+/* In blocks; see DiskUsage in proto/disk.proto. */
+struct head_usage {
+    bool     measured;
+    uint64_t needed, snapshot, garbage, stubborn, changed, unordered, releases;
+    bool     rested;
 };
 struct head {
     uint64_t        epoch, change;
@@ -74,6 +81,9 @@ struct head {
     uint32_t        snapshot_count;
     uint64_t        rewrite_below;                /* See group_outdated(). */
     struct disk_wrapped_key key;
+    struct head_usage usage;
+    uint64_t        releases;                     /* One more whenever a snapshot or a clone may need less. */
+    bool            bundles;
 };
 
 /* --- The map: where each block is. --- */
@@ -109,6 +119,7 @@ struct batch {
     uint32_t         first, blocks;               /* In the draft. */
     struct text      records;
     bool             closed;                      /* Nothing is added any more. */
+    bool             abandoned;                   /* Its writers were told that there is no space. It may still be committed. */
     int              rc;
     uint32_t         refs;
     struct wait_group done;
@@ -127,6 +138,8 @@ struct journals {
     uint16_t device[LOG_COPIES];
     uint32_t count;
     bool     anew;                                /* The next batch begins them anew. */
+    bool     must_renew;                          /* The drives had no room for that when the disk was opened, ... */
+    uint32_t lost;                                /* ... and these were lost then. */
     int64_t  look;                                /* Not before then: whether there could be more of them. */
     int64_t  spread_look;                         /* Likewise: whether they are too close together. */
 };
@@ -142,6 +155,7 @@ struct span {
 struct hold {
     struct hold *next;
     uint64_t     token, draft;                    /* What is in later drafts comes after it. */
+    uint64_t     number;                          /* In the order in which they were begun. */
     int64_t      until;
     bool         released, ready;
     uint32_t     keepers;                         /* Calls to disk_keep(): the network may bring one twice. */
@@ -164,14 +178,44 @@ struct disk_watch {
     void              *ctx;
 };
 
-/* See settle.c. */
-struct settling {
-    uint64_t period_blocks, changed_blocks;       /* Written or zeroed by clients: in this period, and since it last settled. */
-    uint64_t dead_blocks;                         /* After the last round of cleaning. */
-    int64_t  next_at;                             /* The period's end. */
-    bool     active;
-    bool     only_cleaned;                        /* No client has written since the last round began. */
-    bool     inherited_checked;                   /* The garbage that it was opened with. */
+/* See clean.c. Counts are in blocks. */
+struct cleaner {
+    uint64_t period_blocks;                       /* Written or zeroed by clients in this period. */
+    int64_t  period_ends;
+    bool     resting;                             /* The last period was calm, and so is this one. */
+    bool     round_rests;                         /* That was so when this round began. */
+    bool     all_scanned;                         /* The round has no further scan to make. */
+    bool     looking;                             /* For deleted snapshots. */
+    bool     release_postponed;                   /* A checkpoint met a round. */
+    int64_t  looked_at, scan_began, progress_at, not_before, retry_ms;
+    int64_t  until;                               /* Of disk_maintain(); else 0. */
+    uint64_t changed_before;                      /* Of usage.changed, what the running scan accounts for. */
+    uint64_t freed;                               /* Since the disk was opened. */
+    int64_t  credit;                              /* What writers that are too far ahead may write. */
+    struct head_usage sum;                        /* Of this round's scans. */
+    struct waitq progress_q;
+    uint64_t defragment_leaf, unordered_before;
+};
+
+/* See space.c. */
+struct space {
+    bool     pack_refused;                        /* The last try to store a draft met full drives. */
+    uint64_t refusals;                            /* So many tries did. */
+    int64_t  journal_refused_at;                  /* Since then the first batch waits for space; 0: it does not. */
+    uint32_t direct_blocks;                       /* On their way into segments of their own. */
+    uint32_t abandoned;                           /* Batches. */
+    int64_t  full_since, full_seen_at;
+};
+
+/* Of the drives of one storage policy, in bytes of a disk. */
+struct room {
+    uint64_t writable;                            /* Until writes fail. */
+    uint64_t even;                                /* Until the fullest drive is full. */
+    uint32_t share;                               /* Of the usual garbage that disks may keep, in parts of SHARE_WHOLE. */
+};
+struct measured_room {
+    struct room room;
+    int64_t     until;
 };
 
 enum disk_state { DISK_OPENING, DISK_OPEN, DISK_CLOSING, DISK_CLOSED };
@@ -182,6 +226,9 @@ struct disk {
     struct disk_id       id, snapshot;
     bool                 of_snapshot, read_only;
     bool                 inspected;               /* See disk_inspect(). */
+    bool                 background;              /* See disk_open_background(). */
+    bool                 impatient;               /* Reads give up soon: what they look for may have been deleted. */
+    bool                 indexes_repaired;        /* See group_recover.c. */
     bool                 view_loaded;
     struct passage       unreadable;              /* Why it is not. */
     uint32_t             handles;
@@ -229,6 +276,7 @@ struct disk {
     struct waitq         pack_q, packed_q;
 
     struct hold         *holds;
+    uint64_t             holds_begun;
 
     bool                 freezing;                /* The map's changes are frozen when all up to this draft is in it. */
     uint64_t             freeze_draft;
@@ -236,10 +284,12 @@ struct disk {
     struct credit        checkpoint_lock;
     bool                 checkpointing;           /* By a task of its own. */
     bool                 cleaning;
-    struct settling      settling;
+    struct cleaner       cleaner;
+    struct credit        clean_lock;              /* Scanning and reclaiming exclude the release of segments. */
+    struct head_usage    usage;                   /* Each change of the head stores it. */
+    struct space         space;
+    uint64_t             moving_segment;          /* The last one that blocks were moved into, while batches may come to name it. */
     bool                 wanted;                  /* Somebody looked for it while it closes: it should hurry. */
-    uint64_t             cleared[CLEARED_MAX];    /* Segments that were cleared since the last checkpoint, ascending. */
-    uint32_t             cleared_count;
     struct pins         *pins;                    /* Segments that snapshots need, as far as they were looked at. */
     bool                 swept;                   /* Names that earlier writers have left are gone, ... */
     uint8_t              swept_to[GROUP_ROW_BYTES];   /* ... or those up to this row; zeros: none. */
@@ -250,6 +300,7 @@ struct disk {
     uint32_t             readers[2];              /* Of segments, by phase; see readers_wait(). */
     uint32_t             phase;
     struct waitq         readers_q;
+    struct credit        readers_lock;
     struct passage      *base;                    /* What the last checkpoint consists of, besides nodes. */
     uint32_t             bases;
 
@@ -297,6 +348,8 @@ struct disk_service {
     struct nodes               *nodes;
     struct needs_cache         *needs;            /* NULL until somebody asks. */
     struct forward_slot        *forwards;         /* Cache of forward.c; NULL until it is needed. */
+    struct bundle_cache        *bundles;          /* Likewise. */
+    struct measured_room        room[POLICIES_MAX];
     uint64_t                    own_tables_bytes;
     uint32_t                    own_disks;        /* As last counted. */
     uint32_t                    flight_wait_ms;   /* FLIGHT_WAIT_MS, but in tests. */
@@ -314,7 +367,11 @@ struct disk_service {
     _Atomic uint64_t            cache_room;       /* What the tables leave to the cache. */
     _Atomic uint64_t            tables_bytes;
     atomic_bool                 tables_over;      /* They do not fit. */
+    atomic_bool                 bundles_allowed;  /* Every node reads them. */
+    _Atomic int64_t             admitted_until[POLICIES_MAX];   /* See space.c. */
 };
+
+static inline int64_t disk_call_deadline(const struct disk_service *s) { return env_now(s->env) + CALL_MS * NS_PER_MS; }
 
 /* --- loops.c --- */
 /* Runs 'fn' on the loop of each service of the process, the first one last, until it fails. */
@@ -334,6 +391,16 @@ void disk_task_kept_ends(struct disk *disk);
  * further; its result is returned. */
 WAITS int disk_inspect(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int64_t deadline,
                        int (*look)(void *ctx, struct disk *view, int code), void *ctx);
+/* The same for one view of a disk with that head, without journals. 'look' is called only if the view was loaded. */
+WAITS int disk_inspect_view(struct disk_service *s, const struct disk_id *id, const struct head *head, const struct view *view,
+                            int (*look)(void *ctx, struct disk *view, struct error *err), void *ctx, struct error *err);
+/* As a writer whom the head does not name and whom nobody shares, so that it is in nobody's way. A deleted disk is opened without a view.
+ * -EBUSY: the disk is not in that epoch. */
+WAITS int disk_open_background(struct disk_service *s, const struct disk_id *id, uint64_t epoch, int64_t deadline, struct disk **ret_disk,
+                               struct error *err);
+
+/* --- bundle_cache.c --- */
+void bundle_cache_free(struct bundle_cache *cache);
 
 /* --- needs.c --- */
 void needs_cache_free(struct needs_cache *cache);
@@ -349,6 +416,7 @@ uint16_t disk_policy_current(const struct disk_service *s, uint16_t policy);   /
 int  disk_shard(struct disk_service *s, const struct disk_id *id, struct shard *ret_shard, struct error *err);
 void disk_shard_drop(struct shard *shard);
 void head_done(struct head *head);
+int  head_copy(const struct head *head, struct head *ret_copy);   /* -ENOMEM. */
 void *disk_unpack(const ProtobufCMessageDescriptor *type, ProtobufCBinaryData from, struct arena *arena);
 int  disk_pack_value(const ProtobufCMessage *message, struct arena *arena, Rs__RowValue **ret_value);
 int  view_in(const Rs__DiskView *message, struct view *ret_view);                 /* -E_CORRUPT. */
@@ -361,6 +429,7 @@ WAITS int disk_head_change(struct disk_service *s, const struct shard *shard, he
                       struct head *ret_head, struct error *err);
 /* By the writer: the head is still of his epoch, or -E_FENCED. Updates disk->head. */
 WAITS int own_head_update(struct disk *disk, head_change change, void *ctx, int64_t deadline, struct error *err);
+WAITS int own_head_refresh(struct disk *disk, struct error *err);   /* Changes nothing, and so settles changes of unknown outcome. */
 
 /* --- group.c: segments' blobs are named before there are any. --- */
 int       segment_begin(struct disk *disk, uint64_t *ret_number);     /* -ENOMEM, -E_OVERLOAD. */
@@ -369,6 +438,7 @@ struct slice group_row(const struct group_about *group, uint8_t out[GROUP_ROW_BY
 /* Names those segments (bits). What is not 'known' (may be NULL) is named with each k that it may come to have. */
 int       group_value(const struct group_about *group, const struct group *known, uint64_t segments, struct arena *arena,
                       Rs__RowValue **ret_value);
+uint64_t  group_row_segments(const Rs__RowValue *value, struct group_about *ret_about);   /* Bits of the segments that a group's row names. */
 void      namings_free(struct disk *disk);
 
 /* --- draft.c --- */
@@ -392,6 +462,7 @@ WAITS int     batch_wait(struct disk *disk, struct batch *batch, struct error *e
 int           disk_apply(struct disk *disk, struct slice records, uint64_t seq);
 int           history_add(struct disk *disk, struct slice records, uint64_t seq, uint64_t draft);
 void          disk_fail(struct disk *disk, int code, const char *why);
+void          commit_note_no_space(struct disk *disk);   /* The first batch can't be committed now. After FULL_MS, all writers are told. */
 WAITS void    commit_task(void *disk);
 
 /* --- journals.c --- */
@@ -402,7 +473,8 @@ WAITS int journals_open(struct disk *disk, const uint16_t *devices, uint32_t cou
  * before them, numbers go on behind all that there can be, so that nobody takes those for what follows. */
 #define SEQ_JUMP (DISK_UNTRIMMED_MAX / DISK_BATCH_COST)
 WAITS int journals_append(struct disk *disk, const struct batch *batch, uint64_t seq);
-WAITS int journals_renew(struct disk *disk, uint32_t lost, int why);   /* 'why': what the log says of the lost ones. 0: they are not lost. */
+/* 'why': what the log says of the lost ones. 0: they are not lost. -ENOSPC: the journals are as they were. */
+WAITS int journals_renew(struct disk *disk, uint32_t lost, int why);
 /* Bits of journals that are on devices which are to be empty, as long as there are as many others. */
 uint32_t  journals_unwanted(const struct disk *disk);
 uint32_t journals_min(const struct disk *disk);   /* The fewest journals with which it takes writes. */
@@ -441,13 +513,17 @@ struct move {
 struct moves {
     struct move *move;                            /* malloc()ed. */
     uint32_t     count, capacity;
+    bool       (*unwanted)(const struct disk *disk, uint64_t segment);   /* Of moves_rewrite(). */
 };
 enum { MOVES_MAX = DRAFT_BLOCKS };
 int       moves_add(struct moves *moves, uint64_t block, uint64_t place, uint32_t sum);   /* -ENOMEM. */
 /* Into new segments; those that were written meanwhile stay. The checkpoint lock is held. */
 WAITS int moves_make(struct disk *disk, struct moves *moves, struct error *err);
 
-/* Moves one new segment's worth of the blocks in segments that 'unwanted' picks, from leaf '*io_leaf' on. Takes the checkpoint lock. */
+/* Moves one new segment's worth of the blocks that 'find' adds, from leaf '*io_leaf' on. Takes the checkpoint lock. */
+typedef int (*leaf_search)(struct disk *disk, uint64_t leaf, struct moves *moves, struct error *err);
+WAITS int moves_from_leaves(struct disk *disk, leaf_search find, uint64_t *io_leaf, uint64_t leaves, struct error *err);
+/* The same for the blocks in segments that 'unwanted' picks. */
 typedef bool (*segment_test)(const struct disk *disk, uint64_t segment);
 WAITS int moves_rewrite(struct disk *disk, segment_test unwanted, uint64_t *io_leaf, uint64_t leaves, struct error *err);
 static inline uint64_t map_leaves(uint64_t size) { return (size + NODE_SPOTS * BLOCK_BYTES - 1) / (NODE_SPOTS * BLOCK_BYTES); }
@@ -472,11 +548,12 @@ void      ciphered_done(struct ciphered *data);
 /* --- flatten.c --- */
 WAITS int flatten(struct disk *disk, int64_t deadline, struct error *err);
 WAITS int parent_leave(struct disk *disk, struct error *err);   /* If it needs nothing of its parent. The lock is held. */
+WAITS int parent_may_need_less(struct disk *disk, struct error *err);   /* Has the parent scanned again, if the snapshot stays only for clones. */
 
 /* --- pack.c --- */
 int       indexes_add(struct disk *disk, const struct passage *index);
 /* Until all that was committed is in segments, and the head says so. 'now': also segments with blocks of batches that are still on
- * their way, as the one who carries them asks. */
+ * their way, as the one who carries them asks. -ENOSPC. */
 WAITS int disk_pack(struct disk *disk, bool now);
 WAITS void pack_task(void *disk);
 
@@ -496,6 +573,7 @@ void      scribe_done(struct scribe *w);
 /* --- checkpoint.c --- */
 WAITS int disk_checkpoint(struct disk *disk, struct error *err);
 bool      checkpoint_start(struct disk *disk);    /* In the background. False: one is under way, or none can be. */
+WAITS void release_if_postponed(struct disk *disk);   /* The clean lock is held. */
 bool      checkpoint_due(const struct disk *disk);
 void      checkpoint_if_due(struct disk *disk);
 
@@ -503,8 +581,8 @@ void      checkpoint_if_due(struct disk *disk);
 WAITS void leaves_prefetch(struct disk *disk, struct overlay *const *overlays, uint32_t count, const uint64_t *refs, const uint32_t *sums);
 
 /* --- pressure.c --- */
-enum room { ROOM_DRAFTS = 1, ROOM_CHANGES = 2 /* Not with the checkpoint lock. */, ROOM_ALL = 3 };
-WAITS int disk_room(struct disk *disk, enum room room, struct error *err);   /* Until enough is stored to take more. */
+enum memory { ROOM_DRAFTS = 1, ROOM_CHANGES = 2 /* Not with the checkpoint lock. */, ROOM_ALL = 3, ROOM_TO_DISCARD = 7 };
+WAITS int disk_room(struct disk *disk, enum memory room, struct error *err);   /* Until enough is stored to take more. -ENOSPC. */
 void      pressure_measure(struct disk_service *s);
 void      pressure_tables(struct disk_service *s);   /* A part of that: fits the read cache to the segment tables. */
 void      pressure_tick(struct disk *disk);       /* Every few seconds. */
@@ -512,19 +590,41 @@ uint64_t  pressure_changes_limit(const struct disk *disk);
 uint32_t  pressure_scribe_bytes(const struct disk_service *s);   /* Of a segment of the map that is begun now. */
 
 /* --- release.c --- */
-WAITS int disk_release_segments(struct disk *disk, struct error *err);   /* After a checkpoint; its lock is held. */
+WAITS int disk_release_segments(struct disk *disk, struct error *err);   /* After a checkpoint; its lock and the clean lock are held. */
+WAITS int group_drop_segments(struct disk *disk, const struct group *group, uint64_t segments, struct error *err);   /* Names, then blobs. */
 int       pins_add_view(struct disk *disk, const struct disk *view, const struct disk_id *snapshot);   /* -ENOMEM. */
 void      pins_free(struct disk *disk);
 void      pins_forget(struct disk *disk, const struct disk_id *snapshot);   /* It is made, perhaps anew. */
 uint64_t  pinned(const struct disk *disk, uint64_t group);    /* Bits of segments that snapshots need. */
 
 /* --- clean.c --- */
-void      clean_if_due(struct disk *disk);        /* After a checkpoint. */
-bool      clean_could_settle(const struct disk *disk);   /* May it have more garbage than a settled disk? */
+bool       clean_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage, bool resting);
+bool       clean_due(const struct disk *disk);    /* A round, or defragmenting. */
+WAITS int  clean_once(struct disk *disk, struct error *err);   /* -ECANCELED: interrupted. */
+void       clean_if_due(struct disk *disk);       /* In the background. */
+int64_t    clean_tick(struct disk *disk);         /* Returns when to call it again. */
+WAITS void clean_before_close(struct disk *disk);
+bool       clean_interrupted(const struct disk *disk);
+uint64_t   clean_target(const struct disk *disk, uint64_t needed);   /* Garbage that this round may leave. */
+bool       clean_has_freed_enough(const struct disk *disk);
+void       clean_note_scanned(struct disk *disk, bool all);
+void       clean_note_freed(struct disk *disk, uint64_t blocks);
+void       clean_note_change(struct disk *disk, uint64_t blocks, bool written);   /* By a client. */
+WAITS int  clean_throttle(struct disk *disk, uint32_t blocks);
 
-/* --- settle.c --- */
-int64_t    settle_if_due(struct disk *disk);      /* Returns when to call it again. */
-WAITS void settle_before_close(struct disk *disk);
+/* --- rewrite.c --- */
+bool      defragment_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage);
+WAITS int defragment(struct disk *disk, struct error *err);   /* Until it is done, or something else is more urgent. */
+WAITS int rewrite_sparse_segments(struct disk *disk, struct error *err);
+
+/* --- space.c --- */
+struct room space_room_of(struct disk_service *s, uint16_t policy);
+struct room space_room(const struct disk *disk);
+bool        space_is_tight(const struct disk *disk);
+WAITS int   space_admit(struct disk *disk, uint32_t blocks, struct error *err);   /* Before a client's write. -ENOSPC. */
+WAITS int   space_await_room(struct disk *disk, struct error *err);               /* A part of that. */
+bool        space_waited_enough(struct disk *disk);   /* Notes that there is no room now. */
+int         space_refuse(struct error *err);          /* -ENOSPC. */
 
 /* --- group_recover.c --- */
 WAITS int group_recover(struct disk *disk, const struct passage *index, struct error *err);   /* Adds the index's group to the table. */
@@ -532,7 +632,7 @@ WAITS int group_recover(struct disk *disk, const struct passage *index, struct e
 /* --- open.c --- */
 WAITS int view_load(struct disk *disk, const struct view *view, struct error *err);
 WAITS int index_find(struct disk *disk, uint64_t segment, struct passage *ret_index, struct error *err);
-WAITS int disk_start(struct disk *disk, int64_t deadline, struct error *err);
+WAITS int disk_start(struct disk *disk, int64_t deadline, struct error *err);   /* A background disk has its expected epoch in 'head'. */
 
 /* --- snapshot.c --- */
 int       disk_hold(struct disk *disk, uint64_t *ret_token);
@@ -546,6 +646,8 @@ bool      holds_need_segments(struct disk *disk);
 void      holds_look(struct disk *disk);          /* After each change of the head, before the next. */
 bool      holds_stop(struct disk *disk, const struct batch *batch, int64_t *ret_until);
 void      holds_free(struct disk *disk);
+/* Afterwards the reads that had begun have ended, and disk->head names every snapshot of an earlier moment. */
+WAITS int disk_quiesce(struct disk *disk, struct error *err);
 struct slice snapshot_row(const struct disk_id *snapshot, uint8_t out[SNAPSHOT_ROW_BYTES]);
 int       snapshot_at(const struct head *head, const struct disk_id *snapshot);   /* -1: it has none with that id. */
 
@@ -561,6 +663,15 @@ WAITS int snapshot_update(struct disk_service *s, const struct shard *shard, con
                           int64_t deadline, struct error *err);
 WAITS int snapshot_read(struct disk_service *s, const struct shard *shard, const struct disk_id *snapshot, int64_t deadline,
                         struct view *ret_view, uint64_t *ret_moment, struct error *err);   /* 'ret_moment' may be NULL. */
+struct snapshot_state {
+    struct view     view;
+    bool            dying;
+    struct disk_id *child;                        /* malloc()ed. */
+    uint32_t        children;
+};
+WAITS int snapshot_state_read(struct disk_service *s, const struct shard *shard, const struct disk_id *snapshot, int64_t deadline,
+                              struct snapshot_state *ret_state, struct error *err);
+WAITS int head_note_release(struct disk_service *s, const struct shard *shard, int64_t deadline, struct error *err);
 WAITS int child_add(struct disk_service *s, const struct disk_id *parent, const struct disk_id *snapshot, const struct disk_id *child,
                     int64_t deadline, struct error *err);
 WAITS int child_remove(struct disk_service *s, const struct disk_id *parent, const struct disk_id *snapshot, const struct disk_id *child,
@@ -586,6 +697,8 @@ WAITS int  disk_reach(struct disk_service *s, const struct disk_id *id, int64_t 
 WAITS int  found_ask(struct disk_service *s, const struct found *found, const struct disk_id *id, struct ask *ask, int64_t deadline,
                      struct error *err);
 WAITS void found_leave(struct found *found);
+/* The node that the head names, which may be this one. -ENOENT: it does not have the disk. */
+WAITS int  disk_ask_owner(struct disk_service *s, const struct disk_id *id, uint32_t owner, Rs__DiskAsk__What what, struct error *err);
 
 /* --- map.c --- */
 void      map_clear(struct map *map);
@@ -598,7 +711,7 @@ WAITS int map_ref(struct disk *disk, uint64_t number, bool leaf, uint64_t *ret_r
 /* Who looks up places and reads there does it between these two: what he finds stays until then. */
 uint32_t  reader_enter(struct disk *disk);
 void      reader_leave(struct disk *disk, uint32_t phase);
-WAITS int readers_wait(struct disk *disk);        /* For all that entered before. One caller at a time. */
+WAITS int readers_wait(struct disk *disk);        /* For all that entered before. */
 /* Places and sums of blocks. */
 WAITS int map_look(struct disk *disk, uint64_t first, uint32_t count, uint64_t *places, uint32_t *sums, struct error *err);
 
@@ -673,6 +786,7 @@ WAITS int blocks_read(struct disk *disk, uint64_t first, uint32_t count, enum ke
 struct cursor {                                   /* What comes, part by part. */
     const struct buf_part *part;
     uint32_t               at;                    /* In it. */
+    bool                   discards;              /* What is left of a block that is partly zeroed: it waits for no space. */
 };
 void      cursor_take(struct cursor *c, uint8_t *to, uint32_t size);
 WAITS int disk_write_stored(struct disk *disk, uint64_t offset, uint64_t size, const struct buf_part *parts, struct error *err);

@@ -11,7 +11,7 @@
 
 COUNTER(disk_segments_released, "Segments of virtual disks deleted because nothing needs them.");
 
-enum { DELETES_AT_ONCE = 16, ARENA_BYTES = 1024 * 1024, SWEEP_ROWS = 200 };
+enum { DELETES_AT_ONCE = 16, ARENA_BYTES = 2 * 1024 * 1024, SWEEP_ROWS = 200 };
 
 /* --- What snapshots need: their segments, group by group. --- */
 
@@ -207,23 +207,60 @@ WAITS static int delete_blobs(struct disk *disk, Rs__Extent *const *extents, siz
 
 /* --- Names. --- */
 
+struct unnaming {
+    const struct group *group;
+    uint64_t            keep;
+};
+
+/* Never names a segment again that the cleaner has dropped. */
+static int unname(void *ctx, const struct row_state *now, struct arena *arena, Rs__RowValue **ret_value, struct error *err)
+{
+    const struct unnaming *u = ctx;
+    struct group_about     about;
+    uint64_t               named = now->exists ? group_row_segments(now->value, &about) : 0;
+
+    (void)err;
+    return named & ~u->keep ? group_value(&u->group->about, u->group, named & u->keep, arena, ret_value) : -EALREADY;
+}
+
+WAITS static int keep_names(struct disk *disk, const struct group *g, uint64_t keep, struct arena *arena, struct error *err)
+{
+    uint8_t name[GROUP_ROW_BYTES];
+    int     rc = row_update(disk->service->o.rows, &disk->shard, group_row(&g->about, name), unname, &(struct unnaming) { g, keep },
+                            disk_call_deadline(disk->service), arena, NULL, NULL, err);
+
+    return rc == -EALREADY ? 0 : rc;
+}
+
+/* A checkpoint may still count blocks in them, so a name without its blob would be reported as lost. */
+WAITS int group_drop_segments(struct disk *disk, const struct group *g, uint64_t segments, struct error *err)
+{
+    Rs__RowValue *deleted;
+    struct arena  arena;
+
+    arena_init(&arena, ARENA_BYTES);
+    int rc = group_value(&g->about, g, segments, &arena, &deleted);
+    if (rc == 0)
+        rc = keep_names(disk, g, ~segments, &arena, err);
+    if (rc == 0)
+        rc = delete_blobs(disk, deleted->extents, deleted->n_extents, false);
+    arena_done(&arena);
+    return rc;
+}
+
 /* Deletes the blobs of some segments, then their names. */
 WAITS static int give_back(struct disk *disk, const struct group *g, uint64_t gone, uint64_t keep, struct error *err)
 {
-    Rs__RowValue *value, *deleted;
+    Rs__RowValue *deleted;
     struct arena  arena;
-    uint8_t       name[GROUP_ROW_BYTES];
     int           rc;
 
     arena_init(&arena, ARENA_BYTES);
-    rc = group_value(&g->about, g, gone, &arena, &deleted);
+    rc = group_value(&g->about, g, gone & ~g->dropped, &arena, &deleted);
     if (rc == 0)
         rc = delete_blobs(disk, deleted->extents, deleted->n_extents, false);
     if (rc == 0)
-        rc = group_value(&g->about, g, keep, &arena, &value);
-    if (rc == 0)
-        rc = row_write(disk->service->o.rows, &disk->shard, group_row(&g->about, name), value,
-                       env_now(disk->service->env) + CALL_MS * NS_PER_MS, NULL, NULL, err);
+        rc = keep_names(disk, g, keep, &arena, err);
     /* A mover that finished in between saw the name, and kept its copy. */
     if (rc == 0 && forward_possible(disk->service, g->about.policy))
         rc = delete_blobs(disk, deleted->extents, deleted->n_extents, true);
@@ -246,26 +283,10 @@ static uint64_t kept(const struct disk *disk, const struct group *g, uint64_t go
 
 /* --- Names that earlier writers have left: of segments that they did not come to use, or that only snapshots needed which are gone. --- */
 
-static uint64_t names_of(const Rs__RowValue *value, struct group_about *ret_about)
-{
-    struct bytes_reader reader;
-    struct record       r;
-    uint64_t            bits = 0;
-
-    bytes_reader_init(&reader, slice_of(value->meta.data, value->meta.len));
-    if (record_next(&reader, &r) != 1 || r.kind != RECORD_GROUP)
-        return 0;
-    *ret_about = r.group;
-    for (size_t i = 0; i < value->n_extents; i++)
-        if (value->extents[i]->blob.len == BLOB_ID_BYTES)
-            bits |= UINT64_C(1) << ((blob_id_time(value->extents[i]->blob.data) - blob_id_time(r.group.blob)) % GROUP_SEGMENTS);
-    return bits;
-}
-
 WAITS static int sweep_group(struct disk *disk, const Rs__RowValue *value, struct error *err)
 {
     struct group        unknown = { .about = { 0 } };
-    uint64_t            names = names_of(value, &unknown.about), keep, gone;
+    uint64_t            names = group_row_segments(value, &unknown.about), keep, gone;
     const struct group *g = names ? table_group(&disk->table, unknown.about.number) : NULL;
 
     if (!names || unknown.about.epoch >= disk->head.epoch)   /* Ours; or of one who has taken the disk over, which we do not know yet. */

@@ -2,8 +2,10 @@
 #include "proxy/block/disk/relocate.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 #include "base/counter.h"
+#include "proxy/block/disk/bundle.h"
 #include "proxy/block/disk/forward.h"
 
 COUNTER(disk_segments_relocated,
@@ -11,6 +13,7 @@ COUNTER(disk_segments_relocated,
 
 enum {
     DRAIN_DISKS_MAX = 4096, /* Of one call. */
+    BUNDLE_PAGE_ROWS = 16,
     LOOK_BYTES = 64 * 1024  /* The cost of a segment that needs no copy. */
 };
 
@@ -132,6 +135,8 @@ WAITS static int move(struct mover *m, const struct group_about *group, const st
         return rc;
     if (rc && at.policy != m->how->from->index)
         return 0; /* It waits for the removal of its own policy. */
+    if (at.policy == m->how->from->index && was_released(m, group, segment)) /* The cleaner has dropped it. */
+        return rc ? 0 : forward_erase(m->s, &m->shard, segment->id);
     if (at.policy == m->how->from->index) {
         rc = copy(m, segment, &at);
         *ret_copied = rc == 0;
@@ -165,6 +170,81 @@ WAITS static int visit(void *ctx, const struct group_about *group, const struct 
     return stop == 0 && rc == -ENOSPC ? rc : stop;
 }
 
+/* '*ret_bytes' is 0 if the row has no more bundles in the policy. */
+WAITS static int move_bundle(struct mover *m, const struct bundle_key *key, struct bundle_plan *plan, uint32_t *ret_bytes)
+{
+    struct bundles *row;
+    uint32_t at = 0;
+    int rc = bundles_read(m->s, &m->shard, key, disk_call_deadline(m->s), &row, m->err);
+
+    *ret_bytes = 0;
+    while (row && at < row->count && row->bundle[at].policy != m->how->from->index)
+        at++;
+    if (row && at < row->count) {
+        *ret_bytes = row->bundle[at].size;
+        *plan = (struct bundle_plan){.policy = m->how->from->index};
+        for (uint32_t slot = 0; slot < GROUP_SEGMENTS; slot++) {
+            if (!row->entry[slot].kept || row->entry[slot].bundle != at)
+                continue;
+            plan->segments |= UINT64_C(1) << slot;
+            plan->keep[slot] = row->entry[slot].kept;
+            plan->keep_bytes[slot] = row->entry[slot].kept_bytes;
+        }
+        rc = bundles_rewrite(m->s, &m->shard, key, plan, &row, m->err);
+    }
+    free(row);
+    return rc;
+}
+
+WAITS static int move_bundles_of(struct mover *m, struct slice name)
+{
+    struct bundle_plan *plan = malloc(sizeof *plan);
+    struct bundle_key key;
+    uint32_t bytes = 1;
+    int stop = plan ? 0 : -ENOMEM;
+
+    memcpy(key.name, name.data, sizeof key.name);
+    for (uint32_t i = 0; i <= GROUP_SEGMENTS && bytes && stop == 0; i++) {
+        int rc = m->s->stopping ? -ECANCELED : move_bundle(m, &key, plan, &bytes);
+
+        stop = m->how->visited(m->how->ctx, rc ? 0 : bytes, bytes + LOOK_BYTES);
+        if (rc == 0)
+            continue;
+        m->failure = rc;
+        if (stop == 0 && (rc == -ENOSPC || rc == -ECANCELED))
+            stop = rc;
+        break;
+    }
+    free(plan);
+    return stop;
+}
+
+WAITS static int move_bundles(struct mover *m)
+{
+    struct row_range range = {.prefix = BUNDLE_ROW_PREFIX, .uncounted = true, .limit = BUNDLE_PAGE_ROWS};
+    struct row_page page = {.more = true};
+    uint8_t after[BUNDLE_ROW_BYTES];
+    struct arena arena;
+    int rc = 0;
+
+    arena_init(&arena, 4 * ARENA_LIMIT_DEFAULT);
+    while (rc == 0 && page.more) {
+        arena_reset(&arena);
+        rc = row_list(m->s->o.rows, &m->shard, &range, disk_call_deadline(m->s), &arena, &page, m->err);
+        for (uint32_t i = 0; rc == 0 && i < page.count; i++) {
+            if (page.entries[i].name.size != sizeof after) {
+                rc = error_set(m->err, -E_CORRUPT, "a row of the disk has an impossible name");
+                break;
+            }
+            memcpy(after, page.entries[i].name.data, sizeof after);
+            range.after = slice_of(after, sizeof after);
+            rc = move_bundles_of(m, range.after);
+        }
+    }
+    arena_done(&arena);
+    return rc;
+}
+
 int disk_relocate(struct disk_service *s, const struct disk_id *id, const struct disk_relocation *how,
                   struct error *err)
 {
@@ -179,9 +259,14 @@ int disk_relocate(struct disk_service *s, const struct disk_id *id, const struct
     rc = disk_head_read(s, &m.shard, env_now(s->env) + CALL_MS * NS_PER_MS, &head, err);
     m.own_group = head.own_group;
     head_done(&head);
-    if (rc == 0)
+    bool exists = rc == 0;
+    if (exists)
         rc = needs_each(s, id, visit, &m);
-    else if (rc == -ENOENT)
+    if (rc == 0 || (exists && rc == -E_UNAVAILABLE)) {
+        int moved = move_bundles(&m);
+        rc = rc ? rc : moved;
+    }
+    if (!exists && rc == -ENOENT)
         rc = 0;
     disk_shard_drop(&m.shard);
     wait_group_done(&s->asked);

@@ -153,7 +153,7 @@ struct disk *disk_find_local(struct disk_service *s, const struct disk_id *id, c
     for (struct disk *d = s->disks; d; d = d->next)
         if (memcmp(d->id.bytes, id->bytes, DISK_ID_BYTES) == 0 && d->of_snapshot == (snapshot != NULL) &&
             (!snapshot || memcmp(d->snapshot.bytes, snapshot->bytes, DISK_ID_BYTES) == 0) &&
-            (snapshot || !d->read_only) && !d->failed && !d->inspected)
+            (snapshot || !d->read_only) && !d->failed && !d->inspected && !d->background)
             return d;
     return NULL;
 }
@@ -203,6 +203,8 @@ static int disk_new(struct disk_service *s, const struct disk_id *id, struct dis
     disk->notes.limit = BATCH_RECORD_BYTES;
     credit_init(&disk->head_lock, 1, UINT32_MAX);
     credit_init(&disk->checkpoint_lock, 1, UINT32_MAX);
+    credit_init(&disk->clean_lock, 1, UINT32_MAX);
+    credit_init(&disk->readers_lock, 1, UINT32_MAX);
     credit_init(&disk->confirm_lock, 1, UINT32_MAX);
     credit_init(&disk->inflight, DISK_INFLIGHT_MAX, UINT32_MAX);
     disk->next = s->disks;
@@ -246,6 +248,44 @@ WAITS int disk_look_at_epoch(struct disk *disk, int64_t deadline, struct error *
     return rc;
 }
 
+/* Frees a disk that did not start. */
+WAITS static int open_ends(struct disk *disk, int rc, struct disk **ret_disk)
+{
+    struct disk_service *s = disk->service;
+
+    if (rc) {
+        disk_fail(disk, rc == -E_FENCED ? rc : -ECANCELED, "it can't be opened");
+        stop_tasks(disk);
+        disk_free(disk);
+    } else {
+        disk->state = DISK_OPEN;
+        disk->size = disk->head.view.size;
+        disk->encrypted = disk->head.key.size > 0;
+        *ret_disk = disk;
+    }
+    waitq_wake_all(&s->state_q);
+    return rc;
+}
+
+WAITS int disk_open_background(struct disk_service *s, const struct disk_id *id, uint64_t epoch, int64_t deadline, struct disk **ret_disk,
+                               struct error *err)
+{
+    struct disk *disk;
+    int          rc = disk_new(s, id, &disk, err);
+
+    if (rc)
+        return rc;
+    disk->background = true;
+    rc = disk_head_read(s, &disk->shard, deadline, &disk->head, err);
+    if (rc == 0 && disk->head.epoch != epoch)
+        rc = error_set(err, -EBUSY, "the disk is in use");
+    disk->read_only = disk->head.dying;
+    disk->usage = disk->head.usage;
+    if (rc == 0 && !disk->head.dying)
+        rc = disk_start(disk, deadline, err);
+    return open_ends(disk, rc, ret_disk);
+}
+
 WAITS static int open_here(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags, int64_t deadline,
                            struct disk **ret_disk, struct error *err)
 {
@@ -277,19 +317,7 @@ WAITS static int open_here(struct disk_service *s, const struct disk_id *id, con
     disk->of_snapshot = snapshot != NULL;
     if (snapshot)
         disk->snapshot = *snapshot;
-    rc = disk_start(disk, deadline, err);
-    if (rc) {
-        disk_fail(disk, rc == -E_FENCED ? rc : -ECANCELED, "it can't be opened");
-        stop_tasks(disk);
-        disk_free(disk);
-    } else {
-        disk->state = DISK_OPEN;
-        disk->size = disk->head.view.size;
-        disk->encrypted = disk->head.key.size > 0;
-        *ret_disk = disk;
-    }
-    waitq_wake_all(&s->state_q);
-    return rc;
+    return open_ends(disk, disk_start(disk, deadline, err), ret_disk);
 }
 
 WAITS int disk_open(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags, int64_t deadline,
@@ -322,13 +350,32 @@ WAITS int disk_inspect(struct disk_service *s, const struct disk_id *id, const s
     return rc;
 }
 
+WAITS int disk_inspect_view(struct disk_service *s, const struct disk_id *id, const struct head *head, const struct view *view,
+                            int (*look)(void *ctx, struct disk *view, struct error *err), void *ctx, struct error *err)
+{
+    struct disk *disk;
+    int          rc = disk_new(s, id, &disk, err);
+
+    if (rc)
+        return rc;
+    disk->read_only = disk->inspected = disk->impatient = true;
+    disk->head = (struct head) { .view = *view, .own_group = head->own_group, .cloned = head->cloned, .parent = head->parent };
+    rc = view_load(disk, view, err);
+    if (rc == 0)
+        rc = look(ctx, disk, err);
+    stop_tasks(disk);
+    disk_free(disk);
+    return rc;
+}
+
+/* 'ctx': whether the journals hold nothing that is not in segments. */
 static int let_go(void *ctx, bool exists, struct head *head, struct error *err)
 {
-    (void)ctx;
     (void)exists;
     (void)err;
     head->owner = 0;
-    head->journals = 0;
+    if (*(const bool *)ctx)
+        head->journals = 0;
     return 0;
 }
 
@@ -340,21 +387,24 @@ WAITS static void finish(struct disk *disk)
     char            name[2 * DISK_ID_BYTES + 1];
     int             rc = 0;
 
-    settle_before_close(disk);
+    clean_before_close(disk);
     deadline = env_now(disk->service->env) + CLOSE_MS * NS_PER_MS;
     stop_background(disk);
     while (disk->batch_first && !disk->failed && rc == 0)   /* Notes, at the most: writers hold the disk. */
-        rc = waitq_wait(&disk->committed_q, deadline);
+        rc = disk->space.journal_refused_at ? -ENOSPC : waitq_wait(&disk->committed_q, deadline);
     if (rc == 0 && disk->indexes >= CLOSE_INDEXES_MAX)
         rc = disk_checkpoint(disk, NULL);   /* Of what was frozen: that may be older than the last write. */
-    if (rc == 0)
+    if (rc == 0 || (rc == -ENOSPC && !disk->batch_first))
         rc = disk_pack(disk, false);
     journals = disk->journals;
-    if (rc == 0)
-        rc = own_head_update(disk, let_go, NULL, deadline, NULL);
-    if (rc == 0)
+    bool packed = rc == 0;
+    if (packed || rc == -ENOSPC)   /* On full drives the journals keep the rest, until there is room. */
+        rc = own_head_update(disk, let_go, &packed, deadline, NULL);
+    if (!packed)
+        disk_fail(disk, -ECANCELED, "it is closed");
+    if (rc == 0 && packed)
         journals_drop(disk->service, &disk->id, &disk->shard, disk->head.epoch, journals.device, journals.count);
-    else if (rc != -E_FENCED && rc != -ECANCELED)
+    else if (rc && rc != -E_FENCED && rc != -ECANCELED)
         log_warn("disk.close_late", "disk=%s why=\"%s\"", disk_name(&disk->id, name), error_text(rc));
 }
 

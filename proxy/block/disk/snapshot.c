@@ -9,8 +9,9 @@
 #include <stdlib.h>
 
 #include "proxy/block/disk/private.h"
+#include "storage/device/mutant.h"
 
-enum { HOLD_MS = 3000, HOLD_KEPT_MS = 60 * 1000, SNAPSHOT_ARENA_BYTES = 256 * 1024 };
+enum { HOLD_MS = 3000, HOLD_KEPT_MS = 60 * 1000, QUIESCE_LOOK_MS = 20, SNAPSHOT_ARENA_BYTES = 256 * 1024 };
 
 /* --- Holds. --- */
 
@@ -102,6 +103,7 @@ int disk_hold(struct disk *disk, uint64_t *ret_token)
     h->draft = draft_border(disk);
     h->until = now + HOLD_MS * NS_PER_MS;
     h->token = *ret_token = env_random64(disk->service->env);
+    h->number = ++disk->holds_begun;
     h->next = disk->holds;
     disk->holds = h;
     holds_look(disk);
@@ -203,6 +205,8 @@ WAITS static int keep(struct disk *disk, struct hold *h, const struct disk_id *s
     while (rc == 0 && !h->ready) {
         waitq_wake_all(&disk->pack_q);
         rc = disk->failed ? disk->failed : waitq_wait(&disk->packed_q, deadline);
+        if (rc == 0 && !h->ready && disk->space.pack_refused && space_waited_enough(disk))
+            rc = -ENOSPC;
     }
     if (rc)
         error_set(err, rc, "the disk's changes are not in segments yet: %s", error_text(rc));
@@ -238,4 +242,23 @@ void holds_free(struct disk *disk)
 {
     while (disk->holds)
         drop(disk, disk->holds);
+}
+
+static bool held_up_to(struct disk *disk, uint64_t number)
+{
+    holds_need_segments(disk);
+    for (const struct hold *h = disk->holds; h; h = h->next)
+        if (h->number <= number)
+            return !mutant(MUTANT_DISK_SCAN_HOLDS);
+    return false;
+}
+
+WAITS int disk_quiesce(struct disk *disk, struct error *err)
+{
+    uint64_t begun = disk->holds_begun;
+    int      rc = readers_wait(disk);
+
+    while (rc == 0 && held_up_to(disk, begun))
+        rc = disk->stopping || disk->failed || disk->service->stopping ? -ECANCELED : task_sleep(QUIESCE_LOOK_MS * NS_PER_MS);
+    return rc ? error_set(err, rc, "%s", error_text(rc)) : own_head_refresh(disk, err);
 }

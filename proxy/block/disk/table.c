@@ -279,7 +279,9 @@ int table_blob(const struct table *t, const struct blob_directory *directory, ui
     const struct segment *s = g ? &g->segment[segment % GROUP_SEGMENTS] : NULL;
     int                   rc = s && s->state != SEGMENT_NONE ? blob_of(directory, g->about.policy, s->k, s->blocks, ret_blob) : -E_CORRUPT;
 
-    if (rc == 0)
-        group_blob(&g->about, segment, s->k, ret_blob->id);
-    return rc;
+    if (rc)
+        return rc;
+    group_blob(&g->about, segment, s->k, ret_blob->id);
+    ret_blob->segment = segment;
+    return 0;
 }

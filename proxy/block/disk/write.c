@@ -72,8 +72,10 @@ WAITS static int write_some(struct disk *disk, uint64_t first, uint32_t count, s
     uint8_t       sums[BATCH_BLOCKS * sizeof(uint32_t)];
     uint32_t      block;
     struct batch *b;
-    int           rc = disk_room(disk, ROOM_ALL, err);
+    int           rc = data->discards ? 0 : space_admit(disk, count, err);
 
+    if (rc == 0)
+        rc = disk_room(disk, ROOM_ALL, err);
     if (rc)
         return rc;
     b = batch_get(disk, count, count * sizeof(uint32_t) + RECORD_BYTES_MAX);
@@ -113,7 +115,7 @@ WAITS static int write_part(struct disk *disk, uint64_t block, uint32_t from, ui
 {
     struct buf     *whole = buf_new(BLOCK_BYTES);
     struct buf_part part = { whole, 0, BLOCK_BYTES }, *old;
-    struct cursor   cursor = { .part = &part };
+    struct cursor   cursor = { .part = &part, .discards = !data };
     struct arena    arena;
     uint32_t        count;
     int             rc;
@@ -156,9 +158,6 @@ WAITS static int change(struct disk *disk, uint64_t offset, uint64_t size, struc
     uint32_t    head = (uint32_t)(offset % BLOCK_BYTES), n;
     int         rc;
 
-    disk->settling.period_blocks += span.end - first;
-    disk->settling.changed_blocks += span.end - first;
-    disk->settling.only_cleaned = false;
     span.exclusive = head || end % BLOCK_BYTES;
     if (span.exclusive)
         counter_inc(disk_writes_partial);
@@ -172,6 +171,9 @@ WAITS static int change(struct disk *disk, uint64_t offset, uint64_t size, struc
     }
     if (disk->failed)   /* While it waited for its turn: reading what a newer writer has deleted would take READ_MS each time. */
         rc = error_set(err, disk->failed, "the disk is not usable any more: %s", error_text(disk->failed));
+    /* A part of a block must not be read while a write that was refused may still change it. */
+    if (rc == 0 && span.exclusive && disk->space.abandoned)
+        rc = space_await_room(disk, err);
     if (rc == 0 && head) {
         n = BLOCK_BYTES - head < size ? BLOCK_BYTES - head : (uint32_t)size;
         rc = write_part(disk, first++, head, n, data, err);
@@ -184,6 +186,8 @@ WAITS static int change(struct disk *disk, uint64_t offset, uint64_t size, struc
     }
     if (rc == 0 && size > 0)
         rc = write_part(disk, first, 0, (uint32_t)size, data, err);
+    if (rc == 0)   /* Afterwards, so that no scan counts on a change that it cannot see yet. */
+        clean_note_change(disk, span.end - span.first, data != NULL);
     span_leave(disk, &span);
     credit_give(&disk->inflight, 1);
     return rc;
@@ -251,7 +255,7 @@ WAITS int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *
 WAITS static int zero_some(struct disk *disk, uint64_t first, uint64_t count, uint64_t place, struct error *err)
 {
     struct batch *b;
-    int           rc = disk_room(disk, ROOM_ALL, err);
+    int           rc = disk_room(disk, ROOM_TO_DISCARD, err);
 
     if (rc)
         return rc;

@@ -10,6 +10,7 @@
 #include "proxy/block/disk/relocate.h"
 #include "storage/blob/blob_store.h"
 #include "tests/lib/disk_model.h"
+#include "proxy/block/disk/usage.h"
 
 /* --- The simplest. --- */
 
@@ -226,7 +227,7 @@ static void disk__what_was_overwritten_takes_no_space(void **state)
 static void cleaned(struct disk_cluster *f)
 {
     struct model m;
-    int64_t      cleared = counter_value("disk_segments_cleared"), moved = counter_value("disk_blocks_moved");
+    int64_t      cleared = counter_value("disk_segments_cleared"), moved = counter_value("disk_blocks_bundled");
 
     disk_service_free(f->service);
     f->limits = (struct disk_limits) { .draft_blocks = 256, .batch_blocks = 64, .dead_blocks = 512, .fresh_blocks = 1024, .direct_blocks = 100 };
@@ -248,7 +249,7 @@ static void cleaned(struct disk_cluster *f)
         model_end(&m);
     }
     assert_true(counter_value("disk_segments_cleared") > cleared + 20);
-    assert_true(counter_value("disk_blocks_moved") > moved + 100);
+    assert_true(counter_value("disk_blocks_bundled") > moved + 100);
 }
 
 static void disk__cleaning_moves_what_lives(void **state)
@@ -273,8 +274,14 @@ static void settled(struct disk_cluster *f)
             model_write(&m, at, MIB);
         for (int i = 0; i < 100; i++)
             model_write(&m, rng_below(&m.rng, 128) * 65536, 65536);
-        if (closes)
+        if (closes) {
+            struct disk_usage usage;
+
             disk_close(m.disk);
+            assert_int_equal(disk_usage(f->service, &m.id, f->soon, &usage, NULL), 0);
+            assert_true(usage.due);
+            assert_int_equal(disk_maintain(f->service, &m.id, usage.epoch, f->soon, NULL), 0);
+        }
         while (!closes && bytes_stored(f) > 3 * 11 * MIB && env_now(f->service->env) < f->soon)
             task_sleep(10 * NS_PER_MS);
         assert_in_range(bytes_stored(f), 3 * 7 * MIB, 3 * 11 * MIB);

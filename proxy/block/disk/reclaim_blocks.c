@@ -1,0 +1,316 @@
+/* proxy/block/disk/reclaim_blocks.c - frees what a scan found to be garbage, the cheapest first.
+ *
+ * A *victim* is a segment's own blob, or a bundle. The victims of one group are replaced together, by one bundle
+ * of their needed blocks. No step needs a checkpoint or the journals, so cleaning goes on when the drives are full. */
+#include <assert.h>
+#include <stdlib.h>
+
+#include "base/counter.h"
+#include "proxy/block/disk/scan.h"
+
+COUNTER(disk_segments_cleared, "Segments and bundles of virtual disks that the cleaner freed.");
+
+enum {
+    BUNDLE_ROOM_PART = 8, /* A bundle takes at most this fraction of the room, ... */
+    SMALLEST_PART = 16,   /* ... but shrinks no further than to this fraction of a draft. */
+    FREEING_MS = 400, /* Drives take up to this long to free what was deleted. */
+    PAUSE_MS_MAX = 200,
+    SMALL_PART = 8,          /* A bundle below this fraction of a full one joins the next of its group. */
+    FAILURES_MAX = 8
+};
+
+struct victim {
+    struct scan_group *group;
+    uint64_t segments; /* Bits. */
+    uint32_t stored, needed;
+    uint32_t order; /* Decides ties, so that a simulation repeats. */
+    bool chosen;
+};
+
+struct victims {
+    struct victim *victim; /* Those of a group are together. */
+    struct victim **cheapest;
+    uint32_t count;
+};
+
+/* --- What there is. --- */
+
+static const struct bundle_entry *entry_of(const struct scan_group *g, uint32_t slot)
+{
+    return g->bundles && g->bundles->entry[slot].kept ? &g->bundles->entry[slot] : NULL;
+}
+
+/* A deleted snapshot whose clones could not be asked names blocks that an earlier scan has dropped. */
+static void limit_to_kept(struct scan_segment *s, const struct bundle_entry *entry)
+{
+    for (uint32_t i = 0; s->needed && i < (s->blocks + 7U) / 8; i++)
+        s->needed[i] &= i < entry->kept_bytes ? entry->kept[i] : 0;
+}
+
+static void add_group(struct victims *v, struct scan_group *g)
+{
+    struct victim *bundle = &v->victim[v->count];
+
+    for (uint32_t i = 0; g->bundles && i < g->bundles->count; i++)
+        v->victim[v->count++] = (struct victim){.group = g, .stored = g->bundles->bundle[i].size / BLOCK_BYTES};
+    for (uint32_t slot = 0; slot < GROUP_SEGMENTS; slot++) {
+        const struct bundle_entry *entry = entry_of(g, slot);
+        struct scan_segment *s = &g->segment[slot];
+        uint64_t bit = UINT64_C(1) << slot;
+
+        if (entry) {
+            limit_to_kept(s, entry);
+            bundle[entry->bundle].segments |= bit;
+            bundle[entry->bundle].needed += scan_needed(s);
+        } else if (g->complete & bit) {
+            v->victim[v->count++] =
+                (struct victim){.group = g, .segments = bit, .stored = s->blocks, .needed = scan_needed(s)};
+        }
+    }
+}
+
+static int by_cost(const void *a, const void *b)
+{
+    const struct victim *x = *(struct victim *const *)a, *y = *(struct victim *const *)b;
+    uint64_t p = (uint64_t)x->needed * (y->stored + 1), q = (uint64_t)y->needed * (x->stored + 1);
+
+    if (p != q)
+        return p < q ? -1 : 1;
+    return (x->order > y->order) - (x->order < y->order);
+}
+
+static int victims_list(struct victims *v, const struct scan *scan)
+{
+    size_t most = 1;
+
+    for (uint32_t i = 0; i < scan->count; i++)
+        most += __builtin_popcountll(scan->group[i]->complete) + (scan->group[i]->bundles ? GROUP_SEGMENTS : 0);
+    *v = (struct victims){calloc(most, sizeof *v->victim), calloc(most, sizeof *v->cheapest), 0};
+    if (!v->victim || !v->cheapest)
+        return -ENOMEM;
+    for (uint32_t i = 0; i < scan->count; i++)
+        add_group(v, scan->group[i]);
+    assert(v->count < most);
+    for (uint32_t i = 0; i < v->count; i++) {
+        v->victim[i].order = i;
+        v->cheapest[i] = &v->victim[i];
+    }
+    qsort(v->cheapest, v->count, sizeof *v->cheapest, by_cost);
+    return 0;
+}
+
+static uint32_t garbage_of(const struct victim *v)
+{
+    return v->stored > v->needed ? v->stored - v->needed : 0;
+}
+
+static uint16_t policy_of(const struct scan_group *g)
+{
+    return g->named ? g->about.policy : g->bundles->bundle[0].policy;
+}
+
+/* Would its bundle, with the padding, be smaller? */
+static bool shrinks(const struct disk *disk, const struct victim *v)
+{
+    const struct blob_directory *directory = &disk->service->o.directory;
+    const struct policy *policy = policy_current(directory->policy(directory->ctx, policy_of(v->group)));
+
+    return policy && segment_round(v->needed, policy->k) < v->stored;
+}
+
+/* Returns the garbage that has to stay although it is above the target. */
+static uint64_t choose(const struct disk *disk, struct victims *v, uint64_t garbage, uint64_t target)
+{
+    bool tight = space_is_tight(disk);
+
+    for (uint32_t i = 0; i < v->count; i++) {
+        struct victim *next = v->cheapest[i];
+        bool wanted = garbage > target || (tight && next->needed <= next->stored / 2);
+
+        next->chosen = next->needed == 0 || (wanted && shrinks(disk, next));
+        if (next->chosen)
+            garbage -= garbage_of(next);
+    }
+    return garbage > target ? garbage : 0;
+}
+
+/* --- One step. --- */
+
+struct step {
+    struct scan_group *group;
+    struct bundle_plan plan;
+    uint64_t originals; /* Bits of the segments whose own blobs go. */
+    uint32_t victims, needed, freed;
+    bool changes_row;
+};
+
+static bool is_bundle(const struct victim *v)
+{
+    return v->segments == 0 || entry_of(v->group, (uint32_t)__builtin_ctzll(v->segments));
+}
+
+static int step_add(const struct disk *disk, struct step *step, struct victim *v)
+{
+    const struct scan_group *g = v->group;
+    int rc = 0;
+
+    step->plan.segments |= v->segments;
+    step->originals |= v->segments & g->named;
+    step->changes_row = step->changes_row || v->needed || is_bundle(v);
+    step->victims++;
+    step->needed += v->needed;
+    step->freed += garbage_of(v);
+    for (uint64_t left = v->segments; left && rc == 0; left &= left - 1) {
+        uint32_t slot = (uint32_t)__builtin_ctzll(left);
+        const struct bundle_entry *entry = entry_of(g, slot);
+        const struct scan_segment *s = &g->segment[slot];
+        uint16_t bytes = (uint16_t)((s->blocks + 7) / 8);
+
+        if (scan_needed(s) == 0)
+            continue;
+        step->plan.keep[slot] = s->needed;
+        step->plan.keep_bytes[slot] = entry && entry->kept_bytes < bytes ? entry->kept_bytes : bytes;
+        if (entry)
+            continue;
+        rc = blob_of(&disk->service->o.directory, g->about.policy, s->k, s->blocks, &step->plan.original[slot]);
+        group_blob(&g->about, slot, s->k, step->plan.original[slot].id);
+    }
+    *v = (struct victim){.group = v->group}; /* It is done with. */
+    return rc;
+}
+
+static bool joins(const struct step *step, const struct victim *v, uint32_t most, bool copies)
+{
+    if (!copies) /* What frees space without needing any goes first, and alone. */
+        return v->chosen && v->needed == 0;
+    if (step->needed + v->needed > most)
+        return false;
+    return v->chosen || (v->segments && is_bundle(v) && v->stored < most / SMALL_PART);
+}
+
+static int step_plan(const struct disk *disk, struct victims *v, struct victim *first, struct step *step)
+{
+    uint64_t room = space_room(disk).even / BLOCK_BYTES / BUNDLE_ROOM_PART;
+    uint32_t most = disk->service->o.limits.draft_blocks;
+    struct victim *at = first;
+    bool copies = first->needed > 0;
+
+    if (room < most)
+        most = room > most / SMALLEST_PART ? (uint32_t)room : most / SMALLEST_PART;
+    *step = (struct step){.group = first->group, .plan = {.policy = policy_of(first->group), .frees_space = true}};
+    int rc = step_add(disk, step, first);
+    while (at > v->victim && at[-1].group == step->group)
+        at--;
+    for (; at < v->victim + v->count && at->group == step->group && rc == 0; at++)
+        if (joins(step, at, most, copies))
+            rc = step_add(disk, step, at);
+    return rc;
+}
+
+WAITS static int drop_originals(struct disk *disk, struct scan_group *g, uint64_t segments, struct error *err)
+{
+    struct group known = {.about = g->about};
+
+    if (segments == 0)
+        return 0;
+    for (uint32_t slot = 0; slot < GROUP_SEGMENTS; slot++)
+        known.segment[slot].k = g->segment[slot].k;
+    return group_drop_segments(disk, &known, segments, err);
+}
+
+WAITS static int step_run(struct disk *disk, struct step *step, struct error *err)
+{
+    struct scan_group *g = step->group;
+    struct group *own = table_group(&disk->table, bundle_key_group(&g->key));
+    int rc = 0;
+
+    if (own && step->needed)
+        own->bundled = true;
+    if (step->changes_row)
+        rc = bundles_rewrite(disk->service, &disk->shard, &g->key, &step->plan, &g->bundles, err);
+    if (rc == 0)
+        rc = drop_originals(disk, g, step->originals, err);
+    if (rc)
+        return rc;
+    counter_add(disk_segments_cleared, step->victims);
+    clean_note_freed(disk, step->freed);
+    own = table_group(&disk->table, bundle_key_group(&g->key));
+    if (own && g->named && own->about.epoch == g->about.epoch)
+        own->dropped |= step->originals;
+
+    /* The copies made while the drives free their originals have to fit. */
+    int64_t pause_ms = (int64_t)step->needed * BLOCK_BYTES * FREEING_MS / (int64_t)(space_room(disk).even + 1);
+    return pause_ms ? task_sleep((pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX) * NS_PER_MS) : 0;
+}
+
+/* --- All of them. --- */
+
+/* A cleaner that was killed between two rows left blobs that a bundle has replaced. */
+WAITS static int drop_replaced(struct scan *scan, struct error *err)
+{
+    int rc = 0;
+
+    for (uint32_t i = 0; i < scan->count && rc == 0; i++) {
+        struct scan_group *g = scan->group[i];
+        uint64_t bundled = 0;
+
+        for (uint32_t slot = 0; slot < GROUP_SEGMENTS; slot++)
+            bundled |= (uint64_t)(entry_of(g, slot) != NULL) << slot;
+        rc = drop_originals(scan->disk, g, bundled & g->named, err);
+    }
+    return rc;
+}
+
+/* A step that fails is passed over, so that one unreadable segment does not keep all garbage. */
+WAITS static int run_steps(struct disk *disk, struct victims *v, struct error *err)
+{
+    struct step *step = malloc(sizeof *step);
+    uint32_t failures = 0;
+    int failure = 0;
+
+    if (!step)
+        return error_set(err, -ENOMEM, "no memory to clean a disk");
+    for (uint32_t i = 0; i < v->count && failures < FAILURES_MAX; i++) {
+        if (!v->cheapest[i]->chosen || (v->cheapest[i]->needed && clean_has_freed_enough(disk)))
+            continue;
+        int rc = clean_interrupted(disk) ? -ECANCELED : step_plan(disk, v, v->cheapest[i], step);
+        if (rc == 0)
+            rc = step_run(disk, step, err);
+        failures = rc ? failures + 1 : 0;
+        if (rc)
+            failure = rc;
+        if (rc == -ECANCELED || rc == -E_CONFLICT)
+            break;
+    }
+    free(step);
+    return failure;
+}
+
+int reclaim_blocks(struct scan *scan, struct head_usage *io_sum, struct error *err)
+{
+    struct disk *disk = scan->disk;
+    uint64_t needed = 0, garbage = 0;
+    struct victims v;
+    int rc = victims_list(&v, scan);
+
+    for (uint32_t i = 0; i < v.count; i++) {
+        needed += v.victim[i].needed;
+        garbage += garbage_of(&v.victim[i]);
+    }
+    if (rc == 0) {
+        /* Of several scans, only the last gets the garbage that is always allowed. */
+        uint64_t target = clean_target(disk, needed) - (scan->next_group ? clean_target(disk, 0) : 0);
+
+        io_sum->needed += needed;
+        io_sum->snapshot += needed > scan->own_blocks ? needed - scan->own_blocks : 0;
+        io_sum->garbage += garbage;
+        clean_note_scanned(disk, scan->next_group == 0);
+        io_sum->stubborn += choose(disk, &v, garbage, target);
+        rc = drop_replaced(scan, err);
+    }
+    if (rc == 0)
+        rc = run_steps(disk, &v, err);
+    free(v.victim);
+    free(v.cheapest);
+    return rc;
+}

@@ -1,0 +1,140 @@
+/* proxy/block/disk/rewrite.c - gives blocks new locations: to put them in order, or to clean without bundles.
+ *
+ * A moved block is no longer shared with snapshots, so neither is done to blocks that a snapshot or parent has. */
+#include <stdlib.h>
+
+#include "base/counter.h"
+#include "proxy/block/disk/private.h"
+
+COUNTER(disk_blocks_defragmented, "Blocks of resting virtual disks that were rewritten in their order.");
+
+enum {
+    RUNS_MAX = 10,       /* In one MiB. Erasure coding cuts a MiB into up to four more reads. */
+    UNORDERED_PART = 256, /* A pass is due after writes of this fraction of the data, ... */
+    UNORDERED_DEAD_PART = 32, /* ... and of the garbage that is always allowed. */
+    BYTES_PER_S = 32 * 1024 * 1024
+};
+
+/* --- Defragmenting. --- */
+
+bool defragment_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage)
+{
+    if (head->snapshot_count || head->dying || !usage->measured)
+        return false;
+    if (usage->unordered <= usage->needed / UNORDERED_PART ||
+        usage->unordered <= s->o.limits.dead_blocks / UNORDERED_DEAD_PART)
+        return false;
+    return space_room_of(s, head->policy).writable > 2 * (uint64_t)s->o.limits.draft_blocks * BLOCK_BYTES;
+}
+
+/* A block that is still in a draft is left to the next pass. */
+static bool is_own(const struct disk *disk, uint64_t place)
+{
+    return place_stored(place) && place_segment(place) / GROUP_SEGMENTS >= disk->head.own_group &&
+           !draft_find(disk, place_segment(place));
+}
+
+/* Blocks that follow each other in a segment are fetched together, also across holes of the disk. */
+static uint32_t count_runs(const struct disk *disk, const uint64_t *places)
+{
+    uint64_t expected = 0;
+    uint32_t runs = 0;
+
+    for (uint32_t i = 0; i < WINDOW_BLOCKS; i++) {
+        if (!is_own(disk, places[i]))
+            continue;
+        runs += places[i] != expected;
+        expected = places[i] + 1;
+    }
+    return runs;
+}
+
+WAITS static int find_scattered(struct disk *disk, uint64_t leaf, struct moves *m, struct error *err)
+{
+    uint64_t places[WINDOW_BLOCKS];
+    uint32_t sums[WINDOW_BLOCKS];
+    int rc = 0;
+
+    for (uint64_t at = leaf * NODE_SPOTS; at < (leaf + 1) * NODE_SPOTS && rc == 0; at += WINDOW_BLOCKS) {
+        rc = map_look(disk, at, WINDOW_BLOCKS, places, sums, err);
+        if (rc || count_runs(disk, places) <= RUNS_MAX)
+            continue;
+        for (uint32_t i = 0; i < WINDOW_BLOCKS && rc == 0; i++)
+            if (is_own(disk, places[i]))
+                rc = moves_add(m, at + i, places[i], sums[i]);
+    }
+    return rc;
+}
+
+static bool may_go_on(const struct disk *disk)
+{
+    return disk->cleaner.resting && !disk->holds && !clean_interrupted(disk) &&
+           defragment_wanted(disk->service, &disk->head, &disk->usage) &&
+           !clean_wanted(disk->service, &disk->head, &disk->usage, false);
+}
+
+int defragment(struct disk *disk, struct error *err)
+{
+    struct cleaner *c = &disk->cleaner;
+    uint64_t leaves = map_leaves(disk->head.view.size);
+
+    c->round_rests = true;
+    c->changed_before = disk->usage.changed;
+    if (c->defragment_leaf == 0) {
+        c->unordered_before = disk->usage.unordered;
+        int rc = disk_pack(disk, false);
+        if (rc)
+            return error_set(err, rc, "%s", error_text(rc));
+    }
+    while (c->defragment_leaf < leaves) {
+        uint64_t before = disk->usage.changed, leaf = c->defragment_leaf;
+        int rc = may_go_on(disk) ? moves_from_leaves(disk, find_scattered, &leaf, leaves, err) : -EAGAIN;
+
+        if (rc == -EAGAIN)
+            c->not_before = env_now(disk->service->env) + (disk->holds ? NS_PER_S : 0);
+        if (rc)
+            return rc == -EAGAIN ? 0 : rc;
+        uint64_t moved = disk->usage.changed - before;
+        c->defragment_leaf = leaf;
+        c->freed += moved > 0;
+        counter_add(disk_blocks_defragmented, moved);
+        rc = task_sleep((int64_t)((moved < MOVES_MAX ? moved : MOVES_MAX) * BLOCK_BYTES * NS_PER_S / BYTES_PER_S));
+        if (rc)
+            return rc;
+    }
+    c->defragment_leaf = 0;
+    disk->usage.unordered -= c->unordered_before;
+    return 0;
+}
+
+/* --- Cleaning while some node cannot read bundles. --- */
+
+static bool is_sparse(const struct disk *disk, uint64_t number)
+{
+    const struct segment *s = table_segment(&disk->table, number);
+    uint64_t group = number / GROUP_SEGMENTS;
+
+    if (!s || s->state != SEGMENT_SETTLED || group < disk->head.own_group)
+        return false;
+    if ((table_group(&disk->table, group)->base | pinned(disk, group)) >> number % GROUP_SEGMENTS & 1)
+        return false;
+    return segment_live(s, s->live) * 4 <= s->blocks * 3U;
+}
+
+int rewrite_sparse_segments(struct disk *disk, struct error *err)
+{
+    uint64_t leaf = 0, leaves = map_leaves(disk->head.view.size);
+    int rc = disk_checkpoint(disk, err); /* It counts the live blocks, and loads what snapshots need. */
+
+    while (rc == 0 && leaf < leaves) {
+        uint64_t before = disk->usage.changed;
+
+        rc = clean_interrupted(disk) ? -ECANCELED : moves_rewrite(disk, is_sparse, &leaf, leaves, err);
+        disk->cleaner.changed_before += disk->usage.changed - before;
+    }
+    if (rc == 0)
+        rc = disk_checkpoint(disk, err);
+    if (rc == 0)
+        disk->usage = (struct head_usage){.needed = disk->head.view.stored_blocks, .unordered = disk->usage.unordered};
+    return rc;
+}

@@ -1,0 +1,221 @@
+/* proxy/block/disk/space.c - how much room the drives have, and what writers do when it runs out.
+ *
+ * Writes are admitted at a rate that would use up the room in two seconds, so they slow down smoothly to the pace at
+ * which room is made, and stop before a drive is full. What is admitted stays in the journals until it can be
+ * packed. After FULL_MS without room, writes fail with ENOSPC; discards, reads and the cleaner go on. */
+#include "base/counter.h"
+#include "proxy/block/disk/private.h"
+#include "storage/device/mutant.h"
+
+COUNTER(disk_writes_slowed, "Writes to virtual disks that were delayed because the drives have little room.");
+COUNTER(disk_writes_no_space, "Writes to virtual disks that were refused because the drives are full.");
+
+enum {
+    MEASURE_MS = 50,
+    HORIZON_S = 2,  /* News of a drive's free space is up to this old. */
+    BURST_MS = 20,  /* Shorter delays add up first. */
+    DELAY_MS = 500, /* The longest for one request. */
+    GARBAGE_ROOM_TIMES = 10, /* With less room than this fraction of what is stored, disks keep less garbage, ... */
+    SHARE_MIN = SHARE_WHOLE / 32, /* ... down to this. */
+    UNEVEN_PART = 8,              /* One full drive makes the room count as no less than this fraction. */
+    DRAFT_ROOM_PART = 8,
+    SMALLEST_DRAFT_PART = 16,
+    SEARCH_STEPS = 16
+};
+#define ROOM_PLENTY (UINT64_C(1) << 50)
+
+/* --- Measuring. --- */
+
+struct drive_sums {
+    uint64_t room, total;
+    uint32_t drives;
+    double tightest; /* The smallest part of a drive that is room. */
+};
+
+/* Counts at most 'level' of each drive's room. False: a drive in service has not told. */
+static bool sum_room(const struct blob_directory *d, const struct ring *ring, uint64_t level, struct drive_sums *ret)
+{
+    *ret = (struct drive_sums){.tightest = 1};
+    for (uint32_t id = 0; id < ring_device_end(ring); id++) {
+        const struct ring_device *device = ring_device(ring, (uint16_t)id);
+        uint64_t room, total;
+
+        if (!device || device->weight <= 0)
+            continue;
+        if (!d->device_room(d->ctx, (uint16_t)id, &room, &total) || total == 0) {
+            if (d->device_up(d->ctx, (uint16_t)id))
+                return false;
+            ret->room += level < ROOM_PLENTY ? level : 0; /* An outage is no lack of space. */
+            continue;
+        }
+        ret->room += room < level ? room : level;
+        ret->total += total;
+        ret->drives++;
+        if ((double)room / (double)total < ret->tightest)
+            ret->tightest = (double)room / (double)total;
+    }
+    return ret->total > 0;
+}
+
+/* The most that each of so many fragments can take, when no drive gets two fragments of a blob. */
+static uint64_t fragment_room(const struct blob_directory *d, const struct ring *ring, uint32_t fragments,
+                              uint64_t all_room)
+{
+    uint64_t low = 0, high = all_room;
+    struct drive_sums sums;
+
+    for (int i = 0; i < SEARCH_STEPS && low < high; i++) {
+        uint64_t middle = i == 0 ? high / fragments : low + (high - low + 1) / 2;
+
+        if (sum_room(d, ring, middle, &sums) && sums.room >= middle * fragments)
+            low = middle;
+        else
+            high = middle - 1;
+    }
+    return low;
+}
+
+static uint64_t smallest_draft(const struct disk_service *s)
+{
+    return (uint64_t)s->o.limits.draft_blocks * BLOCK_BYTES / SMALLEST_DRAFT_PART;
+}
+
+static struct room measure(const struct disk_service *s, uint16_t index)
+{
+    const struct blob_directory *d = &s->o.directory;
+    const struct policy *policy = policy_current(d->policy(d->ctx, index));
+    const struct ring *ring = policy && d->device_room ? d->ring(d->ctx, policy->index) : NULL;
+    struct drive_sums sums;
+
+    if (!ring || !sum_room(d, ring, ROOM_PLENTY, &sums))
+        return (struct room){ROOM_PLENTY, ROOM_PLENTY, SHARE_WHOLE};
+
+    /* A replicated disk goes on with a majority of its copies. */
+    uint32_t fragments = policy_fragments(policy), fewest = policy->erasure ? fragments : fragments / 2 + 1;
+    double total = (double)sums.total, part = (double)sums.room / total / UNEVEN_PART;
+    if (part < sums.tightest)
+        part = sums.tightest;
+    /* Garbage must not take the room in which the cleaner works: one segment, and a step of a journal's growth. */
+    double draft = (double)s->o.limits.draft_blocks * BLOCK_BYTES;
+    double spare = part - (draft / policy->k + draft / 2) * sums.drives / total;
+    double share = spare > 0 ? SHARE_WHOLE * GARBAGE_ROOM_TIMES * spare / (1 - spare) : 0;
+    struct room result = {.writable = fragment_room(d, ring, fewest, sums.room) * policy->k,
+                          .even = (uint64_t)(part * total) / fragments * policy->k,
+                          .share = share < SHARE_WHOLE ? (uint32_t)share : SHARE_WHOLE};
+    if (result.writable < smallest_draft(s))
+        result.writable = 0;
+    if (result.share < SHARE_MIN || result.writable == 0)
+        result.share = SHARE_MIN;
+    return result;
+}
+
+struct room space_room_of(struct disk_service *s, uint16_t policy)
+{
+    struct measured_room *m = &s->room[policy % POLICIES_MAX];
+    int64_t now = env_now(s->env);
+
+    if (m->until <= now) {
+        m->room = measure(s, policy);
+        m->until = now + (m->room.share < SHARE_WHOLE ? MEASURE_MS : 5 * MEASURE_MS) * NS_PER_MS;
+    }
+    return m->room;
+}
+
+struct room space_room(const struct disk *disk)
+{
+    return space_room_of(disk->service, disk->head.policy);
+}
+
+bool space_is_tight(const struct disk *disk)
+{
+    return disk->space.pack_refused || disk->space.journal_refused_at || space_room(disk).share < SHARE_WHOLE / 4;
+}
+
+/* --- Admitting writes. --- */
+
+static uint64_t unstored_bytes(const struct disk *disk)
+{
+    uint64_t blocks = disk->space.direct_blocks;
+
+    for (const struct draft *draft = disk->draft_first; draft; draft = draft->next)
+        blocks += draft->written ? 0 : draft->blocks;
+    return blocks * BLOCK_BYTES;
+}
+
+static bool is_full(const struct disk *disk)
+{
+    return disk->space.pack_refused || disk->space.journal_refused_at || disk->space.abandoned ||
+           space_room(disk).writable <= unstored_bytes(disk);
+}
+
+int space_refuse(struct error *err)
+{
+    counter_inc(disk_writes_no_space);
+    return error_set(err, -ENOSPC, "the drives are full; delete or discard data, or add drives");
+}
+
+bool space_waited_enough(struct disk *disk)
+{
+    struct space *space = &disk->space;
+    int64_t now = env_now(disk->service->env);
+
+    if (now - space->full_seen_at > FULL_MS * NS_PER_MS || space->full_since == 0)
+        space->full_since = now;
+    space->full_seen_at = now;
+    return now - space->full_since >= FULL_MS * NS_PER_MS && !mutant(MUTANT_DISK_FULL_HANGS);
+}
+
+int space_await_room(struct disk *disk, struct error *err)
+{
+    while (is_full(disk)) {
+        draft_seal(disk);
+        (void)clean_tick(disk);
+        if (space_waited_enough(disk))
+            return space_refuse(err);
+        int rc = disk->failed ? disk->failed : task_sleep(MEASURE_MS * NS_PER_MS);
+        if (rc)
+            return error_set(err, rc, "the disk can't take more now: %s", error_text(rc));
+    }
+    disk->space.full_since = 0;
+    return 0;
+}
+
+/* All disks of the process share the rate. Returns how long the write has to wait. */
+static int64_t delay_for(struct disk *disk, uint64_t bytes, uint64_t room)
+{
+    _Atomic int64_t *clock = &disk->service->first->admitted_until[disk->head.policy % POLICIES_MAX];
+    int64_t now = env_now(disk->service->env), before = atomic_load(clock), begin, end;
+    int64_t cost = (int64_t)(bytes * HORIZON_S * NS_PER_S / (room + 1));
+
+    if (cost < (int64_t)bytes / 8) /* Above 8 GB a second. */
+        return 0;
+    do {
+        begin = before > now ? before : now;
+        end = begin + cost < now + DELAY_MS * NS_PER_MS ? begin + cost : now + DELAY_MS * NS_PER_MS;
+    } while (!atomic_compare_exchange_weak(clock, &before, end));
+    return begin - now - BURST_MS * NS_PER_MS;
+}
+
+int space_admit(struct disk *disk, uint32_t blocks, struct error *err)
+{
+    int rc = space_await_room(disk, err);
+
+    if (rc)
+        return rc;
+    struct room room = space_room(disk);
+    uint64_t draft_bytes = room.even / DRAFT_ROOM_PART, unstored = unstored_bytes(disk);
+    /* Small segments spread more evenly over nearly full drives, and keep the journals short. */
+    if (disk->draft_last && disk->draft_last->blocks * (uint64_t)BLOCK_BYTES > draft_bytes + smallest_draft(disk->service))
+        draft_seal(disk);
+    uint64_t left = room.even < room.writable ? room.even : room.writable;
+    int64_t delay = delay_for(disk, (uint64_t)blocks * BLOCK_BYTES, left > unstored ? left - unstored : 0);
+    if (delay > 0) {
+        counter_inc(disk_writes_slowed);
+        rc = task_sleep(delay);
+    }
+    if (rc == 0)
+        rc = clean_throttle(disk, blocks);
+    if (rc)
+        return error_set(err, rc, "the disk can't take more now: %s", error_text(rc));
+    return space_await_room(disk, err); /* Other writes may have taken it meanwhile. */
+}

@@ -1,0 +1,107 @@
+/* proxy/block/disk/usage.c - see usage.h. */
+#include "proxy/block/disk/usage.h"
+
+#include <assert.h>
+
+#include "base/counter.h"
+#include "proxy/block/disk/private.h"
+
+COUNTER(disk_maintenances, "Times that a virtual disk which nobody had open was recovered or cleaned.");
+
+enum { RECOVER_MS = 30 * 1000 };
+
+void disk_service_allow_bundles(struct disk_service *s)
+{
+    s->first->bundles_allowed = true;
+}
+
+static bool has_work(struct disk_service *s, const struct head *head)
+{
+    if (!s->first->bundles_allowed || head->forming || (head->dying && head->snapshot_count == 0))
+        return false;
+    if (head->journals == 0 && !passage_is(&head->view.index) && !passage_is(&head->view.checkpoint))
+        return head->usage.releases != head->releases; /* It was never written, or reverted to that. */
+    /* Journals that a full cluster could not pack wait for room, or for garbage to free. */
+    if (head->journals && (head->owner || space_room_of(s, head->policy).writable))
+        return true;
+    return clean_wanted(s, head, &head->usage, true) || defragment_wanted(s, head, &head->usage);
+}
+
+int disk_usage(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct disk_usage *ret_usage,
+               struct error *err)
+{
+    struct head head = {0};
+    struct shard shard;
+    int rc = disk_shard(s, id, &shard, err);
+
+    if (rc)
+        return rc;
+    rc = disk_head_read(s, &shard, deadline, &head, err);
+    if (rc == 0)
+        *ret_usage = (struct disk_usage){.needed_bytes = head.usage.needed * BLOCK_BYTES,
+                                         .snapshot_bytes = head.usage.snapshot * BLOCK_BYTES,
+                                         .reclaimable_bytes = head.usage.garbage * BLOCK_BYTES,
+                                         .policy = disk_policy_current(s, head.policy),
+                                         .epoch = head.epoch,
+                                         .owner = head.owner,
+                                         .due = has_work(s, &head),
+                                         .urgent = space_room_of(s, head.policy).share < SHARE_WHOLE};
+    head_done(&head);
+    disk_shard_drop(&shard);
+    return rc;
+}
+
+/* Only the owner's word that it no longer has the disk counts, never its silence. */
+WAITS static int check_abandoned(struct disk_service *s, const struct disk_id *id, uint64_t epoch,
+                                 struct error *err)
+{
+    struct disk_usage usage;
+    int rc = disk_usage(s, id, disk_call_deadline(s), &usage, err);
+
+    if (rc)
+        return rc;
+    if (usage.epoch == epoch &&
+        (usage.owner == 0 || disk_ask_owner(s, id, usage.owner, RS__DISK_ASK__WHAT__PRESENT, NULL) == -ENOENT))
+        return 0;
+    return error_set(err, -EBUSY, "the disk is in use");
+}
+
+WAITS static int maintain(struct disk_service *s, const struct disk_id *id, uint64_t epoch, int64_t until,
+                          struct error *err)
+{
+    struct disk *disk;
+    int rc = check_abandoned(s, id, epoch, err);
+
+    if (rc == 0)
+        rc = disk_open_background(s, id, epoch, env_now(s->env) + RECOVER_MS * NS_PER_MS, &disk, err);
+    if (rc)
+        return rc;
+    assert(disk->background && disk->service == s);
+    counter_inc(disk_maintenances);
+    disk->cleaner.resting = true;
+    disk->cleaner.until = until;
+    while (rc == 0 && clean_due(disk))
+        rc = clean_interrupted(disk) ? -ECANCELED : clean_once(disk, err);
+    if (disk->failed == -E_FENCED)
+        rc = error_set(err, -EBUSY, "the disk is in use");
+    else if (rc == -ECANCELED && !task_cancelled())
+        rc = error_set(err, -EAGAIN, "the disk is partly cleaned");
+    disk_close(disk);
+    return rc;
+}
+
+int disk_maintain(struct disk_service *s, const struct disk_id *id, uint64_t epoch, int64_t until,
+                  struct error *err)
+{
+    struct disk_service *home = disk_service_for(s, id);
+    struct task_visit visit;
+
+    if (s->stopping)
+        return error_set(err, -ECANCELED, "the node is stopping");
+    wait_group_add(&s->asked, 1); /* The services outlive this. */
+    task_visit(&visit, home->env);
+    int rc = maintain(home, id, epoch, until, err);
+    task_visit_end(&visit);
+    wait_group_done(&s->asked);
+    return rc;
+}

@@ -1,0 +1,32 @@
+/* proxy/block/disk/usage.h - the space that virtual disks take, and cleaning those that nobody has open. */
+#ifndef PROXY_BLOCK_DISK_USAGE_H
+#define PROXY_BLOCK_DISK_USAGE_H
+
+#include "proxy/block/disk/disk.h"
+
+/* Bytes of the disk's own segments, before copies or parity, as of the cleaner's last scan. */
+struct disk_usage {
+    uint64_t needed_bytes;      /* What the disk, a snapshot or a clone can read. */
+    uint64_t snapshot_bytes;    /* Of these, what the disk itself cannot. */
+    uint64_t reclaimable_bytes; /* What nobody can. */
+    uint16_t policy;
+    uint64_t epoch;
+    uint32_t owner; /* The node that opened it, unless it has closed it. */
+    bool due;       /* disk_maintain() has work, unless the owner still has the disk. */
+    bool urgent;    /* Its drives are nearly full. */
+};
+
+/* Also of a deleted disk that stays for its clones. */
+WAITS int disk_usage(struct disk_service *s, const struct disk_id *id, int64_t deadline,
+                     struct disk_usage *ret_usage, struct error *err);
+
+/* Recovers, cleans and defragments a disk that no process has open and that is still in that epoch. Whoever opens,
+ * reverts or deletes the disk meanwhile takes it over. After 'until' it stops as soon as it has made progress.
+ * -EBUSY: the disk is in use. -EAGAIN: work is left. */
+WAITS int disk_maintain(struct disk_service *s, const struct disk_id *id, uint64_t epoch, int64_t until,
+                        struct error *err);
+
+/* With the option 'await_upgrade': every node reads bundles from now on. Any loop. */
+void disk_service_allow_bundles(struct disk_service *s);
+
+#endif
