@@ -48,6 +48,7 @@ static const char *const marks[] = {
     "gc_groups_deleted", "sim_s3_recompleted", "sim_s3_aborted", "sim_s3_copied", "sim_s3_moved", "sim_s3_uploads_listed",
     "disk_recoveries", "disk_batches_replayed", "disk_journals_replaced", "disk_checkpoints", "disk_checkpoints_failed",
     "disk_segments_failed", "disk_segments_released", "disk_segments_cleared", "disk_blocks_not_moved", "disk_writes_waited",
+    "disk_bundles", "disk_maintenances", "disk_blocks_defragmented", "disk_writes_throttled", "disk_writes_slowed", "disk_writes_no_space",
     "disk_writes_paced", "disk_tables_appended", "disk_tables_trimmed",
     "disk_writes_partial", "disk_writes_direct", "disk_writes_direct_failed", "disk_snapshots_kept", "sim_disk_takeovers",
     "sim_disk_fenced", "sim_disk_stale", "sim_disk_snapshots", "sim_disk_clones", "sim_disk_reverts", "sim_disk_flattened",
@@ -111,6 +112,8 @@ static const struct {
     { "ballot-fenced", MUTANT_BALLOT_FENCED },
     { "future-wins", MUTANT_FUTURE_WINS },
     { "own-clock", MUTANT_OWN_CLOCK },
+    { "disk-pinned-stays", MUTANT_DISK_PINNED_STAYS }, { "disk-full-hangs", MUTANT_DISK_FULL_HANGS },
+    { "disk-scan-holds", MUTANT_DISK_SCAN_HOLDS }, { "disk-scan-clones", MUTANT_DISK_SCAN_CLONES },
     { "read-unpinned", MUTANT_READ_UNPINNED },
     { "outcome-no-lineage", MUTANT_OUTCOME_NO_LINEAGE },
 };

@@ -410,6 +410,13 @@ static void limits_shrink(struct cluster *cluster)
     l->table_page_bytes = 64u << l->map_blocks % 4;
     l->buffers_bytes = (uint64_t)l->pending_bytes >> l->indexes % 4;
     l->changes_bytes = (uint64_t)l->delta_bytes << l->dead_blocks % 4;
+    l->scan_bytes = 1024u << l->map_blocks % 12;
+    cluster->upgraded_at = l->map_blocks % 5 == 0 && !cluster->options.aged ? 10 * NS_PER_S : 0;
+    if (!cluster->options.aged)
+        return;
+    l->batch_blocks = 16;
+    l->draft_blocks = 64;
+    l->settle_ms = 60 * 1000;
 }
 
 void cluster_init(struct cluster *cluster, uint64_t seed, const struct cluster_options *options, bool verbose)

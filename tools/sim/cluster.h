@@ -71,6 +71,7 @@ struct life {
     struct row_rings       *rings;     /* NULL: the rings stay as they are. */
     struct row_mover       *mover;
     bool                    away[CLUSTER_NODES_MAX + 1];   /* By node: its device did not answer lately. */
+    uint64_t                free_bytes[CLUSTER_NODES_MAX + 1], total_bytes[CLUSTER_NODES_MAX + 1];   /* Likewise: what it said last. */
     uint32_t                ring[CLUSTER_POLICIES_MAX];    /* By policy: the newest that it knows; see tools/sim/motion.h. */
     bool                    up;        /* The device is open, clients may run here. */
     bool                    broken;    /* The device can't be opened. */
@@ -98,6 +99,7 @@ struct cluster_options {
     bool     cluster_time;            /* Nodes agree on a time, and rows expire in half an hour; else each believes its clock. */
     bool     objects;                 /* With blobs and the object service. */
     bool     disks;                   /* With virtual disks; needs 'objects'. */
+    bool     aged;                    /* Their limits suit a disk of some MiB that is never at rest. */
     uint64_t disk_bytes;
     bool     uneven;                  /* Until healing, drives are smaller, each of its own size and fill level. */
     bool     hosts;                   /* Drives are in three to five machines: tools/sim/hosts.h. */
@@ -136,6 +138,7 @@ struct cluster {
     uint64_t               whole[CLUSTER_NODES_MAX + 1];   /* By device: the epoch in which it said so last. */
     bool                   moving, moves_stop;
     bool                   several_loops;     /* Each life has two or three. */
+    int64_t                upgraded_at;       /* Until then, virtual disks write no bundles. */
     bool                   repair_paused;     /* In the lives that begin. */
     bool                   no_turns;          /* Writers of a row do not queue, so that they collide more often. */
     struct policy          policy[CLUSTER_POLICIES_MAX];

@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
+#include "tools/sim/disks_space.h"
 
 COUNTER(sim_disk_takeovers, "Simulator: virtual disks opened while another process may have had them.");
 COUNTER(sim_disk_fenced, "Simulator: requests to virtual disks refused because the disk was opened elsewhere.");
@@ -487,6 +488,8 @@ WAITS void disks_step(struct run *run, struct life *life, uint32_t client)
         jobs_step(run, life);
         return;
     }
+    if (rng_chance(run_rng(run), 1, 40))
+        (void)disks_space_maintain(run, life, &w->disk[rng_below(run_rng(run), w->disk_count)].id);
     n = choose_disk(run, life);
     if (n < 0) {
         run->steps_left++;               /* Nothing to do here: no step. */

@@ -19,7 +19,8 @@ WAITS void disks_step(struct run *run, struct life *life, uint32_t client);
 WAITS void disks_handover_step(struct run *run, struct life *life, uint32_t client);   /* Disks move often. */
 WAITS void disks_together_step(struct run *run, struct life *life, uint32_t client);   /* Each write follows one to another disk. */
 WAITS int  disks_verify(struct run *run, struct life *life, uint32_t disk);
-WAITS int  disks_leftovers(struct run *run, struct life *life);   /* Deletes all disks; rows and blobs that stay. */
+WAITS int  disks_excess(struct run *run, struct life *life);      /* Closes all disks; blocks that are stored beyond the bound at rest. */
+WAITS int  disks_leftovers(struct run *run, struct life *life);   /* Once there are none: deletes all disks; rows and blobs that stay. */
 void       disks_free(struct run *run);
 
 /* --- Between its files. --- */
@@ -107,6 +108,7 @@ struct disks {
     uint32_t         job_count;
     struct moment   *moments[STILLS_MAX];
     uint32_t         moment_count;
+    bool             within_bound;   /* Of space, at the end. */
     struct opening  *openings;
     struct content **contents;       /* To be freed. */
     uint32_t         content_count;

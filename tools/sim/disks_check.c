@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "tools/sim/disks_space.h"
 
 COUNTER(sim_disk_stills, "Simulator: virtual disks and snapshots opened to read only, and compared whole.");
 
@@ -167,12 +168,41 @@ WAITS static int rows_left(struct run *run, struct life *life)
     return left;
 }
 
+WAITS int disks_excess(struct run *run, struct life *life)
+{
+    struct disks     *w = disks_of(run);
+    struct space_user users[DISKS_MAX + STILLS_MAX];
+    uint32_t          count = 0;
+
+    disks_leave(run, true);
+    for (uint32_t i = w->disk_count; i-- > 0;) {   /* Clones first: their parents may need less then. */
+        (void)disks_space_maintain(run, life, &w->disk[i].id);
+        users[count++] = (struct space_user) { .disk = w->disk[i].id, .deleted = w->disk[i].there != THERE };
+    }
+    for (const struct sim_still *s = w->still; s < w->still + w->still_count; s++)
+        users[count++] = (struct space_user) { w->disk[s->disk].id, s->id, true, s->there != THERE };
+    return disks_space_excess(run, life, users, count, 120);
+}
+
+/* What the cleaner left must still be right. */
+WAITS static int bound_and_verify(struct run *run, struct life *life)
+{
+    int rc = disks_excess(run, life);
+
+    for (uint32_t i = 0; i < DISKS_MAX && rc == 0; i++)
+        rc = disks_verify(run, life, i);
+    disks_of(run)->within_bound = rc == 0;
+    return rc;
+}
+
 WAITS int disks_leftovers(struct run *run, struct life *life)
 {
     struct disks *w = disks_of(run);
     struct left   l = { .run = run };
-    int           rc;
+    int           rc = w->within_bound ? 0 : bound_and_verify(run, life);
 
+    if (rc)
+        return rc;
     disks_leave(run, true);
     for (uint32_t i = 0; i < w->disk_count; i++)
         if (w->disk[i].there == THERE)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/blob.pb-c.h"
+#include "proxy/block/disk/usage.h"
 
 enum { ASK_MS = 1000, ANSWER_MS = 2000 };
 
@@ -34,6 +35,10 @@ WAITS static bool answers(const struct watch *w)
     request->head = &head->base;
     if (rpc_call(w->life->rpc, w->node, METHOD_DEVICE_STATUS, 0, request, env_now(&w->life->env.env) + ANSWER_MS * NS_PER_MS, &reply, NULL) == 0)
         up = reply && reply->head && ((const Rs__DeviceStatusReply *)reply->head)->state == DEVICE_IN_SERVICE;
+    if (up) {
+        w->life->free_bytes[w->node] = ((const Rs__DeviceStatusReply *)reply->head)->free_bytes;
+        w->life->total_bytes[w->node] = ((const Rs__DeviceStatusReply *)reply->head)->total_bytes;
+    }
     rpc_message_unref(request);
     rpc_message_unref(reply);
     return up;
@@ -44,9 +49,11 @@ WAITS static void watch_task(void *arg)
     struct watch w = *(struct watch *)arg;
 
     free(arg);
-    do
+    do {
         w.life->away[w.node] = !answers(&w);
-    while (task_sleep(ASK_MS * NS_PER_MS) == 0);
+        if (w.life->disks && w.life->node->cluster->sim.now >= w.life->node->cluster->upgraded_at)
+            disk_service_allow_bundles(w.life->disks);
+    } while (task_sleep(ASK_MS * NS_PER_MS) == 0);
 }
 
 static void watch(struct life *life)
@@ -56,7 +63,7 @@ static void watch(struct life *life)
 
         assert(w);
         *w = (struct watch) { life, i };
-        if (i == life->node->id || env_spawn(&life->env.env, "watch", watch_task, w))
+        if (env_spawn(&life->env.env, "watch", watch_task, w))
             free(w);
     }
 }
@@ -75,7 +82,7 @@ WAITS void disks_start(struct life *life)
     options = (struct disk_service_options) {
         .env = &life->env.env, .rpc = life->rpc, .hlc = &life->hlc, .rows = life->rows, .blobs = life->blobs,
         .directory = life->directory, .index_ring = index_ring, .index_ring_ctx = life, .limits = cluster->disk_limits,
-        .loops = loops,
+        .loops = loops, .await_upgrade = cluster->sim.now < cluster->upgraded_at,
     };
     for (uint32_t i = 1; i < life->loops; i++)
         loops[options.loop_count++] = (struct disk_loop) { &life->env.env, life->loop[i].rpc, life->loop[i].rows, life->loop[i].blobs };

@@ -30,6 +30,16 @@ static bool directory_device_up(void *ctx, uint16_t device)
     return device != life->node->id ? !life->away[device] : life->device && life->device->state == DEVICE_IN_SERVICE;
 }
 
+/* Only virtual disks ask. */
+static bool directory_device_room(void *ctx, uint16_t device, uint64_t *ret_room, uint64_t *ret_total)
+{
+    struct life *life = ctx;
+
+    *ret_total = life->total_bytes[device];
+    *ret_room = device_room(life->free_bytes[device], life->node->cluster->options.disk_bytes / 64);
+    return *ret_total > 0 && directory_device_up(ctx, device);
+}
+
 static const struct ring *index_ring(void *ctx, uint8_t replicas)
 {
     struct life    *life = ctx;
@@ -48,7 +58,7 @@ void objects_start(struct life *life)
 {
     struct cluster               *cluster = life->node->cluster;
     struct blob_directory         directory = { .ctx = life, .policy = directory_policy, .ring = directory_ring,
-                                                .device_up = directory_device_up };
+                                                .device_up = directory_device_up, .device_room = directory_device_room };
     struct object_service_options options;
     struct error                  err;
 

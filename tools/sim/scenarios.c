@@ -5,6 +5,7 @@
 #include "tools/sim/disks.h"
 #include "tools/sim/disks_audit.h"
 #include "tools/sim/disks_removal.h"
+#include "tools/sim/disks_year.h"
 #include "tools/sim/garbage.h"
 #include "tools/sim/hosts.h"
 #include "tools/sim/motion.h"
@@ -429,7 +430,7 @@ const struct scenario scenarios[] = {
         .name = "disks-audit", .summary = "virtual disks whose writers are killed: the segments said to be needed are there, and suffice",
         .options = DISKS(6), .faults = FAULT_KILL | FAULT_POWER | FAULT_BLACKOUT | FAULT_PARTITION,
         .calm = 3, .keys = DISKS_MAX, .clients = 2, .steps = 150, .step = disks_step, .prepare = disks_prepare,
-        .verify = disks_audit_verify, .free_workload = disks_free,
+        .verify = disks_audit_verify, .orphans = disks_excess, .free_workload = disks_free,
     },
     {
         .name = "disks-handover", .summary = "virtual disks that move from node to node; the old one may not know and go on",
@@ -442,7 +443,7 @@ const struct scenario scenarios[] = {
         .name = "disks-cluster-time", .summary = "virtual disks; one clock is up to years off, or all jump: each disk opens on any node within 10 s",
         .options = DISKS_WITH(6, .cluster_time = true),
         .keys = DISKS_MAX, .clients = 1, .steps = 120, .think_ms = 1000, .step = clocks_disks_step, .prepare = disks_prepare,
-        .verify = disks_verify, .free_workload = disks_free,
+        .verify = disks_verify, .orphans = disks_excess, .free_workload = disks_free,
     },
     {
         .name = "disks-migrate", .summary = "as disks, while they change their storage policy and compression", .migrates = true,
@@ -492,6 +493,14 @@ const struct scenario scenarios[] = {
         .faults = FAULT_RING | FAULT_KILL | FAULT_POWER | FAULT_PARTITION,
         .calm = 2, .keys = 8, .clients = 1, .steps = 100, .think_ms = 1000, .step = objects_step, .prepare = objects_prepare,
         .verify = objects_verify, .orphans = objects_orphans, .unwhole = motion_unwhole, .free_workload = s3_workload_free,
+    },
+    {
+        .name = "disks-year", .summary = "a year of snapshots, clones and overwrites on drives that are 80% full, then full; kills, power cuts",
+        .options = { .nodes = 6, .row_replicas = 5, .objects = true, .disks = true, .aged = true, .disk_bytes = 48 * 1024 * 1024,
+                     .journal_segment_bytes = 256 * 1024, .journal_segments = 3, .volume_bytes = 8 * 1024 * 1024, .gc_ms = 250, .purge_ms = 20000 },
+        .faults = FAULT_KILL | FAULT_POWER, .script = disks_year_faults,
+        .keys = 1, .clients = 1, .steps = 365, .step = disks_year_step, .prepare = disks_year_prepare,
+        .verify = disks_year_verify, .orphans = disks_year_excess, .free_workload = disks_year_free,
     },
 };
 const uint32_t scenarios_count = sizeof scenarios / sizeof scenarios[0];
