@@ -6,12 +6,14 @@ from checker import Value
 from testkit.cloud import md5, until
 from testkit.load import content
 from testkit.nbd_client import Disk
-from traffic import CINDER, FAILURES, NBD, TIMEOUT_S
+from traffic import CINDER, FAILURES, NBD, TIMEOUT_S, Caller
 
 BLOCK = 4096
 BLOCKS = 4096
 LARGE = 256                                   # Blocks in a write that bypasses the journal.
 LENGTHS = {1: 12, 4: 6, 16: 4, 64: 2, LARGE: 2}   # Blocks -> weight.
+SNAPSHOTS_KEPT = 2
+SNAPSHOT_PAUSE_FACTOR = 20
 MOVE_EVERY = 60                               # Requests, on average.
 
 
@@ -66,7 +68,23 @@ class Volume:
         self.machine, self.disk, self.pinned = traffic.rack.machines[0], None, False
 
     def clients(self):
-        return [(self.step, 1)]
+        return [(self.step, 1), (self.snapshot_step, SNAPSHOT_PAUSE_FACTOR)]
+
+    def rotate_snapshots(self, machine):
+        """One step further. The snapshots pin all segments, so the cleaner has to write bundles."""
+        api = functools.partial(Caller(self.traffic, machine).api, CINDER)
+        listed = api((200,), 'GET', '/snapshots/detail?volume_id=' + self.id)[1]['snapshots']
+        if any(snapshot['status'] in ('creating', 'deleting') for snapshot in listed):
+            return
+        if len(listed) > SNAPSHOTS_KEPT:
+            api((202,), 'DELETE', '/snapshots/' + min(listed, key=lambda s: s['created_at'])['id'])
+        else:
+            api((202,), 'POST', '/snapshots', {'snapshot': {'volume_id': self.id, 'force': True}})
+
+    def snapshot_step(self, rng):
+        machine = rng.choice(self.traffic.sound())
+        if not self.pinned:
+            self.traffic.insist('volume snapshot', self.name, machine, lambda: self.rotate_snapshots(machine))
 
     def disconnect(self):
         if self.disk:

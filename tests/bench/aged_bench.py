@@ -1,0 +1,71 @@
+#!/usr/bin/env tests/python
+"""Random 64 KiB overwrites of an aged volume on three nodes that are 80% full, against those of a fresh volume.
+
+    DRIVE_MIB=1024 tests/bench/aged_bench.py [POLICY...]
+
+The drives are in memory, so that they can be small. The aged volume is overwritten five times, with a snapshot after each
+twentieth, of which two are kept; the last pass is measured. Prints one JSON line a policy."""
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+
+from testkit.cinder import Api
+from testkit.lab import Lab
+from testkit.nbd_client import Disk
+from testkit.small_drives import MIB, data_file_bytes, free_bytes, metrics
+
+RAW_PER_BYTE = {'replicated-3': 3, 'ec-4-2': 1.5}
+DRIVE_MIB, PASSES, PARTS, KEPT, FULL = int(os.environ.get('DRIVE_MIB', '1024')), 5, 20, 2, 0.8
+
+
+def fio(uri, size_mib, mib, pattern, block, seed=0):
+    """Returns the seconds that it took, and those of the longest write."""
+    out = subprocess.run(
+        ['fio', '--name=aged', '--ioengine=nbd', '--uri=' + uri, '--rw=' + pattern, '--bs=' + block, '--iodepth=8',
+         '--size=%dm' % size_mib, '--io_size=%dm' % mib, '--randseed=%d' % seed, '--norandommap', '--output-format=json'],
+        stdout=subprocess.PIPE, text=True, check=True).stdout
+    done = json.loads(out[out.index('{'):])['jobs'][0]['write']
+    return done['runtime'] / 1000, done['lat_ns']['max'] / 1e9
+
+
+def blocks_copied(machine):
+    return sum(map(int, re.findall(r'^ringstack_disk_blocks_(?:bundled|moved)_total (\d+)$', metrics(machine.base), re.M)))
+
+
+def measure(lab, policy):
+    machines = [lab.machine('node%d' % n, DRIVE_MIB, DRIVE_MIB) for n in range(3)]
+    lab.form(machines, '--policies', policy, roles='control storage proxy')
+    first, drives = machines[0], [drive for machine in machines for drive in machine.drives]
+    api = Api(first, password=lab.password)
+    capacity_mib = sum(map(free_bytes, drives)) / RAW_PER_BYTE[policy] / MIB
+    size_mib = int(FULL * capacity_mib / (1 + KEPT / PARTS))   # The snapshots' blocks count as needed too.
+    volume = api.volume(size=size_mib // 1024 + 1)['id']
+    uri = 'nbd+unix:///%s?socket=%s/nbd.sock' % (volume, first.data)
+    part_mib, kept, rounds = size_mib // PARTS, [], []
+    with Disk(first.base + 9, volume):   # The volume stays open between the runs of fio.
+        fresh_s, _ = fio(uri, size_mib, size_mib // 4, 'randwrite', '64k')
+        fio(uri, size_mib, size_mib, 'write', '1m')
+        for turn in range(PASSES * PARTS):
+            copied = blocks_copied(first)
+            began = time.monotonic()
+            _, longest = fio(uri, size_mib, part_mib, 'randwrite', '64k', turn + 1)
+            if len(kept) == KEPT:
+                api.delete('/snapshots/' + kept.pop(0))
+            kept.append(api.snapshot(volume, force=True)['id'])
+            rounds.append((time.monotonic() - began, longest, blocks_copied(first) - copied,
+                           sum(map(data_file_bytes, drives)) / RAW_PER_BYTE[policy] / MIB))
+    seconds, longest, copied, stored = zip(*rounds[-PARTS:])
+    fresh, aged = size_mib // 4 / fresh_s, PARTS * part_mib / sum(seconds)
+    return {'policy': policy, 'volume_mib': size_mib, 'fresh_mib_s': round(fresh, 1), 'aged_mib_s': round(aged, 1),
+            'ratio': round(aged / fresh, 2), 'longest_write_s': round(max(longest), 2),
+            'segment_bytes_per_byte': round(1 + sum(copied) * 4096 / MIB / (PARTS * part_mib), 2),
+            'stored_per_volume_byte': round(max(stored) / size_mib, 2),
+            'drive_was_full': any('event=device.full' in machine.log() for machine in machines)}
+
+
+for name in sys.argv[1:] or RAW_PER_BYTE:
+    with Lab() as running:
+        print(json.dumps(measure(running, name)), flush=True)
