@@ -19,7 +19,7 @@ GAUGE(disk_reclaimable_bytes, "Bytes that virtual disks store and nobody can rea
 
 enum {
     TICK_MS = 1000,
-    PASS_MS = 10 * 1000,  /* Between two passes, ... */
+    PASS_MS = 10 * 1000,   /* Between two passes, ... */
     URGENT_PASS_MS = 2000, /* ... and on nearly full drives. */
     REST_TIMES = 50,       /* A pass also rests so many times as long as it looked, ... */
     URGENT_REST_TIMES = 4,
@@ -125,7 +125,8 @@ WAITS static int64_t run_pass(struct disk_maintenance *m)
 
     /* A pass that met an outage was slow for another reason than its size. */
     int64_t looked_ms = pass.totals.known ? (env_now(cloud->env) - began - pass.working_ns) / NS_PER_MS : 0;
-    int64_t rest_ms = pass.urgent ? URGENT_PASS_MS + looked_ms * URGENT_REST_TIMES : PASS_MS + looked_ms * REST_TIMES;
+    int64_t rest_ms =
+        pass.urgent ? URGENT_PASS_MS + looked_ms * URGENT_REST_TIMES : PASS_MS + looked_ms * REST_TIMES;
     return (rest_ms < REST_MS_MAX ? rest_ms : REST_MS_MAX) * NS_PER_MS;
 }
 
@@ -174,14 +175,17 @@ void disk_maintenance_stop(struct cloud *cloud)
     free(m);
 }
 
-int disk_maintenance_report(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+int disk_maintenance_report(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                            struct error *err)
 {
-    struct disk_totals totals = cloud->disk_maintenance ? cloud->disk_maintenance->totals : (struct disk_totals){0};
+    struct disk_totals totals =
+        cloud->disk_maintenance ? cloud->disk_maintenance->totals : (struct disk_totals){0};
 
     (void)request;
-    *ret_answer = json_pack("{s:b, s:I, s:I, s:I}", "known", totals.known, "needed_bytes",
-                            (json_int_t)totals.needed_bytes, "snapshot_bytes", (json_int_t)totals.snapshot_bytes,
-                            "reclaimable_bytes", (json_int_t)totals.reclaimable_bytes);
+    *ret_answer =
+        json_pack("{s:b, s:I, s:I, s:I}", "known", totals.known, "needed_bytes",
+                  (json_int_t)totals.needed_bytes, "snapshot_bytes", (json_int_t)totals.snapshot_bytes,
+                  "reclaimable_bytes", (json_int_t)totals.reclaimable_bytes);
     return *ret_answer ? 0 : error_set(err, -ENOMEM, "no memory");
 }
 

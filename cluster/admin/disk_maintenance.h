@@ -25,6 +25,7 @@ WAITS void disk_maintenance_stop(struct cloud *cloud);
 /* On any node. */
 WAITS int disk_maintenance_totals(struct cloud *cloud, struct disk_totals *ret_totals, struct error *err);
 /* The call between nodes that answers it. */
-int disk_maintenance_report(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+int disk_maintenance_report(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                            struct error *err);
 
 #endif

@@ -285,13 +285,20 @@ WAITS static void read_config(struct page *page, struct batch *batch)
     batch->container = config && config->name.len ? config : NULL;
 }
 
+/* The cleaner deletes needed segments and bundles, once it has copied them and changed their row. */
+WAITS static bool cleaner_has_dropped(struct page *page, struct batch *batch, uint32_t row)
+{
+    return !disk_forwarded_segment(batch->name[row]) && is_outdated(page, batch, row);
+}
+
 /* One entry for all of its rows. */
-static int add_disk(struct page *page, const struct batch *batch)
+WAITS static int add_disk(struct page *page, struct batch *batch)
 {
     enum mend_fate worst = MEND_FATE_READABLE;
 
     for (uint32_t row = 0; row < batch->rows; row++)
-        worst = batch->fate[row] > worst ? batch->fate[row] : worst;
+        if (batch->fate[row] > worst && !cleaner_has_dropped(page, batch, row))
+            worst = batch->fate[row];
     if (worst != MEND_FATE_READABLE)
         return add_entry(page, batch, batch->name[0],
                          worst == MEND_FATE_UNAVAILABLE ? "unavailable" : "lost");

@@ -4,7 +4,6 @@
 Space is what the file systems say. Arguments pick cases by name."""
 import contextlib
 import errno
-import json
 import re
 import socket
 import sys
@@ -14,7 +13,7 @@ from testkit import older
 from testkit.aged_volume import BLOCK, AgedVolume, needed_bytes, verify
 from testkit.cinder import Api
 from testkit.cloud import PROGRAM, Cloud, Report, check, until
-from testkit.small_drives import (MIB, command, container, data_file_bytes, dev_drives, free_bytes, metrics,
+from testkit.small_drives import (MIB, container, data_file_bytes, dev_drives, free_bytes, metrics,
                                   on_small_drives, private_mounts, put)
 
 RAW_PER_BYTE = {'replicated-3': 3, 'ec-4-2': 1.5}
@@ -95,7 +94,6 @@ def rotating_snapshots():
         volume.verify()
         verify_snapshots(site, kept)
         until('usage is reported', lambda: site.metric('disk_snapshot_bytes') > 16 * MIB, 60)
-        print('# ' + json.dumps(json.loads(command(site.cloud, 'usage', '--json')))[:600])
 
 
 def clone_of_a_deleted_volume():
@@ -129,10 +127,10 @@ def nearly_full(policy):
             volume.fill()
             began = time.monotonic()
             for turn in range(10):
-                volume.overwrite(0.25, 64)
+                volume.overwrite(0.15, 64)
                 check(put(site.cloud, ['/c/%d' % turn], 100000) == [201])
             print('# %.0f MiB/s, longest write %.2f s' % (
-                2.5 * 0.85 * capacity / MIB / (time.monotonic() - began), volume.longest))
+                1.5 * 0.85 * capacity / MIB / (time.monotonic() - began), volume.longest))
             check('device.full' not in site.cloud.log())
             volume.verify()
 

@@ -68,7 +68,8 @@ static uint64_t tally_sum(struct tally *t)
 
 /* --- Needed. --- */
 
-static void add_blocks(struct tally *t, const struct disk *view, uint64_t segment, uint32_t first, uint32_t end)
+static void add_blocks(struct tally *t, const struct disk *view, uint64_t segment, uint32_t first,
+                       uint32_t end)
 {
     const struct group *group = table_group(&view->table, segment / GROUP_SEGMENTS);
 
@@ -78,7 +79,8 @@ static void add_blocks(struct tally *t, const struct disk *view, uint64_t segmen
     tally_add(t, group->about.blob, 0, UINT32_MAX, K_MAX - 1);
 }
 
-static void add_bytes(struct tally *t, const struct disk *view, uint64_t segment, uint32_t offset, uint32_t size)
+static void add_bytes(struct tally *t, const struct disk *view, uint64_t segment, uint32_t offset,
+                      uint32_t size)
 {
     add_blocks(t, view, segment, offset / BLOCK_BYTES, (offset + size + BLOCK_BYTES - 1) / BLOCK_BYTES);
     const struct group *group = table_group(&view->table, segment / GROUP_SEGMENTS);
@@ -151,7 +153,8 @@ WAITS static int add_drive(struct tally *t, const struct life *holder)
 
         rc = blob_store_survey(holder->device->blobs, from, HELD_PAGE, held, &count, &more);
         for (uint32_t i = 0; i < count && rc == 0; i++) {
-            uint32_t blocks = (uint32_t)(held[i].bytes / BLOCK_BYTES) - held[i].chunks; /* Without the headers. */
+            uint32_t blocks =
+                (uint32_t)(held[i].bytes / BLOCK_BYTES) - held[i].chunks; /* Without the headers. */
 
             memcpy(from, held[i].blob, sizeof from);
             tally_add(t, held[i].blob, 0, 0, blocks * (held[i].kind.erasure ? held[i].kind.k : 1));
@@ -171,7 +174,8 @@ int disks_space_excess(struct run *run, struct life *life, const struct space_us
         const struct space_user *u = &users[i];
 
         t.data = !u->deleted;
-        rc = disk_inspect(life->disks, &u->disk, u->is_snapshot ? &u->snapshot : NULL, disks_deadline(life), add_view, &t);
+        rc = disk_inspect(life->disks, &u->disk, u->is_snapshot ? &u->snapshot : NULL, disks_deadline(life),
+                          add_view, &t);
         rc = rc == -ENOENT && u->deleted ? 0 : rc;
         constant += u->is_snapshot ? 0 : run->cluster.disk_limits.dead_blocks;
     }
@@ -182,8 +186,9 @@ int disks_space_excess(struct run *run, struct life *life, const struct space_us
         rc = holder && holder->up ? add_drive(&t, holder) : -E_UNAVAILABLE;
     }
     uint64_t stored = tally_sum(&t);
-    sim_note(&run->cluster.sim, "  %llu blocks are stored, %llu needed and %llu allowed: %s", (unsigned long long)stored,
-             (unsigned long long)needed, (unsigned long long)allowed, error_name(rc));
+    sim_note(&run->cluster.sim, "  %llu blocks are stored, %llu needed and %llu allowed: %s",
+             (unsigned long long)stored, (unsigned long long)needed, (unsigned long long)allowed,
+             error_name(rc));
     if (rc)
         return rc;
     return stored > allowed ? (int)(stored - allowed) : 0;
@@ -198,7 +203,7 @@ int disks_space_maintain(struct run *run, struct life *life, const struct disk_i
     if (rc || !usage.due)
         return rc == -ENOENT ? 0 : rc;
     rc = disk_maintain(life->disks, id, usage.epoch, env_now(&life->env.env) + TURN_MS * NS_PER_MS, &err);
-    sim_note(&run->cluster.sim, "  node %u maintains disk %u: %s %s", life->node->id, get_u32be(id->bytes + 12),
-             error_name(rc), rc ? err.text : "");
+    sim_note(&run->cluster.sim, "  node %u maintains disk %u: %s %s", life->node->id,
+             get_u32be(id->bytes + 12), error_name(rc), rc ? err.text : "");
     return rc;
 }

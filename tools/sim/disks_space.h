@@ -16,8 +16,8 @@ struct space_user {
 
 /* Blocks that are stored beyond that percentage of the needed ones and the constant; negative: it can't be told
  * now. */
-WAITS int disks_space_excess(struct run *run, struct life *life, const struct space_user *users, uint32_t count,
-                             uint32_t percent);
+WAITS int disks_space_excess(struct run *run, struct life *life, const struct space_user *users,
+                             uint32_t count, uint32_t percent);
 /* As the proxy does that looks after closed disks. */
 WAITS int disks_space_maintain(struct run *run, struct life *life, const struct disk_id *id);
 

@@ -21,13 +21,20 @@ enum {
     FULL_PERCENT = 80,
     IDLE_MS = 200,
     RETRY_MS = 200,
-    TASK_S = 120,  /* A task that fails for so long never succeeds. */
+    TASK_S = 120,   /* A task that fails for so long never succeeds. */
     GARBAGE_S = 40, /* Garbage collection has found what killed processes left. */
     ANSWER_S = 10,
     THIN_BLOCKS = 64 * 1024
 };
 
-enum view_role { VOLUME, CLONE, ORIGIN /* The clone's deleted snapshot. */, BASE, FIRST_DAILY, VIEWS = FIRST_DAILY + DAILY };
+enum view_role {
+    VOLUME,
+    CLONE,
+    ORIGIN /* The clone's deleted snapshot. */,
+    BASE,
+    FIRST_DAILY,
+    VIEWS = FIRST_DAILY + DAILY
+};
 
 struct year_view {
     struct space_user user;
@@ -96,7 +103,8 @@ WAITS static int overwrite(struct year *y, struct disk *disk, struct year_view *
     return rc;
 }
 
-WAITS static int compare(struct run *run, struct disk *disk, const uint32_t *version, uint32_t first, uint32_t end)
+WAITS static int compare(struct run *run, struct disk *disk, const uint32_t *version, uint32_t first,
+                         uint32_t end)
 {
     uint8_t expected[DISK_BLOCK];
     struct buf_part *parts;
@@ -104,7 +112,8 @@ WAITS static int compare(struct run *run, struct disk *disk, const uint32_t *ver
     uint32_t count = 0, block = first;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = disk_read(disk, (uint64_t)first * DISK_BLOCK, (end - first) * DISK_BLOCK, &arena, &parts, &count, NULL);
+    int rc = disk_read(disk, (uint64_t)first * DISK_BLOCK, (end - first) * DISK_BLOCK, &arena, &parts, &count,
+                       NULL);
     for (uint32_t i = 0; rc == 0 && i < count; i++) {
         for (uint32_t at = 0; at < parts[i].size; at += DISK_BLOCK, block++) {
             block_fill(expected, block, version[block]);
@@ -154,7 +163,8 @@ WAITS static int forget(struct life *life, struct year_view *view)
     if (!view->exists)
         return 0;
     view->user.deleted = true;
-    return disk_snapshot_delete(life->disks, &view->user.disk, &view->user.snapshot, disks_deadline(life), NULL);
+    return disk_snapshot_delete(life->disks, &view->user.disk, &view->user.snapshot, disks_deadline(life),
+                                NULL);
 }
 
 WAITS static int snapshot(struct year *y, struct life *life, enum view_role role)
@@ -215,7 +225,8 @@ static void fit_drives(struct run *run)
         struct drive *drive = run->cluster.node[i].disk;
         uint64_t reserve = run->scenario->options.disk_bytes / 64 * 9 / 8;
 
-        drive_set_capacity(drive, drive_used(drive) - drive_used_by(drive, "volumes/") + reserve + y->data_capacity);
+        drive_set_capacity(drive,
+                           drive_used(drive) - drive_used_by(drive, "volumes/") + reserve + y->data_capacity);
     }
 }
 
@@ -231,15 +242,28 @@ static void shrink_drives(struct run *run)
 }
 
 enum year_task {
-    OVERWRITE, FORGET_DAILY, TAKE_DAILY, FORGET_BASE, TAKE_BASE, WRITE_CLONE, DELETE_CLONE, TAKE_ORIGIN, MAKE_CLONE,
-    FORGET_ORIGIN, COMPARE, CHECK_BOUND, TASKS
+    OVERWRITE,
+    FORGET_DAILY,
+    TAKE_DAILY,
+    FORGET_BASE,
+    TAKE_BASE,
+    WRITE_CLONE,
+    DELETE_CLONE,
+    TAKE_ORIGIN,
+    MAKE_CLONE,
+    FORGET_ORIGIN,
+    COMPARE,
+    CHECK_BOUND,
+    TASKS
 };
 
 WAITS static int monthly_task(struct year *y, struct life *life)
 {
     switch (y->task) {
     case DELETE_CLONE:
-        return y->view[CLONE].exists ? disk_delete(life->disks, &y->view[CLONE].user.disk, disks_deadline(life), NULL) : 0;
+        return y->view[CLONE].exists
+                   ? disk_delete(life->disks, &y->view[CLONE].user.disk, disks_deadline(life), NULL)
+                   : 0;
     case TAKE_ORIGIN:
         return snapshot(y, life, ORIGIN);
     case MAKE_CLONE:
@@ -305,9 +329,11 @@ WAITS static bool day_run(struct run *run, struct life *life)
         if ((rc = task_run(run, life)) != 0)
             break;
     if (rc) {
-        sim_note(sim, "  day %u task %u on node %u: %s", y->day, y->task, y->node, rc < 0 ? error_name(rc) : "not yet");
+        sim_note(sim, "  day %u task %u on node %u: %s", y->day, y->task, y->node,
+                 rc < 0 ? error_name(rc) : "not yet");
         if (sim->now > y->task_began + TASK_S * NS_PER_S)
-            sim_fail(sim, "liveness: task %u of day %u keeps failing with %s", y->task, y->day, error_name(rc));
+            sim_fail(sim, "liveness: task %u of day %u keeps failing with %s", y->task, y->day,
+                     error_name(rc));
         if (rc == -E_FENCED)
             y->open = disk_close(y->open);
         task_sleep(RETRY_MS * NS_PER_MS);
@@ -418,15 +444,18 @@ static void expect(struct answer_watch *w, const char *what, int rc, int wanted)
     w->asked_at = w->sim->now;
 }
 
-WAITS static void fill_and_discard(struct run *run, struct life *life, struct answer_watch *w, uint32_t *version)
+WAITS static void fill_and_discard(struct run *run, struct life *life, struct answer_watch *w,
+                                   uint32_t *version)
 {
-    struct disk_shape shape = {.size = (uint64_t)THIN_BLOCKS * DISK_BLOCK, .policy = ((struct year *)run->workload)->policy};
+    struct disk_shape shape = {.size = (uint64_t)THIN_BLOCKS * DISK_BLOCK,
+                               .policy = ((struct year *)run->workload)->policy};
     uint32_t count = 1U << rng_below(run_rng(run), 7), end = 0;
     struct disk_id id = id_of(UINT32_MAX);
     struct disk *disk = NULL;
     int rc = disk_create(life->disks, &id, &shape, disks_deadline(life), NULL);
 
-    expect(w, "opening", rc ? rc : disk_open(life->disks, &id, NULL, 0, disks_deadline(life), &disk, NULL), 0);
+    expect(w, "opening", rc ? rc : disk_open(life->disks, &id, NULL, 0, disks_deadline(life), &disk, NULL),
+           0);
     for (; disk && end < THIN_BLOCKS && (rc = write_blocks(disk, end, count, 1)) == 0; end += count) {
         w->asked_at = w->sim->now;
         for (uint32_t block = end; block < end + count; block++)
@@ -438,7 +467,8 @@ WAITS static void fill_and_discard(struct run *run, struct life *life, struct an
     if (!disk)
         return;
     for (uint32_t first = 0; first < end; first += BLOCKS)
-        expect(w, "reading", compare(run, disk, version, first, first + BLOCKS < end ? first + BLOCKS : end), 0);
+        expect(w, "reading", compare(run, disk, version, first, first + BLOCKS < end ? first + BLOCKS : end),
+               0);
     expect(w, "discarding", disk_zero(disk, 0, shape.size, false, NULL), 0);
     expect(w, "writing after a discard", write_blocks(disk, 0, 1, 2), 0);
     disk_close(disk);

@@ -97,7 +97,8 @@ static int keep(struct disk_service *s, const struct bundle_key *key, struct bun
 WAITS static int find_owner(struct disk *disk, uint64_t group, int64_t deadline, struct shard *ret_shard,
                             struct error *err)
 {
-    struct head head = {.cloned = disk->head.cloned, .parent = disk->head.parent, .own_group = disk->head.own_group};
+    struct head head = {
+        .cloned = disk->head.cloned, .parent = disk->head.parent, .own_group = disk->head.own_group};
     int rc = disk_shard(disk->service, &disk->id, ret_shard, err);
 
     if (rc)
@@ -173,7 +174,8 @@ int segment_locate(struct disk *disk, const struct blob_ref *segment, enum locat
         refresh(disk, &key);
 
     const struct cached *c = find(s, &key);
-    const struct bundle_entry *entry = c && c->bundles ? &c->bundles->entry[segment->segment % GROUP_SEGMENTS] : NULL;
+    const struct bundle_entry *entry =
+        c && c->bundles ? &c->bundles->entry[segment->segment % GROUP_SEGMENTS] : NULL;
     if (!entry || !entry->kept)
         return forward_locate(disk, segment, how != LOCATE_CACHED, ret_blob, err);
     if (bundle_offset(entry, *io_offset, size, io_offset))

@@ -40,7 +40,8 @@ static int take_entry(struct bundles *b, const Rs__DiskBundles__Entry *e, uint8_
     if (e->slot >= GROUP_SEGMENTS || b->entry[e->slot].kept || e->bundle >= b->count ||
         e->first >= SEGMENT_BLOCKS || e->kept.len == 0 || e->kept.len > SEGMENT_BLOCKS / 8)
         return -E_CORRUPT;
-    if (e->first + bits_below(e->kept.data, (uint32_t)e->kept.len * 8) > b->bundle[e->bundle].size / BLOCK_BYTES)
+    if (e->first + bits_below(e->kept.data, (uint32_t)e->kept.len * 8) >
+        b->bundle[e->bundle].size / BLOCK_BYTES)
         return -E_CORRUPT;
     memcpy(kept, e->kept.data, e->kept.len);
     b->entry[e->slot] =
@@ -82,7 +83,8 @@ int bundles_decode(const Rs__RowValue *value, struct bundles **ret_bundles)
     return rc;
 }
 
-static int add_extents(Rs__RowValue *value, const struct blob_ref *bundle, uint32_t count, struct arena *arena)
+static int add_extents(Rs__RowValue *value, const struct blob_ref *bundle, uint32_t count,
+                       struct arena *arena)
 {
     Rs__Extent *extent = arena_array(arena, Rs__Extent, count + 1);
 
@@ -153,8 +155,8 @@ int bundles_read(struct disk_service *s, const struct shard *shard, const struct
 
     *ret_bundles = NULL;
     arena_init(&arena, ARENA_BYTES);
-    int rc = row_read(s->o.rows, shard, slice_of(key->name, sizeof key->name), ROW_META, deadline, &arena, &row,
-                      err);
+    int rc = row_read(s->o.rows, shard, slice_of(key->name, sizeof key->name), ROW_META, deadline, &arena,
+                      &row, err);
     if (rc == 0 && row.exists)
         rc = bundles_decode(row.value, ret_bundles);
     arena_done(&arena);

@@ -13,7 +13,11 @@
 COUNTER(disk_bundles, "Blobs that hold the needed blocks of cleaned segments of virtual disks.");
 COUNTER(disk_blocks_bundled, "Blocks of virtual disks that the cleaner copied into bundles.");
 
-enum { STORE_MS = 60 * 1000, ARENA_BYTES = 2 * 1024 * 1024, GAP_BLOCKS_MAX = 64 /* Shorter gaps are read too. */ };
+enum {
+    STORE_MS = 60 * 1000,
+    ARENA_BYTES = 2 * 1024 * 1024,
+    GAP_BLOCKS_MAX = 64 /* Shorter gaps are read too. */
+};
 
 struct rewrite {
     struct disk_service *s;
@@ -59,7 +63,8 @@ WAITS static int append(struct rewrite *r, const uint8_t *block, struct error *e
 }
 
 /* The blocks r->from[0, count) of the source, which ascend. */
-WAITS static int copy_blocks(struct rewrite *r, const struct blob_ref *source, uint32_t count, struct error *err)
+WAITS static int copy_blocks(struct rewrite *r, const struct blob_ref *source, uint32_t count,
+                             struct error *err)
 {
     int rc = 0;
 
@@ -78,7 +83,8 @@ WAITS static int copy_blocks(struct rewrite *r, const struct blob_ref *source, u
     return rc;
 }
 
-WAITS static int find_original(struct rewrite *r, uint32_t slot, struct blob_ref *ret_source, struct error *err)
+WAITS static int find_original(struct rewrite *r, uint32_t slot, struct blob_ref *ret_source,
+                               struct error *err)
 {
     const struct blob_ref *original = &r->plan->original[slot];
     struct disk_id owner;
@@ -93,7 +99,8 @@ WAITS static int find_original(struct rewrite *r, uint32_t slot, struct blob_ref
 
 WAITS static int copy_segment(struct rewrite *r, uint32_t slot, struct error *err)
 {
-    const struct bundle_entry *old = r->before && r->before->entry[slot].kept ? &r->before->entry[slot] : NULL;
+    const struct bundle_entry *old =
+        r->before && r->before->entry[slot].kept ? &r->before->entry[slot] : NULL;
     const uint8_t *keep = r->plan->keep[slot];
     uint32_t count = 0, position = old ? old->first : 0;
     struct blob_ref source = old ? r->before->bundle[old->bundle] : (struct blob_ref){0};
@@ -111,7 +118,8 @@ WAITS static int copy_segment(struct rewrite *r, uint32_t slot, struct error *er
         position += present;
     }
     assert(r->blocks + count <= SEGMENT_BLOCKS);
-    r->entry[slot] = (struct bundle_entry){keep, r->plan->keep_bytes[slot], (uint16_t)r->blocks, (uint8_t)r->count};
+    r->entry[slot] =
+        (struct bundle_entry){keep, r->plan->keep_bytes[slot], (uint16_t)r->blocks, (uint8_t)r->count};
     return copy_blocks(r, &source, count, err);
 }
 
@@ -126,7 +134,8 @@ WAITS static int store_bundle(struct rewrite *r, struct arena *arena, struct err
         return error_set(err, -E_UNAVAILABLE, "storage policy %u is not known", r->plan->policy);
     struct policy policy = *known;
     policy.async = false; /* Like a segment, a bundle is read without hints of where it was written. */
-    int rc = blob_writer_new(r->s->o.blobs, &policy, r->shard, r->name, in_ms(r->s, STORE_MS), &r->writer, err);
+    int rc =
+        blob_writer_new(r->s->o.blobs, &policy, r->shard, r->name, in_ms(r->s, STORE_MS), &r->writer, err);
     if (rc)
         return rc;
     if (r->plan->frees_space) {
@@ -177,7 +186,8 @@ static int decide(void *ctx, const struct row_state *now, struct arena *arena, R
                   struct error *err)
 {
     const struct rewrite *r = ctx;
-    const Rs__DiskBundles *m = now->exists ? disk_unpack(&rs__disk_bundles__descriptor, now->value->meta, arena) : NULL;
+    const Rs__DiskBundles *m =
+        now->exists ? disk_unpack(&rs__disk_bundles__descriptor, now->value->meta, arena) : NULL;
 
     if (m && m->change == r->change)
         return -EALREADY; /* An earlier try came through. */
@@ -199,7 +209,8 @@ WAITS static void delete_replaced(const struct rewrite *r)
     }
 }
 
-WAITS static int rewrite(struct rewrite *r, struct arena *arena, struct bundles **ret_after, struct error *err)
+WAITS static int rewrite(struct rewrite *r, struct arena *arena, struct bundles **ret_after,
+                         struct error *err)
 {
     Rs__RowValue *value;
     bool copies = false;

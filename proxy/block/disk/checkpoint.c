@@ -342,13 +342,28 @@ WAITS static int freeze(struct disk *disk)
     return disk->failed ? disk->failed : rc;
 }
 
+/* Otherwise each try on full drives would keep what the cleaner has just freed. */
+static int give_up_segments(struct disk *disk, uint64_t from, int rc)
+{
+    for (uint32_t i = 0; i < disk->table.fresh_count; i++) {
+        uint64_t        number = disk->table.fresh[i].number;
+        struct segment *s = table_segment(&disk->table, number);
+
+        if (number < from || s->leaf != SEGMENT_MAP)
+            continue;
+        table_group(&disk->table, number / GROUP_SEGMENTS)->failed |= UINT64_C(1) << number % GROUP_SEGMENTS;
+        disk->usage.changed++;
+    }
+    return rc;
+}
+
 WAITS static int checkpoint(struct disk *disk, struct merge *m, struct error *err)
 {
     struct naming_checkpoint n;
     uint32_t                 blocks = 0;
     int                      rc;
 
-    rc = freeze(disk);
+    rc = space_room(disk).writable ? freeze(disk) : -ENOSPC;
     if (rc)
         return error_set(err, rc, "%s", error_text(rc));
     m->seq = disk->frozen_seq;
@@ -365,12 +380,14 @@ WAITS static int checkpoint(struct disk *disk, struct merge *m, struct error *er
     memcpy(m->ref, disk->map.ref, m->roots * sizeof *m->ref);
     memcpy(m->sum, disk->map.sum, m->roots * sizeof *m->sum);
     table_count_anew(&disk->table);
+    uint64_t first_segment = disk->next_segment;
     rc = merge_all(m, err);
     if (rc == 0)
         rc = write_table(m, &blocks, err);
+    if (rc == 0)
+        rc = write_roots(m, blocks, &n.checkpoint, err);
     if (rc)
-        return rc;
-    rc = write_roots(m, blocks, &n.checkpoint, err);
+        return give_up_segments(disk, first_segment, rc);
     n.stored_blocks = table_data_blocks(&disk->table, disk->head.own_group);
     if (rc == 0 && mutant(MUTANT_DISK_FREE_EARLY)) {
         switch_over(m, &n.checkpoint);
@@ -431,6 +448,7 @@ WAITS static int checkpoint_and_release(struct disk *disk, bool background, stru
         disk->service->first->checkpoints++;
         rc = checkpoint(disk, m, err);
         disk->service->first->checkpoints--;
+        disk->space.checkpoint_refused = rc == -ENOSPC;
         free(m->base);
         scribe_done(&m->scribe);
         free(m->ref);

@@ -16,10 +16,11 @@ COUNTER(disk_writes_throttled, "Writes to virtual disks that waited for the clea
 enum {
     GARBAGE_PERCENT = 30, /* Of the needed data, under load on drives with room. */
     REST_PART = 5,        /* At rest, this fraction of that. */
-    REST_CHANGED_PART = 16, /* At rest, a scan is due after changes of this fraction of the needed data, ... */
-    REST_DEAD_PART = 32,    /* ... and this fraction of the garbage that is always allowed. */
-    CALM_BLOCKS = 1024,   /* Written in one period; a guest that does nothing still writes its logs. */
-    SCAN_REST_TIMES = 4,  /* With room to spare, a scan's own time before the next. */
+    REST_CHANGED_PART =
+        16,              /* At rest, a scan is due after changes of this fraction of the needed data, ... */
+    REST_DEAD_PART = 32, /* ... and this fraction of the garbage that is always allowed. */
+    CALM_BLOCKS = 1024,  /* Written in one period; a guest that does nothing still writes its logs. */
+    SCAN_REST_TIMES = 4, /* With room to spare, a scan's own time before the next. */
     RETRY_MS = 1000,
     RETRY_MS_MAX = 60 * 1000,
     THROTTLE_MS = 250, /* The longest that one write waits, ... */
@@ -52,7 +53,8 @@ uint64_t clean_target(const struct disk *disk, uint64_t needed)
     return allowance(disk->service, space_room(disk).share, needed, disk->cleaner.round_rests) * 3 / 4;
 }
 
-bool clean_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage, bool resting)
+bool clean_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage,
+                  bool resting)
 {
     struct room room = space_room_of(s, head->policy);
     uint64_t allowed = allowance(s, room.share, usage->needed, resting);
@@ -62,7 +64,8 @@ bool clean_wanted(struct disk_service *s, const struct head *head, const struct 
     if (s->first->bundles_allowed && (!usage->measured || usage->releases != head->releases))
         return true;
     if (resting && usage->measured &&
-        (!usage->rested || usage->changed > usage->needed / REST_CHANGED_PART + s->o.limits.dead_blocks / REST_DEAD_PART))
+        (!usage->rested ||
+         usage->changed > usage->needed / REST_CHANGED_PART + s->o.limits.dead_blocks / REST_DEAD_PART))
         return true;
     if (room.writable == 0 && usage->changed > 0)
         return true;
@@ -80,7 +83,8 @@ bool clean_interrupted(const struct disk *disk)
     if (disk->cleaner.until && now_of(disk) >= disk->cleaner.until && disk->cleaner.freed)
         return true;
     /* What a busy disk overwrites is cheaper to free than the last garbage of a resting one. */
-    return disk->cleaner.round_rests && disk->usage.changed > disk->cleaner.changed_before + allowed_under_load(disk);
+    return disk->cleaner.round_rests &&
+           disk->usage.changed > disk->cleaner.changed_before + allowed_under_load(disk);
 }
 
 /* The room that a round makes raises its target. */
@@ -146,7 +150,7 @@ WAITS static int scan_and_reclaim(struct disk *disk, struct error *err)
     } while (rc == 0 && from);
     rc = rc ? rc : failure;
     if (rc == 0)
-        disk->usage.stubborn = c->sum.stubborn;
+        disk->usage.stubborn = c->sum.stubborn ? disk->usage.garbage : 0;
     else /* The scan stays due: its counts lack the blobs whose size no table has. */
         disk->usage.releases = disk->head.releases - 1;
     return rc;
@@ -227,7 +231,8 @@ int clean_once(struct disk *disk, struct error *err)
     bool defragments = defragment_due(disk) && !clean_wanted(disk->service, &disk->head, &disk->usage, false);
     int rc = defragments ? defragment(disk, err) : round_run(disk, err);
 
-    if (defragments && rc && rc != -ECANCELED && round_due(disk)) /* An unreadable block must not keep all garbage. */
+    if (defragments && rc && rc != -ECANCELED &&
+        round_due(disk)) /* An unreadable block must not keep all garbage. */
         (void)round_run(disk, NULL);
     disk->cleaner.round_rests = false;
     return rc;
@@ -261,7 +266,8 @@ WAITS static void clean_task(void *arg)
 
 void clean_if_due(struct disk *disk)
 {
-    if (disk->cleaning || disk->state != DISK_OPEN || disk->failed || disk->background || disk->service->stopping)
+    if (disk->cleaning || disk->state != DISK_OPEN || disk->failed || disk->background ||
+        disk->service->stopping)
         return;
     if (now_of(disk) < disk->cleaner.not_before || !clean_due(disk))
         return;
@@ -346,7 +352,8 @@ void clean_note_change(struct disk *disk, uint64_t blocks, bool written)
 static bool too_far_ahead(const struct disk *disk)
 {
     return disk->cleaning && now_of(disk) < disk->cleaner.progress_at + STALL_MS * NS_PER_MS &&
-           disk->usage.garbage + disk->usage.changed > disk->usage.stubborn + allowed_under_load(disk) * 5 / 4;
+           disk->usage.garbage + disk->usage.changed >
+               disk->usage.stubborn + allowed_under_load(disk) * 5 / 4;
 }
 
 int clean_throttle(struct disk *disk, uint32_t blocks)

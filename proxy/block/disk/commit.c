@@ -102,6 +102,7 @@ static void batch_ends(struct disk *disk, int rc)
     b->draft->uncommitted--;
     if (b->abandoned) {
         disk->space.abandoned--;
+        disk->written_seq = rc ? UINT64_MAX : disk->seq;
     } else {
         b->rc = rc;
         wait_group_done(&b->done);

@@ -440,6 +440,7 @@ static int take_view(void *ctx, bool exists, struct head *head, struct error *er
     head->view = r->view;
     /* What the journals have is from before: no number behind this one is in any. */
     head->view.seq = r->before.view.seq + SEQ_JUMP;
+    head->written_seq = head->view.seq;
     return 0;
 }
 

@@ -95,13 +95,27 @@ WAITS static int extents_here(struct disk *disk, const struct disk_id *since, ui
     return 0;
 }
 
+struct extents_request {
+    const struct disk_id *since;
+    uint64_t              offset, size;
+    struct disk_extent   *ret_extents;
+    uint32_t              max, *ret_count;
+};
+
+WAITS static int extents_of_view(struct disk *view, void *ctx, struct error *err)
+{
+    const struct extents_request *r = ctx;
+
+    return extents_here(view, r->since, r->offset, r->size, r->ret_extents, r->max, r->ret_count, err);
+}
+
 WAITS int disk_extents(struct disk *disk, const struct disk_id *since, uint64_t offset, uint64_t size, struct disk_extent *ret_extents,
                        uint32_t max, uint32_t *ret_count, struct error *err)
 {
     struct task_visit visit;
 
     task_visit(&visit, disk->service->env);
-    int rc = extents_here(disk, since, offset, size, ret_extents, max, ret_count, err);
+    int rc = follow_run(disk, extents_of_view, &(struct extents_request) { since, offset, size, ret_extents, max, ret_count }, err);
     task_visit_end(&visit);
     return rc;
 }

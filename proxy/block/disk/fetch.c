@@ -6,7 +6,7 @@
 
 COUNTER(disk_reads_repeated, "Reads of segments that one device alone could not answer rightly.");
 
-enum { AGAIN_MS = 200, IMPATIENT_MS = 3000 };
+enum { AGAIN_MS = 200, IMPATIENT_MS = 3000, EXPLAIN_TRIES = 10 };
 
 WAITS int bytes_read_once(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf *buf,
                           int64_t deadline, struct error *err)
@@ -68,10 +68,15 @@ WAITS int bytes_read(struct disk *disk, const struct blob_ref *blob, uint32_t of
     if (!buf)
         return error_set(err, -ENOMEM, "no memory for %u bytes", size);
     counter_inc(disk_reads_repeated);
-    do
+    for (uint32_t tries = 0;; tries++) {
         rc = read_where_it_is(disk, blob, offset, size, buf, deadline, err);
-    while (rc && rc != -ECANCELED && rc != -E_CORRUPT && rc != -E_GONE && !(s->cut_off && disk->failed) && env_now(s->env) < deadline &&
-           task_sleep(AGAIN_MS * NS_PER_MS) == 0);
+        if (rc == 0 || rc == -ECANCELED || rc == -E_CORRUPT)
+            break;
+        int why = tries % EXPLAIN_TRIES == 0 || rc == -E_GONE ? follow_explain_failure(disk, err) : 0;
+        rc = why ? why : rc;
+        if (why || rc == -E_GONE || (s->cut_off && disk->failed) || env_now(s->env) >= deadline || task_sleep(AGAIN_MS * NS_PER_MS))
+            break;
+    }
     if (rc) {
         buf_unref(buf);
         return rc;

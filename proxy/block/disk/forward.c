@@ -53,8 +53,8 @@ const uint8_t *disk_forwarded_segment(struct slice name)
 
 int extent_decode(const Rs__Extent *e, struct blob_ref *ret_copy)
 {
-    if (e->blob.len != BLOB_ID_BYTES || e->size > BLOB_SIZE_MAX || e->policy >= POLICIES_MAX ||
-        e->k == 0 || (uint64_t)e->k + e->m > POLICY_FRAGMENTS_MAX)
+    if (e->blob.len != BLOB_ID_BYTES || e->size > BLOB_SIZE_MAX || e->policy >= POLICIES_MAX || e->k == 0 ||
+        (uint64_t)e->k + e->m > POLICY_FRAGMENTS_MAX)
         return -E_CORRUPT;
     *ret_copy = (struct blob_ref){.size = (uint32_t)e->size,
                                   .policy = (uint16_t)e->policy,
@@ -288,7 +288,8 @@ void forward_fetch(struct disk *disk, struct blob_fetch *fetch, uint32_t count, 
     for (uint32_t i = 0; i < count && rc == 0; i++) {
         struct blob_ref segment = fetch[i].blob;
 
-        rc = segment_locate(disk, &segment, LOCATE_CACHED, fetch[i].size, &fetch[i].offset, &fetch[i].blob, NULL);
+        rc = segment_locate(disk, &segment, LOCATE_CACHED, fetch[i].size, &fetch[i].offset, &fetch[i].blob,
+                            NULL);
         if (rc == 0 && memcmp(segment.id, fetch[i].blob.id, BLOB_ID_BYTES) == 0)
             continue;
         if (rc == 0 && (uint64_t)fetch[i].offset + fetch[i].size > fetch[i].blob.size)

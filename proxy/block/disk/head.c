@@ -174,6 +174,7 @@ static int head_in(const Rs__DiskHead *m, struct head *ret_head)
     h.usage = usage_in(m->usage, &h.view);
     h.releases = m->releases;
     h.bundles = m->bundles;
+    h.written_seq = m->written_seq;
     h.epoch = m->epoch;
     h.change = m->change;
     h.owner = m->owner;
@@ -230,6 +231,7 @@ static int head_out(const struct head *h, struct arena *arena, Rs__RowValue **re
     m->usage = usage_out(&h->usage, &usage);
     m->releases = h->releases;
     m->bundles = h->bundles;
+    m->written_seq = h->written_seq;
     if (h->key.size) {
         m->wrapped_key = (ProtobufCBinaryData) { h->key.size, (uint8_t *)(uintptr_t)h->key.bytes };
         m->encrypted_view = m->view;
@@ -263,6 +265,8 @@ WAITS int disk_head_read(struct disk_service *s, const struct shard *shard, int6
         if (rc)
             error_set(err, rc, "the disk's head can't be read: %s", error_text(rc));
     }
+    if (rc == 0 && ret_head->bundles)   /* Some process has seen that every node reads them. */
+        s->first->bundles_allowed = true;
     arena_done(&arena);
     return rc;
 }
@@ -373,6 +377,7 @@ static int own_change(void *ctx, bool exists, struct head *head, struct error *e
     if (u->taken)
         return error_set(err, -E_FENCED, "the disk was opened elsewhere");
     head->usage = u->disk->usage;
+    head->written_seq = u->disk->space.abandoned ? UINT64_MAX : u->disk->written_seq;
     return u->change ? u->change(u->ctx, true, head, err) : 0;
 }
 

@@ -345,6 +345,8 @@ WAITS static int renew(struct disk *disk, const struct renewal *r)
     rc = own_head_update(disk, name_journals, (void *)(uintptr_t)r, env_now(disk->service->env) + CALL_MS * NS_PER_MS, NULL);
     if (rc)
         return rc == -ENOSPC ? -E_UNAVAILABLE : rc;   /* An earlier try may have named them, so the old ones can't go on. */
+    if (disk->journals.must_renew)   /* A scan can free more now. */
+        disk->usage.releases = disk->head.releases - 1;
     disk->journals.must_renew = false;
     memcpy(disk->journals.device, r->device, sizeof r->device);
     disk->journals.count = r->count;

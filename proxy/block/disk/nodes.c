@@ -172,7 +172,7 @@ WAITS static int get(struct disk_service *s, const struct wanted *w, struct node
             age_remove(s->nodes, n);
         while (n->state > 0 && rc == 0)
             rc = waitq_wait(&n->q, TASK_FOREVER);
-        loads = rc == 0 && n->state == -ECANCELED;   /* Its loader was another disk's, which is being closed. */
+        loads = rc == 0 && n->state == -ECANCELED;   /* Its loader was another disk's, and gave up for reasons of its own. */
         if (rc == 0 && !loads)
             rc = n->state;
         if (rc)
@@ -185,7 +185,7 @@ WAITS static int get(struct disk_service *s, const struct wanted *w, struct node
     if (loads) {
         n->state = 1;
         rc = load(n, w, err);
-        n->state = rc && task_cancelled() ? -ECANCELED : rc;
+        n->state = rc == -E_FENCED || rc == -E_GONE || (rc && (task_cancelled() || w->disk->impatient)) ? -ECANCELED : rc;
         waitq_wake_all(&n->q);
     }
     if (rc) {

@@ -311,6 +311,8 @@ static int take_over(void *ctx, bool exists, struct head *head, struct error *er
         return error_set(err, -ENOENT, "there is no such disk");
     if (t->background && head->epoch != t->epoch)
         return error_set(err, -EBUSY, "the disk is in use");
+    if (head->owner && head->journals)   /* Until they are replayed. */
+        head->written_seq = UINT64_MAX;
     head->epoch += !mutant(MUTANT_DISK_UNFENCED);
     head->owner = t->background ? 0 : t->node;
     t->recovers = head->journals > 0;
@@ -376,9 +378,14 @@ WAITS static int start_writer(struct disk *disk, int64_t deadline, struct error 
         return rc;
     disk->next_group = disk->head.next_group;
     disk->usage = disk->head.usage;
+    disk->written_seq = disk->head.written_seq;
+    if (disk->head.bundles)
+        s->first->bundles_allowed = true;
     /* A writer that died leaves blocks and names that it has not counted. */
     disk->usage.releases -= take.recovers && disk->usage.releases == disk->head.releases;
     rc = start_writing(disk, take.recovers, err);
+    if (rc == 0 && disk->written_seq > disk->seq)
+        disk->written_seq = disk->seq;
     if (rc == 0 && !disk->background) {
         counter_inc(disk_opens);
         log_info("disk.open", "disk=%s epoch=%llu recovered=%d ms=%lld", disk_name(&disk->id, name),

@@ -25,6 +25,8 @@ enum {
     HEAD_START_PART = 8,      /* Of its limit a disk may change before its checkpoint has made progress. */
     CACHE_PART_MIN = 4,       /* The read cache keeps this fraction of its size: read-ahead needs it. */
     IDLE_NODES_PART = 8,
+    DISCARD_CHANGES_TIMES =
+        4, /* On full drives, discards may pile up so many checkpoints' worth of changes. */
     SCRIBE_BYTES_MIN = 256 * 1024
 };
 
@@ -231,8 +233,10 @@ WAITS int disk_room(struct disk *disk, enum memory room, struct error *err)
         bool drafts = (room & ROOM_DRAFTS) && drafts_full(disk);
         if (!drafts && !((room & ROOM_CHANGES) && disk->checkpointing && changes_full(disk)))
             return 0;
-        if (disk->space.pack_refused || disk->space.journal_refused_at) {
-            if (room == ROOM_TO_DISCARD && disk->history.size <= HISTORY_BYTES_MAX / 2)
+        if (disk->space.pack_refused || disk->space.journal_refused_at ||
+            (!drafts && disk->space.checkpoint_refused)) {
+            if (room == ROOM_TO_DISCARD && disk->history.size <= HISTORY_BYTES_MAX / 2 &&
+                changes_held(disk) <= DISCARD_CHANGES_TIMES * disk->service->o.limits.delta_bytes)
                 return 0;
             if (space_waited_enough(disk))
                 return space_refuse(err);

@@ -84,6 +84,7 @@ struct head {
     struct head_usage usage;
     uint64_t        releases;                     /* One more whenever a snapshot or a clone may need less. */
     bool            bundles;
+    uint64_t        written_seq;                  /* See follow.c. */
 };
 
 /* --- The map: where each block is. --- */
@@ -200,7 +201,8 @@ struct cleaner {
 /* See space.c. */
 struct space {
     bool     pack_refused;                        /* The last try to store a draft met full drives. */
-    uint64_t refusals;                            /* So many tries did. */
+    bool     checkpoint_refused;                  /* So did the last checkpoint. */
+    uint64_t refusals;                            /* Of drafts, since the disk was opened. */
     int64_t  journal_refused_at;                  /* Since then the first batch waits for space; 0: it does not. */
     uint32_t direct_blocks;                       /* On their way into segments of their own. */
     uint32_t abandoned;                           /* Batches. */
@@ -288,6 +290,8 @@ struct disk {
     struct credit        clean_lock;              /* Scanning and reclaiming exclude the release of segments. */
     struct head_usage    usage;                   /* Each change of the head stores it. */
     struct space         space;
+    uint64_t             written_seq;             /* Likewise. */
+    struct disk         *newer;                   /* A handle, or NULL; see follow.c. */
     uint64_t             moving_segment;          /* The last one that blocks were moved into, while batches may come to name it. */
     bool                 wanted;                  /* Somebody looked for it while it closes: it should hurry. */
     struct pins         *pins;                    /* Segments that snapshots need, as far as they were looked at. */
@@ -398,6 +402,14 @@ WAITS int disk_inspect_view(struct disk_service *s, const struct disk_id *id, co
  * -EBUSY: the disk is not in that epoch. */
 WAITS int disk_open_background(struct disk_service *s, const struct disk_id *id, uint64_t epoch, int64_t deadline, struct disk **ret_disk,
                                struct error *err);
+
+WAITS int disk_open_reader(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct disk **ret_disk, struct error *err);   /* Never shared. */
+
+/* --- follow.c --- */
+/* After a failed read of a segment. -E_FENCED: it is no use trying again. -E_GONE: a newer view is. 0: nothing is known. */
+WAITS int follow_explain_failure(struct disk *disk, struct error *err);
+/* Runs a request that only reads, on the disk or on a newer view of the same content. */
+WAITS int follow_run(struct disk *disk, int (*request)(struct disk *view, void *ctx, struct error *err), void *ctx, struct error *err);
 
 /* --- bundle_cache.c --- */
 void bundle_cache_free(struct bundle_cache *cache);

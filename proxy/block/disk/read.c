@@ -240,13 +240,28 @@ WAITS static int read_stored_here(struct disk *disk, uint64_t offset, uint32_t s
     return 0;
 }
 
+struct read_request {
+    uint64_t          offset;
+    uint32_t          size;
+    struct arena     *arena;
+    struct buf_part **ret_parts;
+    uint32_t         *ret_count;
+};
+
+WAITS static int read_view(struct disk *view, void *ctx, struct error *err)
+{
+    const struct read_request *r = ctx;
+
+    return read_stored_here(view, r->offset, r->size, r->arena, r->ret_parts, r->ret_count, err);
+}
+
 WAITS int disk_read_stored(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena, struct buf_part **ret_parts,
                            uint32_t *ret_count, struct error *err)
 {
     struct task_visit visit;
 
     task_visit(&visit, disk->service->env);
-    int rc = read_stored_here(disk, offset, size, arena, ret_parts, ret_count, err);
+    int rc = follow_run(disk, read_view, &(struct read_request) { offset, size, arena, ret_parts, ret_count }, err);
     task_visit_end(&visit);
     return rc;
 }

@@ -13,9 +13,9 @@ COUNTER(disk_segments_cleared, "Segments and bundles of virtual disks that the c
 enum {
     BUNDLE_ROOM_PART = 8, /* A bundle takes at most this fraction of the room, ... */
     SMALLEST_PART = 16,   /* ... but shrinks no further than to this fraction of a draft. */
-    FREEING_MS = 400, /* Drives take up to this long to free what was deleted. */
+    FREEING_MS = 400,     /* Drives take up to this long to free what was deleted. */
     PAUSE_MS_MAX = 200,
-    SMALL_PART = 8,          /* A bundle below this fraction of a full one joins the next of its group. */
+    SMALL_PART = 8, /* A bundle below this fraction of a full one joins the next of its group. */
     FAILURES_MAX = 8
 };
 
@@ -52,7 +52,8 @@ static void add_group(struct victims *v, struct scan_group *g)
     struct victim *bundle = &v->victim[v->count];
 
     for (uint32_t i = 0; g->bundles && i < g->bundles->count; i++)
-        v->victim[v->count++] = (struct victim){.group = g, .stored = g->bundles->bundle[i].size / BLOCK_BYTES};
+        v->victim[v->count++] =
+            (struct victim){.group = g, .stored = g->bundles->bundle[i].size / BLOCK_BYTES};
     for (uint32_t slot = 0; slot < GROUP_SEGMENTS; slot++) {
         const struct bundle_entry *entry = entry_of(g, slot);
         struct scan_segment *s = &g->segment[slot];
@@ -84,7 +85,8 @@ static int victims_list(struct victims *v, const struct scan *scan)
     size_t most = 1;
 
     for (uint32_t i = 0; i < scan->count; i++)
-        most += __builtin_popcountll(scan->group[i]->complete) + (scan->group[i]->bundles ? GROUP_SEGMENTS : 0);
+        most +=
+            __builtin_popcountll(scan->group[i]->complete) + (scan->group[i]->bundles ? GROUP_SEGMENTS : 0);
     *v = (struct victims){calloc(most, sizeof *v->victim), calloc(most, sizeof *v->cheapest), 0};
     if (!v->victim || !v->cheapest)
         return -ENOMEM;
@@ -172,7 +174,8 @@ static int step_add(const struct disk *disk, struct step *step, struct victim *v
         step->plan.keep_bytes[slot] = entry && entry->kept_bytes < bytes ? entry->kept_bytes : bytes;
         if (entry)
             continue;
-        rc = blob_of(&disk->service->o.directory, g->about.policy, s->k, s->blocks, &step->plan.original[slot]);
+        rc = blob_of(&disk->service->o.directory, g->about.policy, s->k, s->blocks,
+                     &step->plan.original[slot]);
         group_blob(&g->about, slot, s->k, step->plan.original[slot].id);
     }
     *v = (struct victim){.group = v->group}; /* It is done with. */
@@ -197,7 +200,8 @@ static int step_plan(const struct disk *disk, struct victims *v, struct victim *
 
     if (room < most)
         most = room > most / SMALLEST_PART ? (uint32_t)room : most / SMALLEST_PART;
-    *step = (struct step){.group = first->group, .plan = {.policy = policy_of(first->group), .frees_space = true}};
+    *step = (struct step){.group = first->group,
+                          .plan = {.policy = policy_of(first->group), .frees_space = true}};
     int rc = step_add(disk, step, first);
     while (at > v->victim && at[-1].group == step->group)
         at--;
@@ -239,7 +243,8 @@ WAITS static int step_run(struct disk *disk, struct step *step, struct error *er
         own->dropped |= step->originals;
 
     /* The copies made while the drives free their originals have to fit. */
-    int64_t pause_ms = (int64_t)step->needed * BLOCK_BYTES * FREEING_MS / (int64_t)(space_room(disk).even + 1);
+    int64_t pause_ms =
+        (int64_t)step->needed * BLOCK_BYTES * FREEING_MS / (int64_t)(space_room(disk).even + 1);
     return pause_ms ? task_sleep((pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX) * NS_PER_MS) : 0;
 }
 

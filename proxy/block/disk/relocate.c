@@ -14,7 +14,7 @@ COUNTER(disk_segments_relocated,
 enum {
     DRAIN_DISKS_MAX = 4096, /* Of one call. */
     BUNDLE_PAGE_ROWS = 16,
-    LOOK_BYTES = 64 * 1024  /* The cost of a segment that needs no copy. */
+    LOOK_BYTES = 64 * 1024 /* The cost of a segment that needs no copy. */
 };
 
 /* --- Draining. --- */
@@ -171,7 +171,8 @@ WAITS static int visit(void *ctx, const struct group_about *group, const struct 
 }
 
 /* '*ret_bytes' is 0 if the row has no more bundles in the policy. */
-WAITS static int move_bundle(struct mover *m, const struct bundle_key *key, struct bundle_plan *plan, uint32_t *ret_bytes)
+WAITS static int move_bundle(struct mover *m, const struct bundle_key *key, struct bundle_plan *plan,
+                             uint32_t *ret_bytes)
 {
     struct bundles *row;
     uint32_t at = 0;

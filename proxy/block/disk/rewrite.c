@@ -9,8 +9,8 @@
 COUNTER(disk_blocks_defragmented, "Blocks of resting virtual disks that were rewritten in their order.");
 
 enum {
-    RUNS_MAX = 10,       /* In one MiB. Erasure coding cuts a MiB into up to four more reads. */
-    UNORDERED_PART = 256, /* A pass is due after writes of this fraction of the data, ... */
+    RUNS_MAX = 10,            /* In one MiB. Erasure coding cuts a MiB into up to four more reads. */
+    UNORDERED_PART = 256,     /* A pass is due after writes of this fraction of the data, ... */
     UNORDERED_DEAD_PART = 32, /* ... and of the garbage that is always allowed. */
     BYTES_PER_S = 32 * 1024 * 1024
 };
@@ -98,7 +98,8 @@ int defragment(struct disk *disk, struct error *err)
         c->defragment_leaf = leaf;
         c->freed += moved > 0;
         counter_add(disk_blocks_defragmented, moved);
-        rc = task_sleep((int64_t)((moved < MOVES_MAX ? moved : MOVES_MAX) * BLOCK_BYTES * NS_PER_S / BYTES_PER_S));
+        rc = task_sleep(
+            (int64_t)((moved < MOVES_MAX ? moved : MOVES_MAX) * BLOCK_BYTES * NS_PER_S / BYTES_PER_S));
         if (rc)
             return rc;
     }
@@ -135,6 +136,7 @@ int rewrite_sparse_segments(struct disk *disk, struct error *err)
     if (rc == 0)
         rc = disk_checkpoint(disk, err);
     if (rc == 0)
-        disk->usage = (struct head_usage){.needed = disk->head.view.stored_blocks, .unordered = disk->usage.unordered};
+        disk->usage =
+            (struct head_usage){.needed = disk->head.view.stored_blocks, .unordered = disk->usage.unordered};
     return rc;
 }

@@ -126,7 +126,8 @@ WAITS static int list(struct scan *scan, struct slice prefix, uint64_t first_gro
 {
     struct disk_service *s = scan->disk->service;
     uint8_t from[NUMBER_PREFIX_BYTES], after[BUNDLE_ROW_BYTES];
-    struct row_range range = {.prefix = prefix, .from = slice_of(from, sizeof from), .uncounted = true, .limit = PAGE_ROWS};
+    struct row_range range = {
+        .prefix = prefix, .from = slice_of(from, sizeof from), .uncounted = true, .limit = PAGE_ROWS};
     struct row_page page = {.more = true};
     struct arena arena;
     uint64_t bytes = 0;
@@ -137,7 +138,8 @@ WAITS static int list(struct scan *scan, struct slice prefix, uint64_t first_gro
     arena_init(&arena, ARENA_BYTES);
     while (rc == 0 && page.more) {
         arena_reset(&arena);
-        rc = row_list(s->o.rows, &scan->disk->shard, &range, env_now(s->env) + CALL_MS * NS_PER_MS, &arena, &page, err);
+        rc = row_list(s->o.rows, &scan->disk->shard, &range, env_now(s->env) + CALL_MS * NS_PER_MS, &arena,
+                      &page, err);
         for (uint32_t i = 0; rc == 0 && i < page.count; i++) {
             struct slice name = page.entries[i].name;
 
@@ -164,11 +166,21 @@ WAITS static int list(struct scan *scan, struct slice prefix, uint64_t first_gro
 
 /* --- Which segments are complete. --- */
 
-static bool is_complete(const struct disk *disk, uint64_t number, const struct segment *s)
+/* 'own' is the group in the disk's table, or NULL. */
+static bool is_complete(const struct disk *disk, const struct scan_group *g, const struct group *own,
+                        uint32_t slot)
 {
+    const struct segment *s = own ? &own->segment[slot] : &(struct segment){0};
+    uint64_t number = g->about.number * GROUP_SEGMENTS + slot;
+
+    /* While the journals disagree, the next writer may find other batches than this one did. */
+    if (disk->journals.must_renew)
+        return s->state == SEGMENT_SETTLED && g->about.epoch < disk->head.epoch;
+    if (g->about.epoch < disk->head.epoch)
+        return true;
     if (s->state == SEGMENT_NONE || draft_find(disk, number))
         return false;
-    if (s->state == SEGMENT_SETTLED)
+    if (s->state == SEGMENT_SETTLED || (own && own->failed >> slot & 1))
         return true;
     /* A checkpoint or a move may be under way, or may have an unknown outcome. */
     return s->leaf != SEGMENT_MAP && number != disk->moving_segment;
@@ -179,7 +191,8 @@ static void judge_group(const struct disk *disk, struct scan_group *g)
     uint64_t number = bundle_key_group(&g->key);
     struct group *own = table_group(&disk->table, number);
 
-    if (own && memcmp(bundle_key_of(number * GROUP_SEGMENTS, own->about.blob).name, g->key.name, sizeof g->key) != 0)
+    if (own &&
+        memcmp(bundle_key_of(number * GROUP_SEGMENTS, own->about.blob).name, g->key.name, sizeof g->key) != 0)
         own = NULL;
     if (own && g->bundles)
         own->bundled = true;
@@ -188,8 +201,7 @@ static void judge_group(const struct disk *disk, struct scan_group *g)
         bool bundled = g->bundles && g->bundles->entry[slot].kept, named = g->named >> slot & 1;
 
         g->segment[slot] = (struct scan_segment){.blocks = s->blocks, .packed = s->packed, .k = s->k};
-        if (bundled || (named && (g->about.epoch < disk->head.epoch ||
-                                  (own && is_complete(disk, number * GROUP_SEGMENTS + slot, s)))))
+        if (bundled || (named && is_complete(disk, g, own, slot)))
             g->complete |= UINT64_C(1) << slot;
     }
 }
@@ -204,7 +216,8 @@ int scan_run(struct scan *scan, struct disk *disk, uint64_t first_group, struct 
         rc = list(scan, BUNDLE_ROW_PREFIX, first_group, take_bundle_row, err);
     if (rc)
         return rc == -E_FENCED ? -E_UNAVAILABLE : rc;
-    while (scan->next_group && scan->count > 0 && bundle_key_group(&scan->group[scan->count - 1]->key) >= scan->next_group)
+    while (scan->next_group && scan->count > 0 &&
+           bundle_key_group(&scan->group[scan->count - 1]->key) >= scan->next_group)
         group_free(scan->group[--scan->count]);
     for (uint32_t i = 0; i < scan->count; i++)
         judge_group(disk, scan->group[i]);

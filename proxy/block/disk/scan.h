@@ -13,7 +13,8 @@
 #include "proxy/block/disk/bundle.h"
 
 struct scan_segment {
-    uint8_t *needed; /* A bit for each block of its blob; NULL: none. If compressed, then one for each location. */
+    uint8_t *
+        needed; /* A bit for each block of its blob; NULL: none. If compressed, then one for each location. */
     uint16_t blocks, packed; /* As in struct segment; 0: no table has it. */
     uint8_t k;
 };

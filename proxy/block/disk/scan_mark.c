@@ -51,8 +51,8 @@ static int select_segment(struct marker *m, uint64_t number)
     if (!s->needed) {
         if (known->state == SEGMENT_NONE)
             return -E_CORRUPT;
-        *s = (struct scan_segment){calloc(1, bytes_for(known->blocks) + bytes_for(known->packed)), known->blocks,
-                                   known->packed, known->k};
+        *s = (struct scan_segment){calloc(1, bytes_for(known->blocks) + bytes_for(known->packed)),
+                                   known->blocks, known->packed, known->k};
     }
     m->last = s;
     return s->needed ? 0 : -ENOMEM;
@@ -76,7 +76,8 @@ static int mark_bytes(struct marker *m, uint64_t segment, uint32_t offset, uint3
 
 static int mark_node(struct marker *m, uint64_t ref)
 {
-    return place_stored(ref) ? mark_bytes(m, node_ref_segment(ref), node_ref_offset(ref), node_ref_size(ref)) : 0;
+    return place_stored(ref) ? mark_bytes(m, node_ref_segment(ref), node_ref_offset(ref), node_ref_size(ref))
+                             : 0;
 }
 
 static int mark_place(struct marker *m, uint64_t place)
@@ -326,8 +327,12 @@ WAITS static int mark_all(struct marker *m, struct error *err)
 {
     struct disk *disk = m->scan->disk;
     struct family f = {.id = disk->id, .shard = disk->shard};
+    struct view stored = disk->head.view;
+    bool undecided = disk->journals.must_renew;
     int rc = disk->head.dying ? 0 : mark_view(m, disk, err);
 
+    if (rc == 0 && undecided) /* The batches that were replayed may yet be lost. */
+        rc = disk_inspect_view(disk->service, &disk->id, &disk->head, &stored, mark_view, m, err);
     m->scan->own_blocks = count_needed(m->scan);
     if (rc == 0)
         rc = disk_quiesce(disk, err);

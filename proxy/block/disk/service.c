@@ -10,6 +10,7 @@ enum {
     CLOSE_LOOK_MS = 1000,   /* To find out whether the disk was taken over. */
     STOP_STALL_MS = 10 * 1000,   /* A service that is stopping waits so long for any of its closing disks. */
     STOP_LOOK_MS = 100,
+    READER_TRIES = 4,
     CLOSE_INDEXES_MAX = 8            /* With so many the next open would take longer than it has to. */
 };
 
@@ -54,13 +55,19 @@ void disk_service_watch_closes(struct disk_service *s)
 WAITS void disk_service_close_all(struct disk_service *s)
 {
     for (struct disk *disk = s->disks; disk; disk = disk ? disk->next : s->disks)
-        if (disk->before) {
+        if (disk->before || disk->newer) {
+            struct disk *newer = disk->newer;
+
+            disk->newer = NULL;
             before_forget(disk);
+            disk_close(newer);
             disk = NULL;   /* Others may be gone: from the beginning. */
         }
     while (s->disks) {
         struct disk *disk = s->disks;
 
+        while (disk->inspected && disk->next)   /* The cleaner of another disk has it, and ends when that is closed. */
+            disk = disk->next;
         disk->handles = 1;   /* Whoever has it open must not use it any more. */
         disk_close(disk);
     }
@@ -286,6 +293,27 @@ WAITS int disk_open_background(struct disk_service *s, const struct disk_id *id,
     return open_ends(disk, rc, ret_disk);
 }
 
+/* A writer that closes meanwhile drops its journals, and the cleaner deletes what an older head names. */
+WAITS int disk_open_reader(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct disk **ret_disk, struct error *err)
+{
+    for (int tries = 1;; tries++) {
+        struct disk *disk;
+        struct head  now = { 0 };
+        int          rc = disk_new(s, id, &disk, err);
+
+        if (rc)
+            return rc;
+        disk->read_only = true;
+        rc = disk_start(disk, deadline, err);
+        bool again = rc && rc != -ENOENT && tries < READER_TRIES && disk_head_read(s, &disk->shard, deadline, &now, NULL) == 0 &&
+                     now.change != disk->head.change;
+        head_done(&now);
+        rc = open_ends(disk, rc, ret_disk);
+        if (!again)
+            return rc;
+    }
+}
+
 WAITS static int open_here(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags, int64_t deadline,
                            struct disk **ret_disk, struct error *err)
 {
@@ -310,11 +338,12 @@ WAITS static int open_here(struct disk_service *s, const struct disk_id *id, con
                 return error_set(err, rc, "the disk is being opened or closed: %s", error_text(rc));
         }
     }
+    if (!snapshot && (flags & DISK_READ_ONLY))
+        return disk_open_reader(s, id, deadline, ret_disk, err);
     rc = disk_new(s, id, &disk, err);
     if (rc)
         return rc;
-    disk->read_only = snapshot || (flags & DISK_READ_ONLY);
-    disk->of_snapshot = snapshot != NULL;
+    disk->read_only = disk->of_snapshot = snapshot != NULL;
     if (snapshot)
         disk->snapshot = *snapshot;
     return open_ends(disk, disk_start(disk, deadline, err), ret_disk);
@@ -425,6 +454,7 @@ WAITS static void close_here(struct disk *disk)
         finish(disk);
     stop_tasks(disk);
     before_forget(disk);
+    disk_close(disk->newer);
     disk_free(disk);
     waitq_wake_all(&s->state_q);
 }

@@ -15,7 +15,8 @@ enum {
     HORIZON_S = 2,  /* News of a drive's free space is up to this old. */
     BURST_MS = 20,  /* Shorter delays add up first. */
     DELAY_MS = 500, /* The longest for one request. */
-    GARBAGE_ROOM_TIMES = 10, /* With less room than this fraction of what is stored, disks keep less garbage, ... */
+    GARBAGE_ROOM_TIMES =
+        10, /* With less room than this fraction of what is stored, disks keep less garbage, ... */
     SHARE_MIN = SHARE_WHOLE / 32, /* ... down to this. */
     UNEVEN_PART = 8,              /* One full drive makes the room count as no less than this fraction. */
     DRAFT_ROOM_PART = 8,
@@ -33,7 +34,8 @@ struct drive_sums {
 };
 
 /* Counts at most 'level' of each drive's room. False: a drive in service has not told. */
-static bool sum_room(const struct blob_directory *d, const struct ring *ring, uint64_t level, struct drive_sums *ret)
+static bool sum_room(const struct blob_directory *d, const struct ring *ring, uint64_t level,
+                     struct drive_sums *ret)
 {
     *ret = (struct drive_sums){.tightest = 1};
     for (uint32_t id = 0; id < ring_device_end(ring); id++) {
@@ -128,7 +130,8 @@ struct room space_room(const struct disk *disk)
 
 bool space_is_tight(const struct disk *disk)
 {
-    return disk->space.pack_refused || disk->space.journal_refused_at || space_room(disk).share < SHARE_WHOLE / 4;
+    return disk->space.pack_refused || disk->space.journal_refused_at ||
+           space_room(disk).share < SHARE_WHOLE / 4;
 }
 
 /* --- Admitting writes. --- */
@@ -205,7 +208,8 @@ int space_admit(struct disk *disk, uint32_t blocks, struct error *err)
     struct room room = space_room(disk);
     uint64_t draft_bytes = room.even / DRAFT_ROOM_PART, unstored = unstored_bytes(disk);
     /* Small segments spread more evenly over nearly full drives, and keep the journals short. */
-    if (disk->draft_last && disk->draft_last->blocks * (uint64_t)BLOCK_BYTES > draft_bytes + smallest_draft(disk->service))
+    if (disk->draft_last &&
+        disk->draft_last->blocks * (uint64_t)BLOCK_BYTES > draft_bytes + smallest_draft(disk->service))
         draft_seal(disk);
     uint64_t left = room.even < room.writable ? room.even : room.writable;
     int64_t delay = delay_for(disk, (uint64_t)blocks * BLOCK_BYTES, left > unstored ? left - unstored : 0);

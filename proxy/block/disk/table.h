@@ -45,6 +45,7 @@ struct group {
     uint64_t           page;     /* No page before this one is needed to know the group; 0: it is in none. */
     uint64_t           page_next;   /* The same once that checkpoint counts; 0: no change. */
     uint64_t           dropped;  /* Bit per segment whose blob the cleaner has deleted, as far as known. */
+    uint64_t           failed;   /* Bit per segment of a checkpoint that no head ever named. */
     bool               bundled;  /* It was seen to have a bundle row. */
     struct group_summary summary;
     struct segment     segment[GROUP_SEGMENTS];

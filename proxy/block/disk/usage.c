@@ -27,8 +27,8 @@ static bool has_work(struct disk_service *s, const struct head *head)
     return clean_wanted(s, head, &head->usage, true) || defragment_wanted(s, head, &head->usage);
 }
 
-int disk_usage(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct disk_usage *ret_usage,
-               struct error *err)
+int disk_usage(struct disk_service *s, const struct disk_id *id, int64_t deadline,
+               struct disk_usage *ret_usage, struct error *err)
 {
     struct head head = {0};
     struct shard shard;
@@ -51,7 +51,18 @@ int disk_usage(struct disk_service *s, const struct disk_id *id, int64_t deadlin
     return rc;
 }
 
-/* Only the owner's word that it no longer has the disk counts, never its silence. */
+/* Only the word of the owner's node counts, never its silence. After a reload, a process has another ID than its
+ * node, and no process answers for that ID once the node has been restarted. */
+WAITS static bool owner_has_let_go(struct disk_service *s, const struct disk_id *id, uint32_t owner)
+{
+    uint32_t node = s->o.node_of ? s->o.node_of(owner) : owner;
+    int rc = disk_ask_owner(s, id, owner, RS__DISK_ASK__WHAT__PRESENT, NULL);
+
+    if (node != owner && (rc == -E_UNAVAILABLE || rc == -E_CLOSED))
+        rc = disk_ask_owner(s, id, node, RS__DISK_ASK__WHAT__PRESENT, NULL);
+    return rc == -ENOENT;
+}
+
 WAITS static int check_abandoned(struct disk_service *s, const struct disk_id *id, uint64_t epoch,
                                  struct error *err)
 {
@@ -60,8 +71,7 @@ WAITS static int check_abandoned(struct disk_service *s, const struct disk_id *i
 
     if (rc)
         return rc;
-    if (usage.epoch == epoch &&
-        (usage.owner == 0 || disk_ask_owner(s, id, usage.owner, RS__DISK_ASK__WHAT__PRESENT, NULL) == -ENOENT))
+    if (usage.epoch == epoch && (usage.owner == 0 || owner_has_let_go(s, id, usage.owner)))
         return 0;
     return error_set(err, -EBUSY, "the disk is in use");
 }
@@ -80,8 +90,9 @@ WAITS static int maintain(struct disk_service *s, const struct disk_id *id, uint
     counter_inc(disk_maintenances);
     disk->cleaner.resting = true;
     disk->cleaner.until = until;
-    while (rc == 0 && clean_due(disk))
-        rc = clean_interrupted(disk) ? -ECANCELED : clean_once(disk, err);
+    for (int i = 0; rc == 0 && clean_due(disk); i++)
+        rc = clean_interrupted(disk) || (i > 0 && env_now(s->env) >= until) ? -ECANCELED
+                                                                            : clean_once(disk, err);
     if (disk->failed == -E_FENCED)
         rc = error_set(err, -EBUSY, "the disk is in use");
     else if (rc == -ECANCELED && !task_cancelled())

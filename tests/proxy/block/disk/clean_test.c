@@ -1,0 +1,139 @@
+/* Cleaning beneath the other users of a virtual disk. */
+#include <stdlib.h>
+
+#include "base/counter.h"
+#include "proxy/block/disk/usage.h"
+#include "tests/lib/disk_model.h"
+#include "tests/lib/test.h"
+
+enum { SIZE = 4 * MIB, BLOCKS = SIZE / BLOCK_BYTES };
+
+static void start_scattered(struct model *m, struct disk_cluster *f, uint16_t policy)
+{
+    disk_service_free(f->service);
+    f->limits = (struct disk_limits){.draft_blocks = 256, .batch_blocks = 64, .dead_blocks = 256};
+    f->service = disk_cluster_service(f);
+    model_start(m, f, SIZE, policy);
+    for (uint32_t at = 0; at < SIZE; at += MIB)
+        model_write(m, at, MIB);
+    for (int i = 0; i < 200; i++)
+        model_write(m, rng_below(&m->rng, BLOCKS) * BLOCK_BYTES, BLOCK_BYTES);
+}
+
+static struct disk_usage maintain(struct disk_cluster *f, const struct disk_id *id)
+{
+    struct disk_usage usage;
+
+    assert_int_equal(disk_usage(f->service, id, f->soon, &usage, NULL), 0);
+    assert_true(usage.due);
+    assert_int_equal(disk_maintain(f->service, id, usage.epoch, f->soon, NULL), 0);
+    assert_int_equal(disk_usage(f->service, id, f->soon, &usage, NULL), 0);
+    assert_false(usage.due);
+    return usage;
+}
+
+static void read_only(struct disk_cluster *f)
+{
+    int64_t followed = counter_value("disk_views_followed");
+    struct model m;
+
+    start_scattered(&m, f, 0);
+    disk_close(m.disk);
+    assert_int_equal(disk_open(f->service, &m.id, NULL, DISK_READ_ONLY, f->soon, &m.disk, NULL), 0);
+    maintain(f, &m.id);
+    model_check_all(&m);
+    assert_true(counter_value("disk_views_followed") > followed);
+    int64_t fetches = counter_value("blob_fetches");
+    model_check(&m, 0, SIZE);
+    assert_in_range(counter_value("blob_fetches") - fetches, 1, 16 * SIZE / MIB);
+    model_end(&m);
+}
+
+static void clean__a_reader_outlives_the_defragmentation_of_its_disk(void **state)
+{
+    (void)state;
+    disk_cluster_run(read_only);
+}
+
+static void in_use(struct disk_cluster *f)
+{
+    struct disk_usage usage;
+    struct model m;
+
+    start_scattered(&m, f, 0);
+    assert_int_equal(disk_usage(f->service, &m.id, f->soon, &usage, NULL), 0);
+    assert_int_equal(disk_maintain(f->service, &m.id, usage.epoch, f->soon, NULL), -EBUSY);
+    model_write(&m, 0, BLOCK_BYTES);
+    disk_cluster_kill(f);
+    assert_int_equal(disk_maintain(f->service, &m.id, usage.epoch - 1, f->soon, NULL), -EBUSY);
+    maintain(f, &m.id);
+    model_open(&m);
+    model_check_all(&m);
+    model_end(&m);
+}
+
+static void clean__takes_a_disk_only_from_a_writer_that_is_gone(void **state)
+{
+    (void)state;
+    disk_cluster_run(in_use);
+}
+
+static void check_snapshot(struct model *m, const struct disk_id *snapshot, uint8_t *bytes)
+{
+    struct model then = *m;
+
+    then.bytes = bytes;
+    assert_int_equal(disk_open(m->f->service, &m->id, snapshot, DISK_READ_ONLY, m->f->soon, &then.disk, NULL),
+                     0);
+    model_check_all(&then);
+    model_end(&then);
+}
+
+static void shared(struct disk_cluster *f)
+{
+    const struct disk_id snapshot = {{7}};
+    struct disk_extent changed;
+    uint32_t count;
+
+    for (uint16_t policy = 0; policy < 2; policy++) {
+        int64_t bundled = counter_value("disk_blocks_bundled");
+        uint8_t *then = malloc(SIZE);
+        struct model m;
+
+        start_scattered(&m, f, policy ? policy | COMPRESSED : policy);
+        for (uint32_t at = 0; at < SIZE; at += MIB)
+            model_write(&m, at, MIB / 8);
+        assert_int_equal(disk_snapshot(f->service, &m.id, &snapshot, 1, f->soon, NULL), 0);
+        memcpy(then, m.bytes, SIZE);
+        model_write(&m, SIZE - MIB, MIB);
+        disk_close(m.disk);
+
+        struct disk_usage usage = maintain(f, &m.id);
+        assert_true(counter_value("disk_blocks_bundled") > bundled);
+        assert_in_range(usage.snapshot_bytes, policy ? MIB / 16 : MIB, MIB + MIB / 4);
+        assert_in_range(usage.needed_bytes, MIB, SIZE + MIB + MIB / 2);
+        check_snapshot(&m, &snapshot, then);
+        model_open(&m);
+        model_check_all(&m);
+        assert_int_equal(disk_extents(m.disk, &snapshot, 0, SIZE, &changed, 1, &count, NULL), 0);
+        assert_true(changed.size == SIZE - MIB && changed.flags == 0);
+        model_end(&m);
+    }
+}
+
+static void clean__keeps_blocks_shared_and_unchanged_for_a_snapshot(void **state)
+{
+    (void)state;
+    disk_cluster_run(shared);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(clean__a_reader_outlives_the_defragmentation_of_its_disk),
+        cmocka_unit_test(clean__takes_a_disk_only_from_a_writer_that_is_gone),
+        cmocka_unit_test(clean__keeps_blocks_shared_and_unchanged_for_a_snapshot),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
