@@ -25,6 +25,7 @@ struct victim {
     uint32_t stored, needed;
     uint32_t order; /* Decides ties, so that a simulation repeats. */
     bool chosen;
+    bool merges; /* It has much padding, which it would share with others of its group in one bundle. */
 };
 
 struct victims {
@@ -120,16 +121,42 @@ static bool shrinks(const struct disk *disk, const struct victim *v)
     return policy && segment_round(v->needed, policy->k) < v->stored;
 }
 
+static bool is_padded(const struct disk *disk, const struct victim *v)
+{
+    return v->needed && garbage_of(v) > v->stored / SMALL_PART && !shrinks(disk, v);
+}
+
+/* A guest that writes little leaves segments of a few blocks, each padded to a whole stripe. */
+static void find_merges(const struct disk *disk, struct victims *v)
+{
+    for (uint32_t first = 0, end; first < v->count; first = end) {
+        struct victim all = {.group = v->victim[first].group};
+
+        for (end = first; end < v->count && v->victim[end].group == all.group; end++) {
+            struct victim *next = &v->victim[end];
+
+            next->merges = is_padded(disk, next);
+            all.stored += next->merges ? next->stored : 0;
+            all.needed += next->merges ? next->needed : 0;
+        }
+        if (all.stored && shrinks(disk, &all))
+            continue;
+        for (uint32_t i = first; i < end; i++)
+            v->victim[i].merges = false;
+    }
+}
+
 /* Returns the garbage that has to stay although it is above the target. */
 static uint64_t choose(const struct disk *disk, struct victims *v, uint64_t garbage, uint64_t target)
 {
     bool tight = space_is_tight(disk);
 
+    find_merges(disk, v);
     for (uint32_t i = 0; i < v->count; i++) {
         struct victim *next = v->cheapest[i];
         bool wanted = garbage > target || (tight && next->needed <= next->stored / 2);
 
-        next->chosen = next->needed == 0 || (wanted && shrinks(disk, next));
+        next->chosen = next->needed == 0 || (wanted && (next->merges || shrinks(disk, next)));
         if (next->chosen)
             garbage -= garbage_of(next);
     }
@@ -188,7 +215,7 @@ static bool joins(const struct step *step, const struct victim *v, uint32_t most
         return v->chosen && v->needed == 0;
     if (step->needed + v->needed > most)
         return false;
-    return v->chosen || (v->segments && is_bundle(v) && v->stored < most / SMALL_PART);
+    return v->chosen || v->merges || (v->segments && is_bundle(v) && v->stored < most / SMALL_PART);
 }
 
 static int step_plan(const struct disk *disk, struct victims *v, struct victim *first, struct step *step)
