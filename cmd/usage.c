@@ -82,6 +82,12 @@ static void print_space(const json_t *space)
         print_name(json_object_get(policy, "name"));
         putchar('\n');
     }
+    const json_t *disks = json_object_get(space, "disks");
+    printf("%12s %12s %12s\n", "NEEDED", "SNAPSHOTS", "RECLAIMABLE");
+    print_size(disks, "needed_bytes", 12);
+    print_size(disks, "snapshot_bytes", 12);
+    print_size(disks, "reclaimable_bytes", 12);
+    printf(" all virtual disks\n");
 }
 
 static void print_table(const json_t *answer)

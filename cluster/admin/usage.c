@@ -3,6 +3,7 @@
 
 #include "cluster/cloud_private.h"
 #include "cluster/admin/buckets.h"
+#include "cluster/admin/disk_maintenance.h"
 #include "cluster/admin/health.h"
 #include "cluster/admin/operator.h"
 #include "proxy/rest/rest.h"
@@ -89,6 +90,19 @@ WAITS static void add_accounts(void *arg)
     arena_done(&arena);
 }
 
+/* Null while no proxy has the sums, which must not keep the rest of the report from the operator. */
+WAITS static json_t *disk_space(struct cloud *cloud)
+{
+    struct disk_totals totals = {0};
+    struct error err;
+
+    if (disk_maintenance_totals(cloud, &totals, &err) != 0 || !totals.known)
+        return json_null();
+    return json_pack("{s:I, s:I, s:I}", "needed_bytes", (json_int_t)totals.needed_bytes, "snapshot_bytes",
+                     (json_int_t)totals.snapshot_bytes, "reclaimable_bytes",
+                     (json_int_t)totals.reclaimable_bytes);
+}
+
 int usage_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     if (!cloud->plan->proxy)
@@ -107,6 +121,8 @@ int usage_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, 
         *err = usage.err;
         return usage.code;
     }
-    *ret_answer = json_pack("{s:o, s:o}", "projects", usage.projects, "space", health_space(cloud));
+    json_t *space = health_space(cloud);
+    json_object_set_new(space, "disks", disk_space(cloud));
+    *ret_answer = json_pack("{s:o, s:o}", "projects", usage.projects, "space", space);
     return *ret_answer ? 0 : error_set(err, -ENOMEM, "no memory");
 }

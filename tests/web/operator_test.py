@@ -220,7 +220,8 @@ def usage(site):
     browser.open('usage')
     browser.row(name)
     browser.row_says('admin', '\t40\t')
-    browser.find('[data-policy="replicated-3"]', 'Overcommit')
+    browser.find('[data-policy="replicated-3"] dt', 'Overcommit')
+    browser.sees('Reclaimable')
     browser.audit('usage')
     browser.press('@usage.csv')
     rows = {row['name']: row for row in csv.DictReader(io.StringIO(site.downloaded('usage.csv').decode()))}

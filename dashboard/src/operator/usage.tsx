@@ -35,9 +35,14 @@ interface PolicySpace {
     growth_bytes_per_day: number | null
     full_in_seconds: number | null
 }
+interface DiskSpace {
+    needed_bytes: number
+    snapshot_bytes: number
+    reclaimable_bytes: number
+}
 interface Report {
     projects: ProjectUsage[]
-    space?: { policies: PolicySpace[] }
+    space?: { policies: PolicySpace[]; disks: DiskSpace | null }
 }
 
 // With a unit, a size.
@@ -96,6 +101,21 @@ function SpaceCard({ policy }: { policy: PolicySpace }) {
     )
 }
 
+function DisksCard({ disks }: { disks: DiskSpace }) {
+    return (
+        <section class="card">
+            <h2>{t('ops.diskSpace')}</h2>
+            <Facts
+                facts={[
+                    ['ops.needed', bytes(disks.needed_bytes)],
+                    ['ops.snapshotsOnly', bytes(disks.snapshot_bytes)],
+                    ['ops.reclaimable', bytes(disks.reclaimable_bytes)],
+                ]}
+            />
+        </section>
+    )
+}
+
 export function Usage() {
     const live = useLive('cluster usage report', getReport),
         projects = live.data?.projects
@@ -125,6 +145,7 @@ export function Usage() {
                 {live.data?.space?.policies.map(policy => (
                     <SpaceCard key={policy.name} policy={policy} />
                 ))}
+                {live.data?.space?.disks && <DisksCard disks={live.data.space.disks} />}
             </div>
             <Table
                 name="usage"

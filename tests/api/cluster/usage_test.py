@@ -7,8 +7,9 @@ import time
 import urllib.request
 from pathlib import Path
 
-from testkit.cloud import PROGRAM, TOP, Cloud, Report, check, payload, until
+from testkit.cloud import PROGRAM, TOP, Cloud, Report, check, payload, until, until_seen
 from testkit.glance import Api
+from testkit.nbd_client import Disk
 
 MIB = 1 << 20
 report = Report()
@@ -45,7 +46,7 @@ with Cloud('--no-compute') as cloud:
         check(swift.call('PUT', f'/box/{i}', payload(i, 1000))[0] == 201)
     Api(cloud, 'demo', password).image(bytes(2 * MIB))
     cinder = Api(cloud, 'demo', password, rank=3)
-    cinder.ok(202, 'POST', f'/v3/{cinder.project}/volumes', {'volume': {'size': 7}})
+    volume = cinder.ok(202, 'POST', f'/v3/{cinder.project}/volumes', {'volume': {'size': 7}})['volume']['id']
     neutron = Api(cloud, 'demo', password, rank=4)
     public, = neutron.ok(200, 'GET', '/v2.0/networks?name=public')['networks']
     neutron.ok(201, 'POST', '/v2.0/floatingips', {'floatingip': {'floating_network_id': public['id']}})
@@ -72,6 +73,17 @@ with Cloud('--no-compute') as cloud:
         check(copies['overcommit'] == coded['overcommit'] == (7 << 30) / copies['capacity_bytes'])
         check(copies['full_in_seconds'] is None and 'drives_filling' not in findings(cloud))
         check(f'ringstack_policy_provisioned_bytes{{policy="replicated-3"}} {7 << 30}\n' in metrics(cloud))
+    with report.test('space: what a volume needs, and what only its snapshot keeps'):
+        with Disk(cloud.base + 9, volume) as disk:
+            disk.write(0, payload(1, 8 * MIB))
+        snapshot = cinder.ok(202, 'POST', '/v3/snapshots', {'snapshot': {'volume_id': volume}})['snapshot']['id']
+        until('it is taken', lambda: cinder.ok(200, 'GET', '/v3/snapshots/' + snapshot)['snapshot']['status'] ==
+              'available')
+        with Disk(cloud.base + 9, volume) as disk:
+            disk.write(0, payload(2, 8 * MIB))
+        until_seen('the sums', lambda: json.loads(usage(cloud, '--json'))['space']['disks'],
+                   lambda disks: disks and (disks['needed_bytes'] // MIB, disks['snapshot_bytes'] // MIB) == (16, 8))
+        check(re.search(r'16.0 MiB +8.0 MiB .*B  all virtual disks$', usage(cloud), re.M), usage(cloud))
     history = Path(cloud.data, 'fill-history')
     with report.test('space: the node keeps samples of what the drives hold'):
         until('a sample is kept', lambda: findings(cloud) is not None and history.exists())
