@@ -77,13 +77,22 @@ static const struct {
     {"sts:transitivetagkeys", STS | WEB},
 };
 
+/* What follows a host that is named like a service: its port, or a claim that no service has as a key. */
+static bool follows_host(struct slice rest)
+{
+    static const char *const claims[] = {"amr", "app_id", "aud", "azp", "sub", NULL};
+
+    return (rest.data && rest.size && rest.data[0] >= '0' && rest.data[0] <= '9') ||
+           slice_is_one_of(rest, claims);
+}
+
 bool policy_key_is_reserved(struct slice key)
 {
     static const char *const services[] = {"aws:", "iam:", "jwt:", "kms:", "ldap:", "s3:", "sts:"};
 
     for (size_t i = 0; i < sizeof services / sizeof services[0]; i++)
         if (slice_starts_nocase(key, slice_str(services[i])))
-            return true;
+            return !follows_host(slice_from(key, strlen(services[i])));
     return false;
 }
 

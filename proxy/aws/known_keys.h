@@ -8,7 +8,7 @@
 /* S3_MALFORMED_POLICY names the key. */
 int policy_check_keys(const struct s3_policy *policy, enum policy_use use, struct error *err);
 
-/* Does a key begin with the name of a service, such as "aws:", rather than that of an OpenID provider? Any case. */
+/* Is a key a service's, such as "aws:username", rather than an OpenID provider's, such as "sts:8443:groups"? */
 bool policy_key_is_reserved(struct slice key);
 
 #endif

@@ -342,14 +342,20 @@ static bool iam_is(const struct policy_principal *p, const struct policy_who *wh
     return end.size && slice_equal(p->arn_end, end) && slice_equal(p->project, who->account);
 }
 
+/* No principal names one session of a company login, so its session policy limits every grant. */
+static bool is_login(const struct policy_who *who)
+{
+    return who->session.size && !who->arn_end.size;
+}
+
 static enum policy_grant user_is(const struct policy_principal *p, const struct policy_who *who)
 {
     if (iam_is(p, who, who->arn_end))
         return GRANT_SELF;
-    if (!slice_equal(p->project, who->project_id) || who->session.size)
+    if (!slice_equal(p->project, who->project_id) || (who->session.size && !is_login(who)))
         return GRANT_NONE;
     if (slice_equal(p->name, SLICE("*")) || slice_equal(p->name, who->user_id))
-        return GRANT_SELF;
+        return is_login(who) ? GRANT_ROLE : GRANT_SELF;
     return !who->arn_end.size && slice_equal(p->name, who->user_name) ? GRANT_SELF : GRANT_NONE;
 }
 
@@ -378,7 +384,10 @@ static enum policy_grant principal_is(const struct policy_principal *p, const st
         return iam_is(p, who, who->arn_end) ||
                        (p->project.size && slice_equal(p->project, who->project_id) && has_role(who, p->name))
                    ? GRANT_ROLE : GRANT_NONE;
-    case PRINCIPAL_SESSION: return iam_is(p, who, who->session) ? GRANT_SELF : GRANT_NONE;
+    case PRINCIPAL_SESSION:
+        if (!iam_is(p, who, who->session))
+            return GRANT_NONE;
+        return is_login(who) ? GRANT_ROLE : GRANT_SELF;
     default: return GRANT_NONE;
     }
 }

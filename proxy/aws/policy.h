@@ -16,6 +16,7 @@
  *   {"Service": NAME}                    a request that the cloud makes itself in that name (an Allow for "*" does not
  *                                        mean these, a Deny does)
  *   arn:aws:sts::ID:assumed-role/NAME/SESSION   one session of a role of IAM ("iam" in place of "sts" does as well)
+ *   arn:aws:sts::ID:federated-user/LOGIN/NAME   the sessions of that user of a company login
  *   {"Federated": ARN}                   whom that provider vouches for, in the trust policy of a role
  *   other ARNs                           are accepted and fit nobody
  *
@@ -63,7 +64,7 @@ struct policy_who {
     uint32_t            role_count;
     /* A principal of IAM; else empty. 'account' is as ARNs have it. A role's session has both of the others. */
     struct slice        account, arn_end;   /* "user/path/NAME", "role/path/NAME" */
-    struct slice        session;            /* "assumed-role/NAME/SESSION" */
+    struct slice        session;            /* "assumed-role/NAME/SESSION"; without an arn_end, "federated-user/LOGIN/NAME" */
     struct slice        provider;           /* ARN of who vouches for somebody unknown. */
     enum policy_signer  signer;
     bool              (*is_project)(void *ctx, struct slice id);   /* With an unknown signer: a bare ID may also be a user's. */

@@ -172,7 +172,7 @@ static int read_aws_principal(struct parser *p, struct slice text, struct policy
     ret->project = part[4];
     ret->arn_end = part[5];
     ret->kind = PRINCIPAL_NOBODY;
-    if (slice_starts(part[5], SLICE("assumed-role/"))) {
+    if (slice_starts(part[5], SLICE("assumed-role/")) || slice_starts(part[5], SLICE("federated-user/"))) {
         ret->kind = PRINCIPAL_SESSION;
     } else if (slice_is(part[2], "sts")) {
         return 0;

@@ -6,6 +6,7 @@
 #include "base/http/forwarded.h"
 #include "identity/login_groups.h"
 #include "proxy/aws/auth.h"
+#include "proxy/aws/known_keys.h"
 
 /* --- Condition keys. --- */
 
@@ -47,11 +48,14 @@ void policy_key_named(struct policy_keys *k, const char *prefix, struct slice na
     policy_key_add(k, slice_str(text), value.data ? value : SLICE(""));
 }
 
+/* 'issuer' NULL: a company login. The claims of an issuer such as https://aws must not pass for a service's keys. */
 static void add_claim(struct policy_keys *k, const char *issuer, const Rs__IamClaim *claim)
 {
-    struct slice name = slice_str(arena_printf(k->arena, "%s:%s", issuer, claim->name));
+    struct slice name = slice_str(arena_printf(k->arena, "%s:%s", issuer ? issuer : "jwt", claim->name));
 
     k->full |= !name.data;
+    if (issuer && policy_key_is_reserved(name))
+        return;
     if (name.data && claim->withheld)
         append_key(k, (struct policy_key) { name, SLICE_NONE });
     for (size_t i = 0; i < claim->n_values; i++)
@@ -73,6 +77,8 @@ static void add_web_identity(struct policy_keys *k, const Rs__IamSession *sessio
     if (!slash)
         return;
     policy_key_add(k, SLICE("aws:FederatedProvider"), slice_str(session->provider));
+    if (strcasecmp(slash + 1, "jwt") == 0)   /* These keys are a company login's. */
+        return;
     if (session->n_claims == 0 && !session->claims_incomplete)   /* Release 0.3 sealed only the subject. */
         add_claim(k, slash + 1, &(Rs__IamClaim) { .name = "sub", .values = (char *[]) { session->subject }, .n_values = 1 });
     policy_key_claims(k, slash + 1, session);
@@ -92,7 +98,7 @@ static void add_ldap_key(void *k, const char *name, const char *value)
 static void add_login(struct policy_keys *k, const struct asker *asker)
 {
     policy_key_add(k, SLICE("aws:PrincipalArn"), slice_str(login_arn(k->arena, asker->who)));
-    policy_key_claims(k, "jwt", asker->who->session);
+    policy_key_claims(k, NULL, asker->who->session);
     login_each_ldap_key(asker->identity, asker->who->user_id, add_ldap_key, k);
 }
 
@@ -218,6 +224,11 @@ int rights_who(const struct asker *asker, struct arena *arena, struct policy_who
             roles[i] = slice_str(who->roles[i]);
         ret->roles = roles;
         ret->role_count = who->role_count;
+    }
+    if (by_login(who)) {
+        ret->account = ret->project_id;
+        ret->session = end_of_arn(login_arn(arena, who));
+        return ret->session.data ? 0 : -ENOMEM;
     }
     entity = by_policies(who) ? iam_get(asker->identity, who->user_id) : NULL;
     if (!entity)

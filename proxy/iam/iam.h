@@ -54,6 +54,8 @@ int iam_number(struct aws_call *c, const char *field, uint32_t min, uint32_t max
 int iam_flag(struct aws_call *c, const char *field, bool *ret);                                      /* Likewise. */
 /* A policy document that parses, and has at most so many characters. */
 int iam_policy_text(struct aws_call *c, const char *field, enum policy_use use, uint32_t chars_max, const char **ret);
+/* Its keys are not checked: running programs send it with each call, so a refusal would lock them out. */
+int iam_role_session_policy(struct aws_call *c, uint32_t chars_max, const char **ret);
 uint32_t iam_chars(const char *document);
 /* "Tags.member.N.Key" and ".Value". With 'many' a key may come several times. */
 int iam_tags(struct aws_call *c, const char *field, uint32_t max, Rs__IamTag ***ret, size_t *ret_count);

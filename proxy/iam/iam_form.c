@@ -72,7 +72,8 @@ uint32_t iam_chars(const char *document)
     return count;
 }
 
-int iam_policy_text(struct aws_call *c, const char *field, enum policy_use use, uint32_t chars_max, const char **ret)
+static int policy_text(struct aws_call *c, const char *field, enum policy_use use, bool check_keys, uint32_t chars_max,
+                       const char **ret)
 {
     struct slice      value = aws_field(c, field);
     struct s3_policy *policy = NULL;
@@ -91,7 +92,7 @@ int iam_policy_text(struct aws_call *c, const char *field, enum policy_use use, 
                                            : s3_policy_parse_for(&arena, value, use, &policy, &err);
     if (rc == 0)
         rc = policy_check_pasted(value, &err);
-    if (rc == 0)
+    if (rc == 0 && check_keys)
         rc = policy_check_keys(policy, use, &err);
     arena_done(&arena);
     if (rc > 0)
@@ -100,6 +101,16 @@ int iam_policy_text(struct aws_call *c, const char *field, enum policy_use use, 
         return aws_error(c, 409, "LimitExceeded", "Cannot exceed quota of %u characters for a policy, blanks not counted.", chars_max);
     *ret = text;
     return rc;
+}
+
+int iam_policy_text(struct aws_call *c, const char *field, enum policy_use use, uint32_t chars_max, const char **ret)
+{
+    return policy_text(c, field, use, true, chars_max, ret);
+}
+
+int iam_role_session_policy(struct aws_call *c, uint32_t chars_max, const char **ret)
+{
+    return policy_text(c, "Policy", POLICY_OF_PRINCIPAL, false, chars_max, ret);
 }
 
 /* --- Lists. --- */

@@ -130,7 +130,7 @@ int sts_role_read(struct aws_call *c, struct sts_role *r)
     role = iam_of_arn(c->aws->identity, slice_str(r->arn));
     r->role = role && iam_kind_of(role) == IAM_ROLE ? role : NULL;
     if (aws_field(c, "Policy").size)
-        rc = iam_policy_text(c, "Policy", POLICY_OF_PRINCIPAL, STS_POLICY_CHARS_MAX, &policy);
+        rc = iam_role_session_policy(c, STS_POLICY_CHARS_MAX, &policy);
     if (rc == 0)
         rc = read_duration(c, r);
     if (rc == 0)

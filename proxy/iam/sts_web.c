@@ -6,7 +6,6 @@
 #include <strings.h>
 
 #include "identity/jwt.h"
-#include "proxy/aws/known_keys.h"
 #include "proxy/iam/sts.h"
 #include "proxy/iam/web_keys.h"
 
@@ -106,8 +105,6 @@ static int find_provider(struct web *w)
     w->name = arena_str(w->c->arena, slice_str(name ? name + 3 : issuer));
     if (!w->name)
         return -ENOMEM;
-    if (policy_key_is_reserved(slice_str(arena_printf(w->c->arena, "%s:", w->name))))
-        return bad_token(w->c, "The issuer's claims would pass for the condition keys of a service.");
     w->provider = account ? iam_find(w->c->aws->identity, IAM_PROVIDER, account, slice_str(w->name)) : NULL;
     /* To an issuer the case of its path may mean another realm. */
     if (!w->provider || strcmp(w->provider->name, w->name) != 0 || w->provider->plain_http != (strncasecmp(issuer, "http://", 7) == 0))

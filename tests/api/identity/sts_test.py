@@ -298,6 +298,12 @@ def test_keys_without_a_value_are_refused(a, b):
         for resource, more in (objects, {'Condition': {'StringNotEquals': {key: 'x'}}}), (objects + '${%s}' % key, {}):
             refused('MalformedPolicyDocument', key, a.iam.create_policy, PolicyName='never', PolicyDocument=policy('s3:*', resource, **more))
             refused('MalformedPolicy', key, a.s3.put_bucket_policy, Bucket=bucket, Policy=policy('s3:*', resource, 'Deny', Principal='*', **more))
+    made = role(a, 'per-call', trust({'AWS': a.id}))
+    check(service(a.cloud, 'sts', a.s3.keys['access'], a.s3.keys['secret']).assume_role(
+        RoleArn=made['Arn'], RoleSessionName='me', Policy=policy('s3:*', Condition={'StringNotEquals': {'aws:SourceVpce': 'x'}})))
+    for host, claim in ('sts:8443', 'groups'), ('sts', 'sub'):
+        role(a, 'host-' + claim, trust({'Federated': 'arn:aws:iam::%s:oidc-provider/%s' % (a.id, host)}, 'sts:AssumeRoleWithWebIdentity',
+                                       StringEquals={host + ':' + claim: 'x'}))
     for condition in {'Bool': {'aws:PrincipalIsAWSService': 'false'}}, {'StringEquals': {'s3:ResourceAccount': a.id}}, {'Null': {'s3:if-none-match': 'true'}}:
         a.s3.put_bucket_policy(Bucket=bucket, Policy=policy('s3:PutObject', objects, 'Deny', Principal='*', Condition=condition))
         fails('AccessDenied', a.s3.put_object, Bucket=bucket, Key='k')
