@@ -43,6 +43,9 @@ TAGGED_UPLOAD = {'Null': {'s3:x-amz-tagging': ['false']}}
 FOREIGN_KEY = re.compile('jwt:|ldap:|sts:|svc:|aws:groups|aws:principaltype|s3:locationconstraint', re.I)
 # Those of them that the session of a company login has here too. MinIO rewrites DNs, so keys that hold one are not.
 LOGIN_KEY = re.compile('jwt:|ldap:username$', re.I)
+# Keys that name the user of a company login by another value here than in MinIO.
+USER_KEY = 'aws:username|aws:userid|ldap:user'
+USER_VARIABLE = re.compile(rf'\$\{{(?:{USER_KEY})\}}', re.I)
 # Where a request has none of these, MinIO sees an empty text and AWS no key.
 NEVER_MISSING = 's3:versionid', 'aws:referer', 'aws:useragent'
 
@@ -77,12 +80,13 @@ def bucket_patterns(pattern: str) -> list[str]:
     return [name for name in found if name and '/' not in name]
 
 
-def untranslatable(statement: Json, of_login: bool) -> Iterator[str]:
+def untranslatable(statement: Json, login: str) -> Iterator[str]:
     for operator, keys in (statement.get('Condition') or {}).items():
         for key, values in keys.items():
             on_empty = operator == 'Null' or any(not str(value).strip('*') for value in listed(values))
-            foreign = FOREIGN_KEY.match(key) and not (of_login and LOGIN_KEY.match(key))
-            if foreign or (key.lower() in NEVER_MISSING and on_empty):
+            foreign = FOREIGN_KEY.match(key) and not (login and LOGIN_KEY.match(key))
+            names_user = login and (re.fullmatch(USER_KEY, key, re.I) or USER_VARIABLE.search(json.dumps(values)))
+            if foreign or names_user or (key.lower() in NEVER_MISSING and on_empty):
                 yield key
 
 
@@ -92,8 +96,8 @@ def with_condition(condition: Json, more: Json) -> Json:
 
 
 class Translation:
-    def __init__(self, anonymous: bool, of_login: bool = False) -> None:
-        self.anonymous, self.of_login = anonymous, of_login
+    def __init__(self, anonymous: bool, login: str = '') -> None:
+        self.anonymous, self.login = anonymous, login
         self.statements: list[Json] = []
         self.differences: list[str] = []
 
@@ -118,7 +122,7 @@ class Translation:
 
     def condition_of(self, number: int, statement: Json) -> Json | None:
         """None: the statement is left out."""
-        keys = sorted(set(untranslatable(statement, self.of_login)))
+        keys = sorted(set(untranslatable(statement, self.login)))
         condition: Json = statement.get('Condition') or {}
         if not keys:
             return condition
@@ -141,9 +145,11 @@ class Translation:
         effect, key = statement['Effect'], 'NotResource' if statement.get('NotResource') else 'Resource'
         objects = [name.removeprefix(ARN) for name in listed(statement.get(key))
                    if name == '*' or name.startswith(ARN)]
-        if self.of_login and re.search(r'aws:user(name|id)|\$\{ldap:user\}', json.dumps(statement), re.I):
-            self.differences.append(f'statement {number} names the user by a key that has another value here')
-        if not self.of_login and re.search(r'\$\{(jwt|ldap):', json.dumps(statement)):
+        if self.login and any(USER_VARIABLE.search(pattern) for pattern in objects):
+            objects = self.without_user(number, statement, objects)
+            if not objects and (key, effect) != ('NotResource', 'Deny'):
+                return
+        if not self.login and re.search(r'\$\{(jwt|ldap):', json.dumps(statement)):
             self.differences.append(f'statement {number} has a variable of OpenID or LDAP, which matches nothing')
         if self.anonymous:
             buckets = [pattern for pattern in objects if '/' not in pattern]
@@ -168,6 +174,14 @@ class Translation:
         if effect == 'Allow' and {'CreateBucket', 'PutBucketPolicy'} & set(on_buckets):
             self.emit(effect, ['PutBucketAcl'], key, buckets, with_condition(condition, PRIVATE_ACL))
 
+    def without_user(self, number: int, statement: Json, objects: list[str]) -> list[str]:
+        """A pattern that gives rights is left out, and one that takes them covers every user."""
+        self.differences.append(f'statement {number} names the user by a variable that has another value here, and '
+                                + ('denies more' if statement['Effect'] == 'Deny' else 'allows less'))
+        if (statement['Effect'] == 'Deny') == bool(statement.get('NotResource')):
+            return [pattern for pattern in objects if not USER_VARIABLE.search(pattern)]
+        return [USER_VARIABLE.sub('*', pattern) for pattern in objects]
+
     def further_denials(self, number: int, statement: Json) -> list[str]:
         if covers(statement, 'ListBucket') != covers(statement, 'ListBucketVersions'):
             self.differences.append(f'statement {number} denies listing versions here; MinIO lists them for '
@@ -186,9 +200,14 @@ class Translation:
                           ensure_ascii=False)
 
 
-def translate(policy: Json, parent: str = '', of_login: bool = False) -> tuple[str, list[str]]:
-    """The policy of a user, or of a service account of 'parent', and how it differs. Empty: nothing is left."""
-    translation = Translation(anonymous=False, of_login=of_login)
+def translate(policy: Json, parent: str = '', login: str = '') -> tuple[str, list[str]]:
+    """The policy of a user, or of a service account of 'parent', and how it differs. Empty: nothing is left.
+
+    'login' is 'ldap' or 'oidc' for the users of a company login."""
+    if login == 'ldap':
+        text = re.sub(r'("|\$\{)aws:user(?:name|id)(?=":|\})', r'\1ldap:username', json.dumps(policy), flags=re.I)
+        policy = json.loads(text)
+    translation = Translation(anonymous=False, login=login)
     for number, statement in enumerate(listed(policy.get('Statement')), 1):
         translation.add(number, statement)
     # To MinIO a user's ID is its name, and a service account has its parent's.
