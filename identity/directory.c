@@ -14,7 +14,9 @@ enum { SID_BYTES_MAX = 68, RID_BYTES = 4 };
 struct reader {
     struct ldap_link link;
     const json_t *known;
-    json_t *snapshot; /* The best so far. */
+    json_t *snapshot;                      /* The fullest so far, which lacks ... */
+    size_t lacking;                        /* ... so many known entries without a word about them. */
+    size_t lacking_at[DIRECTORY_URLS_MAX]; /* By server; 0 also for one that gave no reading. */
     /* Of the server at hand: */
     json_t *users, *groups, *members, *gone;
     json_t *user_of;    /* By the key of a DN, and by "uid:" and a uid. */
@@ -307,15 +309,48 @@ static int read_entries(struct reader *r)
     return rc;
 }
 
-static bool lacks_most(const struct reader *r, const char *kind, const json_t *found)
+static size_t count_lacking(const struct reader *r, const char *kind, const json_t *found)
 {
-    const json_t *known = json_object_get(r->known, kind);
-    size_t missing = count_missing(known, found);
+    json_t *known = json_object_get(r->known, kind);
+    size_t count = 0;
 
-    return directory_lost_many(missing, json_object_size(known)) && 2 * missing > json_object_size(known);
+    for (void *at = json_object_iter(known); at; at = json_object_iter_next(known, at))
+        count += !json_object_get(found, json_object_iter_key(at)) &&
+                 !json_object_get(r->gone, json_object_iter_key(at));
+    return count;
 }
 
-/* A server that lacks most entries is probably being filled, so its reading counts only if no other does better. */
+/* The fuller server may be the one that lags, so a user whom either shows as disabled is disabled. */
+static int carry_disabled(json_t *from, const json_t *to)
+{
+    for (void *at = json_object_iter(from); at; at = json_object_iter_next(from, at)) {
+        json_t *user = json_object_get(to, json_object_iter_key(at));
+
+        if (user && json_is_false(json_object_get(json_object_iter_value(at), "enabled")) &&
+            json_object_set_new(user, "enabled", json_false()) != 0)
+            return -ENOMEM;
+    }
+    return 0;
+}
+
+static int keep_fullest(struct reader *r)
+{
+    json_t *kept_users = json_object_get(r->snapshot, "users");
+    size_t lacking = count_lacking(r, "users", r->users) + count_lacking(r, "groups", r->groups);
+
+    r->lacking_at[r->link.server] = lacking;
+    if (r->snapshot && lacking >= r->lacking)
+        return carry_disabled(r->users, kept_users) ? no_memory(r) : 0;
+    if (carry_disabled(kept_users, r->users))
+        return no_memory(r);
+    json_decref(r->snapshot);
+    r->snapshot = json_pack("{s:O, s:O, s:O, s:O}", "users", r->users, "groups", r->groups, "members",
+                            r->members, "gone", r->gone);
+    r->lacking = lacking;
+    return r->snapshot ? 0 : no_memory(r);
+}
+
+/* A server that lacks entries may still be being filled, so the others are read too. */
 static int read_server(void *arg)
 {
     struct reader *r = arg;
@@ -326,16 +361,11 @@ static int read_server(void *arg)
         *parts[i] = json_object();
     r->references = 0;
     int rc = read_entries(r);
-    bool is_thin = lacks_most(r, "users", r->users) || lacks_most(r, "groups", r->groups);
-    if (rc == 0 && (!is_thin || !r->snapshot)) {
-        json_decref(r->snapshot);
-        r->snapshot = json_pack("{s:O, s:O, s:O, s:O}", "users", r->users, "groups", r->groups, "members",
-                                r->members, "gone", r->gone);
-        rc = r->snapshot ? 0 : no_memory(r);
-    }
+    if (rc == 0)
+        rc = keep_fullest(r);
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
         json_decref(*parts[i]);
-    return rc == 0 && is_thin ? -E_UNAVAILABLE : rc;
+    return rc == 0 && r->lacking ? -E_UNAVAILABLE : rc;
 }
 
 int directory_read(struct directory_access *access, const json_t *known, json_t **ret_snapshot,
@@ -345,6 +375,9 @@ int directory_read(struct directory_access *access, const json_t *known, json_t 
     int rc = link_run(&r.link, read_server, &r);
 
     if (rc == 0 || (rc == -E_UNAVAILABLE && r.snapshot)) {
+        for (size_t i = 0; i < DIRECTORY_URLS_MAX; i++)
+            if (r.lacking && r.lacking_at[i] == r.lacking) /* No other server does better. */
+                access->outcome[i] = DIRECTORY_ANSWERED;
         *ret_snapshot = r.snapshot;
         return 0;
     }

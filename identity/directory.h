@@ -44,7 +44,8 @@ static inline bool directory_lost_many(size_t lost, size_t of)
  *    "members": {"USER/GROUP": true}, "gone": {ID: true}}
  *
  * 'known' may be NULL, or is {"users": {ID: DN}, "groups": {ID: DN}}. If the searches lack a few of those, each is looked
- * up, and is in "gone" if the server says that it was deleted or no longer matches. -E_UNAVAILABLE, -E_LIMIT. */
+ * up, and is in "gone" if the server says that it was deleted or no longer matches. While others are lacking,
+ * the next server is read too, and the fullest reading counts. -E_UNAVAILABLE, -E_LIMIT. */
 int directory_read(struct directory_access *access, const json_t *known, json_t **ret_snapshot,
                    struct error *err);
 /* Is the entry still that user's and enabled, and is this its password? -E_UNAUTHORIZED, -E_UNAVAILABLE; -ENOENT: no

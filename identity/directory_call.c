@@ -9,8 +9,7 @@
 
 enum {
     SERVERS_MAX = EXTERNAL_SOURCES_MAX * DIRECTORY_URLS_MAX,
-    PROBE_AFTER_S =
-        120 /* Then a reading tries a failed server again. Logins do so only if the others fail. */
+    PROBE_AFTER_S = 120 /* Then a failure is forgotten. */
 };
 
 struct failure {
@@ -67,7 +66,7 @@ static void recall_failures(struct identity *identity, struct job *job)
 
     for (size_t i = 0; urls.size && i < DIRECTORY_URLS_MAX; i++) {
         int64_t at = failure_of(identity->directory_failures, slice_cut(&urls, ' '))->at;
-        bool probe = job->kind == JOB_READ && env_now(identity->env) - at > PROBE_AFTER_S * NS_PER_S;
+        bool probe = env_now(identity->env) - at > PROBE_AFTER_S * NS_PER_S;
 
         job->access.failed_at[i] = probe ? 0 : at;
     }

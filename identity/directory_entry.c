@@ -300,9 +300,10 @@ static int find(void *arg)
 
     if (code != LDAP_SUCCESS && code != LDAP_SIZELIMIT_EXCEEDED)
         rc = link_failed(&f->link, "searching for the user", code);
+    else if (count == 0)
+        rc = -ENOENT;
     else if (count != 1 || code != LDAP_SUCCESS)
-        rc = error_set(f->link.err, -E_UNAUTHORIZED, "%s that name and the user filter",
-                       count ? "several entries match" : "no entry matches");
+        rc = error_set(f->link.err, -E_UNAUTHORIZED, "several entries match that name and the user filter");
     else if (!(f->user = describe_user(&f->link, ldap_first_entry(f->link.ldap, result), attributes)))
         rc = error_set(f->link.err, -ENOMEM, "no memory");
     ldap_msgfree(result);
@@ -331,5 +332,6 @@ int directory_find(struct directory_access *access, struct slice name, json_t **
     json_decref(filter);
     ber_memfree(value.bv_val);
     *ret_user = f.user;
-    return rc;
+    return rc == -ENOENT ? error_set(err, -E_UNAUTHORIZED, "no entry matches that name and the user filter")
+                         : rc;
 }

@@ -1,6 +1,7 @@
 /* identity/directory_link.c - a connection to one of a directory's servers, with a deadline for each exchange. */
 #include <assert.h>
 #include <fcntl.h>
+#include <openldap.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -14,7 +15,7 @@ enum { HANDSHAKE_S = EXTERNAL_WAIT_S / 2, HURRIED_S = 3, WATCH_MS = 100, MS_PER_
 
 #define SYSTEM_CA_FILE "/etc/ssl/certs/ca-certificates.crt"
 
-static int64_t monotonic_ms(void)
+int64_t link_now_ms(void)
 {
     struct timespec now;
 
@@ -41,7 +42,7 @@ int link_check_time(struct ldap_link *link)
 {
     if (*link->access->stop)
         return error_set(link->err, -ECANCELED, "this node is stopping");
-    if (monotonic_ms() < link->ends_ms)
+    if (link_now_ms() < link->ends_ms)
         return 0;
     return error_set(link->err, -E_UNAVAILABLE,
                      "reading the directory takes over %d s; narrow the base DN or the filters",
@@ -56,7 +57,7 @@ static void *watch(void *arg)
 
     pthread_mutex_lock(&w->lock);
     while (!w->done) {
-        int64_t now_ms = monotonic_ms(), due_ms = w->due_ms, next_ms = now_ms + WATCH_MS;
+        int64_t now_ms = link_now_ms(), due_ms = w->due_ms, next_ms = now_ms + WATCH_MS;
         const struct timespec until = {next_ms / MS_PER_S, next_ms % MS_PER_S * NS_PER_MS};
 
         if (*w->stop || (due_ms && due_ms <= now_ms)) {
@@ -101,7 +102,7 @@ static void stop_watchdog(struct watchdog *w)
 
 static void begin_exchange(struct ldap_link *link, int wait_s)
 {
-    link->watchdog.due_ms = monotonic_ms() + (int64_t)wait_s * MS_PER_S;
+    link->watchdog.due_ms = link_now_ms() + (int64_t)wait_s * MS_PER_S;
 }
 
 static int end_exchange(struct ldap_link *link, int code)
@@ -171,31 +172,45 @@ static int start_tls(struct ldap_link *link, bool implicit, int wait_s)
                         implicit ? ldap_install_tls(link->ldap) : ldap_start_tls_s(link->ldap, NULL, NULL));
 }
 
-static int connect_to(struct ldap_link *link, struct slice url)
+/* libldap's own connect has no limit for the name's look-up, and starts its limit anew for each address. */
+static int open_socket(struct ldap_link *link, struct slice url, bool implicit, int wait_s)
 {
-    const struct timeval connect_timeout = {.tv_sec =
-                                                link->wait_s < HANDSHAKE_S ? link->wait_s : HANDSHAKE_S};
-    bool implicit = slice_starts_nocase(url, SLICE("ldaps://"));
     struct slice authority = slice_from(url, implicit ? 8 : 7);
-    int version = LDAP_VERSION3;
+    LDAPURLDesc *parts = NULL;
     char plain[300];
 
     authority = slice_cut(&authority, '/');
     bool has_port = memchr(authority.data, ':', authority.size) && authority.data[authority.size - 1] != ']';
     snprintf(plain, sizeof plain, "ldap://%.*s%s", SLICE_ARG(authority), implicit && !has_port ? ":636" : "");
-    int code = ldap_initialize(&link->ldap, plain);
-    if (code != LDAP_SUCCESS)
-        return link_failed(link, "the directory's URL", code);
+    if (ldap_url_parse(plain, &parts) != LDAP_URL_SUCCESS)
+        return link_failed(link, "the directory's URL", LDAP_PARAM_ERROR);
+    int fd = link_dial(parts->lud_host ? parts->lud_host : "localhost", parts->lud_port, link->access->stop,
+                       link_now_ms() + (int64_t)wait_s * MS_PER_S);
+    ldap_free_urldesc(parts);
+    if (fd < 0)
+        return error_set(link->err, -E_UNAVAILABLE, "%.*s does not accept connections", SLICE_ARG(url));
+    int code = ldap_init_fd(fd, LDAP_PROTO_TCP, plain, &link->ldap);
+    if (code == LDAP_SUCCESS)
+        return 0;
+    close(fd);
+    return link_failed(link, "the directory's URL", code);
+}
+
+static int connect_to(struct ldap_link *link, struct slice url)
+{
+    int wait_s = link->wait_s < HANDSHAKE_S ? link->wait_s : HANDSHAKE_S, version = LDAP_VERSION3;
+    bool implicit = slice_starts_nocase(url, SLICE("ldaps://"));
+    int rc = open_socket(link, url, implicit, wait_s);
+
+    if (rc)
+        return rc;
     if (ldap_set_option(link->ldap, LDAP_OPT_PROTOCOL_VERSION, &version) != 0 ||
         ldap_set_option(link->ldap, LDAP_OPT_REFERRALS, LDAP_OPT_OFF) != 0 ||
         ldap_set_option(link->ldap, LDAP_OPT_RESTART, LDAP_OPT_ON) != 0 ||
-        ldap_set_option(link->ldap, LDAP_OPT_NETWORK_TIMEOUT, &connect_timeout) != 0 ||
         !set_trust(link->ldap, link->access->directory->ca))
         return error_set(link->err, -E_UNAVAILABLE,
                          "the certificates of the directory's authority cannot be loaded");
-    if (ldap_connect(link->ldap) != 0)
-        return error_set(link->err, -E_UNAVAILABLE, "%.*s does not accept connections", SLICE_ARG(url));
-    code = start_tls(link, implicit, (int)connect_timeout.tv_sec);
+    int code = start_tls(link, implicit, wait_s);
     if (code != LDAP_SUCCESS)
         return error_set(
             link->err, -E_UNAVAILABLE,
@@ -230,10 +245,10 @@ int link_run(struct ldap_link *link, int (*attempt)(void *arg), void *arg)
     struct directory_access *access = link->access;
     struct slice urls[DIRECTORY_URLS_MAX];
     size_t count = 0;
-    bool lacking = false;
+    size_t lacking = 0;
     int rc = error_set(link->err, -E_UNAVAILABLE, "the directory has no URL");
 
-    link->ends_ms = monotonic_ms() + (int64_t)DIRECTORY_READ_S * MS_PER_S;
+    link->ends_ms = link_now_ms() + (int64_t)DIRECTORY_READ_S * MS_PER_S;
     for (struct slice rest = slice_str(access->directory->url); rest.size && count < DIRECTORY_URLS_MAX;)
         urls[count++] = slice_cut(&rest, ' ');
     for (size_t left = count; left && (rc == -E_UNAVAILABLE || rc == -ENOENT); left--) {
@@ -242,15 +257,19 @@ int link_run(struct ldap_link *link, int (*attempt)(void *arg), void *arg)
         assert(at < count);
         if ((lacking && access->failed_at[at]) || link_check_time(link))
             break;
+        link->server = at;
         link->wait_s = link->hurried && has_sound_spare(access, count, at) ? HURRIED_S : EXTERNAL_WAIT_S;
         rc = connect_to(link, urls[at]);
         if (rc == 0)
             rc = attempt(arg);
         disconnect(link);
         access->outcome[at] = rc == -E_UNAVAILABLE ? DIRECTORY_FAILED : DIRECTORY_ANSWERED;
-        lacking |= rc == -ENOENT;
+        lacking += rc == -ENOENT;
     }
     if (*access->stop)
         return link_check_time(link);
-    return lacking && rc == -E_UNAVAILABLE ? -ENOENT : rc;
+    if (rc == -ENOENT && lacking < count)
+        return error_set(link->err, -E_UNAVAILABLE,
+                         "one server lacks the entry, and another cannot be asked");
+    return rc;
 }

@@ -29,13 +29,14 @@ struct ldap_link {
     bool hurried;    /* Somebody waits, so a server with a spare behind it gets less time. */
     int wait_s;      /* For one exchange. */
     int64_t ends_ms; /* Of the whole call. */
+    size_t server;   /* The one at hand, by its place among the URLs. */
     LDAP *ldap;
     struct watchdog watchdog;
 };
 
 /* --- directory_link.c --- */
 /* Runs 'attempt' at one server after another while it fails with -E_UNAVAILABLE. After -ENOENT it goes on only to
- * servers that have not failed lately, and returns that if none does better. */
+ * servers that have not failed lately. It returns -ENOENT only if every server says so. */
 int link_run(struct ldap_link *link, int (*attempt)(void *arg), void *arg);
 /* These two return libldap's codes. '*ret_result' is the caller's, also after a failure. */
 int link_bind(struct ldap_link *link, const char *dn, struct slice password);
@@ -48,6 +49,11 @@ struct ldap_query {
 int link_search(struct ldap_link *link, const struct ldap_query *query, LDAPMessage **ret_result);
 int link_failed(struct ldap_link *link, const char *what, int code); /* -E_UNAVAILABLE */
 int link_check_time(struct ldap_link *link);
+int64_t link_now_ms(void); /* Monotonic. */
+
+/* --- directory_dial.c --- */
+/* A connected, blocking socket; -1 if there is none by 'due_ms', or when 'stop' is set. */
+int link_dial(const char *host, int port, const atomic_bool *stop, int64_t due_ms);
 
 /* --- directory_entry.c --- */
 #define ID_ATTRIBUTES "objectGUID", "entryUUID", "nsUniqueId"

@@ -4,7 +4,7 @@
  * that it stores depends on that revision, so an older reading never overwrites a newer one.
  *
  * Rights go at once only on the directory's word about that entry. A user whom a reading merely lacks is held: it keeps its
- * name, groups and tokens, and runs out at the end of the grace period that it had. So do many memberships lost at once. */
+ * name, groups and tokens, and runs out at the end of the grace period that it had. So does each membership that is in doubt. */
 #include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
@@ -22,6 +22,7 @@ enum {
     RETRY_S = 15,
     BATCH_OPS = 36, /* With their conditions they fit a plain transaction. */
     BREATH_RECORDS = 1000,
+    LAPSED_MAX = 16, /* Enough to tell whether the directory was repaired. */
     US_PER_S = 1000000
 };
 
@@ -49,7 +50,10 @@ struct sync {
     json_t *snapshot;
     bool confirmed;          /* The operator says that what is missing is gone. */
     int64_t grace_ends_us;   /* Of the reading before. */
-    int64_t members_held_us; /* Until then missing groups and memberships stay. 0: they go. */
+    json_t *doubted;         /* By "USER/GROUP": memberships that are newly missing, and to be held. */
+    json_t *in_use;          /* By ID: the missing groups that still have a valid member. */
+    json_t *lapsed;          /* For the directory's 'lapsed_members'. */
+    int64_t members_held_us; /* The earliest end of a membership's hold. 0: none is held. */
 };
 
 static void begin_batch(struct sync *s)
@@ -79,9 +83,27 @@ static bool is_gone(const struct sync *s, const char *id)
     return s->confirmed || json_object_get(json_object_get(s->snapshot, "gone"), id);
 }
 
-static bool is_listed(const Rs__IdentityUser *user)
+static bool is_listed(const struct sync *s, const char *kind, const char *id)
 {
-    return !user->directory_disabled && !user->valid_until_us;
+    return json_object_get(json_object_get(s->snapshot, kind), id);
+}
+
+static bool is_enabled(const struct sync *s, const char *user_id)
+{
+    return json_is_true(
+        json_object_get(json_object_get(json_object_get(s->snapshot, "users"), user_id), "enabled"));
+}
+
+/* Until when a missing membership of a listed user stays; 0: it is not in doubt. */
+static int64_t held_until(const struct sync *s, const struct mirror_record *record)
+{
+    const Rs__IdentityMember *member = MIRROR_MESSAGE(record, Rs__IdentityMember);
+
+    if (s->confirmed || !is_enabled(s, member->user_id))
+        return 0;
+    if (member->held_until_us)
+        return member->held_until_us;
+    return json_object_get(s->doubted, strchr(record->key, '/') + 1) ? s->grace_ends_us : 0;
 }
 
 static void hold_user(struct sync *s, const Rs__IdentityUser *old)
@@ -137,7 +159,8 @@ static void put_group(struct sync *s, const char *id, const json_t *entry)
     Rs__IdentityGroup group = old ? *old : (Rs__IdentityGroup)RS__IDENTITY_GROUP__INIT;
     const char *name = entry ? json_text_of(entry, "name") : id;
 
-    if (!entry && s->members_held_us)
+    /* Policies find a group by its name and DN, so without them its members would escape its Denys. */
+    if (!entry && json_object_get(s->in_use, id))
         return;
     group.directory_dn = (char *)json_text_of(entry, "dn");
     group.name = (char *)external_rename(&s->txn, "group", s->domain, id, old ? old->name : NULL, name);
@@ -149,19 +172,41 @@ static void put_group(struct sync *s, const char *id, const json_t *entry)
     txn_set(&s->txn, MODEL_GROUP, id, &group.base);
 }
 
+static void hold_member(struct sync *s, const char *pair, const struct mirror_record *record,
+                        int64_t until_us)
+{
+    Rs__IdentityMember member = *MIRROR_MESSAGE(record, Rs__IdentityMember);
+
+    if (!s->members_held_us || until_us < s->members_held_us)
+        s->members_held_us = until_us;
+    if (member.held_until_us)
+        return;
+    member.held_until_us = until_us;
+    txn_put(&s->txn, &member.base, "member/%s", pair);
+}
+
 static void put_member(struct sync *s, const char *pair, const json_t *entry)
 {
+    const struct mirror_record *old = mirror_get(&s->identity->model, MODEL_MEMBER, pair);
     char user[IDENTITY_ID_MAX];
 
     snprintf(user, sizeof user, "%.*s", (int)strcspn(pair, "/"), pair);
     if (entry) {
-        if (!mirror_get(&s->identity->model, MODEL_MEMBER, pair))
+        if (!old || MIRROR_MESSAGE(old, Rs__IdentityMember)->held_until_us)
             external_put_member(&s->txn, user, strchr(pair, '/') + 1);
         return;
     }
     const Rs__IdentityUser *shadow = model_user(&s->identity->model, user);
-    if (!s->members_held_us && !(shadow && shadow->valid_until_us))
-        txn_drop(&s->txn, CONTROL_DELETE, "member/%s", pair);
+    if (shadow && shadow->valid_until_us)
+        return;
+    int64_t until_us = held_until(s, old);
+    if (until_us > now_us(s->identity)) {
+        hold_member(s, pair, old, until_us);
+        return;
+    }
+    if (until_us && json_array_size(s->lapsed) < LAPSED_MAX)
+        json_array_append_new(s->lapsed, json_string(pair));
+    txn_drop(&s->txn, CONTROL_DELETE, "member/%s", pair);
 }
 
 static bool is_shadow(const struct sync *s, const struct mirror_record *record)
@@ -215,7 +260,7 @@ WAITS static int store_kind(struct sync *s, enum model_kind kind, json_t *entrie
     return rc ? rc : flush(s);
 }
 
-/* The users and groups that the last reading listed, for directory_read(). */
+/* The users and groups that the last reading listed or that are held, for directory_read(). */
 static json_t *known_entries(struct identity *identity, const char *domain)
 {
     const struct sync s = {.identity = identity, .domain = domain};
@@ -224,7 +269,7 @@ static json_t *known_entries(struct identity *identity, const char *domain)
     for (const struct mirror_record *r = identity->model.first[MODEL_USER]; r; r = r->after) {
         const Rs__IdentityUser *user = MIRROR_MESSAGE(r, Rs__IdentityUser);
 
-        if (is_shadow(&s, r) && is_listed(user))
+        if (is_shadow(&s, r) && (!user->directory_disabled || user->valid_until_us))
             json_object_set_new(users, user->id, json_string(user->directory_dn));
     }
     for (const struct mirror_record *r = identity->model.first[MODEL_GROUP]; r; r = r->after) {
@@ -236,39 +281,121 @@ static json_t *known_entries(struct identity *identity, const char *domain)
     return json_pack("{s:o, s:o}", "users", users, "groups", groups);
 }
 
-/* Until when the memberships that the snapshot lacks stay; 0: they go now. Only those of enabled, listed users count. */
-static int64_t hold_members(const struct sync *s, int64_t held_until_us)
+/* --- Memberships in doubt. --- */
+
+/* What enabled, listed users lose for the first time in this reading. */
+struct losses {
+    json_t *pairs;    /* By "USER/GROUP": {"user", "group"}. */
+    json_t *of_group; /* By ID: how many members it loses. */
+    json_t *cut_off;  /* By ID: users who lose a hidden group, and with it perhaps the groups around it. */
+    json_t *having;   /* By ID: users who had any group. */
+};
+
+static int note_loss(const struct sync *s, struct losses *l, const struct mirror_record *record)
 {
-    const json_t *users = json_object_get(s->snapshot, "users"),
-                 *groups = json_object_get(s->snapshot, "groups");
-    json_t *having = json_object(), *losing = json_object();
-    bool in_doubt = held_until_us != 0;
+    const Rs__IdentityMember *member = MIRROR_MESSAGE(record, Rs__IdentityMember);
+    const Rs__IdentityGroup *group = model_group(&s->identity->model, member->group_id);
+    const char *pair = strchr(record->key, '/') + 1;
+
+    if (json_object_set_new(l->having, member->user_id, json_true()) != 0)
+        return -ENOMEM;
+    if (!group || member->held_until_us || is_listed(s, "members", pair))
+        return 0;
+    if (!is_listed(s, "groups", group->id)) {
+        if (!group->directory_dn[0] && strcmp(group->name, group->id) == 0)
+            return 0; /* It was given up while this user was locked out. */
+        if (!is_gone(s, group->id) && json_object_set_new(l->cut_off, member->user_id, json_true()) != 0)
+            return -ENOMEM;
+    }
+    json_int_t lost = json_integer_value(json_object_get(l->of_group, group->id)) + 1;
+    if (json_object_set_new(l->of_group, group->id, json_integer(lost)) != 0 ||
+        json_object_set_new(l->pairs, pair,
+                            json_pack("{s:s, s:s}", "user", member->user_id, "group", group->id)) != 0)
+        return -ENOMEM;
+    return 0;
+}
+
+static bool is_suspect(const struct losses *l, const json_t *loss)
+{
+    json_int_t of_group = json_integer_value(json_object_get(l->of_group, json_text_of(loss, "group")));
+
+    return json_object_get(l->cut_off, json_text_of(loss, "user")) ||
+           directory_lost_many((size_t)of_group, json_object_size(l->having));
+}
+
+/* Losses that are not suspect by themselves are in doubt only if many users have one. */
+static int choose_doubted(struct sync *s, const struct losses *l)
+{
+    json_t *others = json_object();
+    int rc = others ? 0 : -ENOMEM;
+
+    for (void *at = json_object_iter(l->pairs); at && rc == 0; at = json_object_iter_next(l->pairs, at))
+        if (!is_suspect(l, json_object_iter_value(at)))
+            rc = json_object_set_new(others, json_text_of(json_object_iter_value(at), "user"), json_true());
+    bool many = directory_lost_many(json_object_size(others), json_object_size(l->having));
+    for (void *at = json_object_iter(l->pairs); at && rc == 0; at = json_object_iter_next(l->pairs, at))
+        if (many || is_suspect(l, json_object_iter_value(at)))
+            rc = json_object_set_new(s->doubted, json_object_iter_key(at), json_true());
+    json_decref(others);
+    return rc ? -ENOMEM : 0;
+}
+
+static int find_doubted(struct sync *s)
+{
+    struct losses l = {json_object(), json_object(), json_object(), json_object()};
+    int rc = 0;
+
+    for (const struct mirror_record *r = s->identity->model.first[MODEL_MEMBER]; r && rc == 0; r = r->after)
+        if (is_shadow(s, r) && is_enabled(s, MIRROR_MESSAGE(r, Rs__IdentityMember)->user_id))
+            rc = note_loss(s, &l, r);
+    if (rc == 0)
+        rc = choose_doubted(s, &l);
+    json_decref(l.pairs);
+    json_decref(l.of_group);
+    json_decref(l.cut_off);
+    json_decref(l.having);
+    return rc;
+}
+
+/* After the users are stored. */
+static int find_groups_in_use(struct sync *s)
+{
+    int64_t now = now_us(s->identity);
 
     for (const struct mirror_record *r = s->identity->model.first[MODEL_MEMBER]; r; r = r->after) {
         const Rs__IdentityMember *member = MIRROR_MESSAGE(r, Rs__IdentityMember);
-        const json_t *user = json_object_get(users, member->user_id);
+        const Rs__IdentityUser *user = model_user(&s->identity->model, member->user_id);
 
-        if (!is_shadow(s, r) || !json_is_true(json_object_get(user, "enabled")))
+        if (!user || !is_shadow(s, r) || is_listed(s, "groups", member->group_id))
             continue;
-        json_object_set_new(having, member->user_id, json_true());
-        if (json_object_get(json_object_get(s->snapshot, "members"), strchr(r->key, '/') + 1))
-            continue;
-        json_object_set_new(losing, member->user_id, json_true());
-        in_doubt |= !json_object_get(groups, member->group_id) && !is_gone(s, member->group_id);
+        if ((user->valid_until_us > now || held_until(s, r) > now) &&
+            json_object_set_new(s->in_use, member->group_id, json_true()) != 0)
+            return -ENOMEM;
     }
-    size_t lost = json_object_size(losing);
-    in_doubt |= directory_lost_many(lost, json_object_size(having));
-    json_decref(having);
-    json_decref(losing);
-    int64_t until_us = held_until_us ? held_until_us : s->grace_ends_us;
-    return lost && in_doubt && until_us > now_us(s->identity) ? until_us : 0;
+    return 0;
 }
+
+/* Health goes on reporting memberships whose hold ran out, until they are back or the loss is confirmed. */
+static void keep_lapsed(struct sync *s, const Rs__IdentityDirectory *directory)
+{
+    for (size_t i = 0; i < directory->n_lapsed_members && !s->confirmed; i++) {
+        const char *pair = directory->lapsed_members[i];
+        char user[IDENTITY_ID_MAX];
+
+        snprintf(user, sizeof user, "%.*s", (int)strcspn(pair, "/"), pair);
+        if (!is_listed(s, "members", pair) && is_enabled(s, user))
+            json_array_append_new(s->lapsed, json_string(pair));
+    }
+}
+
+/* --- A whole snapshot. --- */
 
 /* Ends the turn. 'error' NULL: the reading that began then is stored. */
 WAITS static int end_turn(const struct sync *s, int64_t began_us, const char *error)
 {
     struct identity *identity = s->identity;
     const struct mirror_record *record = mirror_get(&identity->model, MODEL_DIRECTORY, s->domain);
+    char *lapsed[LAPSED_MAX];
     struct arena arena;
     struct txn txn;
 
@@ -280,6 +407,10 @@ WAITS static int end_turn(const struct sync *s, int64_t began_us, const char *er
     if (!error) {
         directory.synced_us = began_us;
         directory.members_held_until_us = s->members_held_us;
+        directory.lapsed_members = lapsed;
+        directory.n_lapsed_members = 0;
+        for (size_t i = 0; i < json_array_size(s->lapsed) && i < LAPSED_MAX; i++)
+            lapsed[directory.n_lapsed_members++] = (char *)json_string_value(json_array_get(s->lapsed, i));
     }
     if (s->members_held_us && !error && s->members_held_us < directory.next_us)
         directory.next_us = s->members_held_us;
@@ -292,6 +423,24 @@ WAITS static int end_turn(const struct sync *s, int64_t began_us, const char *er
     return rc;
 }
 
+WAITS static int store_records(struct sync *s)
+{
+    int rc = find_doubted(s);
+
+    arena_init(&s->arena, EXTERNAL_ARENA_BYTES);
+    begin_batch(s);
+    if (rc == 0)
+        rc = store_kind(s, MODEL_USER, json_object_get(s->snapshot, "users"), put_user);
+    if (rc == 0)
+        rc = find_groups_in_use(s);
+    if (rc == 0)
+        rc = store_kind(s, MODEL_GROUP, json_object_get(s->snapshot, "groups"), put_group);
+    if (rc == 0)
+        rc = store_kind(s, MODEL_MEMBER, json_object_get(s->snapshot, "members"), put_member);
+    arena_done(&s->arena);
+    return rc;
+}
+
 WAITS static int store_snapshot(struct sync *s, int64_t began_us)
 {
     const Rs__IdentityDirectory *directory = model_directory(s->identity, s->domain);
@@ -299,22 +448,23 @@ WAITS static int store_snapshot(struct sync *s, int64_t began_us)
     if (!directory)
         return -E_CONDITION;
     s->grace_ends_us = directory->synced_us + (int64_t)directory->grace_s * US_PER_S;
-    s->members_held_us = s->confirmed ? 0 : hold_members(s, directory->members_held_until_us);
-    if (!s->confirmed && directory->members_held_until_us &&
-        directory->members_held_until_us <= now_us(s->identity))
+    s->doubted = json_object();
+    s->in_use = json_object();
+    s->lapsed = json_array();
+    keep_lapsed(s, directory);
+    size_t lapsed_before = json_array_size(s->lapsed);
+    int rc = store_records(s);
+    if (json_array_size(s->lapsed) > lapsed_before)
         log_warn("identity.directory_shrank", "domain=%s why=\"%s\"", s->domain,
                  "the grace period ended, so the memberships that are still missing are removed");
-    arena_init(&s->arena, EXTERNAL_ARENA_BYTES);
-    begin_batch(s);
-    int rc = store_kind(s, MODEL_USER, json_object_get(s->snapshot, "users"), put_user);
-    if (rc == 0)
-        rc = store_kind(s, MODEL_GROUP, json_object_get(s->snapshot, "groups"), put_group);
-    if (rc == 0)
-        rc = store_kind(s, MODEL_MEMBER, json_object_get(s->snapshot, "members"), put_member);
-    arena_done(&s->arena);
-    if (rc == 0)
+    if (rc == 0) {
         counter_inc(identity_directory_syncs);
-    return rc ? rc : end_turn(s, began_us, NULL);
+        rc = end_turn(s, began_us, NULL);
+    }
+    json_decref(s->doubted);
+    json_decref(s->in_use);
+    json_decref(s->lapsed);
+    return rc;
 }
 
 int directory_apply(struct identity *identity, const char *domain, uint64_t revision, json_t *snapshot,

@@ -1,7 +1,7 @@
 /* identity/federation.c - from a provider's checked claims to a shadow user and its token.
  *
  * Each login replaces the groups and roles that the last one gave, and renews the user's time. A login whose
- * claims are only a part changes nothing about a user who is still valid. */
+ * claims are only a part takes nothing from a user who is still valid, and renews nothing. */
 #include <stdio.h>
 
 #include "base/counter.h"
@@ -22,6 +22,7 @@ struct login {
     const json_t *claims, *mapped; /* 'mapped' NULL: the mapping does not admit the user. */
     const char *protocol_id;
     const char *withheld; /* A claim that the mapping asks for and the provider did not tell; NULL: none. */
+    json_t *asked;        /* Of mapping_asked(). */
     char user_id[IDENTITY_ID_MAX];
     struct txn txn;
     struct error *err;
@@ -90,7 +91,7 @@ static const char *group_id_of(struct login *l, const json_t *group)
     return model_id_of_name(&l->identity->model, "group", domain, name);
 }
 
-static int put_groups(struct login *l)
+static int put_groups(struct login *l, bool drop_others)
 {
     const struct mirror *model = &l->identity->model;
     const json_t *groups = json_object_get(l->mapped, "groups");
@@ -106,7 +107,7 @@ static int put_groups(struct login *l)
     for (const struct mirror_record *r = NULL; (r = mirror_owned(model, MODEL_MEMBER, l->user_id, r));) {
         const Rs__IdentityMember *member = MIRROR_MESSAGE(r, Rs__IdentityMember);
 
-        if (!texts_drop(ids, &count, member->group_id) && member->external)
+        if (!texts_drop(ids, &count, member->group_id) && member->external && drop_others)
             txn_replace(&l->txn, r, NULL);
     }
     for (size_t i = 0; ids && i < count; i++)
@@ -198,6 +199,43 @@ static int renew_user(struct login *l, Rs__IdentityUser *user, bool is_new)
     return 0;
 }
 
+/* Does a token without user info lack a claim that the user had? 'if_unknown': the record does not say which it had. */
+static bool lacks_claim(const struct login *l, const Rs__IdentityUser *user, bool if_unknown)
+{
+    if (!json_object_get(l->claims, CLAIMS_TOKEN_ONLY))
+        return false;
+    for (void *at = json_object_iter(l->asked); at; at = json_object_iter_next(l->asked, at)) {
+        if (json_is_true(json_object_iter_value(at)))
+            continue;
+        if (user->n_seen_claims ? texts_have(user->seen_claims, user->n_seen_claims, json_object_iter_key(at))
+                                : if_unknown)
+            return true;
+    }
+    return false;
+}
+
+static int note_claims(struct login *l, Rs__IdentityUser *user)
+{
+    user->partial_login = l->withheld || lacks_claim(l, user, false);
+    if (user->partial_login)
+        return 0;
+    user->n_seen_claims = 0;
+    for (void *at = json_object_iter(l->asked); at; at = json_object_iter_next(l->asked, at)) {
+        if (json_is_true(json_object_iter_value(at)) &&
+            texts_add(l->txn.arena, &user->seen_claims, &user->n_seen_claims, json_object_iter_key(at)) != 0)
+            return -ENOMEM;
+    }
+    return 0;
+}
+
+/* The groups that a part of the claims does give count at once, since one may carry a Deny. */
+WAITS static int add_groups(struct login *l)
+{
+    int rc = put_groups(l, false);
+
+    return rc == 0 && (l->txn.ops || l->txn.rc) ? txn_commit(&l->txn) : rc;
+}
+
 WAITS static int store_once(struct login *l, struct arena *arena)
 {
     Rs__IdentityUser fresh = RS__IDENTITY_USER__INIT;
@@ -207,15 +245,20 @@ WAITS static int store_once(struct login *l, struct arena *arena)
     Rs__IdentityUser *old = txn_edit(&l->txn, MODEL_USER, l->user_id), *user = old ? old : &fresh;
     if (!old && !l->mapped)
         return 0;
-    if (old && l->withheld && (!l->mapped || old->valid_until_us > env_wall(l->identity->env) / NS_PER_US))
+    bool is_part = old && (l->withheld || lacks_claim(l, old, !old->partial_login));
+    if (is_part && !l->mapped)
         return 0;
+    if (is_part && old->valid_until_us > env_wall(l->identity->env) / NS_PER_US)
+        return add_groups(l);
     int rc = l->mapped ? renew_user(l, user, !old) : 0;
     if (!l->mapped) { /* What the provider says now ends what it said before. */
         user->valid_until_us = 0;
         user->tokens_after_us = check_revoke_time(l->identity, user);
     }
     if (rc == 0)
-        rc = put_groups(l);
+        rc = note_claims(l, user);
+    if (rc == 0)
+        rc = put_groups(l, true);
     if (rc == 0)
         rc = put_projects(l, user);
     if (rc)
@@ -237,7 +280,8 @@ static int map_claims(struct login *l, struct arena *arena, json_t **ret_mapped)
     int rc = mapping_apply(rules, l->claims, arena, ret_mapped, l->err);
     const char *withheld = mapping_withheld(rules, l->claims);
     l->withheld = withheld ? arena_str(arena, slice_str(withheld)) : NULL;
-    if (withheld && !l->withheld)
+    l->asked = mapping_asked(rules, l->claims);
+    if (!l->asked || (withheld && !l->withheld))
         rc = error_set(l->err, -ENOMEM, "no memory");
     json_decref(rules);
     return rc;
@@ -276,6 +320,7 @@ WAITS static int admit(struct login *l, struct arena *arena)
         rc = store_once(l, arena);
     }
     json_decref(mapped);
+    json_decref(l->asked);
     return refusal ? explain_refusal(l, refusal) : rc;
 }
 
@@ -359,6 +404,7 @@ int federation_preview(struct identity *identity, const char *provider_id, const
     if (rc == 0)
         rc = preview(&l, &arena, ret_preview);
     json_decref(mapped);
+    json_decref(l.asked);
     arena_done(&arena);
     return rc;
 }

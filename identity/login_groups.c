@@ -135,17 +135,17 @@ static int check_source(const struct source *source, const char *account, const 
         login);
 }
 
-/* The first user or group of the directory that 'is_wanted' accepts by its IAM name or its DN. */
-static bool find_shadow(struct identity *identity, const char *domain, const char *login,
-                        bool (*is_wanted)(const char *wanted, const char *name, const char *dn),
-                        const char *wanted, char ret_name[LOGIN_GROUP_NAME_MAX + 1])
+/* The DN of the first user or group of the directory that 'is_wanted' accepts by its IAM name or its DN; NULL: none. */
+static const char *find_shadow(struct identity *identity, const char *domain, const char *login,
+                               bool (*is_wanted)(const char *wanted, const char *name, const char *dn),
+                               const char *wanted, char ret_name[LOGIN_GROUP_NAME_MAX + 1])
 {
     for (const struct mirror_record *r = identity->model.first[MODEL_GROUP]; r; r = r->after) {
         const Rs__IdentityGroup *group = MIRROR_MESSAGE(r, Rs__IdentityGroup);
 
         if (strcmp(group->domain_id, domain) == 0 && make_name(login, LOGIN_GROUP, group->name, ret_name) &&
             is_wanted(wanted, ret_name, group->directory_dn))
-            return true;
+            return group->directory_dn;
     }
     for (const struct mirror_record *r = identity->model.first[MODEL_USER]; r; r = r->after) {
         const Rs__IdentityUser *user = MIRROR_MESSAGE(r, Rs__IdentityUser);
@@ -153,6 +153,34 @@ static bool find_shadow(struct identity *identity, const char *domain, const cha
         if (strcmp(user->domain_id, domain) == 0 && strcmp(user->name, user->id) != 0 &&
             make_name(login, LOGIN_USER, user->name, ret_name) &&
             is_wanted(wanted, ret_name, user->directory_dn))
+            return user->directory_dn;
+    }
+    return NULL;
+}
+
+static const char *first_rdn(const char *dn, char out[DIRECTORY_KEY_MAX])
+{
+    char *at = out;
+
+    directory_dn_key(dn, out);
+    while (*at && *at != ',')
+        at += at[0] == '\\' && at[1] ? 2 : 1;
+    *at = '\0';
+    return out;
+}
+
+/* Of groups with one cn, the first that was read has that name, and the others are named by their IDs. */
+static bool has_namesake(struct identity *identity, const char *domain, const char *dn)
+{
+    char wanted[DIRECTORY_KEY_MAX], other[DIRECTORY_KEY_MAX];
+
+    first_rdn(dn, wanted);
+    for (const struct mirror_record *r = identity->model.first[MODEL_GROUP]; r && wanted[0]; r = r->after) {
+        const Rs__IdentityGroup *group = MIRROR_MESSAGE(r, Rs__IdentityGroup);
+
+        if (strcmp(group->domain_id, domain) == 0 && strcmp(group->name, group->id) == 0 &&
+            strcmp(group->directory_dn, dn) != 0 &&
+            strcmp(first_rdn(group->directory_dn, other), wanted) == 0)
             return true;
     }
     return false;
@@ -190,7 +218,14 @@ int login_group_check(struct identity *identity, const char *account, const char
     if (!source.is_directory && (!at || at == name || strchr(at, '+')))
         return error_set(err, -E_SYNTAX, "A provider's users get policies only by their groups, as GROUP@%s.",
                          login);
-    if (!source.is_directory || find_shadow(identity, source.domain_id, login, has_name, name, found))
+    if (!source.is_directory)
+        return 0;
+    const char *dn = find_shadow(identity, source.domain_id, login, has_name, name, found);
+    if (dn && at && !strchr(at, '+') && has_namesake(identity, source.domain_id, dn))
+        return error_set(err, -E_SYNTAX,
+                         "Several groups of the directory fit %s. Rename one, or narrow --group-filter.",
+                         name);
+    if (dn)
         return 0;
     if (find_shadow(identity, source.domain_id, login, has_name_in_any_case, name, found))
         return error_set(err, -E_SYNTAX, "Write the name as the directory does: %s.", found);

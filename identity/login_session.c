@@ -1,4 +1,5 @@
 /* identity/login_session.c - from a company login to the principal of an STS session: see login_groups.h. */
+#include "identity/claims.h"
 #include "identity/external.h"
 #include "identity/jwt.h"
 #include "identity/login_groups.h"
@@ -127,6 +128,12 @@ int login_session_by_token(struct identity *identity, struct slice token, struct
     if (rc)
         return rc;
     const Rs__IdentityUser *user = model_user(&identity->model, who.user_id);
+    if (user && user->partial_login && json_object_get(*ret_claims, CLAIMS_INCOMPLETE))
+        return error_set(err, -E_UNAVAILABLE,
+                         "the provider gave no user info, so the user's groups are not known");
+    if (user && user->partial_login) /* A missing group may carry a Deny. */
+        return error_set(err, -E_FORBIDDEN,
+                         "the token does not tell all of the user's groups; log in once with all claims");
     if (user && user->valid_until_us / US_PER_S < session->expires_s)
         session->expires_s = user->valid_until_us / US_PER_S;
     return begin_session(identity, login, &who, arena, session, err);

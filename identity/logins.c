@@ -371,9 +371,9 @@ WAITS static int set_oidc(struct setup *s)
         provider->enabled = true;
         provider->domain_id = (char *)external_ensure(s->identity, &s->txn, "domain", "", s->name);
     }
-    /* Or the tokens of an issuer that is being replaced would still count. */
-    if (strcmp(provider->issuer, fresh.issuer) != 0)
-        texts_drop(provider->remote_ids, &provider->n_remote_ids, provider->issuer);
+    /* Or the remote IDs of an issuer that is being replaced would still count. */
+    if (provider->issuer[0] && strcmp(provider->issuer, fresh.issuer) != 0)
+        provider->n_remote_ids = 0;
     rc = read_client(s, provider);
     provider->authorization_endpoint = (char *)endpoint;
     provider->client_secret = secret[0] ? external_seal(s->identity, s->name, secret, &s->arena) : NULL;
@@ -440,8 +440,8 @@ static json_t *describe_missing(struct identity *identity, const Rs__IdentityDir
         missing++;
         locked_out += user->valid_until_us <= now_us;
     }
-    return json_pack("{s:i, s:i, s:b}", "users", missing, "locked_out", locked_out, "memberships",
-                     d->members_held_until_us != 0);
+    return json_pack("{s:i, s:i, s:b, s:b}", "users", missing, "locked_out", locked_out, "memberships",
+                     d->members_held_until_us != 0, "memberships_lapsed", d->n_lapsed_members != 0);
 }
 
 static json_t *describe_directory(struct identity *identity, const Rs__IdentityDirectory *d)

@@ -253,6 +253,27 @@ const char *mapping_withheld(const json_t *rules, const json_t *claims)
     return withheld;
 }
 
+json_t *mapping_asked(const json_t *rules, const json_t *claims)
+{
+    json_t *flat = claims_flatten(claims), *asked = json_object();
+    bool added = flat && asked;
+
+    for (size_t i = 0; added && i < json_array_size(rules); i++) {
+        const json_t *remote = json_object_get(json_array_get(rules, i), "remote");
+
+        for (size_t k = 0; added && k < json_array_size(remote); k++) {
+            const char *type = json_text_of(json_array_get(remote, k), "type");
+
+            added = json_object_set_new(asked, type, json_boolean(json_is_array(claim_of(flat, type)))) == 0;
+        }
+    }
+    json_decref(flat);
+    if (added)
+        return asked;
+    json_decref(asked);
+    return NULL;
+}
+
 /* A new list of the values that the condition lists, or of those that it does not. */
 static json_t *select_values(struct run *run, const json_t *values, const json_t *listed, bool is_regex,
                              bool keep_listed)

@@ -23,5 +23,7 @@ int mapping_apply(const json_t *rules, const json_t *claims, struct arena *arena
                   struct error *err);
 /* A remote type of the rules whose claim is withheld (claims.h), borrowed from them; NULL: they can see all they ask for. */
 const char *mapping_withheld(const json_t *rules, const json_t *claims);
+/* A new object: for each remote type of the rules, whether the claims have it. NULL: no memory. */
+json_t *mapping_asked(const json_t *rules, const json_t *claims);
 
 #endif

@@ -249,9 +249,11 @@ WAITS static int verify(struct talk *t, const struct jwt *jwt)
     return rc ? rc : check_times(t, jwt->claims);
 }
 
-/* A token that was made for another resource server is refused there, and has its own claims. After any other
- * failure the claims may be only a part. */
-WAITS static int add_user_info(struct talk *t, struct slice token, bool required, json_t *claims)
+enum token_kind { TOKEN_OF_CODE, TOKEN_BEARER_JWT, TOKEN_OPAQUE };
+
+/* An ID token, or one that was made for another resource server, is always refused there, and has only its own claims.
+ * After any other failure the claims may be only a part. */
+WAITS static int add_user_info(struct talk *t, struct slice token, enum token_kind kind, json_t *claims)
 {
     const char *url = json_text_of(t->metadata, "userinfo_endpoint");
     const char *bearer = arena_printf(t->client->arena, "Authorization: Bearer %.*s", SLICE_ARG(token));
@@ -262,14 +264,14 @@ WAITS static int add_user_info(struct talk *t, struct slice token, bool required
     int rc = get_document(t, url, bearer, "user info", &info);
     if (rc == 0 && !json_text_of(info, "sub")[0])
         rc = error_set(t->err, -E_UNAVAILABLE, "the provider's user info names no user");
-    if (rc == -E_UNAVAILABLE && !required)
+    if (rc == -E_UNAUTHORIZED && kind == TOKEN_BEARER_JWT)
+        rc = json_object_set_new(claims, CLAIMS_TOKEN_ONLY, json_true()) ? -ENOMEM : 0;
+    else if (rc && kind != TOKEN_OPAQUE)
         rc = json_object_set_new(claims, CLAIMS_INCOMPLETE, json_string("user info")) ? -ENOMEM : 0;
     else if (rc == 0 && strcmp(json_text_of(info, "sub"), json_text_of(claims, "sub")) != 0)
         rc = error_set(t->err, -E_UNAUTHORIZED, "the provider's user info is another user's");
     else if (rc == 0)
         json_object_update_missing(claims, info);
-    else if (rc == -E_UNAUTHORIZED && !required)
-        rc = 0;
     json_decref(info);
     return rc;
 }
@@ -287,7 +289,7 @@ WAITS static int read_id_token(struct talk *t, const json_t *tokens, struct slic
         (jwt_text(jwt, "azp")[0] && !names(jwt->claims, "azp", client)) || nonce.size == 0 ||
         !slice_is(nonce, jwt_text(jwt, "nonce")))
         return error_set(t->err, -E_UNAUTHORIZED, "the ID token is for another client or another login");
-    return add_user_info(t, json_slice(json_object_get(tokens, "access_token")), false, jwt->claims);
+    return add_user_info(t, json_slice(json_object_get(tokens, "access_token")), TOKEN_OF_CODE, jwt->claims);
 }
 
 int oidc_redeem(const struct oidc_client *client, const struct oidc_code *code, json_t **ret_claims,
@@ -349,7 +351,7 @@ int oidc_inspect(const struct oidc_client *client, struct slice token, json_t **
         rc = error_set(err, -E_UNAUTHORIZED, "the token was issued to another client");
     /* The endpoint also tells an access token from a refresh token, which introspection may not. */
     if (rc == 0)
-        rc = add_user_info(&t, token, !is_jwt, claims);
+        rc = add_user_info(&t, token, is_jwt ? TOKEN_BEARER_JWT : TOKEN_OPAQUE, claims);
     *ret_claims = rc ? NULL : json_incref(claims);
     json_decref(claims);
     jwt_done(&jwt);

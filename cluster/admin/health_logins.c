@@ -28,12 +28,16 @@ static void check_complete(const json_t *directory, health_finding_fn found, con
     const json_t *missing = json_object_get(directory, "missing");
     const char *domain = json_text_of(directory, "name");
     long long users = json_number_of(missing, "users"), locked_out = json_number_of(missing, "locked_out");
+    bool lapsed = json_is_true(json_object_get(missing, "memberships_lapsed"));
     char cause[CAUSE_MAX], fix[CAUSE_MAX];
 
     if (users)
         snprintf(cause, sizeof cause,
                  "the directory of domain %s no longer lists %lld user%s, of whom %lld are locked out so far",
                  domain, users, users == 1 ? "" : "s", locked_out);
+    else if (lapsed)
+        snprintf(cause, sizeof cause,
+                 "the directory of domain %s lost groups or many members, whose roles have ended", domain);
     else if (json_is_true(json_object_get(missing, "memberships")))
         snprintf(cause, sizeof cause,
                  "the directory of domain %s lost groups or many members, which end with the grace period",
@@ -42,7 +46,7 @@ static void check_complete(const json_t *directory, health_finding_fn found, con
         return;
     snprintf(fix, sizeof fix,
              "repair the directory, or if the change is meant, run 'ringstack login confirm %s'", domain);
-    found(arg, CHECK_DIRECTORY_SHRANK, locked_out ? HEALTH_ERROR : HEALTH_WARN, fix, cause);
+    found(arg, CHECK_DIRECTORY_SHRANK, locked_out || lapsed ? HEALTH_ERROR : HEALTH_WARN, fix, cause);
 }
 
 void health_logins(struct identity *identity, health_finding_fn found, const void *arg)

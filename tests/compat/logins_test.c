@@ -95,6 +95,21 @@ static void logins__with_an_s3_project_and_held_members(void **state)
     rs__identity_group__free_unpacked(group, NULL);
 }
 
+static void logins__with_seen_claims_and_a_hold_for_each_member(void **state)
+{
+    Rs__IdentityUser *user = rs__identity_user__unpack(NULL, 7, (const uint8_t *)"\x9a\x01\x01g\xa0\x01\x01");
+    Rs__IdentityMember *member = rs__identity_member__unpack(NULL, 2, (const uint8_t *)"\x20\x07");
+    Rs__IdentityDirectory *d = rs__identity_directory__unpack(NULL, 6, (const uint8_t *)"\x8a\x01\x03u/g");
+
+    (void)state;
+    assert_true(user->n_seen_claims == 1 && *user->seen_claims[0] == 'g' && user->partial_login);
+    assert_int_equal(member->held_until_us, 7);
+    assert_string_equal(d->lapsed_members[0], "u/g");
+    rs__identity_user__free_unpacked(user, NULL);
+    rs__identity_member__free_unpacked(member, NULL);
+    rs__identity_directory__free_unpacked(d, NULL);
+}
+
 static void id__of_a_subject(void **state)
 {
     char id[IDENTITY_ID_MAX];
@@ -114,6 +129,7 @@ int main(void)
         cmocka_unit_test(role_session__with_its_origin),
         cmocka_unit_test(session__with_claims_and_a_login),
         cmocka_unit_test(logins__with_an_s3_project_and_held_members),
+        cmocka_unit_test(logins__with_seen_claims_and_a_hold_for_each_member),
         cmocka_unit_test(id__of_a_subject),
     };
 

@@ -92,7 +92,9 @@ with Cloud('--no-compute') as cloud:
         check(anns.works() == NONE)
         log_in(ANN)
         check(anns.works() == ALL)
-        refused('no rule', provider.jwt({'sub': '1'}))
+        refused('no rule', provider.jwt({'sub': '1'}))  # User info refuses it, so it tells nothing of the groups.
+        check(anns.works() == ALL)
+        refused('no rule', provider.opaque_token({'sub': '1'}))
         check(anns.works() == NONE)
         anns = Holder(cloud, log_in(ANN), 'demo')
 
@@ -103,6 +105,10 @@ with Cloud('--no-compute') as cloud:
             check(federated(cloud, 'corp', body={**back, 'code': provider.code(asked)})[0] == 503, fault)
             check(federated(cloud, 'corp', provider.opaque_token(ANN))[0] == 503, fault)
             check(log_in(ANN) and anns.works() == ALL, fault)
+        for status in 400, 401, 403:
+            provider.user_info_fault = status, None
+            check(federated(cloud, 'corp', body={**back, 'code': provider.code(asked)})[0] == 503, status)
+            check(anns.works() == ALL, status)
         provider.user_info_fault = None
         refused('too long', provider.jwt({'sub': '1', '_claim_names': {'groups': 'src1'}}))
         refused('too long', provider.jwt({'sub': '1', 'hasgroups': True}))
@@ -123,6 +129,9 @@ with Cloud('--no-compute') as cloud:
         for bearer, name in (provider.jwt(nested), 'cy'), (older, '4'):
             _, answer, token = federated(cloud, 'kc', bearer)
             check(answer['token']['user']['name'] == name and projects(token) == ['demo'], answer)
+        successor = Provider()
+        check(successor.set_up(cloud.data, 'kc').returncode == 0)
+        check(admin('GET', PROVIDERS + 'kc')['identity_provider']['remote_ids'] == [successor.issuer])
         check(login_command(cloud.data, 'remove', 'kc').returncode == 0)
 
     with report.test('a trial shows claims, groups and roles, or the step that fails, and changes nothing'):

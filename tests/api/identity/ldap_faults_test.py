@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from testkit.cloud import Cloud, Report, check, counter, until
 from testkit.directory import BASE, PASSWORD, READER, Directory, group, person
-from testkit.keystone import keystone, password_auth
+from testkit.keystone import Session, keystone, password_auth
 from testkit.ldap_proxy import LdapProxy
 from testkit.logins import Holder, health, status_of
 from testkit.openid import login_command
@@ -25,6 +25,11 @@ def set_up(*urls, grace='10m'):
 def log_in(number):
     auth = password_auth({'name': f'u{number:04}', 'domain': {'name': 'corp'}}, 'secret')
     return keystone(cloud, 'POST', '/auth/tokens', auth)[1]
+
+
+def groups_of(holder):
+    answer = keystone(cloud, 'GET', f'/users/{holder.user}/groups', token=Session(cloud).token)[0]
+    return {entry['name'] for entry in answer['groups']}
 
 
 def await_readings(name='identity_directory_syncs'):
@@ -85,9 +90,35 @@ with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
         until('it is back with its token', lambda: lost.works() == ALL, 60)
         drop(b'cn=staff')
         until("a missing group's roles end", lambda: kept.works() == NONE, 60)
-        check('still missing are removed' in cloud.log())
-        proxy.heal()
+        await_readings()
+        check('still missing are removed' in cloud.log() and 'roles have ended' in health(cloud), health(cloud))
+        heal()
         until('they are back', lambda: kept.works() == ALL, 60)
+
+    with report.test('a hidden group keeps its name for held users, and another removal does not wait'):
+        ldap.add(group('team', *(dn for dn, _ in people[40:60])), group('small', people[1][0], people[2][0]))
+        set_up(proxy.url)
+        drop(b'uid=u00[45]|cn=team')
+        await_readings()
+        check(groups_of(lost) == {'staff', 'team'}, groups_of(lost))
+        drop(b'cn=team')
+        await_readings()
+        ldap.set(f'cn=small,{BASE}', 'member', people[2][0])
+        await_readings()
+        check(groups_of(kept) == {'staff'} and groups_of(lost) == {'staff', 'team'}, groups_of(kept))
+        heal()
+
+    with report.test('held users are looked for at the other server, and its silence is no wrong password'):
+        spare = LdapProxy(ldap)
+        set_up(proxy.url, spare.url)
+        spare.on_entry = lambda entry: 'cut'
+        drop(b'uid=u00[45]')
+        until('they are held', lambda: 'lists 20 users' in health(cloud), 60)
+        check(status_of(log_in, 9999) == 503)
+        spare.heal()
+        until('the spare has them', lambda: 'directory' not in health(cloud), 60)
+        proxy.heal()
+        set_up(proxy.url)
 
     with report.test('a server that lacks most users or hangs is passed over'):
         set_up(proxy.url, ldap.tls_url)

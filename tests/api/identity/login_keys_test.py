@@ -1,11 +1,14 @@
 #!/usr/bin/env tests/python
 """S3 keys from a company login, with the policies of the user's groups (docs/operations/logins.md)."""
 import json
+import zipfile
 
 from testkit import aws
 from testkit.cloud import Cloud, Report, check, until
 from testkit.directory import BASE, PASSWORD, READER, Directory, group, person
+from testkit.keystone import Session, keystone
 from testkit.logins import Keys
+from testkit.migration import Shell
 from testkit.openid import Provider, login_command
 from testkit.s3_client import clients, fails
 
@@ -82,6 +85,25 @@ with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
             's3:*', 'arn:aws:s3:::blue/*', Principal={'AWS': demo.user('ann')[0]}))
         check(not anns.writes('blue'))
 
+    with report.test("a bucket policy binds a login by each of its names, within the session's policy"):
+        caller = aws.service(cloud, 'sts', *bobs.keys).get_caller_identity()
+        for name in caller['Arn'], caller['UserId'], f'arn:aws:iam::{demo.id}:user/{caller["UserId"]}', '*':
+            demo.s3.put_bucket_policy(Bucket='red', Policy=aws.policy(
+                's3:PutObject', 'arn:aws:s3:::red/*', 'Deny', Principal={'AWS': name}))
+            check(not bobs.writes('red') and anns.writes('red') == (name != '*'), name)
+            demo.s3.put_bucket_policy(Bucket='homes', Policy=aws.policy(
+                's3:PutObject', 'arn:aws:s3:::homes/*', Principal={'AWS': name}))
+            only_blue = by_password('bob', Policy=aws.policy('s3:PutObject', 'arn:aws:s3:::blue/*'))
+            check(bobs.writes('homes') and not only_blue.writes('homes'), name)
+        for bucket in 'red', 'homes':
+            demo.s3.delete_bucket_policy(Bucket=bucket)
+
+    with report.test('a name that several groups have is refused'):
+        ldap.add((f'ou=lab,{BASE}', {'objectClass': 'organizationalUnit', 'ou': 'lab'}), group('twin', ann[0]),
+                 (f'cn=twin,ou=lab,{BASE}', group('twin', bob[0])[1]))
+        set_up('corp', '--s3-project', 'demo')
+        check('Several groups' in str(fails('InvalidInput', demo.iam.create_group, GroupName='twin@corp', Path=PATH)))
+
     with report.test('open sessions follow the directory, also through a role'):
         role = demo.iam.create_role(RoleName='r', AssumeRolePolicyDocument=json.dumps({
             'Version': '2012-10-17', 'Statement': [{'Effect': 'Allow', 'Action': 'sts:AssumeRole',
@@ -122,4 +144,41 @@ with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
         refused(by_token({'sub': '1'}), 'no rule')
         check(dees.writes('red'))
         check(by_token({**dee, 'groups': ['/people']}).status == 200 and not dees.writes('red'))
+
+    with report.test('keys need all groups, since one may carry a Deny'):
+        domain = {'name': 'sso'}
+        keystone(cloud, 'PATCH', '/OS-FEDERATION/mappings/sso', {'mapping': {'rules': [
+            {'remote': [{'type': 'sub'}], 'local': [{'group': {'name': 'red', 'domain': domain}}]},
+            {'remote': [{'type': 'groups'}], 'local': [{'groups': '{0}', 'domain': domain}]}]}}, Session(cloud).token)
+        withheld = {'sub': '5', '_claim_names': {'groups': 'src1'}}
+        for _ in range(2):
+            refused(by_token(withheld), "all of the user's groups")
+        check(by_token({'sub': '5', 'groups': ['other']}).writes('red') and by_token(withheld).writes('red'))
+        interns = by_token({'sub': '5', 'groups': ['interns']})
+        for claims in withheld, {'sub': '5'}:
+            check(not by_token(claims).writes('red') and not interns.writes('red'), claims)
+        check(by_token({'sub': '6'}).writes('red'))
+
+    with report.test("MinIO's attachments get members only with every Deny, and name the same user"):
+        shell, export = Shell(cloud), {
+            'policies': {name: json.loads(document) for name, document in {
+                'home': aws.policy('s3:PutObject', 'arn:aws:s3:::moved/${aws:username}/*'),
+                'never': aws.policy('s3:PutObject', 'arn:aws:s3:::moved/*/secret', 'Deny')}.items()},
+            'group_mappings': {f'cn=blue,{BASE}': {'policy': 'home'}, f'cn=late,{BASE}': {'policy': 'never'}}}
+        with zipfile.ZipFile(shell.home / 'iam.zip', 'w') as archive:
+            for name, content in export.items():
+                archive.writestr(name + '.json', json.dumps(content))
+        set_up('corp', '--s3-project', 'admin')
+        command = 'ringstack-migrate minio-users iam.zip --ldap corp'
+        check('members of group blue@corp' in shell.run(command, status=1), shell.errors)
+        refused(by_password('corp\\cy'), 'no policy')
+        ldap.add(group('late', cy[0]))
+        set_up('corp', '--s3-project', 'admin')
+        other.s3.create_bucket(Bucket='moved')
+        shell.run(command)
+        cys = by_password('corp\\cy')
+        check([cys.writes('moved', key) for key in ('cy/note', 'cy/secret', 'bob/note')] == [True, False, False])
+        check(provider.set_up(cloud.data, 'sso', '--s3-project', 'admin').returncode == 0)
+        check('part of policy home' in shell.run(command + ' --oidc sso', status=1), shell.errors)
+        fails('NoSuchEntity', other.iam.get_group, GroupName='home@sso')
 report.exit()
