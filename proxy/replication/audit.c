@@ -99,25 +99,49 @@ WAITS static int audit_container(struct look_target *target, struct slice accoun
     return rc;
 }
 
-WAITS static int audit_project(struct look_target *target, const char *project, struct error *err)
+static void tell_failure(const struct look_target *target, struct slice account, int rc,
+                         const struct error *err)
 {
-    char account[ACCOUNT_NAME_MAX], after[CONTAINER_NAME_MAX];
+    if (rc != -ECANCELED)
+        log_warn("replication.not_compared", "target=%s account=%.*s error=%s why=\"%s\"", target->name,
+                 SLICE_ARG(account), error_name(rc), err->text);
+}
+
+/* A bucket that fails is left for the next try, and holds up no other. */
+WAITS static int audit_or_defer(struct look_target *target, const char *account, struct slice name)
+{
+    char path[ACCOUNT_NAME_MAX + 1 + CONTAINER_NAME_MAX];
+    struct error err = {0};
+    int rc = audit_container(target, slice_str(account), name, &err);
+
+    if (rc == 0 || rc == -ECANCELED)
+        return rc;
+    snprintf(path, sizeof path, "%s/%.*s", account, SLICE_ARG(name));
+    tell_failure(target, slice_str(account), rc, &err);
+    return json_object_set_new_nocheck(target->unaudited, path, json_string("")) == 0 ? 0 : -ENOMEM;
+}
+
+/* 'after' is the JSON string with the last bucket that was dealt with. */
+WAITS static int audit_account(struct look_target *target, const char *account, json_t *after,
+                               struct error *err)
+{
     struct row_range range = {.limit = CONTAINERS_PAGE};
     struct arena arena;
     int rc = 0;
 
-    snprintf(account, sizeof account, "AUTH_%s", project);
     arena_init(&arena, PAGE_ARENA);
     for (bool more = true; more && rc == 0; arena_reset(&arena)) {
         struct container_item *items;
         uint32_t count = 0;
 
+        range.after = json_string_length(after) ? slice_str(json_string_value(after)) : SLICE_NONE;
         rc = account_list(target->options->objects, slice_str(account), &range, deadline_of(target), &arena,
                           &items, &count, &more, err);
         for (uint32_t i = 0; rc == 0 && i < count; i++) {
-            rc = audit_container(target, slice_str(account), items[i].name, err);
-            slice_put((uint8_t *)after, items[i].name);
-            range.after = slice_of(after, items[i].name.size);
+            rc = audit_or_defer(target, account, items[i].name);
+            if (rc == 0 &&
+                json_string_setn_nocheck(after, (const char *)items[i].name.data, items[i].name.size))
+                rc = -ENOMEM;
         }
         more = more && count > 0;
     }
@@ -125,9 +149,56 @@ WAITS static int audit_project(struct look_target *target, const char *project, 
     return rc;
 }
 
-static void add_project(void *projects, const struct identity_project *project)
+/* Tries each entry of target->unaudited once, and removes those that succeed. */
+WAITS static void audit_rest(struct look_target *target)
 {
-    json_array_append_new(projects, json_string(project->id));
+    json_t *round = json_copy(target->unaudited);
+
+    for (void *at = json_object_iter(round); at && !task_cancelled(); at = json_object_iter_next(round, at)) {
+        const char *path = json_object_iter_key(at);
+        struct slice bucket = slice_str(path), account = slice_cut(&bucket, '/');
+        struct error err = {0};
+        int rc = bucket.size ? audit_container(target, account, bucket, &err)
+                             : audit_account(target, path, json_object_iter_value(at), &err);
+
+        if (rc)
+            tell_failure(target, account, rc, &err);
+        else
+            json_object_del(target->unaudited, path);
+    }
+    json_decref(round);
+}
+
+struct beginning {
+    struct look_target *target;
+    bool failed;
+};
+
+static void add_project(void *arg, const struct identity_project *project)
+{
+    struct beginning *b = arg;
+    char account[ACCOUNT_NAME_MAX];
+
+    snprintf(account, sizeof account, "AUTH_%s", project->id);
+    if (target_authorize(b->target->options->targets, b->target->name, project->id, NULL) == 0)
+        b->failed |= json_object_set_new(b->target->unaudited, account, json_string("")) != 0;
+}
+
+WAITS static int begin_audit(struct look_target *target, int64_t now_us)
+{
+    const struct replicator_options *options = target->options;
+    struct beginning b = {.target = target};
+    int rc = target_release_claims(options->targets, is_gone, options->identity);
+
+    if (rc)
+        return rc;
+    json_decref(target->unaudited);
+    target->unaudited = json_object();
+    identity_each_project(options->identity, add_project, &b);
+    if (b.failed || target->unaudited == NULL)
+        return -ENOMEM;
+    target->audit_us = now_us;
+    return 0;
 }
 
 static bool set_compared(Rs__TargetState *state, const void *now_us)
@@ -136,30 +207,31 @@ static bool set_compared(Rs__TargetState *state, const void *now_us)
     return true;
 }
 
+static bool is_recent(int64_t time_us, int64_t now_us)
+{
+    return llabs(now_us - time_us) < (int64_t)AUDIT_DAYS * 86400 * (int64_t)US_PER_S;
+}
+
+/* The audit is recorded only when every bucket has its walk, so one that a restart cuts short is made again. */
 int replication_audit(struct look_target *target)
 {
     const struct replicator_options *options = target->options;
     const Rs__Target *record = target_find(options->targets, target->name);
     int64_t now_us = (int64_t)event_now_us(options->queues);
-    int64_t age_us = llabs(now_us - target_state(options->targets, target->name)->compared_at);
-    struct error err = {0};
 
-    if (!record || record->realm[0] || age_us < (int64_t)AUDIT_DAYS * 86400 * (int64_t)US_PER_S)
+    if (!record || record->realm[0] ||
+        is_recent(target_state(options->targets, target->name)->compared_at, now_us))
         return 0;
-    json_t *projects = json_array();
-    int rc = projects ? target_release_claims(options->targets, is_gone, options->identity) : -ENOMEM;
-    identity_each_project(options->identity, add_project, projects);
-    for (size_t i = 0; rc == 0 && i < json_array_size(projects); i++) {
-        const char *project = json_string_value(json_array_get(projects, i));
-
-        if (target_authorize(options->targets, target->name, project, NULL) == 0)
-            rc = audit_project(target, project, &err);
+    int rc = is_recent(target->audit_us, now_us) ? 0 : begin_audit(target, now_us);
+    if (rc == 0) {
+        audit_rest(target);
+        if (json_object_size(target->unaudited))
+            return -EAGAIN;
+        rc = target_state_change(options->targets, target->name, set_compared, &target->audit_us);
     }
-    json_decref(projects);
-    if (rc == 0)
-        rc = target_state_change(options->targets, target->name, set_compared, &now_us);
-    if (rc && rc != -ECANCELED)
-        log_warn("replication.not_compared", "target=%s error=%s why=\"%s\"", target->name, error_name(rc),
-                 err.text);
+    if (rc)
+        tell_failure(target, SLICE(""), rc, &(struct error){0});
+    else
+        target->audit_us = 0;
     return rc;
 }

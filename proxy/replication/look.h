@@ -2,6 +2,7 @@
 #ifndef PROXY_REPLICATION_LOOK_H
 #define PROXY_REPLICATION_LOOK_H
 
+#include "base/json.h"
 #include "proxy/replication/replicator.h"
 
 #define US_PER_S UINT64_C(1000000)
@@ -41,6 +42,9 @@ struct look_target {
     uint64_t answers;  /* That showed it to be up. */
     bool keeps_ids;    /* As of the last version that it took. */
     uint64_t page_us;  /* When the last page of a slow comparison is due. */
+    int64_t audit_us;  /* When the unfinished audit began; 0: there is none. */
+    json_t
+        *unaudited; /* What it has left: "ACCOUNT" with the last bucket that is done, or "ACCOUNT/BUCKET". */
     struct {
         uint64_t destination;
         int64_t until;

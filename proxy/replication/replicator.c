@@ -744,6 +744,7 @@ struct replicator *replicator_free(struct replicator *replicator)
 {
     for (uint32_t i = 0; replicator && i < replicator->feed_count; i++) {
         drop_idle_jobs(replicator->feeds[i]);
+        json_decref(replicator->feeds[i]->target.unaudited);
         free(replicator->feeds[i]);
     }
     free(replicator);

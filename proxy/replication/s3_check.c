@@ -51,16 +51,17 @@ int s3_check_versioning(struct s3_copy *copy, bool fresh)
     request->call.key = SLICE_NONE;
     look_query(request, "versioning", SLICE(""));
     int rc = look_send(request);
-    if (rc == -E_FORBIDDEN && request->answer.status) { /* Then only the answer to the write tells. */
-        look->blame = BLAME_HERE;
-    } else if (rc) {
+    if (rc == -E_FORBIDDEN && request->answer.status) /* The answer to a write would tell too late. */
+        return look_refuse(look, rc,
+                           "the target's key needs s3:GetBucketVersioning on the destination bucket");
+    if (rc)
         return rc;
-    } else if (xml_parse(&look->arena, request->answer.body, NULL, &root, NULL) != 0) {
+    if (xml_parse(&look->arena, request->answer.body, NULL, &root, NULL) != 0) {
         look->blame = BLAME_UNREACHABLE;
         return error_set(&look->err, -E_UNAVAILABLE, "the target does not say whether it keeps versions");
-    } else if (!slice_is(xml_word(root, "Status"), "Enabled")) {
-        return s3_refuse_unversioned(copy);
     }
+    if (!slice_is(xml_word(root, "Status"), "Enabled"))
+        return s3_refuse_unversioned(copy);
     trust_versioning(copy, env_now(look->env) + VERSIONED_MS * NS_PER_MS);
     return 0;
 }
@@ -100,5 +101,10 @@ int s3_check_copy(struct s3_copy *copy, bool *ret_lost)
     else if ((status == 404 || status == 400) && !marker) /* 400: the ID is another server's. */
         *ret_lost = true;
     /* The 404 of a HEAD may be that of a target that is up without its data. */
-    return *ret_lost ? s3_check_versioning(copy, true) : 0;
+    rc = *ret_lost ? s3_check_versioning(copy, true) : 0;
+    if (rc != -E_CONFLICT)
+        return rc;
+    copy->look->blame =
+        BLAME_HERE; /* The bucket is there, so the copy is lost. Sending it will be refused. */
+    return 0;
 }

@@ -435,10 +435,10 @@ static bool add_settled(void *ctx, const Rs__ObjectMeta *meta)
     const Rs__ReplicationRule *rule = replication_rule_for(s->rules, s->destination, s->look->name, meta);
     struct version_ref version = replica_ref(meta);
 
-    if (!state || (state->owed & REPLICA_OBJECT) ||
+    if (!state || !rule || (state->owed & REPLICA_OBJECT) ||
         (c->after.given && memcmp(version.id, c->after.id, VERSION_BYTES) >= 0))
         return true;
-    if (!meta_is_replica(meta) || (c->replicas && rule && rule->existing))
+    if (!meta_is_replica(meta) || (c->replicas && rule->existing))
         c->versions[c->count++] = version;
     return c->count < DUE_MAX;
 }

@@ -2,7 +2,7 @@
 #include "tests/lib/test.h"
 
 #include "base/hex.h"
-#include "proxy/replication/replicator.h"
+#include "proxy/replication/look.h"
 
 static void *unpacked(struct arena *arena, const ProtobufCMessageDescriptor *type, const char *hex)
 {
@@ -52,9 +52,23 @@ static void version__owes_what_it_did(void **state)
     arena_done(&arena);
 }
 
+static void walk__still_compares(void **state)
+{
+    struct arena arena;
+
+    (void)state;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    const Rs__Event *now = unpacked(&arena, &rs__event__descriptor, "08022201625a07636f6d70617265");
+    const Rs__Event *slow = unpacked(&arena, &rs__event__descriptor, "08022201625a056175646974");
+    assert_true(now->type == REPLICATE_CONTAINER && slice_is(pb_slice(now->rule), COMPARE_NOW));
+    assert_true(slow->type == REPLICATE_CONTAINER && slice_is(pb_slice(slow->rule), COMPARE_SLOWLY));
+    arena_done(&arena);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(version__owes_what_it_did)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(version__owes_what_it_did),
+                                       cmocka_unit_test(walk__still_compares)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,7 +10,7 @@ from testkit.fake_s3 import DAY_S, FakeS3
 from testkit.faulty_site import Clock, faulty_site
 from testkit.keystone import keystone
 from testkit.personas import Keystone
-from testkit.replication import ON, gauge, reaches, replicate, rule, status, versioned
+from testkit.replication import OFF, ON, gauge, reaches, replicate, rule, status, versioned
 from testkit.s3_client import fails
 
 
@@ -88,6 +88,46 @@ def test_suspended(site, here):
     until('nothing has failed', lambda: failed(site, source) == [])
 
 
+def test_versioning_hidden(site, here):
+    """Nothing is written at a replica that does not say whether it keeps versions"""
+    source, replica, _ = pair(site, here)
+    site.s3.denied, replica.versioning = {'versioning'}, 'Suspended'
+    site.s3.store(replica, 'k', b'only copy')
+    here.put_object(Bucket=source, Key='k', Body=b'new')
+    reaches('FAILED', here, source, 'k')
+    check(replica.bodies('k') == [b'only copy'], replica.keys)
+    site.s3.denied, replica.versioning = set(), 'Enabled'
+    holds(replica, 'k', b'only copy', b'new')
+
+
+def test_remade_unversioned(site, here):
+    """A copy is FAILED if its bucket was made again without versioning"""
+    source, _, name = pair(site, here)
+    here.put_object(Bucket=source, Key='k', Body=b'x')
+    reaches('COMPLETED', here, source, 'k')
+    replica = site.s3.make(name)
+    site.run('replication', 'resync', source, '--project', 'admin')
+    reaches('FAILED', here, source, 'k')
+    check(not replica.keys, replica.keys)
+    replica.versioning = 'Enabled'
+    holds(replica, 'k', b'x')
+
+
+def test_excluded(site, here):
+    """A comparison sends nothing that the rules now exclude"""
+    source, replica, name = pair(site, here)
+    for key, tags in ('private', 'copy=no'), ('public', 'copy=yes'):
+        here.put_object(Bucket=source, Key=key, Body=b'x', Tagging=tags)
+        reaches('COMPLETED', here, source, key)
+    only = {'Tag': {'Key': 'copy', 'Value': 'yes'}}
+    replicate(here, source, 'far', rule(name, Filter=only, DeleteMarkerReplication=OFF))
+    replica.keys.clear()
+    site.run('replication', 'resync', source, '--project', 'admin')
+    holds(replica, 'public', b'x')
+    until('the comparison has ended', lambda: gauge(site.cloud, 'backlog', 'far') == 0)
+    check(list(replica.keys) == ['public'], replica.keys)
+
+
 def test_quota(site, here):
     """A version that a quota refused is copied after its key was deleted, and stays deleted"""
     source, replica, _ = pair(site, here)
@@ -155,7 +195,8 @@ def main():
         site.run('target', 'set', 'far', '--all-projects')
         here = s3_client.clients(site.cloud)[0]
         # The last one moves the cloud's clock away from that of boto3.
-        for test in test_hollow, test_lost_bucket, test_suspended, test_quota, test_claims, test_compare:
+        for test in (test_hollow, test_lost_bucket, test_suspended, test_versioning_hidden, test_remade_unversioned,
+                     test_excluded, test_quota, test_claims, test_compare):
             if all(word in test.__name__ for word in sys.argv[1:]):
                 with report.test(test.__doc__):
                     test(site, here)

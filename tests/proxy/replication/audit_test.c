@@ -1,0 +1,144 @@
+/* The regular comparison gives each bucket one walk, whatever cannot be read. Its neighbours are stand-ins. */
+#include "tests/lib/test.h"
+
+#define account_list fake_list
+#define container_open fake_open
+#define container_unref fake_unref
+#define event_queue_put fake_put
+#define identity_each_project fake_projects
+#define replication_destinations fake_destinations
+#define replication_rules fake_rules
+#define target_authorize fake_authorize
+#define target_find fake_find
+#define target_release_claims fake_release
+#define target_state fake_state
+#define target_state_change fake_change
+#include "proxy/replication/audit.c" // NOLINT(bugprone-suspicious-include)
+
+#include "base/env_kernel.h"
+
+/* The project "p" has the buckets a, b and c, and "q" has d and e. A page of a listing has one bucket. */
+static const char buckets[] = "abcde";
+static char unreadable = 'b', unlistable = 'e', walks[16];
+static Rs__TargetState stored = RS__TARGET_STATE__INIT;
+
+#pragma GCC diagnostic ignored "-Wunused-parameter"
+// NOLINTBEGIN(misc-unused-parameters)
+int fake_list(struct object_service *service, struct slice account, const struct row_range *range,
+              int64_t deadline, struct arena *arena, struct container_item **ret_items, uint32_t *ret_count,
+              bool *ret_more, struct error *err)
+{
+    static struct container_item item;
+    const char *name = slice_is(account, "AUTH_p") ? buckets : buckets + 3;
+
+    if (range->after.size)
+        name = buckets + (range->after.data[0] - 'a') + 1;
+    item.name = slice_of(name, 1);
+    *ret_items = &item;
+    *ret_count = 1;
+    *ret_more = *name != 'c' && *name != 'e';
+    return *name == unlistable ? -E_UNAVAILABLE : 0;
+}
+
+int fake_open(struct object_service *service, struct slice account, struct slice name, bool fresh,
+              int64_t deadline, struct container **ret_container, struct error *err)
+{
+    *ret_container = NULL;
+    return (char)name.data[0] == unreadable ? -E_UNAVAILABLE : 0;
+}
+
+struct container *fake_unref(struct container *container)
+{
+    return NULL;
+}
+
+int fake_put(struct event_queues *queues, const char *target, const struct event_key *key,
+             const Rs__Event *event, int64_t deadline, struct error *err)
+{
+    assert_true(strlen(walks) + 1 < sizeof walks);
+    walks[strlen(walks)] = (char)event->bucket.data[0];
+    return 0;
+}
+
+void fake_projects(struct identity *identity,
+                   void (*visit)(void *arg, const struct identity_project *project), void *arg)
+{
+    visit(arg, &(struct identity_project){.id = "p"});
+    visit(arg, &(struct identity_project){.id = "q"});
+}
+
+uint32_t fake_destinations(const Rs__ReplicationRules *rules, const char *target,
+                           const Rs__ReplicationRule *ret_rules[REPLICATION_DESTINATIONS_MAX])
+{
+    static const Rs__ReplicationRule rule = RS__REPLICATION_RULE__INIT;
+
+    ret_rules[0] = &rule;
+    return 1;
+}
+
+Rs__ReplicationRules *fake_rules(const struct container *container, struct arena *arena)
+{
+    return arena_new(arena, Rs__ReplicationRules);
+}
+
+int fake_authorize(const struct targets *targets, const char *name, const char *project, struct error *err)
+{
+    return 0;
+}
+
+const Rs__Target *fake_find(const struct targets *targets, const char *name)
+{
+    static const Rs__Target far = RS__TARGET__INIT;
+
+    return &far;
+}
+
+int fake_release(struct targets *targets, bool (*gone)(void *ctx, const char *project), void *ctx)
+{
+    return 0;
+}
+
+const Rs__TargetState *fake_state(const struct targets *targets, const char *name)
+{
+    return &stored;
+}
+
+int fake_change(struct targets *targets, const char *name,
+                bool (*change)(Rs__TargetState *state, const void *arg), const void *arg)
+{
+    change(&stored, arg);
+    return 0;
+}
+// NOLINTEND(misc-unused-parameters)
+
+WAITS static void run_audits(struct env *env, void *arg)
+{
+    struct event_queues queues = {.env = env};
+    const struct replicator_options options = {.queues = &queues};
+    struct look_target target = {.options = &options, .name = "far"};
+
+    (void)arg;
+    for (int i = 0; i < 3; i++)
+        assert_int_not_equal(replication_audit(&target), 0);
+    assert_string_equal(walks, "acd");
+    assert_int_equal(stored.compared_at, 0);
+    unreadable = unlistable = 0;
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(replication_audit(&target), 0);
+    assert_string_equal(walks, "acdeb");
+    assert_int_not_equal(stored.compared_at, 0);
+    json_decref(target.unaudited);
+}
+
+static void audit__goes_past_failures_and_repeats_only_those(void **state)
+{
+    (void)state;
+    assert_int_equal(kernel_main(NULL, run_audits, NULL), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(audit__goes_past_failures_and_repeats_only_those)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
