@@ -296,11 +296,12 @@ int control_backup_store(struct cloud *cloud, const char *target, const struct s
 
     if (!target)
         return store_on_drives(cloud, about, file, err);
-    /* A restore takes the newest backup, which must not be that of a cloud that was replaced. */
-    if (target_own(cloud->targets, target, TARGET_TAKE_NEVER, err) == -EEXIST &&
-        !target_is_inherited(cloud->targets, target))
-        return -EEXIST;
-    int rc = target_client_open(cloud->targets, cloud->env, target, &client, err);
+    /* A restore takes the newest backup, which must not be that of a cloud that was replaced, or a rehearsal's. */
+    int rc = target_own(cloud->targets, target, TARGET_TAKE_NEVER, err);
+    if (rc && rc != -ENOENT)
+        return rc;
+    *err = (struct error){0};
+    rc = target_client_open(cloud->targets, cloud->env, target, &client, err);
     if (rc == 0)
         rc = store_at_target(client, about, file, err);
     target_client_free(client);

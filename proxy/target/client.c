@@ -354,7 +354,8 @@ WAITS static bool back_off(struct target_client *client, const struct target_cal
  * would take their backups for deleted. */
 static bool is_vague_404(const struct target_call *call, const struct target_answer *answer)
 {
-    static const char *const missing[] = {"NoSuchKey", "NoSuchUpload", "NoSuchObjectLockConfiguration", NULL};
+    static const char *const missing[] = {"NoSuchKey", "NoSuchUpload", "NoSuchObjectLockConfiguration",
+                                          "ObjectLockConfigurationNotFoundError", NULL};
 
     return call->bucket == NULL && answer->status == 404 && strcmp(call->method, "HEAD") != 0 &&
            !slice_is_one_of(slice_str(answer->code), missing);

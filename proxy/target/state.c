@@ -136,17 +136,36 @@ static bool is_predecessor(const struct targets *targets, const char *cluster)
     return from && from != targets->cluster && strcmp(cluster, predecessor.cluster) == 0;
 }
 
-bool target_is_inherited(const struct targets *targets, const char *name)
+/* A sum changes with either time, also if the clock was set back. */
+uint64_t target_epoch(const struct targets *targets, const char *name)
 {
-    return is_predecessor(targets, target_state(targets, name)->other_owner);
+    return (uint64_t)target_last_restore(targets)->restored_at +
+           (uint64_t)target_state(targets, name)->taken_at;
 }
 
-static bool may_replace(const struct targets *targets, const struct owner *self, const struct owner *found,
-                        enum target_taking taking)
+static bool set_taken(Rs__TargetState *state, const void *arg)
 {
-    if (strcmp(found->cluster, self->cluster) == 0)
-        return found->restored_at < self->restored_at;
-    return taking == TARGET_TAKE_INHERITED && is_predecessor(targets, found->cluster);
+    int64_t now_us = *(const int64_t *)arg;
+
+    state->taken_at = now_us > state->taken_at ? now_us : state->taken_at + 1;
+    return true;
+}
+
+/* The epoch changes first, so that no kill leaves this cloud the owner in the old one. */
+WAITS static int take_over(struct targets *targets, struct target_client *client, const char *name,
+                           const struct owner *self, struct owner *ret, struct error *err)
+{
+    int64_t now_us = env_wall(targets->mirror.env) / NS_PER_US;
+    int rc = target_state_change(targets, name, set_taken, &now_us);
+
+    if (rc)
+        return error_set(err, rc, "control store: %s", error_text(rc));
+    return write_owner(client, self, ret, err);
+}
+
+static bool is_older_self(const struct owner *self, const struct owner *found)
+{
+    return strcmp(found->cluster, self->cluster) == 0 && found->restored_at < self->restored_at;
 }
 
 /* '*ret' has the owner afterwards. -ENOENT: there is none. */
@@ -155,16 +174,19 @@ WAITS static int settle_owner(struct targets *targets, struct target_client *cli
                               struct error *err)
 {
     if (taking == TARGET_TAKE_OVER)
-        return write_owner(client, self, ret, err);
+        return take_over(targets, client, name, self, ret, err);
     int rc = read_owner(client, ret, err);
     const char *known = target_state(targets, name)->other_owner;
 
+    if (taking == TARGET_TAKE_INHERITED &&
+        (rc == -ENOENT || (rc == 0 && is_predecessor(targets, ret->cluster))))
+        return take_over(targets, client, name, self, ret, err);
     if (rc == -ENOENT && known[0]) { /* A target that is up without its data frees no prefix. */
         *ret = (struct owner){.restored_at = INT64_MAX};
         snprintf(ret->cluster, sizeof ret->cluster, "%s", known);
         rc = 0;
     }
-    if (rc == 0 ? may_replace(targets, self, ret, taking) : rc == -ENOENT && taking >= TARGET_TAKE_FREE)
+    if (rc == 0 ? is_older_self(self, ret) : rc == -ENOENT && taking >= TARGET_TAKE_FREE)
         return write_owner(client, self, ret, err);
     return rc;
 }

@@ -22,14 +22,16 @@ WAITS int target_state_change(struct targets *targets, const char *name,
 /* When this cloud becomes the owner. Each includes those before it. */
 enum target_taking {
     TARGET_TAKE_NEVER,
-    TARGET_TAKE_FREE,      /* Nobody owns the prefix. */
+    TARGET_TAKE_FREE, /* Nobody owns the prefix. */
+    /* The rest only at an operator's request: a rehearsal has the owner's records too. */
     TARGET_TAKE_INHERITED, /* The owner is the cluster whose control store was imported here. */
     TARGET_TAKE_OVER       /* Whoever owns it. */
 };
 /* Asks the target. 0: the prefix is this cloud's. -ENOENT: it is nobody's. -EEXIST: it is another cloud's.
  * -ENODEV: the target is not registered with a bucket. Otherwise as target_call(). */
 WAITS int target_own(struct targets *targets, const char *name, enum target_taking taking, struct error *err);
-/* After -EEXIST: would TARGET_TAKE_INHERITED succeed? */
-bool target_is_inherited(const struct targets *targets, const char *name);
+/* Changes at each restore of the control store and each take-over: then the target may have backups of which this
+ * cloud has no record. 0: there was neither. */
+uint64_t target_epoch(const struct targets *targets, const char *name);
 
 #endif

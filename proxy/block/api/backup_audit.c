@@ -64,10 +64,8 @@ WAITS static void sweep(struct audit *a)
 {
     struct cinder *cinder = a->cinder;
     struct backups tools = {.env = cinder->options.env};
-    const struct backup_records records = {.restore =
-                                               (uint64_t)target_last_restore(cinder->targets)->restored_at,
-                                           .keeps = is_series_in_use,
-                                           .ctx = a};
+    const struct backup_records records = {
+        .restore = target_epoch(cinder->targets, a->target), .keeps = is_series_in_use, .ctx = a};
     int64_t now = backup_now_us(cinder), before = now - LEFTOVER_DAYS * BACKUP_DAY_US;
     struct error err = {0};
 

@@ -264,6 +264,12 @@ static int mark_missing(struct rest_call *call)
     return rest_put(call, record, &b->base);
 }
 
+/* The target refuses one manifest or fails to give it, which says nothing about the others. */
+static bool is_unreadable(int rc)
+{
+    return rc == -E_FORBIDDEN || rc == -E_UNAVAILABLE || rc == -E_SYNTAX;
+}
+
 /* It may have been finished after the listing, so its manifest is asked for. */
 WAITS static int check_unlisted(struct page *p, const char *prefix, struct error *err)
 {
@@ -276,6 +282,8 @@ WAITS static int check_unlisted(struct page *p, const char *prefix, struct error
     arena_init(&arena, ENTRY_ARENA);
     int rc = backup_wrapped_key(&p->tools, &place, false, &arena, &wrapped, err);
     arena_done(&arena);
+    if (is_unreadable(rc) && !p->request->import) /* Its verification will tell. */
+        return 0;
     if (rc != -ENOENT)
         return rc == -E_CORRUPT || rc == -E_TOO_NEW ? 0 : rc;
     log_warn("backup.missing", "backup=%s target=%s", inside.param, p->request->target);
@@ -318,10 +326,12 @@ WAITS static int take_entry(struct page *p, struct entry *e, struct cinder_catal
 {
     if (e->rc == -ENOENT) /* Deleted since the listing. */
         return 0;
+    /* Without its manifest, nothing shows that an entry is not one of those that were asked for. */
+    bool reported = is_unreadable(e->rc) && is_wanted(p, &e->record);
     if (e->rc == 0 && p->request->import && is_wanted(p, &e->record))
         e->rc = import_entry(p, e);
     const char *why = e->err.text[0] ? e->err.text : error_text(e->rc);
-    if (e->rc && !is_own_fault(e->rc))
+    if (e->rc && !is_own_fault(e->rc) && !reported)
         return error_set(err, e->rc, "%s", why);
     if (!is_wanted(p, &e->record))
         return 0;
@@ -340,11 +350,26 @@ WAITS static int take_entry(struct page *p, struct entry *e, struct cinder_catal
     return view->fail_reason && rc != -ENOMEM ? 0 : error_set(err, -ENOMEM, "no memory to list backups");
 }
 
+/* An empty listing may be a late one, and tests no key. Having imported the owner's control store is proof too. */
+WAITS static int take_over_empty(struct page *p, struct error *err)
+{
+    int rc = target_own(p->cinder->targets, p->request->target, TARGET_TAKE_INHERITED, err);
+
+    if (rc != -EEXIST)
+        return rc;
+    return error_set(
+        err, -E_CONFLICT,
+        "another cloud owns the prefix, and the target lists no backup to try the key on; if that "
+        "cloud is gone, delete the object 'owner' there and import again");
+}
+
 /* The key shows that the prefix is the one that was meant: one that opens nothing takes nothing over. */
 WAITS static int take_over(struct page *p, struct error *err)
 {
-    bool opened = p->count == 0 && !given(p->request->marker);
+    bool opened = false;
 
+    if (p->count == 0 && !given(p->request->marker))
+        return take_over_empty(p, err);
     for (uint32_t i = 0; i < p->count; i++)
         opened |= p->entry[i].rc == 0;
     return opened ? target_own(p->cinder->targets, p->request->target, TARGET_TAKE_OVER, err) : 0;
@@ -432,7 +457,7 @@ WAITS static int reconcile_one(void *ctx, struct slice prefix, struct error *err
     p->request = whole;
     if (rc == 0)
         log_info("backup.found", "backup=%s target=%s", e->record.id, request.target);
-    if (rc && !is_own_fault(rc))
+    if (rc && !is_own_fault(rc) && !is_unreadable(e->rc))
         return error_set(err, rc, "%s", e->err.text[0] ? e->err.text : error_text(rc));
     p->unknown += rc && !gone && !known;
     return 0;

@@ -128,7 +128,7 @@ void backup_view(const Rs__CinderBackup *backup, struct cinder_backup *ret);
 /* backup_verify.c */
 WAITS void backup_verify_run(void *cinder);   /* A task that verifies what is due. */
 /* Checks that part of the backups that may share objects with a damaged one, and marks those that it damages too. */
-WAITS void backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *backup, uint32_t part);
+WAITS int  backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *backup, uint32_t part);
 /* Into the copy of a record, and the transaction that puts it. */
 void       backup_set_damaged(struct txn *txn, Rs__CinderBackup *backup);
 void       backup_set_intact(Rs__CinderBackup *backup, int64_t checked_at);

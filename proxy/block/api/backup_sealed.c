@@ -205,7 +205,7 @@ WAITS static int send_disk(struct backup_job *j, struct backup_access *access, s
     if (j->b->target[0])
         rc = seal_for_recovery(j, access->key, &r->wrapped_key, err);
     if (rc == 0 && j->b->target[0])
-        rc = target_own(j->cinder->targets, j->b->target, TARGET_TAKE_INHERITED, err);
+        rc = target_own(j->cinder->targets, j->b->target, TARGET_TAKE_FREE, err);
     if (rc == 0 && j->b->target[0] && r->parent)
         rc = check_same_recovery_key(j, access, r, &arena, err);
     if (rc == 0 && j->b->has_document)
@@ -394,7 +394,7 @@ static int list_series(struct backup_job *j, struct backup_records *ret)
     if (series == NULL)
         return -ENOMEM;
     *ret = (struct backup_records){.series = series, .keeps = is_recorded, .ctx = j};
-    ret->restore = (uint64_t)target_last_restore(j->cinder->targets)->restored_at;
+    ret->restore = target_epoch(j->cinder->targets, j->b->target);
     for (const struct mirror_record *r = mirror_of(j)->first[BACKUP]; r; r = r->after) {
         const Rs__CinderBackup *b = BACKUP_OF(r);
 

@@ -67,6 +67,17 @@ struct outcome {
     const char *why;
 };
 
+/* Damage that was found meanwhile counts. A time in the future is from before the clock was set back. */
+static void settle_passed(Rs__CinderBackup *b, int64_t began_at, int64_t now)
+{
+    if (b->damaged_at <= began_at || b->damaged_at > now) {
+        backup_set_intact(b, began_at);
+        return;
+    }
+    b->check_tried_at = now;
+    b->check_began_at = b->checked_parts = 0;
+}
+
 static int write_outcome(struct rest_call *call)
 {
     const struct outcome *outcome = call->inside->arg;
@@ -77,10 +88,10 @@ static int write_outcome(struct rest_call *call)
         return call->status;
     bool restoring = backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE;
     if (outcome->kind == INTACT) {
-        /* Damage that was found meanwhile counts, and so does a verification that somebody has asked for. */
-        if (b->damaged_at > outcome->began_at || backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
+        /* A verification that somebody has asked for decides. */
+        if (backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
             return 0;
-        backup_set_intact(b, outcome->began_at);
+        settle_passed(b, outcome->began_at, rest_now_us(call));
     } else if (outcome->kind == DAMAGED && target_mutant("damage-unmarked")) {
         backup_set_intact(b, rest_now_us(call));
     } else if (outcome->kind == DAMAGED && !restoring) {
@@ -95,6 +106,7 @@ static int write_outcome(struct rest_call *call)
     } else {
         b->verified_at = b->checked_at = b->check_began_at = b->checked_parts = 0;
         b->check_tried_at = outcome->kind == DAMAGED ? rest_now_us(call) : 0;
+        backup_sealed_close_series(call->txn, b);
         b->closed = true;
     }
     return rest_put(call, record, &b->base);
@@ -119,7 +131,7 @@ static bool may_share(const Rs__CinderBackup *a, const Rs__CinderBackup *b)
            slice_equal(backup_series(a), backup_series(b));
 }
 
-WAITS static void check_sharer(struct cinder *cinder, const Rs__CinderBackup *b, uint32_t part)
+WAITS static int check_sharer(struct cinder *cinder, const Rs__CinderBackup *b, uint32_t part)
 {
     const struct backup_check check = {.watch.settled = part, .one_part = true};
     struct backup_access access;
@@ -129,8 +141,8 @@ WAITS static void check_sharer(struct cinder *cinder, const Rs__CinderBackup *b,
     if (rc == 0)
         rc = backup_check(&access.tools, &access.place, &check, &part, &err);
     backup_access_close(&access);
-    commit(cinder, b->id,
-           &(struct outcome){.kind = backup_shows_damage(rc) ? DAMAGED : SUSPECT, .why = err.text});
+    return commit(cinder, b->id,
+                  &(struct outcome){.kind = backup_shows_damage(rc) ? DAMAGED : SUSPECT, .why = err.text});
 }
 
 /* The whole one with the next ID after 'after'; NULL: there is none. */
@@ -149,13 +161,15 @@ static const struct mirror_record *next_sharer(const struct mirror *mirror, cons
     return next;
 }
 
-void backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *b, uint32_t part)
+int backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *b, uint32_t part)
 {
     char after[UUID_TEXT_MAX] = "";
     struct arena arena;
 
-    if (b->damaged) /* Its damage has been traced. */
-        return;
+    if (b->damaged) /* It was marked after its damage had been traced. */
+        return 0;
+    /* The backup stays due until it is marked, so after a kill the tracing begins again. */
+    int rc = commit(cinder, b->id, &(struct outcome){.kind = SUSPECT});
     arena_init(&arena, RECORDS_ARENA);
     while (!task_cancelled()) {
         const struct mirror_record *record = next_sharer(&cinder->rest.mirror, b, after);
@@ -164,10 +178,12 @@ void backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *b, uint3
         if (other == NULL)
             break;
         snprintf(after, sizeof after, "%s", other->id);
-        check_sharer(cinder, other, part);
+        int noted = check_sharer(cinder, other, part);
+        rc = rc ? rc : noted;
         arena_reset(&arena);
     }
     arena_done(&arena);
+    return task_cancelled() ? -ECANCELED : rc;
 }
 
 /* --- What is due. Distances are absolute, so that a clock that was set back holds nothing up. --- */
@@ -296,9 +312,8 @@ WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct
         log_warn("backup.not_verified", "backup=%s error=%s why=\"%s\"", b->id, error_name(rc), err.text);
         return commit(cinder, b->id, &(struct outcome){.kind = UNDECIDED});
     }
-    rc = commit(cinder, b->id, &(struct outcome){.kind = DAMAGED, .why = err.text});
-    backup_trace_damage(cinder, b, part);
-    return rc;
+    rc = backup_trace_damage(cinder, b, part);
+    return rc ? rc : commit(cinder, b->id, &(struct outcome){.kind = DAMAGED, .why = err.text});
 }
 
 void backup_verify_run(void *arg)

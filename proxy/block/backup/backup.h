@@ -110,7 +110,7 @@ WAITS int backup_prune(const struct backups *b, const struct backup_place *place
 struct backup_records {
     const struct backup_recorded { struct slice prefix; bool finished; } *series;   /* The other backups of the series. */
     uint32_t count;
-    uint64_t restore;                /* Names the last restore of the records from an older copy; 0: there was none. */
+    uint64_t restore;                /* target_epoch(): names the last restore of the records, or take-over; 0: none. */
     bool   (*keeps)(void *ctx, struct slice prefix);
     void    *ctx;
 };

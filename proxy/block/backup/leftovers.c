@@ -85,7 +85,7 @@ WAITS static int delete_old_probe(void *ctx, const struct target_entry *entry, s
     return old ? target_delete(s->client, entry->key, err) : 0;
 }
 
-/* The probe is written once, after the restore. A listing that has it also has all that was written before. */
+/* The probe is written once in an epoch. A listing that has it also has all that was written before. */
 WAITS static int find_probe(struct target_client *client, const char *name, struct error *err)
 {
     int rc = target_list(client, name, false, stop_at_any, NULL, err);

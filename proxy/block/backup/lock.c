@@ -47,8 +47,9 @@ WAITS static int read_retention(const struct backups *b, struct slice name, stru
     int rc = ask(b, name, SLICE_NONE, arena, &answer, err);
 
     *ret = (struct retention){0};
-    /* A bucket without Object Lock gives 400, and a server without it 501. */
-    if (rc == -E_SYNTAX || strcmp(answer.code, "NoSuchObjectLockConfiguration") == 0)
+    /* A bucket without Object Lock gives 400, and a server without it 501. The second code is Ceph's. */
+    if (rc == -E_SYNTAX || strcmp(answer.code, "NoSuchObjectLockConfiguration") == 0 ||
+        strcmp(answer.code, "ObjectLockConfigurationNotFoundError") == 0)
         return 0;
     if (rc)
         return rc;
@@ -136,8 +137,8 @@ WAITS static int lock_chain(const struct backups *b, const struct backup_place *
 }
 
 /* HEAD hides the lock from a key that may not read it, but only a bucket with versions can have one. */
-WAITS static int has_versions(const struct backups *b, struct slice name, struct arena *arena, bool *ret,
-                              struct error *err)
+WAITS static int look_for_lock(const struct backups *b, struct slice name, struct arena *arena,
+                               bool *ret_versioned, bool *ret_locked, struct error *err)
 {
     struct target_client *client = NULL;
     struct target_answer answer;
@@ -148,8 +149,8 @@ WAITS static int has_versions(const struct backups *b, struct slice name, struct
         return rc;
     rc = target_head(client, (const char *)name.data, arena, &answer, &size, err);
     const char *version = target_answer_header(&answer, "x-amz-version-id");
-    *ret = (version[0] && strcmp(version, "null") != 0) ||
-           target_answer_header(&answer, "x-amz-object-lock-mode")[0];
+    *ret_versioned = version[0] && strcmp(version, "null") != 0;
+    *ret_locked = target_answer_header(&answer, "x-amz-object-lock-mode")[0] != '\0';
     return backup_target_give(b->target, client, rc, err);
 }
 
@@ -157,15 +158,17 @@ int backup_lock(const struct backups *b, const struct backup_place *place, struc
                 uint64_t *io_until_us, struct error *err)
 {
     struct retention own = {0};
-    bool versioned = false;
+    bool versioned = false, locked = false;
     struct arena arena;
 
     assert(b->target && place->key);
     arena_init(&arena, 4 * (size_t)BACKUP_MANIFEST_MAX);
     struct slice name = manifest_name(place, &arena);
-    int rc = has_versions(b, name, &arena, &versioned, err);
-    if (rc == 0 && versioned)
+    int rc = look_for_lock(b, name, &arena, &versioned, &locked, err);
+    if (rc == 0 && (versioned || locked))
         rc = read_retention(b, name, &arena, &own, err);
+    if (rc == 0 && locked && own.until_us == 0)
+        rc = error_set(err, -E_SYNTAX, "the target locks objects, but does not answer GetObjectRetention");
     if (rc == 0 && own.until_us && !target_mutant("lock-ends"))
         rc = lock_chain(b, place, parent, own, io_until_us, &arena, err);
     else

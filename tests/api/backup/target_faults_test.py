@@ -6,7 +6,7 @@ from pathlib import Path
 from testkit.cinder_lab import MIB
 from testkit.cloud import check, payload, until, until_seen
 from testkit.fake_s3 import DAY_S, Bucket, Version
-from testkit.faulty_site import SIZE, changed, faulty_site, first_part, run_cases, series
+from testkit.faulty_site import SIZE, changed, faulty_site, first_part, flip, run_cases, series
 from testkit.recovery import answer, command
 
 OWNER_SAMPLE = (Path(__file__).parents[2] / 'compat/target-owner.json').read_bytes()
@@ -123,6 +123,83 @@ def test_older_store(site, s3, vault):
     check('1 backups' in site.warns('backups_unknown'))
 
 
+def test_retention_answers(site, s3, vault):
+    """No refusal of GetObjectRetention costs a backup, and one that hides a lock is told"""
+    vault.versioning = 'Enabled'
+    volume, _ = series(site, 1)
+    for lock_days, refusal, warns in ((0, (404, 'ObjectLockConfigurationNotFoundError'), False),
+                                      (0, (501, 'NotImplemented'), False), (0, (403, 'AccessDenied'), True),
+                                      (1, (501, 'NotImplemented'), True)):
+        vault.lock_days = lock_days
+        s3.refuse = lambda method, key, query: 'retention' in query and refusal
+        backup = site.send(volume, incremental=True)
+        check(('ringstack:lock_failure' in backup) == warns, (refusal, backup))
+
+
+def test_unreadable_manifest(site, s3, vault):
+    """A manifest that the target never gives stops no other backup's verification or import"""
+    _, ((_, backup),) = series(site, 1)
+    stranger = '00000000-0000-4000-8000-000000000000'
+    s3.refuse = lambda method, key, query: key.endswith(stranger) and (403, 'AccessDenied')
+    s3.store(vault, f'site/volume-backups/manifests/{stranger}/{stranger}', b'?')
+    site.pass_time(3600)
+    check('1 backups' in site.warns('backups_unknown'))
+    check(backup['id'] in str(site.command('import', 'far', '--recovery-key', site.key, status=1)))
+    flip(first_part(vault, backup))
+    site.pass_time(22 * DAY_S)
+    site.api.until('/backups/' + backup['id'], 'error')
+
+
+def test_clock_set_back(site, s3, vault):
+    """A damaged backup whose data is back is available again, also if the clock was set back"""
+    _, ((_, backup),) = series(site, 1)
+    site.pass_time(3 * DAY_S)
+    flip(first_part(vault, backup))
+    site.command('verify', backup['id'], status=1)
+    flip(first_part(vault, backup))
+    site.pass_time(-2 * DAY_S)
+    until('it is available', lambda: site.status(backup) == 'available', 30)
+    site.pass_time(2 * DAY_S)
+
+
+def test_rehearsal(site, s3, vault):
+    """A cloud with the owner's records changes nothing at the target until it is told to take over"""
+    _, ((_, backup),) = series(site, 1)
+    with faulty_site(site.clock, s3) as new:
+        new.import_store(site.save_store())
+        owner, before = vault.bodies('site/owner'), set(vault.current('volume-backups/'))
+        check('another cloud' in new.api.until(new.begin(new.api.volume()), 'error')['fail_reason'])
+        new.api.delete('/backups/' + backup['id'])
+        check('another cloud' in new.run('cluster', 'backups', '--now', status=1))
+        s3.refuse = lambda method, key, query: key == 'site/owner' and (403, 'AccessDenied')
+        check('AccessDenied' in new.run('cluster', 'backups', '--now', status=1))
+        s3.refuse = None
+        check(vault.bodies('site/owner') == owner and set(vault.current('volume-backups/')) == before)
+        site.api.delete('/backups/' + backup['id'])
+        new.command('import', 'far', '--recovery-key', site.key, '--take-over')  # There is no backup to open.
+        new.run('cluster', 'backups', '--now')
+        new.send(new.filled(payload(2, SIZE)))
+    site.command('import', 'far', '--recovery-key', site.key, '--take-over')
+
+
+def test_late_take_over(site, s3, vault):
+    """A listing that lags gives a stranger no prefix, and costs no backup after a take-over"""
+    s3.lagging = True
+    volume, ((_, full),) = series(site, 1)
+    with faulty_site(site.clock, s3) as new:
+        owner = vault.bodies('site/owner')
+        new.command('import', 'far', '--recovery-key', new.key, '--take-over', status=1)
+        check(vault.bodies('site/owner') == owner)
+        s3.catch_up()
+        s3.lagging = True
+        contents, hidden = changed(site, volume, 5), site.send(volume, incremental=True)
+        new.command('import', 'far', '--recovery-key', site.key, '--take-over')
+        new.api.delete('/backups/' + full['id'])
+        check(len(vault.current('site/restores/')) == 1 and site.contents(hidden, SIZE) == contents)
+    s3.catch_up()
+    site.command('import', 'far', '--recovery-key', site.key, '--take-over')
+
+
 def test_second_cloud(site, s3, vault):
     """A cloud whose prefix was taken over is told so, and neither stores nor deletes there"""
     volume, made = series(site, 2)
@@ -144,4 +221,5 @@ def test_second_cloud(site, s3, vault):
     check('00000000000000ab' in site.api.until(site.begin(volume), 'error')['fail_reason'])
 
 
-run_cases(test_outage, test_lag, test_hollow, test_cut, test_in_cluster, test_older_store, test_second_cloud)
+run_cases(test_outage, test_lag, test_hollow, test_cut, test_in_cluster, test_older_store, test_retention_answers,
+          test_unreadable_manifest, test_clock_set_back, test_rehearsal, test_late_take_over, test_second_cloud)

@@ -68,6 +68,7 @@ class FakeS3:
         self.hollow_puts = 0        # So many get 200, and do nothing.
         self.size_max = float('inf')  # A quota.
         self.denied = set()         # Subresources, such as 'retention'.
+        self.refuse = None          # refuse(method, key, query) may return the (status, code) of that answer.
         self.bytes_read = 0
         self.server = http.server.ThreadingHTTPServer(('127.0.0.1', 0), Handler)
         self.server.s3, self.server.handle_error = self, self.handle_error
@@ -157,6 +158,8 @@ class FakeS3:
         headers = {'Last-Modified': email.utils.formatdate(version.time, usegmt=True)}
         if version.id != 'null':
             headers['x-amz-version-id'] = version.id
+        if version.locked_until and 'retention' not in self.denied:
+            headers['x-amz-object-lock-mode'] = 'COMPLIANCE'
         if method == 'HEAD':
             return 200, headers | {'ETag': '"%s"' % hashlib.md5(version.body).hexdigest()}, version.body
         if 'Range' not in asked:
@@ -176,6 +179,8 @@ class FakeS3:
             raise Refusal(*self.outage)
         if self.denied & set(query):
             raise Refusal(403, 'AccessDenied')
+        if self.refuse and (refusal := self.refuse(method, key, query)):
+            raise Refusal(*refusal)
         if not name:
             return 200, {}, element('ListAllMyBucketsResult')
         if name not in self.buckets:

@@ -101,6 +101,12 @@ class FaultySite(Site):
         self.run('cluster', 'backup', path)
         return path
 
+    def import_store(self, path):
+        self.cloud.process.stop()
+        self.run('cluster', 'restore', path, '--import', '--replace', '--reset-admin')
+        self.cloud.start()
+        self.login()
+
     def restore_store(self, path):
         self.cloud.process.kill()
         shutil.rmtree(os.path.join(self.cloud.data, 'control'))
@@ -138,7 +144,8 @@ def flip(part):
 
 
 def tidy_up(site, s3):
-    s3.outage = None
+    s3.outage = s3.refuse = None
+    s3.denied = set()
     s3.catch_up()
     for point in site.points():
         command(site.nova, 'backup', 'delete', point)
