@@ -3,8 +3,8 @@
 
     DRIVE_MIB=1024 tests/bench/aged_bench.py [POLICY...]
 
-The drives are in memory, so that they can be small. The aged volume is overwritten five times, with a snapshot after each
-twentieth, of which two are kept; the last pass is measured. Prints one JSON line a policy."""
+The drives are in memory, so that they can be small. The aged volume is overwritten five times, with a snapshot
+after each twentieth, of which two are kept; the last pass is measured. Prints one JSON line a policy."""
 import json
 import os
 import re
@@ -25,14 +25,16 @@ def fio(uri, size_mib, mib, pattern, block, seed=0):
     """Returns the seconds that it took, and those of the longest write."""
     out = subprocess.run(
         ['fio', '--name=aged', '--ioengine=nbd', '--uri=' + uri, '--rw=' + pattern, '--bs=' + block, '--iodepth=8',
-         '--size=%dm' % size_mib, '--io_size=%dm' % mib, '--randseed=%d' % seed, '--norandommap', '--output-format=json'],
+         '--size=%dm' % size_mib, '--io_size=%dm' % mib, '--randseed=%d' % seed, '--norandommap',
+         '--output-format=json'],
         stdout=subprocess.PIPE, text=True, check=True).stdout
     done = json.loads(out[out.index('{'):])['jobs'][0]['write']
     return done['runtime'] / 1000, done['lat_ns']['max'] / 1e9
 
 
 def blocks_copied(machine):
-    return sum(map(int, re.findall(r'^ringstack_disk_blocks_(?:bundled|moved)_total (\d+)$', metrics(machine.base), re.M)))
+    counts = re.findall(r'^ringstack_disk_blocks_(?:bundled|moved)_total (\d+)$', metrics(machine.base), re.M)
+    return sum(map(int, counts))
 
 
 def measure(lab, policy):

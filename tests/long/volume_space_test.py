@@ -39,7 +39,7 @@ class Site:
         return sum(map(data_file_bytes, self.drives)) / RAW_PER_BYTE[self.policy]
 
     def metric(self, name):
-        return sum(int(n) for n in re.findall(r'^ringstack_%s(?:_total)? (\d+)$' % name, metrics(self.cloud.base), re.M))
+        return sum(map(int, re.findall(r'^ringstack_%s(?:_total)? (\d+)$' % name, metrics(self.cloud.base), re.M)))
 
     def await_rest(self, needed):
         began = time.monotonic()

@@ -235,6 +235,7 @@ static void shrink_drives(struct run *run)
     struct year *y = run->workload;
     uint64_t used = 0;
 
+    assert(run->scenario->options.nodes > 0);
     for (uint32_t i = 1; i <= run->scenario->options.nodes; i++)
         used += drive_used_by(run->cluster.node[i].disk, "volumes/");
     y->data_capacity = used / run->scenario->options.nodes * 100 / FULL_PERCENT;

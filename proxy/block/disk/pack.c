@@ -124,8 +124,7 @@ WAITS static int draft_store(struct disk *disk, struct draft *draft)
     about = (struct segment_about) { .number = draft->number, .blocks = draft->index.blocks, .packed = draft->index.packed,
                                      .k = draft->index.k };
     if (!draft->written) {
-        /* The reserve is the cleaner's. But once that has freed all it can, journals that wait for this must take discards again. */
-        about.use_reserve = disk->pack_now && disk->space.pack_refused && !disk->cleaning && !clean_due(disk);
+        about.use_reserve = space_pack_may_use_reserve(disk);
         rc = segment_store_chunks(disk, &about, chunks_of(draft), NULL);
         if (rc == 0)
             rc = table_add_segment(&disk->table, &about, draft->index.seq, SEGMENT_INDEXED);

@@ -637,6 +637,7 @@ WAITS int   space_admit(struct disk *disk, uint32_t blocks, struct error *err); 
 WAITS int   space_await_room(struct disk *disk, struct error *err);               /* A part of that. */
 bool        space_waited_enough(struct disk *disk);   /* Notes that there is no room now. */
 int         space_refuse(struct error *err);          /* -ENOSPC. */
+bool        space_pack_may_use_reserve(const struct disk *disk);
 
 /* --- group_recover.c --- */
 WAITS int group_recover(struct disk *disk, const struct passage *index, struct error *err);   /* Adds the index's group to the table. */

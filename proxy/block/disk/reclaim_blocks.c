@@ -173,6 +173,14 @@ struct step {
     bool changes_row;
 };
 
+/* In bytes. Full drives take no other writes, so the cleaner may as well work in their reserve. */
+static uint64_t working_room(const struct disk *disk)
+{
+    struct room room = space_room(disk);
+
+    return room.even + (room.writable ? 0 : (uint64_t)disk->service->o.limits.draft_blocks * BLOCK_BYTES);
+}
+
 static bool is_bundle(const struct victim *v)
 {
     return v->segments == 0 || entry_of(v->group, (uint32_t)__builtin_ctzll(v->segments));
@@ -220,7 +228,7 @@ static bool joins(const struct step *step, const struct victim *v, uint32_t most
 
 static int step_plan(const struct disk *disk, struct victims *v, struct victim *first, struct step *step)
 {
-    uint64_t room = space_room(disk).even / BLOCK_BYTES / BUNDLE_ROOM_PART;
+    uint64_t room = working_room(disk) / BLOCK_BYTES / BUNDLE_ROOM_PART;
     uint32_t most = disk->service->o.limits.draft_blocks;
     struct victim *at = first;
     bool copies = first->needed > 0;
@@ -270,8 +278,7 @@ WAITS static int step_run(struct disk *disk, struct step *step, struct error *er
         own->dropped |= step->originals;
 
     /* The copies made while the drives free their originals have to fit. */
-    int64_t pause_ms =
-        (int64_t)step->needed * BLOCK_BYTES * FREEING_MS / (int64_t)(space_room(disk).even + 1);
+    int64_t pause_ms = (int64_t)step->needed * BLOCK_BYTES * FREEING_MS / (int64_t)(working_room(disk) + 1);
     return pause_ms ? task_sleep((pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX) * NS_PER_MS) : 0;
 }
 

@@ -21,6 +21,7 @@ enum {
     UNEVEN_PART = 8,              /* One full drive makes the room count as no less than this fraction. */
     DRAFT_ROOM_PART = 8,
     SMALLEST_DRAFT_PART = 16,
+    FEW_BLOCKS_PART = 4, /* Of a draft. */
     SEARCH_STEPS = 16
 };
 #define ROOM_PLENTY (UINT64_C(1) << 50)
@@ -149,6 +150,18 @@ static bool is_full(const struct disk *disk)
 {
     return disk->space.pack_refused || disk->space.journal_refused_at || disk->space.abandoned ||
            space_room(disk).writable <= unstored_bytes(disk);
+}
+
+/* The reserve is the cleaner's. But a few unstored blocks can keep long journals, and once the cleaner has freed all it
+ * can, journals that wait for a segment must take discards again. */
+bool space_pack_may_use_reserve(const struct disk *disk)
+{
+    if (!disk->space.pack_refused)
+        return false;
+    if (unstored_bytes(disk) <=
+        (uint64_t)disk->service->o.limits.draft_blocks * BLOCK_BYTES / FEW_BLOCKS_PART)
+        return true;
+    return disk->pack_now && !disk->cleaning && !clean_due(disk);
 }
 
 int space_refuse(struct error *err)
