@@ -94,6 +94,14 @@ bool clean_has_freed_enough(const struct disk *disk)
            disk->usage.garbage <= clean_target(disk, disk->usage.needed);
 }
 
+/* A scan that an outage has held up must not put off the next one for long: writers are not throttled meanwhile. */
+static int64_t scan_rest(const struct disk *disk, int64_t took)
+{
+    int64_t period = disk->service->o.limits.settle_ms * NS_PER_MS;
+
+    return SCAN_REST_TIMES * took < period ? SCAN_REST_TIMES * took : period;
+}
+
 void clean_note_scanned(struct disk *disk, bool all)
 {
     struct cleaner *c = &disk->cleaner;
@@ -105,7 +113,7 @@ void clean_note_scanned(struct disk *disk, bool all)
         return;
     assert(disk->usage.changed >= c->changed_before);
     if (!space_is_tight(disk))
-        c->not_before = now + SCAN_REST_TIMES * (now - c->scan_began);
+        c->not_before = now + scan_rest(disk, now - c->scan_began);
     c->sum.changed = disk->usage.changed - c->changed_before;
     c->sum.unordered = disk->usage.unordered;
     c->changed_before = 0;
