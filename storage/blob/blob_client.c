@@ -204,12 +204,15 @@ WAITS int blob_delete(struct blob_client *client, const Rs__Extent *extent, int6
         rpc_message_unref(message);
     }
     /* A machine that lost power is silent, and each blob would wait for it until the deadline. */
-    while (rc == 0 && awaited > 0 && (next = rpc_fan_next(&fan, deadline, &reply)) != -ENOENT) {
+    for (bool waits = rc == 0; waits && awaited > 0 && (next = rpc_fan_next(&fan, deadline, &reply)) != -ENOENT;) {
+        waits = next == 0;   /* Also after a failure: the other answers tell whether stand-ins have fragments. */
         if (next == 0) {
             awaited -= up[reply->tag];
             pending--;
             found += reply->message && reply->message->head && ((const Rs__BlobDeleteReply *)reply->message->head)->chunks > 0;
         }
+        if (rc)
+            continue;
         if (next)
             rc = error_set(err, next, "blob delete: %s", error_text(next));
         else if (reply->code)

@@ -12,6 +12,7 @@ import subprocess
 import sys
 import time
 
+from testkit.aged_volume import export_name
 from testkit.cinder import Api
 from testkit.lab import Lab
 from testkit.nbd_client import Disk
@@ -47,7 +48,7 @@ def measure(lab, policy):
     volume = api.volume(size=size_mib // 1024 + 1)['id']
     uri = 'nbd+unix:///%s?socket=%s/nbd.sock' % (volume, first.data)
     part_mib, kept, rounds = size_mib // PARTS, [], []
-    with Disk(first.base + 9, volume):   # The volume stays open between the runs of fio.
+    with Disk(first.base + 9, export_name(api, volume)):   # The volume stays open between the runs of fio.
         fresh_s, _ = fio(uri, size_mib, size_mib // 4, 'randwrite', '64k')
         fio(uri, size_mib, size_mib, 'write', '1m')
         for turn in range(PASSES * PARTS):

@@ -18,6 +18,12 @@ def block_bytes(block, version):
     return struct.pack('<QQ', block, version) + NOISE[at:at + BLOCK - 16]
 
 
+def export_name(api, volume):
+    """Outside of `ringstack dev`, the ID of a volume alone does not open it."""
+    answer = api.action('/volumes/' + volume, 'os-initialize_connection', {'connector': {'host': 'test'}}, 200)
+    return answer['connection_info']['data']['name']
+
+
 def verify(port, name, versions):
     """A version of None is that of a write that failed, and may be anything."""
     with Disk(port, name) as disk:
