@@ -93,7 +93,7 @@ static int start_background(struct cloud_loop *loop, void *arg)
     struct cloud     *cloud = loop->cloud;
     struct gc_options options = {
         .rpc = loop->rpc, .hlc = &cloud->hlc, .rows = loop->rows, .blobs = loop->blobs, .ctx = loop, .index_ring = gc_index_ring,
-        .named = gc_named, .heirs = gc_heirs, .owner = gc_owner, .expire = gc_expire, .stray = gc_stray,
+        .named = gc_named, .heirs = gc_heirs, .owner = gc_owner, .expire = gc_expire, .stray = gc_stray, .churns = disk_cleaned_row,
         .piece_limits = gc_piece_limits, .expires_plainly = gc_expires_plainly, .grace_ms = cloud->plan->gc_grace_s * 1000,
     };
     struct mend_options mending = {

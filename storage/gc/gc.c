@@ -307,6 +307,7 @@ WAITS struct gc *gc_free(struct gc *gc)
     for (uint32_t i = 0; i < gc->count; i++) {
         gc_forget_rings(gc->worker[i]);
         free(gc->worker[i]->device.doomed);
+        free(gc->worker[i]->device.reported);
         free(gc->worker[i]);
     }
     gc_forget_rings(gc);

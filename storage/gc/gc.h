@@ -82,6 +82,9 @@ struct gc_options {
     size_t (*heirs)(void *ctx, struct slice name, uint8_t prefix[ROW_NAME_MAX]);
     /* The other way round: the row that the blobs of this one were written for; a part of 'name'. NULL: itself. */
     struct slice (*owner)(void *ctx, struct slice name);
+    /* Are this row's blobs written within seconds, and deleted as fast as clients write? A device that was away then
+     * returns with many that are garbage. NULL: no row's are. */
+    bool (*churns)(struct slice name);
     /* A hidden row that has been the same for stray_age_ms: removes or mends it, if a writer that died has left it so. NULL:
      * they stay. */
     WAITS int (*stray)(void *ctx, const struct shard *shard, struct slice name, struct ballot ballot, int64_t deadline);
@@ -98,7 +101,8 @@ int  gc_add(struct gc *gc, struct device *device);   /* Borrowed; skipped while 
 WAITS struct gc *gc_free(struct gc *gc);
 
 /* Does some row name this blob, whose chunks say that the owner was to? One replica that does is enough. -EAGAIN: none of those
- * that answered does, but others may. */
+ * that answered does, but others may. -EBUSY: the row churns, and its replicas disagree. An unnamed blob of such a row is
+ * collected within minutes. */
 WAITS int gc_blob_named(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named);
 
 /* The same by the newest value among the replicas that answer: one that missed a deletion does not count. */

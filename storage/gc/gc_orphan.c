@@ -88,13 +88,13 @@ WAITS static void ask_writer(struct gc *gc, struct gc_writer *w)
 }
 
 /* KEEP: until the next walk, at least. UNSURE: worth a walk as soon as the node's answer has settled. */
-WAITS static enum verdict writer_verdict(struct gc *gc, const uint8_t *id)
+WAITS static enum verdict writer_verdict(struct gc *gc, const uint8_t *id, uint64_t age_ms)
 {
     struct gc_writer *w;
 
     if (mutant(MUTANT_ORPHAN_EARLY))
         return ORPHAN;
-    if (!older_than(gc, id, gc->o.orphan_age_ms) || blob_id_node(id) == 0)
+    if (!older_than(gc, id, age_ms) || blob_id_node(id) == 0)
         return KEEP;
     w = writer_of(gc, blob_id_node(id));
     if (!w)
@@ -394,7 +394,7 @@ WAITS bool gc_is_orphan(struct gc *gc, const uint8_t *id, const struct blob_owne
     struct arena  arena;
     bool          orphan;
 
-    if (!mutant(MUTANT_SHARE_SWEEP_EARLY) && writer_verdict(gc, id) != ORPHAN)
+    if (!mutant(MUTANT_SHARE_SWEEP_EARLY) && writer_verdict(gc, id, gc->o.orphan_age_ms) != ORPHAN)
         return false;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     s.arena = &arena;
@@ -422,9 +422,35 @@ WAITS static int blob_named(struct gc *gc, const uint8_t *blob, const struct blo
     return 0;
 }
 
+static void report(struct gc *worker, const uint8_t *id, uint32_t tries)
+{
+    struct gc_device *d = &worker->device;
+
+    if (!d->reported)
+        d->reported = calloc(GC_REPORTED_MAX, sizeof *d->reported);
+    if (!d->reported || d->reported_count == GC_REPORTED_MAX || tries == GC_REPORTED_TRIES)
+        return;
+    struct gc_reported *entry = &d->reported[(d->reported_first + d->reported_count++) % GC_REPORTED_MAX];
+    *entry = (struct gc_reported) { .at = env_now(worker->env) + worker->o.orphan_settle_ms * NS_PER_MS * 9 / 8, .tries = tries };
+    memcpy(entry->id, id, BLOB_ID_BYTES);
+}
+
 WAITS int gc_blob_named(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named)
 {
-    return blob_named(gc, blob, owner, false, ret_named);
+    if (!gc->o.churns || !gc->o.churns(owner->name))
+        return blob_named(gc, blob, owner, false, ret_named);
+    int newest = blob_named(gc, blob, owner, true, ret_named);
+    if (newest == 0 && *ret_named)
+        return 0;
+    int rc = blob_named(gc, blob, owner, false, ret_named);
+    if (rc)
+        return rc;
+    if (*ret_named)   /* Repair would copy back what the other devices have deleted. */
+        return newest == 0 ? -EBUSY : 0;
+    for (uint32_t i = 0; i < gc->count; i++)
+        if (gc->worker[i]->job == GC_ORPHANS)
+            report(gc->worker[i], blob, 0);
+    return 0;
 }
 
 WAITS int gc_blob_current(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named)
@@ -585,13 +611,56 @@ static void note_undecided(struct gc_device *d, const uint8_t *id)
     d->orphan_undecided = true;
 }
 
+WAITS static void judge_suspects(struct suspects *all)
+{
+    arena_init(&all->arena, ARENA_LIMIT_DEFAULT);
+    gc_each(all->gc, all->count, GC_WIDTH / 4, read_owner, all);
+    acquit(all);
+    gc_each(all->gc, all->count, GC_WIDTH, judge, all);
+    arena_done(&all->arena);
+}
+
+/* The proof is the same as in a walk, but the blob need not be old. Returns whether more are due. */
+WAITS static bool judge_reported(struct gc *gc, struct gc_device *d)
+{
+    struct gc_reported due[GC_ORPHAN_BATCH];
+    struct suspects    all = { .gc = gc };
+    uint32_t           count = 0;
+
+    if (d->reported_count == 0)
+        return false;
+    gc->orphan_batch++;
+    /* So that the writer's answer has settled when their turn comes. */
+    (void)writer_verdict(gc, d->reported[(d->reported_first + d->reported_count - 1) % GC_REPORTED_MAX].id, 0);
+    for (; d->reported_count && count < GC_ORPHAN_BATCH && d->reported[d->reported_first].at <= env_now(gc->env); d->reported_count--) {
+        due[count++] = d->reported[d->reported_first];
+        d->reported_first = (d->reported_first + 1) % GC_REPORTED_MAX;
+    }
+    gc->orphan_batch++;   /* The writers are asked after the blobs were chosen. */
+    uint32_t tries[GC_ORPHAN_BATCH];
+    for (uint32_t i = 0; i < count && !gc->stopping; i++) {
+        if (writer_verdict(gc, due[i].id, 0) != ORPHAN) {
+            report(gc, due[i].id, due[i].tries + 1);
+            continue;
+        }
+        tries[all.count] = due[i].tries;
+        all.of[all.count++].id = due[i].id;
+    }
+    if (all.count)
+        judge_suspects(&all);
+    for (uint32_t i = 0; i < all.count; i++)
+        if (!all.of[i].decided)
+            report(gc, all.of[i].id, tries[i] + 1);
+    return count == GC_ORPHAN_BATCH;
+}
+
 WAITS static void judge_all(struct gc *gc, struct gc_device *d, uint8_t (*ids)[BLOB_ID_BYTES], uint32_t count)
 {
     struct suspects all = { .gc = gc };
 
     gc->orphan_batch++;
     for (uint32_t i = 0; i < count && !gc->stopping; i++) {
-        enum verdict verdict = writer_verdict(gc, ids[i]);
+        enum verdict verdict = writer_verdict(gc, ids[i], gc->o.orphan_age_ms);
 
         d->orphan_again = d->orphan_again || verdict == UNSURE;
         if (verdict == ORPHAN)
@@ -599,11 +668,7 @@ WAITS static void judge_all(struct gc *gc, struct gc_device *d, uint8_t (*ids)[B
         else
             note_undecided(d, ids[i]);
     }
-    arena_init(&all.arena, ARENA_LIMIT_DEFAULT);
-    gc_each(gc, all.count, GC_WIDTH / 4, read_owner, &all);
-    acquit(&all);
-    gc_each(gc, all.count, GC_WIDTH, judge, &all);
-    arena_done(&all.arena);
+    judge_suspects(&all);
     for (uint32_t i = 0; i < all.count; i++)
         if (!all.of[i].decided)
             note_undecided(d, all.of[i].id);
@@ -617,9 +682,13 @@ WAITS bool gc_orphans(struct gc *gc, struct gc_device *d)
 
     if (delete_doomed(gc, d))
         return true;
-    if (!gc->o.blobs || now < d->orphan_at || d->doomed_count + GC_ORPHAN_BATCH > GC_DOOMED_MAX)
+    if (!gc->o.blobs || d->doomed_count + 2 * GC_ORPHAN_BATCH > GC_DOOMED_MAX)
         return false;
     if (!d->doomed && !(d->doomed = calloc(GC_DOOMED_MAX, sizeof *d->doomed)))
+        return false;
+    if (judge_reported(gc, d))
+        return true;
+    if (now < d->orphan_at)
         return false;
     if (!d->orphan_loaded)
         load_cursor(d);

@@ -8,6 +8,13 @@
 
 enum { GC_CALL_MS = 10000 /* Deadline of one row's work. */, GC_SHARDS_A_TICK = 256 };
 enum { GC_DOOMED_MS = 5000, GC_DOOMED_MAX = 512 * GC_ORPHAN_BATCH };
+enum { GC_REPORTED_MAX = 512 * GC_ORPHAN_BATCH, GC_REPORTED_TRIES = 4 };   /* Past either, the walk finds the blob. */
+
+struct gc_reported {
+    uint8_t  id[BLOB_ID_BYTES];
+    int64_t  at;
+    uint32_t tries;
+};
 enum { GC_REST_MIN_US = 500, GC_TREND_SAMPLES = 12, GC_KEY_DEFERRED = 'w' };
 
 /* Each has a task of its own on every device, so that none holds up another. The first ones have a backlog: as in gc_backlog_names. */
@@ -69,6 +76,8 @@ struct gc_device {
     bool           orphan_again;                /* The next walk is due as soon as answers have settled. */
     struct gc_doomed *doomed;                   /* GC_DOOMED_MAX orphans, until a read that has just begun has pinned them. */
     uint32_t       doomed_first, doomed_count;
+    struct gc_reported *reported;               /* GC_REPORTED_MAX blobs that repair found unnamed, in the order of their turns. */
+    uint32_t       reported_first, reported_count;
     int64_t        stray_at;
     struct row_key stray_next;                  /* Size 0: from the start. */
     uint32_t       stray_turn;                  /* Walks so far: which replica asks. */

@@ -147,6 +147,7 @@ static void gc_start(struct life *life)
         options.heirs = gc_heirs;
         options.owner = gc_owner;
         options.stray = gc_stray;
+        options.churns = disk_cleaned_row;
     }
     if (gc_new(&options, &life->gc) < 0 || gc_add(life->gc, life->device) < 0)
         sim_fail(&cluster->sim, "node %u: background work does not start", life->node->id);

@@ -123,6 +123,8 @@ WAITS int disk_info(struct disk_service *s, const struct disk_id *id, int64_t de
 bool disk_row(struct slice name);
 /* Of one that names segments whether or not they exist? */
 bool disk_group_row(struct slice name);
+/* Of one that names segments or bundles, which the cleaner deletes? */
+bool disk_cleaned_row(struct slice name);
 /* The blob ID of the segment whose copy the row names, within 'name'; NULL: it is no forwarding row. */
 const uint8_t *disk_forwarded_segment(struct slice name);
 /* Data fragments of a segment that such a row names, which need not exist; 0: the extent is no segment of a group. */

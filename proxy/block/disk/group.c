@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "proxy/block/disk/bundle.h"
 #include "proxy/block/disk/private.h"
 
 COUNTER(disk_groups, "Groups of segments that virtual disks began.");
@@ -98,6 +99,11 @@ bool disk_row(struct slice name)
 bool disk_group_row(struct slice name)
 {
     return slice_starts(name, SLICE("\0bs"));
+}
+
+bool disk_cleaned_row(struct slice name)
+{
+    return disk_group_row(name) || slice_starts(name, BUNDLE_ROW_PREFIX);
 }
 
 uint8_t disk_extent_k(struct slice name, const Rs__RowValue *value, const Rs__Extent *extent)
