@@ -27,11 +27,13 @@ static bool copy_wanted(const struct disk_log *log)
              wanted = log->options.segments * journal_segment_bytes(log->journal),
              live = log->bytes + (uint64_t)log->count * ANCHOR_BYTES;
 
-    /* On a full drive the journal can't grow to the size that is wanted. */
-    if (used == 0 || (used <= wanted && !log->device->full))
+    /* On a nearly full drive the journal can't grow to the size that is wanted: a new segment would reach into the reserve. */
+    bool grows = !log->device->full &&
+                 device_room(log->device->free_bytes, log->device->reserve_bytes) >= 2 * (uint64_t)journal_segment_bytes(log->journal);
+    if (used == 0 || (used <= wanted && grows))
         return false;
     return (used > wanted && used - wanted > COPY_RATIO * live) ||
-           (journal_segments_left(log->journal, !log->device->full) < SEGMENTS_SPARE && used / 5 * 4 > live);
+           (journal_segments_left(log->journal, grows) < SEGMENTS_SPARE && used / 5 * 4 > live);
 }
 
 /* Segments that nobody needs are free only once a record says so. Mostly the next batch does, but it may never come, or be

@@ -243,10 +243,10 @@ def wedge(site, volume, work):
 
 
 def wedged_by_overwrites_in_release_0_3():
-    with site_of('ec-4-2', 256, older.build('6ceb09c3')) as site:
-        volume = site.volume(576)
+    with site_of('ec-4-2', 320, older.build('6ceb09c3')) as site:
+        volume = site.volume(720)   # 56% of the drives, and 85% of what their reserves and journals leave.
         wedge(site, volume, lambda: [volume.fill()] + [volume.overwrite(1, 64) for _ in range(3)])
-        site.await_rest(576 * MIB)
+        site.await_rest(720 * MIB)
         with volume:
             volume.overwrite(0.5, 64)
         verify(site.port, volume.name, volume.versions)

@@ -12,9 +12,10 @@ COUNTER(disk_writes_no_space, "Writes to virtual disks that were refused because
 
 enum {
     MEASURE_MS = 50,
-    HORIZON_S = 2,  /* News of a drive's free space is up to this old. */
-    BURST_MS = 20,  /* Shorter delays add up first. */
-    DELAY_MS = 500, /* The longest for one request. */
+    FULL_CLEANING_MS = 8 * 1000, /* In place of FULL_MS while the cleaner is making room. */
+    HORIZON_S = 2,               /* News of a drive's free space is up to this old. */
+    BURST_MS = 20,               /* Shorter delays add up first. */
+    DELAY_MS = 500,              /* The longest for one request. */
     GARBAGE_ROOM_TIMES =
         10, /* With less room than this fraction of what is stored, disks keep less garbage, ... */
     SHARE_MIN = SHARE_WHOLE / 32, /* ... down to this. */
@@ -178,7 +179,9 @@ bool space_waited_enough(struct disk *disk)
     if (now - space->full_seen_at > FULL_MS * NS_PER_MS || space->full_since == 0)
         space->full_since = now;
     space->full_seen_at = now;
-    return now - space->full_since >= FULL_MS * NS_PER_MS && !mutant(MUTANT_DISK_FULL_HANGS);
+    bool room_comes = disk->cleaning && now < disk->cleaner.progress_at + NS_PER_S;
+    return now - space->full_since >= (room_comes ? FULL_CLEANING_MS : FULL_MS) * NS_PER_MS &&
+           !mutant(MUTANT_DISK_FULL_HANGS);
 }
 
 int space_await_room(struct disk *disk, struct error *err)
