@@ -120,7 +120,8 @@ WAITS static int64_t run_pass(struct disk_maintenance *m)
     json_decref(ids);
     json_decref(m->waiting);
     m->waiting = pass.waiting;
-    if (pass.totals.known && !cloud->stopping)
+    /* No disk is scanned before every node is upgraded. */
+    if (pass.totals.known && !cloud->stopping && cluster_all_have(cloud, NODE_READS_BUNDLES))
         publish(m, pass.totals);
 
     /* A pass that met an outage was slow for another reason than its size. */
