@@ -20,13 +20,14 @@ from testkit.small_drives import MIB, data_file_bytes, free_bytes, metrics
 
 RAW_PER_BYTE = {'replicated-3': 3, 'ec-4-2': 1.5}
 DRIVE_MIB, PASSES, PARTS, KEPT, FULL = int(os.environ.get('DRIVE_MIB', '1024')), 5, 20, 2, 0.8
+RESERVE_MIB, JOURNALS_MIB = min(max(DRIVE_MIB / 20, 32), 256), 32   # A new drive's journals still grow by so much.
 
 
-def fio(uri, size_mib, mib, pattern, block, seed=0):
+def fio(uri, size_mib, mib, pattern, block):
     """Returns the seconds that it took, and those of the longest write."""
     out = subprocess.run(
         ['fio', '--name=aged', '--ioengine=nbd', '--uri=' + uri, '--rw=' + pattern, '--bs=' + block, '--iodepth=8',
-         '--size=%dm' % size_mib, '--io_size=%dm' % mib, '--randseed=%d' % seed, '--norandommap',
+         '--size=%dm' % size_mib, '--io_size=%dm' % mib, '--randrepeat=0', '--norandommap',
          '--output-format=json'],
         stdout=subprocess.PIPE, text=True, check=True).stdout
     done = json.loads(out[out.index('{'):])['jobs'][0]['write']
@@ -43,7 +44,7 @@ def measure(lab, policy):
     lab.form(machines, '--policies', policy, roles='control storage proxy')
     first, drives = machines[0], [drive for machine in machines for drive in machine.drives]
     api = Api(first, password=lab.password)
-    capacity_mib = sum(map(free_bytes, drives)) / RAW_PER_BYTE[policy] / MIB
+    capacity_mib = sum(free_bytes(drive) / MIB - RESERVE_MIB - JOURNALS_MIB for drive in drives) / RAW_PER_BYTE[policy]
     size_mib = int(FULL * capacity_mib / (1 + KEPT / PARTS))   # The snapshots' blocks count as needed too.
     volume = api.volume(size=size_mib // 1024 + 1)['id']
     uri = 'nbd+unix:///%s?socket=%s/nbd.sock' % (volume, first.data)
@@ -51,10 +52,10 @@ def measure(lab, policy):
     with Disk(first.base + 9, export_name(api, volume)):   # The volume stays open between the runs of fio.
         fresh_s, _ = fio(uri, size_mib, size_mib // 4, 'randwrite', '64k')
         fio(uri, size_mib, size_mib, 'write', '1m')
-        for turn in range(PASSES * PARTS):
+        for _ in range(PASSES * PARTS):
             copied = blocks_copied(first)
             began = time.monotonic()
-            _, longest = fio(uri, size_mib, part_mib, 'randwrite', '64k', turn + 1)
+            _, longest = fio(uri, size_mib, part_mib, 'randwrite', '64k')
             if len(kept) == KEPT:
                 api.delete('/snapshots/' + kept.pop(0))
             kept.append(api.snapshot(volume, force=True)['id'])
