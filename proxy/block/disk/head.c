@@ -175,6 +175,8 @@ static int head_in(const Rs__DiskHead *m, struct head *ret_head)
     h.releases = m->releases;
     h.bundles = m->bundles;
     h.written_seq = m->written_seq;
+    if (h.written_seq == 0)   /* Release 0.3 drops the field, so any batch may have been a client's. */
+        h.written_seq = m->n_journals ? UINT64_MAX : h.view.seq;
     h.epoch = m->epoch;
     h.change = m->change;
     h.owner = m->owner;
