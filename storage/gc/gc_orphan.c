@@ -44,6 +44,8 @@ COUNTER(gc_orphans_ownerless, "Blobs of early versions, kept because the chunk a
 
 enum { RANGE_LIMIT = 1000, WALK_ALL_REST = 9 /* After a walk over all blobs, so many times as long as it took. */ };
 
+enum { SETTLE_MARGIN_PART = 8, REPEATS_SOUGHT = 64 };   /* Of reported blobs. */
+
 enum verdict { KEEP, UNSURE, ORPHAN };
 
 /* --- Is its writer gone? --- */
@@ -430,8 +432,12 @@ static void report(struct gc *worker, const uint8_t *id, uint32_t tries)
         d->reported = calloc(GC_REPORTED_MAX, sizeof *d->reported);
     if (!d->reported || d->reported_count == GC_REPORTED_MAX || tries == GC_REPORTED_TRIES)
         return;
+    for (uint32_t back = 1; back <= REPEATS_SOUGHT && back <= d->reported_count; back++)   /* Repair asks twice. */
+        if (memcmp(d->reported[(d->reported_first + d->reported_count - back) % GC_REPORTED_MAX].id, id, BLOB_ID_BYTES) == 0)
+            return;
+    int64_t             settle_ns = worker->o.orphan_settle_ms * NS_PER_MS;
     struct gc_reported *entry = &d->reported[(d->reported_first + d->reported_count++) % GC_REPORTED_MAX];
-    *entry = (struct gc_reported) { .at = env_now(worker->env) + worker->o.orphan_settle_ms * NS_PER_MS * 9 / 8, .tries = tries };
+    *entry = (struct gc_reported) { .at = env_now(worker->env) + settle_ns + settle_ns / SETTLE_MARGIN_PART, .tries = tries };
     memcpy(entry->id, id, BLOB_ID_BYTES);
 }
 
@@ -629,9 +635,11 @@ WAITS static bool judge_reported(struct gc *gc, struct gc_device *d)
 
     if (d->reported_count == 0)
         return false;
-    gc->orphan_batch++;
-    /* So that the writer's answer has settled when their turn comes. */
-    (void)writer_verdict(gc, d->reported[(d->reported_first + d->reported_count - 1) % GC_REPORTED_MAX].id, 0);
+    if (env_now(gc->env) >= d->reported_ask_at) {   /* So that the writer's answer has settled when their turn comes. */
+        gc->orphan_batch++;
+        (void)writer_verdict(gc, d->reported[(d->reported_first + d->reported_count - 1) % GC_REPORTED_MAX].id, 0);
+        d->reported_ask_at = env_now(gc->env) + gc->o.orphan_settle_ms * NS_PER_MS / SETTLE_MARGIN_PART;
+    }
     for (; d->reported_count && count < GC_ORPHAN_BATCH && d->reported[d->reported_first].at <= env_now(gc->env); d->reported_count--) {
         due[count++] = d->reported[d->reported_first];
         d->reported_first = (d->reported_first + 1) % GC_REPORTED_MAX;

@@ -78,6 +78,7 @@ struct gc_device {
     uint32_t       doomed_first, doomed_count;
     struct gc_reported *reported;               /* GC_REPORTED_MAX blobs that repair found unnamed, in the order of their turns. */
     uint32_t       reported_first, reported_count;
+    int64_t        reported_ask_at;             /* Their writer, not before. */
     int64_t        stray_at;
     struct row_key stray_next;                  /* Size 0: from the start. */
     uint32_t       stray_turn;                  /* Walks so far: which replica asks. */
