@@ -97,7 +97,8 @@ bool clean_has_freed_enough(const struct disk *disk)
 /* A scan that an outage has held up must not put off the next one for long: writers are not throttled meanwhile. */
 static int64_t scan_rest(const struct disk *disk, int64_t took)
 {
-    int64_t period = disk->service->o.limits.settle_ms * NS_PER_MS;
+    uint32_t settle_ms = disk->service->o.limits.settle_ms;
+    int64_t period = (settle_ms < SETTLE_MS ? settle_ms : SETTLE_MS) * NS_PER_MS;
 
     return SCAN_REST_TIMES * took < period ? SCAN_REST_TIMES * took : period;
 }
