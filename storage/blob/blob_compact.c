@@ -7,7 +7,8 @@
  *
  * Killed anywhere, the source is still there and named, or the index durably names
  * the copies. It needs room outside the reserve; without that the source stays. So it does, for good, when
- * the index names a chunk in it that the walk did not find intact. */
+ * the index names a chunk in it that the walk did not find intact. When deletions leave too much dead space on a
+ * nearly full drive, a compaction ends early so that holes are punched; the next one copies the rest. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -49,7 +50,28 @@ struct compaction {
     struct move        move[MOVES_MAX];
     uint32_t           count;
     uint64_t           bytes;   /* Of 'move'. */
+    int64_t            began;
+    int64_t            next_look;   /* At the dead space. */
 };
+
+static bool dead_space_is_urgent(const struct blob_store *store, const struct blob_usage *usage)
+{
+    return usage->dead_bytes > device_room(store->device->free_bytes, store->device->reserve_bytes) / URGENT_ROOM_PART;
+}
+
+/* No hole is punched during a compaction, so what is deleted meanwhile could fill the drive. */
+static bool must_give_way(struct compaction *c)
+{
+    struct blob_store *store = c->store;
+    int64_t            now = env_now(store->env);
+    struct blob_usage  usage;
+
+    if (store->cannot_punch || store->deleted_at <= c->began || now < c->next_look)
+        return false;
+    c->next_look = now + URGENT_LOOK_MS * NS_PER_MS;
+    blob_store_usage(store, &usage);
+    return dead_space_is_urgent(store, &usage);
+}
 
 static void moves_drop(struct compaction *c)
 {
@@ -132,11 +154,30 @@ WAITS static int moves_commit(struct compaction *c)
         return rc;
     c->store->unflushed += bytes;
     counter_add(compact_bytes, bytes);
-    if (c->store->closing)
-        return -ECANCELED;
-    if (!c->store->cannot_punch || !device_space_short(c->store->device))   /* Else only copying makes room. */
-        waitq_wait(&c->store->close_q, env_now(c->store->env) + (int64_t)(bytes * NS_PER_S / COMPACT_BYTES_PER_S));
-    return task_cancelled() || c->store->closing ? -ECANCELED : 0;
+    return 0;
+}
+
+/* Commits, and then rests for as long as the copies take at the compaction's rate. -EAGAIN: holes go first. */
+WAITS static int moves_commit_paced(struct compaction *c)
+{
+    struct blob_store *store = c->store;
+    int64_t            rest = (int64_t)(c->bytes * NS_PER_S / COMPACT_BYTES_PER_S);
+    int                rc = moves_commit(c);
+
+    if (rc)
+        return rc;
+    if (store->cannot_punch && device_space_short(store->device))   /* Only copying makes room. */
+        rest = 0;
+    for (int64_t end = env_now(store->env) + rest; !task_cancelled() && !store->closing;) {
+        int64_t now = env_now(store->env), look = now + URGENT_LOOK_MS * NS_PER_MS;
+
+        if (now >= end)
+            return 0;
+        if (must_give_way(c))
+            return -EAGAIN;
+        waitq_wait(&store->close_q, look < end ? look : end);
+    }
+    return -ECANCELED;
 }
 
 WAITS static int copy(void *ctx, struct volume *source, uint64_t position, const struct volume_record *record,
@@ -168,9 +209,13 @@ WAITS static int copy(void *ctx, struct volume *source, uint64_t position, const
     c->count++;
     c->bytes += m->bytes;
     rc = store_check(c->store, volume_write(m->to, m->position, record, part, 1), "write", m->to, m->position);
-    if (rc == 0 && (c->count == MOVES_MAX || c->bytes >= COMPACT_BATCH_BYTES))
+    if (rc)
+        return rc;
+    if (must_give_way(c)) {
         rc = moves_commit(c);
-    return rc;
+        return rc ? rc : -EAGAIN;
+    }
+    return c->count == MOVES_MAX || c->bytes >= COMPACT_BATCH_BYTES ? moves_commit_paced(c) : 0;
 }
 
 struct referred {
@@ -288,11 +333,12 @@ WAITS static int compact_one(struct blob_store *store, bool copies, bool *ret_do
         return -ENOMEM;
     c->store = store;
     c->source = volume_ref(source);
+    c->began = env_now(store->env);
     rc = source->live ? store_check(store, volume_load(source), "opening a volume", source, 0) : 0;
     if (rc == 0 && source->live)
         rc = volume_scan(source, 0, copy, c, NULL);
     if (rc == 0 && c->count > 0)
-        rc = moves_commit(c);
+        rc = moves_commit_paced(c);
     if (rc == 0)
         rc = prove_empty(c);
     if (rc == 0)
@@ -304,7 +350,7 @@ WAITS static int compact_one(struct blob_store *store, bool copies, bool *ret_do
     moves_drop(c);
     volume_unref(source);
     free(c);
-    return rc == -E_CORRUPT ? 0 : rc;
+    return rc == -E_CORRUPT || rc == -EAGAIN ? 0 : rc;
 }
 
 WAITS static int compact(struct blob_store *store, bool copies, bool *ret_done)
@@ -419,7 +465,7 @@ WAITS static void await_tick(struct blob_store *store, struct maintenance *m)
         if (store->closing || device->state != DEVICE_IN_SERVICE || env_now(store->env) >= tick)
             continue;
         blob_store_usage(store, &usage);
-        if (usage.dead_bytes > device_room(device->free_bytes, device->reserve_bytes) / URGENT_ROOM_PART)
+        if (dead_space_is_urgent(store, &usage))
             reclaim_if_due(store, m, true);
         else if (usage.dead_bytes > usage.live_bytes / URGENT_LIVE_PART)
             reclaim_if_due(store, m, false);

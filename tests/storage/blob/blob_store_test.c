@@ -4,7 +4,7 @@
 #include <xxhash.h>
 
 #include "base/counter.h"
-#include "storage/blob/blob_store.h"
+#include "storage/blob/blob_store_private.h"
 #include "storage/row/row_store.h"
 #include "tests/storage/env_posix.h"
 
@@ -655,6 +655,34 @@ CASE(blob_store__without_holes_a_nearly_full_drive_compacts_more)
     device_close(w->device);
 }
 
+CASE(blob_store__compaction_gives_way_to_holes_on_a_nearly_full_drive)
+{
+    struct world *w = arg;
+    uint32_t      chunks;
+    bool          done;
+
+    reopen(w);
+    for (uint32_t i = 0; i < 40; i++)
+        assert_int_equal(put(w, i, 0, 400000, true), 0);
+    for (uint32_t i = 0; i < 40; i++)
+        if (i % 4)
+            assert_int_equal(blob_store_delete(w->device->blobs, id_of(i, 0, 0).blob, &chunks), 0);
+    w->t->space_free = w->device->reserve_bytes + 2 * VOLUME;
+    assert_int_equal(device_space_refresh(w->device), 0);
+    w->device->blobs->deleted_at = env_now(&w->t->env) + 3600 * NS_PER_S;   /* Deletions go on. */
+    int64_t copied = counter_value("compact_bytes");
+    assert_int_equal(blob_store_compact(w->device->blobs, &done), 0);
+    assert_false(done);
+    assert_in_range(counter_value("compact_bytes") - copied, 400000, 410000);
+    assert_int_equal(blob_store_reclaim(w->device->blobs), 0);
+    crash(w);
+    assert_int_equal(blob_store_compact(w->device->blobs, &done), 0);
+    assert_true(done);
+    for (uint32_t i = 0; i < 40; i++)
+        assert_int_equal(get(w, i, 0, 0, 0, 400000), i % 4 ? -ENOENT : 0);
+    device_close(w->device);
+}
+
 enum { MANY = 60 };   /* Blobs of 1 MiB: three to a file. */
 
 static uint32_t open_data_files(void)
@@ -834,6 +862,7 @@ int main(void)
         cmocka_unit_test(blob_store__holes_return_space_on_a_full_drive),
         cmocka_unit_test(blob_store__a_drive_without_room_for_its_index_is_given_some),
         cmocka_unit_test(blob_store__without_holes_a_nearly_full_drive_compacts_more),
+        cmocka_unit_test(blob_store__compaction_gives_way_to_holes_on_a_nearly_full_drive),
         cmocka_unit_test(blob_store__few_files_are_open_however_many_there_are),
         cmocka_unit_test(blob_store__a_closed_file_that_is_gone_or_another_fails_the_drive),
         cmocka_unit_test(blob_store__holes_are_never_punched_into_another_file),
