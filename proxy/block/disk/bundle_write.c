@@ -26,8 +26,8 @@ struct rewrite {
     const struct bundle_plan *plan;
     const struct bundles *before; /* May be NULL. */
     struct blob_writer *writer;
-    struct buf *in, *out; /* Of DRAFT_CHUNK_BYTES. */
-    uint32_t blocks;      /* Copied. */
+    struct buf *out; /* Of DRAFT_CHUNK_BYTES. */
+    uint32_t bytes;  /* Copied. */
     uint16_t from[SEGMENT_BLOCKS];
     /* The row afterwards. */
     uint64_t change;
@@ -44,22 +44,81 @@ static int64_t in_ms(const struct disk_service *s, int64_t ms)
 
 /* --- Copying. --- */
 
-WAITS static int flush(struct rewrite *r, uint32_t blocks, struct error *err)
+WAITS static int flush(struct rewrite *r, uint32_t bytes, struct error *err)
 {
-    int rc = blob_write(r->writer, r->out, 0, blocks * BLOCK_BYTES, err);
+    int rc = blob_write(r->writer, r->out, 0, bytes, err);
 
     r->out = buf_unref(r->out);
     return rc;
 }
 
-WAITS static int append(struct rewrite *r, const uint8_t *block, struct error *err)
+/* The bytes lie within one block of the bundle. */
+WAITS static int append(struct rewrite *r, const uint8_t *bytes, uint32_t size, struct error *err)
 {
+    assert(size > 0 && r->bytes % BLOCK_BYTES + size <= BLOCK_BYTES);
     if (!r->out)
         r->out = buf_new(DRAFT_CHUNK_BYTES);
     if (!r->out)
         return error_set(err, -ENOMEM, "no memory to clean a disk");
-    memcpy(r->out->data + r->blocks++ % DRAFT_CHUNK_BLOCKS * BLOCK_BYTES, block, BLOCK_BYTES);
-    return r->blocks % DRAFT_CHUNK_BLOCKS ? 0 : flush(r, DRAFT_CHUNK_BLOCKS, err);
+    memcpy(r->out->data + r->bytes % DRAFT_CHUNK_BYTES, bytes, size);
+    r->bytes += size;
+    return r->bytes % DRAFT_CHUNK_BYTES ? 0 : flush(r, DRAFT_CHUNK_BYTES, err);
+}
+
+static uint32_t blocks_copied(const struct rewrite *r)
+{
+    assert(r->bytes % BLOCK_BYTES == 0);
+    return r->bytes / BLOCK_BYTES;
+}
+
+/* A part of the source, which begins and ends anywhere in a block. */
+struct source_part {
+    struct blob_reader *reader;
+    struct buf_part part;
+    uint32_t begin; /* Of the part, in the source. */
+};
+
+WAITS static int copy_block(struct rewrite *r, struct source_part *in, uint32_t block, struct error *err)
+{
+    uint32_t at = block * BLOCK_BYTES, end = at + BLOCK_BYTES;
+    int rc = 0;
+
+    while (at < end && rc == 0) {
+        uint32_t part_end = in->begin + in->part.size;
+
+        if (at < part_end) {
+            uint32_t size = (end < part_end ? end : part_end) - at;
+
+            rc = append(r, in->part.buf->data + in->part.offset + (at - in->begin), size, err);
+            at += size;
+            continue;
+        }
+        buf_unref(in->part.buf);
+        in->part = (struct buf_part){0};
+        in->begin = part_end;
+        rc = blob_read(in->reader, &in->part, err);
+        if (rc == 0 && in->part.size == 0)
+            rc = error_set(err, -E_CORRUPT, "a segment is shorter than it should be");
+    }
+    return rc;
+}
+
+/* One reader takes all the blocks, so that the drives read ahead while the bundle is written. */
+WAITS static int copy_run(struct rewrite *r, const struct blob_ref *source, const uint16_t *block,
+                          uint32_t count, struct error *err)
+{
+    struct source_part in = {.begin = block[0] * BLOCK_BYTES};
+    uint32_t size = (block[count - 1] + 1U) * BLOCK_BYTES - in.begin;
+    Rs__Extent extent, *extents[1] = {&extent};
+
+    blob_ref_extent(source, &extent);
+    int rc =
+        blob_reader_new(r->s->o.blobs, extents, 1, in.begin, size, in_ms(r->s, STORE_MS), &in.reader, err);
+    for (uint32_t i = 0; i < count && rc == 0; i++)
+        rc = copy_block(r, &in, block[i], err);
+    buf_unref(in.part.buf);
+    blob_reader_free(in.reader);
+    return rc;
 }
 
 /* The blocks r->from[0, count) of the source, which ascend. */
@@ -69,16 +128,10 @@ WAITS static int copy_blocks(struct rewrite *r, const struct blob_ref *source, u
     int rc = 0;
 
     for (uint32_t at = 0, end; at < count && rc == 0; at = end) {
-        uint32_t first = r->from[at];
-
         end = at + 1;
-        while (end < count && r->from[end] / DRAFT_CHUNK_BLOCKS == first / DRAFT_CHUNK_BLOCKS &&
-               r->from[end] - r->from[end - 1] <= GAP_BLOCKS_MAX)
+        while (end < count && r->from[end] - r->from[end - 1] <= GAP_BLOCKS_MAX)
             end++;
-        rc = bytes_read_once(r->s, source, first * BLOCK_BYTES, (r->from[end - 1] + 1 - first) * BLOCK_BYTES,
-                             r->in, in_ms(r->s, CALL_MS), err);
-        for (uint32_t i = at; i < end && rc == 0; i++)
-            rc = append(r, r->in->data + (size_t)(r->from[i] - first) * BLOCK_BYTES, err);
+        rc = copy_run(r, source, &r->from[at], end - at, err);
     }
     return rc;
 }
@@ -117,9 +170,9 @@ WAITS static int copy_segment(struct rewrite *r, uint32_t slot, struct error *er
             r->from[count++] = (uint16_t)position;
         position += present;
     }
-    assert(r->blocks + count <= SEGMENT_BLOCKS);
+    assert(blocks_copied(r) + count <= SEGMENT_BLOCKS);
     r->entry[slot] =
-        (struct bundle_entry){keep, r->plan->keep_bytes[slot], (uint16_t)r->blocks, (uint8_t)r->count};
+        (struct bundle_entry){keep, r->plan->keep_bytes[slot], (uint16_t)blocks_copied(r), (uint8_t)r->count};
     return copy_blocks(r, &source, count, err);
 }
 
@@ -145,15 +198,15 @@ WAITS static int store_bundle(struct rewrite *r, struct arena *arena, struct err
     for (uint32_t slot = 0; slot < GROUP_SEGMENTS && rc == 0; slot++)
         if (r->plan->keep[slot])
             rc = copy_segment(r, slot, err);
-    for (uint32_t end = segment_round(r->blocks, policy.k); r->blocks < end && rc == 0;)
-        rc = append(r, r->s->zeros->data, err);
+    for (uint32_t end = segment_round(r->bytes / BLOCK_BYTES, policy.k); rc == 0 && blocks_copied(r) < end;)
+        rc = append(r, r->s->zeros->data, BLOCK_BYTES, err);
     if (rc == 0 && r->out)
-        rc = flush(r, r->blocks % DRAFT_CHUNK_BLOCKS, err);
+        rc = flush(r, r->bytes % DRAFT_CHUNK_BYTES, err);
     if (rc == 0)
         rc = blob_writer_finish(r->writer, arena, &extents, &count, err);
     if (rc)
         return rc;
-    assert(count == 1 && extents[0]->size == (uint64_t)r->blocks * BLOCK_BYTES);
+    assert(count == 1 && extents[0]->size == r->bytes);
     return extent_decode(extents[0], &r->bundle[r->count++]);
 }
 
@@ -230,7 +283,7 @@ WAITS static int rewrite(struct rewrite *r, struct arena *arena, struct bundles 
     if (rc && rc != -EALREADY)
         return rc == -E_FENCED ? -E_UNAVAILABLE : rc;
     counter_add(disk_bundles, copies);
-    counter_add(disk_blocks_bundled, r->blocks);
+    counter_add(disk_blocks_bundled, blocks_copied(r));
     return 0;
 }
 
@@ -248,10 +301,9 @@ int bundles_rewrite(struct disk_service *s, const struct shard *shard, const str
                           .name = slice_of(key->name, sizeof key->name),
                           .plan = plan,
                           .before = *io_bundles,
-                          .in = buf_new(DRAFT_CHUNK_BYTES),
                           .change = env_random64(s->env)};
     arena_init(&arena, ARENA_BYTES);
-    int rc = r->in ? rewrite(r, &arena, &after, err) : error_set(err, -ENOMEM, "no memory to clean a disk");
+    int rc = rewrite(r, &arena, &after, err);
     blob_writer_free(r->writer); /* Only now: a blob that has a writer is no orphan. */
     bundle_cache_forget(s, key);
     if (rc == 0) {
@@ -262,7 +314,6 @@ int bundles_rewrite(struct disk_service *s, const struct shard *shard, const str
         free(after);
     }
     arena_done(&arena);
-    buf_unref(r->in);
     buf_unref(r->out);
     free(r);
     return rc;

@@ -11,11 +11,12 @@
 COUNTER(disk_segments_cleared, "Segments and bundles of virtual disks that the cleaner freed.");
 
 enum {
-    BUNDLE_ROOM_PART = 8, /* A bundle takes at most this fraction of the room, ... */
-    SMALLEST_PART = 16,   /* ... but shrinks no further than to this fraction of a draft. */
-    STEP_BLOCKS_MIN = 16, /* In less than a stripe, padded segments could not be merged. */
-    FREEING_MS = 400,     /* Drives take up to this long to free what was deleted. */
-    PAUSE_MS_MAX = 200,
+    BUNDLE_ROOM_PART = 8,  /* A bundle takes at most this fraction of the room, ... */
+    SMALLEST_PART = 16,    /* ... but shrinks no further than to this fraction of a draft. */
+    STEP_BLOCKS_MIN = 16,  /* In less than a stripe, padded segments could not be merged. */
+    FREEING_MS = 400,      /* Drives take up to this long to free what was deleted. */
+    FREEING_ROOM_PART = 2, /* The copies made meanwhile take at most this fraction of the room. */
+    STEP_MS_MAX = 400,
     SMALL_PART = 8, /* A bundle below this fraction of a full one joins the next of its group. */
     FAILURES_MAX = 8
 };
@@ -264,6 +265,7 @@ WAITS static int step_run(struct disk *disk, struct step *step, struct error *er
 {
     struct scan_group *g = step->group;
     struct group *own = table_group(&disk->table, bundle_key_group(&g->key));
+    int64_t began = env_now(disk->service->env);
     int rc = 0;
 
     if (own && step->needed)
@@ -280,9 +282,10 @@ WAITS static int step_run(struct disk *disk, struct step *step, struct error *er
     if (own && g->named && own->about.epoch == g->about.epoch)
         own->dropped |= step->originals;
 
-    /* The copies made while the drives free their originals have to fit. */
-    int64_t pause_ms = (int64_t)step->needed * BLOCK_BYTES * FREEING_MS / (int64_t)(working_room(disk) + 1);
-    return pause_ms ? task_sleep((pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX) * NS_PER_MS) : 0;
+    /* The copies made while the drives free their originals have to fit, so a step lasts at least this long. */
+    int64_t room = (int64_t)(working_room(disk) / FREEING_ROOM_PART);
+    int64_t ms = (int64_t)step->needed * BLOCK_BYTES * FREEING_MS / (room + 1);
+    return ms ? task_sleep_until(began + (ms < STEP_MS_MAX ? ms : STEP_MS_MAX) * NS_PER_MS) : 0;
 }
 
 /* --- All of them. --- */
