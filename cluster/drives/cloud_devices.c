@@ -154,6 +154,13 @@ static bool find_room(void *ctx, uint16_t id, uint64_t *ret_room, uint64_t *ret_
     return *ret_total > 0 && is_up(ctx, id);
 }
 
+static void note_space(void *ctx, uint16_t id, uint64_t free_bytes)
+{
+    const struct cloud *cloud = ctx;
+
+    cloud->detector->free_bytes[id] = free_bytes;
+}
+
 static bool is_hard_disk(void *ctx, uint16_t id)
 {
     const struct cloud *cloud = ctx;
@@ -165,7 +172,7 @@ void cloud_directory_init(struct cloud *cloud)
 {
     cloud->directory = (struct blob_directory) { .ctx = cloud, .policy = find_policy, .ring = find_ring, .device_up = is_up,
                                                  .device_full = is_full, .hard_disk = is_hard_disk, .device_late = suspicion_drive_late,
-                                                 .device_room = find_room };
+                                                 .device_room = find_room, .device_told_space = note_space };
 }
 
 /* Devices that every policy can do without. */

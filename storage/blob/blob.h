@@ -47,6 +47,8 @@ struct blob_directory {
     void (*device_late)(void *ctx, uint16_t device);   /* A writer waits for it. May be NULL. */
     /* Bytes that the device takes before it is full, and its size. False: not known. May be NULL. */
     bool (*device_room)(void *ctx, uint16_t device, uint64_t *ret_room, uint64_t *ret_total);
+    /* News for device_room() from the answer to a write: at full speed, a nearly full drive changes between two polls. May be NULL. */
+    void (*device_told_space)(void *ctx, uint16_t device, uint64_t free_bytes);
 };
 enum { BLOB_LATE_MS = 100 };
 /* For a writer that has had no answer for BLOB_LATE_MS. False: the device is out of service. */

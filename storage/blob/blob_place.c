@@ -72,7 +72,7 @@ static double least_room(const struct blob_client *client, const struct ring *ri
 
 void blob_seek_room(const struct blob_client *client, const struct ring *ring, const struct policy *policy, uint8_t id[BLOB_ID_BYTES])
 {
-    enum { DRAWS = 3, RANDOM_AT = 12 };
+    enum { DRAWS = 8, RANDOM_AT = 12 };
     uint8_t other[BLOB_ID_BYTES];
 
     memcpy(other, id, sizeof other);

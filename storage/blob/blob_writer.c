@@ -290,6 +290,14 @@ static bool move(struct blob_writer *w, struct run *run, struct rpc_fan *fan, co
     return true;
 }
 
+static void note_space(const struct blob_directory *d, uint16_t device, const struct rpc_message *sync_reply)
+{
+    const Rs__BlobSyncReply *head = sync_reply ? (const Rs__BlobSyncReply *)sync_reply->head : NULL;
+
+    if (head && head->free_bytes && d->device_told_space)
+        d->device_told_space(d->ctx, device, head->free_bytes);
+}
+
 /* Takes all answers of a fan. 'asked': who has not answered yet; 's': all of the blob, or NULL; 'durable_since': when they were asked
  * to make it durable, which tells how quick they are; 0: they were not. */
 WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan *fan, const struct blob_segment *s, uint64_t *asked,
@@ -312,6 +320,8 @@ WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan 
                 continue;   /* Of a device that the fragment has left. */
             if (reply->code == -ENOSPC)
                 blob_note_full(w->client, run->at.device[i]);
+            if (reply->code == 0 && fan == &run->fan)
+                note_space(d, run->at.device[i], reply->message);
             if (reply->code == 0 && durable_since && run->moved[i] == 0) {
                 int64_t now = env_now(w->client->env);
                 pace_took(w->client->paces, run->at.device[i], PACE_BLOB_WRITE, now - durable_since, now);
@@ -371,6 +381,7 @@ static void sync_send(struct blob_writer *w, struct run *run)
             head->blob = (ProtobufCBinaryData) { BLOB_ID_BYTES, id };
             head->fragment = run->at.fragment[i];
             head->chunks = run->segments;
+            head->tell_space = true;
             message->head = &head->base;
             rpc_fan_send(&run->fan, i, run->at.node[i], METHOD_BLOB_SYNC, run->epoch, message);
         } else {

@@ -168,6 +168,18 @@ WAITS static int handle_write(void *ctx, const struct rpc_request *request, stru
     return blob_store_write(store, &record, request->message->parts, request->message->parts_count, head->sync);
 }
 
+static void tell_space(struct storage_service *service, uint16_t id, struct rpc_message *reply)
+{
+    const struct device *device = storage_service_device(service, id);
+    Rs__BlobSyncReply   *answer = device ? arena_new(&reply->arena, Rs__BlobSyncReply) : NULL;
+
+    if (!answer)
+        return;
+    rs__blob_sync_reply__init(answer);
+    answer->free_bytes = device->free_bytes;
+    reply->head = &answer->base;
+}
+
 WAITS static int handle_sync(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
                              struct error *err)
 {
@@ -175,10 +187,13 @@ WAITS static int handle_sync(void *ctx, const struct rpc_request *request, struc
     struct blob_store  *store;
     int                 rc = find(ctx, head->device, &store, err);
 
-    (void)reply;
     if (rc == 0)
         rc = blob_id(head->blob, head->fragment, err);
-    return rc ? rc : blob_store_sync(store, head->blob.data, (uint8_t)head->fragment, head->chunks);
+    if (rc == 0)
+        rc = blob_store_sync(store, head->blob.data, (uint8_t)head->fragment, head->chunks);
+    if (rc == 0 && head->tell_space)
+        tell_space(ctx, (uint16_t)head->device, reply);
+    return rc;
 }
 
 WAITS static int handle_read(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
@@ -330,7 +345,7 @@ int storage_service_new(struct rpc *rpc, struct hlc *hlc, struct storage_service
     s->rpc = rpc;
     s->hlc = hlc;
     rpc_register(rpc, METHOD_BLOB_WRITE, "blob-write", &rs__blob_write__descriptor, NULL, handle_write, s);
-    rpc_register(rpc, METHOD_BLOB_SYNC, "blob-sync", &rs__blob_sync__descriptor, NULL, handle_sync, s);
+    rpc_register(rpc, METHOD_BLOB_SYNC, "blob-sync", &rs__blob_sync__descriptor, &rs__blob_sync_reply__descriptor, handle_sync, s);
     rpc_register(rpc, METHOD_BLOB_READ, "blob-read", &rs__blob_read__descriptor, &rs__blob_read_reply__descriptor,
                  handle_read, s);
     rpc_register(rpc, METHOD_BLOB_DELETE, "blob-delete", &rs__blob_delete__descriptor,

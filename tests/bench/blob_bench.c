@@ -175,7 +175,7 @@ static void run(struct env *env, void *arg)
         }
     }
     printf("opened in %.0f ms\n", (double)(env_now(env) - from) / 1e6);
-    b->directory = (struct blob_directory) { b, get_policy, get_ring, is_up, NULL, NULL, NULL, NULL };
+    b->directory = (struct blob_directory) { .ctx = b, .policy = get_policy, .ring = get_ring, .device_up = is_up };
     b->client = blob_client_new(b->rpc, &b->hlc, &b->directory);
     b->extents = calloc(b->objects, sizeof *b->extents);
     b->counts = calloc(b->objects, sizeof *b->counts);

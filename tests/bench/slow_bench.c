@@ -161,7 +161,7 @@ static void phase(struct bench *b, const char *what, bool blob)
 static void run(struct row_cluster *c, void *arg)
 {
     struct bench         *b = arg;
-    struct blob_directory directory = { b, get_policy, get_ring, is_up, NULL, NULL, NULL, NULL };
+    struct blob_directory directory = { .ctx = b, .policy = get_policy, .ring = get_ring, .device_up = is_up };
 
     b->c = c;
     arena_init(&b->arena, 64 << 20);

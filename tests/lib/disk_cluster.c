@@ -69,7 +69,7 @@ WAITS void disk_cluster_kill(struct disk_cluster *f)
 static void with_rows(struct row_cluster *rows, void *arg)
 {
     struct disk_cluster   f = { .rows = rows, .soon = env_now(rows->env) + 600 * NS_PER_S };
-    struct blob_directory directory = { &f, find_policy, find_ring, device_up, NULL, NULL, NULL, NULL };
+    struct blob_directory directory = { .ctx = &f, .policy = find_policy, .ring = find_ring, .device_up = device_up };
 
     assert_int_equal(policy_parse("replicated-3", 0, &f.policies[0], NULL), 0);
     assert_int_equal(policy_parse("ec-4-2", 1, &f.policies[1], NULL), 0);

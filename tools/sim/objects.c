@@ -40,6 +40,13 @@ static bool directory_device_room(void *ctx, uint16_t device, uint64_t *ret_room
     return *ret_total > 0 && directory_device_up(ctx, device);
 }
 
+static void directory_device_told_space(void *ctx, uint16_t device, uint64_t free_bytes)
+{
+    struct life *life = ctx;
+
+    life->free_bytes[device] = free_bytes;
+}
+
 static const struct ring *index_ring(void *ctx, uint8_t replicas)
 {
     struct life    *life = ctx;
@@ -58,7 +65,8 @@ void objects_start(struct life *life)
 {
     struct cluster               *cluster = life->node->cluster;
     struct blob_directory         directory = { .ctx = life, .policy = directory_policy, .ring = directory_ring,
-                                                .device_up = directory_device_up, .device_room = directory_device_room };
+                                                .device_up = directory_device_up, .device_room = directory_device_room,
+                                                .device_told_space = directory_device_told_space };
     struct object_service_options options;
     struct error                  err;
 

@@ -89,7 +89,7 @@ WAITS static void setup(struct world *w)
             fail_msg("device: %s", err.text);
         assert_int_equal(storage_service_add(w->service, w->device[i]), 0);
     }
-    w->directory = (struct blob_directory) { w, get_policy, get_ring, is_up, NULL, NULL, NULL, NULL };
+    w->directory = (struct blob_directory) { .ctx = w, .policy = get_policy, .ring = get_ring, .device_up = is_up };
     w->client = blob_client_new(w->rpc, &w->hlc, &w->directory);
     w->tasks = sched_tasks(w->t->env.sched);
 }
