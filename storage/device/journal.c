@@ -116,9 +116,14 @@ static uint32_t count_in(const struct journal *j, enum segment_state state)
     return n;
 }
 
+uint32_t journal_segments(const struct journal *j)
+{
+    return j->count - count_in(j, SEGMENT_GONE);
+}
+
 uint32_t journal_segments_left(const struct journal *j, bool grow)
 {
-    uint32_t there = j->count - count_in(j, SEGMENT_GONE);
+    uint32_t there = journal_segments(j);
 
     return count_in(j, SEGMENT_FREE) + (grow && there < j->segments_max ? j->segments_max - there : 0);
 }
@@ -147,7 +152,7 @@ static bool wants_more(const struct journal *j)
 
 static bool wants_less(const struct journal *j)
 {
-    uint32_t there = j->count - count_in(j, SEGMENT_GONE);
+    uint32_t there = journal_segments(j);
 
     return there > j->segments_wanted && count_in(j, SEGMENT_FREE) > there / 2;
 }

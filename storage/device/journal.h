@@ -93,6 +93,7 @@ void     journal_trim(struct journal *journal, uint64_t lsn);
  * to the file system. Without 'grow' none is added. -ENOSPC. */
 bool      journal_wants_resize(const struct journal *journal, bool grow);
 WAITS int journal_resize(struct journal *journal);
+uint32_t journal_segments(const struct journal *journal);   /* Its files. */
 /* How many may still be begun: free ones, and with 'grow' those that can be added. */
 uint32_t journal_segments_left(const struct journal *journal, bool grow);
 

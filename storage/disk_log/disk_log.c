@@ -463,10 +463,23 @@ static void answer(struct disk_log *log, struct dlog_op *op, int failure)
     op_answer(op);
 }
 
+/* The journal can grow through the drive's whole reserve before the next regular look at its free space. */
+WAITS static void note_growth(struct disk_log *log)
+{
+    uint32_t segments = journal_segments(log->journal);
+    bool     grew = segments > log->segments_seen;
+
+    log->segments_seen = segments;
+    if (grew)
+        (void)device_space_refresh(log->device);   /* The device's own check acts on errors. */
+}
+
 WAITS static void commit_ops(struct disk_log *log, struct commit *c)
 {
     int rc = log->journal ? 0 : journal_make(log, NULL);
 
+    if (rc == 0)
+        note_growth(log);
     c->count = c->entry_count = 0;
     c->bytes = 0;
     log->commit++;

@@ -75,6 +75,7 @@ struct disk_log {
     size_t                 queued_bytes;
     struct waitq           wake;
     bool                   running, closing, tending;
+    uint32_t               segments_seen;         /* Of the journal, when the free space was last looked at. */
     int                    failed;              /* Why nothing is accepted any more. */
     uint32_t               users;               /* Calls inside; closing waits for them. */
     struct task           *closer;

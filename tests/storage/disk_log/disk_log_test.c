@@ -505,6 +505,25 @@ CASE(disk_log__full_device_refuses_before_it_writes)
     device_close(w->device);
 }
 
+CASE(disk_log__growth_of_the_journal_shows_that_the_device_is_full)
+{
+    struct world *w = arg;
+    uint64_t      i = 0;
+    int           rc = 0;
+
+    reopen(w);
+    open_disk(w, 1, 1);
+    w->t->space_free = 1;
+    while (rc == 0 && i < 1000) {
+        rc = append(w, 1, 1, i, i + 1, 0, 64 * 1024);
+        i += rc == 0;
+    }
+    assert_int_equal(rc, -ENOSPC);
+    assert_in_range(i * 64 * 1024, 0, 3 * SEGMENT);
+    w->t->space_free = 0;
+    device_close(w->device);
+}
+
 CASE(disk_log__a_failed_write_fails_the_device)
 {
     struct world *w = arg;
@@ -709,6 +728,7 @@ int main(void)
         cmocka_unit_test(disk_log__limit_of_the_journal),
         cmocka_unit_test(disk_log__limit_of_the_queue),
         cmocka_unit_test(disk_log__full_device_refuses_before_it_writes),
+        cmocka_unit_test(disk_log__growth_of_the_journal_shows_that_the_device_is_full),
         cmocka_unit_test(disk_log__a_failed_write_fails_the_device),
         cmocka_unit_test(disk_log__rot_is_not_handed_out),
         cmocka_unit_test(disk_log__a_missing_journal_is_found),
