@@ -95,7 +95,7 @@ RUN_TESTS = mkdir -p $(B)/logs/san && B=$(B) $(ISOLATE) tools/run-tests
 PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
 EVERY_TEST = $(PROJECT) $(API) $(TESTS) $(PAGES) $(REPLAY) $(CLUSTER)
 SLOW_UNIT  = $(foreach t,control/etcd control/large_txn control/marker control/store proxy/block/disk/disk proxy/block/disk/pressure \
-             storage/device/kv_repair storage/repair/catch_up storage/repair/mend storage/repair/return,$(B)/tests/$(t)_test)
+             storage/device/kv_repair storage/repair/catch_up storage/repair/mend storage/repair/return tools/sim/scenario_seeds,$(B)/tests/$(t)_test)
 MAIN_TESTS = $(addprefix tests/,$(shell grep '^[a-z]' tests/main.txt)) $(filter-out $(SLOW_UNIT),$(TESTS)) $(PAGES) $(REPLAY)
 NEED_GUEST = $(B)/tests/compute/server/hypervisor/guest_test $(foreach d,image program server,tests/api/$(d)/%) \
              tests/api/storage/object_cache_test.py tests/api/volume/nbd_relay_test.py
